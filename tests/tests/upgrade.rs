@@ -75,7 +75,7 @@ fn servers_are_upgraded_one_by_one_while_clients_write() {
             }
         }
         eventually("the servers agree on the next format", SOON, || {
-            (format_of(&cluster) == "3").then_some(())
+            (format_of(&cluster) == "4").then_some(())
         });
         done.store(true, Ordering::Relaxed);
         writer.join().expect("the writer's end")
@@ -122,7 +122,7 @@ fn servers_are_upgraded_one_by_one_while_clients_write() {
     let refused = join.output().expect("the release runs");
     let told = String::from_utf8_lossy(&refused.stderr);
     assert!(
-        !refused.status.success() && told.contains("the cluster is at format 3"),
+        !refused.status.success() && told.contains("the cluster is at format 4"),
         "{told}"
     );
 }
@@ -204,5 +204,5 @@ fn a_machine_is_upgraded_and_its_containers_run_on_and_are_reached_and_policed()
     eventually("nobody reaches them", SOON, || {
         (reached(&cluster, client, &before) == 0).then_some(())
     });
-    assert!(cluster.ok(&["cluster-info"]).contains("format 3"));
+    assert!(cluster.ok(&["cluster-info"]).contains("format 4"));
 }

@@ -20,7 +20,7 @@ use crate::{
 };
 
 /// The newest format that this program supports.
-pub const NEWEST: u32 = 3;
+pub const NEWEST: u32 = 4;
 
 /// The oldest format that this program supports.
 pub const OLDEST: u32 = 1;
@@ -61,6 +61,7 @@ const SINCE: &[(u32, &[&str])] = &[
             "PodSpec.subdomain",
         ],
     ),
+    (4, &[]),
 ];
 
 /// A part of a document that needs a newer format.
