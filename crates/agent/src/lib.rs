@@ -5,6 +5,7 @@
 //! Observed state is rebuilt from container labels, so restarting the agent does not affect containers.
 
 mod agent;
+pub mod archive;
 mod balancer;
 mod blocking;
 mod check;

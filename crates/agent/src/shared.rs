@@ -12,7 +12,7 @@ use std::{
     },
 };
 
-use skep_api::{Pod, ResourceList, proto::EventReport};
+use skep_api::{Container, Pod, ResourceList, proto::EventReport};
 use skep_network::names::ResolvConf;
 use tokio::sync::{Notify, Semaphore, watch};
 
@@ -251,15 +251,12 @@ impl Shared {
     /// Records an event about a pod.
     pub(crate) fn event(&self, pod: &Pod, note: Note) {
         let meta = &pod.metadata;
-        let is_init = pod
-            .spec
-            .init_containers
-            .iter()
-            .any(|container| container.name == note.container);
-        let field_path = match (note.container.as_str(), is_init) {
-            ("", _) => String::new(),
-            (name, true) => format!("spec.initContainers{{{name}}}"),
-            (name, false) => format!("spec.containers{{{name}}}"),
+        let is_in = |list: &[Container]| list.iter().any(|container| container.name == note.container);
+        let field_path = match note.container.as_str() {
+            "" => String::new(),
+            name if is_in(&pod.spec.init_containers) => format!("spec.initContainers{{{name}}}"),
+            name if is_in(&pod.spec.ephemeral_containers) => format!("spec.ephemeralContainers{{{name}}}"),
+            name => format!("spec.containers{{{name}}}"),
         };
         self.outbox.event(EventReport {
             kind: "Pod".to_owned(),

@@ -1,4 +1,4 @@
-//! Reads logs of a pod's containers, for requests through a server or the local socket.
+//! Finds a pod's containers and reads their logs, for requests through a server or the local socket.
 
 use std::time::Duration;
 
@@ -8,7 +8,7 @@ use skep_api::proto::LogsRequest;
 
 use crate::{
     clock,
-    runtime::{Container, LogOptions, Output, RuntimeError},
+    runtime::{Container, LogOptions, Output, RunState, RuntimeError},
     shared::Shared,
     spec::{ContainerLabels, label, node_labels},
 };
@@ -16,7 +16,7 @@ use crate::{
 /// Why a stream failed.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) struct Refusal {
-    /// `NotFound`, `BadRequest` or `Internal`.
+    /// `NotFound`, `BadRequest`, `ConnectionRefused` or `Internal`.
     pub(crate) reason: &'static str,
     /// The message, for people.
     pub(crate) message: String,
@@ -32,10 +32,10 @@ impl Refusal {
 
     /// Converts an engine error.
     pub(crate) fn engine(error: &RuntimeError) -> Self {
-        let reason = if matches!(error, RuntimeError::NotFound(_)) {
-            "NotFound"
-        } else {
-            "Internal"
+        let reason = match error {
+            RuntimeError::NotFound(_) => "NotFound",
+            RuntimeError::Invalid(_) => "BadRequest",
+            _ => "Internal",
         };
         Self::new(reason, error.to_string())
     }
@@ -68,12 +68,34 @@ pub(crate) async fn log(
     Ok(text.boxed())
 }
 
-/// The runs of a container, newest first. An empty name selects the pod's only container.
-pub(crate) async fn runs(shared: &Shared, pod_uid: &str, container: &str) -> Result<Vec<Container>, Refusal> {
+/// All containers of a pod in the engine, including its holder.
+pub(crate) async fn containers(shared: &Shared, pod_uid: &str) -> Result<Vec<Container>, Refusal> {
     let mut labels = node_labels(shared.cluster(), &shared.config.node_name);
     labels.insert(label::POD_UID.to_owned(), pod_uid.to_owned());
     let all = shared.runtime.containers(&labels).await;
-    let all = all.map_err(|error| Refusal::engine(&error))?;
+    all.map_err(|error| Refusal::engine(&error))
+}
+
+/// The current run of a container, which has to be running.
+pub(crate) async fn running(
+    shared: &Shared,
+    pod_uid: &str,
+    pod: &str,
+    container: &str,
+) -> Result<Container, Refusal> {
+    let mut runs = runs(shared, pod_uid, container).await?.into_iter();
+    runs.find(|run| matches!(run.state, RunState::Running { .. }))
+        .ok_or_else(|| {
+            Refusal::new(
+                "BadRequest",
+                format!("container {container:?} in pod {pod:?} is not running"),
+            )
+        })
+}
+
+/// The runs of a container, newest first. An empty name selects the pod's only container.
+pub(crate) async fn runs(shared: &Shared, pod_uid: &str, container: &str) -> Result<Vec<Container>, Refusal> {
+    let all = containers(shared, pod_uid).await?;
     let mut runs: Vec<(u32, String, Container)> = all
         .into_iter()
         .filter_map(|found| {

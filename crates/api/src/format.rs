@@ -61,7 +61,16 @@ const SINCE: &[(u32, &[&str])] = &[
             "PodSpec.subdomain",
         ],
     ),
-    (4, &[]),
+    (
+        4,
+        &[
+            "Container.targetContainerName",
+            "PodSpec.ephemeralContainers",
+            "PodSpec.readinessGates",
+            "PodStatus.ephemeralContainerStatuses",
+            "VolumeMount.subPathExpr",
+        ],
+    ),
 ];
 
 /// A part of a document that needs a newer format.

@@ -207,7 +207,7 @@ fn unknown_fields_are_all_named_with_what_was_meant() {
 fn unimplemented_fields_are_refused_or_dropped_with_a_warning() {
     let document = with(
         pod(),
-        &json!({ "spec": { "ephemeralContainers": [{}], "readinessGates": [{}],
+        &json!({ "spec": { "resourceClaims": [{}], "workloadRef": [{}],
             "containers": [{ "lifecycle": { "stopSignal": "SIGINT" }, "resizePolicy": [{}] }] } }),
     );
     refused(
@@ -215,15 +215,15 @@ fn unimplemented_fields_are_refused_or_dropped_with_a_warning() {
         &expect![[r#"
             NotImplemented spec.containers[0].lifecycle.stopSignal: is not implemented by skep
             NotImplemented spec.containers[0].resizePolicy: is not implemented by skep
-            NotImplemented spec.ephemeralContainers: is not implemented by skep
-            NotImplemented spec.readinessGates: is not implemented by skep
+            NotImplemented spec.resourceClaims: is not implemented by skep
+            NotImplemented spec.workloadRef: is not implemented by skep
         "#]],
     );
     expect![[r#"
         warning spec.containers[0].lifecycle.stopSignal: is not implemented by skep and is dropped
         warning spec.containers[0].resizePolicy: is not implemented by skep and is dropped
-        warning spec.ephemeralContainers: is not implemented by skep and is dropped
-        warning spec.readinessGates: is not implemented by skep and is dropped
+        warning spec.resourceClaims: is not implemented by skep and is dropped
+        warning spec.workloadRef: is not implemented by skep and is dropped
     "#]]
     .assert_eq(&lines(document, Validation::Warn));
 }
@@ -917,4 +917,18 @@ fn only_init_containers_may_be_sidecars_and_those_may_be_probed() {
             NotSupported spec.initContainers[0].restartPolicy: `Never` is not supported: write one of `Always`
         "#]],
     );
+}
+
+#[test]
+fn ephemeral_containers_gates_and_sub_path_expressions_are_validated() {
+    let mount = json!({ "name": "data", "mountPath": "/data", "subPath": "a", "subPathExpr": "../$(POD)" });
+    let spec = json!({
+        "volumes": [{ "name": "data", "emptyDir": {} }],
+        "containers": [{ "name": "main", "targetContainerName": "main", "volumeMounts": [mount] }],
+        "ephemeralContainers": [
+            { "name": "main", "image": "tools:1" },
+            { "name": "debug", "image": "tools:1", "targetContainerName": "debug", "ports": [{ "containerPort": 80 }] }],
+        "readinessGates": [{ "conditionType": "Ready" }, {}],
+    });
+    refused(with(pod(), &json!({ "spec": spec })), &expect![[""]]);
 }

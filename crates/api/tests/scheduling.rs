@@ -213,7 +213,7 @@ fn resources_of_the_pod_as_a_whole_hold_those_of_its_containers() {
 }
 
 #[test]
-fn limit_of_the_pod_as_a_whole_is_one_that_its_containers_keep() {
+fn limit_of_the_pod_as_a_whole_needs_no_limits_of_its_containers() {
     let two = |first: &Value, second: &Value| {
         json!({
             "containers": [{ "name": "a", "image": "a:1", "resources": { "limits": first } },
@@ -221,10 +221,7 @@ fn limit_of_the_pod_as_a_whole_is_one_that_its_containers_keep() {
             "resources": { "limits": { "cpu": "1" } },
         })
     };
-    expect![[r#"
-        NotImplemented spec.resources.limits[cpu]: is held by skep container by container: give each of them a limit, 1 together at most
-    "#]]
-    .assert_eq(&refused(&two(&json!({ "cpu": "500m" }), &json!({}))));
+    accepted(&two(&json!({ "cpu": "500m" }), &json!({})));
     accepted(&two(&json!({ "cpu": "500m" }), &json!({ "cpu": "500m" })));
 }
 

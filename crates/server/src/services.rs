@@ -129,7 +129,7 @@ impl Cluster for ClusterService {
     }
 
     async fn exec(&self, request: Request<Streaming<ExecInput>>) -> Answer<Self::ExecStream> {
-        streams::exec(&self.0, request.into_inner())
+        streams::exec(&self.0, Box::pin(request.into_inner()))
             .await
             .map(Response::new)
     }

@@ -118,6 +118,7 @@ impl SimAgent {
             version: env!("CARGO_PKG_VERSION").to_owned(),
             node: Some(self.node()),
             network: false,
+            format: skep_api::format::NEWEST,
         };
         self.send(&up, Up::Hello(hello)).await?;
         let mut down = client

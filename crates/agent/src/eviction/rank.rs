@@ -12,6 +12,8 @@ pub(super) struct PodUse {
     /// Namespace and name.
     pub(super) key: String,
     pub(super) priority: i32,
+    /// Bytes requested for the pod as a whole.
+    pub(super) memory_request: u64,
     pub(super) containers: Vec<ContainerUse>,
     /// Bytes in volumes that are deleted with the pod.
     pub(super) volume_bytes: u64,
@@ -34,7 +36,10 @@ impl PodUse {
     fn of(&self, signal: Signal) -> (u64, u64) {
         let sum = |part: fn(&ContainerUse) -> u64| self.containers.iter().map(part).sum::<u64>();
         match signal {
-            Signal::MemoryAvailable => (sum(|c| c.memory_bytes), sum(|c| c.memory_request)),
+            Signal::MemoryAvailable => (
+                sum(|c| c.memory_bytes),
+                sum(|c| c.memory_request).max(self.memory_request),
+            ),
             Signal::PidAvailable => (sum(|c| c.pids), 0),
             _ => (sum(|c| c.disk_bytes) + self.volume_bytes, sum(|c| c.disk_request)),
         }

@@ -71,6 +71,7 @@ pub(super) async fn of_pod(
         uid: pod.metadata.uid.clone(),
         key: pod.metadata.key().to_string(),
         priority: pod.spec.priority.unwrap_or_default(),
+        memory_request: request(&pod.spec.resources, "memory"),
         ..PodUse::default()
     };
     for (labels, container) in containers {

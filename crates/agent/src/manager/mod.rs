@@ -169,10 +169,8 @@ impl Manager {
 
     fn note_images(&self) {
         let containers = |pod: &Pod| {
-            let spec = &pod.spec;
-            spec.init_containers
-                .iter()
-                .chain(&spec.containers)
+            pod.spec
+                .containers_with_ephemeral()
                 .map(|c| c.image.clone())
                 .collect::<Vec<_>>()
         };

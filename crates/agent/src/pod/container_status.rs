@@ -6,7 +6,7 @@ use skep_api::{
 };
 
 use super::{
-    Desired, Failure, Observed, Role, Run, Work, backoff,
+    Desired, Failure, Observed, Role, Run, Work, backoff, ephemeral,
     goal::Goal,
     next::{Next, next},
     plan::Plan,
@@ -47,7 +47,7 @@ fn of_runs(
     now: Time,
     plan: &mut Plan<'_>,
 ) -> ContainerStatus {
-    let known = known(observed, &container.name, role);
+    let known = observed.status.container(&container.name);
     let Some(run) = observed.latest_started(&container.name) else {
         return without_run(desired, observed, container, role, goal, now, known, plan);
     };
@@ -64,7 +64,7 @@ fn of_runs(
         ready: if role.lasts() {
             up.ready
         } else {
-            state.terminated.as_ref().is_some_and(|t| t.exit_code == 0)
+            role.is_init() && state.terminated.as_ref().is_some_and(|t| t.exit_code == 0)
         },
         started: Some(up.started),
         state,
@@ -85,7 +85,7 @@ pub(super) fn has_started(observed: &Observed, container: &Container) -> bool {
     let Some(run) = observed.latest(&container.name).filter(|run| run.is_running()) else {
         return false;
     };
-    let known = known(observed, &container.name, Role::Sidecar);
+    let known = observed.status.container(&container.name);
     !start::hook_is_pending(observed, container, run) && is_up(observed, container, run, known, true).started
 }
 
@@ -179,6 +179,9 @@ fn without_run(
     known: Option<&ContainerStatus>,
     plan: &mut Plan<'_>,
 ) -> ContainerStatus {
+    if let Some(status) = known.filter(|status| role == Role::Ephemeral && !status.container_id.is_empty()) {
+        return ephemeral::removed(status);
+    }
     let lasts = known.filter(|status| match goal {
         // The run of an init container may be removed once the others have started; it succeeded then.
         Goal::Run => status.state.terminated.is_some() && !role.lasts() && !is_due(desired, observed, now),
@@ -228,16 +231,6 @@ fn lasting(known: Option<&ContainerStatus>, run: &Run) -> ContainerState {
     }
 }
 
-fn known<'a>(observed: &'a Observed, name: &str, role: Role) -> Option<&'a ContainerStatus> {
-    let status = &observed.status;
-    let statuses = if role.is_init() {
-        &status.init_container_statuses
-    } else {
-        &status.container_statuses
-    };
-    statuses.iter().find(|status| status.name == name)
-}
-
 fn previous<'a>(observed: &'a Observed, container: &Container) -> Option<&'a Run> {
     let mut runs = observed.started(&container.name).rev();
     runs.nth(1).filter(|run| run.is_over())
@@ -253,6 +246,11 @@ fn why_waiting(
 ) -> ContainerStateWaiting {
     if let Some(why) = blocked(observed, container, now, plan) {
         return why;
+    }
+    if role == Role::Ephemeral
+        && let Err(why) = ephemeral::namespaces(desired, observed, container)
+    {
+        return reason("ContainerCreating", &why);
     }
     if role == Role::Main && start::unfinished_init(desired, observed, now).is_some() {
         return reason("PodInitializing", "");

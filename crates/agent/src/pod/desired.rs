@@ -15,17 +15,19 @@ pub(crate) enum Role {
     Sidecar,
     /// A regular container.
     Main,
+    /// Added to the running pod; runs once, and has no effect on the phase or on readiness.
+    Ephemeral,
 }
 
 impl Role {
     /// True for entries of `initContainers`.
     pub(crate) fn is_init(self) -> bool {
-        self != Self::Main
+        matches!(self, Self::Init | Self::Sidecar)
     }
 
-    /// False for init containers that run to completion.
+    /// False for containers that run to completion.
     pub(crate) fn lasts(self) -> bool {
-        self != Self::Init
+        matches!(self, Self::Sidecar | Self::Main)
     }
 }
 
@@ -59,8 +61,10 @@ impl Desired {
     /// Init containers, then the others, with their roles.
     pub(crate) fn containers(&self) -> impl Iterator<Item = (&Container, Role)> {
         let mains = self.pod.spec.containers.iter();
+        let ephemeral = self.pod.spec.ephemeral_containers.iter();
         self.init_containers()
             .chain(mains.map(|container| (container, Role::Main)))
+            .chain(ephemeral.map(|container| (container, Role::Ephemeral)))
     }
 
     /// Init containers with their roles.

@@ -5,7 +5,7 @@ use std::time::Duration;
 use skep_api::Time;
 
 use super::{
-    Action, Address, Desired, Observed, Role, Run, VolumeState, Work,
+    Action, Address, Desired, Observed, Role, Run, VolumeState, Work, ephemeral,
     next::{Next, next},
     plan::Plan,
 };
@@ -107,7 +107,8 @@ fn stop_all(desired: &Desired, observed: &Observed, now: Time, plan: &mut Plan<'
     {
         for run in runs.iter().filter(|run| run.is_running()) {
             running = true;
-            end_one(observed, now, name, run, ending, plan);
+            let grace = ephemeral::grace(desired, name, ending.grace);
+            end_one(observed, now, name, run, Ending { grace, ..ending }, plan);
         }
     }
     running || stop_last_sidecar(desired, observed, now, ending, plan)

@@ -249,6 +249,7 @@ impl Story {
         let mut run = Run {
             id,
             sandbox: sandbox(&self.desired, &self.observed).to_owned(),
+            joined: self.observed.holder.is_some(),
             attempt,
             crashes,
             hash,
@@ -287,6 +288,7 @@ impl Story {
             .init_container_statuses
             .iter()
             .chain(&status.container_statuses)
+            .chain(&status.ephemeral_container_statuses)
         {
             write!(self.text, "; {}", show_container(container)).unwrap();
         }

@@ -6,6 +6,7 @@ mod conditions;
 mod container_status;
 mod desired;
 mod end;
+mod ephemeral;
 mod goal;
 mod next;
 mod notes;
@@ -22,6 +23,8 @@ mod convergence_tests;
 #[cfg(test)]
 mod end_tests;
 #[cfg(test)]
+mod ephemeral_tests;
+#[cfg(test)]
 mod fixture;
 #[cfg(test)]
 mod sidecar_tests;
@@ -30,6 +33,7 @@ mod step_tests;
 
 pub(crate) use action::{Action, Note, Work};
 pub(crate) use desired::{Desired, Role};
+pub(crate) use ephemeral::{Namespaces, namespaces};
 pub(crate) use notes::notes;
 pub(crate) use observed::{Address, Evicted, Failure, Hook, Image, Observed, Probed, VolumeState};
 pub(crate) use run::{CRASHES_LABEL, HOLDER, Run, SANDBOX_LABEL};

@@ -44,9 +44,9 @@ pub(super) fn next<'a>(
     now: Time,
 ) -> Next<'a> {
     let Some(run) = observed.latest(&container.name) else {
-        return Next::Start {
-            attempt: next_attempt(observed, container, role),
-            crashes: 0,
+        return match next_attempt(observed, container) {
+            1.. if role == Role::Ephemeral => Next::Over { well: false },
+            attempt => Next::Start { attempt, crashes: 0 },
         };
     };
     let RunState::Exited {
@@ -65,7 +65,7 @@ pub(super) fn next<'a>(
         };
     };
     let well = *code == 0 && started.is_some();
-    let attempt = next_attempt(observed, container, role).max(run.attempt + 1);
+    let attempt = next_attempt(observed, container).max(run.attempt + 1);
     if role == Role::Init && !is_present(desired, observed, run) {
         return Next::Start { attempt, crashes: 0 };
     }
@@ -96,23 +96,19 @@ pub(super) fn is_changed(desired: &Desired, run: &Run, container: &Container) ->
 }
 
 /// The attempt number after the last reported run, which the engine may no longer have.
-fn next_attempt(observed: &Observed, container: &Container, role: Role) -> u32 {
-    let status = &observed.status;
-    let statuses = if role.is_init() {
-        &status.init_container_statuses
-    } else {
-        &status.container_statuses
-    };
-    let known = statuses
-        .iter()
-        .find(|status| status.name == container.name && !status.container_id.is_empty());
+fn next_attempt(observed: &Observed, container: &Container) -> u32 {
+    let known = observed
+        .status
+        .container(&container.name)
+        .filter(|status| !status.container_id.is_empty());
     known.map_or(0, |status| u32::try_from(status.restart_count).unwrap_or(0) + 1)
 }
 
-/// Sidecars are restarted under every policy.
+/// Sidecars are restarted under every policy, ephemeral containers under none.
 fn is_restarted(policy: RestartPolicy, role: Role, well: bool) -> bool {
     match policy {
         _ if role == Role::Sidecar => true,
+        _ if role == Role::Ephemeral => false,
         RestartPolicy::Always => !(role == Role::Init && well),
         RestartPolicy::OnFailure => !well,
         RestartPolicy::Never => false,

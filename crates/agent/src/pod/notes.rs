@@ -14,6 +14,7 @@ pub(crate) fn notes(before: &PodStatus, after: &PodStatus) -> Vec<Note> {
             .init_container_statuses
             .iter()
             .chain(&status.container_statuses)
+            .chain(&status.ephemeral_container_statuses)
             .cloned()
             .collect()
     };

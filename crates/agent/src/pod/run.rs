@@ -3,7 +3,7 @@
 use skep_api::Time;
 
 use crate::{
-    runtime::{Container, ContainerId, RunState},
+    runtime::{Container, ContainerId, ContainerNetwork, RunState},
     spec::{ContainerKind, ContainerLabels},
 };
 
@@ -26,6 +26,8 @@ pub(crate) struct Run {
     pub(crate) crashes: u32,
     /// The sandbox in which it was started; empty if unknown.
     pub(crate) sandbox: String,
+    /// True if it is in another container's network namespace, or the node's.
+    pub(crate) joined: bool,
     /// Hash of the container's definition.
     pub(crate) hash: String,
     /// Name of its image.
@@ -49,6 +51,7 @@ impl Run {
                 .and_then(|text| text.parse().ok())
                 .unwrap_or(0),
             sandbox: container.labels.get(SANDBOX_LABEL).cloned().unwrap_or_default(),
+            joined: container.network == ContainerNetwork::Shared,
             hash: labels.spec_hash.clone(),
             image: container.image.clone(),
             image_id: container.image_id.clone(),

@@ -5,6 +5,7 @@ use skep_api::{Container, Time};
 use super::{
     Action, Address, Desired, Hook, Observed, Role, Run, VolumeState, container_status, end,
     end::Ending,
+    ephemeral,
     next::{Next, is_changed, next},
     plan::Plan,
     sandbox::is_present,
@@ -36,6 +37,11 @@ pub(super) fn plan(desired: &Desired, observed: &Observed, now: Time, plan: &mut
             volumes && address && devices && holder,
             plan,
         );
+    }
+    for container in &desired.pod.spec.ephemeral_containers {
+        let next = next(desired, observed, container, Role::Ephemeral, now);
+        let placed = volumes && holder && ephemeral::namespaces(desired, observed, container).is_ok();
+        advance(observed, container, &next, placed, plan);
     }
     remove_old_runs(observed, plan);
 }
@@ -129,7 +135,8 @@ fn plan_holder(
     address: bool,
     plan: &mut Plan<'_>,
 ) -> bool {
-    if !needs_holder(&desired.pod) || owns_its_namespaces(desired, observed) {
+    let wanted = needs_holder(&desired.pod) || ephemeral::wants_holder(desired, observed);
+    if !wanted || owns_its_namespaces(desired, observed) {
         return true;
     }
     if observed.holder.as_ref().is_some_and(Run::is_running) {
@@ -141,12 +148,12 @@ fn plan_holder(
         .filter(|(_, run)| is_lost && run.is_running())
         .collect();
     if !stranded.is_empty() {
-        let ending = Ending {
-            grace: desired.grace(),
-            pre_stop: true,
-        };
         let mut any = false;
         for (name, run) in stranded {
+            let ending = Ending {
+                grace: ephemeral::grace(desired, name, desired.grace()),
+                pre_stop: true,
+            };
             any |= end::stop(observed, now, name, run, ending, plan);
         }
         if any {

@@ -3,7 +3,7 @@
 use skep_api::{ContainerStatus, PodIp, PodPhase, PodStatus, RestartPolicy, Time};
 
 use super::{
-    Address, Desired, Observed, conditions,
+    Address, Desired, Observed, Role, conditions,
     container_status::container_status,
     goal::{Cause, DEADLINE_EXCEEDED, EVICTED, Goal, REFUSED},
     plan::Plan,
@@ -18,13 +18,13 @@ pub(super) fn status(
     now: Time,
     plan: &mut Plan<'_>,
 ) -> PodStatus {
-    let (mut inits, mut apps) = (Vec::new(), Vec::new());
+    let (mut inits, mut apps, mut ephemeral) = (Vec::new(), Vec::new(), Vec::new());
     for (container, role) in desired.containers() {
         let status = container_status(desired, observed, container, role, goal, now, plan);
-        if role.is_init() {
-            inits.push(status);
-        } else {
-            apps.push(status);
+        match role {
+            Role::Init | Role::Sidecar => inits.push(status),
+            Role::Main => apps.push(status),
+            Role::Ephemeral => ephemeral.push(status),
         }
     }
     let (sidecars, runs_to_end) = split(desired, &inits);
@@ -42,6 +42,7 @@ pub(super) fn status(
         start_time: observed.status.start_time.or(Some(now.whole_secs())),
         init_container_statuses: inits,
         container_statuses: apps,
+        ephemeral_container_statuses: ephemeral,
         qos_class: Some(qos_class(&desired.pod)),
         ..PodStatus::default()
     }

@@ -243,7 +243,12 @@ async fn end(engine: &dyn Runtime, container: &Container) -> Result<(), RuntimeE
         let grace = Duration::from_secs(u64::try_from(seconds).unwrap_or(0));
         engine.stop(&container.id, grace).await?;
     }
-    engine.remove(&container.id).await
+    engine.remove(&container.id).await?;
+    // A pod with a cgroup has a holder, which is removed last.
+    match ContainerLabels::parse(&container.labels).filter(|_| is_holder(container)) {
+        Some(labels) => engine.remove_cgroup(&labels.pod_uid).await,
+        None => Ok(()),
+    }
 }
 
 fn is_running(container: &Container) -> bool {

@@ -65,6 +65,8 @@ pub struct ContainerSpec {
     pub cpu_limit_millis: i64,
     /// Memory limit in bytes; 0: none.
     pub memory_limit_bytes: i64,
+    /// From [`super::Runtime::ensure_cgroup`]; empty: the engine's default.
+    pub cgroup_parent: String,
     /// OOM score adjustment, -1000 to 1000: higher ones are killed first.
     pub oom_score_adj: i64,
     /// Grace period when the engine itself is stopped, in seconds; `None`: the engine's default.
@@ -77,6 +79,17 @@ pub struct ContainerSpec {
     pub tty: bool,
     /// Size limit of its log, which is kept in two files.
     pub log_bytes_max: u64,
+}
+
+/// Weight and limits for all containers of a pod together.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct CgroupSpec {
+    /// Relative weight, 1024 for each CPU.
+    pub cpu_shares: i64,
+    /// CPU limit in thousandths; 0: none.
+    pub cpu_limit_millis: i64,
+    /// Memory limit in bytes; 0: none.
+    pub memory_limit_bytes: i64,
 }
 
 /// The network of a container.

@@ -13,11 +13,11 @@ use async_trait::async_trait;
 use futures::stream::BoxStream;
 
 pub use container::{Container, ContainerEvent, ContainerEventKind, ContainerNetwork, RunState};
-pub use container_spec::{ContainerSpec, Mount, NetworkMode, PortMapping};
+pub use container_spec::{CgroupSpec, ContainerSpec, Mount, NetworkMode, PortMapping};
 pub use docker::{Docker, HOLDER_COMMAND, HOLDER_IMAGE};
 pub use engine::{Credentials, EngineInfo, FoundNetwork, ImageInfo, Network, Usage};
 pub use error::RuntimeError;
-pub use stream::{Exec, ExecInput, ExecSpec, LogOptions, Output};
+pub use stream::{AttachSpec, Exec, ExecInput, ExecSpec, LogOptions, Output};
 
 /// The engine's id of a container.
 pub type ContainerId = String;
@@ -100,4 +100,23 @@ pub trait Runtime: Send + Sync + 'static {
 
     /// Runs a command in a container.
     async fn exec(&self, id: &str, spec: &ExecSpec) -> Result<Exec, RuntimeError>;
+
+    /// Attaches to a container's main process. The exit code is the container's, or 0 after detaching.
+    async fn attach(&self, _id: &str, _spec: AttachSpec) -> Result<Exec, RuntimeError> {
+        Err(RuntimeError::Invalid(
+            "this engine cannot attach to containers".to_owned(),
+        ))
+    }
+
+    /// Creates the cgroup of a pod; returns the parent for its containers.
+    async fn ensure_cgroup(&self, _pod_uid: &str, _spec: CgroupSpec) -> Result<String, RuntimeError> {
+        Err(RuntimeError::Invalid(
+            "this engine has no cgroups for pods".to_owned(),
+        ))
+    }
+
+    /// Removes the cgroup of a pod without containers. Succeeds if it does not exist.
+    async fn remove_cgroup(&self, _pod_uid: &str) -> Result<(), RuntimeError> {
+        Ok(())
+    }
 }

@@ -44,6 +44,15 @@ pub struct ExecSpec {
     pub ends_with_caller: bool,
 }
 
+/// How to attach to a container's main process.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct AttachSpec {
+    /// Connect standard input.
+    pub stdin: bool,
+    /// Begin with the container's log; the container may have exited then.
+    pub replay: bool,
+}
+
 /// A running command. Dropping it closes its streams.
 pub struct Exec {
     /// Input; dropping the sender closes standard input.

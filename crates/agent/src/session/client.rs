@@ -169,6 +169,7 @@ impl Session {
             version: env!("CARGO_PKG_VERSION").to_owned(),
             node: Some(self.node.borrow_and_update().clone()),
             network: self.shared.connects_pods(),
+            format: skep_api::format::NEWEST,
         };
         AgentMessage {
             message: Some(Up::Hello(hello)),

@@ -23,6 +23,8 @@ const PONG_WITHIN: Duration = Duration::from_secs(5);
 
 /// A snapshot of a full node with large config maps is far from this.
 const MESSAGE_BYTES_MAX: usize = 64 << 20;
+/// Flow-control window: more than those of all tunnels together, so that pods that do not read cannot hold up assignments.
+const CONNECTION_WINDOW_BYTES: u32 = 1 << 30;
 
 /// The server's side of the node service.
 pub(super) type Client = NodeClient<InterceptedService<Channel, Bearer>>;
@@ -129,6 +131,7 @@ impl Dialer {
                 let server = membership.servers().current().ok_or(DialError::NoServer)?;
                 let endpoint = skep_trust::endpoint(&server).map_err(failed)?;
                 let endpoint = endpoint
+                    .initial_connection_window_size(CONNECTION_WINDOW_BYTES)
                     .http2_keep_alive_interval(PING_EVERY)
                     .keep_alive_timeout(PONG_WITHIN);
                 endpoint.connect_with_connector(connector.clone()).await
@@ -146,6 +149,7 @@ fn endpoint(uri: &str) -> Result<Endpoint, AgentError> {
         .map_err(|error| AgentError::Config(format!("server address `{uri}`: {error}")))?;
     Ok(endpoint
         .connect_timeout(CONNECT_TIMEOUT)
+        .initial_connection_window_size(CONNECTION_WINDOW_BYTES)
         .http2_keep_alive_interval(PING_EVERY)
         .keep_alive_timeout(PONG_WITHIN))
 }

@@ -4,9 +4,9 @@ use bytes::Bytes;
 use futures::StreamExt;
 use skep_api::proto::{ExecStart, TunnelDown, tunnel_down::Message as Down, tunnel_up::Message as Up};
 
-use super::tunnel::Tunnel;
+use super::tunnel::{Tunnel, send};
 use crate::{
-    runtime::{ExecInput, ExecSpec, Output, RunState},
+    runtime::{Exec, ExecInput, ExecSpec, Output},
     streams::{self, Refusal},
 };
 
@@ -14,17 +14,7 @@ pub(super) async fn serve(tunnel: &mut Tunnel, start: ExecStart) -> Result<(), R
     if start.command.is_empty() {
         return Err(Refusal::new("BadRequest", "name a command to run"));
     }
-    let runs = streams::runs(&tunnel.shared, &tunnel.pod_uid, &start.container).await?;
-    let running = runs
-        .iter()
-        .find(|run| matches!(run.state, RunState::Running { .. }));
-    let Some(run) = running else {
-        let message = format!(
-            "container {:?} in pod {:?} is not running",
-            start.container, start.pod
-        );
-        return Err(Refusal::new("BadRequest", message));
-    };
+    let run = streams::running(&tunnel.shared, &tunnel.pod_uid, &start.pod, &start.container).await?;
     let size = u16::try_from(start.columns)
         .ok()
         .zip(u16::try_from(start.rows).ok());
@@ -41,39 +31,44 @@ pub(super) async fn serve(tunnel: &mut Tunnel, start: ExecStart) -> Result<(), R
         .exec(&run.id, &spec)
         .await
         .map_err(|error| Refusal::engine(&error))?;
-    let (mut output, mut input) = (exec.output, Some(exec.input));
-    let mut listening = true;
-    loop {
-        tokio::select! {
-            chunk = output.next() => {
-                let Some(chunk) = chunk else { break };
-                let message = match chunk.map_err(|error| Refusal::engine(&error))? {
-                    Output::Stdout(bytes) => Up::Stdout(bytes.to_vec()),
-                    Output::Stderr(bytes) => Up::Stderr(bytes.to_vec()),
-                };
-                if !tunnel.send(message).await {
-                    return Ok(());
-                }
-            }
-            heard = tunnel.down.message(), if listening => match heard {
-                Ok(Some(message)) => feed(message, &mut input).await,
-                // The client has closed its half; the command may still have something to say.
-                Ok(None) => {
-                    listening = false;
-                    input = None;
-                }
-                Err(_) => return Ok(()),
-            },
+    transfer(tunnel, exec).await
+}
+
+/// Transfers input and output, neither waiting for the other, until the process exits or the client leaves.
+pub(super) async fn transfer(tunnel: &mut Tunnel, exec: Exec) -> Result<(), Refusal> {
+    let (
+        Tunnel { up, down, .. },
+        Exec {
+            input,
+            mut output,
+            exit_code,
+        },
+    ) = (tunnel, exec);
+    let inward = async {
+        let mut input = Some(input);
+        while let Ok(Some(message)) = down.message().await {
+            feed(message, &mut input).await;
         }
+    };
+    let outward = async {
+        while let Some(chunk) = output.next().await {
+            let message = match chunk.map_err(|error| Refusal::engine(&error))? {
+                Output::Stdout(bytes) => Up::Stdout(bytes.to_vec()),
+                Output::Stderr(bytes) => Up::Stderr(bytes.to_vec()),
+            };
+            send(up, message).await;
+        }
+        let code = exit_code
+            .await
+            .map_err(|_| Refusal::new("Internal", "the engine did not say how it ended"))?;
+        send(up, Up::ExitCode(code.map_err(|error| Refusal::engine(&error))?)).await;
+        Ok(())
+    };
+    tokio::select! {
+        result = outward => result,
+        () = inward => Ok(()),
+        () = up.closed() => Ok(()),
     }
-    let code = exec
-        .exit_code
-        .await
-        .map_err(|_| Refusal::new("Internal", "the engine did not say how it ended"))?;
-    tunnel
-        .send(Up::ExitCode(code.map_err(|error| Refusal::engine(&error))?))
-        .await;
-    Ok(())
 }
 
 async fn feed(message: TunnelDown, input: &mut Option<tokio::sync::mpsc::Sender<ExecInput>>) {

@@ -1,10 +1,13 @@
-//! The conversation with the server: reports up, assignments down, and streams of logs and commands that it asks for.
+//! The conversation with the server: reports up, assignments down, and the streams to pods that it asks for.
 
+mod attach;
 mod client;
 mod connect;
+mod copy;
 mod exec;
 mod logs;
 mod pace;
+mod port_forward;
 mod tunnel;
 
 pub(crate) use client::Session;

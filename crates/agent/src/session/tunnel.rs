@@ -1,6 +1,6 @@
-//! Streams of logs and commands: the server asks for one over the session, and the agent opens it.
+//! Streams to and from pods: the server asks for one over the session, and the agent opens it.
 
-use std::{sync::Arc, time::Duration};
+use std::sync::Arc;
 
 use skep_api::proto::{
     OpenTunnel, TunnelDown, TunnelError, TunnelUp, open_tunnel::Purpose, tunnel_up::Message as Up,
@@ -9,14 +9,11 @@ use tokio::{sync::mpsc, task::JoinSet};
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::Streaming;
 
-use super::{connect::Client, exec, logs};
+use super::{attach, connect::Client, copy, exec, logs, port_forward};
 use crate::{shared::Shared, streams::Refusal};
 
 /// Streams at the same time.
 const TUNNELS_MAX: usize = 256;
-
-/// How long the server may take to read the end of a stream.
-const CLOSE_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The streams that are open.
 pub(super) struct Tunnels {
@@ -86,6 +83,10 @@ async fn serve(
         )),
         Some(Purpose::Logs(request)) => logs::serve(&mut tunnel, &request).await,
         Some(Purpose::Exec(start)) => exec::serve(&mut tunnel, start).await,
+        Some(Purpose::Attach(start)) => attach::serve(&mut tunnel, &start).await,
+        Some(Purpose::PortForward(start)) => port_forward::serve(&mut tunnel, &start).await,
+        Some(Purpose::Copy(start)) => copy::serve(&mut tunnel, start).await,
+        // Servers recognize an older agent by this message.
         None => Err(Refusal::new("BadRequest", "the stream has no purpose")),
     };
     if let Err(Refusal { reason, message }) = served {
@@ -100,22 +101,22 @@ async fn serve(
     Ok(())
 }
 
+/// Sends a message while [`Tunnel::down`] is in use; false where the other end has gone.
+pub(super) async fn send(up: &mpsc::Sender<TunnelUp>, message: Up) -> bool {
+    let message = Some(message);
+    up.send(TunnelUp { message }).await.is_ok()
+}
+
 impl Tunnel {
     /// Sends a message; false where the other end has gone.
     pub(super) async fn send(&self, message: Up) -> bool {
-        self.up
-            .send(TunnelUp {
-                message: Some(message),
-            })
-            .await
-            .is_ok()
+        send(&self.up, message).await
     }
 
     /// Ends the stream once the server has taken in all of it; to drop it at once could cut off what is on its way.
     async fn close(self) {
         let Self { up, mut down, .. } = self;
         drop(up);
-        let drained = async { while let Ok(Some(_)) = down.message().await {} };
-        let _ = tokio::time::timeout(CLOSE_TIMEOUT, drained).await;
+        while let Ok(Some(_)) = down.message().await {}
     }
 }

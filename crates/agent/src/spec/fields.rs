@@ -45,18 +45,14 @@ pub(crate) fn pod_field(pod: &Pod, facts: &Facts, path: &str) -> Result<String, 
     })
 }
 
-/// The resource in units of the divisor, rounded up. A limit that is not stated is what the node has to give.
+/// The resource in units of the divisor, rounded up. A limit that is not stated is the pod's, or what the node has to give.
 pub(crate) fn resource_field(
     pod: &Pod,
     asking: Option<&Container>,
     facts: &Facts,
     selector: &ResourceFieldSelector,
 ) -> Result<String, FieldError> {
-    let named = || {
-        let all = pod.spec.containers.iter().chain(&pod.spec.init_containers);
-        all.clone()
-            .find(|container| container.name == selector.container_name)
-    };
+    let named = || pod.spec.container(&selector.container_name);
     let container = match asking {
         Some(container) if selector.container_name.is_empty() => container,
         _ => named().ok_or_else(|| FieldError::Container(selector.container_name.clone()))?,
@@ -71,6 +67,7 @@ pub(crate) fn resource_field(
         "limits" => resources
             .limits
             .get(resource)
+            .or_else(|| pod.spec.resources.limits.get(resource))
             .or_else(|| facts.allocatable.get(resource)),
         "requests" => resources
             .requests

@@ -72,7 +72,7 @@ pub struct Grant {
     pub label: String,
 }
 
-/// What a container is to its pod. Written as `init`, `app`, `holder`.
+/// What a container is to its pod. Written as `init`, `app`, `holder`, `ephemeral`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum ContainerKind {
     /// Runs to its end before the others start.
@@ -82,6 +82,8 @@ pub enum ContainerKind {
     App,
     /// Holds the namespaces that the others share.
     Holder,
+    /// Added to the running pod, for debugging.
+    Ephemeral,
 }
 
 impl ContainerKind {
@@ -91,12 +93,13 @@ impl ContainerKind {
             Self::Init => "init",
             Self::App => "app",
             Self::Holder => "holder",
+            Self::Ephemeral => "ephemeral",
         }
     }
 
     /// From a label.
     pub fn parse(text: &str) -> Option<Self> {
-        [Self::Init, Self::App, Self::Holder]
+        [Self::Init, Self::App, Self::Holder, Self::Ephemeral]
             .into_iter()
             .find(|kind| kind.as_str() == text)
     }
@@ -120,6 +123,9 @@ pub enum SpecError {
     /// The pod is not on the node's network, and has no address.
     #[error("the pod has no address yet")]
     NoAddress,
+    /// A `subPathExpr` cannot be expanded.
+    #[error("subPathExpr: the variable {0} is unset or empty: give it a value in the container's env")]
+    SubPathVariable(String),
     /// A Localhost seccomp profile was not read.
     #[error("cannot find the seccomp profile `{0}` in the node's seccomp folder")]
     NoSeccompProfile(String),

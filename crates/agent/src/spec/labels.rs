@@ -24,7 +24,7 @@ pub mod label {
     pub const GRACE_SECONDS: &str = "skep.io/termination-grace-seconds";
     /// The container's name within the pod; empty for a holder.
     pub const CONTAINER_NAME: &str = "skep.io/container-name";
-    /// `init`, `app` or `holder`.
+    /// `init`, `app`, `holder` or `ephemeral`.
     pub const CONTAINER_KIND: &str = "skep.io/container-kind";
     /// How often the container was started before.
     pub const ATTEMPT: &str = "skep.io/attempt";

@@ -18,6 +18,7 @@ mod pull;
 mod resources;
 mod security;
 mod sources;
+mod sub_path;
 mod unconnected;
 
 pub use container::container;
@@ -35,6 +36,8 @@ pub use security::localhost_profile;
 pub use sources::{Facts, Sources};
 
 pub(crate) use fields::{pod_field, resource_field};
+pub(crate) use resources::pod_cgroup;
+pub(crate) use sub_path::expand_sub_paths;
 
 #[cfg(test)]
 mod tests;

@@ -33,7 +33,7 @@ pub(super) fn apply(spec: &mut ContainerSpec, pod: &Pod, inputs: &Inputs<'_>) ->
 
 /// True for a container that joins the holder's namespaces.
 pub(super) fn joins(pod: &Pod, inputs: &Inputs<'_>) -> bool {
-    needs_holder(pod) && inputs.kind != ContainerKind::Holder
+    (needs_holder(pod) || inputs.holder.is_some()) && inputs.kind != ContainerKind::Holder
 }
 
 fn mode(pod: &Pod, inputs: &Inputs<'_>) -> Result<NetworkMode, SpecError> {

@@ -2,6 +2,8 @@
 
 use skep_api::{Container, Pod, QosClass, Quantity, ResourceRequirements};
 
+use crate::runtime::CgroupSpec;
+
 /// The least weight the kernel takes.
 const CPU_SHARES_MIN: i64 = 2;
 /// The least CPU the engine takes as a bound, in thousandths.
@@ -29,6 +31,23 @@ pub(super) fn effective(pod: &Pod, container: &Container) -> ResourceRequirement
         resources.limits.entry(name.clone()).or_insert(*limit);
     }
     resources
+}
+
+/// The cgroup in which several containers share the resources of their pod; an only container has them itself.
+pub(crate) fn pod_cgroup(pod: &Pod) -> Option<CgroupSpec> {
+    let spec = &pod.spec;
+    if spec.resources == ResourceRequirements::default() || spec.lasting_containers().count() < 2 {
+        return None;
+    }
+    let whole = ResourceRequirements {
+        requests: spec.requests(),
+        limits: spec.resources.limits.clone(),
+    };
+    Some(CgroupSpec {
+        cpu_shares: cpu_shares(&whole),
+        cpu_limit_millis: cpu_limit_millis(&whole),
+        memory_limit_bytes: memory_limit_bytes(&whole),
+    })
 }
 
 /// Who is killed first when the node's memory runs out, -1000 to 1000: the more memory a burstable container asks for,

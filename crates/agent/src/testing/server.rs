@@ -304,7 +304,7 @@ impl Door {
             Up::Events(reports) => told.events.extend(reports.events),
             Up::Heartbeat(_) => told.heartbeats += 1,
             Up::NetworkApplied(applied) => told.network_applied = applied.revision,
-            Up::IngressTraffic(_) => {}
+            Up::IngressTraffic(_) | Up::Volume(_) => {}
         });
     }
 }

@@ -5,6 +5,7 @@
 //! it.
 
 use std::{
+    ffi::OsStr,
     fs::{self, File},
     os::fd::{AsFd, AsRawFd, OwnedFd},
     path::{Component, Path, PathBuf},
@@ -12,9 +13,9 @@ use std::{
 
 use nix::{
     errno::Errno,
-    fcntl::{OFlag, OpenHow, ResolveFlag, open, openat2},
+    fcntl::{OFlag, OpenHow, ResolveFlag, open, openat, openat2},
     mount::{MsFlags, mount},
-    sys::stat::{Mode, SFlag, fstat, mkdirat},
+    sys::stat::{Mode, SFlag, fchmod, fstat, mkdirat},
 };
 use skep_api::{MountPropagation, VolumeMount};
 
@@ -65,7 +66,8 @@ fn find(root: &Path, wanted: &VolumeMount, create: bool) -> Result<OwnedFd, Volu
         let opened = match openat2(&root_fd, &path, how) {
             Err(Errno::ENOENT) if create => {
                 match mkdirat(found.as_fd(), name, Mode::from_bits_truncate(0o777)) {
-                    Ok(()) | Err(Errno::EEXIST) => {}
+                    Ok(()) => copy_mode(&found, name).map_err(failed)?,
+                    Err(Errno::EEXIST) => {}
                     Err(error) => return Err(failed(error)),
                 }
                 openat2(&root_fd, &path, how)
@@ -83,6 +85,13 @@ fn find(root: &Path, wanted: &VolumeMount, create: bool) -> Result<OwnedFd, Volu
         };
     }
     Ok(found)
+}
+
+/// Gives a new folder its parent's mode, whatever the umask: who may write to the volume may write to the subPath.
+fn copy_mode(parent: &OwnedFd, name: &OsStr) -> nix::Result<()> {
+    let flags = OFlag::O_DIRECTORY | OFlag::O_NOFOLLOW | OFlag::O_CLOEXEC;
+    let folder = openat(parent, name, flags, Mode::empty())?;
+    fchmod(folder, Mode::from_bits_truncate(fstat(parent)?.st_mode))
 }
 
 /// Removes the bind mount of the previous run.

@@ -12,7 +12,7 @@ use super::{
 use crate::{
     blocking::blocking,
     check::{self, No, Target},
-    pod::{Action, Desired, HOLDER, Hook, Note, VolumeState},
+    pod::{Action, Desired, HOLDER, Hook, Namespaces, Note, VolumeState},
     runtime::{ImageInfo, RuntimeError},
     shared::Shared,
 };
@@ -25,6 +25,8 @@ pub(super) struct Job {
     pub(super) address: Option<Ipv4Addr>,
     /// The engine's id of the pod's holder.
     pub(super) holder: Option<String>,
+    /// For the start of an ephemeral container: the namespaces that it joins.
+    pub(super) joins: Option<Namespaces>,
     /// The sandbox of containers that are started now.
     pub(super) sandbox: String,
     /// Images that are there, by container.
@@ -134,6 +136,10 @@ impl Job {
             .await
             .map_err(|problem| (Vec::new(), problem))?;
         let (shared, uid) = (Arc::clone(&self.shared), self.desired.pod.metadata.uid.clone());
+        // An empty cgroup is no reason to keep the pod.
+        if let Err(error) = shared.runtime.remove_cgroup(&uid).await {
+            tracing::warn!(pod = %self.desired.pod.metadata.key(), %error, "a cgroup is left behind");
+        }
         match blocking(move || shared.volumes.tear_down(&uid)).await {
             Ok(()) => Ok(vec![Seen::Volumes(VolumeState::Absent)]),
             Err(error) => Err((Vec::new(), Problem::new("FailedUnMount", error.to_string()))),

@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeSet, sync::Arc};
 
-use skep_api::Time;
+use skep_api::{PodPhase, Time};
 
 use super::{
     examine,
@@ -82,16 +82,13 @@ impl Worker {
     /// Looks whether the pod's emptyDir volumes and containers hold more than they may.
     pub(super) fn weigh(&mut self) {
         let pod = Arc::clone(&self.desired.pod);
-        let has_limit = |volume: &skep_api::Volume| {
-            volume
-                .empty_dir
-                .as_ref()
-                .is_some_and(|empty_dir| empty_dir.size_limit.is_some())
-        };
-        let (volumes, containers) = (pod.spec.volumes.iter().any(has_limit), storage::has_limit(&pod));
-        if self.observed.evicted.is_some() || !(volumes || containers) {
+        let has_ended = matches!(self.observed.status.phase, PodPhase::Succeeded | PodPhase::Failed);
+        if has_ended || self.observed.evicted.is_some() || !storage::is_limited(&pod) {
             return;
         }
+        let Ok(weighing) = Arc::clone(&self.weighing).try_lock_owned() else {
+            return;
+        };
         let running = self.observed.runs.iter().flat_map(|(name, runs)| {
             let running = runs.iter().filter(|run| run.is_running());
             running.map(|run| (name.clone(), run.id.clone()))
@@ -99,11 +96,12 @@ impl Worker {
         let running: Vec<_> = running.collect();
         let shared = Arc::clone(&self.shared);
         self.tasks.spawn(async move {
+            let _weighing = weighing;
             let (owned, measured) = (Arc::clone(&shared), Arc::clone(&pod));
             let mut exceeded = blocking(move || owned.volumes.exceeded(&measured))
                 .await
                 .map_err(|error| error.to_string());
-            if containers && matches!(exceeded, Ok(None)) {
+            if storage::has_limit(&pod) && matches!(exceeded, Ok(None)) {
                 let found = storage::exceeded(&shared, &pod, &running).await;
                 exceeded = found.map_err(|error| error.to_string());
             }

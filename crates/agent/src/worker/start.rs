@@ -38,6 +38,7 @@ pub(super) async fn container(job: &Job, name: &str, attempt: u32, crashes: u32)
         attempt,
         crashes,
         sandbox: job.sandbox.clone(),
+        joined: matches!(spec.network, NetworkMode::Host | NetworkMode::Container(_)),
         hash: hash(&spec),
         image: spec.image.clone(),
         ..Run::default()
@@ -109,6 +110,15 @@ async fn create_and_start(job: &Job, name: &str, mut spec: ContainerSpec, mut ru
     let _permit = job.shared.starts.acquire().await;
     if job.shared.oom_score_refused.load(Ordering::Relaxed) {
         spec.oom_score_adj = spec.oom_score_adj.max(0);
+    }
+    if let Some(cgroup) = spec::pod_cgroup(&job.desired.pod) {
+        let parent = job
+            .shared
+            .runtime
+            .ensure_cgroup(&job.desired.pod.metadata.uid, cgroup)
+            .await;
+        spec.cgroup_parent =
+            parent.map_err(|error| (Vec::new(), Problem::engine("CreateContainerError", &error)))?;
     }
     let connects = spec.network == NetworkMode::None;
     run.id = create(job, name, &spec).await?;
@@ -260,11 +270,14 @@ async fn build(job: &Job, name: &str, attempt: u32, crashes: u32) -> Result<Cont
     }
     let grant = job.shared.devices.grant(&pod.metadata.uid, name);
     let vars = with_devices(env.vars, &grant.env);
-    let mounts = mounts(job, container.clone(), attempt).await?;
+    let expanded = spec::expand_sub_paths(container, &vars).map_err(|error| error.to_string())?;
+    let mounts = mounts(job, expanded, attempt).await?;
     let seccomp = seccomp_profile(job, container).await?;
     let is_init = pod.spec.init_containers.iter().any(|init| init.name == name);
     let kind = if is_init {
         ContainerKind::Init
+    } else if job.joins.is_some() {
+        ContainerKind::Ephemeral
     } else {
         ContainerKind::App
     };
@@ -282,9 +295,22 @@ async fn build(job: &Job, name: &str, attempt: u32, crashes: u32) -> Result<Cont
     );
     let inputs = Inputs { grant, ..inputs };
     let mut spec = spec::container(pod, container, &inputs).map_err(|error| error.to_string())?;
+    join_target(job, &mut spec);
     spec.labels.insert(CRASHES_LABEL.to_owned(), crashes.to_string());
     spec.labels.insert(SANDBOX_LABEL.to_owned(), job.sandbox.clone());
     Ok(spec)
+}
+
+/// Adjusts the PID and IPC namespaces of an ephemeral container.
+fn join_target(job: &Job, spec: &mut ContainerSpec) {
+    let Some(joins) = &job.joins else { return };
+    if let Some(target) = joins.pid.as_ref().filter(|_| spec.pid_mode.is_empty()) {
+        spec.pid_mode = format!("container:{target}");
+    }
+    // Only a holder's IPC namespace is shareable.
+    if job.holder.is_none() && !job.desired.pod.spec.host_ipc {
+        spec.ipc_mode.clear();
+    }
 }
 
 /// What the pod says itself wins.
@@ -359,7 +385,11 @@ fn inputs<'a>(
         mounts,
         network: &place.bridge,
         address: job.address,
-        holder: job.holder.as_deref(),
+        holder: job
+            .joins
+            .as_ref()
+            .map_or(&job.holder, |joins| &joins.network)
+            .as_deref(),
         seccomp_profile,
         dns: &job.shared.machine.dns,
         own: place.own.as_ref().map(|(dns, domain)| OwnNetwork {

@@ -1,6 +1,6 @@
 //! Whether a pod's containers hold more of the node's disk than they may (`limits.ephemeral-storage`).
 
-use std::sync::Arc;
+use std::{sync::Arc, time::Duration};
 
 use skep_api::{Container, Pod, Quantity};
 
@@ -12,7 +12,20 @@ use crate::{
 
 const STORAGE: &str = "ephemeral-storage";
 
-/// True for a pod that is to be measured.
+/// How often the disk usage of a pod with limits is measured.
+pub(super) const MEASURE_EVERY: Duration = Duration::from_secs(10);
+
+/// True if a container or an emptyDir volume has a limit.
+pub(super) fn is_limited(pod: &Pod) -> bool {
+    let mut empty_dirs = pod
+        .spec
+        .volumes
+        .iter()
+        .filter_map(|volume| volume.empty_dir.as_ref());
+    has_limit(pod) || empty_dirs.any(|empty_dir| empty_dir.size_limit.is_some())
+}
+
+/// True if a container has a limit.
 pub(super) fn has_limit(pod: &Pod) -> bool {
     let mut containers = pod.spec.init_containers.iter().chain(&pod.spec.containers);
     containers.any(|container| limit(container).is_some())

@@ -7,9 +7,12 @@ use std::{
 };
 
 use skep_api::{Pod, Time};
-use tokio::task::JoinSet;
+use tokio::{
+    task::JoinSet,
+    time::{Instant, sleep_until},
+};
 
-use super::{Inbox, connect, examine, execute::Job, outcome::Outcome};
+use super::{Inbox, connect, examine, execute::Job, outcome::Outcome, storage};
 use crate::{
     clock,
     pod::{self, Action, Address, Desired, Failure, Observed, VolumeState, Work},
@@ -37,6 +40,8 @@ pub(crate) struct Worker {
     pub(super) looking: BTreeMap<ContainerId, bool>,
     pub(super) tasks: JoinSet<(Option<ContainerId>, Outcome)>,
     pub(super) reported: bool,
+    /// Locked while the pod's disk usage is measured.
+    pub(super) weighing: Arc<tokio::sync::Mutex<()>>,
 }
 
 impl Worker {
@@ -92,11 +97,14 @@ impl Worker {
             looking: BTreeMap::new(),
             tasks,
             reported: false,
+            weighing: Arc::default(),
         }
     }
 
     /// Moves the pod until nothing of it is left.
     pub(crate) async fn run(mut self) {
+        let mut weigh_at = Instant::now() + storage::MEASURE_EVERY;
+        let is_limited = storage::is_limited(&self.desired.pod);
         loop {
             let news = self.inbox.take();
             self.take_in(news);
@@ -108,6 +116,10 @@ impl Worker {
                 () = self.inbox.arrived() => {}
                 Some(done) = self.tasks.join_next() => self.finish(done),
                 () = sleep(again_in) => {}
+                () = sleep_until(weigh_at), if is_limited => {
+                    weigh_at = Instant::now() + storage::MEASURE_EVERY;
+                    self.weigh();
+                }
             }
         }
     }
@@ -165,8 +177,25 @@ impl Worker {
                 .insert(id.clone(), clock::now().plus(*grace));
         }
         self.observed.working.extend(action.work());
-        let job = self.job();
+        let job = Job {
+            joins: self.joined_by(&action),
+            ..self.job()
+        };
         self.tasks.spawn(async move { (None, job.execute(action).await) });
+    }
+
+    /// The namespaces to join, if the action starts an ephemeral container.
+    fn joined_by(&self, action: &Action) -> Option<pod::Namespaces> {
+        let Action::Start { container, .. } = action else {
+            return None;
+        };
+        let mut ephemeral = self.desired.pod.spec.ephemeral_containers.iter();
+        pod::namespaces(
+            &self.desired,
+            &self.observed,
+            ephemeral.find(|one| one.name == *container)?,
+        )
+        .ok()
     }
 
     pub(super) fn job(&self) -> Job {
@@ -179,6 +208,7 @@ impl Worker {
                 Address::None => None,
             },
             holder: self.observed.holder.as_ref().map(|run| run.id.clone()),
+            joins: None,
             sandbox: pod::sandbox(&self.desired, &self.observed).to_owned(),
             images: images
                 .map(|(name, image)| (name.clone(), image.info.clone()))

@@ -1,7 +1,9 @@
 //! Commands in running containers.
 
 use futures::StreamExt;
-use skep_agent::runtime::{Exec, ExecInput, ExecSpec, Output, Runtime, RuntimeError};
+use skep_agent::runtime::{
+    AttachSpec, ContainerSpec, Exec, ExecInput, ExecSpec, Output, Runtime, RuntimeError,
+};
 
 use crate::engine::{Engine, bytes, until};
 
@@ -240,4 +242,34 @@ async fn start(engine: &Engine, id: &str, spec: ExecSpec) -> Exec {
 
 fn shell(script: &str) -> Vec<String> {
     ["busybox", "sh", "-c", script].map(str::to_owned).to_vec()
+}
+
+#[tokio::test]
+async fn attaching_gives_output_and_exit_code_and_after_the_exit_only_a_replay_does() {
+    let engine = Engine::new().await;
+    let spec = ContainerSpec {
+        stdin: true,
+        stdin_once: true,
+        ..engine.script("wc -c; exit 3")
+    };
+    let id = engine.run(&spec).await;
+    let attach = |replay| engine.docker.attach(&id, AttachSpec { stdin: true, replay });
+    for replay in [false, true] {
+        let Exec {
+            input,
+            output,
+            exit_code,
+        } = attach(replay).await.unwrap();
+        assert_eq!(
+            input.send(ExecInput::Stdin("hello".into())).await.is_err(),
+            replay
+        );
+        drop(input);
+        assert_eq!(
+            output.collect::<Vec<_>>().await,
+            [Ok(Output::Stdout("5\n".into()))]
+        );
+        assert_eq!(exit_code.await.unwrap(), Ok(3));
+    }
+    assert!(matches!(attach(false).await, Err(RuntimeError::Invalid(_))));
 }

@@ -18,6 +18,7 @@ fn of_pod(spec: &PodSpec, path: &str) -> Vec<String> {
     let lists = [
         ("initContainers", &spec.init_containers),
         ("containers", &spec.containers),
+        ("ephemeralContainers", &spec.ephemeral_containers),
     ];
     let containers = lists.into_iter().flat_map(|(field, containers)| {
         let numbered = containers.iter().enumerate();

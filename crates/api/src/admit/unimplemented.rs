@@ -50,15 +50,13 @@ const SECURITY: [(&str, &[&str]); 5] = [
     ("CertificateSpec", &["nameConstraints"]),
 ];
 
-const NOT_IMPLEMENTED: [(&str, &[&str]); 25] = [
+const NOT_IMPLEMENTED: [(&str, &[&str]); 24] = [
     (
         "PodSpec",
         &[
             "serviceAccountName",
             "serviceAccount",
             "automountServiceAccountToken",
-            "ephemeralContainers",
-            "readinessGates",
             "resourceClaims",
             "os",
             "hostnameOverride",
@@ -102,7 +100,6 @@ const NOT_IMPLEMENTED: [(&str, &[&str]); 25] = [
             "vsphereVolume",
         ],
     ),
-    ("VolumeMount", &["subPathExpr"]),
     (
         "VolumeProjection",
         &["serviceAccountToken", "clusterTrustBundle", "podCertificate"],
@@ -261,7 +258,7 @@ mod tests {
         );
         assert_eq!(class("hostUsers", json!(true)), Some(Foreign::Harmless));
         assert_eq!(class("hostUsers", json!(false)), Some(Foreign::Security));
-        assert_eq!(class("ephemeralContainers", json!([])), Some(Foreign::Harmless));
+        assert_eq!(class("resourceClaims", json!([])), Some(Foreign::Harmless));
         assert_eq!(class("afinity", json!({})), None);
     }
 }

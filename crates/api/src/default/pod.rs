@@ -17,6 +17,7 @@ pub(super) fn spec(spec: &mut PodSpec, path: &Path<'_>, warnings: &mut Vec<Strin
     for (list, containers) in [
         ("initContainers", &mut spec.init_containers),
         ("containers", &mut spec.containers),
+        ("ephemeralContainers", &mut spec.ephemeral_containers),
     ] {
         let path = path.field(list);
         for (index, container) in containers.iter_mut().enumerate() {

@@ -79,6 +79,9 @@ pub struct Container {
     /// True allocates a terminal.
     #[serde(skip_serializing_if = "is_default")]
     pub tty: bool,
+    /// For ephemeral containers only: the container whose PID namespace this one joins.
+    #[serde(skip_serializing_if = "is_default")]
+    pub target_container_name: String,
 }
 
 impl Default for Container {
@@ -106,6 +109,7 @@ impl Default for Container {
             stdin: false,
             stdin_once: false,
             tty: false,
+            target_container_name: String::new(),
         }
     }
 }

@@ -6,8 +6,9 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    Affinity, Container, ObjectMeta, PodSchedulingGate, PodSecurityContext, PodStatus, PreemptionPolicy,
-    ResourceList, ResourceRequirements, Shared, TaintEffect, TopologySpreadConstraint, Volume, is_default,
+    Affinity, Container, ObjectMeta, PodReadinessGate, PodSchedulingGate, PodSecurityContext, PodStatus,
+    PreemptionPolicy, ResourceList, ResourceRequirements, Shared, TaintEffect, TopologySpreadConstraint,
+    Volume, is_default,
 };
 
 /// Containers that run on one node and share its lifetime, address and volumes.
@@ -43,6 +44,12 @@ pub struct PodSpec {
     pub init_containers: Vec<Container>,
     /// The containers; at least one.
     pub containers: Vec<Container>,
+    /// Containers added to the running pod by `skep debug`. They are never restarted, changed or removed.
+    #[serde(skip_serializing_if = "is_default")]
+    pub ephemeral_containers: Vec<Container>,
+    /// Conditions, set by a client, that must be true for the pod to be ready.
+    #[serde(skip_serializing_if = "is_default")]
+    pub readiness_gates: Vec<PodReadinessGate>,
     /// Volumes that the containers can mount.
     #[serde(skip_serializing_if = "is_default")]
     pub volumes: Vec<Volume>,
@@ -133,6 +140,8 @@ impl Default for PodSpec {
         Self {
             init_containers: Vec::new(),
             containers: Vec::new(),
+            ephemeral_containers: Vec::new(),
+            readiness_gates: Vec::new(),
             volumes: Vec::new(),
             restart_policy: RestartPolicy::Always,
             termination_grace_period_seconds: 30,

@@ -153,9 +153,15 @@ impl PodSpec {
         self.init_containers.iter().chain(&self.containers)
     }
 
-    /// The init container or container of this name.
+    /// Init containers, containers, then ephemeral containers.
+    pub fn containers_with_ephemeral(&self) -> impl Iterator<Item = &Container> {
+        self.all_containers().chain(&self.ephemeral_containers)
+    }
+
+    /// The init, regular or ephemeral container of this name.
     pub fn container(&self, name: &str) -> Option<&Container> {
-        self.all_containers().find(|container| container.name == name)
+        self.containers_with_ephemeral()
+            .find(|container| container.name == name)
     }
 }
 

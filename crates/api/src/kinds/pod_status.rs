@@ -38,12 +38,27 @@ pub struct PodStatus {
     /// Containers, in the order of the spec.
     #[serde(skip_serializing_if = "is_default")]
     pub container_statuses: Vec<ContainerStatus>,
+    /// Ephemeral containers, in the order of the spec.
+    #[serde(skip_serializing_if = "is_default")]
+    pub ephemeral_container_statuses: Vec<ContainerStatus>,
     /// The node on which pods of lower priority are being preempted for this pod.
     #[serde(skip_serializing_if = "is_default")]
     pub nominated_node_name: String,
     /// Quality of service class.
     #[serde(skip_serializing_if = "is_default")]
     pub qos_class: Option<QosClass>,
+}
+
+impl PodStatus {
+    /// The status of the container of this name, be it an init, regular or ephemeral one.
+    pub fn container(&self, name: &str) -> Option<&ContainerStatus> {
+        let lists = [
+            &self.container_statuses,
+            &self.init_container_statuses,
+            &self.ephemeral_container_statuses,
+        ];
+        lists.into_iter().flatten().find(|status| status.name == name)
+    }
 }
 
 /// Phase in a pod's life cycle.

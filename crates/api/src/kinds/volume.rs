@@ -297,6 +297,9 @@ pub struct VolumeMount {
     /// Path within the volume to mount; relative, without `..`.
     #[serde(skip_serializing_if = "is_default")]
     pub sub_path: String,
+    /// As `subPath`, and in its place, with `$(VAR)` replaced by the container's variables.
+    #[serde(skip_serializing_if = "is_default")]
+    pub sub_path_expr: String,
     /// True mounts the volume read-only.
     #[serde(skip_serializing_if = "is_default")]
     pub read_only: bool,

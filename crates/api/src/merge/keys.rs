@@ -18,7 +18,15 @@ pub(super) enum ListMerge {
 /// The merge strategy of the list `field` in the type `owner`.
 pub(super) fn list_merge(owner: &Struct, field: &str) -> ListMerge {
     match (owner.name.as_str(), field) {
-        ("PodSpec", "containers" | "initContainers" | "volumes" | "imagePullSecrets" | "schedulingGates")
+        (
+            "PodSpec",
+            "containers"
+            | "initContainers"
+            | "ephemeralContainers"
+            | "volumes"
+            | "imagePullSecrets"
+            | "schedulingGates",
+        )
         | ("Container", "env") => ListMerge::ByKey("name"),
         ("PodSpec", "topologySpreadConstraints") => ListMerge::ByKey("topologyKey"),
         ("Container", "ports") => ListMerge::ByKey("containerPort"),

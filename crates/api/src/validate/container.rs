@@ -3,7 +3,8 @@
 use std::collections::BTreeSet;
 
 use crate::{
-    Container, LifecycleHandler, MountPropagation, PodSpec, VolumeMount, errors::Errors, names, path::Path,
+    Container, LifecycleHandler, MountPropagation, PodSpec, VolumeMount, errors::Errors, is_default, names,
+    path::Path,
 };
 
 use super::{env, meta, probe, resources, security};
@@ -33,7 +34,52 @@ pub(super) fn all(spec: &PodSpec, path: &Path<'_>, errors: &mut Errors) {
             errors.forbidden(&main.index(index).field("restartPolicy"), message);
         }
     }
+    let ephemeral = path.field("ephemeralContainers");
+    for (index, container) in spec.ephemeral_containers.iter().enumerate() {
+        name(container, &ephemeral.index(index), &mut seen, errors);
+        check(container, spec, &ephemeral.index(index), errors);
+        ephemeral_only(container, &ephemeral.index(index), errors);
+    }
     host_ports(spec, &main, errors);
+}
+
+/// An ephemeral container does not change what the pod reserves, serves or is judged by.
+fn ephemeral_only(container: &Container, path: &Path<'_>, errors: &mut Errors) {
+    for (field, is_set) in [
+        ("ports", !container.ports.is_empty()),
+        ("resources", !is_default(&container.resources)),
+        ("restartPolicy", container.restart_policy.is_some()),
+        ("livenessProbe", container.liveness_probe.is_some()),
+        ("readinessProbe", container.readiness_probe.is_some()),
+        ("startupProbe", container.startup_probe.is_some()),
+        ("lifecycle", container.lifecycle.is_some()),
+    ] {
+        if is_set {
+            errors.forbidden(&path.field(field), "must be left out of ephemeral containers");
+        }
+    }
+}
+
+fn target(container: &Container, spec: &PodSpec, path: &Path<'_>, errors: &mut Errors) {
+    let target = container.target_container_name.as_str();
+    if target.is_empty() {
+        return;
+    }
+    let names: Vec<&str> = spec.all_containers().map(|one| one.name.as_str()).collect();
+    if names.contains(&container.name.as_str()) {
+        errors.forbidden(
+            path,
+            "is for ephemeral containers only; others share processes by shareProcessNamespace",
+        );
+    } else if !names.contains(&target) {
+        errors.invalid(
+            path,
+            format!(
+                "`{target}` is not a container of this pod: write one of {}",
+                names.join(", ")
+            ),
+        );
+    }
 }
 
 fn name<'a>(container: &'a Container, path: &Path<'_>, seen: &mut BTreeSet<&'a str>, errors: &mut Errors) {
@@ -59,6 +105,7 @@ fn check(container: &Container, spec: &PodSpec, path: &Path<'_>, errors: &mut Er
     mounts(container, spec, &path.field("volumeMounts"), errors);
     lifecycle(container, spec, &path.field("lifecycle"), errors);
     probe::all(container, path, errors);
+    target(container, spec, &path.field("targetContainerName"), errors);
     security::container(container, spec, &path.field("securityContext"), errors);
 }
 
@@ -155,6 +202,11 @@ fn mounts(container: &Container, spec: &PodSpec, path: &Path<'_>, errors: &mut E
             errors.duplicate(&target, &mount.mount_path);
         }
         meta::relative_path(&mount.sub_path, &path.field("subPath"), errors);
+        let expression = path.field("subPathExpr");
+        meta::relative_path(&mount.sub_path_expr, &expression, errors);
+        if !mount.sub_path.is_empty() && !mount.sub_path_expr.is_empty() {
+            errors.forbidden(&expression, "must be left out where subPath is set");
+        }
         let privileged = container
             .security_context
             .as_ref()

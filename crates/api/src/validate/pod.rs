@@ -13,10 +13,27 @@ const SCHEDULER: &str = "default-scheduler";
 
 const NAMESERVERS_MAX: usize = 3;
 const SEARCHES_MAX: usize = 32;
+/// Their statuses, with termination messages, have to fit into an agent's report.
+const EPHEMERAL_MAX: usize = 40;
+/// Conditions that skep sets itself.
+const OWN_CONDITIONS: [&str; 6] = [
+    "PodScheduled",
+    "Initialized",
+    "ContainersReady",
+    "Ready",
+    "DisruptionTarget",
+    Pod::OVERDUE,
+];
 
 /// Checks a pod, whose spec is found at `path`.
 pub(super) fn pod(pod: &Pod, path: &Path<'_>, errors: &mut Errors) {
-    spec(&pod.spec, path, errors);
+    common(&pod.spec, path, errors);
+    bounded(
+        pod.spec.ephemeral_containers.len(),
+        EPHEMERAL_MAX,
+        &path.field("ephemeralContainers"),
+        errors,
+    );
 }
 
 /// Checks a template of a replica set or deployment: its pods have to run for ever.
@@ -37,9 +54,20 @@ pub(super) fn template(template: &PodTemplateSpec, path: &Path<'_>, errors: &mut
     spec(&template.spec, &path, errors);
 }
 
-/// Checks a pod's desired state, which is found at `path`.
+/// Checks the spec of any template, which is found at `path`.
 pub(super) fn spec(spec: &PodSpec, path: &Path<'_>, errors: &mut Errors) {
+    if !spec.ephemeral_containers.is_empty() {
+        errors.forbidden(
+            &path.field("ephemeralContainers"),
+            "must be left out of a template: `skep debug` adds them to a running pod",
+        );
+    }
+    common(spec, path, errors);
+}
+
+fn common(spec: &PodSpec, path: &Path<'_>, errors: &mut Errors) {
     container::all(spec, path, errors);
+    readiness_gates(spec, &path.field("readinessGates"), errors);
     volume::all(spec, &path.field("volumes"), errors);
     security::pod(spec, path, errors);
     placement(spec, path, errors);
@@ -82,6 +110,20 @@ pub(super) fn spec(spec: &PodSpec, path: &Path<'_>, errors: &mut Errors) {
         );
     }
     host_aliases(&spec.host_aliases, &path.field("hostAliases"), errors);
+}
+
+fn readiness_gates(spec: &PodSpec, path: &Path<'_>, errors: &mut Errors) {
+    for (index, gate) in spec.readiness_gates.iter().enumerate() {
+        let path = path.index(index);
+        let (path, name) = (path.field("conditionType"), gate.condition_type.as_str());
+        errors.about(&path, name, names::qualified_name(name));
+        if OWN_CONDITIONS.contains(&name) {
+            errors.invalid(
+                &path,
+                format!("`{name}` is set by skep: write a name such as example.com/registered"),
+            );
+        }
+    }
 }
 
 fn placement(spec: &PodSpec, path: &Path<'_>, errors: &mut Errors) {

@@ -15,6 +15,7 @@ use skep_api::{FieldError, Object, Pod, Reason, default};
 use skep_state::State;
 
 pub use outlook::outlook;
+pub use pod_security::check as check_pod_security;
 
 /// True if the errors are violations of the cluster's policies, not invalid fields.
 pub fn forbids(errors: &[FieldError]) -> bool {

@@ -74,7 +74,7 @@ impl Level {
 }
 
 /// The violation of the enforced level, if any.
-pub(super) fn check(state: &State, pod: &Pod) -> Option<FieldError> {
+pub fn check(state: &State, pod: &Pod) -> Option<FieldError> {
     let namespace = state.get::<Namespace>(&ObjectKey::cluster(&pod.metadata.namespace))?;
     let level = namespace.metadata.labels.get(ENFORCE)?;
     // An unknown level was stored before labels were validated.
@@ -254,7 +254,7 @@ fn containers(
 ) {
     let default = SecurityContext::default();
     let names: Vec<&str> = spec
-        .all_containers()
+        .containers_with_ephemeral()
         .filter(|container| {
             has(
                 container,

@@ -145,7 +145,7 @@ pub(super) fn mark_unreachable(ctx: &Context<'_>, node: &Node, result: &mut Reco
         .filter(|pod| !pod.is_terminal())
     {
         let mut wanted = pod.clone();
-        let was_ready = pod.is_ready();
+        let was_ready = pod.is_ready_but_for_gates();
         if was_ready {
             let message = format!("Node {} has stopped reporting", node.metadata.name);
             let condition = Condition {

@@ -12,7 +12,7 @@ use hyper_util::{
 use skep_trust::{Gathered, Io, Patient};
 use tower::Service;
 
-use super::{KEEPALIVE_INTERVAL, KEEPALIVE_TIMEOUT, STREAMS_MAX};
+use super::{CONNECTION_WINDOW_BYTES, KEEPALIVE_INTERVAL, KEEPALIVE_TIMEOUT, STREAMS_MAX};
 
 /// Timeout for the request headers of an HTTP/1 client.
 const HEADERS_WITHIN: Duration = Duration::from_secs(10);
@@ -61,7 +61,8 @@ impl Http {
             .timer(TokioTimer::new())
             .keep_alive_interval(KEEPALIVE_INTERVAL)
             .keep_alive_timeout(KEEPALIVE_TIMEOUT)
-            .max_concurrent_streams(STREAMS_MAX);
+            .max_concurrent_streams(STREAMS_MAX)
+            .initial_connection_window_size(CONNECTION_WINDOW_BYTES);
         if self == Self::Stranger {
             http2
                 .max_concurrent_streams(1)

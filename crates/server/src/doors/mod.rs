@@ -31,6 +31,10 @@ const KEEPALIVE_TIMEOUT: Duration = Duration::from_secs(20);
 /// The most concurrent calls on a connection; further ones wait.
 const STREAMS_MAX: u32 = 4096;
 
+/// Flow-control window of a connection; that of a call is 1 MiB. Tunnels whose clients do not read must not use it up: the
+/// agent's heartbeats share the connection.
+const CONNECTION_WINDOW_BYTES: u32 = 1 << 29;
+
 /// Serves on the Unix socket until `shutdown`, then completes the calls in progress.
 pub(crate) async fn serve_local(local: Local, routes: Routes, shutdown: CancellationToken) -> io::Result<()> {
     let socket = match local {
@@ -85,5 +89,6 @@ fn builder() -> Server {
         .http2_keepalive_interval(Some(KEEPALIVE_INTERVAL))
         .http2_keepalive_timeout(Some(KEEPALIVE_TIMEOUT))
         .max_concurrent_streams(STREAMS_MAX)
+        .initial_connection_window_size(CONNECTION_WINDOW_BYTES)
         .tcp_nodelay(true)
 }

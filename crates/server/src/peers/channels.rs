@@ -17,7 +17,8 @@ const PING_AFTER: Duration = Duration::from_secs(2);
 
 /// Flow-control window of a call: a chunk of a snapshot fits.
 const STREAM_WINDOW_BYTES: u32 = 2 << 20;
-const CONNECTION_WINDOW_BYTES: u32 = 8 << 20;
+/// Far larger, so that forwarded streams whose clients do not read leave room for other calls.
+const CONNECTION_WINDOW_BYTES: u32 = 1 << 30;
 
 /// The most servers in the pool; a cluster never has more than a handful.
 const SERVERS_MAX: usize = 64;

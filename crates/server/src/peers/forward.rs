@@ -1,8 +1,12 @@
 //! Forwards logs and exec requests to the server that holds the agent's session.
 
-use std::sync::Arc;
+use std::{
+    pin::Pin,
+    sync::Arc,
+    task::{Context, Poll},
+};
 
-use futures::StreamExt;
+use futures::{Stream, StreamExt};
 use skep_api::{
     Node, ObjectKey,
     proto::{ExecInput, ExecOutput, LogChunk, LogsRequest, peer_client::PeerClient},
@@ -12,7 +16,9 @@ use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Status, Streaming, transport::Channel};
 
-use crate::{core::Core, failure::Failure, sessions::SERVER_ANNOTATION, tunnels::TUNNEL_MESSAGES};
+use crate::{
+    core::Core, failure::Failure, sessions::SERVER_ANNOTATION, streams::Inputs, tunnels::TUNNEL_MESSAGES,
+};
 
 /// Streams a container's logs through the server that holds the agent's session; `None` if that is this one, or unknown.
 pub(crate) async fn logs_elsewhere(
@@ -28,25 +34,34 @@ pub(crate) async fn logs_elsewhere(
     })
 }
 
-/// Runs a command in a container through the server that holds the agent's session. Returns the input if that is this
+/// Opens a stream to a pod through the server that holds the agent's session. Returns the input if that is this
 /// server, or unknown.
 pub(crate) async fn exec_elsewhere(
     core: &Arc<Core>,
     state: &State,
     node: &str,
     start: ExecInput,
-    input: Streaming<ExecInput>,
-) -> Result<Result<ReceiverStream<Result<ExecOutput, Status>>, Status>, Streaming<ExecInput>> {
+    input: Inputs,
+) -> Result<Result<ReceiverStream<Result<ExecOutput, Status>>, Status>, Inputs> {
     let Some(mut peer) = holder(core, state, node).await else {
         return Err(input);
     };
-    // An aborted input ends the command, as it does without forwarding.
-    let rest = input.take_while(|message| futures::future::ready(message.is_ok()));
-    let input = futures::stream::iter([start]).chain(rest.filter_map(|message| async { message.ok() }));
+    let input = futures::stream::iter([start]).chain(UntilError(input));
     Ok(match peer.exec(input).await {
         Ok(answer) => Ok(relay(core, answer.into_inner())),
         Err(status) => Err(told_by(status)),
     })
+}
+
+/// A client's messages until it aborts. A named type, because rustc cannot prove a call with boxed combinators to be `Send`.
+struct UntilError(Inputs);
+
+impl Stream for UntilError {
+    type Item = ExecInput;
+
+    fn poll_next(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Option<ExecInput>> {
+        self.0.poll_next_unpin(context).map(|message| message?.ok())
+    }
 }
 
 /// The server that holds the session of a node's agent, if it is another one.
@@ -72,6 +87,7 @@ async fn holder(core: &Core, state: &State, node: &str) -> Option<PeerClient<Cha
 fn relay<T: Send + 'static>(core: &Core, mut from: Streaming<T>) -> ReceiverStream<Result<T, Status>> {
     let (out, messages) = mpsc::channel(TUNNEL_MESSAGES);
     let shutdown = core.shutdown.clone();
+    let client = out.clone();
     let pipe = async move {
         while let Some(message) = from.next().await {
             let last = message.is_err();
@@ -82,9 +98,10 @@ fn relay<T: Send + 'static>(core: &Core, mut from: Streaming<T>) -> ReceiverStre
     };
     tokio::spawn(async move {
         tokio::select! {
-            () = pipe => {}
-            () = shutdown.cancelled() => {}
-        }
+                    () = pipe => {}
+        () = client.closed() => {}
+                    () = shutdown.cancelled() => {}
+                }
     });
     ReceiverStream::new(messages)
 }

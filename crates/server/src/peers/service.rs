@@ -111,7 +111,7 @@ impl Peer for PeerService {
         request: Request<Streaming<ExecInput>>,
     ) -> Result<Response<Self::ExecStream>, Status> {
         self.caller(&request)?;
-        let outputs = streams::exec_here(&self.0, request.into_inner()).await?;
+        let outputs = streams::exec_here(&self.0, Box::pin(request.into_inner())).await?;
         Ok(Response::new(outputs))
     }
 }

@@ -5,10 +5,11 @@ use std::{
     sync::Arc,
 };
 
-use skep_api::{Kind, Object, ObjectKey, Pod, Resource as _, convert, proto};
+use skep_api::{Kind, Object, ObjectKey, Pod, Resource as _, proto};
 use skep_state::State;
 
 use super::{
+    older_agents,
     references::{Reference as Name, named_by},
     wakes::News,
 };
@@ -62,7 +63,7 @@ impl Assignments {
                     .as_ref()
                     .is_none_or(|before| !Arc::ptr_eq(before, object) && differs(before, object))
             {
-                message.upserts.push(convert::to_struct(object));
+                message.upserts.push(older_agents::document(state, object));
             }
             if let Some(before) = before
                 && wanted.is_none_or(|object| object.meta().uid != before.meta().uid)
@@ -163,6 +164,7 @@ pub(super) fn differs(before: &Object, after: &Object) -> bool {
 mod tests {
     use proptest::prelude::*;
     use serde_json::json;
+    use skep_api::convert;
     use skep_api::{Secret, Time};
     use skep_state::{Change, Entry, Verb};
     use skep_testkit::{config_map, namespace, node, pod, secret};

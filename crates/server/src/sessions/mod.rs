@@ -7,6 +7,7 @@ mod labels;
 mod leases;
 mod limits;
 mod node_status;
+mod older_agents;
 mod references;
 mod register;
 mod registry;
@@ -17,6 +18,7 @@ mod wakes;
 
 pub(crate) use greeting::{Greeting, keep_greeting};
 pub(crate) use leases::Leases;
+pub(crate) use older_agents::{older_format, unsupported_field};
 pub(crate) use registry::Sessions;
 pub(crate) use remove::NodesService;
 pub(crate) use reports::{ReportQueue, Reports, batch_reports};

@@ -11,11 +11,9 @@ pub(crate) type Reference = (Kind, ObjectKey);
 pub(crate) fn named_by(pod: &Pod) -> BTreeSet<Reference> {
     let spec = &pod.spec;
     let containers = spec
-        .init_containers
-        .iter()
-        .chain(&spec.containers)
-        .flat_map(of_container);
-    let volumes = spec.volumes.iter().flat_map(of_volume);
+        .containers_with_ephemeral()
+        .flat_map(Container::config_sources);
+    let volumes = spec.volumes.iter().flat_map(Volume::config_sources);
     let pulls = spec
         .image_pull_secrets
         .iter()
@@ -27,74 +25,6 @@ pub(crate) fn named_by(pod: &Pod) -> BTreeSet<Reference> {
         .filter(|(_, name)| !name.is_empty())
         .map(|(kind, name)| (kind, ObjectKey::new(namespace, name)))
         .collect()
-}
-
-fn of_container(container: &Container) -> Vec<(Kind, &str)> {
-    let mut found = Vec::new();
-    for source in &container.env_from {
-        found.extend(
-            source
-                .config_map_ref
-                .as_ref()
-                .map(|map| (Kind::ConfigMap, map.name.as_str())),
-        );
-        found.extend(
-            source
-                .secret_ref
-                .as_ref()
-                .map(|secret| (Kind::Secret, secret.name.as_str())),
-        );
-    }
-    for source in container
-        .env
-        .iter()
-        .filter_map(|variable| variable.value_from.as_ref())
-    {
-        found.extend(
-            source
-                .config_map_key_ref
-                .as_ref()
-                .map(|map| (Kind::ConfigMap, map.name.as_str())),
-        );
-        found.extend(
-            source
-                .secret_key_ref
-                .as_ref()
-                .map(|secret| (Kind::Secret, secret.name.as_str())),
-        );
-    }
-    found
-}
-
-fn of_volume(volume: &Volume) -> Vec<(Kind, &str)> {
-    let mut found = Vec::new();
-    found.extend(
-        volume
-            .config_map
-            .as_ref()
-            .map(|map| (Kind::ConfigMap, map.name.as_str())),
-    );
-    found.extend(
-        volume
-            .secret
-            .as_ref()
-            .map(|secret| (Kind::Secret, secret.secret_name.as_str())),
-    );
-    for source in volume.projected.iter().flat_map(|projected| &projected.sources) {
-        found.extend(
-            source
-                .config_map
-                .as_ref()
-                .map(|map| (Kind::ConfigMap, map.name.as_str())),
-        );
-        found.extend(
-            source
-                .secret
-                .as_ref()
-                .map(|secret| (Kind::Secret, secret.name.as_str())),
-        );
-    }
-    found
 }
 
 #[cfg(test)]

@@ -13,6 +13,7 @@ use super::{
     labels::{first_metadata, metadata_change},
     limits,
     node_status::status_change,
+    older_agents,
 };
 use crate::{clock::now, core::Core, failure::Failure, join, stamp::stamp};
 
@@ -43,6 +44,7 @@ pub(super) fn reported_node(hello: &Hello) -> Result<Node, Failure> {
     node.metadata
         .annotations
         .retain(|key, _| !node_label::is_ours(key));
+    node.metadata.annotations.extend(older_agents::annotation(hello));
     if node.metadata.name != hello.node_name {
         return Err(invalid(
             "metadata.name",
@@ -139,7 +141,13 @@ fn changes(state: &State, reported: &Node) -> Vec<Change> {
         return vec![Change::create(new_node(state, reported))];
     };
     let mut changes = Vec::new();
-    changes.extend(metadata_change(state, stored, reported).map(Change::update));
+    let mut changed = metadata_change(state, stored, reported);
+    let is_older = |node: &Node| node.metadata.annotations.contains_key(older_agents::ANNOTATION);
+    if is_older(stored) && !is_older(reported) {
+        let upgraded = changed.get_or_insert_with(|| stored.clone());
+        upgraded.metadata.annotations.remove(older_agents::ANNOTATION);
+    }
+    changes.extend(changed.map(Change::update));
     if let Some(status) = status_change(&stored.status, &reported.status, now()) {
         changes.push(Change::update_status(Node {
             status,
@@ -179,6 +187,7 @@ mod tests {
         Hello {
             node_name: node.metadata.name.clone(),
             node: Some(convert::to_struct(&node.into())),
+            format: skep_api::format::NEWEST,
             ..Hello::default()
         }
     }

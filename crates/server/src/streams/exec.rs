@@ -1,16 +1,21 @@
-//! Runs commands in containers (exec) and transfers their input and output.
+//! Bidirectional streams to pods: exec, attach, port-forward and copy.
 
 use std::sync::Arc;
 
+use futures::{StreamExt, stream::BoxStream};
 use skep_api::proto::{
-    ExecInput, ExecOutput, ExecStart, TunnelDown, TunnelUp, exec_input::Input, exec_output::Output,
+    ExecInput, ExecOutput, TunnelDown, TunnelUp, exec_input::Input, exec_output::Output,
     open_tunnel::Purpose, tunnel_down::Message as Down, tunnel_up::Message as Up,
 };
+use skep_state::State;
 use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Status, Streaming};
 
-use super::{Target, failed, open_tunnel, target};
+use super::{
+    Target, failed, open_tunnel,
+    target::{self, Named},
+};
 use crate::{
     core::Core,
     failure::Failure,
@@ -18,64 +23,83 @@ use crate::{
     tunnels::{TUNNEL_MESSAGES, Tunnel},
 };
 
-/// Runs a command, through another server if that one holds the agent's session.
-pub(crate) async fn exec(
-    core: &Arc<Core>,
-    mut input: Streaming<ExecInput>,
-) -> Result<ReceiverStream<Result<ExecOutput, Status>>, Status> {
-    let start = first(&mut input).await?;
+/// A client's messages, over any protocol. The first one says what the stream is for; an error aborts it.
+pub(crate) type Inputs = BoxStream<'static, Result<ExecInput, Status>>;
+
+/// The pod's answers; dropping them ends the stream.
+type Outputs = ReceiverStream<Result<ExecOutput, Status>>;
+
+/// Opens a stream, through another server if that one holds the agent's session.
+pub(crate) async fn exec(core: &Arc<Core>, mut input: Inputs) -> Result<Outputs, Status> {
+    let first = input.next().await.transpose()?.unwrap_or_default();
     let state = core.read(false).await?;
-    let target = target::for_exec(&state, &named(&start))?;
-    let message = ExecInput {
-        input: Some(Input::Start(start.clone())),
-    };
-    match peers::exec_elsewhere(core, &state, &target.node, message, input).await {
+    let (target, purpose) = resolve(&state, first.clone())?;
+    match peers::exec_elsewhere(core, &state, &target.node, first, input).await {
         Ok(answer) => answer,
-        Err(input) => begin(core, start, target, input).await,
+        Err(input) => begin(core, &target, purpose, input).await,
     }
 }
 
-/// Runs a command through an agent with a session on this server.
-pub(crate) async fn exec_here(
-    core: &Arc<Core>,
-    mut input: Streaming<ExecInput>,
-) -> Result<ReceiverStream<Result<ExecOutput, Status>>, Status> {
-    let start = first(&mut input).await?;
-    let state = core.read(true).await?;
-    let target = target::for_exec(&state, &named(&start))?;
+/// Opens a stream through an agent with a session on this server.
+pub(crate) async fn exec_here(core: &Arc<Core>, mut input: Inputs) -> Result<Outputs, Status> {
+    let first = input.next().await.transpose()?.unwrap_or_default();
+    // This server's own copy may not have the container yet that the other server has just seen start.
+    let state = core.read(false).await?;
+    let (target, purpose) = resolve(&state, first)?;
     drop(state);
-    begin(core, start, target, input).await
+    begin(core, &target, purpose, input).await
 }
 
-async fn first(input: &mut Streaming<ExecInput>) -> Result<ExecStart, Status> {
-    let first = input.message().await?.and_then(|message| message.input);
-    let Some(Input::Start(start)) = first else {
-        return Err(Failure::BadRequest("the first message must be start".to_owned()).into());
-    };
-    if start.command.is_empty() {
-        return Err(Failure::BadRequest("command: say what to run".to_owned()).into());
+/// Checks the first message, and fills in the default container.
+fn resolve(state: &State, first: ExecInput) -> Result<(Target, Purpose), Failure> {
+    let refused = |why: &str| Err(Failure::BadRequest(why.to_owned()));
+    match first.input {
+        Some(Input::Start(start)) if start.command.is_empty() => refused("command: say what to run"),
+        Some(Input::Start(mut start)) => {
+            let target = target::for_exec(state, &named(&start.namespace, &start.pod, &start.container))?;
+            start.container.clone_from(&target.container);
+            Ok((target, Purpose::Exec(start)))
+        }
+        Some(Input::Attach(mut start)) => {
+            let named = named(&start.namespace, &start.pod, &start.container);
+            let target = if start.replay {
+                target::for_logs(state, &named, false)?
+            } else {
+                target::running(state, &named)?
+            };
+            start.container.clone_from(&target.container);
+            Ok((target, Purpose::Attach(start)))
+        }
+        Some(Input::Copy(start)) if start.path.is_empty() => refused("path: name a file or folder"),
+        Some(Input::Copy(mut start)) => {
+            let target = target::running(state, &named(&start.namespace, &start.pod, &start.container))?;
+            start.container.clone_from(&target.container);
+            Ok((target, Purpose::Copy(start)))
+        }
+        Some(Input::PortForward(start)) => {
+            let target = target::whole_pod(state, &named(&start.namespace, &start.pod, ""))?;
+            Ok((target, Purpose::PortForward(start)))
+        }
+        _ => refused("the first message must be start, attach, port_forward or copy"),
     }
-    Ok(start)
 }
 
-fn named(start: &ExecStart) -> target::Named<'_> {
-    target::Named {
-        namespace: &start.namespace,
-        pod: &start.pod,
-        container: &start.container,
+fn named<'a>(namespace: &'a str, pod: &'a str, container: &'a str) -> Named<'a> {
+    Named {
+        namespace,
+        pod,
+        container,
     }
 }
 
 /// Both directions have flow control.
 async fn begin(
     core: &Arc<Core>,
-    mut start: ExecStart,
-    target: Target,
-    input: Streaming<ExecInput>,
-) -> Result<ReceiverStream<Result<ExecOutput, Status>>, Status> {
-    start.namespace.clone_from(&target.namespace);
-    start.container.clone_from(&target.container);
-    let tunnel = open_tunnel(core, &target, Purpose::Exec(start)).await?;
+    target: &Target,
+    purpose: Purpose,
+    input: Inputs,
+) -> Result<Outputs, Status> {
+    let tunnel = open_tunnel(core, target, purpose).await?;
     let (out, outputs) = mpsc::channel(TUNNEL_MESSAGES);
     let shutdown = core.shutdown.clone();
     tokio::spawn(async move {
@@ -111,6 +135,8 @@ async fn pipe_up(mut up: Streaming<TunnelUp>, out: &mpsc::Sender<Result<ExecOutp
         let (output, last) = match said {
             Some(Up::Stdout(data)) => (Output::Stdout(data), false),
             Some(Up::Stderr(data)) => (Output::Stderr(data), false),
+            Some(Up::Opened(opened)) => (Output::Opened(opened), false),
+            Some(Up::StdoutClosed(closed)) => (Output::StdoutClosed(closed), false),
             Some(Up::ExitCode(code)) => (Output::ExitCode(code), true),
             Some(Up::Error(error)) => {
                 drop(out.send(Err(failed(error))).await);
@@ -125,14 +151,16 @@ async fn pipe_up(mut up: Streaming<TunnelUp>, out: &mpsc::Sender<Result<ExecOutp
 }
 
 /// Transfers input until the client aborts. After the end of the input, the client may still wait for output.
-async fn pipe_down(mut input: Streaming<ExecInput>, down: mpsc::Sender<Result<TunnelDown, Status>>) {
+async fn pipe_down(mut input: Inputs, down: mpsc::Sender<Result<TunnelDown, Status>>) {
     loop {
-        let message = match input.message().await {
+        let message = match input.next().await.transpose() {
             Ok(Some(message)) => match message.input {
                 Some(Input::Stdin(data)) => Down::Stdin(data),
                 Some(Input::Resize(size)) => Down::Resize(size),
                 Some(Input::StdinClosed(closed)) => Down::StdinClosed(closed),
-                Some(Input::Start(_)) | None => continue,
+                Some(Input::Start(_) | Input::Attach(_) | Input::PortForward(_) | Input::Copy(_)) | None => {
+                    continue;
+                }
             },
             Ok(None) => return std::future::pending().await,
             Err(_) => return,

@@ -1,4 +1,4 @@
-//! Logs and exec: connects clients through tunnels to the agent of the pod's node.
+//! Logs, exec, attach, port-forward and copy: connects clients through tunnels to the agent of the pod's node.
 
 mod exec;
 mod logs;
@@ -9,7 +9,7 @@ use std::{sync::Arc, time::Duration};
 use skep_api::proto::{OpenTunnel, TunnelError, open_tunnel::Purpose};
 use tonic::{Code, Status};
 
-pub(crate) use exec::{exec, exec_here};
+pub(crate) use exec::{Inputs, exec, exec_here};
 pub(crate) use logs::{logs, logs_here};
 
 use self::target::Target;
@@ -17,6 +17,9 @@ use crate::{core::Core, failure::Failure, tunnels::Tunnel};
 
 /// Timeout for the agent to open a tunnel.
 const OPEN_WITHIN: Duration = Duration::from_secs(10);
+
+/// What agents of every release answer to a kind of tunnel that they do not know.
+const UNKNOWN_PURPOSE: &str = "the stream has no purpose";
 
 /// Requests a tunnel from the agent of the pod's node, and waits until it is open.
 async fn open_tunnel(core: &Arc<Core>, target: &Target, purpose: Purpose) -> Result<Tunnel, Failure> {
@@ -50,9 +53,15 @@ async fn open_tunnel(core: &Arc<Core>, target: &Target, purpose: Purpose) -> Res
 
 /// Converts an agent's error for the client.
 fn failed(error: TunnelError) -> Status {
+    if error.message == UNKNOWN_PURPOSE {
+        return Status::unimplemented(
+            "the node's agent is too old for this request: upgrade skep on that node",
+        );
+    }
     let code = match error.reason.as_str() {
         "NotFound" => Code::NotFound,
         "BadRequest" => Code::InvalidArgument,
+        "ConnectionRefused" => Code::FailedPrecondition,
         "Unavailable" => Code::Unavailable,
         _ => Code::Internal,
     };

@@ -21,7 +21,7 @@ pub(crate) struct Target {
 /// The container whose logs are requested.
 pub(crate) fn for_logs(state: &State, key: &Named<'_>, previous: bool) -> Result<Target, Failure> {
     let (pod, target) = find(state, key)?;
-    let status = status_of(pod, &target.container);
+    let status = pod.status.container(&target.container);
     match why_silent(status, previous) {
         None => Ok(target),
         Some(why) => {
@@ -35,14 +35,28 @@ pub(crate) fn for_logs(state: &State, key: &Named<'_>, previous: bool) -> Result
 
 /// The container in which a command is to run.
 pub(crate) fn for_exec(state: &State, key: &Named<'_>) -> Result<Target, Failure> {
-    let (pod, target) = find(state, key)?;
+    let pod = pod(state, key)?;
     if pod.is_terminal() {
         let phase = pod.status.phase;
         return Err(Failure::BadRequest(format!(
             "cannot exec into a container in a completed pod; current phase is {phase:?}"
         )));
     }
-    let running = status_of(pod, &target.container).is_some_and(|status| status.state.running.is_some());
+    running(state, key)
+}
+
+/// The pod, for a request that concerns none of its containers in particular.
+pub(crate) fn whole_pod(state: &State, key: &Named<'_>) -> Result<Target, Failure> {
+    target(pod(state, key)?, "")
+}
+
+/// A container that has to be running.
+pub(crate) fn running(state: &State, key: &Named<'_>) -> Result<Target, Failure> {
+    let (pod, target) = find(state, key)?;
+    let running = pod
+        .status
+        .container(&target.container)
+        .is_some_and(|status| status.state.running.is_some());
     if !running {
         let (container, pod) = (&target.container, &target.pod);
         return Err(Failure::BadRequest(format!(
@@ -60,41 +74,44 @@ pub(crate) struct Named<'a> {
 }
 
 fn find<'a>(state: &'a State, named: &Named<'_>) -> Result<(&'a Pod, Target), Failure> {
+    let pod = pod(state, named)?;
+    Ok((pod, target(pod, container_name(pod, named.container)?)?))
+}
+
+fn pod<'a>(state: &'a State, named: &Named<'_>) -> Result<&'a Pod, Failure> {
     let namespace = if named.namespace.is_empty() {
         DEFAULT_NAMESPACE
     } else {
         named.namespace
     };
     let key = ObjectKey::new(namespace, named.pod);
-    let pod = state
+    state
         .get::<Pod>(&key)
-        .ok_or_else(|| Failure::NotFound(Kind::Pod, key.clone()))?;
-    let container = container_name(pod, named.container)?.to_owned();
+        .ok_or_else(|| Failure::NotFound(Kind::Pod, key.clone()))
+}
+
+fn target(pod: &Pod, container: &str) -> Result<Target, Failure> {
+    let key = pod.metadata.key();
     if pod.spec.node_name.is_empty() {
         return Err(Failure::BadRequest(format!(
             "pod {} does not have a host assigned",
             key.name
         )));
     }
-    let target = Target {
+    Ok(Target {
         node: pod.spec.node_name.clone(),
         namespace: key.namespace,
         pod: key.name,
         pod_uid: pod.metadata.uid.clone(),
-        container,
-    };
-    Ok((pod, target))
+        container: container.to_owned(),
+    })
 }
 
 fn container_name<'a>(pod: &'a Pod, wanted: &'a str) -> Result<&'a str, Failure> {
     let (pod_name, spec) = (&pod.metadata.name, &pod.spec);
     let names =
         |containers: &'a [skep_api::Container]| containers.iter().map(|container| container.name.as_str());
-    let known = |name: &str| {
-        names(&spec.containers)
-            .chain(names(&spec.init_containers))
-            .any(|known| known == name)
-    };
+    let known = |name: &str| spec.container(name).is_some();
     if !wanted.is_empty() {
         let unknown = || Failure::BadRequest(format!("container {wanted} is not valid for pod {pod_name}"));
         return known(wanted).then_some(wanted).ok_or_else(unknown);
@@ -122,15 +139,6 @@ fn container_name<'a>(pod: &'a Pod, wanted: &'a str) -> Result<&'a str, Failure>
         ));
     }
     Err(Failure::BadRequest(message))
-}
-
-fn status_of<'a>(pod: &'a Pod, container: &str) -> Option<&'a ContainerStatus> {
-    let statuses = pod
-        .status
-        .container_statuses
-        .iter()
-        .chain(&pod.status.init_container_statuses);
-    statuses.into_iter().find(|status| status.name == container)
 }
 
 /// Why a container has no logs, in Kubernetes' words; `None` if it may have some.

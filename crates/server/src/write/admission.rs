@@ -48,6 +48,9 @@ pub(super) fn admit(mut document: Value, validation: Validation) -> Result<Decod
 /// Applies tiers, limit ranges and priority classes to a new object; returns warnings for its author.
 pub(super) fn complete_new(state: &State, object: &mut Object) -> Result<Vec<String>, Failure> {
     let (kind, key) = (object.kind(), object.key());
+    if let Object::Pod(pod) = object {
+        super::pod::check_new(pod)?;
+    }
     rules::object(state, object).map_err(|causes| not_admitted(kind, key, causes))
 }
 

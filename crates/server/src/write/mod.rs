@@ -12,6 +12,7 @@ mod fingerprint;
 mod json_patch;
 mod patch;
 mod plan;
+mod pod;
 mod rebalance;
 mod reserved;
 mod update;

@@ -9,12 +9,12 @@ use skep_api::{
     convert, merge,
     proto::{PatchRequest, WriteResponse, patch_request::Type},
 };
-use skep_state::{Change, State};
+use skep_state::{Change, Precondition, State};
 
 use super::{
     ATTEMPTS, admission,
     commit::{Commit, result_of},
-    json_patch, response,
+    json_patch, pod, response,
     update::carried_over,
 };
 use crate::{core::Core, failure::Failure, read};
@@ -32,10 +32,8 @@ pub(crate) async fn patch(core: &Core, request: PatchRequest) -> Result<WriteRes
             return Ok(response(&applied.object, result_of(&applied), Vec::new()));
         }
         let live = live(&state, kind, &key)?;
-        let (new, mut warnings) = patch.apply(&live)?;
-        admission::check_update(&live, &new)?;
-        warnings.extend(admission::outlook(&state, &new)?);
-        match commit.write(core, &state, Change::update(new)).await {
+        let (change, warnings) = patch.change(&state, &live)?;
+        match commit.write(core, &state, change).await {
             Ok(applied) => return Ok(response(&applied.object, result_of(&applied), warnings)),
             Err(rejected) if rejected.lost_a_race() && attempt + 1 < ATTEMPTS => {}
             Err(rejected) => return Err(rejected.into()),
@@ -55,8 +53,17 @@ fn live(state: &State, kind: Kind, key: &ObjectKey) -> Result<Arc<Object>, Failu
 struct Patch {
     r#type: Type,
     patch: Value,
-    scale: bool,
+    subresource: Subresource,
     validation: Validation,
+}
+
+/// The part of an object that a patch is for.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Subresource {
+    None,
+    Scale,
+    Status,
+    EphemeralContainers,
 }
 
 impl Patch {
@@ -64,13 +71,15 @@ impl Patch {
         let (r#type, validation) = (request.r#type(), admission::validation(request.options.as_ref()));
         let missing = || Failure::BadRequest("patch: say what to change".to_owned());
         let patch = request.patch.map(convert::value_from_proto).ok_or_else(missing)?;
-        let scale = match (request.subresource.as_str(), kind) {
-            ("", _) => false,
-            ("scale", Kind::Deployment | Kind::ReplicaSet | Kind::StatefulSet) => true,
+        let subresource = match (request.subresource.as_str(), kind) {
+            ("", _) => Subresource::None,
+            ("status", Kind::Pod) => Subresource::Status,
+            ("ephemeralcontainers", Kind::Pod) => Subresource::EphemeralContainers,
+            ("scale", Kind::Deployment | Kind::ReplicaSet | Kind::StatefulSet) => Subresource::Scale,
             ("scale", kind) => return Err(Failure::BadRequest(format!("{} have no scale", kind.plural()))),
             (other, _) => {
                 return Err(Failure::BadRequest(format!(
-                    "subresource: `{other}` is not known, write scale or nothing"
+                    "subresource: `{other}` is not known, write scale, nothing, or for a pod status or ephemeralcontainers"
                 )));
             }
         };
@@ -80,14 +89,40 @@ impl Patch {
         Ok(Self {
             r#type,
             patch,
-            scale,
+            subresource,
             validation,
         })
     }
 
+    /// The admitted change, and warnings for its author.
+    fn change(&self, state: &State, live: &Object) -> Result<(Change, Vec<String>), Failure> {
+        if let (Subresource::Status, Object::Pod(pod)) = (self.subresource, live) {
+            let before = live.to_value();
+            let after = self.patched(Kind::Pod, &before)?;
+            check_identity(live, &before, &after)?;
+            let change = Change {
+                only_if: Precondition::of(live),
+                ..Change::update_status(pod::with_conditions(pod, after)?)
+            };
+            return Ok((change, Vec::new()));
+        }
+        let (new, mut warnings) = self.apply(live)?;
+        if let (Subresource::EphemeralContainers, Object::Pod(live), Object::Pod(new)) =
+            (self.subresource, live, &new)
+        {
+            return Ok((
+                Change::update(pod::with_ephemeral_containers(state, live, new)?),
+                warnings,
+            ));
+        }
+        admission::check_update(live, &new)?;
+        warnings.extend(admission::outlook(state, &new)?);
+        Ok((Change::update(new), warnings))
+    }
+
     /// Applies the patch to the live object.
     fn apply(&self, live: &Object) -> Result<(Object, Vec<String>), Failure> {
-        if self.scale {
+        if self.subresource == Subresource::Scale {
             return Ok((self.scaled(live)?, Vec::new()));
         }
         let before = live.to_value();

@@ -94,8 +94,15 @@ pub(super) fn carried_over(live: &Object, mut new: Object) -> Object {
             new.spec.pod_cidrs.clone_from(&live.spec.pod_cidrs);
         }
         (Object::Service(live), Object::Service(new)) => new.keep_allocated(live),
-        (Object::Pod(live), Object::Pod(new)) if new.spec.node_name.is_empty() => {
-            new.spec.node_name.clone_from(&live.spec.node_name);
+        (Object::Pod(live), Object::Pod(new)) => {
+            if new.spec.node_name.is_empty() {
+                new.spec.node_name.clone_from(&live.spec.node_name);
+            }
+            if new.spec.ephemeral_containers.is_empty() {
+                new.spec
+                    .ephemeral_containers
+                    .clone_from(&live.spec.ephemeral_containers);
+            }
         }
         _ => {}
     }

@@ -73,6 +73,7 @@ impl Agent {
         let hello = Hello {
             node_name: node["metadata"]["name"].as_str().unwrap_or_default().to_owned(),
             version: "test".to_owned(),
+            format: skep_api::format::NEWEST,
             node: convert::struct_from_value(node),
             network: behaviour == Behaviour::Networks,
         };
@@ -317,7 +318,7 @@ async fn answer(mut client: NodeClient<Channel>, ask: proto::OpenTunnel) {
             };
             drop(up.send(say(tunnel_up::Message::Error(error))).await);
         }
-        None => {}
+        _ => {}
     }
     drop(up);
     // Dropping a call cancels it, including unsent messages.

@@ -16,6 +16,9 @@ pub(crate) fn update_status(current: &Arc<Object>, reported: Object) -> Result<S
             "status: this kind has none",
         ));
     }
+    if let (Object::Pod(pod), Object::Pod(before)) = (&mut object, &**current) {
+        pod.apply_readiness_gates(before);
+    }
     set_phase(&mut object);
     if object == **current {
         return Ok(Step::Nothing(current.clone()));

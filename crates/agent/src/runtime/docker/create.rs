@@ -20,9 +20,9 @@ const LOG_FILES: u64 = 2;
 /// The default size limit of logs.
 const LOG_BYTES_MAX: u64 = 20 * 1024 * 1024;
 /// Period of the CPU quota in microseconds, as in Kubernetes.
-const CPU_PERIOD: i64 = 100_000;
+pub(super) const CPU_PERIOD: i64 = 100_000;
 /// The smallest memory limit that the engine accepts.
-const MEMORY_LIMIT_MIN: i64 = 6 << 20;
+pub(super) const MEMORY_LIMIT_MIN: i64 = 6 << 20;
 
 /// Creates the container, or finds the existing one with the same name and labels.
 pub(super) async fn create(client: &Client, spec: &ContainerSpec) -> Result<ContainerId, RuntimeError> {
@@ -95,6 +95,7 @@ fn host_config(spec: &ContainerSpec) -> HostConfig {
         cpu_shares: Some(spec.cpu_shares).filter(|shares| *shares > 0),
         cpu_period: quota.map(|_| CPU_PERIOD),
         cpu_quota: quota,
+        cgroup_parent: text(&spec.cgroup_parent),
         memory,
         // Disables swap: otherwise the memory limit would only move data to the disk.
         memory_swap: memory,

@@ -5,8 +5,12 @@ use std::time::Duration;
 use bollard::{
     Docker as Client,
     exec::{CreateExecOptions, ResizeExecOptions},
+    query_parameters::ResizeContainerTTYOptions,
 };
-use futures::{StreamExt, future, stream};
+use futures::{
+    StreamExt, future,
+    stream::{self, BoxStream},
+};
 use tokio::{
     io::AsyncWriteExt,
     sync::{mpsc, oneshot},
@@ -14,7 +18,7 @@ use tokio::{
 use tokio_util::codec::FramedRead;
 
 use super::{error, frames::Frames, hijack, leash::Leash};
-use crate::runtime::{Exec, ExecInput, ExecSpec, RuntimeError};
+use crate::runtime::{Exec, ExecInput, ExecSpec, Output, RuntimeError};
 
 /// The most buffered input messages.
 const INPUT_QUEUE: usize = 16;
@@ -45,40 +49,75 @@ pub(super) async fn exec(
     let path = format!("/v{}/exec/{exec_id}/start", client.client_version());
     let body = format!(r#"{{"Detach":false,"Tty":{}}}"#, spec.tty);
     let (output, input) = hijack::post(host, &path, &body).await?;
+    let terminal = Terminal::Exec(exec_id.clone());
     if let Some((columns, rows)) = spec.size.filter(|_| spec.tty) {
-        resize(client, &exec_id, columns, rows).await;
+        resize(client, &terminal, columns, rows).await;
     }
-    let (input_sender, input_receiver) = mpsc::channel(INPUT_QUEUE);
-    tokio::spawn(feed(client.clone(), exec_id.clone(), input, input_receiver));
-    let (code_sender, exit_code) = oneshot::channel();
+    let input = input_of(client, terminal, input);
     let client = client.clone();
-    let end = async move {
-        // The receiver may be gone.
-        let _ = code_sender.send(exit_code_of(&client, &exec_id).await);
+    Ok(process(input, output_of(output, spec.tty), async move {
+        let code = exit_code_of(&client, &exec_id).await;
         if let Some(leash) = leash {
             leash.release();
         }
+        code
+    }))
+}
+
+/// Whose terminal is resized, by id.
+pub(super) enum Terminal {
+    Exec(String),
+    Container(String),
+}
+
+type Outputs = BoxStream<'static, Result<Output, RuntimeError>>;
+
+/// A process whose exit code is asked for when its output has ended.
+pub(super) fn process(
+    input: mpsc::Sender<ExecInput>,
+    output: Outputs,
+    code: impl Future<Output = Result<i32, RuntimeError>> + Send + 'static,
+) -> Exec {
+    let (code_sender, exit_code) = oneshot::channel();
+    let end = async move {
+        // The receiver may be gone.
+        let _ = code_sender.send(code.await);
         None
     };
-    let frames = if spec.tty {
+    let output = output.chain(stream::once(end).filter_map(future::ready)).boxed();
+    Exec {
+        input,
+        output,
+        exit_code,
+    }
+}
+
+pub(super) fn output_of(reader: hijack::Reader, tty: bool) -> Outputs {
+    let frames = if tty {
         Frames::Terminal
     } else {
         Frames::Multiplexed
     };
     let cut = |failure: std::io::Error| RuntimeError::Unavailable(failure.to_string());
-    let output = FramedRead::new(output, frames).map(move |chunk| chunk.map_err(cut));
-    let output = output.chain(stream::once(end).filter_map(future::ready)).boxed();
-    Ok(Exec {
-        input: input_sender,
-        output,
-        exit_code,
-    })
+    FramedRead::new(reader, frames)
+        .map(move |chunk| chunk.map_err(cut))
+        .boxed()
+}
+
+pub(super) fn input_of(
+    client: &Client,
+    terminal: Terminal,
+    writer: hijack::Writer,
+) -> mpsc::Sender<ExecInput> {
+    let (sender, receiver) = mpsc::channel(INPUT_QUEUE);
+    tokio::spawn(feed(client.clone(), terminal, writer, receiver));
+    sender
 }
 
 /// Forwards input, and closes the command's standard input at its end. Output continues.
 async fn feed(
     client: Client,
-    exec_id: String,
+    terminal: Terminal,
     mut stdin: hijack::Writer,
     mut input: mpsc::Receiver<ExecInput>,
 ) {
@@ -94,7 +133,7 @@ async fn feed(
                     return;
                 }
             }
-            ExecInput::Resize(columns, rows) => resize(&client, &exec_id, columns, rows).await,
+            ExecInput::Resize(columns, rows) => resize(&client, &terminal, columns, rows).await,
         }
     }
     if let Err(failure) = stdin.shutdown().await {
@@ -103,12 +142,28 @@ async fn feed(
 }
 
 /// A failed resize is no reason to end the command.
-async fn resize(client: &Client, exec_id: &str, columns: u16, rows: u16) {
-    let size = ResizeExecOptions {
-        height: rows,
-        width: columns,
+async fn resize(client: &Client, terminal: &Terminal, columns: u16, rows: u16) {
+    let resized = match terminal {
+        Terminal::Exec(id) => {
+            client
+                .resize_exec(
+                    id,
+                    ResizeExecOptions {
+                        height: rows,
+                        width: columns,
+                    },
+                )
+                .await
+        }
+        Terminal::Container(id) => {
+            let size = ResizeContainerTTYOptions {
+                h: rows.into(),
+                w: columns.into(),
+            };
+            client.resize_container_tty(id, size).await
+        }
     };
-    if let Err(failure) = client.resize_exec(exec_id, size).await {
+    if let Err(failure) = resized {
         tracing::debug!(error = %failure, "the terminal was not resized");
     }
 }

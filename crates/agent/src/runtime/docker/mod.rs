@@ -1,5 +1,7 @@
 //! The adapter for Docker 20.10 and later.
 
+mod attach;
+mod cgroup;
 mod client;
 mod convert;
 mod create;
@@ -23,8 +25,8 @@ use futures::stream::BoxStream;
 use tokio::sync::{Mutex, OnceCell};
 
 use super::{
-    Container, ContainerEvent, ContainerId, ContainerSpec, Credentials, EngineInfo, Exec, ExecSpec,
-    FoundNetwork, ImageInfo, LogOptions, Network, Output, Runtime, RuntimeError, Usage,
+    AttachSpec, CgroupSpec, Container, ContainerEvent, ContainerId, ContainerSpec, Credentials, EngineInfo,
+    Exec, ExecSpec, FoundNetwork, ImageInfo, LogOptions, Network, Output, Runtime, RuntimeError, Usage,
 };
 pub use holder_image::{HOLDER_COMMAND, HOLDER_IMAGE};
 
@@ -174,5 +176,17 @@ impl Runtime for Docker {
 
     async fn exec(&self, id: &str, spec: &ExecSpec) -> Result<Exec, RuntimeError> {
         exec::exec(self.client().await?, &self.host, id, spec).await
+    }
+
+    async fn attach(&self, id: &str, spec: AttachSpec) -> Result<Exec, RuntimeError> {
+        attach::attach(self.client().await?, &self.host, id, spec).await
+    }
+
+    async fn ensure_cgroup(&self, pod_uid: &str, spec: CgroupSpec) -> Result<String, RuntimeError> {
+        cgroup::ensure(self.client().await?, pod_uid, spec).await
+    }
+
+    async fn remove_cgroup(&self, pod_uid: &str) -> Result<(), RuntimeError> {
+        cgroup::remove(pod_uid).await
     }
 }

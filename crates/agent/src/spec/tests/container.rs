@@ -46,6 +46,7 @@ fn a_plain_container_is_described_in_full() {
             ),
             extra_hosts: [],
             mounts: [],
+            volumes: [],
             devices: [],
             gpus: [],
             cpus: "",
@@ -60,6 +61,7 @@ fn a_plain_container_is_described_in_full() {
             cpu_shares: 512,
             cpu_limit_millis: 0,
             memory_limit_bytes: 67108864,
+            cgroup_parent: "",
             oom_score_adj: 993,
             grace_seconds: Some(
                 30,

@@ -122,7 +122,7 @@ async fn down(
             Some(Output::Stdout(bytes)) => write(&mut stdout, &bytes).await?,
             Some(Output::Stderr(bytes)) => write(&mut stderr, &bytes).await?,
             Some(Output::ExitCode(code)) => return Ok(code),
-            None => {}
+            Some(Output::Opened(_) | Output::StdoutClosed(_) | Output::Usage(_)) | None => {}
         }
     }
     Err(anyhow!("the connection ended before the command did"))

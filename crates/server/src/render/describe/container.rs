@@ -35,6 +35,7 @@ fn one(page: &mut Page, level: usize, container: &Container, status: Option<&Con
     if let Some(status) = status {
         page.field_if(level, "Image ID", &status.image_id);
     }
+    page.field_if(level, "Target Container", &container.target_container_name);
     ports(page, level, container);
     command(page, level, "Command", &container.command);
     command(page, level, "Args", &container.args);
@@ -98,7 +99,7 @@ fn command(page: &mut Page, level: usize, label: &str, words: &[String]) {
     }
 }
 
-fn resources(page: &mut Page, level: usize, label: &str, amounts: &ResourceList) {
+pub(super) fn resources(page: &mut Page, level: usize, label: &str, amounts: &ResourceList) {
     if !amounts.is_empty() {
         page.heading(level, label);
         amounts
@@ -228,9 +229,9 @@ fn value(variable: &EnvVar) -> String {
 /// `/etc/web from config (ro,path="web.conf")`.
 fn mount(mount: &VolumeMount) -> String {
     let access = if mount.read_only { "ro" } else { "rw" };
-    match mount.sub_path.as_str() {
-        "" => format!("{} from {} ({access})", mount.mount_path, mount.name),
-        path => format!(
+    match (mount.sub_path.as_str(), mount.sub_path_expr.as_str()) {
+        ("", "") => format!("{} from {} ({access})", mount.mount_path, mount.name),
+        ("", path) | (path, _) => format!(
             "{} from {} ({access},path=\"{path}\")",
             mount.mount_path, mount.name
         ),

@@ -82,6 +82,18 @@ fn body(page: &mut Page, pod: &Pod) {
         &spec.containers,
         &status.container_statuses,
     );
+    container::containers(
+        page,
+        0,
+        "Ephemeral Containers",
+        &spec.ephemeral_containers,
+        &status.ephemeral_container_statuses,
+    );
+    container::resources(page, 0, "Pod Limits", &spec.resources.limits);
+    container::resources(page, 0, "Pod Requests", &spec.resources.requests);
+    if !spec.readiness_gates.is_empty() {
+        page.list(0, "Readiness Gates", pod.readiness_gates());
+    }
     if !status.conditions.is_empty() {
         page.heading(0, "Conditions");
         page.cells(1, ["Type", "Status"]);

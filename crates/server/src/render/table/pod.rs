@@ -46,8 +46,16 @@ pub(super) fn row(pod: &Pod, now: Time) -> Vec<String> {
         or_none(&pod.status.pod_ip),
         or_none(&pod.spec.node_name),
         or_none(&pod.status.nominated_node_name),
-        or_none(""),
+        readiness_gates(pod),
     ]
+}
+
+/// Open gates of all, such as `1/2`.
+fn readiness_gates(pod: &Pod) -> String {
+    match pod.spec.readiness_gates.len() {
+        0 => or_none(""),
+        all => format!("{}/{all}", all - pod.closed_readiness_gates().count()),
+    }
 }
 
 /// The reason of a pod with scheduling gates.

@@ -28,6 +28,12 @@ pub(crate) fn waits(state: &State, pod: &Pod, now: Time) -> Vec<String> {
     if let Some(wait) = node(state, pod, now) {
         return vec![wait];
     }
+    if let Some(field) = crate::sessions::unsupported_field(state, pod) {
+        return vec![format!(
+            "an upgrade of skep on the node \"{}\": {field} needs a newer agent",
+            pod.spec.node_name
+        )];
+    }
     let view = View {
         pod,
         events: lookup::events(state, Kind::Pod, &pod.metadata),
@@ -163,7 +169,16 @@ impl View<'_> {
             Some(status) if status.ready => None,
             Some(status) => Some(self.container(container, status)),
         };
-        self.pod.spec.lasting_containers().filter_map(wait).collect()
+        let gates = self
+            .pod
+            .closed_readiness_gates()
+            .map(|gate| format!("a client to set the condition \"{gate}\", a readiness gate, to True"));
+        self.pod
+            .spec
+            .lasting_containers()
+            .filter_map(wait)
+            .chain(gates)
+            .collect()
     }
 
     fn container(&self, container: &Container, status: &ContainerStatus) -> String {

@@ -1,0 +1,24 @@
+//! Connects a tunnel to the main process of a container.
+
+use skep_api::proto::{AttachStart, Opened, tunnel_up::Message as Up};
+
+use super::{exec, tunnel::Tunnel};
+use crate::{
+    runtime::AttachSpec,
+    streams::{self, Refusal},
+};
+
+pub(super) async fn serve(tunnel: &mut Tunnel, start: &AttachStart) -> Result<(), Refusal> {
+    let runs = streams::runs(&tunnel.shared, &tunnel.pod_uid, &start.container).await?;
+    let run = runs
+        .first()
+        .ok_or_else(|| Refusal::new("BadRequest", "the container has not started"))?;
+    let spec = AttachSpec {
+        stdin: start.stdin,
+        replay: start.replay,
+    };
+    let attached = tunnel.shared.runtime.attach(&run.id, spec).await;
+    let attached = attached.map_err(|error| Refusal::engine(&error))?;
+    tunnel.send(Up::Opened(Opened::default())).await;
+    exec::transfer(tunnel, attached).await
+}

@@ -1,0 +1,70 @@
+//! Copies files into and out of a running container, through `/proc/PID/root`.
+//!
+//! The engine's archive API would lock the container for the whole transfer, so that it could be neither inspected nor stopped.
+
+use std::io;
+
+use futures::{StreamExt, future::ready};
+use skep_api::proto::{CopyStart, Opened, Upload, tunnel_down::Message as Down, tunnel_up::Message as Up};
+
+use super::tunnel::Tunnel;
+use crate::{
+    archive::{self, Destination, Packed, Root},
+    streams::{self, Refusal},
+};
+
+pub(super) async fn serve(tunnel: &mut Tunnel, start: CopyStart) -> Result<(), Refusal> {
+    let run = streams::running(&tunnel.shared, &tunnel.pod_uid, &start.pod, &start.container).await?;
+    let root = Root::of_container(&run.id, run.pid)
+        .map_err(|error| Refusal::new("Internal", format!("cannot reach the container's files: {error}")))?;
+    let path = start.path.into();
+    let copied = match start.upload {
+        Some(Upload { name, preserve }) => {
+            receive(
+                tunnel,
+                Destination {
+                    root,
+                    path,
+                    name,
+                    preserve,
+                },
+            )
+            .await
+        }
+        None => send(tunnel, root, path).await,
+    };
+    copied.map_err(|error| {
+        Refusal::new(
+            "BadRequest",
+            format!("in container {:?}: {error}", start.container),
+        )
+    })?;
+    tunnel.send(Up::ExitCode(0)).await;
+    Ok(())
+}
+
+async fn send(tunnel: &Tunnel, root: Root, path: std::path::PathBuf) -> io::Result<()> {
+    let mut packed = archive::pack(root, path);
+    while let Some(message) = packed.recv().await {
+        let message = match message? {
+            Packed::Size(bytes) => Up::Opened(Opened { bytes }),
+            Packed::Data(data) => Up::Stdout(data),
+            Packed::Skipped(warning) => Up::Stderr(warning.into_bytes()),
+        };
+        if !tunnel.send(message).await {
+            break;
+        }
+    }
+    Ok(())
+}
+
+async fn receive(tunnel: &mut Tunnel, destination: Destination) -> io::Result<()> {
+    tunnel.send(Up::Opened(Opened::default())).await;
+    let chunks = (&mut tunnel.down).scan((), |(), heard| {
+        ready(match heard.map(|heard| heard.message) {
+            Ok(Some(Down::Stdin(data))) => Some(data),
+            _ => None,
+        })
+    });
+    archive::unpack(destination, chunks).await
+}

@@ -1,0 +1,58 @@
+//! Agents of an earlier release ignore fields that they do not know. They must not start pods that depend on such fields.
+
+use skep_api::{
+    Node, Object, ObjectKey, Pod, PodSpec, Quantity, Resource as _, Struct, convert, format, proto::Hello,
+};
+use skep_state::State;
+
+/// Node annotation: the newest format of its agent; absent if that is the server's.
+pub(super) const ANNOTATION: &str = "skep.io/agent-format";
+
+/// The last format whose agents do not state theirs, and have no cgroups for pods.
+const UNSTATED: u32 = 3;
+
+/// The annotation for the node of this agent, if it is older than the server.
+pub(super) fn annotation(hello: &Hello) -> Option<(String, String)> {
+    let format = hello.format.max(UNSTATED);
+    (format < format::NEWEST).then(|| (ANNOTATION.to_owned(), format.to_string()))
+}
+
+/// The format of a node's agent, if it is older than the server.
+pub(crate) fn older_format(state: &State, node: &str) -> Option<u32> {
+    let node = state.get::<Node>(&ObjectKey::cluster(node))?;
+    node.metadata.annotations.get(ANNOTATION)?.parse().ok()
+}
+
+/// The document to assign. If the agent is too old for a pod, the spec is replaced by an explanation: agents leave a pod
+/// alone that they cannot decode, and quote the offending text in an event.
+pub(super) fn document(state: &State, object: &Object) -> Struct {
+    let Some(field) = Pod::from_object(object).and_then(|pod| unsupported_field(state, pod)) else {
+        return convert::to_struct(object);
+    };
+    let mut document = object.to_value();
+    document["spec"] = format!("{field} needs a newer agent: upgrade skep on this node").into();
+    convert::struct_from_value(document).unwrap_or_default()
+}
+
+/// The first field of a pod that its agent would ignore. Any agent can remove a pod.
+pub(crate) fn unsupported_field(state: &State, pod: &Pod) -> Option<String> {
+    let format = older_format(state, &pod.spec.node_name).filter(|_| !pod.metadata.is_deleting())?;
+    if format == UNSTATED && needs_cgroup(&pod.spec) {
+        return Some("spec.resources.limits".to_owned());
+    }
+    let mut pod = pod.clone();
+    // Servers evaluate them.
+    pod.spec.readiness_gates.clear();
+    format::asked_beyond(&pod.into(), format).map(|newer| newer.field)
+}
+
+/// True if the containers' own limits do not keep them within the pod's.
+fn needs_cgroup(spec: &PodSpec) -> bool {
+    spec.resources.limits.iter().any(|(name, limit)| {
+        let own = spec
+            .containers
+            .iter()
+            .map(|one| one.resources.limits.get(name).unwrap_or(limit));
+        own.fold(Quantity::default(), |sum, own| sum + *own) > *limit
+    })
+}
