@@ -69,6 +69,8 @@ pub(crate) enum Command {
     /// List the kinds of objects
     #[command(name = "api-resources")]
     ApiResources(commands::api_resources::ApiResourcesArgs),
+    /// Attach to a running container
+    Attach(commands::attach::AttachArgs),
     /// Tell whether a connection is allowed, and why
     CanReach(commands::can_reach::CanReachArgs),
     /// Rotate the cluster's CA
@@ -84,8 +86,12 @@ pub(crate) enum Command {
     Config(commands::config::ConfigArgs),
     /// Exclude nodes from scheduling
     Cordon(commands::cordon::CordonArgs),
+    /// Copy files to and from containers
+    Cp(commands::cp::CpArgs),
     /// Create an object from a file or from flags
     Create(commands::create::CreateArgs),
+    /// Add an ephemeral container to a pod
+    Debug(commands::debug::DebugArgs),
     /// Delete objects by file, name or selector
     Delete(commands::delete::DeleteArgs),
     /// Show details of objects, what they wait for, and their events
@@ -121,6 +127,8 @@ pub(crate) enum Command {
     Patch(commands::patch::PatchArgs),
     /// Predict the effect of apply: changes, scheduling, preemptions, obstacles
     Plan(commands::plan::PlanArgs),
+    /// Forward local ports to a pod
+    PortForward(commands::port_forward::PortForwardArgs),
     /// Show what a pod finds when it looks up a name, and why
     Resolve(commands::resolve::ResolveArgs),
     /// Remove skep from this machine
@@ -174,6 +182,10 @@ const GROUPS: [(&str, &[&str]); 7] = [
             "describe",
             "logs",
             "exec",
+            "attach",
+            "cp",
+            "port-forward",
+            "debug",
             "events",
             "resolve",
             "can-reach",
@@ -315,6 +327,10 @@ mod tests {
               describe       Show details of objects, what they wait for, and their events
               logs           Print the logs of containers
               exec           Run a command in a container
+              attach         Attach to a running container
+              cp             Copy files to and from containers
+              port-forward   Forward local ports to a pod
+              debug          Add an ephemeral container to a pod
               events         Show events
               resolve        Show what a pod finds when it looks up a name, and why
               can-reach      Tell whether a connection is allowed, and why

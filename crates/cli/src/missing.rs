@@ -2,31 +2,15 @@
 
 use clap::error::{ContextKind, ContextValue, ErrorKind};
 
-const COMMANDS: [(&str, &str); 11] = [
-    (
-        "attach",
-        "`skep logs -f POD` shows what it writes, `skep exec -it POD -- sh` opens a shell in it",
-    ),
+const COMMANDS: [(&str, &str); 7] = [
     (
         "auth",
         "whoever reaches a server's socket, or holds a certificate of its CA, may do everything that it is for",
     ),
     ("autoscale", "`skep scale --replicas=N` sets the number of pods"),
     (
-        "cp",
-        "`skep exec POD -- tar cf - PATH | tar xf -` copies from a pod, `tar cf - FILE | skep exec -i POD -- tar xf - -C FOLDER` into it",
-    ),
-    (
-        "debug",
-        "`skep exec -it POD -- sh` opens a shell in a container, `skep describe pod POD` says what it waits for",
-    ),
-    (
         "kustomize",
         "`kubectl kustomize FOLDER | skep apply -f -` applies one",
-    ),
-    (
-        "port-forward",
-        "pods are reached at their own address on their node, and elsewhere by a service: `skep expose pod POD --type=NodePort`",
     ),
     ("proxy", "programs speak gRPC with the server"),
     (
@@ -64,7 +48,7 @@ mod tests {
             let error = Cli::grouped().try_get_matches_from(line.split(' ')).unwrap_err();
             explain(&error, line.split(' ').nth(1))
         };
-        assert!(told("skep cp a:b c").unwrap().contains("tar cf"));
+        assert!(told("skep top pods").unwrap().contains("docker stats"));
         assert_eq!(told("skep gte pods"), None);
         assert_eq!(told("skep rollout run"), None);
     }

@@ -27,6 +27,8 @@ const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 /// Timeout for connecting to one of several servers.
 const ONE_WITHIN: Duration = Duration::from_secs(3);
 
+/// Flow-control window: forwarded connections that nobody reads must not hold up the others.
+const CONNECTION_WINDOW_BYTES: u32 = 1 << 30;
 const HOW_TO_WRITE: &str = "write unix:///PATH, http://HOST:PORT or https://HOST:PORT";
 
 /// Server addresses and credentials.
@@ -96,6 +98,7 @@ impl Target {
         let mut endpoint = Endpoint::from_shared(uri.to_owned())
             .map_err(|_| anyhow!("`{uri}` is no address of a server: {HOW_TO_WRITE}"))?
             .connect_timeout(CONNECT_TIMEOUT)
+            .initial_connection_window_size(CONNECTION_WINDOW_BYTES)
             .http2_keep_alive_interval(Duration::from_secs(30))
             .keep_alive_while_idle(true);
         if !timeout.is_zero() {

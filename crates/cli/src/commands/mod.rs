@@ -4,13 +4,16 @@ pub(crate) mod agent;
 pub(crate) mod annotate;
 pub(crate) mod api_resources;
 pub(crate) mod apply;
+pub(crate) mod attach;
 pub(crate) mod ca;
 pub(crate) mod can_reach;
 pub(crate) mod cluster_info;
 pub(crate) mod completion;
 pub(crate) mod config;
 pub(crate) mod cordon;
+pub(crate) mod cp;
 pub(crate) mod create;
+pub(crate) mod debug;
 pub(crate) mod delete;
 pub(crate) mod describe;
 pub(crate) mod diff;
@@ -29,6 +32,7 @@ pub(crate) mod member;
 pub(crate) mod node;
 pub(crate) mod patch;
 pub(crate) mod plan;
+pub(crate) mod port_forward;
 pub(crate) mod reset;
 pub(crate) mod resolve;
 pub(crate) mod rollout;
@@ -66,6 +70,7 @@ pub(crate) async fn run(command: Command, ctx: &Context) -> anyhow::Result<ExitC
         Command::Annotate(args) => annotate::run(args, ctx).await,
         Command::ApiResources(args) => api_resources::run(args, ctx).await,
         Command::Apply(args) => apply::run(args, ctx).await,
+        Command::Attach(args) => attach::run(args, ctx).await,
         Command::CanReach(args) => can_reach::run(args, ctx).await,
         Command::Ca(args) => ca::run(args, ctx).await,
         Command::Cert(args) => ca::status(args, ctx).await,
@@ -73,7 +78,9 @@ pub(crate) async fn run(command: Command, ctx: &Context) -> anyhow::Result<ExitC
         Command::Completion(args) => completion::run(args, ctx).await,
         Command::Config(args) => config::run(args, ctx).await,
         Command::Cordon(args) => cordon::run(args, ctx).await,
+        Command::Cp(args) => cp::run(args, ctx).await,
         Command::Create(args) => create::run(args, ctx).await,
+        Command::Debug(args) => debug::run(args, ctx).await,
         Command::Delete(args) => delete::run(args, ctx).await,
         Command::Describe(args) => describe::run(args, ctx).await,
         Command::Diff(args) => diff::run(args, ctx).await,
@@ -92,6 +99,7 @@ pub(crate) async fn run(command: Command, ctx: &Context) -> anyhow::Result<ExitC
         Command::Patch(args) => patch::run(args, ctx).await,
         Command::Plan(args) => plan::run(args, ctx).await,
         Command::Reset(args) => reset::run(*args, ctx).await,
+        Command::PortForward(args) => port_forward::run(args, ctx).await,
         Command::Resolve(args) => resolve::run(args, ctx).await,
         Command::Rollout(args) => rollout::run(args, ctx).await,
         Command::Scale(args) => scale::run(args, ctx).await,

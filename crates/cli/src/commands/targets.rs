@@ -1,4 +1,4 @@
-//! Selects the pods and containers for `skep logs` and `skep exec`.
+//! Selects the pods and containers for `skep logs`, `skep exec` and the like.
 
 use std::cmp::Reverse;
 
@@ -18,16 +18,7 @@ const DEFAULT_CONTAINER: &str = "kubectl.kubernetes.io/default-container";
 /// # Errors
 /// If the object does not exist, has no pods, or the server cannot be reached.
 pub(super) async fn pods(ctx: &Context, id: &ResourceId) -> anyhow::Result<Vec<Pod>> {
-    let selector = match id.kind {
-        Kind::Pod => return Ok(vec![live::get_as::<Pod>(ctx, id).await?]),
-        Kind::Deployment => live::get_as::<Deployment>(ctx, id).await?.spec.selector,
-        Kind::ReplicaSet => live::get_as::<ReplicaSet>(ctx, id).await?.spec.selector,
-        Kind::StatefulSet => live::get_as::<StatefulSet>(ctx, id).await?.spec.selector,
-        Kind::DaemonSet => live::get_as::<DaemonSet>(ctx, id).await?.spec.selector,
-        Kind::Job => live::get_as::<Job>(ctx, id).await?.selector().into_owned(),
-        kind => bail!("a {} has no pods", kind.singular()),
-    };
-    let mut pods = live::list_as::<Pod>(ctx, &id.namespace, &selector.to_string()).await?;
+    let mut pods = selected(ctx, id).await?;
     if pods.is_empty() {
         bail!("{id} has no pods: `skep describe {id}` says why");
     }
@@ -37,6 +28,23 @@ pub(super) async fn pods(ctx: &Context, id: &ResourceId) -> anyhow::Result<Vec<P
         pods.sort_by_key(|pod| (pod.is_terminal(), Reverse(pod.metadata.creation_timestamp)));
     }
     Ok(pods)
+}
+
+/// The pod itself, or the pods of a workload, which may be none.
+///
+/// # Errors
+/// If the object does not exist, or the server cannot be reached.
+pub(super) async fn selected(ctx: &Context, id: &ResourceId) -> anyhow::Result<Vec<Pod>> {
+    let selector = match id.kind {
+        Kind::Pod => return Ok(vec![live::get_as::<Pod>(ctx, id).await?]),
+        Kind::Deployment => live::get_as::<Deployment>(ctx, id).await?.spec.selector,
+        Kind::ReplicaSet => live::get_as::<ReplicaSet>(ctx, id).await?.spec.selector,
+        Kind::StatefulSet => live::get_as::<StatefulSet>(ctx, id).await?.spec.selector,
+        Kind::DaemonSet => live::get_as::<DaemonSet>(ctx, id).await?.spec.selector,
+        Kind::Job => live::get_as::<Job>(ctx, id).await?.selector().into_owned(),
+        kind => bail!("a {} has no pods", kind.singular()),
+    };
+    live::list_as::<Pod>(ctx, &id.namespace, &selector.to_string()).await
 }
 
 /// The most suitable pod; prints a note if there are others.
@@ -53,7 +61,7 @@ pub(super) async fn one_pod(ctx: &Context, id: &ResourceId) -> anyhow::Result<Po
 }
 
 /// Running before others, ready before unready, old before new.
-fn rank(pod: &Pod) -> impl Ord + use<> {
+pub(super) fn rank(pod: &Pod) -> impl Ord + use<> {
     let ready = Condition::find(&pod.status.conditions, "Ready").map(|condition| condition.status);
     (
         pod.metadata.is_deleting(),
@@ -102,7 +110,16 @@ fn all(pod: &Pod) -> String {
         .init_containers
         .iter()
         .map(|container| format!("{} (init)", container.name));
-    containers.chain(init).collect::<Vec<_>>().join(", ")
+    let ephemeral = pod
+        .spec
+        .ephemeral_containers
+        .iter()
+        .map(|container| format!("{} (ephemeral)", container.name));
+    containers
+        .chain(init)
+        .chain(ephemeral)
+        .collect::<Vec<_>>()
+        .join(", ")
 }
 
 #[cfg(test)]

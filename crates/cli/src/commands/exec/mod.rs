@@ -1,12 +1,16 @@
 //! `skep exec`: runs commands in containers.
 
-mod session;
+pub(super) mod session;
+pub(super) mod stream;
 mod terminal;
 
 use std::{io::IsTerminal, process::ExitCode};
 
 use clap::Args;
-use skep_api::{Kind, proto::ExecStart};
+use skep_api::{
+    Kind,
+    proto::{ExecStart, exec_input::Input},
+};
 
 use super::targets;
 use crate::{
@@ -14,7 +18,12 @@ use crate::{
     context::Context,
 };
 use session::Ended;
+use stream::PodStream;
 use terminal::RawTerminal;
+
+/// The note for `-t` without a terminal, as kubectl prints it.
+pub(super) const NO_TERMINAL: &str =
+    "Unable to use a TTY - input is not a terminal or the right kind of file";
 
 /// Arguments of `skep exec`.
 #[derive(Args, Debug)]
@@ -54,10 +63,9 @@ pub(crate) async fn run(args: ExecArgs, ctx: &Context) -> anyhow::Result<ExitCod
     let (kind, name) = args::parse_target(&args.target, Kind::Pod)?;
     let pod = targets::one_pod(ctx, &ResourceId::new(kind, ctx.namespace(), name)).await?;
     let container = targets::container(&pod, args.container.as_deref(), args.quiet)?;
-    let client = ctx.client().await?;
     let raw = args.tty && args.stdin && std::io::stdin().is_terminal();
     if args.tty && args.stdin && !raw && !args.quiet {
-        eprintln!("Unable to use a TTY - input is not a terminal or the right kind of file");
+        eprintln!("{NO_TERMINAL}");
     }
     let size = terminal::size().filter(|_| args.tty).unwrap_or_default();
     let start = ExecStart {
@@ -70,11 +78,33 @@ pub(crate) async fn run(args: ExecArgs, ctx: &Context) -> anyhow::Result<ExitCod
         columns: size.columns,
         rows: size.rows,
     };
+    let console = Console {
+        stdin: args.stdin,
+        tty: args.tty,
+        quiet: args.quiet,
+    };
+    interact(PodStream::open(ctx, Input::Start(start)).await?, console).await
+}
+
+/// How this process' standard streams are connected to a remote process.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Console {
+    pub(super) stdin: bool,
+    pub(super) tty: bool,
+    pub(super) quiet: bool,
+}
+
+/// Connects the standard streams until the remote process ends; returns its exit code.
+///
+/// # Errors
+/// If the connection breaks.
+pub(super) async fn interact(stream: PodStream, console: Console) -> anyhow::Result<ExitCode> {
+    let raw = console.tty && console.stdin && std::io::stdin().is_terminal();
     let terminal = if raw { Some(RawTerminal::enter()?) } else { None };
-    let ended = session::run(client, start).await;
+    let ended = session::run(stream, console).await;
     drop(terminal);
     Ok(match ended? {
-        Ended::Command(code) => exit_code(code, args.quiet),
+        Ended::Command(code) => exit_code(code, console.quiet),
         Ended::Signal(number) => by_signal(number),
     })
 }

@@ -2,23 +2,23 @@
 
 use std::pin::pin;
 
-use anyhow::{Context as _, anyhow};
+use anyhow::anyhow;
 use futures::{Stream, StreamExt};
-use skep_api::proto::{ExecInput, ExecOutput, ExecStart, exec_input::Input, exec_output::Output};
+use skep_api::proto::{ExecInput, ExecOutput, exec_input::Input, exec_output::Output};
 use tokio::{
     io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt},
     signal::unix::{Signal, SignalKind, signal},
     sync::mpsc,
 };
-use tokio_stream::wrappers::ReceiverStream;
 use tonic::Status;
 
-use super::terminal;
-use crate::context::Client;
+use super::{
+    Console,
+    stream::{PodStream, input},
+    terminal,
+};
 
 const CHUNK_BYTES_MAX: usize = 16 << 10;
-/// The most queued messages to the server.
-const QUEUE_MAX: usize = 16;
 
 /// How a session ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -33,23 +33,9 @@ pub(super) enum Ended {
 ///
 /// # Errors
 /// If it cannot be started, or the connection breaks.
-pub(super) async fn run(mut client: Client, start: ExecStart) -> anyhow::Result<Ended> {
-    let (stdin, tty) = (start.stdin, start.tty);
-    let (sender, receiver) = mpsc::channel(QUEUE_MAX);
-    sender
-        .send(input(Input::Start(start)))
-        .await
-        .context("the queue for the server is closed")?;
-    let upward = up(sender, stdin, tty)?;
-    let answers = client.exec(ReceiverStream::new(receiver));
-    let downward = async {
-        down(
-            answers.await?.into_inner(),
-            tokio::io::stdout(),
-            tokio::io::stderr(),
-        )
-        .await
-    };
+pub(super) async fn run(stream: PodStream, console: Console) -> anyhow::Result<Ended> {
+    let upward = up(stream.sender, console.stdin, console.tty)?;
+    let downward = down(stream.answers, tokio::io::stdout(), tokio::io::stderr());
     let (mut hangup, mut terminate) = (signal(SignalKind::hangup())?, signal(SignalKind::terminate())?);
     tokio::select! {
         code = downward => code.map(Ended::Command),
@@ -81,7 +67,11 @@ fn up(
     })
 }
 
-async fn pass_stdin(mut stdin: impl AsyncRead + Unpin, sender: &mpsc::Sender<ExecInput>) {
+/// Sends what is read, then the end of the input.
+pub(in crate::commands) async fn pass_stdin(
+    mut stdin: impl AsyncRead + Unpin,
+    sender: &mpsc::Sender<ExecInput>,
+) {
     let mut buffer = vec![0; CHUNK_BYTES_MAX];
     loop {
         let message = match stdin.read(&mut buffer).await {
@@ -97,17 +87,16 @@ async fn pass_stdin(mut stdin: impl AsyncRead + Unpin, sender: &mpsc::Sender<Exe
 
 async fn pass_sizes(resized: Option<Signal>, sender: &mpsc::Sender<ExecInput>) {
     let Some(mut resized) = resized else { return };
-    while resized.recv().await.is_some() {
+    loop {
         if let Some(size) = terminal::size()
             && sender.send(input(Input::Resize(size))).await.is_err()
         {
             return;
         }
+        if resized.recv().await.is_none() {
+            return;
+        }
     }
-}
-
-fn input(input: Input) -> ExecInput {
-    ExecInput { input: Some(input) }
 }
 
 /// Writes output until the exit code arrives.
@@ -122,7 +111,7 @@ async fn down(
             Some(Output::Stdout(bytes)) => write(&mut stdout, &bytes).await?,
             Some(Output::Stderr(bytes)) => write(&mut stderr, &bytes).await?,
             Some(Output::ExitCode(code)) => return Ok(code),
-            Some(Output::Opened(_) | Output::StdoutClosed(_) | Output::Usage(_)) | None => {}
+            Some(Output::Opened(_) | Output::StdoutClosed(_)) | None => {}
         }
     }
     Err(anyhow!("the connection ended before the command did"))
@@ -165,7 +154,7 @@ mod tests {
 
     #[tokio::test]
     async fn the_end_of_standard_input_is_passed_on() {
-        let (sender, mut receiver) = mpsc::channel(QUEUE_MAX);
+        let (sender, mut receiver) = mpsc::channel(2);
         pass_stdin(&b"hello"[..], &sender).await;
         assert_eq!(
             receiver.recv().await,

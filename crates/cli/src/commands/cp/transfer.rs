@@ -1,0 +1,92 @@
+//! Streams an archive to or from a container, with a progress bar on a terminal.
+
+use std::path::PathBuf;
+
+use anyhow::bail;
+use indicatif::{ProgressBar, ProgressStyle};
+use skep_agent::archive::{self, Destination, Packed, Root};
+use skep_api::proto::{CopyStart, exec_input::Input, exec_output::Output};
+use tokio::sync::mpsc;
+use tokio_stream::wrappers::ReceiverStream;
+
+use crate::{
+    commands::exec::stream::{PodStream, input, next},
+    context::Context,
+};
+
+pub(super) async fn upload(ctx: &Context, source: PathBuf, start: CopyStart) -> anyhow::Result<()> {
+    let (PodStream { sender, mut answers }, _) = PodStream::connect(ctx, Input::Copy(start)).await?;
+    let send = async {
+        let (mut packed, bar) = (archive::pack(Root::LOCAL, source), progress(0));
+        while let Some(message) = packed.recv().await {
+            match message? {
+                Packed::Size(bytes) => bar.set_length(bytes),
+                Packed::Skipped(warning) => warn(&bar, &warning),
+                Packed::Data(data) => {
+                    bar.inc(data.len() as u64);
+                    // If the stream has ended, the answer says why.
+                    drop(sender.send(input(Input::Stdin(data))).await);
+                }
+            }
+        }
+        drop(sender.send(input(Input::StdinClosed(true))).await);
+        anyhow::Ok(())
+    };
+    let confirmed = async {
+        while !matches!(next(&mut answers).await?, Output::ExitCode(_)) {}
+        Ok(())
+    };
+    unless_interrupted(futures::future::try_join(send, confirmed))
+        .await?
+        .map(drop)
+}
+
+pub(super) async fn download(
+    ctx: &Context,
+    start: CopyStart,
+    destination: Destination,
+) -> anyhow::Result<()> {
+    let (mut stream, opened) = PodStream::connect(ctx, Input::Copy(start)).await?;
+    let (sender, chunks) = mpsc::channel(1);
+    let answers = &mut stream.answers;
+    let receive = async move {
+        let bar = progress(opened.bytes);
+        while !sender.is_closed() {
+            match next(answers).await? {
+                Output::Stdout(data) => {
+                    bar.inc(data.len() as u64);
+                    // If unpacking has ended, its result says why.
+                    drop(sender.send(data).await);
+                }
+                Output::Stderr(warning) => warn(&bar, &String::from_utf8_lossy(&warning)),
+                _ => break,
+            }
+        }
+        anyhow::Ok(())
+    };
+    // Unpacking is awaited in any case: it removes the file that it could not complete.
+    let (received, unpacked) = tokio::join!(
+        unless_interrupted(receive),
+        archive::unpack(destination, ReceiverStream::new(chunks))
+    );
+    received??;
+    Ok(unpacked?)
+}
+
+/// Turns Ctrl-C into an error.
+pub(super) async fn unless_interrupted<T>(work: impl Future<Output = T>) -> anyhow::Result<T> {
+    tokio::select! {
+        done = work => Ok(done),
+        Ok(()) = tokio::signal::ctrl_c() => bail!("interrupted: the copy is incomplete"),
+    }
+}
+
+fn progress(bytes: u64) -> ProgressBar {
+    let style =
+        ProgressStyle::with_template("{wide_bar} {bytes} of {total_bytes}, {bytes_per_sec}, {eta} left");
+    ProgressBar::new(bytes).with_style(style.expect("the template is valid"))
+}
+
+fn warn(bar: &ProgressBar, warning: &str) {
+    bar.suspend(|| eprintln!("Warning: {warning}"));
+}

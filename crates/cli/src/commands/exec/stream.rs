@@ -1,0 +1,66 @@
+//! A bidirectional stream to a pod, for `exec`, `attach`, `cp` and `port-forward`.
+
+use anyhow::bail;
+use skep_api::proto::{ExecInput, ExecOutput, Opened, exec_input::Input, exec_output::Output};
+use tokio::sync::mpsc;
+use tokio_stream::{StreamExt, wrappers::ReceiverStream};
+use tonic::{Status, Streaming};
+
+use crate::context::Context;
+
+/// The most queued messages to the server.
+const QUEUE_MAX: usize = 16;
+/// The refusal of servers that know no other stream than exec.
+const EXEC_ONLY: &str = "the first message must be start";
+
+/// An open stream; dropping it ends it.
+pub(crate) struct PodStream {
+    pub(crate) sender: mpsc::Sender<ExecInput>,
+    pub(crate) answers: Streaming<ExecOutput>,
+}
+
+impl PodStream {
+    /// Opens a stream with this first message.
+    ///
+    /// # Errors
+    /// If the server refuses or cannot be reached.
+    pub(crate) async fn open(ctx: &Context, first: Input) -> anyhow::Result<Self> {
+        let (sender, receiver) = mpsc::channel(QUEUE_MAX);
+        let messages = tokio_stream::once(input(first)).chain(ReceiverStream::new(receiver));
+        match ctx.client().await?.exec(messages).await {
+            Ok(answers) => Ok(Self {
+                sender,
+                answers: answers.into_inner(),
+            }),
+            Err(status) if status.message() == EXEC_ONLY => {
+                Err(Status::unimplemented("a server is too old for this command: upgrade all servers").into())
+            }
+            Err(status) => Err(status.into()),
+        }
+    }
+
+    /// Opens a stream and waits until the agent has connected its other end.
+    ///
+    /// # Errors
+    /// As [`Self::open`], or if the agent refuses.
+    pub(crate) async fn connect(ctx: &Context, first: Input) -> anyhow::Result<(Self, Opened)> {
+        let mut stream = Self::open(ctx, first).await?;
+        match next(&mut stream.answers).await? {
+            Output::Opened(opened) => Ok((stream, opened)),
+            _ => bail!("the agent did not confirm the stream"),
+        }
+    }
+}
+
+/// The next answer. The last one is an exit code.
+///
+/// # Errors
+/// The agent's error, or if the stream ends.
+pub(crate) async fn next(answers: &mut Streaming<ExecOutput>) -> Result<Output, Status> {
+    let output = answers.message().await?.and_then(|answer| answer.output);
+    output.ok_or_else(|| Status::unavailable("the connection to the pod ended early"))
+}
+
+pub(crate) fn input(input: Input) -> ExecInput {
+    ExecInput { input: Some(input) }
+}
