@@ -11,7 +11,7 @@ use crate::Error;
 /// The network of one node. All calls are idempotent.
 #[async_trait]
 pub trait Dataplane: Send + Sync + 'static {
-    /// Prepares the node: forwarding, kernel settings, and exceptions in Docker's firewall. Required before all other calls, and
+    /// Prepares the node: forwarding, kernel settings, and exceptions in the machine's firewalls. Required before all other calls, and
     /// again after [`Notice::NodeTouched`].
     async fn prepare(&self, node: &NodeNetwork) -> Result<(), Error>;
 
@@ -23,6 +23,9 @@ pub trait Dataplane: Send + Sync + 'static {
 
     /// The names of the pods' interfaces, with the pods' addresses.
     async fn interfaces(&self) -> Result<Vec<(String, IpAddr)>, Error>;
+
+    /// The machine's own networks by interface, without those of clusters and engines.
+    async fn networks(&self) -> Result<Vec<(String, Block)>, Error>;
 
     /// Replaces the routes to other nodes.
     async fn set_peers(&self, peers: &[Peer]) -> Result<(), Error>;
@@ -90,7 +93,7 @@ pub enum Stale {
 pub enum Notice {
     /// Another program has changed or removed rules: replace them.
     RulesTouched,
-    /// Another program has changed the node's settings, routes or devices: prepare the node and set its peers again.
+    /// Another program has changed the node's settings, routes, devices or firewall: prepare the node and set its peers again.
     NodeTouched,
     /// A pod's interface was removed. Attach it again, unless its container has ended.
     InterfaceGone(String),

@@ -10,9 +10,10 @@ use skep_network::{links::Peer, rules::Change, settings::Block};
 use tokio::sync::mpsc;
 
 use crate::{
-    Dataplane, Error, Interface, NodeNetwork, Notice, Stale, connections, docker, events,
+    Dataplane, Error, Interface, NodeNetwork, Notice, Stale, connections, events,
     filter::Filter,
-    links::{peers, peers::Peers, pods},
+    firewalld, iptables,
+    links::{self, networks, peers, peers::Peers, pods},
     node::{Node, Tag},
 };
 
@@ -78,6 +79,10 @@ impl Dataplane for Kernel {
         self.wait(|shared| pods::all(&shared.node()?.tag.name)).await
     }
 
+    async fn networks(&self) -> Result<Vec<(String, Block)>, Error> {
+        self.wait(|_| networks::all()).await
+    }
+
     async fn set_peers(&self, peers: &[Peer]) -> Result<(), Error> {
         let peers = peers.to_vec();
         self.wait(move |shared| lock(&shared.peers).set(&*shared.node()?, &peers))
@@ -116,10 +121,11 @@ impl Shared {
             Some(filter) if filter.name() == node.tag.name => filter,
             _ => Filter::open(&node.tag.name, node.tag.log_group())?,
         };
-        let accepted = docker::accept(&node.tag.name, network.cluster);
+        let accepted = iptables::accept(&node.tag.name, network.cluster);
         accepted.map_err(|error| open.missing().unwrap_or(error))?;
         *filter = Some(open);
         drop(filter);
+        firewalld::trust();
         lock(&self.peers).forget();
         *lock(&self.node) = Some(Arc::new(node));
         Ok(())
@@ -131,7 +137,10 @@ impl Shared {
         }
         peers::remove_all(tag)?;
         Filter::open(&tag.name, tag.log_group())?.remove()?;
-        docker::withdraw(&tag.name)?;
+        iptables::withdraw(&tag.name)?;
+        if !links::has_owners()? {
+            firewalld::withdraw();
+        }
         if lock(&self.node).take_if(|node| node.tag == *tag).is_some() {
             lock(&self.peers).forget();
         }

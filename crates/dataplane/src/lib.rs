@@ -4,11 +4,12 @@
 pub mod arp;
 mod connections;
 mod dataplane;
-mod docker;
 mod error;
 mod events;
 mod filter;
+mod firewalld;
 pub mod gate;
+mod iptables;
 mod kernel;
 mod links;
 mod memory;

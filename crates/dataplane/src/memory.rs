@@ -8,7 +8,7 @@ use std::{
 };
 
 use async_trait::async_trait;
-use skep_network::{links::Peer, rules::Change};
+use skep_network::{links::Peer, rules::Change, settings::Block};
 use tokio::sync::mpsc;
 
 use crate::{Dataplane, Error, Interface, NodeNetwork, Notice, Stale};
@@ -112,6 +112,10 @@ impl Dataplane for Memory {
         let state = self.prepared()?;
         let all = state.interfaces.values();
         Ok(all.map(|pod| (pod.name.clone(), pod.address)).collect())
+    }
+
+    async fn networks(&self) -> Result<Vec<(String, Block)>, Error> {
+        Ok(Vec::new())
     }
 
     async fn set_peers(&self, _: &[Peer]) -> Result<(), Error> {

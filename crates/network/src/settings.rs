@@ -48,6 +48,11 @@ impl Block {
     pub fn contains(self, address: IpAddr) -> bool {
         first(address, self.prefix) == Some(self.address)
     }
+
+    /// True if the blocks have addresses in common.
+    pub fn overlaps(self, other: Self) -> bool {
+        self.contains(other.address) || other.contains(self.address)
+    }
 }
 
 impl FromStr for Block {

@@ -15,6 +15,7 @@ use tokio::{sync::mpsc, time::Instant};
 use super::{
     Member, Order, Orders, Reply,
     alarm::{Alarm, Retry},
+    overlap,
     refusals::Refusals,
 };
 use crate::{
@@ -289,12 +290,12 @@ impl Keeper {
         let dataplane = Arc::clone(&self.shared.network.dataplane);
         let node = self.node(block);
         dataplane.prepare(&node).await?;
-        warn_of_overlap(&node);
         if self.notices.is_none() {
             let found = dataplane.interfaces().await?;
             self.unclaimed = found.into_iter().map(|(name, _)| name).collect();
             self.claims.set(CLAIM_WITHIN);
             self.notices = Some(dataplane.notices().await?);
+            overlap::report(&self.shared, &node).await;
         }
         self.is_prepared = true;
         Ok(())
@@ -402,19 +403,6 @@ impl Keeper {
                 tracing::warn!(error, "connections that should end may go on");
             }
         }
-    }
-}
-
-/// Packets from pods to unassigned cluster IPs are dropped, also if machines have these addresses.
-fn warn_of_overlap(node: &NodeNetwork) {
-    let NodeNetwork {
-        address, services, ..
-    } = node;
-    if services.contains(*address) {
-        tracing::warn!(
-            "this machine's address {address} is in the service CIDR {services}: pods do not reach other machines of its network; \
-             start the servers with another --service-cidr"
-        );
     }
 }
 

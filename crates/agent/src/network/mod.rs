@@ -9,6 +9,7 @@ mod drain;
 mod feed;
 mod host_ports;
 mod keeper;
+mod overlap;
 mod refusals;
 mod resolver;
 

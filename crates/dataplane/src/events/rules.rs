@@ -3,8 +3,9 @@
 use std::{mem, sync::Arc};
 
 use crate::{
-    Error, Notice, docker,
+    Error, Notice,
     filter::NFTABLES,
+    firewalld, iptables,
     kernel::Shared,
     netlink::{Answer, find, text},
 };
@@ -25,7 +26,7 @@ pub(super) struct RuleEvents {
     /// The netlink port of the socket that changes our rules.
     port: u32,
     touched: bool,
-    docker_touched: bool,
+    firewall_touched: bool,
 }
 
 impl RuleEvents {
@@ -35,7 +36,7 @@ impl RuleEvents {
             shared,
             table: table.to_owned(),
             touched: false,
-            docker_touched: false,
+            firewall_touched: false,
         })
     }
 
@@ -56,26 +57,31 @@ impl RuleEvents {
         }
         if message == COUNTED {
             let touched = mem::take(&mut self.touched).then_some(Notice::RulesTouched);
-            let docker = mem::take(&mut self.docker_touched).then_some(Notice::NodeTouched);
-            return Some(touched.into_iter().chain(docker).collect());
+            let firewall = mem::take(&mut self.firewall_touched).then_some(Notice::NodeTouched);
+            return Some(touched.into_iter().chain(firewall).collect());
         }
         let attributes = event.body.get(4..)?;
         let table = find(attributes, TABLE).map(text)?;
         self.touched |= table == self.table && event.port != self.port;
-        self.docker_touched |= table == docker::TABLE && is_dockers(message, attributes);
+        self.firewall_touched |= affects_exceptions(&self.table, &table, message, attributes);
         None
     }
 }
 
-/// True if the chain `DOCKER-USER` was created or deleted, or has lost rules.
-fn is_dockers(message: u8, attributes: &[u8]) -> bool {
-    const CHAIN_OF_RULE: u16 = 2;
+/// True if a firewall may have lost an owner's exceptions, or needs some now. A changed policy is reported as a new chain.
+fn affects_exceptions(owner: &str, table: &str, message: u8, attributes: &[u8]) -> bool {
     const CHAIN: u16 = 3;
-    let name = match message {
-        TABLE_GONE => return true,
-        NEW_CHAIN | CHAIN_GONE => find(attributes, CHAIN),
-        RULE_GONE => find(attributes, CHAIN_OF_RULE),
-        _ => None,
-    };
-    name.is_some_and(|name| text(name) == docker::CHAIN)
+    let is_chain = |wanted: &str| find(attributes, CHAIN).is_some_and(|name| text(name) == wanted);
+    match (table, message) {
+        (iptables::TABLE, TABLE_GONE) => true,
+        (iptables::TABLE, NEW_CHAIN | CHAIN_GONE) => {
+            is_chain(iptables::DOCKER_USER) || is_chain(iptables::FORWARD)
+        }
+        // The owner is the rule's comment, whose encoding depends on the version of iptables.
+        (iptables::TABLE, RULE_GONE) => attributes
+            .windows(owner.len())
+            .any(|part| part == owner.as_bytes()),
+        (firewalld::TABLE, NEW_CHAIN) => is_chain(firewalld::CHAIN),
+        _ => false,
+    }
 }

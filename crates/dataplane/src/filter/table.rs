@@ -34,11 +34,11 @@ impl Table {
 }
 
 /// True if the table has the chain.
-pub(crate) fn has_chain(socket: &mut Socket, table: &str, chain: &str) -> Result<bool, Refusal> {
+pub(crate) fn has_chain(socket: &mut Socket, family: i32, table: &str, chain: &str) -> Result<bool, Refusal> {
     const TABLE: u16 = 1;
     const NAME: u16 = 3;
     let question = || {
-        Messages::one(GET_CHAIN, 0, &filter_header(FAMILY, 0), |attributes| {
+        Messages::one(GET_CHAIN, 0, &filter_header(family, 0), |attributes| {
             attributes.text(TABLE, table);
             attributes.text(NAME, chain);
         })

@@ -3,6 +3,7 @@
 mod addresses;
 mod kinds;
 mod link;
+pub(crate) mod networks;
 mod offload;
 pub(crate) mod peers;
 pub(crate) mod pods;
@@ -33,6 +34,12 @@ pub(crate) const LOOPBACK: u32 = 1;
 /// Opens an rtnetlink socket.
 pub(crate) fn socket() -> Result<Socket, Error> {
     Socket::open(SockProtocol::NetlinkRoute).doing("open a netlink socket")
+}
+
+/// True while any owner has routes.
+pub(crate) fn has_owners() -> Result<bool, Error> {
+    let routes = routes::all(&mut socket()?).doing("list the routes")?;
+    Ok(!routes.is_empty())
 }
 
 /// An address as a /32 or /128 block.

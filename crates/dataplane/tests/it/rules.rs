@@ -523,6 +523,41 @@ fn pods_get_past_the_engines_firewall() {
 }
 
 #[test]
+fn pods_get_past_a_drop_policy_without_the_engines_chain() {
+    for iptables in ["iptables-nft", "iptables-legacy"] {
+        isolated(async {
+            run(&format!("{iptables} -A FORWARD -s 192.0.2.1 -j DROP"));
+            let chain = format!("{iptables} -S FORWARD");
+            let (kernel, a, b) = pods().await;
+            assert_eq!(run(&chain).lines().count(), 2, "no exception is needed yet");
+            let server = b.inside(|| TcpListener::bind("10.64.1.3:8080").unwrap());
+            let mut notices = kernel.notices().await.unwrap();
+            for change in ["-P FORWARD DROP", "-F FORWARD"] {
+                run(&format!("{iptables} {change}"));
+                if iptables == "iptables-nft" {
+                    assert_eq!(next(&mut notices).await, Notice::NodeTouched);
+                }
+                kernel.prepare(&node(1, [127, 0, 0, 1])).await.unwrap();
+                a.inside(|| TcpStream::connect(server.local_addr().unwrap()).unwrap());
+            }
+            kernel.tear_down("test/node-1").await.unwrap();
+            assert_eq!(run(&chain), "-P FORWARD DROP\n");
+        });
+    }
+}
+
+#[test]
+fn the_start_of_firewalld_is_noticed() {
+    isolated(async {
+        let kernel = Kernel::new();
+        kernel.prepare(&node(1, [127, 0, 0, 1])).await.unwrap();
+        let mut notices = kernel.notices().await.unwrap();
+        run("nft 'add table inet firewalld; add chain inet firewalld filter_FORWARD'");
+        assert_eq!(next(&mut notices).await, Notice::NodeTouched);
+    });
+}
+
+#[test]
 fn one_service_among_many_changes_quickly() {
     const SERVICES: u16 = 10_000;
     isolated(async {

@@ -1,6 +1,6 @@
-//! Accepts pods in the Docker engine's firewall. Docker sets the policy of the FORWARD chain to DROP, which an accept in another
-//! table cannot overrule, only one in its chain `DOCKER-USER`. Engines that use nftables have no such chain and need no
-//! exception.
+//! Accepts pods in the firewalls that use iptables. Docker and ufw set the policy of the chain `FORWARD` to DROP, which an accept in
+//! another table cannot overrule. The exceptions go into Docker's chain `DOCKER-USER`; with engines that use nftables and have no
+//! such chain, at the end of `FORWARD`.
 
 use std::{fs, io, process::Command};
 
@@ -10,16 +10,23 @@ use skep_network::settings::Block;
 use crate::{Error, error::Doing, filter::has_chain, netlink::Socket};
 
 pub(crate) const TABLE: &str = "filter";
-pub(crate) const CHAIN: &str = "DOCKER-USER";
+pub(crate) const DOCKER_USER: &str = "DOCKER-USER";
+pub(crate) const FORWARD: &str = "FORWARD";
 
 /// Accepts packets from and to pods.
 pub(crate) fn accept(owner: &str, pods: Block) -> Result<(), Error> {
     for program in programs()? {
-        let chain = program.rules()?;
+        let (mut verb, mut chain, mut rules) = ("-I", DOCKER_USER, program.rules(DOCKER_USER)?);
+        if rules.is_empty() {
+            (verb, chain, rules) = ("-A", FORWARD, program.rules(FORWARD)?);
+            if !rules.lines().any(|line| line == "-P FORWARD DROP") {
+                continue;
+            }
+        }
         for direction in ["-s", "-d"] {
             let rule = rule(owner, pods, direction);
-            if !chain.lines().any(|line| is_same(line, &rule)) {
-                program.run("-I", &rule)?;
+            if !rules.lines().any(|line| is_same(line, &rule)) {
+                program.run(verb, chain, &rule)?;
             }
         }
     }
@@ -29,14 +36,12 @@ pub(crate) fn accept(owner: &str, pods: Block) -> Result<(), Error> {
 /// Removes an owner's rules.
 pub(crate) fn withdraw(owner: &str) -> Result<(), Error> {
     for program in programs()? {
-        let chain = program.rules()?;
-        for line in chain.lines().filter(|line| line.contains(owner)) {
-            let rule: Vec<String> = line
-                .split_whitespace()
-                .skip(2)
-                .map(|word| word.replace('"', ""))
-                .collect();
-            program.run("-D", &rule)?;
+        for chain in [DOCKER_USER, FORWARD] {
+            for line in program.rules(chain)?.lines().filter(|line| line.contains(owner)) {
+                let words = line.split_whitespace().skip(2);
+                let rule: Vec<String> = words.map(|word| word.replace('"', "")).collect();
+                program.run("-D", chain, &rule)?;
+            }
         }
     }
     Ok(())
@@ -64,14 +69,18 @@ fn is_same(line: &str, rule: &[String]) -> bool {
     rule.iter().all(|word| words.contains(&word.as_str()))
 }
 
-/// The variant of `iptables` that has the chain: `iptables-nft` and `iptables-legacy` have separate rules.
+/// A variant of `iptables` that is in use: `iptables-nft` and `iptables-legacy` have separate rules.
 struct Program(&'static str);
 
 /// Checks over netlink first, because running `iptables-legacy` creates its tables.
 fn programs() -> Result<Vec<Program>, Error> {
     let mut programs = Vec::new();
     let mut socket = Socket::open(SockProtocol::NetlinkNetFilter).doing("open a netlink socket")?;
-    if has_chain(&mut socket, TABLE, CHAIN).doing("look for the chain DOCKER-USER")? {
+    let mut has = |chain| {
+        has_chain(&mut socket, libc::NFPROTO_IPV4, TABLE, chain)
+            .doing(format_args!("look for the chain {chain}"))
+    };
+    if has(DOCKER_USER)? || has(FORWARD)? && is_installed() {
         programs.push(Program("iptables-nft"));
     }
     let legacy = fs::read_to_string("/proc/thread-self/net/ip_tables_names").unwrap_or_default();
@@ -81,15 +90,20 @@ fn programs() -> Result<Vec<Program>, Error> {
     Ok(programs)
 }
 
+/// A machine without iptables may have a chain `FORWARD` that was written with nft.
+fn is_installed() -> bool {
+    Program("iptables-nft").output(&["--version".to_owned()]).is_ok()
+}
+
 impl Program {
-    /// The rules of the chain, as arguments; none where there is no such chain.
-    fn rules(&self) -> Result<String, Error> {
-        let output = self.output(&["-S".to_owned(), CHAIN.to_owned()])?;
+    /// The declaration and rules of a chain, as arguments; empty if there is no such chain.
+    fn rules(&self, chain: &str) -> Result<String, Error> {
+        let output = self.output(&["-S".to_owned(), chain.to_owned()])?;
         Ok(String::from_utf8_lossy(&output.stdout).into_owned())
     }
 
-    fn run(&self, verb: &str, rule: &[String]) -> Result<(), Error> {
-        let mut arguments = vec![verb.to_owned(), CHAIN.to_owned()];
+    fn run(&self, verb: &str, chain: &str, rule: &[String]) -> Result<(), Error> {
+        let mut arguments = vec![verb.to_owned(), chain.to_owned()];
         arguments.extend_from_slice(rule);
         let output = self.output(&arguments)?;
         if output.status.success() {
@@ -107,7 +121,7 @@ impl Program {
             output => output,
         };
         output.doing(format_args!(
-            "run {}, to let pods past the Docker engine's firewall",
+            "run {}, to let pods past the machine's firewall",
             self.0
         ))
     }

@@ -1,0 +1,31 @@
+//! The networks that the machine itself is on.
+
+use std::net::Ipv4Addr;
+
+use nix::ifaddrs::{InterfaceAddress, getifaddrs};
+use skep_network::{links::INTERFACE_PREFIX, settings::Block};
+
+use crate::{Error, error::Doing};
+
+/// Name prefixes of the interfaces of clusters and engines.
+const VIRTUAL: [&str; 3] = [INTERFACE_PREFIX, "docker", "br-"];
+
+/// The IPv4 networks, each with the name of its interface.
+pub(crate) fn all() -> Result<Vec<(String, Block)>, Error> {
+    let addresses = getifaddrs().doing("list the machine's addresses")?;
+    let is_virtual = |name: &str| name == "lo" || VIRTUAL.iter().any(|prefix| name.starts_with(prefix));
+    Ok(addresses
+        .filter_map(network)
+        .filter(|(name, _)| !is_virtual(name))
+        .collect())
+}
+
+fn network(interface: InterfaceAddress) -> Option<(String, Block)> {
+    let address: Ipv4Addr = interface.address?.as_sockaddr_in()?.ip();
+    let mask: Ipv4Addr = interface.netmask?.as_sockaddr_in()?.ip();
+    let block = Block {
+        address: (address & mask).into(),
+        prefix: mask.to_bits().leading_ones() as u8,
+    };
+    Some((interface.interface_name, block))
+}
