@@ -35,6 +35,13 @@ pub enum Reason {
     Itself(ObjectKey),
     /// The client is the node that the pod runs on.
     OwnNode(ObjectKey),
+    /// The connection ends at a node's proxy, which opens another one.
+    Proxy {
+        /// The Ingress that has the host.
+        ingress: ObjectKey,
+        /// The node of the proxy.
+        node: String,
+    },
     /// There is no such object.
     Unknown(Kind, ObjectKey),
     /// The pod has no address.
@@ -87,7 +94,7 @@ impl Reason {
     fn allows(&self) -> bool {
         match self {
             Self::Policies { verdict, .. } => !matches!(verdict, Verdict::Refused(_)),
-            Self::Itself(_) | Self::OwnNode(_) => true,
+            Self::Itself(_) | Self::OwnNode(_) | Self::Proxy { .. } => true,
             _ => false,
         }
     }
@@ -103,6 +110,10 @@ impl fmt::Display for Reason {
             } => policies(f, pod, *direction, verdict),
             Self::Itself(pod) => write!(f, "a pod always reaches itself: {pod}"),
             Self::OwnNode(pod) => write!(f, "a node always reaches its own pods: {pod}"),
+            Self::Proxy { ingress, node } => write!(
+                f,
+                "Ingress {ingress} has the host: requests continue from node {node}"
+            ),
             Self::Unknown(kind, key) => write!(f, "there is no {kind} {key}"),
             Self::NotRunning(pod) => write!(f, "Pod {pod} has no address: it is not running"),
             Self::NoPort => f.write_str("a port is missing; write it after a colon, such as pod/web:8080"),

@@ -3,6 +3,7 @@
 mod answer;
 mod cuts;
 mod ends;
+mod ingress;
 mod names;
 mod through;
 
@@ -21,7 +22,7 @@ use crate::{
     policy::{Party, judge},
 };
 
-/// Evaluates the policies of both ends of a connection. Host names stand for hosts outside the cluster;
+/// Evaluates the policies of both ends of a connection. Host names stand for hosts of Ingresses, or else outside the cluster;
 /// [`Destination::resolved`] finds those of the cluster.
 ///
 /// A connection to a service is allowed if it is allowed to each of its endpoints.
@@ -99,6 +100,9 @@ fn node_at(facts: &Facts, address: IpAddr) -> Option<&str> {
 
 /// An answer that is an error stands before policies are asked.
 fn connect(facts: &Facts, client: End<'_>, to: &Destination) -> Result<Answer, Answer> {
+    if let Some(answer) = ingress::Host::find(facts, to).and_then(|host| host.judge(facts, client)) {
+        return Ok(answer);
+    }
     let server = match &to.server {
         Server::Service(key) => return Way::of_service(facts, key, to)?.judge(facts, client),
         Server::Pod(key) => End::of_pod(facts, key)?,

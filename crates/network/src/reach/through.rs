@@ -72,20 +72,26 @@ impl<'a> Way<'a> {
             client = End::of_node(facts, &pod.node)?;
         }
         let node = client.party.pod.map(|(_, pod)| &*pod.node).or(client.of_node);
-        let place = Place {
-            node: node.unwrap_or_default(),
-            zone: "",
-        };
-        let backends = Backends::of(facts, self.service, self.port, place);
+        let endpoints = self.endpoints(facts, node.unwrap_or_default())?;
         let protocol = number(self.port.protocol);
-        let answers = backends.all.iter().map(|(address, port)| {
-            let server = End::at(facts, *address);
-            judge_both(facts, self.seen(facts, client, server), server, (protocol, *port))
+        let answers = endpoints.into_iter().map(|(server, port)| {
+            judge_both(facts, self.seen(facts, client, server), server, (protocol, port))
         });
-        let missing = || Reason::NoEndpoint(self.service.metadata.key());
-        let mut answer = Answer::of_all(answers).ok_or_else(missing)?;
+        let mut answer = Answer::of_all(answers).expect("there is an endpoint");
         answer.reasons.splice(..0, before);
         Ok(answer)
+    }
+
+    /// The endpoints for clients on a node, with their ports; at least one.
+    pub(super) fn endpoints<'b>(&self, facts: &'b Facts, node: &str) -> Result<Vec<(End<'b>, u16)>, Answer> {
+        let backends = Backends::of(facts, self.service, self.port, Place { node, zone: "" });
+        if backends.all.is_empty() {
+            return Err(Reason::NoEndpoint(self.service.metadata.key()).into());
+        }
+        let targets = backends.all.into_iter();
+        Ok(targets
+            .map(|(address, port)| (End::at(facts, address), port))
+            .collect())
     }
 
     /// The client as the endpoint sees it: a node that sends connections on to another one does so with its own address.

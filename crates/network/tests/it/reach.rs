@@ -37,12 +37,24 @@ fn shop() -> Facts {
         service("idle", json!({"clusterIP": "10.96.0.21"})),
         object(policy),
         object(names),
+        service("open", json!({"clusterIP": "10.96.0.22"})),
+        slice("open", &["10.64.2.5@b"]),
+        ingress("web", "www.shop.test"),
+        ingress("open", "*.shop.test"),
+        ingress("idle", "idle.shop.test"),
     ];
     let mut facts = Facts::default();
     facts.begin_snapshot();
     objects.iter().for_each(|object| facts.set(object));
     facts.end_snapshot();
     facts
+}
+
+fn ingress(service: &str, host: &str) -> Object {
+    let backend = json!({"service": {"name": service, "port": {"number": 80}}});
+    object(json!({
+        "apiVersion": "networking.k8s.io/v1", "kind": "Ingress", "metadata": {"name": service, "namespace": "shop"},
+        "spec": {"rules": [{"host": host, "http": {"paths": [{"path": "/", "pathType": "Prefix", "backend": backend}]}}]}}))
 }
 
 fn check(from: &str, to: &str, expected: &Expect) {
@@ -257,4 +269,48 @@ fn ends_that_cannot_be_read_are_explained() {
         `` is no destination; write pod/NAME, service/NAME, node/NAME, an IP address or a host name
     "#]]
     .assert_eq(&errors.concat());
+}
+
+#[test]
+fn the_host_of_an_ingress_leads_through_every_node_to_its_backends() {
+    check(
+        "203.0.113.9",
+        "WWW.shop.test",
+        &expect![[r#"
+        no
+          Ingress shop/web has the host: requests continue from node a
+          no rule allows it among connections to shop/web-b, which are restricted by NetworkPolicy shop/web"#]],
+    );
+    check(
+        "pod/client",
+        "any.shop.test:443",
+        &expect![[r#"
+        yes
+          no policy restricts connections from shop/client
+          Ingress shop/open has the host: requests continue from node a
+          no policy restricts connections to shop/client"#]],
+    );
+    check(
+        "pod/web",
+        "any.shop.test",
+        &expect![[r#"
+        no
+          no rule allows it among connections from shop/web, which are restricted by EgressPolicy shop/names
+          Ingress shop/open has the host: requests continue from node a
+          no policy restricts connections to shop/client"#]],
+    );
+    check(
+        "pod/client",
+        "idle.shop.test",
+        &expect![[r#"
+        no
+          Service shop/idle has no endpoint that is ready"#]],
+    );
+    check(
+        "pod/client",
+        "www.shop.test:22",
+        &expect![[r#"
+        yes
+          no policy restricts connections from shop/client"#]],
+    );
 }

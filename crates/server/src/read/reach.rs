@@ -1,7 +1,8 @@
 //! Who may connect to whom.
 
 use skep_api::{
-    EgressPolicy, EndpointSlice, Kind, Namespace, NetworkPolicy, Node, Pod, Resource, Service,
+    EgressPolicy, EndpointSlice, Ingress, IngressClass, Kind, Namespace, NetworkPolicy, Node, Pod, Resource,
+    Service,
     proto::{CanReachRequest, CanReachResponse},
 };
 use skep_network::{
@@ -15,7 +16,7 @@ use super::{DEFAULT_NAMESPACE, names};
 use crate::{core::Core, failure::Failure, long::long};
 
 /// Everything that decides about connections.
-const KINDS: [Kind; 7] = [
+const KINDS: [Kind; 9] = [
     Namespace::KIND,
     Node::KIND,
     Pod::KIND,
@@ -23,6 +24,8 @@ const KINDS: [Kind; 7] = [
     EndpointSlice::KIND,
     NetworkPolicy::KIND,
     EgressPolicy::KIND,
+    Ingress::KIND,
+    IngressClass::KIND,
 ];
 
 /// Whether one end may connect to another, by this server's own state.
