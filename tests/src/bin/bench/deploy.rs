@@ -1,187 +1,113 @@
-//! Benchmark: time to deploy and delete 50 replicas with skep, Swarm, and the engine alone.
+//! Benchmark: time to deploy and delete replicas with skep, Swarm, and the engine alone.
 
-use std::{
-    process::Command,
-    time::{Duration, Instant},
+use std::{process::Command, time::Duration};
+
+use skep_tests::{Cluster, Engine, SLEEPER, eventually, manifest};
+
+use crate::{
+    report::{Report, Row},
+    rounds::{interleaved, timed, wait},
 };
 
-use skep_tests::{Cluster, Engine, SLEEPER, eventually};
+/// Concurrent `docker` commands.
+pub(crate) const PARALLEL: usize = 8;
+pub(crate) const LIMIT: Duration = Duration::from_secs(600);
+/// Each `docker ps` takes processor time from the work that is measured.
+const POLL: Duration = Duration::from_millis(200);
 
-use crate::report::{Report, Row};
-
-const REPLICAS: usize = 50;
-const PARALLEL: usize = 8;
-/// A bridge like that of pods, with fixed addresses and the engine's DNS server.
-const NETWORK: &str = "bench";
-const LIMIT: Duration = Duration::from_secs(300);
-
-/// Seconds for deployment and deletion.
-#[derive(Clone, Copy)]
-struct Times {
-    deploy: f64,
-    delete: f64,
-}
-
-pub(crate) fn run(report: &mut Report, rounds: usize) {
-    let mut cluster = Cluster::start_on(Engine::own("bench", 31));
-    cluster
-        .engine
-        .docker_lines(&["swarm", "init", "--advertise-addr", "127.0.0.1"]);
-    warm_up(&cluster.engine);
-    cluster
-        .engine
-        .docker_lines(&["network", "create", "--subnet", "10.199.0.0/24", NETWORK]);
-    for round in 1..=rounds {
-        let raw = raw_engine(&cluster.engine, "bridge");
-        let alike = raw_engine(&cluster.engine, NETWORK);
-        let swarm = swarm(&cluster.engine);
-        let ours = skep(&mut cluster);
-        let row = |name: &str| {
-            if rounds == 1 {
-                name.to_owned()
-            } else {
-                format!("{name}, round {round}")
-            }
-        };
-        add(
-            report,
-            row("50 replicas ready, against Swarm"),
-            ours.deploy,
-            swarm.deploy,
-            0.45,
-        );
-        add(
-            report,
-            row("50 replicas ready, against the raw engine"),
-            ours.deploy,
-            raw.deploy,
-            1.3,
-        );
-        add(
-            report,
-            row("50 replicas ready, against the raw engine on a network of the same kind"),
-            ours.deploy,
-            alike.deploy,
-            1.3,
-        );
-        add(
-            report,
-            row("50 replicas deleted, against Swarm"),
-            ours.delete,
-            swarm.delete,
-            0.4,
-        );
-        add(
-            report,
-            row("50 replicas deleted, against the raw engine"),
-            ours.delete,
-            raw.delete,
-            1.3,
-        );
+pub(crate) fn run(report: &mut Report, rounds: usize, replicas: usize) {
+    let cluster = beside_swarm();
+    eprintln!("deploy: {replicas} replicas with the engine alone, Swarm and skep");
+    let [raw, swarm, ours] = interleaved(rounds, &[raw_engine, swarm, skep], |run| run(&cluster, replicas));
+    for (figure, (what, aim)) in [("ready", 0.45), ("deleted", 0.4)].into_iter().enumerate() {
+        for (name, peer, aim) in [("Swarm", swarm, aim), ("the raw engine", raw, 1.0)] {
+            let row = format!("{replicas} replicas {what}, against {name}");
+            report.add(Row::new("deploy", row, [ours[figure], peer[figure]], "s", aim));
+        }
     }
 }
 
-fn add(report: &mut Report, row: String, ours: f64, peer: f64, aim: f64) {
-    report.add(Row {
-        bench: "deploy",
-        row,
-        ours,
-        peer,
-        unit: "s",
-        aim,
-    });
+/// A cluster on a private engine that is a Swarm manager as well.
+pub(crate) fn beside_swarm() -> Cluster {
+    let cluster = Cluster::start_on(Engine::own("bench", 31));
+    docker(&cluster, "swarm init --advertise-addr 127.0.0.1");
+    // The first container of an engine fills caches for the others.
+    docker(&cluster, &format!("run --rm {SLEEPER} /bin/true"));
+    cluster
 }
 
-fn timed(work: impl FnOnce()) -> f64 {
-    let start = Instant::now();
-    work();
-    start.elapsed().as_secs_f64()
+/// Runs `docker` on the cluster's engine with arguments that contain no spaces; returns the lines of its output.
+pub(crate) fn docker(cluster: &Cluster, arguments: &str) -> Vec<String> {
+    cluster
+        .engine
+        .docker_lines(&arguments.split(' ').collect::<Vec<_>>())
 }
 
-/// The first container of an engine fills caches for the others.
-fn warm_up(engine: &Engine) {
-    engine.docker_lines(&["run", "--rm", SLEEPER, "/bin/true"]);
+/// Runs a script in which `docker` uses the cluster's engine.
+pub(crate) fn shell(cluster: &Cluster, script: &str) {
+    let status = Command::new("sh")
+        .args(["-c", script])
+        .env("DOCKER_HOST", cluster.engine.host())
+        .status();
+    assert!(status.expect("a shell").success(), "{script}");
 }
 
-/// `docker run` on the engine's default bridge, or on a user-defined bridge as for pods.
-fn raw_engine(engine: &Engine, network: &str) -> Times {
-    let docker = format!("docker -H {}", engine.host());
-    let shell = |script: String| {
-        let status = Command::new("sh")
-            .args(["-c", &script])
-            .status()
-            .expect("a shell");
-        assert!(status.success(), "{script}");
-    };
-    let deploy = timed(|| {
-        shell(format!(
-            "seq {REPLICAS} | xargs -P {PARALLEL} -I@ {docker} run -d --network {network} --label bench=raw {SLEEPER} >/dev/null"
-        ));
-    });
-    let delete = timed(|| {
-        shell(format!(
-            "{docker} ps -q --filter label=bench=raw | xargs -P {PARALLEL} -I@ sh -c '{docker} stop @ && {docker} rm @' >/dev/null"
-        ));
-    });
-    Times { deploy, delete }
-}
-
-fn swarm(engine: &Engine) -> Times {
-    let replicas = REPLICAS.to_string();
-    let deploy = timed(|| {
-        engine.docker_lines(&[
-            "service",
-            "create",
-            "--quiet",
-            "--name",
-            "bench",
-            "--replicas",
-            &replicas,
-            SLEEPER,
-        ]);
-    });
-    let delete = timed(|| {
-        engine.docker_lines(&["service", "rm", "bench"]);
-        let filter = "label=com.docker.swarm.service.name=bench";
-        eventually("Swarm's containers are gone", LIMIT, || {
-            engine
-                .docker_lines(&["ps", "-aq", "--filter", filter])
-                .is_empty()
-                .then_some(())
-        });
-    });
-    Times { deploy, delete }
-}
-
-fn skep(cluster: &mut Cluster) -> Times {
-    let manifest = format!(
-        "apiVersion: apps/v1
-kind: Deployment
-metadata: {{name: bench}}
-spec:
-  replicas: {REPLICAS}
-  selector: {{matchLabels: {{app: bench}}}}
-  template:
-    metadata: {{labels: {{app: bench}}}}
-    spec:
-      containers:
-      - {{name: main, image: '{SLEEPER}', imagePullPolicy: IfNotPresent}}
-"
+/// Waits until `docker ps` lists this many containers with these options.
+pub(crate) fn wait_for_containers(cluster: &Cluster, options: &str, count: usize) {
+    let list = format!("ps -q {options}");
+    eventually(
+        &format!("`docker {list}` lists {count} containers"),
+        LIMIT,
+        || {
+            let is_reached = docker(cluster, &list).len() == count;
+            if !is_reached {
+                wait(POLL);
+            }
+            is_reached.then_some(())
+        },
     );
+}
+
+pub(crate) fn wait_until_empty(cluster: &Cluster) {
+    wait_for_containers(cluster, "--all", 0);
+}
+
+/// `docker run` on the engine's default bridge.
+fn raw_engine(cluster: &Cluster, replicas: usize) -> [f64; 2] {
+    [
+        format!("seq {replicas} | xargs -P {PARALLEL} -I@ docker run -d {SLEEPER} >/dev/null"),
+        format!("docker ps -q | xargs -P {PARALLEL} -I@ sh -c 'docker stop @ && docker rm @' >/dev/null"),
+    ]
+    .map(|script| timed(|| shell(cluster, &script)))
+}
+
+/// Detached, because the client otherwise watches the running tasks for five more seconds.
+fn swarm(cluster: &Cluster, replicas: usize) -> [f64; 2] {
     let deploy = timed(|| {
-        cluster.apply(&manifest);
-        cluster.ok(&["rollout", "status", "deployment/bench", "--timeout=300s"]);
+        docker(
+            cluster,
+            &format!(
+                "service create --detach --no-resolve-image --name bench --replicas {replicas} {SLEEPER}"
+            ),
+        );
+        wait_for_containers(cluster, "--filter status=running", replicas);
+    });
+    let delete = timed(|| {
+        docker(cluster, "service rm bench");
+        wait_until_empty(cluster);
+    });
+    [deploy, delete]
+}
+
+fn skep(cluster: &Cluster, replicas: usize) -> [f64; 2] {
+    let deploy = timed(|| {
+        cluster.apply(&manifest::sleepers("bench", replicas as u32));
+        wait_for_containers(cluster, "--filter status=running", replicas);
+        cluster.ok(&["rollout", "status", "deployment/bench", "--timeout=600s"]);
     });
     let delete = timed(|| {
         cluster.ok(&["delete", "deployment", "bench"]);
-        let label = format!("label=skep.io/node={}", cluster.node());
-        eventually("skep's containers are gone", LIMIT, || {
-            cluster
-                .engine
-                .docker_lines(&["ps", "-aq", "--filter", &label])
-                .is_empty()
-                .then_some(())
-        });
+        wait_until_empty(cluster);
     });
-    Times { deploy, delete }
+    [deploy, delete]
 }

@@ -13,7 +13,8 @@ use tokio::{
 
 use crate::{
     report::{Report, Row},
-    store::{Client, Cluster, SERVERS, median, runtime},
+    rounds::median,
+    store::{Client, Cluster, SERVERS, runtime},
 };
 
 const ROUNDS: usize = 20;

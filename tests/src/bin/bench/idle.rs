@@ -10,6 +10,7 @@ use skep_tests::{Cluster, Engine, eventually};
 use crate::{
     process::{cpu_seconds, resident_mib},
     report::{Report, Row},
+    rounds::wait,
 };
 
 const SETTLE: Duration = Duration::from_secs(5);
@@ -53,13 +54,6 @@ pub(crate) fn run(report: &mut Report) {
         "ms",
     );
     add("binary, against the bound", binary_mib(), 25.0, "MiB");
-}
-
-fn wait(duration: Duration) {
-    let until = Instant::now() + duration;
-    eventually("the time is over", duration * 2, || {
-        (Instant::now() >= until).then_some(())
-    });
 }
 
 fn binary_mib() -> f64 {

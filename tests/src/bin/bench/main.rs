@@ -1,39 +1,48 @@
-//! `./dev bench`: compares skep with other programs in the same run.
-//!
-//! `bench NAME... [--json] [--rounds N] [--agents N] [--objects N] [--nodes N] [--pods N]`; names: `deploy`, `endtoend`,
-//! `failover`, `idle`, `scale`, `scheduler`, `standing`, `state`, `store`.
+//! `./dev bench`: compares skep with other programs in the same run. [`USAGE`] lists benchmarks and options.
 
-use std::process::ExitCode;
+use std::{num::NonZero, process::ExitCode};
 
+mod cronjobs;
 mod deploy;
 mod endtoend;
 mod failover;
 mod idle;
+mod network;
+mod objects;
 mod process;
 mod report;
+mod rounds;
 mod scale;
 mod scheduler;
 mod standing;
 mod state;
 mod store;
+mod workloads;
 
 use report::Report;
 
-const USAGE: &str =
-    "usage: bench NAME... [--json] [--rounds N] [--agents N] [--objects N] [--nodes N] [--pods N]
-  NAME: deploy, endtoend, failover, idle, scale, scheduler, standing, state, store
-  --agents: of standing, 1000 where not stated
-  --objects: of scale, 100000 where not stated
-  --nodes, --pods: of endtoend, 5000 and 100000 where not stated";
+const USAGE: &str = "usage: bench NAME... [--json] [--rounds N] [SIZE...]
+  NAME       SIZE and its default
+  cronjobs   --objects 10000 (with ten finished Jobs each)
+  deploy     --pods 50
+  endtoend   --nodes 5000 --pods 100000
+  job        --pods 1000
+  rollout    --pods 50
+  scale      --objects 100000
+  services   --services 10000 (with five endpoints each)
+  stack      --services 10
+  standing   --agents 1000
+  dns, failover, idle, ingress, scheduler, state, store, traffic";
 
 /// The numbers on the command line.
-#[derive(Default)]
+#[derive(Clone, Copy, Default)]
 struct Numbers {
     rounds: Option<usize>,
     agents: Option<usize>,
     objects: Option<usize>,
     nodes: Option<usize>,
     pods: Option<usize>,
+    services: Option<usize>,
 }
 
 impl Numbers {
@@ -45,48 +54,61 @@ impl Numbers {
             "--objects" => Some(&mut self.objects),
             "--nodes" => Some(&mut self.nodes),
             "--pods" => Some(&mut self.pods),
+            "--services" => Some(&mut self.services),
             _ => None,
         }
     }
 }
 
+fn benchmark(name: &str) -> Option<fn(&mut Report, Numbers)> {
+    Some(match name {
+        "cronjobs" => |report, n| cronjobs::run(report, n.objects.unwrap_or(10_000)),
+        "deploy" => |report, n| deploy::run(report, n.rounds.unwrap_or(1), n.pods.unwrap_or(50)),
+        "dns" => |report, n| network::dns::run(report, n.rounds.unwrap_or(9)),
+        "endtoend" => |report, n| endtoend::run(report, endtoend::Size::new(n.nodes, n.pods)),
+        "failover" => |report, n| failover::run(report, n.rounds),
+        "idle" => |report, _| idle::run(report),
+        "ingress" => |report, n| network::ingress::run(report, n.rounds.unwrap_or(5)),
+        "job" => |report, n| workloads::job(report, n.rounds.unwrap_or(1), n.pods.unwrap_or(1000)),
+        "rollout" => |report, n| workloads::rollout(report, n.rounds.unwrap_or(1), n.pods.unwrap_or(50)),
+        "scale" => |report, n| scale::run(report, n.objects),
+        "scheduler" => |report, _| scheduler::run(report),
+        "services" => {
+            |report, n| network::services::run(report, n.rounds.unwrap_or(5), n.services.unwrap_or(10_000))
+        }
+        "stack" => |report, n| workloads::stack(report, n.rounds.unwrap_or(3), n.services.unwrap_or(10)),
+        "standing" => |report, n| standing::run(report, n.agents),
+        "state" => |report, _| state::run(report),
+        "store" => |report, n| store::run(report, n.rounds),
+        "traffic" => |report, n| network::traffic::run(report, n.rounds.unwrap_or(15)),
+        _ => return None,
+    })
+}
+
 fn main() -> ExitCode {
     let mut report = Report::default();
     let mut numbers = Numbers::default();
-    let mut names = Vec::new();
+    let mut benchmarks = Vec::new();
     let mut args = std::env::args().skip(1);
     while let Some(arg) = args.next() {
         if let Some(slot) = numbers.slot(&arg) {
-            *slot = args.next().and_then(|count| count.parse().ok());
+            *slot = args.next().and_then(|count| count.parse().ok()).map(NonZero::get);
             if slot.is_none() {
-                return usage(&format!("{arg} takes a number"));
+                return usage(&format!("{arg} takes a positive number"));
             }
-            continue;
-        }
-        match arg.as_str() {
-            "--json" => report.json = true,
-            "deploy" | "endtoend" | "failover" | "idle" | "scale" | "scheduler" | "standing" | "state"
-            | "store" => {
-                names.push(arg);
-            }
-            other => return usage(&format!("no benchmark is called {other}")),
+        } else if arg == "--json" {
+            report.json = true;
+        } else if let Some(run) = benchmark(&arg) {
+            benchmarks.push(run);
+        } else {
+            return usage(&format!("no benchmark is called {arg}"));
         }
     }
-    if names.is_empty() {
+    if benchmarks.is_empty() {
         return usage("name at least one benchmark");
     }
-    for name in names {
-        match name.as_str() {
-            "deploy" => deploy::run(&mut report, numbers.rounds.unwrap_or(1)),
-            "endtoend" => endtoend::run(&mut report, endtoend::Size::new(numbers.nodes, numbers.pods)),
-            "failover" => failover::run(&mut report, numbers.rounds),
-            "idle" => idle::run(&mut report),
-            "scale" => scale::run(&mut report, numbers.objects),
-            "scheduler" => scheduler::run(&mut report),
-            "standing" => standing::run(&mut report, numbers.agents),
-            "store" => store::run(&mut report, numbers.rounds),
-            _ => state::run(&mut report),
-        }
+    for run in benchmarks {
+        run(&mut report, numbers);
     }
     report.finish();
     ExitCode::SUCCESS

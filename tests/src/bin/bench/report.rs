@@ -34,6 +34,23 @@ pub(crate) struct Row {
 }
 
 impl Row {
+    pub(crate) fn new(
+        bench: &'static str,
+        row: String,
+        [ours, peer]: [f64; 2],
+        unit: &'static str,
+        aim: f64,
+    ) -> Self {
+        Self {
+            bench,
+            row,
+            ours,
+            peer,
+            unit,
+            aim,
+        }
+    }
+
     fn ratio(&self) -> f64 {
         self.ours / self.peer
     }

@@ -15,7 +15,7 @@ use crate::{
     store::runtime,
 };
 use delays::{Delays, quantile};
-use server::Server;
+pub(crate) use server::Server;
 use workload::Workload;
 
 /// Default numbers.

@@ -15,6 +15,7 @@ use tokio::runtime::{Builder, Runtime};
 use crate::{
     process::{cpu_seconds, resident_mib},
     report::{Report, Row},
+    rounds::median,
 };
 pub(crate) use client::Client;
 pub(crate) use cluster::{Cluster, SERVERS, admin};
@@ -151,12 +152,6 @@ fn medians(rounds: usize, mut measure: impl FnMut(usize) -> f64) -> Pair {
         }
     }
     figures.map(|mut figures| median(&mut figures))
-}
-
-/// The median.
-pub(crate) fn median(figures: &mut [f64]) -> f64 {
-    figures.sort_by(f64::total_cmp);
-    figures[figures.len() / 2]
 }
 
 fn pair(row: String, [ours, peer]: Pair, unit: &'static str, aim: f64) -> Row {

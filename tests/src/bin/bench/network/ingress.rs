@@ -1,0 +1,200 @@
+//! Benchmark: `skep ingress` against nginx, in turns on one core. The client (wrk) and the backend (nginx) share another core.
+
+use std::{
+    env, fs,
+    io::Write,
+    net::{Ipv4Addr, TcpStream},
+    path::Path,
+    process::{Command, Stdio},
+    thread,
+};
+
+use base64::{Engine, prelude::BASE64_STANDARD};
+use nix::sched::{CloneFlags, unshare};
+use prost::Message;
+use serde_json::{Value, json};
+use skep_api::{convert, proto::NetworkFacts};
+use skep_tests::eventually;
+
+use super::{
+    cores::{Core, Process},
+    site::SOON,
+};
+use crate::{
+    process::cpu_seconds,
+    report::{Report, Row},
+    rounds::warmed_up,
+};
+
+const BACKEND: u16 = 8000;
+/// The ports for HTTP and HTTPS.
+const SKEP: [u16; 2] = [80, 443];
+const NGINX: [u16; 2] = [81, 444];
+
+/// Makes wrk end with a line of exact figures: requests, microseconds, p99 in microseconds, errors.
+const SUMMARY: &str = "done = function(all, latency)
+  local e = all.errors
+  print(string.format('[%d, %d, %d, %d]', all.requests, all.duration, latency:percentile(99),
+    e.connect + e.read + e.write + e.status + e.timeout))
+end";
+
+/// Gives wrk the usual key exchange, whatever the machine's OpenSSL prefers.
+const OPENSSL: &str = "openssl_conf = init
+[init]
+ssl_conf = ssl
+[ssl]
+system_default = client
+[client]
+Groups = X25519:P-256
+";
+
+pub(crate) fn run(report: &mut Report, rounds: usize) {
+    let folder = tempfile::tempdir().expect("a folder");
+    fs::write(folder.path().join("summary.lua"), SUMMARY).expect("the folder takes files");
+    fs::write(folder.path().join("openssl.cnf"), OPENSSL).expect("the folder takes files");
+    thread::scope(|scope| {
+        scope.spawn(|| {
+            unshare(CloneFlags::CLONE_NEWNET).expect("the benchmark runs as root");
+            let up = Command::new("ip").args(["link", "set", "lo", "up"]).status();
+            assert!(up.expect("iproute2 is installed").success());
+            compare(report, rounds, folder.path());
+        });
+    });
+}
+
+fn compare(report: &mut Report, rounds: usize, folder: &Path) {
+    let made = rcgen::generate_simple_self_signed(["shop.test".to_owned()]).expect("a certificate");
+    let (certificate, key) = (made.cert.pem(), made.signing_key.serialize_pem());
+    fs::write(folder.join("tls.pem"), format!("{certificate}{key}")).expect("the folder takes files");
+    let page = format!("server {{ listen {BACKEND}; return 200 {}; }}", "x".repeat(1000));
+    let _backend = nginx(folder, "backend", Core::Client, &page);
+    let proxies = [
+        (skep(objects(&certificate, &key)), SKEP),
+        (nginx(folder, "proxy", Core::Server, &nginx_proxy()), NGINX),
+    ];
+    for port in SKEP.into_iter().chain(NGINX).chain([BACKEND]) {
+        eventually(&format!("port {port} is open"), SOON, || {
+            TcpStream::connect((Ipv4Addr::LOCALHOST, port)).ok()
+        });
+    }
+    for (index, scheme) in ["http", "https"].into_iter().enumerate() {
+        for (connections, header) in [
+            ("kept alive", "Accept: */*"),
+            ("new connections", "Connection: close"),
+        ] {
+            eprintln!("ingress: {scheme}, {connections}");
+            let [ours, peer] = warmed_up(rounds, &proxies, |(proxy, ports)| {
+                measure(
+                    folder,
+                    proxy,
+                    &format!("{scheme}://127.0.0.1:{}/", ports[index]),
+                    header,
+                )
+            });
+            let row = |what, figure: usize, unit| {
+                let row = format!("{scheme}, {connections}: {what}, against nginx");
+                Row::new("ingress", row, [ours[figure], peer[figure]], unit, 1.0)
+            };
+            report.add_at_least(row("requests", 0, "1/s"));
+            report.add(row("p99", 1, "ms"));
+            report.add(row("processor time per request", 2, "us"));
+        }
+    }
+}
+
+/// Requests a second, the p99 in milliseconds, and the proxy's microseconds per request.
+fn measure(folder: &Path, proxy: &Process, url: &str, header: &str) -> [f64; 3] {
+    let before = cpu_seconds(proxy.pid());
+    let mut wrk = Core::Client.command("wrk");
+    wrk.args(["-t1", "-c32", "-d1s", "-s", "summary.lua", "-H", header, url]);
+    wrk.env("OPENSSL_CONF", folder.join("openssl.cnf"));
+    let output = wrk.current_dir(folder).stderr(Stdio::inherit()).output();
+    let cpu = cpu_seconds(proxy.pid()) - before;
+    let text = String::from_utf8(output.expect("util-linux is installed").stdout).expect("text");
+    let summary = serde_json::from_str(text.lines().last().unwrap_or_default());
+    let [requests, micros, p99, errors]: [f64; 4] = summary.expect("wrk prints the summary");
+    assert!(
+        errors == 0.0 && requests > 0.0,
+        "not all requests were answered: {text}"
+    );
+    [requests / micros * 1e6, p99 / 1e3, cpu * 1e6 / requests]
+}
+
+fn nginx(folder: &Path, name: &str, core: Core, servers: &str) -> Process {
+    let temporary = ["client_body", "proxy", "fastcgi", "uwsgi", "scgi"]
+        .map(|kind| format!("{kind}_temp_path {name};"))
+        .concat();
+    let config = format!(
+        "daemon off; master_process off; pid {name}.pid; error_log stderr crit;
+         events {{ worker_connections 4096; }}
+         http {{ access_log off; keepalive_requests 100000000; {temporary} {servers} }}"
+    );
+    let file = folder.join(format!("{name}.conf"));
+    fs::write(&file, config).expect("the folder takes files");
+    Process::start(core.command("nginx").arg("-p").arg(folder).arg("-c").arg(file))
+}
+
+/// Sets the same headers as skep.
+fn nginx_proxy() -> String {
+    let [http, https] = NGINX;
+    format!(
+        "upstream web {{ server 127.0.0.1:{BACKEND}; keepalive 64; keepalive_requests 100000000; }}
+         server {{
+           listen {http}; listen {https} ssl;
+           ssl_certificate tls.pem; ssl_certificate_key tls.pem; ssl_protocols TLSv1.2 TLSv1.3;
+           location / {{
+             proxy_pass http://web; proxy_http_version 1.1; proxy_set_header Connection ''; proxy_set_header Host $host;
+             proxy_set_header X-Request-ID $request_id; proxy_set_header X-Real-IP $remote_addr;
+             proxy_set_header X-Forwarded-For $remote_addr; proxy_set_header X-Forwarded-Host $host;
+             proxy_set_header X-Forwarded-Port $server_port; proxy_set_header X-Forwarded-Proto $scheme;
+             proxy_set_header X-Forwarded-Scheme $scheme;
+           }}
+         }}"
+    )
+}
+
+/// Starts the proxy, and sends it the objects as an agent does.
+fn skep(objects: [Value; 4]) -> Process {
+    let program = env::current_exe().expect("its own path").with_file_name("skep");
+    let mut command = Core::Server.command(program);
+    let mut proxy = Process::start(command.arg("ingress").stdin(Stdio::piped()).stdout(Stdio::null()));
+    let facts = NetworkFacts {
+        snapshot: true,
+        upserts: objects
+            .into_iter()
+            .filter_map(convert::struct_from_value)
+            .collect(),
+        ..NetworkFacts::default()
+    };
+    let mut message = (facts.encoded_len() as u32).to_be_bytes().to_vec();
+    message.extend(facts.encode_to_vec());
+    let input = proxy.0.stdin.as_mut().expect("its input is piped");
+    input.write_all(&message).expect("the proxy reads its input");
+    proxy
+}
+
+fn objects(certificate: &str, key: &str) -> [Value; 4] {
+    let named = |name: &str| json!({ "name": name, "namespace": "shop", "labels": { "kubernetes.io/service-name": "web" } });
+    let backend = json!({ "service": { "name": "web", "port": { "number": 80 } } });
+    [
+        json!({ "apiVersion": "v1", "kind": "Service", "metadata": named("web"), "spec": { "ports": [{ "port": 80 }] } }),
+        json!({
+            "apiVersion": "discovery.k8s.io/v1", "kind": "EndpointSlice", "metadata": named("web-a"), "addressType": "IPv4",
+            "endpoints": [{ "addresses": ["127.0.0.1"] }], "ports": [{ "port": BACKEND }],
+        }),
+        json!({
+            "apiVersion": "v1", "kind": "Secret", "metadata": named("cert"), "type": "kubernetes.io/tls",
+            "data": { "tls.crt": BASE64_STANDARD.encode(certificate), "tls.key": BASE64_STANDARD.encode(key) },
+        }),
+        json!({
+            "apiVersion": "networking.k8s.io/v1", "kind": "Ingress",
+            "metadata": {
+                "name": "web", "namespace": "shop", "annotations": { "nginx.ingress.kubernetes.io/ssl-redirect": "false" },
+            },
+            "spec": {
+                "tls": [{ "secretName": "cert" }],
+                "rules": [{ "http": { "paths": [{ "path": "/", "pathType": "Prefix", "backend": backend }] } }],
+            },
+        }),
+    ]
+}

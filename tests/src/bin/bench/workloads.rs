@@ -1,0 +1,157 @@
+//! Benchmarks on one engine: a rolling update and a stack against Swarm, and a Job against a loop of `docker run`.
+
+use std::fs;
+
+use serde_json::{Map, Value, json};
+use skep_tests::{Cluster, SLEEPER, WEB_V1, WEB_V2, eventually, manifest};
+
+use crate::{
+    deploy::{LIMIT, PARALLEL, beside_swarm, docker, shell, wait_for_containers, wait_until_empty},
+    report::{Report, Row},
+    rounds::{interleaved, timed},
+};
+
+/// Replicas that are replaced at a time.
+const SURGE: usize = 10;
+
+/// Runs a workload of a size and removes it; returns the seconds of the measured part.
+type Contender = fn(&Cluster, usize) -> f64;
+
+pub(crate) fn rollout(report: &mut Report, rounds: usize, replicas: usize) {
+    let row = format!("{replicas} replicas replaced, {SURGE} at a time, start-first, against Swarm");
+    let times = compare(&row, rounds, replicas, [skep_rollout, swarm_rollout]);
+    report.add(Row::new("rollout", row, times, "s", 0.6));
+}
+
+pub(crate) fn stack(report: &mut Report, rounds: usize, services: usize) {
+    let row = format!("{services} services from deploy to healthy, against Swarm");
+    let times = compare(&row, rounds, services, [skep_stack, swarm_stack]);
+    report.add(Row::new("stack", row, times, "s", 0.6));
+}
+
+pub(crate) fn job(report: &mut Report, rounds: usize, pods: usize) {
+    let row = format!("{pods} pods run and removed, {PARALLEL} at a time, against docker run --rm");
+    let times = compare(&row, rounds, pods, [skep_job, run_loop]);
+    report.add(Row::new("job", row, times, "s", 1.1));
+}
+
+fn compare(row: &str, rounds: usize, size: usize, [ours, peer]: [Contender; 2]) -> [f64; 2] {
+    eprintln!("{row}");
+    let cluster = beside_swarm();
+    let times = interleaved(rounds, &[("skep", ours), ("peer", peer)], |(name, run)| {
+        let seconds = run(&cluster, size);
+        eprintln!("  {name}: {seconds:.1} s");
+        wait_until_empty(&cluster);
+        [seconds]
+    });
+    times.map(|[seconds]| seconds)
+}
+
+fn wait_until_replaced(cluster: &Cluster, replicas: usize) {
+    wait_for_containers(cluster, &format!("--filter ancestor={WEB_V2}"), replicas);
+    wait_for_containers(cluster, &format!("--filter ancestor={WEB_V1}"), 0);
+}
+
+fn skep_rollout(cluster: &Cluster, replicas: usize) -> f64 {
+    let strategy = format!("strategy: {{rollingUpdate: {{maxSurge: {SURGE}, maxUnavailable: 0}}}}");
+    let apply = |image: &str| {
+        let container = format!("{{name: main, image: '{image}'}}");
+        cluster.apply(&manifest::deployment(
+            "bench",
+            replicas as u32,
+            &container,
+            &strategy,
+        ));
+    };
+    apply(WEB_V1);
+    cluster.ok(&["rollout", "status", "deployment/bench", "--timeout=600s"]);
+    let seconds = timed(|| {
+        apply(WEB_V2);
+        wait_until_replaced(cluster, replicas);
+    });
+    cluster.ok(&["delete", "deployment", "bench"]);
+    seconds
+}
+
+fn swarm_rollout(cluster: &Cluster, replicas: usize) -> f64 {
+    let options = format!(
+        "--detach --no-resolve-image --update-parallelism {SURGE} --update-order start-first --update-monitor 0s"
+    );
+    docker(
+        cluster,
+        &format!("service create {options} --name bench --replicas {replicas} {WEB_V1}"),
+    );
+    wait_for_containers(cluster, "--filter status=running", replicas);
+    let seconds = timed(|| {
+        docker(
+            cluster,
+            &format!("service update {options} --image {WEB_V2} bench"),
+        );
+        wait_until_replaced(cluster, replicas);
+    });
+    docker(cluster, "service rm bench");
+    seconds
+}
+
+/// Writes a Compose file of web servers with health checks; returns its path.
+fn compose_file(cluster: &Cluster, services: usize) -> String {
+    let service = json!({
+        "image": WEB_V1,
+        "healthcheck": {"test": ["CMD", "wget", "-qO-", "http://127.0.0.1:8080/health"], "interval": "1s"},
+        "deploy": {"endpoint_mode": "dnsrr"},
+    });
+    let services: Map<String, Value> = (0..services)
+        .map(|number| (format!("web{number}"), service.clone()))
+        .collect();
+    let path = cluster.path("compose.yaml");
+    fs::write(
+        &path,
+        format!("{:#}", json!({"version": "3.8", "services": services})),
+    )
+    .expect("the folder takes files");
+    path.display().to_string()
+}
+
+fn skep_stack(cluster: &Cluster, services: usize) -> f64 {
+    let file = compose_file(cluster, services);
+    let seconds = timed(|| cluster.ok(&["stack", "deploy", "--detach=false", "-c", &file, "bench"]));
+    cluster.ok(&["stack", "rm", "bench"]);
+    seconds
+}
+
+fn swarm_stack(cluster: &Cluster, services: usize) -> f64 {
+    let file = compose_file(cluster, services);
+    let seconds = timed(|| {
+        cluster
+            .engine
+            .docker_lines(&["stack", "deploy", "--resolve-image=never", "-c", &file, "bench"]);
+        wait_for_containers(cluster, "--filter health=healthy", services);
+    });
+    docker(cluster, "stack rm bench");
+    eventually("the stack's network is gone", LIMIT, || {
+        docker(cluster, "network ls -q --filter name=bench_")
+            .is_empty()
+            .then_some(())
+    });
+    seconds
+}
+
+/// Includes the removal of the containers, as `--rm` does.
+fn skep_job(cluster: &Cluster, pods: usize) -> f64 {
+    let pod = json!({"restartPolicy": "Never", "containers": [{"name": "main", "image": SLEEPER, "command": ["/bin/true"]}]});
+    let job = json!({
+        "apiVersion": "batch/v1", "kind": "Job", "metadata": {"name": "bench"},
+        "spec": {"completions": pods, "parallelism": PARALLEL, "template": {"spec": pod}},
+    });
+    timed(|| {
+        cluster.apply(&job.to_string());
+        cluster.ok(&["wait", "--for=condition=Complete", "job/bench", "--timeout=3600s"]);
+        cluster.ok(&["delete", "job", "bench"]);
+        wait_until_empty(cluster);
+    })
+}
+
+fn run_loop(cluster: &Cluster, pods: usize) -> f64 {
+    let script = format!("seq {pods} | xargs -P {PARALLEL} -I@ docker run --rm {SLEEPER} /bin/true");
+    timed(|| shell(cluster, &script))
+}
