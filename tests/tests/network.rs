@@ -6,7 +6,7 @@ use std::{
     time::Duration,
 };
 
-use skep_tests::{Cluster, Engine, Host, Lan, SLEEPER, WEB_V1, eventually};
+use skep_tests::{Cluster, ControlPlane, Engine, Host, Lan, SLEEPER, WEB_V1, eventually};
 use tempfile::TempDir;
 
 const SOON: Duration = Duration::from_secs(60);
@@ -62,7 +62,10 @@ impl Site {
             .spawn();
         let machine = lan.machine(0);
         let address = machine.address();
-        let cluster = Cluster::start_on(machine.engine);
+        let mut cluster = Cluster::prepare(machine.engine);
+        cluster.set_args(&["--max-pods", "250"]);
+        cluster.up();
+        cluster.wait_for_node();
         cluster.apply(&PODS.replace("WEB", WEB_V1).replace("SLEEPER", SLEEPER));
         cluster.ok(&[
             "wait",
@@ -211,7 +214,7 @@ apiVersion: apps/v1
 kind: Deployment
 metadata: {name: eager}
 spec:
-  replicas: 50
+  replicas: COUNT
   selector: {matchLabels: {app: eager}}
   template:
     metadata: {labels: {app: eager}}
@@ -226,14 +229,50 @@ spec:
 
 #[test]
 fn of_many_pods_that_start_at_once_none_starts_without_its_network() {
+    start_at_once(50);
+}
+
+#[test]
+#[ignore = "a part of ./dev soak"]
+fn of_two_hundred_pods_that_start_at_once_none_starts_without_its_network() {
+    start_at_once(200);
+}
+
+fn start_at_once(count: usize) {
     let site = Site::new();
-    site.cluster.apply(&EAGER.replace("SLEEPER", SLEEPER));
-    let ready = "--for=jsonpath={.status.readyReplicas}=50";
+    site.cluster.apply(
+        &EAGER
+            .replace("SLEEPER", SLEEPER)
+            .replace("COUNT", &count.to_string()),
+    );
+    let ready = format!("--for=jsonpath={{.status.readyReplicas}}={count}");
     site.cluster
-        .ok(&["wait", ready, "deployment/eager", "--timeout=120s"]);
+        .ok(&["wait", &ready, "deployment/eager", "--timeout=400s"]);
     let restarts = "jsonpath={.items[*].status.containerStatuses[0].restartCount}";
     let restarts = site
         .cluster
         .ok(&["get", "pods", "-l", "app=eager", "-o", restarts]);
-    assert_eq!(restarts.split_whitespace().collect::<Vec<_>>(), ["0"; 50]);
+    assert_eq!(restarts.split_whitespace().collect::<Vec<_>>(), vec!["0"; count]);
+}
+
+#[test]
+fn a_node_that_joins_with_a_network_in_the_clusters_ranges_says_so() {
+    let lan = Lan::new();
+    let machine = lan.machine(0);
+    let mut cluster = ControlPlane::in_lan(&lan);
+    cluster.set_pod_cidr("10.64.0.0/16");
+    cluster.add_server(&machine, &[]);
+    let added = machine
+        .engine
+        .command("ip")
+        .args(["address", "add", "10.64.7.1/24", "dev", "eth0"])
+        .status();
+    assert!(added.expect("iproute2 is installed").success());
+    cluster.add_agent(&machine, &machine.engine.host(), &[]);
+    let described = eventually("the overlap is an event of the node", SOON, || {
+        Some(cluster.ok(&["describe", "nodes"])).filter(|text| text.contains("NetworkOverlap"))
+    });
+    let overlap = "network 10.64.7.0/24 at eth0 overlaps the pod CIDR 10.64.0.0/16";
+    assert!(described.contains(overlap), "{described}");
+    assert_eq!(described.matches("NetworkOverlap").count(), 1, "{described}");
 }

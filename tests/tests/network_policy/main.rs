@@ -1,6 +1,8 @@
 //! NetworkPolicies and EgressPolicies on a real engine and kernel: what they refuse, from when on, and how that is seen.
 
 mod dns;
+#[cfg(test)]
+mod matrix;
 
 use std::{
     fs,
@@ -71,7 +73,7 @@ spec: {{{client}, policyTypes: [Egress], egress: [{{to: [{{{server}}}], {ports}}
 
 fn wait_ready(cluster: &Cluster, pods: &[&str]) {
     let pods: Vec<String> = pods.iter().map(|name| format!("pod/{name}")).collect();
-    let mut wait = vec!["wait", "--for=condition=Ready", "--timeout=60s"];
+    let mut wait = vec!["wait", "--for=condition=Ready", "--timeout=180s"];
     wait.extend(pods.iter().map(String::as_str));
     cluster.ok(&wait);
 }
@@ -219,13 +221,29 @@ spec: {podSelector: {}, egress: [{names: ['*.example.com'], ports: [{port: 8000}
 #[test]
 fn a_shop_works_with_one_rule_for_each_connection_that_it_needs() {
     let cluster = start(Engine::own("shop", 47), &[]);
-    let services = ["front", "cart", "orders", "db"];
-    let edges = [
-        ("front", "cart"),
-        ("front", "orders"),
-        ("cart", "db"),
-        ("orders", "db"),
+    let services = [
+        "ads", "cache", "cart", "catalog", "currency", "db", "email", "front", "orders", "payment",
+        "shipping", "tips",
     ];
+    let uses: [(&str, &[&str]); 5] = [
+        (
+            "front",
+            &["ads", "cart", "catalog", "currency", "orders", "shipping", "tips"],
+        ),
+        (
+            "orders",
+            &[
+                "cart", "catalog", "currency", "db", "email", "payment", "shipping",
+            ],
+        ),
+        ("cart", &["cache"]),
+        ("catalog", &["db"]),
+        ("tips", &["catalog"]),
+    ];
+    let edges = || {
+        uses.iter()
+            .flat_map(|(from, all)| all.iter().map(move |to| (*from, *to)))
+    };
     let mut shop = DENY.to_owned();
     for name in services {
         shop += &pod(name, WEB_V1, "");
@@ -238,22 +256,18 @@ spec: {{selector: {{app: {name}}}, ports: [{{port: 80, targetPort: http}}]}}
 "
         );
     }
-    for (from, to) in edges {
+    for (from, to) in edges() {
         shop += &edge(from, to);
     }
     cluster.apply(&shop);
     wait_ready(&cluster, &services);
-    for from in services {
+    let check = |from: &str| {
         let others: Vec<&str> = services.into_iter().filter(|name| *name != from).collect();
         let ask = format!(
             "for s in {}; do (busybox timeout 3 wget -qO- http://$s/version >/dev/null 2>&1 && echo $s) & done; wait",
             others.join(" ")
         );
-        let allowed: Vec<&str> = edges
-            .into_iter()
-            .filter(|edge| edge.0 == from)
-            .map(|edge| edge.1)
-            .collect();
+        let allowed: Vec<&str> = edges().filter(|edge| edge.0 == from).map(|edge| edge.1).collect();
         eventually(&format!("{from} reaches {allowed:?}"), SOON, || {
             let reached = cluster.ok(&["exec", from, "--", "sh", "-c", &ask]);
             let mut reached: Vec<&str> = reached.lines().collect();
@@ -268,6 +282,13 @@ spec: {{selector: {{app: {name}}}, ports: [{{port: 80, targetPort: http}}]}}
             let told = cluster.skep(&["can-reach", &format!("pod/{from}"), to]);
             assert_eq!(told.code == 0, allowed.contains(&to), "{from} to {to}: {told:?}");
         }
+    };
+    for clients in services.chunks(4) {
+        std::thread::scope(|scope| {
+            for from in clients {
+                scope.spawn(|| check(from));
+            }
+        });
     }
     let narrower = edge("front", "orders").replace("port: http", "port: 9000");
     let plan = cluster.skep_with_input(&["plan", "-f", "-"], &narrower);
