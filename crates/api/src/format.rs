@@ -69,6 +69,9 @@ const SINCE: &[(u32, &[&str])] = &[
             "PodSpec.readinessGates",
             "PodStatus.ephemeralContainerStatuses",
             "VolumeMount.subPathExpr",
+            "DaemonSetStatus.rollout",
+            "DeploymentStatus.rollout",
+            "StatefulSetStatus.rollout",
         ],
     ),
 ];

@@ -26,6 +26,7 @@ pub mod node_label;
 mod object;
 mod path;
 mod quantity;
+pub mod rollout;
 mod schedule;
 pub mod schema;
 mod selector;

@@ -1,6 +1,6 @@
-//! Fields that the kinds which run pods have in common: pod template and selector.
+//! Fields that the kinds which run pods have in common: pod template, selector, and the config maps and secrets in use.
 
-use crate::{LabelSelector, Object, PodTemplateSpec};
+use crate::{Container, Kind, LabelSelector, Object, PodTemplateSpec, Volume};
 
 /// Where the template is in most kinds.
 const TEMPLATE: &str = "spec.template";
@@ -33,4 +33,51 @@ impl Object {
             _ => None,
         }
     }
+}
+
+impl Container {
+    /// The config maps and secrets that its variables come from.
+    pub fn config_sources(&self) -> impl Iterator<Item = (Kind, &str)> {
+        let whole = self.env_from.iter().flat_map(|source| {
+            sources(
+                source.config_map_ref.as_ref().map(|map| &map.name),
+                source.secret_ref.as_ref().map(|secret| &secret.name),
+            )
+        });
+        let keys = self
+            .env
+            .iter()
+            .filter_map(|variable| variable.value_from.as_ref());
+        whole.chain(keys.flat_map(|source| {
+            sources(
+                source.config_map_key_ref.as_ref().map(|map| &map.name),
+                source.secret_key_ref.as_ref().map(|secret| &secret.name),
+            )
+        }))
+    }
+}
+
+impl Volume {
+    /// The config maps and secrets that its files come from.
+    pub fn config_sources(&self) -> impl Iterator<Item = (Kind, &str)> {
+        let own = sources(
+            self.config_map.as_ref().map(|map| &map.name),
+            self.secret.as_ref().map(|secret| &secret.secret_name),
+        );
+        let projected = self.projected.iter().flat_map(|projected| &projected.sources);
+        own.chain(projected.flat_map(|source| {
+            sources(
+                source.config_map.as_ref().map(|map| &map.name),
+                source.secret.as_ref().map(|secret| &secret.name),
+            )
+        }))
+    }
+}
+
+fn sources<'a>(
+    config_map: Option<&'a String>,
+    secret: Option<&'a String>,
+) -> impl Iterator<Item = (Kind, &'a str)> {
+    let both = [(Kind::ConfigMap, config_map), (Kind::Secret, secret)].into_iter();
+    both.filter_map(|(kind, name)| Some((kind, name?.as_str())))
 }

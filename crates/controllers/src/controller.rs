@@ -6,7 +6,7 @@ use std::{
     time::Duration,
 };
 
-use skep_api::{EventType, ObjectKey, ObjectReference, Pod, Resource, Time};
+use skep_api::{EventType, Kind, Object, ObjectKey, ObjectMeta, ObjectReference, Pod, Resource, Time};
 use skep_scheduler::Scheduler;
 use skep_state::{Change, State, StateEvent};
 
@@ -126,10 +126,27 @@ impl EventNote {
         message: impl Into<String>,
     ) -> Self {
         Self {
-            regarding: reference(object),
+            regarding: reference(R::KIND, object.meta()),
             r#type: EventType::Normal,
             reason: reason.to_owned(),
             message: message.into(),
+            component: component.to_owned(),
+        }
+    }
+
+    /// An event about an object of any kind.
+    pub(crate) fn about(
+        object: &Object,
+        r#type: EventType,
+        component: &str,
+        reason: &str,
+        message: String,
+    ) -> Self {
+        Self {
+            regarding: reference(object.kind(), object.meta()),
+            r#type,
+            reason: reason.to_owned(),
+            message,
             component: component.to_owned(),
         }
     }
@@ -148,11 +165,10 @@ impl EventNote {
     }
 }
 
-fn reference<R: Resource>(object: &R) -> ObjectReference {
-    let meta = object.meta();
+fn reference(kind: Kind, meta: &ObjectMeta) -> ObjectReference {
     ObjectReference {
-        api_version: R::KIND.api_version().to_owned(),
-        kind: R::KIND.as_str().to_owned(),
+        api_version: kind.api_version().to_owned(),
+        kind: kind.as_str().to_owned(),
         namespace: meta.namespace.clone(),
         name: meta.name.clone(),
         uid: meta.uid.clone(),

@@ -4,7 +4,10 @@ use std::time::Duration;
 
 use skep_api::{Condition, Pod, Time};
 
-use crate::{node::is_taken_for_lost, pods::counts_differently};
+use crate::{
+    node::is_taken_for_lost,
+    pods::{counts_differently, fails_differently},
+};
 
 /// Pod annotation: how many pods before this one have failed in a row.
 const FAILURES: &str = "skep.io/failures";
@@ -44,7 +47,9 @@ pub(crate) fn count(pod: &mut Pod, failed: &Pod) {
 /// True if the change of a pod matters to a controller that replaces failed pods and reports those on lost nodes.
 pub(crate) fn matters(before: Option<&Pod>, after: Option<&Pod>) -> bool {
     let facts = |pod: &Pod| (is_over(pod), is_taken_for_lost(pod));
-    counts_differently(before, after) || before.map(facts) != after.map(facts)
+    counts_differently(before, after)
+        || fails_differently(before, after)
+        || before.map(facts) != after.map(facts)
 }
 
 fn failures_before(pod: &Pod) -> u32 {

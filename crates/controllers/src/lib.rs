@@ -37,6 +37,7 @@ mod rebalance;
 mod replacement;
 mod replica_set;
 mod revisions;
+mod rollout;
 mod settings;
 mod stateful_set;
 mod tier_budget;
@@ -51,6 +52,7 @@ pub use node::{Evictions, Outages, is_taken_for_lost};
 pub use outside::serves;
 pub use rebalance::{Held, Move, Moving, RebalancePlan, plan as rebalance_plan};
 pub use replacement::{Replacement, keep_up, replaceable, replacement};
+pub use rollout::checks;
 pub use settings::{Ipv4Block, ParseBlockError, Rebalancing, Settings, heartbeat};
 pub use skep_scheduler::Scoring;
 
@@ -61,6 +63,7 @@ pub fn all() -> Vec<Box<dyn Controller>> {
         Box::new(replica_set::ReplicaSetController),
         Box::new(stateful_set::StatefulSetController),
         Box::new(daemon_set::DaemonSetController),
+        Box::new(rollout::ConfigController),
         Box::new(job::JobController),
         Box::new(job::JobPodController),
         Box::new(cron_job::CronJobController),

@@ -2,13 +2,18 @@
 
 use skep_api::{
     Condition, ConditionStatus, Kind, Object, ObjectKey, ObjectMeta, Pod, PodTemplateSpec, ReplicaSet,
-    Resource, Time, well_known,
+    Resource, Time, rollout, well_known,
 };
 use skep_state::{Change, Precondition, State, StateEvent};
 
 /// True for a pod that counts as a replica: neither terminated nor being deleted.
 pub(crate) fn is_active(pod: &Pod) -> bool {
     !pod.is_terminal() && !pod.metadata.is_deleting()
+}
+
+/// A count as statuses hold it.
+pub(crate) fn number(count: usize) -> i32 {
+    i32::try_from(count).unwrap_or(i32::MAX)
 }
 
 /// Until when the pod is marked for replacement.
@@ -67,6 +72,12 @@ pub(crate) fn counts_differently(before: Option<&Pod>, after: Option<&Pod>) -> b
         || replaced_until(before) != replaced_until(after)
         || before.metadata.labels != after.metadata.labels
         || before.metadata.owner_references != after.metadata.owner_references
+}
+
+/// True if the change matters to a rollout that watches for failed pods.
+pub(crate) fn fails_differently(before: Option<&Pod>, after: Option<&Pod>) -> bool {
+    let failure = |pod: &Pod| rollout::has_failed(pod).then(|| rollout::problem(pod));
+    before.and_then(failure) != after.and_then(failure)
 }
 
 /// The names of the managing owners of this kind before and after an event.

@@ -12,6 +12,7 @@ use crate::{
     Context, Reconciled,
     hash::{fnv, word},
     pods::dependents,
+    rollout::is_inherited,
 };
 
 /// Pod label: the revision that the pod belongs to.
@@ -24,6 +25,8 @@ pub(crate) struct Revisions<'a> {
     pub(crate) update: ControllerRevision,
     /// The others, oldest first.
     old: Vec<&'a ControllerRevision>,
+    /// Names that were taken when `update` was created in this pass.
+    collisions: i32,
 }
 
 impl<'a> Revisions<'a> {
@@ -44,9 +47,13 @@ impl<'a> Revisions<'a> {
             .iter()
             .rposition(|revision| revision.data.spec.template == *template);
         let before = same.map(|index| old.remove(index));
-        let mut update = before
-            .cloned()
-            .unwrap_or_else(|| new(ctx.state, R::KIND, meta, template));
+        let (mut update, collisions) = match before {
+            Some(before) => (before.clone(), 0),
+            None => {
+                let free = free_name(ctx.state, Kind::ControllerRevision, meta, template);
+                (new(free.name, R::KIND, meta, template), free.collisions)
+            }
+        };
         let newest = old.last().map_or(0, |revision| revision.revision);
         update.revision = update.revision.max(newest + 1);
         copy_annotations(&meta.annotations, &mut update.metadata.annotations);
@@ -55,7 +62,16 @@ impl<'a> Revisions<'a> {
             Some(before) if *before != update => result.changes.push(Change::update(update.clone())),
             Some(_) => {}
         }
-        Self { update, old }
+        Self {
+            update,
+            old,
+            collisions,
+        }
+    }
+
+    /// The set's `collisionCount` after this pass.
+    pub(crate) fn collision_count(&self, before: Option<i32>) -> Option<i32> {
+        Some(before.unwrap_or(0).saturating_add(self.collisions)).filter(|count| *count > 0)
     }
 
     /// The revision of this name.
@@ -93,16 +109,24 @@ pub(crate) fn revision_of(pod: &Pod) -> &str {
     pod.metadata.labels.get(REVISION_HASH).map_or("", String::as_str)
 }
 
-/// An unused name for an object that stores a template, and its hash. The hash depends on the template alone, unless that
-/// name is taken.
+/// An unused name for an object that stores a template.
+pub(crate) struct FreeName {
+    pub(crate) name: String,
+    /// The end of the name.
+    pub(crate) hash: String,
+    /// How many names before it were taken.
+    collisions: i32,
+}
+
+/// The hash depends on the template alone, unless that name is taken.
 pub(crate) fn free_name(
     state: &State,
     kind: Kind,
     owner: &ObjectMeta,
     template: &PodTemplateSpec,
-) -> (String, String) {
+) -> FreeName {
     let template = serde_json::to_vec(template).expect("templates hold nothing that JSON cannot hold");
-    let mut collisions: u32 = 0;
+    let mut collisions: i32 = 0;
     loop {
         let salt = if collisions == 0 {
             Vec::new()
@@ -115,14 +139,17 @@ pub(crate) fn free_name(
             .object(kind, &ObjectKey::new(&owner.namespace, &name))
             .is_none()
         {
-            return (name, hash);
+            return FreeName {
+                name,
+                hash,
+                collisions,
+            };
         }
         collisions += 1;
     }
 }
 
-fn new(state: &State, kind: Kind, owner: &ObjectMeta, template: &PodTemplateSpec) -> ControllerRevision {
-    let (name, _) = free_name(state, Kind::ControllerRevision, owner, template);
+fn new(name: String, kind: Kind, owner: &ObjectMeta, template: &PodTemplateSpec) -> ControllerRevision {
     let metadata = ObjectMeta {
         name,
         namespace: owner.namespace.clone(),
@@ -142,8 +169,6 @@ fn new(state: &State, kind: Kind, owner: &ObjectMeta, template: &PodTemplateSpec
 
 /// Copies the set's annotations, such as `kubernetes.io/change-cause`.
 fn copy_annotations(from: &BTreeMap<String, String>, to: &mut BTreeMap<String, String>) {
-    let own = from
-        .iter()
-        .filter(|(key, _)| !key.ends_with("/last-applied-configuration"));
+    let own = from.iter().filter(|(key, _)| is_inherited(key));
     to.extend(own.map(|(key, value)| (key.clone(), value.clone())));
 }

@@ -3,7 +3,9 @@
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use crate::{Condition, IntOrString, LabelSelector, ObjectMeta, PodTemplateSpec, is_default};
+use crate::{
+    Condition, IntOrString, LabelSelector, ObjectMeta, PodTemplateSpec, is_default, rollout::RolloutStatus,
+};
 
 /// Keeps one pod running on every node that fits.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -112,4 +114,7 @@ pub struct DaemonSetStatus {
     /// Conditions, one for each type.
     #[serde(skip_serializing_if = "is_default")]
     pub conditions: Vec<Condition>,
+    /// Progress of the rollout: stable revision, step and checks.
+    #[serde(skip_serializing_if = "is_default")]
+    pub rollout: Option<RolloutStatus>,
 }

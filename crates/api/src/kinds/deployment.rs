@@ -3,7 +3,9 @@
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use crate::{Condition, IntOrString, LabelSelector, ObjectMeta, PodTemplateSpec, is_default};
+use crate::{
+    Condition, IntOrString, LabelSelector, ObjectMeta, PodTemplateSpec, is_default, rollout::RolloutStatus,
+};
 
 /// Keeps pods running and rolls out changes of their template.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -123,4 +125,7 @@ pub struct DeploymentStatus {
     /// Conditions: Available, Progressing, ReplicaFailure.
     #[serde(skip_serializing_if = "is_default")]
     pub conditions: Vec<Condition>,
+    /// Progress of the rollout: stable revision, step and checks.
+    #[serde(skip_serializing_if = "is_default")]
+    pub rollout: Option<RolloutStatus>,
 }

@@ -3,7 +3,9 @@
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use crate::{Condition, IntOrString, LabelSelector, ObjectMeta, PodTemplateSpec, is_default};
+use crate::{
+    Condition, IntOrString, LabelSelector, ObjectMeta, PodTemplateSpec, is_default, rollout::RolloutStatus,
+};
 
 /// Keeps pods with stable names running, numbered `NAME-0`, `NAME-1`, …, and never two pods of one name.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -155,4 +157,7 @@ pub struct StatefulSetStatus {
     /// Conditions, one for each type.
     #[serde(skip_serializing_if = "is_default")]
     pub conditions: Vec<Condition>,
+    /// Progress of the rollout: stable revision, step and checks.
+    #[serde(skip_serializing_if = "is_default")]
+    pub rollout: Option<RolloutStatus>,
 }

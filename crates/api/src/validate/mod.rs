@@ -23,6 +23,7 @@ mod policy;
 mod probe;
 mod quota;
 mod resources;
+mod rollout;
 mod scheduling;
 mod security;
 mod selector;
@@ -42,6 +43,7 @@ pub fn object(object: &Object) -> Vec<FieldError> {
     let mut errors = Errors::default();
     let root = Path::ROOT;
     meta::object(object, &root.field("metadata"), &mut errors);
+    rollout::check(object, &root, &mut errors);
     match object {
         Object::Namespace(namespace) => namespace::check(namespace, &root, &mut errors),
         Object::Node(node) => node::check(node, &root, &mut errors),

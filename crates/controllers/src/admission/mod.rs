@@ -8,6 +8,7 @@ mod outlook;
 mod pod_security;
 mod pressure;
 mod priority;
+mod selector;
 mod tier;
 mod unheard;
 
@@ -76,6 +77,6 @@ pub fn object(state: &State, object: &mut Object) -> Result<Vec<String>, Vec<Fie
             told.extend(outlook(state, object)?);
             Ok(told)
         }
-        other => outlook(state, other),
+        other => Ok([outlook(state, other)?, selector::overlaps(state, other)].concat()),
     }
 }

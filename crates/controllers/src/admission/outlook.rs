@@ -2,7 +2,9 @@
 
 use skep_api::{
     FieldError, LabelSelector, Node, NodePool, Object, ObjectKey, ObjectMeta, Pod, PodSpec, PodTemplateSpec,
-    PriorityClass, UnsatisfiableConstraintAction, WorkloadTier, well_known,
+    PriorityClass, Reason, UnsatisfiableConstraintAction, WorkloadTier,
+    rollout::{self, Policy},
+    well_known,
 };
 use skep_state::State;
 
@@ -11,8 +13,19 @@ use super::{limits, pod, pod_security, priority, tier, unheard};
 /// Describes what the workload's pods get from their tier, and what would prevent them from running; empty for other kinds.
 ///
 /// # Errors
-/// If the template names an unknown tier.
+/// If the template names an unknown tier, or some server could not follow its rollout settings.
 pub fn outlook(state: &State, object: &Object) -> Result<Vec<String>, Vec<FieldError>> {
+    if state.format() < rollout::FORMAT
+        && rollout::KINDS.contains(&object.kind())
+        && Policy::of(object).supervised
+    {
+        let message = format!("rollout settings need all servers at format {}", rollout::FORMAT);
+        return Err(vec![FieldError::new(
+            "metadata.annotations",
+            Reason::NotSupported,
+            message,
+        )]);
+    }
     let mut told = of_kind(state, object)?;
     told.extend(unheard::missing_owners(state, object.meta()));
     Ok(told)

@@ -15,6 +15,8 @@ use crate::{
     pods::{dependents, owners_of_kind, status_change, versions},
 };
 
+pub(crate) use start::refusal;
+
 const NAME: &str = "cronjob-controller";
 
 /// Starts the jobs of each cron job, and removes old ones.

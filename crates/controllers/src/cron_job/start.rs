@@ -90,7 +90,7 @@ fn start(
 }
 
 /// Why the job cannot be created, such as a quota.
-fn refusal(ctx: &Context<'_>, job: &Job) -> Option<String> {
+pub(crate) fn refusal(ctx: &Context<'_>, job: &Job) -> Option<String> {
     let mut trial = job.clone();
     trial.metadata.uid.clone_from(&job.metadata.name);
     let outcome = ctx.state.try_change(&Change::create(trial), ctx.now);

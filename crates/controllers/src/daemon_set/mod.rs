@@ -3,6 +3,7 @@
 //! A pod is meant for its node from the beginning, by a node affinity, and bound there by the scheduler. So a pod that waits
 //! for room counts for its node, and no second one is created.
 
+mod canary;
 mod nodes;
 mod pod;
 mod status;
@@ -12,7 +13,7 @@ use skep_api::{
     Condition, ControllerRevision, DaemonSet, Kind, Node, NodeCondition, NodeConditionType, ObjectKey, Pod,
     Resource,
 };
-use skep_state::{Change, State, StateEvent};
+use skep_state::{State, StateEvent};
 
 use crate::{
     Context, Controller, Reconciled, adoption,
@@ -22,7 +23,9 @@ use crate::{
     names::fresh_names,
     pods::{owners_of_kind, versions},
     revisions::{Revisions, hash_of, revision_of},
+    rollout,
 };
+use nodes::Missing;
 
 const NAME: &str = "daemonset-controller";
 
@@ -63,7 +66,7 @@ impl Controller for DaemonSetController {
             // The obstacle may be gone.
             (Kind::ResourceQuota | Kind::LimitRange, _) => failed(state, Some(&event.key.namespace)),
             (Kind::WorkloadTier | Kind::PriorityClass, Some(_)) => failed(state, None),
-            _ => Vec::new(),
+            _ => rollout::owners_of_job(Kind::DaemonSet, event),
         }
     }
 
@@ -84,21 +87,35 @@ impl Controller for DaemonSetController {
         let revisions = Revisions::follow(ctx, set, &set.spec.template, &mut result);
         let update = hash_of(&revisions.update);
         let sample = pod::pod(set, &revisions.update);
-        let nodes = nodes::all(ctx.state, set, &sample.spec);
+        let mut nodes = nodes::all(ctx.state, set, &sample.spec, update);
+        let Some(rollout) = canary::supervise(ctx, set, &nodes, &revisions.update, &mut result) else {
+            return result;
+        };
+        let stable = rollout
+            .hold
+            .as_ref()
+            .and_then(|hold| revisions.named(&hold.stable));
+        if let Some((hold, stable)) = rollout.hold.as_ref().zip(stable) {
+            canary::hold(ctx, set, &mut nodes, hold, stable);
+        }
         let steps = steps::next(ctx, set, &nodes, update, &mut result);
         creation::delete(ctx, set, NAME, &steps.delete, &mut result);
-        let failure = create(ctx, set, sample, &steps.create, &mut result);
+        let templates = stable.into_iter().chain([&revisions.update]);
+        let failure = create(ctx, set, templates, &steps.create, &mut result);
         if result.changes.is_empty() {
             result.rest = rest(set.status.desired_number_scheduled);
         }
-        let status = status::of(ctx, set, &nodes, update, failure, &mut result);
+        let mut status = status::of(ctx, set, &nodes, update, failure, &mut result);
+        status.rollout.clone_from(&rollout.status);
+        status.collision_count = revisions.collision_count(status.collision_count);
         let is_used = |revision: &ControllerRevision| {
             let mut pods = nodes.iter().flat_map(|on| &on.pods);
-            pods.any(|pod| revision_of(pod) == hash_of(revision))
+            rollout.is_stable(&revision.metadata.name)
+                || pods.any(|pod| revision_of(pod) == hash_of(revision))
         };
         revisions.trim(ctx.state, set.spec.revision_history_limit, is_used, &mut result);
         if status != set.status {
-            result.changes.push(Change::update_status(DaemonSet {
+            result.changes.push(rollout.status_change(DaemonSet {
                 status,
                 ..set.clone()
             }));
@@ -124,34 +141,37 @@ fn failed(state: &State, namespace: Option<&str>) -> Vec<ObjectKey> {
     failed.map(Resource::key).collect()
 }
 
-/// Creates pods like `sample` for these nodes; returns why some could not be created.
-fn create(
+/// Creates the missing pods from these revisions; returns why some could not be created.
+fn create<'a>(
     ctx: &Context<'_>,
     set: &DaemonSet,
-    mut sample: Pod,
-    missing: &[(&str, Option<&Pod>)],
+    revisions: impl Iterator<Item = &'a ControllerRevision>,
+    missing: &[Missing<'_>],
     result: &mut Reconciled,
 ) -> Option<String> {
     let missing = &missing[..missing.len().min(PODS_PER_PASS_MAX)];
-    let (first, _) = missing.first()?;
-    // Admission depends on whether a pod is meant for one node, not on which.
-    pod::pin(&mut sample.spec, first);
-    let (pods, failure) = match admitted(ctx.state, sample) {
-        Ok(sample) => {
-            let names = fresh_names(ctx.state, Kind::Pod, &set.metadata, missing.len());
-            let pods = missing.iter().zip(names).map(|((node, failed), name)| {
-                let mut pod = sample.clone();
-                pod.metadata.name = name;
-                pod::pin(&mut pod.spec, node);
-                if let Some(failed) = failed {
-                    failed_pods::count(&mut pod, failed);
-                }
-                pod
-            });
-            within_quota(ctx, pods.collect())
+    let mut names = fresh_names(ctx.state, Kind::Pod, &set.metadata, missing.len()).into_iter();
+    let (mut wanted, mut refused) = (Vec::new(), None);
+    for revision in revisions {
+        let mut missing = missing
+            .iter()
+            .filter(|missing| missing.revision == hash_of(revision))
+            .peekable();
+        let Some(first) = missing.peek() else { continue };
+        // Admission depends on whether a pod is meant for one node, not on which.
+        let mut sample = pod::pod(set, revision);
+        pod::pin(&mut sample.spec, first.node);
+        match admitted(ctx.state, sample) {
+            Ok(sample) => wanted.extend(
+                missing
+                    .zip(&mut names)
+                    .map(|(missing, name)| pod::like(&sample, missing, name)),
+            ),
+            Err(why) => refused = Some(why),
         }
-        Err(why) => (Vec::new(), Some(why)),
-    };
+    }
+    let (pods, beyond) = within_quota(ctx, wanted);
+    let failure = refused.or(beyond);
     let created = (pods, failure.as_deref());
     creation::create(ctx, set, NAME, &set.status.conditions, created, result);
     failure

@@ -19,12 +19,29 @@ pub(super) struct OnNode<'a> {
     pub(super) fit: Fit,
     /// True if the node is ready.
     pub(super) ready: bool,
+    /// The hash of the revision that the node is to run.
+    pub(super) revision: &'a str,
     /// Oldest first.
     pub(super) pods: Vec<&'a Pod>,
 }
 
+/// A pod to create.
+#[derive(Debug)]
+pub(super) struct Missing<'a> {
+    pub(super) node: &'a str,
+    /// The hash of its revision.
+    pub(super) revision: &'a str,
+    /// The failed pod that it replaces.
+    pub(super) failed: Option<&'a Pod>,
+}
+
 /// All nodes, and those removed ones that pods are still meant for.
-pub(super) fn all<'a>(state: &'a State, set: &'a DaemonSet, spec: &PodSpec) -> Vec<OnNode<'a>> {
+pub(super) fn all<'a>(
+    state: &'a State,
+    set: &'a DaemonSet,
+    spec: &PodSpec,
+    revision: &'a str,
+) -> Vec<OnNode<'a>> {
     let mut by_node: BTreeMap<&str, Vec<&Pod>> = BTreeMap::new();
     for pod in dependents::<Pod>(state, &set.metadata.uid) {
         by_node.entry(node_of(pod)).or_default().push(pod);
@@ -37,11 +54,8 @@ pub(super) fn all<'a>(state: &'a State, set: &'a DaemonSet, spec: &PodSpec) -> V
         .list::<Node>(None)
         .map(|node| OnNode {
             node: &node.metadata.name,
-            fit: if node.metadata.is_deleting() {
-                Fit::No
-            } else {
-                fit.on(node)
-            },
+            fit: fit_of(&fit, node),
+            revision,
             ready: NodeCondition::is_true(&node.status.conditions, NodeConditionType::Ready),
             pods: by_node.remove(node.metadata.name.as_str()).unwrap_or_default(),
         })
@@ -50,12 +64,34 @@ pub(super) fn all<'a>(state: &'a State, set: &'a DaemonSet, spec: &PodSpec) -> V
         node,
         fit: Fit::No,
         ready: false,
+        revision,
         pods,
     }));
     nodes
 }
 
+pub(super) fn fit_of(fit: &NodeFit, node: &Node) -> Fit {
+    if node.metadata.is_deleting() {
+        Fit::No
+    } else {
+        fit.on(node)
+    }
+}
+
 impl<'a> OnNode<'a> {
+    pub(super) fn missing(&self, failed: Option<&'a Pod>) -> Missing<'a> {
+        Missing {
+            node: self.node,
+            revision: self.revision,
+            failed,
+        }
+    }
+
+    /// As [`Self::new_and_old`], for the revision that the node is to run.
+    pub(super) fn wanted_and_other(&self) -> (Option<&'a Pod>, Option<&'a Pod>) {
+        self.new_and_old(self.revision)
+    }
+
     /// The oldest active pod of the revision with this hash, and the oldest one of another revision.
     pub(super) fn new_and_old(&self, update: &str) -> (Option<&'a Pod>, Option<&'a Pod>) {
         let find = |new: bool| {

@@ -5,7 +5,11 @@ use skep_api::{
     NodeSelectorTerm, ObjectMeta, OwnerReference, Pod, PodSpec, TaintEffect, Toleration, TolerationOperator,
 };
 
-use crate::revisions::{REVISION_HASH, hash_of};
+use super::nodes::Missing;
+use crate::{
+    failed_pods,
+    revisions::{REVISION_HASH, hash_of},
+};
 
 /// The field of a node that its pod's affinity names.
 const NODE_NAME: &str = "metadata.name";
@@ -25,7 +29,7 @@ const NO_NETWORK: (&str, TaintEffect) = ("network-unavailable", TaintEffect::NoS
 
 /// A pod for any node, without a name.
 pub(super) fn pod(set: &DaemonSet, revision: &ControllerRevision) -> Pod {
-    let template = &set.spec.template;
+    let template = &revision.data.spec.template;
     let mut labels = template.metadata.labels.clone();
     labels.insert(REVISION_HASH.to_owned(), hash_of(revision).to_owned());
     let mut spec = template.spec.clone();
@@ -44,6 +48,17 @@ pub(super) fn pod(set: &DaemonSet, revision: &ControllerRevision) -> Pod {
         spec,
         ..Pod::default()
     }
+}
+
+/// The missing pod, as a copy of an admitted one.
+pub(super) fn like(sample: &Pod, missing: &Missing<'_>, name: String) -> Pod {
+    let mut pod = sample.clone();
+    pod.metadata.name = name;
+    pin(&mut pod.spec, missing.node);
+    if let Some(failed) = missing.failed {
+        failed_pods::count(&mut pod, failed);
+    }
+    pod
 }
 
 fn tolerate(spec: &mut PodSpec) {

@@ -4,7 +4,12 @@ use skep_api::{DaemonSet, DaemonSetStatus, Pod};
 use skep_scheduler::Fit;
 
 use super::nodes::OnNode;
-use crate::{Context, Reconciled, creation::note_failure, pods::is_active, revisions::revision_of};
+use crate::{
+    Context, Reconciled,
+    creation::note_failure,
+    pods::{is_active, number},
+    revisions::revision_of,
+};
 
 /// Computes the status, and requests a reconciliation for the next pod that becomes available.
 pub(super) fn of(
@@ -44,8 +49,4 @@ pub(super) fn of(
     };
     note_failure(&mut status.conditions, failure, ctx.now);
     status
-}
-
-fn number(count: usize) -> i32 {
-    i32::try_from(count).unwrap_or(i32::MAX)
 }

@@ -3,7 +3,7 @@
 use skep_api::{DaemonSet, DaemonSetUpdateStrategyType, IntOrString, Pod};
 use skep_scheduler::Fit;
 
-use super::nodes::OnNode;
+use super::nodes::{Missing, OnNode};
 use crate::{
     Context, Reconciled,
     failed_pods::{is_over, replaced_at},
@@ -14,12 +14,11 @@ use crate::{
 /// The pods to create and delete next.
 #[derive(Debug, Default)]
 pub(super) struct Steps<'a> {
-    /// Nodes that need a pod, each with the failed pod that it replaces.
-    pub(super) create: Vec<(&'a str, Option<&'a Pod>)>,
+    pub(super) create: Vec<Missing<'a>>,
     pub(super) delete: Vec<&'a Pod>,
 }
 
-/// The next steps towards one pod of the revision with the hash `update` on each node.
+/// The next steps towards one pod of its revision on each node. `update` is the hash of the current template's.
 pub(super) fn next<'a>(
     ctx: &Context<'a>,
     set: &'a DaemonSet,
@@ -96,13 +95,13 @@ impl<'a> Pass<'_, 'a> {
             return self.steps.delete.extend(pods);
         }
         if on.fit == Fit::Yes && on.pods.is_empty() {
-            return self.steps.create.push((on.node, None));
+            return self.steps.create.push(on.missing(None));
         }
         for pod in on.pods.iter().copied().filter(|pod| is_over(pod)) {
             self.replace_failed(on, pod);
         }
         // During a rollout with surge, one pod of each template.
-        let (new, old) = on.new_and_old(self.update);
+        let (new, old) = on.wanted_and_other();
         let active = on.pods.iter().copied().filter(|pod| is_active(pod));
         let oldest = active.clone().next();
         let stays = |pod: &Pod| {
@@ -120,12 +119,12 @@ impl<'a> Pass<'_, 'a> {
             return;
         }
         let at = replaced_at(pod);
-        if self.ctx.now < at && revision_of(pod) == self.update {
+        if self.ctx.now < at && revision_of(pod) == on.revision {
             return self.result.again_at(self.ctx.now, at);
         }
         self.steps.delete.push(pod);
         if on.fit == Fit::Yes && on.pods.len() == 1 && pod.metadata.finalizers.is_empty() {
-            self.steps.create.push((on.node, Some(pod)));
+            self.steps.create.push(on.missing(Some(pod)));
         }
     }
 
@@ -133,7 +132,7 @@ impl<'a> Pass<'_, 'a> {
     fn replace(&mut self, nodes: &[OnNode<'a>], limit: usize) {
         let mut unavailable = nodes.iter().filter(|on| self.holds_up(on)).count();
         for on in nodes.iter().filter(|on| on.fit == Fit::Yes && on.pods.len() == 1) {
-            let (None, Some(old)) = on.new_and_old(self.update) else {
+            let (None, Some(old)) = on.wanted_and_other() else {
                 continue;
             };
             if !self.is_available(old) {
@@ -156,21 +155,21 @@ impl<'a> Pass<'_, 'a> {
     /// Creates new pods beside the old ones, as far as `maxSurge` allows, and deletes an old pod once the new one is available.
     fn surge(&mut self, nodes: &[OnNode<'a>], limit: usize) {
         let fitting = || nodes.iter().filter(|on| on.fit == Fit::Yes);
-        let starts = |on: &&OnNode<'a>| match on.new_and_old(self.update) {
+        let starts = |on: &&OnNode<'a>| match on.wanted_and_other() {
             (Some(new), Some(old)) => !self.is_available(new) && self.is_available(old),
             _ => false,
         };
         let mut surging = fitting().filter(starts).count();
         let (mut create, mut delete) = (Vec::new(), Vec::new());
         for on in fitting() {
-            match on.new_and_old(self.update) {
+            match on.wanted_and_other() {
                 (Some(new), Some(old)) if self.is_available(new) || !self.is_available(old) => {
                     delete.push(old);
                 }
                 (None, Some(old)) if on.pods.len() == 1 => {
                     let counts = self.is_available(old);
                     if !counts || surging < limit {
-                        create.push((on.node, None));
+                        create.push(on.missing(None));
                         surging += usize::from(counts);
                     }
                 }

@@ -6,14 +6,15 @@ use super::{
     revision::number,
     sets::{SetView, Sets},
 };
+use crate::rollout::Rollout;
 
-/// Deletes the oldest replica sets beyond `revisionHistoryLimit`; sets with pods are kept.
-pub(super) fn trim(deployment: &Deployment, sets: &mut Sets<'_>) {
+/// Deletes the oldest replica sets beyond `revisionHistoryLimit`; sets with pods and the stable one are kept.
+pub(super) fn trim(deployment: &Deployment, rollout: &Rollout, sets: &mut Sets<'_>) {
     let limit = usize::try_from(deployment.spec.revision_history_limit).unwrap_or(0);
     let mut old: Vec<&mut SetView<'_>> = sets
         .old
         .iter_mut()
-        .filter(|view| !view.set.metadata.is_deleting())
+        .filter(|view| !view.set.metadata.is_deleting() && !rollout.is_stable(&view.set.metadata.name))
         .collect();
     let surplus = old.len().saturating_sub(limit);
     old.sort_by_key(|view| number(&view.set));

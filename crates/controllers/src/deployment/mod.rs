@@ -1,6 +1,7 @@
 //! Deployments: rollouts from one template to the next, by Kubernetes' rules.
 
 mod bounds;
+mod held;
 mod history;
 mod progress;
 mod recreate;
@@ -16,9 +17,10 @@ use skep_state::{Change, State, StateEvent};
 use crate::{
     Context, Controller, Reconciled,
     count::rest,
-    pods::{counts_differently, owners_of_kind, versions},
+    pods::{counts_differently, fails_differently, is_active, owners_of_kind, versions},
+    rollout::{self, Observed, Rollout},
 };
-use sets::Sets;
+use sets::{SetView, Sets};
 
 pub(crate) use revision::POD_TEMPLATE_HASH;
 
@@ -35,7 +37,7 @@ impl Controller for DeploymentController {
 
     fn wakes(&self, state: &State, event: &StateEvent) -> Vec<ObjectKey> {
         if let Some((before, after)) = versions::<Pod>(event) {
-            if !counts_differently(before, after) {
+            if !counts_differently(before, after) && !fails_differently(before, after) {
                 return Vec::new();
             }
             let sets = owners_of_kind(
@@ -60,7 +62,7 @@ impl Controller for DeploymentController {
         if event.kind == Kind::Deployment && event.after.is_some() {
             return vec![(*event.key).clone()];
         }
-        Vec::new()
+        rollout::owners_of_job(Kind::Deployment, event)
     }
 
     fn all(&self, state: &State) -> Vec<ObjectKey> {
@@ -76,36 +78,79 @@ impl Controller for DeploymentController {
             return result;
         }
         let mut sets = Sets::of(ctx, deployment);
+        let Some(rollout) = supervise(ctx, deployment, &sets, &mut result) else {
+            return result;
+        };
         let mut annotated = deployment.clone();
-        let rolls = roll(ctx, &mut annotated, &mut sets);
+        let rolls = roll(ctx, &mut annotated, &rollout, &mut sets);
         sets.propose(ctx, deployment, &mut result);
-        if annotated.metadata != deployment.metadata {
-            result.changes.push(Change::update(annotated));
-        }
-        if result.changes.is_empty() {
+        let is_annotated = annotated.metadata != deployment.metadata;
+        if result.changes.is_empty() && !is_annotated {
             result.rest = rest(deployment.spec.replicas);
         }
-        let status = status::of(ctx, deployment, &sets, rolls, &mut result);
-        if status != deployment.status {
-            result.changes.push(Change::update_status(Deployment {
-                status,
-                ..deployment.clone()
-            }));
+        let status = status::of(ctx, deployment, &sets, rolls, &rollout, &mut result);
+        let reported = (status != deployment.status).then(|| Deployment {
+            status,
+            ..deployment.clone()
+        });
+        if is_annotated {
+            result.changes.push(Change::update(annotated));
+            result.changes.extend(reported.map(Change::update_status));
+        } else {
+            result
+                .changes
+                .extend(reported.map(|reported| rollout.status_change(reported)));
         }
         result
     }
 }
 
+fn supervise<'a>(
+    ctx: &Context<'a>,
+    deployment: &Deployment,
+    sets: &Sets<'a>,
+    result: &mut Reconciled,
+) -> Option<Rollout> {
+    if deployment.spec.paused || deployment.metadata.is_deleting() {
+        return Some(Rollout::suspended(
+            ctx.state.object(Kind::Deployment, &deployment.key())?,
+        ));
+    }
+    let seen = Observed {
+        revision: &revision::name(ctx, deployment, sets),
+        size: deployment.spec.replicas,
+        partition: 0,
+        min_ready_seconds: deployment.spec.min_ready_seconds,
+        available: sets.new.as_ref().map_or(0, |new| new.counts.available),
+        old: sets.old.iter().map(|view| view.counts.active).sum(),
+        new_pods: &|| {
+            sets.new
+                .iter()
+                .flat_map(SetView::pods)
+                .filter(|pod| is_active(pod))
+                .collect()
+        },
+    };
+    Rollout::supervise(ctx, deployment, &seen, result)
+}
+
 /// Changes the replica sets one step towards the desired state. False if the rollout is suspended: paused, being deleted,
 /// or being scaled.
-fn roll<'a>(ctx: &Context<'a>, deployment: &mut Deployment, sets: &mut Sets<'a>) -> bool {
+fn roll<'a>(ctx: &Context<'a>, deployment: &mut Deployment, rollout: &Rollout, sets: &mut Sets<'a>) -> bool {
     if deployment.metadata.is_deleting() {
         return false;
+    }
+    if let Some(hold) = &rollout.hold {
+        if !deployment.spec.paused {
+            revision::follow_or_create(ctx, deployment, sets);
+        }
+        held::step(deployment, hold, sets);
+        return !deployment.spec.paused;
     }
     if deployment.spec.paused {
         revision::follow(deployment, sets);
         scaling::resize(deployment, sets);
-        history::trim(deployment, sets);
+        history::trim(deployment, rollout, sets);
         return false;
     }
     if scaling::is_resized(deployment, sets) {
@@ -121,7 +166,7 @@ fn roll<'a>(ctx: &Context<'a>, deployment: &mut Deployment, sets: &mut Sets<'a>)
         DeploymentStrategyType::Recreate => recreate::step(ctx, deployment, sets),
     }
     if status::is_complete(deployment, sets) {
-        history::trim(deployment, sets);
+        history::trim(deployment, rollout, sets);
     }
     true
 }

@@ -1,6 +1,6 @@
 //! Rollout progress: the condition Progressing, its deadline, and the reason for a delay.
 
-use skep_api::{Condition, ConditionStatus, ContainerStatus, Deployment, DeploymentStatus, Pod, PodPhase};
+use skep_api::{Condition, ConditionStatus, Deployment, DeploymentStatus, Pod, rollout::problem};
 
 use super::{
     revision,
@@ -13,9 +13,8 @@ const COMPLETE: &str = "NewReplicaSetAvailable";
 const TIMED_OUT: &str = "ProgressDeadlineExceeded";
 const PAUSED: &str = "DeploymentPaused";
 
-/// The most pods in a message, and the longest reason quoted for each, in characters.
+/// The most pods in a message.
 const PODS_TOLD_MAX: usize = 3;
-const REASON_CHARS_MAX: usize = 160;
 
 /// Updates the condition Progressing, and requests a reconciliation at the deadline.
 pub(super) fn judge(
@@ -182,68 +181,4 @@ fn awaited(deployment: &Deployment, new: &SetView<'_>) -> String {
         waiting.len(),
         told.join("; ")
     )
-}
-
-/// A short reason why a pod is not available.
-fn problem(pod: &Pod) -> String {
-    let scheduled = Condition::find(&pod.status.conditions, "PodScheduled");
-    if pod.spec.node_name.is_empty() {
-        return match scheduled.filter(|condition| !condition.message.is_empty()) {
-            Some(condition) => format!("not placed on a node: {}", cut(&condition.message)),
-            None => "not placed on a node".to_owned(),
-        };
-    }
-    let containers = pod
-        .status
-        .init_container_statuses
-        .iter()
-        .chain(&pod.status.container_statuses);
-    let unready = containers
-        .filter(|container| !container.ready)
-        .find_map(container_problem);
-    unready.unwrap_or_else(|| match pod.status.phase {
-        PodPhase::Pending => format!("node {} has not started it", pod.spec.node_name),
-        _ => "its containers run but are not ready".to_owned(),
-    })
-}
-
-fn container_problem(container: &ContainerStatus) -> Option<String> {
-    let name = &container.name;
-    let last = container.last_state.terminated.as_ref();
-    let last = last
-        .map(|ended| format!(", last exit code {}", ended.exit_code))
-        .unwrap_or_default();
-    if let Some(waiting) = &container.state.waiting {
-        let message = if waiting.message.is_empty() {
-            String::new()
-        } else {
-            format!(": {}", cut(&waiting.message))
-        };
-        return Some(format!(
-            "container {name} waits, {}{message}{last}",
-            waiting.reason
-        ));
-    }
-    if let Some(ended) = container
-        .state
-        .terminated
-        .as_ref()
-        .filter(|ended| ended.exit_code != 0)
-    {
-        return Some(format!(
-            "container {name} ended, {} (exit code {})",
-            ended.reason, ended.exit_code
-        ));
-    }
-    container
-        .state
-        .running
-        .as_ref()
-        .map(|_| format!("container {name} runs but is not ready{last}"))
-}
-
-fn cut(text: &str) -> &str {
-    text.char_indices()
-        .nth(REASON_CHARS_MAX)
-        .map_or(text, |(end, _)| &text[..end])
 }

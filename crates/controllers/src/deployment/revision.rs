@@ -6,10 +6,15 @@ use skep_api::{Deployment, Kind, ObjectMeta, OwnerReference, ReplicaSet, Replica
 
 use super::{
     bounds::Bounds,
-    rolling, scaling,
+    scaling,
     sets::{SetView, Sets},
 };
-use crate::{Context, pods::same_template, revisions::free_name};
+use crate::{
+    Context,
+    pods::same_template,
+    revisions::{FreeName, free_name},
+    rollout::is_inherited,
+};
 
 /// The label that distinguishes a deployment's replica sets and their pods.
 pub(crate) const POD_TEMPLATE_HASH: &str = "pod-template-hash";
@@ -43,16 +48,31 @@ pub(super) fn follow(deployment: &mut Deployment, sets: &mut Sets<'_>) {
     }
 }
 
-/// As [`follow`]; creates the replica set if it does not exist, as large as the limits allow.
+/// As [`follow`]; creates the replica set if it does not exist, without pods.
 pub(super) fn follow_or_create<'a>(ctx: &Context<'a>, deployment: &mut Deployment, sets: &mut Sets<'a>) {
     if sets.new.is_none() {
         let newest = sets.old.iter().map(|view| number(&view.set)).max().unwrap_or(0) + 1;
         let set = new_set(ctx, deployment, newest);
         let view = SetView::to_create(ctx, set);
         sets.new = Some(view);
-        rolling::grow_new(deployment, sets);
     }
     follow(deployment, sets);
+}
+
+/// The name that the replica set of the current template has, or will get.
+pub(super) fn name(ctx: &Context<'_>, deployment: &Deployment, sets: &Sets<'_>) -> String {
+    match &sets.new {
+        Some(new) => new.set.metadata.name.clone(),
+        None => {
+            free_name(
+                ctx.state,
+                Kind::ReplicaSet,
+                &deployment.metadata,
+                &deployment.spec.template,
+            )
+            .name
+        }
+    }
 }
 
 /// The set's revision; 0 if it has none.
@@ -66,7 +86,8 @@ pub(super) fn number(set: &ReplicaSet) -> i64 {
 
 fn new_set(ctx: &Context<'_>, deployment: &Deployment, revision: i64) -> ReplicaSet {
     let spec = &deployment.spec;
-    let (name, hash) = free_name(ctx.state, Kind::ReplicaSet, &deployment.metadata, &spec.template);
+    let FreeName { name, hash, .. } =
+        free_name(ctx.state, Kind::ReplicaSet, &deployment.metadata, &spec.template);
     let mut template = spec.template.clone();
     template
         .metadata
@@ -104,8 +125,7 @@ fn new_set(ctx: &Context<'_>, deployment: &Deployment, revision: i64) -> Replica
 /// Copies the deployment's annotations, such as `kubernetes.io/change-cause`, to the set; the set's own are kept.
 fn copy_annotations(deployment: &Deployment, set: &mut ReplicaSet) {
     for (key, value) in &deployment.metadata.annotations {
-        let own =
-            key.starts_with("deployment.kubernetes.io/") || key.ends_with("/last-applied-configuration");
+        let own = key.starts_with("deployment.kubernetes.io/") || !is_inherited(key);
         if !own && set.metadata.annotations.get(key) != Some(value) {
             set.metadata.annotations.insert(key.clone(), value.clone());
         }

@@ -9,7 +9,7 @@ use super::{
     progress,
     sets::{SetView, Sets},
 };
-use crate::{Context, Reconciled};
+use crate::{Context, Reconciled, rollout::Rollout};
 
 pub(super) const PROGRESSING: &str = "Progressing";
 const AVAILABLE: &str = "Available";
@@ -21,16 +21,18 @@ pub(super) fn of(
     deployment: &Deployment,
     sets: &Sets<'_>,
     rolls: bool,
+    rollout: &Rollout,
     result: &mut Reconciled,
 ) -> DeploymentStatus {
     let mut status = counted(deployment, sets);
+    status.rollout.clone_from(&rollout.status);
     look_again_when_available(ctx, deployment, sets, result);
     let condition = available(deployment, &status);
     set(&mut status, ctx.now, condition);
     failure(&mut status, ctx.now, sets);
-    if rolls {
+    if rolls && !rollout.is_waiting() {
         progress::judge(ctx, deployment, sets, &mut status, result);
-    } else if deployment.spec.paused {
+    } else if deployment.spec.paused || rollout.is_waiting() {
         progress::pause(ctx, deployment, &mut status);
     }
     status
@@ -63,6 +65,7 @@ fn counted(deployment: &Deployment, sets: &Sets<'_>) -> DeploymentStatus {
         available_replicas,
         unavailable_replicas: (wanted - available_replicas).max(0),
         conditions: deployment.status.conditions.clone(),
+        rollout: None,
     }
 }
 

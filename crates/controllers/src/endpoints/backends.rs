@@ -8,38 +8,45 @@ use skep_api::{
 };
 use skep_state::{State, StateEvent};
 
-use crate::pods::versions;
+use crate::{
+    pods::versions,
+    rollout::{Traffic, switched},
+};
 
 /// Changes of readiness alone wait so long for others, for each endpoint of the Service.
 const REST_FOR_EACH: Duration = Duration::from_micros(200);
 const REST_MAX: Duration = Duration::from_millis(200);
 
 /// A pod behind a Service.
-pub(super) struct Backend<'a> {
+pub(crate) struct Backend<'a> {
     pub pod: &'a Pod,
     /// The ports of the Service, as the pod has them. Those with a name that the pod does not know are left out.
     pub ports: Vec<EndpointPort>,
+    /// True if a blue/green rollout keeps the traffic from it.
+    pub standby: bool,
 }
 
 impl<'a> Backend<'a> {
     /// The pods of a Service that have an address and may use it.
-    pub(super) fn all(state: &'a State, service: &'a Service) -> Vec<Self> {
+    pub(crate) fn all(state: &'a State, service: &'a Service) -> Vec<Self> {
         if service.spec.r#type == ServiceType::ExternalName {
             return Vec::new();
         }
         let pods = state.pods_labelled(&service.metadata.namespace, &service.spec.selector);
+        let mut traffic = Traffic::of(state, service);
         pods.filter(|pod| has_address(pod))
             .map(|pod| Self {
                 pod,
                 ports: ports(service, pod),
+                standby: traffic.is_standby(pod),
             })
             .collect()
     }
 
     /// True where it takes new connections.
-    pub(super) fn is_ready(&self, service: &Service) -> bool {
+    pub(crate) fn is_ready(&self, service: &Service) -> bool {
         let takes_traffic = self.pod.is_ready() && !self.pod.metadata.is_deleting();
-        service.spec.publish_not_ready_addresses || takes_traffic
+        !self.standby && (service.spec.publish_not_ready_addresses || takes_traffic)
     }
 
     /// The name by which the Service's name finds it.
@@ -88,6 +95,9 @@ pub(super) fn concerned(state: &State, event: &StateEvent) -> Vec<ObjectKey> {
     if let Some((before, after)) = versions::<Service>(event) {
         let differs = after.is_some() && before.map(wanted) != after.map(wanted);
         return differs.then(|| (*event.key).clone()).into_iter().collect();
+    }
+    if event.kind == Kind::Deployment {
+        return switched(state, event);
     }
     if let Some((before, after)) = versions::<Node>(event) {
         let moved = before.and_then(zone) != after.and_then(zone);

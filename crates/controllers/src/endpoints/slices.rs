@@ -88,7 +88,7 @@ fn endpoint(state: &State, service: &Service, backend: &Backend<'_>) -> Endpoint
         addresses: vec![pod.status.pod_ip.clone()],
         conditions: EndpointConditions {
             ready: Some(backend.is_ready(service)),
-            serving: Some(pod.is_ready()),
+            serving: Some(pod.is_ready() && !backend.standby),
             terminating: Some(pod.metadata.is_deleting()),
         },
         hostname: backend.hostname(service),

@@ -19,7 +19,12 @@ fn pause(failures: i32) -> Duration {
 /// When the job may create its next pod, if that is not now.
 pub(super) fn of_job(status: &JobStatus, now: Time) -> Option<Time> {
     let at = status.last_failure_time?.plus(pause(status.failures_in_a_row));
-    Some(at).filter(|at| *at > now)
+    if_pending(at, now)
+}
+
+/// The end of a pause, unless it has passed, or is too far ahead for a pause: then the clock was set back.
+fn if_pending(end: Time, now: Time) -> Option<Time> {
+    (now < end && end.since(now) <= LONGEST).then_some(end)
 }
 
 /// When a job that waits after failures creates its next pod; `None` if it does not wait, or each index on its own.
@@ -32,7 +37,7 @@ pub fn retries_at(job: &Job, now: Time) -> Option<Time> {
 pub(super) fn of_index(status: &JobStatus, failures: i32, last: &Pod, now: Time) -> Option<Time> {
     // The clock of the pod's node may be ahead.
     let ended_at = ended_at(last)?.min(status.last_failure_time?);
-    Some(ended_at.plus(pause(failures))).filter(|at| *at > now)
+    if_pending(ended_at.plus(pause(failures)), now)
 }
 
 /// When the last container of the pod exited.
@@ -49,6 +54,20 @@ pub(super) fn ended_at(pod: &Pod) -> Option<Time> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_clock_that_was_set_back_does_not_stall_the_job() {
+        let at = Time::from_secs;
+        let status = JobStatus {
+            failures_in_a_row: 1,
+            last_failure_time: Some(at(9000)),
+            ..JobStatus::default()
+        };
+        assert_eq!(
+            [9000, 100].map(|now| of_job(&status, at(now))),
+            [Some(at(9010)), None]
+        );
+    }
 
     #[test]
     fn pauses_double_up_to_six_minutes() {

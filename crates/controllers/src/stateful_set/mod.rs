@@ -7,12 +7,13 @@ mod identity;
 mod members;
 mod status;
 mod steps;
+mod target;
 
 use skep_api::{
     Condition, ControllerRevision, Kind, ObjectKey, Pod, Resource, RollingUpdateStatefulSetStrategy,
     StatefulSet, StatefulSetUpdateStrategyType,
 };
-use skep_state::{Change, State, StateEvent};
+use skep_state::{State, StateEvent};
 
 use crate::{
     Context, Controller, Reconciled, adoption,
@@ -20,8 +21,10 @@ use crate::{
     failed_pods,
     pods::{owners_of_kind, versions},
     revisions::{Revisions, revision_of},
+    rollout,
 };
 use members::Members;
+use target::Target;
 
 pub(crate) use members::ordinal;
 
@@ -61,7 +64,7 @@ impl Controller for StatefulSetController {
             // The obstacle may be gone.
             (Kind::ResourceQuota | Kind::LimitRange, _) => failed(state, Some(&event.key.namespace)),
             (Kind::WorkloadTier | Kind::PriorityClass, Some(_)) => failed(state, None),
-            _ => Vec::new(),
+            _ => rollout::owners_of_job(Kind::StatefulSet, event),
         }
     }
 
@@ -82,17 +85,24 @@ impl Controller for StatefulSetController {
         let revisions = Revisions::follow(ctx, set, &set.spec.template, &mut result);
         let members = Members::of(ctx.state, set);
         let update = &revisions.update.metadata.name;
-        let steps = steps::next(ctx, set, &members, update, &mut result);
+        let Some(rollout) = target::supervise(ctx, set, &members, update, &mut result) else {
+            return result;
+        };
+        let target = Target::of(set, &revisions, &rollout);
+        let steps = steps::next(ctx, set, &members, &target, &mut result);
         creation::delete(ctx, set, NAME, &steps.delete, &mut result);
-        let failure = create(ctx, set, &revisions, &steps.create, &mut result);
-        let status = status::of(ctx, set, &members, &revisions, failure, &mut result);
+        let failure = create(ctx, set, &target, &steps.create, &mut result);
+        let mut status = status::of(ctx, set, &members, &revisions, failure, &mut result);
+        status.rollout.clone_from(&rollout.status);
         let is_used = |revision: &ControllerRevision| {
             let name = &revision.metadata.name;
-            *name == status.current_revision || members.pods().any(|pod| revision_of(pod) == name)
+            *name == status.current_revision
+                || rollout.is_stable(name)
+                || members.pods().any(|pod| revision_of(pod) == name)
         };
         revisions.trim(ctx.state, set.spec.revision_history_limit, is_used, &mut result);
         if status != set.status {
-            result.changes.push(Change::update_status(StatefulSet {
+            result.changes.push(rollout.status_change(StatefulSet {
                 status,
                 ..set.clone()
             }));
@@ -108,12 +118,6 @@ fn rolling(set: &StatefulSet) -> Option<RollingUpdateStatefulSetStrategy> {
     rolls.then(|| strategy.rolling_update.clone().unwrap_or_default())
 }
 
-/// The number of the first pod that gets the new template.
-fn partition(set: &StatefulSet) -> i32 {
-    let partition = rolling(set).map_or(0, |update| update.partition);
-    members::first(set).saturating_add(partition)
-}
-
 /// Stateful sets that could not create all of their pods.
 fn failed(state: &State, namespace: Option<&str>) -> Vec<ObjectKey> {
     let sets = state.list::<StatefulSet>(namespace);
@@ -125,17 +129,13 @@ fn failed(state: &State, namespace: Option<&str>) -> Vec<ObjectKey> {
 fn create(
     ctx: &Context<'_>,
     set: &StatefulSet,
-    revisions: &Revisions<'_>,
+    target: &Target<'_>,
     missing: &[(i32, Option<&Pod>)],
     result: &mut Reconciled,
 ) -> Option<String> {
     let (mut wanted, mut failure) = (Vec::new(), None);
     for (ordinal, failed) in missing {
-        // Below the partition, pods come back as they were.
-        let current = revisions
-            .named(&set.status.current_revision)
-            .filter(|_| *ordinal < partition(set));
-        let mut pod = identity::pod(set, current.unwrap_or(&revisions.update), *ordinal);
+        let mut pod = identity::pod(set, target.revision(*ordinal), *ordinal);
         if let Some(failed) = failed {
             failed_pods::count(&mut pod, failed);
         } else if ctx.state.get::<Pod>(&pod.key()).is_some() {

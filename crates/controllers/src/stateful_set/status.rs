@@ -9,7 +9,7 @@ use crate::{
     Context, EventNote, Reconciled,
     creation::note_failure,
     node::is_taken_for_lost,
-    pods::is_active,
+    pods::{is_active, number},
     revisions::{Revisions, revision_of},
 };
 
@@ -40,6 +40,7 @@ pub(super) fn of(
         updated_replicas: count(&|pod| revision_of(pod) == update),
         available_replicas: count(&|pod| pod.is_available(min_ready, ctx.now)),
         update_revision: update.clone(),
+        collision_count: revisions.collision_count(set.status.collision_count),
         ..set.status.clone()
     };
     let size = set.spec.replicas;
@@ -56,10 +57,6 @@ pub(super) fn of(
     note_failure(&mut status.conditions, failure, ctx.now);
     note_lost_nodes(ctx, set, members, &mut status, result);
     status
-}
-
-fn number(count: usize) -> i32 {
-    i32::try_from(count).unwrap_or(i32::MAX)
 }
 
 /// Reports pods that are not replaced because nobody knows whether they still run.

@@ -2,7 +2,7 @@
 
 use skep_api::{Pod, PodManagementPolicyType, StatefulSet};
 
-use super::{members::Members, partition, rolling};
+use super::{members::Members, rolling, target::Target};
 use crate::{
     Context, Reconciled,
     failed_pods::{is_over, replaced_at},
@@ -22,19 +22,19 @@ pub(super) struct Steps<'a> {
     pub(super) delete: Vec<&'a Pod>,
 }
 
-/// The next steps towards the set's size and its revision `update`.
+/// The next steps towards the set's size and its revisions.
 pub(super) fn next<'a>(
     ctx: &Context<'a>,
     set: &'a StatefulSet,
     members: &Members<'a>,
-    update: &str,
+    target: &Target<'_>,
     result: &mut Reconciled,
 ) -> Steps<'a> {
     let mut pass = Pass {
         ctx,
         set,
         members,
-        update,
+        target,
         steps: Steps::default(),
         result,
     };
@@ -50,7 +50,7 @@ struct Pass<'p, 'a> {
     ctx: &'p Context<'a>,
     set: &'a StatefulSet,
     members: &'p Members<'a>,
-    update: &'p str,
+    target: &'p Target<'p>,
     steps: Steps<'a>,
     result: &'p mut Reconciled,
 }
@@ -91,7 +91,7 @@ impl<'a> Pass<'_, 'a> {
     /// Replaces a failed pod after its delay, and at once if it has an old template.
     fn replace_failed(&mut self, ordinal: i32, pod: &'a Pod) {
         let at = replaced_at(pod);
-        if self.ctx.now < at && revision_of(pod) == self.update {
+        if self.ctx.now < at && revision_of(pod) == self.target.revision(ordinal).metadata.name {
             return self.result.again_at(self.ctx.now, at);
         }
         self.steps.delete.push(pod);
@@ -136,14 +136,13 @@ impl<'a> Pass<'_, 'a> {
         let unavailable = wanted.iter().filter(|(_, pod)| !pod.is_some_and(is_available));
         let mut unavailable = unavailable.count();
         let tried = wanted.iter().filter_map(|(_, pod)| *pod).filter(|pod| {
-            !is_available(pod) && (pod.metadata.is_deleting() || revision_of(pod) == self.update)
+            !is_available(pod)
+                && (pod.metadata.is_deleting() || revision_of(pod) == self.target.update.metadata.name)
         });
         let mut tried = tried.count() + self.steps.create.len();
-        let first = partition(self.set);
-        let stale = wanted.iter().rev().filter(|(ordinal, _)| *ordinal >= first);
-        let stale = stale
-            .filter_map(|(_, pod)| *pod)
-            .filter(|pod| is_active(pod) && revision_of(pod) != self.update);
+        let stale = wanted.iter().rev().filter_map(|(ordinal, pod)| {
+            pod.filter(|pod| is_active(pod) && self.target.is_stale(*ordinal, pod))
+        });
         let (sound, ill): (Vec<&Pod>, Vec<&Pod>) = stale.partition(|pod| is_available(pod));
         let mut delete = Vec::new();
         for pod in ill.into_iter().filter(|pod| !is_taken_for_lost(pod)) {

@@ -11,7 +11,7 @@ use skep_controllers::certificates::{
     AnyIssuer, Content, Found, Step, check_issued, failed, filled, issued, issuer_status, labelled, next,
     next_try, status,
 };
-use skep_state::{Change, Format, Propagation, Verb};
+use skep_state::Propagation;
 
 use crate::sim::Sim;
 
@@ -39,9 +39,6 @@ fn objects(manifests: &str) -> Vec<Object> {
 
 fn cluster(manifests: &str) -> Sim {
     let mut sim = Sim::new();
-    let program = "".into();
-    sim.propose(Change::new(Verb::Raise(Format { number: 3, program })))
-        .unwrap();
     for object in objects(manifests) {
         sim.create(object);
     }

@@ -24,3 +24,4 @@ mod replica_sets;
 mod rollouts;
 mod sizes;
 mod stateful_sets;
+mod supervised;

@@ -7,17 +7,14 @@ use skep_api::{
     AddressPool, Exposure, Ingress, IngressClass, Node, NodeAddress, NodeAddressType, NodeIngress, Service,
     ServiceType,
 };
-use skep_state::{Change, Format, Propagation, Verb};
+use skep_state::Propagation;
 use skep_testkit::{ServiceBuilder, service};
 
 use crate::sim::Sim;
 
-/// Three nodes with an address each, in a cluster that knows Services.
+/// Three nodes with an address each.
 fn cluster() -> Sim {
     let mut sim = Sim::new();
-    let program = "".into();
-    sim.propose(Change::new(Verb::Raise(Format { number: 3, program })))
-        .unwrap();
     for (index, name) in ["a", "b", "c"].into_iter().enumerate() {
         sim.status::<Node>(name, |node| {
             node.status.addresses.push(NodeAddress {

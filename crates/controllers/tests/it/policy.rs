@@ -7,7 +7,7 @@ use skep_api::{
     well_known,
 };
 use skep_controllers::{admission, missing_defaults};
-use skep_state::{Change, DeleteOptions, Format, Propagation, Verb};
+use skep_state::{Change, DeleteOptions, Propagation, Verb};
 use skep_testkit::{deployment, node, pod};
 
 use crate::sim::Sim;
@@ -226,8 +226,6 @@ fn a_replica_set_makes_as_many_pods_as_the_quota_allows_and_says_what_stands_in_
 #[test]
 fn pods_of_a_lost_node_take_no_quota_from_their_replacements() {
     let mut sim = Sim::new();
-    let raised = sim.propose(Change::new(Verb::Raise(Format::newest(""))));
-    raised.unwrap();
     sim.create(quota("1200m"));
     sim.create(deployment("web", 3).cpu("400m"));
     sim.advance(10);

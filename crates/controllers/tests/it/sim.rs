@@ -9,7 +9,7 @@ use std::{
 use skep_api::{Deployment, Kind, Node, Object, ObjectKey, Pod, ReplicaSet, Resource, Time};
 use skep_controllers::{Context, Controller, EventNote, Lease, Outages, Settings, Shared, events};
 use skep_scheduler::Scheduler;
-use skep_state::{Change, DeleteOptions, Entry, Outcome, Precondition, Propagation, State, Verb};
+use skep_state::{Change, DeleteOptions, Entry, Format, Outcome, Precondition, Propagation, State, Verb};
 use skep_testkit::{namespace, node, start};
 
 use crate::kubelet::Kubelet;
@@ -74,6 +74,7 @@ impl Sim {
             log: String::new(),
             last_line: String::new(),
         };
+        sim.must(vec![Change::new(Verb::Raise(Format::newest("test")))]);
         sim.create(namespace("default"));
         let all: Vec<_> = sim
             .controllers
@@ -195,6 +196,7 @@ impl Sim {
 
     /// Simulates a change of leader: only the state is kept, and every node gets a fresh lease.
     pub(crate) fn new_leader(&mut self) {
+        self.timers.clear();
         self.outages = Outages::of(&self.state);
         for lease in self.leases.values_mut() {
             lease.renewed = self.now;

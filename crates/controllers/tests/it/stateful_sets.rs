@@ -310,3 +310,19 @@ fn a_name_that_somebody_else_has_is_not_taken() {
     sim.advance(10);
     assert_eq!(pods(&sim), "web-0 v1");
 }
+
+#[test]
+fn a_revision_whose_name_is_taken_is_counted_as_a_collision() {
+    let mut first = Sim::new();
+    first.create(stateful_set("web", 1));
+    first.settle();
+    let status = first.get::<StatefulSet>("web").status;
+    assert_eq!(status.collision_count, None);
+    let mut namesake = ControllerRevision::default();
+    (namesake.metadata.namespace, namesake.metadata.name) = ("default".to_owned(), status.update_revision);
+    let mut sim = Sim::new();
+    sim.create(namesake);
+    sim.create(stateful_set("web", 1));
+    sim.advance(5);
+    assert_eq!(sim.get::<StatefulSet>("web").status.collision_count, Some(1));
+}
