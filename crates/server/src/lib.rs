@@ -6,6 +6,7 @@
 mod authorize;
 mod bootstrap;
 mod certificates;
+mod checks;
 mod clock;
 mod config;
 mod core;

@@ -5,7 +5,7 @@ mod term;
 
 use std::sync::Arc;
 
-use crate::{bootstrap::bootstrap, certificates::keep_certificates, core::Core, format};
+use crate::{bootstrap::bootstrap, certificates::keep_certificates, checks::run_checks, core::Core, format};
 
 use self::term::Term;
 
@@ -38,6 +38,7 @@ async fn govern(core: &Arc<Core>) {
         tokio::select! {
             () = Term::new(core.clone()).run() => return,
             never = keep_certificates(core) => match never {},
+            never = run_checks(core) => match never {},
             () = format::raise_when_all_know(core) => create_initial_objects(core).await,
         }
     }

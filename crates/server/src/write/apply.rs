@@ -8,6 +8,7 @@ use skep_api::{
     admit::{Decoded, Validation},
     merge::{self, LAST_APPLIED},
     proto::{ApplyRequest, WriteResponse, WriteResult},
+    rollout,
 };
 use skep_state::{Change, Refusal, State};
 
@@ -166,6 +167,9 @@ impl Manifest {
         let merged = admission::admit(merged, Validation::Ignore)?.object;
         let mut new = carried_over(live, merged);
         self.annotate(&mut new);
+        // The note is about the manifest before this one.
+        new.meta_mut().annotations.remove(rollout::ROLLED_BACK);
+        keep_autoscaled(live, &mut new);
         admission::check_update(live, &new)?;
         Ok((new, kept))
     }
@@ -191,6 +195,19 @@ impl Manifest {
 
     fn names_revision(&self) -> bool {
         !self.given.object.meta().resource_version.is_empty()
+    }
+}
+
+/// The size of an autoscaled workload stays, whether the manifest states one or has stopped doing so.
+fn keep_autoscaled(live: &Object, new: &mut Object) {
+    if !rollout::is_on(new.meta(), rollout::AUTOSCALED) {
+        return;
+    }
+    match (live, new) {
+        (Object::Deployment(live), Object::Deployment(new)) => new.spec.replicas = live.spec.replicas,
+        (Object::StatefulSet(live), Object::StatefulSet(new)) => new.spec.replicas = live.spec.replicas,
+        (Object::ReplicaSet(live), Object::ReplicaSet(new)) => new.spec.replicas = live.spec.replicas,
+        _ => {}
     }
 }
 

@@ -7,7 +7,7 @@ use super::{
     controlled_by, labels, names,
     page::Page,
     waiting,
-    workload::{conditions, pods_status, template},
+    workload::{conditions, pods_status, rollout, template},
 };
 use crate::render::{age::date, cells};
 
@@ -29,6 +29,7 @@ pub(super) fn stateful_set(page: &mut Page, state: &State, set: &StatefulSet, no
     page.field_if(0, "Current Revision", &status.current_revision);
     page.field_if(0, "Update Revision", &status.update_revision);
     pods_status(page, state, meta);
+    rollout(page, set);
     waits(page, waiting::stateful_set(state, set, now));
     template(page, &spec.template);
     conditions(page, &status.conditions);
@@ -66,6 +67,7 @@ pub(super) fn daemon_set(page: &mut Page, state: &State, set: &DaemonSet, now: T
         page.field(1, "Max Surge", bound(&update.max_surge));
     }
     pods_status(page, state, meta);
+    rollout(page, set);
     waits(page, waiting::daemon_set(state, set, now));
     template(page, &spec.template);
     conditions(page, &status.conditions);

@@ -1,8 +1,11 @@
 //! Replica sets and deployments.
 
+use std::cmp::Ordering;
+
 use skep_api::{
     Condition, Deployment, DeploymentStrategyType, ObjectMeta, Pod, PodPhase, PodTemplateSpec, ReplicaSet,
-    Time,
+    Resource, Time,
+    rollout::{Policy, ROLLED_BACK},
 };
 use skep_state::State;
 
@@ -37,6 +40,7 @@ pub(super) fn deployment(page: &mut Page, state: &State, deployment: &Deployment
     if spec.paused {
         page.field(0, "Paused", "true");
     }
+    rollout(page, deployment);
     let waits = waiting::deployment(state, deployment, now);
     if !waits.is_empty() {
         page.list(0, "Waiting for", waits);
@@ -49,6 +53,33 @@ pub(super) fn deployment(page: &mut Page, state: &State, deployment: &Deployment
     };
     page.field(0, "OldReplicaSets", list(&old));
     page.field(0, "NewReplicaSet", list(new.as_slice()));
+}
+
+/// The last rollback, and the revisions and steps of a supervised rollout.
+pub(super) fn rollout(page: &mut Page, workload: &impl Resource) {
+    if let Some(why) = workload.meta().annotations.get(ROLLED_BACK) {
+        page.field(0, "Rolled Back", why);
+    }
+    let workload = workload.clone().into_object();
+    let policy = Policy::of(&workload);
+    let Some(status) = workload.rollout().filter(|_| policy.supervised) else {
+        return;
+    };
+    page.field(0, "Rollout", format!("{:?}", status.phase));
+    page.field_if(1, "Reason", &status.message);
+    page.field(1, "Revision", &status.revision);
+    page.field(1, "Stable", cells::or_none(&status.stable_revision));
+    page.field_if(1, "Serving", &status.serving_revision);
+    if policy.step(status).is_some() {
+        let steps = (0..)
+            .zip(&policy.steps)
+            .map(|(index, step)| match status.step.cmp(&index) {
+                Ordering::Greater => format!("{step} (done)"),
+                Ordering::Equal => format!("{step} (now)"),
+                Ordering::Less => step.to_string(),
+            });
+        page.list(1, "Steps", steps);
+    }
 }
 
 /// `web-5d4f (3/3 replicas created)`.

@@ -2,7 +2,9 @@
 
 use std::{collections::BTreeMap, time::Duration};
 
-use skep_api::{Condition, ConditionStatus, Deployment, ObjectMeta, Pod, ReplicaSet, Time};
+use skep_api::{
+    Condition, ConditionStatus, Deployment, ObjectMeta, Pod, ReplicaSet, Time, rollout::RolloutStatus,
+};
 use skep_state::State;
 
 use super::pod;
@@ -37,6 +39,10 @@ pub(crate) fn deployment(state: &State, deployment: &Deployment, now: Time) -> V
         new.map(|new| pods(state, &new.metadata, new.spec.min_ready_seconds, now))
             .unwrap_or_default(),
     );
+    if let Some(step) = step(status.rollout.as_ref()).filter(|_| !spec.paused) {
+        waits.push(step);
+        return waits;
+    }
     if updated < desired && !spec.paused {
         let missing = desired - updated;
         waits.push(format!(
@@ -64,6 +70,12 @@ pub(crate) fn replica_set(state: &State, replica_set: &ReplicaSet, now: Time) ->
         excess => waits.push(format!("{} to end", counted(-excess, "pod"))),
     }
     waits
+}
+
+/// The step that holds back the remaining pods of a canary or blue/green rollout.
+pub(super) fn step(status: Option<&RolloutStatus>) -> Option<String> {
+    let status = status.filter(|status| status.is_leaving_stable() && !status.steps_hash.is_empty())?;
+    Some(format!("the rollout: {}", status.message))
 }
 
 /// Failures reported in conditions.

@@ -5,7 +5,7 @@ use skep_api::{
 };
 use skep_state::State;
 
-use super::rollout::{counted, failures, pods};
+use super::rollout::{counted, failures, pods, step};
 
 /// Condition of a stateful set with pods on a lost node.
 const WAITING_FOR_NODE: &str = "WaitingForNode";
@@ -23,6 +23,7 @@ pub(crate) fn stateful_set(state: &State, set: &StatefulSet, now: Time) -> Vec<S
     let lost = Condition::find(&status.conditions, WAITING_FOR_NODE);
     waits.extend(lost.map(|lost| format!("a node: {}", lost.message)));
     waits.extend(pods(state, meta, spec.min_ready_seconds, now));
+    waits.extend(step(status.rollout.as_ref()));
     match spec.replicas - status.replicas {
         0 => {}
         missing @ 1.. => waits.push(format!(
@@ -56,7 +57,9 @@ pub(crate) fn daemon_set(state: &State, set: &DaemonSet, now: Time) -> Vec<Strin
     let mut waits = failures(&status.conditions);
     waits.extend(pods(state, meta, spec.min_ready_seconds, now));
     let stale = status.desired_number_scheduled - status.updated_number_scheduled;
-    if stale > 0 {
+    if let Some(step) = step(status.rollout.as_ref()) {
+        waits.push(step);
+    } else if stale > 0 {
         let how = match spec.update_strategy.r#type {
             DaemonSetUpdateStrategyType::OnDelete => "once somebody deletes the old one",
             DaemonSetUpdateStrategyType::RollingUpdate => "as maxUnavailable and maxSurge allow",
