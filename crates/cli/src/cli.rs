@@ -149,6 +149,8 @@ pub(crate) enum Command {
     Token(commands::token::TokenArgs),
     /// Add, change and remove taints of nodes
     Taint(commands::taint::TaintArgs),
+    /// Show an object with everything that it owns
+    Tree(commands::tree::TreeArgs),
     /// Include nodes in scheduling again
     Uncordon(commands::cordon::CordonArgs),
     /// Run a single-machine cluster
@@ -169,7 +171,7 @@ const GROUPS: [(&str, &[&str]); 7] = [
     (
         "Basic commands",
         &[
-            "apply", "plan", "create", "expose", "get", "explain", "edit", "delete",
+            "apply", "plan", "create", "expose", "get", "tree", "explain", "edit", "delete",
         ],
     ),
     (
@@ -310,6 +312,7 @@ mod tests {
               create         Create an object from a file or from flags
               expose         Make a service for the pods of an object
               get            List objects
+              tree           Show an object with everything that it owns
               explain        Show the fields of a kind and their meaning
               edit           Edit objects in an editor
               delete         Delete objects by file, name or selector

@@ -1,5 +1,7 @@
 //! `skep apply`: creates and updates objects from manifests.
 
+mod recreate;
+
 use std::process::ExitCode;
 
 use anyhow::bail;
@@ -29,6 +31,9 @@ pub(crate) struct ApplyArgs {
     /// Apply all documents atomically, only if the plan with this revision still holds (skep plan)
     #[arg(long, value_name = "REVISION")]
     check_revision: Option<String>,
+    /// Delete an object with its pods and create it again, if the manifest changes an immutable field
+    #[arg(long, conflicts_with = "check_revision")]
+    recreate: bool,
     #[command(flatten)]
     output: OutputArgs,
     #[command(flatten)]
@@ -79,25 +84,53 @@ pub(crate) async fn run(args: ApplyArgs, ctx: &Context) -> anyhow::Result<ExitCo
     let mut shown = Vec::new();
     for document in &documents {
         let written = match &mut planned {
-            Some(written) => written.next(),
-            None => failures.keep(apply(ctx, document, &args).await),
+            Some(written) => written.next().map(with_word),
+            None => apply_or_recreate(ctx, document, &args, &mut failures).await,
         };
-        let Some(written) = written else {
+        let Some((written, word)) = written else {
             continue;
         };
         if args.output.output.is_none() {
             let id = written.id_or(&document.id);
-            output::write(&format!(
-                "{id} {}{}\n",
-                word(written.result),
-                args.dry_run.dry_run
-            ))?;
+            output::write(&format!("{id} {word}{}\n", args.dry_run.dry_run))?;
         } else {
             shown.push(written.object);
         }
     }
     super::show_written(args.output.output.as_ref(), shown)?;
     Ok(failures.exit_code())
+}
+
+/// The written object and the word for what became of it; `None` after a failure.
+async fn apply_or_recreate(
+    ctx: &Context,
+    document: &Document,
+    args: &ApplyArgs,
+    failures: &mut Failures,
+) -> Option<(Written, &'static str)> {
+    let error = match apply(ctx, document, args).await {
+        Err(error) if recreate::is_needed(&error) => error,
+        applied => return failures.keep(applied).map(with_word),
+    };
+    if !args.recreate {
+        failures.add(&error);
+        if recreate::KINDS.contains(&document.id.kind) {
+            eprintln!(
+                "This change needs a new object: `skep apply --recreate` deletes {} and creates it again.",
+                document.id
+            );
+        }
+        return None;
+    }
+    failures.keep(recreate::make_way(ctx, document, args.options()).await)?;
+    let written = match args.dry_run.dry_run {
+        DryRun::None => failures.keep(apply(ctx, document, args).await)?,
+        _ => Written {
+            object: document.value.clone(),
+            result: WriteResult::Created,
+        },
+    };
+    Some((written, "recreated"))
 }
 
 /// A client-side dry run also asks the server, which alone knows whether anything would change, but prints the document as
@@ -135,12 +168,13 @@ async fn apply_plan(
     Ok(response.written.into_iter().map(Written::from_response).collect())
 }
 
-/// `created`, `configured` or `unchanged`.
-fn word(result: WriteResult) -> &'static str {
-    match result {
+/// Adds `created`, `configured` or `unchanged`.
+fn with_word(written: Written) -> (Written, &'static str) {
+    let word = match written.result {
         WriteResult::Created => "created",
         WriteResult::Configured => "configured",
         WriteResult::Unchanged => "unchanged",
         WriteResult::Unspecified => "applied",
-    }
+    };
+    (written, word)
 }

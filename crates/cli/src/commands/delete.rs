@@ -187,10 +187,7 @@ async fn delete(args: &DeleteArgs, id: &ResourceId, ctx: &Context) -> anyhow::Re
             id.name
         );
     }
-    Ok((!answer.gone).then(|| Ending {
-        id: id.clone(),
-        uid: uid(&object),
-    }))
+    Ok((!answer.gone).then(|| Ending::of(id, &object)))
 }
 
 fn tell(args: &DeleteArgs, id: &ResourceId) -> anyhow::Result<()> {
@@ -223,14 +220,21 @@ fn uid(object: &Value) -> String {
 }
 
 /// An object that is being deleted.
-struct Ending {
+pub(super) struct Ending {
     id: ResourceId,
-    uid: String,
+    pub(super) uid: String,
 }
 
 impl Ending {
+    pub(super) fn of(id: &ResourceId, object: &Value) -> Self {
+        Self {
+            id: id.clone(),
+            uid: uid(object),
+        }
+    }
+
     /// Waits until the object is gone, or has been replaced by one with another uid.
-    async fn wait(&self, ctx: &Context, deadline: Instant) -> anyhow::Result<()> {
+    pub(super) async fn wait(&self, ctx: &Context, deadline: Instant) -> anyhow::Result<()> {
         let gone = timeout_at(deadline, self.gone(ctx)).await;
         let late = || {
             anyhow!(

@@ -186,6 +186,17 @@ fn last_seen(document: &Value) -> Option<Time> {
     time(&document["lastTimestamp"]).or_else(|| time(&document["metadata"]["creationTimestamp"]))
 }
 
+/// The events of one namespace as a table.
+pub(super) fn table(events: &[Event]) -> String {
+    let mut printer = Printer {
+        namespaces: false,
+        headers: true,
+        format: None,
+        widths: Vec::new(),
+    };
+    printer.rows(events, jiff::Timestamp::now().into())
+}
+
 /// Prints rows with stable column widths.
 struct Printer {
     namespaces: bool,

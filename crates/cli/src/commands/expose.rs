@@ -5,7 +5,7 @@ use std::{collections::BTreeMap, process::ExitCode};
 use anyhow::{anyhow, bail};
 use clap::Args;
 use serde_json::{Value, json};
-use skep_api::{Kind, labels};
+use skep_api::{Kind, labels, well_known};
 
 use super::create::{self, Common};
 use crate::{
@@ -24,7 +24,7 @@ Examples:
   skep expose deployment web --type=NodePort --name=web-outside
   skep expose pod db-0 --cluster-ip=None --dry-run=client -o yaml")]
 pub(crate) struct ExposeArgs {
-    /// TYPE NAME or TYPE/NAME: a deployment, a replica set, a pod or another service
+    /// TYPE NAME or TYPE/NAME: a deployment, replica set, stateful set, daemon set, job, pod or another service
     #[arg(value_name = "RESOURCE")]
     words: Vec<String>,
     #[command(flatten)]
@@ -130,16 +130,21 @@ impl ExposeArgs {
         }
         let spec = &object["spec"];
         let labels = match id.kind {
-            Kind::Deployment | Kind::ReplicaSet if spec["selector"]["matchExpressions"].is_array() => {
+            Kind::Deployment | Kind::ReplicaSet | Kind::StatefulSet | Kind::DaemonSet
+                if spec["selector"]["matchExpressions"].is_array() =>
+            {
                 bail!(
                     "{id} selects its pods by expressions, which services cannot: name their labels with --selector"
                 )
             }
-            Kind::Deployment | Kind::ReplicaSet => &spec["selector"]["matchLabels"],
+            Kind::Deployment | Kind::ReplicaSet | Kind::StatefulSet | Kind::DaemonSet => {
+                &spec["selector"]["matchLabels"]
+            }
+            Kind::Job => &json!({ well_known::JOB_NAME: id.name }),
             Kind::Service => &spec["selector"],
             Kind::Pod => &object["metadata"]["labels"],
             _ => bail!(
-                "cannot expose {id}: only deployments, replica sets, pods and services have pods to expose"
+                "cannot expose {id}: only deployments, replica sets, stateful sets, daemon sets, jobs, pods and services have pods to expose"
             ),
         };
         let labels = labels.as_object().filter(|labels| !labels.is_empty());
@@ -196,7 +201,9 @@ struct Port {
 
 fn ports_of(kind: Kind, object: &Value) -> Vec<Port> {
     let spec = match kind {
-        Kind::Deployment | Kind::ReplicaSet => &object["spec"]["template"]["spec"],
+        Kind::Deployment | Kind::ReplicaSet | Kind::StatefulSet | Kind::DaemonSet | Kind::Job => {
+            &object["spec"]["template"]["spec"]
+        }
         _ => &object["spec"],
     };
     let (lists, field) = match kind {

@@ -44,6 +44,7 @@ pub(crate) mod snapshot;
 pub(crate) mod taint;
 mod targets;
 pub(crate) mod token;
+pub(crate) mod tree;
 pub(crate) mod up;
 pub(crate) mod version;
 pub(crate) mod wait;
@@ -109,6 +110,7 @@ pub(crate) async fn run(command: Command, ctx: &Context) -> anyhow::Result<ExitC
         Command::Snapshot(args) => snapshot::run(args, ctx).await,
         Command::Token(args) => token::run(args, ctx).await,
         Command::Taint(args) => taint::run(args, ctx).await,
+        Command::Tree(args) => tree::run(args, ctx).await,
         Command::Uncordon(args) => cordon::run_uncordon(args, ctx).await,
         Command::Up(args) => up::run(*args, ctx).await,
         Command::Version(args) => version::run(args, ctx).await,

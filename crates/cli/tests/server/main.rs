@@ -6,6 +6,7 @@ mod harness;
 mod reaching;
 mod reading;
 mod sealed;
+mod workloads;
 mod writing;
 
 /// A deployment of this many pods.

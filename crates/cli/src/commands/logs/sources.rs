@@ -1,7 +1,7 @@
 //! Selects the containers whose logs are printed.
 
 use anyhow::bail;
-use skep_api::{Kind, Pod};
+use skep_api::{CronJob, Job, Kind, Pod};
 
 use super::LogsArgs;
 use crate::{
@@ -53,12 +53,29 @@ async fn pods(args: &LogsArgs, ctx: &Context) -> anyhow::Result<(Vec<Pod>, Optio
         _ => bail!("expected one pod: write POD, TYPE/NAME or -l LABELS"),
     };
     let (kind, name) = args::parse_target(target, Kind::Pod)?;
-    let id = ResourceId::new(kind, ctx.namespace(), name);
+    let mut id = ResourceId::new(kind, ctx.namespace(), name);
+    if kind == Kind::CronJob {
+        id = latest_job(ctx, &id).await?;
+    }
     let pods = match args.all_pods {
         true => targets::pods(ctx, &id).await?,
         false => vec![targets::one_pod(ctx, &id).await?],
     };
     Ok((pods, container))
+}
+
+async fn latest_job(ctx: &Context, cron_job: &ResourceId) -> anyhow::Result<ResourceId> {
+    let uid = live::get_as::<CronJob>(ctx, cron_job).await?.metadata.uid;
+    let jobs = live::list_as::<Job>(ctx, &cron_job.namespace, "").await?;
+    let own = jobs
+        .into_iter()
+        .map(|job| job.metadata)
+        .filter(|job| job.owner_references.iter().any(|owner| owner.uid == uid));
+    let Some(latest) = own.max_by_key(|job| job.creation_timestamp) else {
+        bail!("{cron_job} has no jobs: `skep describe {cron_job}` says when the next one starts");
+    };
+    eprintln!("Using job/{}", latest.name);
+    Ok(ResourceId::new(Kind::Job, &latest.namespace, latest.name))
 }
 
 fn of_pod(pod: &Pod, named: Option<&str>, all: bool, quiet: bool) -> anyhow::Result<Vec<Source>> {

@@ -2,10 +2,12 @@
 
 mod history;
 mod pause;
+mod progress;
 mod restart;
 mod revisions;
 mod sets;
 mod status;
+mod steer;
 mod undo;
 mod workload;
 
@@ -13,7 +15,7 @@ use std::process::ExitCode;
 
 use anyhow::bail;
 use clap::{Args, Subcommand};
-use skep_api::Kind;
+use skep_api::{Kind, rollout::Request};
 
 use crate::{
     args::{ResourceId, Selection},
@@ -30,6 +32,7 @@ Examples:
   skep rollout history deployment/web --revision=3
   skep rollout undo deployment/web --to-revision=2
   skep rollout restart statefulset/db
+  skep rollout promote deployment/web --full
   skep rollout pause deployment/web")]
 pub(crate) struct RolloutArgs {
     #[command(subcommand)]
@@ -44,6 +47,10 @@ enum Action {
     History(history::HistoryArgs),
     /// Return to an earlier revision
     Undo(undo::UndoArgs),
+    /// End the current pause or check of a canary or blue/green rollout
+    Promote(steer::PromoteArgs),
+    /// Stop the rollout in progress and return to the last healthy revision
+    Abort(Selection),
     /// Replace all pods, within the limits of the strategy
     Restart(Selection),
     /// Pause rollouts: changes of the template have no effect yet
@@ -61,10 +68,18 @@ pub(crate) async fn run(args: RolloutArgs, ctx: &Context) -> anyhow::Result<Exit
         Action::Status(args) => status::run(&args, ctx).await,
         Action::History(args) => history::run(&args, ctx).await,
         Action::Undo(args) => undo::run(&args, ctx).await,
+        Action::Promote(args) if args.full => send(&args.selection, ctx, Request::PromoteFull).await,
+        Action::Promote(args) => send(&args.selection, ctx, Request::Promote).await,
+        Action::Abort(selection) => send(&selection, ctx, Request::Abort).await,
         Action::Restart(selection) => each(workloads(&selection, ctx).await?, ctx, restart::restart).await,
         Action::Pause(selection) => each(deployments(&selection, ctx).await?, ctx, pause::pause).await,
         Action::Resume(selection) => each(deployments(&selection, ctx).await?, ctx, pause::resume).await,
     }
+}
+
+async fn send(selection: &Selection, ctx: &Context, request: Request) -> anyhow::Result<ExitCode> {
+    let ids = workloads(selection, ctx).await?;
+    each(ids, ctx, async |ctx, id| steer::send(ctx, id, request).await).await
 }
 
 /// Calls a function for each workload, continuing after failures.

@@ -1,14 +1,17 @@
 //! `skep rollout status`: shows the progress of a rollout until it is complete, and explains delays.
 
-use std::{io::IsTerminal, process::ExitCode, time::Duration};
+use std::{process::ExitCode, time::Duration};
 
 use anyhow::{anyhow, bail};
 use clap::Args;
-use indicatif::ProgressBar;
 use serde_json::Value;
-use skep_api::{Condition, Deployment, Object};
+use skep_api::{
+    Condition, Deployment, Object,
+    rollout::{Policy, ROLLED_BACK, RolloutPhase},
+};
 
 use super::{
+    progress::Progress,
     revisions, sets,
     workload::{Workload, workloads},
 };
@@ -18,14 +21,13 @@ use crate::{
     context::Context,
     duration,
     errors::Failures,
-    output,
 };
 
 /// Arguments of `skep rollout status`.
 #[derive(Args, Debug)]
 #[command(after_help = "\
-Exit code 0 once the rollout is complete; 1, with the reason, if it made no progress within
-progressDeadlineSeconds or the timeout is over.")]
+Exit code 0 once the rollout is complete; 1, with the reason, if it was rolled back, has failed,
+made no progress within its deadline, or the timeout is over.")]
 pub(super) struct StatusArgs {
     #[command(flatten)]
     selection: Selection,
@@ -45,7 +47,10 @@ pub(super) async fn run(args: &StatusArgs, ctx: &Context) -> anyhow::Result<Exit
     let mut failures = Failures::default();
     for id in workloads(&args.selection, ctx).await? {
         let progress = Progress::new();
-        let waited = within(args.timeout, follow(args, ctx, &id, &progress)).await;
+        let waited = tokio::select! {
+            waited = within(args.timeout, follow(args, ctx, &id, &progress)) => waited,
+            never = progress.show_pods(ctx, &id) => match never {},
+        };
         progress.end();
         if let Err(error) = waited {
             failures.add(&error);
@@ -82,12 +87,13 @@ async fn follow(
         }
         match look(&workload)? {
             Seen::Finished(text) => progress.finished(&text).map(Some),
+            Seen::Waiting(text) if !args.watch => progress.finished(&text).map(Some),
             Seen::Waiting(text) => {
                 if text != shown {
                     progress.waiting(&text)?;
                 }
                 shown = text;
-                Ok((!args.watch).then_some(()))
+                Ok(None)
             }
         }
     })
@@ -109,12 +115,41 @@ pub(super) enum Seen {
 }
 
 fn look(workload: &Workload) -> anyhow::Result<Seen> {
+    if let Some(seen) = supervised(workload) {
+        return seen;
+    }
     match &workload.object {
         Object::StatefulSet(set) => sets::stateful_set(set),
         Object::DaemonSet(set) => sets::daemon_set(set),
         Object::Deployment(deployment) => of_deployment(deployment),
         other => bail!("a {} has no rollouts", other.kind().singular()),
     }
+}
+
+/// The stage of a rollout with steps or a rollback; `None` where the counts of pods say it all.
+fn supervised(workload: &Workload) -> Option<anyhow::Result<Seen>> {
+    let status = workload.object.rollout().filter(|_| workload.is_observed())?;
+    let name = format!("{} \"{}\"", workload.kind().singular(), workload.meta().name);
+    let rolled_back = workload
+        .meta()
+        .annotations
+        .get(ROLLED_BACK)
+        .filter(|_| status.revision == status.stable_revision);
+    let (policy, message) = (Policy::of(&workload.object), &status.message);
+    Some(match (status.phase, rolled_back) {
+        (RolloutPhase::Failed, _) => Err(anyhow!("the rollout of {name} has failed: {message}")),
+        (RolloutPhase::Progressing, Some(why)) if policy.supervised => {
+            Ok(Seen::Waiting(format!("Rolling back {name} {why}")))
+        }
+        (_, Some(why)) => Err(anyhow!("{name} was rolled back {why}")),
+        (RolloutPhase::Complete, _) => return None,
+        // By a partition or `spec.paused`.
+        (RolloutPhase::Paused, _) if policy.step(status).is_none() => return None,
+        _ if !policy.supervised => return None,
+        _ => Ok(Seen::Waiting(format!(
+            "Waiting for {name} rollout to finish: {message}"
+        ))),
+    })
 }
 
 fn of_deployment(deployment: &Deployment) -> anyhow::Result<Seen> {
@@ -170,43 +205,6 @@ fn reasons(description: &str) -> Vec<&str> {
         .into_iter()
         .chain(lines.take_while(|line| line.starts_with(' ')).map(str::trim))
         .collect()
-}
-
-/// Progress output: a spinner on a terminal, otherwise a line for each step.
-struct Progress {
-    spinner: Option<ProgressBar>,
-}
-
-impl Progress {
-    fn new() -> Self {
-        let spinner = (std::io::stdout().is_terminal() && std::io::stderr().is_terminal())
-            .then(ProgressBar::new_spinner);
-        if let Some(spinner) = &spinner {
-            spinner.enable_steady_tick(Duration::from_millis(120));
-        }
-        Self { spinner }
-    }
-
-    fn waiting(&self, text: &str) -> anyhow::Result<()> {
-        match &self.spinner {
-            Some(spinner) => {
-                spinner.set_message(text.to_owned());
-                Ok(())
-            }
-            None => output::write(&format!("{text}\n")),
-        }
-    }
-
-    fn finished(&self, text: &str) -> anyhow::Result<()> {
-        self.end();
-        output::write(&format!("{text}\n"))
-    }
-
-    fn end(&self) {
-        if let Some(spinner) = &self.spinner {
-            spinner.finish_and_clear();
-        }
-    }
 }
 
 #[cfg(test)]

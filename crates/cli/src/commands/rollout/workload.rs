@@ -2,7 +2,7 @@
 
 use anyhow::bail;
 use serde_json::Value;
-use skep_api::{Kind, LabelSelector, Object, ObjectMeta, PodTemplateSpec};
+use skep_api::{Kind, LabelSelector, Object, ObjectMeta, PodTemplateSpec, rollout};
 
 use crate::{
     args::{ResourceId, Selection},
@@ -16,6 +16,7 @@ pub(super) struct Workload {
     pub(super) object: Object,
     pub(super) template: PodTemplateSpec,
     pub(super) selector: LabelSelector,
+    observed_generation: i64,
 }
 
 impl Workload {
@@ -32,6 +33,7 @@ impl Workload {
     /// # Errors
     /// If the document is something else.
     pub(super) fn of(document: Value) -> anyhow::Result<Self> {
+        let observed_generation = document["status"]["observedGeneration"].as_i64().unwrap_or(0);
         let object = Object::from_value(document)?;
         let (Some((template, _)), Some(selector)) = (object.pod_template(), object.pod_selector()) else {
             bail!("a {} has no rollouts", object.kind().singular());
@@ -41,6 +43,7 @@ impl Workload {
             object,
             template,
             selector,
+            observed_generation,
         })
     }
 
@@ -50,6 +53,11 @@ impl Workload {
 
     pub(super) fn meta(&self) -> &ObjectMeta {
         self.object.meta()
+    }
+
+    /// True if the status describes the current spec.
+    pub(super) fn is_observed(&self) -> bool {
+        self.observed_generation >= self.meta().generation
     }
 
     /// True for a deployment whose rollouts are paused.
@@ -64,8 +72,7 @@ impl Workload {
 /// If an object of another kind is selected, or the server cannot be reached.
 pub(super) async fn workloads(selection: &Selection, ctx: &Context) -> anyhow::Result<Vec<ResourceId>> {
     let ids = selection.resolve(ctx).await?;
-    let rolls = |kind| matches!(kind, Kind::Deployment | Kind::StatefulSet | Kind::DaemonSet);
-    match ids.iter().find(|id| !rolls(id.kind)) {
+    match ids.iter().find(|id| !rollout::KINDS.contains(&id.kind)) {
         Some(id) => bail!("{id} has no rollouts, only deployments, stateful sets and daemon sets have"),
         None => Ok(ids),
     }

@@ -1,0 +1,101 @@
+//! `skep apply --recreate`: deletes an object whose immutable fields the manifest changes, so that it can be created anew.
+
+use std::time::Duration;
+
+use anyhow::bail;
+use skep_api::{
+    Kind, Reason,
+    convert::struct_from_value,
+    proto::{CreateRequest, DeleteRequest, Propagation, WriteOptions},
+};
+use tokio::time::Instant;
+
+use crate::{
+    commands::{about, delete::Ending},
+    context::Context,
+    errors::{self, InFile},
+    manifests::Document,
+    reads,
+    writes::request_id,
+};
+
+/// The kinds that a manifest describes completely. Others hold data, other objects or a machine's identity.
+pub(super) const KINDS: [Kind; 12] = [
+    Kind::ConfigMap,
+    Kind::DaemonSet,
+    Kind::Deployment,
+    Kind::EndpointSlice,
+    Kind::IngressClass,
+    Kind::Job,
+    Kind::Pod,
+    Kind::PriorityClass,
+    Kind::ReplicaSet,
+    Kind::Secret,
+    Kind::Service,
+    Kind::StatefulSet,
+];
+
+/// Timeout for the old object and its pods to go.
+const GONE_WITHIN: Duration = Duration::from_secs(600);
+
+/// True if the server has refused a document for changes of immutable fields, and for nothing else.
+pub(super) fn is_needed(error: &anyhow::Error) -> bool {
+    let detail = error
+        .downcast_ref::<InFile>()
+        .and_then(|error| skep_api::status::detail(&error.status));
+    let causes = detail.unwrap_or_default().causes;
+    !causes.is_empty()
+        && causes
+            .iter()
+            .all(|cause| cause.reason == Reason::Immutable.as_str() && !cause.field.starts_with("metadata."))
+}
+
+/// Deletes the live object with its dependents, once the server has admitted the new one in a dry run.
+pub(super) async fn make_way(
+    ctx: &Context,
+    document: &Document,
+    options: WriteOptions,
+) -> anyhow::Result<()> {
+    let (id, dry_run) = (&document.id, options.dry_run);
+    if !KINDS.contains(&id.kind) {
+        bail!(
+            "{id} is not recreated: a {} holds more than its manifest says; delete it yourself if you mean to",
+            id.kind.singular()
+        );
+    }
+    let live = reads::get(ctx, id).await?;
+    if live["spec"]["persistentVolumeClaimRetentionPolicy"]["whenDeleted"] == "Delete" {
+        bail!(
+            "{id} is not recreated, as its claims would go with it: first set spec.persistentVolumeClaimRetentionPolicy.whenDeleted to Retain"
+        );
+    }
+    check_admission(ctx, document, options).await?;
+    if dry_run {
+        return Ok(());
+    }
+    let old = Ending::of(id, &live);
+    let request = DeleteRequest {
+        r#ref: Some(id.to_ref()),
+        uid: old.uid.clone(),
+        propagation: Propagation::Foreground.into(),
+        request_id: request_id(),
+        ..DeleteRequest::default()
+    };
+    ctx.client().await?.delete(request).await?;
+    eprintln!("Waiting for {id} to be deleted; if this is interrupted, apply again to create it");
+    old.wait(ctx, Instant::now() + GONE_WITHIN).await
+}
+
+async fn check_admission(ctx: &Context, document: &Document, options: WriteOptions) -> anyhow::Result<()> {
+    let request = CreateRequest {
+        object: struct_from_value(document.value.clone()),
+        options: Some(WriteOptions {
+            dry_run: true,
+            ..options
+        }),
+    };
+    match ctx.client().await?.create(request).await {
+        Err(status) if errors::reason(&status) != "AlreadyExists" => Err(about(&document.origin, status)),
+        _ => Ok(()),
+    }
+}
