@@ -27,6 +27,7 @@ pub(crate) fn run(layer: Layer, seed: u64, file: Option<&Path>) -> ! {
         match layer {
             Layer::Store => store::run(folder.path()).await,
             Layer::Cluster => cluster::run(folder.path()).await,
+            Layer::Workloads => cluster::workloads::run(folder.path()).await,
         }
     };
     let told = runtime.block_on(simulation);

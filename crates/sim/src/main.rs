@@ -59,15 +59,18 @@ enum Layer {
     Store,
     /// Three servers and a few nodes, with pods
     Cluster,
+    /// The same, with rollouts, stateful sets, daemon sets, jobs and cron jobs
+    Workloads,
 }
 
 impl Layer {
-    const ALL: [Self; 2] = [Self::Store, Self::Cluster];
+    const ALL: [Self; 3] = [Self::Store, Self::Cluster, Self::Workloads];
 
     fn name(self) -> &'static str {
         match self {
             Self::Store => "store",
             Self::Cluster => "cluster",
+            Self::Workloads => "workloads",
         }
     }
 }

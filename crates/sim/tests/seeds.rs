@@ -102,6 +102,11 @@ fn whatever_happens_to_a_cluster_the_invariants_hold() {
     the_invariants_hold("cluster", "3");
 }
 
+#[test]
+fn whatever_happens_to_workloads_the_invariants_hold() {
+    the_invariants_hold("workloads", "1");
+}
+
 /// Of a few seeds with a fault put in, at least one has to fail, and to say this.
 fn a_fault_is_noticed(fault: &str, words: &str) {
     let output = sim(&["--layer", "store", "--seeds", "3", "--mutate", fault]);

@@ -6,10 +6,8 @@ use std::{
 };
 
 use serde::Serialize;
-use skep_api::{
-    Condition, Deployment, Node, NodeCondition, NodeConditionType, ObjectKey, Pod, ReplicaSet, Resource,
-    well_known,
-};
+use skep_api::{Condition, Kind, Node, NodeCondition, NodeConditionType, Object, ObjectKey, Pod, well_known};
+use skep_controllers::topmost_owner;
 use skep_state::State;
 
 use crate::Waits;
@@ -154,9 +152,16 @@ fn percent([part, whole]: [i64; 2]) -> u64 {
 fn workloads(state: &State) -> BTreeMap<String, WorkloadReport> {
     let mut workloads: BTreeMap<String, WorkloadReport> = BTreeMap::new();
     let mut nodes: BTreeMap<String, BTreeSet<&str>> = BTreeMap::new();
-    for deployment in state.list::<Deployment>(None) {
-        let wanted = usize::try_from(deployment.spec.replicas).unwrap_or(0);
-        workloads.entry(deployment.key().to_string()).or_default().wanted = wanted;
+    let kinds = [
+        Kind::Deployment,
+        Kind::StatefulSet,
+        Kind::DaemonSet,
+        Kind::Job,
+        Kind::CronJob,
+    ];
+    let owners = kinds.into_iter().flat_map(|kind| state.objects(kind, None));
+    for owner in owners.filter(|owner| owner.meta().controller().is_none()) {
+        workloads.entry(owner.key().to_string()).or_default().wanted = size(owner).unwrap_or(0);
     }
     for pod in state.list::<Pod>(None) {
         let (name, wanted) = workload(state, pod);
@@ -195,27 +200,27 @@ fn label(node: &Node, key: &str) -> String {
 
 /// The topmost owner of a pod and its desired size; a pod without an owner stands for itself.
 fn workload(state: &State, pod: &Pod) -> (String, Option<usize>) {
-    let size = |replicas: i32| usize::try_from(replicas).ok();
-    let in_namespace = |name: &str| ObjectKey::new(&pod.metadata.namespace, name);
-    let Some(owner) = pod.metadata.controller() else {
-        return (pod.key().to_string(), Some(1));
-    };
-    let key = in_namespace(&owner.name);
-    let Some(set) = state
-        .get::<ReplicaSet>(&key)
-        .filter(|_| owner.kind == "ReplicaSet")
-    else {
-        return (key.to_string(), None);
-    };
-    match set.metadata.controller() {
-        Some(owner) => {
-            let key = in_namespace(&owner.name);
-            let deployment = state.get::<Deployment>(&key);
-            let wanted = deployment.and_then(|deployment| size(deployment.spec.replicas));
-            (key.to_string(), wanted)
-        }
-        None => (key.to_string(), size(set.spec.replicas)),
+    match (topmost_owner(state, pod), pod.metadata.controller()) {
+        ((Kind::Pod, key), Some(gone)) => (ObjectKey::new(&key.namespace, &gone.name).to_string(), None),
+        ((kind, key), _) => (
+            key.to_string(),
+            state.object(kind, &key).and_then(|owner| size(owner)),
+        ),
     }
+}
+
+/// The pods that a workload wants; `None` for a cron job, which wants those that it has.
+fn size(workload: &Object) -> Option<usize> {
+    let size = match workload {
+        Object::Pod(_) => 1,
+        Object::Deployment(deployment) => deployment.spec.replicas,
+        Object::ReplicaSet(set) => set.spec.replicas,
+        Object::StatefulSet(set) => set.spec.replicas,
+        Object::DaemonSet(set) => set.status.desired_number_scheduled,
+        Object::Job(job) => job.spec.completions.or(job.spec.parallelism)?,
+        _ => return None,
+    };
+    usize::try_from(size).ok()
 }
 
 fn pending(state: &State) -> Vec<PendingGroup> {

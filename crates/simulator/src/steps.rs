@@ -3,9 +3,9 @@
 use std::sync::Arc;
 
 use rand::seq::IndexedRandom;
-use skep_api::{Deployment, FieldError, Kind, Namespace, Node, Object, ObjectKey, Pod, ReplicaSet, Resource};
+use skep_api::{FieldError, Kind, Namespace, Node, Object, ObjectKey, Pod, Resource};
 use skep_controllers::{admission, missing_defaults};
-use skep_state::{Change, DeleteOptions};
+use skep_state::{Change, DeleteOptions, Format, Verb};
 
 use crate::{
     NodeGroup, ScenarioError, Simulation,
@@ -26,6 +26,8 @@ pub(crate) fn furnish(simulation: &mut Simulation) {
     simulation.write(namespaces.into());
     let defaults = missing_defaults(&simulation.state);
     simulation.write(defaults);
+    let format = Format::newest(env!("CARGO_PKG_VERSION"));
+    simulation.write(vec![Change::new(Verb::Raise(format))]);
 }
 
 /// Executes a step.
@@ -140,24 +142,22 @@ fn ensure_namespace(simulation: &mut Simulation, key: &ObjectKey) -> Taken {
 
 fn scale(simulation: &mut Simulation, wanted: &Scale) -> Taken {
     let Named { kind, key } = &wanted.target;
-    let change = match kind {
-        Kind::Deployment => simulation.state.get::<Deployment>(key).map(|live| {
-            let mut object = live.clone();
-            object.spec.replicas = wanted.replicas;
-            Change::update(object)
-        }),
-        Kind::ReplicaSet => simulation.state.get::<ReplicaSet>(key).map(|live| {
-            let mut object = live.clone();
-            object.spec.replicas = wanted.replicas;
-            Change::update(object)
-        }),
-        other => {
+    let live = simulation
+        .state
+        .object(*kind, key)
+        .ok_or_else(|| missing(&wanted.target))?;
+    let mut object = Object::clone(live);
+    match &mut object {
+        Object::Deployment(deployment) => deployment.spec.replicas = wanted.replicas,
+        Object::ReplicaSet(set) => set.spec.replicas = wanted.replicas,
+        Object::StatefulSet(set) => set.spec.replicas = wanted.replicas,
+        _ => {
             return Err(format!(
-                "a {other} has no replicas: scale a deployment or a replicaset"
+                "a {kind} has no replicas: scale a deployment, a replicaset or a statefulset"
             ));
         }
-    };
-    write(simulation, change.ok_or_else(|| missing(&wanted.target))?)
+    }
+    write(simulation, Change::update(object))
 }
 
 fn delete(simulation: &mut Simulation, named: &Named) -> Taken {

@@ -261,3 +261,56 @@ fn pods_on_their_way_out_of_a_lost_node_are_in_no_zone() {
         "{report}"
     );
 }
+
+#[test]
+fn every_kind_of_workload_is_simulated_and_reported() {
+    let set = |kind: &str, name: &str| {
+        format!(
+            "apiVersion: apps/v1
+kind: {kind}
+metadata: {{name: {name}, annotations: {{skep.io/auto-rollback: 'true'}}}}
+spec:
+  selector: {{matchLabels: {{app: {name}}}}}
+  template: {{spec: {{containers: [{{name: main, image: 'web:1'}}]}}}}"
+        )
+    };
+    let run = "{metadata: {annotations: {sim.skep.io/runs-for: 5s}}, \
+               spec: {restartPolicy: Never, containers: [{name: main, image: 'sum:1'}]}}";
+    let scenario = format!(
+        "apiVersion: skep.io/v1
+kind: Scenario
+duration: 150s
+nodes: [{{name: node, count: 2, resources: {{cpu: '4', memory: 8Gi}}}}]
+steps: [{{at: 1m, scale: {{of: statefulset/db, replicas: 3}}}}]
+---
+{}
+---
+{}
+---
+apiVersion: batch/v1
+kind: Job
+metadata: {{name: sum}}
+spec: {{completions: 4, template: {run}}}
+---
+apiVersion: batch/v1
+kind: CronJob
+metadata: {{name: tick}}
+spec: {{schedule: '* * * * *', jobTemplate: {{spec: {{template: {run}}}}}}}",
+        set("StatefulSet", "db"),
+        set("DaemonSet", "log"),
+    );
+    let (report, _) = played(&scenario, None);
+    let rows = report
+        .workloads
+        .iter()
+        .map(|(name, row)| (name.as_str(), row.wanted, row.ready, row.ended));
+    assert_eq!(
+        rows.collect::<Vec<_>>(),
+        [
+            ("default/db", 3, 3, 0),
+            ("default/log", 2, 2, 0),
+            ("default/sum", 4, 0, 4),
+            ("default/tick", 2, 0, 2)
+        ]
+    );
+}

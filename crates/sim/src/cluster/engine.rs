@@ -26,6 +26,12 @@ use tokio_stream::wrappers::BroadcastStream;
 use super::invariants::{copies::Copies, volumes::Volumes};
 use crate::{luck, net::Alive, trace::note, world::now};
 
+/// Begins the names of images that do not exist.
+pub(super) const BROKEN: &str = "broken:";
+
+/// Begins the names of images that succeed after as many seconds as their tag says.
+pub(super) const WORK: &str = "work:";
+
 /// The engine of a node.
 pub(super) struct Engine {
     node: String,
@@ -118,7 +124,7 @@ impl Engine {
         id
     }
 
-    fn start(&self, id: &str) -> Result<(), RuntimeError> {
+    fn start(self: &Arc<Self>, id: &str) -> Result<(), RuntimeError> {
         let mut containers = self.lock();
         let container = containers.get_mut(id).ok_or_else(|| no_such(id))?;
         if matches!(container.state, RunState::Running { .. }) {
@@ -131,10 +137,21 @@ impl Engine {
         let container = container.clone();
         drop(containers);
         self.tell(&container, ContainerEventKind::Started);
+        if let Some((_, secs)) = container.image.split_once(WORK) {
+            let (engine, time) = (self.clone(), Duration::from_secs(secs.parse().unwrap()));
+            tokio::spawn(async move {
+                sleep(time).await;
+                engine.exit(&container.id, 0);
+            });
+        }
         Ok(())
     }
 
     fn stop(&self, id: &str) {
+        self.exit(id, 143);
+    }
+
+    fn exit(&self, id: &str, code: i32) {
         let mut containers = self.lock();
         let Some(container) = containers.get_mut(id) else {
             return;
@@ -143,7 +160,7 @@ impl Engine {
             return;
         };
         note!("{} stops {}", self.node, container.name);
-        container.state = ended(started, 143);
+        container.state = ended(started, code);
         self.copies.ended(id);
         self.volumes.ended(id);
         let container = container.clone();
@@ -245,7 +262,8 @@ impl Runtime for Door {
     }
 
     async fn image(&self, image: &str) -> Result<Option<ImageInfo>, RuntimeError> {
-        self.ask(QUICK, |_| Some(image_info(image))).await
+        self.ask(QUICK, |_| (!image.contains(BROKEN)).then(|| image_info(image)))
+            .await
     }
 
     async fn images(&self) -> Result<Vec<ImageInfo>, RuntimeError> {
@@ -261,7 +279,7 @@ impl Runtime for Door {
     }
 
     async fn start(&self, id: &str) -> Result<(), RuntimeError> {
-        self.ask(SLOW, |engine| engine.start(id)).await?
+        self.ask(SLOW, |_| self.engine.start(id)).await?
     }
 
     async fn stop(&self, id: &str, grace: Duration) -> Result<(), RuntimeError> {

@@ -5,18 +5,23 @@
 mod agents;
 mod chaos;
 mod engine;
+mod history;
 mod invariants;
 mod outages;
 mod restored;
 mod servers;
 mod user;
 mod wires;
+pub(crate) mod workloads;
 
 use std::{path::Path, time::Duration};
 
 use skep_api::{ConfigMap, Deployment, Event, Node, Pod, proto::JoinRole};
 use skep_server::Begin;
-use tokio::time::{Instant, sleep, timeout};
+use tokio::{
+    sync::watch,
+    time::{Instant, sleep, timeout},
+};
 
 use crate::{hermetic, luck, trace::note, world::now};
 use agents::Agents;
@@ -51,6 +56,8 @@ struct Cluster {
     servers: Servers,
     agents: Agents,
     user: User,
+    /// [`Cluster::sockets`] at the last look, for clients that run beside the failures. A crashed server gets another one.
+    published: watch::Sender<Vec<String>>,
     bindings: Bindings,
     notes: Acknowledged,
     evictions: Evictions,
@@ -90,7 +97,7 @@ impl Cluster {
     async fn start(root: &Path, copies: Copies) -> Self {
         let wires = Wires::default();
         let mut servers = Servers::new(&wires, root);
-        let user = User::new(wires.begin("user"));
+        let user = User::new("user", wires.begin("user"));
         let first = servers.add(Begin::Init);
         servers.run(std::slice::from_ref(&first)).await;
         let socket = servers.socket(&first);
@@ -122,6 +129,7 @@ impl Cluster {
             servers,
             agents,
             user,
+            published: watch::Sender::default(),
             bindings: Bindings::default(),
             notes: Acknowledged::default(),
             evictions: Evictions::default(),
@@ -154,6 +162,7 @@ impl Cluster {
         self.volumes.look();
         self.evictions.note(self.can_take_pods(), now());
         let sockets = self.sockets();
+        self.published.send_replace(sockets.clone());
         if let Ok(Ok(pods)) = timeout(USER_PATIENCE, self.user.list::<Pod>(&sockets, true)).await {
             self.bindings.see(&pods);
         }

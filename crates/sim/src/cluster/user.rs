@@ -9,17 +9,17 @@ use std::{
 
 use serde_json::{Value, json};
 use skep_api::{
-    Resource, convert,
+    Kind, Resource, convert,
     proto::{
         ApplyRequest, CreateTokenRequest, DeleteRequest, JoinRole, ListMembersRequest, ListRequest,
-        MemberRequest, ObjectRef, SaveSnapshotRequest, WriteOptions, cluster_client::ClusterClient,
-        members_client::MembersClient, trust_client::TrustClient,
+        MemberRequest, ObjectRef, SaveSnapshotRequest, WatchEvent, WatchRequest, WriteOptions,
+        cluster_client::ClusterClient, members_client::MembersClient, trust_client::TrustClient,
     },
 };
 use skep_trust::{Network, Stream, Wire};
 use tokio::time::sleep;
 use tonic::{
-    Code, Status,
+    Code, Status, Streaming,
     transport::{Channel, Endpoint, Uri},
 };
 
@@ -33,6 +33,8 @@ pub(super) type Sockets<'a> = &'a [String];
 
 /// The user's desired objects, and the client.
 pub(super) struct User {
+    /// Begins the ids of its requests.
+    name: &'static str,
     network: Arc<dyn Network>,
     /// Number of replicas by name.
     pub(super) deployments: BTreeMap<String, i32>,
@@ -44,8 +46,9 @@ pub(super) struct User {
 }
 
 impl User {
-    pub(super) fn new(network: Arc<dyn Network>) -> Self {
+    pub(super) fn new(name: &'static str, network: Arc<dyn Network>) -> Self {
         Self {
+            name,
             network,
             deployments: BTreeMap::new(),
             images: BTreeMap::new(),
@@ -139,7 +142,7 @@ impl User {
     /// Applies a manifest, with retries until it is acknowledged.
     pub(super) async fn apply(&mut self, sockets: Sockets<'_>, document: Value) {
         self.requests += 1;
-        let id = format!("user-{}", self.requests);
+        let id = format!("{}-{}", self.name, self.requests);
         note!("user wants {document}");
         loop {
             let request = ApplyRequest {
@@ -163,12 +166,17 @@ impl User {
 
     /// Deletes a pod, with retries until it is acknowledged.
     pub(super) async fn delete_pod(&mut self, sockets: Sockets<'_>, name: &str) {
-        note!("user deletes pod {name}");
         self.singles.remove(name);
+        self.delete(sockets, Kind::Pod, name).await;
+    }
+
+    /// Deletes an object, with retries until it is acknowledged.
+    pub(super) async fn delete(&self, sockets: Sockets<'_>, kind: Kind, name: &str) {
+        note!("user deletes {} {name}", kind.singular());
         loop {
             let request = DeleteRequest {
                 r#ref: Some(ObjectRef {
-                    kind: "Pod".to_owned(),
+                    kind: kind.as_str().to_owned(),
                     namespace: "default".to_owned(),
                     name: name.to_owned(),
                 }),
@@ -189,6 +197,15 @@ impl User {
         sockets: Sockets<'_>,
         stale_ok: bool,
     ) -> Result<Vec<K>, Status> {
+        Ok(self.list_with_revision(sockets, stale_ok).await?.0)
+    }
+
+    /// As [`User::list`], with the revision to watch from.
+    pub(super) async fn list_with_revision<K: Resource>(
+        &self,
+        sockets: Sockets<'_>,
+        stale_ok: bool,
+    ) -> Result<(Vec<K>, String), Status> {
         let request = ListRequest {
             kind: K::KIND.as_str().to_owned(),
             stale_ok,
@@ -200,9 +217,24 @@ impl User {
             .items
             .into_iter()
             .map(|item| convert::from_struct(item).unwrap());
-        Ok(objects
-            .filter_map(|object| K::from_object(&object).cloned())
-            .collect())
+        let objects = objects.filter_map(|object| K::from_object(&object).cloned());
+        Ok((objects.collect(), listed.resource_version))
+    }
+
+    /// The changes of a kind after a revision.
+    pub(super) async fn watch(
+        &self,
+        sockets: Sockets<'_>,
+        kind: Kind,
+        after: &str,
+    ) -> Result<Streaming<WatchEvent>, Status> {
+        let request = WatchRequest {
+            kind: kind.as_str().to_owned(),
+            resource_version: after.to_owned(),
+            ..WatchRequest::default()
+        };
+        let channel = self.any(sockets).await?;
+        Ok(ClusterClient::new(channel).watch(request).await?.into_inner())
     }
 
     /// The servers' addresses by name, according to the cluster.
