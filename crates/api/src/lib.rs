@@ -31,6 +31,7 @@ mod schedule;
 pub mod schema;
 mod selector;
 mod shared;
+pub mod stack;
 pub mod status;
 mod suggest;
 mod time;
@@ -68,6 +69,7 @@ pub use quantity::{ParseQuantityError, Quantity};
 pub use schedule::{ParseScheduleError, Schedule};
 pub use selector::{LabelSelector, LabelSelectorOperator, LabelSelectorRequirement};
 pub use shared::Shared;
+pub use suggest::closest;
 pub use time::Time;
 pub use wire::{Struct, StructError};
 

@@ -22,7 +22,7 @@ pub(crate) fn renamed(owner: &str, field: &str) -> Option<&'static str> {
 }
 
 /// The candidate nearest to `word`, if one is near enough.
-pub(crate) fn closest<'a>(word: &str, candidates: impl Iterator<Item = &'a str>) -> Option<&'a str> {
+pub fn closest<'a>(word: &str, candidates: impl Iterator<Item = &'a str>) -> Option<&'a str> {
     let limit = (word.chars().count() / 3).clamp(1, 3);
     let scored = candidates.map(|candidate| (distance(word, candidate), candidate));
     scored

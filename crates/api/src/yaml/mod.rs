@@ -8,10 +8,10 @@ mod text;
 use serde_json::Value;
 use serde_saphyr::{DuplicateKeyPolicy, MessageFormatter as _, UserMessageFormatter};
 
-pub use self::text::decode;
+pub use self::text::{decode, hint, without_marks};
 use self::{
     document::Document,
-    text::{hint, strange_key, strange_line, without_marks},
+    text::{strange_key, strange_line},
 };
 
 /// Why a text cannot be parsed as a list of documents.

@@ -38,7 +38,7 @@ pub fn decode(bytes: &[u8]) -> Result<Cow<'_, str>, String> {
 }
 
 /// Removes byte order marks, which concatenated files have in the middle.
-pub(super) fn without_marks(text: &str) -> Cow<'_, str> {
+pub fn without_marks(text: &str) -> Cow<'_, str> {
     if !text.contains(BOM) {
         return Cow::Borrowed(text);
     }
@@ -72,7 +72,7 @@ fn strange_start(text: &str) -> Option<String> {
 }
 
 /// Explains a syntax error by the malformed line and the one before it, if they show where the text was copied from.
-pub(super) fn hint(line: &str, before: &str) -> Option<String> {
+pub fn hint(line: &str, before: &str) -> Option<String> {
     if line.starts_with("```") {
         return Some("``` marks code in Markdown: take these lines out".to_owned());
     }
