@@ -39,6 +39,7 @@ mod replica_set;
 mod revisions;
 mod rollout;
 mod settings;
+mod start_order;
 mod stateful_set;
 mod tier_budget;
 
@@ -67,6 +68,7 @@ pub fn all() -> Vec<Box<dyn Controller>> {
         Box::new(job::JobController),
         Box::new(job::JobPodController),
         Box::new(cron_job::CronJobController),
+        Box::new(start_order::StartOrderController),
         Box::new(adoption::AdoptionController),
         Box::new(garbage::GarbageCollector),
         Box::new(namespace::NamespaceController),

@@ -83,7 +83,9 @@ pub fn replacement(state: &State, set: &ReplicaSet, pod: &Pod, now: Time) -> Rep
 fn has_no_place(pod: &Pod) -> Option<(&str, &str)> {
     let scheduled =
         Condition::find(&pod.status.conditions, "PodScheduled").filter(|_| pod.spec.node_name.is_empty())?;
-    (scheduled.status == ConditionStatus::False).then_some((&pod.metadata.name, &scheduled.message))
+    // A gated pod has not been tried yet.
+    let refused = scheduled.status == ConditionStatus::False && scheduled.reason != "SchedulingGated";
+    refused.then_some((&pod.metadata.name, &scheduled.message))
 }
 
 #[cfg(test)]

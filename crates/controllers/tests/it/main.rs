@@ -23,5 +23,6 @@ mod rebalance;
 mod replica_sets;
 mod rollouts;
 mod sizes;
+mod start_order;
 mod stateful_sets;
 mod supervised;
