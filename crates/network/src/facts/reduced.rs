@@ -3,7 +3,7 @@
 use skep_api::{
     AddressPool, ConditionStatus, ConfigMap, EgressPolicy, Endpoint, EndpointSlice, Ingress, IngressClass,
     Namespace, NetworkPolicy, Node, NodeCondition, NodeConditionType, NodeSpec, NodeStatus, Object,
-    ObjectMeta, Pod, PodStatus, Secret, Service, ServiceSpec,
+    ObjectMeta, Pod, PodStatus, Secret, Service, ServiceSpec, stack::COMPOSE_NAME,
 };
 
 use super::pods::{named_ports, reduced_spec};
@@ -143,6 +143,9 @@ fn reduced_pod(pod: &Pod) -> Pod {
 fn reduced_service(service: &Service) -> Service {
     let mut metadata = labelled(&service.metadata);
     metadata.labels.retain(|key, _| key.starts_with(SERVICE_LABELS));
+    if let Some((key, name)) = service.metadata.annotations.get_key_value(COMPOSE_NAME) {
+        metadata.annotations.insert(key.clone(), name.clone());
+    }
     Service {
         metadata,
         spec: ServiceSpec {

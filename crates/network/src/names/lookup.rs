@@ -68,7 +68,9 @@ impl<'a> Names<'a> {
         if below.is_empty() {
             return Some(Name::Branch);
         }
-        below.strip_suffix('.').map(Name::parse)
+        let below = below.strip_suffix('.')?;
+        let of_stack = self.compose_service(below);
+        Some(of_stack.map_or_else(|| Name::parse(below), Name::Service))
     }
 
     /// All records of a name; `None` if it does not exist.

@@ -2,6 +2,7 @@
 //! <https://github.com/kubernetes/dns/blob/master/docs/specification.md>. Names outside the cluster are left to the caller.
 
 mod answer;
+mod compose;
 mod explain;
 mod lookup;
 mod name;
