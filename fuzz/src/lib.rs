@@ -11,7 +11,7 @@ mod patches;
 #[path = "../../crates/cli/src/output/table.rs"]
 mod table;
 
-use std::sync::LazyLock;
+use std::{collections::BTreeMap, sync::LazyLock};
 
 use columns::CustomColumns;
 use jsonpath::JsonPath;
@@ -24,6 +24,7 @@ use skep_api::{
     proto::CreateRequest,
     yaml,
 };
+use skep_compose::{Input, Options, Report, Source};
 use skep_trust::{Bundle, Ca, Certificate, Identity, KeyPairFile, Token, Validity};
 use table::Table;
 
@@ -31,7 +32,8 @@ use table::Table;
 pub type Target = (&'static str, fn(&[u8]));
 
 /// All of them.
-pub const TARGETS: [Target; 14] = [
+pub const TARGETS: [Target; 15] = [
+    ("compose", compose),
     ("manifest", manifest),
     ("merge", merge),
     ("json_patch", json_patch),
@@ -47,6 +49,44 @@ pub const TARGETS: [Target; 14] = [
     ("snapshot", snapshot),
     ("peer_message", peer_message),
 ];
+
+/// A Compose file, then after NUL bytes its `.env` and `other.yaml`. A refusal has a reason, and the merged file that
+/// `skep stack config` prints gives the same objects.
+pub fn compose(bytes: &[u8]) {
+    let mut parts = bytes.split(|byte| *byte == 0).map(<[u8]>::to_vec);
+    let first = parts.next().unwrap_or_default();
+    let names = ["./.env", "./other.yaml"].map(str::to_owned);
+    let files: BTreeMap<_, _> = names.into_iter().zip(parts).collect();
+    let convert = |content, report: &mut Report| {
+        let name = "shop".to_owned();
+        let input = Input {
+            sources: vec![Source {
+                name: name.clone(),
+                content,
+            }],
+            ..Input::default()
+        };
+        let project = skep_compose::load(&input, &files, report)?;
+        let stack = skep_compose::convert(
+            &project,
+            &Options {
+                name,
+                ..Options::default()
+            },
+            &files,
+            report,
+        )?;
+        Some((project.document(), stack.objects))
+    };
+    let mut report = Report::default();
+    let converted = convert(first, &mut report);
+    assert_eq!(converted.is_none(), report.failed(), "{report}");
+    if let Some((document, objects)) = converted {
+        // It may exceed a limit that the short forms did not.
+        let again = convert(yaml::to_string(&document).into(), &mut report);
+        assert!(again.is_none_or(|(_, again)| again == objects), "{document}");
+    }
+}
 
 /// A manifest of any kind, in YAML or JSON. What is admitted is admitted again as it was stored, and stays the same.
 pub fn manifest(bytes: &[u8]) {

@@ -10,12 +10,13 @@ use std::{
 use serde_json::Value;
 
 /// The dependencies that each crate may have in this workspace.
-const MAY_USE: [(&str, &[&str]); 16] = [
+const MAY_USE: [(&str, &[&str]); 17] = [
     ("base2histogram", &[]),
     ("skep-api", &[]),
     ("skep-state", &["skep-api"]),
     ("skep-trust", &["skep-api"]),
     ("skep-network", &["skep-api"]),
+    ("skep-compose", &["skep-api"]),
     ("skep-dataplane", &["skep-network"]),
     ("skep-ingress", &["skep-api"]),
     ("skep-resolver", &["skep-network"]),
@@ -55,6 +56,7 @@ const MAY_USE: [(&str, &[&str]); 16] = [
         "skep-cli",
         &[
             "skep-api",
+            "skep-compose",
             "skep-server",
             "skep-agent",
             "skep-ingress",
@@ -65,7 +67,7 @@ const MAY_USE: [(&str, &[&str]); 16] = [
 ];
 
 /// Crates without side effects: the same input gives the same output.
-const PURE: [&str; 5] = ["api", "state", "network", "scheduler", "controllers"];
+const PURE: [&str; 6] = ["api", "compose", "state", "network", "scheduler", "controllers"];
 
 const IMPURE_DEPENDENCIES: [&str; 7] = [
     "tokio",

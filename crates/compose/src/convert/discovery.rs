@@ -1,0 +1,143 @@
+//! Names in DNS: a Service for each service name and alias. They are headless, so that every port of the pods is reachable.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use serde_json::{Value as Json, json};
+use skep_api::{Kind, stack::COMPOSE_NAME};
+
+use super::{Converter, Service, checked_name, networks, output::flag, ports};
+use crate::Location;
+
+/// The names of a stack, by the name of their Service.
+pub(super) struct Names<'a>(BTreeMap<String, Name<'a>>);
+
+struct Name<'a> {
+    at: &'a Location,
+    spellings: BTreeSet<String>,
+    /// The services that answer to it; never empty.
+    holders: Vec<&'a Service<'a>>,
+}
+
+impl Names<'_> {
+    /// The labels by which the Services select a service's pods.
+    pub(super) fn labels(&self, service: &Service<'_>) -> Vec<String> {
+        let own = self.0.iter().filter(|(_, name)| name.is_held_by(service));
+        own.map(|(name, _)| label(name)).collect()
+    }
+}
+
+impl Name<'_> {
+    fn is_held_by(&self, service: &Service<'_>) -> bool {
+        self.holders.iter().any(|holder| holder.key == service.key)
+    }
+}
+
+fn label(name: &str) -> String {
+    format!("name.skep.io/{name}")
+}
+
+impl<'a> Converter<'a> {
+    /// Adds the Services.
+    pub(super) fn discovery(&mut self) -> Names<'a> {
+        let mut names = Names(BTreeMap::new());
+        for service in self.services {
+            self.add_name(&mut names, service.key, &service.node.at, service);
+        }
+        for service in self.services {
+            self.add_aliases(&mut names, service);
+            self.add_links(&mut names, service);
+        }
+        for (object, name) in &names.0 {
+            let spellings: Vec<&str> = name.spellings.iter().map(String::as_str).collect();
+            let spec = self.service_spec(object, name);
+            self.emit(
+                name.at,
+                Kind::Service,
+                object,
+                json!({"metadata": {"annotations": {COMPOSE_NAME: spellings.join(",")}}, "spec": spec}),
+            );
+        }
+        names
+    }
+
+    fn add_aliases(&mut self, names: &mut Names<'a>, service: &'a Service<'a>) {
+        let node = service.node;
+        let aliases = node["networks"]
+            .entries()
+            .flat_map(|(_, network)| network["aliases"].items());
+        let implied = [&node["container_name"], &node["hostname"]];
+        for alias in aliases.chain(
+            implied
+                .into_iter()
+                .filter(|name| checked_name(name.str()).is_ok()),
+        ) {
+            self.add_name(names, alias.str(), &alias.at, service);
+        }
+    }
+
+    fn add_links(&mut self, names: &mut Names<'a>, service: &'a Service<'a>) {
+        for link in service.node["links"].items() {
+            let (key, alias) = link.str().split_once(':').unwrap_or((link.str(), link.str()));
+            match self.services.iter().find(|other| other.key == key) {
+                Some(other) => self.add_name(names, alias, &link.at, other),
+                None => self.report.unknown(
+                    &link.at,
+                    "service",
+                    key,
+                    self.project.root["services"].keys(),
+                    "define it under `services`",
+                ),
+            }
+        }
+    }
+
+    fn add_name(
+        &mut self,
+        names: &mut Names<'a>,
+        spelling: &str,
+        at: &'a Location,
+        service: &'a Service<'a>,
+    ) {
+        let Some(object) = self.report.keep(at, checked_name(spelling)) else {
+            return;
+        };
+        let name = names.0.entry(object).or_insert_with(|| Name {
+            at,
+            spellings: BTreeSet::new(),
+            holders: vec![service],
+        });
+        let is_new_spelling = name.spellings.insert(spelling.to_ascii_lowercase());
+        if name.is_held_by(service) {
+            return;
+        }
+        let first = name.holders[0];
+        if is_new_spelling || networks::keys(first).is_disjoint(&networks::keys(service)) {
+            self.report.error(at, format!("`{spelling}` would also lead to `{}`, as names hold in the whole stack: choose another one", first.key));
+        }
+        name.holders.push(service);
+    }
+
+    fn service_spec(&mut self, object: &str, name: &Name<'_>) -> Json {
+        let first = name.holders[0];
+        let (mode, selector) = (
+            &first.node["deploy"]["endpoint_mode"],
+            json!({label(object): "true"}),
+        );
+        if mode.str() == "vip" {
+            let ports = ports::declared(first.node, self.report);
+            if !ports.is_empty() {
+                return json!({"selector": selector, "ports": ports});
+            }
+            self.report.warn(
+                &mode.at,
+                "the name leads to the pods' addresses: list the ports under `expose` to get a virtual IP",
+            );
+        }
+        // Without another pod to turn to, the name resolves from the start, as with Compose: health checks may use it.
+        let is_single = name.holders.len() == 1
+            && first.replicas().unwrap_or(1) == 1
+            && !first.is_global()
+            && !first.starts_first();
+        json!({"selector": selector, "clusterIP": "None", "publishNotReadyAddresses": flag(is_single)})
+    }
+}

@@ -1,0 +1,191 @@
+//! From a [`Project`] to the objects of a [`Stack`]. Each module converts one group of a service's keys.
+
+mod container;
+mod content;
+mod dependencies;
+mod discovery;
+mod health;
+mod mounts;
+mod networks;
+mod output;
+mod placement;
+mod pod;
+mod ports;
+mod resources;
+mod security;
+mod unsupported;
+mod update;
+mod volumes;
+mod workload;
+
+use serde_json::{Value as Json, json};
+use skep_api::{Kind, names, stack::object_name};
+
+use self::output::Output;
+use crate::{Files, Location, Project, Report, node::Node};
+
+/// Job annotation: a hash of its spec. Jobs are immutable, so one with another hash has to be replaced.
+pub const SPEC_HASH: &str = "skep.io/spec-hash";
+
+/// Job annotation: it stands for a service that is never restarted, and that may well run for ever.
+pub const RUNS_ONCE: &str = "skep.io/runs-once";
+
+/// Leaves room for the suffixes of pods and Services.
+const NAME_BYTES_MAX: usize = 50;
+
+/// Settings that are not part of the files.
+#[derive(Clone, Debug, Default)]
+pub struct Options {
+    /// The stack's name, and that of its namespace.
+    pub name: String,
+    /// Pull images at every start, unless a service has a `pull_policy`.
+    pub always_pull: bool,
+    /// Credentials for registries, in the format of Docker's `config.json`.
+    pub registry_auth: Option<Json>,
+}
+
+/// The result of a conversion.
+#[derive(Clone, Debug)]
+pub struct Stack {
+    /// Valid documents in the order of their creation: the namespace, other cluster-wide objects, namespaced ones, and
+    /// last the workloads, each after its dependencies.
+    pub objects: Vec<Json>,
+    /// External secrets and configs.
+    pub requirements: Vec<Requirement>,
+}
+
+/// An object that has to exist in the stack's namespace.
+#[derive(Clone, Debug)]
+pub struct Requirement {
+    /// Secret or ConfigMap.
+    pub kind: Kind,
+    /// The object's name.
+    pub name: String,
+    /// The key that it has to have.
+    pub key: String,
+    /// Where it is declared as external.
+    pub at: Location,
+}
+
+/// Converts a project; `None` if the report has an error.
+pub fn convert(
+    project: &Project,
+    options: &Options,
+    files: &dyn Files,
+    report: &mut Report,
+) -> Option<Stack> {
+    let at = Location::of_file(&project.root.at.file);
+    if let Some(problem) = names::dns_label(&options.name) {
+        report.error(&at, format!("the stack's name `{}` {problem}", options.name));
+    }
+    let services = services(project, report);
+    if report.failed() {
+        return None;
+    }
+    let services = dependencies::in_order(project, &services, report);
+    let mut converter = Converter {
+        project,
+        options,
+        files,
+        report,
+        services: &services,
+        output: Output::default(),
+    };
+    converter.emit(&at, Kind::Namespace, &options.name, json!({}));
+    let names = converter.discovery();
+    for service in &services {
+        unsupported::service(service.node, converter.report);
+        converter.workload(service, &names);
+    }
+    let stack = converter.output.into_stack();
+    (!report.failed()).then_some(stack)
+}
+
+struct Converter<'a> {
+    project: &'a Project,
+    options: &'a Options,
+    files: &'a dyn Files,
+    report: &'a mut Report,
+    services: &'a [&'a Service<'a>],
+    output: Output,
+}
+
+/// A service of the project.
+struct Service<'a> {
+    /// Its name in the file.
+    key: &'a str,
+    /// The name of its objects.
+    name: String,
+    node: &'a Node,
+}
+
+fn services<'a>(project: &'a Project, report: &mut Report) -> Vec<Service<'a>> {
+    let mut services: Vec<Service<'_>> = Vec::new();
+    for (key, node) in project.root["services"].entries() {
+        let name = report.keep(&node.at, checked_name(key)).unwrap_or_default();
+        if let Some(other) = services
+            .iter()
+            .find(|other| other.name == name && !name.is_empty())
+        {
+            report.error(
+                &node.at,
+                format!(
+                    "`{key}` and `{}` both become `{name}`: rename one of them",
+                    other.key
+                ),
+            );
+        }
+        services.push(Service { key, name, node });
+    }
+    services
+}
+
+/// The object name for the name of a service, alias, volume, secret or config.
+fn checked_name(key: &str) -> Result<String, String> {
+    let name = object_name(key);
+    let is_plain = key
+        .chars()
+        .all(|c| c.is_ascii_alphanumeric() || "._-".contains(c));
+    if is_plain && (1..=NAME_BYTES_MAX).contains(&name.len()) {
+        return Ok(name);
+    }
+    Err(format!(
+        "`{key}` is not a valid name: use up to {NAME_BYTES_MAX} letters, digits, `.`, `_` and `-`"
+    ))
+}
+
+impl<'a> Converter<'a> {
+    /// The top-level definition of a `network`, `volume`, `secret` or `config`.
+    fn definition(&mut self, at: &Location, what: &str, key: &str) -> Option<&'a Node> {
+        let section = &self.project.root[format!("{what}s").as_str()];
+        if section.get(key).is_none() {
+            self.report.unknown(
+                at,
+                what,
+                key,
+                section.keys(),
+                &format!("declare it under the top-level `{what}s`"),
+            );
+        }
+        section.get(key)
+    }
+}
+
+impl Service<'_> {
+    /// The number of replicas, if the file has one.
+    fn replicas(&self) -> Option<u32> {
+        self.node["deploy"]["replicas"].or(&self.node["scale"]).number()
+    }
+
+    fn is_global(&self) -> bool {
+        self.node["deploy"]["mode"].str() == "global"
+    }
+
+    fn starts_first(&self) -> bool {
+        self.node["deploy"]["update_config"]["order"].str() == "start-first"
+    }
+
+    fn uses_host_network(&self) -> bool {
+        self.node["network_mode"].str() == "host"
+    }
+}

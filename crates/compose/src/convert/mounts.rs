@@ -1,0 +1,196 @@
+//! The mounts of a container: volumes, paths of the node or the project, memory, secrets and configs.
+
+use std::collections::BTreeMap;
+
+use serde_json::{Value as Json, json};
+use skep_api::Kind;
+
+use super::{Converter, Service, output::hash};
+use crate::{Location, files, node::Node, units};
+
+/// The volumes of a pod and the mounts of its container.
+#[derive(Default)]
+pub(super) struct Mounts {
+    /// By name.
+    pub(super) volumes: BTreeMap<String, Json>,
+    pub(super) by_target: BTreeMap<String, Json>,
+    /// True if the container writes to a named volume that lives on one node.
+    pub(super) writes_local_volume: bool,
+}
+
+/// A volume without its name, and a mount of it without name and path.
+pub(super) struct Mount {
+    pub(super) volume: Json,
+    pub(super) options: Json,
+}
+
+impl Mount {
+    fn memory(size: Option<&str>) -> Self {
+        Self {
+            volume: json!({"emptyDir": {"medium": "Memory", "sizeLimit": size}}),
+            options: json!({}),
+        }
+    }
+}
+
+impl Converter<'_> {
+    pub(super) fn mounts(&mut self, service: &Service<'_>) -> Mounts {
+        let (node, mut mounts) = (service.node, Mounts::default());
+        for entry in node["volumes"].items() {
+            if let Some(mount) = self.volume_entry(service, entry, &mut mounts) {
+                self.add_mount(&mut mounts, &entry.at, entry["target"].str(), mount);
+            }
+        }
+        for (key, kind, directory) in [
+            ("secrets", Kind::Secret, "/run/secrets"),
+            ("configs", Kind::ConfigMap, "/"),
+        ] {
+            for grant in node[key].items() {
+                let target = files::join(directory, grant["target"].or(&grant["source"]).str());
+                if let Some(mount) = self.granted(kind, grant) {
+                    self.add_mount(&mut mounts, &grant.at, &target, mount);
+                }
+            }
+        }
+        for tmpfs in node["tmpfs"].items() {
+            let (target, options) = tmpfs.str().split_once(':').unwrap_or((tmpfs.str(), ""));
+            let mount = self.tmpfs(&tmpfs.at, options);
+            self.add_mount(&mut mounts, &tmpfs.at, target, mount);
+        }
+        if let Ok(size) = units::size(node["shm_size"].str()) {
+            self.add_mount(
+                &mut mounts,
+                &node["shm_size"].at,
+                "/dev/shm",
+                Mount::memory(Some(&size)),
+            );
+        }
+        mounts
+    }
+
+    fn add_mount(&mut self, mounts: &mut Mounts, at: &Location, target: &str, mount: Mount) {
+        if !target.starts_with('/') {
+            return self.report.error(
+                at,
+                format!("`{target}` is not an absolute path in the container: begin it with `/`"),
+            );
+        }
+        let (
+            Mount {
+                mut volume,
+                mut options,
+            },
+            target,
+        ) = (mount, files::join("/", target));
+        let source = volume
+            .as_object()
+            .and_then(|fields| fields.keys().next())
+            .map_or("", String::as_str);
+        // Equal sources are one volume, but each empty directory is its own.
+        let name = format!(
+            "{}-{}",
+            source.to_ascii_lowercase(),
+            hash(&json!([volume, (source == "emptyDir").then_some(&target)]))
+        );
+        volume["name"] = json!(name);
+        options["name"] = json!(name);
+        options["mountPath"] = json!(target);
+        mounts.volumes.insert(name, volume);
+        if mounts
+            .by_target
+            .insert(target.clone(), options.clone())
+            .is_some_and(|other| other != options)
+        {
+            self.report.error(
+                at,
+                format!("something else is mounted at {target}: keep one of them"),
+            );
+        }
+    }
+
+    fn volume_entry(&mut self, service: &Service<'_>, entry: &Node, mounts: &mut Mounts) -> Option<Mount> {
+        let read_only = entry["read_only"].is_true();
+        let mut mount = match (entry["type"].text().unwrap_or("volume"), entry["source"].filled()) {
+            (_, Some(source)) if source.contains("{{") => self.refuse(
+                entry,
+                "placeholders work under `environment` only: write a fixed source",
+            )?,
+            ("volume", Some(key)) => {
+                let claim = self.claim(&entry.at, key)?;
+                mounts.writes_local_volume |= claim.is_local && !read_only;
+                Mount {
+                    volume: json!({"persistentVolumeClaim": {"claimName": claim.name}}),
+                    options: json!({"subPath": entry["volume"]["subpath"].filled()}),
+                }
+            }
+            ("volume", None) => self.anonymous(service, entry)?,
+            ("bind", Some(path)) if path.starts_with('/') => host_path(path, entry),
+            ("bind", Some(_)) => self.copied(service, entry)?,
+            ("bind", None) => self.refuse(entry, "`source` is missing: add it")?,
+            ("tmpfs", _) => Mount::memory(units::size(entry["tmpfs"]["size"].str()).ok().as_deref()),
+            _ => self.refuse(entry, "this type is not supported: write volume, bind or tmpfs")?,
+        };
+        if read_only {
+            mount.options["readOnly"] = true.into();
+        }
+        Some(mount)
+    }
+
+    fn refuse(&mut self, entry: &Node, message: &str) -> Option<Mount> {
+        self.report.error(&entry.at, message);
+        None
+    }
+
+    /// The container's own layer serves as an anonymous volume, with the image's content, unless it is read-only or hidden.
+    fn anonymous(&mut self, service: &Service<'_>, entry: &Node) -> Option<Mount> {
+        self.report.spend(&entry.at, service.node["volumes"].weight())?;
+        let is_above = |other: &Node| {
+            entry["target"]
+                .str()
+                .strip_prefix(other["target"].str().trim_end_matches('/'))
+                .is_some_and(|rest| rest.len() > 1 && rest.starts_with('/'))
+        };
+        if service.node["read_only"].is_true() || service.node["volumes"].items().iter().any(is_above) {
+            self.report.warn(
+                &entry.at,
+                "this anonymous volume starts empty and ends with its pod: name it to keep its data",
+            );
+            return Some(Mount {
+                volume: json!({"emptyDir": {}}),
+                options: json!({}),
+            });
+        }
+        self.report.warn(
+            &entry.at,
+            "an anonymous volume ends with its container: name it to keep its data",
+        );
+        None
+    }
+
+    fn tmpfs(&mut self, at: &Location, options: &str) -> Mount {
+        let mut size = None;
+        for option in options.split(',') {
+            match option.strip_prefix("size=") {
+                Some(text) => size = self.report.keep(at, units::size(text)),
+                None if matches!(option, "" | "rw" | "exec" | "nosuid" | "nodev") => {}
+                None => self.report.warn(
+                    at,
+                    "options other than `size` are ignored: every user may write and execute there",
+                ),
+            }
+        }
+        Mount::memory(size.as_deref())
+    }
+}
+
+fn host_path(path: &str, entry: &Node) -> Mount {
+    let propagation = match entry["bind"]["propagation"].str() {
+        "shared" | "rshared" => Some("Bidirectional"),
+        "slave" | "rslave" => Some("HostToContainer"),
+        _ => None,
+    };
+    Mount {
+        volume: json!({"hostPath": {"path": path}}),
+        options: json!({"mountPropagation": propagation}),
+    }
+}

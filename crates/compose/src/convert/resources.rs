@@ -1,0 +1,68 @@
+//! Limits, reservations, GPUs and generic resources.
+
+use serde_json::{Value as Json, json};
+
+use crate::{Report, node::Node, units};
+
+const GPU: &str = "nvidia.com/gpu";
+
+pub(super) fn of(service: &Node, report: &mut Report) -> Json {
+    let resources = &service["deploy"]["resources"];
+    let (limit, reserved) = (&resources["limits"], &resources["reservations"]);
+    let mut limits = amounts(
+        limit["cpus"].or(&service["cpus"]),
+        limit["memory"].or(&service["mem_limit"]),
+    );
+    let mut requests = amounts(
+        &reserved["cpus"],
+        reserved["memory"].or(&service["mem_reservation"]),
+    );
+    for resource in ["cpu", "memory"] {
+        // A request defaults to the limit, but Docker reserves nothing for a limit.
+        if requests[resource].is_null() && !limits[resource].is_null() {
+            requests[resource] = "0".into();
+        }
+    }
+    for device in reserved["devices"].items().iter().chain(service["gpus"].items()) {
+        limits[GPU] = json!(gpus(device, report));
+    }
+    for generic in reserved["generic_resources"].items() {
+        let spec = &generic["discrete_resource_spec"];
+        match spec["kind"].str() {
+            kind if kind.contains('/') => limits[kind] = json!(spec["value"].number()),
+            kind if kind.to_ascii_lowercase().ends_with("gpu") => limits[GPU] = json!(spec["value"].number()),
+            _ => report.error(
+                &spec["kind"].at,
+                "write the name that nodes declare with --device, such as example.com/licence",
+            ),
+        }
+    }
+    json!({"limits": limits, "requests": requests})
+}
+
+/// As in Docker, 0 stands for none.
+fn amounts(cpus: &Node, memory: &Node) -> Json {
+    let positive = |amount: Result<String, String>| amount.ok().filter(|amount| amount != "0");
+    json!({"cpu": positive(units::cpus(cpus.str())), "memory": positive(units::size(memory.str()))})
+}
+
+fn gpus(device: &Node, report: &mut Report) -> Option<u32> {
+    if !matches!(device["driver"].str(), "" | "nvidia") || device["capabilities"].texts().contains(&"tpu") {
+        report.error(
+            &device.at,
+            "only NVIDIA GPUs can be reserved here: use `generic_resources` for other devices",
+        );
+    }
+    if let Some(count) = device["count"]
+        .filled()
+        .filter(|count| !matches!(*count, "all" | "-1"))
+    {
+        return report.keep(&device.at, units::count(count));
+    }
+    let count = device["device_ids"].items().len().max(1);
+    report.warn(
+        &device.at,
+        format!("gets {count} of the node's GPUs, chosen by the node: write a number under `count`"),
+    );
+    count.try_into().ok()
+}

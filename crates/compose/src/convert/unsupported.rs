@@ -1,0 +1,227 @@
+//! Keys that skep does not honour, and what to write instead. They are checked after merging, so `!reset` can remove them.
+
+use crate::{
+    Report,
+    Severity::{self, Error, Warning},
+    node::Node,
+};
+
+/// Paths of keys, separated by spaces, in which `*` is any item; how serious they are; advice.
+type Rule = (&'static str, Severity, &'static str);
+
+const SERVICE: &[Rule] = &[
+    (
+        "build develop",
+        Warning,
+        "build and push the image before you deploy",
+    ),
+    (
+        "logging",
+        Warning,
+        "the agent keeps and rotates the logs; read them with `skep stack logs`",
+    ),
+    (
+        "ulimits",
+        Warning,
+        "set `default-ulimits` in the nodes' daemon.json",
+    ),
+    (
+        "init",
+        Warning,
+        "begin `entrypoint` with an init program such as tini",
+    ),
+    ("stop_signal", Warning, "set STOPSIGNAL in the image"),
+    (
+        "devices device_cgroup_rules",
+        Warning,
+        "declare the device with `skep agent --device`, and reserve it under `generic_resources`",
+    ),
+    (
+        "dns",
+        Warning,
+        "pods ask their node's name servers; see `skep agent --domain-servers`",
+    ),
+    (
+        "domainname",
+        Warning,
+        "write the full name under `networks.NAME.aliases`",
+    ),
+    (
+        "external_links",
+        Warning,
+        "join the other stack's network, and use the name STACK_SERVICE",
+    ),
+    (
+        "runtime",
+        Warning,
+        "the engine's default runtime is used; ask for GPUs with `gpus`",
+    ),
+    (
+        "cpu_count cpu_percent cpu_shares cpu_quota cpu_period cpuset cpu_rt_period cpu_rt_runtime",
+        Warning,
+        "write `cpus` under `deploy.resources`",
+    ),
+    (
+        "mem_swappiness memswap_limit oom_kill_disable oom_score_adj",
+        Warning,
+        "write `memory` under `deploy.resources`",
+    ),
+    (
+        "pids_limit deploy.resources.limits.pids blkio_config storage_opt",
+        Warning,
+        "only `cpus` and `memory` can be limited",
+    ),
+    (
+        "cgroup cgroup_parent uts userns_mode isolation",
+        Warning,
+        "containers get the engine's default",
+    ),
+    ("pull_refresh_after", Warning, "write `pull_policy: always`"),
+    (
+        "mac_address networks.*.mac_address networks.*.interface_name networks.*.link_local_ips",
+        Warning,
+        ONE_INTERFACE,
+    ),
+    (
+        "networks.*.driver_opts networks.*.priority networks.*.gw_priority",
+        Warning,
+        ONE_INTERFACE,
+    ),
+    (
+        "deploy.rollback_config",
+        Warning,
+        "a rollback follows `update_config`",
+    ),
+    (
+        "deploy.restart_policy.delay deploy.restart_policy.window",
+        Warning,
+        "restarts back off from 10 seconds to 5 minutes",
+    ),
+    (
+        "volumes.*.bind.selinux volumes.*.bind.recursive",
+        Warning,
+        "prepare the path on the nodes",
+    ),
+    ("volumes.*.tmpfs.mode", Warning, "every user may write there"),
+    (
+        "networks.*.ipv4_address networks.*.ipv6_address",
+        Error,
+        "pods have no fixed addresses; remove it, and use the service's name",
+    ),
+    (
+        "volumes_from",
+        Error,
+        "list the same named volume under `volumes` of both services",
+    ),
+    (
+        "volume_driver",
+        Error,
+        "write `driver` in the top-level `volumes`",
+    ),
+    (
+        "use_api_socket",
+        Error,
+        "mount the engine's socket under `volumes`",
+    ),
+    (
+        "credential_spec",
+        Error,
+        "it is for Windows containers; use `secrets`",
+    ),
+    ("provider models", Error, "run it as a service with an `image`"),
+    (
+        "post_start.*.user post_start.*.privileged post_start.*.working_dir post_start.*.environment",
+        Error,
+        HOOK,
+    ),
+    (
+        "pre_stop.*.user pre_stop.*.privileged pre_stop.*.working_dir pre_stop.*.environment",
+        Error,
+        HOOK,
+    ),
+];
+
+const ONE_INTERFACE: &str = "a pod has one interface for all its networks, which skep configures";
+const HOOK: &str = "a hook runs with the container's settings; set it on the service";
+
+const NETWORK: &[Rule] = &[
+    (
+        "ipam enable_ipv6",
+        Warning,
+        "pods get IPv4 addresses of the cluster's --pod-cidr",
+    ),
+    (
+        "driver_opts",
+        Warning,
+        "all networks use the cluster's pod network, which is not encrypted",
+    ),
+];
+
+const CONTENT: &[Rule] = &[(
+    "driver driver_opts template_driver",
+    Error,
+    "give the final content with `file` or `environment`",
+)];
+
+pub(super) fn service(node: &Node, report: &mut Report) {
+    apply(SERVICE, node, report);
+    if let Some(links) = node.get("links") {
+        report.warn(
+            &links.at,
+            "only its aliases are kept: write `depends_on` to order starts",
+        );
+    }
+    for mount in node["volumes"]
+        .items()
+        .iter()
+        .filter(|mount| mount["bind"]["create_host_path"].is_false())
+    {
+        report.warn(&mount.at, "a missing path is created as a directory: keep the service on its nodes with `placement.constraints`");
+    }
+}
+
+pub(super) fn network(node: &Node, report: &mut Report) {
+    apply(NETWORK, node, report);
+    if !matches!(node["driver"].str(), "" | "bridge" | "overlay") {
+        report.error(
+            &node["driver"].at,
+            "not supported: write overlay, and publish `ports` or use `network_mode: host`",
+        );
+    }
+    if node["external"].is_true() {
+        report.warn(
+            &node.at,
+            "services of other stacks on this network are found as STACK_SERVICE, not by their short names",
+        );
+    }
+}
+
+pub(super) fn content(node: &Node, report: &mut Report) {
+    apply(CONTENT, node, report);
+}
+
+fn apply(rules: &[Rule], node: &Node, report: &mut Report) {
+    for (paths, severity, advice) in rules {
+        let verdict = if *severity == Error {
+            "not supported"
+        } else {
+            "ignored"
+        };
+        let found = paths
+            .split(' ')
+            .flat_map(|path| path.split('.').fold(vec![node], descend));
+        for node in found.filter(|node| node.is_set() && !node.is_false()) {
+            report.add(*severity, &node.at, &format!("{verdict}: {advice}"));
+        }
+    }
+}
+
+fn descend<'a>(nodes: Vec<&'a Node>, key: &str) -> Vec<&'a Node> {
+    let nodes = nodes.into_iter();
+    match key {
+        "*" => nodes
+            .flat_map(|node| node.entries().map(|(_, child)| child).chain(node.items()))
+            .collect(),
+        _ => nodes.filter_map(|node| node.get(key)).collect(),
+    }
+}

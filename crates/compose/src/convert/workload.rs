@@ -1,0 +1,139 @@
+//! Chooses the kind of workload for a service, and assembles it.
+
+use serde_json::{Value as Json, json};
+use skep_api::Kind;
+
+use super::{
+    Converter, RUNS_ONCE, SPEC_HASH, Service,
+    container::SLOT,
+    discovery::Names,
+    output::{hash, remove_empty},
+    pod, update,
+};
+use crate::node::Node;
+
+/// When a container that has ended is started again.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Restart {
+    Always,
+    /// At most this many times, if there is a limit.
+    OnFailure(Option<u32>),
+    Never,
+}
+
+impl Converter<'_> {
+    /// Adds a service's workload, and the objects that its pods need.
+    pub(super) fn workload(&mut self, service: &Service<'_>, names: &Names<'_>) {
+        let mounts = self.mounts(service);
+        let template = self.template(service, names, &mounts);
+        let restart = self
+            .report
+            .keep(&service.node["restart"].at, restart(service.node))
+            .unwrap_or(Restart::Always);
+        let kind = self.kind(service, restart, &template, mounts.writes_local_volume);
+        let annotations = pod::annotations(&[&service.node["deploy"]["labels"]], self.report);
+        let mut workload = json!({"metadata": {"annotations": annotations}, "spec": {"template": template}});
+        if kind == Kind::Job {
+            self.job(service, restart, &mut workload);
+        } else {
+            self.long_running(service, kind, restart, &mut workload);
+        }
+        self.emit_for(service, kind, &service.name, workload);
+    }
+
+    fn runs_to_completion(&self, service: &Service<'_>) -> bool {
+        service.node["deploy"]["mode"].str().ends_with("-job") || self.is_awaited(service)
+    }
+
+    fn kind(
+        &mut self,
+        service: &Service<'_>,
+        restart: Restart,
+        template: &Json,
+        writes_local_volume: bool,
+    ) -> Kind {
+        let (spec, mode) = (&template["spec"], &service.node["deploy"]["mode"]);
+        let uses_slot = spec["containers"][0]["env"]
+            .as_array()
+            .into_iter()
+            .flatten()
+            .any(|variable| variable["name"] == SLOT);
+        // A StatefulSet never runs a pod beside its replacement, but it chooses the host names itself.
+        let is_stateful = writes_local_volume && !service.starts_first() && spec["hostname"].is_null();
+        let kind = if self.runs_to_completion(service) || restart == Restart::Never && !service.is_global() {
+            Kind::Job
+        } else if service.is_global() {
+            Kind::DaemonSet
+        } else if uses_slot || is_stateful {
+            Kind::StatefulSet
+        } else {
+            Kind::Deployment
+        };
+        if kind == Kind::Job && mode.str().starts_with("global") {
+            self.report.error(&mode.at, "a job cannot run once on each node: write `mode: replicated-job` with `placement.max_replicas_per_node: 1`");
+        }
+        if uses_slot && (kind != Kind::StatefulSet || service.starts_first() || !spec["hostname"].is_null()) {
+            self.report.error(
+                &service.node["environment"].at,
+                ".Task.Slot needs a replicated, stop-first service without `hostname`: use .Task.Name",
+            );
+        }
+        kind
+    }
+
+    fn job(&self, service: &Service<'_>, restart: Restart, job: &mut Json) {
+        let (spec, count) = (&mut job["spec"], service.replicas().unwrap_or(1));
+        spec["completions"] = count.into();
+        spec["parallelism"] = count.into();
+        spec["template"]["spec"]["restartPolicy"] = "Never".into();
+        spec["backoffLimit"] = json!(match restart {
+            Restart::Never => Some(0),
+            Restart::OnFailure(attempts) => attempts,
+            Restart::Always => service.node["deploy"]["restart_policy"]["max_attempts"].number(),
+        });
+        remove_empty(spec);
+        job["metadata"]["annotations"][SPEC_HASH] = hash(spec).into();
+        if !self.runs_to_completion(service) {
+            job["metadata"]["annotations"][RUNS_ONCE] = "true".into();
+        }
+    }
+
+    fn long_running(&mut self, service: &Service<'_>, kind: Kind, restart: Restart, workload: &mut Json) {
+        let (deploy, spec) = (&service.node["deploy"], &mut workload["spec"]);
+        let policy = &deploy["restart_policy"];
+        if restart != Restart::Always || policy["max_attempts"].is_set() {
+            let message = "the container is restarted whenever it ends: write `deploy.mode: replicated-job` for a task that completes";
+            self.report.warn(&policy.or(&service.node["restart"]).at, message);
+        }
+        if kind == Kind::DaemonSet && service.replicas().is_some() {
+            self.report.error(
+                &deploy["mode"].at,
+                "a global service has one pod on each node: remove `replicas`",
+            );
+        }
+        spec["selector"] = self.selector(service);
+        spec["replicas"] = json!(service.replicas());
+        if kind == Kind::StatefulSet {
+            spec["serviceName"] = json!(service.name);
+            spec["podManagementPolicy"] = "Parallel".into();
+            // Swarm's slots count from 1.
+            spec["ordinals"] = json!({"start": 1});
+        }
+        update::configure(service, kind, workload, self.report);
+    }
+}
+
+fn restart(service: &Node) -> Result<Restart, String> {
+    let policy = &service["deploy"]["restart_policy"];
+    match policy["condition"].or(&service["restart"]).str() {
+        "" | "any" | "always" | "unless-stopped" => Ok(Restart::Always),
+        "no" | "none" | "false" => Ok(Restart::Never),
+        "on-failure" => Ok(Restart::OnFailure(policy["max_attempts"].number())),
+        other => match other.strip_prefix("on-failure:").map(str::parse) {
+            Some(Ok(attempts)) => Ok(Restart::OnFailure(Some(attempts))),
+            _ => Err(format!(
+                "unknown value `{other}`: write always, unless-stopped, on-failure or no"
+            )),
+        },
+    }
+}

@@ -1,0 +1,17 @@
+//! Compose files as skep's objects. Pure: files and variables come from the caller.
+//!
+//! [`load()`] parses, interpolates, checks and merges the files into a [`Project`], in which every value has its long form
+//! and its location. [`convert()`] turns a project into the objects of a [`Stack`]. Both report errors and warnings to a
+//! [`Report`], and return nothing after an error.
+
+mod convert;
+mod files;
+mod load;
+mod node;
+mod report;
+mod units;
+
+pub use convert::{Options, RUNS_ONCE, Requirement, SPEC_HASH, Stack, convert};
+pub use files::{Entry, FILE_BYTES_MAX, Files};
+pub use load::{Input, Project, Source, Variables, load};
+pub use report::{Diagnostic, Location, Report, Severity};

@@ -1,0 +1,199 @@
+//! From files to a [`Project`]: each file is parsed, interpolated and normalized; then `extends`, `include`, the merge of
+//! several files, profiles and `env_file` are resolved.
+
+mod dotenv;
+mod environment;
+mod interpolate;
+mod merge;
+mod normalize;
+mod references;
+mod schema;
+mod short;
+mod yaml;
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use crate::{Files, Location, Report, files, node::Node};
+
+const SERVICES_MAX: usize = 500;
+/// What opening a file is charged, however small the file is.
+const OPEN_BYTES: usize = 16 << 10;
+
+/// Variables by name.
+pub type Variables = BTreeMap<String, String>;
+
+/// A file that the user has named.
+#[derive(Clone, Debug)]
+pub struct Source {
+    /// Its name in diagnostics.
+    pub name: String,
+    /// UTF-8 or UTF-16.
+    pub content: Vec<u8>,
+}
+
+/// What a project is loaded from.
+#[derive(Clone, Debug, Default)]
+pub struct Input {
+    /// Compose files; later ones override earlier ones.
+    pub sources: Vec<Source>,
+    /// Files of variables; without any, `.env` is read if it exists.
+    pub env_files: Vec<Source>,
+    /// The environment, which overrides these files.
+    pub variables: Variables,
+    /// The enabled profiles, or `*`; without any, those in `COMPOSE_PROFILES`.
+    pub profiles: Vec<String>,
+}
+
+/// Merged Compose files, with the enabled services only.
+#[derive(Debug)]
+pub struct Project {
+    pub(crate) root: Node,
+    pub(crate) variables: Variables,
+    /// The services whose profiles are not enabled.
+    pub(crate) disabled: BTreeSet<String>,
+}
+
+impl Project {
+    /// The name in `COMPOSE_PROJECT_NAME`, or else in the files.
+    pub fn name(&self) -> Option<&str> {
+        let variable = self.variables.get("COMPOSE_PROJECT_NAME");
+        variable.map(String::as_str).or(self.root["name"].filled())
+    }
+
+    /// The images of the services.
+    pub fn images(&self) -> impl Iterator<Item = &str> {
+        self.root["services"]
+            .entries()
+            .filter_map(|(_, service)| service["image"].text())
+    }
+
+    /// The project as one Compose document.
+    pub fn document(&self) -> serde_json::Value {
+        self.root.to_json()
+    }
+}
+
+/// Loads a project; `None` if the report has an error.
+pub fn load(input: &Input, files: &dyn Files, report: &mut Report) -> Option<Project> {
+    let mut loader = Loader {
+        files,
+        report,
+        profiles: input.profiles.clone(),
+        disabled: BTreeSet::new(),
+        including: Vec::new(),
+    };
+    let variables = loader.variables(
+        &input.env_files,
+        Scope {
+            directory: ".",
+            variables: &input.variables,
+        },
+    )?;
+    if let Some(profiles) = variables
+        .get("COMPOSE_PROFILES")
+        .filter(|_| input.profiles.is_empty())
+    {
+        loader.profiles = profiles.split(',').map(|name| name.trim().to_owned()).collect();
+    }
+    let root = loader.project(
+        &input.sources,
+        Scope {
+            directory: ".",
+            variables: &variables,
+        },
+    )?;
+    let disabled = loader.disabled;
+    let file = Location::of_file(input.sources.first().map_or("", |source| &source.name));
+    match root["services"].keys().count() {
+        0 if disabled.is_empty() => report.error(&file, "there are no services: write them under `services`"),
+        0 => report.error(&file, "all services have profiles: enable one with --profile"),
+        1..=SERVICES_MAX => {}
+        count => report.error(
+            &file,
+            format!("{count} services are more than the limit of {SERVICES_MAX}: split the stack"),
+        ),
+    }
+    (!report.failed()).then_some(Project {
+        root,
+        variables,
+        disabled,
+    })
+}
+
+/// What the paths and variables of a file refer to.
+#[derive(Clone, Copy)]
+struct Scope<'a> {
+    directory: &'a str,
+    variables: &'a Variables,
+}
+
+struct Loader<'a> {
+    files: &'a dyn Files,
+    report: &'a mut Report,
+    profiles: Vec<String>,
+    disabled: BTreeSet<String>,
+    /// The chain of `include`s that is being loaded.
+    including: Vec<String>,
+}
+
+impl Loader<'_> {
+    fn project(&mut self, sources: &[Source], scope: Scope<'_>) -> Option<Node> {
+        let mut root = Node::default();
+        for source in sources {
+            let mut file = self.file(source, scope)?;
+            self.extend_services(&mut file, &source.name, scope)?;
+            self.include(&mut file, scope)?;
+            merge::merge(&mut root, file);
+        }
+        merge::remove_resets(&mut root);
+        let mut services = root.take("services");
+        if let Some(services) = services.map_mut() {
+            services.retain(|name, service| self.enable(name, service));
+            for service in services.values_mut() {
+                self.resolve_environment(service, scope);
+            }
+        }
+        root.insert("services", services);
+        Some(root)
+    }
+
+    /// The normalized documents of a file, merged.
+    fn file(&mut self, source: &Source, scope: Scope<'_>) -> Option<Node> {
+        let mut root = Node::default();
+        for mut document in yaml::parse(&Location::of_file(&source.name), &source.content, self.report)? {
+            interpolate::tree(&mut document, scope.variables, self.report);
+            if self.report.failed() {
+                return None;
+            }
+            normalize::document(&mut document, scope, self.report);
+            self.report.spend(&document.at, root.weight())?;
+            merge::merge(&mut root, document);
+        }
+        (!self.report.failed()).then_some(root)
+    }
+
+    fn read(&mut self, at: &Location, path: &str) -> Option<Source> {
+        self.report.spend(at, OPEN_BYTES)?;
+        let content = self.report.keep(at, files::content(self.files, path))?;
+        self.report.spend(at, content.len())?;
+        Some(Source {
+            name: path.trim_start_matches("./").to_owned(),
+            content,
+        })
+    }
+
+    /// Applies the profiles to a service; false if it is left out.
+    fn enable(&mut self, name: &str, service: &mut Node) -> bool {
+        let own = service.take("profiles");
+        let own = own.texts();
+        let enabled = own.is_empty()
+            || self
+                .profiles
+                .iter()
+                .any(|profile| profile == "*" || own.contains(&profile.as_str()));
+        if !enabled {
+            self.disabled.insert(name.to_owned());
+        }
+        enabled
+    }
+}
