@@ -84,6 +84,8 @@ pub(crate) enum Command {
     Completion(commands::completion::CompletionArgs),
     /// Show and change the client's config file
     Config(commands::config::ConfigArgs),
+    /// Print the manifests for a Compose file
+    Convert(commands::convert::ConvertArgs),
     /// Exclude nodes from scheduling
     Cordon(commands::cordon::CordonArgs),
     /// Copy files to and from containers
@@ -145,6 +147,8 @@ pub(crate) enum Command {
     Sim(commands::sim::SimArgs),
     /// Save, inspect and restore the cluster's state
     Snapshot(commands::snapshot::SnapshotArgs),
+    /// Deploy, list and remove stacks from Compose files
+    Stack(commands::stack::StackArgs),
     /// Create, list and revoke join tokens
     Token(commands::token::TokenArgs),
     /// Add, change and remove taints of nodes
@@ -176,7 +180,9 @@ const GROUPS: [(&str, &[&str]); 7] = [
     ),
     (
         "Deploy commands",
-        &["rollout", "scale", "set", "cordon", "uncordon", "drain", "taint"],
+        &[
+            "rollout", "scale", "set", "stack", "cordon", "uncordon", "drain", "taint",
+        ],
     ),
     (
         "Look inside",
@@ -196,7 +202,7 @@ const GROUPS: [(&str, &[&str]); 7] = [
     ),
     (
         "Advanced commands",
-        &["diff", "patch", "label", "annotate", "sim"],
+        &["diff", "patch", "label", "annotate", "convert", "sim"],
     ),
     (
         "Other commands",
@@ -321,6 +327,7 @@ mod tests {
               rollout        Show, undo, restart and pause rollouts
               scale          Change the number of replicas
               set            Change images, variables and resources in pod templates
+              stack          Deploy, list and remove stacks from Compose files
               cordon         Exclude nodes from scheduling
               uncordon       Include nodes in scheduling again
               drain          Cordon nodes and evict their pods
@@ -344,6 +351,7 @@ mod tests {
               patch          Patch fields of objects
               label          Add, change and remove labels
               annotate       Add, change and remove annotations
+              convert        Print the manifests for a Compose file
               sim            Simulate a cluster: what would happen if
 
             Other commands:

@@ -10,6 +10,7 @@ pub(crate) mod can_reach;
 pub(crate) mod cluster_info;
 pub(crate) mod completion;
 pub(crate) mod config;
+pub(crate) mod convert;
 pub(crate) mod cordon;
 pub(crate) mod cp;
 pub(crate) mod create;
@@ -41,6 +42,7 @@ pub(crate) mod server;
 pub(crate) mod set;
 pub(crate) mod sim;
 pub(crate) mod snapshot;
+pub(crate) mod stack;
 pub(crate) mod taint;
 mod targets;
 pub(crate) mod token;
@@ -78,6 +80,7 @@ pub(crate) async fn run(command: Command, ctx: &Context) -> anyhow::Result<ExitC
         Command::ClusterInfo(args) => cluster_info::run(args, ctx).await,
         Command::Completion(args) => completion::run(args, ctx).await,
         Command::Config(args) => config::run(args, ctx).await,
+        Command::Convert(args) => convert::run(args, ctx).await,
         Command::Cordon(args) => cordon::run(args, ctx).await,
         Command::Cp(args) => cp::run(args, ctx).await,
         Command::Create(args) => create::run(args, ctx).await,
@@ -108,6 +111,7 @@ pub(crate) async fn run(command: Command, ctx: &Context) -> anyhow::Result<ExitC
         Command::Set(args) => set::run(args, ctx).await,
         Command::Sim(args) => sim::run(&args),
         Command::Snapshot(args) => snapshot::run(args, ctx).await,
+        Command::Stack(args) => stack::run(args, ctx).await,
         Command::Token(args) => token::run(args, ctx).await,
         Command::Taint(args) => taint::run(args, ctx).await,
         Command::Tree(args) => tree::run(args, ctx).await,

@@ -71,7 +71,7 @@ fn other_file(origin: &str, document: &Value) -> Option<String> {
         ))
     } else if is_compose {
         Some(
-            "is a Compose file, which skep does not read: `kompose convert` makes manifests of it".to_owned(),
+            "is a Compose file: `skep stack deploy` runs it, `skep convert` makes manifests of it".to_owned(),
         )
     } else {
         None
@@ -116,7 +116,7 @@ mod tests {
     #[test]
     fn files_of_other_programs_are_told_for_what_they_are() {
         expect![[r#"
-            compose.yaml: is a Compose file, which skep does not read: `kompose convert` makes manifests of it
+            compose.yaml: is a Compose file: `skep stack deploy` runs it, `skep convert` makes manifests of it
             app/kustomization.yaml: is a kustomization, from which manifests are made: `kubectl kustomize app | skep apply -f -`
             x.yaml: is a kustomization, from which manifests are made: `kubectl kustomize . | skep apply -f -`
             shop/Chart.yaml: is a Helm chart, from which manifests are made: `helm template shop | skep apply -f -`

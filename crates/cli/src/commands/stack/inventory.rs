@@ -1,0 +1,156 @@
+//! The objects of stacks in the cluster: lists and deletes them.
+
+use std::time::Duration;
+
+use anyhow::Context as _;
+use futures::future::try_join_all;
+use serde_json::Value;
+use skep_api::{
+    Kind,
+    proto::{DeleteRequest, Propagation},
+    stack::STACK,
+};
+
+use crate::{
+    args::ResourceId,
+    context::Context,
+    errors,
+    reads::{self, Listing},
+    writes::request_id,
+};
+
+pub(super) const WORKLOADS: [Kind; 4] = [Kind::Deployment, Kind::StatefulSet, Kind::DaemonSet, Kind::Job];
+pub(super) const NETWORK: [Kind; 2] = [Kind::Service, Kind::NetworkPolicy];
+pub(super) const CONTENT: [Kind; 2] = [Kind::Secret, Kind::ConfigMap];
+/// In their order of deletion.
+pub(super) const STORAGE: [Kind; 3] = [
+    Kind::PersistentVolumeClaim,
+    Kind::PersistentVolume,
+    Kind::StorageClass,
+];
+
+/// The interval of checks whether a deleted object is gone.
+const POLL: Duration = Duration::from_millis(100);
+/// After this time, a wait for a deletion is announced.
+const PATIENCE: Duration = Duration::from_secs(3);
+
+/// An object with its id.
+#[derive(Clone, Debug)]
+pub(super) struct Item {
+    pub(super) id: ResourceId,
+    pub(super) object: Value,
+}
+
+impl Item {
+    pub(super) fn new(object: Value) -> anyhow::Result<Self> {
+        let id = ResourceId::of_document(&object).context("the object is of an unknown kind")?;
+        Ok(Self { id, object })
+    }
+
+    pub(super) fn label(&self, key: &str) -> Option<&str> {
+        self.object["metadata"]["labels"][key].as_str()
+    }
+
+    pub(super) fn annotation(&self, key: &str) -> Option<&str> {
+        self.object["metadata"]["annotations"][key].as_str()
+    }
+
+    /// The condition of this type, if it has this status.
+    pub(super) fn condition(&self, name: &str, status: &str) -> Option<&Value> {
+        items(&self.object["status"]["conditions"])
+            .find(|condition| condition["type"] == name && condition["status"] == status)
+    }
+
+    pub(super) fn is_in(&self, stack: &str) -> bool {
+        self.label(STACK) == Some(stack)
+    }
+
+    pub(super) fn is_any(&self, kinds: &[Kind]) -> bool {
+        kinds.contains(&self.id.kind)
+    }
+
+    pub(super) fn is_deleting(&self) -> bool {
+        self.object["metadata"]["deletionTimestamp"].is_string()
+    }
+
+    /// Requests the deletion. A workload stays until its pods are gone.
+    pub(super) async fn delete(&self, ctx: &Context) -> anyhow::Result<()> {
+        let propagation = if self.is_any(&WORKLOADS) {
+            Propagation::Foreground
+        } else {
+            Propagation::Background
+        };
+        let request = DeleteRequest {
+            r#ref: Some(self.id.to_ref()),
+            uid: text(&self.object["metadata"]["uid"]).to_owned(),
+            propagation: propagation.into(),
+            request_id: request_id(),
+            ..DeleteRequest::default()
+        };
+        match ctx
+            .client()
+            .await?
+            .delete(request)
+            .await
+            .map_err(anyhow::Error::from)
+        {
+            Err(error) if !errors::is_not_found(&error) => Err(error),
+            _ => Ok(()),
+        }
+    }
+
+    /// Waits until the object is gone.
+    pub(super) async fn gone(&self, ctx: &Context) -> anyhow::Result<()> {
+        let is_same = |object: Value| object["metadata"]["uid"] == self.object["metadata"]["uid"];
+        let mut waited = Duration::ZERO;
+        while reads::find(ctx, &self.id).await?.is_some_and(is_same) {
+            if waited == PATIENCE {
+                eprintln!("waiting for {} to end", self.id);
+            }
+            tokio::time::sleep(POLL).await;
+            waited += POLL;
+        }
+        Ok(())
+    }
+}
+
+/// The objects of these kinds in a namespace (empty: all) that match a label selector, in the order of the kinds.
+pub(super) async fn list(
+    ctx: &Context,
+    kinds: &[Kind],
+    namespace: &str,
+    selector: &str,
+) -> anyhow::Result<Vec<Item>> {
+    let listings: Vec<Listing> = kinds
+        .iter()
+        .map(|kind| Listing {
+            label_selector: selector.to_owned(),
+            ..Listing::new(*kind, namespace)
+        })
+        .collect();
+    let lists = try_join_all(listings.iter().map(|listing| listing.objects(ctx))).await?;
+    lists.into_iter().flatten().map(Item::new).collect()
+}
+
+/// A stack's objects of these kinds.
+pub(super) async fn of_stack(ctx: &Context, kinds: &[Kind], stack: &str) -> anyhow::Result<Vec<Item>> {
+    list(ctx, kinds, stack, &selector(stack)).await
+}
+
+pub(super) fn selector(stack: &str) -> String {
+    format!("{STACK}={stack}")
+}
+
+pub(super) fn no_such_stack(stack: &str) -> anyhow::Error {
+    anyhow::anyhow!("nothing found in stack {stack}: `skep stack ls` lists the stacks")
+}
+
+/// The items of a list; none for other values.
+pub(super) fn items(value: &Value) -> impl Iterator<Item = &Value> {
+    value.as_array().into_iter().flatten()
+}
+
+/// A text; empty for other values.
+pub(super) fn text(value: &Value) -> &str {
+    value.as_str().unwrap_or_default()
+}

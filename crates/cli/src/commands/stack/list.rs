@@ -1,0 +1,156 @@
+//! `skep stack ls`, `services` and `ps`.
+
+use std::collections::BTreeMap;
+
+use clap::Args;
+use serde_json::Value;
+use skep_api::{Kind, Time, stack::STACK};
+
+use super::{
+    inventory::{self, Item, WORKLOADS, text},
+    stack_name, status,
+};
+use crate::{
+    context::Context,
+    duration,
+    output::{self, Table},
+};
+
+/// How a list is printed.
+#[derive(Args, Debug)]
+pub(super) struct FormatArgs {
+    /// Output format; json prints one object a line
+    #[arg(long, value_parser = ["table", "json"], default_value = "table")]
+    format: String,
+    /// Print only names
+    #[arg(short, long, conflicts_with = "format")]
+    quiet: bool,
+    /// Only rows whose column begins with a value, such as name=web; repeatable
+    #[arg(short, long, value_name = "COLUMN=VALUE")]
+    filter: Vec<String>,
+}
+
+/// Arguments of `skep stack ps` and `skep stack services`.
+#[derive(Args, Debug)]
+pub(super) struct ListArgs {
+    /// Name of the stack
+    #[arg(value_name = "STACK", value_parser = stack_name)]
+    stack: String,
+    #[command(flatten)]
+    format: FormatArgs,
+}
+
+/// Lists the stacks, also removed ones that still have volumes.
+pub(super) async fn stacks(args: &FormatArgs, ctx: &Context) -> anyhow::Result<()> {
+    let kinds = [&WORKLOADS[..], &[Kind::PersistentVolumeClaim]].concat();
+    let mut stacks: BTreeMap<String, (usize, usize)> = BTreeMap::new();
+    for item in inventory::list(ctx, &kinds, "", STACK).await? {
+        let (services, volumes) = stacks.entry(item.id.namespace.clone()).or_default();
+        *(if item.is_any(&WORKLOADS) {
+            services
+        } else {
+            volumes
+        }) += 1;
+    }
+    let rows = stacks
+        .into_iter()
+        .map(|(name, (services, volumes))| [name, services.to_string(), volumes.to_string()]);
+    args.print(ctx, ["name", "services", "volumes"], rows)
+}
+
+pub(super) async fn services(args: &ListArgs, ctx: &Context) -> anyhow::Result<()> {
+    let rows = status::read(ctx, &args.stack).await?.into_iter().map(|service| {
+        let (up, wanted) = service.replicas();
+        [
+            service.name().to_owned(),
+            service.workload.id.kind.to_string(),
+            format!("{up}/{wanted}"),
+            text(&service.container()["image"]).to_owned(),
+            service.ports(),
+            service.state().1,
+        ]
+    });
+    args.format
+        .print(ctx, ["name", "kind", "replicas", "image", "ports", "state"], rows)
+}
+
+pub(super) async fn pods(args: &ListArgs, ctx: &Context) -> anyhow::Result<()> {
+    let services = status::read(ctx, &args.stack).await?;
+    let rows = services
+        .iter()
+        .flat_map(|service| service.pods.iter().map(|pod| pod_row(service.name(), pod)));
+    args.format.print(
+        ctx,
+        ["name", "service", "image", "node", "restarts", "age", "state"],
+        rows,
+    )
+}
+
+fn pod_row(service: &str, pod: &Item) -> [String; 7] {
+    let (spec, status) = (&pod.object["spec"], &pod.object["status"]);
+    let now = Time::from(jiff::Timestamp::now());
+    let created = text(&pod.object["metadata"]["creationTimestamp"])
+        .parse()
+        .unwrap_or(now);
+    let state = if pod.is_deleting() {
+        Some("Terminating".to_owned())
+    } else {
+        status::obstacle(pod)
+    };
+    [
+        pod.id.name.clone(),
+        service.to_owned(),
+        text(&spec["containers"][0]["image"]).to_owned(),
+        text(&spec["nodeName"]).to_owned(),
+        status["containerStatuses"][0]["restartCount"]
+            .as_u64()
+            .unwrap_or(0)
+            .to_string(),
+        duration::human(now.since(created)),
+        state.unwrap_or_else(|| status["phase"].as_str().unwrap_or("Pending").to_owned()),
+    ]
+}
+
+impl FormatArgs {
+    fn print<const N: usize>(
+        &self,
+        ctx: &Context,
+        columns: [&str; N],
+        rows: impl Iterator<Item = [String; N]>,
+    ) -> anyhow::Result<()> {
+        let filters = self.filters(&columns)?;
+        let mut rows = rows.filter(|row| {
+            filters
+                .iter()
+                .all(|(column, values)| values.iter().any(|value| row[*column].starts_with(value)))
+        });
+        if self.quiet {
+            return rows.try_for_each(|row| output::write(&format!("{}\n", row[0])));
+        }
+        if self.format == "json" {
+            return rows.try_for_each(|row| {
+                output::write(&format!("{}\n", columns.into_iter().zip(row).collect::<Value>()))
+            });
+        }
+        let mut table = Table::new(columns.map(str::to_uppercase));
+        table.color = ctx.color();
+        rows.for_each(|row| table.push(row));
+        output::write(&table.render())
+    }
+
+    /// The accepted values, by the index of their column.
+    fn filters(&self, columns: &[&str]) -> anyhow::Result<BTreeMap<usize, Vec<&str>>> {
+        let mut filters: BTreeMap<usize, Vec<&str>> = BTreeMap::new();
+        for filter in &self.filter {
+            let (name, value) = filter.split_once('=').unwrap_or_default();
+            let Some(column) = columns.iter().position(|column| *column == name) else {
+                anyhow::bail!(
+                    "--filter {filter}: write COLUMN=VALUE with one of {}",
+                    columns.join(", ")
+                );
+            };
+            filters.entry(column).or_default().push(value);
+        }
+        Ok(filters)
+    }
+}

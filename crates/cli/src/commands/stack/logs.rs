@@ -1,0 +1,83 @@
+//! `skep stack logs`: `skep logs` for the pods of a stack's services.
+
+use std::process::ExitCode;
+
+use anyhow::bail;
+use clap::{Args, FromArgMatches};
+use skep_api::stack::{SERVICE, object_name};
+
+use super::{inventory, stack_name, status};
+use crate::{cli::Globals, commands::logs, context::Context};
+
+/// The most logs that are followed at once.
+const STREAMS_MAX: usize = 100;
+
+/// Arguments of `skep stack logs`.
+#[derive(Args, Debug)]
+pub(super) struct LogsArgs {
+    /// Name of the stack
+    #[arg(value_name = "STACK", value_parser = stack_name)]
+    stack: String,
+    /// Only these services
+    #[arg(value_name = "SERVICE")]
+    services: Vec<String>,
+    /// Follow the logs
+    #[arg(short, long)]
+    follow: bool,
+    /// Number of lines from the end of each log
+    #[arg(long, value_name = "LINES", default_value = "all")]
+    tail: String,
+    /// Only logs younger than this, such as 5m
+    #[arg(long, value_name = "DURATION")]
+    since: Option<String>,
+    /// Prefix each line with its time
+    #[arg(short, long)]
+    timestamps: bool,
+}
+
+pub(super) async fn run(args: LogsArgs, ctx: &Context) -> anyhow::Result<ExitCode> {
+    let mut words = vec![
+        format!("--selector={}", selector(&args, ctx).await?),
+        format!("--tail={}", if args.tail == "all" { "-1" } else { &args.tail }),
+        format!("--max-log-requests={STREAMS_MAX}"),
+    ];
+    words.extend(args.since.map(|since| format!("--since={since}")));
+    let flags = [
+        ("--prefix", true),
+        ("--ignore-errors", true),
+        ("--follow", args.follow),
+        ("--timestamps", args.timestamps),
+    ];
+    words.extend(
+        flags
+            .into_iter()
+            .filter(|(_, on)| *on)
+            .map(|(flag, _)| flag.to_owned()),
+    );
+    let command = logs::LogsArgs::augment_args(clap::Command::new("logs").no_binary_name(true));
+    let logs = logs::LogsArgs::from_arg_matches(&command.get_matches_from(words))?;
+    let ctx = Context::new(Globals {
+        namespace: Some(args.stack),
+        ..ctx.globals().clone()
+    })?;
+    logs::run(logs, &ctx).await
+}
+
+async fn selector(args: &LogsArgs, ctx: &Context) -> anyhow::Result<String> {
+    let services = status::read(ctx, &args.stack).await?;
+    let known: Vec<&str> = services.iter().map(status::Service::name).collect();
+    let named: Vec<String> = args.services.iter().map(|name| object_name(name)).collect();
+    if let Some(unknown) = named.iter().find(|name| !known.contains(&name.as_str())) {
+        bail!(
+            "stack {} has no service {unknown}: it has {}",
+            args.stack,
+            known.join(", ")
+        );
+    }
+    let stack = inventory::selector(&args.stack);
+    Ok(if named.is_empty() {
+        stack
+    } else {
+        format!("{stack},{SERVICE} in ({})", named.join(","))
+    })
+}

@@ -1,0 +1,103 @@
+//! `skep stack`: deploys Compose files. A stack is the objects with its label, in the namespace of its name.
+
+mod deploy;
+mod inventory;
+mod list;
+mod logs;
+mod plan;
+mod project;
+mod registry_auth;
+mod remove;
+mod status;
+mod wait;
+
+use std::{path::PathBuf, process::ExitCode};
+
+use anyhow::bail;
+use clap::{Args, Subcommand};
+use skep_api::{names, stack::object_name};
+
+pub(super) use self::project::ProjectArgs;
+use crate::{context::Context, output};
+
+/// Arguments of `skep stack`.
+#[derive(Args, Debug)]
+#[command(after_help = "\
+Examples:
+  skep stack deploy -c compose.yaml --detach=false shop
+  skep stack services shop
+  skep stack logs -f shop web
+  skep stack rm shop")]
+pub(crate) struct StackArgs {
+    #[command(subcommand)]
+    command: StackCommand,
+}
+
+#[derive(Debug, Subcommand)]
+enum StackCommand {
+    /// Deploy a new stack, or update an existing one
+    #[command(visible_alias = "up")]
+    Deploy(deploy::DeployArgs),
+    /// List stacks
+    #[command(visible_alias = "list")]
+    Ls(list::FormatArgs),
+    /// List the pods of a stack
+    Ps(list::ListArgs),
+    /// List the services of a stack
+    Services(list::ListArgs),
+    /// Print the logs of a stack's services
+    Logs(logs::LogsArgs),
+    /// Remove stacks; their volumes stay
+    #[command(visible_aliases = ["remove", "down"])]
+    Rm(remove::RemoveArgs),
+    /// Print Compose files merged, with their variables replaced
+    Config(FileArgs),
+}
+
+/// Compose files, with Docker's flag for them.
+#[derive(Args, Debug)]
+struct FileArgs {
+    /// Compose file, or - for standard input; repeatable [default: compose.yaml]
+    #[arg(
+        short = 'c',
+        long = "compose-file",
+        short_alias = 'f',
+        value_name = "FILE",
+        value_delimiter = ','
+    )]
+    files: Vec<PathBuf>,
+    #[command(flatten)]
+    project: ProjectArgs,
+}
+
+/// Runs a subcommand.
+///
+/// # Errors
+/// If the files are invalid, the stack does not exist, or the server refuses or cannot be reached.
+pub(crate) async fn run(args: StackArgs, ctx: &Context) -> anyhow::Result<ExitCode> {
+    if ctx.globals().namespace.is_some() {
+        bail!("a stack is in the namespace of its own name: leave out --namespace");
+    }
+    match args.command {
+        StackCommand::Deploy(args) => deploy::run(&args, ctx).await?,
+        StackCommand::Ls(args) => list::stacks(&args, ctx).await?,
+        StackCommand::Ps(args) => list::pods(&args, ctx).await?,
+        StackCommand::Services(args) => list::services(&args, ctx).await?,
+        StackCommand::Logs(args) => return logs::run(args, ctx).await,
+        StackCommand::Rm(args) => return Ok(remove::run(&args, ctx).await),
+        StackCommand::Config(args) => output::write(&output::yaml(
+            &args.project.load(&args.files)?.project.document(),
+        )?)?,
+    }
+    Ok(ExitCode::SUCCESS)
+}
+
+/// Parses the name of a stack, which goes into selectors and names a namespace.
+fn stack_name(text: &str) -> Result<String, String> {
+    let similar = object_name(text);
+    match names::dns_label(text) {
+        None => Ok(text.to_owned()),
+        Some(problem) if names::dns_label(&similar).is_none() => Err(format!("{problem}: write {similar}")),
+        Some(problem) => Err(problem),
+    }
+}

@@ -1,0 +1,155 @@
+//! Finds and reads the files of a Compose project, and prints their diagnostics.
+
+use std::{
+    env,
+    fs::{self, File},
+    io::{self, Read},
+    os::unix::fs::PermissionsExt,
+    path::{Path, PathBuf},
+};
+
+use anyhow::{Context as _, bail};
+use clap::Args;
+use skep_api::stack::object_name;
+use skep_compose::{Entry, FILE_BYTES_MAX, Files, Input, Options, Project, Report, Source, Stack};
+
+/// In their order of preference.
+const DEFAULT_FILES: [&str; 4] = [
+    "compose.yaml",
+    "compose.yml",
+    "docker-compose.yaml",
+    "docker-compose.yml",
+];
+
+/// How Compose files are read; to be flattened into a command's arguments.
+#[derive(Args, Debug)]
+pub(crate) struct ProjectArgs {
+    /// File of variables; repeatable [default: .env beside the first Compose file]
+    #[arg(long, value_name = "FILE")]
+    env_file: Vec<PathBuf>,
+    /// Enable the services of a profile; repeatable
+    #[arg(long, value_name = "NAME", value_delimiter = ',')]
+    profile: Vec<String>,
+    /// Directory of relative paths [default: that of the first Compose file]
+    #[arg(long, value_name = "DIRECTORY")]
+    project_directory: Option<PathBuf>,
+}
+
+/// A project with its directory.
+pub(crate) struct Loaded {
+    pub(super) project: Project,
+    directory: Directory,
+}
+
+struct Directory(PathBuf);
+
+impl ProjectArgs {
+    /// Loads these files, or else the default ones.
+    ///
+    /// # Errors
+    /// If a file cannot be read or is invalid.
+    pub(crate) fn load(&self, files: &[PathBuf]) -> anyhow::Result<Loaded> {
+        let given = self.project_directory.as_deref();
+        let files = if files.is_empty() {
+            default_files(given.unwrap_or(Path::new("")))?
+        } else {
+            files.to_vec()
+        };
+        let directory = Directory(Path::new(".").join(given.or(files[0].parent()).unwrap_or(Path::new(""))));
+        let variables =
+            env::vars_os().filter_map(|(name, value)| name.into_string().ok().zip(value.into_string().ok()));
+        let input = Input {
+            sources: sources(&files)?,
+            env_files: sources(&self.env_file)?,
+            variables: variables.collect(),
+            profiles: self.profile.clone(),
+        };
+        let project = reported(|report| skep_compose::load(&input, &directory, report))?;
+        Ok(Loaded { project, directory })
+    }
+}
+
+impl Loaded {
+    /// The name in the files, or else that of their directory.
+    pub(crate) fn default_name(&self) -> String {
+        let directory = self.directory.0.canonicalize().unwrap_or_default();
+        let directory = directory.file_name().unwrap_or_default().to_string_lossy();
+        object_name(self.project.name().unwrap_or(&directory))
+    }
+
+    /// Converts the project.
+    ///
+    /// # Errors
+    /// If a part of it cannot be honoured.
+    pub(crate) fn convert(&self, options: &Options) -> anyhow::Result<Stack> {
+        reported(|report| skep_compose::convert(&self.project, options, &self.directory, report))
+    }
+}
+
+fn reported<T>(step: impl FnOnce(&mut Report) -> Option<T>) -> anyhow::Result<T> {
+    let mut report = Report::default();
+    let result = step(&mut report);
+    eprint!("{report}");
+    result.context("the Compose file has errors")
+}
+
+/// The first default file, and its override file if there is one.
+fn default_files(directory: &Path) -> anyhow::Result<Vec<PathBuf>> {
+    let Some(first) = DEFAULT_FILES
+        .iter()
+        .map(|name| directory.join(name))
+        .find(|path| path.exists())
+    else {
+        bail!("there is no compose.yaml or docker-compose.yml here: name the file with -c");
+    };
+    let overrides = ["override.yaml", "override.yml"].map(|extension| first.with_extension(extension));
+    Ok([first]
+        .into_iter()
+        .chain(overrides.into_iter().find(|path| path.exists()))
+        .collect())
+}
+
+fn sources(paths: &[PathBuf]) -> anyhow::Result<Vec<Source>> {
+    let source = |path: &PathBuf| {
+        let (name, content) = match path.to_str() {
+            Some("-") => ("standard input".to_owned(), read_bounded(io::stdin())),
+            _ => (
+                path.display().to_string(),
+                File::open(path).and_then(read_bounded),
+            ),
+        };
+        let content = content.with_context(|| format!("cannot read {name}"))?;
+        Ok(Source { name, content })
+    };
+    paths.iter().map(source).collect()
+}
+
+fn read_bounded(reader: impl Read) -> io::Result<Vec<u8>> {
+    let mut content = Vec::new();
+    reader.take(FILE_BYTES_MAX as u64 + 1).read_to_end(&mut content)?;
+    Ok(content)
+}
+
+impl Files for Directory {
+    fn read(&self, path: &str) -> Result<Option<Entry>, String> {
+        match entry(&self.0.join(path)) {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
+            result => result.map(Some).map_err(|error| error.to_string()),
+        }
+    }
+}
+
+fn entry(path: &Path) -> io::Result<Entry> {
+    let metadata = fs::metadata(path)?;
+    if metadata.is_dir() {
+        let names = fs::read_dir(path)?.map(|entry| Ok(entry?.file_name().to_string_lossy().into_owned()));
+        return names.collect::<io::Result<_>>().map(Entry::Directory);
+    }
+    if !metadata.is_file() {
+        return Err(io::Error::other("it is not a regular file"));
+    }
+    Ok(Entry::File {
+        content: read_bounded(File::open(path)?)?,
+        executable: metadata.permissions().mode() & 0o100 != 0,
+    })
+}

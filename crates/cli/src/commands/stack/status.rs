@@ -1,0 +1,221 @@
+//! The state of a stack's services, from their workloads, pods and Services.
+
+use serde_json::Value;
+use skep_api::{
+    Kind,
+    rollout::ROLLED_BACK,
+    stack::{SERVICE, StartCondition},
+};
+use skep_compose::RUNS_ONCE;
+
+use super::inventory::{self, Item, WORKLOADS, items, text};
+use crate::context::Context;
+
+/// The services of a stack, by name.
+pub(super) async fn read(ctx: &Context, stack: &str) -> anyhow::Result<Vec<Service>> {
+    let kinds = [&WORKLOADS[..], &[Kind::Pod, Kind::Service]].concat();
+    let all = inventory::of_stack(ctx, &kinds, stack).await?;
+    let service = |workload: &Item| {
+        let own = |kind| {
+            all.iter()
+                .filter(|item| item.id.kind == kind && item.label(SERVICE) == Some(&workload.id.name))
+                .cloned()
+                .collect()
+        };
+        Service {
+            workload: workload.clone(),
+            pods: own(Kind::Pod),
+            published: own(Kind::Service),
+        }
+    };
+    let mut services: Vec<Service> = all
+        .iter()
+        .filter(|item| item.is_any(&WORKLOADS))
+        .map(service)
+        .collect();
+    if services.is_empty() {
+        return Err(inventory::no_such_stack(stack));
+    }
+    services.sort_by(|a, b| a.name().cmp(b.name()));
+    Ok(services)
+}
+
+/// A service of a stack.
+pub(super) struct Service {
+    pub(super) workload: Item,
+    pub(super) pods: Vec<Item>,
+    /// The Services of its published ports.
+    published: Vec<Item>,
+}
+
+/// Whether a service has converged.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Phase {
+    Up,
+    Waiting,
+    /// It will not come up by itself.
+    Failed,
+}
+
+impl Service {
+    pub(super) fn name(&self) -> &str {
+        &self.workload.id.name
+    }
+
+    pub(super) fn container(&self) -> &Value {
+        &self.workload.object["spec"]["template"]["spec"]["containers"][0]
+    }
+
+    fn count(&self, part: &str, field: &str) -> u64 {
+        self.workload.object[part][field].as_u64().unwrap_or(0)
+    }
+
+    /// The replicas that are available or have completed, and the wanted ones.
+    pub(super) fn replicas(&self) -> (u64, u64) {
+        let status = |field| self.count("status", field);
+        match self.workload.id.kind {
+            Kind::DaemonSet => (status("numberAvailable"), status("desiredNumberScheduled")),
+            Kind::Job => {
+                let running = self.workload.annotation(RUNS_ONCE).map_or(0, |_| status("ready"));
+                (status("succeeded") + running, self.count("spec", "completions"))
+            }
+            _ => (status("availableReplicas"), self.count("spec", "replicas")),
+        }
+    }
+
+    /// The phase, and a description of it.
+    pub(super) fn state(&self) -> (Phase, String) {
+        if let Some(failure) = self.failure() {
+            return (Phase::Failed, failure);
+        }
+        if !self.has_converged() {
+            let refused = self.workload.condition("ReplicaFailure", "True").map(message);
+            let obstacle = refused.or_else(|| self.obstacle());
+            return (Phase::Waiting, obstacle.unwrap_or_else(|| "starting".to_owned()));
+        }
+        let is_pending =
+            |service: &&Item| service.object["spec"]["type"] == "LoadBalancer" && address(service).is_none();
+        if let Some(service) = self.published.iter().find(is_pending) {
+            let reason = service.condition("AddressAssigned", "False").map(message);
+            return (
+                Phase::Waiting,
+                reason.unwrap_or_else(|| "publishing its ports".to_owned()),
+            );
+        }
+        let word = match self.replicas() {
+            (_, 0) if self.workload.id.kind == Kind::DaemonSet => "no node matches",
+            (_, 0) => "stopped",
+            (_, wanted) if self.count("status", "succeeded") >= wanted => "completed",
+            _ => "running",
+        };
+        (Phase::Up, word.to_owned())
+    }
+
+    /// True if the status is about the current spec.
+    fn is_observed(&self) -> bool {
+        self.count("status", "observedGeneration") >= self.count("metadata", "generation")
+    }
+
+    fn rollout(&self) -> &Value {
+        &self.workload.object["status"]["rollout"]
+    }
+
+    fn has_converged(&self) -> bool {
+        let ((up, wanted), status) = (self.replicas(), |field| self.count("status", field));
+        // With `monitor`, a rollout can still fail after its pods have become available.
+        let is_current =
+            self.is_observed() && (self.rollout().is_null() || self.rollout()["phase"] == "Complete");
+        let is_updated = match self.workload.id.kind {
+            Kind::Job => true,
+            Kind::DaemonSet => is_current && status("updatedNumberScheduled") >= wanted,
+            _ => is_current && status("updatedReplicas") == wanted && status("replicas") == wanted,
+        };
+        is_updated && up >= wanted
+    }
+
+    fn failure(&self) -> Option<String> {
+        let workload = &self.workload;
+        if let Some(reason) = workload.annotation(ROLLED_BACK) {
+            return Some(format!("rolled back {reason}"));
+        }
+        if self.is_observed() && self.rollout()["phase"] == "Failed" {
+            return Some(format!("failed: {}", message(self.rollout())));
+        }
+        let overdue = workload
+            .condition("Progressing", "False")
+            .filter(|_| self.is_observed());
+        let condition = workload.condition("Failed", "True").or(overdue)?;
+        Some(format!(
+            "failed: {}",
+            self.obstacle().unwrap_or_else(|| message(condition))
+        ))
+    }
+
+    fn obstacle(&self) -> Option<String> {
+        self.pods
+            .iter()
+            .filter(|pod| !pod.is_deleting())
+            .find_map(obstacle)
+    }
+
+    /// The published ports, such as `192.168.1.5:8080->80/tcp`; `*` stands for the nodes' addresses.
+    pub(super) fn ports(&self) -> String {
+        let show = |host: Option<&str>, from: &Value, to: &Value, port: &Value| {
+            let protocol = port["protocol"].as_str().unwrap_or("tcp").to_ascii_lowercase();
+            format!("{}:{from}->{to}/{protocol}", host.unwrap_or("*"))
+        };
+        let mesh = self.published.iter().flat_map(|service| {
+            items(&service.object["spec"]["ports"]).map(move |port| {
+                show(
+                    address(service),
+                    port.get("nodePort").unwrap_or(&port["port"]),
+                    &port["targetPort"],
+                    port,
+                )
+            })
+        });
+        let host = items(&self.container()["ports"]).filter_map(|port| {
+            Some(show(
+                port["hostIP"].as_str(),
+                port.get("hostPort")?,
+                &port["containerPort"],
+                port,
+            ))
+        });
+        mesh.chain(host).collect::<Vec<_>>().join(",")
+    }
+}
+
+fn address(service: &Item) -> Option<&str> {
+    service.object["status"]["loadBalancer"]["ingress"][0]["ip"].as_str()
+}
+
+fn message(condition: &Value) -> String {
+    text(&condition["message"]).to_owned()
+}
+
+/// Why a pod is not ready, if there is more to say than that it is starting.
+pub(super) fn obstacle(pod: &Item) -> Option<String> {
+    let gates = items(&pod.object["spec"]["schedulingGates"])
+        .filter_map(|gate| StartCondition::of_gate(text(&gate["name"])));
+    let awaited: Vec<String> = gates
+        .map(|(condition, service)| format!("{service} is {}", condition.as_str()))
+        .collect();
+    if !awaited.is_empty() {
+        return Some(format!("waiting until {}", awaited.join(" and ")));
+    }
+    if let Some(unscheduled) = pod.condition("PodScheduled", "False") {
+        return (unscheduled["reason"] != "SchedulingGated")
+            .then(|| format!("pending: {}", message(unscheduled)));
+    }
+    let container = &pod.object["status"]["containerStatuses"][0];
+    let state = &container["state"];
+    if let Some(code) = state["terminated"]["exitCode"].as_i64().filter(|code| *code != 0) {
+        return Some(format!("exited with code {code}"));
+    }
+    if let Some(why) = state["waiting"]["message"].as_str() {
+        return Some(format!("{}: {why}", text(&state["waiting"]["reason"])));
+    }
+    (state["running"].is_object() && container["ready"] != true)
+        .then(|| "waiting for its health check".to_owned())
+}
