@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
 # skep's main job on real manifests: deploy a gateway, serve it over TLS while it rolls to a new version and back, and keep strangers out.
+# Then a stack from a Compose file.
 # usage: examples/demo.sh PATH-TO-SKEP
 set -euo pipefail
 cd "$(dirname "$0")/.."
@@ -21,7 +22,7 @@ tidy_up() {
   trap - EXIT INT TERM
   [ -n "$client_pid" ] && kill "$client_pid" 2>/dev/null || true
   if [ -n "$up_pid" ] && kill -0 "$up_pid" 2>/dev/null; then
-    quiet delete namespace production staging --timeout=60s >/dev/null 2>&1 || true
+    quiet delete namespace production staging hello --timeout=60s >/dev/null 2>&1 || true
     kill "$up_pid" 2>/dev/null || true
     wait "$up_pid" 2>/dev/null || true
   fi
@@ -139,6 +140,12 @@ if skep exec pod/client -n staging -- timeout 2 wget -qO- http://api-gateway-ser
 fi
 skep can-reach pod/staging/client service/production/api-gateway-service || true
 
+say "A Compose file: the site starts once the API is healthy, and finds it by its name"
+skep stack deploy -c examples/compose/hello/compose.yaml --detach=false --timeout=120s hello
+skep stack services hello
+printf '\033[1m$ curl http://127.0.0.1:18081\033[0m\n'
+curl -sSf --max-time 5 http://127.0.0.1:18081
+
 say "What to try next"
 cat <<TEXT
   skep describe deployment/api-gateway -n production    why it is as it is
@@ -147,6 +154,7 @@ cat <<TEXT
   skep exec -it deployment/api-gateway -n production -- sh
   skep events -n production                             what happened
   skep resolve api-gateway-service -n production        what a name stands for in a pod
+  skep stack logs hello                                 what the stack writes
   skep --help                                           everything else
 
 On a machine of your own: \`skep up\` as root, then \`skep apply -f examples/api-gateway.yaml -f examples/api-gateway-network.yaml\`.

@@ -14,6 +14,7 @@ mod load;
 pub mod manifest;
 pub mod released;
 mod sim_agents;
+pub mod stand_in;
 mod wait;
 
 pub use client::Client;
