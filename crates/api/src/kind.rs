@@ -112,6 +112,18 @@ kinds! {
     ConfigMap = names("configmaps", "configmap", &["cm"]);
     /// Confidential configuration.
     Secret = names("secrets", "secret", &[]);
+    /// Says how volumes are provisioned.
+    StorageClass = names("storageclasses", "storageclass", &["sc"]).group("storage.k8s.io", "storage.k8s.io/v1").of_cluster();
+    /// Storage that outlives pods.
+    PersistentVolume = names("persistentvolumes", "persistentvolume", &["pv"]).of_cluster();
+    /// Requests a persistent volume.
+    PersistentVolumeClaim = names("persistentvolumeclaims", "persistentvolumeclaim", &["pvc"]);
+    /// Says whether the data of snapshots is erased with them.
+    VolumeSnapshotClass = names("volumesnapshotclasses", "volumesnapshotclass", &["vsclass"])
+        .group("snapshot.storage.k8s.io", "snapshot.storage.k8s.io/v1")
+        .of_cluster();
+    /// A copy of a volume at one moment.
+    VolumeSnapshot = names("volumesnapshots", "volumesnapshot", &["vs"]).group("snapshot.storage.k8s.io", "snapshot.storage.k8s.io/v1");
     /// A stable name and address for a changing set of pods.
     Service = names("services", "service", &["svc"]).in_all();
     /// Where a service's traffic goes, for clients that do not know EndpointSlices.

@@ -11,8 +11,9 @@ use serde_json::{Map, Value};
 use crate::{
     AddressPool, Certificate, ClusterIssuer, ConfigMap, ControllerRevision, CronJob, DaemonSet, Deployment,
     EgressPolicy, EndpointSlice, Endpoints, Event, Ingress, IngressClass, Issuer, Job, Kind, LimitRange,
-    Namespace, NetworkPolicy, Node, NodePool, ObjectKey, ObjectMeta, Pod, PodDisruptionBudget, PriorityClass,
-    ReplicaSet, ResourceQuota, Secret, Service, StatefulSet, WorkloadTier,
+    Namespace, NetworkPolicy, Node, NodePool, ObjectKey, ObjectMeta, PersistentVolume, PersistentVolumeClaim,
+    Pod, PodDisruptionBudget, PriorityClass, ReplicaSet, ResourceQuota, Secret, Service, StatefulSet,
+    StorageClass, VolumeSnapshot, VolumeSnapshotClass, WorkloadTier,
 };
 
 /// Implemented by every kind.
@@ -207,6 +208,11 @@ objects!(
     PodDisruptionBudget { status },
     ConfigMap,
     Secret,
+    StorageClass,
+    PersistentVolume { status },
+    PersistentVolumeClaim { status },
+    VolumeSnapshotClass,
+    VolumeSnapshot { status },
     Service { status },
     Endpoints,
     EndpointSlice,

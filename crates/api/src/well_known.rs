@@ -46,3 +46,21 @@ pub const COMPLETION_INDEX: &str = "batch.kubernetes.io/job-completion-index";
 
 /// Pod finalizer: the pod's job has not counted yet how it ended.
 pub const JOB_TRACKING: &str = "batch.kubernetes.io/job-tracking";
+
+/// Volume annotation: the node that provisions, expands and erases it.
+pub const VOLUME_NODE: &str = "skep.io/node";
+
+/// Volume annotation: the volume whose data it starts with.
+pub const COPY_OF: &str = "skep.io/copy-of";
+
+/// Claim and volume annotation: the volume is provisioned by the upload of a backup.
+pub const FROM_BACKUP: &str = "skep.io/from-backup";
+
+/// Claim annotation: the node on which its volume is provisioned, without waiting for a pod.
+pub const SELECTED_NODE: &str = "volume.kubernetes.io/selected-node";
+
+/// Claim annotation: the volume that it has given up. Only with this may `volumeName` change.
+pub const ABANDONED_VOLUME: &str = "skep.io/abandoned-volume";
+
+/// Claim annotation: with `true`, an empty volume is filled with what the image has at the mount path, as Docker does.
+pub const COPY_FROM_IMAGE: &str = "skep.io/copy-from-image";

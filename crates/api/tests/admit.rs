@@ -241,7 +241,6 @@ fn security_fields_are_refused_under_every_validation() {
             NotImplemented spec.containers[0].securityContext.procMount: is not implemented by skep, and is refused because it concerns security
             NotImplemented spec.hostUsers: is not implemented by skep, and is refused because it concerns security
             NotImplemented spec.runtimeClassName: is not implemented by skep, and is refused because it concerns security
-            NotImplemented spec.securityContext.fsGroupChangePolicy: is not implemented by skep, and is refused because it concerns security
             NotImplemented spec.securityContext.seLinuxOptions: is not implemented by skep, and is refused because it concerns security
         "#]].assert_eq(&lines(document.clone(), validation));
     }
@@ -847,7 +846,7 @@ fn head_of_a_document_is_checked_first() {
     refused(
         json!({ "apiVersion": "autoscaling/v2", "kind": "HorizontalPodAutoscaler" }),
         &expect![[r#"
-            NotSupported kind: `HorizontalPodAutoscaler` in `autoscaling/v2` is not a kind of this cluster; it has Namespace, PriorityClass, NodePool, WorkloadTier, Node, AddressPool, IngressClass, NetworkPolicy, EgressPolicy, ResourceQuota, LimitRange, PodDisruptionBudget, ConfigMap, Secret, Service, Endpoints, EndpointSlice, Pod, ReplicaSet, Deployment, ControllerRevision, StatefulSet, DaemonSet, Job, CronJob, ClusterIssuer, Issuer, Certificate, Ingress, Event
+            NotSupported kind: `HorizontalPodAutoscaler` in `autoscaling/v2` is not a kind of this cluster; it has Namespace, PriorityClass, NodePool, WorkloadTier, Node, AddressPool, IngressClass, NetworkPolicy, EgressPolicy, ResourceQuota, LimitRange, PodDisruptionBudget, ConfigMap, Secret, StorageClass, PersistentVolume, PersistentVolumeClaim, VolumeSnapshotClass, VolumeSnapshot, Service, Endpoints, EndpointSlice, Pod, ReplicaSet, Deployment, ControllerRevision, StatefulSet, DaemonSet, Job, CronJob, ClusterIssuer, Issuer, Certificate, Ingress, Event
         "#]],
     );
 }
@@ -930,5 +929,17 @@ fn ephemeral_containers_gates_and_sub_path_expressions_are_validated() {
             { "name": "debug", "image": "tools:1", "targetContainerName": "debug", "ports": [{ "containerPort": 80 }] }],
         "readinessGates": [{ "conditionType": "Ready" }, {}],
     });
-    refused(with(pod(), &json!({ "spec": spec })), &expect![[""]]);
+    refused(
+        with(pod(), &json!({ "spec": spec })),
+        &expect![[r#"
+        Invalid spec.containers[0].volumeMounts[0].subPathExpr: `../$(POD)` must not contain `..`
+        Forbidden spec.containers[0].volumeMounts[0].subPathExpr: must be left out where subPath is set
+        Forbidden spec.containers[0].targetContainerName: is for ephemeral containers only; others share processes by shareProcessNamespace
+        Duplicate spec.ephemeralContainers[0].name: `main` appears more than once
+        Invalid spec.ephemeralContainers[1].targetContainerName: `debug` is not a container of this pod: write one of main
+        Forbidden spec.ephemeralContainers[1].ports: must be left out of ephemeral containers
+        Invalid spec.readinessGates[0].conditionType: `Ready` is set by skep: write a name such as example.com/registered
+        Invalid spec.readinessGates[1].conditionType: `` is empty; a key looks like `app` or `example.com/app`
+    "#]],
+    );
 }

@@ -88,16 +88,14 @@ fn a_volume_without_a_source_is_an_empty_folder() {
 #[test]
 fn what_is_not_implemented_is_one_error() {
     assert_eq!(
-        refused(&pod(
-            "  volumes: [{name: d, persistentVolumeClaim: {claimName: d}}]\n"
-        )),
-        ["spec.volumes[0].persistentVolumeClaim: is not implemented by skep"]
+        refused(&pod("  volumes: [{name: d, fc: {lun: 1}}]\n")),
+        ["spec.volumes[0].fc: is not implemented by skep"]
     );
 }
 
 #[test]
 fn a_source_that_is_dropped_does_not_become_an_empty_folder() {
-    let manifest = pod("  volumes: [{name: d, persistentVolumeClaim: {claimName: d}}]\n");
+    let manifest = pod("  volumes: [{name: d, fc: {lun: 1}}]\n");
     let document = yaml::manifests(&manifest).unwrap().remove(0);
     let errors = decode(document, Validation::Warn).unwrap_err();
     assert!(errors[0].message.starts_with("needs one of"), "{errors:?}");
@@ -144,24 +142,16 @@ fn capabilities_are_known_in_any_case() {
 
 #[test]
 fn bounds_on_what_there_is_not_are_accepted_and_named() {
-    let hard = "{pods: '10', services: '5', services.nodeports: '0', persistentvolumeclaims: '4', requests.storage: 20Gi, count/jobs.batch: '1'}";
+    let hard = "{pods: '10', services: '5', services.nodeports: '0', replicationcontrollers: '4', requests.storage: 20Gi, count/jobs.batch: '1'}";
     let (quota, told) = admitted(&format!(
         "apiVersion: v1\nkind: ResourceQuota\nmetadata: {{name: a}}\nspec: {{hard: {hard}}}"
     ));
     assert_eq!(quota["spec"]["hard"].as_object().unwrap().len(), 6);
     assert_eq!(told.len(), 1);
     assert!(
-        told[0].contains("persistentvolumeclaims") && !told[0].contains("services"),
+        told[0].contains("replicationcontrollers") && !told[0].contains("storage"),
         "{told:?}"
     );
-    let range = "apiVersion: v1\nkind: LimitRange\nmetadata: {name: a}\nspec:\n  limits:\n\
-                 \x20 - {type: PersistentVolumeClaim, max: {storage: 2Gi}}\n  - {type: Pod, max: {cpu: '2'}}\n";
-    let (range, told) = admitted(range);
-    assert_eq!(
-        range["spec"]["limits"],
-        json!([{ "type": "Pod", "max": { "cpu": "2" } }])
-    );
-    assert!(told[0].contains("no persistent volume claims"), "{told:?}");
 }
 
 #[test]

@@ -92,7 +92,7 @@ fn stateful_set_must_be_able_to_roll_out() {
 }
 
 #[test]
-fn volume_claims_are_refused_and_their_retention_has_nothing_to_hold() {
+fn claim_templates_are_checked_like_claims() {
     let claims = json!({
         "volumeClaimTemplates": [{ "metadata": { "name": "data" } }],
         "persistentVolumeClaimRetentionPolicy": { "whenDeleted": "Delete" },
@@ -100,8 +100,9 @@ fn volume_claims_are_refused_and_their_retention_has_nothing_to_hold() {
     refused(
         set("StatefulSet", "web", claims),
         &expect![[r#"
-        NotImplemented spec.volumeClaimTemplates: is not implemented by skep: there are no persistent volume claims; write a hostPath under spec.template.spec.volumes
-    "#]],
+            Required spec.volumeClaimTemplates[0].spec.accessModes: is missing; write for example [ReadWriteOnce]
+            Required spec.volumeClaimTemplates[0].spec.resources.requests[storage]: is missing; write for example 10Gi
+        "#]],
     );
 }
 

@@ -67,7 +67,7 @@ impl Context<'_> {
         let elsewhere = &self.shared.elsewhere;
         let elsewhere =
             elsewhere.get_or_init(|| RefCell::new(Elsewhere::new(self.state, self.scheduler, self.outages)));
-        elsewhere.borrow_mut().take(pod).is_ok()
+        elsewhere.borrow_mut().take(self.state, pod).is_ok()
     }
 }
 
@@ -165,7 +165,7 @@ impl EventNote {
     }
 }
 
-fn reference(kind: Kind, meta: &ObjectMeta) -> ObjectReference {
+pub(crate) fn reference(kind: Kind, meta: &ObjectMeta) -> ObjectReference {
     ObjectReference {
         api_version: kind.api_version().to_owned(),
         kind: kind.as_str().to_owned(),

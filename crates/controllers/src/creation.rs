@@ -2,7 +2,10 @@
 
 use std::time::Duration;
 
-use skep_api::{Condition, ConditionStatus, Kind, Namespace, ObjectKey, Pod, Resource, ResourceQuota, Time};
+use skep_api::{
+    Condition, ConditionStatus, Kind, Namespace, ObjectKey, PersistentVolumeClaim, Pod, Resource,
+    ResourceQuota, Time,
+};
 use skep_state::{Change, DeleteOptions, Entry, Refusal, State};
 
 use crate::{Context, EventNote, Reconciled, admission};
@@ -148,5 +151,29 @@ pub(crate) fn told(done: &str, pods: &[&Pod]) -> String {
             "{done} {count} pods: {listed} and {} more",
             count - NAMES_PER_EVENT_MAX
         ),
+    }
+}
+
+/// Creates or updates a claim, if admission and quotas allow it.
+///
+/// # Errors
+/// Why it is refused, for people.
+pub(crate) fn write_claim(state: &State, claim: PersistentVolumeClaim) -> Result<Change, String> {
+    let (key, mut object) = (claim.key(), claim.into_object());
+    let refused = |why: String| format!("claim {} is forbidden: {why}", key.name);
+    admission::object(state, &mut object).map_err(|errors| {
+        refused(
+            errors
+                .iter()
+                .map(ToString::to_string)
+                .collect::<Vec<_>>()
+                .join("; "),
+        )
+    })?;
+    let before = state.object(Kind::PersistentVolumeClaim, &key).map(AsRef::as_ref);
+    match (state.beyond_quota(&object, before), before) {
+        (Some(why), _) => Err(refused(why)),
+        (None, None) => Ok(Change::create(object)),
+        (None, Some(_)) => Ok(Change::update(object)),
     }
 }

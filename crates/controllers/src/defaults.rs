@@ -1,9 +1,9 @@
-//! Objects that every new cluster gets: priority classes, tiers, pools and an issuer of certificates. Users may edit and delete them.
+//! Objects that every new cluster gets: priority classes, tiers, pools, a storage class and an issuer of certificates. Users may edit and delete them.
 
 use skep_api::{
     IntOrString, Namespace, NodePool, NodePoolSpec, NodePoolStatus, Object, ObjectKey, ObjectMeta,
-    PriorityClass, TierDisruptionBudget, TierSpread, UnsatisfiableConstraintAction, WorkloadTier,
-    WorkloadTierSpec, well_known,
+    PriorityClass, ReclaimPolicy, StorageClass, StorageDriver, TierDisruptionBudget, TierSpread,
+    UnsatisfiableConstraintAction, VolumeBindingMode, WorkloadTier, WorkloadTierSpec, well_known,
 };
 use skep_state::{Change, State};
 
@@ -17,7 +17,7 @@ pub const DEFAULTS_ANNOTATION: &str = "skep.io/defaults";
 
 /// The version of the defaults below, and the format of the state that they need. Whoever adds an object adds a version and gives the
 /// object that one.
-const VERSIONS: [(u32, u32); 2] = [(1, 1), (2, 3)];
+const VERSIONS: [(u32, u32); 3] = [(1, 1), (2, 3), (3, 4)];
 
 /// The version of the defaults that a cluster with this state can have.
 pub fn defaults_version(state: &State) -> u32 {
@@ -94,8 +94,23 @@ fn defaults() -> Vec<(u32, Object)> {
         .chain(pools)
         .chain(tiers)
         .map(|object| (1, object))
-        .chain([(2, own_issuer().into())])
+        .chain([(2, own_issuer().into()), (3, local_storage().into())])
         .collect()
+}
+
+fn local_storage() -> StorageClass {
+    let mut metadata = named("local");
+    metadata
+        .annotations
+        .insert(StorageClass::IS_DEFAULT.to_owned(), "true".to_owned());
+    StorageClass {
+        metadata,
+        provisioner: StorageDriver::Local.name().to_owned(),
+        reclaim_policy: Some(ReclaimPolicy::Delete),
+        allow_volume_expansion: true,
+        volume_binding_mode: Some(VolumeBindingMode::WaitForFirstConsumer),
+        ..StorageClass::default()
+    }
 }
 
 fn tiers() -> [WorkloadTier; 3] {

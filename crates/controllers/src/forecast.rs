@@ -129,9 +129,11 @@ impl World {
         }
     }
 
-    fn apply(&mut self, mut changes: Vec<Change>) -> Vec<skep_state::Outcome> {
-        for change in &mut changes {
-            if let Verb::Create(object) = &mut change.verb
+    fn stamp(&mut self, changes: &mut [Change]) {
+        for change in changes {
+            if let Verb::All(inner) = &mut change.verb {
+                self.stamp(inner);
+            } else if let Verb::Create(object) = &mut change.verb
                 && object.meta().uid.is_empty()
             {
                 self.stamps += 1;
@@ -142,6 +144,10 @@ impl World {
                 }
             }
         }
+    }
+
+    fn apply(&mut self, mut changes: Vec<Change>) -> Vec<skep_state::Outcome> {
+        self.stamp(&mut changes);
         let entry = Entry {
             request_id: String::new(),
             sent: None,

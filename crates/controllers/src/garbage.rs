@@ -185,7 +185,7 @@ fn delete_dependents_first(state: &State, owner: &Object, result: &mut Reconcile
     }
 }
 
-fn without_finalizer(object: &Object, name: &str) -> Change {
+pub(crate) fn without_finalizer(object: &Object, name: &str) -> Change {
     let mut object = object.clone();
     object.meta_mut().finalizers.retain(|finalizer| finalizer != name);
     Change::update(object)

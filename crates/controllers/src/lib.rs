@@ -41,6 +41,7 @@ mod rollout;
 mod settings;
 mod start_order;
 mod stateful_set;
+mod storage;
 mod tier_budget;
 
 pub use allocation::{Allocation, ServiceRanges};
@@ -78,6 +79,10 @@ pub fn all() -> Vec<Box<dyn Controller>> {
         Box::new(tier_budget::TierBudgetController),
         Box::new(disruption::DisruptionController),
         Box::new(quota::QuotaController),
+        Box::new(storage::ClaimController),
+        Box::new(storage::VolumeController),
+        Box::new(storage::SnapshotController),
+        Box::new(storage::EphemeralController),
         Box::new(pod_garbage::PodGarbageCollector),
         Box::new(event_garbage::EventGarbageCollector),
         Box::new(endpoints::EndpointSliceController),

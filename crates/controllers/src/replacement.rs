@@ -2,7 +2,10 @@
 
 use std::time::Duration;
 
-use skep_api::{Condition, ConditionStatus, Pod, ReplicaSet, Resource, Time, well_known};
+use skep_api::{
+    AccessMode, Condition, ConditionStatus, PersistentVolumeClaim, Pod, ReplicaSet, Resource, Time,
+    well_known,
+};
 use skep_state::{Change, State};
 
 use crate::pods::{is_active, replaced_until};
@@ -24,6 +27,13 @@ pub enum Replacement {
 /// The replica set that can replace the pod; `None` if the pod is not serving or has no replica set.
 pub fn replaceable<'a>(state: &'a State, pod: &Pod) -> Option<&'a ReplicaSet> {
     let serves = pod.is_ready() && !pod.metadata.is_deleting();
+    // A replacement would write to the same volume at the same time.
+    let mut claims = pod
+        .claims()
+        .filter_map(|key| state.get::<PersistentVolumeClaim>(&key));
+    if claims.any(|claim| claim.spec.access_modes == [AccessMode::ReadWriteOnce]) {
+        return None;
+    }
     let owner = state.by_uid(&pod.metadata.controller().filter(|_| serves)?.uid)?;
     ReplicaSet::from_object(owner).filter(|set| set.spec.replicas > 0 && !set.metadata.is_deleting())
 }

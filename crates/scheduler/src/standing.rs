@@ -85,7 +85,7 @@ impl Demands {
         let selected = self
             .required
             .as_ref()
-            .is_none_or(|required| selects(required, node));
+            .is_none_or(|required| required.selects(&node.name, &node.labels));
         (!selected).then_some(Obstacle::NodeAffinity)
     }
 
@@ -136,7 +136,7 @@ impl Demands {
         let preferred = self
             .preferred
             .iter()
-            .filter(|term| term_selects(&term.preference, node));
+            .filter(|term| term.preference.selects(&node.name, &node.labels));
         let weight: i64 = preferred.map(|term| i64::from(term.weight)).sum();
         score::preferred(weight) - score::soft_taints(untolerated)
     }
@@ -159,40 +159,6 @@ fn requirement_words(wanted: &NodeSelectorRequirement) -> String {
         (Operator::DoesNotExist, _) => format!("!{key}"),
         (Operator::Gt, _) => format!("{key}>{}", values.join(",")),
         (Operator::Lt, _) => format!("{key}<{}", values.join(",")),
-    }
-}
-
-fn selects(selector: &NodeSelector, node: &NodeRow) -> bool {
-    selector
-        .node_selector_terms
-        .iter()
-        .any(|term| term_selects(term, node))
-}
-
-/// A term without requirements matches no node.
-fn term_selects(term: &NodeSelectorTerm, node: &NodeRow) -> bool {
-    let some = !term.match_expressions.is_empty() || !term.match_fields.is_empty();
-    let expressions = term.match_expressions.iter();
-    let fields = term.match_fields.iter();
-    some && expressions
-        .map(|wanted| (wanted, node.labels.get(&wanted.key).map(String::as_str)))
-        .chain(fields.map(|wanted| (wanted, (wanted.key == "metadata.name").then_some(&*node.name))))
-        .all(|(wanted, value)| holds(wanted, value))
-}
-
-fn holds(wanted: &NodeSelectorRequirement, value: Option<&str>) -> bool {
-    let listed = || value.is_some_and(|value| wanted.values.iter().any(|one| one == value));
-    let numbers = || {
-        let bound: i64 = wanted.values.first()?.parse().ok()?;
-        Some((value?.parse::<i64>().ok()?, bound))
-    };
-    match wanted.operator {
-        Operator::In => listed(),
-        Operator::NotIn => !listed(),
-        Operator::Exists => value.is_some(),
-        Operator::DoesNotExist => value.is_none(),
-        Operator::Gt => numbers().is_some_and(|(value, bound)| value > bound),
-        Operator::Lt => numbers().is_some_and(|(value, bound)| value < bound),
     }
 }
 

@@ -4,7 +4,8 @@ use std::{collections::BTreeMap, time::Duration};
 
 use skep_api::{
     Condition, ConditionStatus, ContainerState, ContainerStateRunning, ContainerStateTerminated,
-    ContainerStatus, Node, NodeCondition, NodeConditionType, Pod, PodPhase, Resource, Time, duration,
+    ContainerStatus, Node, NodeCondition, NodeConditionType, Pod, PodPhase, Resource, StorageDriver, Time,
+    duration,
 };
 use skep_controllers::{Lease, is_taken_for_lost};
 use skep_state::{Change, DeleteOptions};
@@ -194,6 +195,7 @@ fn node(group: &NodeGroup, name: String, index: usize, now: Time) -> Node {
     }
     node.metadata.name = name;
     node.spec.taints.clone_from(&group.taints);
+    node.status.storage_drivers = StorageDriver::ALL.map(|driver| driver.name().to_owned()).into();
     node.status.capacity.extend(group.resources.clone());
     let pods = "110".parse().expect("a number is a quantity");
     node.status.capacity.entry("pods".to_owned()).or_insert(pods);

@@ -8,6 +8,7 @@ use skep_api::{Kind, Object, ObjectKey};
 use crate::{
     claims::Claims,
     selection::{Selection, is_unmanaged},
+    storage::Storage,
     tallies::{PodGroup, Tallies},
 };
 
@@ -23,6 +24,7 @@ pub(crate) struct Indexes {
     pub(crate) selection: Selection,
     tallies: Tallies,
     pub(crate) claims: Claims,
+    pub(crate) storage: Storage,
 }
 
 impl Indexes {
@@ -60,6 +62,7 @@ impl Indexes {
         self.selection.follow(key, before, after);
         self.tallies.follow(before, after);
         self.claims.follow(key, before, after);
+        self.storage.follow(key, before, after);
     }
 
     fn follow_uid(&mut self, key: &Arc<ObjectKey>, before: Option<&Object>, after: Option<&Object>) {

@@ -18,6 +18,7 @@ mod selection;
 mod senders;
 mod snapshot;
 mod state;
+mod storage;
 mod table;
 mod tallies;
 mod weight;

@@ -13,7 +13,7 @@ use crate::{
 ///
 /// A clone costs a few reference counts and is not affected by later changes of the original. Equality compares objects,
 /// revision and remembered outcomes, not the history.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug)]
 pub struct State {
     pub(crate) format: Format,
     pub(crate) revision: u64,
@@ -182,6 +182,21 @@ impl State {
 
     pub(crate) fn table(&self, kind: Kind) -> &Table {
         &self.tables[kind as usize]
+    }
+}
+
+impl Default for State {
+    fn default() -> Self {
+        Self {
+            format: Format::default(),
+            revision: 0,
+            tables: Kind::ALL.map(|_| Table::default()),
+            indexes: Indexes::default(),
+            quotas: Quotas::default(),
+            requests: Requests::default(),
+            senders: Senders::default(),
+            history: History::default(),
+        }
     }
 }
 

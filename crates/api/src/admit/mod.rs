@@ -1,6 +1,5 @@
 //! Admission of documents: schema check, typed decoding, defaults, validation.
 
-mod absent;
 mod check;
 mod exposed;
 mod unimplemented;
@@ -52,11 +51,9 @@ pub fn decode(mut value: Value, validation: Validation) -> Result<Decoded, Vec<F
     fields.remove("apiVersion");
     fields.remove("kind");
     let status = take_status(kind, fields);
-    let pointless = absent::take_bounds(kind, fields);
     let mut checker = Checker::new(validation);
     checker.fields(fields, schema::of(kind), &Path::ROOT);
     let (mut errors, mut warnings) = checker.into_findings();
-    warnings.extend(pointless);
     if errors.iter().any(|error| {
         matches!(
             error.reason,

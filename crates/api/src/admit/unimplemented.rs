@@ -19,14 +19,17 @@ const SERVER_WRITTEN: [(&str, &[&str]); 1] = [(
     &["managedFields", "selfLink", "clusterName", "initializers"],
 )];
 
-/// About things that skep does without: helper pods that cert-manager starts, and volume claims.
-const POINTLESS: [(&str, &[&str]); 3] = [
+/// About things that skep does without: helper pods that cert-manager starts, and fields of volumes that have no effect in
+/// Kubernetes either.
+const POINTLESS: [(&str, &[&str]); 5] = [
     (
         "AcmeHttp01Ingress",
         &["serviceType", "podTemplate", "ingressTemplate"],
     ),
     ("AcmeExternalAccountBinding", &["keyAlgorithm"]),
-    ("StatefulSetSpec", &["persistentVolumeClaimRetentionPolicy"]),
+    ("PersistentVolumeClaimTemplate", &["apiVersion", "kind", "status"]),
+    ("VolumeResourceRequirements", &["limits"]),
+    ("LocalVolumeSource", &["fsType"]),
 ];
 
 const SECURITY: [(&str, &[&str]); 5] = [
@@ -38,7 +41,6 @@ const SECURITY: [(&str, &[&str]); 5] = [
             "seLinuxChangePolicy",
             "appArmorProfile",
             "windowsOptions",
-            "fsGroupChangePolicy",
             "supplementalGroupsPolicy",
         ],
     ),
@@ -50,7 +52,7 @@ const SECURITY: [(&str, &[&str]); 5] = [
     ("CertificateSpec", &["nameConstraints"]),
 ];
 
-const NOT_IMPLEMENTED: [(&str, &[&str]); 24] = [
+const NOT_IMPLEMENTED: [(&str, &[&str]); 29] = [
     (
         "PodSpec",
         &[
@@ -74,11 +76,8 @@ const NOT_IMPLEMENTED: [(&str, &[&str]); 24] = [
     (
         "Volume",
         &[
-            "persistentVolumeClaim",
             "csi",
-            "nfs",
             "iscsi",
-            "ephemeral",
             "image",
             "gitRepo",
             "awsElasticBlockStore",
@@ -136,7 +135,40 @@ const NOT_IMPLEMENTED: [(&str, &[&str]); 24] = [
     ),
     ("SelfSignedIssuer", &["crlDistributionPoints"]),
     ("DeploymentSpec", &["rollbackTo"]),
-    ("StatefulSetSpec", &["volumeClaimTemplates"]),
+    (
+        "PersistentVolumeSpec",
+        &[
+            "awsElasticBlockStore",
+            "azureDisk",
+            "azureFile",
+            "cephfs",
+            "cinder",
+            "fc",
+            "flexVolume",
+            "gcePersistentDisk",
+            "glusterfs",
+            "iscsi",
+            "portworxVolume",
+            "rbd",
+            "vsphereVolume",
+            "volumeAttributesClassName",
+        ],
+    ),
+    (
+        "CsiVolumeSource",
+        &[
+            "fsType",
+            "controllerExpandSecretRef",
+            "controllerPublishSecretRef",
+            "nodeExpandSecretRef",
+            "nodePublishSecretRef",
+            "nodeStageSecretRef",
+        ],
+    ),
+    ("PersistentVolumeClaimSpec", &["volumeAttributesClassName"]),
+    ("VolumeDataSource", &["namespace"]),
+    ("VolumeSnapshotSource", &["volumeSnapshotContentName"]),
+    ("VolumeSnapshotClass", &["parameters"]),
     ("DaemonSetSpec", &["templateGeneration"]),
     ("JobSpec", &["managedBy"]),
     ("NodeSpec", &["providerID", "externalID", "configSource"]),
@@ -172,9 +204,9 @@ pub(super) fn classify(owner: &str, name: &str, value: &Value) -> Option<Foreign
 /// What to write instead of a field that skep does not implement.
 pub(super) fn instead(owner: &str, name: &str) -> Option<&'static str> {
     match (owner, name) {
-        ("StatefulSetSpec", "volumeClaimTemplates") => {
-            Some("there are no persistent volume claims; write a hostPath under spec.template.spec.volumes")
-        }
+        ("Volume", "csi" | "iscsi" | "rbd" | "cephfs" | "glusterfs") => Some(
+            "claim a volume of a storage class with `provisioner: skep.io/docker` and a Docker volume driver",
+        ),
         _ => None,
     }
 }
@@ -204,7 +236,6 @@ fn changes_nothing(owner: &str, name: &str, value: &Value) -> bool {
         ("PodSpec", "hostUsers") => value == true,
         ("PodSpec", "os") => value["name"] == "linux",
         ("PodSecurityContext" | "SecurityContext", "appArmorProfile") => value["type"] == "RuntimeDefault",
-        ("PodSecurityContext", "fsGroupChangePolicy") => value == "Always",
         ("PodSecurityContext", "supplementalGroupsPolicy") => value == "Merge",
         ("SecurityContext", "procMount") => value == "Default",
         ("VolumeMount", "recursiveReadOnly") => value == "Disabled",

@@ -8,6 +8,7 @@ mod network_policy;
 mod pod;
 mod quota;
 mod service;
+mod storage;
 mod workload;
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
@@ -56,6 +57,10 @@ pub fn apply(object: &mut Object) -> Vec<String> {
             }
         }
         Object::Service(service) => service::service(service, &mut warnings),
+        Object::StorageClass(class) => storage::class(class, &mut warnings),
+        Object::PersistentVolumeClaim(claim) => {
+            storage::claim(&claim.metadata, &mut claim.spec, &Path::ROOT, &mut warnings);
+        }
         Object::EndpointSlice(slice) => service::slice(slice),
         Object::Endpoints(endpoints) => service::endpoints(endpoints),
         Object::IngressClass(class) => service::ingress_class(class, &mut warnings),

@@ -37,6 +37,18 @@ pub(super) fn spec(spec: &mut PodSpec, path: &Path<'_>, warnings: &mut Vec<Strin
     );
     let volumes = path.field("volumes");
     for (index, volume) in spec.volumes.iter_mut().enumerate() {
+        if let Some(source) = &mut volume.ephemeral {
+            let claim = &mut source.volume_claim_template;
+            super::storage::claim(
+                &claim.metadata,
+                &mut claim.spec,
+                &volumes
+                    .index(index)
+                    .field("ephemeral")
+                    .field("volumeClaimTemplate"),
+                warnings,
+            );
+        }
         if let Some(size) = volume.empty_dir.as_ref().and_then(|source| source.size_limit) {
             part_of_a_byte(
                 &size,

@@ -3,19 +3,11 @@
 use super::pod::parts_of_bytes;
 use crate::{ResourceQuota, path::Path};
 
-/// Objects of Kubernetes that skep does not have, as a quota counts them.
-const OBJECTS: [&str; 2] = ["persistentvolumeclaims", "replicationcontrollers"];
-
-/// The same, and more, behind `count/`.
-const COUNTED: [&str; 9] = [
-    "persistentvolumeclaims",
+/// Objects of Kubernetes that skep does not have, as a quota names them behind `count/`.
+const COUNTED: [&str; 4] = [
     "replicationcontrollers",
     "podtemplates",
     "serviceaccounts",
-    "statefulsets.apps",
-    "daemonsets.apps",
-    "jobs.batch",
-    "cronjobs.batch",
     "horizontalpodautoscalers.autoscaling",
 ];
 
@@ -24,8 +16,7 @@ pub(crate) fn is_absent(name: &str) -> bool {
     let is_counted = name
         .strip_prefix("count/")
         .is_some_and(|name| COUNTED.contains(&name));
-    let is_storage = name == "requests.storage" || name.contains(".storageclass.storage.k8s.io/");
-    OBJECTS.contains(&name) || is_counted || is_storage
+    is_counted || name == "replicationcontrollers"
 }
 
 /// Warns of quotas that can never be exceeded.

@@ -6,7 +6,7 @@ use crate::{
     StatefulSetUpdateStrategyType, path::Path,
 };
 
-use super::pod;
+use super::{pod, storage};
 
 pub(super) fn replica_set(replica_set: &mut ReplicaSet, warnings: &mut Vec<String>) {
     template(
@@ -28,6 +28,17 @@ pub(super) fn deployment(deployment: &mut Deployment, warnings: &mut Vec<String>
 pub(super) fn stateful_set(set: &mut StatefulSet, warnings: &mut Vec<String>) {
     let spec = &mut set.spec;
     template(&mut spec.template, &spec.selector, warnings);
+    for (index, claim) in spec.volume_claim_templates.iter_mut().enumerate() {
+        storage::claim(
+            &claim.metadata,
+            &mut claim.spec,
+            &Path::ROOT
+                .field("spec")
+                .field("volumeClaimTemplates")
+                .index(index),
+            warnings,
+        );
+    }
     let strategy = &mut spec.update_strategy;
     if strategy.r#type == StatefulSetUpdateStrategyType::RollingUpdate && strategy.rolling_update.is_none() {
         strategy.rolling_update = Some(RollingUpdateStatefulSetStrategy::default());

@@ -1,5 +1,7 @@
 //! Node affinity, pod affinity and pod anti-affinity.
 
+use std::collections::BTreeMap;
+
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
@@ -149,4 +151,62 @@ pub struct WeightedPodAffinityTerm {
     pub weight: i32,
     /// The term.
     pub pod_affinity_term: PodAffinityTerm,
+}
+
+impl NodeSelector {
+    /// Selects the nodes with these names.
+    pub fn of_names(names: Vec<String>) -> Self {
+        let mut selector = Self {
+            node_selector_terms: vec![NodeSelectorTerm::default()],
+        };
+        selector.narrow(names);
+        selector
+    }
+
+    /// Selects only those of its nodes that have one of these names.
+    pub fn narrow(&mut self, names: Vec<String>) {
+        let named = NodeSelectorRequirement {
+            key: "metadata.name".to_owned(),
+            operator: NodeSelectorOperator::In,
+            values: names,
+        };
+        for term in &mut self.node_selector_terms {
+            term.match_fields.push(named.clone());
+        }
+    }
+
+    /// True if one of the terms selects the node with this name and these labels.
+    pub fn selects(&self, name: &str, labels: &BTreeMap<String, String>) -> bool {
+        self.node_selector_terms
+            .iter()
+            .any(|term| term.selects(name, labels))
+    }
+}
+
+impl NodeSelectorTerm {
+    /// True if there are requirements, and all hold for the node with this name and these labels.
+    pub fn selects(&self, name: &str, labels: &BTreeMap<String, String>) -> bool {
+        let (mut expressions, mut fields) = (self.match_expressions.iter(), self.match_fields.iter());
+        expressions.len() + fields.len() > 0
+            && expressions.all(|wanted| wanted.holds(labels.get(&wanted.key).map(String::as_str)))
+            && fields.all(|wanted| wanted.holds((wanted.key == "metadata.name").then_some(name)))
+    }
+}
+
+impl NodeSelectorRequirement {
+    fn holds(&self, value: Option<&str>) -> bool {
+        let listed = || value.is_some_and(|value| self.values.iter().any(|one| one == value));
+        let numbers = || {
+            let bound: i64 = self.values.first()?.parse().ok()?;
+            Some((value?.parse::<i64>().ok()?, bound))
+        };
+        match self.operator {
+            NodeSelectorOperator::In => listed(),
+            NodeSelectorOperator::NotIn => !listed(),
+            NodeSelectorOperator::Exists => value.is_some(),
+            NodeSelectorOperator::DoesNotExist => value.is_none(),
+            NodeSelectorOperator::Gt => numbers().is_some_and(|(value, bound)| value > bound),
+            NodeSelectorOperator::Lt => numbers().is_some_and(|(value, bound)| value < bound),
+        }
+    }
 }

@@ -55,4 +55,6 @@ pub enum LimitType {
     Container,
     /// The containers of a pod together.
     Pod,
+    /// Each claim, by its `storage`.
+    PersistentVolumeClaim,
 }

@@ -89,6 +89,9 @@ pub struct NodeStatus {
     /// Addresses of AddressPools that the node answers for.
     #[serde(rename = "loadBalancerIPs", skip_serializing_if = "is_default")]
     pub load_balancer_ips: Vec<String>,
+    /// The storage drivers of its agent; none in releases without persistent volumes.
+    #[serde(skip_serializing_if = "is_default")]
+    pub storage_drivers: Vec<String>,
     /// Versions and identifiers of the machine.
     #[serde(skip_serializing_if = "is_default")]
     pub node_info: NodeSystemInfo,

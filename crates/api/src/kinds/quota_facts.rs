@@ -1,7 +1,7 @@
 //! Usage of quotas by objects.
 
 use crate::{
-    Object, Pod, PodSpec, QosClass, Quantity, Resource, ResourceList, ResourceQuota,
+    Object, PersistentVolumeClaim, Pod, PodSpec, QosClass, Quantity, Resource, ResourceList, ResourceQuota,
     ResourceQuotaScope as Scope, ScopeSelectorOperator as Operator, Service, ServiceType,
 };
 
@@ -43,7 +43,24 @@ impl ResourceQuota {
         if let Object::Service(service) = object {
             self.add_service(service, &mut usage);
         }
+        if let Object::PersistentVolumeClaim(claim) = object {
+            self.add_claim(claim, &mut usage);
+        }
         usage
+    }
+
+    fn add_claim(&self, claim: &PersistentVolumeClaim, usage: &mut ResourceList) {
+        let of_class = |name: &str| format!("{}.storageclass.storage.k8s.io/{name}", claim.spec.class());
+        let amounts = [
+            ("requests.storage".to_owned(), claim.spec.size()),
+            (of_class("requests.storage"), claim.spec.size()),
+            (of_class("persistentvolumeclaims"), Quantity::from_units(1)),
+        ];
+        usage.extend(
+            amounts
+                .into_iter()
+                .filter(|(name, _)| self.spec.hard.contains_key(name)),
+        );
     }
 
     fn add_service(&self, service: &Service, usage: &mut ResourceList) {

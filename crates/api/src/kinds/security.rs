@@ -21,6 +21,9 @@ pub struct PodSecurityContext {
     /// Group that owns the pod's volumes; all processes are members.
     #[serde(skip_serializing_if = "is_default")]
     pub fs_group: Option<i64>,
+    /// When the files of persistent volumes are given to `fsGroup`; Always where not stated.
+    #[serde(skip_serializing_if = "is_default")]
+    pub fs_group_change_policy: FsGroupChangePolicy,
     /// Additional groups of the processes.
     #[serde(skip_serializing_if = "is_default")]
     pub supplemental_groups: Vec<i64>,
@@ -30,6 +33,16 @@ pub struct PodSecurityContext {
     /// Kernel parameters of the pod's namespaces.
     #[serde(skip_serializing_if = "is_default")]
     pub sysctls: Vec<Sysctl>,
+}
+
+/// When the files of a persistent volume are given to the pod's `fsGroup`.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub enum FsGroupChangePolicy {
+    /// At every start of a pod.
+    #[default]
+    Always,
+    /// Only if the top folder has another group or lacks its permissions.
+    OnRootMismatch,
 }
 
 /// A kernel parameter.

@@ -4,7 +4,9 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    Condition, IntOrString, LabelSelector, ObjectMeta, PodTemplateSpec, is_default, rollout::RolloutStatus,
+    Condition, IntOrString, LabelSelector, ObjectMeta, PersistentVolumeClaimTemplate,
+    PersistentVolumeClaimVolumeSource, PodSpec, PodTemplateSpec, ReclaimPolicy, Volume, is_default,
+    rollout::RolloutStatus,
 };
 
 /// Keeps pods with stable names running, numbered `NAME-0`, `NAME-1`, …, and never two pods of one name.
@@ -46,6 +48,12 @@ pub struct StatefulSetSpec {
     /// Numbers of the pods; from 0 where not stated.
     #[serde(skip_serializing_if = "is_default")]
     pub ordinals: Option<StatefulSetOrdinals>,
+    /// Each pod gets a claim `TEMPLATE-POD` from each template. Templates may be added, and their sizes changed.
+    #[serde(skip_serializing_if = "is_default")]
+    pub volume_claim_templates: Vec<PersistentVolumeClaimTemplate>,
+    /// When these claims are deleted; never where not stated.
+    #[serde(skip_serializing_if = "is_default")]
+    pub persistent_volume_claim_retention_policy: ClaimRetentionPolicy,
 }
 
 impl Default for StatefulSetSpec {
@@ -60,6 +68,8 @@ impl Default for StatefulSetSpec {
             revision_history_limit: 10,
             min_ready_seconds: 0,
             ordinals: None,
+            volume_claim_templates: Vec::new(),
+            persistent_volume_claim_retention_policy: ClaimRetentionPolicy::default(),
         }
     }
 }
@@ -122,6 +132,35 @@ impl Default for RollingUpdateStatefulSetStrategy {
 pub struct StatefulSetOrdinals {
     /// The number of the first pod.
     pub start: i32,
+}
+
+/// When the claims of a stateful set are deleted. A pod that is replaced always keeps them.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(default, rename_all = "camelCase")]
+pub struct ClaimRetentionPolicy {
+    /// Whether they are deleted with the set.
+    pub when_deleted: ReclaimPolicy,
+    /// Whether they are deleted with the pods that a smaller set no longer has.
+    pub when_scaled: ReclaimPolicy,
+}
+
+impl StatefulSetSpec {
+    /// Gives the pod of this name a volume for each claim template, in place of any volume of the same name.
+    pub fn add_claims(&self, pod: &str, spec: &mut PodSpec) {
+        for template in &self.volume_claim_templates {
+            let name = &template.metadata.name;
+            let source = PersistentVolumeClaimVolumeSource {
+                claim_name: format!("{name}-{pod}"),
+                read_only: false,
+            };
+            spec.volumes.retain(|volume| volume.name != *name);
+            spec.volumes.push(Volume {
+                name: name.clone(),
+                persistent_volume_claim: Some(source),
+                ..Volume::default()
+            });
+        }
+    }
 }
 
 /// Observed state of a stateful set.

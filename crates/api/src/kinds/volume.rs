@@ -3,7 +3,9 @@
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use crate::{Quantity, is_default};
+use crate::{
+    EphemeralVolumeSource, NfsVolumeSource, PersistentVolumeClaimVolumeSource, Quantity, is_default,
+};
 
 /// Files that the pod's containers can mount. Exactly one source is set.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -29,6 +31,15 @@ pub struct Volume {
     /// Fields of the pod as files.
     #[serde(skip_serializing_if = "is_default", rename = "downwardAPI")]
     pub downward_api: Option<DownwardApiVolumeSource>,
+    /// The volume of a claim.
+    #[serde(skip_serializing_if = "is_default")]
+    pub persistent_volume_claim: Option<PersistentVolumeClaimVolumeSource>,
+    /// A claim that is created and deleted with the pod.
+    #[serde(skip_serializing_if = "is_default")]
+    pub ephemeral: Option<Box<EphemeralVolumeSource>>,
+    /// An NFS export.
+    #[serde(skip_serializing_if = "is_default")]
+    pub nfs: Option<NfsVolumeSource>,
 }
 
 /// The keys of a config map as files.

@@ -1,8 +1,9 @@
 //! Validates affinity.
 
 use crate::{
-    Affinity, LabelSelector, NodeAffinity, NodeSelectorOperator as Operator, NodeSelectorRequirement,
-    NodeSelectorTerm, PodAffinityTerm, WeightedPodAffinityTerm, errors::Errors, names, path::Path,
+    Affinity, LabelSelector, NodeAffinity, NodeSelector, NodeSelectorOperator as Operator,
+    NodeSelectorRequirement, NodeSelectorTerm, PodAffinityTerm, WeightedPodAffinityTerm, errors::Errors,
+    names, path::Path,
 };
 
 use super::{meta, selector};
@@ -39,16 +40,19 @@ pub(super) fn check(affinity: &Affinity, path: &Path<'_>, errors: &mut Errors) {
     }
 }
 
+pub(super) fn node_selector(required: &NodeSelector, path: &Path<'_>, errors: &mut Errors) {
+    let terms = path.field("nodeSelectorTerms");
+    if required.node_selector_terms.is_empty() {
+        errors.required(&terms, "is missing; without any term no node would do");
+    }
+    for (index, term) in required.node_selector_terms.iter().enumerate() {
+        node_term(term, &terms.index(index), errors);
+    }
+}
+
 fn node_affinity(affinity: &NodeAffinity, path: &Path<'_>, errors: &mut Errors) {
     if let Some(required) = &affinity.required_during_scheduling_ignored_during_execution {
-        let path = path.field(REQUIRED);
-        let terms = path.field("nodeSelectorTerms");
-        if required.node_selector_terms.is_empty() {
-            errors.required(&terms, "is missing; without any term no node would do");
-        }
-        for (index, term) in required.node_selector_terms.iter().enumerate() {
-            node_term(term, &terms.index(index), errors);
-        }
+        node_selector(required, &path.field(REQUIRED), errors);
     }
     let preferred = path.field(PREFERRED);
     for (index, term) in affinity

@@ -3,6 +3,7 @@
 mod address_pool;
 mod affinity;
 mod certificate;
+mod claim;
 mod config;
 mod container;
 mod cron_job;
@@ -29,6 +30,7 @@ mod security;
 mod selector;
 mod service;
 mod stateful_set;
+mod storage;
 mod update;
 mod volume;
 mod workload;
@@ -67,6 +69,11 @@ pub fn object(object: &Object) -> Vec<FieldError> {
         Object::PodDisruptionBudget(budget) => policy::budget(budget, &root.field("spec"), &mut errors),
         Object::ResourceQuota(quota) => quota::quota(quota, &root.field("spec"), &mut errors),
         Object::LimitRange(range) => quota::limit_range(range, &root.field("spec"), &mut errors),
+        Object::StorageClass(class) => storage::class(class, &root, &mut errors),
+        Object::PersistentVolume(volume) => storage::volume(volume, &root.field("spec"), &mut errors),
+        Object::PersistentVolumeClaim(one) => claim::spec(&one.spec, &root.field("spec"), &mut errors),
+        Object::VolumeSnapshotClass(class) => storage::snapshot_class(class, &root, &mut errors),
+        Object::VolumeSnapshot(snapshot) => claim::snapshot(snapshot, &root.field("spec"), &mut errors),
         Object::Event(event) => event::check(event, &root, &mut errors),
         Object::AddressPool(pool) => address_pool::check(pool, &root.field("spec"), &mut errors),
         Object::IngressClass(class) => ingress::class(class, &root.field("spec"), &mut errors),

@@ -111,7 +111,10 @@ fn is_compute(name: &str) -> bool {
 }
 
 fn unknown(name: &str) -> Option<String> {
-    if default::is_absent(name) {
+    let of_claims = name
+        .split_once(".storageclass.storage.k8s.io/")
+        .map_or(name, |(_, name)| name);
+    if default::is_absent(name) || ["requests.storage", "persistentvolumeclaims"].contains(&of_claims) {
         return None;
     }
     if let Some(counted) = name.strip_prefix("count/") {

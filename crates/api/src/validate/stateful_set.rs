@@ -4,7 +4,7 @@ use crate::{
     StatefulSet, StatefulSetUpdateStrategy, StatefulSetUpdateStrategyType, errors::Errors, names, path::Path,
 };
 
-use super::{meta, workload};
+use super::{claim, meta, workload};
 
 /// The longest name: pods are called after it and their number, and their revision by it and a hash, both in labels and host
 /// names of at most 63 characters.
@@ -30,7 +30,14 @@ pub(super) fn check(set: &StatefulSet, root: &Path<'_>, errors: &mut Errors) {
         errors.about(&path.field("serviceName"), &spec.service_name, problem);
     }
     strategy(&spec.update_strategy, &path.field("updateStrategy"), errors);
-    workload::pods(&spec.selector, &spec.template, &path, errors);
+    claim::templates(
+        &spec.volume_claim_templates,
+        &path.field("volumeClaimTemplates"),
+        errors,
+    );
+    let mut template = spec.template.clone();
+    spec.add_claims("0", &mut template.spec);
+    workload::pods(&spec.selector, &template, &path, errors);
 }
 
 /// The name becomes part of host names, so it may have no dots.

@@ -6,7 +6,7 @@ use crate::{
     ConfigMap, FieldError, Node, Object, ObjectMeta, Pod, PodSpec, Secret, errors::Errors, path::Path,
 };
 
-use super::{job, service};
+use super::{claim, job, service, storage};
 
 /// Everything in `new` that may not replace what `old` says.
 pub fn update(old: &Object, new: &Object) -> Vec<FieldError> {
@@ -46,6 +46,12 @@ pub fn update(old: &Object, new: &Object) -> Vec<FieldError> {
                 &old.service_name,
                 &new.service_name,
                 &path.field("serviceName"),
+                &mut errors,
+            );
+            claim::update_templates(
+                &old.volume_claim_templates,
+                &new.volume_claim_templates,
+                &path.field("volumeClaimTemplates"),
                 &mut errors,
             );
         }
@@ -92,6 +98,15 @@ pub fn update(old: &Object, new: &Object) -> Vec<FieldError> {
                 &path.field("controller"),
                 &mut errors,
             );
+        }
+        (Object::PersistentVolume(old), Object::PersistentVolume(new)) => {
+            storage::update_volume(&old.spec, &new.spec, &root.field("spec"), &mut errors);
+        }
+        (Object::PersistentVolumeClaim(old), Object::PersistentVolumeClaim(new)) => {
+            claim::update(old, new, &root.field("spec"), &mut errors);
+        }
+        (Object::VolumeSnapshot(old), Object::VolumeSnapshot(new)) => {
+            same(&old.spec, &new.spec, &root.field("spec"), &mut errors);
         }
         (Object::ConfigMap(old), Object::ConfigMap(new)) => config_map(old, new, &root, &mut errors),
         (Object::Secret(old), Object::Secret(new)) => secret(old, new, &root, &mut errors),

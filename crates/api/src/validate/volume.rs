@@ -3,13 +3,15 @@
 use std::collections::BTreeSet;
 
 use crate::{
-    DownwardApiVolumeFile, HostPathVolumeSource, KeyToPath, PodSpec, ProjectedVolumeSource, Volume,
-    errors::Errors, names, path::Path,
+    DownwardApiVolumeFile, KeyToPath, PodSpec, ProjectedVolumeSource, Volume, errors::Errors, names,
+    path::Path,
 };
 
 use super::{
+    claim,
     container::exactly_one,
     env::{self, Use},
+    storage,
 };
 
 pub(super) fn all(spec: &PodSpec, path: &Path<'_>, errors: &mut Errors) {
@@ -31,9 +33,13 @@ pub(super) fn all(spec: &PodSpec, path: &Path<'_>, errors: &mut Errors) {
             ("hostPath", volume.host_path.is_some()),
             ("projected", volume.projected.is_some()),
             ("downwardAPI", volume.downward_api.is_some()),
+            ("persistentVolumeClaim", volume.persistent_volume_claim.is_some()),
+            ("ephemeral", volume.ephemeral.is_some()),
+            ("nfs", volume.nfs.is_some()),
         ];
         exactly_one(&set, &path, errors);
         source(volume, spec, &path, errors);
+        persistent(volume, &path, errors);
     }
 }
 
@@ -59,7 +65,7 @@ fn source(volume: &Volume, spec: &PodSpec, path: &Path<'_>, errors: &mut Errors)
         );
     }
     if let Some(source) = &volume.host_path {
-        host_path(source, &path.field("hostPath"), errors);
+        absolute_path(&source.path, &path.field("hostPath").field("path"), errors);
     }
     if let Some(source) = &volume.projected {
         projected(source, spec, &path.field("projected"), errors);
@@ -122,15 +128,31 @@ fn file(text: &str, mode: Option<i32>, path: &Path<'_>, errors: &mut Errors) {
     }
 }
 
-fn host_path(source: &HostPathVolumeSource, path: &Path<'_>, errors: &mut Errors) {
-    let path = path.field("path");
-    if source.path.is_empty() {
-        errors.required(&path, "is missing");
-    } else if !source.path.starts_with('/') || source.path.split('/').any(|part| part == "..") {
-        errors.invalid(
-            &path,
-            format!("`{}` must be absolute and without `..`", source.path),
+pub(super) fn absolute_path(text: &str, path: &Path<'_>, errors: &mut Errors) {
+    if text.is_empty() {
+        errors.required(path, "is missing");
+    } else if !text.starts_with('/') || text.split('/').any(|part| part == "..") {
+        errors.invalid(path, format!("`{text}` must be absolute and without `..`"));
+    }
+}
+
+fn persistent(volume: &Volume, path: &Path<'_>, errors: &mut Errors) {
+    if let Some(source) = &volume.persistent_volume_claim {
+        env::object_name(
+            &source.claim_name,
+            &path.field("persistentVolumeClaim").field("claimName"),
+            errors,
         );
+    }
+    if let Some(source) = &volume.ephemeral {
+        claim::template(
+            &source.volume_claim_template,
+            &path.field("ephemeral").field("volumeClaimTemplate"),
+            errors,
+        );
+    }
+    if let Some(source) = &volume.nfs {
+        storage::nfs(source, &path.field("nfs"), errors);
     }
 }
 

@@ -1,8 +1,8 @@
 //! Limit ranges: default requests and limits of containers, and checks of containers and pods.
 
 use skep_api::{
-    Container, FieldError, LimitRange, LimitRangeItem, LimitType, Pod, Quantity, Reason, ResourceList,
-    ResourceRequirements,
+    Container, FieldError, LimitRange, LimitRangeItem, LimitType, PersistentVolumeClaim, Pod, Quantity,
+    Reason, ResourceList, ResourceRequirements,
 };
 use skep_state::State;
 
@@ -187,4 +187,17 @@ fn ratios<'a>(
         let allowed = most.ratio(&Quantity::from_units(1));
         (ratio > allowed + 1e-9).then(|| (name.as_str(), *most, format!("{ratio:.2}")))
     })
+}
+
+/// Checks the size of a claim, which is found at `path`.
+pub(super) fn check_claim(state: &State, claim: &PersistentVolumeClaim, path: &str) -> Vec<FieldError> {
+    let size = &claim.spec.resources.requests;
+    let resources = ResourceRequirements {
+        requests: size.clone(),
+        limits: size.clone(),
+    };
+    let items = named_items(state, &claim.metadata.namespace, LimitType::PersistentVolumeClaim);
+    items
+        .flat_map(|(range, item)| beyond(range, item, &resources, path))
+        .collect()
 }

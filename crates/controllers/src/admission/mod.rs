@@ -3,6 +3,7 @@
 //! Every pod passes [`pod`], whether it is created by a user, a replica set or the simulator. Stated fields win over
 //! defaults. Idempotent.
 
+mod claim;
 mod limits;
 mod outlook;
 mod pod_security;
@@ -56,7 +57,7 @@ pub fn pod(state: &State, pod: &mut Pod) -> Result<Vec<String>, Vec<FieldError>>
     }
 }
 
-/// As [`pod`], for a new object of any kind; only pods are changed.
+/// As [`pod`], for a new object of any kind; only pods and claims are changed.
 ///
 /// # Errors
 /// As [`pod`], and if the tier of a template is unknown.
@@ -76,6 +77,10 @@ pub fn object(state: &State, object: &mut Object) -> Result<Vec<String>, Vec<Fie
                 .collect();
             told.extend(outlook(state, object)?);
             Ok(told)
+        }
+        Object::PersistentVolumeClaim(new) => {
+            claim::default_class(state, new);
+            outlook(state, object)
         }
         other => Ok([outlook(state, other)?, selector::overlaps(state, other)].concat()),
     }

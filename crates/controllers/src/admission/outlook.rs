@@ -8,7 +8,7 @@ use skep_api::{
 };
 use skep_state::State;
 
-use super::{limits, pod, pod_security, priority, tier, unheard};
+use super::{claim, limits, pod, pod_security, priority, tier, unheard};
 
 /// Describes what the workload's pods get from their tier, and what would prevent them from running; empty for other kinds.
 ///
@@ -45,6 +45,7 @@ fn of_kind(state: &State, object: &Object) -> Result<Vec<String>, Vec<FieldError
         Object::Namespace(namespace) => {
             return Ok(pod_security::outgrown(state, namespace).into_iter().collect());
         }
+        Object::PersistentVolumeClaim(one) => return claim::check(state, one).map(|()| Vec::new()),
         Object::WorkloadTier(tier) => return Ok(of_tier(state, tier)),
         Object::PriorityClass(class) => return Ok(second_default(state, class).into_iter().collect()),
         workload => match workload.pod_template() {

@@ -198,6 +198,14 @@ fn baseline(spec: &PodSpec, problems: &mut Vec<String>) {
 }
 
 fn restricted(spec: &PodSpec, problems: &mut Vec<String>) {
+    let exports = spec.volumes.iter().filter(|volume| volume.nfs.is_some());
+    let exports: Vec<&str> = exports.map(|volume| volume.name.as_str()).collect();
+    if !exports.is_empty() {
+        problems.push(format!(
+            "restricted volume types (volume {} must be a claim, not nfs)",
+            quoted(&exports)
+        ));
+    }
     containers(
         spec,
         problems,

@@ -1,13 +1,13 @@
 //! The queue of pending pods, and the scheduler that places them.
 
-use std::time::Duration;
+use std::{collections::BTreeSet, time::Duration};
 
 use skep_api::{Condition, ConditionStatus, Kind, Node, NodeCondition, Object, ObjectKey, Pod, Time};
 use skep_scheduler::{Decision, Explanation, Outcome, Scheduler, Scoring, Victim};
 use skep_state::{Change, DeleteOptions, Precondition, State, StateEvent, Verb};
 
 use super::{policies::Policies, told, waiting::Waiting};
-use crate::{EventNote, pods::disrupted};
+use crate::{EventNote, pods::disrupted, storage::Restriction};
 
 /// The scheduler's name in pods and events.
 pub(super) const COMPONENT: &str = "default-scheduler";
@@ -91,6 +91,7 @@ impl Placing {
         let helps = match event.kind {
             Kind::Node => self.follow_node(event),
             Kind::Pod => self.follow_pod(event),
+            Kind::PersistentVolumeClaim | Kind::PersistentVolume | Kind::StorageClass => true,
             _ => {
                 self.policies.follow(event, &mut self.scheduler);
                 false
@@ -178,7 +179,8 @@ impl Placing {
             .take(BATCH_MAX)
             .collect();
         let pods = keys.iter().filter_map(|key| state.get::<Pod>(key));
-        let pods: Vec<&Pod> = pods.filter(|pod| wants_node(pod)).collect();
+        let (batch, mut placements) = self.restrict(state, pods.filter(|pod| wants_node(pod)), wall);
+        let pods: Vec<&Pod> = batch.iter().map(|restricted| &*restricted.pod).collect();
         let decisions = self.scheduler.schedule(&pods);
         let bound = pods
             .iter()
@@ -188,23 +190,64 @@ impl Placing {
                 _ => None,
             });
         let notes = told::bindings(&bound.collect::<Vec<_>>());
-        let placements = pods.into_iter().zip(decisions);
-        let placements = placements.map(|(pod, decision)| self.carry_out(state, pod, decision, wall));
-        Placed {
-            placements: placements.collect(),
-            notes,
-        }
+        let decided = batch.iter().zip(decisions);
+        placements.extend(decided.map(|(pod, decision)| self.carry_out(state, pod, decision, wall)));
+        Placed { placements, notes }
     }
 
-    fn carry_out(&mut self, state: &State, pod: &Pod, decision: Decision, wall: Time) -> Placement {
+    /// The pods that their volumes allow to be scheduled together, and the explanations of those that they hold back. Of pods that
+    /// contend for a volume, all but the first wait for the next pass.
+    fn restrict<'a>(
+        &mut self,
+        state: &'a State,
+        pods: impl Iterator<Item = &'a Pod>,
+        wall: Time,
+    ) -> (Vec<Restriction<'a>>, Vec<Placement>) {
+        let (mut batch, mut held, mut contended) = (Vec::new(), Vec::new(), BTreeSet::new());
+        for pod in pods {
+            let priority = pod.spec.effective_priority();
+            match Restriction::of(state, pod) {
+                Ok(restricted) if restricted.contended.is_disjoint(&contended) => {
+                    contended.extend(restricted.contended.iter().cloned());
+                    batch.push(restricted);
+                }
+                Ok(_) => self.waiting.insert(pod.metadata.key(), priority),
+                Err(why) => {
+                    self.scheduler.remove_pod(&pod.metadata.uid);
+                    self.unschedulable.insert(pod.metadata.key(), priority);
+                    let (changes, notes) = unscheduled(pod, "Unschedulable", why, "", wall);
+                    held.push(Placement {
+                        pod: pod.metadata.key(),
+                        uid: pod.metadata.uid.clone(),
+                        marks: Vec::new(),
+                        changes,
+                        notes,
+                    });
+                }
+            }
+        }
+        (batch, held)
+    }
+
+    fn carry_out(
+        &mut self,
+        state: &State,
+        restricted: &Restriction<'_>,
+        decision: Decision,
+        wall: Time,
+    ) -> Placement {
+        let pod = &*restricted.pod;
         let mut marks = Vec::new();
         let (changes, notes) = match decision.outcome {
             // Bindings are reported together, see `told`.
-            Outcome::Bind { node } => (vec![bind(pod, node)], Vec::new()),
+            Outcome::Bind { node } => (
+                vec![restricted.with_claims(&node, bind(pod, node.clone()))],
+                Vec::new(),
+            ),
             Outcome::Preempt { node, victims, why } => {
                 let priority = pod.spec.effective_priority();
                 self.unschedulable.insert(decision.key.clone(), priority);
-                let (mut changes, mut notes) = explain(pod, &why, &node, wall);
+                let (mut changes, mut notes) = explain(restricted, &why, &node, wall);
                 for victim in &victims {
                     let Some((mark, eviction, note)) = evict(state, pod, victim, wall) else {
                         continue;
@@ -218,7 +261,7 @@ impl Placing {
             Outcome::Wait(why) => {
                 let priority = pod.spec.effective_priority();
                 self.unschedulable.insert(decision.key.clone(), priority);
-                explain(pod, &why, "", wall)
+                explain(restricted, &why, "", wall)
             }
         };
         Placement {
@@ -264,6 +307,7 @@ fn differs_for_placing(before: &Node, after: &Node) -> bool {
     };
     before.metadata.labels != after.metadata.labels
         || before.spec != after.spec
+        || before.status.storage_drivers != after.status.storage_drivers
         || before.status.allocatable != after.status.allocatable
         || statuses(before) != statuses(after)
 }
@@ -310,8 +354,16 @@ fn evict(state: &State, pod: &Pod, victim: &Victim, wall: Time) -> Option<(Chang
 }
 
 /// Writes why a pod is unschedulable, and its nominated node; nothing if the status says so already.
-fn explain(pod: &Pod, why: &Explanation, nominated: &str, wall: Time) -> (Vec<Change>, Vec<EventNote>) {
+fn explain(
+    restricted: &Restriction<'_>,
+    why: &Explanation,
+    nominated: &str,
+    wall: Time,
+) -> (Vec<Change>, Vec<EventNote>) {
     let mut message = why.to_string();
+    for reason in restricted.reasons.iter().filter(|_| !why.is_gated()) {
+        message += &format!("; {reason}");
+    }
     if !nominated.is_empty() {
         message += &format!("; room is being made for it on {nominated}");
     }
@@ -320,6 +372,16 @@ fn explain(pod: &Pod, why: &Explanation, nominated: &str, wall: Time) -> (Vec<Ch
     } else {
         "Unschedulable"
     };
+    unscheduled(&restricted.pod, reason, message, nominated, wall)
+}
+
+fn unscheduled(
+    pod: &Pod,
+    reason: &str,
+    message: String,
+    nominated: &str,
+    wall: Time,
+) -> (Vec<Change>, Vec<EventNote>) {
     let condition = Condition {
         last_transition_time: Some(wall.whole_secs()),
         ..Condition::new("PodScheduled", ConditionStatus::False, reason, &message)

@@ -7,7 +7,10 @@ use skep_scheduler::{Outcome, Scheduler};
 use skep_state::State;
 
 use super::Outages;
-use crate::pods::{dependents, is_active};
+use crate::{
+    pods::{dependents, is_active},
+    storage::Restriction,
+};
 
 /// Pending pods take precedence; this many of them are considered.
 const WAITING_MAX: usize = 1024;
@@ -26,7 +29,7 @@ impl Elsewhere {
             .collect();
         copy.0.schedule(&waiting);
         for pod in awaited(state, outages) {
-            copy.take(pod).ok();
+            copy.take(state, pod).ok();
         }
         copy
     }
@@ -35,8 +38,14 @@ impl Elsewhere {
     ///
     /// # Errors
     /// Why it does not fit, for people.
-    pub(crate) fn take(&mut self, pod: &Pod) -> Result<(), String> {
-        let mut probe = pod.clone();
+    pub(crate) fn take(&mut self, state: &State, pod: &Pod) -> Result<(), String> {
+        let mut replacement = pod.clone();
+        // The replacement gets ephemeral volumes of its own.
+        replacement
+            .spec
+            .volumes
+            .retain(|volume| volume.ephemeral.is_none());
+        let mut probe = Restriction::of(state, &replacement)?.pod.into_owned();
         probe.metadata.uid = format!("{}/elsewhere", pod.metadata.uid);
         probe.spec.node_name.clear();
         probe.status = Default::default();

@@ -72,7 +72,7 @@ impl<'a> Evictions<'a> {
                 outages,
             ))
         });
-        Some(match elsewhere.borrow_mut().take(pod) {
+        Some(match elsewhere.borrow_mut().take(self.state, pod) {
             Ok(()) => format!(
                 "leaves node {name} {} unless that is ready again: another node can take it",
                 self.when(at)

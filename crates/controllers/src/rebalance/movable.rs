@@ -78,7 +78,15 @@ fn stays(pod: &Pod, volume: &Volume) -> Result<(), String> {
         host_path: _,
         projected,
         downward_api,
+        persistent_volume_claim,
+        ephemeral,
+        nfs,
     } = volume;
+    if persistent_volume_claim.is_some() || ephemeral.is_some() || nfs.is_some() {
+        return Err(format!(
+            "its replacement would use its persistent volume {name} at the same time"
+        ));
+    }
     if config_map.is_some() || secret.is_some() || projected.is_some() || downward_api.is_some() {
         return Ok(());
     }

@@ -21,6 +21,7 @@ pub(super) fn pod(set: &StatefulSet, revision: &ControllerRevision, ordinal: i32
         (REVISION_HASH.to_owned(), revision.metadata.name.clone()),
     ]);
     let mut spec = template.spec.clone();
+    set.spec.add_claims(&name, &mut spec);
     spec.hostname.clone_from(&name);
     spec.subdomain.clone_from(&set.spec.service_name);
     let metadata = ObjectMeta {

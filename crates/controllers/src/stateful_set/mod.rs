@@ -3,6 +3,7 @@
 //! A name is never given twice: pods are named after their number, and a pod of the same name can only be created once the
 //! old one is gone, which its node's agent reports. What happens on a lost node is up to people.
 
+mod claims;
 mod identity;
 mod members;
 mod status;
@@ -61,9 +62,10 @@ impl Controller for StatefulSetController {
         }
         match (event.kind, &event.after) {
             (Kind::StatefulSet, Some(_)) => vec![(*event.key).clone()],
+            (Kind::PersistentVolumeClaim, _) => claims::sets_of(state, &event.key),
             // The obstacle may be gone.
             (Kind::ResourceQuota | Kind::LimitRange, _) => failed(state, Some(&event.key.namespace)),
-            (Kind::WorkloadTier | Kind::PriorityClass, Some(_)) => failed(state, None),
+            (Kind::StorageClass | Kind::WorkloadTier | Kind::PriorityClass, Some(_)) => failed(state, None),
             _ => rollout::owners_of_job(Kind::StatefulSet, event),
         }
     }
@@ -90,8 +92,11 @@ impl Controller for StatefulSetController {
         };
         let target = Target::of(set, &revisions, &rollout);
         let steps = steps::next(ctx, set, &members, &target, &mut result);
+        let refused = claims::update(ctx.state, set, &members, &mut result);
+        let pods = members.wanted.iter().filter_map(|(_, pod)| *pod);
+        let refused = claims::create(ctx.state, set, pods, &mut result).or(refused);
         creation::delete(ctx, set, NAME, &steps.delete, &mut result);
-        let failure = create(ctx, set, &target, &steps.create, &mut result);
+        let failure = create(ctx, set, &target, &steps.create, &mut result).or(refused);
         let mut status = status::of(ctx, set, &members, &revisions, failure, &mut result);
         status.rollout.clone_from(&rollout.status);
         let is_used = |revision: &ControllerRevision| {
@@ -154,7 +159,9 @@ fn create(
         }
     }
     let (pods, beyond) = within_quota(ctx, wanted);
-    let failure = beyond.or(failure);
+    let failure = claims::create(ctx.state, set, pods.iter(), result)
+        .or(beyond)
+        .or(failure);
     let created = (pods, failure.as_deref());
     creation::create(ctx, set, NAME, &set.status.conditions, created, result);
     failure

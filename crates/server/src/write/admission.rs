@@ -68,7 +68,11 @@ pub(super) fn stands_alone(object: &Object) -> bool {
     object.pod_template().is_none()
         && !matches!(
             object,
-            Object::Pod(_) | Object::Service(_) | Object::WorkloadTier(_) | Object::PriorityClass(_)
+            Object::Pod(_)
+                | Object::PersistentVolumeClaim(_)
+                | Object::Service(_)
+                | Object::WorkloadTier(_)
+                | Object::PriorityClass(_)
         )
 }
 

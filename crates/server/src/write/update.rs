@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use skep_api::{
-    Object,
+    Object, VolumePhase,
     proto::{UpdateRequest, WriteResponse},
 };
 use skep_state::{Applied, Change, Precondition, State, Verb};
@@ -94,6 +94,13 @@ pub(super) fn carried_over(live: &Object, mut new: Object) -> Object {
             new.spec.pod_cidrs.clone_from(&live.spec.pod_cidrs);
         }
         (Object::Service(live), Object::Service(new)) => new.keep_allocated(live),
+        (Object::PersistentVolumeClaim(live), Object::PersistentVolumeClaim(new)) => new.keep_binding(live),
+        // Otherwise another claim could bind the volume while pods use it.
+        (Object::PersistentVolume(live), Object::PersistentVolume(new))
+            if live.status.phase == VolumePhase::Bound =>
+        {
+            new.spec.claim_ref.clone_from(&live.spec.claim_ref);
+        }
         (Object::Pod(live), Object::Pod(new)) => {
             if new.spec.node_name.is_empty() {
                 new.spec.node_name.clone_from(&live.spec.node_name);

@@ -170,6 +170,8 @@ async fn every_kind_is_listed() {
             "limitranges",
             "namespaces",
             "nodes",
+            "persistentvolumeclaims",
+            "persistentvolumes",
             "pods",
             "resourcequotas",
             "secrets",
@@ -193,6 +195,9 @@ async fn every_kind_is_listed() {
             "priorityclasses",
             "replicasets",
             "statefulsets",
+            "storageclasses",
+            "volumesnapshotclasses",
+            "volumesnapshots",
             "workloadtiers",
         ]
     );

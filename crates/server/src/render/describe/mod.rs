@@ -16,6 +16,7 @@ mod pod;
 mod policy;
 mod service;
 mod sets;
+mod storage;
 mod volume;
 mod waiting;
 mod workload;
@@ -61,6 +62,11 @@ pub(crate) fn describe(
         Object::LimitRange(range) => policy::limit_range(&mut page, range),
         Object::WorkloadTier(tier) => policy::tier(&mut page, state, tier),
         Object::NodePool(pool) => policy::pool(&mut page, state, pool),
+        Object::StorageClass(class) => storage::class(&mut page, class),
+        Object::PersistentVolume(volume) => storage::volume(&mut page, volume),
+        Object::PersistentVolumeClaim(claim) => storage::claim(&mut page, state, claim),
+        Object::VolumeSnapshotClass(class) => storage::snapshot_class(&mut page, class),
+        Object::VolumeSnapshot(snapshot) => storage::snapshot(&mut page, snapshot),
         Object::Event(event) => plain::event(&mut page, event),
         Object::Service(service) => service::service(&mut page, state, service, now),
         Object::Endpoints(endpoints) => endpoints::endpoints(&mut page, endpoints),

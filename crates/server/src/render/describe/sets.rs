@@ -32,6 +32,7 @@ pub(super) fn stateful_set(page: &mut Page, state: &State, set: &StatefulSet, no
     rollout(page, set);
     waits(page, waiting::stateful_set(state, set, now));
     template(page, &spec.template);
+    super::storage::claim_templates(page, spec);
     conditions(page, &status.conditions);
 }
 

@@ -1,8 +1,8 @@
 //! Volumes of a pod or template.
 
-use skep_api::{HostPathType, StorageMedium, Volume, VolumeProjection};
+use skep_api::{HostPathType, NfsVolumeSource, StorageMedium, Volume, VolumeProjection};
 
-use super::page::Page;
+use super::{page::Page, storage};
 use crate::render::cells::or_none;
 
 pub(super) fn volumes(page: &mut Page, level: usize, volumes: &[Volume]) {
@@ -58,6 +58,19 @@ fn source(page: &mut Page, level: usize, volume: &Volume) {
                 &kind
             },
         );
+    } else if let Some(claim) = &volume.persistent_volume_claim {
+        page.field(level, "Type", "PersistentVolumeClaim");
+        page.field(level, "ClaimName", &claim.claim_name);
+        page.field(level, "ReadOnly", claim.read_only.to_string());
+    } else if let Some(ephemeral) = &volume.ephemeral {
+        page.field(
+            level,
+            "Type",
+            "EphemeralVolume (a claim that is deleted with the pod)",
+        );
+        storage::request(page, level, &ephemeral.volume_claim_template.spec);
+    } else if let Some(export) = &volume.nfs {
+        nfs(page, level, export);
     } else if volume.downward_api.is_some() {
         page.field(
             level,
@@ -87,4 +100,11 @@ fn projection(page: &mut Page, level: usize, source: &VolumeProjection) {
     } else {
         page.field(level, "DownwardAPI", "true");
     }
+}
+
+pub(super) fn nfs(page: &mut Page, level: usize, export: &NfsVolumeSource) {
+    page.field(level, "Type", "NFS");
+    page.field(level, "Server", &export.server);
+    page.field(level, "Path", &export.path);
+    page.field(level, "ReadOnly", export.read_only.to_string());
 }

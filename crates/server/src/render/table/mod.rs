@@ -8,6 +8,7 @@ mod node;
 mod pod;
 mod policy;
 mod sets;
+mod storage;
 mod workload;
 
 pub(crate) use ingress::until;
@@ -16,6 +17,7 @@ pub(crate) use network::outside_addresses;
 pub(crate) use node::roles;
 pub(crate) use pod::status as pod_status;
 pub(crate) use policy::{tier_budget, tier_spread};
+pub(crate) use storage::storage_phase;
 
 use skep_api::{ConfigMap, Kind, Namespace, NamespacePhase, Object, Secret, Time, proto::TableColumn};
 
@@ -51,6 +53,11 @@ pub(crate) fn columns(kind: Kind) -> Vec<TableColumn> {
         Kind::LimitRange => policy::LIMIT_RANGE_COLUMNS,
         Kind::WorkloadTier => policy::TIER_COLUMNS,
         Kind::NodePool => policy::POOL_COLUMNS,
+        Kind::StorageClass => storage::CLASS_COLUMNS,
+        Kind::PersistentVolume => storage::VOLUME_COLUMNS,
+        Kind::PersistentVolumeClaim => storage::CLAIM_COLUMNS,
+        Kind::VolumeSnapshotClass => storage::SNAPSHOT_CLASS_COLUMNS,
+        Kind::VolumeSnapshot => storage::SNAPSHOT_COLUMNS,
         Kind::Event => event::COLUMNS,
         Kind::Service => network::SERVICE_COLUMNS,
         Kind::Endpoints => network::ENDPOINTS_COLUMNS,
@@ -87,6 +94,11 @@ pub(crate) fn row(object: &Object, now: Time) -> Vec<String> {
         Object::LimitRange(range) => policy::limit_range_row(range),
         Object::WorkloadTier(tier) => policy::tier_row(tier, now),
         Object::NodePool(pool) => policy::pool_row(pool, now),
+        Object::StorageClass(class) => storage::class_row(class, now),
+        Object::PersistentVolume(volume) => storage::volume_row(volume, now),
+        Object::PersistentVolumeClaim(claim) => storage::claim_row(claim, now),
+        Object::VolumeSnapshotClass(class) => storage::snapshot_class_row(class, now),
+        Object::VolumeSnapshot(snapshot) => storage::snapshot_row(snapshot, now),
         Object::Event(event) => event::row(event, now),
         Object::Service(service) => network::service_row(service, now),
         Object::Endpoints(endpoints) => network::endpoints_row(endpoints, now),

@@ -1,0 +1,295 @@
+//! Persistent volumes and their sources.
+
+use std::collections::BTreeMap;
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+use crate::{
+    HostPathVolumeSource, Kind, NodeSelector, ObjectKey, ObjectMeta, ObjectReference, Quantity, ResourceList,
+    StorageDriver, is_default, well_known,
+};
+
+/// The name of the resource that volumes have and claims request.
+pub const STORAGE: &str = "storage";
+
+/// Storage that outlives pods; a claim binds it.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(default, rename_all = "camelCase")]
+pub struct PersistentVolume {
+    /// Name, labels and the like.
+    pub metadata: ObjectMeta,
+    /// Desired state.
+    pub spec: PersistentVolumeSpec,
+    /// Observed state.
+    pub status: PersistentVolumeStatus,
+}
+
+/// Desired state of a persistent volume. Exactly one source is set.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(default, rename_all = "camelCase")]
+pub struct PersistentVolumeSpec {
+    /// The size, as `storage`.
+    pub capacity: ResourceList,
+    /// The access modes that claims may request.
+    pub access_modes: Vec<AccessMode>,
+    /// The claim or snapshot that has the volume. Without a uid, it reserves the volume for a claim of that name.
+    #[serde(skip_serializing_if = "is_default")]
+    pub claim_ref: Option<ObjectReference>,
+    /// Whether the data is erased with the claim; Retain where not stated.
+    pub persistent_volume_reclaim_policy: ReclaimPolicy,
+    /// Only claims of this class bind the volume.
+    #[serde(skip_serializing_if = "is_default")]
+    pub storage_class_name: String,
+    /// Mount options; for NFS and loop files.
+    #[serde(skip_serializing_if = "is_default")]
+    pub mount_options: Vec<String>,
+    /// Filesystem.
+    pub volume_mode: VolumeMode,
+    /// The nodes that reach the volume; all where left out.
+    #[serde(skip_serializing_if = "is_default")]
+    pub node_affinity: Option<VolumeNodeAffinity>,
+    /// A folder of whichever node the pod runs on.
+    #[serde(skip_serializing_if = "is_default")]
+    pub host_path: Option<HostPathVolumeSource>,
+    /// An existing folder of the node that `nodeAffinity` selects.
+    #[serde(skip_serializing_if = "is_default")]
+    pub local: Option<LocalVolumeSource>,
+    /// An NFS export.
+    #[serde(skip_serializing_if = "is_default")]
+    pub nfs: Option<NfsVolumeSource>,
+    /// A volume of one of skep's storage drivers.
+    #[serde(skip_serializing_if = "is_default")]
+    pub csi: Option<CsiVolumeSource>,
+}
+
+/// Who may use a volume at the same time.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub enum AccessMode {
+    /// The pods of one node.
+    #[default]
+    ReadWriteOnce,
+    /// The pods of many nodes, which mean to read; the mount's `readOnly` enforces that.
+    ReadOnlyMany,
+    /// The pods of many nodes.
+    ReadWriteMany,
+    /// One pod.
+    ReadWriteOncePod,
+}
+
+/// Whether data outlives the object that uses it.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub enum ReclaimPolicy {
+    /// It is kept.
+    #[default]
+    Retain,
+    /// It is deleted.
+    Delete,
+}
+
+/// How containers see a volume. Block devices are not implemented.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub enum VolumeMode {
+    /// As a folder.
+    #[default]
+    Filesystem,
+}
+
+/// The nodes that reach a volume.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(default, rename_all = "camelCase")]
+pub struct VolumeNodeAffinity {
+    /// Selects the nodes.
+    pub required: NodeSelector,
+}
+
+/// An existing folder of a node.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(default, rename_all = "camelCase")]
+pub struct LocalVolumeSource {
+    /// The absolute path.
+    pub path: String,
+}
+
+/// An NFS export.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(default, rename_all = "camelCase")]
+pub struct NfsVolumeSource {
+    /// Address of the server, or a name that the nodes can resolve.
+    pub server: String,
+    /// The exported path.
+    pub path: String,
+    /// True mounts it read-only.
+    #[serde(skip_serializing_if = "is_default")]
+    pub read_only: bool,
+}
+
+/// A volume of one of skep's storage drivers.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(default, rename_all = "camelCase")]
+pub struct CsiVolumeSource {
+    /// `skep.io/local`, `skep.io/nfs` or `skep.io/docker`.
+    pub driver: String,
+    /// Name of the volume's folder, or of the Docker volume.
+    pub volume_handle: String,
+    /// True mounts it read-only.
+    #[serde(skip_serializing_if = "is_default")]
+    pub read_only: bool,
+    /// The driver's parameters, as in a storage class.
+    #[serde(skip_serializing_if = "is_default")]
+    pub volume_attributes: BTreeMap<String, String>,
+}
+
+/// Observed state of a persistent volume.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(default, rename_all = "camelCase")]
+pub struct PersistentVolumeStatus {
+    /// Whether a claim has the volume.
+    pub phase: VolumePhase,
+    /// Why it is in this phase.
+    #[serde(skip_serializing_if = "is_default")]
+    pub message: String,
+    /// The life cycle of the data, for volumes that a node manages.
+    #[serde(skip_serializing_if = "is_default")]
+    pub data: VolumeData,
+    /// The size that the node has provided.
+    #[serde(skip_serializing_if = "is_default")]
+    pub capacity: Option<Quantity>,
+    /// How the size is enforced.
+    #[serde(skip_serializing_if = "is_default")]
+    pub limit: VolumeLimit,
+    /// Why the node cannot provide, expand or erase the volume.
+    #[serde(skip_serializing_if = "is_default")]
+    pub error: String,
+}
+
+/// Whether a claim has a volume.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub enum VolumePhase {
+    /// A claim may bind it.
+    #[default]
+    Available,
+    /// A claim or a snapshot has it.
+    Bound,
+    /// Its claim is gone. No other one binds it until `claimRef` is removed.
+    Released,
+}
+
+/// The life cycle of a volume's data.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub enum VolumeData {
+    /// The node has not reported the volume yet.
+    #[default]
+    Pending,
+    /// The volume exists, and is never created again.
+    Provisioned,
+    /// Its claim was deleted properly under the policy Delete: the node is to erase it.
+    Erasing,
+    /// The node has erased it.
+    Erased,
+}
+
+/// How the size of a volume is enforced.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub enum VolumeLimit {
+    /// It is not.
+    #[default]
+    None,
+    /// By a project quota of the node's file system.
+    Quota,
+    /// By a file system of its own in a file.
+    Loop,
+}
+
+impl AccessMode {
+    /// Abbreviations as tables show them: `RWO,RWX`.
+    pub fn abbreviate(modes: &[Self]) -> String {
+        let short = modes.iter().map(|mode| match mode {
+            Self::ReadWriteOnce => "RWO",
+            Self::ReadOnlyMany => "ROX",
+            Self::ReadWriteMany => "RWX",
+            Self::ReadWriteOncePod => "RWOP",
+        });
+        short.collect::<Vec<_>>().join(",")
+    }
+}
+
+impl VolumeLimit {
+    /// The enforcement, for people.
+    pub const fn describe(self) -> &'static str {
+        match self {
+            Self::None => "not enforced",
+            Self::Quota => "project quota",
+            Self::Loop => "loop file",
+        }
+    }
+}
+
+impl CsiVolumeSource {
+    /// The value of a parameter; empty if it is not set.
+    pub fn attribute(&self, name: &str) -> &str {
+        self.volume_attributes.get(name).map_or("", String::as_str)
+    }
+}
+
+impl PersistentVolume {
+    /// The desired size.
+    pub fn size(&self) -> Quantity {
+        self.spec.capacity.get(STORAGE).copied().unwrap_or_default()
+    }
+
+    /// The size that pods have now: an expansion counts once the node has carried it out.
+    pub fn provided_size(&self) -> Quantity {
+        self.status.capacity.unwrap_or_else(|| self.size())
+    }
+
+    /// Its driver and that driver's settings; `None` for other sources.
+    pub fn driver(&self) -> Option<(StorageDriver, &CsiVolumeSource)> {
+        let source = self.spec.csi.as_ref()?;
+        Some((StorageDriver::named(&source.driver)?, source))
+    }
+
+    /// The node that provisions, expands and erases the volume; `None` for a volume that people manage.
+    pub fn manager(&self) -> Option<&str> {
+        self.driver()?;
+        self.metadata
+            .annotations
+            .get(well_known::VOLUME_NODE)
+            .map(String::as_str)
+    }
+
+    /// The managing node, if the data is on that node alone.
+    pub fn home(&self) -> Option<&str> {
+        let (driver, source) = self.driver()?;
+        self.manager()
+            .filter(|_| driver.is_node_local(&source.volume_attributes))
+    }
+
+    /// True if pods can mount it.
+    pub fn is_usable(&self) -> bool {
+        self.manager().is_none() || self.status.data == VolumeData::Provisioned
+    }
+
+    /// True if `claimRef` has the uid of this claim or snapshot.
+    pub fn belongs_to(&self, holder: &ObjectMeta) -> bool {
+        self.spec
+            .claim_ref
+            .as_ref()
+            .is_some_and(|reference| reference.uid == holder.uid)
+    }
+
+    /// True if no claim has it or has had it; it may be reserved for a name.
+    pub fn is_unclaimed(&self) -> bool {
+        self.spec
+            .claim_ref
+            .as_ref()
+            .is_none_or(|reference| reference.uid.is_empty())
+    }
+
+    /// The claim or snapshot that `claimRef` names.
+    pub fn holder(&self) -> Option<(Kind, ObjectKey)> {
+        let reference = self.spec.claim_ref.as_ref()?;
+        let kind = Kind::from_name(&reference.kind).unwrap_or(Kind::PersistentVolumeClaim);
+        Some((kind, ObjectKey::new(&reference.namespace, &reference.name)))
+    }
+}

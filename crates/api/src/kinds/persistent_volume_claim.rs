@@ -1,0 +1,224 @@
+//! Persistent volume claims, and how pods name them.
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+use crate::{
+    AccessMode, Condition, LabelSelector, ObjectKey, ObjectMeta, Pod, Quantity, ResourceList, STORAGE,
+    Volume, VolumeMode, is_default, well_known,
+};
+
+/// Requests a persistent volume for the pods of its namespace.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(default, rename_all = "camelCase")]
+pub struct PersistentVolumeClaim {
+    /// Name, labels and the like.
+    pub metadata: ObjectMeta,
+    /// Desired state.
+    pub spec: PersistentVolumeClaimSpec,
+    /// Observed state.
+    pub status: PersistentVolumeClaimStatus,
+}
+
+/// Desired state of a claim. Only the size may change.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(default, rename_all = "camelCase")]
+pub struct PersistentVolumeClaimSpec {
+    /// The access modes that the volume must have.
+    pub access_modes: Vec<AccessMode>,
+    /// The least size of the volume.
+    pub resources: VolumeResourceRequirements,
+    /// Labels that the volume must have; nothing is provisioned for a claim with a selector.
+    #[serde(skip_serializing_if = "is_default")]
+    pub selector: Option<LabelSelector>,
+    /// The volume: set by binding, or by hand to ask for a certain one.
+    #[serde(skip_serializing_if = "is_default")]
+    pub volume_name: String,
+    /// The storage class; the default class where left out, none where empty.
+    #[serde(skip_serializing_if = "is_default")]
+    pub storage_class_name: Option<String>,
+    /// Filesystem.
+    pub volume_mode: VolumeMode,
+    /// A claim or snapshot of the same namespace whose data the new volume starts with.
+    #[serde(skip_serializing_if = "is_default")]
+    pub data_source: Option<VolumeDataSource>,
+    /// The same as `dataSource`.
+    #[serde(skip_serializing_if = "is_default")]
+    pub data_source_ref: Option<VolumeDataSource>,
+}
+
+/// The size that a claim requests.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(default, rename_all = "camelCase")]
+pub struct VolumeResourceRequirements {
+    /// The least size, as `storage`.
+    pub requests: ResourceList,
+}
+
+/// A claim or snapshot to copy.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(default, rename_all = "camelCase")]
+pub struct VolumeDataSource {
+    /// `snapshot.storage.k8s.io` for a snapshot.
+    #[serde(skip_serializing_if = "is_default")]
+    pub api_group: String,
+    /// PersistentVolumeClaim or VolumeSnapshot.
+    pub kind: String,
+    /// Name of the claim or snapshot.
+    pub name: String,
+}
+
+/// Observed state of a claim.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(default, rename_all = "camelCase")]
+pub struct PersistentVolumeClaimStatus {
+    /// Whether the claim has a volume.
+    pub phase: ClaimPhase,
+    /// The access modes of the volume.
+    #[serde(skip_serializing_if = "is_default")]
+    pub access_modes: Vec<AccessMode>,
+    /// The size of the volume, as `storage`.
+    #[serde(skip_serializing_if = "is_default")]
+    pub capacity: ResourceList,
+    /// `Waiting` says why the claim is not bound, expanded or deleted yet.
+    #[serde(skip_serializing_if = "is_default")]
+    pub conditions: Vec<Condition>,
+}
+
+/// Whether a claim has a volume.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub enum ClaimPhase {
+    /// Not yet.
+    #[default]
+    Pending,
+    /// Pods can use it.
+    Bound,
+    /// Its volume has been removed.
+    Lost,
+}
+
+/// Template for claims.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(default, rename_all = "camelCase")]
+pub struct PersistentVolumeClaimTemplate {
+    /// Labels and annotations of the claims; in a stateful set also the name that volume mounts refer to.
+    #[serde(skip_serializing_if = "is_default")]
+    pub metadata: ObjectMeta,
+    /// Desired state of the claims.
+    pub spec: PersistentVolumeClaimSpec,
+}
+
+/// The volume of a claim.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(default, rename_all = "camelCase")]
+pub struct PersistentVolumeClaimVolumeSource {
+    /// Name of a claim in the pod's namespace.
+    pub claim_name: String,
+    /// True makes all mounts of the volume read-only.
+    #[serde(skip_serializing_if = "is_default")]
+    pub read_only: bool,
+}
+
+/// A claim named `POD-VOLUME` that is created and deleted with the pod.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(default, rename_all = "camelCase")]
+pub struct EphemeralVolumeSource {
+    /// Template for the claim.
+    pub volume_claim_template: PersistentVolumeClaimTemplate,
+}
+
+impl PersistentVolumeClaimSpec {
+    /// The requested size.
+    pub fn size(&self) -> Quantity {
+        self.resources.requests.get(STORAGE).copied().unwrap_or_default()
+    }
+
+    /// The name of the storage class; empty if there is none.
+    pub fn class(&self) -> &str {
+        self.storage_class_name.as_deref().unwrap_or_default()
+    }
+}
+
+impl PersistentVolumeClaim {
+    /// The condition that says why the claim is not bound, expanded or deleted yet.
+    pub const WAITING: &'static str = "Waiting";
+
+    /// The message of [`Self::WAITING`].
+    pub fn waits_for(&self) -> Option<&str> {
+        Condition::find(&self.status.conditions, Self::WAITING).map(|condition| condition.message.as_str())
+    }
+
+    /// The volume that the claim has given up last.
+    pub fn abandoned(&self) -> Option<&str> {
+        self.metadata
+            .annotations
+            .get(well_known::ABANDONED_VOLUME)
+            .map(String::as_str)
+    }
+
+    /// Keeps the class and the volume of the stored claim, where this new version leaves them out.
+    pub fn keep_binding(&mut self, live: &Self) {
+        if self.spec.storage_class_name.is_none() {
+            self.spec
+                .storage_class_name
+                .clone_from(&live.spec.storage_class_name);
+        }
+        if self.spec.volume_name.is_empty() && self.abandoned() != Some(&live.spec.volume_name) {
+            self.spec.volume_name.clone_from(&live.spec.volume_name);
+        }
+    }
+}
+
+impl PersistentVolumeClaimTemplate {
+    /// A new claim with this namespace and name.
+    pub fn claim(&self, key: ObjectKey) -> PersistentVolumeClaim {
+        PersistentVolumeClaim {
+            metadata: ObjectMeta {
+                namespace: key.namespace,
+                name: key.name,
+                labels: self.metadata.labels.clone(),
+                annotations: self.metadata.annotations.clone(),
+                ..ObjectMeta::default()
+            },
+            spec: self.spec.clone(),
+            ..PersistentVolumeClaim::default()
+        }
+    }
+}
+
+impl Volume {
+    /// True if a storage driver provides the volume: a claim, or an NFS export.
+    pub fn needs_driver(&self) -> bool {
+        self.persistent_volume_claim.is_some() || self.ephemeral.is_some() || self.nfs.is_some()
+    }
+}
+
+impl Pod {
+    /// The claim behind one of the pod's volumes.
+    pub fn claim_of(&self, volume: &Volume) -> Option<ObjectKey> {
+        let named = volume
+            .persistent_volume_claim
+            .as_ref()
+            .map(|source| source.claim_name.clone());
+        let own = || {
+            volume
+                .ephemeral
+                .as_ref()
+                .map(|_| format!("{}-{}", self.metadata.name, volume.name))
+        };
+        Some(ObjectKey::new(&self.metadata.namespace, named.or_else(own)?))
+    }
+
+    /// The claims behind the pod's volumes.
+    pub fn claims(&self) -> impl Iterator<Item = ObjectKey> {
+        self.spec
+            .volumes
+            .iter()
+            .filter_map(|volume| self.claim_of(volume))
+    }
+
+    /// True if the pod runs only on agents with storage drivers.
+    pub fn needs_storage_drivers(&self) -> bool {
+        self.spec.volumes.iter().any(Volume::needs_driver)
+    }
+}

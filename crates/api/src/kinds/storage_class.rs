@@ -1,0 +1,140 @@
+//! Storage classes, and the drivers that they name.
+
+use std::collections::BTreeMap;
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+use crate::{Node, ObjectMeta, ReclaimPolicy, is_default};
+
+/// Says how volumes are provisioned for the claims that name it.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(default, rename_all = "camelCase")]
+pub struct StorageClass {
+    /// Name, labels and the like.
+    pub metadata: ObjectMeta,
+    /// `skep.io/local`, `skep.io/nfs`, `skep.io/docker`, or `kubernetes.io/no-provisioner` for volumes that are created by hand.
+    pub provisioner: String,
+    /// Of skep.io/local: `limit` (auto, loop, none), `path`. Of skep.io/nfs: `server`, `share`. Of skep.io/docker: `driver`,
+    /// `scope` (node, cluster), `opt.NAME`.
+    #[serde(skip_serializing_if = "is_default")]
+    pub parameters: BTreeMap<String, String>,
+    /// Reclaim policy of provisioned volumes; Delete where not stated.
+    #[serde(skip_serializing_if = "is_default")]
+    pub reclaim_policy: Option<ReclaimPolicy>,
+    /// Mount options of provisioned volumes; for NFS and loop files.
+    #[serde(skip_serializing_if = "is_default")]
+    pub mount_options: Vec<String>,
+    /// True lets bound claims request more storage.
+    #[serde(skip_serializing_if = "is_default")]
+    pub allow_volume_expansion: bool,
+    /// When claims are bound; where not stated, WaitForFirstConsumer for volumes that skep provisions on one node, else Immediate.
+    #[serde(skip_serializing_if = "is_default")]
+    pub volume_binding_mode: Option<VolumeBindingMode>,
+    /// The nodes on which volumes are provisioned: one of the terms must hold. All nodes where empty.
+    #[serde(skip_serializing_if = "is_default")]
+    pub allowed_topologies: Vec<TopologySelectorTerm>,
+}
+
+/// When a claim is bound to a volume.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub enum VolumeBindingMode {
+    /// When the claim is created.
+    #[default]
+    Immediate,
+    /// When the first pod that uses the claim is scheduled.
+    WaitForFirstConsumer,
+}
+
+/// Selects nodes: every requirement must hold.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(default, rename_all = "camelCase")]
+pub struct TopologySelectorTerm {
+    /// Requirements on the node's labels.
+    pub match_label_expressions: Vec<TopologySelectorLabelRequirement>,
+}
+
+/// A node label and the values that it may have.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(default, rename_all = "camelCase")]
+pub struct TopologySelectorLabelRequirement {
+    /// The label's key.
+    pub key: String,
+    /// The allowed values.
+    pub values: Vec<String>,
+}
+
+/// The storage drivers that are built into the agent.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum StorageDriver {
+    /// A folder or a loop file on one node.
+    Local,
+    /// A folder of an NFS export.
+    Nfs,
+    /// A volume of the Docker engine, with any of its volume drivers.
+    Docker,
+}
+
+impl StorageDriver {
+    /// Every driver.
+    pub const ALL: [Self; 3] = [Self::Local, Self::Nfs, Self::Docker];
+
+    /// The name in `provisioner` and `csi.driver`.
+    pub const fn name(self) -> &'static str {
+        match self {
+            Self::Local => "skep.io/local",
+            Self::Nfs => "skep.io/nfs",
+            Self::Docker => "skep.io/docker",
+        }
+    }
+
+    /// The driver of this name. The provisioner of k3s means the same as the local one.
+    pub fn named(name: &str) -> Option<Self> {
+        let own = Self::ALL.into_iter().find(|driver| driver.name() == name);
+        own.or((name == "rancher.io/local-path").then_some(Self::Local))
+    }
+
+    /// True if only one node reaches the volumes that have these parameters.
+    pub fn is_node_local(self, parameters: &BTreeMap<String, String>) -> bool {
+        match self {
+            Self::Local => true,
+            Self::Nfs => false,
+            Self::Docker => parameters.get("scope").is_none_or(|scope| scope == "node"),
+        }
+    }
+}
+
+impl StorageClass {
+    /// Annotation: `true` makes this the class of claims that name none.
+    pub const IS_DEFAULT: &'static str = "storageclass.kubernetes.io/is-default-class";
+    /// The provisioner of classes whose volumes are created by hand.
+    pub const NO_PROVISIONER: &'static str = "kubernetes.io/no-provisioner";
+
+    /// The driver that provisions its volumes; `None` if skep provisions none.
+    pub fn driver(&self) -> Option<StorageDriver> {
+        StorageDriver::named(&self.provisioner)
+    }
+
+    /// True if it is marked as the default class.
+    pub fn is_default(&self) -> bool {
+        self.metadata
+            .annotations
+            .get(Self::IS_DEFAULT)
+            .is_some_and(|value| value == "true")
+    }
+
+    /// True if `allowedTopologies` includes the node.
+    pub fn allows(&self, node: &Node) -> bool {
+        let holds = |wanted: &TopologySelectorLabelRequirement| {
+            node.metadata
+                .labels
+                .get(&wanted.key)
+                .is_some_and(|value| wanted.values.contains(value))
+        };
+        let terms = &self.allowed_topologies;
+        terms.is_empty()
+            || terms
+                .iter()
+                .any(|term| term.match_label_expressions.iter().all(holds))
+    }
+}

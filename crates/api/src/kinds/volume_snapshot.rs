@@ -1,0 +1,82 @@
+//! Snapshots of local volumes. A persistent volume holds the data of each.
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+use crate::{ObjectMeta, Quantity, ReclaimPolicy, Time, is_default};
+
+/// A copy of a claim's local volume at one moment, on the same node.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(default, rename_all = "camelCase")]
+pub struct VolumeSnapshot {
+    /// Name, labels and the like.
+    pub metadata: ObjectMeta,
+    /// Desired state; it may not change.
+    pub spec: VolumeSnapshotSpec,
+    /// Observed state.
+    pub status: VolumeSnapshotStatus,
+}
+
+/// Desired state of a snapshot.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(default, rename_all = "camelCase")]
+pub struct VolumeSnapshotSpec {
+    /// The claim to copy.
+    pub source: VolumeSnapshotSource,
+    /// The snapshot class; where left out, the default class, or else the deletion policy Delete.
+    #[serde(skip_serializing_if = "is_default")]
+    pub volume_snapshot_class_name: String,
+}
+
+/// The claim that a snapshot copies.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(default, rename_all = "camelCase")]
+pub struct VolumeSnapshotSource {
+    /// Name of a claim in the same namespace.
+    pub persistent_volume_claim_name: String,
+}
+
+/// Observed state of a snapshot.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(default, rename_all = "camelCase")]
+pub struct VolumeSnapshotStatus {
+    /// True once claims can start from it.
+    pub ready_to_use: bool,
+    /// The persistent volume that holds the copy.
+    #[serde(skip_serializing_if = "is_default")]
+    pub bound_volume_snapshot_content_name: String,
+    /// When the copy was complete.
+    #[serde(skip_serializing_if = "is_default")]
+    pub creation_time: Option<Time>,
+    /// The least size of a claim that starts from it.
+    #[serde(skip_serializing_if = "is_default")]
+    pub restore_size: Option<Quantity>,
+    /// Why it is not ready.
+    #[serde(skip_serializing_if = "is_default")]
+    pub error: Option<VolumeSnapshotError>,
+}
+
+/// Why a snapshot is not ready.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(default, rename_all = "camelCase")]
+pub struct VolumeSnapshotError {
+    /// The cause, for people.
+    pub message: String,
+}
+
+/// Says whether the data of snapshots is erased with them.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(default, rename_all = "camelCase")]
+pub struct VolumeSnapshotClass {
+    /// Name, labels and the like.
+    pub metadata: ObjectMeta,
+    /// `skep.io/local`.
+    pub driver: String,
+    /// Retain leaves the copy behind as a released volume.
+    pub deletion_policy: ReclaimPolicy,
+}
+
+impl VolumeSnapshotClass {
+    /// Annotation: `true` makes this the class of snapshots that name none.
+    pub const IS_DEFAULT: &'static str = "snapshot.storage.kubernetes.io/is-default-class";
+}

@@ -1,0 +1,201 @@
+//! Validates storage classes and persistent volumes.
+
+use std::collections::BTreeMap;
+
+use super::{affinity, container::exactly_one, meta, update::same, volume::absolute_path};
+use crate::{
+    AccessMode, CsiVolumeSource, NfsVolumeSource, PersistentVolume, PersistentVolumeSpec, Quantity, Reason,
+    ResourceList, STORAGE, StorageClass, StorageDriver, VolumeSnapshotClass, errors::Errors, names,
+    path::Path,
+};
+
+/// The largest volume: 1 EiB.
+const SIZE_MAX: Quantity = Quantity::from_bytes(1 << 60);
+
+/// The longest handle; it becomes part of file names.
+const HANDLE_BYTES_MAX: usize = 200;
+
+pub(super) fn class(class: &StorageClass, root: &Path<'_>, errors: &mut Errors) {
+    meta::required(&class.provisioner, &root.field("provisioner"), errors);
+    if let Some(driver) = class.driver() {
+        parameters(driver, &class.parameters, &root.field("parameters"), errors);
+        mount_options(
+            &class.mount_options,
+            is_mounted(driver, &class.parameters),
+            root,
+            errors,
+        );
+    }
+}
+
+pub(super) fn snapshot_class(class: &VolumeSnapshotClass, root: &Path<'_>, errors: &mut Errors) {
+    if StorageDriver::named(&class.driver) != Some(StorageDriver::Local) {
+        errors.invalid(
+            &root.field("driver"),
+            format!("`{}` takes no snapshots; write skep.io/local", class.driver),
+        );
+    }
+}
+
+/// Checks a volume, whose spec is found at `path`.
+pub(super) fn volume(volume: &PersistentVolume, path: &Path<'_>, errors: &mut Errors) {
+    let spec = &volume.spec;
+    size(&spec.capacity, &path.field("capacity"), errors);
+    access_modes(&spec.access_modes, &path.field("accessModes"), errors);
+    source(spec, path, errors);
+    let driver = volume.driver();
+    let mounted = driver.is_some_and(|(driver, source)| is_mounted(driver, &source.volume_attributes));
+    mount_options(&spec.mount_options, mounted || spec.nfs.is_some(), path, errors);
+    let place = path.field("nodeAffinity");
+    if let Some(nodes) = &spec.node_affinity {
+        affinity::node_selector(&nodes.required, &place.field("required"), errors);
+    } else if spec.local.is_some() || matches!(driver, Some((StorageDriver::Local, _))) {
+        errors.required(
+            &place,
+            "is missing; a local volume has to select its node, for example by kubernetes.io/hostname",
+        );
+    }
+}
+
+fn source(spec: &PersistentVolumeSpec, path: &Path<'_>, errors: &mut Errors) {
+    let set = [
+        ("hostPath", spec.host_path.is_some()),
+        ("local", spec.local.is_some()),
+        ("nfs", spec.nfs.is_some()),
+        ("csi", spec.csi.is_some()),
+    ];
+    exactly_one(&set, path, errors);
+    if let Some(source) = &spec.host_path {
+        absolute_path(&source.path, &path.field("hostPath").field("path"), errors);
+    }
+    if let Some(source) = &spec.local {
+        absolute_path(&source.path, &path.field("local").field("path"), errors);
+    }
+    if let Some(source) = &spec.nfs {
+        nfs(source, &path.field("nfs"), errors);
+    }
+    if let Some(source) = &spec.csi {
+        csi(source, &path.field("csi"), errors);
+    }
+}
+
+pub(super) fn update_volume(
+    old: &PersistentVolumeSpec,
+    new: &PersistentVolumeSpec,
+    path: &Path<'_>,
+    errors: &mut Errors,
+) {
+    same(&old.host_path, &new.host_path, &path.field("hostPath"), errors);
+    same(&old.local, &new.local, &path.field("local"), errors);
+    same(&old.nfs, &new.nfs, &path.field("nfs"), errors);
+    same(&old.csi, &new.csi, &path.field("csi"), errors);
+}
+
+pub(super) fn nfs(source: &NfsVolumeSource, path: &Path<'_>, errors: &mut Errors) {
+    server(&source.server, &path.field("server"), errors);
+    absolute_path(&source.path, &path.field("path"), errors);
+}
+
+fn server(name: &str, path: &Path<'_>, errors: &mut Errors) {
+    if names::ip(name).is_some() {
+        meta::reference(&name.to_ascii_lowercase(), path, errors);
+    }
+}
+
+fn csi(source: &CsiVolumeSource, path: &Path<'_>, errors: &mut Errors) {
+    let Some(driver) = StorageDriver::named(&source.driver) else {
+        let message = format!(
+            "`{}` is not implemented by skep; write skep.io/local, skep.io/nfs or skep.io/docker",
+            source.driver
+        );
+        return errors.push(&path.field("driver"), Reason::NotImplemented, message);
+    };
+    parameters(
+        driver,
+        &source.volume_attributes,
+        &path.field("volumeAttributes"),
+        errors,
+    );
+    let handle = &source.volume_handle;
+    let is_name = handle.starts_with(|first: char| first.is_ascii_alphanumeric())
+        && names::config_key(handle).is_none();
+    if !is_name || handle.len() > HANDLE_BYTES_MAX {
+        let message = format!(
+            "`{handle}` must be up to {HANDLE_BYTES_MAX} letters, digits, `-`, `_` and `.`, beginning with a letter or digit"
+        );
+        errors.invalid(&path.field("volumeHandle"), message);
+    }
+}
+
+fn parameters(driver: StorageDriver, all: &BTreeMap<String, String>, path: &Path<'_>, errors: &mut Errors) {
+    use StorageDriver::{Docker, Local, Nfs};
+    let (known, required): (&str, &[&str]) = match driver {
+        Local => ("limit and path", &[]),
+        Nfs => ("server and share", &["server", "share"]),
+        Docker => ("driver, scope and opt.NAME", &[]),
+    };
+    for name in required.iter().filter(|name| !all.contains_key(**name)) {
+        errors.required(
+            &path.key(name),
+            format!("is missing; {} needs {known}", driver.name()),
+        );
+    }
+    for (name, value) in all {
+        let path = path.key(name);
+        match (driver, name.as_str()) {
+            (Local, "limit") => choice(value, &["auto", "loop", "none"], &path, errors),
+            (Local, "path") | (Nfs, "share") => absolute_path(value, &path, errors),
+            (Nfs, "server") => server(value, &path, errors),
+            (Docker, "scope") => choice(value, &["node", "cluster"], &path, errors),
+            (Docker, name) if name == "driver" || name.starts_with("opt.") => {}
+            _ => errors.invalid(
+                &path,
+                format!("is no parameter of {}, which has {known}", driver.name()),
+            ),
+        }
+    }
+}
+
+fn choice(value: &str, words: &[&str], path: &Path<'_>, errors: &mut Errors) {
+    if !words.contains(&value) {
+        errors.invalid(path, format!("`{value}` is not one of {}", words.join(", ")));
+    }
+}
+
+/// True for volumes that are a file system of their own.
+fn is_mounted(driver: StorageDriver, parameters: &BTreeMap<String, String>) -> bool {
+    driver == StorageDriver::Nfs || parameters.get("limit").is_some_and(|limit| limit == "loop")
+}
+
+fn mount_options(options: &[String], apply: bool, path: &Path<'_>, errors: &mut Errors) {
+    if !apply && !options.is_empty() {
+        errors.forbidden(
+            &path.field("mountOptions"),
+            "apply only to NFS and to loop files; leave them out",
+        );
+    }
+}
+
+pub(super) fn access_modes(modes: &[AccessMode], path: &Path<'_>, errors: &mut Errors) {
+    if modes.is_empty() {
+        errors.required(path, "is missing; write for example [ReadWriteOnce]");
+    } else if modes.len() > 1 && modes.contains(&AccessMode::ReadWriteOncePod) {
+        errors.invalid(path, "ReadWriteOncePod excludes the other modes");
+    }
+}
+
+pub(super) fn size(amounts: &ResourceList, path: &Path<'_>, errors: &mut Errors) {
+    for name in amounts.keys().filter(|name| *name != STORAGE) {
+        errors.invalid(&path.key(name), "is no resource of volumes; write storage");
+    }
+    match amounts.get(STORAGE) {
+        None => errors.required(&path.key(STORAGE), "is missing; write for example 10Gi"),
+        Some(size) if size.is_zero() || size.is_negative() || *size > SIZE_MAX => {
+            errors.invalid(
+                &path.key(STORAGE),
+                format!("{size} must be above 0 and at most {SIZE_MAX}"),
+            );
+        }
+        Some(_) => {}
+    }
+}

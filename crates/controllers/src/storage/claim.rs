@@ -1,0 +1,259 @@
+//! The life of a claim: binding, status, expansion, and protection while pods use it.
+
+use skep_api::{
+    ClaimPhase, Condition, ConditionStatus, Kind, Node, ObjectKey, PersistentVolume, PersistentVolumeClaim,
+    PersistentVolumeClaimStatus, Pod, Resource, STORAGE, VolumeData, well_known,
+};
+use skep_state::{Change, State, StateEvent};
+
+use super::{
+    binding::Candidates, has_finalizer, is_node_change, provisions, transaction, volume, with_finalizer,
+    without_finalizer,
+};
+use crate::{Context, Controller, EventNote, Reconciled, pods::versions};
+
+/// Finalizer: the claim stays while a pod on a node names it.
+pub(super) const PROTECTION: &str = "kubernetes.io/pvc-protection";
+
+const FIRST_CONSUMER: &str = "WaitForFirstConsumer";
+
+const NAME: &str = "persistentvolume-binder";
+
+/// Binds claims and keeps their status.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct ClaimController;
+
+/// The next step for a claim. Reasons and messages go into its condition `Waiting`.
+enum Step {
+    Done,
+    Write(Change),
+    /// An ordinary wait.
+    Wait(&'static str, String),
+    /// A wait that needs a person; also a warning event.
+    Stuck(&'static str, String),
+}
+
+impl Controller for ClaimController {
+    fn name(&self) -> &'static str {
+        NAME
+    }
+
+    fn wakes(&self, state: &State, event: &StateEvent) -> Vec<ObjectKey> {
+        let unbound = || state.unbound_claims().map(Resource::key);
+        if let Some((before, after)) = versions::<Pod>(event) {
+            let stage = |pod: &Pod| (pod.spec.node_name.is_empty(), pod.status.conditions.is_empty());
+            let moved = before.map(stage) != after.map(stage);
+            return after
+                .or(before)
+                .filter(|_| moved)
+                .into_iter()
+                .flat_map(Pod::claims)
+                .collect();
+        }
+        if let Some((before, after)) = versions::<PersistentVolume>(event) {
+            let both = || before.into_iter().chain(after);
+            let mut keys: Vec<_> = both()
+                .filter_map(PersistentVolume::holder)
+                .map(|(_, key)| key)
+                .collect();
+            if both().any(PersistentVolume::is_unclaimed) {
+                keys.extend(unbound());
+            }
+            return keys;
+        }
+        match event.kind {
+            Kind::PersistentVolumeClaim | Kind::VolumeSnapshot => state
+                .claims_copying(&event.key)
+                .map(Resource::key)
+                .chain([(*event.key).clone()])
+                .collect(),
+            Kind::StorageClass => unbound().collect(),
+            Kind::Node if is_node_change(event) => {
+                let holders = state
+                    .volumes_on(&event.key.name)
+                    .filter_map(PersistentVolume::holder);
+                holders.map(|(_, key)| key).chain(unbound()).collect()
+            }
+            _ => Vec::new(),
+        }
+    }
+
+    fn all(&self, state: &State) -> Vec<ObjectKey> {
+        state
+            .list::<PersistentVolumeClaim>(None)
+            .map(Resource::key)
+            .collect()
+    }
+
+    fn reconcile(&self, ctx: &Context<'_>, key: &ObjectKey) -> Reconciled {
+        let mut result = Reconciled::default();
+        let Some(claim) = ctx.state.get::<PersistentVolumeClaim>(key) else {
+            return result;
+        };
+        let volume = ctx.state.volume_of(claim);
+        let step = match volume {
+            _ if claim.metadata.is_deleting() => deleted(ctx.state, claim, volume),
+            Some(volume) => bound(ctx.state, claim, volume),
+            None => unbound(ctx.state, claim),
+        };
+        if let Step::Stuck(reason, message) = &step
+            && claim.waits_for() != Some(message)
+        {
+            result
+                .events
+                .push(EventNote::warning(claim, NAME, reason, message));
+        }
+        // The scheduler binds the claim of a new pod in this pass, on condition that the claim has not changed.
+        let is_new = |pod: &Pod| pod.spec.node_name.is_empty() && pod.status.conditions.is_empty();
+        if matches!(step, Step::Wait(FIRST_CONSUMER, _)) && ctx.state.pods_claiming(key).any(is_new) {
+            return result;
+        }
+        let mut status = status(claim, volume);
+        match step {
+            Step::Write(change) => {
+                result.changes.push(change);
+                return result;
+            }
+            Step::Wait(reason, message) | Step::Stuck(reason, message) => {
+                status.conditions.push(Condition::new(
+                    PersistentVolumeClaim::WAITING,
+                    ConditionStatus::True,
+                    reason,
+                    message,
+                ));
+            }
+            Step::Done => {}
+        }
+        if status != claim.status {
+            result.changes.push(Change::update_status(PersistentVolumeClaim {
+                status,
+                ..claim.clone()
+            }));
+        }
+        result
+    }
+}
+
+fn status(claim: &PersistentVolumeClaim, volume: Option<&PersistentVolume>) -> PersistentVolumeClaimStatus {
+    let mut status = PersistentVolumeClaimStatus::default();
+    match volume {
+        Some(volume) if volume.is_usable() => {
+            status.phase = ClaimPhase::Bound;
+            status.access_modes.clone_from(&volume.spec.access_modes);
+            status.capacity.insert(STORAGE.to_owned(), volume.provided_size());
+        }
+        None if claim.status.phase != ClaimPhase::Pending && !claim.spec.volume_name.is_empty() => {
+            status.phase = ClaimPhase::Lost;
+        }
+        _ => {}
+    }
+    status
+}
+
+fn unbound(state: &State, claim: &PersistentVolumeClaim) -> Step {
+    let candidates = Candidates::of(state, claim);
+    let step = if candidates.waits_for_pod() {
+        let message = "its volume is chosen when the first pod that uses it is scheduled";
+        candidates
+            .nodes()
+            .map(|_| Step::Wait(FIRST_CONSUMER, message.to_owned()))
+    } else if let Some(node) = candidates
+        .selected_node()
+        .filter(|_| claim.spec.volume_name.is_empty())
+    {
+        candidates.bind_on(node, &mut Vec::new()).map(Step::Write)
+    } else {
+        candidates.bind_anywhere().map(Step::Write)
+    };
+    step.unwrap_or_else(|why| Step::Stuck("FailedBinding", why))
+}
+
+fn bound(state: &State, claim: &PersistentVolumeClaim, volume: &PersistentVolume) -> Step {
+    if !has_finalizer(claim, PROTECTION) {
+        return Step::Write(Change::update(with_finalizer(claim, PROTECTION)));
+    }
+    let Some(manager) = volume.manager() else {
+        return Step::Done;
+    };
+    let is_gone = state.get::<Node>(&ObjectKey::cluster(manager)).is_none();
+    if is_gone && volume.home().is_some() && volume.status.data == VolumeData::Pending {
+        return Step::Write(start_over(claim, volume));
+    }
+    // A growth that failed may be taken back as far as it has not happened.
+    let size = claim.spec.size().max(volume.status.capacity.unwrap_or_default());
+    if size != volume.size() {
+        let mut resized = volume.clone();
+        resized.spec.capacity.insert(STORAGE.to_owned(), size);
+        return Step::Write(Change::update(resized));
+    }
+    if let Some(why) = stranded(state, claim, volume) {
+        return Step::Stuck("NodeLost", why);
+    }
+    progress(volume, manager)
+}
+
+fn progress(volume: &PersistentVolume, node: &str) -> Step {
+    if !volume.status.error.is_empty() {
+        Step::Stuck("VolumeFailed", format!("node {node}: {}", volume.status.error))
+    } else if !volume.is_usable() && volume.metadata.annotations.contains_key(well_known::FROM_BACKUP) {
+        Step::Wait(
+            "Restoring",
+            format!("`skep volume restore` has yet to send node {node} the whole backup"),
+        )
+    } else if !volume.is_usable() {
+        Step::Wait("Provisioning", format!("node {node} is provisioning its volume"))
+    } else if volume.provided_size() < volume.size() {
+        Step::Wait(
+            "Resizing",
+            format!("node {node} is expanding its volume to {}", volume.size()),
+        )
+    } else {
+        Step::Done
+    }
+}
+
+/// Says so, with the ways out, if the only node that has the data is not ready or gone.
+pub(super) fn stranded(
+    state: &State,
+    claim: &PersistentVolumeClaim,
+    volume: &PersistentVolume,
+) -> Option<String> {
+    let home = volume.home()?;
+    let condition = match state.get::<Node>(&ObjectKey::cluster(home)) {
+        Some(node) if provisions(node) => return None,
+        Some(_) => "is not ready",
+        None => "has left the cluster",
+    };
+    let ObjectKey { namespace, name } = claim.key();
+    Some(format!(
+        "its data is on node {home}, which {condition}; if that is for good: skep volume lost {name} -n {namespace}"
+    ))
+}
+
+/// The chosen node has left before it provisioned anything.
+fn start_over(claim: &PersistentVolumeClaim, volume: &PersistentVolume) -> Change {
+    let mut claim = claim.clone();
+    claim.spec.volume_name.clear();
+    transaction([volume::remove(volume), Change::update(claim)])
+}
+
+fn deleted(state: &State, claim: &PersistentVolumeClaim, volume: Option<&PersistentVolume>) -> Step {
+    if !has_finalizer(claim, PROTECTION) {
+        return Step::Done;
+    }
+    if let Some(pod) = state
+        .pods_claiming(&claim.key())
+        .find(|pod| !pod.spec.node_name.is_empty())
+    {
+        return Step::Wait(
+            "InUse",
+            format!("it is deleted once pod {} is gone", pod.metadata.name),
+        );
+    }
+    Step::Write(transaction(
+        volume
+            .map(volume::reclaim)
+            .into_iter()
+            .chain([without_finalizer(claim, PROTECTION)]),
+    ))
+}

@@ -1,0 +1,72 @@
+//! Persistent storage: binds claims to volumes, has nodes provision them, and decides when data is erased.
+//!
+//! Data is erased in one way only: the transaction that removes the finalizer of a deleted claim or snapshot also sets its volume to
+//! `Erasing`. An object that disappears in any other way leaves the data where it is.
+
+mod binding;
+mod claim;
+mod ephemeral;
+mod placement;
+mod provision;
+mod snapshot;
+mod volume;
+
+use skep_api::{
+    Node, NodeCondition, NodeConditionType, ObjectKey, PersistentVolumeClaim, Resource, StorageClass,
+};
+use skep_state::{Change, State, StateEvent, Verb};
+
+pub(crate) use self::{
+    claim::ClaimController, ephemeral::EphemeralController, placement::Restriction,
+    snapshot::SnapshotController, volume::VolumeController,
+};
+use crate::pods::versions;
+
+/// The claim's class, or else the newest default class.
+pub(crate) fn class_of<'a>(state: &'a State, claim: &PersistentVolumeClaim) -> Option<&'a StorageClass> {
+    match &claim.spec.storage_class_name {
+        Some(name) => state.get(&ObjectKey::cluster(name)),
+        None => state
+            .list::<StorageClass>(None)
+            .filter(|class| class.is_default())
+            .max_by_key(|class| (class.metadata.creation_timestamp, class.metadata.revision())),
+    }
+}
+
+/// True for a node that can provision volumes now.
+fn provisions(node: &Node) -> bool {
+    !node.status.storage_drivers.is_empty()
+        && NodeCondition::is_true(&node.status.conditions, NodeConditionType::Ready)
+}
+
+/// True if a node has come, gone, or changed in a way that matters to volumes.
+fn is_node_change(event: &StateEvent) -> bool {
+    let facts = |node: &Node| {
+        (
+            provisions(node),
+            node.spec.unschedulable,
+            node.metadata.labels.clone(),
+        )
+    };
+    versions::<Node>(event).is_some_and(|(before, after)| before.map(facts) != after.map(facts))
+}
+
+fn has_finalizer(object: &impl Resource, name: &str) -> bool {
+    object.meta().finalizers.iter().any(|finalizer| finalizer == name)
+}
+
+fn with_finalizer<K: Resource>(object: &K, name: &str) -> K {
+    let mut object = object.clone();
+    if !has_finalizer(&object, name) {
+        object.meta_mut().finalizers.push(name.to_owned());
+    }
+    object
+}
+
+fn without_finalizer(object: &impl Resource, name: &str) -> Change {
+    crate::garbage::without_finalizer(&object.clone().into_object(), name)
+}
+
+fn transaction(changes: impl IntoIterator<Item = Change>) -> Change {
+    Change::new(Verb::All(changes.into_iter().collect()))
+}

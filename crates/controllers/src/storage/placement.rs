@@ -1,0 +1,213 @@
+//! The nodes that a pod's volumes leave to the scheduler. The scheduler knows nothing of volumes: it is given a copy of the pod
+//! whose node affinity is narrowed to these nodes.
+
+use std::{borrow::Cow, collections::BTreeSet};
+
+use skep_api::{
+    AccessMode, Kind, Node, NodeSelector, ObjectKey, PersistentVolume, PersistentVolumeClaim, Pod, Resource,
+    Volume,
+};
+use skep_state::{Change, State};
+
+use super::{binding::Candidates, claim::stranded, transaction};
+use crate::pods::controlled_by;
+
+/// Where a pod's volumes allow it to run.
+pub(crate) struct Restriction<'a> {
+    /// The pod as the scheduler is to see it.
+    pub(crate) pod: Cow<'a, Pod>,
+    /// Why some nodes are left out, for people.
+    pub(crate) reasons: Vec<String>,
+    /// Claims and classes for which the placement of this pod changes what is possible for the next one.
+    pub(crate) contended: BTreeSet<ObjectKey>,
+    unbound: Vec<Candidates<'a>>,
+    /// `None` for all nodes.
+    nodes: Option<Vec<&'a Node>>,
+    state: &'a State,
+}
+
+impl<'a> Restriction<'a> {
+    /// # Errors
+    /// Why the pod can run nowhere for now, for people.
+    pub(crate) fn of(state: &'a State, pod: &'a Pod) -> Result<Self, String> {
+        let mut found = Self {
+            pod: Cow::Borrowed(pod),
+            reasons: Vec::new(),
+            contended: BTreeSet::new(),
+            unbound: Vec::new(),
+            nodes: None,
+            state,
+        };
+        if !pod.needs_storage_drivers() {
+            return Ok(found);
+        }
+        let mut seen = BTreeSet::new();
+        for volume in &pod.spec.volumes {
+            if let Some(key) = pod.claim_of(volume).filter(|key| seen.insert(key.clone())) {
+                found
+                    .add(volume, &key)
+                    .map_err(|why| format!("claim {}: {why}", key.name))?;
+            }
+        }
+        found.keep(|node| match node.status.storage_drivers[..] {
+            [] => Err(format!(
+                "the agent of node {} has no storage drivers: upgrade it",
+                node.metadata.name
+            )),
+            _ => Ok(()),
+        });
+        let unbound = std::mem::take(&mut found.unbound);
+        found.keep(|node| can_bind(&unbound, node));
+        Self { unbound, ..found }.narrowed()
+    }
+
+    /// Joins the pod's binding with those of the claims that have waited for its node: alone, it could strand the pod there.
+    pub(crate) fn with_claims(&self, node: &str, binding: Change) -> Change {
+        if self.unbound.is_empty() {
+            return binding;
+        }
+        let mut taken = Vec::new();
+        let bind = |claim: &Candidates<'a>| {
+            claim
+                .bind_on(self.state.get(&ObjectKey::cluster(node))?, &mut taken)
+                .ok()
+        };
+        transaction(self.unbound.iter().filter_map(bind).chain([binding]))
+    }
+
+    fn add(&mut self, source: &Volume, key: &ObjectKey) -> Result<(), String> {
+        let state = self.state;
+        let claim = state
+            .get::<PersistentVolumeClaim>(key)
+            .ok_or("it does not exist")?;
+        let owners = &claim.metadata.owner_references;
+        let is_garbage = !owners.is_empty() && owners.iter().all(|owner| state.by_uid(&owner.uid).is_none());
+        if claim.metadata.is_deleting() || is_garbage {
+            return Err("it is being deleted".to_owned());
+        }
+        if source.ephemeral.is_some() && !controlled_by(&claim.metadata, &self.pod.metadata.uid) {
+            return Err(
+                "it was not created for this pod's ephemeral volume: rename one of the two".to_owned(),
+            );
+        }
+        if let Some(volume) = state.volume_of(claim) {
+            self.add_volume(claim, volume)?;
+            return self.add_access_modes(claim, volume);
+        }
+        let candidates = Candidates::of(state, claim);
+        if !candidates.waits_for_pod() {
+            return Err(claim.waits_for().unwrap_or("it is not bound yet").to_owned());
+        }
+        self.contended.insert(key.clone());
+        self.contended.extend(
+            candidates
+                .competes()
+                .then(|| ObjectKey::cluster(claim.spec.class())),
+        );
+        self.unbound.push(candidates);
+        Ok(())
+    }
+
+    fn add_volume(&mut self, claim: &PersistentVolumeClaim, volume: &PersistentVolume) -> Result<(), String> {
+        if let Some(why) = stranded(self.state, claim, volume) {
+            return Err(why);
+        }
+        let name = &claim.metadata.name;
+        if let Some(home) = volume.home() {
+            self.only(home, format!("the data of claim {name} is on node {home}"));
+        } else if volume.spec.node_affinity.is_some() {
+            let why = || {
+                format!(
+                    "volume {} of claim {name} has a node affinity",
+                    volume.metadata.name
+                )
+            };
+            self.keep(|node| reaches(node, volume).then_some(()).ok_or_else(why));
+        }
+        Ok(())
+    }
+
+    fn add_access_modes(
+        &mut self,
+        claim: &PersistentVolumeClaim,
+        volume: &PersistentVolume,
+    ) -> Result<(), String> {
+        let one_pod = claim.spec.access_modes == [AccessMode::ReadWriteOncePod];
+        let one_node = volume.spec.access_modes == [AccessMode::ReadWriteOnce] && volume.home().is_none();
+        if !one_pod && !one_node {
+            return Ok(());
+        }
+        let Some(other) = self.state.pods_mounting(&claim.key()).next() else {
+            self.contended.insert(claim.key());
+            return Ok(());
+        };
+        let (other, node) = (&other.metadata.name, &other.spec.node_name);
+        if one_pod {
+            return Err(format!("pod {other} uses it, and it is ReadWriteOncePod"));
+        }
+        self.only(
+            node,
+            format!(
+                "claim {} is ReadWriteOnce, and pod {other} uses it on node {node}",
+                claim.metadata.name
+            ),
+        );
+        Ok(())
+    }
+
+    /// Leaves one node, without looking at the others.
+    fn only(&mut self, name: &str, why: String) {
+        let node = self.state.get::<Node>(&ObjectKey::cluster(name));
+        self.nodes
+            .get_or_insert_with(|| node.into_iter().collect())
+            .retain(|node| node.metadata.name == name);
+        self.reasons.push(why);
+    }
+
+    /// Leaves the nodes that pass; the first failure is the reason.
+    fn keep(&mut self, check: impl Fn(&Node) -> Result<(), String>) {
+        let mut first = None;
+        let nodes = self.nodes.get_or_insert_with(|| self.state.list(None).collect());
+        nodes.retain(|node| {
+            check(node)
+                .map_err(|why| first = first.take().or(Some(why)))
+                .is_ok()
+        });
+        self.reasons.extend(first);
+    }
+
+    fn narrowed(mut self) -> Result<Self, String> {
+        let names: Vec<String> = self
+            .nodes
+            .iter()
+            .flatten()
+            .map(|node| node.metadata.name.clone())
+            .collect();
+        if names.len() == self.state.count(Kind::Node) {
+            return Ok(self);
+        }
+        if names.is_empty() {
+            return Err(self.reasons.join("; "));
+        }
+        let affinity = self.pod.to_mut().spec.affinity.get_or_insert_default();
+        match &mut affinity
+            .node_affinity
+            .get_or_insert_default()
+            .required_during_scheduling_ignored_during_execution
+        {
+            Some(required) => required.narrow(names),
+            unset => *unset = Some(NodeSelector::of_names(names)),
+        }
+        Ok(self)
+    }
+}
+
+/// Checks that each claim gets a volume of its own on the node.
+fn can_bind(unbound: &[Candidates<'_>], node: &Node) -> Result<(), String> {
+    let mut taken = Vec::new();
+    for candidates in unbound {
+        let found = candidates.check(node, &taken);
+        taken.extend(found.map_err(|why| format!("claim {}: {why}", candidates.claim.metadata.name))?);
+    }
+    Ok(())
+}

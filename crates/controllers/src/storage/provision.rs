@@ -1,0 +1,224 @@
+//! New volumes: whether a class can provision one for a claim, on which nodes, and the object for it.
+
+use skep_api::{
+    CsiVolumeSource, Kind, Node, NodeSelector, ObjectKey, ObjectMeta, PersistentVolume,
+    PersistentVolumeClaim, PersistentVolumeSpec, PersistentVolumeStatus, ReclaimPolicy, STORAGE,
+    StorageClass, StorageDriver, VolumeNodeAffinity, VolumePhase, VolumeSnapshot, well_known,
+};
+use skep_state::State;
+
+use super::{class_of, snapshot};
+
+/// A claim for which a volume can be provisioned.
+pub(super) struct Provision<'a> {
+    claim: &'a PersistentVolumeClaim,
+    class: &'a StorageClass,
+    driver: StorageDriver,
+    /// The volume to copy.
+    source: Option<&'a PersistentVolume>,
+}
+
+impl<'a> Provision<'a> {
+    /// # Errors
+    /// Why nothing can be provisioned, for people.
+    pub(super) fn of(state: &'a State, claim: &'a PersistentVolumeClaim) -> Result<Self, String> {
+        if claim.spec.selector.is_some() {
+            return Err("nothing is provisioned for a claim with a selector".to_owned());
+        }
+        let class = class_of(state, claim).ok_or_else(|| no_class(state, claim))?;
+        let name = &class.metadata.name;
+        let driver = class
+            .driver()
+            .ok_or_else(|| format!("class {name} provisions no volumes: create one"))?;
+        let source = source(state, claim)?;
+        if driver == StorageDriver::Docker && (source.is_some() || is_from_backup(claim)) {
+            return Err(format!(
+                "the Docker volumes of class {name} cannot start from a copy: name another class"
+            ));
+        }
+        Ok(Self {
+            claim,
+            class,
+            driver,
+            source,
+        })
+    }
+
+    /// # Errors
+    /// Why the volume cannot be on this node, for people.
+    pub(super) fn check(&self, node: &Node) -> Result<(), String> {
+        let name = &node.metadata.name;
+        if let Some(home) = self
+            .source
+            .and_then(PersistentVolume::home)
+            .filter(|home| home != name)
+        {
+            return Err(format!("its dataSource is on node {home}"));
+        }
+        if !self.class.allows(node) {
+            return Err(format!(
+                "node {name} is outside the allowedTopologies of class {}",
+                self.class.metadata.name
+            ));
+        }
+        let size = self.claim.spec.size();
+        match node.status.capacity.get("ephemeral-storage") {
+            Some(disk) if self.needs_room() && size > *disk => Err(format!(
+                "{size} is more than the whole disk of node {name} ({}Mi): request less",
+                disk.units() >> 20
+            )),
+            _ => Ok(()),
+        }
+    }
+
+    /// True if the size counts, and the volume is on the disk that nodes report.
+    fn needs_room(&self) -> bool {
+        let parameters = &self.class.parameters;
+        self.driver == StorageDriver::Local
+            && !parameters.contains_key("path")
+            && parameters.get("limit").is_none_or(|limit| limit != "none")
+    }
+
+    /// The volume that this node is to provision.
+    pub(super) fn volume(&self, node: &str) -> PersistentVolume {
+        let (claim, class) = (self.claim, self.class);
+        // A claim that has given up a volume must not find that one's folder again.
+        let name = match claim.abandoned() {
+            None => format!("pvc-{}", claim.metadata.uid),
+            Some(_) => format!("pvc-{}-{}", claim.metadata.uid, claim.metadata.generation),
+        };
+        let pinned = VolumeNodeAffinity {
+            required: NodeSelector::of_names(vec![node.to_owned()]),
+        };
+        let spec = PersistentVolumeSpec {
+            capacity: [(STORAGE.to_owned(), claim.spec.size())].into(),
+            access_modes: claim.spec.access_modes.clone(),
+            persistent_volume_reclaim_policy: class.reclaim_policy.unwrap_or(ReclaimPolicy::Delete),
+            storage_class_name: class.metadata.name.clone(),
+            mount_options: class.mount_options.clone(),
+            node_affinity: self.driver.is_node_local(&class.parameters).then_some(pinned),
+            csi: Some(CsiVolumeSource {
+                driver: self.driver.name().to_owned(),
+                volume_handle: name.clone(),
+                volume_attributes: class.parameters.clone(),
+                read_only: false,
+            }),
+            ..PersistentVolumeSpec::default()
+        };
+        let mut volume = managed(name, spec, node, self.source);
+        if is_from_backup(claim) {
+            volume
+                .metadata
+                .annotations
+                .insert(well_known::FROM_BACKUP.to_owned(), "true".to_owned());
+        }
+        volume
+    }
+}
+
+/// A new volume that a node manages.
+pub(super) fn managed(
+    name: String,
+    spec: PersistentVolumeSpec,
+    node: &str,
+    source: Option<&PersistentVolume>,
+) -> PersistentVolume {
+    let mut metadata = ObjectMeta {
+        name,
+        finalizers: vec![super::volume::PROTECTION.to_owned()],
+        ..ObjectMeta::default()
+    };
+    let annotations = &mut metadata.annotations;
+    annotations.insert(well_known::VOLUME_NODE.to_owned(), node.to_owned());
+    annotations.extend(source.map(|source| (well_known::COPY_OF.to_owned(), source.metadata.name.clone())));
+    let status = PersistentVolumeStatus {
+        phase: VolumePhase::Bound,
+        ..PersistentVolumeStatus::default()
+    };
+    PersistentVolume {
+        metadata,
+        spec,
+        status,
+    }
+}
+
+/// True if the volume starts with data, which no existing volume has.
+pub(super) fn is_populated(claim: &PersistentVolumeClaim) -> bool {
+    is_from_backup(claim) || claim.spec.data_source.is_some() && claim.abandoned().is_none()
+}
+
+fn is_from_backup(claim: &PersistentVolumeClaim) -> bool {
+    claim.metadata.annotations.contains_key(well_known::FROM_BACKUP)
+}
+
+fn no_class(state: &State, claim: &PersistentVolumeClaim) -> String {
+    let names: Vec<&str> = state
+        .list::<StorageClass>(None)
+        .map(|class| class.metadata.name.as_str())
+        .collect();
+    let why = match claim.spec.storage_class_name.as_deref() {
+        None => "there is no default storage class".to_owned(),
+        Some("") => "its storageClassName is empty".to_owned(),
+        Some(name) => format!("there is no storage class {name}"),
+    };
+    format!(
+        "{why} (classes: {})",
+        if names.is_empty() {
+            "none".to_owned()
+        } else {
+            names.join(", ")
+        }
+    )
+}
+
+fn source<'a>(
+    state: &'a State,
+    claim: &PersistentVolumeClaim,
+) -> Result<Option<&'a PersistentVolume>, String> {
+    let Some(source) = claim
+        .spec
+        .data_source
+        .as_ref()
+        .filter(|_| claim.abandoned().is_none())
+    else {
+        return Ok(None);
+    };
+    let (name, key) = (
+        &source.name,
+        ObjectKey::new(&claim.metadata.namespace, &source.name),
+    );
+    let volume = if source.kind == Kind::VolumeSnapshot.as_str() {
+        let found = state
+            .get::<VolumeSnapshot>(&key)
+            .filter(|found| !found.metadata.is_deleting());
+        let found = found.ok_or_else(|| format!("there is no snapshot {name}"))?;
+        let volume = snapshot::volume_of(state, found).filter(|volume| volume.is_usable());
+        volume.ok_or_else(|| format!("snapshot {name} is not ready"))?
+    } else {
+        copyable(state, &key)?
+    };
+    if claim.spec.size() < volume.provided_size() {
+        return Err(format!(
+            "its dataSource {name} has {}: request at least that",
+            volume.provided_size()
+        ));
+    }
+    Ok(Some(volume))
+}
+
+/// The volume of a claim, as the source of a clone or snapshot.
+pub(super) fn copyable<'a>(state: &'a State, key: &ObjectKey) -> Result<&'a PersistentVolume, String> {
+    let name = &key.name;
+    let claim = state
+        .get::<PersistentVolumeClaim>(key)
+        .filter(|claim| !claim.metadata.is_deleting());
+    let claim = claim.ok_or_else(|| format!("there is no claim {name}"))?;
+    let volume = state.volume_of(claim).filter(|volume| volume.is_usable());
+    let volume = volume.ok_or_else(|| format!("claim {name} is not bound"))?;
+    match (volume.driver(), volume.home()) {
+        (Some((StorageDriver::Local, _)), Some(_)) => Ok(volume),
+        _ => Err(format!(
+            "claim {name} has no volume that skep.io/local provisioned: copy it with `skep volume backup` and `restore`"
+        )),
+    }
+}

@@ -1,0 +1,159 @@
+//! Snapshots: each is a volume that starts as a copy of another one, and belongs to the snapshot in place of a claim.
+
+use skep_api::{
+    Kind, ObjectKey, PersistentVolume, ReclaimPolicy, Resource, STORAGE, Time, VolumeSnapshot,
+    VolumeSnapshotClass, VolumeSnapshotError, VolumeSnapshotStatus,
+};
+use skep_state::{Change, State, StateEvent};
+
+use super::{has_finalizer, provision, transaction, volume, with_finalizer, without_finalizer};
+use crate::{Context, Controller, Reconciled, controller::reference, pods::versions};
+
+/// Finalizer: the deletion policy has not been applied to the snapshot's volume.
+const PROTECTION: &str = "snapshot.storage.kubernetes.io/volumesnapshot-bound-protection";
+
+/// Takes snapshots and keeps their status.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct SnapshotController;
+
+impl Controller for SnapshotController {
+    fn name(&self) -> &'static str {
+        "snapshot-controller"
+    }
+
+    fn wakes(&self, state: &State, event: &StateEvent) -> Vec<ObjectKey> {
+        if let Some((before, after)) = versions::<PersistentVolume>(event) {
+            let holders = before
+                .into_iter()
+                .chain(after)
+                .filter_map(PersistentVolume::holder);
+            return holders
+                .filter(|(kind, _)| *kind == Kind::VolumeSnapshot)
+                .map(|(_, key)| key)
+                .collect();
+        }
+        let namespace = match event.kind {
+            Kind::VolumeSnapshot => return vec![(*event.key).clone()],
+            Kind::PersistentVolumeClaim => Some(event.key.namespace.as_str()),
+            Kind::VolumeSnapshotClass => None,
+            _ => return Vec::new(),
+        };
+        state
+            .list::<VolumeSnapshot>(namespace)
+            .filter(|one| !one.status.ready_to_use)
+            .map(Resource::key)
+            .collect()
+    }
+
+    fn all(&self, state: &State) -> Vec<ObjectKey> {
+        state.list::<VolumeSnapshot>(None).map(Resource::key).collect()
+    }
+
+    fn reconcile(&self, ctx: &Context<'_>, key: &ObjectKey) -> Reconciled {
+        let change = ctx.state.get(key).and_then(|snapshot| next(ctx, snapshot));
+        Reconciled {
+            changes: change.into_iter().collect(),
+            ..Reconciled::default()
+        }
+    }
+}
+
+pub(super) fn volume_name(snapshot: &VolumeSnapshot) -> String {
+    format!("snapshot-{}", snapshot.metadata.uid)
+}
+
+pub(super) fn volume_of<'a>(state: &'a State, snapshot: &VolumeSnapshot) -> Option<&'a PersistentVolume> {
+    let volume = state.get::<PersistentVolume>(&ObjectKey::cluster(volume_name(snapshot)));
+    volume.filter(|volume| volume.belongs_to(&snapshot.metadata))
+}
+
+fn next(ctx: &Context<'_>, snapshot: &VolumeSnapshot) -> Option<Change> {
+    let volume = volume_of(ctx.state, snapshot);
+    if snapshot.metadata.is_deleting() {
+        let changes = volume
+            .map(volume::reclaim)
+            .into_iter()
+            .chain([without_finalizer(snapshot, PROTECTION)]);
+        return has_finalizer(snapshot, PROTECTION).then(|| transaction(changes));
+    }
+    let failed = |message| VolumeSnapshotStatus {
+        ready_to_use: false,
+        error: Some(VolumeSnapshotError { message }),
+        ..snapshot.status.clone()
+    };
+    let status = match volume {
+        Some(volume) => status(snapshot, volume, ctx.now),
+        None if snapshot.status.creation_time.is_some() => {
+            failed("the volume with its data was removed".to_owned())
+        }
+        None => match take(ctx.state, snapshot) {
+            Ok(change) => return Some(change),
+            Err(why) => failed(why),
+        },
+    };
+    (status != snapshot.status).then(|| {
+        Change::update_status(VolumeSnapshot {
+            status,
+            ..snapshot.clone()
+        })
+    })
+}
+
+fn status(snapshot: &VolumeSnapshot, volume: &PersistentVolume, now: Time) -> VolumeSnapshotStatus {
+    let message = volume.status.error.clone();
+    VolumeSnapshotStatus {
+        ready_to_use: volume.is_usable() && message.is_empty(),
+        bound_volume_snapshot_content_name: volume.metadata.name.clone(),
+        creation_time: snapshot
+            .status
+            .creation_time
+            .or(volume.is_usable().then(|| now.whole_secs())),
+        restore_size: Some(volume.size()),
+        error: (!message.is_empty()).then_some(VolumeSnapshotError { message }),
+    }
+}
+
+fn take(state: &State, snapshot: &VolumeSnapshot) -> Result<Change, String> {
+    let claim = ObjectKey::new(
+        &snapshot.metadata.namespace,
+        &snapshot.spec.source.persistent_volume_claim_name,
+    );
+    let source = provision::copyable(state, &claim)?;
+    let name = volume_name(snapshot);
+    let mut spec = source.spec.clone();
+    spec.claim_ref = Some(reference(Kind::VolumeSnapshot, &snapshot.metadata));
+    spec.capacity.insert(STORAGE.to_owned(), source.provided_size());
+    spec.persistent_volume_reclaim_policy = deletion_policy(state, snapshot)?;
+    // A plain folder takes only the room of the files.
+    spec.mount_options.clear();
+    let csi = spec.csi.get_or_insert_default();
+    csi.volume_handle.clone_from(&name);
+    csi.volume_attributes
+        .insert("limit".to_owned(), "none".to_owned());
+    let volume = provision::managed(name, spec, source.home().unwrap_or_default(), Some(source));
+    Ok(transaction([
+        Change::create(volume),
+        Change::update(with_finalizer(snapshot, PROTECTION)),
+    ]))
+}
+
+fn deletion_policy(state: &State, snapshot: &VolumeSnapshot) -> Result<ReclaimPolicy, String> {
+    let name = &snapshot.spec.volume_snapshot_class_name;
+    if name.is_empty() {
+        let is_default = |class: &&VolumeSnapshotClass| {
+            class
+                .metadata
+                .annotations
+                .get(VolumeSnapshotClass::IS_DEFAULT)
+                .is_some_and(|value| value == "true")
+        };
+        return Ok(state
+            .list(None)
+            .find(is_default)
+            .map_or(ReclaimPolicy::Delete, |class| class.deletion_policy));
+    }
+    let class = state.get::<VolumeSnapshotClass>(&ObjectKey::cluster(name));
+    class
+        .map(|class| class.deletion_policy)
+        .ok_or_else(|| format!("there is no volume snapshot class {name}"))
+}

@@ -1,0 +1,149 @@
+//! The life of a persistent volume: its phase, protection while it is bound, and removal once its data is erased.
+
+use skep_api::{
+    Kind, Node, Object, ObjectKey, PersistentVolume, ReclaimPolicy, Resource, VolumeData, VolumePhase,
+    well_known,
+};
+use skep_state::{Change, DeleteOptions, State, StateEvent};
+
+use super::{
+    has_finalizer, is_node_change, provisions, snapshot, transaction, with_finalizer, without_finalizer,
+};
+use crate::{Context, Controller, Reconciled, pods::status_change};
+
+/// Finalizer: the volume stays while it is bound or being erased.
+pub(super) const PROTECTION: &str = "kubernetes.io/pv-protection";
+
+/// Keeps the phase of volumes, and removes those that are done with.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct VolumeController;
+
+impl Controller for VolumeController {
+    fn name(&self) -> &'static str {
+        "persistentvolume-controller"
+    }
+
+    fn wakes(&self, state: &State, event: &StateEvent) -> Vec<ObjectKey> {
+        match (event.kind, event.before.as_deref()) {
+            (Kind::PersistentVolume, _) => vec![(*event.key).clone()],
+            (_, Some(Object::PersistentVolumeClaim(claim))) => {
+                let names = claim
+                    .abandoned()
+                    .into_iter()
+                    .chain([claim.spec.volume_name.as_str()]);
+                names.map(ObjectKey::cluster).collect()
+            }
+            (_, Some(Object::VolumeSnapshot(one))) => vec![ObjectKey::cluster(snapshot::volume_name(one))],
+            _ if is_node_change(event) => state.volumes_on(&event.key.name).map(Resource::key).collect(),
+            _ => Vec::new(),
+        }
+    }
+
+    fn all(&self, state: &State) -> Vec<ObjectKey> {
+        state.list::<PersistentVolume>(None).map(Resource::key).collect()
+    }
+
+    fn reconcile(&self, ctx: &Context<'_>, key: &ObjectKey) -> Reconciled {
+        let change = ctx.state.get(key).and_then(|volume| next(ctx.state, volume));
+        Reconciled {
+            changes: change.into_iter().collect(),
+            ..Reconciled::default()
+        }
+    }
+}
+
+fn next(state: &State, volume: &PersistentVolume) -> Option<Change> {
+    let (is_deleting, is_protected) = (volume.metadata.is_deleting(), has_finalizer(volume, PROTECTION));
+    if !is_protected {
+        return (!is_deleting).then(|| Change::update(with_finalizer(volume, PROTECTION)));
+    }
+    let manager = volume
+        .manager()
+        .and_then(|name| state.get::<Node>(&ObjectKey::cluster(name)));
+    if !manager.is_some_and(provisions)
+        && let Some(change) = hand_over(state, volume)
+    {
+        return Some(change);
+    }
+    let phase = phase(state, volume);
+    match volume.status.data {
+        VolumeData::Erasing if manager.is_some() => None,
+        // Nobody can erase what is on a node that has left.
+        VolumeData::Erasing | VolumeData::Erased => Some(remove(volume)),
+        _ if is_deleting && phase != VolumePhase::Bound => Some(remove(volume)),
+        _ if phase == volume.status.phase => None,
+        _ if phase == VolumePhase::Released => Some(released(
+            volume,
+            "its claim gave it up or was removed by force, so the data is kept",
+        )),
+        _ => {
+            let mut changed = volume.clone();
+            (changed.status.phase, changed.status.message) = (phase, String::new());
+            Some(status_change(changed))
+        }
+    }
+}
+
+fn phase(state: &State, volume: &PersistentVolume) -> VolumePhase {
+    if volume.is_unclaimed() {
+        return VolumePhase::Available;
+    }
+    let holder = volume
+        .spec
+        .claim_ref
+        .as_ref()
+        .and_then(|reference| state.by_uid(&reference.uid));
+    match holder.map(AsRef::as_ref) {
+        Some(Object::PersistentVolumeClaim(claim)) if claim.spec.volume_name == volume.metadata.name => {
+            VolumePhase::Bound
+        }
+        Some(Object::VolumeSnapshot(_)) => VolumePhase::Bound,
+        _ => VolumePhase::Released,
+    }
+}
+
+/// Gives a volume that all nodes reach to a node that is ready.
+fn hand_over(state: &State, volume: &PersistentVolume) -> Option<Change> {
+    volume.manager().filter(|_| volume.home().is_none())?;
+    let is_copying = volume.status.data == VolumeData::Pending
+        && volume.metadata.annotations.contains_key(well_known::COPY_OF);
+    let node = state
+        .list::<Node>(None)
+        .find(|node| provisions(node))
+        .filter(|_| !is_copying)?;
+    let mut volume = volume.clone();
+    volume
+        .metadata
+        .annotations
+        .insert(well_known::VOLUME_NODE.to_owned(), node.metadata.name.clone());
+    Some(Change::update(volume))
+}
+
+/// Applies the reclaim policy to a volume whose claim or snapshot is being removed.
+pub(super) fn reclaim(volume: &PersistentVolume) -> Change {
+    match (volume.spec.persistent_volume_reclaim_policy, volume.manager()) {
+        (ReclaimPolicy::Retain, _) => released(volume, "its claim was deleted; the data is kept (Retain)"),
+        (ReclaimPolicy::Delete, None) => released(
+            volume,
+            "its claim was deleted; the data is kept, as skep did not provision it",
+        ),
+        (ReclaimPolicy::Delete, Some(_)) => {
+            let mut volume = volume.clone();
+            volume.status.data = VolumeData::Erasing;
+            released(&volume, "its claim was deleted; its node is to erase the data")
+        }
+    }
+}
+
+fn released(volume: &PersistentVolume, why: &str) -> Change {
+    let mut volume = volume.clone();
+    (volume.status.phase, volume.status.message) = (VolumePhase::Released, why.to_owned());
+    status_change(volume)
+}
+
+/// Removes the object, not the data.
+pub(super) fn remove(volume: &PersistentVolume) -> Change {
+    let delete = (!volume.metadata.is_deleting())
+        .then(|| Change::delete(&volume.clone().into(), DeleteOptions::default()));
+    transaction([without_finalizer(volume, PROTECTION)].into_iter().chain(delete))
+}
