@@ -31,6 +31,7 @@ use crate::{
     session::Session,
     shared::{Bridge, Machine, Shared},
     spec::Dns,
+    storage,
 };
 
 /// Timeout for the engine's first answer.
@@ -50,6 +51,7 @@ pub(crate) async fn run(
     shutdown: CancellationToken,
 ) -> Result<(), AgentError> {
     let _lock = Lock::take(&config.data_dir)?;
+    storage::clear_mounts(&config.data_dir);
     let membership = Membership::open(&config)?;
     if let Some(membership) = &membership {
         tokio::select! {
@@ -157,6 +159,7 @@ async fn start(
         "device watch",
         devices::watch(Arc::clone(&shared), engine.clone()),
     ));
+    parts.spawn(named("storage", storage::keep(Arc::clone(&shared))));
     parts.spawn(named("cpu keeper", cpus::keep(Arc::clone(&shared))));
     let collected = gc::collect(Arc::clone(&shared), engine, in_use, reclaims);
     parts.spawn(named("image collector", collected));

@@ -39,6 +39,7 @@ pub mod runtime;
 mod session;
 mod shared;
 pub mod spec;
+mod storage;
 mod streams;
 #[cfg(test)]
 mod testing;

@@ -1,4 +1,4 @@
-//! Config maps and secrets of the node's pods, as received from the server.
+//! Config maps, secrets, claims and volumes of the node's pods, as received from the server.
 
 use std::{
     collections::{BTreeMap, hash_map::DefaultHasher},
@@ -6,11 +6,11 @@ use std::{
     sync::{Arc, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard},
 };
 
-use skep_api::{ConfigMap, Object, ObjectKey, Pod, Secret, Volume};
+use skep_api::{ConfigMap, Object, ObjectKey, PersistentVolume, PersistentVolumeClaim, Pod, Secret, Volume};
 
 use crate::{manager::Unread, spec::Sources};
 
-/// Config maps and secrets by key.
+/// Config maps, secrets, claims and volumes by key.
 #[derive(Debug, Default)]
 pub(crate) struct Objects(RwLock<Tables>);
 
@@ -18,25 +18,31 @@ pub(crate) struct Objects(RwLock<Tables>);
 struct Tables {
     config_maps: BTreeMap<ObjectKey, Arc<ConfigMap>>,
     secrets: BTreeMap<ObjectKey, Arc<Secret>>,
+    claims: BTreeMap<ObjectKey, Arc<PersistentVolumeClaim>>,
+    volumes: BTreeMap<ObjectKey, Arc<PersistentVolume>>,
 }
 
 impl Objects {
-    /// Stores a config map or secret; false for other kinds.
+    /// Stores a config map, secret, claim or volume; false for other kinds.
     pub(crate) fn put(&self, object: Object) -> bool {
         let key = object.key();
         match object {
             Object::ConfigMap(object) => drop(self.write().config_maps.insert(key, object.into())),
             Object::Secret(object) => drop(self.write().secrets.insert(key, object.into())),
+            Object::PersistentVolumeClaim(object) => drop(self.write().claims.insert(key, object.into())),
+            Object::PersistentVolume(object) => drop(self.write().volumes.insert(key, object.into())),
             _ => return false,
         }
         true
     }
 
-    /// Removes a config map or secret; false for other kinds.
+    /// Removes a config map, secret, claim or volume; false for other kinds.
     pub(crate) fn remove(&self, kind: &str, key: &ObjectKey) -> bool {
         match kind {
             "ConfigMap" => drop(self.write().config_maps.remove(key)),
             "Secret" => drop(self.write().secrets.remove(key)),
+            "PersistentVolumeClaim" => drop(self.write().claims.remove(key)),
+            "PersistentVolume" => drop(self.write().volumes.remove(key)),
             _ => return false,
         }
         true
@@ -49,6 +55,22 @@ impl Objects {
         let mut tables = self.write();
         tables.config_maps.retain(|key, _| is_unread("ConfigMap", key));
         tables.secrets.retain(|key, _| is_unread("Secret", key));
+        tables
+            .claims
+            .retain(|key, _| is_unread("PersistentVolumeClaim", key));
+        tables.volumes.retain(|key, _| is_unread("PersistentVolume", key));
+    }
+
+    pub(crate) fn claim(&self, key: &ObjectKey) -> Option<Arc<PersistentVolumeClaim>> {
+        self.read().claims.get(key).cloned()
+    }
+
+    pub(crate) fn volume(&self, name: &str) -> Option<Arc<PersistentVolume>> {
+        self.read().volumes.get(&ObjectKey::cluster(name)).cloned()
+    }
+
+    pub(crate) fn volumes(&self) -> Vec<Arc<PersistentVolume>> {
+        self.read().volumes.values().cloned().collect()
     }
 
     /// A hash of the sources of the pod's volumes, which changes with them.

@@ -10,7 +10,7 @@ use skep_api::{
     PodStatus, convert,
     proto::{
         AgentMessage, EventReport, EventReports, IngressTraffic, NetworkApplied, PodReport, PodReports,
-        RouteTraffic, agent_message::Message,
+        RouteTraffic, VolumeReport, agent_message::Message,
     },
 };
 use skep_ingress::Traffic;
@@ -39,6 +39,8 @@ struct State {
     network: Option<u64>,
     /// Requests for Ingresses that were not told yet.
     traffic: BTreeMap<Route, Answered>,
+    /// Unsent reports by the name of their volume.
+    volumes: BTreeMap<String, VolumeReport>,
     events: VecDeque<EventReport>,
     /// Events that were sent but not acknowledged, by message number.
     unconfirmed: VecDeque<(u64, Vec<EventReport>)>,
@@ -110,6 +112,12 @@ impl Outbox {
         self.changed.notify_one();
     }
 
+    /// Queues a volume's status.
+    pub(crate) fn volume(&self, report: VolumeReport) {
+        self.lock().volumes.insert(report.name.clone(), report);
+        self.changed.notify_one();
+    }
+
     /// Queues an event.
     pub(crate) fn event(&self, event: EventReport) {
         let mut state = self.lock();
@@ -170,6 +178,12 @@ impl Outbox {
             .next_network()
             .or_else(|| state.next_node())
             .or_else(|| state.next_pods())
+            .or_else(|| {
+                state
+                    .volumes
+                    .pop_first()
+                    .map(|(_, report)| Message::Volume(report))
+            })
             .or_else(|| state.next_events(number))
             .or_else(|| state.next_traffic());
         message.map(|message| AgentMessage {

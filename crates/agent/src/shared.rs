@@ -34,6 +34,7 @@ use crate::{
     roster::Roster,
     runtime::Runtime,
     spec::{Dns, Facts},
+    storage::Storage,
     volumes::Volumes,
 };
 
@@ -47,6 +48,7 @@ pub(crate) struct Shared {
     pub(crate) home: Home,
     pub(crate) runtime: Arc<dyn Runtime>,
     pub(crate) volumes: Volumes,
+    pub(crate) storage: Storage,
     pub(crate) objects: Objects,
     pub(crate) images: Images,
     pub(crate) outbox: Outbox,
@@ -113,6 +115,7 @@ impl Shared {
     ) -> Self {
         Self {
             volumes: Volumes::new(&config.data_dir),
+            storage: Storage::new(&config.data_dir),
             objects: Objects::default(),
             images: Images::new(Arc::clone(&runtime), &config.data_dir),
             outbox: Outbox::default(),

@@ -33,6 +33,22 @@ impl std::fmt::Display for No {
 
 /// Runs a probe's check once.
 pub(crate) async fn probe(target: &Target, probe: &Probe) -> Result<(), No> {
+    let is_paused = || {
+        target
+            .runtime
+            .storage()
+            .is_some_and(|engine| engine.is_paused(&target.id))
+    };
+    let was_paused = is_paused();
+    match ask(target, probe).await {
+        Err(_) if was_paused || is_paused() => Err(No::Unasked(
+            "the container is paused while its volume is copied".to_owned(),
+        )),
+        answer => answer,
+    }
+}
+
+async fn ask(target: &Target, probe: &Probe) -> Result<(), No> {
     let limit = Duration::from_secs(u64::try_from(probe.timeout_seconds).unwrap_or(1).max(1));
     if let Some(action) = &probe.exec {
         return exec::run_within(target, &action.command, limit).await;

@@ -151,7 +151,10 @@ pub(super) fn document(object: &Object) -> Option<(String, Vec<u8>)> {
             node.metadata.resource_version = Default::default();
             Some((NODE.to_owned(), encode(&Object::Node(node))))
         }
-        Object::ConfigMap(_) | Object::Secret(_) => Some((
+        Object::ConfigMap(_)
+        | Object::Secret(_)
+        | Object::PersistentVolumeClaim(_)
+        | Object::PersistentVolume(_) => Some((
             named(object.kind().as_str(), &meta.namespace, &meta.name),
             encode(object),
         )),

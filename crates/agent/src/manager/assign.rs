@@ -33,15 +33,27 @@ impl Manager {
                 .for_each(|object| self.shared.checkpoint.put(object));
         }
         self.note_unread(unread);
+        // An object that was deleted and created again is in both lists.
+        let stored: BTreeSet<_> = objects
+            .iter()
+            .filter(|object| !matches!(object, Object::Pod(_)))
+            .map(|object| (object.kind().as_str(), object.key()))
+            .collect();
         let pods = self.take_objects(objects, &mut changed_namespaces).await;
         for removal in news.removals {
             let key = ObjectKey::new(&removal.namespace, &removal.name);
+            if stored.contains(&(removal.kind.as_str(), key.clone())) {
+                continue;
+            }
             if self.shared.objects.remove(&removal.kind, &key) {
                 self.shared.checkpoint.remove(&removal.kind, &key);
                 changed_namespaces.insert(removal.namespace);
             } else if removal.kind == "Pod" {
                 self.remove(&removal.uid, &key);
             }
+        }
+        if self.shared.storage.assign(self.shared.objects.volumes()) {
+            self.retry();
         }
         self.set_up_network_for(&pods).await;
         let before = self.word;

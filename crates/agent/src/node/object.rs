@@ -3,7 +3,7 @@
 use skep_api::Struct;
 use skep_api::{
     ConditionStatus, ContainerImage, Node, NodeAddress, NodeAddressType, NodeCondition, NodeConditionType,
-    NodeIngress, NodeStatus, Time, convert, node_label, well_known::HOSTNAME,
+    NodeIngress, NodeStatus, StorageDriver, Time, convert, node_label, well_known::HOSTNAME,
 };
 
 use super::{MachineFacts, allocatable, conditions::conditions};
@@ -106,6 +106,7 @@ pub(super) fn node(view: &NodeView<'_>, now: Time) -> Node {
         images: images(view.images),
         ingress: view.ingress.clone(),
         load_balancer_ips: view.announced.clone(),
+        storage_drivers: StorageDriver::ALL.map(|driver| driver.name().to_owned()).into(),
     };
     node
 }

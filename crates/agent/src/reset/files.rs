@@ -9,7 +9,7 @@ use std::{
 use skep_dataplane::gate;
 
 use super::{Found, ResetError, mounts};
-use crate::volumes::Volumes;
+use crate::{storage, volumes::Volumes};
 
 /// Files in an agent's folder, in the order of removal.
 const AGENT: [&str; 10] = [
@@ -103,6 +103,10 @@ pub(super) fn look(data_dir: &Path) -> Result<Found, ResetError> {
                 .unwrap_or_default()
             {
                 _ if below.contains(&path.as_path()) || foreign.contains(&path) => {}
+                storage::FOLDER if place.names == AGENT => {
+                    found.persistent = (!entries(&path)?.is_empty()).then_some(path);
+                }
+                "mounts" if place.names == AGENT => {}
                 name if !place.has(name) => found.strangers.push(path),
                 "pods" => found.files.push(Files {
                     what: format!("volumes of {} pods", entries(&path)?.len()),
@@ -135,6 +139,9 @@ pub(super) fn look(data_dir: &Path) -> Result<Found, ResetError> {
 pub(super) fn unmount(places: &[Place]) -> Result<(), ResetError> {
     let mut left = Vec::new();
     for place in places.iter().filter(|place| place.names == AGENT) {
+        storage::clear_mounts(&place.dir);
+        // Only if it is empty.
+        drop(fs::remove_dir(place.dir.join(storage::FOLDER)));
         let volumes = Volumes::new(&place.dir);
         match volumes.known() {
             Ok(pods) => {

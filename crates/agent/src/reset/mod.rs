@@ -78,6 +78,8 @@ pub struct Found {
     pub mounts: Vec<PathBuf>,
     /// Skep's files.
     pub files: Vec<Files>,
+    /// The folder with the data of persistent volumes, which is kept.
+    pub persistent: Option<PathBuf>,
     /// Foreign files and mounts in the folder, which are kept.
     pub strangers: Vec<PathBuf>,
     /// Processes that serve Ingresses, also without an agent.

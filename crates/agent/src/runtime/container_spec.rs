@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeMap, net::Ipv4Addr, path::PathBuf};
 
-use super::ContainerId;
+use super::{ContainerId, EngineMount};
 
 /// The complete specification of a container to create.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -37,6 +37,8 @@ pub struct ContainerSpec {
     pub extra_hosts: Vec<String>,
     /// Mounted paths.
     pub mounts: Vec<Mount>,
+    /// Mounted volumes of the engine.
+    pub volumes: Vec<EngineMount>,
     /// Device files of the node, mounted at the same paths; a folder stands for the devices in it.
     pub devices: Vec<String>,
     /// Ids of its GPUs.

@@ -5,6 +5,7 @@ mod container_spec;
 mod docker;
 mod engine;
 mod error;
+mod storage;
 mod stream;
 
 use std::{collections::BTreeMap, time::Duration};
@@ -17,6 +18,7 @@ pub use container_spec::{CgroupSpec, ContainerSpec, Mount, NetworkMode, PortMapp
 pub use docker::{Docker, HOLDER_COMMAND, HOLDER_IMAGE};
 pub use engine::{Credentials, EngineInfo, FoundNetwork, ImageInfo, Network, Usage};
 pub use error::RuntimeError;
+pub use storage::{EngineMount, EngineStorage, EngineVolume};
 pub use stream::{AttachSpec, Exec, ExecInput, ExecSpec, LogOptions, Output};
 
 /// The engine's id of a container.
@@ -40,6 +42,11 @@ pub trait Runtime: Send + Sync + 'static {
 
     /// Removes a network without containers. Succeeds if it does not exist.
     async fn remove_network(&self, name: &str) -> Result<(), RuntimeError>;
+
+    /// Its part in persistent volumes; `None` for a simulated engine.
+    fn storage(&self) -> Option<&dyn EngineStorage> {
+        None
+    }
 
     /// Pulls an image.
     async fn pull(&self, image: &str, credentials: Option<&Credentials>) -> Result<(), RuntimeError>;

@@ -67,7 +67,7 @@ pub enum VolumeError {
 
 impl VolumeError {
     /// An I/O error.
-    pub(super) fn io(action: &'static str, path: &Path, error: &io::Error) -> Self {
+    pub(crate) fn io(action: &'static str, path: &Path, error: &io::Error) -> Self {
         Self::Io {
             action,
             path: path.display().to_string(),

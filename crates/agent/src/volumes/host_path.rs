@@ -12,7 +12,7 @@ use skep_api::{HostPathType, HostPathVolumeSource};
 use super::VolumeError;
 
 /// Checks the type of the path, and creates it if that is allowed.
-pub(super) fn check(source: &HostPathVolumeSource) -> Result<(), VolumeError> {
+pub(crate) fn check(source: &HostPathVolumeSource) -> Result<(), VolumeError> {
     let path = Path::new(&source.path);
     if !path.is_absolute() {
         return Err(VolumeError::Path(source.path.clone()));

@@ -5,15 +5,15 @@
 mod atomic;
 mod empty_dir;
 mod error;
-mod host_path;
-mod ownership;
+pub(crate) mod host_path;
+pub(crate) mod ownership;
 mod payload;
 mod place;
 mod sub_path;
 mod tear_down;
 mod termination;
-mod tmpfs;
-mod walk;
+pub(crate) mod tmpfs;
+pub(crate) mod walk;
 
 use std::{
     collections::BTreeMap,
@@ -131,9 +131,16 @@ impl Volumes {
         Ok(bytes)
     }
 
-    /// Deletes all volumes of a pod, but not the content of host paths. Idempotent.
+    /// Deletes all volumes of a pod, but not the content of host paths and persistent volumes. Idempotent.
     pub fn tear_down(&self, pod_uid: &str) -> Result<(), VolumeError> {
         tear_down::tear_down(&self.place.pod(pod_uid)?)
+    }
+
+    /// Creates the folder at which a persistent volume of the pod is mounted.
+    pub(crate) fn mount_point(&self, pod: &Pod, volume: &Volume) -> Result<PathBuf, VolumeError> {
+        self.place.prepare()?;
+        let path = self.place.volume(pod, volume)?;
+        make_dir(&path).map(|()| path)
     }
 
     /// Uids of the pods that have files here.
@@ -153,6 +160,9 @@ impl Volumes {
             return Ok(PathBuf::from(&host_path.path));
         }
         let path = self.place.volume(pod, volume)?;
+        if volume.needs_driver() {
+            return Ok(path);
+        }
         if let Some(empty_dir) = &volume.empty_dir {
             empty_dir::set_up(&path, empty_dir, ownership::fs_group(pod))?;
             return Ok(path);

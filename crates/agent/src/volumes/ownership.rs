@@ -7,7 +7,7 @@ use skep_api::Pod;
 use super::VolumeError;
 
 /// The pod's fsGroup, if any.
-pub(super) fn fs_group(pod: &Pod) -> Option<u32> {
+pub(crate) fn fs_group(pod: &Pod) -> Option<u32> {
     let group = pod.spec.security_context.as_ref()?.fs_group?;
     u32::try_from(group).ok()
 }

@@ -71,7 +71,7 @@ fn unmount(path: &Path) -> Result<(), VolumeError> {
 }
 
 /// The mount points at or below a path, in the order of mounting.
-pub(super) fn mounts_below(path: &Path) -> Result<Vec<PathBuf>, VolumeError> {
+pub(crate) fn mounts_below(path: &Path) -> Result<Vec<PathBuf>, VolumeError> {
     let table = Path::new("/proc/self/mountinfo");
     let text = fs::read(table).map_err(|error| VolumeError::io("read", table, &error))?;
     // The mount table has resolved paths.

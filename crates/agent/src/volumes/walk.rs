@@ -27,7 +27,7 @@ const WAITING_MAX: usize = 1_000_000;
 
 /// The size of a folder.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Usage {
+pub(crate) enum Usage {
     /// Bytes on disk.
     Bytes(u64),
     /// Too many or too deep folders to measure, which only serves to hide something.
@@ -53,7 +53,7 @@ impl Folder {
 }
 
 /// Bytes on disk below a folder. Files that disappear meanwhile do not count.
-pub(super) fn usage(dir: &Path) -> io::Result<Usage> {
+pub(crate) fn usage(dir: &Path) -> io::Result<Usage> {
     let Some(root) = there(File::open(dir))? else {
         return Ok(Usage::Bytes(0));
     };
@@ -93,7 +93,7 @@ pub(super) fn usage(dir: &Path) -> io::Result<Usage> {
 }
 
 /// Removes a folder with its content. Nested folders are moved up first, so that nothing is ever deep.
-pub(super) fn remove(dir: &Path) -> io::Result<()> {
+pub(crate) fn remove(dir: &Path) -> io::Result<()> {
     let Some(root) = there(File::open(dir))? else {
         return Ok(());
     };
@@ -168,7 +168,7 @@ fn at(folder: &OwnedFd, name: &OsString) -> PathBuf {
 }
 
 /// `None` if the file no longer exists.
-fn there<T>(result: io::Result<T>) -> io::Result<Option<T>> {
+pub(crate) fn there<T>(result: io::Result<T>) -> io::Result<Option<T>> {
     match result {
         Ok(found) => Ok(Some(found)),
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),

@@ -15,6 +15,7 @@ use crate::{
     pod::{Action, Desired, HOLDER, Hook, Namespaces, Note, VolumeState},
     runtime::{ImageInfo, RuntimeError},
     shared::Shared,
+    storage::{self, StorageError},
 };
 
 /// What an action needs to know besides itself.
@@ -114,6 +115,12 @@ impl Job {
                 shared.volumes.set_up(&pod, &shared.objects, &facts).map(drop)
             }
         });
+        let result = async {
+            if !refresh {
+                storage::attach(&self.shared, &self.desired.pod).await?;
+            }
+            result.await.map_err(StorageError::from)
+        };
         match result.await {
             Ok(()) => Ok(vec![Seen::Volumes(VolumeState::Ready {
                 sources: self.desired.sources,

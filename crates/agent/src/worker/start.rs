@@ -19,6 +19,7 @@ use crate::{
     pod::{CRASHES_LABEL, HOLDER, Run, SANDBOX_LABEL, VolumeState},
     runtime::{ContainerNetwork, ContainerSpec, Mount, NetworkMode, RunState, RuntimeError},
     spec::{self, ContainerKind, Facts, Grant, Inputs, OwnNetwork, label},
+    storage::{self, Held},
 };
 
 /// Tries while another container that is ending still has the pod's address, and the wait between them.
@@ -27,7 +28,8 @@ const ADDRESS_WAIT: Duration = Duration::from_millis(100);
 
 /// Makes and starts a run of a container.
 pub(super) async fn container(job: &Job, name: &str, attempt: u32, crashes: u32) -> Done {
-    let spec = match build(job, name, attempt, crashes).await {
+    let volumes = hold_volumes(job).await?;
+    let spec = match build(job, &volumes, name, attempt, crashes).await {
         Ok(spec) => spec,
         Err(message) => {
             job.note(name, true, "Failed", format!("Error: {message}"));
@@ -99,11 +101,24 @@ pub(super) async fn resume(job: &Job, name: &str, id: &str) -> Done {
             if run.state != RunState::Created {
                 return Ok(vec![Seen::Run(name.to_owned(), run)]);
             }
+            let _volumes = hold_volumes(job).await?;
             let _permit = job.shared.starts.acquire().await;
             let result = start(job, &run.id, container.network != ContainerNetwork::Shared).await;
             started(job, name, run, result).await
         }
     }
+}
+
+/// A container never starts on the empty folder below a mount that has gone.
+async fn hold_volumes(job: &Job) -> Result<Held, (Vec<Seen>, Problem)> {
+    storage::hold(&job.shared, &job.desired.pod)
+        .await
+        .map_err(|error| {
+            (
+                vec![Seen::Volumes(VolumeState::Unknown)],
+                Problem::new("FailedMount", error.to_string()),
+            )
+        })
 }
 
 async fn create_and_start(job: &Job, name: &str, mut spec: ContainerSpec, mut run: Run) -> Done {
@@ -250,7 +265,13 @@ fn hash(spec: &ContainerSpec) -> String {
 }
 
 /// The container in the engine's terms; the error is a configuration error's message.
-async fn build(job: &Job, name: &str, attempt: u32, crashes: u32) -> Result<ContainerSpec, String> {
+async fn build(
+    job: &Job,
+    volumes: &Held,
+    name: &str,
+    attempt: u32,
+    crashes: u32,
+) -> Result<ContainerSpec, String> {
     let pod = &job.desired.pod;
     let container = job
         .container(name)
@@ -296,6 +317,9 @@ async fn build(job: &Job, name: &str, attempt: u32, crashes: u32) -> Result<Cont
     let inputs = Inputs { grant, ..inputs };
     let mut spec = spec::container(pod, container, &inputs).map_err(|error| error.to_string())?;
     join_target(job, &mut spec);
+    storage::complete(&job.shared, volumes, container, &mut spec)
+        .await
+        .map_err(|error| error.to_string())?;
     spec.labels.insert(CRASHES_LABEL.to_owned(), crashes.to_string());
     spec.labels.insert(SANDBOX_LABEL.to_owned(), job.sandbox.clone());
     Ok(spec)

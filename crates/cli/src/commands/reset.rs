@@ -31,7 +31,7 @@ Examples:
 
 Stop skep first. The command lists what it has found and asks for confirmation. It stops the containers of this data folder
 with their grace periods, then removes their networks and volumes, skep's files, and the cluster's context in the client's
-config. Images are kept, and so are foreign containers and those of other data folders. After a failure, run it again.")]
+config. Images and persistent volumes are kept, and so are foreign containers and those of other data folders. After a failure, run it again.")]
 pub(crate) struct ResetArgs {
     /// Data folder
     #[arg(long, value_name = "FOLDER", default_value = DATA_DIR)]
@@ -156,6 +156,9 @@ fn listed(found: &Found, data_dir: &Path, contexts: &[String]) -> String {
     } else {
         format!("skep on this machine, in {}:\n{rows}", data_dir.display())
     };
+    if let Some(path) = &found.persistent {
+        text += &format!("Stays: the data of persistent volumes in {}\n", path.display());
+    }
     for other in &found.elsewhere {
         text += &format!("Stays: {}\n", elsewhere(other));
     }
@@ -203,7 +206,7 @@ fn confirmed() -> anyhow::Result<bool> {
     if !io::stdin().is_terminal() {
         bail!("nobody is there to ask: pass --yes");
     }
-    eprint!("Containers end, and what their volumes hold is gone for good. Go on? [y/N] ");
+    eprint!("Containers end, and what their emptyDir volumes hold is gone for good. Go on? [y/N] ");
     io::stderr().flush()?;
     let mut answer = String::new();
     io::stdin().read_line(&mut answer)?;

@@ -5,7 +5,7 @@ use std::{
     sync::Arc,
 };
 
-use skep_api::{Kind, Object, ObjectKey, Pod, Resource as _, proto};
+use skep_api::{Kind, Object, ObjectKey, PersistentVolumeClaim, Pod, Resource as _, proto};
 use skep_state::State;
 
 use super::{
@@ -45,7 +45,8 @@ impl Assignments {
             News::Of(names) if !snapshot => names,
             _ => self.all(state),
         };
-        let touched = self.follow(state, &names);
+        let mut touched = self.follow(state, &names);
+        touched.extend(self.volumes_of(state, &touched));
         let sent = self.sent.get_or_insert_default();
         let mut message = proto::Assignments {
             snapshot,
@@ -87,7 +88,32 @@ impl Assignments {
         let pods = pods.map(|pod| (Kind::Pod, pod.metadata.key()));
         let node = (Kind::Node, ObjectKey::cluster(&self.node));
         let named = known.chain(self.named.keys()).cloned();
-        named.chain(pods).chain([node]).collect()
+        let volumes = state
+            .volumes_on(&self.node)
+            .map(|volume| (Kind::PersistentVolume, volume.key()));
+        named.chain(pods).chain(volumes).chain([node]).collect()
+    }
+
+    /// The volumes of the claims among the names, now and when they were sent.
+    fn volumes_of(&self, state: &State, names: &BTreeSet<Name>) -> Vec<Name> {
+        let claims = names
+            .iter()
+            .filter(|(kind, _)| *kind == Kind::PersistentVolumeClaim);
+        let versions = claims.flat_map(|name| {
+            [
+                state.object(name.0, &name.1),
+                self.sent.as_ref().and_then(|sent| sent.get(name)),
+            ]
+        });
+        versions
+            .filter_map(|object| PersistentVolumeClaim::from_object(object?))
+            .map(|claim| {
+                (
+                    Kind::PersistentVolume,
+                    ObjectKey::cluster(&claim.spec.volume_name),
+                )
+            })
+            .collect()
     }
 
     /// Counts what the pods among the names name, now and when they were sent; the names, and those of all that came to be named
@@ -134,6 +160,9 @@ fn wanted<'a>(
     let belongs = match &**object {
         Object::Node(_) => name.1.name == node,
         Object::Pod(pod) => pod.spec.node_name == node,
+        Object::PersistentVolume(volume) => {
+            volume.manager() == Some(node) || volume.holder().is_some_and(|claim| named.contains_key(&claim))
+        }
         // Whatever a pod names: no node ever gets the key of the CA.
         Object::Secret(secret) if join::is_own(secret) => false,
         _ => named.contains_key(name),

@@ -14,6 +14,7 @@ mod registry;
 mod remove;
 mod reports;
 mod session;
+mod volumes;
 mod wakes;
 
 pub(crate) use greeting::{Greeting, keep_greeting};

@@ -1,13 +1,13 @@
-//! Which config maps and secrets a pod names.
+//! Which config maps, secrets and claims a pod names.
 
 use std::collections::BTreeSet;
 
 use skep_api::{Container, Kind, ObjectKey, Pod, Volume};
 
-/// A config map or secret, by kind and name.
+/// An object, by kind and name.
 pub(crate) type Reference = (Kind, ObjectKey);
 
-/// The config maps and secrets that a pod's variables, volumes and image pulls name.
+/// The config maps, secrets and claims that a pod's variables, volumes and image pulls name.
 pub(crate) fn named_by(pod: &Pod) -> BTreeSet<Reference> {
     let spec = &pod.spec;
     let containers = spec
@@ -24,6 +24,7 @@ pub(crate) fn named_by(pod: &Pod) -> BTreeSet<Reference> {
         .chain(pulls)
         .filter(|(_, name)| !name.is_empty())
         .map(|(kind, name)| (kind, ObjectKey::new(namespace, name)))
+        .chain(pod.claims().map(|key| (Kind::PersistentVolumeClaim, key)))
         .collect()
 }
 

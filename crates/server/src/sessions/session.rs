@@ -26,6 +26,7 @@ use super::{
     node_status::status_change,
     register::{node_in, register, reported_node},
     registry::{Down, Heard, Place, Taken},
+    volumes::volume_change,
     wakes::{News, Sleeper},
 };
 use crate::{
@@ -234,6 +235,10 @@ impl Session {
                     }
                 }
             }
+            Some(Up::Volume(report)) => match volume_change(&state, &self.node.metadata.name, report) {
+                Ok(change) => changes.extend(change),
+                Err(why) => self.refuse("the status of a volume", &why),
+            },
             Some(Up::Events(reports)) => {
                 let node = &self.node.metadata.name;
                 self.check_count(reports.events.len());

@@ -5,7 +5,7 @@ use std::{
     sync::{Arc, Mutex, MutexGuard},
 };
 
-use skep_api::{Kind, Object};
+use skep_api::{Kind, Object, PersistentVolume, Resource};
 use skep_state::StateEvent;
 use tokio::sync::Notify;
 
@@ -108,7 +108,17 @@ impl Sleepers {
                 let left = before.filter(|before| Some(before) != after.as_ref());
                 left.iter().for_each(|node| self.ring_node(node, event));
             }
-            Kind::ConfigMap | Kind::Secret if !self.by_reference.is_empty() => {
+            Kind::PersistentVolume => {
+                let versions = event.before.iter().chain(&event.after);
+                for volume in versions.filter_map(|object| PersistentVolume::from_object(object)) {
+                    self.ring_node(volume.manager().unwrap_or_default(), event);
+                    self.ring_each(
+                        volume.holder().and_then(|claim| self.by_reference.get(&claim)),
+                        event,
+                    );
+                }
+            }
+            Kind::ConfigMap | Kind::Secret | Kind::PersistentVolumeClaim if !self.by_reference.is_empty() => {
                 let reference = (event.kind, (*event.key).clone());
                 self.ring_each(self.by_reference.get(&reference), event);
             }

@@ -12,7 +12,7 @@ use bollard::{
     query_parameters::CreateContainerOptionsBuilder,
 };
 
-use super::error;
+use super::{error, storage};
 use crate::runtime::{ContainerId, ContainerSpec, Mount, NetworkMode, PortMapping, RuntimeError};
 
 /// Number of log files, so that some log is left when a new one is begun.
@@ -103,7 +103,13 @@ fn host_config(spec: &ContainerSpec) -> HostConfig {
         log_config: Some(log_config(spec.log_bytes_max)),
         network_mode: Some(network_mode(&spec.network)),
         port_bindings: (!spec.ports.is_empty()).then(|| port_bindings(&spec.ports)),
-        mounts: list(&spec.mounts).map(|mounts| mounts.iter().map(mount).collect()),
+        mounts: Some(
+            spec.mounts
+                .iter()
+                .map(mount)
+                .chain(spec.volumes.iter().map(storage::mount))
+                .collect(),
+        ),
         devices: list(&spec.devices).map(|paths| paths.iter().map(|path| device(path)).collect()),
         device_requests: list(&spec.gpus).map(|ids| vec![gpus(ids)]),
         cpuset_cpus: text(&spec.cpus),

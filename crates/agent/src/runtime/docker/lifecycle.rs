@@ -113,7 +113,7 @@ pub(super) async fn list(
         .await
 }
 
-fn unless_gone(result: Result<(), Error>) -> Result<(), RuntimeError> {
+pub(super) fn unless_gone(result: Result<(), Error>) -> Result<(), RuntimeError> {
     match result {
         Err(failure) if !error::is_not_found(&failure) => Err(error::from(failure)),
         _ => Ok(()),

@@ -16,9 +16,13 @@ mod leash;
 mod lifecycle;
 mod logs;
 mod network;
+mod storage;
 mod usage;
 
-use std::{collections::BTreeMap, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
 
 use async_trait::async_trait;
 use futures::stream::BoxStream;
@@ -36,6 +40,8 @@ pub struct Docker {
     client: OnceCell<bollard::Docker>,
     /// Locked while the holder's image is created, so that this happens once.
     holder_image: Mutex<()>,
+    /// Ids of the containers that were paused through this adapter.
+    paused: std::sync::Mutex<BTreeSet<String>>,
 }
 
 impl Docker {
@@ -54,6 +60,7 @@ impl Docker {
             host,
             client: OnceCell::new(),
             holder_image: Mutex::new(()),
+            paused: std::sync::Mutex::default(),
         }
     }
 }
@@ -100,6 +107,10 @@ impl Runtime for Docker {
 
     async fn remove_network(&self, name: &str) -> Result<(), RuntimeError> {
         network::remove(self.client().await?, name).await
+    }
+
+    fn storage(&self) -> Option<&dyn super::EngineStorage> {
+        Some(self)
     }
 
     async fn pull(&self, image: &str, credentials: Option<&Credentials>) -> Result<(), RuntimeError> {

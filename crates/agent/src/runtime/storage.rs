@@ -1,0 +1,56 @@
+//! The engine's part in persistent volumes: its own volumes, files of images, and pausing containers for a copy.
+
+use std::{collections::BTreeMap, path::Path};
+
+use async_trait::async_trait;
+
+use super::RuntimeError;
+
+/// A named volume of the engine.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct EngineVolume {
+    /// Unique in the engine.
+    pub name: String,
+    /// The volume driver; empty: the engine's default.
+    pub driver: String,
+    /// Options of the driver.
+    pub options: BTreeMap<String, String>,
+}
+
+/// A named volume mounted into a container.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct EngineMount {
+    /// Name of the volume.
+    pub name: String,
+    /// Path in the container.
+    pub target: String,
+    /// True for a read-only mount.
+    pub read_only: bool,
+    /// True fills an empty volume with what the image has at the target.
+    pub copy_from_image: bool,
+}
+
+/// The engine's part in persistent volumes.
+#[async_trait]
+pub trait EngineStorage: Send + Sync {
+    /// Creates a volume; succeeds if it exists.
+    async fn create_volume(&self, volume: &EngineVolume) -> Result<(), RuntimeError>;
+
+    /// True if the volume exists.
+    async fn has_volume(&self, name: &str) -> Result<bool, RuntimeError>;
+
+    /// Removes a volume that no container has; succeeds if it does not exist.
+    async fn remove_volume(&self, name: &str) -> Result<(), RuntimeError>;
+
+    /// Gives an empty folder of the node the content, owner and mode of a path of an image, if the image has that path.
+    async fn copy_from_image(&self, image: &str, path: &str, folder: &Path) -> Result<(), RuntimeError>;
+
+    /// Freezes all processes of a container.
+    async fn pause(&self, id: &str) -> Result<(), RuntimeError>;
+
+    /// Thaws them; fails if the container is not paused.
+    async fn resume(&self, id: &str) -> Result<(), RuntimeError>;
+
+    /// True between [`Self::pause`] and [`Self::resume`].
+    fn is_paused(&self, id: &str) -> bool;
+}

@@ -1,0 +1,78 @@
+//! Where the data of a persistent volume is.
+
+use std::path::{Path, PathBuf};
+
+use skep_api::{HostPathVolumeSource, NfsVolumeSource, PersistentVolume, StorageDriver};
+
+use super::{Result, StorageError, folder::Folder, mounts::Opened};
+use crate::{runtime::EngineVolume, volumes::host_path};
+
+#[derive(Clone, Debug)]
+pub(super) enum Backend {
+    Folder(Folder),
+    Docker(EngineVolume),
+    Export {
+        data_dir: PathBuf,
+        source: NfsVolumeSource,
+        mount_options: Vec<String>,
+    },
+    Local(PathBuf),
+    HostPath(HostPathVolumeSource),
+}
+
+impl Backend {
+    pub(super) fn of(data_dir: &Path, volume: &PersistentVolume) -> Result<Self> {
+        let (spec, data_dir) = (&volume.spec, data_dir.to_owned());
+        let mount_options = spec.mount_options.clone();
+        Ok(match (volume.driver(), &spec.nfs, &spec.local, &spec.host_path) {
+            (Some((StorageDriver::Docker, source)), ..) => {
+                let options = source.volume_attributes.iter();
+                let options = options
+                    .filter_map(|(name, value)| Some((name.strip_prefix("opt.")?.to_owned(), value.clone())));
+                Self::Docker(EngineVolume {
+                    name: source.volume_handle.clone(),
+                    driver: source.attribute("driver").to_owned(),
+                    options: options.collect(),
+                })
+            }
+            (Some((_, source)), ..) => Self::Folder(Folder {
+                data_dir,
+                source: source.clone(),
+                mount_options,
+            }),
+            (_, Some(source), ..) => Self::Export {
+                data_dir,
+                source: source.clone(),
+                mount_options,
+            },
+            (_, _, Some(source), _) => Self::Local(source.path.clone().into()),
+            (.., Some(source)) => Self::HostPath(source.clone()),
+            _ => {
+                return Err(StorageError::NotNow(
+                    "this agent does not know the volume's source: upgrade it".to_owned(),
+                ));
+            }
+        })
+    }
+
+    /// The volume's files; blocks.
+    pub(super) fn open(&self) -> Result<Opened> {
+        match self {
+            Self::Folder(folder) => folder.open(),
+            Self::Docker(_) => Err(StorageError::NotWithDocker("reading files outside a container")),
+            Self::Export {
+                data_dir,
+                source,
+                mount_options,
+            } => Opened::nfs(data_dir, &source.server, &source.path, mount_options),
+            Self::Local(path) if path.is_dir() => Ok(Opened::plain(path)),
+            Self::Local(path) => Err(StorageError::Missing(format!("folder {}", path.display()))),
+            Self::HostPath(source) => Ok(host_path::check(source).map(|()| Opened::plain(&source.path))?),
+        }
+    }
+
+    /// As in Kubernetes, `fsGroup` leaves NFS and host paths alone.
+    pub(super) fn takes_fs_group(&self) -> bool {
+        matches!(self, Self::Local(_)) || matches!(self, Self::Folder(folder) if folder.is_local())
+    }
+}

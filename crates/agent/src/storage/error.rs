@@ -1,0 +1,36 @@
+//! Errors of persistent volumes.
+
+use std::{io, path::Path};
+
+use crate::{runtime::RuntimeError, volumes::VolumeError};
+
+/// Why work on a persistent volume failed. The message goes into a status or an event, and the work is retried.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum StorageError {
+    #[error("the data is missing: there is no {0}; bring it back, or give it up with `skep volume lost`")]
+    Missing(String),
+    #[error("pod {0} still uses the volume")]
+    InUse(String),
+    #[error("{program} failed: {said}")]
+    Program { program: String, said: String },
+    #[error("{0} is not possible with a Docker volume")]
+    NotWithDocker(&'static str),
+    /// The volume is not in a state for this.
+    #[error("{0}")]
+    NotNow(String),
+    #[error(transparent)]
+    Files(#[from] VolumeError),
+    #[error(transparent)]
+    Engine(#[from] RuntimeError),
+}
+
+/// Adds the operation and the path to an I/O error.
+pub(super) trait At<T> {
+    fn at(self, action: &'static str, path: &Path) -> Result<T, StorageError>;
+}
+
+impl<T, E: Into<io::Error>> At<T> for Result<T, E> {
+    fn at(self, action: &'static str, path: &Path) -> Result<T, StorageError> {
+        self.map_err(|error| VolumeError::io(action, path, &error.into()).into())
+    }
+}

@@ -1,0 +1,242 @@
+//! Volumes of the local and NFS drivers: `ROOT/HANDLE/data`, or the folder `data` inside `ROOT/HANDLE/disk.img`. All calls block.
+
+use std::{
+    fs::{self, File},
+    os::unix::fs::PermissionsExt,
+    path::{Path, PathBuf},
+};
+
+use nix::{sys::statvfs::statvfs, unistd::syncfs};
+use skep_api::{CsiVolumeSource, VolumeLimit};
+
+use super::{
+    Result, StorageError,
+    error::At,
+    loop_file,
+    mounts::{Opened, unique_folder},
+    program::{command, run},
+    quota,
+};
+use crate::volumes::walk::{self, Usage};
+
+const DATA: &str = "data";
+const IMAGE: &str = "disk.img";
+
+/// The place of a volume, which need not exist.
+#[derive(Clone, Debug)]
+pub(super) struct Folder {
+    pub(super) data_dir: PathBuf,
+    pub(super) source: CsiVolumeSource,
+    pub(super) mount_options: Vec<String>,
+}
+
+/// A volume that is being filled. Dropping it discards it; the order of the fields is that of unmounting.
+#[derive(Debug)]
+pub(super) struct Draft {
+    pub(super) data: Opened,
+    scratch: Scratch,
+    target: Opened,
+}
+
+/// A temporary folder; dropping it removes it.
+#[derive(Debug)]
+pub(super) struct Scratch {
+    pub(super) path: PathBuf,
+}
+
+impl Folder {
+    pub(super) fn is_local(&self) -> bool {
+        self.source.attribute("server").is_empty()
+    }
+
+    pub(super) fn exists(&self) -> Result<bool> {
+        let place = self.place()?;
+        place.path.try_exists().at("look at", &place.path)
+    }
+
+    /// The volume's files.
+    pub(super) fn open(&self) -> Result<Opened> {
+        self.data_in(self.existing()?)
+    }
+
+    /// Begins an empty volume that every user can write to.
+    pub(super) fn draft(&self, bytes: u64) -> Result<Draft> {
+        let target = self.place()?;
+        let scratch = Scratch::beside(&target.path, "new")?;
+        if self.is_loop() {
+            loop_file::create(&scratch.path.join(IMAGE), bytes)?;
+        } else if self.wants_quota() && quota::begin(&scratch.path).is_some() {
+            quota::limit(&scratch.path, bytes);
+        }
+        let data = self.data_in(Opened::plain(&scratch.path))?;
+        fs::create_dir(&data.path).at("create", &data.path)?;
+        fs::set_permissions(&data.path, fs::Permissions::from_mode(0o777)).at("open up", &data.path)?;
+        Ok(Draft {
+            data,
+            scratch,
+            target,
+        })
+    }
+
+    /// Gives the volume this size; returns how it is enforced.
+    pub(super) fn resize(&self, bytes: u64) -> Result<VolumeLimit> {
+        let place = self.existing()?;
+        if self.is_loop() {
+            return loop_file::grow(&place.path.join(IMAGE), bytes).map(|()| VolumeLimit::Loop);
+        }
+        let is_limited = self.wants_quota() && quota::limit(&place.path, bytes).is_some();
+        Ok(if is_limited {
+            VolumeLimit::Quota
+        } else {
+            VolumeLimit::None
+        })
+    }
+
+    /// Erases the volume and the remains of interrupted work on it; idempotent.
+    pub(super) fn erase(&self) -> Result<()> {
+        let place = self.place()?;
+        quota::limit(&place.path, 0);
+        let all = [
+            sibling(&place.path, "new"),
+            sibling(&place.path, "backup"),
+            place.path.clone(),
+        ];
+        all.iter()
+            .try_for_each(|path| walk::remove(path).at("remove", path))
+    }
+
+    pub(super) fn place(&self) -> Result<Opened> {
+        let (server, path) = (self.source.attribute("server"), self.source.attribute("path"));
+        let root = if !server.is_empty() {
+            Opened::nfs(
+                &self.data_dir,
+                server,
+                self.source.attribute("share"),
+                &self.mount_options,
+            )?
+        } else if path.is_empty() {
+            Opened::plain(self.data_dir.join(super::FOLDER))
+        } else {
+            // It is not created: its disk may only be unmounted.
+            fs::metadata(path).at("find the class's path", Path::new(path))?;
+            Opened::plain(path)
+        };
+        Ok(root.join(&self.source.volume_handle))
+    }
+
+    fn existing(&self) -> Result<Opened> {
+        let place = self.place()?;
+        let content = place.path.join(if self.is_loop() { IMAGE } else { DATA });
+        match content.try_exists().at("look at", &content)? {
+            true => Ok(place),
+            false if self.is_local() => Err(StorageError::Missing(content.display().to_string())),
+            false => Err(StorageError::Missing(format!(
+                "folder {} in the export",
+                self.source.volume_handle
+            ))),
+        }
+    }
+
+    /// The files are one level down, where pods do not see `lost+found`: databases refuse a folder that is not empty.
+    fn data_in(&self, place: Opened) -> Result<Opened> {
+        if self.is_loop() {
+            return Ok(
+                Opened::image(&self.data_dir, &place.path.join(IMAGE), &self.mount_options)?.join(DATA),
+            );
+        }
+        Ok(place.join(DATA))
+    }
+
+    fn is_loop(&self) -> bool {
+        self.source.attribute("limit") == "loop"
+    }
+
+    fn wants_quota(&self) -> bool {
+        self.is_local() && self.source.attribute("limit") != "none"
+    }
+}
+
+impl Draft {
+    /// Makes the volume exist, durably and at once.
+    pub(super) fn commit(self) -> Result<()> {
+        let open = |path: &Path| File::open(path).at("open", path);
+        let (data, target) = (&self.data.path, &self.target.path);
+        // Flushing a whole file system takes long on a busy node, and an empty volume does not need it.
+        if fs::read_dir(data).at("list", data)?.next().is_some() {
+            syncfs(open(data)?).at("flush", data)?;
+        }
+        open(data)?.sync_all().at("flush", data)?;
+        fs::rename(&self.scratch.path, target).at("create", target)?;
+        target
+            .ancestors()
+            .take(2)
+            .try_for_each(|folder| open(folder)?.sync_all().at("flush", folder))
+    }
+}
+
+impl Scratch {
+    /// Replaces the previous one of this purpose. The name is new: a program of a killed agent may still write to the old one.
+    pub(super) fn beside(place: &Path, purpose: &str) -> Result<Self> {
+        let parent = sibling(place, purpose);
+        walk::remove(&parent).at("remove", &parent)?;
+        Ok(Self {
+            path: unique_folder(&parent)?,
+        })
+    }
+}
+
+impl Drop for Scratch {
+    fn drop(&mut self) {
+        if let Some(Err(error)) = self.path.parent().map(walk::remove) {
+            tracing::warn!(path = %self.path.display(), %error, "cannot remove a temporary folder");
+        }
+    }
+}
+
+/// Handles do not begin with a dot.
+fn sibling(place: &Path, purpose: &str) -> PathBuf {
+    place.with_file_name(format!(
+        ".{}.{purpose}",
+        place.file_name().unwrap_or_default().display()
+    ))
+}
+
+/// Copies with owners, times, links, holes and extended attributes; by reflink where the file system can.
+pub(super) fn copy(from: &Path, to: &Path) -> Result<()> {
+    run(command("cp")
+        .args([
+            "--archive",
+            "--one-file-system",
+            "--reflink=auto",
+            "--no-target-directory",
+            "--",
+        ])
+        .arg(from.join("."))
+        .arg(to))
+    .map(drop)
+}
+
+pub(super) fn used_bytes(data: &Path) -> Result<u64> {
+    match walk::usage(data).at("measure", data)? {
+        Usage::Bytes(bytes) => Ok(bytes),
+        Usage::Hidden => Err(StorageError::NotNow(
+            "the volume has too many or too deep folders to be measured".to_owned(),
+        )),
+    }
+}
+
+pub(super) fn free_bytes(path: &Path) -> Result<u64> {
+    statvfs(path)
+        .map(|disk| disk.blocks_available() * disk.fragment_size())
+        .at("look at", path)
+}
+
+pub(super) fn check_room(path: &Path, bytes: u64) -> Result<()> {
+    if bytes <= free_bytes(path)? {
+        return Ok(());
+    }
+    Err(StorageError::NotNow(format!(
+        "there is no room for {} MiB more: free some space, or request another size",
+        bytes.div_ceil(1 << 20)
+    )))
+}

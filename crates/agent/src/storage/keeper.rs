@@ -1,0 +1,106 @@
+//! The task that works on the volumes which this node manages: each on its own, with back-off after failures.
+
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
+
+use skep_api::{PersistentVolume, VolumeData};
+use tokio::{task::JoinSet, time::Instant};
+
+use super::{manage::manage, pause};
+use crate::shared::Shared;
+
+pub(super) const RETRY_MIN: Duration = Duration::from_secs(1);
+const RETRY_MAX: Duration = Duration::from_secs(15);
+
+/// A failing copy pauses pods each time.
+const RETRY_PENDING_MAX: Duration = Duration::from_secs(300);
+
+/// The most volumes worked on concurrently.
+const PARALLEL: usize = 16;
+
+/// The last attempt on a volume.
+struct Attempt {
+    /// The generation and state that it was for.
+    goal: (i64, VolumeData),
+    is_running: bool,
+    backoff: Duration,
+    /// `None` if it succeeded.
+    again_at: Option<Instant>,
+}
+
+#[derive(Default)]
+struct Keeper {
+    /// By uid.
+    attempts: BTreeMap<String, Attempt>,
+    tasks: JoinSet<(String, bool)>,
+}
+
+/// Runs for ever.
+pub(crate) async fn keep(shared: Arc<Shared>) {
+    pause::recover(&shared).await;
+    let (mut keeper, mut assigned) = (Keeper::default(), shared.storage.assigned.subscribe());
+    loop {
+        keeper.start_due(&shared, &assigned.borrow_and_update());
+        let due = keeper
+            .attempts
+            .values()
+            .filter_map(|attempt| attempt.again_at)
+            .min();
+        let due = due.filter(|_| keeper.tasks.len() < PARALLEL);
+        tokio::select! {
+            biased;
+            Some(done) = keeper.tasks.join_next() => match done {
+                Ok((uid, is_settled)) => keeper.finish(&uid, is_settled),
+                Err(error) => std::panic::resume_unwind(error.into_panic()),
+            },
+            _ = assigned.changed() => {}
+            () = tokio::time::sleep_until(due.unwrap_or_else(Instant::now)), if due.is_some() => {}
+        }
+    }
+}
+
+impl Keeper {
+    fn start_due(&mut self, shared: &Arc<Shared>, volumes: &[Arc<PersistentVolume>]) {
+        let own = volumes
+            .iter()
+            .filter(|volume| volume.manager() == Some(&shared.config.node_name));
+        let own: BTreeMap<_, _> = own.map(|volume| (&volume.metadata.uid, volume)).collect();
+        self.attempts
+            .retain(|uid, attempt| attempt.is_running || own.contains_key(uid));
+        for (uid, volume) in own {
+            let goal = (volume.metadata.generation, volume.status.data);
+            let longest = if goal.1 == VolumeData::Pending {
+                RETRY_PENDING_MAX
+            } else {
+                RETRY_MAX
+            };
+            let backoff = match self.attempts.get(uid) {
+                _ if self.tasks.len() >= PARALLEL => return,
+                Some(last) if last.is_running => continue,
+                Some(last) if last.goal == goal && last.again_at.is_none_or(|at| Instant::now() < at) => {
+                    continue;
+                }
+                Some(last) if last.goal == goal => (last.backoff * 2).min(longest),
+                _ => RETRY_MIN,
+            };
+            self.attempts.insert(
+                uid.clone(),
+                Attempt {
+                    goal,
+                    is_running: true,
+                    backoff,
+                    again_at: None,
+                },
+            );
+            let (shared, volume) = (Arc::clone(shared), Arc::clone(volume));
+            self.tasks
+                .spawn(async move { (volume.metadata.uid.clone(), manage(&shared, &volume).await) });
+        }
+    }
+
+    fn finish(&mut self, uid: &str, is_settled: bool) {
+        if let Some(attempt) = self.attempts.get_mut(uid) {
+            attempt.is_running = false;
+            attempt.again_at = (!is_settled).then(|| Instant::now() + attempt.backoff);
+        }
+    }
+}

@@ -1,0 +1,81 @@
+//! Volumes that are an ext4 file system in a file, whose room is reserved on the node's disk.
+
+use std::{
+    fs::{self, File},
+    path::Path,
+};
+
+use nix::fcntl::posix_fallocate;
+
+use super::{
+    Result, StorageError,
+    error::At,
+    program::{command, outcome, run},
+};
+
+/// The smallest file system with a journal and room to spare.
+const BYTES_MIN: u64 = 16 << 20;
+
+/// The exit code of `e2fsck` after it has corrected something.
+const CORRECTED: i32 = 1;
+
+pub(super) fn create(image: &Path, bytes: u64) -> Result<()> {
+    reserve(image, bytes)?;
+    run(command("mkfs.ext4")
+        .args(["-q", "-F", "-m", "0", "-b", "4096", "-E", "nodiscard"])
+        .arg(image))?;
+    record(image, bytes)
+}
+
+/// Grows the file system to this size, mounted or not; idempotent.
+pub(super) fn grow(image: &Path, bytes: u64) -> Result<()> {
+    let recorded = fs::read_to_string(image.with_extension("size")).ok();
+    if recorded
+        .and_then(|text| text.parse::<u64>().ok())
+        .is_some_and(|size| size >= bytes)
+    {
+        return Ok(());
+    }
+    reserve(image, bytes)?;
+    let devices = run(command("losetup")
+        .args(["--noheadings", "--output", "NAME", "--associated"])
+        .arg(image))?;
+    if let Some(device) = devices.split_whitespace().next() {
+        run(command("losetup").args(["--set-capacity", device]))?;
+        run(command("resize2fs").arg(device)).map_err(|error| {
+            StorageError::NotNow(format!(
+                "the volume grows once its pods are replaced, as it cannot while in use: {error}"
+            ))
+        })?;
+    } else {
+        let checked = command("e2fsck").args(["-f", "-p"]).arg(image).output();
+        if !checked
+            .as_ref()
+            .is_ok_and(|output| output.status.code() == Some(CORRECTED))
+        {
+            outcome("e2fsck", checked)?;
+        }
+        run(command("resize2fs").arg(image))?;
+    }
+    record(image, bytes)
+}
+
+/// Refuses at once what the disk has no room for: a failing allocation would fill it first.
+fn reserve(image: &Path, bytes: u64) -> Result<()> {
+    let bytes = bytes.max(BYTES_MIN).next_multiple_of(1 << 20);
+    let file = File::options()
+        .write(true)
+        .create(true)
+        .truncate(false)
+        .open(image)
+        .at("open", image)?;
+    let length = file.metadata().at("look at", image)?.len();
+    super::folder::check_room(image, bytes.saturating_sub(length))?;
+    posix_fallocate(&file, 0, i64::try_from(bytes).unwrap_or(i64::MAX)).at("reserve room for", image)
+}
+
+/// The file's length does not tell whether the file system in it has grown.
+fn record(image: &Path, bytes: u64) -> Result<()> {
+    let path = image.with_extension("size");
+    fs::write(&path, bytes.to_string()).at("write", &path)
+}

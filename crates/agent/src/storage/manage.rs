@@ -1,0 +1,154 @@
+//! Brings the data of one volume in line with its object: provisions, expands or erases it.
+
+use std::sync::Arc;
+
+use skep_api::{
+    PersistentVolume, PersistentVolumeStatus, Struct, VolumeData, VolumeLimit, proto::VolumeReport,
+    well_known,
+};
+
+use super::{Result, StorageError, backend::Backend, folder::Folder, id, pause, size_bytes, users};
+use crate::{
+    blocking::blocking,
+    runtime::{EngineStorage, EngineVolume},
+    shared::Shared,
+};
+
+/// The longest error that is reported.
+const ERROR_BYTES_MAX: usize = 1024;
+
+/// Does what the volume's status asks for, and reports the result. True if there is nothing left to do or to report.
+pub(super) async fn manage(shared: &Arc<Shared>, volume: &PersistentVolume) -> bool {
+    let _alone = shared.storage.lock(id(volume)).await;
+    let mut status = PersistentVolumeStatus {
+        error: String::new(),
+        ..volume.status.clone()
+    };
+    if let Err(error) = advance(shared, volume, &mut status).await {
+        status.error = error.to_string();
+        status
+            .error
+            .truncate(status.error.floor_char_boundary(ERROR_BYTES_MAX));
+    }
+    if status == volume.status {
+        // The report after a restore may be lost with the session.
+        return status.error.is_empty() && status.data != VolumeData::Pending;
+    }
+    shared.outbox.volume(VolumeReport {
+        name: volume.metadata.name.clone(),
+        uid: volume.metadata.uid.clone(),
+        status: Struct::of(&status).ok(),
+    });
+    false
+}
+
+async fn advance(
+    shared: &Arc<Shared>,
+    volume: &PersistentVolume,
+    status: &mut PersistentVolumeStatus,
+) -> Result<()> {
+    let is_new = status.data == VolumeData::Pending;
+    status.limit = match (status.data, Backend::of(&shared.storage.data_dir, volume)?) {
+        (VolumeData::Erased, _) => return Ok(()),
+        (VolumeData::Erasing, backend) => {
+            return erase(shared, volume, backend)
+                .await
+                .map(|()| status.data = VolumeData::Erased);
+        }
+        (_, Backend::Docker(own)) if is_new => engine(shared)?
+            .create_volume(&own)
+            .await
+            .map(|()| VolumeLimit::None)?,
+        (_, Backend::Docker(own)) => check_docker(shared, volume, &own)
+            .await
+            .map(|()| VolumeLimit::None)?,
+        (_, Backend::Folder(folder)) => {
+            if is_new && !provision(shared, volume, &folder).await? {
+                return Ok(());
+            }
+            let bytes = size_bytes(volume);
+            blocking(move || folder.resize(bytes)).await?
+        }
+        _ => return Ok(()),
+    };
+    (status.data, status.capacity) = (VolumeData::Provisioned, Some(volume.size()));
+    Ok(())
+}
+
+/// False while the volume waits for a backup.
+async fn provision(shared: &Arc<Shared>, volume: &PersistentVolume, folder: &Folder) -> Result<bool> {
+    let (place, folder, bytes) = (folder.clone(), folder.clone(), size_bytes(volume));
+    let exists = blocking(move || place.exists()).await?;
+    if exists || volume.metadata.annotations.contains_key(well_known::FROM_BACKUP) {
+        return Ok(exists);
+    }
+    let draft = blocking(move || folder.draft(bytes)).await?;
+    let filled = match volume.metadata.annotations.get(well_known::COPY_OF) {
+        Some(name) => copy(shared, name, &draft.data.path).await,
+        None => Ok(()),
+    };
+    blocking(move || filled.and_then(|()| draft.commit()))
+        .await
+        .map(|()| true)
+}
+
+async fn copy(shared: &Arc<Shared>, name: &str, to: &std::path::Path) -> Result<()> {
+    let source = shared
+        .objects
+        .volume(name)
+        .filter(|source| source.status.data != VolumeData::Pending);
+    let source = source
+        .ok_or_else(|| StorageError::NotNow(format!("its source, volume {name}, is not on this node")))?;
+    let backend = Backend::of(&shared.storage.data_dir, &source)?;
+    let _alone = shared.storage.lock(id(&source)).await;
+    let from = blocking(move || backend.open()).await?;
+    pause::copy(shared, pause::writers(shared, id(&source)).await?, &from.path, to).await
+}
+
+async fn erase(shared: &Shared, volume: &PersistentVolume, backend: Backend) -> Result<()> {
+    let copies = |other: &&Arc<PersistentVolume>| {
+        other.status.data == VolumeData::Pending
+            && other.metadata.annotations.get(well_known::COPY_OF) == Some(&volume.metadata.name)
+    };
+    if let Some(copy) = shared.storage.assigned.borrow().iter().find(copies) {
+        return Err(StorageError::NotNow(format!(
+            "it is erased once it has been copied to volume {}",
+            copy.metadata.name
+        )));
+    }
+    let _no_backup = shared.storage.lock(&super::transfer::backup_lock(volume)).await;
+    let (data_dir, id) = (shared.storage.data_dir.clone(), id(volume).to_owned());
+    if let Some(user) = blocking(move || users::of(&data_dir, &id)).await?.pop() {
+        return Err(StorageError::InUse(user.pod_name));
+    }
+    match backend {
+        Backend::Folder(folder) => blocking(move || folder.erase()).await,
+        Backend::Docker(own) => Ok(engine(shared)?.remove_volume(&own.name).await?),
+        _ => Ok(()),
+    }
+}
+
+/// A Docker volume of one node has to be there; one that every node reaches is made known to this engine.
+pub(super) async fn check_docker(
+    shared: &Shared,
+    volume: &PersistentVolume,
+    own: &EngineVolume,
+) -> Result<()> {
+    if volume
+        .driver()
+        .is_some_and(|(driver, source)| !driver.is_node_local(&source.volume_attributes))
+    {
+        return Ok(engine(shared)?.create_volume(own).await?);
+    }
+    let exists = engine(shared)?.has_volume(&own.name).await?;
+    exists
+        .then_some(())
+        .ok_or_else(|| StorageError::Missing(format!("Docker volume {}", own.name)))
+}
+
+pub(super) fn engine(shared: &Shared) -> Result<&dyn EngineStorage> {
+    shared
+        .runtime
+        .storage()
+        .ok_or_else(|| StorageError::NotNow("this engine has no volumes".to_owned()))
+}

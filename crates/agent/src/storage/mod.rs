@@ -1,0 +1,100 @@
+//! Persistent volumes on the node: provisions, expands, copies and erases them, and mounts them into the folders of pods.
+//!
+//! A volume's folder appears by a rename once it is complete, and is created only while its status is `Pending`: data that is
+//! missing later is an error, never an empty volume. Data is erased only while the status is `Erasing`, never because a volume is
+//! unknown. Nothing stays mounted but in the folders of pods.
+
+mod attach;
+mod backend;
+mod error;
+mod folder;
+mod fs_group;
+mod keeper;
+mod loop_file;
+mod manage;
+mod mounts;
+mod pause;
+mod program;
+mod quota;
+mod transfer;
+mod users;
+
+use std::{
+    collections::BTreeMap,
+    path::{Path, PathBuf},
+    sync::{Arc, Mutex, PoisonError, Weak},
+};
+
+use skep_api::PersistentVolume;
+use tokio::sync::{OwnedRwLockReadGuard, OwnedRwLockWriteGuard, RwLock, watch};
+
+pub(crate) use self::{
+    attach::{Held, attach, complete, hold},
+    error::StorageError,
+    keeper::keep,
+    mounts::clear as clear_mounts,
+    transfer::{back_up, restore, usage},
+};
+
+/// The folder of local volumes in the agent's data folder.
+pub(crate) const FOLDER: &str = "volumes";
+
+type Result<T> = std::result::Result<T, StorageError>;
+
+/// State shared by everything that works on persistent volumes.
+#[derive(Debug)]
+pub(crate) struct Storage {
+    /// The volumes as a server has last sent them; the checkpoint's are never acted on.
+    assigned: watch::Sender<Vec<Arc<PersistentVolume>>>,
+    locks: Mutex<BTreeMap<String, Weak<RwLock<()>>>>,
+    data_dir: PathBuf,
+}
+
+impl Storage {
+    pub(crate) fn new(data_dir: &Path) -> Self {
+        Self {
+            assigned: watch::Sender::default(),
+            locks: Mutex::default(),
+            data_dir: data_dir.to_owned(),
+        }
+    }
+
+    /// Takes the volumes after a message of the server; true if they have changed.
+    pub(crate) fn assign(&self, volumes: Vec<Arc<PersistentVolume>>) -> bool {
+        self.assigned
+            .send_if_modified(|known| std::mem::replace(known, volumes) != *known)
+    }
+
+    /// Excludes all other work on the volume with this id, and the start of containers that mount it.
+    async fn lock(&self, id: &str) -> OwnedRwLockWriteGuard<()> {
+        self.lock_of(id).write_owned().await
+    }
+
+    async fn lock_shared(&self, id: &str) -> OwnedRwLockReadGuard<()> {
+        self.lock_of(id).read_owned().await
+    }
+
+    fn lock_of(&self, id: &str) -> Arc<RwLock<()>> {
+        let mut locks = self.locks.lock().unwrap_or_else(PoisonError::into_inner);
+        locks.retain(|_, lock| lock.strong_count() > 0);
+        let lock = locks.get(id).and_then(Weak::upgrade).unwrap_or_default();
+        locks.insert(id.to_owned(), Arc::downgrade(&lock));
+        lock
+    }
+}
+
+/// Identifies the data of a volume on this node.
+fn id(volume: &PersistentVolume) -> &str {
+    volume
+        .spec
+        .csi
+        .as_ref()
+        .map_or(&volume.metadata.name, |source| &source.volume_handle)
+}
+
+fn size_bytes(volume: &PersistentVolume) -> u64 {
+    u64::try_from(volume.size().units()).unwrap_or(0)
+}
+
+#[cfg(test)]
+mod tests;

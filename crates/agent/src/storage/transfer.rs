@@ -1,0 +1,156 @@
+//! Measures volumes, and streams them from and into tar archives compressed with gzip.
+
+use std::{path::Path, process::Stdio, sync::Arc};
+
+use futures::{Stream, StreamExt};
+use skep_api::{PersistentVolume, VolumeData, proto::VolumeUsage};
+use tokio::{
+    io::{AsyncReadExt, AsyncWriteExt},
+    process::{Child, Command},
+    sync::mpsc,
+};
+
+use super::{
+    Result, StorageError,
+    backend::Backend,
+    error::At,
+    folder::{self, Scratch},
+    id,
+    manage::manage,
+    pause, program, size_bytes,
+};
+use crate::{blocking::blocking, shared::Shared};
+
+const CHUNK_BYTES: usize = 64 << 10;
+
+pub(crate) async fn usage(shared: &Shared, volume: &PersistentVolume) -> Result<VolumeUsage> {
+    let backend = Backend::of(&shared.storage.data_dir, volume)?;
+    // Mounting must not coincide with another mount of a loop file, or with its expansion.
+    let alone = shared.storage.lock(id(volume)).await;
+    blocking(move || {
+        let data = backend.open()?;
+        drop(alone);
+        Ok(VolumeUsage {
+            used_bytes: folder::used_bytes(&data.path)?,
+            free_bytes: folder::free_bytes(&data.path)?,
+        })
+    })
+    .await
+}
+
+/// Sends the archive. A volume in use is copied first, so that its pods are paused for the disk's time, not the network's.
+pub(crate) async fn back_up(
+    shared: &Arc<Shared>,
+    volume: &PersistentVolume,
+    out: mpsc::Sender<Vec<u8>>,
+) -> Result<()> {
+    let backend = Backend::of(&shared.storage.data_dir, volume)?;
+    let alone = shared.storage.lock(id(volume)).await;
+    let backup = shared.storage.lock_of(&backup_lock(volume)).try_write_owned();
+    let _backup =
+        backup.map_err(|_| StorageError::NotNow("another backup of this volume is under way".to_owned()))?;
+    let place = match &backend {
+        Backend::Folder(folder) if folder.is_local() => folder.place()?.path.clone(),
+        _ => shared.storage.data_dir.join(super::FOLDER).join(id(volume)),
+    };
+    let data = blocking(move || backend.open()).await?;
+    let writers = pause::writers(shared, id(volume)).await?;
+    if writers.is_empty() {
+        return pack(&data.path, out).await;
+    }
+    let scratch = blocking(move || Scratch::beside(&place, "backup")).await?;
+    let sent = async {
+        pause::copy(shared, writers, &data.path, &scratch.path).await?;
+        drop((data, alone));
+        pack(&scratch.path, out).await
+    }
+    .await;
+    blocking(move || drop(scratch)).await;
+    sent
+}
+
+pub(super) fn backup_lock(volume: &PersistentVolume) -> String {
+    format!("{}/backup", id(volume))
+}
+
+/// Provisions the volume from an archive: whole, or not at all.
+pub(crate) async fn restore(
+    shared: &Arc<Shared>,
+    volume: &PersistentVolume,
+    archive: impl Stream<Item = Result<Vec<u8>>>,
+) -> Result<()> {
+    let Backend::Folder(folder) = Backend::of(&shared.storage.data_dir, volume)? else {
+        return Err(StorageError::NotWithDocker("a restore"));
+    };
+    let alone = shared.storage.lock(id(volume)).await;
+    let (bytes, is_new) = (size_bytes(volume), volume.status.data == VolumeData::Pending);
+    let draft = blocking(move || {
+        if !is_new || folder.exists()? {
+            return Err(StorageError::NotNow("the volume has data already".to_owned()));
+        }
+        folder.draft(bytes)
+    })
+    .await?;
+    let filled = unpack(&draft.data.path, archive).await;
+    blocking(move || filled.and_then(|()| draft.commit())).await?;
+    drop(alone);
+    manage(shared, volume).await;
+    Ok(())
+}
+
+pub(super) async fn pack(data: &Path, out: mpsc::Sender<Vec<u8>>) -> Result<()> {
+    let mut child = tar(data, &["--create", "--sparse", "--one-file-system", "."])?;
+    let mut archive = child.stdout.take().expect("it is piped");
+    let sent = async move {
+        loop {
+            let mut chunk = Vec::with_capacity(CHUNK_BYTES);
+            // Without a reader, tar ends with an error.
+            if archive.read_buf(&mut chunk).await.at("archive", data)? == 0 || out.send(chunk).await.is_err()
+            {
+                return Ok(());
+            }
+        }
+    };
+    finish(child, sent).await
+}
+
+/// GNU tar writes nothing outside an empty folder: it refuses `..`, and creates symlinks that lead out only at the end.
+pub(super) async fn unpack(data: &Path, archive: impl Stream<Item = Result<Vec<u8>>>) -> Result<()> {
+    let mut child = tar(data, &["--extract", "--same-permissions"])?;
+    let mut input = child.stdin.take().expect("it is piped");
+    let received = async move {
+        let mut archive = std::pin::pin!(archive);
+        // If tar stops reading, its own message says why.
+        while let Some(chunk) = archive.next().await
+            && input.write_all(&chunk?).await.is_ok()
+        {}
+        Ok(())
+    };
+    finish(child, received).await
+}
+
+fn tar(folder: &Path, mode: &[&str]) -> Result<Child> {
+    Command::from(program::command("tar"))
+        .args([
+            "--file=-",
+            "--gzip",
+            "--numeric-owner",
+            "--xattrs",
+            "--xattrs-include=*",
+            "--warning=no-timestamp",
+            "--directory",
+        ])
+        .arg(folder)
+        .args(mode)
+        .stdin(Stdio::piped())
+        .stdout(Stdio::piped())
+        .stderr(Stdio::piped())
+        .kill_on_drop(true)
+        .spawn()
+        .map_err(|error| program::not_started("tar", &error))
+}
+
+async fn finish(child: Child, pipe: impl Future<Output = Result<()>>) -> Result<()> {
+    let (piped, ended) = tokio::join!(pipe, child.wait_with_output());
+    piped.and(program::outcome("tar", ended).map(drop))
+}

@@ -1,0 +1,67 @@
+//! Which pods have a volume: a record in `pods/{uid}/persistent/{name}`, which lasts until the pod's containers are gone, whatever
+//! becomes of its object. All calls block.
+
+use std::{
+    fs, io,
+    path::{Path, PathBuf},
+};
+
+use serde::{Deserialize, Serialize};
+
+use super::{Result, error::At};
+use crate::volumes::Volumes;
+
+/// A pod's use of a persistent volume.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub(super) struct Use {
+    pub(super) volume_id: String,
+    pub(super) pod_name: String,
+    pub(super) pod_uid: String,
+    pub(super) is_docker: bool,
+    pub(super) read_only: bool,
+    pub(super) copy_from_image: bool,
+}
+
+impl Use {
+    /// The record for the pod's volume of this name.
+    pub(super) fn read(data_dir: &Path, pod_uid: &str, name: &str) -> Result<Option<Self>> {
+        read(&folder(data_dir, pod_uid).join(name))
+    }
+
+    pub(super) fn write(&self, data_dir: &Path, name: &str) -> Result<()> {
+        let folder = folder(data_dir, &self.pod_uid);
+        fs::create_dir_all(&folder).at("create", &folder)?;
+        let (draft, path) = (folder.with_extension("new"), folder.join(name));
+        fs::write(&draft, serde_json::to_vec(self).expect("texts and flags")).at("write", &draft)?;
+        fs::rename(draft, &path).at("write", &path)
+    }
+}
+
+/// The uses of the volume with this id.
+pub(super) fn of(data_dir: &Path, id: &str) -> Result<Vec<Use>> {
+    let mut uses = Vec::new();
+    for uid in Volumes::new(data_dir).known()? {
+        let folder = folder(data_dir, &uid);
+        for entry in crate::volumes::walk::there(fs::read_dir(&folder))
+            .at("list", &folder)?
+            .into_iter()
+            .flatten()
+        {
+            uses.extend(read(&entry.at("list", &folder)?.path())?.filter(|found| found.volume_id == id));
+        }
+    }
+    Ok(uses)
+}
+
+/// A record that a power cut has emptied counts as none: the mount has gone with the power.
+fn read(path: &Path) -> Result<Option<Use>> {
+    match fs::read(path) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
+        bytes => Ok(serde_json::from_slice(&bytes.at("read", path)?).ok()),
+    }
+}
+
+fn folder(data_dir: &Path, pod_uid: &str) -> PathBuf {
+    data_dir.join("pods").join(pod_uid).join("persistent")
+}

@@ -1,0 +1,82 @@
+//! Turns an agent's report about a persistent volume into a change of its status.
+
+use skep_api::{
+    Object, ObjectKey, PersistentVolume, PersistentVolumeStatus, VolumeData, convert, proto::VolumeReport,
+};
+use skep_state::{Change, Precondition, State};
+
+/// The longest error that is stored.
+const ERROR_BYTES_MAX: usize = 2048;
+
+/// The change for a report; `None` if it is outdated or no news.
+///
+/// # Errors
+/// Why it is refused.
+pub(super) fn volume_change(
+    state: &State,
+    node: &str,
+    report: VolumeReport,
+) -> Result<Option<Change>, String> {
+    let stored = state.get::<PersistentVolume>(&ObjectKey::cluster(report.name));
+    let Some(stored) = stored.filter(|volume| volume.metadata.uid == report.uid) else {
+        return Ok(None);
+    };
+    if stored.manager() != Some(node) {
+        return Err("another node manages it".to_owned());
+    }
+    let reported = convert::value_from_struct(report.status.unwrap_or_default());
+    let reported = serde_json::from_value(reported).map_err(|error| error.to_string())?;
+    Ok(merged(&stored.status, reported).map(|status| {
+        let volume = Object::from(PersistentVolume {
+            status,
+            ..stored.clone()
+        });
+        // The controller writes the same status; the agent repeats a report that loses.
+        Change {
+            only_if: Precondition::of(&volume),
+            ..Change::update_status(volume)
+        }
+    }))
+}
+
+/// An agent completes what it was asked for; it neither asks for an erasure nor takes one back.
+fn merged(
+    stored: &PersistentVolumeStatus,
+    mut reported: PersistentVolumeStatus,
+) -> Option<PersistentVolumeStatus> {
+    use VolumeData::{Erased, Erasing, Pending, Provisioned};
+    let follows = stored.data == reported.data
+        || matches!(
+            (stored.data, reported.data),
+            (Pending, Provisioned) | (Erasing, Erased)
+        );
+    reported
+        .error
+        .truncate(reported.error.floor_char_boundary(ERROR_BYTES_MAX));
+    let status = PersistentVolumeStatus {
+        phase: stored.phase,
+        message: stored.message.clone(),
+        ..reported
+    };
+    (follows && status != *stored).then_some(status)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use VolumeData::{Erased, Erasing, Pending, Provisioned};
+
+    #[test]
+    fn an_agent_moves_a_volume_only_where_it_was_asked_to() {
+        let all = [Pending, Provisioned, Erasing, Erased];
+        let status = |data| PersistentVolumeStatus {
+            data,
+            ..PersistentVolumeStatus::default()
+        };
+        let pairs = all.into_iter().flat_map(|from| all.map(|to| (from, to)));
+        let moves: Vec<_> = pairs
+            .filter(|(from, to)| merged(&status(*from), status(*to)).is_some())
+            .collect();
+        assert_eq!(moves, [(Pending, Provisioned), (Erasing, Erased)]);
+    }
+}
