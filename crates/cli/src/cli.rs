@@ -161,6 +161,8 @@ pub(crate) enum Command {
     Up(Box<commands::up::UpArgs>),
     /// Print the versions of client and server
     Version(commands::version::VersionArgs),
+    /// List, measure, back up and restore persistent volumes
+    Volume(commands::volume::VolumeArgs),
     /// Wait for a condition of objects
     Wait(commands::wait::WaitArgs),
 }
@@ -170,7 +172,7 @@ const GROUPS: [(&str, &[&str]); 7] = [
     ("Start", &["up", "server", "agent", "reset"]),
     (
         "Cluster commands",
-        &["member", "node", "token", "snapshot", "ca", "cert"],
+        &["member", "node", "volume", "token", "snapshot", "ca", "cert"],
     ),
     (
         "Basic commands",
@@ -307,6 +309,7 @@ mod tests {
             Cluster commands:
               member         List, add and remove the cluster's servers
               node           Remove nodes, and give up lost ones
+              volume         List, measure, back up and restore persistent volumes
               token          Create, list and revoke join tokens
               snapshot       Save, inspect and restore the cluster's state
               ca             Rotate the cluster's CA

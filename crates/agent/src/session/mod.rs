@@ -9,5 +9,6 @@ mod logs;
 mod pace;
 mod port_forward;
 mod tunnel;
+mod volume;
 
 pub(crate) use client::Session;

@@ -9,7 +9,7 @@ use tokio::{sync::mpsc, task::JoinSet};
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::Streaming;
 
-use super::{attach, connect::Client, copy, exec, logs, port_forward};
+use super::{attach, connect::Client, copy, exec, logs, port_forward, volume};
 use crate::{shared::Shared, streams::Refusal};
 
 /// Streams at the same time.
@@ -86,6 +86,7 @@ async fn serve(
         Some(Purpose::Attach(start)) => attach::serve(&mut tunnel, &start).await,
         Some(Purpose::PortForward(start)) => port_forward::serve(&mut tunnel, &start).await,
         Some(Purpose::Copy(start)) => copy::serve(&mut tunnel, start).await,
+        Some(Purpose::Volume(task)) => volume::serve(&mut tunnel, task).await,
         // Servers recognize an older agent by this message.
         None => Err(Refusal::new("BadRequest", "the stream has no purpose")),
     };

@@ -4,8 +4,7 @@
 use std::{
     collections::{BTreeMap, BTreeSet},
     fs,
-    path::{Path, PathBuf},
-    sync::Arc,
+    path::Path,
 };
 
 use super::{Result, error::At, folder, manage::engine, users};
@@ -43,45 +42,24 @@ pub(super) async fn writers(shared: &Shared, id: &str) -> Result<Vec<ContainerId
     Ok(running)
 }
 
-/// Copies the files of a volume whose lock the caller holds.
-pub(super) async fn copy(
-    shared: &Arc<Shared>,
-    writers: Vec<ContainerId>,
-    from: &Path,
-    to: &Path,
-) -> Result<()> {
+/// Copies the files of a volume whose lock the caller holds. Not to be cancelled while the agent runs.
+pub(super) async fn copy(shared: &Shared, writers: Vec<ContainerId>, from: &Path, to: &Path) -> Result<()> {
     let (source, target) = (from.to_owned(), to.to_owned());
     blocking(move || folder::check_room(&target, folder::used_bytes(&source)?)).await?;
-    // A task of its own resumes the containers even if the caller is cancelled.
-    let copied = tokio::spawn(copy_paused(
-        Arc::clone(shared),
-        writers,
-        from.to_owned(),
-        to.to_owned(),
-    ))
-    .await;
-    copied.at("copy", from)?
-}
-
-async fn copy_paused(
-    shared: Arc<Shared>,
-    writers: Vec<ContainerId>,
-    from: PathBuf,
-    to: PathBuf,
-) -> Result<()> {
+    let (from, to) = (from.to_owned(), to.to_owned());
     // One at a time: two volumes may belong to the same pod.
     let _alone = shared.storage.lock(RECORD).await;
     let record = shared.storage.data_dir.join(RECORD);
     fs::write(&record, writers.join("\n")).at("write", &record)?;
     let copied = async {
         for id in &writers {
-            engine(&shared)?.pause(id).await?;
+            engine(shared)?.pause(id).await?;
         }
         blocking(move || folder::copy(&from, &to)).await
     }
     .await;
     // A container that is no longer paused has been stopped, and may have written during the copy.
-    copied.and(resume_recorded(&shared).await)
+    copied.and(resume_recorded(shared).await)
 }
 
 /// Resumes the containers that a killed agent has left paused.

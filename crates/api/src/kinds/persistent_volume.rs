@@ -6,8 +6,8 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    HostPathVolumeSource, Kind, NodeSelector, ObjectKey, ObjectMeta, ObjectReference, Quantity, ResourceList,
-    StorageDriver, is_default, well_known,
+    HostPathVolumeSource, Kind, Node, NodeCondition, NodeConditionType, NodeSelector, ObjectKey, ObjectMeta,
+    ObjectReference, Quantity, ResourceList, StorageDriver, is_default, well_known,
 };
 
 /// The name of the resource that volumes have and claims request.
@@ -265,6 +265,16 @@ impl PersistentVolume {
             .filter(|_| driver.is_node_local(&source.volume_attributes))
     }
 
+    /// True if its node affinity includes the node.
+    pub fn is_reachable_from(&self, node: &Node) -> bool {
+        let affinity = self.spec.node_affinity.as_ref();
+        affinity.is_none_or(|affinity| {
+            affinity
+                .required
+                .selects(&node.metadata.name, &node.metadata.labels)
+        })
+    }
+
     /// True if pods can mount it.
     pub fn is_usable(&self) -> bool {
         self.manager().is_none() || self.status.data == VolumeData::Provisioned
@@ -291,5 +301,13 @@ impl PersistentVolume {
         let reference = self.spec.claim_ref.as_ref()?;
         let kind = Kind::from_name(&reference.kind).unwrap_or(Kind::PersistentVolumeClaim);
         Some((kind, ObjectKey::new(&reference.namespace, &reference.name)))
+    }
+}
+
+impl Node {
+    /// True if the node is ready, and its agent has storage drivers.
+    pub fn serves_volumes(&self) -> bool {
+        !self.status.storage_drivers.is_empty()
+            && NodeCondition::is_true(&self.status.conditions, NodeConditionType::Ready)
     }
 }

@@ -49,6 +49,7 @@ pub(crate) mod token;
 pub(crate) mod tree;
 pub(crate) mod up;
 pub(crate) mod version;
+pub(crate) mod volume;
 pub(crate) mod wait;
 
 use std::process::ExitCode;
@@ -118,6 +119,7 @@ pub(crate) async fn run(command: Command, ctx: &Context) -> anyhow::Result<ExitC
         Command::Uncordon(args) => cordon::run_uncordon(args, ctx).await,
         Command::Up(args) => up::run(*args, ctx).await,
         Command::Version(args) => version::run(args, ctx).await,
+        Command::Volume(args) => volume::run(args, ctx).await,
         Command::Wait(args) => wait::run(args, ctx).await,
     }
 }

@@ -19,7 +19,7 @@ use skep_agent::{
 use super::server::DATA_DIR;
 use crate::{
     context::Context,
-    output::{self, Table},
+    output::{self, Table, size},
 };
 
 /// Arguments of `skep reset`.
@@ -188,18 +188,6 @@ fn elsewhere(other: &Elsewhere) -> String {
         }
         None => format!("{things} of skep, of which nothing says where it is kept"),
     }
-}
-
-/// Formats bytes for people.
-fn size(bytes: u64) -> String {
-    let units = ["KiB", "MiB", "GiB", "TiB"];
-    let mut size = bytes as f64 / 1024.0;
-    let mut unit = 0;
-    while size >= 1000.0 && unit + 1 < units.len() {
-        size /= 1024.0;
-        unit += 1;
-    }
-    format!("{size:.1} {}", units[unit])
 }
 
 fn confirmed() -> anyhow::Result<bool> {

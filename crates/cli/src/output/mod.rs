@@ -1,5 +1,6 @@
 //! Output of commands: aligned tables, documents, and the formats of `-o`.
 
+mod bytes;
 mod columns;
 mod format;
 mod json;
@@ -7,6 +8,7 @@ mod jsonpath;
 mod table;
 mod yaml;
 
+pub(crate) use bytes::{progress, size};
 pub(crate) use columns::CustomColumns;
 pub(crate) use format::{OutputArgs, OutputFormat};
 pub(crate) use json::json;

@@ -9,7 +9,7 @@ use skep_state::{Change, State};
 use super::{
     claim, class_of,
     provision::{Provision, is_populated},
-    provisions, transaction, volume, with_finalizer,
+    transaction, volume, with_finalizer,
 };
 use crate::controller::reference;
 
@@ -72,7 +72,7 @@ impl<'a> Candidates<'a> {
             && self.selected_node().is_none()
     }
 
-    /// The node that the claim asks for, or that a pod of it has without the scheduler.
+    /// The ready node that the claim asks for, or that a pod of it has without the scheduler.
     pub(super) fn selected_node(&self) -> Option<&'a Node> {
         let pods = self
             .state
@@ -100,7 +100,7 @@ impl<'a> Candidates<'a> {
         let found = self
             .existing
             .iter()
-            .find(|volume| is_free(volume) && reaches(node, volume));
+            .find(|volume| is_free(volume) && volume.is_reachable_from(node));
         match (found, &self.provision) {
             (Some(volume), _) => Ok(Some(volume)),
             (None, Ok(provision)) => provision.check(node).map(|()| None),
@@ -142,7 +142,7 @@ impl<'a> Candidates<'a> {
 
     /// The ready nodes on which the claim can have a volume: at least one.
     pub(super) fn nodes(&self) -> Result<impl Iterator<Item = &'a Node>, String> {
-        let ready = || self.state.list::<Node>(None).filter(|node| provisions(node));
+        let ready = || self.state.list::<Node>(None).filter(|node| node.serves_volumes());
         let mut feasible = ready().filter(|node| self.check(node, &[]).is_ok()).peekable();
         if feasible.peek().is_some() {
             return Ok(feasible);
@@ -169,16 +169,6 @@ impl<'a> Candidates<'a> {
         };
         transaction([volume, Change::update(claim)])
     }
-}
-
-/// True if pods on the node can mount the volume.
-pub(super) fn reaches(node: &Node, volume: &PersistentVolume) -> bool {
-    let affinity = volume.spec.node_affinity.as_ref();
-    affinity.is_none_or(|affinity| {
-        affinity
-            .required
-            .selects(&node.metadata.name, &node.metadata.labels)
-    })
 }
 
 /// The volumes that are reserved for the claim, then those of its class by size.

@@ -7,7 +7,7 @@ use skep_api::{
 use skep_state::{Change, State, StateEvent};
 
 use super::{
-    binding::Candidates, has_finalizer, is_node_change, provisions, transaction, volume, with_finalizer,
+    binding::Candidates, has_finalizer, is_node_change, transaction, volume, with_finalizer,
     without_finalizer,
 };
 use crate::{Context, Controller, EventNote, Reconciled, pods::versions};
@@ -220,7 +220,7 @@ pub(super) fn stranded(
 ) -> Option<String> {
     let home = volume.home()?;
     let condition = match state.get::<Node>(&ObjectKey::cluster(home)) {
-        Some(node) if provisions(node) => return None,
+        Some(node) if node.serves_volumes() => return None,
         Some(_) => "is not ready",
         None => "has left the cluster",
     };

@@ -11,9 +11,7 @@ mod provision;
 mod snapshot;
 mod volume;
 
-use skep_api::{
-    Node, NodeCondition, NodeConditionType, ObjectKey, PersistentVolumeClaim, Resource, StorageClass,
-};
+use skep_api::{Node, ObjectKey, PersistentVolumeClaim, Resource, StorageClass};
 use skep_state::{Change, State, StateEvent, Verb};
 
 pub(crate) use self::{
@@ -33,17 +31,11 @@ pub(crate) fn class_of<'a>(state: &'a State, claim: &PersistentVolumeClaim) -> O
     }
 }
 
-/// True for a node that can provision volumes now.
-fn provisions(node: &Node) -> bool {
-    !node.status.storage_drivers.is_empty()
-        && NodeCondition::is_true(&node.status.conditions, NodeConditionType::Ready)
-}
-
 /// True if a node has come, gone, or changed in a way that matters to volumes.
 fn is_node_change(event: &StateEvent) -> bool {
     let facts = |node: &Node| {
         (
-            provisions(node),
+            node.serves_volumes(),
             node.spec.unschedulable,
             node.metadata.labels.clone(),
         )

@@ -122,7 +122,7 @@ impl<'a> Restriction<'a> {
                     volume.metadata.name
                 )
             };
-            self.keep(|node| reaches(node, volume).then_some(()).ok_or_else(why));
+            self.keep(|node| volume.is_reachable_from(node).then_some(()).ok_or_else(why));
         }
         Ok(())
     }

@@ -6,9 +6,7 @@ use skep_api::{
 };
 use skep_state::{Change, DeleteOptions, State, StateEvent};
 
-use super::{
-    has_finalizer, is_node_change, provisions, snapshot, transaction, with_finalizer, without_finalizer,
-};
+use super::{has_finalizer, is_node_change, snapshot, transaction, with_finalizer, without_finalizer};
 use crate::{Context, Controller, Reconciled, pods::status_change};
 
 /// Finalizer: the volume stays while it is bound or being erased.
@@ -60,7 +58,7 @@ fn next(state: &State, volume: &PersistentVolume) -> Option<Change> {
     let manager = volume
         .manager()
         .and_then(|name| state.get::<Node>(&ObjectKey::cluster(name)));
-    if !manager.is_some_and(provisions)
+    if !manager.is_some_and(Node::serves_volumes)
         && let Some(change) = hand_over(state, volume)
     {
         return Some(change);
@@ -109,7 +107,7 @@ fn hand_over(state: &State, volume: &PersistentVolume) -> Option<Change> {
         && volume.metadata.annotations.contains_key(well_known::COPY_OF);
     let node = state
         .list::<Node>(None)
-        .find(|node| provisions(node))
+        .find(|node| node.serves_volumes())
         .filter(|_| !is_copying)?;
     let mut volume = volume.clone();
     volume

@@ -80,7 +80,10 @@ fn resolve(state: &State, first: ExecInput) -> Result<(Target, Purpose), Failure
             let target = target::whole_pod(state, &named(&start.namespace, &start.pod, ""))?;
             Ok((target, Purpose::PortForward(start)))
         }
-        _ => refused("the first message must be start, attach, port_forward or copy"),
+        Some(Input::Volume(start)) => {
+            super::volume::task(state, &start).map(|(target, task)| (target, Purpose::Volume(task)))
+        }
+        _ => refused("the first message must be start, attach, port_forward, copy or volume"),
     }
 }
 
@@ -137,6 +140,7 @@ async fn pipe_up(mut up: Streaming<TunnelUp>, out: &mpsc::Sender<Result<ExecOutp
             Some(Up::Stderr(data)) => (Output::Stderr(data), false),
             Some(Up::Opened(opened)) => (Output::Opened(opened), false),
             Some(Up::StdoutClosed(closed)) => (Output::StdoutClosed(closed), false),
+            Some(Up::Usage(usage)) => (Output::Usage(usage), false),
             Some(Up::ExitCode(code)) => (Output::ExitCode(code), true),
             Some(Up::Error(error)) => {
                 drop(out.send(Err(failed(error))).await);
@@ -158,7 +162,14 @@ async fn pipe_down(mut input: Inputs, down: mpsc::Sender<Result<TunnelDown, Stat
                 Some(Input::Stdin(data)) => Down::Stdin(data),
                 Some(Input::Resize(size)) => Down::Resize(size),
                 Some(Input::StdinClosed(closed)) => Down::StdinClosed(closed),
-                Some(Input::Start(_) | Input::Attach(_) | Input::PortForward(_) | Input::Copy(_)) | None => {
+                Some(
+                    Input::Start(_)
+                    | Input::Attach(_)
+                    | Input::PortForward(_)
+                    | Input::Copy(_)
+                    | Input::Volume(_),
+                )
+                | None => {
                     continue;
                 }
             },

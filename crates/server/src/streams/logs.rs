@@ -80,7 +80,10 @@ async fn pipe(mut tunnel: Tunnel, out: &mpsc::Sender<Result<LogChunk, Status>>) 
                     return;
                 }
                 Some(Message::ExitCode(_)) => return,
-                Some(Message::Accept(_) | Message::Opened(_) | Message::StdoutClosed(_)) | None => continue,
+                Some(
+                    Message::Accept(_) | Message::Opened(_) | Message::StdoutClosed(_) | Message::Usage(_),
+                )
+                | None => continue,
             },
             Ok(None) => return,
             Err(status) => {

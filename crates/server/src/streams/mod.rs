@@ -3,6 +3,7 @@
 mod exec;
 mod logs;
 mod target;
+mod volume;
 
 use std::{sync::Arc, time::Duration};
 

@@ -9,7 +9,7 @@ use crate::{failure::Failure, read::DEFAULT_NAMESPACE};
 const DEFAULT_CONTAINER: &str = "kubectl.kubernetes.io/default-container";
 
 /// The container of a logs or exec request.
-#[derive(Debug, PartialEq, Eq)]
+#[derive(Debug, Default, PartialEq, Eq)]
 pub(crate) struct Target {
     pub node: String,
     pub namespace: String,

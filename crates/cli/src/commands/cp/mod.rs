@@ -1,6 +1,6 @@
 //! `skep cp`: copies files and folders to and from containers.
 
-mod transfer;
+pub(super) mod transfer;
 
 use std::{process::ExitCode, time::Duration};
 

@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 
 use anyhow::bail;
-use indicatif::{ProgressBar, ProgressStyle};
+use indicatif::ProgressBar;
 use skep_agent::archive::{self, Destination, Packed, Root};
 use skep_api::proto::{CopyStart, exec_input::Input, exec_output::Output};
 use tokio::sync::mpsc;
@@ -12,6 +12,7 @@ use tokio_stream::wrappers::ReceiverStream;
 use crate::{
     commands::exec::stream::{PodStream, input, next},
     context::Context,
+    output::progress,
 };
 
 pub(super) async fn upload(ctx: &Context, source: PathBuf, start: CopyStart) -> anyhow::Result<()> {
@@ -74,17 +75,11 @@ pub(super) async fn download(
 }
 
 /// Turns Ctrl-C into an error.
-pub(super) async fn unless_interrupted<T>(work: impl Future<Output = T>) -> anyhow::Result<T> {
+pub(crate) async fn unless_interrupted<T>(work: impl Future<Output = T>) -> anyhow::Result<T> {
     tokio::select! {
         done = work => Ok(done),
         Ok(()) = tokio::signal::ctrl_c() => bail!("interrupted: the copy is incomplete"),
     }
-}
-
-fn progress(bytes: u64) -> ProgressBar {
-    let style =
-        ProgressStyle::with_template("{wide_bar} {bytes} of {total_bytes}, {bytes_per_sec}, {eta} left");
-    ProgressBar::new(bytes).with_style(style.expect("the template is valid"))
 }
 
 fn warn(bar: &ProgressBar, warning: &str) {

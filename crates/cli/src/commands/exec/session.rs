@@ -111,7 +111,7 @@ async fn down(
             Some(Output::Stdout(bytes)) => write(&mut stdout, &bytes).await?,
             Some(Output::Stderr(bytes)) => write(&mut stderr, &bytes).await?,
             Some(Output::ExitCode(code)) => return Ok(code),
-            Some(Output::Opened(_) | Output::StdoutClosed(_)) | None => {}
+            Some(Output::Opened(_) | Output::StdoutClosed(_) | Output::Usage(_)) | None => {}
         }
     }
     Err(anyhow!("the connection ended before the command did"))

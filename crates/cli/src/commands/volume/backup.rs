@@ -1,0 +1,67 @@
+//! `skep volume backup`: saves a volume to a file.
+
+use std::{
+    io::Write,
+    path::{Path, PathBuf},
+};
+
+use anyhow::Context as _;
+use clap::Args;
+use indicatif::{ProgressBar, ProgressStyle};
+use skep_api::{
+    PersistentVolumeClaim,
+    proto::{VolumeOperation, exec_output::Output},
+};
+
+use super::{claim_id, file, open};
+use crate::{
+    commands::{cp::transfer::unless_interrupted, exec::stream::next, live},
+    context::Context,
+    output,
+};
+
+#[derive(Args, Debug)]
+pub(super) struct BackupArgs {
+    /// Name of the claim
+    claim: String,
+    /// File to write, such as db.tar.gz; it is replaced only by a complete and verified backup
+    file: PathBuf,
+}
+
+pub(super) async fn run(args: &BackupArgs, ctx: &Context) -> anyhow::Result<()> {
+    unless_interrupted(save(args, ctx)).await?
+}
+
+async fn save(args: &BackupArgs, ctx: &Context) -> anyhow::Result<()> {
+    let (id, path) = (claim_id(ctx, &args.claim), &args.file);
+    let claim = live::get_as::<PersistentVolumeClaim>(ctx, &id).await?;
+    let cannot_write = || format!("cannot write {}", path.display());
+    let folder = path.parent().filter(|folder| !folder.as_os_str().is_empty());
+    let mut draft =
+        tempfile::NamedTempFile::new_in(folder.unwrap_or(Path::new("."))).with_context(cannot_write)?;
+    draft
+        .write_all(&file::header(&claim.spec)?)
+        .with_context(cannot_write)?;
+    let mut stream = open(ctx, &id, VolumeOperation::Backup).await?;
+    let bar = ProgressBar::no_length().with_style(ProgressStyle::with_template(
+        "{elapsed}: {bytes} received, {bytes_per_sec}",
+    )?);
+    bar.enable_steady_tick(std::time::Duration::from_secs(1));
+    while let Output::Stdout(chunk) = next(&mut stream.answers).await? {
+        bar.wrap_write(&mut draft)
+            .write_all(&chunk)
+            .with_context(cannot_write)?;
+    }
+    bar.finish_and_clear();
+    draft.as_file().sync_all().with_context(cannot_write)?;
+    let content = file::verify(draft.path()).await?;
+    draft.persist(path).with_context(cannot_write)?;
+    output::write(&format!(
+        "claim {} saved to {} and verified: {} files, {} in {}\n",
+        id.name,
+        path.display(),
+        content.files,
+        output::size(content.bytes),
+        output::size(bar.position())
+    ))
+}

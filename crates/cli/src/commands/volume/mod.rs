@@ -1,0 +1,94 @@
+//! `skep volume`: lists, measures, backs up and restores the volumes of claims, and decides about those of lost nodes.
+
+mod backup;
+mod file;
+mod list;
+mod lost;
+mod restore;
+
+use std::process::ExitCode;
+
+use anyhow::ensure;
+use clap::{Args, Subcommand};
+use skep_api::{
+    Kind, Node, Resource,
+    proto::{VolumeOperation, VolumeStart, exec_input::Input},
+};
+
+use super::{exec::stream::PodStream, live};
+use crate::{args::ResourceId, context::Context, reads};
+
+/// Arguments of `skep volume`.
+#[derive(Args, Debug)]
+#[command(after_help = "\
+Examples:
+  skep volume ls -A
+  skep volume backup data-db-0 db.tar.gz
+  skep volume restore db.tar.gz copy --node b        into a new claim
+  skep volume restore db.tar.gz data-db-0 --replace  in place of the claim's volume, which is kept
+  skep volume lost data-db-0                         its node is gone: show the choices")]
+pub(crate) struct VolumeArgs {
+    #[command(subcommand)]
+    action: Action,
+}
+
+#[derive(Debug, Subcommand)]
+enum Action {
+    /// List claims with their nodes and pods, and volumes whose claims are gone
+    #[command(alias = "list")]
+    Ls(list::ListArgs),
+    /// Measure how full volumes are
+    Usage(list::ListArgs),
+    /// Save a volume to one compressed file; its pods are paused while the node copies it
+    Backup(backup::BackupArgs),
+    /// Give a claim a new volume with the content of a backup, on any node
+    Restore(restore::RestoreArgs),
+    /// Decide about a claim whose node or data is gone for good
+    Lost(lost::LostArgs),
+}
+
+/// Runs a subcommand on volumes.
+///
+/// # Errors
+/// If the server or the volume's node cannot be reached or refuses, or a backup cannot be read or written.
+pub(crate) async fn run(args: VolumeArgs, ctx: &Context) -> anyhow::Result<ExitCode> {
+    match args.action {
+        Action::Ls(args) => list::list(&args, ctx).await?,
+        Action::Usage(args) => return list::usage(&args, ctx).await,
+        Action::Backup(args) => backup::run(&args, ctx).await?,
+        Action::Restore(args) => restore::run(&args, ctx).await?,
+        Action::Lost(args) => lost::run(&args, ctx).await?,
+    }
+    Ok(ExitCode::SUCCESS)
+}
+
+/// The claim `NAME` or `pvc/NAME`.
+fn claim_id(ctx: &Context, name: &str) -> ResourceId {
+    let kind = Kind::PersistentVolumeClaim;
+    let qualified = name
+        .split_once('/')
+        .filter(|(alias, _)| Kind::from_alias(alias) == Some(kind));
+    ResourceId::new(kind, ctx.namespace(), qualified.map_or(name, |(_, name)| name))
+}
+
+async fn find<K: Resource>(ctx: &Context, id: &ResourceId) -> anyhow::Result<Option<K>> {
+    reads::find(ctx, id).await?.map(live::typed).transpose()
+}
+
+async fn check_node(ctx: &Context, name: &str) -> anyhow::Result<()> {
+    let node = live::get_as::<Node>(ctx, &ResourceId::new(Kind::Node, "", name)).await?;
+    ensure!(
+        node.serves_volumes(),
+        "node {name} is not ready, or its agent is too old for volumes"
+    );
+    Ok(())
+}
+
+async fn open(ctx: &Context, claim: &ResourceId, operation: VolumeOperation) -> anyhow::Result<PodStream> {
+    let start = VolumeStart {
+        namespace: claim.namespace.clone(),
+        claim: claim.name.clone(),
+        operation: operation.into(),
+    };
+    PodStream::open(ctx, Input::Volume(start)).await
+}

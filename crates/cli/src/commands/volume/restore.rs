@@ -1,0 +1,204 @@
+//! `skep volume restore`: has a claim wait for a backup, and uploads it. The claim is bound only once all of it is on the disk.
+
+use std::path::{Path, PathBuf};
+
+use anyhow::{Context as _, bail, ensure};
+use clap::Args;
+use serde_json::json;
+use skep_api::{
+    AccessMode, ClaimPhase, PersistentVolumeClaim, Quantity, STORAGE, StorageClass, StorageDriver, convert,
+    proto::{CreateRequest, VolumeOperation, exec_input::Input},
+    well_known::{FROM_BACKUP, SELECTED_NODE},
+};
+use tokio::io::AsyncReadExt;
+
+use super::{
+    check_node, claim_id,
+    file::{self, Content},
+    find, lost, open,
+};
+use crate::{
+    args::ResourceId,
+    commands::{
+        exec::stream::{PodStream, input, next},
+        live,
+    },
+    context::Context,
+    output,
+    writes::{DryRun, Validate, write_options},
+};
+
+const CHUNK_BYTES: usize = 64 << 10;
+
+#[derive(Args, Debug)]
+pub(super) struct RestoreArgs {
+    /// A backup, or any tar archive compressed with gzip
+    file: PathBuf,
+    /// Name of the claim; it is created if it does not exist
+    claim: String,
+    /// The node for the new volume [default: that of the claim's pods, or the one with the fewest volumes]
+    #[arg(long)]
+    node: Option<String>,
+    /// Its storage class [default: the claim's, or the backup's]
+    #[arg(long)]
+    class: Option<String>,
+    /// Its size, such as 10Gi [default: the claim's, or the backup's]
+    #[arg(long)]
+    size: Option<Quantity>,
+    /// If the claim has a volume: release it with its data, and restart the claim's pods on the new one
+    #[arg(long)]
+    replace: bool,
+}
+
+pub(super) async fn run(args: &RestoreArgs, ctx: &Context) -> anyhow::Result<()> {
+    let id = claim_id(ctx, &args.claim);
+    let content = file::verify(&args.file).await?;
+    prepare(args, &id, &content, ctx).await?;
+    wait(ctx, &id, |claim| !claim.spec.volume_name.is_empty()).await?;
+    upload(&args.file, &id, ctx).await.with_context(|| {
+        format!("claim {} still waits for its backup (repeat the command; with --replace for another size or node)", id.name)
+    })?;
+    wait(ctx, &id, |claim| claim.status.phase == ClaimPhase::Bound).await?;
+    live::merge(
+        ctx,
+        &id,
+        "",
+        json!({ "metadata": { "annotations": { FROM_BACKUP: null, SELECTED_NODE: null } } }),
+    )
+    .await?;
+    output::write(&format!(
+        "claim {} restored: {} files, {}\n",
+        id.name,
+        content.files,
+        output::size(content.bytes)
+    ))
+}
+
+/// Makes the claim wait for a backup, unless it does since an earlier attempt.
+async fn prepare(
+    args: &RestoreArgs,
+    id: &ResourceId,
+    content: &Content,
+    ctx: &Context,
+) -> anyhow::Result<()> {
+    let stored = find::<PersistentVolumeClaim>(ctx, id).await?;
+    if let Some(claim) = stored
+        .as_ref()
+        .filter(|claim| !claim.spec.volume_name.is_empty() && !args.replace)
+    {
+        let waits =
+            claim.status.phase == ClaimPhase::Pending && claim.metadata.annotations.contains_key(FROM_BACKUP);
+        ensure!(
+            waits,
+            "claim {} has a volume already: name a new claim, or pass --replace",
+            id.name
+        );
+        return Ok(());
+    }
+    let mut claim = stored.clone().unwrap_or_else(|| new_claim(id, content));
+    claim.spec.storage_class_name = Some(class(args, &claim, ctx).await?);
+    claim
+        .spec
+        .resources
+        .requests
+        .extend(args.size.map(|size| (STORAGE.to_owned(), size)));
+    claim.spec.selector = None;
+    claim
+        .metadata
+        .annotations
+        .insert(FROM_BACKUP.to_owned(), "true".to_owned());
+    if let Some(node) = &args.node {
+        check_node(ctx, node).await?;
+        claim
+            .metadata
+            .annotations
+            .insert(SELECTED_NODE.to_owned(), node.clone());
+    }
+    if stored.is_some() {
+        return lost::abandon(ctx, claim).await;
+    }
+    let request = CreateRequest {
+        object: Some(convert::to_struct(&claim.into())),
+        options: Some(write_options(Validate::Strict, DryRun::None)),
+    };
+    ctx.client().await?.create(request).await?;
+    Ok(())
+}
+
+/// For an archive without a request: twice its content, in whole GiB.
+fn new_claim(id: &ResourceId, content: &Content) -> PersistentVolumeClaim {
+    let mut claim = PersistentVolumeClaim::default();
+    (claim.metadata.namespace, claim.metadata.name) = (id.namespace.clone(), id.name.clone());
+    if let Some(request) = &content.request {
+        claim.spec.clone_from(request);
+    } else {
+        let gib = i64::try_from(content.bytes >> 29).unwrap_or(0) + 1;
+        claim.spec.access_modes = vec![AccessMode::ReadWriteOnce];
+        claim.spec.resources.requests.insert(
+            STORAGE.to_owned(),
+            Quantity::from_bytes(gib.saturating_mul(1 << 30)),
+        );
+    }
+    claim
+}
+
+/// Checked before the claim gives up its volume.
+async fn class(args: &RestoreArgs, claim: &PersistentVolumeClaim, ctx: &Context) -> anyhow::Result<String> {
+    let mut classes = live::list_as::<StorageClass>(ctx, "", "").await?;
+    classes.retain(|class| matches!(class.driver(), Some(StorageDriver::Local | StorageDriver::Nfs)));
+    let wanted = args.class.as_deref().unwrap_or(claim.spec.class());
+    let found = classes
+        .iter()
+        .filter(|class| class.metadata.name == wanted || wanted.is_empty() && class.is_default());
+    let found = found
+        .max_by_key(|class| class.metadata.creation_timestamp)
+        .with_context(|| {
+            let names: Vec<&str> = classes.iter().map(|class| class.metadata.name.as_str()).collect();
+            format!(
+                "there is no class \"{wanted}\" that restores backups: pass --class with one of [{}]",
+                names.join(", ")
+            )
+        })?;
+    Ok(found.metadata.name.clone())
+}
+
+async fn wait(
+    ctx: &Context,
+    id: &ResourceId,
+    is_done: fn(&PersistentVolumeClaim) -> bool,
+) -> anyhow::Result<()> {
+    let mut told = None;
+    live::follow(ctx, id, async |document| {
+        let Some(document) = document else {
+            bail!("claim {} was deleted meanwhile", id.name)
+        };
+        let claim = live::typed::<PersistentVolumeClaim>(document.clone())?;
+        let why = claim
+            .waits_for()
+            .filter(|_| claim.spec.volume_name.is_empty())
+            .map(str::to_owned);
+        if let Some(why) = why.filter(|why| told.as_ref() != Some(why)) {
+            eprintln!("Waiting for claim {}: {why}", id.name);
+            told = Some(why);
+        }
+        Ok(is_done(&claim).then_some(()))
+    })
+    .await
+}
+
+async fn upload(path: &Path, id: &ResourceId, ctx: &Context) -> anyhow::Result<()> {
+    let mut file = tokio::fs::File::open(path).await?;
+    let bar = output::progress(file.metadata().await?.len());
+    let PodStream { sender, mut answers } = open(ctx, id, VolumeOperation::Restore).await?;
+    let send = async {
+        let mut chunk = vec![0; CHUNK_BYTES];
+        while let length @ 1.. = file.read(&mut chunk).await? {
+            bar.inc(length as u64);
+            // If the stream has ended, the answer says why.
+            drop(sender.send(input(Input::Stdin(chunk[..length].to_vec()))).await);
+        }
+        drop(sender.send(input(Input::StdinClosed(true))).await);
+        anyhow::Ok(())
+    };
+    tokio::try_join!(send, async { Ok(next(&mut answers).await?) }).map(drop)
+}

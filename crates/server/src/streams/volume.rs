@@ -1,0 +1,76 @@
+//! Chooses the node that measures, backs up or restores the volume of a claim.
+
+use std::collections::BTreeSet;
+
+use skep_api::{
+    Kind, Node, ObjectKey, PersistentVolume, PersistentVolumeClaim, Struct,
+    proto::{VolumeOperation, VolumeStart, VolumeTask},
+    well_known,
+};
+use skep_state::State;
+
+use super::Target;
+use crate::failure::Failure;
+
+pub(super) fn task(state: &State, start: &VolumeStart) -> Result<(Target, VolumeTask), Failure> {
+    let key = ObjectKey::new(&start.namespace, &start.claim);
+    let claim = state.get::<PersistentVolumeClaim>(&key);
+    let claim = claim.ok_or_else(|| Failure::NotFound(Kind::PersistentVolumeClaim, key.clone()))?;
+    let refused = |why: &str| Failure::BadRequest(format!("claim {}: {why}", key.name));
+    let unbound = || refused(claim.waits_for().unwrap_or("it is not bound yet"));
+    let volume = state.volume_of(claim).ok_or_else(unbound)?;
+    let node = match start.operation() {
+        VolumeOperation::Restore => {
+            let waits =
+                !volume.is_usable() && volume.metadata.annotations.contains_key(well_known::FROM_BACKUP);
+            volume
+                .manager()
+                .filter(|_| waits)
+                .ok_or("its volume does not wait for a backup")
+        }
+        _ if !volume.is_usable() => return Err(unbound()),
+        operation => reader(state, &key, volume, operation),
+    };
+    let target = Target {
+        node: node.map_err(refused)?.to_owned(),
+        ..Target::default()
+    };
+    Ok((
+        target,
+        VolumeTask {
+            operation: start.operation,
+            volume: Struct::of(volume).ok(),
+        },
+    ))
+}
+
+/// A node that reaches the data; that of its pods, as only their own agent can pause them.
+fn reader<'a>(
+    state: &'a State,
+    claim: &ObjectKey,
+    volume: &'a PersistentVolume,
+    operation: VolumeOperation,
+) -> Result<&'a str, &'static str> {
+    let used_on: BTreeSet<&str> = state
+        .pods_mounting(claim)
+        .map(|pod| pod.spec.node_name.as_str())
+        .collect();
+    if used_on.len() > 1 && operation == VolumeOperation::Backup {
+        return Err("pods on several nodes use it, which cannot be paused together: scale them down first");
+    }
+    if let Some(node) = volume.home().or(used_on.first().copied()) {
+        return Ok(node);
+    }
+    let nodes = || {
+        state
+            .list::<Node>(None)
+            .filter(|node| volume.is_reachable_from(node))
+    };
+    if (volume.spec.host_path.is_some() || volume.spec.local.is_some()) && nodes().count() > 1 {
+        return Err("each node has another folder at its path: give its volume a nodeAffinity for one");
+    }
+    nodes()
+        .find(|node| node.serves_volumes())
+        .map(|node| node.metadata.name.as_str())
+        .ok_or("no node that reaches its volume is ready")
+}
