@@ -25,4 +25,5 @@ mod rollouts;
 mod sizes;
 mod start_order;
 mod stateful_sets;
+mod storage;
 mod supervised;

@@ -132,10 +132,11 @@ impl Led {
         panic!("the cluster does not come to rest");
     }
 
-    fn apply(&mut self, mut changes: Vec<Change>) -> Vec<skep_state::Outcome> {
-        let now = self.now();
-        for change in &mut changes {
-            if let Verb::Create(object) = &mut change.verb
+    fn stamp(&mut self, changes: &mut [Change], now: Time) {
+        for change in changes {
+            if let Verb::All(inner) = &mut change.verb {
+                self.stamp(inner, now);
+            } else if let Verb::Create(object) = &mut change.verb
                 && object.meta().uid.is_empty()
             {
                 self.stamps += 1;
@@ -143,6 +144,11 @@ impl Led {
                 object.meta_mut().creation_timestamp = Some(now.whole_secs());
             }
         }
+    }
+
+    pub(crate) fn apply(&mut self, mut changes: Vec<Change>) -> Vec<skep_state::Outcome> {
+        let now = self.now();
+        self.stamp(&mut changes, now);
         let entry = Entry {
             request_id: String::new(),
             sent: None,

@@ -1,0 +1,61 @@
+//! Validation of storage classes, volumes and claims.
+
+use expect_test::expect;
+use skep_api::{
+    FieldError, Object,
+    admit::{Validation, decode},
+    validate, yaml,
+};
+
+const CLAIM: &str =
+    "{apiVersion: v1, kind: PersistentVolumeClaim, metadata: {name: a}, status: {capacity: {storage: 2Gi}},
+    spec: {accessModes: [ReadWriteOnce], volumeName: one, resources: {requests: {storage: 9Gi}}}}";
+
+fn read(text: &str) -> Result<Object, Vec<FieldError>> {
+    decode(yaml::documents(text).expect("YAML").remove(0), Validation::Strict).map(|decoded| decoded.object)
+}
+
+fn lines(errors: &[FieldError]) -> String {
+    errors.iter().map(|error| format!("{error}\n")).collect()
+}
+
+#[test]
+fn mistakes_are_named_with_their_remedies() {
+    let documents = [
+        "apiVersion: v1, kind: PersistentVolumeClaim, spec: {resources: {requests: {storage: -1}}, dataSource: {kind: Pod, name: b}}",
+        "apiVersion: v1, kind: PersistentVolumeClaim, spec: {volumeMode: Block}",
+        "apiVersion: storage.k8s.io/v1, kind: StorageClass, provisioner: skep.io/local, parameters: {limit: hard, size: x}, mountOptions: [ro]",
+        "apiVersion: storage.k8s.io/v1, kind: StorageClass, provisioner: skep.io/nfs, parameters: {server: '-o x'}",
+        "apiVersion: v1, kind: PersistentVolume, spec: {accessModes: [ReadWriteOnce], csi: {driver: skep.io/local, volumeHandle: ../pods}}",
+    ];
+    let errors =
+        documents.map(|fields| lines(&read(&format!("{{metadata: {{name: a}}, {fields}}}")).unwrap_err()));
+    expect![[r#"
+        spec.accessModes: is missing; write for example [ReadWriteOnce]
+        spec.resources.requests[storage]: -1 must be above 0 and at most 1Ei
+        spec.dataSource.kind: `Pod` cannot be copied; write PersistentVolumeClaim or VolumeSnapshot
+        spec.volumeMode: `Block` is not supported: write one of `Filesystem`
+        parameters[limit]: `hard` is not one of auto, loop, none
+        parameters[size]: is no parameter of skep.io/local, which has limit and path
+        mountOptions: apply only to NFS and to loop files; leave them out
+        parameters[share]: is missing; skep.io/nfs needs server and share
+        parameters[server]: `-o x` must consist of lower-case letters, digits, `-` and `.`, and each part between dots must start and end with a letter or digit
+        spec.capacity[storage]: is missing; write for example 10Gi
+        spec.csi.volumeHandle: `../pods` must be up to 200 letters, digits, `-`, `_` and `.`, beginning with a letter or digit
+        spec.nodeAffinity: is missing; a local volume has to select its node, for example by kubernetes.io/hostname
+    "#]].assert_eq(&errors.concat());
+}
+
+#[test]
+fn a_bound_claim_keeps_its_volume_and_does_not_shrink() {
+    let changed = |text: &str| lines(&validate::update(&read(CLAIM).unwrap(), &read(text).unwrap()));
+    assert_eq!(
+        changed(&CLAIM.replace("9Gi", "3Gi")),
+        "",
+        "a growth that has not happened is taken back"
+    );
+    expect![[r#"
+        spec.volumeName: may not change once the claim has a volume; create another claim with this one as its dataSource
+        spec.resources.requests[storage]: 1Gi is less than the volume's 2Gi: volumes only grow
+    "#]].assert_eq(&changed(&CLAIM.replace("9Gi", "1Gi").replace("one", "two")));
+}
