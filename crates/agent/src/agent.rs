@@ -85,6 +85,7 @@ pub(crate) async fn run(
         // The last statuses are written before another agent can use the folder.
         drop(writer.await);
         while parts.join_next().await.is_some() {}
+        storage::resume_paused(&shared).await;
     };
     if tokio::time::timeout(END_WITHIN, ends).await.is_err() {
         tracing::warn!("the agent's parts take long to end");

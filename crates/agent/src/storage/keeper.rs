@@ -36,7 +36,7 @@ struct Keeper {
 
 /// Runs for ever.
 pub(crate) async fn keep(shared: Arc<Shared>) {
-    pause::recover(&shared).await;
+    pause::resume_paused(&shared).await;
     let (mut keeper, mut assigned) = (Keeper::default(), shared.storage.assigned.subscribe());
     loop {
         keeper.start_due(&shared, &assigned.borrow_and_update());

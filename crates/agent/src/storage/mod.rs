@@ -33,6 +33,7 @@ pub(crate) use self::{
     error::StorageError,
     keeper::keep,
     mounts::clear as clear_mounts,
+    pause::resume_paused,
     transfer::{back_up, restore, usage},
 };
 

@@ -48,7 +48,7 @@ pub(super) async fn copy(shared: &Shared, writers: Vec<ContainerId>, from: &Path
     blocking(move || folder::check_room(&target, folder::used_bytes(&source)?)).await?;
     let (from, to) = (from.to_owned(), to.to_owned());
     // One at a time: two volumes may belong to the same pod.
-    let _alone = shared.storage.lock(RECORD).await;
+    let _alone = shared.storage.lock("/pause").await;
     let record = shared.storage.data_dir.join(RECORD);
     fs::write(&record, writers.join("\n")).at("write", &record)?;
     let copied = async {
@@ -62,9 +62,8 @@ pub(super) async fn copy(shared: &Shared, writers: Vec<ContainerId>, from: &Path
     copied.and(resume_recorded(shared).await)
 }
 
-/// Resumes the containers that a killed agent has left paused.
-pub(super) async fn recover(shared: &Shared) {
-    let _alone = shared.storage.lock(RECORD).await;
+/// Resumes the containers of a copy that was interrupted.
+pub(crate) async fn resume_paused(shared: &Shared) {
     if let Err(error) = resume_recorded(shared).await {
         tracing::debug!(%error, "a container was not paused any more");
     }

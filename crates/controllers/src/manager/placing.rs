@@ -206,12 +206,15 @@ impl Placing {
         let (mut batch, mut held, mut contended) = (Vec::new(), Vec::new(), BTreeSet::new());
         for pod in pods {
             let priority = pod.spec.effective_priority();
+            if Restriction::contends(state, pod, &contended) {
+                self.waiting.insert(pod.metadata.key(), priority);
+                continue;
+            }
             match Restriction::of(state, pod) {
-                Ok(restricted) if restricted.contended.is_disjoint(&contended) => {
+                Ok(restricted) => {
                     contended.extend(restricted.contended.iter().cloned());
                     batch.push(restricted);
                 }
-                Ok(_) => self.waiting.insert(pod.metadata.key(), priority),
                 Err(why) => {
                     self.scheduler.remove_pod(&pod.metadata.uid);
                     self.unschedulable.insert(pod.metadata.key(), priority);

@@ -11,7 +11,7 @@ use super::{
     provision::{Provision, is_populated},
     transaction, volume, with_finalizer,
 };
-use crate::controller::reference;
+use crate::{controller::reference, hash::fnv};
 
 /// The volumes that an unbound claim could get.
 pub(super) struct Candidates<'a> {
@@ -180,7 +180,10 @@ fn offered<'a>(state: &'a State, claim: &PersistentVolumeClaim) -> Vec<&'a Persi
     let mut volumes: Vec<_> = open
         .filter(|volume| volume.spec.claim_ref.is_some() || volume.spec.storage_class_name == class)
         .collect();
-    volumes.sort_by_key(|volume| (volume.spec.claim_ref.is_none(), volume.size()));
+    // Claims that are reconciled together prefer different volumes of one size; otherwise only one would be bound in each pass.
+    let lot =
+        |volume: &PersistentVolume| fnv(&[volume.metadata.uid.as_bytes(), claim.metadata.uid.as_bytes()]);
+    volumes.sort_by_cached_key(|volume| (volume.spec.claim_ref.is_none(), volume.size(), lot(volume)));
     volumes
 }
 

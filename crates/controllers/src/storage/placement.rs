@@ -61,6 +61,15 @@ impl<'a> Restriction<'a> {
         Self { unbound, ..found }.narrowed()
     }
 
+    /// True if the pod needs one of the `contended` claims, or a volume of one of those classes. Looks at no node or volume.
+    pub(crate) fn contends(state: &State, pod: &Pod, contended: &BTreeSet<ObjectKey>) -> bool {
+        let needs_class = |claim: &PersistentVolumeClaim| {
+            claim.spec.volume_name.is_empty() && contended.contains(&ObjectKey::cluster(claim.spec.class()))
+        };
+        pod.claims()
+            .any(|key| contended.contains(&key) || state.get(&key).is_some_and(needs_class))
+    }
+
     /// Joins the pod's binding with those of the claims that have waited for its node: alone, it could strand the pod there.
     pub(crate) fn with_claims(&self, node: &str, binding: Change) -> Change {
         if self.unbound.is_empty() {

@@ -12,7 +12,7 @@ use skep_controllers::admission;
 use skep_state::{Change, DeleteOptions};
 use skep_testkit::{node, quantity};
 
-use crate::moving::Led;
+use crate::{moving::Led, sim::Sim};
 
 /// Nodes `a` and `b` with disks of 100 GiB, the default class `local`, and the class `manual` without a provisioner.
 struct Store {
@@ -50,7 +50,7 @@ impl Store {
             erased: Vec::new(),
         };
         for name in ["a", "b"] {
-            let mut node: Node = node(name).build();
+            let mut node: Node = node(name).pods(1000).build();
             node.status.storage_drivers = vec!["skep.io/local".to_owned()];
             node.status
                 .capacity
@@ -471,5 +471,63 @@ fn a_limit_range_and_the_class_bound_the_size() {
             .iter()
             .map(|error| format!("{error}\n"))
             .collect::<String>(),
+    );
+}
+
+#[test]
+fn a_pod_with_a_local_volume_is_not_evicted_from_a_silent_node() {
+    let (store, mut sim) = (Store::new(), Sim::new());
+    for class in store.led.state.list::<skep_api::StorageClass>(None) {
+        sim.create(class.clone());
+    }
+    for name in ["a", "b", "c"] {
+        sim.status::<Node>(name, |node| {
+            node.status.storage_drivers = vec!["skep.io/local".to_owned()]
+        });
+    }
+    sim.create(claim("data", "1Gi", ""));
+    sim.create(object("{apiVersion: apps/v1, kind: Deployment, metadata: {name: db}, spec: {selector: {matchLabels: {app: db}},
+        template: {spec: {containers: [{name: c, image: c}], volumes: [{name: v, persistentVolumeClaim: {claimName: data}}]}}}}"));
+    sim.advance(10);
+    let before = sim.pods()[0].clone();
+    sim.kubelet.dead.insert(before.spec.node_name.clone());
+    sim.advance(1000);
+    let pods: Vec<_> = sim
+        .pods()
+        .iter()
+        .map(|pod| (pod.key(), pod.metadata.is_deleting()))
+        .collect();
+    assert_eq!(pods, [(before.key(), false)]);
+    assert!(
+        sim.get::<Claim>("data")
+            .waits_for()
+            .unwrap()
+            .contains("which is not ready")
+    );
+}
+
+#[test]
+fn hundreds_of_claims_get_a_volume_each() {
+    let mut store = Store::new();
+    store.class("at-once", "skep.io/local, volumeBindingMode: Immediate");
+    for index in 0..100 {
+        store.volume(&format!("disk-{index}"), "1Gi", ["a", "b"][index % 2]);
+        store.used(&format!("manual-{index}"), "1Gi", "storageClassName: manual");
+        store.used(&format!("local-{index}"), "1Gi", "");
+        store.led.create(claim(
+            &format!("at-once-{index}"),
+            "1Gi",
+            "storageClassName: at-once",
+        ));
+    }
+    store.run();
+    let state = &store.led.state;
+    assert_eq!(
+        (
+            state.unbound_claims().count(),
+            state.unbound_pods().count(),
+            state.unclaimed_volumes().count()
+        ),
+        (0, 0, 0)
     );
 }
