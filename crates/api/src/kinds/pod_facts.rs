@@ -28,7 +28,8 @@ impl Pod {
 
     /// True if the pod has been ready for `min_ready_seconds` at `now`.
     pub fn is_available(&self, min_ready_seconds: i32, now: Time) -> bool {
-        self.available_at(min_ready_seconds).is_some_and(|at| at <= now)
+        self.available_at(min_ready_seconds)
+            .is_some_and(|at| min_ready_seconds == 0 || at <= now)
     }
 
     /// When the pod becomes available if it stays ready; `None` while it is not ready.
