@@ -65,6 +65,7 @@ impl<'a> Compiler<'a> {
             Some("integer") if schema["format"] == "int32" => {
                 Shape::Integer(i32::MIN.into(), i32::MAX.into())
             }
+            Some("integer") if schema["format"] == "uint16" => Shape::Integer(0, u16::MAX.into()),
             Some("integer") => Shape::Integer(i64::MIN, i64::MAX),
             Some("array") => Shape::List(Box::new(self.shape(&schema["items"]))),
             Some("object") if schema["additionalProperties"].is_object() => {
