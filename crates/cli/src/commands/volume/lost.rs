@@ -7,7 +7,7 @@ use skep_api::{
     ConditionStatus, Kind, Node, NodeCondition, NodeConditionType, NodeSelector, PersistentVolume,
     PersistentVolumeClaim, Pod, Resource, convert,
     proto::{DeleteRequest, UpdateRequest},
-    well_known::{ABANDONED_VOLUME, FROM_BACKUP, VOLUME_NODE},
+    well_known::{ABANDONED_VOLUME, COPY_OF, FROM_BACKUP, VOLUME_NODE},
 };
 
 use super::{check_node, claim_id, find};
@@ -86,12 +86,33 @@ async fn relocate(ctx: &Context, claim: &PersistentVolumeClaim, node: &str) -> a
         "metadata": { "annotations": { VOLUME_NODE: volume.manager().and(Some(node)) } },
         "spec": { "nodeAffinity": { "required": NodeSelector::of_names(vec![node.to_owned()]) } },
     });
-    live::merge(ctx, &id, "", patch).await?;
+    let mut moved = live::list_as::<PersistentVolume>(ctx, "", "").await?;
+    moved.retain(|other| other.metadata.name == id.name || is_snapshot_of(other, &id.name));
+    for volume in moved {
+        live::merge(
+            ctx,
+            &ResourceId::new(id.kind, "", &volume.metadata.name),
+            "",
+            patch.clone(),
+        )
+        .await?;
+    }
     output::write(&format!(
-        "volume {} is expected on node {node}; pods wait if its data is not there\n",
+        "volume {} and its snapshots are expected on node {node}; pods wait if the data is not there\n",
         id.name
     ))?;
     replace(ctx, pods).await
+}
+
+fn is_snapshot_of(volume: &PersistentVolume, source: &str) -> bool {
+    volume
+        .holder()
+        .is_some_and(|(kind, _)| kind == Kind::VolumeSnapshot)
+        && volume
+            .metadata
+            .annotations
+            .get(COPY_OF)
+            .is_some_and(|name| name == source)
 }
 
 /// The pods that have the claim's volume, if their owners will create all of them again.
