@@ -10,7 +10,7 @@ use std::{
 };
 
 use serde_json::Value;
-use skep_tests::{Clock, Cluster, Host, eventually, manifest, released};
+use skep_tests::{Clock, Cluster, Engine, Host, SLEEPER, eventually, manifest, released};
 use tempfile::TempDir;
 
 const SOON: Duration = Duration::from_secs(60);
@@ -22,13 +22,7 @@ const DAY: i64 = 1_797_552_000;
 #[test]
 fn the_data_of_a_release_opens_whole() {
     let dir = TempDir::new().expect("a folder");
-    let unpacked = Command::new("tar")
-        .arg("xzf")
-        .arg(released::file(1, "data.tar.gz"))
-        .arg("-C")
-        .arg(dir.path())
-        .status();
-    assert!(unpacked.expect("tar is installed").success());
+    unpack(1, dir.path());
     let clock = Clock::new(dir.path().join("clock"));
     clock.set(DAY - now());
     let data = dir.path().join("data");
@@ -89,6 +83,74 @@ fn the_data_of_a_release_opens_whole() {
     let log = fs::read_to_string(dir.path().join("log")).unwrap_or_default();
     assert!(ready.is_ok() && faults.is_empty(), "{faults:#?}\n{log}");
     assert!(found > 30, "{found} objects");
+}
+
+#[test]
+fn workloads_of_format_3_open_whole_and_do_not_roll() {
+    opened(3);
+}
+
+/// The node has another name than the one that wrote the volumes.
+#[test]
+fn volumes_of_format_4_open_with_their_data() {
+    let cluster = opened(4);
+    for claim in ["folder", "loop"] {
+        cluster.ok(&["volume", "lost", claim, "--now-on", cluster.node()]);
+    }
+    cluster.apply("{apiVersion: v1, kind: PersistentVolumeClaim, metadata: {name: copy}, spec: {accessModes: [ReadWriteOnce],
+        resources: {requests: {storage: 1Gi}}, dataSource: {kind: VolumeSnapshot, name: monday}}}");
+    for claim in ["folder", "loop", "copy"] {
+        let container =
+            format!("{{name: main, image: '{SLEEPER}', volumeMounts: [{{name: data, mountPath: /data}}]}}");
+        cluster.apply(&manifest::pod(
+            claim,
+            &container,
+            &format!("volumes: [{{name: data, persistentVolumeClaim: {{claimName: {claim}}}}}]"),
+        ));
+        cluster.ok(&[
+            "wait",
+            "--for=condition=Ready",
+            &format!("pod/{claim}"),
+            "--timeout=120s",
+        ]);
+        assert_eq!(cluster.ok(&["exec", claim, "--", "cat", "/data/word"]), "kept\n");
+    }
+}
+
+/// Starts on the data folder of a `skep up`, which has to have the same objects as then: no fewer, and no new revisions or pods.
+fn opened(format: u32) -> Cluster {
+    let mut cluster = Cluster::prepare(Engine::own("opened", 39));
+    unpack(format, &cluster.path(""));
+    cluster.up();
+    cluster.wait_for_node();
+    let stored = fs::read(released::file(format, "objects-as-stored.json")).expect("what was stored");
+    let stored: Value = serde_json::from_slice(&stored).expect("a list");
+    let mut kinds: Vec<&str> = stored["items"]
+        .as_array()
+        .into_iter()
+        .flatten()
+        .filter_map(|item| item["kind"].as_str())
+        .collect();
+    kinds.dedup();
+    let mut faults = Vec::new();
+    lost(
+        &stored["items"],
+        &cluster.object(&kinds.join(","))["items"],
+        "items",
+        &mut faults,
+    );
+    assert!(kinds.len() > 10 && faults.is_empty(), "{kinds:?} {faults:#?}");
+    cluster
+}
+
+fn unpack(format: u32, into: &Path) {
+    let unpacked = Command::new("tar")
+        .arg("xzf")
+        .arg(released::file(format, "data.tar.gz"))
+        .arg("-C")
+        .arg(into)
+        .status();
+    assert!(unpacked.expect("tar is installed").success());
 }
 
 fn now() -> i64 {

@@ -5,7 +5,7 @@ use std::{collections::BTreeSet, env, fs, path::Path};
 use skep_api::format;
 
 /// The released formats, with their members in `formats/N.txt`.
-const RELEASED: [u32; 2] = [1, 3];
+const RELEASED: [u32; 3] = [1, 3, 4];
 
 #[test]
 fn a_released_format_never_changes() {
