@@ -6,10 +6,12 @@ use clap::{Args, ValueEnum};
 use serde_json::{Map, Value};
 use skep_api::{
     convert::{proto_from_value, value_from_struct},
-    proto::{PatchRequest, Validation, WriteOptions, WriteResponse, WriteResult, patch_request},
+    proto::{
+        DeleteRequest, PatchRequest, Validation, WriteOptions, WriteResponse, WriteResult, patch_request,
+    },
 };
 
-use crate::{args::ResourceId, context::Context};
+use crate::{args::ResourceId, context::Context, errors};
 
 /// The annotation with the cause of a change.
 pub(crate) const CHANGE_CAUSE: &str = "kubernetes.io/change-cause";
@@ -174,4 +176,21 @@ pub(crate) async fn patch(
     Ok(Written::from_response(
         ctx.client().await?.patch(request).await?.into_inner(),
     ))
+}
+
+/// Deletes an object, unless it is gone already.
+///
+/// # Errors
+/// Other errors of the server.
+pub(crate) async fn delete_if_present(ctx: &Context, request: DeleteRequest) -> anyhow::Result<()> {
+    match ctx
+        .client()
+        .await?
+        .delete(request)
+        .await
+        .map_err(anyhow::Error::from)
+    {
+        Err(error) if !errors::is_not_found(&error) => Err(error),
+        _ => Ok(()),
+    }
 }

@@ -5,7 +5,12 @@ use clap::Args;
 use skep_api::{ConditionStatus, Kind, Node, NodeCondition, NodeConditionType, Pod, proto::DeleteRequest};
 
 use crate::{
-    args::ResourceId, commands::live, context::Context, errors, output, reads::Listing, writes::request_id,
+    args::ResourceId,
+    commands::live,
+    context::Context,
+    output,
+    reads::Listing,
+    writes::{delete_if_present, request_id},
 };
 
 #[derive(Args, Debug)]
@@ -43,16 +48,8 @@ pub(super) async fn give_up(name: &str, ctx: &Context) -> anyhow::Result<()> {
             request_id: request_id(),
             ..DeleteRequest::default()
         };
-        match ctx
-            .client()
-            .await?
-            .delete(request)
-            .await
-            .map_err(anyhow::Error::from)
-        {
-            Err(error) if !errors::is_not_found(&error) => return Err(error),
-            _ => given_up.push(pod.metadata.name),
-        }
+        delete_if_present(ctx, request).await?;
+        given_up.push(pod.metadata.name);
     }
     output::write(&told(name, &given_up))
 }

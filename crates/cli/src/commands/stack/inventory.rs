@@ -14,9 +14,8 @@ use skep_api::{
 use crate::{
     args::ResourceId,
     context::Context,
-    errors,
     reads::{self, Listing},
-    writes::request_id,
+    writes::{delete_if_present, request_id},
 };
 
 pub(super) const WORKLOADS: [Kind; 4] = [Kind::Deployment, Kind::StatefulSet, Kind::DaemonSet, Kind::Job];
@@ -87,16 +86,7 @@ impl Item {
             request_id: request_id(),
             ..DeleteRequest::default()
         };
-        match ctx
-            .client()
-            .await?
-            .delete(request)
-            .await
-            .map_err(anyhow::Error::from)
-        {
-            Err(error) if !errors::is_not_found(&error) => Err(error),
-            _ => Ok(()),
-        }
+        delete_if_present(ctx, request).await
     }
 
     /// Waits until the object is gone.

@@ -16,7 +16,7 @@ use crate::{
     commands::live,
     context::Context,
     output,
-    writes::{DryRun, Validate, request_id, write_options},
+    writes::{DryRun, Validate, delete_if_present, request_id, write_options},
 };
 
 #[derive(Args, Debug)]
@@ -148,14 +148,15 @@ async fn replace(ctx: &Context, pods: Vec<Pod>) -> anyhow::Result<()> {
             request_id: request_id(),
             ..DeleteRequest::default()
         };
-        match ctx.client().await?.delete(request).await {
-            Err(status) if status.code() != tonic::Code::NotFound => return Err(status.into()),
-            _ if is_silent => output::write(&format!(
+        delete_if_present(ctx, request).await?;
+        output::write(&if is_silent {
+            format!(
                 "pod {} is given up: switch node {} off if it still runs\n",
                 id.name, pod.spec.node_name
-            ))?,
-            _ => output::write(&format!("pod {} is replaced\n", id.name))?,
-        }
+            )
+        } else {
+            format!("pod {} is replaced\n", id.name)
+        })?;
     }
     Ok(())
 }
