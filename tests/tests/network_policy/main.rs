@@ -1,6 +1,7 @@
 //! NetworkPolicies and EgressPolicies on a real engine and kernel: what they refuse, from when on, and how that is seen.
 
 mod dns;
+mod grpc;
 #[cfg(test)]
 mod matrix;
 
@@ -290,6 +291,7 @@ spec: {{selector: {{app: {name}}}, ports: [{{port: 80, targetPort: http}}]}}
             }
         });
     }
+    grpc::ledger_answers_only_its_client(&cluster);
     let narrower = edge("front", "orders").replace("port: http", "port: 9000");
     let plan = cluster.skep_with_input(&["plan", "-f", "-"], &narrower);
     let cut = "from pod/front to pod/orders at 8080/TCP: restricted by NetworkPolicy default/";
