@@ -482,7 +482,7 @@ fn a_pod_with_a_local_volume_is_not_evicted_from_a_silent_node() {
     }
     for name in ["a", "b", "c"] {
         sim.status::<Node>(name, |node| {
-            node.status.storage_drivers = vec!["skep.io/local".to_owned()]
+            node.status.storage_drivers = vec!["skep.io/local".to_owned()];
         });
     }
     sim.create(claim("data", "1Gi", ""));
