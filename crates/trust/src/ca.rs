@@ -201,6 +201,11 @@ impl Ca {
         Ok(to_pem(issued.der()) + &self.links_pem())
     }
 
+    /// Signs a JSON Web Token (ES256). The input is base64, so the signature can never be that of a certificate.
+    pub fn sign_token(&self, input: &[u8]) -> Vec<u8> {
+        self.key.sign_fixed(input)
+    }
+
     fn links_pem(&self) -> String {
         self.links.iter().map(|link| to_pem(link)).collect()
     }
@@ -252,7 +257,7 @@ fn leaf_params(identity: &Identity, names: &[String]) -> Result<CertificateParam
     let subject = identity.subject();
     let mut params = CertificateParams::default();
     params.distinguished_name = DistinguishedName::new();
-    for organization in subject.organizations {
+    for organization in subject.organizations.into_iter().filter(|name| !name.is_empty()) {
         params
             .distinguished_name
             .push(DnType::OrganizationName, organization);

@@ -3,10 +3,11 @@
 use std::net::IpAddr;
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
-use rustls::pki_types::{CertificateDer, pem::PemObject};
+use rustls::pki_types::{CertificateDer, CertificateSigningRequestDer, pem::PemObject};
 use skep_api::Time;
 use x509_parser::{
-    certificate::X509Certificate, extensions::GeneralName, parse_x509_certificate, x509::X509Name,
+    certificate::X509Certificate, certification_request::X509CertificationRequest, extensions::GeneralName,
+    parse_x509_certificate, prelude::FromDer, x509::X509Name,
 };
 
 use crate::{Identity, TrustError, Validity, identity::Subject};
@@ -102,6 +103,13 @@ impl Certificate {
 /// The identity of the first certificate. The chain is not verified.
 pub fn identity_of(certificates: &[CertificateDer<'_>]) -> Option<Identity> {
     identity_in(&parse(certificates.first()?).ok()?)
+}
+
+/// The identity that a CSR in PEM asks for. Its signature is not verified.
+pub fn identity_of_csr(csr_pem: &str) -> Option<Identity> {
+    let der = CertificateSigningRequestDer::from_pem_slice(csr_pem.as_bytes()).ok()?;
+    let (_, request) = X509CertificationRequest::from_der(&der).ok()?;
+    Identity::from_subject(&subject_of(&request.certification_request_info.subject)?)
 }
 
 pub(crate) fn parse<'a>(der: &'a CertificateDer<'_>) -> Result<X509Certificate<'a>, TrustError> {

@@ -87,6 +87,14 @@ impl Identity {
         self.subject().common_name
     }
 
+    /// The groups that role bindings can name.
+    pub fn groups(&self) -> Vec<String> {
+        match self {
+            Self::User { groups, .. } => groups.clone(),
+            machine => machine.subject().organizations,
+        }
+    }
+
     pub(crate) fn subject(&self) -> Subject {
         match self {
             Self::Server { id, name } => Subject {

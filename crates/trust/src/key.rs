@@ -3,6 +3,10 @@
 use std::{fmt, path::Path};
 
 use rcgen::{CertificateParams, DistinguishedName, KeyPair, PublicKeyData, SigningKey};
+use ring::{
+    rand::SystemRandom,
+    signature::{ECDSA_P256_SHA256_FIXED_SIGNING, EcdsaKeyPair},
+};
 use rustls::pki_types::{PrivateKeyDer, PrivatePkcs8KeyDer};
 use zeroize::Zeroizing;
 
@@ -63,6 +67,21 @@ impl KeyPairFile {
     /// Signs a message (ECDSA P-256 with SHA-256, ASN.1).
     pub fn sign(&self, message: &[u8]) -> Vec<u8> {
         self.pair.sign(message).expect("the system gives random bytes")
+    }
+
+    /// As [`Self::sign`], with the signature as two numbers of 32 bytes.
+    pub(crate) fn sign_fixed(&self, message: &[u8]) -> Vec<u8> {
+        let random = SystemRandom::new();
+        let pair = EcdsaKeyPair::from_pkcs8(
+            &ECDSA_P256_SHA256_FIXED_SIGNING,
+            self.pair.serialized_der(),
+            &random,
+        )
+        .expect("every key is of P-256");
+        pair.sign(&random, message)
+            .expect("the system gives random bytes")
+            .as_ref()
+            .to_vec()
     }
 
     /// True if this certificate is for this key.

@@ -28,7 +28,7 @@ mod wire;
 
 pub use bundle::Bundle;
 pub use ca::{Ca, Validity, key_of_csr};
-pub use certificate::{Certificate, identity_of};
+pub use certificate::{Certificate, identity_of, identity_of_csr};
 pub use channel::{Connection, Connector, endpoint};
 pub use credentials::{Credentials, SealedFolder};
 pub use enroll::{EnrollError, Joined, Renewed, join, renew};
@@ -37,7 +37,7 @@ pub use gathered::Gathered;
 pub use identity::{ADMINS, Identity};
 pub use key::KeyPairFile;
 pub use patient::Patient;
-pub use pin::{CaHash, pinned_client_config};
+pub use pin::{CaHash, anonymous_client_config, pinned_client_config};
 pub use proof::{prove, verify_proof};
 pub use renew::renew_at;
 pub use seal::{KeyFile, Keys, LockedKey, PassphraseKey, SealError, Sealer};

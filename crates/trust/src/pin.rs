@@ -54,9 +54,18 @@ impl FromStr for CaHash {
 
 /// A client configuration that accepts only servers of the cluster whose CA has this hash. Sends no client certificate.
 pub fn pinned_client_config(pin: CaHash) -> Arc<ClientConfig> {
+    config_for(vec![pin])
+}
+
+/// As [`pinned_client_config`], for any CA of the bundle: for clients with a bearer token.
+pub fn anonymous_client_config(trusted: &crate::Bundle) -> Arc<ClientConfig> {
+    config_for(trusted.hashes().collect())
+}
+
+fn config_for(pins: Vec<CaHash>) -> Arc<ClientConfig> {
     let mut config = tls::client_builder()
         .dangerous()
-        .with_custom_certificate_verifier(Arc::new(Pinned(pin)))
+        .with_custom_certificate_verifier(Arc::new(Pinned(pins)))
         .with_no_client_auth();
     config.resumption = Resumption::disabled();
     config.alpn_protocols = vec![b"h2".to_vec()];
@@ -65,7 +74,7 @@ pub fn pinned_client_config(pin: CaHash) -> Arc<ClientConfig> {
 
 /// Accepts a server whose chain contains the pinned CA and is signed by it.
 #[derive(Debug)]
-struct Pinned(CaHash);
+struct Pinned(Vec<CaHash>);
 
 impl ServerCertVerifier for Pinned {
     fn verify_server_cert(
@@ -78,7 +87,7 @@ impl ServerCertVerifier for Pinned {
     ) -> Result<ServerCertVerified, rustls::Error> {
         let ca = intermediates
             .iter()
-            .find(|certificate| CaHash::of(certificate) == self.0)
+            .find(|certificate| self.0.contains(&CaHash::of(certificate)))
             .ok_or(CertificateError::UnknownIssuer)?;
         let mut roots = RootCertStore::empty();
         roots.add(ca.clone().into_owned())?;

@@ -124,6 +124,15 @@ pub struct PodSpec {
     /// The headless service whose name the pod's full host name ends with: `hostname.subdomain.namespace.svc.cluster.local`.
     #[serde(skip_serializing_if = "is_default")]
     pub subdomain: String,
+    /// The service account with which the pod calls the API; `default` where not stated.
+    #[serde(skip_serializing_if = "is_default")]
+    pub service_account_name: String,
+    /// The former name of `serviceAccountName`, which takes precedence.
+    #[serde(skip_serializing_if = "is_default")]
+    pub service_account: String,
+    /// Whether the containers get a token for the API; the service account decides where not stated.
+    #[serde(skip_serializing_if = "is_default")]
+    pub automount_service_account_token: Option<bool>,
     /// True makes the full host name the one that the containers see.
     #[serde(skip_serializing_if = "is_default", rename = "setHostnameAsFQDN")]
     pub set_hostname_as_fqdn: bool,
@@ -168,6 +177,9 @@ impl Default for PodSpec {
             image_pull_secrets: Vec::new(),
             hostname: String::new(),
             subdomain: String::new(),
+            service_account_name: String::new(),
+            service_account: String::new(),
+            automount_service_account_token: None,
             set_hostname_as_fqdn: false,
             enable_service_links: None,
             host_aliases: Vec::new(),

@@ -135,6 +135,7 @@ fn placement(spec: &PodSpec, path: &Path<'_>, errors: &mut Errors) {
             names::dns_subdomain(&spec.node_name),
         );
     }
+    meta::reference(spec.account_name(), &path.field("serviceAccountName"), errors);
     if spec.scheduler_name != SCHEDULER {
         let message = format!(
             "`{}` is not implemented by skep: the one scheduler is {SCHEDULER}",

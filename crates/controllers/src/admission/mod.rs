@@ -1,4 +1,4 @@
-//! Admission of pods: defaults and checks from their tier, limit ranges and priority class.
+//! Admission of pods: defaults and checks from their tier, limit ranges, service account and priority class.
 //!
 //! Every pod passes [`pod`], whether it is created by a user, a replica set or the simulator. Stated fields win over
 //! defaults. Idempotent.
@@ -10,6 +10,7 @@ mod pod_security;
 mod pressure;
 mod priority;
 mod selector;
+mod service_account;
 mod tier;
 mod unheard;
 
@@ -27,7 +28,7 @@ pub fn forbids(errors: &[FieldError]) -> bool {
 /// Applies defaults to the pod; returns a description of those from its tier.
 ///
 /// # Errors
-/// If its tier or priority class is unknown, or it exceeds the limits of its namespace.
+/// If its tier, service account or priority class is unknown, or it exceeds the limits of its namespace.
 pub fn pod(state: &State, pod: &mut Pod) -> Result<Vec<String>, Vec<FieldError>> {
     let mut errors = Vec::new();
     let tier = tier::of_pod(state, pod).unwrap_or_else(|error| {
@@ -47,6 +48,7 @@ pub fn pod(state: &State, pod: &mut Pod) -> Result<Vec<String>, Vec<FieldError>>
     limits::default_requests(state, pod);
     default::requests(&mut pod.spec);
     pressure::tolerate(pod);
+    errors.extend(service_account::resolve(state, pod));
     errors.extend(priority::resolve(state, &mut pod.spec));
     errors.extend(limits::check(state, pod));
     errors.extend(pod_security::check(state, pod));

@@ -1,0 +1,73 @@
+//! [`Caller`], the author of one request.
+
+use std::sync::Arc;
+
+use serde_json::Value;
+use skep_api::{Object, Secret};
+
+use crate::{Credential, User, audit::Trail};
+
+/// The author of one request. Clones are cheap.
+#[derive(Clone, Debug)]
+pub struct Caller {
+    /// The user whose permissions apply.
+    pub user: Arc<User>,
+    /// The authenticated user, if it impersonates `user`.
+    pub impersonator: Option<Arc<User>>,
+    /// How the authenticated user has proved its identity.
+    pub credential: Arc<Credential>,
+    /// Collects the request's audit events; `None` without an audit log.
+    pub trail: Option<Arc<Trail>>,
+}
+
+impl Caller {
+    /// A caller that acts under its own name.
+    pub fn new(user: impl Into<Arc<User>>) -> Self {
+        Self {
+            user: user.into(),
+            impersonator: None,
+            credential: Arc::default(),
+            trail: None,
+        }
+    }
+
+    /// A part of the server, such as `controller-manager`; it may do everything.
+    pub fn system(component: &str) -> Self {
+        Self::new(User::master(format!("system:{component}")))
+    }
+
+    /// The user that has presented the credential.
+    pub fn authenticated(&self) -> &User {
+        self.impersonator.as_ref().unwrap_or(&self.user)
+    }
+
+    /// False for the cluster's own keys, which exist for `system:masters` only, whatever roles others have.
+    pub fn sees(&self, object: &Object) -> bool {
+        !matches!(object, Object::Secret(secret) if is_cluster_key(secret)) || self.user.is_master()
+    }
+
+    /// Adds the request's document to the audit event of the latest authorization, if its level asks for it.
+    pub fn record_request(&self, document: impl FnOnce() -> Value) {
+        if let Some(trail) = &self.trail {
+            trail.record_request(document);
+        }
+    }
+
+    /// As [`Caller::record_request`], for the response.
+    pub fn record_response(&self, document: impl FnOnce() -> Value) {
+        if let Some(trail) = &self.trail {
+            trail.record_response(document);
+        }
+    }
+}
+
+/// True for the Secrets with the cluster's CA, its join tokens, its revocations, and the CA of its own issuer.
+pub fn is_cluster_key(secret: &Secret) -> bool {
+    ["skep.io/ca", "skep.io/join-token", "skep.io/revoked"].contains(&secret.r#type.as_str())
+        || (secret.metadata.namespace == "kube-system" && is_reserved(&secret.metadata.name))
+}
+
+/// Servers look these up by name: another Secret in their place would pass for a CA or a revocation.
+fn is_reserved(name: &str) -> bool {
+    ["skep-ca", "skep-services-ca"].contains(&name) || name.starts_with("revoked-")
+}

@@ -1,0 +1,31 @@
+//! Who may do what: users, tokens, RBAC and the audit policy, as pure functions.
+//!
+//! The server's listeners authenticate a request and describe its author as a [`Caller`]. [`authorize`] decides on its
+//! [`Attributes`] by the roles in the state, and [`admit`] keeps a write from granting more than its author holds.
+
+mod admission;
+mod attributes;
+pub mod audit;
+mod caller;
+mod credential;
+mod default_roles;
+mod impersonation;
+pub mod jwt;
+pub mod oidc;
+mod rbac;
+pub mod review;
+mod rule;
+mod signing_request;
+pub mod token;
+mod token_file;
+mod user;
+
+pub use admission::admit;
+pub use attributes::Attributes;
+pub use caller::{Caller, is_cluster_key};
+pub use credential::{Credential, Source};
+pub use default_roles::default_role_changes;
+pub use impersonation::impersonate;
+pub use rbac::{Denied, Grant, allows, authorize};
+pub use token_file::{TokenFile, TokenFileError, fingerprint};
+pub use user::{AUTHENTICATED, MASTERS, SERVICE_ACCOUNTS, UNAUTHENTICATED, User};
