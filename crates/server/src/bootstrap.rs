@@ -1,14 +1,16 @@
 //! Initial objects of a cluster.
 
 use skep_api::{Kind, Namespace, NamespaceSpec, ObjectKey, ObjectMeta, default::NAMESPACE_FINALIZER};
-use skep_controllers::{DEFAULTS_ANNOTATION, SYSTEM_NAMESPACE, defaults_version, missing_defaults};
+use skep_controllers::{
+    DEFAULTS_ANNOTATION, SYSTEM_NAMESPACE, defaults_version, missing_default_account, missing_defaults,
+};
 use skep_state::{Change, Refusal, State};
 
 use crate::{
     clock::now,
     core::Core,
     failure::Failure,
-    format,
+    format, join, pod_api,
     stamp::{stamp, stamp_new},
     write::{NAMESPACE_LABEL, SYSTEM_NAMESPACES},
 };
@@ -19,6 +21,14 @@ pub(crate) async fn bootstrap(core: &Core) -> Result<(), Failure> {
     if core.store.members().await.len() <= 1 {
         format::raise(core).await?;
     }
+    create_missing(core).await?;
+    if core.home.is_none() {
+        join::found_single(core).await?;
+    }
+    pod_api::publish(core).await
+}
+
+async fn create_missing(core: &Core) -> Result<(), Failure> {
     let changes = missing(&core.read(false).await?);
     if changes.is_empty() {
         return Ok(());
@@ -47,6 +57,11 @@ fn missing(state: &State) -> Vec<Change> {
     let namespaces = namespaces.map(|name| namespace(name, defaults_version(state)));
     let mut changes: Vec<Change> = namespaces.map(Change::create).collect();
     changes.extend(missing_defaults(state));
+    let accounts = SYSTEM_NAMESPACES
+        .into_iter()
+        .filter_map(|name| missing_default_account(state, name));
+    changes.extend(accounts.map(Change::create));
+    changes.extend(skep_access::default_role_changes(state));
     changes.extend(mark_installed(state));
     stamp_new(&mut changes, now());
     changes

@@ -1,22 +1,74 @@
-//! Authorization: which client may call which service, by its certificate.
+//! Authentication and authorization around the pure rules of `skep_access`: files, keys, caches and services.
 
-mod layer;
-mod rules;
+mod access;
+mod bearer;
+mod describe;
+mod headers;
+mod oidc;
+mod requests;
+mod reviews;
+pub(crate) mod rules;
+mod service;
+mod signer;
 mod standing;
+mod token_file;
+mod tokens;
 
+use skep_access::{Attributes, Caller, User};
 use skep_trust::Identity;
 use tonic::Status;
 
-pub(crate) use layer::{Authorize, Caller};
-pub(crate) use standing::{Standing, watch_revocations};
+pub(crate) use access::Access;
+pub use access::AccessConfig;
+pub(crate) use bearer::authenticate;
+pub(crate) use describe::restricted_description;
+pub(crate) use headers::{bearer_token, impersonated};
+pub(crate) use requests::{of_list, of_pod, of_stream};
+pub(crate) use reviews::review;
+pub(crate) use service::AccessService;
+pub(crate) use signer::keep_signing;
+pub(crate) use standing::{Lost, Standing, watch_revocations};
+pub(crate) use tokens::{session_token, token_request};
 
-/// Refuses a session for another node than the certificate's. On listeners without certificates, every client is an
-/// administrator.
+use crate::{core::Core, failure::Failure};
+
+impl Core {
+    /// Decides on a request by this server's own state, and records the decision in the audit log.
+    pub(crate) fn authorize(&self, caller: &Caller, request: &Attributes) -> Result<(), Failure> {
+        let state = self.view();
+        let decision =
+            skep_access::authorize(&state, &caller.user, request).map_err(|denied| denied.to_string());
+        if let Some(audit) = &self.access.audit {
+            audit.record(caller, request, decision.clone().map(|grant| grant.to_string()));
+        }
+        match decision {
+            Ok(_) => Ok(()),
+            Err(_) if caller.authenticated().is_anonymous() => Err(no_credentials()),
+            Err(why) => Err(Failure::Denied(why)),
+        }
+    }
+}
+
+/// The caller that the listener has put in a request's extensions; anonymous if there is none.
+pub(crate) fn caller(extensions: &http::Extensions) -> Caller {
+    extensions
+        .get::<Caller>()
+        .cloned()
+        .unwrap_or_else(|| Caller::new(User::anonymous()))
+}
+
+pub(crate) fn no_credentials() -> Failure {
+    let message = "a certificate of this cluster is needed for this, or a bearer token: send `authorization: Bearer TOKEN`";
+    Failure::Unauthenticated(message.to_owned())
+}
+
+/// Refuses to act for another node than the certificate's. Agents without a certificate are on the server's own machine.
 pub(crate) fn check_own_node(caller: Option<&Identity>, node: &str) -> Result<(), Status> {
     match caller {
-        Some(Identity::Node { name }) if name != node => Err(rules::forbidden(format!(
+        Some(Identity::Node { name }) if name != node => Err(Failure::Denied(format!(
             "the certificate is of node {name}, which cannot speak for node {node}"
-        ))),
+        ))
+        .into()),
         _ => Ok(()),
     }
 }

@@ -1,47 +1,39 @@
 //! Serves an HTTP/2 or HTTP/1.1 connection.
 
-use std::{convert::Infallible, time::Duration};
+use std::{convert::Infallible, sync::Arc, time::Duration};
 
-use http::{Request, Response};
-use hyper::body::{Body, Incoming};
+use futures::FutureExt;
+use hyper::service::service_fn;
 use hyper_util::{
     rt::{TokioExecutor, TokioIo, TokioTimer},
     server::{conn::auto::Builder, graceful::Watcher},
-    service::TowerToHyperService,
 };
 use skep_trust::{Gathered, Io, Patient};
-use tower::Service;
 
-use super::{CONNECTION_WINDOW_BYTES, KEEPALIVE_INTERVAL, KEEPALIVE_TIMEOUT, STREAMS_MAX};
+use super::{CONNECTION_WINDOW_BYTES, KEEPALIVE_INTERVAL, KEEPALIVE_TIMEOUT, STREAMS_MAX, gateway::Gateway};
 
 /// Timeout for the request headers of an HTTP/1 client.
 const HEADERS_WITHIN: Duration = Duration::from_secs(10);
 
-/// Flow-control window of unauthenticated clients: one small message.
-const STRANGERS_WINDOW_BYTES: u32 = 64 * 1024;
+/// Limits of clients without a certificate. They are fixed before the first request shows whether the client has a token.
+const UNCERTIFIED_STREAMS_MAX: u32 = 256;
+const UNCERTIFIED_STREAM_WINDOW_BYTES: u32 = 64 * 1024;
+const UNCERTIFIED_WINDOW_BYTES: u32 = 1 << 20;
 
 /// Limits for the client.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Http {
     Known,
-    /// One small call at a time.
-    Stranger,
+    Uncertified,
 }
 
 /// Serves a connection until either side closes it. Once the watcher fires, calls in progress are completed and no new ones
 /// accepted.
-pub(super) async fn serve<S, B>(http: Http, stream: impl Io, service: S, watcher: Watcher)
-where
-    S: Service<Request<Incoming>, Response = Response<B>, Error = Infallible> + Clone + Send + 'static,
-    S::Future: Send + 'static,
-    B: Body + Send + 'static,
-    B::Data: Send,
-    B::Error: Into<Box<dyn std::error::Error + Send + Sync>>,
-{
+pub(super) async fn serve(http: Http, stream: Box<dyn Io>, gateway: Arc<Gateway>, watcher: Watcher) {
     let builder = http.builder();
     let connection = builder.serve_connection_with_upgrades(
         TokioIo::new(Gathered::new(stream)),
-        TowerToHyperService::new(service),
+        service_fn(move |request| gateway.clone().serve(request).map(Ok::<_, Infallible>).boxed()),
     );
     let served = Patient::new(Box::pin(watcher.watch(connection.into_owned())));
     if let Err(error) = served.await {
@@ -63,11 +55,11 @@ impl Http {
             .keep_alive_timeout(KEEPALIVE_TIMEOUT)
             .max_concurrent_streams(STREAMS_MAX)
             .initial_connection_window_size(CONNECTION_WINDOW_BYTES);
-        if self == Self::Stranger {
+        if self == Self::Uncertified {
             http2
-                .max_concurrent_streams(1)
-                .initial_stream_window_size(STRANGERS_WINDOW_BYTES)
-                .initial_connection_window_size(STRANGERS_WINDOW_BYTES);
+                .max_concurrent_streams(UNCERTIFIED_STREAMS_MAX)
+                .initial_stream_window_size(UNCERTIFIED_STREAM_WINDOW_BYTES)
+                .initial_connection_window_size(UNCERTIFIED_WINDOW_BYTES);
         }
         builder
     }

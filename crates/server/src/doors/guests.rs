@@ -3,12 +3,8 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet, HashMap},
-    future::pending,
     net::IpAddr,
-    sync::{
-        Arc, Mutex, MutexGuard,
-        atomic::{AtomicBool, Ordering},
-    },
+    sync::{Arc, Mutex, MutexGuard},
     time::Duration,
 };
 
@@ -48,15 +44,11 @@ struct List {
 }
 
 /// An unauthenticated connection; unregistered when dropped.
-#[derive(Clone, Debug)]
-pub(super) struct Guest(Arc<Listed>);
-
 #[derive(Debug)]
-struct Listed {
+pub(super) struct Guest {
     guests: Guests,
     number: u64,
     leaves: CancellationToken,
-    is_known: AtomicBool,
 }
 
 impl Guests {
@@ -85,12 +77,11 @@ impl Guests {
         list.all.insert(number, (address, leaves.clone()));
         list.by_address.entry(address).or_default().insert(number);
         drop(list);
-        Guest(Arc::new(Listed {
+        Guest {
             guests: self.clone(),
             number,
             leaves,
-            is_known: AtomicBool::new(false),
-        }))
+        }
     }
 
     fn list(&self) -> MutexGuard<'_, List> {
@@ -112,27 +103,17 @@ impl List {
 }
 
 impl Guest {
-    /// Marks the connection as authenticated, which lifts the limits.
-    pub(super) fn known(&self) {
-        if !self.0.is_known.swap(true, Ordering::Relaxed) {
-            self.0.guests.list().remove(self.0.number);
-        }
-    }
-
     /// Waits until the connection has to be closed: its time is up, or a newer one displaces it.
     pub(super) async fn leaves(&self) {
-        let stay = tokio::time::sleep(self.0.guests.limits.stay);
+        let stay = tokio::time::sleep(self.guests.limits.stay);
         tokio::select! {
-            () = self.0.leaves.cancelled() => {}
+            () = self.leaves.cancelled() => {}
             () = stay => {}
-        }
-        if self.0.is_known.load(Ordering::Relaxed) {
-            pending::<()>().await;
         }
     }
 }
 
-impl Drop for Listed {
+impl Drop for Guest {
     fn drop(&mut self) {
         self.guests.list().remove(self.number);
     }
@@ -174,18 +155,15 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn where_all_is_full_the_oldest_makes_room_but_nobody_who_is_known() {
+    async fn where_all_is_full_the_oldest_makes_room() {
         let guests = guests();
         let enter = |address: &str| guests.enter(address.parse().unwrap());
         let [a, b, c] = ["fd00::1", "10.0.0.2", "10.0.0.3"].map(enter);
-        a.known();
         drop(c);
-        let (_d, _e) = (enter("10.0.0.4"), enter("10.0.0.5"));
-        assert!(!has_to_leave(&b), "there was room");
-        let _f = enter("10.0.0.6");
-        assert!(has_to_leave(&b) && !has_to_leave(&a));
-        let stays = tokio::time::timeout(Duration::from_secs(60), a.leaves());
-        assert!(stays.await.is_err(), "who is known may stay");
+        let _d = enter("10.0.0.4");
+        assert!(!has_to_leave(&a), "there was room");
+        let _e = enter("10.0.0.5");
+        assert!(has_to_leave(&a) && !has_to_leave(&b));
     }
 
     #[tokio::test(start_paused = true)]

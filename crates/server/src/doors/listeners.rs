@@ -77,6 +77,16 @@ impl Local {
         });
         socket.map(Self::Socket)
     }
+
+    pub(super) async fn accept(&mut self) -> io::Result<Box<dyn Io>> {
+        match self {
+            Self::Socket(socket) => Ok(Box::new(socket.listener().accept().await?.0)),
+            Self::Other(streams) => match streams.recv().await {
+                Some(stream) => Ok(stream),
+                None => std::future::pending().await,
+            },
+        }
+    }
 }
 
 async fn listen(config: &ServerConfig) -> Result<Option<Listener>, ServerError> {

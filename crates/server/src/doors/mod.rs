@@ -1,29 +1,27 @@
-//! The listeners: a Unix socket, a loopback address with a token, and TLS.
+//! The listeners: a Unix socket, a loopback address, TLS, and the connections that agents tunnel for their pods.
 
+mod client;
 mod connection;
+mod gateway;
 mod guests;
 mod listeners;
-mod loopback;
+mod network;
+mod revocable;
 mod room;
 mod socket;
-mod tls;
-mod token;
 
-use std::{io, time::Duration};
+use std::{io, sync::Arc, time::Duration};
 
+use hyper_util::server::graceful::GracefulShutdown;
 use skep_trust::Stream;
-use tokio_stream::{
-    StreamExt as _,
-    wrappers::{ReceiverStream, UnixListenerStream},
-};
-use tokio_util::sync::CancellationToken;
 use tonic::{service::Routes, transport::Server};
 
 pub(crate) use listeners::{Listeners, Local};
-pub(crate) use loopback::serve_loopback;
+pub(crate) use network::{Tunneled, serve_network, serve_tunneled};
 pub(crate) use socket::{Socket, SocketError};
-pub(crate) use tls::serve_tls;
-pub(crate) use token::Token;
+
+use self::{client::Client, connection::Http, gateway::Gateway};
+use crate::{clock::now, core::Core, join::Authorities};
 
 const KEEPALIVE_INTERVAL: Duration = Duration::from_secs(60);
 const KEEPALIVE_TIMEOUT: Duration = Duration::from_secs(20);
@@ -35,26 +33,33 @@ const STREAMS_MAX: u32 = 4096;
 /// agent's heartbeats share the connection.
 const CONNECTION_WINDOW_BYTES: u32 = 1 << 29;
 
-/// Serves on the Unix socket until `shutdown`, then completes the calls in progress.
-pub(crate) async fn serve_local(local: Local, routes: Routes, shutdown: CancellationToken) -> io::Result<()> {
-    let socket = match local {
-        Local::Socket(socket) => socket,
-        Local::Other(streams) => {
-            let incoming = ReceiverStream::new(streams).map(|stream| io::Result::Ok(Stream::Other(stream)));
-            let served = builder()
-                .add_routes(routes)
-                .serve_with_incoming_shutdown(incoming, shutdown.cancelled_owned());
-            return served.await.map_err(io::Error::other);
+/// The CAs that verify the servers' certificates, in PEM; `None` until a new cluster has stored its CA.
+pub(crate) fn ca_bundle(core: &Core) -> Option<String> {
+    Some(
+        Authorities::load(&core.view())
+            .ok()?
+            .trusted(now())
+            .ok()?
+            .to_pem(),
+    )
+}
+
+/// Serves on the Unix socket until the server ends, then completes the calls in progress.
+pub(crate) async fn serve_local(core: Arc<Core>, mut local: Local, routes: Routes) {
+    let gateway = Gateway::new(core.clone(), routes.prepare(), Client::Local, None);
+    let connections = GracefulShutdown::new();
+    while let Some(accepted) = core.shutdown.run_until_cancelled(local.accept()).await {
+        match accepted {
+            Ok(stream) => drop(tokio::spawn(connection::serve(
+                Http::Known,
+                stream,
+                gateway.clone(),
+                connections.watcher(),
+            ))),
+            Err(error) => room::pause_after(&error).await,
         }
-    };
-    let (listener, guard) = socket.into_parts();
-    let incoming = UnixListenerStream::new(listener);
-    let served = builder()
-        .add_routes(routes)
-        .serve_with_incoming_shutdown(incoming, shutdown.cancelled_owned())
-        .await;
-    drop(guard);
-    served.map_err(io::Error::other)
+    }
+    connections.shutdown().await;
 }
 
 /// Serves on the Unix socket until an event, and completes the calls in progress; the socket stays open.

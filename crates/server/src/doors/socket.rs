@@ -15,12 +15,12 @@ const PATH_BYTES_MAX: usize = 105;
 #[derive(Debug)]
 pub(crate) struct Socket {
     listener: UnixListener,
-    guard: SocketFile,
+    _file: SocketFile,
 }
 
 /// The socket's file: deleted when dropped, unless another server has replaced it.
 #[derive(Debug)]
-pub(crate) struct SocketFile {
+struct SocketFile {
     path: PathBuf,
     inode: u64,
 }
@@ -61,7 +61,7 @@ impl Socket {
         let inode = fs::metadata(path)?.ino();
         Ok(Self {
             listener,
-            guard: SocketFile {
+            _file: SocketFile {
                 path: path.to_owned(),
                 inode,
             },
@@ -71,11 +71,6 @@ impl Socket {
     /// The listener, to be used temporarily.
     pub(crate) fn listener(&self) -> &UnixListener {
         &self.listener
-    }
-
-    /// The listener, and the guard that deletes the file.
-    pub(crate) fn into_parts(self) -> (UnixListener, SocketFile) {
-        (self.listener, self.guard)
     }
 }
 

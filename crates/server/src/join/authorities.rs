@@ -31,7 +31,7 @@ const RETIRING_MAX: usize = 4;
 
 /// The active CA, and earlier ones that are still trusted.
 #[derive(Debug)]
-pub(super) struct Authorities {
+pub(crate) struct Authorities {
     pub active: Ca,
     pub retiring: Vec<Retiring>,
     next_server_id: u64,
@@ -41,7 +41,7 @@ pub(super) struct Authorities {
 /// A CA that no longer issues certificates.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-pub(super) struct Retiring {
+pub(crate) struct Retiring {
     /// In PEM.
     pub certificate: String,
     /// Trusted until this time.
@@ -139,9 +139,9 @@ async fn change<T>(
 
 impl Authorities {
     /// Reads the CAs from this state.
-    pub(super) fn load(state: &State) -> Result<Self, Failure> {
+    pub(crate) fn load(state: &State) -> Result<Self, Failure> {
         let secret = state.get::<Secret>(&key()).ok_or_else(|| {
-            let message = "this cluster has no CA: it is one machine's own, reached by its socket";
+            let message = "this cluster has no CA yet: try again in a moment";
             Failure::BadRequest(message.to_owned())
         })?;
         let active = Ca::from_pem(&text(secret, CERTIFICATES)?, &text(secret, KEY)?).map_err(broken)?;
@@ -153,8 +153,15 @@ impl Authorities {
         })
     }
 
+    /// Changes whenever the CAs do.
+    pub(crate) fn revision(state: &State) -> u64 {
+        state
+            .get::<Secret>(&key())
+            .map_or(0, |secret| secret.metadata.revision())
+    }
+
     /// The currently trusted CAs, the active one first.
-    pub(super) fn trusted(&self, now: Time) -> Result<Bundle, Failure> {
+    pub(crate) fn trusted(&self, now: Time) -> Result<Bundle, Failure> {
         let still = self.retiring.iter().filter(|retiring| retiring.until > now);
         let pem: String = still.map(|retiring| retiring.certificate.as_str()).collect();
         Bundle::from_pem(&(self.active.bundle().to_pem() + &pem)).map_err(broken)

@@ -203,6 +203,15 @@ pub(crate) fn own(core: &Core) -> Option<CertificateInfo> {
     })
 }
 
+/// When the certificates of this server and of all nodes expire, by subject.
+pub(crate) fn expiries(core: &Core, state: &State) -> impl Iterator<Item = (String, Time)> {
+    let nodes = state
+        .list::<Node>(None)
+        .filter_map(|node| of_node(node).certificate);
+    let all = own(core).into_iter().chain(nodes);
+    all.map(|info| (info.subject, Time::from_millis(info.not_after_millis)))
+}
+
 fn issuer(own: &Credentials, certificate: &Certificate) -> Option<CaHash> {
     let cas = own.bundle().certificates();
     let issuer = cas.iter().find(|ca| certificate.is_signed_by(ca));

@@ -11,20 +11,26 @@ mod revoked;
 mod service;
 mod tokens;
 mod trust;
+mod users;
 
-use skep_api::{Secret, Time, proto::ErrorDetail, status};
+use skep_api::{
+    Secret, Time,
+    proto::{CreateTokenRequest, ErrorDetail},
+    status,
+};
 use tonic::{Code, Status};
 
-pub(crate) use authorities::{CA_SECRET, KEY as CA_KEY, found};
-pub(crate) use held::{CERTIFICATE_ANNOTATION, check_own, own as own_certificate, shown_by_node};
+pub(crate) use authorities::{Authorities, CA_SECRET, KEY as CA_KEY, found};
+pub(crate) use held::{CERTIFICATE_ANNOTATION, check_own, expiries, own as own_certificate, shown_by_node};
 pub(crate) use lifetimes::MACHINE_LIFETIME;
-pub(crate) use own::{keep_credentials, server_names};
-pub(crate) use revoked::{REVOKED_TYPE, Revoked, check as check_revoked, revoke_identity};
+pub(crate) use own::{found_single, keep_credentials, server_names};
+pub(crate) use revoked::{REVOKED_TYPE, Revoked, check as check_revoked, check_issued, revoke_identity};
 pub(crate) use service::JoinService;
 pub(crate) use tokens::arrived;
 pub(crate) use trust::TrustService;
+pub(crate) use users::sign_request;
 
-use crate::core::Core;
+use crate::{core::Core, failure::Failure};
 
 /// The most attempts of a write that conflicts with others.
 const ATTEMPTS: u32 = 16;
@@ -46,7 +52,14 @@ fn denied(message: impl Into<String>) -> Status {
 }
 
 /// The known addresses of the servers, `host:port`.
-fn servers(core: &Core) -> Vec<String> {
+pub(crate) fn servers(core: &Core) -> Vec<String> {
+    if core.home.is_none() {
+        let loopback = core
+            .addresses
+            .iter()
+            .filter_map(|address| address.strip_prefix("http://"));
+        return loopback.map(str::to_owned).collect();
+    }
     let members = core.store.peers();
     let members = members.borrow();
     let addresses = members.iter().map(|member| &member.address);
@@ -56,4 +69,12 @@ fn servers(core: &Core) -> Vec<String> {
 /// Milliseconds since the Unix epoch; 0 for never.
 fn millis(time: Option<Time>) -> i64 {
     time.map_or(0, Time::as_millis)
+}
+
+/// A join token for machines that the server orders itself.
+pub(crate) async fn new_token(core: &Core, request: &CreateTokenRequest) -> Result<String, Failure> {
+    let ca = authorities::Authorities::load(&core.read(false).await?)?
+        .active
+        .hash();
+    Ok(tokens::create(core, ca, request).await?.0.to_string())
 }

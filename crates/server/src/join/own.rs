@@ -2,13 +2,14 @@
 
 use std::{sync::Arc, time::Duration};
 
-use skep_api::Time;
+use skep_api::{ObjectKey, Service, Time};
+use skep_store::Member;
 use skep_trust::{
     Ca, CaHash, Certificate, Credentials, Identity, KeyPairFile, TrustError, Validity, renew_at,
 };
 
 use super::{authorities::Authorities, lifetimes::MACHINE_LIFETIME};
-use crate::{ServerError, clock::now, core::Core, failure::Failure, home::Home};
+use crate::{ServerError, clock::now, core::Core, failure::Failure, network::CLUSTER_DOMAIN};
 
 /// Shortest interval between checks of the state, which changes all the time under load.
 const PAUSE: Duration = Duration::from_secs(1);
@@ -19,17 +20,21 @@ const LOOK_AGAIN: Duration = Duration::from_secs(600);
 /// Names for every server on its own machine.
 const LOCAL_NAMES: [&str; 3] = ["localhost", "127.0.0.1", "::1"];
 
+/// Gives a single server a CA if it has none, and a certificate, which is kept in memory only.
+pub(crate) async fn found_single(core: &Core) -> Result<(), Failure> {
+    super::found(core, &Ca::create(now())).await?;
+    // The server starts without TLS rather than not at all; `keep_credentials` retries and warns.
+    drop(bring_up_to_date(core, 0.0));
+    Ok(())
+}
+
 /// Applies changes of the CA, and renews this server's certificate in time, until the server ends.
 pub(crate) async fn keep_credentials(core: Arc<Core>) {
-    let Some(home) = core.home.clone() else {
-        core.shutdown.cancelled().await;
-        return;
-    };
     let mut revisions = core.revisions();
     let random = rand::random();
     loop {
         revisions.borrow_and_update();
-        let wait = match bring_up_to_date(&core, &home, random) {
+        let wait = match bring_up_to_date(&core, random) {
             Ok(next) => next.since(now()).clamp(PAUSE, LOOK_AGAIN),
             Err(why) => {
                 tracing::warn!(why, "the certificate of this server is not up to date");
@@ -52,7 +57,7 @@ pub(crate) async fn keep_credentials(core: Arc<Core>) {
 
 /// Replaces the certificate if it is due for renewal, or the active or trusted CAs have changed. Returns when to check
 /// again.
-fn bring_up_to_date(core: &Core, home: &Home, random: f64) -> Result<Time, String> {
+fn bring_up_to_date(core: &Core, random: f64) -> Result<Time, String> {
     let state = core.state();
     if state.revision() == 0 {
         // Nothing has been received from the leader yet.
@@ -68,10 +73,9 @@ fn bring_up_to_date(core: &Core, home: &Home, random: f64) -> Result<Time, Strin
         let status = tonic::Status::from(failure);
         status.message().to_owned()
     })?;
-    check_clock(home, &authorities.active)?;
-    let member = home.member();
-    let names = server_names(&member.name, &member.address);
-    let due = home.tls.with_credentials(|own| {
+    check_clock(core, &authorities.active)?;
+    let names = own_names(core);
+    let due = core.access.tls.with_credentials(|own| {
         let certificate = own.certificate();
         let current = own.bundle() == &bundle
             // The address of a server is one of the names.
@@ -86,7 +90,7 @@ fn bring_up_to_date(core: &Core, home: &Home, random: f64) -> Result<Time, Strin
     let renew = match due.flatten() {
         Some(due) if due > now() => due,
         _ => {
-            let validity = renew(home, &authorities.active, bundle).map_err(|error| error.to_string())?;
+            let validity = renew(core, &authorities.active, bundle).map_err(|error| error.to_string())?;
             renew_at(validity, random)
         }
     };
@@ -94,9 +98,9 @@ fn bring_up_to_date(core: &Core, home: &Home, random: f64) -> Result<Time, Strin
 }
 
 /// Refuses to renew while the clock is obviously wrong: the others would reject the certificate.
-fn check_clock(home: &Home, ca: &Ca) -> Result<(), String> {
+fn check_clock(core: &Core, ca: &Ca) -> Result<(), String> {
     let clock = now();
-    let own = home.tls.with_credentials(|own| own.certificate().validity);
+    let own = core.access.tls.with_credentials(|own| own.certificate().validity);
     if own.is_some_and(|own| !own.holds_at(clock)) {
         tracing::warn!(%clock, "by this machine's clock its certificate is not valid: see whether the clock is right");
     }
@@ -113,14 +117,14 @@ fn check_clock(home: &Home, ca: &Ca) -> Result<(), String> {
     ))
 }
 
-fn renew(home: &Home, ca: &Ca, bundle: skep_trust::Bundle) -> Result<Validity, ServerError> {
-    let member = home.member();
+fn renew(core: &Core, ca: &Ca, bundle: skep_trust::Bundle) -> Result<Validity, ServerError> {
+    let member = own_member(core);
     let identity = Identity::Server {
         id: member.id,
-        name: member.name.clone(),
+        name: member.name,
     };
     let key = KeyPairFile::generate();
-    let names = server_names(&member.name, &member.address);
+    let names = own_names(core);
     let validity = Validity::from(now(), MACHINE_LIFETIME);
     let broken = |error: TrustError| ServerError::Trust(error.to_string());
     let certificate = ca
@@ -128,9 +132,48 @@ fn renew(home: &Home, ca: &Ca, bundle: skep_trust::Bundle) -> Result<Validity, S
         .map_err(broken)?;
     let credentials = Credentials::new(key, &certificate, bundle).map_err(broken)?;
     let validity = credentials.certificate().validity;
+    let Some(home) = &core.home else {
+        return core
+            .access
+            .tls
+            .replace(credentials)
+            .map(|()| validity)
+            .map_err(broken);
+    };
     home.replace_credentials(credentials)?;
     tracing::info!(until = %validity.not_after, ca = %CaHash::of(ca.certificate()), "has a new certificate");
     Ok(validity)
+}
+
+fn own_member(core: &Core) -> Member {
+    match &core.home {
+        Some(home) => home.member(),
+        None => Member::new(core.store.server_id(), "localhost", super::servers(core).concat()),
+    }
+}
+
+/// Includes the names and the address under which pods reach the API.
+fn own_names(core: &Core) -> Vec<String> {
+    let member = own_member(core);
+    let mut names = server_names(&member.name, &member.address);
+    names.extend(["kubernetes", "kubernetes.default", "kubernetes.default.svc"].map(str::to_owned));
+    names.push(format!("kubernetes.default.svc.{CLUSTER_DOMAIN}"));
+    let first = core
+        .settings
+        .services
+        .cluster_ips
+        .address(1)
+        .map(|address| address.to_string());
+    // In a cluster that is older than the Service, another one may hold the first address.
+    let state = core.view();
+    let service = state.get::<Service>(&ObjectKey::new("default", "kubernetes"));
+    let actual = service.map(|service| service.spec.cluster_ip.clone());
+    names.extend(
+        actual
+            .filter(|address| address.parse::<std::net::IpAddr>().is_ok())
+            .or(first),
+    );
+    names
 }
 
 /// The names in a server's certificate, for clients that verify them: its own, that of its address, and the local ones.

@@ -52,13 +52,27 @@ pub(crate) enum Revoked {
 /// # Errors
 /// The kind of revocation.
 pub(crate) fn check(state: &State, certificate: &Certificate) -> Result<(), Revoked> {
-    if state.get::<Secret>(&key_of_serial(&certificate.serial)).is_some() {
-        return Err(Revoked::Certificate(certificate.serial.clone()));
+    check_issued(
+        state,
+        certificate.identity.as_ref(),
+        &certificate.serial,
+        certificate.validity.issued(),
+    )
+}
+
+/// As [`check`], for a certificate that is not at hand.
+pub(crate) fn check_issued(
+    state: &State,
+    identity: Option<&Identity>,
+    serial: &str,
+    issued: Time,
+) -> Result<(), Revoked> {
+    if state.get::<Secret>(&key_of_serial(serial)).is_some() {
+        return Err(Revoked::Certificate(serial.to_owned()));
     }
-    let Some(identity) = &certificate.identity else {
+    let Some(identity) = identity else {
         return Ok(());
     };
-    let issued = certificate.validity.issued();
     match state.get::<Secret>(&key_of(identity)) {
         // An unreadable revocation covers every certificate.
         Some(stored) if time_in(stored, ISSUED_UNTIL).is_none_or(|until| issued <= until) => {
@@ -73,8 +87,8 @@ pub(crate) fn check(state: &State, certificate: &Certificate) -> Result<(), Revo
 /// # Errors
 /// If the state cannot be read or written.
 pub(crate) async fn revoke_identity(core: &Core, identity: &Identity) -> Result<(), Failure> {
-    if core.home.is_none() {
-        // A single server has issued no certificates.
+    if core.home.is_none() && !matches!(identity, Identity::User { .. }) {
+        // A single server issues no certificates to machines.
         return Ok(());
     }
     revoke(core, |state| {

@@ -14,10 +14,10 @@ use tonic::{Request, Response, Status};
 use super::{
     authorities::{self, Authorities},
     held,
-    lifetimes::{MACHINE_LIFETIME, USER_LIFETIME},
+    lifetimes::MACHINE_LIFETIME,
     millis, revoked, servers,
     service::wrong,
-    tokens,
+    tokens, users,
 };
 use crate::{clock::now, core::Core, failure::Failure};
 
@@ -31,6 +31,11 @@ impl Trust for TrustService {
         &self,
         request: Request<CreateTokenRequest>,
     ) -> Result<Response<CreateTokenResponse>, Status> {
+        if self.0.home.is_none() {
+            return Err(Status::unimplemented(
+                "no machine can join the single server of `skep up`",
+            ));
+        }
         let authorities = self.authorities().await?;
         let (token, known) =
             tokens::create(&self.0, authorities.active.hash(), &request.into_inner()).await?;
@@ -64,19 +69,18 @@ impl Trust for TrustService {
         let request = request.into_inner();
         let state = self.0.read(false).await?;
         let authorities = Authorities::load(&state)?;
-        let lifetime = match request.lifetime_seconds {
-            0 => USER_LIFETIME,
-            seconds => Duration::from_secs(seconds).min(USER_LIFETIME),
-        };
         let identity = Identity::User {
             name: request.name,
             groups: request.groups,
         };
-        let issued = revoked::issued_at(&state, &identity, now());
-        let certificate_pem = authorities
-            .active
-            .issue(&request.csr_pem, &identity, &[], Validity::from(issued, lifetime))
-            .map_err(wrong)?;
+        let certificate_pem = users::issue(
+            &state,
+            &authorities.active,
+            &request.csr_pem,
+            &identity,
+            request.lifetime_seconds,
+        )
+        .map_err(wrong)?;
         Ok(Response::new(RenewResponse {
             certificate_pem,
             ca_bundle_pem: authorities.trusted(now())?.to_pem(),

@@ -1,0 +1,101 @@
+//! The audit log: selects events by the policy, and hands them to a writer that never delays a request.
+
+mod file;
+mod queue;
+
+use std::{net::IpAddr, path::PathBuf, sync::Arc};
+
+use skep_access::{
+    Attributes, Caller,
+    audit::{Event, Level, Origin, Policy, Trail},
+};
+
+use self::{file::RotatingFile, queue::Queue};
+use crate::{clock::now, stamp::uid};
+
+/// Settings of the audit log.
+#[derive(Clone, Debug)]
+pub struct AuditConfig {
+    /// The file; rotated ones get the suffixes `.1`, `.2` and so on.
+    pub path: PathBuf,
+    /// Selects the events.
+    pub policy: Policy,
+    /// The size at which the file is rotated.
+    pub bytes_max: u64,
+    /// The number of rotated files to keep; at least 1.
+    pub backups: u32,
+}
+
+pub(crate) struct Audit {
+    policy: Policy,
+    queue: Queue,
+}
+
+/// Writes the events of a request when dropped, so also if the client disconnects.
+pub(crate) struct AuditedRequest {
+    audit: Arc<Audit>,
+    pub trail: Arc<Trail>,
+    /// The HTTP status of the response.
+    pub code: Option<u16>,
+}
+
+impl Audit {
+    pub(crate) fn open(config: AuditConfig) -> Result<Self, String> {
+        let queue = RotatingFile::open(&config.path, config.bytes_max, config.backups)
+            .and_then(|mut file| Queue::start(move |line| file.append(line)))
+            .map_err(|error| format!("--audit-log-path {}: {error}", config.path.display()))?;
+        Ok(Self {
+            policy: config.policy,
+            queue,
+        })
+    }
+
+    /// The events lost since the start, because the disk was too slow or full.
+    pub(crate) fn dropped(&self) -> u64 {
+        self.queue.dropped()
+    }
+
+    pub(crate) fn begin(
+        self: &Arc<Self>,
+        request: &http::request::Parts,
+        address: Option<IpAddr>,
+    ) -> AuditedRequest {
+        let user_agent = request
+            .headers
+            .get(http::header::USER_AGENT)
+            .and_then(|value| value.to_str().ok());
+        let origin = Origin {
+            id: uid(),
+            path: request.uri.path().to_owned(),
+            address,
+            user_agent: user_agent.unwrap_or_default().to_owned(),
+            received: now(),
+        };
+        AuditedRequest {
+            audit: self.clone(),
+            trail: Arc::new(Trail::new(origin)),
+            code: None,
+        }
+    }
+
+    /// Records a decision on a client's request, with its reason. The server's own callers have no trail.
+    pub(crate) fn record(&self, caller: &Caller, request: &Attributes, decision: Result<String, String>) {
+        let Some(trail) = &caller.trail else { return };
+        let level = self.policy.level(caller.authenticated(), request);
+        if let Some(late) = trail.hold(Event::new(level, caller, request.clone(), decision))
+            && level != Level::None
+        {
+            self.queue.push(late.line(&trail.origin, None, now()));
+        }
+    }
+}
+
+impl Drop for AuditedRequest {
+    fn drop(&mut self) {
+        for event in self.trail.close() {
+            self.audit
+                .queue
+                .push(event.line(&self.trail.origin, self.code, now()));
+        }
+    }
+}

@@ -1,0 +1,71 @@
+//! [`Access`]: the server's means of authentication, and its audit log.
+
+use std::{path::PathBuf, sync::Arc};
+
+use skep_access::{fingerprint, oidc::OidcConfig};
+use skep_trust::Tls;
+
+use super::{bearer::TokenCache, oidc::Provider, token_file::WatchedTokenFile};
+use crate::{
+    ServerConfig, ServerError,
+    audit::{Audit, AuditConfig},
+    doors::Tunneled,
+    home::Home,
+};
+
+/// Users beyond those with certificates, and the audit log. Every server of a cluster needs the same.
+#[derive(Clone, Debug, Default)]
+pub struct AccessConfig {
+    /// A file of static bearer tokens; read again when it changes.
+    pub token_file: Option<PathBuf>,
+    /// An OpenID Connect provider whose ID tokens are accepted.
+    pub oidc: Option<OidcConfig>,
+    /// `None` for no audit log.
+    pub audit: Option<AuditConfig>,
+}
+
+pub(crate) struct Access {
+    /// This server's certificate, also if it is a single one.
+    pub tls: Tls,
+    pub audit: Option<Arc<Audit>>,
+    pub tunneled: Tunneled,
+    /// Fingerprint of the token in the server's configuration.
+    pub(super) own_token: Option<String>,
+    pub(super) token_file: Option<WatchedTokenFile>,
+    pub(super) oidc: Option<Provider>,
+    pub(super) cache: TokenCache,
+}
+
+impl Access {
+    /// Reads the token file and opens the audit log.
+    pub(crate) fn open(config: &ServerConfig, home: Option<&Home>) -> Result<Self, ServerError> {
+        let AccessConfig {
+            token_file,
+            oidc,
+            audit,
+        } = config.access.clone();
+        Ok(Self {
+            tls: home.map(|home| home.tls.clone()).unwrap_or_default(),
+            token_file: token_file
+                .map(WatchedTokenFile::open)
+                .transpose()
+                .map_err(ServerError::Config)?,
+            audit: audit
+                .map(Audit::open)
+                .transpose()
+                .map_err(ServerError::Config)?
+                .map(Arc::new),
+            tunneled: Tunneled::default(),
+            own_token: (!config.token.is_empty()).then(|| fingerprint(&config.token)),
+            oidc: oidc.map(Provider::new),
+            cache: TokenCache::default(),
+        })
+    }
+
+    /// True for the token in the server's configuration, which is as good as its Unix socket.
+    pub(crate) fn is_own_token(&self, token: &str) -> bool {
+        self.own_token
+            .as_ref()
+            .is_some_and(|own| *own == fingerprint(token))
+    }
+}

@@ -1,0 +1,136 @@
+//! Authenticates bearer tokens: static ones, the cluster's own, and those of OpenID Connect.
+
+use std::{
+    collections::BTreeMap,
+    sync::{Arc, Mutex},
+    time::Duration,
+};
+
+use skep_access::{
+    Caller, Credential, Source, fingerprint,
+    jwt::{Jwt, PublicKey, TokenError},
+    token::{self, API_AUDIENCES, ISSUER},
+};
+use skep_state::State;
+use skep_trust::{Certificate, Identity};
+use tokio::time::Instant;
+
+use crate::{
+    clock::now,
+    core::Core,
+    failure::Failure,
+    join::{self, Authorities},
+};
+
+const CACHED_FOR: Duration = Duration::from_secs(60);
+const CACHED_MAX: usize = 4096;
+
+/// Saves the verification of signatures. Expiry and revocation are checked with every request.
+#[derive(Default)]
+pub(super) struct TokenCache(Mutex<BTreeMap<CacheKey, (Instant, Caller)>>);
+
+/// The token's fingerprint, and the revision of the CAs.
+type CacheKey = (String, u64);
+
+/// The caller that a token for the API stands for.
+pub(crate) async fn authenticate(core: &Core, token: &str) -> Result<Caller, Failure> {
+    let key = (fingerprint(token), Authorities::revision(&core.view()));
+    if let Some(caller) = core.access.cache.get(&key) {
+        return unrevoked(core, caller).await;
+    }
+    if let Some(user) = core.access.token_file.as_ref().and_then(|file| file.user(&key.0)) {
+        let credential = Arc::new(Credential {
+            source: Source::TokenFile(key.0),
+            expires: None,
+        });
+        return Ok(Caller {
+            credential,
+            ..Caller::new(user)
+        });
+    }
+    let jwt = Jwt::parse(token).ok_or(TokenError::Unknown)?;
+    let caller = match core
+        .access
+        .oidc
+        .as_ref()
+        .filter(|provider| provider.config.issuer == jwt.issuer())
+    {
+        Some(provider) => provider.config.caller(&provider.verify(&jwt).await?, now())?,
+        None => of_cluster(core, &jwt, &API_AUDIENCES).await?,
+    };
+    core.access.cache.insert(key, caller.clone());
+    Ok(caller)
+}
+
+/// The caller that a token stands for, if the cluster has issued it for one of the audiences.
+pub(super) async fn of_cluster(core: &Core, jwt: &Jwt<'_>, audiences: &[&str]) -> Result<Caller, Failure> {
+    if jwt.issuer() != ISSUER {
+        return Err(TokenError::Unknown.into());
+    }
+    let claims = jwt.verify(&trusted_keys(&core.view())?)?;
+    unrevoked(core, token::caller(&claims, audiences, now())?).await
+}
+
+fn trusted_keys(state: &State) -> Result<Vec<PublicKey>, Failure> {
+    let bundle = Authorities::load(state)?.trusted(now())?;
+    let authorities = bundle
+        .certificates()
+        .iter()
+        .filter_map(|der| Certificate::from_der(der.clone()).ok());
+    Ok(authorities.map(|ca| PublicKey::Ecdsa(ca.public_key())).collect())
+}
+
+async fn unrevoked(core: &Core, caller: Caller) -> Result<Caller, Failure> {
+    match &caller.credential.source {
+        Source::External => {}
+        Source::Certificate { serial, issued } => {
+            // Revocations go by the common name alone, so this finds those of machines too.
+            let identity = Identity::User {
+                name: caller.authenticated().name.clone(),
+                groups: Vec::new(),
+            };
+            join::check_issued(&core.view(), Some(&identity), serial, *issued)
+                .map_err(|revoked| Failure::Unauthenticated(revoked.to_string()))?;
+        }
+        Source::TokenFile(fingerprint) => {
+            let listed = core
+                .access
+                .token_file
+                .as_ref()
+                .and_then(|file| file.user(fingerprint));
+            listed
+                .filter(|user| **user == *caller.authenticated())
+                .ok_or(TokenError::Unknown)?;
+        }
+        Source::ServiceAccount(binding) => {
+            if binding.check(&core.view(), now()).is_err() {
+                // This server may lag behind the one that has issued the token.
+                binding.check(&core.read(false).await?, now())?;
+            }
+        }
+    }
+    Ok(caller)
+}
+
+impl TokenCache {
+    fn get(&self, key: &CacheKey) -> Option<Caller> {
+        let cached = self.0.lock().expect("no holder panics");
+        let (verified, caller) = cached.get(key)?;
+        let is_valid = caller.credential.expires.is_none_or(|expiry| now() < expiry);
+        (is_valid && verified.elapsed() < CACHED_FOR).then(|| caller.clone())
+    }
+
+    fn insert(&self, key: CacheKey, caller: Caller) {
+        let mut cached = self.0.lock().expect("no holder panics");
+        if cached.len() >= CACHED_MAX {
+            cached.clear();
+        }
+        cached.insert(key, (Instant::now(), caller));
+    }
+}
+
+impl From<TokenError> for Failure {
+    fn from(error: TokenError) -> Self {
+        Self::Unauthenticated(error.to_string())
+    }
+}

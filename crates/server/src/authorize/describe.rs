@@ -1,0 +1,56 @@
+//! Keeps descriptions from showing related objects that the caller may not list.
+
+use skep_access::{Attributes, Caller, allows};
+use skep_api::{Kind, Object, yaml};
+use skep_state::State;
+
+/// The object's own fields, if the caller may not see its whole description.
+pub(crate) fn restricted_description(state: &State, caller: &Caller, object: &Object) -> Option<String> {
+    let scope = Attributes::object("get", object.kind(), &object.key()).namespace;
+    let kinds = related(object.kind()).iter().chain(&[Kind::Event]);
+    let missing = kinds
+        .map(|kind| Attributes::collection("list", *kind, &scope))
+        .find(|list| !allows(state, &caller.user, list))?;
+    let mut object = object.clone();
+    object
+        .meta_mut()
+        .annotations
+        .remove("kubectl.kubernetes.io/last-applied-configuration");
+    if let Object::Secret(secret) = &mut object {
+        secret
+            .data
+            .values_mut()
+            .for_each(|value| "REDACTED".clone_into(value));
+    }
+    let mut document = object.to_value();
+    if let Some(metadata) = document["metadata"].as_object_mut() {
+        metadata.remove("managedFields");
+    }
+    Some(format!(
+        "{}\nEvents and related objects are left out: User {:?} cannot {missing}\n",
+        yaml::to_string(&document),
+        caller.user.name
+    ))
+}
+
+/// The kinds that a description lists: from the object's namespace, or from all if it has none.
+fn related(kind: Kind) -> &'static [Kind] {
+    match kind {
+        Kind::Namespace => &[Kind::Pod, Kind::ResourceQuota, Kind::LimitRange],
+        Kind::Deployment => &[Kind::ReplicaSet, Kind::Pod],
+        Kind::Node
+        | Kind::ReplicaSet
+        | Kind::StatefulSet
+        | Kind::DaemonSet
+        | Kind::PersistentVolumeClaim
+        | Kind::NetworkPolicy
+        | Kind::EgressPolicy => &[Kind::Pod],
+        Kind::Service => &[Kind::EndpointSlice, Kind::Pod],
+        Kind::Ingress => &[Kind::Service, Kind::EndpointSlice, Kind::Pod],
+        Kind::IngressClass => &[Kind::Ingress],
+        Kind::AddressPool => &[Kind::Service],
+        Kind::WorkloadTier => &[Kind::Deployment, Kind::ReplicaSet],
+        Kind::NodePool => &[Kind::Node],
+        _ => &[],
+    }
+}

@@ -1,0 +1,55 @@
+//! The permissions that gRPC requests need: those of the same request over REST.
+
+use skep_access::Attributes;
+use skep_api::{
+    FieldSelector, Kind, ObjectKey,
+    proto::{VolumeOperation, exec_input::Input},
+};
+
+use crate::read::DEFAULT_NAMESPACE;
+
+/// A list or watch; of one object if the field selector names it.
+pub(crate) fn of_list(verb: &str, kind: Kind, namespace: &str, field_selector: &str) -> Attributes {
+    let selector = FieldSelector::parse(kind, field_selector).ok();
+    let name = selector
+        .as_ref()
+        .and_then(|selector| selector.exact("metadata.name"));
+    Attributes::object(verb, kind, &ObjectKey::new(namespace, name.unwrap_or_default()))
+}
+
+pub(crate) fn of_pod(verb: &str, subresource: &str, namespace: &str, pod: &str) -> Attributes {
+    let namespace = if namespace.is_empty() {
+        DEFAULT_NAMESPACE
+    } else {
+        namespace
+    };
+    Attributes::object(verb, Kind::Pod, &ObjectKey::new(namespace, pod)).subresource(subresource)
+}
+
+/// The first message of a stream; `None` if it opens none.
+pub(crate) fn of_stream(first: &Input) -> Option<Vec<Attributes>> {
+    Some(match first {
+        Input::Start(start) => vec![of_pod("create", "exec", &start.namespace, &start.pod)],
+        Input::Copy(start) => vec![of_pod("create", "exec", &start.namespace, &start.pod)],
+        Input::PortForward(start) => vec![of_pod("create", "portforward", &start.namespace, &start.pod)],
+        Input::Attach(start) => {
+            let mut needed = vec![of_pod("create", "attach", &start.namespace, &start.pod)];
+            needed.extend(
+                start
+                    .replay
+                    .then(|| of_pod("get", "log", &start.namespace, &start.pod)),
+            );
+            needed
+        }
+        Input::Volume(start) => {
+            let (verb, subresource) = match start.operation() {
+                VolumeOperation::Usage => ("get", ""),
+                VolumeOperation::Backup => ("get", "data"),
+                VolumeOperation::Restore => ("create", "data"),
+            };
+            let claim = ObjectKey::new(&start.namespace, &start.claim);
+            vec![Attributes::object(verb, Kind::PersistentVolumeClaim, &claim).subresource(subresource)]
+        }
+        Input::Stdin(_) | Input::Resize(_) | Input::StdinClosed(_) => return None,
+    })
+}

@@ -1,0 +1,127 @@
+//! The leader signs approved certificate requests, and fills in the Secrets that ask for a service account's token.
+
+use std::{convert::Infallible, time::Duration};
+
+use base64::{Engine as _, engine::general_purpose::STANDARD};
+use skep_access::{
+    jwt,
+    token::{Binding, ISSUER},
+};
+use skep_api::{Kind, Object, ObjectKey, Resource, Secret, ServiceAccount};
+use skep_state::{Change, State, StateEvent};
+use skep_trust::Ca;
+use tokio::time::sleep;
+
+use crate::{
+    clock::now,
+    core::Core,
+    failure::Failure,
+    join::{self, Authorities},
+};
+
+const TOKEN_TYPE: &str = "kubernetes.io/service-account-token";
+const ACCOUNT_NAME: &str = "kubernetes.io/service-account.name";
+const ACCOUNT_UID: &str = "kubernetes.io/service-account.uid";
+
+/// The most signatures in one log entry.
+const BATCH_MAX: usize = 64;
+
+const DEBOUNCE: Duration = Duration::from_millis(100);
+const RETRY_AFTER: Duration = Duration::from_secs(1);
+
+pub(crate) async fn keep_signing(core: &Core) -> Infallible {
+    loop {
+        let seen = core.view().revision();
+        match sign_pending(core).await {
+            Ok(()) => relevant_change(core, seen).await,
+            Err(_) => sleep(RETRY_AFTER).await,
+        }
+    }
+}
+
+/// Signs a batch. Its changes wake the loop for the next, as does the write behind a conflict.
+async fn sign_pending(core: &Core) -> Result<(), Failure> {
+    let changes = pending(&core.view())?;
+    if !changes.is_empty() {
+        core.propose("", changes).await?;
+    }
+    Ok(())
+}
+
+fn pending(state: &State) -> Result<Vec<Change>, Failure> {
+    let authorities = Authorities::load(state)?;
+    let (ca, bundle) = (
+        &authorities.active,
+        STANDARD.encode(authorities.trusted(now())?.to_pem()),
+    );
+    let requests = state
+        .list(None)
+        .filter_map(|request| join::sign_request(state, ca, request));
+    let secrets = state
+        .objects(Kind::Secret, None)
+        .filter_map(|secret| fill_secret(state, ca, &bundle, secret));
+    Ok(requests.chain(secrets).take(BATCH_MAX).collect())
+}
+
+/// Issues a token without expiry, which ends with the Secret; a new one when the CAs have changed.
+fn fill_secret(state: &State, ca: &Ca, bundle: &str, object: &Object) -> Option<Change> {
+    let secret = Secret::from_object(object).filter(|secret| secret.r#type == TOKEN_TYPE)?;
+    let meta = &secret.metadata;
+    let account = &state
+        .get::<ServiceAccount>(&ObjectKey::new(
+            &meta.namespace,
+            meta.annotations.get(ACCOUNT_NAME)?,
+        ))?
+        .metadata;
+    let is_current =
+        secret.data.contains_key("token") && secret.data.get("ca.crt").is_some_and(|own| own == bundle);
+    if is_current
+        || meta
+            .annotations
+            .get(ACCOUNT_UID)
+            .is_some_and(|uid| *uid != account.uid)
+    {
+        return None;
+    }
+    let claims = Binding::new(account, Some(object)).claims(&[ISSUER.to_owned()], now(), None);
+    let mut filled = secret.clone();
+    filled
+        .metadata
+        .annotations
+        .insert(ACCOUNT_UID.to_owned(), account.uid.clone());
+    filled.data.extend([
+        (
+            "token".to_owned(),
+            STANDARD.encode(jwt::encode(&claims, |input| ca.sign_token(input))),
+        ),
+        ("namespace".to_owned(), STANDARD.encode(&meta.namespace)),
+        ("ca.crt".to_owned(), bundle.to_owned()),
+    ]);
+    Some(Change::update(filled))
+}
+
+async fn relevant_change(core: &Core, mut seen: u64) {
+    let mut revisions = core.revisions();
+    loop {
+        if revisions.wait_for(|revision| *revision > seen).await.is_err() {
+            return std::future::pending().await;
+        }
+        sleep(DEBOUNCE).await;
+        let state = core.view();
+        if state
+            .changes_since(seen)
+            .map_or(true, |mut events| events.any(|event| is_relevant(event)))
+        {
+            return;
+        }
+        seen = state.revision();
+    }
+}
+
+fn is_relevant(event: &StateEvent) -> bool {
+    match event.after.as_deref() {
+        Some(Object::Secret(secret)) => secret.r#type == TOKEN_TYPE || join::is_own(secret),
+        Some(Object::CertificateSigningRequest(_) | Object::ServiceAccount(_)) => true,
+        _ => false,
+    }
+}

@@ -1,0 +1,107 @@
+//! Authenticates a request by its connection, or else by its bearer token.
+
+use std::sync::Arc;
+
+use http::request::Parts;
+use skep_access::{Caller, Credential, Source, User};
+use skep_trust::{Certificate, Identity};
+
+use crate::{
+    authorize::{
+        self, Lost, Standing,
+        rules::{self, Who},
+    },
+    core::Core,
+    failure::Failure,
+};
+
+/// The user of the Unix socket and of the server's own token.
+const LOCAL_USER: &str = "system:admin";
+
+/// What a connection proves about its client.
+pub(super) enum Client {
+    /// On the Unix socket, which only the server's own user can open.
+    Local,
+    /// On the loopback address without TLS.
+    Plaintext,
+    /// Over TLS without a certificate.
+    Uncertified,
+    /// With a certificate that TLS has verified.
+    Certified {
+        certificate: Arc<Certificate>,
+        caller: Caller,
+        standing: Standing,
+    },
+}
+
+/// How a request was authenticated.
+pub(super) enum Proof<'a> {
+    None,
+    /// By the Unix socket or the server's own token, as the agent of `skep up` is.
+    Local,
+    Token,
+    Certificate(&'a Arc<Certificate>, &'a Standing),
+}
+
+impl Client {
+    pub(super) fn of(certificate: Certificate, standing: Standing) -> Self {
+        let Some(identity) = &certificate.identity else {
+            return Self::Uncertified;
+        };
+        let credential = Arc::new(Credential {
+            source: Source::Certificate {
+                serial: certificate.serial.clone(),
+                issued: certificate.validity.issued(),
+            },
+            expires: Some(certificate.validity.not_after),
+        });
+        let caller = Caller {
+            credential,
+            ..Caller::new(User::new(identity.common_name(), identity.groups()))
+        };
+        Self::Certified {
+            certificate: Arc::new(certificate),
+            caller,
+            standing,
+        }
+    }
+
+    pub(super) async fn authenticate(
+        &self,
+        core: &Core,
+        request: &Parts,
+    ) -> Result<(Caller, Proof<'_>), Failure> {
+        let local = || (Caller::new(User::master(LOCAL_USER)), Proof::Local);
+        let anonymous = || (Caller::new(User::anonymous()), Proof::None);
+        match self {
+            Self::Local => Ok(local()),
+            Self::Certified {
+                certificate,
+                caller,
+                standing,
+            } => match standing.check(certificate) {
+                Ok(()) => Ok((caller.clone(), Proof::Certificate(certificate, standing))),
+                // A removed machine may ask to join again.
+                Err(Lost::Revoked(_)) if rules::who(request.uri.path()) == Who::Anybody => Ok(anonymous()),
+                Err(lost) => Err(Failure::Unauthenticated(lost.to_string())),
+            },
+            Self::Plaintext | Self::Uncertified => match authorize::bearer_token(&request.headers) {
+                None => Ok(anonymous()),
+                Some(token) if core.access.is_own_token(&token) => Ok(local()),
+                Some(token) => Ok((
+                    Box::pin(authorize::authenticate(core, &token)).await?,
+                    Proof::Token,
+                )),
+            },
+        }
+    }
+}
+
+impl Proof<'_> {
+    pub(super) fn identity(&self) -> Option<&Identity> {
+        match self {
+            Self::Certificate(certificate, _) => certificate.identity.as_ref(),
+            _ => None,
+        }
+    }
+}

@@ -1,0 +1,234 @@
+//! The way of every request: authentication, impersonation, routing by protocol, and the audit log.
+
+use std::{net::IpAddr, sync::Arc};
+
+use futures::{FutureExt, future::BoxFuture};
+use http::{Request, StatusCode, header::CONTENT_TYPE, request::Parts};
+use hyper::body::Incoming;
+use skep_access::{Attributes, Caller, User, audit::Trail};
+use skep_rest::ApiError;
+use skep_trust::Identity;
+use tokio::sync::{Semaphore, watch};
+use tonic::{Status, body::Body, service::Routes};
+use tower::Service;
+
+use super::client::{Client, Proof};
+use crate::{
+    authorize::{
+        impersonated, no_credentials,
+        rules::{self, Who},
+    },
+    core::Core,
+    dashboard,
+    failure::Failure,
+    metrics, rest,
+};
+
+type Response = http::Response<Body>;
+
+/// The most concurrent gRPC calls without credentials on a connection; each may buffer a message.
+const ANONYMOUS_CALLS_MAX: usize = 2;
+
+/// What the requests of a connection have shown so far.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Phase {
+    Silent,
+    Anonymous,
+    Authenticated,
+}
+
+/// Serves the requests of one connection.
+pub(super) struct Gateway {
+    core: Arc<Core>,
+    routes: Routes,
+    pub client: Client,
+    address: Option<IpAddr>,
+    pub phase: watch::Sender<Phase>,
+    anonymous_calls: Semaphore,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Destination {
+    Grpc,
+    Metrics,
+    Dashboard,
+    Rest,
+}
+
+impl Gateway {
+    pub(super) fn new(core: Arc<Core>, routes: Routes, client: Client, address: Option<IpAddr>) -> Arc<Self> {
+        let (phase, anonymous_calls) = (
+            watch::Sender::new(Phase::Silent),
+            Semaphore::new(ANONYMOUS_CALLS_MAX),
+        );
+        Arc::new(Self {
+            core,
+            routes,
+            client,
+            address,
+            phase,
+            anonymous_calls,
+        })
+    }
+
+    pub(super) async fn serve(self: Arc<Self>, request: Request<Incoming>) -> Response {
+        let (head, body) = request.into_parts();
+        let destination = Destination::of(&head);
+        let mut audited = self
+            .core
+            .access
+            .audit
+            .as_ref()
+            .map(|audit| audit.begin(&head, self.address));
+        let trail = audited.as_ref().map(|audited| audited.trail.clone());
+        let response = self
+            .answer(destination, head, body, trail)
+            .await
+            .unwrap_or_else(|status| match destination {
+                Destination::Grpc => status.into_http(),
+                _ => ApiError::from(status).into_response(),
+            });
+        if let Some(audited) = &mut audited {
+            audited.code = Some(status_of(&response).as_u16());
+        }
+        response
+    }
+
+    async fn answer(
+        &self,
+        destination: Destination,
+        mut head: Parts,
+        body: Incoming,
+        trail: Option<Arc<Trail>>,
+    ) -> Result<Response, Status> {
+        let authenticated = self.client.authenticate(&self.core, &head).await;
+        self.advance(match authenticated {
+            Ok((_, Proof::None)) | Err(_) => Phase::Anonymous,
+            Ok(_) => Phase::Authenticated,
+        });
+        let (caller, proof) = authenticated.map_err(|failure| {
+            self.refuse(
+                &Caller {
+                    trail: trail.clone(),
+                    ..Caller::new(User::anonymous())
+                },
+                &head,
+                failure,
+            )
+        })?;
+        let caller = impersonated(&self.core, Caller { trail, ..caller }, &head.headers)?;
+        self.check(destination, &head, &caller, &proof)?;
+        let is_limited = matches!((destination, &proof), (Destination::Grpc, Proof::None));
+        let _permit = is_limited
+            .then(|| self.anonymous_calls.try_acquire())
+            .transpose()
+            .map_err(|_| {
+                Status::resource_exhausted(format!(
+                    "without credentials, {ANONYMOUS_CALLS_MAX} calls may run at a time"
+                ))
+            })?;
+        if let (Proof::Certificate(certificate, _), Some(identity)) = (&proof, proof.identity()) {
+            head.extensions.insert(Arc::clone(certificate));
+            head.extensions.insert(identity.clone());
+        }
+        head.extensions.insert(caller);
+        Ok(self.route(destination, Request::from_parts(head, body)).await)
+    }
+
+    fn route(&self, destination: Destination, request: Request<Incoming>) -> BoxFuture<'static, Response> {
+        match destination {
+            Destination::Grpc => self
+                .routes
+                .clone()
+                .call(request)
+                .map(|Ok(response)| response)
+                .boxed(),
+            Destination::Metrics => metrics::serve(self.core.clone(), request).boxed(),
+            Destination::Dashboard => dashboard::serve(self.core.clone(), request).boxed(),
+            Destination::Rest => rest::serve(self.core.clone(), request).boxed(),
+        }
+    }
+
+    /// Decides whether the request reaches its handler, which authorizes what it asks for.
+    fn check(
+        &self,
+        destination: Destination,
+        head: &Parts,
+        caller: &Caller,
+        proof: &Proof<'_>,
+    ) -> Result<(), Status> {
+        let who = self.who(destination, head.uri.path());
+        if let (Proof::Certificate(_, standing), Some(Identity::Server { id, .. })) =
+            (proof, proof.identity())
+            && who != Who::Anybody
+        {
+            standing.check_member(*id)?;
+        }
+        match (who, proof, proof.identity()) {
+            (Who::Anybody, ..) => Ok(()),
+            (_, Proof::None, _) => Err(self.refuse(caller, head, no_credentials())),
+            (Who::Administrators, ..) => Ok(self
+                .core
+                .authorize(caller, &Attributes::path("post", head.uri.path()))?),
+            (Who::Authenticated, ..)
+            | (Who::Nodes, Proof::Local, _)
+            | (Who::Nodes, _, Some(Identity::Node { .. }))
+            | (Who::Servers, _, Some(Identity::Server { .. })) => Ok(()),
+            (Who::Nodes | Who::Servers, ..) => {
+                let why = format!("User {:?} may not call {}", caller.user.name, head.uri.path());
+                Err(self.refuse(caller, head, Failure::Denied(why)))
+            }
+        }
+    }
+
+    fn who(&self, destination: Destination, path: &str) -> Who {
+        match (destination, path) {
+            (Destination::Grpc, _) => match (rules::who(path), &self.client) {
+                (Who::Anybody, Client::Plaintext) => Who::Authenticated,
+                (who, _) => who,
+            },
+            (Destination::Dashboard, _)
+            | (_, "/healthz" | "/livez" | "/readyz" | "/version" | "/version/") => Who::Anybody,
+            _ => Who::Authenticated,
+        }
+    }
+
+    /// Records a refusal that comes before authorization.
+    fn refuse(&self, caller: &Caller, head: &Parts, failure: Failure) -> Status {
+        let status = Status::from(failure);
+        if let Some(audit) = &self.core.access.audit {
+            let request = Attributes::path(&head.method.as_str().to_ascii_lowercase(), head.uri.path());
+            audit.record(caller, &request, Err(status.message().to_owned()));
+        }
+        status
+    }
+
+    fn advance(&self, reached: Phase) {
+        if *self.phase.borrow() < reached {
+            self.phase.send_modify(|phase| *phase = reached.max(*phase));
+        }
+    }
+}
+
+impl Destination {
+    fn of(request: &Parts) -> Self {
+        let content_type = request.headers.get(CONTENT_TYPE);
+        if content_type.is_some_and(|value| value.as_bytes().starts_with(b"application/grpc")) {
+            return Self::Grpc;
+        }
+        match request.uri.path().split('/').nth(1) {
+            Some("metrics") => Self::Metrics,
+            Some("dashboard") => Self::Dashboard,
+            _ => Self::Rest,
+        }
+    }
+}
+
+/// A failed gRPC call counts with the status that it would have over REST.
+fn status_of(response: &Response) -> StatusCode {
+    let failed =
+        Status::from_header_map(response.headers()).filter(|status| status.code() != tonic::Code::Ok);
+    failed.map_or(response.status(), |status| {
+        ApiError::from(status).into_response().status()
+    })
+}
