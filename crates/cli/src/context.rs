@@ -6,7 +6,10 @@ use std::{
 };
 
 use anyhow::{anyhow, bail};
-use skep_api::proto::cluster_client::ClusterClient;
+use skep_api::{
+    Kind, format,
+    proto::{InfoRequest, cluster_client::ClusterClient},
+};
 use tokio::sync::OnceCell;
 use tonic::{
     Request, Status,
@@ -22,7 +25,7 @@ use crate::{
 };
 
 /// The largest response that is accepted, in bytes.
-const MESSAGE_BYTES_MAX: usize = 256 << 20;
+pub(crate) const MESSAGE_BYTES_MAX: usize = 256 << 20;
 
 /// A connection to a server; cheap to clone.
 pub(crate) type Connection = InterceptedService<Channel, Authorization>;
@@ -226,33 +229,58 @@ impl Context {
 
     async fn connect(&self) -> anyhow::Result<Connection> {
         let target = self.target()?;
-        let authorization = Authorization::bearer(&target.token)?;
+        let authorization = Authorization::new(&target.token, &self.globals)?;
         let channel = target.channel(self.globals.request_timeout).await?;
-        Ok(InterceptedService::new(channel, authorization))
+        let connection = InterceptedService::new(channel, authorization);
+        if self.globals.as_user.is_some() {
+            // An older server would ignore the header, and act with the caller's own permissions.
+            let needed = format::since(Kind::Role);
+            if ClusterClient::new(connection.clone())
+                .info(InfoRequest {})
+                .await?
+                .get_ref()
+                .format
+                < needed
+            {
+                bail!("--as needs all servers at format {needed}: upgrade them first");
+            }
+        }
+        Ok(connection)
     }
 }
 
-/// Adds the bearer token to every call.
+/// Adds the bearer token and the headers of impersonation to every call.
 #[derive(Clone, Debug)]
-pub(crate) struct Authorization(Option<MetadataValue<Ascii>>);
+pub(crate) struct Authorization(Vec<(&'static str, MetadataValue<Ascii>)>);
 
 impl Authorization {
-    fn bearer(token: &str) -> anyhow::Result<Self> {
-        if token.is_empty() {
-            return Ok(Self(None));
+    fn new(token: &str, globals: &Globals) -> anyhow::Result<Self> {
+        if globals.as_user.is_none() && !globals.as_group.is_empty() {
+            bail!("--as-group needs a user: add --as NAME");
         }
-        let mut value: MetadataValue<Ascii> = format!("Bearer {token}")
-            .parse()
-            .map_err(|_| anyhow!("the config's token is not plain text"))?;
-        value.set_sensitive(true);
-        Ok(Self(Some(value)))
+        let bearer = (!token.is_empty()).then(|| format!("Bearer {token}"));
+        let sources = [
+            ("authorization", "the config's token", bearer.as_slice()),
+            ("impersonate-user", "--as", globals.as_user.as_slice()),
+            ("impersonate-group", "--as-group", globals.as_group.as_slice()),
+        ];
+        let mut headers = Vec::new();
+        for (name, origin, texts) in sources {
+            for text in texts {
+                let mut value: MetadataValue<Ascii> =
+                    text.parse().map_err(|_| anyhow!("{origin} is not plain text"))?;
+                value.set_sensitive(true);
+                headers.push((name, value));
+            }
+        }
+        Ok(Self(headers))
     }
 }
 
 impl Interceptor for Authorization {
     fn call(&mut self, mut request: Request<()>) -> Result<Request<()>, Status> {
-        if let Some(value) = &self.0 {
-            request.metadata_mut().insert("authorization", value.clone());
+        for (name, value) in &self.0 {
+            request.metadata_mut().append(*name, value.clone());
         }
         Ok(request)
     }

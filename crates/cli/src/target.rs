@@ -13,7 +13,7 @@ use std::{
 use anyhow::{Context as _, anyhow, bail};
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use hyper_util::rt::TokioIo;
-use skep_trust::{Bundle, Connection, Connector, Credentials, KeyPairFile, Tls};
+use skep_trust::{Bundle, Connection, Connector, Credentials, KeyPairFile, Tls, anonymous_client_config};
 use tokio::net::UnixStream;
 use tonic::transport::{Channel, Endpoint, Uri};
 
@@ -39,6 +39,8 @@ pub(crate) struct Target {
     servers: Servers,
     /// Set for a daemon on this machine, for which the command prints its own advice.
     on_the_spot: bool,
+    /// Set for the cluster of `skep up`.
+    is_single: bool,
 }
 
 #[derive(Debug)]
@@ -46,7 +48,15 @@ enum Servers {
     Unix(PathBuf),
     Plain(String),
     /// `host:port` of each server, and the credentials.
-    Tls(Vec<String>, Tls),
+    Tls(Vec<String>, Handshake),
+}
+
+/// The client's part in TLS.
+#[derive(Clone, Debug)]
+enum Handshake {
+    Certificate(Tls),
+    /// Only verifies the server; the calls carry a token.
+    Anonymous(Bundle),
 }
 
 impl Target {
@@ -73,6 +83,7 @@ impl Target {
             token: user.token.clone(),
             servers,
             on_the_spot: false,
+            is_single: cluster.socket().is_some(),
         })
     }
 
@@ -82,6 +93,7 @@ impl Target {
             token: String::new(),
             servers: Servers::Unix(path.into()),
             on_the_spot: true,
+            is_single: false,
         }
     }
 
@@ -149,7 +161,7 @@ impl Target {
 
     fn hint(&self) -> &'static str {
         match &self.servers {
-            Servers::Tls(..) => "is `skep server` running there?",
+            Servers::Tls(..) if !self.is_single => "is `skep server` running there?",
             _ => "is `skep up` running?",
         }
     }
@@ -158,13 +170,16 @@ impl Target {
 /// Connects to any of several servers, beginning with the last one that answered.
 struct Any {
     addresses: Vec<String>,
-    tls: Tls,
+    tls: Handshake,
     last_good: AtomicUsize,
 }
 
 impl Any {
     async fn dial(&self) -> io::Result<Connection> {
-        let connector = Connector::new(self.tls.client_config());
+        let connector = Connector::new(match &self.tls {
+            Handshake::Certificate(tls) => tls.client_config(),
+            Handshake::Anonymous(trusted) => anonymous_client_config(trusted),
+        });
         let (count, first) = (self.addresses.len(), self.last_good.load(Relaxed));
         let mut failures = Vec::new();
         for index in (first..first + count).map(|index| index % count.max(1)) {
@@ -183,14 +198,20 @@ impl Any {
 }
 
 /// The client certificate and the trusted CAs.
-fn tls(server: &str, cluster: &ClusterEntry, user: &UserEntry) -> anyhow::Result<Tls> {
+fn tls(server: &str, cluster: &ClusterEntry, user: &UserEntry) -> anyhow::Result<Handshake> {
+    if user.client_certificate_data.is_empty()
+        && !user.token.is_empty()
+        && !cluster.certificate_authority_data.is_empty()
+    {
+        return Ok(Handshake::Anonymous(authorities(cluster)?));
+    }
     if cluster.certificate_authority_data.is_empty() || user.client_certificate_data.is_empty() {
         bail!(
             "{server} is reached with a client certificate, and the config has none for it: \
-             use a context with certificate-authority-data, client-certificate-data and client-key-data"
+             use a context with certificate-authority-data, client-certificate-data and client-key-data, or a token instead of the last two"
         );
     }
-    Ok(Tls::new(credentials(cluster, user)?)?)
+    Ok(Handshake::Certificate(Tls::new(credentials(cluster, user)?)?))
 }
 
 /// The config's key, certificate and CAs.

@@ -1,5 +1,6 @@
 //! `skep create`: creates objects from a file or from flags.
 
+mod access;
 mod data;
 mod deployment;
 mod job;
@@ -9,8 +10,8 @@ use std::process::ExitCode;
 
 use anyhow::bail;
 use clap::{Args, Subcommand};
-use serde_json::{Value, json};
-use skep_api::{convert::struct_from_value, proto::CreateRequest};
+use serde_json::Value;
+use skep_api::Kind;
 
 use crate::{
     args::ResourceId,
@@ -18,8 +19,9 @@ use crate::{
     errors::Failures,
     manifests::FileArgs,
     output::{self, OutputArgs},
-    writes::{DryRun, DryRunArgs, Validate, ValidateArgs, Written, write_options},
+    writes::{self, DryRun, DryRunArgs, Validate, ValidateArgs, write_options},
 };
+use access::{BindingArgs, RoleArgs, TokenArgs};
 use data::DataArgs;
 use deployment::DeploymentArgs;
 use job::{CronJobArgs, JobArgs};
@@ -34,18 +36,18 @@ pub(crate) struct CreateArgs {
     #[command(flatten)]
     common: Common,
     #[command(subcommand)]
-    what: Option<What>,
+    what: Option<Action>,
 }
 
 /// Flags common to all subcommands.
 #[derive(Args, Clone, Debug, Default)]
 pub(super) struct Common {
     #[command(flatten)]
-    dry_run: DryRunArgs,
+    pub(super) dry_run: DryRunArgs,
     #[command(flatten)]
-    validate: ValidateArgs,
+    pub(super) validate: ValidateArgs,
     #[command(flatten)]
-    output: OutputArgs,
+    pub(super) output: OutputArgs,
 }
 
 impl Common {
@@ -67,6 +69,14 @@ impl Common {
             },
         }
     }
+}
+
+#[derive(Debug, Subcommand)]
+enum Action {
+    #[command(flatten)]
+    Object(Box<What>),
+    /// Request a token for a service account
+    Token(TokenArgs),
 }
 
 #[derive(Debug, Subcommand)]
@@ -117,16 +127,29 @@ enum What {
         #[command(flatten)]
         common: Common,
     },
+    /// Create a service account
+    #[command(visible_alias = "sa")]
+    Serviceaccount {
+        /// Name of the service account
+        name: String,
+        #[command(flatten)]
+        common: Common,
+    },
+    /// Create a role
+    Role(RoleArgs),
+    /// Create a cluster role
+    Clusterrole(RoleArgs),
+    /// Grant a role in a namespace
+    Rolebinding(BindingArgs),
+    /// Grant a cluster role in the whole cluster
+    Clusterrolebinding(BindingArgs),
 }
 
 impl What {
     /// The document, without a namespace, and the common flags.
     async fn document(self, ctx: &Context) -> anyhow::Result<(Value, Common)> {
         Ok(match self {
-            Self::Namespace { name, common } => (
-                json!({ "apiVersion": "v1", "kind": "Namespace", "metadata": { "name": name } }),
-                common,
-            ),
+            Self::Namespace { name, common } => (access::empty(Kind::Namespace, &name), common),
             Self::Configmap { data, common } => (data.config_map()?, common),
             Self::Secret { secret, common } => {
                 let document = secret.document()?;
@@ -135,6 +158,13 @@ impl What {
             Self::Deployment { deployment, common } => (deployment.document()?, common),
             Self::Job { job, common } => (job.document(ctx).await?, common),
             Self::Cronjob { cron_job, common } => (cron_job.document(), common),
+            Self::Serviceaccount { name, common } => (access::empty(Kind::ServiceAccount, &name), common),
+            Self::Role(role) => (role.document(Kind::Role, ctx).await?, role.common),
+            Self::Clusterrole(role) => (role.document(Kind::ClusterRole, ctx).await?, role.common),
+            Self::Rolebinding(binding) => (binding.document(Kind::RoleBinding)?, binding.common),
+            Self::Clusterrolebinding(binding) => {
+                (binding.document(Kind::ClusterRoleBinding)?, binding.common)
+            }
         })
     }
 }
@@ -146,7 +176,8 @@ impl What {
 /// code 1.
 pub(crate) async fn run(args: CreateArgs, ctx: &Context) -> anyhow::Result<ExitCode> {
     match args.what {
-        Some(what) => of_flags(what, ctx).await,
+        Some(Action::Object(what)) => of_flags(*what, ctx).await,
+        Some(Action::Token(token)) => token.print(ctx).await.map(|()| ExitCode::SUCCESS),
         None if args.files.is_empty() => {
             bail!("must specify -f, such as -f app.yaml, or what to create: see `skep create --help`")
         }
@@ -156,7 +187,7 @@ pub(crate) async fn run(args: CreateArgs, ctx: &Context) -> anyhow::Result<ExitC
 
 async fn of_flags(what: What, ctx: &Context) -> anyhow::Result<ExitCode> {
     let (mut document, common) = what.document(ctx).await?;
-    let namespaced = document["kind"] != "Namespace";
+    let namespaced = ResourceId::of_document(&document).is_some_and(|id| id.kind.namespaced());
     // A document that is only printed can be meant for any namespace.
     if namespaced && (common.dry_run.dry_run != DryRun::Client || ctx.namespace_is_given()) {
         document["metadata"]["namespace"] = ctx.namespace().into();
@@ -169,7 +200,7 @@ async fn of_flags(what: What, ctx: &Context) -> anyhow::Result<ExitCode> {
 
 async fn of_files(files: &FileArgs, common: &Common, ctx: &Context) -> anyhow::Result<ExitCode> {
     let mut failures = Failures::default();
-    let documents = files.load(ctx, &mut failures);
+    let documents = files.load(ctx, &mut failures).await;
     if documents.is_empty() && !failures.any() {
         bail!("no objects passed to create");
     }
@@ -198,11 +229,7 @@ pub(super) async fn create(
     let (id, object) = if dry_run == DryRun::Client {
         (id.clone(), document)
     } else {
-        let request = CreateRequest {
-            object: struct_from_value(document),
-            options: Some(write_options(common.validate.validate, dry_run)),
-        };
-        let written = Written::from_response(ctx.client().await?.create(request).await?.into_inner());
+        let written = writes::create(ctx, document, write_options(common.validate.validate, dry_run)).await?;
         (written.id_or(id), written.object)
     };
     if common.output.output.is_some() {

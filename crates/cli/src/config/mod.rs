@@ -3,9 +3,12 @@
 
 mod edit;
 mod file;
+mod issued;
 
 use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::{Map, Value};
+
+pub(crate) use issued::{admin_request, entries};
 
 /// Fields of other programs, such as `exec` and `extensions`.
 pub(crate) type Others = Map<String, Value>;
@@ -162,11 +165,13 @@ impl ClusterEntry {
     }
 }
 
-/// True if these entries can be replaced without a loss: they lead to this machine only, and have no credentials but the
-/// token of a `skep up`, which is in its data folder as well.
+/// True if these entries can be replaced without a loss: they lead to this machine only, and have no credentials but
+/// those that `skep up` writes at every start.
 pub(crate) fn may_go(cluster: &ClusterEntry, user: &UserEntry) -> bool {
-    let is_local = cluster.server.is_empty() || cluster.server.starts_with("unix://");
-    is_local && user.client_certificate_data.is_empty() && user.others.is_empty()
+    let is_local = cluster.server.is_empty() || cluster.socket().is_some();
+    let is_rewritten = user.client_certificate_data.is_empty()
+        || (cluster.server.starts_with("https://") && !user.token.is_empty());
+    is_local && is_rewritten && user.others.is_empty()
 }
 
 impl Config {
@@ -236,7 +241,8 @@ impl Config {
             .expect("a file has an end, and numbers have none")
     }
 
-    /// Adds or replaces cluster, user and context of this name. The context becomes the current one if there is none.
+    /// As [`Self::set_entries`], for an address and a token.
+    #[cfg(test)]
     pub(crate) fn set_cluster(&mut self, name: &str, server: &str, token: &str) {
         let cluster = ClusterEntry {
             server: server.to_owned(),
@@ -249,12 +255,21 @@ impl Config {
         self.set_entries(name, cluster, user);
     }
 
-    /// As [`Self::set_cluster`], with complete entries. Unknown fields are preserved.
+    /// Adds or replaces cluster, user and context of this name; unknown fields are preserved. The context becomes the current
+    /// one if there is none.
     pub(crate) fn set_entries(&mut self, name: &str, cluster: ClusterEntry, user: UserEntry) {
         match self.clusters.iter_mut().find(|named| named.name == name) {
             Some(named) => {
                 let others = std::mem::take(&mut named.cluster.others);
-                named.cluster = ClusterEntry { others, ..cluster };
+                named.cluster = ClusterEntry {
+                    others,
+                    ..cluster.clone()
+                };
+                named.cluster.set_socket(
+                    cluster
+                        .socket()
+                        .filter(|_| cluster.server.starts_with("https://")),
+                );
             }
             None => self.clusters.push(NamedCluster {
                 name: name.to_owned(),

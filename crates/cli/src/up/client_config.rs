@@ -1,8 +1,15 @@
 //! Writes the cluster's context to the client's config file.
 
-use std::path::Path;
+use std::{path::Path, time::Duration};
 
-use crate::config::{Config, may_go};
+use skep_api::proto::trust_client::TrustClient;
+use skep_server::Ready;
+use skep_trust::KeyPairFile;
+
+use crate::{
+    config::{ClusterEntry, Config, UserEntry, admin_request, entries, may_go},
+    target::Target,
+};
 
 /// Name of cluster, user and context.
 const NAME: &str = "skep";
@@ -16,8 +23,13 @@ pub(super) struct Written {
 }
 
 /// Adds the cluster to the config file. If that fails, only prints the remedy.
-pub(super) fn write(path: &Path, socket: &Path, token: &str) -> Option<Written> {
-    match merge(path, socket, token) {
+pub(super) async fn write(path: &Path, ready: &Ready, token: &str) -> Option<Written> {
+    let socket = &ready.socket;
+    let entries = match ready.address {
+        Some(_) => over_tls(socket, token).await,
+        None => Ok(over_socket(socket, token)),
+    };
+    match entries.and_then(|entries| merge(path, entries)) {
         Ok(written) => Some(written),
         Err(error) => {
             let address = server_address(socket);
@@ -27,15 +39,43 @@ pub(super) fn write(path: &Path, socket: &Path, token: &str) -> Option<Written> 
     }
 }
 
-fn merge(path: &Path, socket: &Path, token: &str) -> anyhow::Result<Written> {
+/// Entries that kubectl can use too. The token takes over for `skep` once the certificate has expired.
+async fn over_tls(socket: &Path, token: &str) -> anyhow::Result<(ClusterEntry, UserEntry)> {
+    let mut trust = TrustClient::new(Target::socket(socket).channel(Duration::from_secs(30)).await?);
+    let key = KeyPairFile::generate();
+    let (mut cluster, user) = entries(trust.issue_user(admin_request(&key)).await?.get_ref(), &key);
+    cluster.set_socket(Some(socket));
+    Ok((
+        cluster,
+        UserEntry {
+            token: token.to_owned(),
+            ..user
+        },
+    ))
+}
+
+fn over_socket(socket: &Path, token: &str) -> (ClusterEntry, UserEntry) {
+    let cluster = ClusterEntry {
+        server: server_address(socket),
+        ..ClusterEntry::default()
+    };
+    (
+        cluster,
+        UserEntry {
+            token: token.to_owned(),
+            ..UserEntry::default()
+        },
+    )
+}
+
+fn merge(path: &Path, (own, user): (ClusterEntry, UserEntry)) -> anyhow::Result<Written> {
     let before = Config::load(path)?.unwrap_or_default();
     let mut config = before.clone();
-    let server = server_address(socket);
     // Entries for another cluster are kept.
     let name = config.name_for(NAME, |cluster, user| {
-        cluster.server == server || may_go(cluster, user)
+        cluster.socket() == own.socket() || may_go(cluster, user)
     });
-    config.set_cluster(&name, &server, token);
+    config.set_entries(&name, own, user);
     if config != before {
         config.save(path)?;
     }
@@ -59,7 +99,7 @@ mod tests {
     fn a_new_config_reaches_the_cluster() {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("new/config");
-        let written = merge(&path, Path::new("/data/skep.sock"), "secret").unwrap();
+        let written = merge(&path, over_socket(Path::new("/data/skep.sock"), "secret")).unwrap();
         assert!(written.current);
         let config = Config::load(&path).unwrap().unwrap();
         assert_eq!(config.cluster(NAME).unwrap().server, "unix:///data/skep.sock");
@@ -74,7 +114,7 @@ mod tests {
         let mut other = Config::default();
         other.set_cluster("elsewhere", "unix:///elsewhere.sock", "");
         other.save(&path).unwrap();
-        let written = merge(&path, Path::new("/data/skep.sock"), "secret").unwrap();
+        let written = merge(&path, over_socket(Path::new("/data/skep.sock"), "secret")).unwrap();
         assert!(!written.current);
         let config = Config::load(&path).unwrap().unwrap();
         assert_eq!(config.current_context, "elsewhere");
@@ -86,7 +126,7 @@ mod tests {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("config");
         fs::write(&path, "clusters: 7\n").unwrap();
-        assert!(write(&path, Path::new("/data/skep.sock"), "secret").is_none());
+        assert!(merge(&path, over_socket(Path::new("/data/skep.sock"), "secret")).is_err());
         assert_eq!(fs::read_to_string(&path).unwrap(), "clusters: 7\n");
     }
 }

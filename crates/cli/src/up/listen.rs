@@ -24,7 +24,7 @@ pub(crate) fn parse(text: &str) -> Result<Listen, String> {
     };
     if !address.ip().is_loopback() {
         return Err(
-            "calls are not encrypted yet, so only loopback addresses are served: \
+            "other machines need `skep server`; `skep up` serves loopback addresses only: \
                     127.0.0.1:PORT or [::1]:PORT"
                 .to_owned(),
         );

@@ -4,15 +4,16 @@ use std::path::Path;
 
 use crate::config::Config;
 
-/// The config without these contexts, and their names; `None` if there are none. Contexts with a certificate are kept, as
+/// The config without these contexts, and their names; `None` if there are none. Contexts of `skep server` are kept, as
 /// they may work with other servers of the cluster.
 pub(super) fn without(config: &Config, data_dir: &Path) -> Option<(Vec<String>, Config)> {
     let folders = [data_dir.to_owned(), data_dir.canonicalize().unwrap_or_default()];
-    let sockets = folders.map(|folder| format!("unix://{}", folder.join("skep.sock").display()));
-    let clusters = config
-        .clusters
-        .iter()
-        .filter(|named| sockets.contains(&named.cluster.server));
+    let sockets = folders.map(|folder| folder.join("skep.sock"));
+    let clusters = config.clusters.iter().filter(|named| {
+        sockets
+            .iter()
+            .any(|socket| named.cluster.socket() == Some(socket.as_path()))
+    });
     let clusters: Vec<String> = clusters.map(|named| named.name.clone()).collect();
     if clusters.is_empty() {
         return None;

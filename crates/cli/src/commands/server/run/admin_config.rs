@@ -2,20 +2,16 @@
 
 use std::{path::Path, time::Duration};
 
-use base64::{Engine as _, engine::general_purpose::STANDARD};
-use skep_api::proto::{IssueUserRequest, RenewResponse, trust_client::TrustClient};
-use skep_trust::{ADMINS, KeyPairFile};
+use skep_api::proto::trust_client::TrustClient;
+use skep_trust::KeyPairFile;
 
 use crate::{
-    config::{ClusterEntry, Config, UserEntry, may_go},
+    config::{ClusterEntry, Config, admin_request, entries, may_go},
     target::{Target, authorities, credentials},
 };
 
 /// Name of cluster, user and context.
 const NAME: &str = "skep";
-
-/// The user name in the certificate.
-const USER: &str = "admin";
 
 /// A certificate with less time left is replaced.
 const RENEW_BEFORE: Duration = Duration::from_secs(30 * 24 * 3600);
@@ -56,13 +52,7 @@ async fn add(path: &Path, socket: &Path) -> anyhow::Result<Option<String>> {
         return Ok(None);
     }
     let key = KeyPairFile::generate();
-    let request = IssueUserRequest {
-        csr_pem: key.csr(),
-        name: USER.to_owned(),
-        groups: vec![ADMINS.to_owned()],
-        lifetime_seconds: 0,
-    };
-    let issued = trust.issue_user(request).await?.into_inner();
+    let issued = trust.issue_user(admin_request(&key)).await?.into_inner();
     let (cluster, user) = entries(&issued, &key);
     // Entries for another cluster are kept.
     let name = config.name_for(NAME, |cluster, user| {
@@ -84,6 +74,7 @@ fn has_certificate(config: &Config, hashes: &[String]) -> bool {
             return false;
         };
         is_of(cluster, hashes)
+            && cluster.socket().is_none()
             && credentials(cluster, user)
                 .is_ok_and(|credentials| credentials.certificate().validity.holds_at(soon))
     })
@@ -94,26 +85,10 @@ fn is_of(cluster: &ClusterEntry, hashes: &[String]) -> bool {
     authorities(cluster).is_ok_and(|bundle| bundle.hashes().any(|hash| hashes.contains(&hash.to_string())))
 }
 
-fn entries(issued: &RenewResponse, key: &KeyPairFile) -> (ClusterEntry, UserEntry) {
-    let mut servers = issued.servers.iter().map(|server| format!("https://{server}"));
-    let cluster = ClusterEntry {
-        server: servers.next().unwrap_or_default(),
-        other_servers: servers.collect(),
-        certificate_authority_data: STANDARD.encode(&issued.ca_bundle_pem),
-        ..ClusterEntry::default()
-    };
-    let user = UserEntry {
-        token: String::new(),
-        client_certificate_data: STANDARD.encode(&issued.certificate_pem),
-        client_key_data: STANDARD.encode(key.pem().as_bytes()),
-        ..UserEntry::default()
-    };
-    (cluster, user)
-}
-
 #[cfg(test)]
 mod tests {
     use skep_api::Time;
+    use skep_api::proto::RenewResponse;
     use skep_trust::{Ca, Identity, Validity};
 
     use super::*;
@@ -126,7 +101,7 @@ mod tests {
         let validity = Validity::from(now(), life);
         RenewResponse {
             certificate_pem: ca
-                .issue(&key.csr(), &Identity::admin(USER), &[], validity)
+                .issue(&key.csr(), &Identity::admin("admin"), &[], validity)
                 .unwrap(),
             ca_bundle_pem: ca.bundle().to_pem(),
             servers: vec!["a:7443".to_owned()],
