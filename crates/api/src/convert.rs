@@ -11,7 +11,7 @@ const EXACT: f64 = 9_007_199_254_740_992.0;
 /// The deepest nesting that is converted; deeper values are dropped, so that no message can exhaust the stack.
 const DEPTH_MAX: usize = 128;
 
-/// Converts an object to its document.
+/// Converts an object to its document, without `metadata.managedFields`.
 ///
 /// # Panics
 /// Never: every object serializes to a mapping.

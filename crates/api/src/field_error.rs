@@ -42,6 +42,8 @@ pub enum Reason {
     DisruptionBudget,
     /// The eviction has to wait for a replacement pod.
     StartFirst,
+    /// Another field manager owns the field.
+    FieldManagerConflict,
 }
 
 impl FieldError {
@@ -82,6 +84,7 @@ impl Reason {
             Self::Forbidden => "Forbidden",
             Self::DisruptionBudget => "DisruptionBudget",
             Self::StartFirst => "StartFirst",
+            Self::FieldManagerConflict => "FieldManagerConflict",
         }
     }
 }

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use crate::{Kind, ObjectKey, Time, is_default};
+use crate::{Kind, ObjectKey, Time, is_default, merge::managed::ManagedFieldsEntry};
 
 /// Metadata of every object.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -50,6 +50,9 @@ pub struct ObjectMeta {
     /// The object is removed only after all finalizers have been removed.
     #[serde(skip_serializing_if = "is_default")]
     pub finalizers: Vec<String>,
+    /// Which client manages which fields, for server-side apply. Set by the server.
+    #[serde(skip_serializing_if = "is_default")]
+    pub managed_fields: Vec<ManagedFieldsEntry>,
 }
 
 impl ObjectMeta {
@@ -95,6 +98,7 @@ impl ObjectMeta {
             deletion_grace_period_seconds,
             owner_references,
             finalizers,
+            managed_fields,
         } = self;
         *generation == other.generation
             && *deletion_timestamp == other.deletion_timestamp
@@ -103,6 +107,7 @@ impl ObjectMeta {
             && *labels == other.labels
             && *annotations == other.annotations
             && *finalizers == other.finalizers
+            && *managed_fields == other.managed_fields
             && *owner_references == other.owner_references
             && [generate_name, namespace] == [&other.generate_name, &other.namespace]
     }

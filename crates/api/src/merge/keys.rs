@@ -6,7 +6,7 @@ use crate::schema::{Field, Shape, Struct};
 
 /// Merge strategy of a list.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum ListMerge {
+pub enum ListMerge {
     /// The new list replaces the old one.
     Replace,
     /// Items are merged by the value of this key field.
@@ -16,8 +16,8 @@ pub(super) enum ListMerge {
 }
 
 /// The merge strategy of the list `field` in the type `owner`.
-pub(super) fn list_merge(owner: &Struct, field: &str) -> ListMerge {
-    match (owner.name.as_str(), field) {
+pub fn list_merge(owner: &str, field: &str) -> ListMerge {
+    match (owner, field) {
         (
             "PodSpec",
             "containers"
@@ -27,7 +27,9 @@ pub(super) fn list_merge(owner: &Struct, field: &str) -> ListMerge {
             | "imagePullSecrets"
             | "schedulingGates",
         )
-        | ("Container", "env") => ListMerge::ByKey("name"),
+        | ("Container", "env")
+        | ("ServiceAccount", "secrets")
+        | (_, "webhooks") => ListMerge::ByKey("name"),
         ("PodSpec", "topologySpreadConstraints") => ListMerge::ByKey("topologyKey"),
         ("Container", "ports") => ListMerge::ByKey("containerPort"),
         ("ServiceSpec", "ports") => ListMerge::ByKey("port"),
@@ -41,9 +43,9 @@ pub(super) fn list_merge(owner: &Struct, field: &str) -> ListMerge {
 }
 
 /// True for a union type: setting another member removes the old one.
-pub(super) fn retains_keys(owner: &Struct, field: &str) -> bool {
+pub fn retains_keys(owner: &str, field: &str) -> bool {
     matches!(
-        (owner.name.as_str(), field),
+        (owner, field),
         ("PodSpec", "volumes")
             | ("DeploymentSpec", "strategy")
             | ("StatefulSetSpec" | "DaemonSetSpec", "updateStrategy")
@@ -58,15 +60,26 @@ pub(super) fn identity(item: &Value, key: &str) -> Option<String> {
         Value::Number(number) => number.as_f64()?.to_string(),
         _ => return None,
     };
-    if matches!(key, "containerPort" | "port") {
-        let protocol = item.get("protocol").and_then(Value::as_str).unwrap_or("TCP");
-        return Some(format!("{id}/{protocol}"));
+    Some(match second_key(key) {
+        Some((name, default)) => format!("{id}/{}", item[name].as_str().unwrap_or(default)),
+        None => id,
+    })
+}
+
+/// An [`identity`] without its second key.
+pub(super) fn first_key<'a>(identity: &'a str, key: &str) -> &'a str {
+    second_key(key)
+        .and(identity.rsplit_once('/'))
+        .map_or(identity, |(first, _)| first)
+}
+
+/// The field that completes a merge key, and its default.
+pub(super) fn second_key(key: &str) -> Option<(&'static str, &'static str)> {
+    match key {
+        "containerPort" | "port" => Some(("protocol", "TCP")),
+        "topologyKey" => Some(("whenUnsatisfiable", "DoNotSchedule")),
+        _ => None,
     }
-    if key == "topologyKey" {
-        let otherwise = item.get("whenUnsatisfiable").and_then(Value::as_str);
-        return Some(format!("{id}/{}", otherwise.unwrap_or("DoNotSchedule")));
-    }
-    Some(id)
 }
 
 /// The type of `field`, or of its items if it is a list.
@@ -126,5 +139,18 @@ pub(super) fn rename_aliases(value: &mut Value, shape: &Struct) {
             Value::Array(items) => items.iter_mut().for_each(|item| rename_aliases(item, shape)),
             value => rename_aliases(value, shape),
         }
+    }
+}
+
+/// The field by which a strategic merge matches the items of the list at `path`, such as `["spec", "containers"]`.
+pub fn list_key(kind: crate::Kind, path: &[&str]) -> Option<&'static str> {
+    let (list, parents) = path.split_last()?;
+    let root = crate::schema::of(kind);
+    let shape = parents
+        .iter()
+        .try_fold(root, |shape, name| inner(Some(shape), name))?;
+    match list_merge(&shape.name, list) {
+        ListMerge::ByKey(key) => Some(key),
+        ListMerge::Replace | ListMerge::Set => None,
     }
 }

@@ -1,13 +1,21 @@
-//! Patches: strategic merge, JSON merge patch (RFC 7386), and the three-way merge of `apply`.
+//! Patches: strategic merge, JSON merge patch (RFC 7386), the three-way merge of `apply`, and server-side apply.
 
 mod keys;
+pub mod last_applied;
+pub mod managed;
 mod remains;
 mod strategic;
 mod three_way;
 
 use serde_json::{Map, Value};
 
-pub use self::{remains::drop_remains, strategic::strategic, three_way::three_way};
+pub use self::{
+    keys::list_key,
+    keys::{ListMerge, list_merge, retains_keys},
+    remains::drop_remains,
+    strategic::strategic,
+    three_way::three_way,
+};
 
 /// The annotation with the document last applied.
 pub const LAST_APPLIED: &str = "kubectl.kubernetes.io/last-applied-configuration";

@@ -6,7 +6,7 @@ use serde_json::{Map, Value};
 
 use super::{
     MergeError,
-    keys::{ListMerge, identity, inner, interleave, list_merge, rename_aliases},
+    keys::{ListMerge, first_key, identity, inner, interleave, list_merge, rename_aliases, second_key},
 };
 use crate::{
     Kind,
@@ -55,7 +55,8 @@ fn merge(
         if let Some(field) = name.strip_prefix(DELETE_WORDS) {
             delete_words(&mut current, field, change, &path.field(name))?;
         } else if let Some(field) = name.strip_prefix(SET_ORDER) {
-            if !patch.contains_key(field) {
+            let is_merged = shape.is_some_and(|shape| list_merge(&shape.name, field) != ListMerge::Replace);
+            if is_merged && !patch.contains_key(field) {
                 merge_field(&mut current, field, &Value::Array(Vec::new()), patch, shape, path)?;
             }
         } else if !name.starts_with('$') {
@@ -102,7 +103,7 @@ fn merge_field(
                 path: &path,
             };
             Value::Array(
-                match shape.map_or(ListMerge::Replace, |shape| list_merge(shape, name)) {
+                match shape.map_or(ListMerge::Replace, |shape| list_merge(&shape.name, name)) {
                     ListMerge::Replace => changes.clone(),
                     ListMerge::Set => list.merge_words(),
                     ListMerge::ByKey(key) => list.merge_items(key)?,
@@ -226,7 +227,7 @@ impl List<'_> {
         }
         let items = items.into_iter().filter_map(|(id, item)| Some((id, item?)));
         let ranks = self.ranks(patched, key)?;
-        let rank = |id: &Option<String>| ranks.get(id.as_ref()?).copied();
+        let rank = |id: &Option<String>| rank_of(&ranks, id.as_ref()?, key);
         let (mut ordered, others): (Vec<_>, Vec<_>) = items.partition(|(id, _)| rank(id).is_some());
         ordered.sort_by_key(|(id, _)| rank(id));
         let merged = interleave(ordered, others, |(id, _)| places.get(id.as_ref()?).copied());
@@ -238,7 +239,25 @@ impl List<'_> {
             field: self.path.index(index).to_string(),
             key,
         };
-        identity(item, key).ok_or_else(missing)
+        identity(self.namesake(item, key).unwrap_or(item), key).ok_or_else(missing)
+    }
+
+    /// Kubernetes' patches name a port by its number alone. Such an item means the only port with that number, whatever its
+    /// protocol. So does an item with another protocol, if the order has the number once: then the protocol is what changes.
+    fn namesake(&self, item: &Value, key: &str) -> Option<&Value> {
+        /// The search is quadratic.
+        const ITEMS_MAX: usize = 4096;
+        let items = self.before.len() + self.changes.len() + self.order.map_or(0, <[Value]>::len);
+        let (second, _) = second_key(key).filter(|_| items <= ITEMS_MAX)?;
+        let is_namesake = |other: &&Value| other[key] == item[key];
+        let is_listed_once = self
+            .order
+            .is_some_and(|order| order.iter().filter(is_namesake).count() == 1);
+        let has_twin = self.changes.iter().filter(is_namesake).count() > 1;
+        let mut namesakes = self.before.iter().filter(is_namesake);
+        namesakes
+            .next()
+            .filter(|_| namesakes.next().is_none() && !has_twin && (item[second].is_null() || is_listed_once))
     }
 
     fn merge_item(&self, current: Option<Value>, change: &Value, index: usize) -> Result<Value, MergeError> {
@@ -257,8 +276,14 @@ impl List<'_> {
         let Some(order) = self.order else {
             return Ok(rank(patched));
         };
-        let ranks: BTreeMap<_, _> = rank(order.iter().filter_map(|item| identity(item, key)).collect());
-        match patched.iter().find(|id| !ranks.contains_key(*id)) {
+        let listed = |item: &Value| match second_key(key) {
+            Some((second, _)) if item[second].is_null() => {
+                Some(first_key(&identity(item, key)?, key).to_owned())
+            }
+            _ => identity(item, key),
+        };
+        let ranks: BTreeMap<_, _> = rank(order.iter().filter_map(listed).collect());
+        match patched.iter().find(|id| rank_of(&ranks, id, key).is_none()) {
             Some(id) => Err(directive(
                 self.path,
                 format!("$setElementOrder does not list `{id}`, which the patch sets"),
@@ -266,4 +291,8 @@ impl List<'_> {
             None => Ok(ranks),
         }
     }
+}
+
+fn rank_of(ranks: &BTreeMap<String, usize>, id: &str, key: &str) -> Option<usize> {
+    ranks.get(id).or_else(|| ranks.get(first_key(id, key))).copied()
 }

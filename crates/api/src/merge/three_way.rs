@@ -35,8 +35,12 @@ pub fn three_way(last_applied: Option<&Value>, live: &Value, desired: &Value, ki
     let mut last = last_applied
         .map(|last| normal(last, kind, shape))
         .unwrap_or_default();
-    desired.remove("status");
-    last.remove("status");
+    if kind.has_status() || !kind.is_custom() {
+        if kind.has_status() || !kind.is_custom() {
+            desired.remove("status");
+            last.remove("status");
+        }
+    }
     let Value::Object(live) = live else {
         return Value::Object(desired);
     };
@@ -47,7 +51,7 @@ pub fn three_way(last_applied: Option<&Value>, live: &Value, desired: &Value, ki
 }
 
 /// Normalizes a document to the form in which it is stored.
-fn normal(document: &Value, kind: Kind, shape: &Struct) -> Map<String, Value> {
+pub(super) fn normal(document: &Value, kind: Kind, shape: &Struct) -> Map<String, Value> {
     let mut document = document.clone();
     rename_aliases(&mut document, shape);
     let mut fields = if let Value::Object(fields) = document {
@@ -97,8 +101,8 @@ fn merge(
             merged.remove(name);
             continue;
         }
-        let list = shape.map_or(ListMerge::Replace, |shape| list_merge(shape, name));
-        let retains = shape.is_some_and(|shape| retains_keys(shape, name));
+        let list = shape.map_or(ListMerge::Replace, |shape| list_merge(&shape.name, name));
+        let retains = shape.is_some_and(|shape| retains_keys(&shape.name, name));
         let inner = inner(shape, name);
         let value = match (live.get(name), wanted) {
             (Some(Value::Object(there)), Value::Object(wanted)) => {

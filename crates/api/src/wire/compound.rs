@@ -11,6 +11,9 @@ use super::{
 /// Protobuf key of a list's item.
 const ITEM: u8 = 0x0a;
 
+/// Left out of typed objects, though not of JSON values: it can double their size, and gRPC clients get it only on request.
+const MANAGED_FIELDS: &str = "managedFields";
+
 /// Serializes a list.
 pub(super) struct Items<'a> {
     pub(super) out: &'a mut Vec<u8>,
@@ -105,6 +108,9 @@ macro_rules! fields {
             type Error = StructError;
 
             fn serialize_field<T: Serialize + ?Sized>(&mut self, key: &'static str, value: &T) -> Done {
+                if key == MANAGED_FIELDS {
+                    return Ok(());
+                }
                 self.field(key, value)
             }
 

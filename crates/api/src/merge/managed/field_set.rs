@@ -1,0 +1,148 @@
+//! [`FieldSet`]: a set of field paths, serialized in Kubernetes' format `FieldsV1`.
+
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Deserializer, Serialize, Serializer};
+use serde_json::{Map, Value};
+
+/// The key that marks a path as a member although it has members below it.
+const ITSELF: &str = ".";
+
+/// A set of field paths, as a trie. A step is `f:NAME` for a field, `k:JSON` for the item of a list with these keys, or
+/// `v:JSON` for the item of a set.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct FieldSet {
+    is_member: bool,
+    /// Sorted by step; none is empty.
+    children: Vec<(Box<str>, FieldSet)>,
+}
+
+static EMPTY: FieldSet = FieldSet {
+    is_member: false,
+    children: Vec::new(),
+};
+
+impl FieldSet {
+    /// The steps of `children` must be unique.
+    pub(super) fn new(is_member: bool, children: impl IntoIterator<Item = (Box<str>, Self)>) -> Self {
+        let mut children: Vec<_> = children
+            .into_iter()
+            .filter(|(_, child)| !child.is_empty())
+            .collect();
+        children.sort_by(|a, b| a.0.cmp(&b.0));
+        children.shrink_to_fit();
+        Self { is_member, children }
+    }
+
+    pub(super) fn is_empty(&self) -> bool {
+        !self.is_member && self.children.is_empty()
+    }
+
+    pub(super) fn is_member(&self) -> bool {
+        self.is_member
+    }
+
+    /// The paths that begin with `step`, without it.
+    pub(super) fn child(&self, step: &str) -> &Self {
+        let found = self.children.binary_search_by(|(other, _)| (**other).cmp(step));
+        found.map_or(&EMPTY, |index| &self.children[index].1)
+    }
+
+    pub(super) fn union(&self, other: &Self) -> Self {
+        let added = other
+            .children
+            .iter()
+            .filter(|(step, _)| self.child(step).is_empty());
+        Self::new(
+            self.is_member || other.is_member,
+            self.zip(other, Self::union).chain(added.cloned()),
+        )
+    }
+
+    pub(super) fn intersection(&self, other: &Self) -> Self {
+        Self::new(
+            self.is_member && other.is_member,
+            self.zip(other, Self::intersection),
+        )
+    }
+
+    pub(super) fn difference(&self, other: &Self) -> Self {
+        Self::new(
+            self.is_member && !other.is_member,
+            self.zip(other, Self::difference),
+        )
+    }
+
+    /// Combines each child with its counterpart.
+    fn zip<'a>(
+        &'a self,
+        other: &'a Self,
+        combine: fn(&Self, &Self) -> Self,
+    ) -> impl Iterator<Item = (Box<str>, Self)> + 'a {
+        self.children
+            .iter()
+            .map(move |(step, child)| (step.clone(), combine(child, other.child(step))))
+    }
+
+    /// The number of steps in the longest path.
+    pub(super) fn depth(&self) -> usize {
+        self.children
+            .iter()
+            .map(|(_, child)| child.depth() + 1)
+            .max()
+            .unwrap_or(0)
+    }
+
+    /// The approximate size as JSON.
+    pub(super) fn bytes(&self) -> usize {
+        self.children
+            .iter()
+            .map(|(step, child)| step.len() + r#""":{},"#.len() + child.bytes())
+            .sum()
+    }
+
+    /// The members as Kubernetes prints them: `.spec.containers[name="web"].image`.
+    pub fn paths(&self) -> Vec<String> {
+        let mut paths = Vec::from_iter(self.is_member.then(String::new));
+        for (step, child) in &self.children {
+            let head = printed(step);
+            paths.extend(child.paths().iter().map(|tail| format!("{head}{tail}")));
+        }
+        paths
+    }
+}
+
+fn printed(step: &str) -> String {
+    match step.split_once(':') {
+        Some(("f", name)) => format!(".{name}"),
+        Some(("k", keys)) => {
+            let keys: Map<String, Value> = serde_json::from_str(keys).unwrap_or_default();
+            let keys: Vec<_> = keys
+                .iter()
+                .map(|(name, value)| format!("{name}={value}"))
+                .collect();
+            format!("[{}]", keys.join(","))
+        }
+        Some(("v", value)) => format!("[={value}]"),
+        _ => format!("[{step}]"),
+    }
+}
+
+impl Serialize for FieldSet {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        let itself = (self.is_member && !self.children.is_empty()).then_some((ITSELF, &EMPTY));
+        let children = self.children.iter().map(|(step, child)| (&**step, child));
+        serializer.collect_map(itself.into_iter().chain(children))
+    }
+}
+
+impl<'de> Deserialize<'de> for FieldSet {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        let mut children = BTreeMap::<Box<str>, Self>::deserialize(deserializer)?;
+        let is_member = children.remove(ITSELF).is_some() && !children.is_empty();
+        for child in children.values_mut() {
+            child.is_member |= child.children.is_empty();
+        }
+        Ok(Self::new(is_member, children))
+    }
+}
