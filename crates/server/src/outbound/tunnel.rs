@@ -1,0 +1,100 @@
+//! Connections to pods, through the tunnel of `skep port-forward`: a server needs no route to the pod network.
+
+use std::{future::ready, io, sync::Arc};
+
+use bytes::Bytes;
+use futures::{StreamExt, TryStreamExt, stream};
+use rand::seq::SliceRandom;
+use skep_api::{
+    EndpointSlice, ObjectKey, Protocol, Service,
+    proto::{ExecInput, PortForwardStart, exec_input::Input, exec_output::Output},
+};
+use skep_state::State;
+use tokio_util::io::{ReaderStream, StreamReader};
+use tonic::Status;
+
+use super::Connection;
+use crate::{core::Core, streams};
+
+const BUFFER_BYTES: usize = 16 * 1024;
+
+/// The most pods of a Service that are tried for one connection.
+const PODS_TRIED_MAX: usize = 3;
+
+/// Fails with `FailedPrecondition` if the pod refuses the connection.
+pub(crate) async fn to_pod(core: &Arc<Core>, pod: &ObjectKey, port: u16) -> Result<Connection, Status> {
+    let start = Input::PortForward(PortForwardStart {
+        namespace: pod.namespace.clone(),
+        pod: pod.name.clone(),
+        port: port.into(),
+    });
+    let (writer, written) = tokio::io::duplex(BUFFER_BYTES);
+    let data = ReaderStream::with_capacity(written, BUFFER_BYTES)
+        .map_ok(|bytes| Input::Stdin(bytes.into()))
+        .map_err(Status::from);
+    let inputs = stream::iter([Ok(start)])
+        .chain(data)
+        .map_ok(|input| ExecInput { input: Some(input) });
+    let mut outputs = streams::exec(core, inputs.boxed()).await?;
+    // The first answer says that the connection is open, or why not.
+    outputs
+        .try_next()
+        .await?
+        .ok_or_else(|| Status::unavailable("the agent broke off"))?;
+    let received = outputs.scan((), |(), output| {
+        ready(match output.map(|output| output.output) {
+            Ok(Some(Output::Stdout(data))) => Some(Ok(Bytes::from(data))),
+            Ok(_) => None,
+            Err(status) => Some(Err(io::Error::other(status))),
+        })
+    });
+    Ok(Box::new(tokio::io::join(StreamReader::new(received), writer)))
+}
+
+pub(super) async fn to_service(
+    core: &Arc<Core>,
+    service: &ObjectKey,
+    port: u16,
+) -> Result<Connection, String> {
+    let mut pods = ready_pods(&core.view(), service, port)?;
+    pods.shuffle(&mut rand::rng());
+    pods.truncate(PODS_TRIED_MAX);
+    let mut why = format!("service {service} has no ready pod");
+    for (pod, port) in pods {
+        match to_pod(core, &pod, port).await {
+            Ok(connection) => return Ok(connection),
+            Err(status) => why = format!("pod {pod}: {}", status.message()),
+        }
+    }
+    Err(why)
+}
+
+/// Each pod with its target port. Only pods of the Service's namespace count, whatever a slice claims.
+pub(crate) fn ready_pods(
+    state: &State,
+    key: &ObjectKey,
+    number: u16,
+) -> Result<Vec<(ObjectKey, u16)>, String> {
+    let service = state
+        .get::<Service>(key)
+        .ok_or_else(|| format!("service {key} does not exist"))?;
+    let mut ports = service.spec.ports.iter();
+    let port = ports
+        .find(|port| port.port == i32::from(number) && port.protocol == Protocol::default())
+        .ok_or_else(|| format!("service {key} has no TCP port {number}"))?;
+    let slices = state.list::<EndpointSlice>(Some(&key.namespace));
+    let mut pods = Vec::new();
+    for slice in slices.filter(|slice| slice.service() == Some(&key.name)) {
+        let target = slice
+            .ports
+            .iter()
+            .find(|one| one.name.as_deref().unwrap_or_default() == port.name);
+        let Some(target) = target.and_then(|target| u16::try_from(target.port?).ok()) else {
+            continue;
+        };
+        let ready = slice.endpoints.iter().filter(|one| one.conditions.is_ready());
+        let named = ready.filter_map(|one| one.target_ref.as_ref());
+        pods.extend(named.map(|pod| (ObjectKey::new(&key.namespace, &pod.name), target)));
+    }
+    Ok(pods)
+}
