@@ -8,7 +8,7 @@ use skep_store::ProposeError;
 use tokio::time::Instant;
 
 use super::entry::Entries;
-use crate::{clock::now, core::Core, long::long, stamp::stamp_new};
+use crate::{clock::now, core::Core, long::long, stamp::stamp_new, webhooks::PodAdmission};
 
 /// Passes over more changes, keys and pods than this may take long.
 const LITTLE: usize = 64;
@@ -21,6 +21,7 @@ pub(super) struct Term {
     began: Instant,
     manager: Manager,
     entries: Entries,
+    admission: PodAdmission,
 }
 
 impl Term {
@@ -28,6 +29,7 @@ impl Term {
         let state = core.state();
         core.leases.grant(&state);
         Self {
+            admission: PodAdmission::new(core.clone()),
             core,
             began: Instant::now(),
             manager: long(|| Manager::new(&state)),
@@ -54,6 +56,7 @@ impl Term {
             let timer = self.manager.next_at(self.began.elapsed());
             tokio::select! {
                 changed = revisions.changed() => if changed.is_err() { return },
+                () = self.admission.progress() => {}
                 () = sleep_until(timer.map(|at| self.began + at)) => {}
             }
         }
@@ -76,13 +79,16 @@ impl Term {
 
     fn decide(&mut self, state: &State) -> Draft {
         let wall = now();
-        let mut draft = self.manager.decide(&Moment {
-            state,
-            wall,
-            at: self.began.elapsed(),
-            leases: &|names| self.core.leases.of(names.iter().copied(), wall),
-            settings: &self.core.settings,
-        });
+        let mut draft = self.admission.decide(
+            &mut self.manager,
+            &Moment {
+                state,
+                wall,
+                at: self.began.elapsed(),
+                leases: &|names| self.core.leases.of(names.iter().copied(), wall),
+                settings: &self.core.settings,
+            },
+        );
         stamp_new(&mut draft.changes, wall);
         draft
     }

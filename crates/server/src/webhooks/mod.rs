@@ -1,0 +1,167 @@
+//! Admission webhooks: finds those that a request concerns, calls them, and applies their verdicts.
+
+mod connect;
+mod matching;
+mod pods;
+mod review;
+
+use std::sync::Arc;
+
+use futures::future::join_all;
+use serde_json::Value;
+use skep_access::User;
+use skep_api::{Kind, ObjectKey, OperationType, ReinvocationPolicy, WebhookFailurePolicy};
+use skep_state::State;
+
+pub(crate) use self::{connect::connect, pods::PodAdmission};
+use self::{matching::Hook, review::Verdict};
+use crate::{core::Core, failure::Failure};
+
+/// A request, as the rules of webhooks see it.
+#[derive(Clone, Copy)]
+pub(crate) struct Request<'a> {
+    pub operation: OperationType,
+    pub kind: Kind,
+    pub key: &'a ObjectKey,
+    /// Without the group.
+    pub version: &'a str,
+    pub subresource: &'a str,
+    pub user: &'a User,
+    pub dry_run: bool,
+}
+
+/// The webhooks whose rules match a request.
+pub(crate) struct Chain<'a> {
+    core: &'a Arc<Core>,
+    state: &'a State,
+    request: Request<'a>,
+    mutating: Vec<Hook>,
+    validating: Vec<Hook>,
+    /// The object before the request; `null` if there is none.
+    old: Value,
+    /// For the request's author.
+    warnings: Vec<String>,
+}
+
+impl<'a> Request<'a> {
+    /// A request for the object itself, in its kind's own version.
+    pub(crate) fn new(operation: OperationType, kind: Kind, key: &'a ObjectKey, user: &'a User) -> Self {
+        Self {
+            operation,
+            kind,
+            key,
+            version: kind.version(),
+            subresource: "",
+            user,
+            dry_run: false,
+        }
+    }
+}
+
+impl<'a> Chain<'a> {
+    /// `None` if no rule matches. `state` may be a plan's trial state: webhooks are only taken from the committed one.
+    pub(crate) fn of(
+        core: &'a Arc<Core>,
+        state: &'a State,
+        request: Request<'a>,
+        old: impl FnOnce() -> Value,
+    ) -> Option<Self> {
+        let [mutating, validating] = matching::hooks(&core.view(), &request);
+        (!mutating.is_empty() || !validating.is_empty()).then(|| Self {
+            core,
+            state,
+            request,
+            mutating,
+            validating,
+            old: old(),
+            warnings: Vec::new(),
+        })
+    }
+
+    /// Calls the mutating webhooks in turn; true if they have changed the object.
+    pub(crate) async fn mutate(&mut self, object: &mut Value) -> Result<bool, Failure> {
+        let (mut changes, mut again) = (0, Vec::new());
+        for hook in std::mem::take(&mut self.mutating) {
+            changes += u32::from(self.mutate_by(&hook, object).await?);
+            if hook.webhook.reinvocation_policy == Some(ReinvocationPolicy::IfNeeded) {
+                again.push((hook, changes));
+            }
+        }
+        for (hook, seen) in again {
+            if seen < changes {
+                changes += u32::from(self.mutate_by(&hook, object).await?);
+            }
+        }
+        Ok(changes > 0)
+    }
+
+    /// Calls the validating webhooks side by side; returns the warnings of the whole chain.
+    pub(crate) async fn validate(mut self, object: &Value) -> Result<Vec<String>, Failure> {
+        let hooks = std::mem::take(&mut self.validating);
+        let calls: Vec<_> = hooks.iter().map(|hook| self.ask(hook, object)).collect();
+        for verdict in join_all(calls).await {
+            self.warnings.extend(verdict?.warnings);
+        }
+        Ok(self.warnings)
+    }
+
+    async fn mutate_by(&mut self, hook: &Hook, object: &mut Value) -> Result<bool, Failure> {
+        let verdict = self.ask(hook, object).await?;
+        let patched = verdict.patched(object).map_err(|why| Failure::Webhook {
+            code: 500,
+            message: format!(
+                "admission webhook {:?} sent a patch that does not apply: {why}",
+                hook.webhook.name
+            ),
+        })?;
+        self.warnings.extend(verdict.warnings);
+        Ok(patched.map(|patched| *object = patched).is_some())
+    }
+
+    /// The verdict of a webhook that allows the request, or that is passed over.
+    async fn ask(&self, hook: &Hook, object: &Value) -> Result<Verdict, Failure> {
+        if !hook.selects(self.state, &self.request, [object, &self.old]) {
+            return Ok(Verdict::default());
+        }
+        let name = &hook.webhook.name;
+        let why = match review::call(self.core, hook, &self.request, object, &self.old).await {
+            Ok(verdict) => return verdict.allowing(name),
+            Err(why) => why,
+        };
+        let excuse = match hook.webhook.failure_policy {
+            WebhookFailurePolicy::Ignore => "its failurePolicy is Ignore",
+            WebhookFailurePolicy::Fail if hook.depends_on(self.state, &self.request, object) => {
+                "it depends on this object"
+            }
+            WebhookFailurePolicy::Fail => {
+                let message = format!(
+                    "failed calling webhook {name:?}: {why}; repair it, or delete {}",
+                    hook.configuration
+                );
+                return Err(Failure::Webhook { code: 500, message });
+            }
+        };
+        Ok(Verdict::warning(format!(
+            "webhook {name:?} was skipped, as {excuse}: {why}"
+        )))
+    }
+}
+
+/// Reviews a request that webhooks can only allow or deny; returns their warnings.
+pub(crate) async fn review(
+    core: &Arc<Core>,
+    state: &State,
+    request: Request<'_>,
+    mut object: Value,
+    old: impl FnOnce() -> Value,
+) -> Result<Vec<String>, Failure> {
+    let Some(mut chain) = Chain::of(core, state, request, old) else {
+        return Ok(Vec::new());
+    };
+    if chain.mutate(&mut object).await? {
+        let message =
+            "an admission webhook sent a patch, but this request can only be allowed or denied".to_owned();
+        return Err(Failure::Webhook { code: 500, message });
+    }
+    chain.validate(&object).await
+}

@@ -1,0 +1,211 @@
+//! One call of a webhook: an AdmissionReview there, a verdict back.
+
+use std::{sync::Arc, time::Duration};
+
+use base64::{Engine as _, engine::general_purpose::STANDARD};
+use bytes::Bytes;
+use http::header::{ACCEPT, CONTENT_TYPE};
+use serde_json::{Value, json};
+use skep_api::{OperationType, Webhook};
+
+use super::{Request, matching::Hook};
+use crate::{
+    core::Core,
+    failure::Failure,
+    outbound::{self, Options, Route},
+    stamp::uid,
+    write::json_patch,
+};
+
+/// Room for the request's two objects, which many webhooks echo, and a patch.
+const ANSWER_BYTES_MAX: usize = 8 << 20;
+
+const MESSAGE_CHARS_MAX: usize = 4096;
+const WARNINGS_MAX: usize = 16;
+const WARNING_CHARS_MAX: usize = 256;
+
+/// A webhook's answer.
+#[derive(Default)]
+pub(super) struct Verdict {
+    /// The `Status` of a refusal.
+    denial: Option<Value>,
+    patch: Option<Value>,
+    pub warnings: Vec<String>,
+}
+
+/// # Errors
+/// Why there is no usable answer: a case for the failure policy.
+pub(super) async fn call(
+    core: &Arc<Core>,
+    hook: &Hook,
+    request: &Request<'_>,
+    object: &Value,
+    old: &Value,
+) -> Result<Verdict, String> {
+    let review = admission_review(hook, request, object, old);
+    let (url, options) = address(&hook.webhook);
+    let post = http::Request::post(format!("{url}?timeout={}s", hook.webhook.timeout_seconds))
+        .header(CONTENT_TYPE, "application/json")
+        .header(ACCEPT, "application/json")
+        .body(Bytes::from(review.to_string()))
+        .map_err(|error| error.to_string())?;
+    let response = outbound::send(core, post, &options)
+        .await
+        .map_err(|error| format!("{url}: {error}"))?;
+    if !response.status().is_success() {
+        return Err(format!("{url} answered {}", response.status()));
+    }
+    let answer: Value = serde_json::from_slice(response.body())
+        .map_err(|error| format!("its answer is not JSON: {error}"))?;
+    let uid_is_optional = hook.webhook.review_version() == Some("v1beta1");
+    match &answer["response"] {
+        Value::Null => Err("its answer has no `response`".to_owned()),
+        response if uid_is_optional || response["uid"] == review["request"]["uid"] => Verdict::of(response),
+        _ => Err("`response.uid` must repeat `request.uid`".to_owned()),
+    }
+}
+
+fn address(webhook: &Webhook) -> (String, Options) {
+    let config = &webhook.client_config;
+    let (url, route) = match &config.service {
+        None => (config.url.clone(), Route::Direct),
+        Some(to) => {
+            let (service, port) = to.address();
+            (
+                format!("https://{}.{}.svc:{port}{}", to.name, to.namespace, to.path),
+                Route::Service(service, port),
+            )
+        }
+    };
+    let options = Options {
+        route,
+        ca_bundle: config.ca_pem().unwrap_or_default(),
+        timeout: Duration::from_secs(webhook.timeout_seconds.unsigned_abs().into()),
+        body_bytes_max: ANSWER_BYTES_MAX,
+    };
+    (url, options)
+}
+
+fn admission_review(hook: &Hook, request: &Request<'_>, object: &Value, old: &Value) -> Value {
+    let Request { kind, key, .. } = *request;
+    let resource =
+        |version: &str| json!({ "group": kind.group(), "version": version, "resource": kind.plural() });
+    // The versions of a custom kind differ in name only.
+    let converted = |document: &Value| {
+        let mut document = document.clone();
+        if hook.version != request.version && document["kind"] == kind.as_str() {
+            document["apiVersion"] = format!("{}/{}", kind.group(), hook.version).into();
+        }
+        document
+    };
+    let subject = if object.is_null() { old } else { object };
+    json!({
+        "apiVersion": format!("admission.k8s.io/{}", hook.webhook.review_version().unwrap_or("v1")),
+        "kind": "AdmissionReview",
+        "request": {
+            "uid": uid(),
+            "kind": group_version_kind(&converted(subject)),
+            "resource": resource(&hook.version),
+            "subResource": request.subresource,
+            "requestKind": group_version_kind(subject),
+            "requestResource": resource(request.version),
+            "requestSubResource": request.subresource,
+            "name": subject["metadata"]["name"].as_str().unwrap_or(&key.name),
+            "namespace": key.namespace,
+            "operation": request.operation,
+            "userInfo": request.user,
+            "object": converted(object),
+            "oldObject": converted(old),
+            "dryRun": request.dry_run,
+            "options": options(request),
+        },
+    })
+}
+
+fn group_version_kind(document: &Value) -> Value {
+    let api_version = document["apiVersion"].as_str().unwrap_or_default();
+    let (group, version) = api_version.split_once('/').unwrap_or(("", api_version));
+    json!({ "group": group, "version": version, "kind": document["kind"] })
+}
+
+fn options(request: &Request<'_>) -> Value {
+    let kind = match request.operation {
+        OperationType::Create => "CreateOptions",
+        OperationType::Update => "UpdateOptions",
+        OperationType::Delete => "DeleteOptions",
+        OperationType::Connect | OperationType::All => return Value::Null,
+    };
+    json!({ "apiVersion": "meta.k8s.io/v1", "kind": kind, "dryRun": request.dry_run.then_some(["All"]) })
+}
+
+impl Verdict {
+    fn of(response: &Value) -> Result<Self, String> {
+        if response["allowed"] != true {
+            return Ok(Self {
+                denial: Some(response["status"].clone()),
+                ..Self::default()
+            });
+        }
+        let decoded =
+            |patch: &Value| serde_json::from_slice::<Value>(&STANDARD.decode(patch.as_str()?).ok()?).ok();
+        let patch = match &response["patch"] {
+            patch if patch.is_null() || patch == "" => Value::Null,
+            patch => decoded(patch).ok_or("`response.patch` must be a JSON patch in base64")?,
+        };
+        let warnings = response["warnings"]
+            .as_array()
+            .into_iter()
+            .flatten()
+            .filter_map(Value::as_str);
+        Ok(Self {
+            denial: None,
+            patch: Some(patch).filter(|patch| !patch.is_null()),
+            warnings: warnings
+                .take(WARNINGS_MAX)
+                .map(|text| printable(text, WARNING_CHARS_MAX).replace('\n', " "))
+                .collect(),
+        })
+    }
+
+    pub(super) fn warning(text: String) -> Self {
+        Self {
+            warnings: vec![text],
+            ..Self::default()
+        }
+    }
+
+    /// # Errors
+    /// The denial, with the webhook's status code if that is one of an error.
+    pub(super) fn allowing(self, webhook: &str) -> Result<Self, Failure> {
+        let Some(status) = &self.denial else {
+            return Ok(self);
+        };
+        let why = match status["message"].as_str().or(status["reason"].as_str()) {
+            Some(why) => format!(": {}", printable(why, MESSAGE_CHARS_MAX)),
+            None => " without explanation".to_owned(),
+        };
+        let code = status["code"].as_u64().and_then(|code| u16::try_from(code).ok());
+        Err(Failure::Webhook {
+            code: code.filter(|code| (400..600).contains(code)).unwrap_or(400),
+            message: format!("admission webhook {webhook:?} denied the request{why}"),
+        })
+    }
+
+    /// The object after the verdict's patch; `None` if that changes nothing.
+    pub(super) fn patched(&self, object: &Value) -> Result<Option<Value>, String> {
+        let Some(patch) = &self.patch else {
+            return Ok(None);
+        };
+        let mut patched = object.clone();
+        json_patch::apply(&mut patched, patch)?;
+        Ok(Some(patched).filter(|patched| patched != object))
+    }
+}
+
+/// The text ends up on terminals.
+fn printable(text: &str, chars_max: usize) -> String {
+    text.chars()
+        .filter(|c| !c.is_control() || *c == '\n')
+        .take(chars_max)
+        .collect()
+}
