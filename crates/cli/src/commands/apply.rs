@@ -1,6 +1,6 @@
 //! `skep apply`: creates and updates objects from manifests.
 
-mod recreate;
+pub(super) mod recreate;
 
 use std::process::ExitCode;
 
@@ -38,21 +38,42 @@ pub(crate) struct ApplyArgs {
     output: OutputArgs,
     #[command(flatten)]
     record: RecordArgs,
-    /// Name of the writer, for the server's record
-    #[arg(long, value_name = "NAME", default_value = FIELD_MANAGER, hide = true)]
-    field_manager: String,
-    /// Accepted for scripts: the server always merges, and the last writer of a field wins
-    #[arg(long, hide = true)]
+    #[command(flatten)]
+    merge: MergeArgs,
+}
+
+/// How a manifest is merged; shared with `skep diff`.
+#[derive(Args, Debug)]
+pub(super) struct MergeArgs {
+    /// Merge by field managers, and refuse to change fields that others manage
+    #[arg(long)]
     server_side: bool,
-    /// Accepted for scripts
-    #[arg(long, hide = true, requires = "server_side")]
+    /// With --server-side, take conflicting fields from their managers
+    #[arg(long, requires = "server_side")]
     force_conflicts: bool,
+    /// The name under which the fields are recorded in managedFields
+    #[arg(long, value_name = "NAME", default_value = FIELD_MANAGER)]
+    field_manager: String,
+}
+
+impl MergeArgs {
+    pub(super) fn request(&self, document: &Document, options: WriteOptions) -> ApplyRequest {
+        ApplyRequest {
+            object: struct_from_value(document.value.clone()),
+            options: Some(WriteOptions {
+                field_manager: self.field_manager.clone(),
+                ..options
+            }),
+            server_side: self.server_side,
+            force_conflicts: self.force_conflicts,
+        }
+    }
 }
 
 impl ApplyArgs {
     fn options(&self) -> WriteOptions {
         WriteOptions {
-            field_manager: self.field_manager.clone(),
+            field_manager: self.merge.field_manager.clone(),
             ..write_options(self.validate.validate, self.dry_run.dry_run)
         }
     }
@@ -67,7 +88,7 @@ pub(crate) async fn run(args: ApplyArgs, ctx: &Context) -> anyhow::Result<ExitCo
         bail!("must specify -f, such as -f app.yaml");
     }
     let mut failures = Failures::default();
-    let mut documents = args.files.load(ctx, &mut failures);
+    let mut documents = args.files.load(ctx, &mut failures).await;
     for document in &mut documents {
         args.record.note(&mut document.value);
     }
@@ -136,10 +157,7 @@ async fn apply_or_recreate(
 /// A client-side dry run also asks the server, which alone knows whether anything would change, but prints the document as
 /// given.
 async fn apply(ctx: &Context, document: &Document, args: &ApplyArgs) -> anyhow::Result<Written> {
-    let request = ApplyRequest {
-        object: struct_from_value(document.value.clone()),
-        options: Some(args.options()),
-    };
+    let request = args.merge.request(document, args.options());
     let response = ctx.client().await?.apply(request).await;
     let response = response.map_err(|status| super::about(&document.origin, status))?;
     let mut written = Written::from_response(response.into_inner());
@@ -156,6 +174,11 @@ async fn apply_plan(
     revision: &str,
     args: &ApplyArgs,
 ) -> anyhow::Result<Vec<Written>> {
+    if args.merge.server_side {
+        eprintln!(
+            "Warning: a plan is applied as it was made, by three-way merge: --server-side has no effect"
+        );
+    }
     let objects = documents
         .iter()
         .filter_map(|document| struct_from_value(document.value.clone()));

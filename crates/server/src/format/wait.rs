@@ -11,7 +11,7 @@ use crate::{core::Core, failure::Failure};
 ///
 /// # Errors
 /// Names the field, and the servers that have to be upgraded.
-pub(crate) async fn check(core: &Core, object: &Object) -> Result<(), Failure> {
+async fn check(core: &Core, object: &Object) -> Result<(), Failure> {
     match format::asked_beyond(object, core.view().format()) {
         None => Ok(()),
         Some(newer) => {

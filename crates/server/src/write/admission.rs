@@ -1,12 +1,15 @@
 //! Admission of documents: schema, defaults, validation and the cluster's policies.
 
+use std::sync::Arc;
+
 use serde_json::Value;
+use skep_access::Caller;
 use skep_api::{
-    FieldError, Kind, Namespace, Object, ObjectKey, Reason, Struct,
+    FieldError, Kind, Namespace, Object, ObjectKey, RBAC_GROUP, Reason,
     admit::{self, Decoded, Validation},
-    convert,
-    default::NAMESPACE_FINALIZER,
-    proto, validate,
+    default::{NAMESPACE, NAMESPACE_FINALIZER},
+    request::Target,
+    validate,
 };
 use skep_controllers::admission as rules;
 use skep_state::State;
@@ -17,28 +20,44 @@ use crate::failure::Failure;
 /// The label with the namespace's own name, for selectors.
 pub(crate) const NAMESPACE_LABEL: &str = "kubernetes.io/metadata.name";
 
-/// The document of a request.
-pub(super) fn document(object: Option<Struct>) -> Result<Value, Failure> {
-    let missing = || Failure::BadRequest("object: send the object".to_owned());
-    object.map(convert::value_from_struct).ok_or_else(missing)
+/// The object that a document names.
+pub(super) fn target_of(state: &State, document: &Value) -> Result<Target, Failure> {
+    let kind = admit::kind_of(state.catalog(), document).map_err(|cause| {
+        let (kind, key) = identity(state, document);
+        invalid(kind, key, vec![cause])
+    })?;
+    let stated = |field: &str| document["metadata"][field].as_str().unwrap_or_default();
+    let namespace = match stated("namespace") {
+        _ if !kind.namespaced() => "",
+        "" => NAMESPACE,
+        namespace => namespace,
+    };
+    Ok(Target {
+        api_version: document["apiVersion"].as_str().unwrap_or_default().to_owned(),
+        ..Target::new(kind, ObjectKey::new(namespace, stated("name")))
+    })
 }
 
-/// How unknown fields are treated.
-pub(super) fn validation(options: Option<&proto::WriteOptions>) -> Validation {
-    match options.map(proto::WriteOptions::validation).unwrap_or_default() {
-        proto::Validation::Unspecified | proto::Validation::Strict => Validation::Strict,
-        proto::Validation::Warn => Validation::Warn,
-        proto::Validation::Ignore => Validation::Ignore,
-    }
+/// The object, if it exists for the caller.
+pub(super) fn live<'a>(
+    state: &'a State,
+    caller: &Caller,
+    kind: Kind,
+    key: &ObjectKey,
+) -> Result<&'a Arc<Object>, Failure> {
+    let object = state.object(kind, key).filter(|object| caller.sees(object));
+    object.ok_or_else(|| Failure::NotFound(kind, key.clone()))
 }
 
-/// Checks a document and applies defaults. Removes the status and other fields that only servers set.
-pub(super) fn admit(mut document: Value, validation: Validation) -> Result<Decoded, Failure> {
-    let (kind, key) = identity(&document);
-    if let Some(fields) = document.as_object_mut() {
-        fields.remove("status");
+/// Checks a document and applies defaults. The result has no `managedFields`.
+pub(super) fn admit(state: &State, mut document: Value, validation: Validation) -> Result<Decoded, Failure> {
+    let (kind, key) = identity(state, &document);
+    if let Some(Value::Object(metadata)) = document.get_mut("metadata") {
+        metadata.remove("managedFields");
     }
-    let mut decoded = admit::decode(document, validation).map_err(|causes| invalid(kind, key, causes))?;
+    let mut decoded = state
+        .decode(document, validation)
+        .map_err(|causes| invalid(kind, key, causes))?;
     if let Object::Namespace(namespace) = &mut decoded.object {
         complete(namespace);
     }
@@ -63,16 +82,18 @@ fn not_admitted(kind: Kind, key: ObjectKey, causes: Vec<FieldError>) -> Failure 
     Failure::Forbidden(kind, key, causes.join("; "))
 }
 
-/// True if neither the admission of the object nor its warnings depend on other objects, so that no state is needed.
-pub(super) fn stands_alone(object: &Object) -> bool {
-    object.pod_template().is_none()
+/// True if neither the admission of the kind's objects nor their warnings depend on other objects.
+pub(super) fn stands_alone(kind: Kind) -> bool {
+    !kind.is_custom()
+        && !["apps", "batch", RBAC_GROUP].contains(&kind.group())
         && !matches!(
-            object,
-            Object::Pod(_)
-                | Object::PersistentVolumeClaim(_)
-                | Object::Service(_)
-                | Object::WorkloadTier(_)
-                | Object::PriorityClass(_)
+            kind,
+            Kind::Pod
+                | Kind::PersistentVolumeClaim
+                | Kind::Service
+                | Kind::WorkloadTier
+                | Kind::PriorityClass
+                | Kind::CustomResourceDefinition
         )
 }
 
@@ -96,7 +117,7 @@ fn complete(namespace: &mut Namespace) {
     }
 }
 
-fn invalid(kind: Option<Kind>, key: ObjectKey, causes: Vec<FieldError>) -> Failure {
+pub(super) fn invalid(kind: Option<Kind>, key: ObjectKey, causes: Vec<FieldError>) -> Failure {
     match causes.as_slice() {
         [cause] if cause.reason == Reason::TooLong && cause.field.is_empty() => {
             let what = kind.map_or("object", Kind::singular);
@@ -107,7 +128,7 @@ fn invalid(kind: Option<Kind>, key: ObjectKey, causes: Vec<FieldError>) -> Failu
 }
 
 /// Kind and key of an invalid document, as far as they are readable.
-fn identity(document: &Value) -> (Option<Kind>, ObjectKey) {
+fn identity(state: &State, document: &Value) -> (Option<Kind>, ObjectKey) {
     let text = |pointer: &str| {
         document
             .pointer(pointer)
@@ -120,7 +141,11 @@ fn identity(document: &Value) -> (Option<Kind>, ObjectKey) {
         text("/metadata/name")
     };
     (
-        Kind::from_name(text("/kind")),
+        state
+            .catalog()
+            .kind_of(document)
+            .ok()
+            .or_else(|| Kind::from_name(text("/kind"))),
         ObjectKey::new(text("/metadata/namespace"), name),
     )
 }
@@ -136,5 +161,28 @@ pub(super) fn check_update(live: &Object, new: &Object) -> Result<(), Failure> {
         kind: Some(live.kind()),
         key: live.key(),
         causes,
+    })
+}
+
+/// Refuses metadata that only the server sets, except for uid and times of exported manifests, which are replaced.
+pub(super) fn check_new(object: &Object) -> Result<(), Failure> {
+    reserved::check_create(object)?;
+    let meta = object.meta();
+    let cause = if meta.name.is_empty() && meta.generate_name.is_empty() {
+        FieldError::new(
+            "metadata.name",
+            Reason::Required,
+            "name or generateName must be set",
+        )
+    } else if !meta.resource_version.is_empty() {
+        let message = "must not be set on an object that is to be created";
+        FieldError::new("metadata.resourceVersion", Reason::Invalid, message)
+    } else {
+        return Ok(());
+    };
+    Err(Failure::Invalid {
+        kind: Some(object.kind()),
+        key: object.key(),
+        causes: vec![cause],
     })
 }

@@ -1,6 +1,10 @@
 //! The last step of every write: a dry run on the local state, then the proposal.
 
-use skep_api::proto::{WriteOptions, WriteResult};
+use std::sync::Arc;
+
+use sha2::{Digest, Sha256};
+use skep_access::Caller;
+use skep_api::request::{Author, WriteResult};
 use skep_state::{Applied, Change, Effect, Outcome, Refusal, State};
 
 use super::{ATTEMPTS, allocate};
@@ -11,27 +15,29 @@ use crate::{clock::now, core::Core, failure::Failure, format};
 pub(super) struct Commit {
     pub request_id: String,
     pub dry_run: bool,
+    pub author: Arc<Author>,
 }
 
 const REQUEST_ID_CHARS_MAX: usize = 64;
 
 impl Commit {
-    /// Parses the options of a request.
-    pub(super) fn of(options: Option<&WriteOptions>) -> Result<Self, Failure> {
-        let (id, dry_run) = options.map_or(("", false), |options| {
-            (options.request_id.as_str(), options.dry_run)
-        });
-        Self::new(id, dry_run)
-    }
-
-    pub(super) fn new(request_id: &str, dry_run: bool) -> Result<Self, Failure> {
+    pub(super) fn new(
+        caller: &Caller,
+        manager: String,
+        request_id: &str,
+        dry_run: bool,
+    ) -> Result<Self, Failure> {
         if request_id.chars().count() > REQUEST_ID_CHARS_MAX {
             let message = format!("requestId: may have {REQUEST_ID_CHARS_MAX} characters at most");
             return Err(Failure::BadRequest(message));
         }
         Ok(Self {
-            request_id: request_id.to_owned(),
+            request_id: scoped(caller, request_id),
             dry_run,
+            author: Arc::new(Author {
+                user: caller.user.name.clone(),
+                manager,
+            }),
         })
     }
 
@@ -57,7 +63,9 @@ impl Commit {
         if self.dry_run || !tried.is_ok_and(|applied| applied.effect != Effect::Nothing) {
             return Err(Ahead::LookAgain);
         }
-        let outcomes = core.propose(&self.request_id, vec![change]).await;
+        let outcomes = core
+            .propose(&self.request_id, vec![change.by(&self.author, state.format())])
+            .await;
         match only(outcomes.map_err(Ahead::Failed)?) {
             Ok(outcome) => outcome.map_err(|_| Ahead::LookAgain),
             Err(rejected) => Err(Ahead::Failed(rejected.into())),
@@ -99,11 +107,16 @@ impl Commit {
     async fn write_complete(&self, core: &Core, state: &State, change: Change) -> Result<Applied, Rejected> {
         let tried = state.try_change(&change, now());
         let nothing = matches!(&tried, Ok(applied) if applied.effect == Effect::Nothing);
-        if self.dry_run || nothing {
+        if nothing {
             return tried.map_err(Rejected::Refused);
         }
+        if self.dry_run {
+            return tried
+                .map(|applied| without_revision(state, applied))
+                .map_err(Rejected::Refused);
+        }
         let outcomes = core
-            .propose(&self.request_id, vec![change])
+            .propose(&self.request_id, vec![change.by(&self.author, state.format())])
             .await
             .map_err(Rejected::Failed)?;
         only(outcomes)?.map_err(Rejected::Refused)
@@ -158,4 +171,22 @@ fn only(outcomes: Vec<Outcome>) -> Result<Outcome, Rejected> {
         ))
     };
     outcomes.into_iter().next().ok_or_else(none)
+}
+
+/// A repeated id is answered with the object of the first request, so users must not share ids. Those of administrators stay
+/// as they are, for retries through older servers.
+fn scoped(caller: &Caller, request_id: &str) -> String {
+    if request_id.is_empty() || caller.user.is_master() {
+        return request_id.to_owned();
+    }
+    let digest = Sha256::digest(format!("{:?}{request_id}", caller.user.name));
+    digest[..16].iter().map(|byte| format!("{byte:02x}")).collect()
+}
+
+/// A dry run takes no revision; `kubectl diff` would show it.
+fn without_revision(state: &State, mut applied: Applied) -> Applied {
+    let live = state.object(applied.object.kind(), &applied.object.key());
+    let revision = live.map(|live| live.meta().resource_version.clone());
+    Arc::make_mut(&mut applied.object).meta_mut().resource_version = revision.unwrap_or_default();
+    applied
 }

@@ -1,47 +1,148 @@
-//! Deletes objects.
+//! Deletes objects, one by one or by selector.
 
+use std::sync::Arc;
+
+use futures::future::join_all;
+use serde_json::Value;
+use skep_access::Caller;
 use skep_api::{
-    convert,
-    proto::{self, DeleteRequest, DeleteResponse},
+    Object, OperationType,
+    request::{self, Delete, DeleteCollection, Deleted},
 };
-use skep_state::{Applied, Change, DeleteOptions, Effect, Precondition, Propagation, Verb};
+use skep_state::{Applied, Change, DeleteOptions, Effect, Precondition, Propagation, State, Verb};
 
-use super::{commit::Commit, reserved};
-use crate::{core::Core, failure::Failure, read};
+use super::{admission, commit::Commit, reserved};
+use crate::{
+    core::Core,
+    failure::Failure,
+    read::Filter,
+    webhooks::{self, Request},
+};
 
-/// Deletes an object.
-pub(crate) async fn delete(core: &Core, request: DeleteRequest) -> Result<DeleteResponse, Failure> {
-    let (kind, key) = read::resolve(request.r#ref.as_ref())?;
-    let commit = Commit::new(&request.request_id, request.dry_run)?;
-    let change = Change {
-        only_if: precondition(&request)?,
-        verb: Verb::Delete {
-            kind,
-            key: key.clone(),
-            options: options(&request)?,
-        },
-    };
+/// The most deletions of a collection in flight.
+const AT_ONCE: usize = 64;
+
+/// A request's way of deleting.
+struct Deleter<'a> {
+    core: &'a Arc<Core>,
+    caller: &'a Caller,
+    commit: Commit,
+    only_if: Precondition,
+    options: DeleteOptions,
+}
+
+pub(crate) async fn delete(core: &Arc<Core>, caller: &Caller, request: Delete) -> Result<Deleted, Failure> {
+    let deleter = Deleter::new(core, caller, &request.options)?;
     let state = core.read(false).await?;
-    if let Some(outcome) = commit.answered_before(&state) {
-        return Ok(response(&outcome?));
+    if let Some(outcome) = deleter.commit.answered_before(&state) {
+        return Ok(deleted(outcome?, Vec::new()));
     }
-    let Some(object) = state.object(kind, &key) else {
-        return Err(Failure::NotFound(kind, key));
-    };
-    reserved::check_delete(object)?;
-    let applied = commit.write(core, &state, change).await?;
-    Ok(response(&applied))
+    deleter
+        .delete(
+            &state,
+            admission::live(&state, caller, request.kind, &request.key)?,
+        )
+        .await
 }
 
-fn response(applied: &Applied) -> DeleteResponse {
-    DeleteResponse {
-        object: Some(convert::to_struct(&applied.object)),
+/// Not atomic: after a failure, some of the objects are deleted. Objects that skep protects are passed over.
+pub(crate) async fn delete_collection(
+    core: &Arc<Core>,
+    caller: &Caller,
+    mut request: DeleteCollection,
+) -> Result<Vec<Deleted>, Failure> {
+    let kind = request.kind;
+    if kind.namespaced() && request.namespace.is_empty() {
+        return Err(Failure::BadRequest(format!(
+            "name the namespace whose {} are to be deleted",
+            kind.plural()
+        )));
+    }
+    // An id stands for one entry of the log.
+    request.options.request_id.clear();
+    let deleter = Deleter::new(core, caller, &request.options)?;
+    let state = core.read(false).await?;
+    let filter = Filter::parse(
+        &state,
+        &kind.alias(),
+        &request.namespace,
+        &request.label_selector,
+        &request.field_selector,
+    )?;
+    let selected: Vec<_> = filter
+        .select(&state, None)
+        .filter(|object| caller.sees(object) && reserved::check_delete(object).is_ok())
+        .collect();
+    let mut all = Vec::new();
+    for batch in selected.chunks(AT_ONCE) {
+        let deletions: Vec<_> = batch
+            .iter()
+            .map(|object| deleter.delete(&state, object))
+            .collect();
+        for result in join_all(deletions).await {
+            match result {
+                Err(Failure::NotFound(..)) => {}
+                result => all.push(result?),
+            }
+        }
+    }
+    Ok(all)
+}
+
+impl<'a> Deleter<'a> {
+    fn new(
+        core: &'a Arc<Core>,
+        caller: &'a Caller,
+        stated: &request::DeleteOptions,
+    ) -> Result<Self, Failure> {
+        Ok(Self {
+            core,
+            caller,
+            commit: Commit::new(caller, String::new(), &stated.request_id, stated.dry_run)?,
+            only_if: precondition(&stated.uid, &stated.resource_version)?,
+            options: options(stated)?,
+        })
+    }
+
+    async fn delete(&self, state: &State, object: &Object) -> Result<Deleted, Failure> {
+        reserved::check_delete(object)?;
+        let (kind, key) = (object.kind(), object.key());
+        let review = Request {
+            dry_run: self.commit.dry_run,
+            ..Request::new(OperationType::Delete, kind, &key, &self.caller.user)
+        };
+        let warnings = webhooks::review(self.core, state, review, Value::Null, || {
+            skep_rest::document(object)
+        })
+        .await?;
+        // A successor of the same name was neither selected nor reviewed.
+        let mut only_if = self.only_if.clone();
+        only_if.uid.get_or_insert_with(|| object.meta().uid.clone());
+        let verb = Verb::Delete {
+            kind,
+            key,
+            options: self.options.clone(),
+        };
+        Ok(deleted(
+            self.commit
+                .write(self.core, state, Change { only_if, verb })
+                .await?,
+            warnings,
+        ))
+    }
+}
+
+pub(super) fn deleted(applied: Applied, warnings: Vec<String>) -> Deleted {
+    Deleted {
         gone: applied.effect == Effect::Removed,
+        object: applied.object,
+        warnings,
     }
 }
 
-fn precondition(request: &DeleteRequest) -> Result<Precondition, Failure> {
-    let revision = match request.resource_version.as_str() {
+/// Empty texts accept any object.
+pub(super) fn precondition(uid: &str, resource_version: &str) -> Result<Precondition, Failure> {
+    let revision = match resource_version {
         "" => None,
         text => Some(
             text.parse()
@@ -49,24 +150,24 @@ fn precondition(request: &DeleteRequest) -> Result<Precondition, Failure> {
         ),
     };
     Ok(Precondition {
-        uid: Some(request.uid.clone()).filter(|uid| !uid.is_empty()),
+        uid: Some(uid.to_owned()).filter(|uid| !uid.is_empty()),
         revision,
     })
 }
 
-fn options(request: &DeleteRequest) -> Result<DeleteOptions, Failure> {
-    if let Some(seconds) = request.grace_period_seconds.filter(|seconds| *seconds < 0) {
+pub(super) fn options(stated: &request::DeleteOptions) -> Result<DeleteOptions, Failure> {
+    if let Some(seconds) = stated.grace_seconds.filter(|seconds| *seconds < 0) {
         return Err(Failure::BadRequest(format!(
             "gracePeriodSeconds: {seconds} is negative"
         )));
     }
-    let propagation = match request.propagation() {
-        proto::Propagation::Unspecified | proto::Propagation::Background => Propagation::Background,
-        proto::Propagation::Foreground => Propagation::Foreground,
-        proto::Propagation::Orphan => Propagation::Orphan,
+    let propagation = match stated.propagation {
+        request::Propagation::Unspecified | request::Propagation::Background => Propagation::Background,
+        request::Propagation::Foreground => Propagation::Foreground,
+        request::Propagation::Orphan => Propagation::Orphan,
     };
     Ok(DeleteOptions {
-        grace_seconds: request.grace_period_seconds,
+        grace_seconds: stated.grace_seconds,
         propagation,
     })
 }

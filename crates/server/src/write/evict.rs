@@ -1,43 +1,53 @@
 //! Evicts pods within their disruption budgets, optionally after a replacement has started.
 
+use std::sync::Arc;
+
+use serde_json::{Value, json};
+use skep_access::Caller;
 use skep_api::{
-    FieldError, Kind, ObjectKey, Pod, Reason, Resource, convert,
-    proto::{EvictRequest, EvictResponse},
+    FieldError, Kind, OperationType, Pod, Reason, Resource,
+    request::{Deleted, Evict},
 };
 use skep_controllers::{Replacement, keep_up, replaceable, replacement};
-use skep_state::{Applied, Change, DeleteOptions, Effect, Precondition, State, Verb};
+use skep_state::{Change, Precondition, State, Verb};
 
-use super::{ATTEMPTS, commit::Commit};
-use crate::{clock::now, core::Core, failure::Failure};
+use super::{
+    ATTEMPTS,
+    commit::Commit,
+    delete::{deleted, options, precondition},
+};
+use crate::{
+    clock::now,
+    core::Core,
+    failure::Failure,
+    webhooks::{self, Request},
+};
 
-pub(crate) async fn evict(core: &Core, request: EvictRequest) -> Result<EvictResponse, Failure> {
-    let commit = Commit::new(&request.request_id, request.dry_run)?;
-    let namespace = match request.namespace.as_str() {
-        "" => skep_api::default::NAMESPACE,
-        namespace => namespace,
-    };
-    let key = ObjectKey::new(namespace, &request.pod);
+pub(crate) async fn evict(core: &Arc<Core>, caller: &Caller, request: Evict) -> Result<Deleted, Failure> {
+    let (key, stated) = (request.pod.clone(), &request.options);
+    let commit = Commit::new(caller, String::new(), &stated.request_id, stated.dry_run)?;
     let change = Change {
-        only_if: precondition(&request)?,
+        only_if: precondition(&stated.uid, &stated.resource_version)?,
         verb: Verb::Evict {
             pod: key.clone(),
-            options: options(&request)?,
+            options: options(stated)?,
         },
     };
     for attempt in 0.. {
         let state = core.read(false).await?;
         if let Some(outcome) = commit.answered_before(&state) {
-            return Ok(response(&outcome?));
+            return Ok(deleted(outcome?, Vec::new()));
         }
         let Some(pod) = state.get::<Pod>(&key) else {
             return Err(Failure::NotFound(Kind::Pod, key));
         };
+        let warnings = review(core, caller, &state, &request).await?;
         let mut alone = None;
-        if request.start_first && !request.dry_run {
+        if request.start_first && !stated.dry_run {
             alone = replace_first(core, &state, pod).await?;
         }
         match commit.write(core, &state, change.clone()).await {
-            Ok(applied) => return Ok(response(&applied)),
+            Ok(applied) => return Ok(deleted(applied, warnings)),
             Err(rejected)
                 if rejected.lost_a_race()
                     && change.only_if == Precondition::default()
@@ -59,37 +69,24 @@ fn explained(failure: Failure, alone: Option<String>) -> Failure {
     }
 }
 
-fn response(applied: &Applied) -> EvictResponse {
-    EvictResponse {
-        object: Some(convert::to_struct(&applied.object)),
-        gone: applied.effect == Effect::Removed,
-    }
-}
-
-fn precondition(request: &EvictRequest) -> Result<Precondition, Failure> {
-    let revision = match request.resource_version.as_str() {
-        "" => None,
-        text => Some(
-            text.parse()
-                .map_err(|_| Failure::BadRequest(format!("resourceVersion: `{text}` is not a number")))?,
-        ),
+async fn review(
+    core: &Arc<Core>,
+    caller: &Caller,
+    state: &State,
+    request: &Evict,
+) -> Result<Vec<String>, Failure> {
+    let Evict { pod, options, .. } = request;
+    let review = Request {
+        subresource: "eviction",
+        dry_run: options.dry_run,
+        ..Request::new(OperationType::Create, Kind::Pod, pod, &caller.user)
     };
-    Ok(Precondition {
-        uid: Some(request.uid.clone()).filter(|uid| !uid.is_empty()),
-        revision,
-    })
-}
-
-fn options(request: &EvictRequest) -> Result<DeleteOptions, Failure> {
-    match request.grace_period_seconds {
-        Some(seconds) if seconds < 0 => Err(Failure::BadRequest(format!(
-            "gracePeriodSeconds: {seconds} is negative"
-        ))),
-        grace_seconds => Ok(DeleteOptions {
-            grace_seconds,
-            ..DeleteOptions::default()
-        }),
-    }
+    let eviction = json!({
+        "apiVersion": "policy/v1", "kind": "Eviction",
+        "metadata": { "namespace": pod.namespace, "name": pod.name },
+        "deleteOptions": { "gracePeriodSeconds": options.grace_seconds },
+    });
+    webhooks::review(core, state, review, eviction, Value::default).await
 }
 
 /// Start-first: succeeds if the replacement is ready, is not needed, or cannot be created (returns the reason); otherwise

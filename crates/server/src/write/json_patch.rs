@@ -13,7 +13,7 @@ const COPIED_BYTES_MAX: usize = 3 * 1024 * 1024;
 ///
 /// # Errors
 /// If the patch is malformed, or an operation does not fit the document.
-pub(super) fn apply(document: &mut Value, patch: &Value) -> Result<(), String> {
+pub(crate) fn apply(document: &mut Value, patch: &Value) -> Result<(), String> {
     let Patch(operations) =
         serde_json::from_value(patch.clone()).map_err(|error| format!("it is no JSON patch: {error}"))?;
     if operations.len() > OPERATIONS_MAX {

@@ -1,45 +1,40 @@
-//! Write requests: from a document to a change in the log.
+//! Write requests, over any protocol: from a document to a change in the log.
+//!
+//! `writer` repeats an `attempt` until it wins the race for the object. An attempt turns the `edit` into a document, decodes
+//! it in the client's `view`, records field managers, runs admission, and hands the change to `commit`.
+//!
+//! The functions here expect the request's verb to be authorized already; those of [`grpc`] authorize it.
 
 mod admission;
 mod allocate;
-mod apply;
+mod attempt;
+mod bind;
+mod carry_over;
 mod commit;
-mod create;
 mod cuts;
 mod delete;
+mod differences;
+mod edit;
 mod evict;
 mod fingerprint;
-mod json_patch;
-mod patch;
+pub(crate) mod grpc;
+pub(crate) mod json_patch;
 mod plan;
 mod pod;
 mod rebalance;
 mod reserved;
-mod update;
-
-use skep_api::{
-    Object, convert,
-    proto::{WriteResponse, WriteResult},
-};
+mod scale;
+mod view;
+mod writer;
 
 pub(crate) use admission::NAMESPACE_LABEL;
-pub(crate) use apply::apply;
-pub(crate) use create::create;
-pub(crate) use delete::delete;
+pub(crate) use bind::bind;
+pub(crate) use delete::{delete, delete_collection};
 pub(crate) use evict::evict;
-pub(crate) use patch::patch;
-pub(crate) use plan::{apply_plan, plan};
 pub(crate) use rebalance::plan_rebalance;
 pub(crate) use reserved::SYSTEM_NAMESPACES;
-pub(crate) use update::update;
+pub(crate) use scale::scale_of;
+pub(crate) use writer::{admit_pod, create, patch, update};
 
 /// The most attempts of a write that conflicts with others.
 const ATTEMPTS: u32 = 6;
-
-fn response(object: &Object, result: WriteResult, warnings: Vec<String>) -> WriteResponse {
-    WriteResponse {
-        object: Some(convert::to_struct(object)),
-        result: result.into(),
-        warnings,
-    }
-}

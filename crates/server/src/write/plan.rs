@@ -1,63 +1,71 @@
 //! Plans: predicts the effect of applying documents, and applies them only if the prediction still holds.
 
-use serde_json::{Map, Value};
+use std::sync::Arc;
+
+use serde_json::Value;
 use sha2::{Digest, Sha256};
+use skep_access::{Attributes, Caller};
 use skep_api::{
-    Kind, Object, ObjectKey, Struct,
-    merge::LAST_APPLIED,
+    Kind, Object, ObjectKey, Struct, convert,
     proto::{
-        ApplyPlanRequest, ApplyPlanResponse, FieldChange, ObjectRef, PlanRequest, PlanResponse,
-        PlannedObject, PlannedPlacement, PlannedPreemption, WriteResult,
+        ApplyPlanRequest, ApplyPlanResponse, ObjectRef, PlanRequest, PlanResponse, PlannedObject,
+        PlannedPlacement, PlannedPreemption, WriteOptions, WriteResponse, WriteResult,
     },
 };
-use skep_controllers::{Forecast, Placed, Preempted, Settings, forecast};
+use skep_controllers::{Placed, Preempted, Settings, forecast};
 use skep_state::{Change, Entry, Outcome, Refusal, State, Verb};
 
 use super::{
-    ATTEMPTS, admission, apply::Manifest, commit::Commit, cuts, fingerprint::Fingerprints, response,
+    ATTEMPTS, admission, attempt::Prepared, commit::result_of, cuts, differences::differences, edit::Edit,
+    fingerprint::Fingerprints, grpc::three_way_options, writer::Writer,
 };
 use crate::{clock::now, core::Core, failure::Failure, format};
 
 /// The most documents in a plan.
 const OBJECTS_MAX: usize = 1000;
 
-/// The most field changes shown for an object.
-const CHANGES_MAX: usize = 200;
-
 /// Length of a plan's hash: enough to avoid collisions within a cluster.
 const REVISION_CHARS: usize = 16;
 
 /// Predicts the effect of applying the documents.
-pub(crate) async fn plan(core: &Core, request: PlanRequest) -> Result<PlanResponse, Failure> {
-    let manifests = manifests(core, request.objects, request.validation).await?;
-    let (state, settings) = (core.read(false).await?, core.settings.clone());
-    // Planning for a large cluster takes a while, so it runs on a blocking thread.
-    let planned = tokio::task::spawn_blocking(move || Planned::of(&manifests, &state, &settings).response);
-    planned
-        .await
-        .map_err(|error| Failure::Internal(error.to_string()))
+pub(crate) async fn plan(
+    core: &Arc<Core>,
+    caller: &Caller,
+    request: PlanRequest,
+) -> Result<PlanResponse, Failure> {
+    let options = WriteOptions {
+        validation: request.validation,
+        dry_run: true,
+        ..WriteOptions::default()
+    };
+    let writer = Writer::new(core, caller, three_way_options(Some(options)))?;
+    let manifests = manifests(request.objects)?;
+    Ok(Planned::of(&writer, &manifests, core.read(false).await?)
+        .await?
+        .response)
 }
 
 /// Applies all documents atomically if the plan still holds.
-pub(crate) async fn apply_plan(core: &Core, request: ApplyPlanRequest) -> Result<ApplyPlanResponse, Failure> {
-    let options = request.options.unwrap_or_default();
-    let commit = Commit::of(Some(&options))?;
+pub(crate) async fn apply_plan(
+    core: &Arc<Core>,
+    caller: &Caller,
+    request: ApplyPlanRequest,
+) -> Result<ApplyPlanResponse, Failure> {
+    let writer = Writer::new(core, caller, three_way_options(request.options))?;
+    let manifests = manifests(request.objects)?;
     for _ in 0..ATTEMPTS {
-        let manifests = manifests(core, request.objects.clone(), options.validation).await?;
-        let (state, settings) = (core.read(false).await?, core.settings.clone());
-        let on = state.clone();
-        let planned = tokio::task::spawn_blocking(move || Planned::of(&manifests, &on, &settings));
-        let planned = planned
-            .await
-            .map_err(|error| Failure::Internal(error.to_string()))?;
+        let state = core.read(false).await?;
+        let planned = Planned::of(&writer, &manifests, state.clone()).await?;
         planned.check(&request.revision)?;
         let written = planned.written();
-        let changes: Vec<Change> = planned.changes.into_iter().flatten().collect();
-        if changes.is_empty() {
+        if planned.changes.is_empty() || writer.commit.dry_run {
             return Ok(ApplyPlanResponse { written });
         }
-        let all = Change::new(Verb::All(changes));
-        match commit.write(core, &state, all).await {
+        match writer
+            .commit
+            .write(core, &state, Change::new(Verb::All(planned.changes)))
+            .await
+        {
             Ok(_) => return Ok(ApplyPlanResponse { written }),
             // After a concurrent write, the plan may still hold: compute it again.
             Err(rejected) if rejected.lost_a_race() => {}
@@ -69,156 +77,123 @@ pub(crate) async fn apply_plan(core: &Core, request: ApplyPlanRequest) -> Result
     ))
 }
 
-async fn manifests(
-    core: &Core,
-    objects: Vec<Struct>,
-    validation: i32,
-) -> Result<Vec<Result<Manifest, Named>>, Failure> {
+fn manifests(objects: Vec<Struct>) -> Result<Vec<Value>, Failure> {
     if objects.is_empty() || objects.len() > OBJECTS_MAX {
         let message = format!("objects: send 1 to {OBJECTS_MAX} of them, not {}", objects.len());
         return Err(Failure::BadRequest(message));
     }
-    let options = skep_api::proto::WriteOptions {
-        validation,
-        ..Default::default()
-    };
-    let validation = admission::validation(Some(&options));
-    let mut manifests = Vec::with_capacity(objects.len());
-    for object in objects {
-        let document = admission::document(Some(object))?;
-        let name = Named::of(&document);
-        let admitted = match Manifest::admit(document, validation) {
-            Ok(manifest) => format::check(core, &manifest.given.object)
-                .await
-                .map(|()| manifest),
-            Err(failure) => Err(failure),
-        };
-        manifests.push(admitted.map_err(|failure| name.failed(failure)));
-    }
-    Ok(manifests)
-}
-
-/// A document that is invalid by itself.
-struct Named {
-    r#ref: ObjectRef,
-    failure: Option<Failure>,
-}
-
-impl Named {
-    fn of(document: &Value) -> Self {
-        let text = |pointer: &str| {
-            document
-                .pointer(pointer)
-                .and_then(Value::as_str)
-                .unwrap_or_default()
-                .to_owned()
-        };
-        Self {
-            r#ref: ObjectRef {
-                kind: text("/kind"),
-                namespace: text("/metadata/namespace"),
-                name: text("/metadata/name"),
-            },
-            failure: None,
-        }
-    }
-
-    fn failed(self, failure: Failure) -> Self {
-        Self {
-            failure: Some(failure),
-            ..self
-        }
-    }
+    Ok(objects.into_iter().map(convert::value_from_struct).collect())
 }
 
 /// The changes of a plan and their predicted effect.
+#[derive(Default)]
 struct Planned {
     response: PlanResponse,
-    /// One for each document; `None` if nothing changes or it is invalid.
-    changes: Vec<Option<Change>>,
-    /// The resulting objects, one for each valid document.
-    objects: Vec<Option<std::sync::Arc<Object>>>,
+    /// Those that have an effect.
+    changes: Vec<Change>,
+    /// The resulting object of each valid document.
+    objects: Vec<(Arc<Object>, WriteResult)>,
     failures: Vec<Failure>,
 }
 
 impl Planned {
-    fn of(manifests: &[Result<Manifest, Named>], state: &State, settings: &Settings) -> Self {
-        let mut planned = Self {
-            response: PlanResponse::default(),
-            changes: Vec::new(),
-            objects: Vec::new(),
-            failures: Vec::new(),
-        };
-        let mut after = state.clone();
+    async fn of(writer: &Writer<'_>, manifests: &[Value], state: State) -> Result<Self, Failure> {
+        let (mut planned, mut after) = (Self::default(), state.clone());
         for manifest in manifests {
-            planned.add(manifest, &mut after);
+            if let Err(failure) = planned.add(writer, manifest, &mut after).await {
+                planned.fail(manifest, failure);
+            }
+            tokio::task::yield_now().await;
         }
-        let changed = planned.objects.iter().zip(&planned.changes);
-        let changed = changed.filter_map(|(object, change)| object.as_deref().filter(|_| change.is_some()));
-        let (cuts, has_more) = cuts::planned(state, &after, changed);
-        (planned.response.cuts, planned.response.has_more_cuts) = (cuts, has_more);
-        planned.foresee(&forecast(state, after, settings, now()));
-        let digest = Sha256::digest(format!("{:?}", planned.response).as_bytes());
-        let name: String = digest.iter().map(|byte| format!("{byte:02x}")).collect();
-        planned.response.revision = name[..REVISION_CHARS].to_owned();
-        planned
+        let (settings, caller) = (writer.core.settings.clone(), writer.caller.clone());
+        // Planning for a large cluster takes a while, so it runs on a blocking thread.
+        let finished = tokio::task::spawn_blocking(move || {
+            planned.foresee(&state, after, &settings);
+            planned.restrict(&state, &caller);
+            let digest = Sha256::digest(format!("{:?}", planned.response).as_bytes());
+            let name: String = digest.iter().map(|byte| format!("{byte:02x}")).collect();
+            planned.response.revision = name[..REVISION_CHARS].to_owned();
+            planned
+        });
+        finished
+            .await
+            .map_err(|error| Failure::Internal(error.to_string()))
     }
 
-    fn add(&mut self, manifest: &Result<Manifest, Named>, after: &mut State) {
-        let manifest = match manifest {
-            Ok(manifest) => manifest,
-            Err(named) => {
-                let failure = named.failure.clone();
-                return self.fail(
-                    named.r#ref.clone(),
-                    failure.unwrap_or(Failure::Internal(String::new())),
-                );
-            }
-        };
-        let object = &manifest.given.object;
-        let (kind, key) = (object.kind(), object.key());
-        let before = after.object(kind, &key).cloned();
-        let tried = manifest.change(after).and_then(|(change, told)| {
-            let outcome = try_on(after, &change).map_err(Failure::from)?;
-            Ok((change, told, outcome))
-        });
-        let (change, told, applied) = match tried {
-            Ok(tried) => tried,
-            Err(failure) => return self.fail(reference(kind, &key), failure),
-        };
-        let result = super::commit::result_of(&applied);
-        let changes = differences(before.as_deref(), &applied.object, Fingerprints::of(after));
-        let mut warnings = manifest.given.warnings.clone();
-        warnings.extend(told);
+    async fn add(&mut self, writer: &Writer<'_>, manifest: &Value, after: &mut State) -> Result<(), Failure> {
+        let target = admission::target_of(after, manifest)?;
+        // A plan shows the values that it would replace.
+        for verb in ["get", "patch"] {
+            writer
+                .core
+                .authorize(writer.caller, &Attributes::object(verb, target.kind, &target.key))?;
+        }
+        writer.caller.record_request(|| manifest.clone());
+        let before = after.object(target.kind, &target.key).cloned();
+        let Prepared { change, warnings } = writer
+            .prepare(after, &target, &Edit::ThreeWay(manifest.clone()))
+            .await?;
+        format::check_change(writer.core, &change).await?;
+        let applied = try_on(after, &change)?;
+        let result = result_of(&applied);
         self.response.objects.push(PlannedObject {
-            r#ref: Some(reference(kind, &key)),
+            r#ref: Some(reference(target.kind, &target.key)),
             result: result.into(),
-            changes,
+            changes: differences(before.as_deref(), &applied.object, Fingerprints::of(after)),
             warnings,
             error: String::new(),
         });
         self.changes
-            .push(Some(change).filter(|_| result != WriteResult::Unchanged));
-        self.objects.push(Some(applied.object));
+            .extend((result != WriteResult::Unchanged).then_some(change));
+        self.objects.push((applied.object, result));
+        Ok(())
     }
 
-    fn fail(&mut self, r#ref: ObjectRef, failure: Failure) {
-        let error = tonic::Status::from(failure.clone()).message().to_owned();
+    fn fail(&mut self, manifest: &Value, failure: Failure) {
+        let text = |value: &Value| value.as_str().unwrap_or_default().to_owned();
         self.response.objects.push(PlannedObject {
-            r#ref: Some(r#ref),
-            error,
+            r#ref: Some(ObjectRef {
+                kind: text(&manifest["kind"]),
+                namespace: text(&manifest["metadata"]["namespace"]),
+                name: text(&manifest["metadata"]["name"]),
+            }),
+            error: tonic::Status::from(failure.clone()).message().to_owned(),
             ..PlannedObject::default()
         });
         self.failures.push(failure);
-        self.changes.push(None);
-        self.objects.push(None);
     }
 
-    fn foresee(&mut self, forecast: &Forecast) {
+    fn foresee(&mut self, state: &State, after: State, settings: &Settings) {
         let response = &mut self.response;
+        let changed = self
+            .objects
+            .iter()
+            .filter(|(_, result)| *result != WriteResult::Unchanged);
+        (response.cuts, response.has_more_cuts) =
+            cuts::planned(state, &after, changed.map(|(object, _)| &**object));
+        let forecast = forecast(state, after, settings, now());
         response.placements = forecast.placements.iter().map(placement).collect();
         response.preemptions = forecast.preempted.iter().map(preemption).collect();
-        response.obstacles.clone_from(&forecast.obstacles);
+        response.obstacles = forecast.obstacles;
+    }
+
+    /// Leaves out the effects on namespaces whose pods the caller may not list.
+    fn restrict(&mut self, state: &State, caller: &Caller) {
+        let sees = |object: &Option<ObjectRef>| {
+            object.as_ref().is_none_or(|object| {
+                skep_access::allows(
+                    state,
+                    &caller.user,
+                    &Attributes::collection("list", Kind::Pod, &object.namespace),
+                )
+            })
+        };
+        let response = &mut self.response;
+        response.placements.retain(|one| sees(&one.owner));
+        response.preemptions.retain(|one| sees(&one.pod));
+        let cuts = response.cuts.len();
+        response.cuts.retain(|cut| sees(&cut.from) && sees(&cut.to));
+        response.has_more_cuts |= response.cuts.len() < cuts;
     }
 
     fn check(&self, revision: &str) -> Result<(), Failure> {
@@ -234,13 +209,16 @@ impl Planned {
         Ok(())
     }
 
-    fn written(&self) -> Vec<skep_api::proto::WriteResponse> {
-        let told = self.response.objects.iter().zip(&self.objects);
-        let written = told.filter_map(|(planned, object)| {
-            let object = object.as_deref()?;
-            Some(response(object, planned.result(), planned.warnings.clone()))
-        });
-        written.collect()
+    /// For a plan without failures.
+    fn written(&self) -> Vec<WriteResponse> {
+        let objects = self.response.objects.iter().zip(&self.objects);
+        objects
+            .map(|(planned, (object, _))| WriteResponse {
+                object: Some(convert::to_struct(object)),
+                result: planned.result,
+                warnings: planned.warnings.clone(),
+            })
+            .collect()
     }
 }
 
@@ -261,7 +239,7 @@ fn try_on(state: &mut State, change: &Change) -> Result<skep_state::Applied, Ref
 
 pub(super) fn reference(kind: Kind, key: &ObjectKey) -> ObjectRef {
     ObjectRef {
-        kind: kind.as_str().to_owned(),
+        kind: kind.alias(),
         namespace: key.namespace.clone(),
         name: key.name.clone(),
     }
@@ -283,81 +261,5 @@ fn preemption(preempted: &Preempted) -> PlannedPreemption {
         node: preempted.node.clone(),
         why: preempted.why.clone(),
         violates_budget: preempted.violates_budget,
-    }
-}
-
-/// The differing fields, except for those that only the server sets.
-fn differences(before: Option<&Object>, after: &Object, secrets: Fingerprints) -> Vec<FieldChange> {
-    let mut changes = Vec::new();
-    if let Some(before) = before {
-        compare(
-            &plain(before, secrets),
-            &plain(after, secrets),
-            String::new(),
-            &mut changes,
-        );
-    }
-    changes
-}
-
-fn plain(object: &Object, secrets: Fingerprints) -> Value {
-    let mut value = object.to_value();
-    if let Some(fields) = value.as_object_mut() {
-        fields.remove("status");
-    }
-    if let Some(metadata) = value["metadata"].as_object_mut() {
-        for name in ["resourceVersion", "generation", "uid", "creationTimestamp"] {
-            metadata.remove(name);
-        }
-        if let Some(annotations) = metadata.get_mut("annotations").and_then(Value::as_object_mut) {
-            annotations.remove(LAST_APPLIED);
-        }
-    }
-    // Values of secrets are replaced by fingerprints.
-    for name in ["data", "stringData"] {
-        if let (Object::Secret(_), Some(data)) = (object, value[name].as_object_mut()) {
-            for text in data.values_mut() {
-                *text = secrets.hide(text.as_str().unwrap_or_default()).into();
-            }
-        }
-    }
-    value
-}
-
-fn compare(before: &Value, after: &Value, path: String, changes: &mut Vec<FieldChange>) {
-    if before == after || changes.len() >= CHANGES_MAX {
-        return;
-    }
-    let inner = |name: &str| match path.as_str() {
-        "" => name.to_owned(),
-        path => format!("{path}.{name}"),
-    };
-    match (before, after) {
-        (Value::Object(old), Value::Object(new)) => {
-            let added = new.keys().filter(|name| !old.contains_key(*name));
-            for name in old.keys().chain(added) {
-                let at = |fields: &Map<String, Value>| fields.get(name).cloned().unwrap_or_default();
-                compare(&at(old), &at(new), inner(name), changes);
-            }
-        }
-        (Value::Array(old), Value::Array(new)) if old.len() == new.len() => {
-            for (index, (old, new)) in old.iter().zip(new).enumerate() {
-                compare(old, new, format!("{path}[{index}]"), changes);
-            }
-        }
-        (old, new) => {
-            let text = |value: &Value| {
-                if value.is_null() {
-                    String::new()
-                } else {
-                    value.to_string()
-                }
-            };
-            changes.push(FieldChange {
-                field: path,
-                before: text(old),
-                after: text(new),
-            });
-        }
     }
 }

@@ -1,7 +1,6 @@
 //! Admission for the subresources of pods: ephemeral containers, and the conditions of readiness gates.
 
-use serde_json::Value;
-use skep_api::{Condition, FieldError, Kind, Pod, Reason};
+use skep_api::{Condition, FieldError, Kind, LabelSelector, Pod, Reason};
 use skep_controllers::admission::check_pod_security;
 use skep_state::State;
 
@@ -22,6 +21,24 @@ pub(super) fn check_new(pod: &Pod) -> Result<(), Failure> {
         pod,
         EPHEMERAL,
         "must be left out of a new pod: `skep debug` adds them to a running one",
+    ))
+}
+
+/// Refuses a pod that webhooks have changed so that its controller would not recognize it, and create others without end.
+pub(super) fn check_still_owned(state: &State, proposed: &Pod, admitted: &Pod) -> Result<(), Failure> {
+    let controller = proposed.metadata.controller();
+    let owner = controller.and_then(|owner| state.by_uid(&owner.uid));
+    let selector =
+        owner.and_then(|owner| serde_json::from_value(owner.to_value()["spec"]["selector"].clone()).ok());
+    let is_selected =
+        selector.is_none_or(|selector: LabelSelector| selector.matches(&admitted.metadata.labels));
+    if is_selected && controller == admitted.metadata.controller() {
+        return Ok(());
+    }
+    Err(invalid(
+        proposed,
+        "metadata",
+        "a webhook has changed the owner, or a label by which the owner selects the pod",
     ))
 }
 
@@ -71,10 +88,9 @@ fn check_debuggable(state: &State, pod: &Pod) -> Result<(), Failure> {
     Err(invalid(pod, EPHEMERAL, format!("cannot be added: {why}")))
 }
 
-/// The live pod with the conditions that the patched document has for its readiness gates.
-pub(super) fn with_conditions(live: &Pod, patched: Value) -> Result<Pod, Failure> {
+/// The live pod with the conditions that `wanted` has for its readiness gates.
+pub(super) fn with_conditions(live: &Pod, mut wanted: Pod) -> Result<Pod, Failure> {
     let refused = |message: String| invalid(live, "status.conditions", message);
-    let mut wanted: Pod = serde_json::from_value(patched).map_err(|error| refused(error.to_string()))?;
     let before = &live.status.conditions;
     let after = std::mem::replace(&mut wanted.status.conditions, before.clone());
     if wanted != *live {

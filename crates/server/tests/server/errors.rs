@@ -168,6 +168,7 @@ async fn unknown_kinds_selectors_and_tokens_are_refused() {
     let request = proto::GetRequest {
         r#ref: object_ref("pods", ""),
         stale_ok: false,
+        managed_fields: false,
     };
     assert_eq!(
         client.get(request).await.unwrap_err().code(),

@@ -104,6 +104,7 @@ impl Ask for Client {
         let request = proto::ApplyRequest {
             object: convert::struct_from_value(document),
             options: None,
+            ..Default::default()
         };
         self.clone().apply(request).await.map(tonic::Response::into_inner)
     }
@@ -143,6 +144,7 @@ impl Ask for Client {
         let request = proto::GetRequest {
             r#ref: object_ref(kind, name),
             stale_ok: false,
+            managed_fields: false,
         };
         self.clone()
             .get(request)

@@ -287,6 +287,7 @@ async fn a_retry_with_the_same_request_id_is_answered_as_before() {
             request_id: "r-1".to_owned(),
             ..Default::default()
         }),
+        ..Default::default()
     };
     let first = client.apply(request("1")).await.unwrap().into_inner();
     let again = client.apply(request("1")).await.unwrap().into_inner();
@@ -382,6 +383,7 @@ async fn unknown_fields_are_warned_about_when_asked_to_warn() {
             validation: validation.into(),
             ..Default::default()
         }),
+        ..Default::default()
     };
     assert_eq!(
         client

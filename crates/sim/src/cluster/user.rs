@@ -151,6 +151,7 @@ impl User {
                     request_id: id.clone(),
                     ..WriteOptions::default()
                 }),
+                ..Default::default()
             };
             match self.apply_once(sockets, request).await {
                 Ok(()) => return,

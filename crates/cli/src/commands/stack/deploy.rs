@@ -170,6 +170,7 @@ impl Deploy<'_> {
         let request = ApplyRequest {
             object: struct_from_value(item.object.clone()),
             options: Some(write_options(Validate::Strict, dry_run)),
+            ..Default::default()
         };
         let response = self.ctx.client().await?.apply(request).await;
         Ok(response

@@ -1,0 +1,235 @@
+//! [`Attempt`]: the admission of one edit on one state, in the order of Kubernetes: decoding, field management, mutating
+//! webhooks, the cluster's own rules, validating webhooks.
+
+use serde_json::Value;
+use skep_access::Attributes;
+use skep_api::{
+    Object, OperationType,
+    admit::{Decoded, Validation},
+    merge::managed::{self, FieldManager, ManagedFieldsEntry},
+    request::{Subresource, Target},
+};
+use skep_state::{Change, Precondition, State, Verb};
+
+use super::{
+    admission, carry_over,
+    edit::{Edit, Edited, Ownership},
+    reserved,
+    view::View,
+    writer::Writer,
+};
+use crate::{
+    clock::now,
+    failure::Failure,
+    stamp::stamp,
+    webhooks::{Chain, Request},
+};
+
+/// The field manager of clients that name none.
+const UNKNOWN_MANAGER: &str = "unknown";
+
+/// An edit of the version of an object that one state has.
+pub(super) struct Attempt<'a> {
+    writer: &'a Writer<'a>,
+    edit: &'a Edit,
+    view: View<'a>,
+    webhooks: Option<Chain<'a>>,
+}
+
+/// An admitted change, and warnings for its author.
+pub(super) struct Prepared {
+    pub change: Change,
+    pub warnings: Vec<String>,
+}
+
+impl<'a> Attempt<'a> {
+    pub(super) fn new(
+        writer: &'a Writer<'a>,
+        state: &'a State,
+        target: &'a Target,
+        edit: &'a Edit,
+    ) -> Result<Self, Failure> {
+        let (kind, key) = (target.kind, &target.key);
+        let live = match edit {
+            Edit::Create(_) => None,
+            _ if edit.is_apply() && target.subresource.is_none() && state.object(kind, key).is_none() => {
+                writer
+                    .core
+                    .authorize(writer.caller, &Attributes::object("create", kind, key))?;
+                None
+            }
+            _ => Some(&**admission::live(state, writer.caller, kind, key)?),
+        };
+        let view = View::new(state, target, live)?;
+        let operation = if live.is_some() {
+            OperationType::Update
+        } else {
+            OperationType::Create
+        };
+        let request = Request {
+            version: view.version(),
+            subresource: view.subresource(),
+            dry_run: writer.commit.dry_run,
+            ..Request::new(operation, kind, key, &writer.caller.user)
+        };
+        let old = || view.encode_live().unwrap_or_default();
+        let webhooks = Chain::of(writer.core, state, request, old);
+        Ok(Self {
+            writer,
+            edit,
+            view,
+            webhooks,
+        })
+    }
+
+    pub(super) fn has_webhooks(&self) -> bool {
+        self.webhooks.is_some()
+    }
+
+    pub(super) async fn prepare(mut self) -> Result<Prepared, Failure> {
+        let Edited {
+            document,
+            ownership,
+            warnings,
+        } = self
+            .edit
+            .carry_out(&self.view, self.manager(), self.writer.validation)?;
+        // A manifest that was checked by itself has had its errors and warnings.
+        let validation = if warnings.is_some() {
+            Validation::Ignore
+        } else {
+            self.writer.validation
+        };
+        let decoded = self.decode(document, validation).await?;
+        let (mut new, mut warnings) = (decoded.object, warnings.unwrap_or(decoded.warnings));
+        if let Some(live) = self
+            .view
+            .live
+            .filter(|_| self.edit.is_apply() && self.view.target.subresource.is_none())
+        {
+            carry_over::after_apply(self.view.state, live, &mut new);
+        }
+        let managers = self.managers(ownership, &new)?;
+        warnings.extend(self.mutate(&mut new).await?);
+        new.meta_mut().managed_fields = managers;
+        warnings.extend(self.apply_rules(&mut new)?);
+        if let Some(webhooks) = self.webhooks.take() {
+            warnings.extend(webhooks.validate(&self.view.encode(&new)?).await?);
+        }
+        Ok(Prepared {
+            change: self.change(new),
+            warnings,
+        })
+    }
+
+    fn manager(&self) -> FieldManager<'a> {
+        FieldManager {
+            name: match self.writer.commit.author.manager.as_str() {
+                "" => UNKNOWN_MANAGER,
+                name => name,
+            },
+            subresource: self.view.subresource(),
+            kind: self.view.target.kind,
+            schema: self.view.schema(),
+            now: now(),
+        }
+    }
+
+    /// Webhooks normally see a document with its defaults. One that is invalid they see as it is: they may complete it.
+    async fn decode(&mut self, mut document: Value, validation: Validation) -> Result<Decoded, Failure> {
+        let Some(webhooks) = &mut self.webhooks else {
+            return self.view.decode(document, validation);
+        };
+        let decoded = self.view.decode(document.clone(), validation);
+        if matches!(decoded, Err(Failure::Invalid { .. })) && webhooks.mutate(&mut document).await? {
+            return self.view.decode(document, validation);
+        }
+        decoded
+    }
+
+    /// The new `managedFields`.
+    fn managers(&self, ownership: Ownership<'_>, new: &Object) -> Result<Vec<ManagedFieldsEntry>, Failure> {
+        if self.view.state.format() < managed::SINCE {
+            return Ok(Vec::new());
+        }
+        let (before, after) = (self.view.before.as_ref(), self.view.document(new));
+        let entries = match ownership {
+            Ownership::Update(entries) => self.manager().update(entries, before, &after),
+            Ownership::Apply(apply, force) => apply.finish(before, &after, force).map_err(|conflicts| {
+                Failure::ApplyConflict(new.kind(), new.key(), conflicts.to_string(), conflicts.causes())
+            })?,
+        };
+        managed::check_size(&entries).map_err(|cause| self.view.invalid(cause))?;
+        Ok(entries)
+    }
+
+    /// Returns warnings about the fields that webhooks have added.
+    async fn mutate(&mut self, new: &mut Object) -> Result<Vec<String>, Failure> {
+        let Some(webhooks) = &mut self.webhooks else {
+            return Ok(Vec::new());
+        };
+        let mut shown = new.clone();
+        // Sidecar injectors look for what the cluster's own rules add. Violations count only after the webhooks.
+        if self.view.live.is_none() && admission::complete_new(self.view.state, &mut shown).is_err() {
+            shown = new.clone();
+        }
+        let mut document = self.view.encode(&shown)?;
+        if !webhooks.mutate(&mut document).await? {
+            return Ok(Vec::new());
+        }
+        let decoded = self
+            .view
+            .decode(document, Validation::Warn)
+            .map_err(blame_webhooks)?;
+        *new = decoded.object;
+        Ok(decoded.warnings)
+    }
+
+    fn apply_rules(&self, new: &mut Object) -> Result<Vec<String>, Failure> {
+        let View {
+            state, live, target, ..
+        } = self.view;
+        skep_access::admit(state, self.writer.caller, self.view.subresource(), live, new)
+            .map_err(|why| Failure::Forbidden(target.kind, target.key.clone(), why))?;
+        let Some(live) = live else {
+            admission::check_new(new)?;
+            let warnings = admission::complete_new(state, new)?;
+            stamp(new.meta_mut(), now());
+            return Ok(warnings);
+        };
+        managed::keep_times(live, new);
+        if !matches!(target.subresource, None | Some(Subresource::Scale)) {
+            return reserved::check_update(live, new).map(|()| Vec::new());
+        }
+        admission::check_update(live, new)?;
+        admission::outlook(state, new)
+    }
+
+    fn change(&self, mut new: Object) -> Change {
+        let Some(live) = self.view.live else {
+            return Change::create(new);
+        };
+        if !self.view.is_status() {
+            return Change::update(new);
+        }
+        let managers = std::mem::take(&mut new.meta_mut().managed_fields);
+        let mut status = new.only_status();
+        status.meta_mut().managed_fields = managers;
+        Change {
+            only_if: Precondition::of(live),
+            verb: Verb::UpdateStatus(Box::new(status)),
+        }
+    }
+}
+
+/// The author would look for the errors in the manifest in vain.
+fn blame_webhooks(mut failure: Failure) -> Failure {
+    if let Failure::Invalid { causes, .. } = &mut failure {
+        for cause in causes {
+            cause
+                .message
+                .push_str(" (after the changes of a mutating webhook)");
+        }
+    }
+    failure
+}

@@ -1,0 +1,72 @@
+//! The subresource `binding`, by which other schedulers place pods.
+
+use std::sync::Arc;
+
+use serde_json::Value;
+use skep_access::Caller;
+use skep_api::{
+    FieldError, Kind, ObjectKey, OperationType, Pod, Reason,
+    request::{Bind, Written},
+};
+use skep_state::{Change, State, Verb};
+
+use super::{
+    admission,
+    delete::precondition,
+    writer::{Writer, written},
+};
+use crate::{
+    core::Core,
+    failure::Failure,
+    webhooks::{self, Request},
+};
+
+/// Binds an unbound pod to a node, whether or not it fits there.
+pub(crate) async fn bind(core: &Arc<Core>, caller: &Caller, request: Bind) -> Result<Written, Failure> {
+    let Bind {
+        pod,
+        document,
+        options,
+    } = request;
+    let commit = Writer::new(core, caller, options)?.commit;
+    let state = core.read(false).await?;
+    let stated = |field: &str| document["metadata"][field].as_str().unwrap_or_default();
+    let change = Change {
+        only_if: precondition(stated("uid"), stated("resourceVersion"))?,
+        verb: Verb::Bind {
+            node: node(&state, &pod, &document["target"])?,
+            pod: pod.clone(),
+        },
+    };
+    let review = Request {
+        subresource: "binding",
+        dry_run: commit.dry_run,
+        ..Request::new(OperationType::Create, Kind::Pod, &pod, &caller.user)
+    };
+    let warnings = webhooks::review(core, &state, review, document, Value::default).await?;
+    Ok(written(commit.write(core, &state, change).await?, warnings))
+}
+
+fn node(state: &State, key: &ObjectKey, target: &Value) -> Result<String, Failure> {
+    let pod = state
+        .get::<Pod>(key)
+        .ok_or_else(|| Failure::NotFound(Kind::Pod, key.clone()))?;
+    let name = target["name"].as_str().unwrap_or_default();
+    let (field, problem) = if !matches!(target["kind"].as_str(), None | Some("" | "Node")) {
+        ("target.kind", "must be `Node`".to_owned())
+    } else if state.object(Kind::Node, &ObjectKey::cluster(name)).is_none() {
+        ("target.name", format!("`{name}` is not a node of this cluster"))
+    } else if !pod.spec.scheduling_gates.is_empty() {
+        (
+            "spec.schedulingGates",
+            "must be removed before the pod is bound".to_owned(),
+        )
+    } else {
+        return Ok(name.to_owned());
+    };
+    Err(admission::invalid(
+        Some(Kind::Pod),
+        key.clone(),
+        vec![FieldError::new(field, Reason::Invalid, problem)],
+    ))
+}

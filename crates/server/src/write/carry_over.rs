@@ -1,0 +1,101 @@
+//! What a client's write leaves as it is in the live object.
+
+use skep_api::{Namespace, Object, Pod, VolumePhase, default::NAMESPACE_FINALIZER, rollout};
+use skep_controllers::autoscaler::autoscaler_of;
+use skep_state::State;
+
+/// Copies server-set fields from the live object to the new one.
+pub(super) fn carried_over(live: &Object, mut new: Object) -> Object {
+    let (old, meta) = (live.meta(), new.meta_mut());
+    meta.uid.clone_from(&old.uid);
+    meta.resource_version.clone_from(&old.resource_version);
+    meta.generation = old.generation;
+    meta.creation_timestamp = old.creation_timestamp;
+    meta.deletion_timestamp = old.deletion_timestamp;
+    meta.deletion_grace_period_seconds = old.deletion_grace_period_seconds;
+    meta.generate_name.clone_from(&old.generate_name);
+    meta.managed_fields.clone_from(&old.managed_fields);
+    new.copy_status(live);
+    match (live, &mut new) {
+        (Object::Namespace(live), Object::Namespace(new)) => {
+            new.spec.finalizers.clone_from(&live.spec.finalizers);
+        }
+        (Object::Node(live), Object::Node(new)) if new.spec.pod_cidr.is_empty() => {
+            new.spec.pod_cidr.clone_from(&live.spec.pod_cidr);
+            new.spec.pod_cidrs.clone_from(&live.spec.pod_cidrs);
+        }
+        (Object::Service(live), Object::Service(new)) => new.keep_allocated(live),
+        (Object::PersistentVolumeClaim(live), Object::PersistentVolumeClaim(new)) => new.keep_binding(live),
+        // Otherwise another claim could bind the volume while pods use it.
+        (Object::PersistentVolume(live), Object::PersistentVolume(new))
+            if live.status.phase == VolumePhase::Bound =>
+        {
+            new.spec.claim_ref.clone_from(&live.spec.claim_ref);
+        }
+        (Object::Pod(live), Object::Pod(new)) => {
+            if new.spec.node_name.is_empty() {
+                new.spec.node_name.clone_from(&live.spec.node_name);
+            }
+            if new.spec.ephemeral_containers.is_empty() {
+                new.spec
+                    .ephemeral_containers
+                    .clone_from(&live.spec.ephemeral_containers);
+            }
+        }
+        _ => {}
+    }
+    new
+}
+
+/// The size of an autoscaled workload stays, whether the manifest states one or has stopped doing so.
+pub(super) fn after_apply(state: &State, live: &Object, new: &mut Object) {
+    // The note is about the manifest before this one.
+    new.meta_mut().annotations.remove(rollout::ROLLED_BACK);
+    let is_marked = rollout::is_on(new.meta(), rollout::AUTOSCALED);
+    let (before, after) = match (live, new) {
+        (Object::Deployment(live), Object::Deployment(new)) => (live.spec.replicas, &mut new.spec.replicas),
+        (Object::StatefulSet(live), Object::StatefulSet(new)) => (live.spec.replicas, &mut new.spec.replicas),
+        (Object::ReplicaSet(live), Object::ReplicaSet(new)) => (live.spec.replicas, &mut new.spec.replicas),
+        (Object::Pod(live), Object::Pod(new)) => return keep_added_tolerations(live, new),
+        _ => return,
+    };
+    // Zero replicas switch an autoscaler off, and a manifest may switch it off and on.
+    if is_marked || (before > 0 && *after > 0 && autoscaler_of(state, live).is_some()) {
+        *after = before;
+    }
+}
+
+/// Admission appends tolerations of node conditions to the list, which a manifest replaces as a whole.
+fn keep_added_tolerations(live: &Pod, new: &mut Pod) {
+    let added = live
+        .spec
+        .tolerations
+        .strip_prefix(new.spec.tolerations.as_slice());
+    if added.is_some_and(|added| added.iter().all(|one| one.key.starts_with("node.kubernetes.io/"))) {
+        new.spec.tolerations.clone_from(&live.spec.tolerations);
+    }
+}
+
+/// The progress of a rollout is its controller's memory, which Kubernetes' clients do not know and would drop.
+pub(super) fn rollout_progress(live: &Object, new: &mut Object) {
+    match (live, new) {
+        (Object::Deployment(live), Object::Deployment(new)) => {
+            new.status.rollout.clone_from(&live.status.rollout)
+        }
+        (Object::StatefulSet(live), Object::StatefulSet(new)) => {
+            new.status.rollout.clone_from(&live.status.rollout)
+        }
+        (Object::DaemonSet(live), Object::DaemonSet(new)) => {
+            new.status.rollout.clone_from(&live.status.rollout)
+        }
+        _ => {}
+    }
+}
+
+/// The finalizers that a client wants, with the one for the namespace's contents as it is: they must not outlive it.
+pub(super) fn finalizers(live: &Namespace, mut wanted: Vec<String>) -> Vec<String> {
+    let is_own = |name: &String| name == NAMESPACE_FINALIZER;
+    wanted.retain(|name| !is_own(name));
+    wanted.extend(live.spec.finalizers.iter().filter(|name| is_own(name)).cloned());
+    wanted
+}

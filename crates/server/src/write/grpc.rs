@@ -1,0 +1,271 @@
+//! The writing calls of `skep.v1.Cluster`: each authorizes its request and translates it.
+
+use std::sync::Arc;
+
+use serde_json::{Value, json};
+use skep_access::{Attributes, Caller};
+use skep_api::{
+    Kind, Object, ObjectKey, Struct,
+    admit::Validation,
+    convert, default,
+    merge::last_applied,
+    proto::{
+        self, ApplyRequest, CreateRequest, DeleteRequest, DeleteResponse, EvictRequest, EvictResponse,
+        ObjectRef, PatchRequest, UpdateRequest, WriteResponse, patch_request::Type,
+    },
+    request::{Delete, DeleteOptions, Evict, PatchType, Subresource, Target, WriteOptions, Written},
+};
+
+pub(crate) use super::plan::{apply_plan, plan};
+use super::{
+    edit::Edit,
+    writer::{Writer, target_of},
+};
+use crate::{core::Core, failure::Failure, read};
+
+pub(crate) async fn apply(
+    core: &Arc<Core>,
+    caller: &Caller,
+    request: ApplyRequest,
+) -> Result<WriteResponse, Failure> {
+    let manifest = document(request.object)?;
+    let target = target_of(core, &manifest).await?;
+    let (edit, options) = match (request.server_side, request.force_conflicts) {
+        (true, force) => (
+            Edit::Patch(PatchType::Apply { force }, manifest),
+            options(request.options),
+        ),
+        (false, false) => (Edit::ThreeWay(manifest), three_way_options(request.options)),
+        (false, true) => return Err(Failure::BadRequest("forceConflicts: needs serverSide".to_owned())),
+    };
+    write(core, caller, &target, &edit, options)
+        .await
+        .map_err(|mut failure| {
+            // kubectl adds such advice by itself.
+            if let Failure::ApplyConflict(_, _, message, _) = &mut failure {
+                message.push_str(
+                    "\nLeave these fields out of the manifest, or take them over with --force-conflicts.",
+                );
+            }
+            failure
+        })
+}
+
+pub(crate) async fn create(
+    core: &Arc<Core>,
+    caller: &Caller,
+    request: CreateRequest,
+) -> Result<WriteResponse, Failure> {
+    let document = document(request.object)?;
+    let target = target_of(core, &document).await?;
+    write(
+        core,
+        caller,
+        &target,
+        &Edit::Create(document),
+        options(request.options),
+    )
+    .await
+}
+
+pub(crate) async fn update(
+    core: &Arc<Core>,
+    caller: &Caller,
+    request: UpdateRequest,
+) -> Result<WriteResponse, Failure> {
+    let document = document(request.object)?;
+    let target = target_of(core, &document).await?;
+    write(
+        core,
+        caller,
+        &target,
+        &Edit::Replace(document),
+        options(request.options),
+    )
+    .await
+}
+
+pub(crate) async fn patch(
+    core: &Arc<Core>,
+    caller: &Caller,
+    request: PatchRequest,
+) -> Result<WriteResponse, Failure> {
+    let (kind, key) = resolve(core, request.r#ref.as_ref()).await?;
+    let target = Target {
+        subresource: subresource(&request.subresource)?,
+        ..Target::new(kind, key)
+    };
+    let r#type = match request.r#type() {
+        Type::Unspecified | Type::StrategicMerge => PatchType::Strategic,
+        Type::Merge => PatchType::Merge,
+        Type::Json => PatchType::Json,
+    };
+    let missing = || Failure::BadRequest("patch: say what to change".to_owned());
+    let patch = request.patch.map(convert::value_from_proto).ok_or_else(missing)?;
+    write(
+        core,
+        caller,
+        &target,
+        &Edit::Patch(r#type, patch),
+        options(request.options),
+    )
+    .await
+}
+
+pub(crate) async fn delete(
+    core: &Arc<Core>,
+    caller: &Caller,
+    request: DeleteRequest,
+) -> Result<DeleteResponse, Failure> {
+    let (kind, key) = resolve(core, request.r#ref.as_ref()).await?;
+    core.authorize(caller, &Attributes::object("delete", kind, &key))?;
+    let options = DeleteOptions {
+        propagation: request.propagation(),
+        grace_seconds: request.grace_period_seconds,
+        uid: request.uid,
+        resource_version: request.resource_version,
+        dry_run: request.dry_run,
+        request_id: request.request_id,
+    };
+    let deleted = super::delete(core, caller, Delete { kind, key, options }).await?;
+    Ok(DeleteResponse {
+        object: visible(core, caller, &deleted.object),
+        gone: deleted.gone,
+    })
+}
+
+pub(crate) async fn evict(
+    core: &Arc<Core>,
+    caller: &Caller,
+    request: EvictRequest,
+) -> Result<EvictResponse, Failure> {
+    let pod = match request.namespace.as_str() {
+        "" => ObjectKey::new(default::NAMESPACE, &request.pod),
+        namespace => ObjectKey::new(namespace, &request.pod),
+    };
+    core.authorize(
+        caller,
+        &Attributes::object("create", Kind::Pod, &pod).subresource("eviction"),
+    )?;
+    let options = DeleteOptions {
+        grace_seconds: request.grace_period_seconds,
+        uid: request.uid,
+        resource_version: request.resource_version,
+        dry_run: request.dry_run,
+        request_id: request.request_id,
+        ..DeleteOptions::default()
+    };
+    let evicted = super::evict(
+        core,
+        caller,
+        Evict {
+            pod,
+            start_first: request.start_first,
+            options,
+        },
+    )
+    .await?;
+    Ok(EvictResponse {
+        object: visible(core, caller, &evicted.object),
+        gone: evicted.gone,
+    })
+}
+
+async fn write(
+    core: &Arc<Core>,
+    caller: &Caller,
+    target: &Target,
+    edit: &Edit,
+    options: WriteOptions,
+) -> Result<WriteResponse, Failure> {
+    let Target {
+        kind,
+        key,
+        subresource,
+        ..
+    } = target;
+    let (attributes, body) = match edit {
+        // As over REST, `resourceNames` do not permit a creation.
+        Edit::Create(body) => (Attributes::collection("create", *kind, &key.namespace), body),
+        Edit::Replace(body) => (Attributes::object("update", *kind, key), body),
+        Edit::Patch(_, body) | Edit::ThreeWay(body) => (Attributes::object("patch", *kind, key), body),
+    };
+    core.authorize(
+        caller,
+        &attributes.subresource(subresource.map_or("", Subresource::as_str)),
+    )?;
+    caller.record_request(|| body.clone());
+    let written = Writer::new(core, caller, options)?.write(target, edit).await?;
+    caller.record_response(|| written.object.to_value());
+    let Written {
+        object,
+        result,
+        warnings,
+    } = written;
+    let object = match subresource {
+        Some(Subresource::Scale) => visible(core, caller, &object),
+        _ => Some(convert::to_struct(&object)),
+    };
+    Ok(WriteResponse {
+        object,
+        result: result.into(),
+        warnings,
+    })
+}
+
+/// The permission to scale, evict or delete an object is not the permission to read it.
+fn visible(core: &Core, caller: &Caller, object: &Object) -> Option<Struct> {
+    let get = Attributes::object("get", object.kind(), &object.key());
+    if skep_access::allows(&core.view(), &caller.user, &get) {
+        return Some(convert::to_struct(object));
+    }
+    let (kind, metadata) = (object.kind(), object.meta().clone().identity());
+    convert::struct_from_value(
+        json!({ "apiVersion": kind.api_version(), "kind": kind.as_str(), "metadata": metadata }),
+    )
+}
+
+async fn resolve(core: &Core, reference: Option<&ObjectRef>) -> Result<(Kind, ObjectKey), Failure> {
+    match read::resolve(&core.view(), reference) {
+        Ok(resolved) => Ok(resolved),
+        // Another server may just have added the kind.
+        Err(_) => read::resolve(&core.read(false).await?, reference),
+    }
+}
+
+fn subresource(name: &str) -> Result<Option<Subresource>, Failure> {
+    match Subresource::from_name(name) {
+        None if !name.is_empty() => Err(Failure::BadRequest(format!(
+            "subresource: `{name}` is not known, write scale, status, ephemeralcontainers, finalize, approval or nothing"
+        ))),
+        subresource => Ok(subresource),
+    }
+}
+
+fn document(object: Option<Struct>) -> Result<Value, Failure> {
+    let missing = || Failure::BadRequest("object: send the object".to_owned());
+    object.map(convert::value_from_struct).ok_or_else(missing)
+}
+
+fn options(stated: Option<proto::WriteOptions>) -> WriteOptions {
+    let stated = stated.unwrap_or_default();
+    WriteOptions {
+        validation: match stated.validation() {
+            proto::Validation::Unspecified | proto::Validation::Strict => Validation::Strict,
+            proto::Validation::Warn => Validation::Warn,
+            proto::Validation::Ignore => Validation::Ignore,
+        },
+        dry_run: stated.dry_run,
+        request_id: stated.request_id,
+        field_manager: stated.field_manager,
+    }
+}
+
+/// `skep apply` gets a manager apart from `skep label` and the like, whose fields a server-side apply must not inherit.
+pub(super) fn three_way_options(stated: Option<proto::WriteOptions>) -> WriteOptions {
+    let mut options = options(stated);
+    if last_applied::MANAGERS.contains(&options.field_manager.as_str()) {
+        options.field_manager.push_str(last_applied::MANAGER_SUFFIX);
+    }
+    options
+}

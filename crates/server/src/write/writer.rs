@@ -1,0 +1,183 @@
+//! Creates, replaces and patches objects, trying again after a concurrent write.
+
+use std::sync::Arc;
+
+use serde_json::Value;
+use skep_access::Caller;
+use skep_api::{
+    FieldError, Kind, Pod, Reason, Resource,
+    admit::Validation,
+    merge::managed,
+    request::{Create, Patch, Target, Update, WriteOptions, Written},
+};
+use skep_state::{Applied, Refusal, State, Verb};
+
+use super::{
+    admission,
+    attempt::{Attempt, Prepared},
+    commit::{Ahead, Commit, Rejected, result_of},
+    edit::Edit,
+    pod,
+};
+use crate::{core::Core, failure::Failure};
+
+/// The most races that a write may lose. Each has a winner, so this many clients can patch one object at once.
+const RACES_MAX: u32 = 64;
+
+/// A client with the options of its request.
+pub(super) struct Writer<'a> {
+    pub core: &'a Arc<Core>,
+    pub caller: &'a Caller,
+    pub commit: Commit,
+    pub validation: Validation,
+}
+
+/// Creates an object; fails if the name is taken.
+pub(crate) async fn create(core: &Arc<Core>, caller: &Caller, request: Create) -> Result<Written, Failure> {
+    let writer = Writer::new(core, caller, request.options)?;
+    let target = target_of(core, &request.document).await?;
+    writer.write(&target, &Edit::Create(request.document)).await
+}
+
+/// Replaces an object except for its status, or a subresource.
+pub(crate) async fn update(core: &Arc<Core>, caller: &Caller, request: Update) -> Result<Written, Failure> {
+    let writer = Writer::new(core, caller, request.options)?;
+    writer
+        .write(&request.target, &Edit::Replace(request.document))
+        .await
+}
+
+/// Patches an object or a subresource. After a concurrent write, the patch is applied to the new version, unless it states a
+/// resourceVersion.
+pub(crate) async fn patch(core: &Arc<Core>, caller: &Caller, request: Patch) -> Result<Written, Failure> {
+    let writer = Writer::new(core, caller, request.options)?;
+    writer
+        .write(&request.target, &Edit::Patch(request.r#type, request.patch))
+        .await
+}
+
+/// A controller's new pod after the admission that a client's would get. Nothing is written.
+pub(crate) async fn admit_pod(core: &Arc<Core>, caller: &Caller, pod: &Pod) -> Result<Pod, Failure> {
+    let writer = Writer::new(core, caller, WriteOptions::default())?;
+    let (target, edit) = (
+        Target::new(Kind::Pod, pod.key()),
+        Edit::Create(pod.clone().into_object().to_value()),
+    );
+    let admitted = match writer.prepare(&core.view(), &target, &edit).await?.change.verb {
+        Verb::Create(object) => Pod::from_object(&object).cloned(),
+        _ => None,
+    };
+    let mut admitted = admitted.ok_or_else(|| Failure::Internal("admission has lost a pod".to_owned()))?;
+    pod::check_still_owned(&core.view(), pod, &admitted)?;
+    admitted.metadata.managed_fields = Vec::new();
+    admitted.status.clone_from(&pod.status);
+    Ok(admitted)
+}
+
+/// The object that a document names.
+pub(super) async fn target_of(core: &Core, document: &Value) -> Result<Target, Failure> {
+    match admission::target_of(&core.view(), document) {
+        Ok(target) => Ok(target),
+        // Another server may just have added the kind.
+        Err(_) => admission::target_of(&core.read(false).await?, document),
+    }
+}
+
+impl<'a> Writer<'a> {
+    pub(super) fn new(
+        core: &'a Arc<Core>,
+        caller: &'a Caller,
+        options: WriteOptions,
+    ) -> Result<Self, Failure> {
+        let manager = options.field_manager;
+        if manager.len() > managed::NAME_BYTES_MAX || manager.contains(char::is_control) {
+            let message = format!(
+                "fieldManager: must be at most {} bytes of printable text",
+                managed::NAME_BYTES_MAX
+            );
+            return Err(Failure::BadRequest(message));
+        }
+        Ok(Self {
+            core,
+            caller,
+            commit: Commit::new(caller, manager, &options.request_id, options.dry_run)?,
+            validation: options.validation,
+        })
+    }
+
+    pub(super) async fn write(&self, target: &Target, edit: &Edit) -> Result<Written, Failure> {
+        match self.write_ahead(target, edit).await {
+            Ok(written) => return Ok(written),
+            Err(Ahead::Failed(failure)) => return Err(failure),
+            Err(Ahead::LookAgain) => {}
+        }
+        for race in 1.. {
+            let state = self.core.read(false).await?;
+            if let Some(outcome) = self.commit.answered_before(&state) {
+                return Ok(written(outcome?, Vec::new()));
+            }
+            let Prepared { change, warnings } = self.prepare(&state, target, edit).await?;
+            // A generated name is drawn anew, and an apply finds the object.
+            let can_avoid_duplicate = target.key.name.is_empty() || edit.is_apply();
+            match self.commit.write(self.core, &state, change).await {
+                Ok(applied) => return Ok(written(applied, warnings)),
+                Err(Rejected::Refused(Refusal::AlreadyExists { .. }))
+                    if can_avoid_duplicate && race < RACES_MAX => {}
+                Err(rejected) if rejected.lost_a_race() && race < RACES_MAX => {}
+                Err(rejected) => return Err(rejected.into()),
+            }
+        }
+        unreachable!("the last attempt returns")
+    }
+
+    /// The admitted change that carries out the edit on this state.
+    pub(super) async fn prepare(
+        &self,
+        state: &State,
+        target: &Target,
+        edit: &Edit,
+    ) -> Result<Prepared, Failure> {
+        if edit.is_server_side() && self.commit.author.manager.is_empty() {
+            let cause = FieldError::new(
+                "fieldManager",
+                Reason::Required,
+                "is required for server-side apply",
+            );
+            return Err(admission::invalid(
+                Some(target.kind),
+                target.key.clone(),
+                vec![cause],
+            ));
+        }
+        Attempt::new(self, state, target, edit)?.prepare().await
+    }
+
+    /// Optimistic write, which saves the linearizable read where admission does not depend on other objects.
+    async fn write_ahead(&self, target: &Target, edit: &Edit) -> Result<Written, Ahead> {
+        if !matches!(edit, Edit::Create(_) | Edit::Replace(_)) || !admission::stands_alone(target.kind) {
+            return Err(Ahead::LookAgain);
+        }
+        let state = self.core.view();
+        let attempt = Attempt::new(self, &state, target, edit)
+            .ok()
+            .filter(|attempt| !attempt.has_webhooks());
+        let prepared = attempt
+            .ok_or(Ahead::LookAgain)?
+            .prepare()
+            .await
+            .map_err(|_| Ahead::LookAgain)?;
+        let applied = self
+            .commit
+            .write_ahead(self.core, &state, prepared.change)
+            .await?;
+        Ok(written(applied, prepared.warnings))
+    }
+}
+
+pub(super) fn written(applied: Applied, warnings: Vec<String>) -> Written {
+    Written {
+        result: result_of(&applied),
+        object: applied.object,
+        warnings,
+    }
+}
