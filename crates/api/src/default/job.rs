@@ -9,6 +9,9 @@ use super::workload;
 /// Failures after which a job fails.
 const BACKOFF_LIMIT: i32 = 6;
 
+/// The `managedBy` that means the same as none.
+const OWN_CONTROLLER: &str = "kubernetes.io/job-controller";
+
 pub(super) fn job(job: &mut Job, warnings: &mut Vec<String>) {
     spec(&mut job.spec, &Path::ROOT.field("spec"), warnings);
 }
@@ -33,6 +36,9 @@ fn spec(spec: &mut JobSpec, path: &Path<'_>, warnings: &mut Vec<String>) {
         None => BACKOFF_LIMIT,
     };
     spec.backoff_limit.get_or_insert(limit);
+    if spec.managed_by == OWN_CONTROLLER {
+        spec.managed_by.clear();
+    }
     forget_generated(spec);
     workload::template_at(&mut spec.template, &spec.selector, path, warnings);
 }

@@ -56,6 +56,9 @@ pub struct JobSpec {
     /// True stops the job's pods, until it is false again.
     #[serde(skip_serializing_if = "is_default")]
     pub suspend: bool,
+    /// Another controller, such as `example.com/queue`, which runs the job and writes its status; it may not change.
+    #[serde(skip_serializing_if = "is_default")]
+    pub managed_by: String,
     /// What failures of pods mean, by exit code or condition.
     #[serde(skip_serializing_if = "is_default")]
     pub pod_failure_policy: Option<PodFailurePolicy>,

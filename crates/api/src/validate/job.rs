@@ -58,6 +58,7 @@ pub(super) fn spec(spec: &JobSpec, path: &Path<'_>, errors: &mut Errors) {
     let deadline = spec.active_deadline_seconds.unwrap_or(0);
     meta::non_negative(deadline, &path.field("activeDeadlineSeconds"), errors);
     indexes(spec, path, errors);
+    managed_by(&spec.managed_by, &path.field("managedBy"), errors);
     if let Some(policy) = &spec.pod_failure_policy {
         failure_policy::check(policy, spec, path, errors);
     }
@@ -66,6 +67,20 @@ pub(super) fn spec(spec: &JobSpec, path: &Path<'_>, errors: &mut Errors) {
     }
     selection(spec, path, errors);
     template(&spec.template, &path.field("template"), errors);
+}
+
+fn managed_by(name: &str, path: &Path<'_>, errors: &mut Errors) {
+    let (domain, rest) = name.split_once('/').unwrap_or_default();
+    if !name.is_empty()
+        && (names::dns_subdomain(domain).is_some() || rest.is_empty() || name.len() > NAME_MAX)
+    {
+        errors.invalid(
+            path,
+            format!(
+                "must be a domain and a path such as `example.com/queue`, of at most {NAME_MAX} characters"
+            ),
+        );
+    }
 }
 
 fn indexes(spec: &JobSpec, path: &Path<'_>, errors: &mut Errors) {
@@ -224,6 +239,7 @@ pub(super) fn update(old: &Job, new: &Job, path: &Path<'_>, errors: &mut Errors)
         &path.field("manualSelector"),
         errors,
     );
+    same(&was.managed_by, &is.managed_by, &path.field("managedBy"), errors);
     same(&was.selector, &is.selector, &path.field("selector"), errors);
     same(
         &was.pod_failure_policy,

@@ -65,6 +65,12 @@ impl Controller for JobController {
         let Some(job) = job.filter(|job| !job.metadata.is_deleting()) else {
             return result;
         };
+        if !job.spec.managed_by.is_empty() {
+            if job.end().is_some() {
+                end::expire(ctx, job, &mut result);
+            }
+            return result;
+        }
         if job.end().is_some() {
             end::expire(ctx, job, &mut result);
             end::clean_up(ctx, job, &mut result);
