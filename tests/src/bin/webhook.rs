@@ -1,0 +1,109 @@
+//! An admission webhook for tests, whose behaviour is chosen by the URL's path.
+//!
+//! It listens on `ADDRESS` with `CERTIFICATE` and `KEY` (PEM) from the environment, and prints the address that it got.
+
+use std::{
+    env,
+    error::Error,
+    io::{BufRead, BufReader, Read, Write},
+    net::{TcpListener, TcpStream},
+    sync::Arc,
+    thread,
+};
+
+use base64::{Engine as _, engine::general_purpose::STANDARD};
+use rustls::{
+    ServerConfig, ServerConnection, StreamOwned,
+    pki_types::{CertificateDer, PrivateKeyDer, pem::PemObject},
+};
+use serde_json::{Value, json};
+
+type Outcome = Result<(), Box<dyn Error + Send + Sync>>;
+
+fn main() -> Outcome {
+    let certificate = CertificateDer::from_pem_slice(env::var("CERTIFICATE")?.as_bytes())?;
+    let key = PrivateKeyDer::from_pem_slice(env::var("KEY")?.as_bytes())?;
+    let config = Arc::new(
+        ServerConfig::builder()
+            .with_no_client_auth()
+            .with_single_cert(vec![certificate], key)?,
+    );
+    let listener = TcpListener::bind(env::var("ADDRESS")?)?;
+    println!("{}", listener.local_addr()?);
+    loop {
+        let (config, (socket, _)) = (config.clone(), listener.accept()?);
+        thread::spawn(move || serve(config, socket));
+    }
+}
+
+fn serve(config: Arc<ServerConfig>, socket: TcpStream) -> Outcome {
+    let mut stream = BufReader::new(StreamOwned::new(ServerConnection::new(config)?, socket));
+    let head: Vec<String> = stream
+        .by_ref()
+        .lines()
+        .map_while(Result::ok)
+        .take_while(|line| !line.is_empty())
+        .collect();
+    let path = head
+        .first()
+        .and_then(|line| line.split([' ', '?']).nth(1))
+        .ok_or("no request")?;
+    let length = head
+        .iter()
+        .find_map(|line| line.strip_prefix("content-length: "))
+        .ok_or("no length")?;
+    let review: Value = serde_json::from_reader(stream.by_ref().take(length.parse()?))?;
+    if path != "/hang" {
+        let mut response = respond(path, &review["request"]);
+        if path != "/no-uid" {
+            response["uid"] = review["request"]["uid"].clone();
+        }
+        let body =
+            json!({ "apiVersion": review["apiVersion"], "kind": review["kind"], "response": response })
+                .to_string();
+        let answer = format!("HTTP/1.1 200 OK\r\nContent-Length: {}\r\n\r\n{body}", body.len());
+        stream.get_mut().write_all(answer.as_bytes())?;
+    }
+    // Until the server hangs up.
+    stream.read_to_end(&mut Vec::new())?;
+    Ok(())
+}
+
+fn respond(path: &str, request: &Value) -> Value {
+    let add = |path: &str, value: Value| {
+        let patch = json!([{ "op": "add", "path": path, "value": value }]);
+        json!({ "allowed": true, "patchType": "JSONPatch", "patch": STANDARD.encode(patch.to_string()) })
+    };
+    let object = &request["object"];
+    match path {
+        "/sidecar" => add(
+            "/spec/containers/-",
+            json!({ "name": "sidecar", "image": object["spec"]["containers"][0]["image"] }),
+        ),
+        "/stamp" => add("/data/stamp", "stamped".into()),
+        "/copy" => add("/data/copy", object["data"]["stamp"].clone()),
+        "/size" => add("/spec/size", 3.into()),
+        "/move" => add("/metadata/namespace", "kube-system".into()),
+        "/deny" => json!({ "allowed": false, "status": { "code": 403, "message": summary(request) } }),
+        _ => json!({ "allowed": true, "warnings": [summary(request)] }),
+    }
+}
+
+/// `UPDATE Scale deployments/scale web old=true dry=false`.
+fn summary(request: &Value) -> String {
+    let [operation, kind, resource, subresource, name] = [
+        "/operation",
+        "/kind/kind",
+        "/resource/resource",
+        "/subResource",
+        "/name",
+    ]
+    .map(|pointer| {
+        request
+            .pointer(pointer)
+            .and_then(Value::as_str)
+            .unwrap_or_default()
+    });
+    let (has_old, dry_run) = (request["oldObject"].is_object(), &request["dryRun"]);
+    format!("{operation} {kind} {resource}/{subresource} {name} old={has_old} dry={dry_run}")
+}
