@@ -1,0 +1,125 @@
+//! [`Record`]: one change as the journal stores it.
+
+use serde::{Deserialize, Serialize};
+use skep_api::{Object, Time};
+use skep_state::{State, StateEvent};
+
+use crate::{news::News, redact, segment::Mark};
+
+/// Ends cycles of owner references.
+const OWNERS_MAX: usize = 4;
+
+#[derive(Serialize, Deserialize)]
+pub(crate) struct Record {
+    pub mark: Mark,
+    pub uid: String,
+    /// The new version as JSON; `None` if the object was removed.
+    pub document: Option<String>,
+    /// `None` for changes that `skep changes` leaves out.
+    pub note: Option<Note>,
+}
+
+/// A change as people are told of it.
+#[derive(Serialize, Deserialize)]
+pub(crate) struct Note {
+    pub news: News,
+    pub user: String,
+    pub manager: String,
+    /// API group, resource and namespace of the changed object, for authorization.
+    pub group: String,
+    pub resource: String,
+    pub namespace: String,
+    /// The changed object; for an Event, the object involved.
+    pub subject: Subject,
+    /// The subject's controller, that one's controller, and so on.
+    pub owners: Vec<Subject>,
+}
+
+#[derive(Serialize, Deserialize)]
+pub(crate) struct Subject {
+    pub kind: String,
+    pub namespace: String,
+    pub name: String,
+    pub uid: String,
+}
+
+impl Record {
+    /// Owners are looked up in `state`, which may be a little newer than the event.
+    pub(crate) fn of(event: &StateEvent, time: Time, state: &State) -> Self {
+        let object = event.after.as_ref().or(event.before.as_ref());
+        let object = object.expect("a change has an old or a new version");
+        let recorded = redact::is_recorded(object);
+        Self {
+            mark: Mark {
+                time,
+                revision: event.revision,
+            },
+            uid: object.meta().uid.clone(),
+            document: event.after.as_deref().filter(|_| recorded).map(redact::document),
+            note: News::of(event)
+                .filter(|_| recorded)
+                .map(|news| Note::of(news, event, object, state)),
+        }
+    }
+
+    /// An estimate of the encoded size.
+    pub(crate) fn bytes(&self) -> usize {
+        size_of::<Self>() + self.document.as_ref().map_or(0, String::len)
+    }
+}
+
+impl Note {
+    fn of(news: News, event: &StateEvent, object: &Object, state: &State) -> Self {
+        let subject = Subject::of(object);
+        let owned = match object {
+            Object::Event(_) => state.by_uid(&subject.uid).map(AsRef::as_ref),
+            _ => Some(object),
+        };
+        let author = event.author.as_deref();
+        Self {
+            news,
+            user: author.map(|author| author.user.clone()).unwrap_or_default(),
+            manager: author.map(|author| author.manager.clone()).unwrap_or_default(),
+            group: event.kind.group().to_owned(),
+            resource: event.kind.plural().to_owned(),
+            namespace: event.key.namespace.clone(),
+            owners: owned.map(|owned| owners(owned, state)).unwrap_or_default(),
+            subject,
+        }
+    }
+
+    /// The subject, then its owners.
+    pub(crate) fn lineage(&self) -> impl Iterator<Item = &Subject> {
+        std::iter::once(&self.subject).chain(&self.owners)
+    }
+}
+
+impl Subject {
+    fn of(object: &Object) -> Self {
+        if let Object::Event(event) = object {
+            let involved = &event.involved_object;
+            return Self::new(&involved.kind, &involved.namespace, &involved.name, &involved.uid);
+        }
+        let meta = object.meta();
+        Self::new(object.kind().as_str(), &meta.namespace, &meta.name, &meta.uid)
+    }
+
+    fn new(kind: &str, namespace: &str, name: &str, uid: &str) -> Self {
+        Self {
+            kind: kind.to_owned(),
+            namespace: namespace.to_owned(),
+            name: name.to_owned(),
+            uid: uid.to_owned(),
+        }
+    }
+}
+
+fn owners(object: &Object, state: &State) -> Vec<Subject> {
+    let meta = object.meta();
+    std::iter::successors(meta.controller(), |owner| {
+        state.by_uid(&owner.uid)?.meta().controller()
+    })
+    .take(OWNERS_MAX)
+    .map(|owner| Subject::new(&owner.kind, &meta.namespace, &owner.name, &owner.uid))
+    .collect()
+}

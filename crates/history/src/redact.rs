@@ -1,0 +1,47 @@
+//! Serializes objects for the journal, without the values of Secrets.
+//!
+//! A Secret's annotations lose their values too: tools put the applied manifest or their command line there.
+
+use std::collections::BTreeMap;
+
+use skep_api::{Object, Secret};
+
+/// Stands for a value of a Secret. It is not base64, so that applying a past Secret fails instead of overwriting the values.
+pub const NOT_KEPT: &str = "(not kept)";
+
+const REPLACED: &str = "(another value)";
+
+/// False for the cluster's own keys and join tokens, which most users may not even know of.
+pub(crate) fn is_recorded(object: &Object) -> bool {
+    !matches!(object, Object::Secret(secret) if skep_access::is_cluster_key(secret))
+}
+
+/// The object as JSON.
+pub(crate) fn document(object: &Object) -> String {
+    previous_document(object, object)
+}
+
+/// An object's previous version as JSON. In a Secret, values that `next` replaces get a placeholder of their own, so that a
+/// diff names their keys.
+pub(crate) fn previous_document(object: &Object, next: &Object) -> String {
+    let json = match (object, next) {
+        (Object::Secret(secret), Object::Secret(next)) => serde_json::to_string(&redacted(secret, next)),
+        _ => serde_json::to_string(object),
+    };
+    json.expect("objects hold nothing that JSON cannot hold")
+}
+
+fn redacted(secret: &Secret, next: &Secret) -> Object {
+    let mut secret = secret.clone();
+    hide(&mut secret.data, &next.data);
+    hide(&mut secret.string_data, &next.string_data);
+    hide(&mut secret.metadata.annotations, &next.metadata.annotations);
+    secret.into()
+}
+
+fn hide(values: &mut BTreeMap<String, String>, next: &BTreeMap<String, String>) {
+    for (key, value) in values {
+        let replaced = next.get(key).is_some_and(|next| next != value);
+        *value = if replaced { REPLACED } else { NOT_KEPT }.to_owned();
+    }
+}
