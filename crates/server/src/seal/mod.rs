@@ -16,7 +16,7 @@ use tokio_util::sync::CancellationToken;
 pub use opener::{Opener, label_of};
 pub(crate) use service::SealService;
 
-use crate::{ServerConfig, ServerError, doors::Local};
+use crate::{ServerConfig, ServerError, doors::Local, history};
 
 /// The file with the key, in the data folder.
 const KEY_FILE: &str = "seal.key";
@@ -100,11 +100,15 @@ pub(crate) async fn unlocked(
     }
 }
 
-/// Deletes the older keys, unless part of the data folder could not be encrypted again and still needs them. Blocks.
+/// Encrypts the history with the current key, and deletes the older keys unless part of the data folder still needs them. Blocks.
 ///
 /// # Errors
 /// If the key file cannot be written.
-pub(crate) fn forget_old(keys: &mut Keys, data_dir: &Path, vault: &KeyVault) -> Result<(), ServerError> {
+pub(crate) fn forget_old(keys: &mut Keys, data_dir: &Path, vault: &Arc<KeyVault>) -> Result<(), ServerError> {
+    if let Err(error) = skep_history::reseal(&history::folder(data_dir), vault.clone()) {
+        tracing::warn!(%error, "the history cannot be encrypted with the current key: older keys are kept");
+        return Ok(());
+    }
     if !skep_store::is_sealed_with(data_dir, &vault.label())? {
         return Ok(());
     }

@@ -41,6 +41,19 @@ impl SealService {
         }
     }
 
+    async fn reseal_data(&self) -> Result<(), String> {
+        self.core
+            .store
+            .reseal()
+            .await
+            .map_err(|error| error.to_string())?;
+        self.core
+            .history
+            .reseal()
+            .await
+            .map_err(|error| format!("the history: {error}"))
+    }
+
     /// The keys currently in the file, including older ones.
     async fn keys(&self, passphrase: String) -> Result<Keys, Status> {
         let path = self.path.clone();
@@ -101,7 +114,7 @@ impl Seal for SealService {
             None => Ok(()),
         };
         let resealed = match certificate {
-            Ok(()) => self.core.store.reseal().await.map_err(|error| error.to_string()),
+            Ok(()) => self.reseal_data().await,
             Err(error) => Err(error.to_string()),
         };
         let still_there = match resealed {

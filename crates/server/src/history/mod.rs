@@ -1,0 +1,178 @@
+//! This server's history of the cluster. A task copies applied changes to the journal; writes never wait for it.
+
+mod service;
+
+use std::{
+    io,
+    path::{Path, PathBuf},
+    sync::Arc,
+    time::Duration,
+};
+
+use skep_api::Time;
+use skep_history::{Archive, Continuity, HistoryError, Journal, Retention};
+use skep_state::State;
+use skep_store::Vault;
+use tokio::{sync::Mutex, time};
+
+pub(crate) use service::{HistoryService, changes};
+
+use crate::{ServerConfig, clock::now, core::Core, failure::Failure, long::long};
+
+/// Changes within this time are written together.
+const BATCH_INTERVAL: Duration = Duration::from_millis(100);
+
+/// The pause after a failure, and between checkpoints while changes come faster than they can be recorded.
+const BACKOFF: Duration = Duration::from_secs(30);
+
+/// How often an idle server looks for expired segments.
+const EXPIRY_INTERVAL: Duration = Duration::from_secs(3600);
+
+/// How long a past state stays in memory for the further requests of a command.
+const CACHED_FOR: Duration = Duration::from_secs(10);
+
+/// How long a query waits for those before it.
+const QUEUE_TIMEOUT: Duration = Duration::from_secs(20);
+
+type Cached = Option<(Time, State)>;
+
+pub(crate) struct History {
+    folder: PathBuf,
+    vault: Arc<dyn Vault>,
+    retention: Option<Retention>,
+    /// Opened on first use, and again after a failure.
+    journal: Mutex<Option<Journal>>,
+    /// Locked for the whole of a query: each may take as much memory as the state.
+    reading: Arc<Mutex<Cached>>,
+}
+
+/// The journal's folder in a data folder.
+pub(crate) fn folder(data_dir: &Path) -> PathBuf {
+    data_dir.join("history")
+}
+
+/// Records changes until shutdown.
+pub(crate) async fn record(core: Arc<Core>) {
+    let Some(retention) = core.history.retention else {
+        return core.shutdown.cancelled().await;
+    };
+    core.shutdown.run_until_cancelled(follow(&core, retention)).await;
+    if let Err(error) = core.history.catch_up(&core, retention).await {
+        tracing::warn!(%error, "the last changes are missing from the history");
+    }
+}
+
+async fn follow(core: &Core, retention: Retention) {
+    let mut revisions = core.revisions();
+    let mut previous = Some(Continuity::Continued);
+    loop {
+        revisions.mark_unchanged();
+        let recorded = core.history.catch_up(core, retention).await;
+        let pause = match (&recorded, previous) {
+            (Err(error), Some(_)) => {
+                tracing::warn!(%error, "the history is not being recorded");
+                BACKOFF
+            }
+            (Err(_), None) | (Ok(Continuity::Restarted), Some(Continuity::Restarted)) => BACKOFF,
+            (Ok(_), _) => BATCH_INTERVAL,
+        };
+        previous = recorded.ok();
+        time::sleep(pause).await;
+        if previous.is_some() {
+            time::timeout(EXPIRY_INTERVAL, revisions.changed()).await.ok();
+        }
+    }
+}
+
+impl History {
+    pub(crate) fn new(config: &ServerConfig, vault: Arc<dyn Vault>) -> Self {
+        Self {
+            folder: folder(&config.data_dir),
+            vault,
+            retention: config.history,
+            journal: Mutex::default(),
+            reading: Arc::default(),
+        }
+    }
+
+    /// Encrypts the journal with the vault's current key.
+    pub(crate) async fn reseal(&self) -> io::Result<()> {
+        let mut journal = self.journal.lock().await;
+        *journal = None;
+        long(|| skep_history::reseal(&self.folder, self.vault.clone()))
+    }
+
+    async fn catch_up(&self, core: &Core, retention: Retention) -> Result<Continuity, HistoryError> {
+        self.with_journal(retention, |journal| match core.view() {
+            // A server that joins has not received the cluster's objects yet.
+            state if state.revision() == 0 => Ok(Continuity::Continued),
+            state => journal.record(&state, now()),
+        })
+        .await
+    }
+
+    async fn with_journal<T>(
+        &self,
+        retention: Retention,
+        work: impl FnOnce(&mut Journal) -> Result<T, HistoryError>,
+    ) -> Result<T, HistoryError> {
+        let mut slot = self.journal.lock().await;
+        long(|| {
+            let mut journal = match slot.take() {
+                Some(journal) => journal,
+                None => Journal::open(self.folder.clone(), self.vault.clone(), retention)?,
+            };
+            let result = work(&mut journal)?;
+            *slot = Some(journal);
+            Ok(result)
+        })
+    }
+
+    /// A reader of everything that this server has applied.
+    async fn archive(&self, core: &Core) -> Result<Archive, Failure> {
+        let retention = self.retention.ok_or_else(|| {
+            Failure::BadRequest(
+                "this server keeps no history: start it with a --history-size above 0".to_owned(),
+            )
+        })?;
+        let archive = self.with_journal(retention, |journal| {
+            let (state, now) = (core.view(), now());
+            if let Err(error) = journal.record(&state, now) {
+                tracing::debug!(%error, "a query finds a gap at the end of the history");
+            }
+            Ok(journal.archive(&state, now))
+        });
+        Ok(archive.await?)
+    }
+
+    async fn turn(&self) -> Result<tokio::sync::MutexGuard<'_, Cached>, Failure> {
+        let turn = time::timeout(QUEUE_TIMEOUT, self.reading.lock()).await;
+        turn.map_err(|_| Failure::Unavailable("the history is busy with other queries: try again".to_owned()))
+    }
+
+    async fn state_at(&self, core: &Core, at: Time) -> Result<State, Failure> {
+        let mut cached = self.turn().await?;
+        cached.take_if(|(time, _)| *time != at);
+        if let Some((_, state)) = &*cached {
+            return Ok(state.clone());
+        }
+        let archive = self.archive(core).await?;
+        let state = long(|| archive.state_at(at))?;
+        *cached = Some((at, state.clone()));
+        let reading = self.reading.clone();
+        tokio::spawn(async move {
+            time::sleep(CACHED_FOR).await;
+            reading.lock().await.take_if(|(time, _)| *time == at);
+        });
+        Ok(state)
+    }
+}
+
+impl From<HistoryError> for Failure {
+    fn from(error: HistoryError) -> Self {
+        match error {
+            HistoryError::TooEarly(_) | HistoryError::Gap { .. } => Self::Expired(error.to_string()),
+            _ => Self::Internal(format!("the history cannot be read: {error}")),
+        }
+    }
+}
