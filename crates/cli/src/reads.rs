@@ -2,12 +2,18 @@
 
 use serde_json::Value;
 use skep_api::{
-    Kind,
+    Kind, Time,
     convert::value_from_struct,
-    proto::{GetRequest, ListRequest, TableResponse, WatchRequest},
+    proto::{
+        GetRequest, ListRequest, ListResponse, PastGetRequest, PastListRequest, TableResponse, WatchRequest,
+        history_client::HistoryClient,
+    },
 };
 
-use crate::{args::ResourceId, context::Context};
+use crate::{
+    args::ResourceId,
+    context::{Connection, Context, MESSAGE_BYTES_MAX},
+};
 
 /// Page size: keeps messages small, however large the cluster is.
 const PAGE_OBJECTS_MAX: u32 = 500;
@@ -23,6 +29,8 @@ pub(crate) struct Listing {
     pub(crate) label_selector: String,
     /// Such as `metadata.name=web`.
     pub(crate) field_selector: String,
+    /// A past time; `None` for the present.
+    pub(crate) at: Option<Time>,
 }
 
 impl Listing {
@@ -38,6 +46,7 @@ impl Listing {
             namespace,
             label_selector: String::new(),
             field_selector: String::new(),
+            at: None,
         }
     }
 
@@ -51,7 +60,7 @@ impl Listing {
 
     fn request(&self, next: String) -> ListRequest {
         ListRequest {
-            kind: self.kind.as_str().to_owned(),
+            kind: self.kind.alias(),
             namespace: self.namespace.clone(),
             label_selector: self.label_selector.clone(),
             field_selector: self.field_selector.clone(),
@@ -61,10 +70,33 @@ impl Listing {
         }
     }
 
+    async fn object_page(&self, ctx: &Context, next: String) -> anyhow::Result<ListResponse> {
+        let page = match self.at {
+            Some(at) => history(ctx).await?.list(self.past_request(at, next)).await,
+            None => ctx.client().await?.list(self.request(next)).await,
+        };
+        Ok(page?.into_inner())
+    }
+
+    async fn table_page(&self, ctx: &Context, next: String) -> anyhow::Result<TableResponse> {
+        let page = match self.at {
+            Some(at) => history(ctx).await?.table(self.past_request(at, next)).await,
+            None => ctx.client().await?.table(self.request(next)).await,
+        };
+        Ok(page?.into_inner())
+    }
+
+    fn past_request(&self, at: Time, next: String) -> PastListRequest {
+        PastListRequest {
+            at_millis: at.as_millis(),
+            list: Some(self.request(next)),
+        }
+    }
+
     /// The request for a watch that begins with the existing objects.
     pub(crate) fn watch_request(&self) -> WatchRequest {
         WatchRequest {
-            kind: self.kind.as_str().to_owned(),
+            kind: self.kind.alias(),
             namespace: self.namespace.clone(),
             label_selector: self.label_selector.clone(),
             field_selector: self.field_selector.clone(),
@@ -95,10 +127,9 @@ impl Listing {
     /// # Errors
     /// If the server cannot be reached or refuses a selector.
     pub(crate) async fn objects(&self, ctx: &Context) -> anyhow::Result<Vec<Value>> {
-        let mut client = ctx.client().await?;
         let (mut objects, mut next) = (Vec::new(), String::new());
         loop {
-            let page = client.list(self.request(next)).await?.into_inner();
+            let page = self.object_page(ctx, next).await?;
             objects.extend(page.items.into_iter().map(value_from_struct));
             next = page.r#continue;
             if next.is_empty() {
@@ -112,11 +143,10 @@ impl Listing {
     /// # Errors
     /// As [`Self::objects`].
     pub(crate) async fn table(&self, ctx: &Context) -> anyhow::Result<TableResponse> {
-        let mut client = ctx.client().await?;
-        let mut table = client.table(self.request(String::new())).await?.into_inner();
+        let mut table = self.table_page(ctx, String::new()).await?;
         while !table.r#continue.is_empty() {
             let next = std::mem::take(&mut table.r#continue);
-            let page = client.table(self.request(next)).await?.into_inner();
+            let page = self.table_page(ctx, next).await?;
             table.rows.extend(page.rows);
             table.r#continue = page.r#continue;
         }
@@ -132,9 +162,32 @@ pub(crate) async fn get(ctx: &Context, id: &ResourceId) -> anyhow::Result<Value>
     let request = GetRequest {
         r#ref: Some(id.to_ref()),
         stale_ok: false,
+        managed_fields: false,
     };
     let answer = ctx.client().await?.get(request).await?.into_inner();
     Ok(value_from_struct(answer.object.unwrap_or_default()))
+}
+
+/// Reads an object as it was at a time; as it is for `None`.
+///
+/// # Errors
+/// As [`get`], and if the history does not cover the time.
+pub(crate) async fn get_at(ctx: &Context, id: &ResourceId, at: Option<Time>) -> anyhow::Result<Value> {
+    let Some(at) = at else { return get(ctx, id).await };
+    let request = PastGetRequest {
+        at_millis: at.as_millis(),
+        r#ref: Some(id.to_ref()),
+    };
+    let answer = history(ctx).await?.get(request).await?.into_inner();
+    Ok(value_from_struct(answer.object.unwrap_or_default()))
+}
+
+/// A client of the service `History`.
+///
+/// # Errors
+/// If the server cannot be reached.
+pub(crate) async fn history(ctx: &Context) -> anyhow::Result<HistoryClient<Connection>> {
+    Ok(HistoryClient::new(ctx.connection().await?).max_decoding_message_size(MESSAGE_BYTES_MAX))
 }
 
 /// Reads an object; `None` if it does not exist.
@@ -147,4 +200,19 @@ pub(crate) async fn find(ctx: &Context, id: &ResourceId) -> anyhow::Result<Optio
         Err(error) if crate::errors::is_not_found(&error) => Ok(None),
         Err(error) => Err(error),
     }
+}
+
+/// Reads an object again, with its `managedFields`.
+///
+/// # Errors
+/// As [`get`].
+pub(crate) async fn with_managed_fields(ctx: &Context, kind: Kind, object: &Value) -> anyhow::Result<Value> {
+    let text = |field: &str| object["metadata"][field].as_str().unwrap_or_default();
+    let request = GetRequest {
+        r#ref: Some(ResourceId::new(kind, text("namespace"), text("name")).to_ref()),
+        stale_ok: false,
+        managed_fields: true,
+    };
+    let answer = ctx.client().await?.get(request).await?.into_inner();
+    Ok(value_from_struct(answer.object.unwrap_or_default()))
 }

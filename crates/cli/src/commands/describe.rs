@@ -4,13 +4,16 @@ use std::process::ExitCode;
 
 use anyhow::bail;
 use clap::Args;
-use skep_api::proto::GetRequest;
+use skep_api::{
+    Time,
+    proto::{GetRequest, PastGetRequest},
+};
 
 use crate::{
     args::{self, Query, ResourceId},
     context::Context,
     errors::{self, Failures},
-    output,
+    output, past,
     reads::{self, Listing},
 };
 
@@ -32,6 +35,9 @@ pub(crate) struct DescribeArgs {
     /// In all namespaces
     #[arg(short = 'A', long)]
     all_namespaces: bool,
+    /// Show a past state: a time such as 14:05, or an age such as 10m
+    #[arg(long, value_name = "TIME", value_parser = past::parse)]
+    at: Option<Time>,
 }
 
 /// Describes objects, separated by empty lines.
@@ -41,10 +47,10 @@ pub(crate) struct DescribeArgs {
 pub(crate) async fn run(args: DescribeArgs, ctx: &Context) -> anyhow::Result<ExitCode> {
     let mut failures = Failures::default();
     let mut first = true;
-    let queries = args::parse_words(&args.words)?;
+    let queries = args::queries(ctx, &args.words).await?;
     for query in queries {
         for id in ids(&args, ctx, &query, &mut failures).await? {
-            let Some(text) = failures.keep(text(ctx, &id).await) else {
+            let Some(text) = failures.keep(text_at(ctx, &id, args.at).await) else {
                 continue;
             };
             output::write(&format!("{}{text}", if first { "" } else { "\n\n" }))?;
@@ -62,8 +68,23 @@ pub(crate) async fn text(ctx: &Context, id: &ResourceId) -> anyhow::Result<Strin
     let request = GetRequest {
         r#ref: Some(id.to_ref()),
         stale_ok: false,
+        managed_fields: false,
     };
     Ok(ctx.client().await?.describe(request).await?.into_inner().text)
+}
+
+async fn text_at(ctx: &Context, id: &ResourceId, at: Option<Time>) -> anyhow::Result<String> {
+    let Some(at) = at else { return text(ctx, id).await };
+    let request = PastGetRequest {
+        at_millis: at.as_millis(),
+        r#ref: Some(id.to_ref()),
+    };
+    Ok(reads::history(ctx)
+        .await?
+        .describe(request)
+        .await?
+        .into_inner()
+        .text)
 }
 
 async fn ids(
@@ -108,7 +129,7 @@ async fn named(
     name: &str,
 ) -> anyhow::Result<Vec<ResourceId>> {
     let id = ResourceId::new(query.kind, namespace, name);
-    match reads::get(ctx, &id).await {
+    match reads::get_at(ctx, &id, args.at).await {
         Ok(_) => Ok(vec![id]),
         Err(error) if errors::is_not_found(&error) => {
             let mut found = list(args, ctx, query, namespace).await?;
@@ -128,6 +149,7 @@ async fn list(
     let label_selector = args.selector.clone().unwrap_or_default();
     let found = Listing {
         label_selector,
+        at: args.at,
         ..Listing::new(query.kind, namespace)
     }
     .objects(ctx)

@@ -10,13 +10,14 @@ use std::process::ExitCode;
 use anyhow::bail;
 use clap::Args;
 use serde_json::Value;
+use skep_api::Time;
 
 use crate::{
     context::Context,
     errors::{self, Failures},
     manifests::FileArgs,
     output::{self, JsonPath, OutputArgs, OutputFormat},
-    reads,
+    past, reads,
 };
 use plan::{Part, plan};
 use sort::SortKey;
@@ -40,6 +41,9 @@ pub(crate) struct GetArgs {
     /// In all namespaces
     #[arg(short = 'A', long)]
     all_namespaces: bool,
+    /// Show a past state: a time such as 14:05, or an age such as 10m
+    #[arg(long, value_name = "TIME", value_parser = past::parse, conflicts_with_all = ["watch", "watch_only"])]
+    at: Option<Time>,
     /// Watch for changes after listing
     #[arg(short, long)]
     watch: bool,
@@ -61,6 +65,9 @@ pub(crate) struct GetArgs {
     /// Prefix names with their kind
     #[arg(long)]
     show_kind: bool,
+    /// With -o, include which client manages which fields
+    #[arg(long, conflicts_with_all = ["at", "watch", "watch_only"])]
+    show_managed_fields: bool,
     /// Print no headings
     #[arg(long)]
     no_headers: bool,
@@ -92,7 +99,7 @@ impl GetArgs {
 /// # Errors
 /// If no objects are selected or the server cannot be reached; missing objects are printed and result in exit code 1.
 pub(crate) async fn run(args: GetArgs, ctx: &Context) -> anyhow::Result<ExitCode> {
-    let parts = plan(&args, ctx)?;
+    let parts = plan(&args, ctx).await?;
     if args.watch || args.watch_only {
         let [part] = &parts[..] else {
             bail!("you may only specify a single resource type with --watch")
@@ -116,6 +123,12 @@ async fn documents(
     let mut objects = Vec::new();
     for part in parts {
         for object in part_objects(part, ctx).await {
+            let object = match object {
+                Ok(object) if args.show_managed_fields => {
+                    reads::with_managed_fields(ctx, part.listing.kind, &object).await
+                }
+                other => other,
+            };
             match object {
                 Err(error) if args.ignore_not_found && errors::is_not_found(&error) => {}
                 object => objects.extend(failures.keep(object)),
@@ -151,7 +164,7 @@ async fn part_objects(part: &Part, ctx: &Context) -> Vec<anyhow::Result<Value>> 
     }
     let mut objects = Vec::new();
     for id in part.ids() {
-        objects.push(reads::get(ctx, &id).await);
+        objects.push(reads::get_at(ctx, &id, part.listing.at).await);
     }
     objects
 }

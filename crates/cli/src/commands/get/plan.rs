@@ -4,7 +4,7 @@ use anyhow::bail;
 
 use super::GetArgs;
 use crate::{
-    args::{Query, ResourceId, parse_words},
+    args::{Query, ResourceId, queries},
     context::Context,
     errors::Failures,
     reads::Listing,
@@ -32,11 +32,11 @@ impl Part {
 ///
 /// # Errors
 /// If no objects are selected, or the arguments contradict each other.
-pub(super) fn plan(args: &GetArgs, ctx: &Context) -> anyhow::Result<Vec<Part>> {
+pub(super) async fn plan(args: &GetArgs, ctx: &Context) -> anyhow::Result<Vec<Part>> {
     if !args.files.is_empty() {
-        return of_files(args, ctx);
+        return of_files(args, ctx).await;
     }
-    let queries = parse_words(&args.words)?;
+    let queries = queries(ctx, &args.words).await?;
     let namespace = if args.all_namespaces { "" } else { ctx.namespace() };
     let selects = args.selector.is_some() || args.field_selector.is_some();
     let mut parts: Vec<Part> = Vec::new();
@@ -50,6 +50,7 @@ pub(super) fn plan(args: &GetArgs, ctx: &Context) -> anyhow::Result<Vec<Part>> {
         let listing = Listing {
             label_selector: args.selector.clone().unwrap_or_default(),
             field_selector: args.field_selector.clone().unwrap_or_default(),
+            at: args.at,
             ..Listing::new(kind, namespace)
         };
         push(&mut parts, Part { listing, names });
@@ -57,18 +58,21 @@ pub(super) fn plan(args: &GetArgs, ctx: &Context) -> anyhow::Result<Vec<Part>> {
     Ok(parts)
 }
 
-fn of_files(args: &GetArgs, ctx: &Context) -> anyhow::Result<Vec<Part>> {
+async fn of_files(args: &GetArgs, ctx: &Context) -> anyhow::Result<Vec<Part>> {
     if !args.words.is_empty() || args.selector.is_some() {
         bail!("when files are given with -f, no resources are named by type or selector");
     }
     let mut failures = Failures::default();
-    let documents = args.files.load(ctx, &mut failures);
+    let documents = args.files.load(ctx, &mut failures).await;
     if failures.any() {
         bail!("not all files could be read");
     }
     let mut parts = Vec::new();
     for document in documents {
-        let listing = Listing::new(document.id.kind, &document.id.namespace);
+        let listing = Listing {
+            at: args.at,
+            ..Listing::new(document.id.kind, &document.id.namespace)
+        };
         push(
             &mut parts,
             Part {

@@ -95,7 +95,11 @@ async fn named(args: &GetArgs, part: &Part, ctx: &Context) -> anyhow::Result<(Ta
     let mut all = TableResponse::default();
     let mut missing = Vec::new();
     for id in part.ids() {
-        let table = Listing::one(&id).table(ctx).await?;
+        let listing = Listing {
+            at: args.at,
+            ..Listing::one(&id)
+        };
+        let table = listing.table(ctx).await?;
         if table.rows.is_empty() && !args.ignore_not_found {
             missing.push(NotFound(id));
         }
