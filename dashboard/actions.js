@@ -1,0 +1,105 @@
+// The buttons that change an object. Each is shown only if the user's roles allow it, and asks before it acts.
+
+/** @import { ApiObject, Reference } from "./types.js" */
+import { may, pathOf, referenceTo, send } from "./api.js";
+import { h, update } from "./dom.js";
+import { messageOf } from "./format.js";
+import { failure } from "./widgets.js";
+
+/** @typedef {ApiObject & {spec?: {replicas?: number, paused?: boolean, unschedulable?: boolean}}} Target */
+/**
+ * @typedef {object} Action
+ * @property {string} label
+ * @property {string[]} kinds
+ * @property {string} consequence
+ * @property {"PATCH" | "DELETE"} method
+ * @property {"scale"} [subresource]
+ * @property {(object: Target) => unknown} [when]
+ * @property {(object: Target, replicas: number) => object} body
+ */
+
+const RESTARTED_AT = "kubectl.kubernetes.io/restartedAt";
+
+/** @type {Action[]} */
+const ACTIONS = [
+  {
+    label: "Scale",
+    kinds: ["Deployment", "StatefulSet"],
+    consequence: "An autoscaler, if there is one, may change the number again.",
+    method: "PATCH",
+    subresource: "scale",
+    body: (_, replicas) => ({ spec: { replicas } }),
+  },
+  {
+    label: "Restart",
+    kinds: ["Deployment", "StatefulSet", "DaemonSet"],
+    consequence: "A rollout replaces all its pods.",
+    method: "PATCH",
+    when: ({ spec }) => !spec?.paused,
+    body: () => ({ spec: { template: { metadata: { annotations: { [RESTARTED_AT]: new Date().toISOString() } } } } }),
+  },
+  {
+    label: "Cordon",
+    kinds: ["Node"],
+    consequence: "The node keeps its pods and gets no new ones.",
+    method: "PATCH",
+    when: ({ spec }) => !spec?.unschedulable,
+    body: () => ({ spec: { unschedulable: true } }),
+  },
+  {
+    label: "Uncordon",
+    kinds: ["Node"],
+    consequence: "The node gets new pods again.",
+    method: "PATCH",
+    when: ({ spec }) => spec?.unschedulable,
+    body: () => ({ spec: { unschedulable: null } }),
+  },
+  {
+    label: "Delete",
+    kinds: ["Pod"],
+    consequence: "The pod is stopped. It is replaced only if a workload owns it.",
+    method: "DELETE",
+    body: ({ metadata: { uid } }) => ({ preconditions: { uid } }),
+  },
+];
+
+/** @param {Reference} object */
+export async function allowedActions(object) {
+  const fitting = ACTIONS.filter(({ kinds }) => kinds.includes(object.kind));
+  const allowed = await Promise.all(fitting.map((one) => may(one.method.toLowerCase(), object, one.subresource)));
+  return fitting.filter((_, index) => allowed[index]);
+}
+
+/** @param {Action[]} actions @param {Target} object */
+export function actionButtons(actions, object) {
+  const possible = actions.filter(({ when }) => !when || when(object));
+  return possible.map((action) => h("button", { onclick: () => confirmAction(action, object) }, action.label));
+}
+
+/** @param {Action} action @param {Target} object */
+function confirmAction({ label, consequence, method, subresource, body }, object) {
+  const title = `${label} ${object.kind.toLowerCase()}/${object.metadata.name}`;
+  const replicas = h("input", { type: "number", min: 0, required: true, value: object.spec?.replicas });
+  const outcome = h("div");
+  const submit = h("button", { class: "primary" }, label);
+  const cancel = h("button", { type: "button", onclick: () => dialog.close() }, "Cancel");
+  const field = subresource === "scale" && h("label", {}, "Replicas", replicas);
+  const buttons = h("div", { class: "row" }, cancel, submit);
+  const form = h("form", { class: "stack" }, h("h1", {}, title), consequence, field, outcome, buttons);
+  /** @type {HTMLDialogElement} */
+  const dialog = h("dialog", { "aria-label": title }, form);
+  dialog.onclose = () => dialog.remove();
+  form.onsubmit = async (event) => {
+    event.preventDefault();
+    submit.disabled = true;
+    try {
+      await send(method, pathOf(referenceTo(object), subresource), body(object, replicas.valueAsNumber));
+      dialog.close();
+    } catch (error) {
+      update(outcome, failure(messageOf(error)));
+      submit.disabled = false;
+    }
+  };
+  document.querySelector("main")?.append(dialog);
+  dialog.showModal();
+}

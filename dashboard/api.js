@@ -1,0 +1,165 @@
+// The session, and requests to the Kubernetes API and to the dashboard's own queries.
+
+/** @import { ApiObject, List, Parameters, Queries, Reference, Resource, Table } from "./types.js" */
+
+export const LIST_LIMIT = 500;
+
+const TOKEN_KEY = "skep-token";
+const TIMEOUT_MS = 30_000;
+
+/** The kinds that can be listed, built-in ones first. Filled by `discover`. @type {Resource[]} */
+export const resources = [];
+
+export class ApiError extends Error {
+  /** @param {number} status 0 if there was no answer @param {string} message */
+  constructor(status, message) {
+    super(message);
+    this.status = status;
+  }
+}
+
+export function isSignedIn() {
+  return localStorage.getItem(TOKEN_KEY) !== null;
+}
+
+/** @param {string} code of a link */
+export async function signIn(code) {
+  const response = await request("api/session", { method: "POST", headers: { "skep-sign-in-code": code } }, null);
+  localStorage.setItem(TOKEN_KEY, (await response.json()).token);
+}
+
+/** Forgets the token, and dispatches `signedout` on the window. */
+export function signOut() {
+  localStorage.removeItem(TOKEN_KEY);
+  dispatchEvent(new Event("signedout"));
+}
+
+/** Throws an `ApiError` unless the answer is a success. @param {string} url @param {RequestInit} options */
+export async function request(url, options = {}, token = localStorage.getItem(TOKEN_KEY)) {
+  const headers = { ...options.headers, ...(token && { authorization: `Bearer ${token}` }) };
+  const signal = options.signal ?? AbortSignal.timeout(TIMEOUT_MS);
+  const response = await fetch(url, { ...options, headers, signal, credentials: "omit" }).catch(() => {
+    throw new ApiError(0, "The server does not answer.");
+  });
+  if (response.ok) return response;
+  if (response.status === 401 && token === localStorage.getItem(TOKEN_KEY)) signOut();
+  const status = await response.json().catch(() => ({}));
+  throw new ApiError(response.status, status.message ?? `The server answers with status ${response.status}.`);
+}
+
+/** @param {string} path @param {Parameters} parameters */
+export async function get(path, parameters = {}, accept = "application/json") {
+  return (await request(`${path}?${new URLSearchParams(parameters)}`, { headers: { accept } })).json();
+}
+
+/** @param {"POST" | "PATCH" | "DELETE"} method @param {string} path @param {object} body */
+export async function send(method, path, body) {
+  const headers = { "content-type": method === "PATCH" ? "application/merge-patch+json" : "application/json" };
+  return (await request(`${path}?fieldManager=dashboard`, { method, headers, body: JSON.stringify(body) })).json();
+}
+
+/**
+ * @template {keyof Queries} Name
+ * @param {Name} name @param {Parameters} parameters @returns {Promise<Queries[Name]>}
+ */
+export function query(name, parameters = {}) {
+  return get(`api/${name}`, parameters);
+}
+
+/**
+ * @template {ApiObject} T
+ * @param {string} kind @param {string} namespace @param {Parameters} selectors @returns {Promise<List<T>>}
+ */
+export async function list(kind, namespace, selectors = {}) {
+  const { items, metadata } = await get(pathOf({ kind, namespace, name: "" }), {
+    ...selectors,
+    limit: `${LIST_LIMIT}`,
+  });
+  return { items: items.map((/** @type {T} */ item) => ({ ...item, kind })), more: Boolean(metadata.continue) };
+}
+
+/** @param {Resource} resource @param {string} namespace @param {Parameters} selectors @returns {Promise<Table>} */
+export function listTable({ kind, apiVersion }, namespace, selectors) {
+  const path = pathOf({ kind, apiVersion, namespace, name: "" });
+  return get(path, { ...selectors, limit: `${LIST_LIMIT}` }, "application/json;as=Table;v=v1;g=meta.k8s.io");
+}
+
+/** A WebSocket cannot have headers, so the token travels as a subprotocol. @param {string} path */
+export function openChannels(path) {
+  const base64 = btoa(localStorage.getItem(TOKEN_KEY) ?? "");
+  const bearer = base64.replaceAll("=", "").replaceAll("+", "-").replaceAll("/", "_");
+  const protocols = ["v4.channel.k8s.io", `base64url.bearer.authorization.k8s.io.${bearer}`];
+  const socket = new WebSocket(location.origin.replace("http", "ws") + path, protocols);
+  socket.binaryType = "arraybuffer";
+  return socket;
+}
+
+/** For `catch`: turns "forbidden" into `undefined`. @param {unknown} error */
+export function ifForbidden(error) {
+  if (error instanceof ApiError && error.status === 403) return undefined;
+  throw error;
+}
+
+/** @returns {Promise<string>} */
+export async function userName() {
+  return (await review("authentication.k8s.io/v1", "SelfSubjectReview")).userInfo.username;
+}
+
+/** @param {string} verb @param {Reference} object @returns {Promise<boolean>} */
+export async function may(verb, object, subresource = "") {
+  const { group, name: resource } = resourceOf(object);
+  const resourceAttributes = { verb, group, resource, subresource, namespace: object.namespace, name: object.name };
+  return (await review("authorization.k8s.io/v1", "SelfSubjectAccessReview", { resourceAttributes })).allowed;
+}
+
+/** @param {string} apiVersion @param {string} kind @param {object} [spec] */
+async function review(apiVersion, kind, spec) {
+  return (await send("POST", `${rootOf(apiVersion)}/${kind.toLowerCase()}s`, { apiVersion, kind, spec })).status;
+}
+
+export async function discover() {
+  /** @type {{groups: {preferredVersion: {groupVersion: string}}[]}} */
+  const { groups } = await get("/apis");
+  const versions = ["v1", ...groups.map((group) => group.preferredVersion.groupVersion)];
+  resources.splice(0, Infinity, ...(await Promise.all(versions.map(resourcesIn))).flat());
+}
+
+/** @param {string} apiVersion */
+async function resourcesIn(apiVersion) {
+  /** @type {Resource[]} */
+  const all = (await get(rootOf(apiVersion))).resources;
+  const group = groupOf(apiVersion);
+  const stored = all.filter(({ verbs }) => verbs.includes("watch") && group !== "events.k8s.io");
+  return stored.map((one) => ({ ...one, group, apiVersion, id: group ? `${one.name}.${group}` : one.name }));
+}
+
+/** @param {Reference} object */
+export function resourceOf({ kind, apiVersion }) {
+  const found = resources.find((one) => one.kind === kind && (!apiVersion || one.group === groupOf(apiVersion)));
+  if (!found) throw new ApiError(404, `The cluster has no kind "${kind}". Reload the page if it is new.`);
+  return found;
+}
+
+/** The path of an object; of its collection if the name is empty. @param {Reference} object */
+export function pathOf(object, subresource = "") {
+  const { apiVersion, name, namespaced } = resourceOf(object);
+  const scope = namespaced && object.namespace ? ["namespaces", object.namespace] : [];
+  const segments = [...scope, name, object.name, subresource].filter(Boolean);
+  if (segments.some((segment) => /^\.\.?$/.test(segment))) throw new ApiError(400, '"." and ".." are not names.');
+  return [rootOf(apiVersion), ...segments.map(encodeURIComponent)].join("/");
+}
+
+/** @param {ApiObject} object @returns {Reference} */
+export function referenceTo({ kind, apiVersion, metadata: { namespace, name } }) {
+  return { kind, apiVersion, namespace, name };
+}
+
+/** @param {string} apiVersion */
+function rootOf(apiVersion) {
+  return groupOf(apiVersion) ? `/apis/${apiVersion}` : `/api/${apiVersion}`;
+}
+
+/** @param {string} apiVersion */
+function groupOf(apiVersion) {
+  return apiVersion.split("/").at(-2) ?? "";
+}

@@ -1,0 +1,171 @@
+// The parts of the servers' answers that the dashboard reads.
+
+export type Labels = Record<string, string>;
+export type Parameters = Record<string, string>;
+export type Tone = "good" | "busy" | "bad" | "idle";
+
+export interface Metadata {
+  name: string;
+  namespace?: string;
+  uid: string;
+  generation?: number;
+  creationTimestamp: string;
+  deletionTimestamp?: string;
+  labels?: Labels;
+  annotations?: Labels;
+  ownerReferences?: Reference[];
+}
+
+export interface Reference {
+  kind: string;
+  apiVersion?: string;
+  namespace?: string;
+  name: string;
+}
+
+export interface ApiObject {
+  apiVersion: string;
+  kind: string;
+  metadata: Metadata;
+}
+
+/** An entry of API discovery. `id` is the plural with the group, such as `deployments.apps`. */
+export interface Resource {
+  id: string;
+  kind: string;
+  name: string;
+  group: string;
+  apiVersion: string;
+  namespaced: boolean;
+  verbs: string[];
+}
+
+/** `more` is true if the list was cut at the limit. */
+export interface List<T> {
+  items: T[];
+  more: boolean;
+}
+
+export interface Table {
+  metadata: { continue?: string };
+  columnDefinitions: { name: string; priority?: number }[];
+  rows: { cells: unknown[]; object: { metadata: Metadata } }[];
+}
+
+interface Condition {
+  type: string;
+  status: string;
+  reason?: string;
+  message?: string;
+}
+
+interface PodSpec {
+  nodeName?: string;
+  containers: { name: string; image: string }[];
+  initContainers?: PodSpec["containers"];
+}
+
+interface ContainerStatus {
+  restartCount?: number;
+  state?: { waiting?: { reason?: string; message?: string } };
+}
+
+export interface Pod extends ApiObject {
+  spec: PodSpec;
+  status?: {
+    phase?: string;
+    reason?: string;
+    message?: string;
+    conditions?: Condition[];
+    containerStatuses?: ContainerStatus[];
+    initContainerStatuses?: ContainerStatus[];
+  };
+}
+
+export interface Selector {
+  matchLabels?: Labels;
+  matchExpressions?: { key: string; operator: "In" | "NotIn" | "Exists" | "DoesNotExist"; values?: string[] }[];
+}
+
+type Count =
+  | "observedGeneration"
+  | "replicas"
+  | "readyReplicas"
+  | "updatedReplicas"
+  | "desiredNumberScheduled"
+  | "currentNumberScheduled"
+  | "updatedNumberScheduled"
+  | "numberReady"
+  | "succeeded";
+
+export interface Workload extends ApiObject {
+  spec: {
+    replicas?: number;
+    completions?: number;
+    paused?: boolean;
+    suspend?: boolean;
+    schedule?: string;
+    selector?: Selector;
+    template?: { spec: PodSpec };
+    jobTemplate?: { spec: { template: { spec: PodSpec } } };
+  };
+  status?: Partial<Record<Count, number>> & { conditions?: Condition[] };
+}
+
+export interface ClusterEvent extends ApiObject {
+  involvedObject: Reference;
+  type?: string;
+  reason?: string;
+  message?: string;
+  count?: number;
+  lastTimestamp?: string;
+}
+
+export interface Amounts {
+  cores: number;
+  memoryBytes: number;
+}
+
+export interface Point extends Amounts {
+  timeMillis: number;
+}
+
+export interface FilledNode {
+  name: string;
+  ready: boolean;
+  cordoned: boolean;
+  pool: string | null;
+  zone: string | null;
+  allocatable: Amounts;
+  used: Amounts | null;
+  pods: { namespace: string; name: string; owner: string; requests: Amounts }[] | null;
+}
+
+export interface Change {
+  time: string;
+  object: Reference;
+  summary: string;
+  user: string;
+  manager: string;
+  fields: { field: string; before: string; after: string }[];
+  fieldsOmitted: number;
+  effects: Change[];
+  effectsOmitted: number;
+}
+
+/** The answers of `/dashboard/api/NAME`. */
+export interface Queries {
+  changes: { changes: Change[]; omitted: number; gaps: { from: string; to: string }[] };
+  describe: string;
+  nodes: { items: FilledNode[]; total: number };
+  revision: number;
+  summary: string;
+  usage: Point[];
+}
+
+/** What a view is shown for. An empty namespace stands for all; `signal` aborts when the user leaves. */
+export interface Visit {
+  namespace: string;
+  parameters: Parameters;
+  signal: AbortSignal;
+}

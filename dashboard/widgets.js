@@ -1,0 +1,103 @@
+// Elements that several views use.
+
+/** @import { Child } from "./dom.js" */
+/** @import { Parameters, Reference, Tone } from "./types.js" */
+import { LIST_LIMIT } from "./api.js";
+import { h } from "./dom.js";
+
+/** The view and the parameters in the address: `#/view?name=value`. */
+export function currentRoute() {
+  const [view, search] = location.hash.slice(2).split("?");
+  return { view, parameters: Object.fromEntries(new URLSearchParams(search)) };
+}
+
+/** The address of a view, in the chosen namespace. @param {string} view @param {Parameters} parameters */
+export function href(view, parameters = {}) {
+  const all = Object.entries({ namespace: currentRoute().parameters.namespace, ...parameters });
+  return `#/${view}?${new URLSearchParams(all.filter(([, value]) => value))}`;
+}
+
+/** @param {Reference} object */
+export function objectHref({ kind, apiVersion = "", namespace = "", name }, tab = "") {
+  return href("object", { kind, apiVersion, in: namespace, name, tab });
+}
+
+/** @param {Reference} object */
+export function link(object, text = object.name) {
+  return h("a", { href: objectHref(object) }, text);
+}
+
+/** A link that reads `kind/name`. @param {Reference} object */
+export function kindLink(object) {
+  return link(object, `${object.kind?.toLowerCase()}/${object.name}`);
+}
+
+/** @param {string} title @param {Child[]} controls */
+export function heading(title, ...controls) {
+  return h("header", { class: "row" }, h("h1", {}, title), controls);
+}
+
+/** @param {string} title @param {Child[]} content */
+export function card(title, ...content) {
+  return h("section", { class: "card" }, title && h("h2", {}, title), content);
+}
+
+/** @param {{text: string, tone: Tone}} status */
+export function badge({ text, tone }) {
+  return h("span", { class: `badge ${tone}` }, text);
+}
+
+/** @param {Child[]} content */
+export function muted(...content) {
+  return h("span", { class: "muted" }, content);
+}
+
+/** @param {string} text */
+export function empty(text) {
+  return h("p", { class: "empty" }, text);
+}
+
+/** @param {string} text */
+export function failure(text) {
+  return h("p", { class: "callout bad", role: "alert" }, text);
+}
+
+/** @param {boolean} more */
+export function cutNotice(more) {
+  return more && h("p", { class: "callout idle" }, `Only the first ${LIST_LIMIT} objects of a kind were read.`);
+}
+
+/** On a phone, each row becomes a block. @param {string[]} columns @param {Child[][]} rows @param {string} ifEmpty */
+export function table(columns, rows, ifEmpty) {
+  if (rows.length === 0) return empty(ifEmpty);
+  const head = columns.map((name) => h("th", { scope: "col" }, name));
+  const cells = rows.map((row) => row.map((cell, index) => h("td", { "data-label": columns[index] }, cell)));
+  const body = cells.map((row) => h("tr", {}, row));
+  return h("div", { class: "scroll" }, h("table", {}, h("thead", {}, h("tr", {}, head)), h("tbody", {}, body)));
+}
+
+/** @param {string} label @param {[value: string, text: string][]} options */
+export function select(label, options, chosen = "") {
+  const all = options.map(([value, text]) => h("option", { value, selected: value === chosen }, text));
+  return h("select", { "aria-label": label }, all);
+}
+
+export function searchBox(placeholder = "Filter") {
+  return h("input", {
+    type: "search",
+    placeholder,
+    "aria-label": "Filter",
+    "aria-keyshortcuts": "/",
+    autocapitalize: "off",
+  });
+}
+
+/** True if the texts contain the search, in any case. @param {string} search @param {unknown[]} texts */
+export function matches(search, ...texts) {
+  return texts.join(" ").toLowerCase().includes(search.trim().toLowerCase());
+}
+
+/** A search with `=` is a label selector, which the server applies. @param {string} search */
+export function parseSearch(search) {
+  return search.includes("=") ? { text: "", labelSelector: search } : { text: search, labelSelector: "" };
+}
