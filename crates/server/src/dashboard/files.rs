@@ -1,0 +1,45 @@
+//! The files of `dashboard/`, compiled into the binary as they are.
+
+macro_rules! embedded {
+    ($($path:literal,)*) => {
+        &[$(($path, include_str!(concat!("../../../../dashboard/", $path))),)*]
+    };
+}
+
+static FILES: &[(&str, &str)] = embedded![
+    "actions.js",
+    "api.js",
+    "app.js",
+    "chart.js",
+    "dom.js",
+    "format.js",
+    "icon.svg",
+    "index.html",
+    "live.js",
+    "screen.js",
+    "status.js",
+    "style.css",
+    "views/changes.js",
+    "views/events.js",
+    "views/logs.js",
+    "views/nodes.js",
+    "views/object.js",
+    "views/overview.js",
+    "views/resources.js",
+    "views/terminal.js",
+    "views/workloads.js",
+    "widgets.js",
+];
+
+/// Media type and content of a file; the empty path is the page itself.
+pub(super) fn find(path: &str) -> Option<(&'static str, &'static str)> {
+    let path = if path.is_empty() { "index.html" } else { path };
+    let (_, text) = FILES.iter().find(|(name, _)| *name == path)?;
+    let media_type = match path.rsplit_once('.')?.1 {
+        "html" => "text/html; charset=utf-8",
+        "css" => "text/css; charset=utf-8",
+        "svg" => "image/svg+xml",
+        _ => "text/javascript; charset=utf-8",
+    };
+    Some((media_type, text))
+}

@@ -1,0 +1,94 @@
+//! Serves the dashboard under `/dashboard/`: its files, its sign-in, and the few queries that the Kubernetes API lacks.
+//!
+//! The page sends a bearer token with every request. There are no cookies, so other sites cannot act for the user.
+
+mod files;
+mod nodes;
+mod queries;
+mod sign_in;
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+use http::{HeaderName, HeaderValue, Method, StatusCode, header, request::Parts};
+use http_body_util::Full;
+use hyper::body::Incoming;
+use skep_rest::ApiError;
+use tonic::body::Body;
+
+pub(crate) use sign_in::{DashboardService, Links};
+
+use crate::core::Core;
+
+type Response = http::Response<Body>;
+
+const ROOT: &str = "/dashboard/";
+
+/// Trusted Types without a policy: the browser refuses to parse any string as HTML or script.
+const CONTENT_SECURITY_POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; \
+    connect-src 'self'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'; \
+    require-trusted-types-for 'script'; trusted-types 'none'";
+
+/// Answers a request for a path that begins with `/dashboard`.
+pub(crate) async fn serve(core: Arc<Core>, request: http::Request<Incoming>) -> Response {
+    let (request, _) = request.into_parts();
+    let mut response = route(&core, &request)
+        .await
+        .unwrap_or_else(ApiError::into_response);
+    set(
+        &mut response,
+        header::CONTENT_SECURITY_POLICY,
+        CONTENT_SECURITY_POLICY,
+    );
+    set(&mut response, header::X_CONTENT_TYPE_OPTIONS, "nosniff");
+    set(&mut response, header::REFERRER_POLICY, "no-referrer");
+    set(&mut response, header::CACHE_CONTROL, "no-store");
+    response
+}
+
+async fn route(core: &Arc<Core>, request: &Parts) -> Result<Response, ApiError> {
+    let Some(path) = request.uri.path().strip_prefix(ROOT) else {
+        return Ok(redirect());
+    };
+    let answer = match (&request.method, path.strip_prefix("api/")) {
+        (&Method::GET | &Method::HEAD, None) => {
+            let (media_type, text) = files::find(path).ok_or_else(not_found)?;
+            return Ok(content(media_type, text));
+        }
+        (&Method::POST, Some("session")) => sign_in::redeem(core, &request.headers)?,
+        (&Method::GET, Some(name)) => queries::answer(core, name, request).await?,
+        (method, _) => {
+            return Err(ApiError::new(
+                StatusCode::METHOD_NOT_ALLOWED,
+                format!("{method} is not allowed here: use GET"),
+            ));
+        }
+    };
+    Ok(content("application/json", answer.to_string()))
+}
+
+fn not_found() -> ApiError {
+    ApiError::new(
+        StatusCode::NOT_FOUND,
+        format!("the dashboard has no such page: open {ROOT}"),
+    )
+}
+
+fn redirect() -> Response {
+    let mut response = Response::default();
+    *response.status_mut() = StatusCode::TEMPORARY_REDIRECT;
+    set(&mut response, header::LOCATION, ROOT);
+    response
+}
+
+fn content(media_type: &'static str, bytes: impl Into<Bytes>) -> Response {
+    let mut response = Response::new(Body::new(Full::new(bytes.into())));
+    set(&mut response, header::CONTENT_TYPE, media_type);
+    response
+}
+
+fn set(response: &mut Response, name: HeaderName, value: &'static str) {
+    response
+        .headers_mut()
+        .insert(name, HeaderValue::from_static(value));
+}

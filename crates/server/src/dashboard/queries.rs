@@ -1,0 +1,163 @@
+//! `GET /dashboard/api/NAME`: JSON for the page of the same release, not a stable API. Each query authorizes itself.
+
+use std::{collections::HashMap, sync::Arc, time::Duration};
+
+use http::request::Parts;
+use serde_json::{Value, json};
+use skep_access::{Attributes, Caller};
+use skep_api::{
+    Kind, Node, Pod, Resource, convert,
+    proto::{
+        ChangesRequest, GetRequest, ObjectRef, SummaryRequest, cluster_server::Cluster,
+        metrics_server::Metrics,
+    },
+};
+use skep_metrics::Summary;
+use skep_rest::ApiError;
+
+use super::{nodes::nodes, not_found};
+use crate::{
+    authorize::caller, clock::now, core::Core, failure::Failure, history, long::long,
+    metrics::MetricsService, read::Filter, services::ClusterService,
+};
+
+pub(super) const METRICS_GROUP: &str = "metrics.k8s.io";
+
+/// The page refreshes at least this often, for usage and ages.
+const LONG_POLL: Duration = Duration::from_secs(10);
+
+struct Query<'a> {
+    core: &'a Arc<Core>,
+    caller: Caller,
+    parameters: HashMap<String, String>,
+}
+
+pub(super) async fn answer(core: &Arc<Core>, name: &str, request: &Parts) -> Result<Value, ApiError> {
+    let caller = caller(&request.extensions);
+    if caller.user.is_anonymous() {
+        return Err(Failure::Unauthenticated("sign in with a link from `skep dashboard`".to_owned()).into());
+    }
+    let parameters = form_urlencoded::parse(request.uri.query().unwrap_or_default().as_bytes())
+        .into_owned()
+        .collect();
+    let query = Query {
+        core,
+        caller,
+        parameters,
+    };
+    Ok(match name {
+        "changes" => query.changes().await?,
+        "describe" => query.describe().await?,
+        "nodes" => long(|| nodes(core, &query.caller, query.text("search")))?,
+        "revision" => query.revision().await?,
+        "summary" => query.summary().await?,
+        "usage" => long(|| query.usage())?,
+        _ => return Err(not_found()),
+    })
+}
+
+impl Query<'_> {
+    /// A long poll: the revision, once it differs from `after`. Browsers allow too few connections for a watch per kind.
+    async fn revision(&self) -> Result<Value, Failure> {
+        let (after, mut revisions) = (self.number("after")?, self.core.revisions());
+        let changed = async { revisions.wait_for(|revision| *revision != after).await.is_ok() };
+        self.core
+            .shutdown
+            .run_until_cancelled(tokio::time::timeout(LONG_POLL, changed))
+            .await;
+        Ok(self.core.view().revision().into())
+    }
+
+    async fn describe(&self) -> Result<Value, ApiError> {
+        let request = self.rpc(GetRequest {
+            r#ref: Some(self.object()),
+            stale_ok: true,
+            managed_fields: false,
+        });
+        Ok(ClusterService(self.core.clone())
+            .describe(request)
+            .await?
+            .into_inner()
+            .text
+            .into())
+    }
+
+    async fn summary(&self) -> Result<Value, ApiError> {
+        let answer = MetricsService(self.core.clone())
+            .summary(self.rpc(SummaryRequest {}))
+            .await?;
+        let document = convert::value_from_struct(answer.into_inner().summary.unwrap_or_default());
+        let summary: Summary =
+            serde_json::from_value(document).map_err(|error| Failure::Internal(error.to_string()))?;
+        Ok(summary.to_string().into())
+    }
+
+    /// The summed usage of the selected nodes or pods over time.
+    fn usage(&self) -> Result<Value, Failure> {
+        let kind = if self.text("kind") == "nodes" {
+            Kind::Node
+        } else {
+            Kind::Pod
+        };
+        let namespace = if kind.namespaced() {
+            self.text("namespace")
+        } else {
+            ""
+        };
+        let list = Attributes::resource("list", METRICS_GROUP, kind.plural()).in_namespace(namespace);
+        self.core.authorize(&self.caller, &list)?;
+        let state = self.core.view();
+        let filter = Filter::parse(
+            &state,
+            kind.plural(),
+            namespace,
+            self.text("labelSelector"),
+            self.text("fieldSelector"),
+        )?;
+        let (objects, window) = (filter.select(&state, None), self.core.metrics.window());
+        let points = if kind == Node::KIND {
+            window.node_series(objects.map(|node| node.meta().name.as_str()), now())
+        } else {
+            window.pod_series(objects.filter_map(|pod| Pod::from_object(pod)), now())
+        };
+        Ok(json!(points))
+    }
+
+    async fn changes(&self) -> Result<Value, Failure> {
+        let period = i64::try_from(self.number("seconds")?.saturating_mul(1000)).unwrap_or(i64::MAX);
+        let request = ChangesRequest {
+            since_millis: now().as_millis().saturating_sub(period),
+            of: Some(self.object()),
+            ..ChangesRequest::default()
+        };
+        Ok(history::changes(self.core, &self.caller, request)
+            .await?
+            .to_value())
+    }
+
+    fn text(&self, name: &str) -> &str {
+        self.parameters.get(name).map_or("", String::as_str)
+    }
+
+    fn number(&self, name: &str) -> Result<u64, Failure> {
+        self.text(name)
+            .parse()
+            .map_err(|_| Failure::BadRequest(format!("{name}: must be a whole number")))
+    }
+
+    fn object(&self) -> ObjectRef {
+        let [kind, namespace, name] = ["kind", "namespace", "name"].map(|name| self.text(name).to_owned());
+        ObjectRef {
+            kind,
+            namespace,
+            name,
+        }
+    }
+
+    /// A gRPC request by the same caller.
+    fn rpc<T>(&self, message: T) -> tonic::Request<T> {
+        let mut request = tonic::Request::new(message);
+        request.extensions_mut().insert(self.caller.clone());
+        request
+    }
+}
