@@ -4,7 +4,7 @@ mod bytes;
 mod columns;
 mod format;
 mod json;
-mod jsonpath;
+
 mod table;
 mod yaml;
 
@@ -12,7 +12,7 @@ pub(crate) use bytes::{progress, size};
 pub(crate) use columns::CustomColumns;
 pub(crate) use format::{OutputArgs, OutputFormat};
 pub(crate) use json::json;
-pub(crate) use jsonpath::JsonPath;
+pub(crate) use skep_api::jsonpath::{self, JsonPath};
 pub(crate) use table::Table;
 pub(crate) use yaml::yaml;
 

@@ -9,13 +9,13 @@ use serde_json::Value;
 
 /// A parsed template such as `{range .items[*]}{.metadata.name}{"\n"}{end}`.
 #[derive(Clone, Debug, PartialEq)]
-pub(crate) struct JsonPath {
+pub struct JsonPath {
     nodes: Vec<Node>,
 }
 
 /// Why a template is invalid, or does not fit a document.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub(crate) enum JsonPathError {
+pub enum JsonPathError {
     /// The template is invalid.
     #[error("jsonpath `{template}`: {problem}")]
     Malformed {
@@ -95,7 +95,7 @@ impl JsonPath {
     ///
     /// # Errors
     /// Describes the syntax error.
-    pub(crate) fn parse(template: &str) -> Result<Self, JsonPathError> {
+    pub fn parse(template: &str) -> Result<Self, JsonPathError> {
         parse::template(template).map(|nodes| Self { nodes })
     }
 
@@ -103,7 +103,7 @@ impl JsonPath {
     ///
     /// # Errors
     /// As [`Self::parse`].
-    pub(crate) fn parse_relaxed(expression: &str) -> Result<Self, JsonPathError> {
+    pub fn parse_relaxed(expression: &str) -> Result<Self, JsonPathError> {
         let trimmed = expression.trim();
         match trimmed.chars().next() {
             Some('{') => Self::parse(trimmed),
@@ -116,7 +116,7 @@ impl JsonPath {
     ///
     /// # Errors
     /// If an index is out of bounds, or applied to something other than a list.
-    pub(crate) fn render(&self, document: &Value) -> Result<String, JsonPathError> {
+    pub fn render(&self, document: &Value) -> Result<String, JsonPathError> {
         eval::render(&self.nodes, document)
     }
 
@@ -124,13 +124,13 @@ impl JsonPath {
     ///
     /// # Errors
     /// As [`Self::render`].
-    pub(crate) fn find<'v>(&self, document: &'v Value) -> Result<Vec<&'v Value>, JsonPathError> {
+    pub fn find<'v>(&self, document: &'v Value) -> Result<Vec<&'v Value>, JsonPathError> {
         eval::find(&self.nodes, document)
     }
 }
 
 /// Formats a value: strings without quotes, lists and mappings as JSON.
-pub(crate) fn show(value: &Value) -> String {
+pub fn show(value: &Value) -> String {
     match value {
         Value::String(text) => text.clone(),
         other => other.to_string(),
