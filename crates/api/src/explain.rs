@@ -4,6 +4,7 @@ use std::fmt::Write as _;
 
 use crate::{
     Kind,
+    custom::{Catalog, Schema},
     schema::{self, Choice, Field, Shape, Struct},
     suggest,
 };
@@ -46,18 +47,24 @@ pub enum ExplainError {
 /// # Errors
 /// If the path names an unknown kind or field.
 pub fn explain(path: &str, recursive: bool) -> Result<String, ExplainError> {
-    let mut segments = path.split('.').filter(|segment| !segment.is_empty()).peekable();
-    let kind = kind(segments.next().unwrap_or_default())?;
-    // `deployments.apps.spec` and `deployments.v1.apps.spec` name the group as well.
-    while segments
-        .next_if(|segment| *segment == kind.version() || *segment == kind.group())
-        .is_some()
-    {}
+    explain_in(&Catalog::default(), path, recursive)
+}
+
+/// As [`explain`], for any kind of the catalog.
+///
+/// # Errors
+/// If the path names an unknown kind or field.
+pub fn explain_in(catalog: &Catalog, path: &str, recursive: bool) -> Result<String, ExplainError> {
+    let (kind, fields) = split(catalog, path)?;
+    let custom = custom_fields(catalog, kind);
+    let root = custom.as_ref().unwrap_or_else(|| schema::of(kind));
+    let segments = fields.split('.').filter(|segment| !segment.is_empty());
+    let segments = segments.skip_while(|segment| *segment == kind.version());
     let mut text = head(kind);
     let mut place = kind.singular().to_owned();
     let mut at = At {
-        description: &schema::of(kind).description,
-        fields: Some(schema::of(kind)),
+        description: &root.description,
+        fields: Some(root),
         root: true,
         shape: None,
     };
@@ -131,9 +138,25 @@ impl<'a> At<'a> {
     }
 }
 
-fn kind(alias: &str) -> Result<Kind, ExplainError> {
-    Kind::from_alias(alias).ok_or_else(|| {
-        let near = suggest::closest(alias, Kind::ALL.into_iter().map(Kind::singular));
+/// The prefixes of a path that may name its kind, longest first: `deployments.v1.apps.spec` names version and group too.
+fn aliases(path: &str) -> impl Iterator<Item = &str> {
+    std::iter::successors(Some(path), |alias| Some(alias.rsplit_once('.')?.0))
+}
+
+fn custom_fields(catalog: &Catalog, kind: Kind) -> Option<Struct> {
+    let version = catalog.definition(kind)?.version(kind.version())?;
+    let mut root = Schema::root(version.schema()).to_struct();
+    root.fields.extend(schema::of(kind).fields.clone());
+    Some(root)
+}
+
+/// The kind that a path begins with, and the rest of the path.
+fn split<'a>(catalog: &Catalog, path: &'a str) -> Result<(Kind, &'a str), ExplainError> {
+    let path = path.trim_start_matches('.');
+    let found = aliases(path).find_map(|alias| Some((catalog.find(alias)?, &path[alias.len()..])));
+    found.ok_or_else(|| {
+        let alias = path.split('.').next().unwrap_or_default();
+        let near = suggest::closest(alias, catalog.kinds().map(Kind::singular));
         let hint = near.map_or_else(
             || "; `skep api-resources` lists them".to_owned(),
             |near| hint(Some(near)),
@@ -195,6 +218,8 @@ pub(crate) fn type_name(shape: &Shape) -> String {
         Shape::Time => "Time".to_owned(),
         Shape::Quantity => "Quantity".to_owned(),
         Shape::Integer(..) => "integer".to_owned(),
+        Shape::Number => "number".to_owned(),
+        Shape::Any => "Object".to_owned(),
         Shape::Boolean => "boolean".to_owned(),
         Shape::IntOrString => "IntOrString".to_owned(),
     }
@@ -215,7 +240,7 @@ fn choices(shape: &Shape, indent: &str) -> String {
     let names: Vec<_> = words.iter().map(quoted).collect();
     let mut text = format!("{indent}enum: {}\n", names.join(", "));
     if indent.is_empty() {
-        for word in words.iter() {
+        for word in words.iter().filter(|word| !word.description.is_empty()) {
             let _ = writeln!(text, "    {}: {}", quoted(word), word.description);
         }
         text.push('\n');

@@ -1,8 +1,13 @@
-//! The closed set of kinds, with their names, groups and abbreviations.
+//! The kinds of objects, with their names, groups and abbreviations.
+
+mod custom;
 
 use std::fmt;
 
-use serde::{Deserialize, Serialize};
+use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
+
+pub use custom::CustomKind;
+pub(crate) use custom::Description;
 
 struct Names {
     group: &'static str,
@@ -39,6 +44,10 @@ impl Names {
         }
     }
 
+    const fn version(self, version: &'static str) -> Self {
+        Self { version, ..self }
+    }
+
     /// Makes the kind cluster-scoped.
     const fn of_cluster(self) -> Self {
         Self {
@@ -59,22 +68,39 @@ impl Names {
 macro_rules! kinds {
     ($($(#[$doc:meta])* $kind:ident = $names:expr;)*) => {
         /// A kind of object.
-        #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+        #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
         pub enum Kind {
             $($(#[$doc])* $kind,)*
+            /// A kind that a CustomResourceDefinition adds. Sorts after the built-in kinds.
+            Custom(CustomKind),
         }
 
         impl Kind {
-            /// Every kind, in the order in which a set of manifests is created: dependencies first.
+            /// Every built-in kind, in the order in which a set of manifests is created: dependencies first.
             pub const ALL: [Self; [$(Self::$kind),*].len()] = [$(Self::$kind),*];
 
             const fn names(self) -> &'static Names {
-                match self { $(Self::$kind => const { &$names },)* }
+                match self {
+                    $(Self::$kind => const { &$names },)*
+                    Self::Custom(custom) => custom.names(),
+                }
+            }
+
+            /// The position in [`Kind::ALL`]; `None` for a custom kind.
+            pub const fn index(self) -> Option<usize> {
+                enum Position { $($kind,)* }
+                match self {
+                    $(Self::$kind => Some(Position::$kind as usize),)*
+                    Self::Custom(_) => None,
+                }
             }
 
             /// The name in a document's `kind` field.
             pub const fn as_str(self) -> &'static str {
-                match self { $(Self::$kind => stringify!($kind),)* }
+                match self {
+                    $(Self::$kind => stringify!($kind),)*
+                    Self::Custom(custom) => custom.name(),
+                }
             }
         }
     };
@@ -84,6 +110,10 @@ macro_rules! kinds {
 kinds! {
     /// Groups objects and separates their names.
     Namespace = names("namespaces", "namespace", &["ns"]).of_cluster();
+    /// Adds a kind to the cluster.
+    CustomResourceDefinition = names("customresourcedefinitions", "customresourcedefinition", &["crd", "crds"])
+        .group("apiextensions.k8s.io", "apiextensions.k8s.io/v1")
+        .of_cluster();
     /// Ranks pods: higher priorities are scheduled first and may preempt lower ones.
     PriorityClass = names("priorityclasses", "priorityclass", &["pc"])
         .group("scheduling.k8s.io", "scheduling.k8s.io/v1")
@@ -108,6 +138,29 @@ kinds! {
     LimitRange = names("limitranges", "limitrange", &["limits"]);
     /// Limits voluntary disruptions, such as the evictions of `skep drain`.
     PodDisruptionBudget = names("poddisruptionbudgets", "poddisruptionbudget", &["pdb"]).group("policy", "policy/v1");
+    /// The identity with which pods call the API.
+    ServiceAccount = names("serviceaccounts", "serviceaccount", &["sa"]);
+    /// Permissions that can be granted anywhere.
+    ClusterRole = names("clusterroles", "clusterrole", &[])
+        .group("rbac.authorization.k8s.io", "rbac.authorization.k8s.io/v1")
+        .of_cluster();
+    /// Grants a cluster role in the whole cluster.
+    ClusterRoleBinding = names("clusterrolebindings", "clusterrolebinding", &[])
+        .group("rbac.authorization.k8s.io", "rbac.authorization.k8s.io/v1")
+        .of_cluster();
+    /// Permissions within one namespace.
+    Role = names("roles", "role", &[])
+        .group("rbac.authorization.k8s.io", "rbac.authorization.k8s.io/v1");
+    /// Grants a role or cluster role in one namespace.
+    RoleBinding = names("rolebindings", "rolebinding", &[])
+        .group("rbac.authorization.k8s.io", "rbac.authorization.k8s.io/v1");
+    /// Asks the cluster's CA for a client certificate.
+    CertificateSigningRequest = names("certificatesigningrequests", "certificatesigningrequest", &["csr"])
+        .group("certificates.k8s.io", "certificates.k8s.io/v1")
+        .of_cluster();
+    /// A lock that expires, for leader election.
+    Lease = names("leases", "lease", &[])
+        .group("coordination.k8s.io", "coordination.k8s.io/v1");
     /// Non-confidential configuration.
     ConfigMap = names("configmaps", "configmap", &["cm"]);
     /// Confidential configuration.
@@ -146,6 +199,11 @@ kinds! {
     Job = names("jobs", "job", &[]).group("batch", "batch/v1").in_all();
     /// Starts jobs on a schedule.
     CronJob = names("cronjobs", "cronjob", &["cj"]).group("batch", "batch/v1").in_all();
+    /// Scales a workload with its load.
+    HorizontalPodAutoscaler = names("horizontalpodautoscalers", "horizontalpodautoscaler", &["hpa"])
+        .group("autoscaling", "autoscaling/v2")
+        .version("v2")
+        .in_all();
     /// Signs the certificates of all namespaces.
     ClusterIssuer = names("clusterissuers", "clusterissuer", &[]).group("cert-manager.io", "cert-manager.io/v1").of_cluster();
     /// Signs the certificates of its namespace.
@@ -154,6 +212,14 @@ kinds! {
     Certificate = names("certificates", "certificate", &["cert", "certs"]).group("cert-manager.io", "cert-manager.io/v1");
     /// HTTP routes from outside to services.
     Ingress = names("ingresses", "ingress", &["ing"]).group("networking.k8s.io", "networking.k8s.io/v1");
+    /// Webhooks that may change objects during admission.
+    MutatingWebhookConfiguration = names("mutatingwebhookconfigurations", "mutatingwebhookconfiguration", &[])
+        .group("admissionregistration.k8s.io", "admissionregistration.k8s.io/v1")
+        .of_cluster();
+    /// Webhooks that may refuse objects during admission.
+    ValidatingWebhookConfiguration = names("validatingwebhookconfigurations", "validatingwebhookconfiguration", &[])
+        .group("admissionregistration.k8s.io", "admissionregistration.k8s.io/v1")
+        .of_cluster();
     /// Something that happened to an object.
     Event = names("events", "event", &["ev"]);
 }
@@ -207,23 +273,71 @@ impl Kind {
         }
     }
 
-    /// The kind with this name in the `kind` field, whatever its version.
+    /// True for a kind that a CustomResourceDefinition adds.
+    pub const fn is_custom(self) -> bool {
+        matches!(self, Self::Custom(_))
+    }
+
+    /// The name that identifies the kind in requests. A custom kind needs its group: it may be called `Service` too.
+    pub fn alias(self) -> String {
+        match self {
+            Self::Custom(_) => format!("{self}.{}", self.group()),
+            _ => self.as_str().to_owned(),
+        }
+    }
+
+    /// The fields that the definition of a custom kind offers to field selectors, such as `spec.color`.
+    pub const fn selectable_fields(self) -> &'static [&'static str] {
+        match self {
+            Self::Custom(custom) => custom.selectable_fields(),
+            _ => &[],
+        }
+    }
+
+    /// The built-in kind with this name in the `kind` field, whatever its version.
     pub fn from_name(kind: &str) -> Option<Self> {
         Self::ALL.into_iter().find(|candidate| candidate.as_str() == kind)
     }
 
-    /// Finds a kind by any of its names: kind, plural, singular, short name or `plural.group`, in any case.
+    /// Finds a built-in kind by any of its names, see [`Kind::is_called`].
     pub fn from_alias(alias: &str) -> Option<Self> {
-        let alias = alias.to_ascii_lowercase();
-        Self::ALL.into_iter().find(|kind| {
-            alias == kind.plural()
-                || alias == kind.singular()
-                || kind.short_names().contains(&alias.as_str())
-                || (!kind.group().is_empty()
-                    && (alias == kind.qualified()
-                        || alias == format!("{}.{}", kind.singular(), kind.group())
-                        || alias == format!("{}.{}.{}", kind.plural(), kind.version(), kind.group())))
-        })
+        Self::ALL.into_iter().find(|kind| kind.is_called(alias))
+    }
+
+    /// True if `alias` is the kind, plural, singular or a short name, in any case; `.group` or `.version.group` may follow.
+    pub fn is_called(self, alias: &str) -> bool {
+        let same = str::eq_ignore_ascii_case;
+        let is_name = |name: &str| {
+            let long = [self.plural(), self.singular(), self.as_str()];
+            long.iter().chain(self.short_names()).any(|own| same(own, name))
+        };
+        let Some((name, rest)) = alias.split_once('.') else {
+            return is_name(alias);
+        };
+        let is_group = |group: &str| !group.is_empty() && same(group, self.group());
+        let is_versioned = |(version, group)| same(version, self.version()) && is_group(group);
+        is_name(name) && (is_group(rest) || rest.split_once('.').is_some_and(is_versioned))
+    }
+}
+
+/// `Pod`, or `Widget.example.com` for a custom kind.
+impl Serialize for Kind {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        match self {
+            Self::Custom(_) => serializer.serialize_str(&self.alias()),
+            _ => serializer.serialize_str(self.as_str()),
+        }
+    }
+}
+
+impl<'de> Deserialize<'de> for Kind {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        let name = String::deserialize(deserializer)?;
+        let kind = match name.split_once('.') {
+            Some((kind, group)) => Self::provisional(&format!("{group}/v1"), kind, true),
+            None => Self::from_name(&name),
+        };
+        kind.ok_or_else(|| de::Error::custom(format!("unknown kind `{name}`")))
     }
 }
 

@@ -9,11 +9,13 @@ use serde::{
 use serde_json::{Map, Value};
 
 use crate::{
-    AddressPool, Certificate, ClusterIssuer, ConfigMap, ControllerRevision, CronJob, DaemonSet, Deployment,
-    EgressPolicy, EndpointSlice, Endpoints, Event, Ingress, IngressClass, Issuer, Job, Kind, LimitRange,
-    Namespace, NetworkPolicy, Node, NodePool, ObjectKey, ObjectMeta, PersistentVolume, PersistentVolumeClaim,
-    Pod, PodDisruptionBudget, PriorityClass, ReplicaSet, ResourceQuota, Secret, Service, StatefulSet,
-    StorageClass, VolumeSnapshot, VolumeSnapshotClass, WorkloadTier,
+    AddressPool, Certificate, CertificateSigningRequest, ClusterIssuer, ClusterRole, ClusterRoleBinding,
+    ConfigMap, ControllerRevision, CronJob, CustomResourceDefinition, DaemonSet, Deployment, EgressPolicy,
+    EndpointSlice, Endpoints, Event, HorizontalPodAutoscaler, Ingress, IngressClass, Issuer, Job, Kind,
+    Lease, LimitRange, MutatingWebhookConfiguration, Namespace, NetworkPolicy, Node, NodePool, ObjectKey,
+    ObjectMeta, PersistentVolume, PersistentVolumeClaim, Pod, PodDisruptionBudget, PriorityClass, ReplicaSet,
+    ResourceQuota, Role, RoleBinding, Secret, Service, ServiceAccount, StatefulSet, StorageClass,
+    ValidatingWebhookConfiguration, VolumeSnapshot, VolumeSnapshotClass, WorkloadTier, custom::CustomObject,
 };
 
 /// Implemented by every kind.
@@ -76,22 +78,44 @@ macro_rules! objects {
         #[derive(Clone, Debug, PartialEq)]
         pub enum Object {
             $(#[doc = concat!("A `", stringify!($kind), "`.")] $kind(Box<$kind>),)*
+            /// An object of a kind that a CustomResourceDefinition adds.
+            Custom(Box<CustomObject>),
+        }
+
+        impl Kind {
+            /// True if objects of the kind have a status that is written apart from their other fields.
+            pub const fn has_status(self) -> bool {
+                match self {
+                    $($(Self::$kind => !stringify!($status).is_empty(),)?)*
+                    Self::Custom(custom) => custom.has_status(),
+                    _ => false,
+                }
+            }
         }
 
         impl Object {
             /// Its kind.
             pub fn kind(&self) -> Kind {
-                match self { $(Self::$kind(_) => Kind::$kind,)* }
+                match self {
+                    $(Self::$kind(_) => Kind::$kind,)*
+                    Self::Custom(object) => object.kind,
+                }
             }
 
             /// Its metadata.
             pub fn meta(&self) -> &ObjectMeta {
-                match self { $(Self::$kind(object) => &object.metadata,)* }
+                match self {
+                    $(Self::$kind(object) => &object.metadata,)*
+                    Self::Custom(object) => &object.metadata,
+                }
             }
 
             /// Its metadata, mutable.
             pub fn meta_mut(&mut self) -> &mut ObjectMeta {
-                match self { $(Self::$kind(object) => &mut object.metadata,)* }
+                match self {
+                    $(Self::$kind(object) => &mut object.metadata,)*
+                    Self::Custom(object) => &mut object.metadata,
+                }
             }
 
             /// Copies the status of another object of the same kind; false if the kind has no status or the kinds differ.
@@ -101,6 +125,7 @@ macro_rules! objects {
                         to.$status.clone_from(&from.$status);
                         true
                     })?)*
+                    (Self::Custom(to), Self::Custom(from)) => to.copy_status(from),
                     _ => false,
                 }
             }
@@ -112,6 +137,7 @@ macro_rules! objects {
                         to.$status = from.$status;
                         true
                     })?)*
+                    (Self::Custom(to), Self::Custom(from)) => to.copy_status(&from),
                     _ => false,
                 }
             }
@@ -125,33 +151,49 @@ macro_rules! objects {
                         $status: object.$status,
                         ..$kind::default()
                     }),)?)*
+                    Self::Custom(object) => object.only_status().into(),
                     other => other,
                 }
             }
 
             fn body_from_value(kind: Kind, value: Value) -> Result<Self, serde_json::Error> {
-                Ok(match kind { $(Kind::$kind => Self::$kind(serde_json::from_value(value)?),)* })
+                Ok(match kind {
+                    $(Kind::$kind => Self::$kind(serde_json::from_value(value)?),)*
+                    Kind::Custom(_) => CustomObject::from_body(kind, value)?.into(),
+                })
             }
 
             fn body_from_map<'de, A: MapAccess<'de>>(kind: Kind, rest: A) -> Result<Self, A::Error> {
                 let rest = MapAccessDeserializer::new(rest);
-                Ok(match kind { $(Kind::$kind => Self::$kind(Deserialize::deserialize(rest)?),)* })
+                Ok(match kind {
+                    $(Kind::$kind => Self::$kind(Deserialize::deserialize(rest)?),)*
+                    Kind::Custom(_) => CustomObject::from_body(kind, rest)?.into(),
+                })
             }
 
             fn body_to_value(&self) -> Result<Value, serde_json::Error> {
-                match self { $(Self::$kind(object) => serde_json::to_value(object),)* }
+                match self {
+                    $(Self::$kind(object) => serde_json::to_value(object),)*
+                    Self::Custom(object) => serde_json::to_value(object),
+                }
             }
         }
 
         /// The JSON schema of a kind's documents, without `apiVersion` and `kind`.
         pub(crate) fn json_schema(kind: Kind) -> schemars::Schema {
-            match kind { $(Kind::$kind => schemars::schema_for!($kind),)* }
+            match kind {
+                $(Kind::$kind => schemars::schema_for!($kind),)*
+                Kind::Custom(_) => CustomObject::json_schema(),
+            }
         }
 
         impl Serialize for Object {
             fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
                 let (api_version, kind) = (self.kind().api_version(), self.kind().as_str());
-                match self { $(Self::$kind(body) => Document { api_version, kind, body }.serialize(serializer),)* }
+                match self {
+                    $(Self::$kind(body) => Document { api_version, kind, body }.serialize(serializer),)*
+                    Self::Custom(body) => Document { api_version, kind, body }.serialize(serializer),
+                }
             }
         }
 
@@ -227,7 +269,18 @@ objects!(
     ClusterIssuer { status },
     Issuer { status },
     Certificate { status },
+    CertificateSigningRequest { status },
     Ingress { status },
+    HorizontalPodAutoscaler { status },
+    CustomResourceDefinition { status },
+    ClusterRole,
+    ClusterRoleBinding,
+    Lease,
+    MutatingWebhookConfiguration,
+    Role,
+    RoleBinding,
+    ServiceAccount,
+    ValidatingWebhookConfiguration,
     Event,
 );
 
@@ -246,17 +299,28 @@ impl Object {
         self.meta().key()
     }
 
-    /// Decodes a document; `null` means that the field is not set, as in Kubernetes.
+    /// Decodes a document of a built-in kind; `null` means that the field is not set, as in Kubernetes.
     ///
     /// # Errors
     /// Names the first field that does not fit. Use the schema check to get all of them.
-    pub fn from_value(mut value: Value) -> Result<Self, DecodeError> {
-        let kind = Self::kind_of(&value)?;
+    pub fn from_value(value: Value) -> Result<Self, DecodeError> {
+        Self::from_document(Self::kind_of(&value)?, value)
+    }
+
+    /// Decodes a document of a known kind, built-in or custom. Custom objects keep `null` outside their metadata.
+    ///
+    /// # Errors
+    /// Names the first field that does not fit.
+    pub fn from_document(kind: Kind, mut value: Value) -> Result<Self, DecodeError> {
         if let Some(fields) = value.as_object_mut() {
             fields.remove("apiVersion");
             fields.remove("kind");
         }
-        drop_nulls(&mut value);
+        if !kind.is_custom() {
+            drop_nulls(&mut value);
+        } else if let Some(metadata) = value.get_mut("metadata") {
+            drop_nulls(metadata);
+        }
         Self::body_from_value(kind, value).map_err(|source| DecodeError::Field { kind, source })
     }
 
@@ -265,7 +329,7 @@ impl Object {
         Self::body_from_value(kind, body)
     }
 
-    /// The kind that a document names.
+    /// The built-in kind that a document names.
     ///
     /// # Errors
     /// If `apiVersion` or `kind` is missing or unknown.
@@ -302,6 +366,7 @@ impl Object {
     }
 }
 
+/// For stored objects. A custom object gets a [provisional](Kind::provisional) kind, which the state replaces.
 impl<'de> Deserialize<'de> for Object {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         deserializer.deserialize_map(ObjectVisitor)
@@ -341,8 +406,20 @@ impl<'de> Visitor<'de> for ObjectVisitor {
         while let Some((name, value)) = map.next_entry()? {
             fields.insert(name, value);
         }
-        Object::from_value(Value::Object(fields)).map_err(de::Error::custom)
+        from_stored(Value::Object(fields)).map_err(de::Error::custom)
     }
+}
+
+fn from_stored(document: Value) -> Result<Object, DecodeError> {
+    let kind = match Object::kind_of(&document) {
+        Err(DecodeError::UnknownKind { api_version, kind }) => {
+            let namespaced = document["metadata"]["namespace"].is_string();
+            Kind::provisional(&api_version, &kind, namespaced)
+                .ok_or(DecodeError::UnknownKind { api_version, kind })?
+        }
+        known => known?,
+    };
+    Object::from_document(kind, document)
 }
 
 /// Removes every field that is `null`, at any depth.

@@ -105,3 +105,43 @@ impl JsonSchema for Time {
         json_schema!({ "type": "string", "format": "date-time" })
     }
 }
+
+/// A timestamp that is written with exactly six digits of fraction, the only form that Kubernetes' clients read in the fields
+/// of this type.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct MicroTime(pub Time);
+
+impl fmt::Display for MicroTime {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{:.6}", self.0)
+    }
+}
+
+impl Serialize for MicroTime {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        serializer.collect_str(self)
+    }
+}
+
+/// Drops nanoseconds, so that the value equals the one that replicas read from the log.
+impl<'de> Deserialize<'de> for MicroTime {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        let micros = Time::deserialize(deserializer)?.0.as_microsecond();
+        let truncated = jiff::Timestamp::from_microsecond(micros).map_err(de::Error::custom)?;
+        Ok(Self(Time(truncated)))
+    }
+}
+
+impl JsonSchema for MicroTime {
+    fn inline_schema() -> bool {
+        true
+    }
+
+    fn schema_name() -> Cow<'static, str> {
+        "MicroTime".into()
+    }
+
+    fn json_schema(generator: &mut SchemaGenerator) -> Schema {
+        Time::json_schema(generator)
+    }
+}

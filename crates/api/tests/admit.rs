@@ -844,9 +844,9 @@ fn head_of_a_document_is_checked_first() {
         "#]],
     );
     refused(
-        json!({ "apiVersion": "autoscaling/v2", "kind": "HorizontalPodAutoscaler" }),
+        json!({ "apiVersion": "example.com/v1", "kind": "Gadget" }),
         &expect![[r#"
-            NotSupported kind: `HorizontalPodAutoscaler` in `autoscaling/v2` is not a kind of this cluster; it has Namespace, PriorityClass, NodePool, WorkloadTier, Node, AddressPool, IngressClass, NetworkPolicy, EgressPolicy, ResourceQuota, LimitRange, PodDisruptionBudget, ConfigMap, Secret, StorageClass, PersistentVolume, PersistentVolumeClaim, VolumeSnapshotClass, VolumeSnapshot, Service, Endpoints, EndpointSlice, Pod, ReplicaSet, Deployment, ControllerRevision, StatefulSet, DaemonSet, Job, CronJob, ClusterIssuer, Issuer, Certificate, Ingress, Event
+            NotSupported kind: `Gadget` in `example.com/v1` is not a kind of this cluster; `skep api-resources` lists them, and a CustomResourceDefinition adds one
         "#]],
     );
 }

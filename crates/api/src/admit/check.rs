@@ -7,20 +7,24 @@ use super::{
     unimplemented::{Foreign, classify, instead},
 };
 use crate::{
-    FieldError, Quantity, Reason, Time,
+    FieldError, Quantity, Reason, Time, convert,
     errors::Errors,
     path::Path,
     schema::{Choice, Shape, Struct},
-    suggest,
+    suggest, validate,
 };
 
 /// The most warnings that are returned for one document.
 const WARNINGS_MAX: usize = 200;
 
+/// The deepest nesting of a custom object or a schema. The rest of the 64 levels that gRPC messages may have is left to the
+/// surrounding document.
+const DEPTH_MAX: usize = 50;
+
 /// Collects errors and warnings. A document without errors can be decoded afterwards.
 pub(super) struct Checker {
     validation: Validation,
-    errors: Errors,
+    pub(super) errors: Errors,
     warnings: Vec<String>,
 }
 
@@ -45,6 +49,13 @@ impl Checker {
         {
             // `emptyDir:` without braces, or a volume with a name alone: Kubernetes gives the pod an empty folder.
             fields.insert("emptyDir".to_owned(), Value::Object(Map::new()));
+        }
+        if shape.name == "CustomResourceValidation"
+            && let Some(schema) = fields.get_mut("openAPIV3Schema")
+        {
+            validate::prune_keywords(schema, &path.field("openAPIV3Schema"), &mut |path, hint| {
+                self.unknown(path, hint);
+            });
         }
         for (alias, name) in shape.aliases() {
             self.rename(fields, alias, name, path);
@@ -88,15 +99,26 @@ impl Checker {
                 "is not implemented by skep",
                 instead(&shape.name, name).map_or_else(String::new, |instead| format!(": {instead}")),
             ),
-            None => (Reason::Unknown, "is not a known field", hint(name, shape)),
+            None => return self.unknown(&path, &hint(name, shape)),
         };
+        self.dropped(&path, reason, problem, &hint);
+    }
+
+    pub(super) fn unknown(&mut self, path: &Path<'_>, hint: &str) {
+        self.dropped(path, Reason::Unknown, "is not a known field", hint);
+    }
+
+    pub(super) fn warn(&mut self, warning: String) {
+        if self.warnings.len() < WARNINGS_MAX {
+            self.warnings.push(warning);
+        }
+    }
+
+    fn dropped(&mut self, path: &Path<'_>, reason: Reason, problem: &str, hint: &str) {
         match self.validation {
-            Validation::Strict => self.errors.push(&path, reason, format!("{problem}{hint}")),
-            Validation::Warn if self.warnings.len() < WARNINGS_MAX => {
-                self.warnings
-                    .push(format!("{path}: {problem} and is dropped{hint}"));
-            }
-            Validation::Warn | Validation::Ignore => {}
+            Validation::Strict => self.errors.push(path, reason, format!("{problem}{hint}")),
+            Validation::Warn => self.warn(format!("{path}: {problem} and is dropped{hint}")),
+            Validation::Ignore => {}
         }
     }
 
@@ -120,10 +142,23 @@ impl Checker {
                 self.integer(value, i32::MIN.into(), i32::MAX.into(), path);
             }
             (Shape::Choice(words), Value::String(word)) => self.choice(word, words, path),
-            (Shape::Boolean, Value::Bool(_)) | (Shape::Text | Shape::IntOrString, Value::String(_)) => {}
+            (Shape::Any, Value::Object(_)) => self.untyped(value, path),
+            (Shape::Number, Value::Number(_))
+            | (Shape::Boolean, Value::Bool(_))
+            | (Shape::Text | Shape::IntOrString, Value::String(_)) => {}
             _ => self
                 .errors
                 .push(path, Reason::WrongType, wrong_type(value, shape)),
+        }
+    }
+
+    /// Checks JSON that no Rust type bounds.
+    pub(super) fn untyped(&mut self, value: &mut Value, path: &Path<'_>) {
+        // The field sets of `managedFields` are deeper than the fields that they name.
+        let levels = DEPTH_MAX + usize::from(path.to_string().starts_with("metadata.managedFields")) * 2;
+        if !normalize(value, levels) {
+            self.errors
+                .invalid(path, format!("is nested more than {DEPTH_MAX} levels deep"));
         }
     }
 
@@ -170,6 +205,19 @@ impl Checker {
     }
 }
 
+/// Writes whole numbers without a fraction, as gRPC delivers them. False if the value has more than `levels` levels.
+fn normalize(value: &mut Value, levels: usize) -> bool {
+    match value {
+        Value::Object(fields) => levels > 0 && fields.values_mut().all(|field| normalize(field, levels - 1)),
+        Value::Array(items) => levels > 0 && items.iter_mut().all(|item| normalize(item, levels - 1)),
+        Value::Number(number) if number.is_f64() => {
+            *value = convert::number_value(number.as_f64().unwrap_or_default());
+            true
+        }
+        _ => true,
+    }
+}
+
 /// The largest integer that a double represents exactly.
 const EXACT: f64 = 9_007_199_254_740_992.0;
 
@@ -198,22 +246,27 @@ fn hint(name: &str, shape: &Struct) -> String {
     meant.map_or_else(String::new, |meant| format!("; did you mean `{meant}`?"))
 }
 
-fn wrong_type(value: &Value, shape: &Shape) -> String {
-    let is = match value {
+/// The type of a value as messages name it.
+pub(crate) fn type_of(value: &Value) -> &'static str {
+    match value {
         Value::Null => "empty",
         Value::Bool(_) => "a boolean",
         Value::Number(_) => "a number",
         Value::String(_) => "a string",
         Value::Array(_) => "a list",
         Value::Object(_) => "a mapping",
-    };
+    }
+}
+
+fn wrong_type(value: &Value, shape: &Shape) -> String {
+    let is = type_of(value);
     let should = match shape {
-        Shape::Struct(_) | Shape::Map(_) => "a mapping",
+        Shape::Struct(_) | Shape::Map(_) | Shape::Any => "a mapping",
         Shape::List(_) => "a list",
         Shape::Text | Shape::Choice(_) => "a string",
         Shape::Time => "a time such as 2026-01-31T12:00:00Z",
         Shape::Quantity => "a quantity such as 250m or 1Gi",
-        Shape::Integer(..) => "a number",
+        Shape::Integer(..) | Shape::Number => "a number",
         Shape::Boolean => "true or false",
         Shape::IntOrString => "a number or a string",
     };

@@ -1,6 +1,7 @@
 //! Admission of documents: schema check, typed decoding, defaults, validation.
 
 mod check;
+mod custom;
 mod exposed;
 mod unimplemented;
 
@@ -9,7 +10,11 @@ use std::io;
 use serde_json::{Map, Value};
 
 use self::check::Checker;
-use crate::{DecodeError, FieldError, Kind, Object, Reason, default, path::Path, schema, suggest, validate};
+pub(crate) use self::check::type_of;
+use crate::{
+    DecodeError, FieldError, Kind, Object, Reason, custom::Catalog, default, path::Path, schema, suggest,
+    validate,
+};
 
 /// The largest document that is accepted, in bytes of JSON: 1.5 MiB.
 pub const OBJECT_BYTES_MAX: usize = 3 << 19;
@@ -35,16 +40,60 @@ pub struct Decoded {
     pub warnings: Vec<String>,
 }
 
-/// Admits a document: checks it against the schema of its kind, fills in defaults and validates it.
+/// Admits a document of a built-in kind: checks it against the schema of its kind, fills in defaults and validates it.
 ///
 /// Namespaced objects without a namespace get `default`. Fields of `status` that do not fit are dropped, and never an
 /// error.
 ///
 /// # Errors
 /// Everything that is wrong with the document, at once.
-pub fn decode(mut value: Value, validation: Validation) -> Result<Decoded, Vec<FieldError>> {
-    let kind = kind_of(&value).map_err(|error| vec![error])?;
+pub fn decode(value: Value, validation: Validation) -> Result<Decoded, Vec<FieldError>> {
+    decode_in(&Catalog::default(), value, None, validation)
+}
+
+/// As [`decode`], for any kind of the catalog. Fields of a custom object that are unchanged from `live` are not validated.
+///
+/// # Errors
+/// Everything that is wrong with the document, at once.
+pub fn decode_in(
+    catalog: &Catalog,
+    value: Value,
+    live: Option<&Object>,
+    validation: Validation,
+) -> Result<Decoded, Vec<FieldError>> {
+    let kind = kind_of(catalog, &value).map_err(|error| vec![error])?;
     check_size(&value).map_err(|error| vec![error])?;
+    match catalog.definition(kind) {
+        Some(definition) => custom::decode(definition, value, live, validation),
+        None => decode_built_in(kind, value, validation),
+    }
+}
+
+/// Decodes a stored document of a built-in kind whose `status` a client has replaced; only that field is checked.
+///
+/// # Errors
+/// Everything that is wrong with the status, at once.
+pub fn decode_status(
+    kind: Kind,
+    mut document: Value,
+    validation: Validation,
+) -> Result<Decoded, Vec<FieldError>> {
+    let mut checker = Checker::new(validation);
+    let status = document.get_mut("status").filter(|status| !status.is_null());
+    if let (Some(status), Some(field)) = (status, schema::of(kind).fields.get("status")) {
+        check_size(status).map_err(|error| vec![error])?;
+        checker.value(status, &field.shape, &Path::ROOT.field("status"));
+    }
+    let (errors, warnings) = checker.into_findings();
+    if !errors.is_empty() {
+        return Err(errors);
+    }
+    let object = Object::from_document(kind, document)
+        .map_err(|error| vec![FieldError::new("status", Reason::WrongType, error.to_string())])?;
+    Ok(Decoded { object, warnings })
+}
+
+fn decode_built_in(kind: Kind, mut value: Value, validation: Validation) -> Result<Decoded, Vec<FieldError>> {
     let Value::Object(fields) = &mut value else {
         return Err(vec![not_a_mapping()]);
     };
@@ -90,8 +139,11 @@ fn has_foreign_choice(missing: &FieldError, errors: &[FieldError]) -> bool {
 }
 
 /// Determines the kind of a document, or why it has none.
-fn kind_of(value: &Value) -> Result<Kind, FieldError> {
-    Object::kind_of(value).map_err(|error| match error {
+///
+/// # Errors
+/// Names `kind` or `apiVersion`.
+pub fn kind_of(catalog: &Catalog, value: &Value) -> Result<Kind, FieldError> {
+    catalog.kind_of(value).map_err(|error| match error {
         DecodeError::NotAMapping => not_a_mapping(),
         DecodeError::Missing(field) => {
             let example = if field == "kind" {
@@ -105,7 +157,7 @@ fn kind_of(value: &Value) -> Result<Kind, FieldError> {
                 format!("is missing; write for example `{example}`"),
             )
         }
-        DecodeError::UnknownKind { api_version, kind } => unknown_kind(&api_version, &kind),
+        DecodeError::UnknownKind { api_version, kind } => unknown_kind(catalog, &api_version, &kind),
         DecodeError::Field { source, .. } => untyped(&source),
     })
 }
@@ -114,16 +166,18 @@ fn not_a_mapping() -> FieldError {
     FieldError::new("", Reason::WrongType, DecodeError::NotAMapping.to_string())
 }
 
-fn unknown_kind(api_version: &str, kind: &str) -> FieldError {
-    if let Some(known) = Kind::from_name(kind) {
+fn unknown_kind(catalog: &Catalog, api_version: &str, kind: &str) -> FieldError {
+    let (group, _) = api_version.split_once('/').unwrap_or_default();
+    let namesakes = catalog.kinds().filter(|known| known.as_str() == kind);
+    if let Some(known) = namesakes.min_by_key(|known| known.group() != group) {
         let version = known.api_version();
         let message =
             format!("{kind} is in `{version}`, not in `{api_version}`: write `apiVersion: {version}`");
         return FieldError::new("apiVersion", Reason::NotSupported, message);
     }
-    let names = Kind::ALL.map(Kind::as_str);
-    let hint = suggest::closest(kind, names.into_iter()).map_or_else(
-        || format!("it has {}", names.join(", ")),
+
+    let hint = suggest::closest(kind, catalog.kinds().map(Kind::as_str)).map_or_else(
+        || "`skep api-resources` lists them, and a CustomResourceDefinition adds one".to_owned(),
         |near| format!("did you mean `{near}`?"),
     );
     let message = format!("`{kind}` in `{api_version}` is not a kind of this cluster; {hint}");
@@ -139,18 +193,24 @@ fn check_size(value: &Value) -> Result<(), FieldError> {
     if bytes_at_most(value) <= OBJECT_BYTES_MAX {
         return Ok(());
     }
-    let mut counter = Counter(0);
-    let counted = serde_json::to_writer(&mut counter, value);
-    if counted.is_ok() && counter.0 <= OBJECT_BYTES_MAX {
+    let bytes = json_bytes(value);
+    if bytes <= OBJECT_BYTES_MAX {
         return Ok(());
     }
     let mib = |bytes: usize| bytes as f64 / f64::from(1 << 20);
     let message = format!(
         "is {:.2} MiB long, {:.2} MiB are allowed for one object",
-        mib(counter.0),
+        mib(bytes),
         mib(OBJECT_BYTES_MAX)
     );
     Err(FieldError::new("", Reason::TooLong, message))
+}
+
+/// The size of the value's JSON.
+pub(crate) fn json_bytes(value: &Value) -> usize {
+    let mut counter = Counter(0);
+    serde_json::to_writer(&mut counter, value).expect("counting does not fail");
+    counter.0
 }
 
 /// An upper bound of the size of the value's JSON, without serializing it.

@@ -1,12 +1,15 @@
 //! Defaults that depend on other fields. Constant defaults are declared at the types.
 
+mod autoscaler;
 mod certificate;
 mod config;
+mod definition;
 mod job;
 mod limits;
 mod network_policy;
 mod pod;
 mod quota;
+mod rbac;
 mod service;
 mod storage;
 mod workload;
@@ -31,6 +34,7 @@ pub fn apply(object: &mut Object) -> Vec<String> {
     }
     match object {
         Object::Namespace(namespace) => default_namespace(namespace),
+        Object::CustomResourceDefinition(resource) => definition::definition(resource, &mut warnings),
         Object::Secret(secret) => default_secret(secret),
         Object::ConfigMap(config_map) => config::join_lines(&mut config_map.binary_data),
         Object::ResourceQuota(quota) => quota::warn(quota, &mut warnings),
@@ -44,6 +48,7 @@ pub fn apply(object: &mut Object) -> Vec<String> {
         Object::Deployment(deployment) => workload::deployment(deployment, &mut warnings),
         Object::StatefulSet(set) => workload::stateful_set(set, &mut warnings),
         Object::DaemonSet(set) => workload::daemon_set(set, &mut warnings),
+        Object::HorizontalPodAutoscaler(one) => autoscaler::autoscaler(one),
         Object::Job(job) => job::job(job, &mut warnings),
         Object::CronJob(cron_job) => job::cron_job(cron_job, &mut warnings),
         Object::LimitRange(range) => {
@@ -61,6 +66,8 @@ pub fn apply(object: &mut Object) -> Vec<String> {
         Object::PersistentVolumeClaim(claim) => {
             storage::claim(&claim.metadata, &mut claim.spec, &Path::ROOT, &mut warnings);
         }
+        Object::RoleBinding(binding) => rbac::binding(&mut binding.role_ref, &mut binding.subjects),
+        Object::ClusterRoleBinding(binding) => rbac::binding(&mut binding.role_ref, &mut binding.subjects),
         Object::EndpointSlice(slice) => service::slice(slice),
         Object::Endpoints(endpoints) => service::endpoints(endpoints),
         Object::IngressClass(class) => service::ingress_class(class, &mut warnings),

@@ -4,12 +4,7 @@ use super::pod::parts_of_bytes;
 use crate::{ResourceQuota, path::Path};
 
 /// Objects of Kubernetes that skep does not have, as a quota names them behind `count/`.
-const COUNTED: [&str; 4] = [
-    "replicationcontrollers",
-    "podtemplates",
-    "serviceaccounts",
-    "horizontalpodautoscalers.autoscaling",
-];
+const COUNTED: [&str; 2] = ["replicationcontrollers", "podtemplates"];
 
 /// True for a quota on something that skep does not have: it can never be exceeded.
 pub(crate) fn is_absent(name: &str) -> bool {

@@ -71,6 +71,8 @@ impl<'a> Compiler<'a> {
             Some("object") if schema["additionalProperties"].is_object() => {
                 Shape::Map(Box::new(self.shape(&schema["additionalProperties"])))
             }
+            Some("number") => Shape::Number,
+            Some("object") | None => Shape::Any,
             _ if schema["format"] == "date-time" => Shape::Time,
             _ => Shape::Text,
         }

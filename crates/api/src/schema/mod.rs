@@ -2,7 +2,10 @@
 
 mod compile;
 
-use std::{collections::BTreeMap, sync::Arc, sync::LazyLock};
+use std::{
+    collections::BTreeMap,
+    sync::{Arc, OnceLock},
+};
 
 use serde_json::{Map, Value};
 
@@ -21,8 +24,12 @@ pub(crate) enum Shape {
     Quantity,
     /// A whole number within these bounds.
     Integer(i64, i64),
+    /// Any number, also with a fraction.
+    Number,
     Boolean,
     IntOrString,
+    /// A mapping of any JSON.
+    Any,
     /// One of several strings.
     Choice(Arc<Vec<Choice>>),
 }
@@ -37,7 +44,7 @@ pub(crate) struct Struct {
 }
 
 /// A field of a mapping.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(crate) struct Field {
     pub(crate) description: String,
     pub(crate) shape: Shape,
@@ -50,15 +57,12 @@ pub(crate) struct Choice {
     pub(crate) description: String,
 }
 
-/// The schema of a kind's documents, without `apiVersion` and `kind`.
+/// The schema of a kind's documents, without `apiVersion` and `kind`. That of a custom kind has only `metadata`.
 pub(crate) fn of(kind: Kind) -> &'static Struct {
-    static SHAPES: LazyLock<BTreeMap<Kind, Arc<Struct>>> = LazyLock::new(|| {
-        Kind::ALL
-            .into_iter()
-            .map(|kind| (kind, compile::compile(&json_schema(kind))))
-            .collect()
-    });
-    &SHAPES[&kind]
+    static BUILT_IN: [OnceLock<Arc<Struct>>; Kind::ALL.len()] = [const { OnceLock::new() }; Kind::ALL.len()];
+    static CUSTOM: OnceLock<Arc<Struct>> = OnceLock::new();
+    let compiled = kind.index().map_or(&CUSTOM, |index| &BUILT_IN[index]);
+    compiled.get_or_init(|| compile::compile(&json_schema(kind)))
 }
 
 /// The JSON schema of a kind's documents, without `apiVersion` and `kind`.

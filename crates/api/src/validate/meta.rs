@@ -27,6 +27,11 @@ fn name(kind: Kind, meta: &ObjectMeta, path: &Path<'_>, errors: &mut Errors) {
     let check = match kind {
         Kind::Namespace => names::dns_label,
         Kind::Service => names::service_name,
+        Kind::Role
+        | Kind::ClusterRole
+        | Kind::RoleBinding
+        | Kind::ClusterRoleBinding
+        | Kind::CertificateSigningRequest => path_segment,
         _ => names::dns_subdomain,
     };
     if !meta.name.is_empty() {
@@ -46,6 +51,12 @@ fn name(kind: Kind, meta: &ObjectMeta, path: &Path<'_>, errors: &mut Errors) {
             check(&completed),
         );
     }
+}
+
+/// Names such as `system:aggregate-to-view` only have to fit into a URL's path.
+fn path_segment(name: &str) -> Option<String> {
+    let unfit = matches!(name, "." | "..") || name.contains(['/', '%']) || name.len() > 253;
+    unfit.then(|| "must have at most 253 characters, no `/` or `%`, and not be `.` or `..`".to_owned())
 }
 
 fn namespace(kind: Kind, meta: &ObjectMeta, path: &Path<'_>, errors: &mut Errors) {

@@ -1,13 +1,16 @@
 //! Validation of objects, kind by kind. Defaults must have been applied before.
 
+mod access;
 mod address_pool;
 mod affinity;
+mod autoscaler;
 mod certificate;
 mod claim;
 mod config;
 mod container;
 mod cron_job;
 mod daemon_set;
+mod definition;
 mod endpoints;
 mod env;
 mod event;
@@ -15,6 +18,7 @@ mod failure_policy;
 mod ingress;
 mod issuer;
 mod job;
+mod lease;
 mod meta;
 mod namespace;
 mod network_policy;
@@ -31,11 +35,14 @@ mod selector;
 mod service;
 mod stateful_set;
 mod storage;
+mod structural;
 mod update;
 mod volume;
+mod webhook;
 mod workload;
 
 pub use config::CONFIG_BYTES_MAX;
+pub(crate) use structural::prune_keywords;
 pub use update::update;
 
 use crate::{FieldError, Object, errors::Errors, path::Path};
@@ -65,6 +72,7 @@ pub fn object(object: &Object) -> Vec<FieldError> {
         }
         Object::PriorityClass(class) => policy::priority_class(class, &root, &mut errors),
         Object::WorkloadTier(tier) => policy::tier(tier, &root.field("spec"), &mut errors),
+        Object::HorizontalPodAutoscaler(one) => autoscaler::check(one, &root, &mut errors),
         Object::NodePool(pool) => policy::pool(pool, &root.field("spec"), &mut errors),
         Object::PodDisruptionBudget(budget) => policy::budget(budget, &root.field("spec"), &mut errors),
         Object::ResourceQuota(quota) => quota::quota(quota, &root.field("spec"), &mut errors),
@@ -74,6 +82,18 @@ pub fn object(object: &Object) -> Vec<FieldError> {
         Object::PersistentVolumeClaim(one) => claim::spec(&one.spec, &root.field("spec"), &mut errors),
         Object::VolumeSnapshotClass(class) => storage::snapshot_class(class, &root, &mut errors),
         Object::VolumeSnapshot(snapshot) => claim::snapshot(snapshot, &root.field("spec"), &mut errors),
+        Object::MutatingWebhookConfiguration(one) => webhook::mutating(one, &root, &mut errors),
+        Object::ValidatingWebhookConfiguration(one) => webhook::validating(one, &root, &mut errors),
+        Object::Lease(lease) => lease::check(&lease.spec, &root.field("spec"), &mut errors),
+        Object::CustomResourceDefinition(resource) => definition::check(resource, &root, &mut errors),
+        // Admission checks the other fields against the definition.
+        Object::Custom(_) => {}
+        Object::ServiceAccount(account) => access::account(account, &root, &mut errors),
+        Object::Role(role) => access::role(role, &root, &mut errors),
+        Object::ClusterRole(role) => access::cluster_role(role, &root, &mut errors),
+        Object::RoleBinding(binding) => access::binding(binding, &root, &mut errors),
+        Object::ClusterRoleBinding(binding) => access::cluster_binding(binding, &root, &mut errors),
+        Object::CertificateSigningRequest(csr) => access::signing_request(csr, &root, &mut errors),
         Object::Event(event) => event::check(event, &root, &mut errors),
         Object::AddressPool(pool) => address_pool::check(pool, &root.field("spec"), &mut errors),
         Object::IngressClass(class) => ingress::class(class, &root.field("spec"), &mut errors),

@@ -120,7 +120,9 @@ fn unknown(name: &str) -> Option<String> {
     if let Some(counted) = name.strip_prefix("count/") {
         let kinds = Kind::ALL.into_iter().filter(|kind| kind.namespaced());
         let mut names = kinds.map(Kind::qualified);
-        return (!names.any(|known| known == counted)).then(|| {
+        // PLURAL.GROUP of a custom kind, whose definition may come later.
+        let is_custom = counted.matches('.').count() >= 2;
+        return (!is_custom && !names.any(|known| known == counted)).then(|| {
             format!("`{counted}` is not a kind that can be counted; write for example count/deployments.apps")
         });
     }

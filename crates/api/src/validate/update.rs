@@ -6,7 +6,7 @@ use crate::{
     ConfigMap, FieldError, Node, Object, ObjectMeta, Pod, PodSpec, Secret, errors::Errors, path::Path,
 };
 
-use super::{claim, job, service, storage};
+use super::{access, claim, definition, job, service, storage};
 
 /// Everything in `new` that may not replace what `old` says.
 pub fn update(old: &Object, new: &Object) -> Vec<FieldError> {
@@ -64,6 +64,9 @@ pub fn update(old: &Object, new: &Object) -> Vec<FieldError> {
                 &mut errors,
             );
         }
+        (Object::CustomResourceDefinition(old), Object::CustomResourceDefinition(new)) => {
+            definition::update(&old.spec, &new.spec, &root.field("spec"), &mut errors);
+        }
         (Object::Job(old), Object::Job(new)) => job::update(old, new, &root.field("spec"), &mut errors),
         (Object::ControllerRevision(old), Object::ControllerRevision(new)) => {
             same(&old.data, &new.data, &root.field("data"), &mut errors);
@@ -110,7 +113,7 @@ pub fn update(old: &Object, new: &Object) -> Vec<FieldError> {
         }
         (Object::ConfigMap(old), Object::ConfigMap(new)) => config_map(old, new, &root, &mut errors),
         (Object::Secret(old), Object::Secret(new)) => secret(old, new, &root, &mut errors),
-        _ => {}
+        _ => access::update(old, new, &root, &mut errors),
     }
     errors.into_vec()
 }

@@ -6,6 +6,7 @@ use prost::{
 };
 use serde_json::{Map, Value};
 
+use super::write::EXACT_INTEGER;
 use crate::convert::number_value;
 
 /// The deepest nesting that is decoded, so that no message can exhaust the stack.
@@ -60,6 +61,15 @@ fn value_within(mut bytes: &[u8], depth: usize) -> Read<Value> {
                 number_value(f64::from_le_bytes(*number))
             }
             (3, WireType::LengthDelimited) => Value::String(text(piece(&mut bytes)?)?),
+            (EXACT_INTEGER, WireType::Varint) => {
+                // A client that changes the double sends the unknown field back unchanged.
+                let exact = decode_varint(&mut bytes)?.cast_signed();
+                if value.as_f64() == Some(exact as f64) {
+                    exact.into()
+                } else {
+                    value
+                }
+            }
             (4, WireType::Varint) => Value::Bool(decode_varint(&mut bytes)? != 0),
             (5, WireType::LengthDelimited) => Value::Object(fields_within(piece(&mut bytes)?, depth + 1)?),
             (6, WireType::LengthDelimited) => Value::Array(list(piece(&mut bytes)?, depth + 1)?),

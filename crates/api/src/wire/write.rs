@@ -20,6 +20,10 @@ const BOOL: u8 = 0x20;
 const STRUCT: u8 = 0x2a;
 const LIST: u8 = 0x32;
 
+/// Number of a field that skep adds to a `Value` after a double that rounds an integer: the integer itself. Other protobuf
+/// readers skip it.
+pub(super) const EXACT_INTEGER: u32 = 1000;
+
 /// Initial capacity of the buffer in bytes.
 const CAPACITY: usize = 1024;
 
@@ -196,10 +200,27 @@ impl<'a> Serializer for Writer<'a> {
     type SerializeStructVariant = Fields<'a>;
 
     numbers!(
-        serialize_i8 i8, serialize_i16 i16, serialize_i32 i32, serialize_i64 i64,
-        serialize_u8 u8, serialize_u16 u16, serialize_u32 u32, serialize_u64 u64,
+        serialize_i8 i8, serialize_i16 i16, serialize_i32 i32,
+        serialize_u8 u8, serialize_u16 u16, serialize_u32 u32,
         serialize_f32 f32, serialize_f64 f64
     );
+
+    fn serialize_i64(self, number: i64) -> Done {
+        self.scalar(|out| {
+            out.push(NUMBER);
+            out.extend_from_slice(&(number as f64).to_le_bytes());
+            if number.unsigned_abs() > 1 << f64::MANTISSA_DIGITS {
+                prost::encoding::int64::encode(EXACT_INTEGER, &number, out);
+            }
+        })
+    }
+
+    fn serialize_u64(self, number: u64) -> Done {
+        match i64::try_from(number) {
+            Ok(signed) => self.serialize_i64(signed),
+            Err(_) => self.number(number as f64),
+        }
+    }
 
     fn serialize_bool(self, value: bool) -> Done {
         self.scalar(|out| out.extend_from_slice(&[BOOL, u8::from(value)]))

@@ -1,0 +1,18 @@
+//! Custom resources: the kinds that CustomResourceDefinitions add, their objects, and their OpenAPI schemas.
+//!
+//! Objects are stored without a version: conversion changes only `apiVersion`, then prunes and defaults.
+
+mod catalog;
+mod check;
+mod definition;
+mod formats;
+mod object;
+mod prune;
+mod schema;
+
+pub use catalog::{Catalog, DEFINITIONS_MAX};
+pub(crate) use check::{check, pattern};
+pub use definition::{Definition, version_priority};
+pub use object::CustomObject;
+pub(crate) use prune::{fill_defaults, prune};
+pub(crate) use schema::Schema;

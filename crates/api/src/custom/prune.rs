@@ -1,0 +1,98 @@
+//! Pruning and defaulting by a structural schema.
+
+use serde_json::Value;
+
+use super::Schema;
+use crate::{admit, path::Path};
+
+/// Receives the path and name of a pruned field, and the schema of the object that had it.
+pub(crate) type Pruned<'a> = dyn FnMut(&Path<'_>, &str, Schema<'_>) + 'a;
+
+/// Removes the fields that the schema does not know, and `null` where it means that a field is not set.
+pub(crate) fn prune(value: &mut Value, schema: Schema<'_>, path: &Path<'_>, pruned: &mut Pruned<'_>) {
+    prune_node(value, schema, false, path, pruned);
+}
+
+/// The items of a list inherit `preserve` from the list.
+fn prune_node(
+    value: &mut Value,
+    schema: Schema<'_>,
+    preserve: bool,
+    path: &Path<'_>,
+    pruned: &mut Pruned<'_>,
+) {
+    let preserve = preserve || schema.preserves_unknown_fields();
+    match value {
+        // A mapping in the place of another type is left for validation to report.
+        Value::Object(fields) if schema.text("type") == "object" || preserve => {
+            fields.retain(|name, field| match schema.field(name) {
+                _ if schema.is_implicit(name) => true,
+                Some(inner) if field.is_null() => inner.flag("nullable") || inner.get("default").is_some(),
+                Some(inner) => {
+                    prune(field, inner, &path.field(name), pruned);
+                    true
+                }
+                None => {
+                    if !preserve && !field.is_null() {
+                        pruned(&path.field(name), name, schema);
+                    }
+                    preserve
+                }
+            });
+        }
+        Value::Array(items) => {
+            let Some(inner) = schema.child("items") else {
+                return;
+            };
+            for (index, item) in items.iter_mut().enumerate() {
+                prune_node(item, inner, preserve, &path.index(index), pruned);
+            }
+        }
+        _ => {}
+    }
+}
+
+/// Fills in defaults, also within defaults. Stops once they alone exceed the size of an object: the defaults of list items
+/// multiply.
+pub(crate) fn fill_defaults(value: &mut Value, schema: Schema<'_>) {
+    fill_node(value, schema, &mut 0);
+}
+
+fn fill_node(value: &mut Value, schema: Schema<'_>, added_bytes: &mut usize) {
+    if *added_bytes > admit::OBJECT_BYTES_MAX {
+        return;
+    }
+    if value.is_null()
+        && !schema.flag("nullable")
+        && let Some(default) = schema.get("default")
+    {
+        *added_bytes += admit::json_bytes(default);
+        value.clone_from(default);
+    }
+    match value {
+        Value::Object(fields) => {
+            for (name, inner) in schema.properties() {
+                if let Some(default) = inner.get("default")
+                    && !fields.contains_key(name)
+                {
+                    *added_bytes += name.len() + admit::json_bytes(default);
+                    fields.insert(name.to_owned(), default.clone());
+                }
+            }
+            for (name, field) in fields {
+                if let Some(inner) = schema.field(name) {
+                    fill_node(field, inner, added_bytes);
+                }
+            }
+        }
+        Value::Array(items) => {
+            let Some(inner) = schema.child("items") else {
+                return;
+            };
+            for item in items {
+                fill_node(item, inner, added_bytes);
+            }
+        }
+        _ => {}
+    }
+}

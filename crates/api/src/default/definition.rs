@@ -1,0 +1,87 @@
+//! Defaults of CustomResourceDefinitions, and warnings of the parts that skep does not enforce.
+
+use std::collections::BTreeSet;
+
+use crate::{
+    ConversionStrategy, CustomResourceDefinition,
+    custom::{self, Schema},
+};
+
+pub(super) fn definition(resource: &mut CustomResourceDefinition, warnings: &mut Vec<String>) {
+    let names = &mut resource.spec.names;
+    if names.singular.is_empty() {
+        names.singular = names.kind.to_ascii_lowercase();
+    }
+    if names.list_kind.is_empty() {
+        names.list_kind = format!("{}List", names.kind);
+    }
+    let name = &resource.metadata.name;
+    warnings.extend(
+        without_effect(resource)
+            .iter()
+            .map(|warning| format!("{name}: {warning}")),
+    );
+}
+
+fn without_effect(resource: &CustomResourceDefinition) -> Vec<String> {
+    if let Some(kind) = resource.built_in() {
+        return vec![format!(
+            "skep has {kind} built in, with its own schema and controller; the definition is stored and has no effect"
+        )];
+    }
+    let mut warnings = Vec::new();
+    if resource.spec.conversion.strategy == ConversionStrategy::Webhook
+        && let Some(storage) = resource.storage()
+    {
+        warnings.push(format!(
+            "skep calls no conversion webhooks, so only the storage version {} is served",
+            storage.name
+        ));
+    }
+    let mut found = Constraints::default();
+    resource
+        .served()
+        .for_each(|version| found.collect(Schema::root(version.schema())));
+    if found.rules > 0 {
+        warnings.push(format!("skep does not evaluate the CEL rules of x-kubernetes-validations ({} here); objects that break them are accepted", found.rules));
+    }
+    let mut unusable = found
+        .patterns
+        .into_iter()
+        .filter_map(|text| Some((text, custom::pattern(text).err()?)));
+    if let Some((text, error)) = unusable.next() {
+        warnings.push(format!(
+            "skep does not check patterns that it cannot compile ({} here), such as `{text}`: {error}",
+            1 + unusable.count()
+        ));
+    }
+    warnings
+}
+
+/// The number of CEL rules and the distinct patterns in schemas.
+#[derive(Default)]
+struct Constraints<'a> {
+    rules: usize,
+    patterns: BTreeSet<&'a str>,
+}
+
+impl<'a> Constraints<'a> {
+    fn collect(&mut self, schema: Schema<'a>) {
+        self.rules += schema.list("x-kubernetes-validations").len();
+        self.patterns.insert(schema.text("pattern"));
+        let single = ["items", "additionalProperties", "not"]
+            .into_iter()
+            .filter_map(|word| schema.child(word));
+        let several = ["allOf", "anyOf", "oneOf"]
+            .into_iter()
+            .flat_map(|word| schema.children(word));
+        for inner in schema
+            .properties()
+            .map(|(_, inner)| inner)
+            .chain(single)
+            .chain(several)
+        {
+            self.collect(inner);
+        }
+    }
+}

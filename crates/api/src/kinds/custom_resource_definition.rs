@@ -1,0 +1,232 @@
+//! CustomResourceDefinitions.
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
+
+use crate::{Condition, Kind, ObjectMeta, Shared, is_default};
+
+/// Adds a kind to the cluster. Its name is `PLURAL.GROUP`. Deleting it deletes all objects of the kind.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(default, rename_all = "camelCase")]
+pub struct CustomResourceDefinition {
+    /// Name, labels and the like.
+    pub metadata: ObjectMeta,
+    /// Names, scope and versions of the kind.
+    pub spec: CustomResourceDefinitionSpec,
+    /// Whether the kind is served. Set by the server.
+    pub status: CustomResourceDefinitionStatus,
+}
+
+/// Names, scope and versions of a custom kind.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(default, rename_all = "camelCase")]
+pub struct CustomResourceDefinitionSpec {
+    /// The API group, a domain such as `example.com`.
+    pub group: String,
+    /// The names of the kind.
+    pub names: CustomResourceDefinitionNames,
+    /// Whether objects belong to a namespace.
+    #[serde(skip_serializing_if = "is_default")]
+    pub scope: Option<ResourceScope>,
+    /// The versions; each shows the same objects.
+    pub versions: Vec<CustomResourceDefinitionVersion>,
+    /// How objects are converted between versions.
+    pub conversion: CustomResourceConversion,
+    /// Must be false: `x-kubernetes-preserve-unknown-fields` in the schema replaces it.
+    #[serde(skip_serializing_if = "is_default")]
+    pub preserve_unknown_fields: bool,
+}
+
+/// The names of a custom kind.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(default, rename_all = "camelCase")]
+pub struct CustomResourceDefinitionNames {
+    /// Lower-case plural, as in `skep get widgets`.
+    pub plural: String,
+    /// Lower-case singular; the kind in lower case by default.
+    #[serde(skip_serializing_if = "is_default")]
+    pub singular: String,
+    /// Abbreviations for the command line.
+    #[serde(skip_serializing_if = "is_default")]
+    pub short_names: Vec<String>,
+    /// The name in a document's `kind` field, such as `Widget`.
+    pub kind: String,
+    /// The kind of lists; the kind followed by `List` by default.
+    #[serde(skip_serializing_if = "is_default")]
+    pub list_kind: String,
+    /// Groups of kinds that include this one, such as `all`.
+    #[serde(skip_serializing_if = "is_default")]
+    pub categories: Vec<String>,
+}
+
+/// Whether the objects of a custom kind belong to a namespace.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub enum ResourceScope {
+    /// Each object belongs to a namespace.
+    #[default]
+    Namespaced,
+    /// Objects belong to the cluster as a whole.
+    Cluster,
+}
+
+/// A version of a custom kind.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(default, rename_all = "camelCase")]
+pub struct CustomResourceDefinitionVersion {
+    /// Such as `v1` or `v2beta1`.
+    pub name: String,
+    /// True if clients may use this version.
+    pub served: bool,
+    /// True for exactly one version: its schema decides which fields are stored.
+    pub storage: bool,
+    /// True if writes in this version get a warning.
+    #[serde(skip_serializing_if = "is_default")]
+    pub deprecated: bool,
+    /// Replaces the text of that warning.
+    #[serde(skip_serializing_if = "is_default")]
+    pub deprecation_warning: String,
+    /// The fields of objects, with defaults and constraints.
+    #[serde(skip_serializing_if = "is_default")]
+    pub schema: CustomResourceValidation,
+    /// Enables `status` and `scale`.
+    #[serde(skip_serializing_if = "is_default")]
+    pub subresources: Option<CustomResourceSubresources>,
+    /// The columns of `skep get` after the name; the age by default.
+    #[serde(skip_serializing_if = "is_default")]
+    pub additional_printer_columns: Vec<CustomResourceColumnDefinition>,
+    /// Fields that field selectors may name.
+    #[serde(skip_serializing_if = "is_default")]
+    pub selectable_fields: Vec<SelectableField>,
+}
+
+/// The schema of a version.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(default, rename_all = "camelCase")]
+pub struct CustomResourceValidation {
+    /// A structural OpenAPI v3 schema: every field has a type.
+    #[serde(rename = "openAPIV3Schema", skip_serializing_if = "is_default")]
+    pub open_api_v3_schema: Shared<Value>,
+}
+
+/// The subresources of a version.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(default, rename_all = "camelCase")]
+pub struct CustomResourceSubresources {
+    /// If set, the status is written apart from the other fields and leaves the generation alone.
+    #[serde(skip_serializing_if = "is_default")]
+    pub status: Option<CustomResourceSubresourceStatus>,
+    /// If set, objects can be scaled.
+    #[serde(skip_serializing_if = "is_default")]
+    pub scale: Option<CustomResourceSubresourceScale>,
+}
+
+/// Enables the status subresource; written as `{}`.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(default, rename_all = "camelCase")]
+pub struct CustomResourceSubresourceStatus {}
+
+/// The fields that the scale subresource reads and writes.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(default, rename_all = "camelCase")]
+pub struct CustomResourceSubresourceScale {
+    /// The desired number, such as `.spec.replicas`.
+    pub spec_replicas_path: String,
+    /// The observed number, such as `.status.replicas`.
+    pub status_replicas_path: String,
+    /// The selector of the pods as a text, such as `.status.selector`.
+    #[serde(skip_serializing_if = "is_default")]
+    pub label_selector_path: String,
+}
+
+/// A column of `skep get`.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(default, rename_all = "camelCase")]
+pub struct CustomResourceColumnDefinition {
+    /// The heading.
+    pub name: String,
+    /// `string`, `integer`, `number`, `boolean`, or `date`, which is shown as an age.
+    pub r#type: String,
+    /// An OpenAPI format, for clients that read the definition.
+    #[serde(skip_serializing_if = "is_default")]
+    pub format: String,
+    /// What the column shows.
+    #[serde(skip_serializing_if = "is_default")]
+    pub description: String,
+    /// Columns above 0 are shown only with `-o wide`.
+    #[serde(skip_serializing_if = "is_default")]
+    pub priority: i32,
+    /// The value, such as `.spec.size`.
+    pub json_path: String,
+}
+
+/// A field that field selectors may name.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(default, rename_all = "camelCase")]
+pub struct SelectableField {
+    /// A string, integer or boolean field, such as `.spec.color`.
+    pub json_path: String,
+}
+
+/// How objects are converted between versions.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(default, rename_all = "camelCase")]
+pub struct CustomResourceConversion {
+    /// The method of conversion.
+    pub strategy: ConversionStrategy,
+    /// The conversion webhook; skep never calls it.
+    #[serde(skip_serializing_if = "is_default")]
+    pub webhook: Option<Value>,
+}
+
+/// The method of conversion between versions.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub enum ConversionStrategy {
+    /// Only `apiVersion` changes.
+    #[default]
+    None,
+    /// Conversion needs a webhook. skep calls none, and serves only the storage version.
+    Webhook,
+}
+
+/// Whether a custom kind is served.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(default, rename_all = "camelCase")]
+pub struct CustomResourceDefinitionStatus {
+    /// `NamesAccepted`, `Established` and, during deletion, `Terminating`.
+    #[serde(skip_serializing_if = "is_default")]
+    pub conditions: Vec<Condition>,
+    /// The names under which the kind is served.
+    pub accepted_names: CustomResourceDefinitionNames,
+    /// The storage version. Objects are stored without a version, so none needs migration.
+    #[serde(skip_serializing_if = "is_default")]
+    pub stored_versions: Vec<String>,
+}
+
+impl CustomResourceDefinition {
+    /// Keeps a deleted definition until its objects are gone.
+    pub const CLEANUP_FINALIZER: &str = "customresourcecleanup.apiextensions.k8s.io";
+
+    /// The built-in kind that this defines once more, such as cert-manager's Certificate. Such a definition has no effect.
+    pub fn built_in(&self) -> Option<Kind> {
+        let CustomResourceDefinitionSpec { group, names, .. } = &self.spec;
+        Kind::from_name(&names.kind).filter(|kind| kind.group() == group && kind.plural() == names.plural)
+    }
+}
+
+impl CustomResourceDefinitionVersion {
+    /// The OpenAPI v3 schema, as written.
+    pub fn schema(&self) -> &Value {
+        &self.schema.open_api_v3_schema
+    }
+
+    /// True if the version has the status subresource.
+    pub fn has_status(&self) -> bool {
+        self.subresources.as_ref().is_some_and(|all| all.status.is_some())
+    }
+
+    /// The scale subresource, if the version has it.
+    pub fn scale(&self) -> Option<&CustomResourceSubresourceScale> {
+        self.subresources.as_ref()?.scale.as_ref()
+    }
+}
