@@ -50,10 +50,8 @@ impl Controller for GarbageCollector {
     }
 
     fn all(&self, state: &State) -> Vec<ObjectKey> {
-        let objects = skep_api::Kind::ALL
-            .into_iter()
-            .flat_map(|kind| state.objects(kind, None));
-        objects
+        state
+            .all_objects()
             .map(|object| object.meta())
             .filter(|meta| !meta.owner_references.is_empty() || is_held(meta))
             .map(|meta| ObjectKey::cluster(&meta.uid))

@@ -83,7 +83,7 @@ fn going<'a>(state: &'a State, key: &ObjectKey) -> Option<&'a Namespace> {
 /// The contents in reverse order of creation, so that owners are deleted before the objects that they would recreate.
 /// Events come last: there are many, and they create nothing.
 fn contents<'a>(state: &'a State, namespace: &'a str) -> impl Iterator<Item = &'a Object> {
-    let makers = Kind::ALL.into_iter().rev();
+    let makers = state.stored_kinds().rev();
     let makers = makers.filter(|kind| kind.namespaced() && *kind != Kind::Event);
     makers
         .chain([Kind::Event])

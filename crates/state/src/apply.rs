@@ -46,6 +46,7 @@ impl State {
         if let Some(outcomes) = self.answered(&entry.request_id) {
             return outcomes;
         }
+        self.history.now = entry.now;
         let mut copies = Copies::among(&entry.changes);
         let changes = entry.changes.into_iter();
         let outcomes: Vec<_> = changes
@@ -98,6 +99,12 @@ impl State {
         let change = match change.verb {
             Verb::All(changes) => return self.apply_all(changes, now),
             Verb::Raise(format) => return self.raise(format),
+            Verb::By(author, change) => {
+                self.history.author = Some(author);
+                let outcome = self.apply_change(*change, is_copy, now);
+                self.history.author = None;
+                return outcome;
+            }
             _ => change,
         };
         let mut budgets = Vec::new();
@@ -131,7 +138,13 @@ impl State {
     }
 
     /// Decides what becomes of the change's object. For an eviction, the updated budgets are added to `budgets`.
-    fn decide(&self, change: Change, now: Time, budgets: &mut Vec<Object>) -> Result<Step, Refusal> {
+    fn decide(&self, mut change: Change, now: Time, budgets: &mut Vec<Object>) -> Result<Step, Refusal> {
+        self.resolve_kind(&mut change.verb)?;
+        let step = self.decide_verb(change, now, budgets)?;
+        rules::establish(self, step, now)
+    }
+
+    fn decide_verb(&self, change: Change, now: Time, budgets: &mut Vec<Object>) -> Result<Step, Refusal> {
         let only_if = &change.only_if;
         match change.verb {
             Verb::Create(object) => {
@@ -172,7 +185,7 @@ impl State {
             // Handled before.
             Verb::Raise(_) => Err(Refusal::Invalid("the format is raised by itself".to_owned())),
             // Split into its changes before.
-            Verb::All(_) => Err(Refusal::Invalid(
+            Verb::All(_) | Verb::By(..) => Err(Refusal::Invalid(
                 "changes within changes are not taken".to_owned(),
             )),
             Verb::Evict { pod, options } => {
@@ -187,7 +200,8 @@ impl State {
     /// `weight` is the memory that the change adds; `None` counts the whole object.
     fn put(&mut self, object: Object, weight: Option<u32>) -> Applied {
         let object = self.stamped(object);
-        let (key, before) = self.tables[object.kind() as usize].put(object.clone());
+        let (key, before) = self.tables.put(object.clone());
+        self.define(&object);
         self.indexes.follow(&key, before.as_deref(), Some(&object));
         self.follow_quotas(before.as_deref(), Some(&object));
         let effect = if before.is_some() {
@@ -206,7 +220,8 @@ impl State {
 
     fn remove(&mut self, object: Object) -> Applied {
         let object = self.stamped(object);
-        let removed = self.tables[object.kind() as usize].remove(&object.key());
+        let removed = self.tables.remove(object.kind(), &object.key());
+        self.undefine(&object);
         let (key, before) = removed.expect("what is removed was there");
         self.indexes.follow(&key, Some(&before), None);
         self.follow_quotas(Some(&before), None);
@@ -233,6 +248,8 @@ impl State {
         weight: u32,
     ) {
         let event = StateEvent {
+            time: self.history.now,
+            author: self.history.author.clone(),
             revision: self.revision,
             kind: newest.kind(),
             key,
@@ -247,7 +264,8 @@ impl State {
 /// changes, which carry a whole object.
 fn news_of(change: &Change) -> Option<u32> {
     match &change.verb {
-        Verb::UpdateStatus(object) => Some(event_weight(object)),
+        // The versions of a custom object share nothing.
+        Verb::UpdateStatus(object) if !object.kind().is_custom() => Some(event_weight(object)),
         Verb::Bind { .. } => Some(BESIDES_TEXT),
         _ => None,
     }

@@ -130,9 +130,13 @@ fn fitted(change: Change, format: u32) -> Result<Change, Refusal> {
         Verb::Create(new) => Verb::Create(object(new)?),
         Verb::Update(new) => Verb::Update(object(new)?),
         Verb::UpdateStatus(new) => Verb::UpdateStatus(object(new)?),
+        Verb::By(author, change) => Verb::By(author, Box::new(fitted(*change, format)?)),
         Verb::All(changes) => {
             let changes = changes.into_iter().map(|change| fitted(change, format));
             Verb::All(changes.collect::<Result<_, _>>()?)
+        }
+        Verb::Delete { kind, .. } if format::since(kind) > format => {
+            return Err(newer(kind.as_str(), format::since(kind), format));
         }
         other => other,
     };

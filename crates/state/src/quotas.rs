@@ -158,7 +158,7 @@ impl State {
             .keys()
             .map(|name| (name.clone(), Quantity::default()))
             .collect();
-        let kinds = Kind::ALL.into_iter().filter(|kind| kind.namespaced());
+        let kinds = self.stored_kinds().filter(|kind| kind.namespaced());
         for object in kinds.flat_map(|kind| self.objects(kind, Some(&quota.metadata.namespace))) {
             for (name, amount) in self.charge(quota, object) {
                 *used.entry(name).or_default() += amount;

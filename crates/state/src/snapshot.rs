@@ -8,7 +8,7 @@
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
-use skep_api::{Kind, Object};
+use skep_api::Object;
 
 use crate::{
     Format, Outcome, State, TooNew,
@@ -107,7 +107,7 @@ impl State {
             revision: self.revision(),
             records,
         });
-        let objects = Kind::ALL.into_iter().flat_map(|kind| self.objects(kind, None));
+        let objects = self.all_objects();
         std::iter::once(head)
             .chain(format)
             .chain(objects.map(|object| Written::Object(object)))
@@ -116,13 +116,39 @@ impl State {
             .map(|record| written(&record))
     }
 
+    /// A state of the newest format with these objects, given in any order. Its history begins at `revision`.
+    pub fn from_objects(revision: u64, objects: impl IntoIterator<Item = Object>) -> Self {
+        let mut state = Self {
+            format: Format::newest(""),
+            revision,
+            history: History::after(revision),
+            ..Self::default()
+        };
+        let mut objects: Vec<_> = objects.into_iter().collect();
+        objects.sort_by_key(Object::kind);
+        objects.into_iter().for_each(|object| state.insert(object));
+        state
+    }
+
+    fn insert(&mut self, mut object: Object) {
+        self.resolve_object(&mut object);
+        let object = Arc::new(object);
+        let (key, before) = self.tables.put(object.clone());
+        self.define(&object);
+        self.indexes.follow(&key, before.as_deref(), Some(&object));
+        self.follow_quotas(before.as_deref(), Some(&object));
+    }
+
     /// Summaries of the outcomes, if the state still has all their objects unchanged.
     fn as_they_are(&self, outcomes: &[Outcome]) -> Option<Vec<Fact>> {
         let is_present = |outcome: &Outcome| {
             let Ok(applied) = outcome else { return true };
-            let told = applied.object.meta();
-            let present = self.by_uid(&told.uid).map(|object| object.meta());
-            present.is_some_and(|meta| meta.resource_version == told.resource_version)
+            let told = &applied.object;
+            // A definition can change the version of its objects without changing their revisions.
+            self.by_uid(&told.meta().uid).is_some_and(|present| {
+                present.meta().resource_version == told.meta().resource_version
+                    && present.kind().version() == told.kind().version()
+            })
         };
         outcomes
             .iter()
@@ -187,7 +213,7 @@ impl Restore {
                 format.check()?;
                 self.state.format = format;
             }
-            (1.., Read::Object(object)) => self.insert(*object),
+            (1.., Read::Object(object)) => self.state.insert(*object),
             (1.., Read::Request { id, outcomes }) => {
                 let weight = outcomes.iter().map(outcome_weight).sum();
                 self.state.requests.remember(&id, &outcomes, weight);
@@ -217,12 +243,5 @@ impl Restore {
         }
         self.state.history = History::after(self.state.revision);
         Ok(self.state)
-    }
-
-    fn insert(&mut self, object: Object) {
-        let object = Arc::new(object);
-        let (key, before) = self.state.tables[object.kind() as usize].put(object.clone());
-        self.state.indexes.follow(&key, before.as_deref(), Some(&object));
-        self.state.follow_quotas(before.as_deref(), Some(&object));
     }
 }

@@ -2,22 +2,37 @@
 
 use std::{collections::BTreeMap, sync::Arc};
 
-use skep_api::{Kind, LabelSelector, Object, ObjectKey, Pod, Resource};
+use serde_json::Value;
+use skep_api::{
+    FieldError, Kind, LabelSelector, Object, ObjectKey, Pod, Resource,
+    admit::{self, Decoded, Validation},
+    custom::Catalog,
+    default, format,
+};
 
 use crate::{
-    Compacted, Format, StateEvent, history::History, indexes::Indexes, quotas::Quotas, requests::Requests,
-    selection::selector_of, senders::Senders, table::Table, tallies::PodGroup,
+    Compacted, Format, StateEvent,
+    history::History,
+    indexes::Indexes,
+    quotas::Quotas,
+    requests::Requests,
+    selection::selector_of,
+    senders::Senders,
+    table::{Table, Tables},
+    tallies::PodGroup,
 };
 
 /// The replicated state, plus a bounded history of its changes.
 ///
 /// A clone costs a few reference counts and is not affected by later changes of the original. Equality compares objects,
 /// revision and remembered outcomes, not the history.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub struct State {
     pub(crate) format: Format,
     pub(crate) revision: u64,
-    pub(crate) tables: [Table; Kind::ALL.len()],
+    pub(crate) tables: Tables,
+    /// Derived from the CustomResourceDefinitions in `tables`. Every custom object has its definition here.
+    pub(crate) catalog: Catalog,
     pub(crate) indexes: Indexes,
     pub(crate) quotas: Quotas,
     pub(crate) requests: Requests,
@@ -37,9 +52,60 @@ impl State {
         self.revision
     }
 
+    /// Finds built-in and custom kinds, and the definitions of the latter.
+    pub fn catalog(&self) -> &Catalog {
+        &self.catalog
+    }
+
+    /// The kinds that clients can use: the built-in ones of the format, then the served custom ones.
+    pub fn kinds(&self) -> impl Iterator<Item = Kind> {
+        self.catalog
+            .kinds()
+            .filter(|kind| format::since(*kind) <= self.format())
+    }
+
+    /// The kinds that may have objects, served or not, in the order of creation.
+    pub fn stored_kinds(&self) -> impl DoubleEndedIterator<Item = Kind> {
+        self.tables.kinds()
+    }
+
+    /// Admits a document of a built-in or custom kind, see [`admit::decode_in`].
+    ///
+    /// # Errors
+    /// Everything that is wrong with the document, at once.
+    pub fn decode(&self, document: Value, validation: Validation) -> Result<Decoded, Vec<FieldError>> {
+        let live = self.custom_object_of(&document);
+        admit::decode_in(&self.catalog, document, live, validation)
+    }
+
+    fn custom_object_of(&self, document: &Value) -> Option<&Object> {
+        let kind = self
+            .catalog
+            .kind_of(document)
+            .ok()
+            .filter(|kind| kind.is_custom())?;
+        let text = |field: &str| {
+            document["metadata"][field]
+                .as_str()
+                .filter(|text| !text.is_empty())
+        };
+        let namespace = if kind.namespaced() {
+            text("namespace").unwrap_or(default::NAMESPACE)
+        } else {
+            ""
+        };
+        self.object(kind, &ObjectKey::new(namespace, text("name")?))
+            .map(AsRef::as_ref)
+    }
+
+    /// Every object, ordered by kind and key: definitions precede their objects.
+    pub fn all_objects(&self) -> impl Iterator<Item = &Arc<Object>> {
+        self.tables.iter().flat_map(|table| table.range(None, None))
+    }
+
     /// The object of this kind and name.
     pub fn object(&self, kind: Kind, key: &ObjectKey) -> Option<&Arc<Object>> {
-        self.table(kind).get(key)
+        self.tables.get(kind)?.get(key)
     }
 
     /// The object of this type and name.
@@ -64,7 +130,8 @@ impl State {
         namespace: Option<&'a str>,
         after: Option<&ObjectKey>,
     ) -> impl Iterator<Item = &'a Arc<Object>> + use<'a> {
-        self.table(kind).range(namespace, after)
+        let range = self.tables.get(kind).map(|table| table.range(namespace, after));
+        range.into_iter().flatten()
     }
 
     /// All objects of a type, or those of one namespace, in the order of their keys.
@@ -159,7 +226,7 @@ impl State {
 
     /// The number of objects of a kind.
     pub fn count(&self, kind: Kind) -> usize {
-        self.table(kind).len()
+        self.tables.get(kind).map_or(0, Table::len)
     }
 
     /// The number of objects.
@@ -178,25 +245,6 @@ impl State {
     /// [`Compacted`] if the history no longer reaches back that far.
     pub fn changes_since(&self, revision: u64) -> Result<impl Iterator<Item = &Arc<StateEvent>>, Compacted> {
         self.history.since(revision)
-    }
-
-    pub(crate) fn table(&self, kind: Kind) -> &Table {
-        &self.tables[kind as usize]
-    }
-}
-
-impl Default for State {
-    fn default() -> Self {
-        Self {
-            format: Format::default(),
-            revision: 0,
-            tables: Kind::ALL.map(|_| Table::default()),
-            indexes: Indexes::default(),
-            quotas: Quotas::default(),
-            requests: Requests::default(),
-            senders: Senders::default(),
-            history: History::default(),
-        }
     }
 }
 

@@ -1,13 +1,21 @@
-//! The objects of one kind, ordered by key.
+//! The objects, in one table for each kind, ordered by key.
 
 use std::ops::Bound;
 use std::sync::Arc;
 
 use imbl::OrdMap;
-use skep_api::{Object, ObjectKey};
+use skep_api::{Kind, Object, ObjectKey};
 
 /// The number of key bytes that are held inline.
 const HEAD_BYTES: usize = 32;
+
+/// The tables of all kinds.
+#[derive(Clone, Debug, PartialEq)]
+pub(crate) struct Tables {
+    built_in: [Table; Kind::ALL.len()],
+    /// None of these is empty, so that equal contents compare equal.
+    custom: OrdMap<Kind, Table>,
+}
 
 /// A persistent map: a clone shares everything and is cheap.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -17,6 +25,52 @@ pub(crate) struct Table(OrdMap<Place, Row>);
 struct Row {
     key: Arc<ObjectKey>,
     object: Arc<Object>,
+}
+
+impl Tables {
+    pub(crate) fn get(&self, kind: Kind) -> Option<&Table> {
+        match kind.index() {
+            Some(index) => Some(&self.built_in[index]),
+            None => self.custom.get(&kind),
+        }
+    }
+
+    pub(crate) fn iter(&self) -> impl Iterator<Item = &Table> {
+        self.built_in.iter().chain(self.custom.values())
+    }
+
+    pub(crate) fn kinds(&self) -> impl DoubleEndedIterator<Item = Kind> {
+        Kind::ALL.into_iter().chain(self.custom.keys().copied())
+    }
+
+    /// See [`Table::put`].
+    pub(crate) fn put(&mut self, object: Arc<Object>) -> (Arc<ObjectKey>, Option<Arc<Object>>) {
+        match object.kind().index() {
+            Some(index) => self.built_in[index].put(object),
+            None => self.custom.entry(object.kind()).or_default().put(object),
+        }
+    }
+
+    pub(crate) fn remove(&mut self, kind: Kind, key: &ObjectKey) -> Option<(Arc<ObjectKey>, Arc<Object>)> {
+        if let Some(index) = kind.index() {
+            return self.built_in[index].remove(key);
+        }
+        let table = self.custom.get_mut(&kind)?;
+        let removed = table.remove(key);
+        if table.0.is_empty() {
+            self.custom.remove(&kind);
+        }
+        removed
+    }
+}
+
+impl Default for Tables {
+    fn default() -> Self {
+        Self {
+            built_in: Kind::ALL.map(|_| Table::default()),
+            custom: OrdMap::new(),
+        }
+    }
 }
 
 impl Table {

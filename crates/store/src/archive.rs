@@ -253,8 +253,8 @@ fn summary(file: &Path, head: &Head, state: &State) -> Result<Summary, OpenError
     let count = |kind: Kind| (kind, state.count(kind));
     Ok(Summary {
         revision: state.revision(),
-        objects: Kind::ALL
-            .into_iter()
+        objects: state
+            .stored_kinds()
             .map(count)
             .filter(|(_, count)| *count > 0)
             .collect(),

@@ -2,6 +2,7 @@
 
 mod bind;
 mod create;
+mod definition;
 mod delete;
 mod evict;
 mod status;
@@ -15,6 +16,7 @@ use crate::{Precondition, Refusal, State};
 
 pub(crate) use bind::bind;
 pub(crate) use create::create;
+pub(crate) use definition::establish;
 pub(crate) use delete::delete;
 pub use delete::{FOREGROUND_FINALIZER, ORPHAN_FINALIZER};
 pub(crate) use evict::evict;

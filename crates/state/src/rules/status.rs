@@ -9,6 +9,13 @@ use crate::Refusal;
 
 pub(crate) fn update_status(current: &Arc<Object>, reported: Object) -> Result<Step, Refusal> {
     let mut object = (**current).clone();
+    // Only clients' updates carry managers, and those are conditional on the revision.
+    if !reported.meta().managed_fields.is_empty() {
+        object
+            .meta_mut()
+            .managed_fields
+            .clone_from(&reported.meta().managed_fields);
+    }
     if !object.take_status(reported) {
         return Err(invalid(
             current.kind(),

@@ -5,6 +5,7 @@
 mod binding;
 mod claims;
 mod creating;
+mod custom;
 mod deleting;
 mod evicting;
 mod format;

@@ -1,0 +1,127 @@
+//! CustomResourceDefinitions: the change that writes one also establishes it, and it outlives its objects.
+
+use skep_api::{
+    Condition, ConditionStatus, CustomResourceDefinition, CustomResourceDefinitionStatus, Kind, Object,
+    Resource, Time, custom::DEFINITIONS_MAX,
+};
+
+use super::{Step, invalid, put_or_remove};
+use crate::{Refusal, State};
+
+const KIND: Kind = Kind::CustomResourceDefinition;
+
+/// Completes the decision about a definition; other decisions pass unchanged.
+pub(crate) fn establish(state: &State, step: Step, now: Time) -> Result<Step, Refusal> {
+    let mut resource = match step {
+        Step::Put(Object::CustomResourceDefinition(resource))
+        | Step::Remove(Object::CustomResourceDefinition(resource)) => resource,
+        other => return Ok(other),
+    };
+    let current = state.object(KIND, &resource.key());
+    let before = current.and_then(|object| CustomResourceDefinition::from_object(object));
+    check(state, &resource, before).map_err(|why| invalid(KIND, &resource.key(), &why))?;
+    hold(state, &mut resource, before).map_err(|why| invalid(KIND, &resource.key(), &why))?;
+    resource.status = status(&resource, before, now);
+    Ok(match current {
+        Some(current) if before == Some(&*resource) => Step::Nothing(current.clone()),
+        _ => put_or_remove(resource.into()),
+    })
+}
+
+/// The checks that concurrent writes could slip past admission.
+fn check(
+    state: &State,
+    resource: &CustomResourceDefinition,
+    before: Option<&CustomResourceDefinition>,
+) -> Result<(), String> {
+    let spec = &resource.spec;
+    if before.is_none() && state.count(KIND) >= DEFINITIONS_MAX {
+        return Err(format!(
+            "a cluster may have {DEFINITIONS_MAX} definitions: delete unused ones"
+        ));
+    }
+    if before.is_some_and(|old| old.spec.scope != spec.scope || old.spec.names.kind != spec.names.kind) {
+        return Err("spec.scope and spec.names.kind may not change".to_owned());
+    }
+    match state.catalog.conflict(resource) {
+        Some((name, other)) => Err(format!(
+            "spec.names: `{name}` is a name of {} already: choose another one",
+            other.qualified()
+        )),
+        None => Ok(()),
+    }
+}
+
+/// Keeps a deleted definition while it has objects, which could not be read or deleted without it.
+fn hold(
+    state: &State,
+    resource: &mut CustomResourceDefinition,
+    before: Option<&CustomResourceDefinition>,
+) -> Result<(), String> {
+    const FINALIZER: &str = CustomResourceDefinition::CLEANUP_FINALIZER;
+    let meta = &mut resource.metadata;
+    if !meta.is_deleting() || meta.finalizers.iter().any(|name| name == FINALIZER) {
+        return Ok(());
+    }
+    let kind = state.catalog.defined_by(&meta.name);
+    let Some(left) = kind.and_then(|kind| state.objects(kind, None).next()) else {
+        return Ok(());
+    };
+    if before.is_some_and(|before| before.metadata.is_deleting()) {
+        return Err(format!(
+            "metadata.finalizers: `{FINALIZER}` stays while objects are left, such as {} {}: remove the finalizers of those instead",
+            left.kind(),
+            left.key()
+        ));
+    }
+    meta.finalizers.push(FINALIZER.to_owned());
+    Ok(())
+}
+
+fn status(
+    resource: &CustomResourceDefinition,
+    before: Option<&CustomResourceDefinition>,
+    now: Time,
+) -> CustomResourceDefinitionStatus {
+    let condition = |name: &str, reason: &str, message: &str| {
+        let mut earlier = before.into_iter().flat_map(|before| &before.status.conditions);
+        earlier
+            .find(|condition| condition.r#type == name)
+            .cloned()
+            .unwrap_or_else(|| Condition {
+                r#type: name.to_owned(),
+                status: ConditionStatus::True,
+                last_transition_time: Some(now.whole_secs()),
+                reason: reason.to_owned(),
+                message: message.to_owned(),
+                ..Condition::default()
+            })
+    };
+    let mut conditions = vec![
+        condition(
+            "NamesAccepted",
+            "NoConflicts",
+            "no other kind of the group has these names",
+        ),
+        match resource.built_in() {
+            Some(_) => condition("Established", "BuiltIn", "the built-in kind is served instead"),
+            None => condition("Established", "InitialNamesAccepted", "the kind is served"),
+        },
+    ];
+    if resource.metadata.is_deleting() {
+        conditions.push(condition(
+            "Terminating",
+            "InstanceDeletionInProgress",
+            "the objects of the kind are deleted first",
+        ));
+    }
+    CustomResourceDefinitionStatus {
+        conditions,
+        accepted_names: resource.spec.names.clone(),
+        stored_versions: resource
+            .storage()
+            .iter()
+            .map(|version| version.name.clone())
+            .collect(),
+    }
+}
