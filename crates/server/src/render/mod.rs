@@ -7,5 +7,5 @@ mod cells;
 mod describe;
 mod table;
 
-pub(crate) use describe::describe;
-pub(crate) use table::{columns, row};
+pub(crate) use describe::{describe, describe_with_usage};
+pub(crate) use table::Layout;

@@ -1,8 +1,11 @@
 //! `skep describe`: an object's fields, what it is waiting for, and its events.
 
+mod access;
 mod address_pool;
+mod autoscaling;
 mod certificate;
 mod container;
+mod custom;
 mod endpoints;
 mod events;
 mod ingress;
@@ -17,13 +20,18 @@ mod policy;
 mod service;
 mod sets;
 mod storage;
+mod usage;
 mod volume;
 mod waiting;
+mod webhook;
 mod workload;
 
 use std::collections::BTreeMap;
 
-use skep_api::{Object, ObjectMeta, Time, proto::RouteTraffic};
+use skep_api::{
+    Object, ObjectMeta, Time,
+    proto::{RouteTraffic, TopRow},
+};
 use skep_controllers::{Evictions, Settings};
 use skep_state::State;
 
@@ -41,10 +49,24 @@ pub(crate) fn describe(
     requests: &[RouteTraffic],
     now: Time,
 ) -> String {
+    describe_with_usage(settings, state, object, requests, None, now)
+}
+
+/// As [`describe`], with the current usage of a node or a pod.
+pub(crate) fn describe_with_usage(
+    settings: &Settings,
+    state: &State,
+    object: &Object,
+    requests: &[RouteTraffic],
+    usage: Option<&TopRow>,
+    now: Time,
+) -> String {
     let mut page = Page::default();
     let evictions = Evictions::new(state, settings, now);
     match object {
         Object::Namespace(namespace) => plain::namespace(&mut page, state, namespace),
+        Object::CustomResourceDefinition(resource) => custom::definition(&mut page, state, resource),
+        Object::Lease(_) | Object::Custom(_) => custom::any(&mut page, state, object),
         Object::Node(node) => node::node(&mut page, state, node, &evictions, now),
         Object::ConfigMap(config_map) => plain::config_map(&mut page, config_map),
         Object::Secret(secret) => plain::secret(&mut page, secret),
@@ -61,12 +83,27 @@ pub(crate) fn describe(
         Object::ResourceQuota(quota) => policy::quota(&mut page, quota),
         Object::LimitRange(range) => policy::limit_range(&mut page, range),
         Object::WorkloadTier(tier) => policy::tier(&mut page, state, tier),
+        Object::HorizontalPodAutoscaler(one) => autoscaling::autoscaler(&mut page, one),
         Object::NodePool(pool) => policy::pool(&mut page, state, pool),
         Object::StorageClass(class) => storage::class(&mut page, class),
         Object::PersistentVolume(volume) => storage::volume(&mut page, volume),
         Object::PersistentVolumeClaim(claim) => storage::claim(&mut page, state, claim),
         Object::VolumeSnapshotClass(class) => storage::snapshot_class(&mut page, class),
         Object::VolumeSnapshot(snapshot) => storage::snapshot(&mut page, snapshot),
+        Object::MutatingWebhookConfiguration(one) => {
+            webhook::configuration(&mut page, state, &one.metadata, &one.webhooks);
+        }
+        Object::ValidatingWebhookConfiguration(one) => {
+            webhook::configuration(&mut page, state, &one.metadata, &one.webhooks);
+        }
+        Object::ServiceAccount(account) => access::account(&mut page, account),
+        Object::Role(role) => access::role(&mut page, &role.metadata, &role.rules),
+        Object::ClusterRole(role) => access::role(&mut page, &role.metadata, &role.rules),
+        Object::RoleBinding(one) => access::binding(&mut page, &one.metadata, &one.role_ref, &one.subjects),
+        Object::ClusterRoleBinding(one) => {
+            access::binding(&mut page, &one.metadata, &one.role_ref, &one.subjects);
+        }
+        Object::CertificateSigningRequest(request) => access::signing_request(&mut page, request),
         Object::Event(event) => plain::event(&mut page, event),
         Object::Service(service) => service::service(&mut page, state, service, now),
         Object::Endpoints(endpoints) => endpoints::endpoints(&mut page, endpoints),
@@ -83,6 +120,9 @@ pub(crate) fn describe(
         Object::ClusterIssuer(issuer) => {
             certificate::issuer(&mut page, &issuer.metadata, &issuer.spec, &issuer.status);
         }
+    }
+    if let Some(row) = usage {
+        usage::usage(&mut page, row);
     }
     if !matches!(object, Object::Event(_)) {
         events::events(&mut page, state, object, now);

@@ -1,7 +1,7 @@
 //! Namespaces, config maps, secrets and events.
 
 use base64::{Engine, engine::general_purpose::STANDARD};
-use skep_api::{ConfigMap, Event, Kind, Namespace, Secret};
+use skep_api::{ConfigMap, Event, Namespace, Secret};
 use skep_state::State;
 
 use super::{labels, names, page::Page};
@@ -11,8 +11,8 @@ pub(super) fn namespace(page: &mut Page, state: &State, namespace: &Namespace) {
     names(page, &namespace.metadata);
     labels(page, 0, &namespace.metadata);
     page.field(0, "Status", format!("{:?}", namespace.status.phase));
-    let inside: Vec<String> = Kind::ALL
-        .into_iter()
+    let inside: Vec<String> = state
+        .stored_kinds()
         .filter(|kind| kind.namespaced())
         .map(|kind| (kind, state.objects(kind, Some(&namespace.metadata.name)).count()))
         .filter(|(_, count)| *count > 0)
@@ -74,7 +74,10 @@ pub(super) fn secret(page: &mut Page, secret: &Secret) {
     page.text(0, "Data");
     page.text(0, "====");
     for (key, value) in &secret.data {
-        page.field(0, key, format!("{} bytes", decoded_len(value)));
+        match value.as_str() {
+            skep_history::NOT_KEPT => page.field(0, key, value),
+            _ => page.field(0, key, format!("{} bytes", decoded_len(value))),
+        }
     }
     page.text(0, "");
 }

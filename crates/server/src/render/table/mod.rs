@@ -1,29 +1,36 @@
 //! Objects as table rows.
 
+mod access;
+pub(super) mod autoscaler;
 mod event;
 mod ingress;
 mod job;
+mod layout;
 mod network;
 mod node;
 mod pod;
 mod policy;
 mod sets;
 mod storage;
+mod webhook;
 mod workload;
 
 pub(crate) use ingress::until;
 pub(crate) use job::{duration as job_duration, next_run, time_zone};
+pub(crate) use layout::Layout;
 pub(crate) use network::outside_addresses;
 pub(crate) use node::roles;
 pub(crate) use pod::status as pod_status;
 pub(crate) use policy::{tier_budget, tier_spread};
 pub(crate) use storage::storage_phase;
 
-use skep_api::{ConfigMap, Kind, Namespace, NamespacePhase, Object, Secret, Time, proto::TableColumn};
+use skep_api::{
+    ConfigMap, Kind, Lease, Namespace, NamespacePhase, Object, ObjectMeta, Secret, Time, proto::TableColumn,
+};
 
 use super::age::age;
 
-/// The columns of a kind, in the order of a row's cells.
+/// The columns of a kind, in the order of a row's cells. [`Layout`] adds the printer columns of custom kinds.
 pub(crate) fn columns(kind: Kind) -> Vec<TableColumn> {
     let columns: &[Column] = match kind {
         Kind::Namespace => &[
@@ -38,6 +45,9 @@ pub(crate) fn columns(kind: Kind) -> Vec<TableColumn> {
             shown("DATA", "integer", "How many keys it has."),
             AGE,
         ],
+        Kind::Lease => &[NAME, shown("HOLDER", "string", "The present holder."), AGE],
+        Kind::CustomResourceDefinition => &[NAME, shown("CREATED AT", "date", "When it was created.")],
+        Kind::Custom(_) => &[NAME, AGE],
         Kind::Node => node::COLUMNS,
         Kind::Pod => pod::COLUMNS,
         Kind::ReplicaSet => workload::REPLICA_SET_COLUMNS,
@@ -52,12 +62,18 @@ pub(crate) fn columns(kind: Kind) -> Vec<TableColumn> {
         Kind::ResourceQuota => policy::QUOTA_COLUMNS,
         Kind::LimitRange => policy::LIMIT_RANGE_COLUMNS,
         Kind::WorkloadTier => policy::TIER_COLUMNS,
+        Kind::HorizontalPodAutoscaler => autoscaler::COLUMNS,
         Kind::NodePool => policy::POOL_COLUMNS,
         Kind::StorageClass => storage::CLASS_COLUMNS,
         Kind::PersistentVolume => storage::VOLUME_COLUMNS,
         Kind::PersistentVolumeClaim => storage::CLAIM_COLUMNS,
         Kind::VolumeSnapshotClass => storage::SNAPSHOT_CLASS_COLUMNS,
         Kind::VolumeSnapshot => storage::SNAPSHOT_COLUMNS,
+        Kind::MutatingWebhookConfiguration | Kind::ValidatingWebhookConfiguration => webhook::COLUMNS,
+        Kind::ServiceAccount => access::ACCOUNT_COLUMNS,
+        Kind::Role | Kind::ClusterRole => access::ROLE_COLUMNS,
+        Kind::RoleBinding | Kind::ClusterRoleBinding => access::BINDING_COLUMNS,
+        Kind::CertificateSigningRequest => access::REQUEST_COLUMNS,
         Kind::Event => event::COLUMNS,
         Kind::Service => network::SERVICE_COLUMNS,
         Kind::Endpoints => network::ENDPOINTS_COLUMNS,
@@ -77,6 +93,12 @@ pub(crate) fn columns(kind: Kind) -> Vec<TableColumn> {
 pub(crate) fn row(object: &Object, now: Time) -> Vec<String> {
     match object {
         Object::Namespace(namespace) => namespace_row(namespace, now),
+        Object::Lease(lease) => lease_row(lease, now),
+        Object::CustomResourceDefinition(resource) => definition_row(&resource.metadata),
+        Object::Custom(custom) => vec![
+            custom.metadata.name.clone(),
+            age(now, custom.metadata.creation_timestamp),
+        ],
         Object::Node(node) => node::row(node, now),
         Object::ConfigMap(config_map) => config_map_row(config_map, now),
         Object::Secret(secret) => secret_row(secret, now),
@@ -93,12 +115,22 @@ pub(crate) fn row(object: &Object, now: Time) -> Vec<String> {
         Object::ResourceQuota(quota) => policy::quota_row(quota, now),
         Object::LimitRange(range) => policy::limit_range_row(range),
         Object::WorkloadTier(tier) => policy::tier_row(tier, now),
+        Object::HorizontalPodAutoscaler(one) => autoscaler::row(one, now),
         Object::NodePool(pool) => policy::pool_row(pool, now),
         Object::StorageClass(class) => storage::class_row(class, now),
         Object::PersistentVolume(volume) => storage::volume_row(volume, now),
         Object::PersistentVolumeClaim(claim) => storage::claim_row(claim, now),
         Object::VolumeSnapshotClass(class) => storage::snapshot_class_row(class, now),
         Object::VolumeSnapshot(snapshot) => storage::snapshot_row(snapshot, now),
+        Object::MutatingWebhookConfiguration(one) => webhook::row(&one.metadata, &one.webhooks, now),
+        Object::ValidatingWebhookConfiguration(one) => webhook::row(&one.metadata, &one.webhooks, now),
+        Object::ServiceAccount(account) => access::account_row(account, now),
+        Object::Role(_) | Object::ClusterRole(_) => access::role_row(object.meta()),
+        Object::RoleBinding(one) => access::binding_row(&one.metadata, &one.role_ref, &one.subjects, now),
+        Object::ClusterRoleBinding(one) => {
+            access::binding_row(&one.metadata, &one.role_ref, &one.subjects, now)
+        }
+        Object::CertificateSigningRequest(request) => access::request_row(request, now),
         Object::Event(event) => event::row(event, now),
         Object::Service(service) => network::service_row(service, now),
         Object::Endpoints(endpoints) => network::endpoints_row(endpoints, now),
@@ -136,6 +168,20 @@ fn config_map_row(config_map: &ConfigMap, now: Time) -> Vec<String> {
         keys.to_string(),
         age(now, meta.creation_timestamp),
     ]
+}
+
+fn lease_row(lease: &Lease, now: Time) -> Vec<String> {
+    let holder = lease.spec.holder_identity.as_deref().unwrap_or_default();
+    vec![
+        lease.metadata.name.clone(),
+        holder.replace(char::is_control, " "),
+        age(now, lease.metadata.creation_timestamp),
+    ]
+}
+
+fn definition_row(meta: &ObjectMeta) -> Vec<String> {
+    let created = meta.creation_timestamp.unwrap_or_default();
+    vec![meta.name.clone(), created.whole_secs().to_string()]
 }
 
 fn secret_row(secret: &Secret, now: Time) -> Vec<String> {

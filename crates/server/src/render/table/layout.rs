@@ -1,0 +1,94 @@
+//! [`Layout`]: the table of any kind; for a custom kind, the printer columns of its definition.
+
+use serde_json::Value;
+use skep_api::{
+    CustomResourceColumnDefinition, Kind, Object, Time,
+    custom::Definition,
+    jsonpath::{self, JsonPath},
+    proto::TableColumn,
+};
+use skep_state::State;
+
+use super::NAME;
+use crate::render::age::age;
+
+/// The columns of a kind in one version. A watch keeps its layout, so that rows fit the headings that it has sent.
+#[derive(Clone, Debug)]
+pub(crate) struct Layout {
+    kind: Kind,
+    printer: Option<Printer>,
+}
+
+#[derive(Clone, Debug)]
+struct Printer {
+    definition: Definition,
+    version: String,
+    columns: Vec<(TableColumn, JsonPath)>,
+}
+
+impl Layout {
+    pub(crate) fn of(state: &State, kind: Kind, version: &str) -> Self {
+        let definition = state.catalog().definition(kind);
+        Self {
+            kind,
+            printer: definition.and_then(|definition| Printer::new(definition, version)),
+        }
+    }
+
+    pub(crate) fn columns(&self) -> Vec<TableColumn> {
+        let Some(printer) = &self.printer else {
+            return super::columns(self.kind);
+        };
+        let own = printer.columns.iter().map(|(column, _)| column.clone());
+        std::iter::once(NAME.to_proto()).chain(own).collect()
+    }
+
+    /// One cell for each column.
+    pub(crate) fn row(&self, object: &Object, now: Time) -> Vec<String> {
+        let Some(printer) = &self.printer else {
+            return super::row(object, now);
+        };
+        let document = printer.definition.document(object, &printer.version);
+        let own = printer.columns.iter().map(|(column, path)| {
+            let found = path.find(&document).unwrap_or_default();
+            found
+                .first()
+                .map(|value| cell(value, &column.r#type, now))
+                .unwrap_or_default()
+        });
+        std::iter::once(object.meta().name.clone()).chain(own).collect()
+    }
+}
+
+impl Printer {
+    /// `None` if the version has no printer columns.
+    fn new(definition: &Definition, version: &str) -> Option<Self> {
+        let declared = &definition.version(version)?.additional_printer_columns;
+        (!declared.is_empty()).then(|| Self {
+            definition: definition.clone(),
+            version: version.to_owned(),
+            columns: declared.iter().filter_map(column).collect(),
+        })
+    }
+}
+
+fn column(declared: &CustomResourceColumnDefinition) -> Option<(TableColumn, JsonPath)> {
+    let column = TableColumn {
+        name: declared.name.to_uppercase().replace(char::is_control, " "),
+        r#type: declared.r#type.clone(),
+        description: declared.description.clone(),
+        priority: declared.priority,
+    };
+    Some((column, JsonPath::parse_relaxed(&declared.json_path).ok()?))
+}
+
+/// Empty if the value does not have the column's type.
+fn cell(value: &Value, column_type: &str, now: Time) -> String {
+    match (column_type, value) {
+        (_, Value::Null) => String::new(),
+        ("date", Value::String(text)) => age(now, text.parse().ok()),
+        ("string", _) => jsonpath::show(value).replace(char::is_control, " "),
+        ("integer" | "number", Value::Number(_)) | ("boolean", Value::Bool(_)) => value.to_string(),
+        _ => String::new(),
+    }
+}
