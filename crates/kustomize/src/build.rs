@@ -1,0 +1,157 @@
+//! Collects the resources of a kustomization and of those that it includes.
+
+use std::{
+    collections::BTreeSet,
+    path::{Path, PathBuf},
+};
+
+use serde_json::{Value, json};
+use skep_api::Kind;
+
+use crate::{
+    BuildError, Step, each, folder::Folder, generate, kustomization::Kustomization, references,
+    resource::Resource, transform::transform,
+};
+
+/// The most kustomizations in one build; each inclusion counts.
+const LAYERS_MAX: usize = 2000;
+
+/// The longest chain of inclusions.
+const DEPTH_MAX: usize = 64;
+
+/// The most objects of one kustomization.
+const RESOURCES_MAX: usize = 50_000;
+
+/// Marks resources that only serve the build, such as sources of replacements.
+const LOCAL_CONFIG: &str = "config.kubernetes.io/local-config";
+
+/// Builds the kustomization in a folder.
+///
+/// # Errors
+/// Names the file and the field of the first problem.
+pub fn build(folder: &Path) -> Result<Vec<Value>, BuildError> {
+    let folder = Folder::open(folder)?;
+    let mut resources = Vec::new();
+    Builder::default().layer(&folder, "Kustomization", &mut resources)?;
+    for resource in resources.iter_mut().filter(|resource| resource.hashed) {
+        resource.rename(
+            "name",
+            &format!("{}-{}", resource.name(), generate::hash(&resource.document)),
+        );
+    }
+    let mut documents = references::resolve(&resources).map_err(|problem| folder.error(problem))?;
+    documents.retain(|document| {
+        document["metadata"]["annotations"]
+            .get(LOCAL_CONFIG)
+            .is_none_or(|local| local == "false")
+    });
+    for metadata in documents
+        .iter_mut()
+        .filter_map(|document| document["metadata"].as_object_mut())
+    {
+        metadata.retain(|name, field| name != "annotations" || *field != json!({}));
+    }
+    Ok(documents)
+}
+
+#[derive(Default)]
+struct Builder {
+    /// The folders that are being built, outermost first.
+    stack: Vec<PathBuf>,
+    layers: usize,
+}
+
+impl Builder {
+    /// Runs one kustomization. `resources` is empty, except for a component, which works on those of its parent.
+    fn layer(
+        &mut self,
+        folder: &Folder,
+        kind: &str,
+        resources: &mut Vec<Resource>,
+    ) -> Result<(), BuildError> {
+        let here = |problem| folder.error(problem);
+        let file = self.enter(folder, kind).map_err(here)?;
+        let number = self.layers;
+        for entry in file.resources.iter().chain(&file.bases) {
+            resources.extend(self.include(folder, entry)?);
+            if resources.len() > RESOURCES_MAX {
+                return Err(here(format!("resources: are more than {RESOURCES_MAX} objects")));
+            }
+        }
+        run_generators(&file, folder, resources).map_err(here)?;
+        for entry in &file.components {
+            self.layer(&Folder::open(&folder.root.join(entry))?, "Component", resources)?;
+        }
+        transform(&file, folder, resources).map_err(here)?;
+        check_unique(resources).map_err(here)?;
+        for resource in resources {
+            resource.layers.push(number);
+        }
+        self.stack.pop();
+        Ok(())
+    }
+
+    fn enter(&mut self, folder: &Folder, kind: &str) -> Step<Kustomization> {
+        if self.stack.contains(&folder.root) {
+            return Err("includes itself, directly or through other kustomizations".to_owned());
+        }
+        self.stack.push(folder.root.clone());
+        self.layers += 1;
+        if self.layers > LAYERS_MAX || self.stack.len() > DEPTH_MAX {
+            return Err(format!(
+                "a build may include {LAYERS_MAX} kustomizations, {DEPTH_MAX} deep"
+            ));
+        }
+        let file = Kustomization::parse(folder.documents(folder.file_name)?)?;
+        let stated = if file.kind.is_empty() {
+            "Kustomization"
+        } else {
+            &file.kind
+        };
+        if stated != kind {
+            return Err(format!(
+                "kind: is {stated}, should be {kind}: `resources` lists Kustomizations, `components` Components"
+            ));
+        }
+        Ok(file)
+    }
+
+    /// The resources of a file, or of a folder with a kustomization.
+    fn include(&mut self, folder: &Folder, entry: &str) -> Result<Vec<Resource>, BuildError> {
+        let path = folder.root.join(entry);
+        if path.is_dir() {
+            let mut resources = Vec::new();
+            self.layer(&Folder::open(&path)?, "Kustomization", &mut resources)?;
+            return Ok(resources);
+        }
+        let documents = folder
+            .documents(entry)
+            .map_err(|problem| folder.error(format!("resources: {problem}")))?;
+        let resources: Step<_> = documents.into_iter().map(Resource::new).collect();
+        resources.map_err(|problem| folder.error(format!("resources: {entry}: {problem}")))
+    }
+}
+
+fn run_generators(file: &Kustomization, folder: &Folder, resources: &mut Vec<Resource>) -> Step {
+    for (field, kind, generators) in [
+        ("configMapGenerator", Kind::ConfigMap, &file.config_map_generator),
+        ("secretGenerator", Kind::Secret, &file.secret_generator),
+    ] {
+        each(field, generators, |one| {
+            generate::generate(kind, one, &file.generator_options, folder, resources)
+        })?;
+    }
+    Ok(())
+}
+
+fn check_unique(resources: &[Resource]) -> Step {
+    let mut seen = BTreeSet::new();
+    for one in resources {
+        if !seen.insert((one.group_version(), one.kind(), one.namespace(), one.name())) {
+            return Err(format!(
+                "resources: {one} appears more than once; `patches` changes an included object"
+            ));
+        }
+    }
+    Ok(())
+}
