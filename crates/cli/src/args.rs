@@ -7,7 +7,7 @@ use clap::Args;
 use serde_json::Value;
 use skep_api::{Kind, proto::ObjectRef};
 
-use crate::{context::Context, errors::Failures, manifests::FileArgs, reads::Listing};
+use crate::{context::Context, discovery, errors::Failures, manifests::FileArgs, reads::Listing};
 
 /// Selects objects on the command line; to be flattened into a command's arguments.
 #[derive(Args, Clone, Debug, Default)]
@@ -64,7 +64,7 @@ impl ResourceId {
     /// Converts to the reference used in requests.
     pub(crate) fn to_ref(&self) -> ObjectRef {
         ObjectRef {
-            kind: self.kind.as_str().to_owned(),
+            kind: self.kind.alias(),
             namespace: self.namespace.clone(),
             name: self.name.clone(),
         }
@@ -72,9 +72,13 @@ impl ResourceId {
 
     /// The object that a document describes; `None` if its kind is unknown.
     pub(crate) fn of_document(document: &Value) -> Option<Self> {
-        let kind = Kind::from_name(document["kind"].as_str()?)?;
-        let metadata = &document["metadata"];
-        let text = |field: &str| metadata[field].as_str().unwrap_or_default();
+        let text = |field: &str| document["metadata"][field].as_str().unwrap_or_default();
+        let (api_version, name) = (
+            document["apiVersion"].as_str().unwrap_or_default(),
+            document["kind"].as_str()?,
+        );
+        let custom = Kind::provisional(api_version, name, !text("namespace").is_empty());
+        let kind = custom.or_else(|| Kind::from_name(name))?;
         Some(Self::new(kind, text("namespace"), text("name")))
     }
 }
@@ -114,11 +118,11 @@ impl Selection {
         field_selector: &str,
     ) -> anyhow::Result<Vec<ResourceId>> {
         if !self.files.is_empty() {
-            return self.of_files(ctx);
+            return self.of_files(ctx).await;
         }
         let selects = self.selects() || !field_selector.is_empty();
         let mut ids = Vec::new();
-        for query in parse_words(&self.words)? {
+        for query in queries(ctx, &self.words).await? {
             match (query.names.is_empty(), selects) {
                 (true, false) => bail!("resource(s) were provided, but no name was specified"),
                 (false, true) => bail!("name cannot be provided when a selector or --all is specified"),
@@ -154,12 +158,12 @@ impl Selection {
         self.all || self.selector.is_some()
     }
 
-    fn of_files(&self, ctx: &Context) -> anyhow::Result<Vec<ResourceId>> {
+    async fn of_files(&self, ctx: &Context) -> anyhow::Result<Vec<ResourceId>> {
         if !self.words.is_empty() || self.selects() {
             bail!("when files are given with -f, no resources are named by type, selector or --all");
         }
         let mut failures = Failures::default();
-        let documents = self.files.load(ctx, &mut failures);
+        let documents = self.files.load(ctx, &mut failures).await;
         if failures.any() {
             bail!("not all files could be read");
         }
@@ -167,21 +171,21 @@ impl Selection {
     }
 }
 
-/// Finds a kind by any of its names.
-///
-/// # Errors
-/// If the kind is unknown.
-pub(crate) fn parse_kind(word: &str) -> anyhow::Result<Kind> {
-    Kind::from_alias(word).ok_or_else(|| anyhow!("the server doesn't have a resource type \"{word}\""))
+fn parse_kind(word: &str, kinds: &[Kind]) -> anyhow::Result<Kind> {
+    kinds
+        .iter()
+        .copied()
+        .find(|kind| kind.is_called(word))
+        .ok_or_else(|| anyhow!("the server doesn't have a resource type \"{word}\""))
 }
 
-/// Parses `TYPE/NAME`, or a name of the kind `supposed`.
+/// Parses `TYPE/NAME` with a built-in kind, or a name of the kind `supposed`.
 ///
 /// # Errors
 /// If the kind is unknown or a part is empty.
 pub(crate) fn parse_target(word: &str, supposed: Kind) -> anyhow::Result<(Kind, String)> {
     let (kind, name) = match word.split_once('/') {
-        Some((kind, name)) => (parse_kind(kind)?, name),
+        Some((kind, name)) => (parse_kind(kind, &Kind::ALL)?, name),
         None => (supposed, word),
     };
     if name.is_empty() || name.contains('/') {
@@ -194,16 +198,27 @@ pub(crate) fn parse_target(word: &str, supposed: Kind) -> anyhow::Result<(Kind, 
 ///
 /// # Errors
 /// If there are no words, a kind is unknown, or the two forms are mixed.
-pub(crate) fn parse_words(words: &[String]) -> anyhow::Result<Vec<Query>> {
+pub(crate) async fn queries(ctx: &Context, words: &[String]) -> anyhow::Result<Vec<Query>> {
+    let slashed = words.iter().filter_map(|word| Some(word.split_once('/')?.0));
+    let listed = words.first().filter(|word| !word.contains('/'));
+    let mut types = slashed.chain(listed.into_iter().flat_map(|word| word.split(',')));
+    if types.all(|word| Kind::from_alias(word).is_some()) {
+        parse_words(words, &Kind::ALL)
+    } else {
+        parse_words(words, &discovery::kinds(ctx).await?)
+    }
+}
+
+fn parse_words(words: &[String], kinds: &[Kind]) -> anyhow::Result<Vec<Query>> {
     let Some((types, names)) = words.split_first() else {
         bail!("you must specify the type of resource, such as pods; `skep api-resources` lists them");
     };
     if words.iter().any(|word| word.contains('/')) {
-        return words.iter().map(|word| parse_slashed(word)).collect();
+        return words.iter().map(|word| parse_slashed(word, kinds)).collect();
     }
     let mut queries: Vec<Query> = Vec::new();
     for word in types.split(',').filter(|word| !word.is_empty()) {
-        let kinds = kinds_of(word)?;
+        let kinds = kinds_of(word, kinds)?;
         let known: Vec<_> = queries.iter().map(|query| query.kind).collect();
         let new = kinds.into_iter().filter(|kind| !known.contains(kind));
         queries.extend(new.map(|kind| Query {
@@ -217,7 +232,7 @@ pub(crate) fn parse_words(words: &[String]) -> anyhow::Result<Vec<Query>> {
     Ok(queries)
 }
 
-fn parse_slashed(word: &str) -> anyhow::Result<Query> {
+fn parse_slashed(word: &str, kinds: &[Kind]) -> anyhow::Result<Query> {
     let Some((kind, name)) = word.split_once('/') else {
         bail!(
             "there is no need to specify a resource type as a separate argument when passing arguments in \
@@ -228,20 +243,21 @@ fn parse_slashed(word: &str) -> anyhow::Result<Query> {
         bail!("arguments in resource/name form must have a single resource and name");
     }
     Ok(Query {
-        kind: parse_kind(kind)?,
+        kind: parse_kind(kind, kinds)?,
         names: vec![name.to_owned()],
     })
 }
 
 /// A kind, or all kinds of a category such as `all`, in kubectl's order.
-fn kinds_of(word: &str) -> anyhow::Result<Vec<Kind>> {
-    let mut of_category: Vec<_> = Kind::ALL
-        .into_iter()
+fn kinds_of(word: &str, kinds: &[Kind]) -> anyhow::Result<Vec<Kind>> {
+    let mut of_category: Vec<_> = kinds
+        .iter()
+        .copied()
         .filter(|kind| kind.categories().contains(&word))
         .collect();
     of_category.sort_by_key(|kind| (kind.group(), kind.plural()));
-    if of_category.is_empty() {
-        Ok(vec![parse_kind(word)?])
+    if of_category.is_empty() || kinds.iter().any(|kind| !kind.is_custom() && kind.is_called(word)) {
+        Ok(vec![parse_kind(word, kinds)?])
     } else {
         Ok(of_category)
     }
@@ -253,7 +269,7 @@ mod tests {
 
     fn parse(line: &str) -> Result<Vec<(Kind, String)>, String> {
         let words: Vec<String> = line.split_whitespace().map(str::to_owned).collect();
-        let queries = parse_words(&words).map_err(|error| error.to_string())?;
+        let queries = parse_words(&words, &Kind::ALL).map_err(|error| error.to_string())?;
         Ok(queries
             .into_iter()
             .map(|query| (query.kind, query.names.join(" ")))
@@ -308,6 +324,7 @@ mod tests {
                 Kind::Deployment,
                 Kind::ReplicaSet,
                 Kind::StatefulSet,
+                Kind::HorizontalPodAutoscaler,
                 Kind::CronJob,
                 Kind::Job
             ]

@@ -1,6 +1,7 @@
-//! Reads manifests for `-f` from files, folders and standard input.
+//! Reads manifests for `-f` from files, folders and standard input, and builds those of `-k`.
 
 mod foreign;
+mod kinds;
 
 use std::{
     fs,
@@ -11,13 +12,14 @@ use std::{
 use anyhow::{Context as _, anyhow, bail};
 use clap::Args;
 use serde_json::{Map, Value};
-use skep_api::{Object, yaml};
+use skep_api::{Kind, yaml};
 
+use self::kinds::Kinds;
 use crate::{args::ResourceId, context::Context, errors::Failures};
 
 const EXTENSIONS: [&str; 3] = ["json", "yaml", "yml"];
 
-/// `-f` and `-R`; to be flattened into a command's arguments.
+/// `-f`, `-R` and `-k`; to be flattened into a command's arguments.
 #[derive(Args, Clone, Debug, Default)]
 pub(crate) struct FileArgs {
     /// File or folder with manifests, or - for standard input; can be repeated
@@ -26,6 +28,9 @@ pub(crate) struct FileArgs {
     /// Read subfolders as well
     #[arg(short = 'R', long)]
     pub(crate) recursive: bool,
+    /// Folder with a kustomization.yaml, from which the manifests are built
+    #[arg(short = 'k', long, value_name = "FOLDER", conflicts_with_all = ["files", "recursive"])]
+    pub(crate) kustomize: Option<PathBuf>,
 }
 
 /// A document of a known kind, with its namespace.
@@ -42,57 +47,79 @@ pub(crate) struct Document {
 impl FileArgs {
     /// True if no file is given.
     pub(crate) fn is_empty(&self) -> bool {
-        self.files.is_empty()
+        self.files.is_empty() && self.kustomize.is_none()
     }
 
     /// The documents of all files in the order of creation: dependencies first. Unreadable ones are reported as failures
     /// and skipped.
-    pub(crate) fn load(&self, ctx: &Context, failures: &mut Failures) -> Vec<Document> {
+    pub(crate) async fn load(&self, ctx: &Context, failures: &mut Failures) -> Vec<Document> {
+        let files = self.read(failures);
+        let all: Vec<&Value> = files.iter().flat_map(|(_, values)| values).collect();
+        let Some(kinds) = failures.keep(Kinds::for_documents(ctx, &all).await) else {
+            return Vec::new();
+        };
         let mut documents = Vec::new();
-        for file in &self.files {
-            for source in failures.keep(sources(file, self.recursive)).unwrap_or_default() {
-                let values = failures.keep(source.values()).unwrap_or_default();
-                let (known, unknown): (Vec<Value>, Vec<Value>) = values
-                    .into_iter()
-                    .partition(|value| Object::kind_of(value).is_ok());
-                for error in foreign::errors(&source.origin, &unknown) {
-                    failures.add(&error);
+        for (origin, values) in files {
+            let mut unknown = Vec::new();
+            for value in values {
+                match kinds.of(&value) {
+                    Some(kind) => documents.extend(failures.keep(Document::new(&origin, kind, value, ctx))),
+                    None => unknown.push(value),
                 }
-                let given = known
-                    .into_iter()
-                    .map(|value| Document::new(&source.origin, value, ctx));
-                documents.extend(given.filter_map(|document| failures.keep(document)));
+            }
+            for error in foreign::errors(&origin, &unknown) {
+                failures.add(&error);
             }
         }
-        documents.sort_by_key(|document: &Document| document.id.kind);
+        documents.sort_by_key(|document| document.id.kind);
         documents
+    }
+
+    /// The origin and the documents of each file.
+    fn read(&self, failures: &mut Failures) -> Vec<(String, Vec<Value>)> {
+        let mut files = Vec::new();
+        if let Some(folder) = &self.kustomize {
+            let built = failures.keep(skep_kustomize::build(folder).map_err(anyhow::Error::from));
+            files.extend(built.map(|values| (folder.display().to_string(), values)));
+        }
+        for file in &self.files {
+            for source in failures.keep(sources(file, self.recursive)).unwrap_or_default() {
+                files.extend(
+                    failures
+                        .keep(source.values())
+                        .map(|values| (source.origin, values)),
+                );
+            }
+        }
+        files
     }
 }
 
 impl Document {
-    fn new(origin: &str, value: Value, ctx: &Context) -> anyhow::Result<Self> {
+    fn new(origin: &str, kind: Kind, value: Value, ctx: &Context) -> anyhow::Result<Self> {
         let asked = ctx.namespace_is_given().then(|| ctx.namespace());
-        Self::in_namespace(origin, value, ctx.namespace(), asked)
+        Self::in_namespace(origin, kind, value, ctx.namespace(), asked)
     }
 
-    /// Determines kind and name, and sets the default namespace.
+    /// Determines the name, and sets the default namespace.
     fn in_namespace(
         origin: &str,
+        kind: Kind,
         mut value: Value,
         default: &str,
         asked: Option<&str>,
     ) -> anyhow::Result<Self> {
-        let kind = Object::kind_of(&value).map_err(|error| anyhow!("{origin}: {error}"))?;
         if kind.namespaced() {
             fill_namespace(&mut value, default, asked).with_context(|| origin.to_owned())?;
-        }
-        let id = ResourceId::of_document(&value).expect("the kind is known");
-        if id.name.is_empty()
-            && value["metadata"]["generateName"]
-                .as_str()
-                .unwrap_or_default()
-                .is_empty()
+        } else if kind.is_custom()
+            && let Some(Value::Object(metadata)) = value.get_mut("metadata")
         {
+            // A kustomization cannot know the scope of a custom kind, and gives every such object its namespace.
+            metadata.remove("namespace");
+        }
+        let text = |field: &str| value["metadata"][field].as_str().unwrap_or_default();
+        let id = ResourceId::new(kind, text("namespace"), text("name"));
+        if id.name.is_empty() && text("generateName").is_empty() {
             bail!("{origin}: a {kind} lacks metadata.name");
         }
         Ok(Self {
@@ -161,7 +188,7 @@ fn sources(file: &str, recursive: bool) -> anyhow::Result<Vec<Source>> {
     }
     let path = Path::new(file);
     if !path.exists() && file.contains(['*', '?', '[']) {
-        return matching(file);
+        return matching(file, recursive);
     }
     let metadata = fs::metadata(path).map_err(|error| match error.kind() {
         io::ErrorKind::NotFound => anyhow!("the path \"{file}\" does not exist"),
@@ -178,11 +205,20 @@ fn sources(file: &str, recursive: bool) -> anyhow::Result<Vec<Source>> {
     paths.iter().map(|path| Source::read(path)).collect()
 }
 
-/// The files that match a quoted pattern, which the shell has not expanded.
-fn matching(pattern: &str) -> anyhow::Result<Vec<Source>> {
+/// The files that match a quoted pattern, which the shell has not expanded, and the manifests in matching folders.
+fn matching(pattern: &str, recursive: bool) -> anyhow::Result<Vec<Source>> {
     let paths =
         glob::glob(pattern).with_context(|| format!("`{pattern}` is neither a file nor a pattern"))?;
-    let files: Vec<PathBuf> = paths.collect::<Result<_, _>>()?;
+    let mut files = Vec::new();
+    for path in paths {
+        match path? {
+            folder if folder.is_dir() => files_under(&folder, recursive, &mut files)?,
+            file => files.push(file),
+        }
+    }
+    // `**/*` matches a folder and its files.
+    files.sort();
+    files.dedup();
     if files.is_empty() {
         bail!("the path \"{pattern}\" does not exist, and no file matches it");
     }
@@ -274,7 +310,8 @@ mod tests {
     }
 
     fn namespace_of(value: Value, asked: Option<&str>) -> Result<String, String> {
-        let document = Document::in_namespace("a.yaml", value, asked.unwrap_or("shop"), asked);
+        let kind = skep_api::Object::kind_of(&value).unwrap();
+        let document = Document::in_namespace("a.yaml", kind, value, asked.unwrap_or("shop"), asked);
         document
             .map(|document| document.id.namespace)
             .map_err(|error| format!("{error:#}"))
@@ -361,6 +398,12 @@ mod tests {
                 .collect::<Vec<_>>()
                 .join(";")
         };
+        let matched = |pattern: &str| {
+            let sources = sources(&folder.path().join(pattern).display().to_string(), false).unwrap();
+            sources.into_iter().map(|source| source.text).collect::<Vec<_>>()
+        };
+        assert_eq!(matched("[bd]*"), ["b: 1", "c: 1"]);
+        assert_eq!(matched("**/[cd]*"), ["c: 1"]);
         assert_eq!(texts(false), "{\"a\": 1};b: 1");
         assert_eq!(texts(true), "{\"a\": 1};b: 1;c: 1");
     }

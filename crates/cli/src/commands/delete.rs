@@ -158,7 +158,7 @@ async fn targets(
     let selection = &args.selection;
     if !selection.files.is_empty() && selection.words.is_empty() && !selection.selects() {
         // Readable documents are deleted even if others are invalid.
-        let documents = in_order_of_deletion(selection.files.load(ctx, failures));
+        let documents = in_order_of_deletion(selection.files.load(ctx, failures).await);
         return Ok(documents.into_iter().map(|document| document.id).collect());
     }
     if args.all_namespaces && !selection.selects() && args.field_selector.is_empty() {
@@ -259,7 +259,11 @@ impl Ending {
             .to_owned();
         let mut changes = Changes::new(&Listing::one(&self.id), false, revision);
         loop {
-            let event = changes.next(ctx).await?;
+            let event = match changes.next(ctx).await {
+                // The definition of a custom kind goes only after its objects.
+                Err(error) if errors::is_not_found(&error) => return Ok(()),
+                event => event?,
+            };
             let changed = event.object.clone().map(value_from_struct).unwrap_or_default();
             // After a gap in the watch, a new object with the same name shows that the old one is gone.
             if event.r#type() == Type::Deleted || uid(&changed) != self.uid {

@@ -6,12 +6,9 @@ use anyhow::bail;
 use clap::Args;
 use serde_json::{Map, Value};
 use similar::TextDiff;
-use skep_api::{
-    Kind,
-    convert::struct_from_value,
-    proto::{ApplyRequest, WriteResult},
-};
+use skep_api::{Kind, proto::WriteResult};
 
+use super::apply::MergeArgs;
 use crate::{
     args::ResourceId,
     context::Context,
@@ -31,6 +28,8 @@ pub(crate) struct DiffArgs {
     files: FileArgs,
     #[command(flatten)]
     validate: ValidateArgs,
+    #[command(flatten)]
+    merge: MergeArgs,
 }
 
 /// Shows the differences between the live objects and the result of applying the manifests. Exit code 0: none; 1: some; 2:
@@ -54,7 +53,7 @@ async fn differences(args: &DiffArgs, ctx: &Context) -> anyhow::Result<bool> {
         bail!("must specify -f, such as -f app.yaml");
     }
     let mut failures = Failures::default();
-    let documents = args.files.load(ctx, &mut failures);
+    let documents = args.files.load(ctx, &mut failures).await;
     let mut different = false;
     for document in &documents {
         let Some(text) = failures.keep(difference(document, args, ctx).await) else {
@@ -71,10 +70,9 @@ async fn differences(args: &DiffArgs, ctx: &Context) -> anyhow::Result<bool> {
 
 async fn difference(document: &Document, args: &DiffArgs, ctx: &Context) -> anyhow::Result<String> {
     let live = reads::find(ctx, &document.id).await?;
-    let request = ApplyRequest {
-        object: struct_from_value(document.value.clone()),
-        options: Some(write_options(args.validate.validate, DryRun::Server)),
-    };
+    let request = args
+        .merge
+        .request(document, write_options(args.validate.validate, DryRun::Server));
     let response = ctx.client().await?.apply(request).await;
     let written = Written::from_response(
         response

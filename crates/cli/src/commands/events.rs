@@ -55,9 +55,10 @@ pub(crate) struct EventsArgs {
 /// # Errors
 /// If the server cannot be reached, or disconnects during a watch.
 pub(crate) async fn run(args: EventsArgs, ctx: &Context) -> anyhow::Result<ExitCode> {
-    let listing = listing(&args, ctx)?;
+    let about = about(&args, ctx).await?;
+    let listing = listing(&args, about.as_ref(), ctx);
     let mut documents = listing.objects(ctx).await?;
-    if let Some(about) = &args.about
+    if let Some(about) = &about
         && !documents.iter().any(|document| document["reason"] == SCHEDULED)
     {
         documents.extend(placed_with_others(about, ctx).await?);
@@ -88,13 +89,11 @@ pub(crate) async fn run(args: EventsArgs, ctx: &Context) -> anyhow::Result<ExitC
 
 /// The event of the pod's owner that reports its binding together with those of many other pods; such a pod has no event of
 /// its own.
-async fn placed_with_others(about: &str, ctx: &Context) -> anyhow::Result<Option<Value>> {
-    let (kind, name) = args::parse_target(about, Kind::Pod)?;
-    if kind != Kind::Pod {
+async fn placed_with_others(id: &ResourceId, ctx: &Context) -> anyhow::Result<Option<Value>> {
+    if id.kind != Kind::Pod {
         return Ok(None);
     }
-    let id = ResourceId::new(kind, ctx.namespace(), name);
-    let Some(pod) = reads::find(ctx, &id).await? else {
+    let Some(pod) = reads::find(ctx, id).await? else {
         return Ok(None);
     };
     let pod: Pod = live::typed(pod)?;
@@ -136,20 +135,28 @@ fn event_type(text: &str) -> Result<EventType, String> {
     }
 }
 
-fn listing(args: &EventsArgs, ctx: &Context) -> anyhow::Result<Listing> {
+fn listing(args: &EventsArgs, about: Option<&ResourceId>, ctx: &Context) -> Listing {
     let namespace = if args.all_namespaces { "" } else { ctx.namespace() };
     let mut listing = Listing::new(Kind::Event, namespace);
-    if let Some(about) = &args.about {
-        if !about.contains('/') {
-            bail!("--for must be in resource/name form");
-        }
-        let (kind, name) = args::parse_target(about, Kind::Pod)?;
+    if let Some(ResourceId { kind, name, .. }) = about {
         listing.field_selector = format!("involvedObject.kind={kind},involvedObject.name={name}");
         if !kind.namespaced() {
             listing.namespace = String::new();
         }
     }
-    Ok(listing)
+    listing
+}
+
+/// The object of `--for`.
+async fn about(args: &EventsArgs, ctx: &Context) -> anyhow::Result<Option<ResourceId>> {
+    let Some(about) = &args.about else { return Ok(None) };
+    let Some((_, name)) = about.split_once('/') else {
+        bail!("--for must be in resource/name form")
+    };
+    let queries = args::queries(ctx, std::slice::from_ref(about)).await?;
+    Ok(queries
+        .first()
+        .map(|query| ResourceId::new(query.kind, ctx.namespace(), name)))
 }
 
 /// Prints new events, for ever.
@@ -250,10 +257,10 @@ fn row(event: &Event, now: Time) -> [String; 6] {
     let age = |time: Option<Time>| {
         time.map_or_else(|| "<unknown>".to_owned(), |time| duration::human(now.since(time)))
     };
-    let first = event.first_timestamp.or(event.metadata.creation_timestamp);
-    let last = age(event.last_timestamp.or(first));
-    let seen = if event.count > 1 {
-        format!("{last} (x{} over {})", event.count, age(first))
+    let (first, count) = (event.first_seen(), event.occurrences());
+    let last = age(event.last_seen());
+    let seen = if count > 1 {
+        format!("{last} (x{count} over {})", age(first))
     } else {
         last
     };

@@ -5,7 +5,7 @@ use std::process::ExitCode;
 use anyhow::bail;
 use clap::Args;
 use serde_json::{Value, json};
-use skep_api::Kind;
+use skep_api::{CustomResourceDefinition, Kind};
 
 use super::live;
 use crate::{
@@ -48,20 +48,43 @@ pub(crate) async fn run(args: ScaleArgs, ctx: &Context) -> anyhow::Result<ExitCo
 }
 
 async fn scale(args: &ScaleArgs, ctx: &Context, id: &ResourceId) -> anyhow::Result<()> {
-    if !matches!(id.kind, Kind::Deployment | Kind::ReplicaSet | Kind::StatefulSet) {
+    if !matches!(
+        id.kind,
+        Kind::Deployment | Kind::ReplicaSet | Kind::StatefulSet | Kind::Custom(_)
+    ) {
         bail!(
             "cannot scale {id}: only deployments, replica sets and stateful sets have a number of replicas"
         );
     }
     let mut patch = json!({ "spec": { "replicas": args.replicas } });
     if let Some(expected) = args.current_replicas {
-        let live = reads::get(ctx, id).await?;
+        let live = current(ctx, id).await?;
         check(&live, expected)?;
         // A concurrent change makes the patch fail.
         patch["metadata"] = json!({ "resourceVersion": live["metadata"]["resourceVersion"] });
     }
     live::merge(ctx, id, "scale", patch).await?;
     Ok(())
+}
+
+/// A document with `spec.replicas` and the revision. A custom object may keep the number in any field.
+async fn current(ctx: &Context, id: &ResourceId) -> anyhow::Result<Value> {
+    let live = reads::get(ctx, id).await?;
+    if !id.kind.is_custom() {
+        return Ok(live);
+    }
+    let defined_by = ResourceId::new(Kind::CustomResourceDefinition, "", id.kind.qualified());
+    let definition: CustomResourceDefinition = live::get_as(ctx, &defined_by).await?;
+    let version = definition
+        .served()
+        .find(|version| version.name == id.kind.version());
+    let Some(scale) = version.and_then(|version| version.scale()) else {
+        bail!("cannot scale {id}: its definition has no scale subresource");
+    };
+    let replicas = live
+        .pointer(&scale.spec_replicas_path.replace('.', "/"))
+        .and_then(Value::as_i64);
+    Ok(json!({ "metadata": live["metadata"], "spec": { "replicas": replicas.unwrap_or(0) } }))
 }
 
 fn check(live: &Value, expected: i32) -> anyhow::Result<()> {

@@ -48,7 +48,7 @@ struct Tree {
 pub(crate) async fn run(args: TreeArgs, ctx: &Context) -> anyhow::Result<ExitCode> {
     let limit = if args.limit == 0 { usize::MAX } else { args.limit };
     for (index, id) in args.selection.resolve(ctx).await?.iter().enumerate() {
-        let tree = Tree::read(ctx, Object::from_value(reads::get(ctx, id).await?)?).await?;
+        let tree = Tree::read(ctx, Object::from_document(id.kind, reads::get(ctx, id).await?)?).await?;
         let gap = if index == 0 { "" } else { "\n" };
         output::write(&format!("{gap}{}", tree.render(limit)))?;
         if args.events {
@@ -75,6 +75,19 @@ fn kinds_below(kind: Kind) -> &'static [Kind] {
         Kind::ReplicaSet | Kind::Job => &[Kind::Pod],
         Kind::Service | Kind::Endpoints => &[Kind::Endpoints, Kind::EndpointSlice],
         Kind::Ingress => &[Kind::Certificate],
+        Kind::Custom(_) => &[
+            Kind::ConfigMap,
+            Kind::PersistentVolumeClaim,
+            Kind::Service,
+            Kind::Ingress,
+            Kind::Deployment,
+            Kind::StatefulSet,
+            Kind::DaemonSet,
+            Kind::CronJob,
+            Kind::ReplicaSet,
+            Kind::Job,
+            Kind::Pod,
+        ],
         _ => &[],
     }
 }

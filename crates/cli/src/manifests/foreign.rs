@@ -63,7 +63,7 @@ fn other_file(origin: &str, document: &Value) -> Option<String> {
     let is_compose = document["services"].is_object() && !has("kind");
     if is_kustomization {
         Some(format!(
-            "is a kustomization, from which manifests are made: `kubectl kustomize {folder} | skep apply -f -`"
+            "is a kustomization, from which manifests are made: `skep apply -k {folder}`"
         ))
     } else if is_chart {
         Some(format!(
@@ -94,10 +94,10 @@ mod tests {
     fn objects_of_one_unknown_kind_are_told_together() {
         let scaler = |name: &str| {
             let metadata = json!({ "name": name });
-            json!({ "apiVersion": "autoscaling/v2", "kind": "HorizontalPodAutoscaler", "metadata": metadata })
+            json!({ "apiVersion": "autoscaling.k8s.io/v1", "kind": "VerticalPodAutoscaler", "metadata": metadata })
         };
         expect![[r#"
-            a.yaml: no matches for kind "HorizontalPodAutoscaler" in version "autoscaling/v2" (shop, db); `skep api-resources` lists what there is
+            a.yaml: no matches for kind "VerticalPodAutoscaler" in version "autoscaling.k8s.io/v1" (shop, db); `skep api-resources` lists what there is
             a.yaml: no matches for kind "Gadget" in version "v1"; `skep api-resources` lists what there is
         "#]].assert_eq(&told(
             "a.yaml",
@@ -117,8 +117,8 @@ mod tests {
     fn files_of_other_programs_are_told_for_what_they_are() {
         expect![[r#"
             compose.yaml: is a Compose file: `skep stack deploy` runs it, `skep convert` makes manifests of it
-            app/kustomization.yaml: is a kustomization, from which manifests are made: `kubectl kustomize app | skep apply -f -`
-            x.yaml: is a kustomization, from which manifests are made: `kubectl kustomize . | skep apply -f -`
+            app/kustomization.yaml: is a kustomization, from which manifests are made: `skep apply -k app`
+            x.yaml: is a kustomization, from which manifests are made: `skep apply -k .`
             shop/Chart.yaml: is a Helm chart, from which manifests are made: `helm template shop | skep apply -f -`
             a.yaml: apiVersion: is missing; write for example `apiVersion: apps/v1` and `kind: Deployment`
         "#]].assert_eq(

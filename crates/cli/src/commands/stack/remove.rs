@@ -10,7 +10,7 @@ use super::{
     inventory::{self, CONTENT, Item, NETWORK, STORAGE, WORKLOADS},
     stack_name,
 };
-use crate::{context::Context, errors::Failures, output};
+use crate::{context::Context, discovery, errors::Failures, output};
 
 /// Arguments of `skep stack rm`.
 #[derive(Args, Debug)]
@@ -78,14 +78,25 @@ async fn delete(args: &RemoveArgs, ctx: &Context, own: &[Item], kinds: &[Kind]) 
     Ok(())
 }
 
+/// Objects that the cluster creates in each namespace.
+const IN_EVERY_NAMESPACE: [(Kind, &str); 2] = [
+    (Kind::ServiceAccount, "default"),
+    (Kind::ConfigMap, "kube-root-ca.crt"),
+];
+
 /// The objects that deleting the namespace would take along, without those that controllers derive from others.
 async fn remaining(ctx: &Context, stack: &str) -> anyhow::Result<Vec<Item>> {
-    let kinds: Vec<Kind> = Kind::ALL
+    let kinds: Vec<Kind> = discovery::kinds(ctx)
+        .await?
         .into_iter()
         .filter(|kind| kind.namespaced() && *kind != Kind::Event)
         .collect();
     let mut all = inventory::list(ctx, &kinds, stack, "").await?;
     let is_derived = |item: &Item| item.is_in(stack) || item.object["metadata"]["ownerReferences"].is_array();
-    all.retain(|item| !item.is_deleting() && (item.is_any(&STORAGE) || !is_derived(item)));
+    all.retain(|item| {
+        !item.is_deleting()
+            && !IN_EVERY_NAMESPACE.contains(&(item.id.kind, item.id.name.as_str()))
+            && (item.is_any(&STORAGE) || !is_derived(item))
+    });
     Ok(all)
 }

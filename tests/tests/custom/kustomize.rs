@@ -1,0 +1,36 @@
+//! `-k` against `kubectl kustomize`, on the folders in `tests/kustomize`.
+
+use serde_json::Value;
+use skep_api::yaml;
+use skep_tests::{
+    ControlPlane,
+    kubernetes::{Tool, in_repository},
+};
+
+/// The documents in one order. `skep create` has put those without a namespace into `default`.
+fn documents(text: &str) -> Vec<Value> {
+    let mut documents = yaml::documents(text).unwrap();
+    for document in &mut documents {
+        document["metadata"]
+            .as_object_mut()
+            .unwrap()
+            .retain(|name, value| name != "namespace" || value != "default");
+    }
+    documents.sort_by_key(|document| format!("{} {}", document["kind"], document["metadata"]["name"]));
+    documents
+}
+
+#[test]
+fn kustomizations_give_the_same_objects_as_with_kubectl() {
+    let cluster = ControlPlane::on_loopback(1);
+    let kubectl = Tool::new("kubectl", &cluster.config());
+    for name in ["base", "production", "staging", "both"] {
+        let folder = in_repository("tests/kustomize").join(name).display().to_string();
+        let theirs = documents(&kubectl.ok(&["kustomize", &folder]));
+        let ours = documents(&cluster.ok(&["create", "-k", &folder, "--dry-run=client", "-o", "json"]));
+        assert_eq!(ours.len(), theirs.len(), "{name}");
+        for (ours, theirs) in ours.iter().zip(&theirs) {
+            assert_eq!(ours.to_string(), theirs.to_string(), "{name}");
+        }
+    }
+}
