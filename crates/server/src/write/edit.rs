@@ -62,10 +62,19 @@ impl Edit {
         let kind = view.target.kind;
         let mut document = match self {
             Self::Create(document) => document.clone(),
+            Self::Replace(document) if view.is_scale() => scale::with_zero(view.addressed(document.clone())?),
             Self::Replace(document) => view.addressed(document.clone())?,
             Self::ThreeWay(manifest) => return three_way(view, manifest.clone(), validation),
             Self::Patch(PatchType::Json, patch) => patched(view, |mut before| {
-                json_patch::apply(&mut before, patch).map(|()| before)
+                json_patch::apply(&mut before, patch)
+                    .map(|()| before)
+                    .map_err(|why| {
+                        view.invalid(FieldError::new(
+                            "patch",
+                            Reason::Invalid,
+                            format!("cannot be applied: {why}"),
+                        ))
+                    })
             })?,
             Self::Patch(_, patch) if !patch.is_object() => {
                 return Err(Failure::BadRequest("patch: must be a mapping".to_owned()));
@@ -74,7 +83,8 @@ impl Edit {
                 patched(view, |before| Ok(merge::merge_patch(&before, patch)))?
             }
             Self::Patch(PatchType::Strategic, patch) => patched(view, |before| {
-                merge::strategic(&before, patch, kind).map_err(|error| error.to_string())
+                merge::strategic(&before, patch, kind)
+                    .map_err(|why| Failure::BadRequest(format!("the patch cannot be applied: {why}")))
             })?,
             Self::Patch(PatchType::Apply { force }, manifest) => {
                 return server_side(view, manager, manifest, *force);
@@ -91,14 +101,12 @@ impl Edit {
     }
 }
 
-fn patched(view: &View<'_>, patch: impl FnOnce(Value) -> Result<Value, String>) -> Result<Value, Failure> {
+fn patched(view: &View<'_>, patch: impl FnOnce(Value) -> Result<Value, Failure>) -> Result<Value, Failure> {
     let mut before = view.encode_live()?;
     if let Some(conversion) = view.target.conversion {
         (conversion.to_client)(&mut before);
     }
-    let after =
-        patch(before).map_err(|why| Failure::BadRequest(format!("the patch cannot be applied: {why}")))?;
-    view.addressed(after)
+    view.addressed(patch(before)?)
 }
 
 fn three_way<'a>(

@@ -38,17 +38,9 @@ pub(crate) fn scale_of(state: &State, object: &Object) -> Result<Value, Failure>
 
 /// The live object with the replicas of a `Scale`.
 pub(super) fn scaled(state: &State, live: &Object, scale: &Value) -> Result<Decoded, Failure> {
-    let count = match &scale["spec"]["replicas"] {
-        // Go leaves out a zero.
-        Value::Null
-            if scale["spec"]
-                .as_object()
-                .map_or(scale["spec"].is_null(), serde_json::Map::is_empty) =>
-        {
-            Some(0)
-        }
-        stated => stated.as_u64().and_then(|count| i32::try_from(count).ok()),
-    };
+    let count = scale["spec"]["replicas"]
+        .as_u64()
+        .and_then(|count| i32::try_from(count).ok());
     let count = count.ok_or_else(|| {
         let cause = FieldError::new(
             "spec.replicas",
@@ -74,6 +66,14 @@ pub(super) fn scaled(state: &State, live: &Object, scale: &Value) -> Result<Deco
         object,
         warnings: Vec::new(),
     })
+}
+
+/// Go's clients leave a zero out of the `Scale` that they send.
+pub(super) fn with_zero(scale: Value) -> Value {
+    if scale["spec"].is_null() || scale["spec"] == json!({}) {
+        return merge_patch(&scale, &json!({ "spec": { "replicas": 0 } }));
+    }
+    scale
 }
 
 /// A document of the kind that states nothing but its replicas.

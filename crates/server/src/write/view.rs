@@ -77,7 +77,7 @@ impl<'a> View<'a> {
         )
     }
 
-    fn is_scale(&self) -> bool {
+    pub(super) fn is_scale(&self) -> bool {
         self.target.subresource == Some(Subresource::Scale)
     }
 
@@ -120,6 +120,7 @@ impl<'a> View<'a> {
 
     /// The inverse of [`Self::encode`]: what the client may not write here is taken from the live object.
     pub(super) fn decode(&self, mut document: Value, validation: Validation) -> Result<Decoded, Failure> {
+        skep_rest::remove_additions(self.target.kind, self.live, &mut document);
         let (Some(live), Some(before)) = (self.live, &self.before) else {
             return self.admit(self.without_status(document), validation);
         };
