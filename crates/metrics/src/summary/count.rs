@@ -1,0 +1,174 @@
+//! Derives a [`Summary`] from the state.
+
+use std::collections::BTreeSet;
+
+use skep_api::{
+    Certificate, Condition, ConditionStatus, DaemonSet, Deployment, Ingress, Namespace, NetworkPolicy, Node,
+    NodeCondition, NodeConditionType, NodePool, ObjectKey, Pod, PodPhase, PolicyType, Resource, ResourceList,
+    Service, StatefulSet, Time, well_known,
+};
+use skep_state::State;
+
+use super::{Cost, Counts, Health, Policies, Summary, Utilization};
+use crate::{Window, prometheus::float};
+
+const HOURS_PER_MONTH: f64 = 730.0;
+
+impl Summary {
+    /// Everything but the store's health and the certificates of machines.
+    pub fn of(state: &State, window: &Window, now: Time) -> Self {
+        let is_awake =
+            |node: &&Node| pool_of(state, node).is_none_or(|pool| !pool.is_asleep(&node.metadata.name));
+        let awake: Vec<&Node> = state.list::<Node>(None).filter(is_awake).collect();
+        let is_ready =
+            |node: &Node| NodeCondition::is_true(&node.status.conditions, NodeConditionType::Ready);
+        let is_unready = |pod: &&Pod| {
+            pod.status.phase == PodPhase::Running && !pod.is_ready() && !pod.metadata.is_deleting()
+        };
+        let mut summary = Self {
+            nodes: counts(state, |node: &Node| {
+                node.metadata
+                    .labels
+                    .get(well_known::POOL)
+                    .cloned()
+                    .unwrap_or_default()
+            }),
+            node_health: awake.iter().map(|node| (node.key(), is_ready(node))).collect(),
+            pods: counts(state, |pod: &Pod| format!("{:?}", pod.status.phase)),
+            pods_not_ready: state.list::<Pod>(None).filter(is_unready).count() as u64,
+            namespaces: counts(state, environment),
+            deployments: health(state, is_healthy),
+            stateful_sets: health(state, |set: &StatefulSet| {
+                set.status.available_replicas >= set.spec.replicas
+            }),
+            daemon_sets: health(state, |set: &DaemonSet| {
+                set.status.number_available >= set.status.desired_number_scheduled
+            }),
+            services: counts(state, |service: &Service| format!("{:?}", service.spec.r#type)),
+            ingresses: health(state, has_tls),
+            policies: policies(state),
+            cost: cost(state, &awake),
+            ..Self::default()
+        };
+        summary.measure(state, window, &awake, now);
+        for certificate in state.list::<Certificate>(None) {
+            if let Some(not_after) = certificate.status.not_after {
+                summary.note_expiry(format!("certificate {}", certificate.key()), not_after, now);
+            }
+        }
+        summary
+    }
+
+    fn measure(&mut self, state: &State, window: &Window, nodes: &[&Node], now: Time) {
+        let amounts = |list: &ResourceList| ["cpu", "memory"].map(|name| list.get(name).map_or(0.0, float));
+        let add = |sum: &mut [f64; 2], [cpu, memory]: [f64; 2]| *sum = [sum[0] + cpu, sum[1] + memory];
+        let [mut used, mut capacity, mut requested, mut allocatable] = [[0.0; 2]; 4];
+        for node in nodes {
+            add(&mut allocatable, amounts(&node.status.allocatable));
+            for pod in state
+                .pods_on(&node.metadata.name)
+                .filter(|pod| !pod.is_terminal())
+            {
+                add(&mut requested, amounts(&pod.requests()));
+            }
+            if let Some(sample) = window.node(&node.metadata.name, now) {
+                self.nodes_measured += 1;
+                add(
+                    &mut used,
+                    [sample.nanocores as f64 / 1e9, sample.memory_bytes as f64],
+                );
+                add(&mut capacity, amounts(&node.status.capacity));
+            }
+        }
+        let percent = |part: f64, whole: f64| (whole > 0.0).then(|| (100.0 * part / whole).round());
+        [self.cpu, self.memory] = [0, 1].map(|resource| Utilization {
+            used: percent(used[resource], capacity[resource]),
+            requested: percent(requested[resource], allocatable[resource]),
+        });
+    }
+}
+
+fn counts<K: Resource>(state: &State, group: impl Fn(&K) -> String) -> Counts {
+    let mut counts = Counts::new();
+    for object in state.list::<K>(None) {
+        *counts.entry(group(object)).or_default() += 1;
+    }
+    counts
+}
+
+fn health<K: Resource>(state: &State, is_healthy: impl Fn(&K) -> bool) -> Health {
+    state
+        .list::<K>(None)
+        .map(|object| (object.key(), is_healthy(object)))
+        .collect()
+}
+
+fn environment(namespace: &Namespace) -> String {
+    let meta = &namespace.metadata;
+    match meta.labels.get("environment").or(meta.labels.get("env")) {
+        Some(environment) => environment.clone(),
+        None if meta.name.starts_with("kube-") || meta.name == "skep-system" => "system".to_owned(),
+        None => String::new(),
+    }
+}
+
+fn is_healthy(deployment: &Deployment) -> bool {
+    let progressing = Condition::find(&deployment.status.conditions, "Progressing");
+    deployment.status.available_replicas >= deployment.spec.replicas
+        && progressing.is_none_or(|condition| condition.status != ConditionStatus::False)
+}
+
+fn has_tls(ingress: &Ingress) -> bool {
+    let spec = &ingress.spec;
+    let covers = |name: &str, host: &str| {
+        name == host
+            || host
+                .split_once('.')
+                .is_some_and(|(_, parent)| name.strip_prefix("*.") == Some(parent))
+    };
+    let is_covered = |host: &str| {
+        spec.tls
+            .iter()
+            .any(|tls| tls.hosts.is_empty() || tls.hosts.iter().any(|name| covers(name, host)))
+    };
+    !spec.tls.is_empty() && spec.rules.iter().all(|rule| is_covered(&rule.host))
+}
+
+fn policies(state: &State) -> Policies {
+    let (mut policies, mut isolated, mut opened) = (Policies::default(), BTreeSet::new(), BTreeSet::new());
+    for NetworkPolicy { metadata, spec } in state.list::<NetworkPolicy>(None) {
+        policies.total += 1;
+        policies.allow_rules += (spec.ingress.len() + spec.egress.len()) as u64;
+        if spec.pod_selector.is_empty() && spec.restricts(PolicyType::Ingress) {
+            isolated.insert(&metadata.namespace);
+            if spec
+                .ingress
+                .iter()
+                .any(|rule| rule.from.is_empty() && rule.ports.is_empty())
+            {
+                opened.insert(&metadata.namespace);
+            }
+        }
+    }
+    policies.default_deny_namespaces = isolated.difference(&opened).count() as u64;
+    policies
+}
+
+fn cost(state: &State, nodes: &[&Node]) -> Option<Cost> {
+    let mut cost = Cost::default();
+    for node in nodes {
+        let priced = pool_of(state, node).and_then(|pool| Some((pool, float(&pool.spec.price_per_hour?))));
+        let Some((pool, price)) = priced else {
+            cost.unpriced_nodes += 1;
+            continue;
+        };
+        let on_demand = pool.spec.on_demand_price_per_hour.as_ref().map_or(price, float);
+        cost.monthly += price * HOURS_PER_MONTH;
+        cost.spot_savings += (on_demand - price).max(0.0) * HOURS_PER_MONTH;
+    }
+    (cost.unpriced_nodes < nodes.len() as u64).then_some(cost)
+}
+
+fn pool_of<'a>(state: &'a State, node: &Node) -> Option<&'a NodePool> {
+    state.get(&ObjectKey::cluster(node.metadata.labels.get(well_known::POOL)?))
+}

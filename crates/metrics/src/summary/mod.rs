@@ -1,0 +1,149 @@
+//! [`Summary`]: a cluster at a glance, as `skep status` shows it.
+
+mod count;
+mod text;
+
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
+use skep_api::Time;
+
+/// Numbers of objects by group.
+pub type Counts = BTreeMap<String, u64>;
+
+/// A cluster at a glance. `Display` gives the text for people.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+pub struct Summary {
+    /// By pool; the empty name counts the nodes without one.
+    pub nodes: Counts,
+    /// Without the nodes that are powered off on purpose.
+    pub node_health: Health,
+    /// By phase.
+    pub pods: Counts,
+    /// Running pods that are not ready.
+    pub pods_not_ready: u64,
+    /// By the label `environment` or `env`; the empty name counts the others.
+    pub namespaces: Counts,
+    /// Nodes with a recent reading.
+    pub nodes_measured: u64,
+    /// Of the cluster's CPU.
+    pub cpu: Utilization,
+    /// Of the cluster's memory.
+    pub memory: Utilization,
+    /// Healthy with all replicas available, unless the rollout has failed.
+    pub deployments: Health,
+    /// Healthy with all replicas available.
+    pub stateful_sets: Health,
+    /// Healthy with all pods available.
+    pub daemon_sets: Health,
+    /// By type.
+    pub services: Counts,
+    /// Healthy with TLS for all hosts.
+    pub ingresses: Health,
+    /// NetworkPolicies.
+    pub policies: Policies,
+    /// `None` if no node has a price.
+    pub cost: Option<Cost>,
+    /// Set by the server.
+    pub store: Option<StoreHealth>,
+    /// The certificate that expires first.
+    pub next_expiry: Option<Expiry>,
+}
+
+/// How many objects of a kind need attention.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub struct Health {
+    /// All objects.
+    pub total: u64,
+    /// Those that need attention.
+    pub failing: u64,
+    /// The names of the first few of them.
+    pub examples: Vec<String>,
+}
+
+/// Shares of a resource, in percent.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub struct Utilization {
+    /// Of the capacity of the measured nodes.
+    pub used: Option<f64>,
+    /// Of what is allocatable.
+    pub requested: Option<f64>,
+}
+
+/// The extent of NetworkPolicies.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Policies {
+    /// All policies.
+    pub total: u64,
+    /// Namespaces in which a policy isolates all pods for ingress, and none opens them all to everybody.
+    pub default_deny_namespaces: u64,
+    /// Ingress and egress rules.
+    pub allow_rules: u64,
+}
+
+/// What the present nodes cost in a month of 730 hours, in the currency of the pools' prices.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Cost {
+    /// Of the nodes that have a price and are not powered off.
+    pub monthly: f64,
+    /// Compared with on-demand prices.
+    pub spot_savings: f64,
+    /// Nodes that are not included for lack of a price.
+    pub unpriced_nodes: u64,
+}
+
+/// The state of the replicated store.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct StoreHealth {
+    /// Healthy if the leader reaches them.
+    pub servers: Health,
+    /// The duration of a linearizable read; `None` without a quorum.
+    pub read_millis: Option<f64>,
+}
+
+/// When a certificate expires.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Expiry {
+    /// Such as `node n1` or `certificate shop/web`.
+    pub subject: String,
+    /// Negative once it has expired.
+    pub seconds_left: i64,
+}
+
+impl Summary {
+    /// Takes a further certificate into account.
+    pub fn note_expiry(&mut self, subject: String, not_after: Time, now: Time) {
+        let seconds_left = (not_after.as_millis() - now.as_millis()) / 1000;
+        if self
+            .next_expiry
+            .as_ref()
+            .is_none_or(|next| seconds_left < next.seconds_left)
+        {
+            self.next_expiry = Some(Expiry {
+                subject,
+                seconds_left,
+            });
+        }
+    }
+}
+
+/// From names, and whether each is healthy.
+impl<N: ToString> FromIterator<(N, bool)> for Health {
+    fn from_iter<I: IntoIterator<Item = (N, bool)>>(objects: I) -> Self {
+        const EXAMPLES_MAX: usize = 3;
+        let mut health = Self::default();
+        for (name, is_healthy) in objects {
+            health.total += 1;
+            health.failing += u64::from(!is_healthy);
+            if !is_healthy && health.examples.len() < EXAMPLES_MAX {
+                health.examples.push(name.to_string());
+            }
+        }
+        health
+    }
+}

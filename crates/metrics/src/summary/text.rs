@@ -1,0 +1,218 @@
+//! A [`Summary`] as text for people.
+
+use std::{
+    cmp::Reverse,
+    fmt::{self, Display, Formatter},
+    time::Duration,
+};
+
+use skep_api::duration::human;
+
+use super::{Cost, Counts, Expiry, Health, StoreHealth, Summary, Utilization};
+
+impl Display for Summary {
+    fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
+        writeln!(f, "Nodes: {}", self.nodes_line())?;
+        writeln!(f, "Pods: {}", self.pods_line())?;
+        writeln!(
+            f,
+            "Namespaces: {}",
+            groups(&self.namespaces, |name, count| format!("{name}: {count}"))
+        )?;
+        write!(f, "\nResource utilization:")?;
+        if self.nodes_measured < self.node_health.total {
+            write!(
+                f,
+                " {} of {} nodes measured",
+                self.nodes_measured, self.node_health.total
+            )?;
+        }
+        writeln!(f, "\n  CPU: {}\n  Memory: {}", self.cpu, self.memory)?;
+        writeln!(
+            f,
+            "\nDeployments: {}",
+            self.deployments.line("healthy", "unhealthy")
+        )?;
+        for (kind, health) in [
+            ("StatefulSets", &self.stateful_sets),
+            ("DaemonSets", &self.daemon_sets),
+        ] {
+            if health.total > 0 {
+                writeln!(f, "{kind}: {}", health.line("healthy", "unhealthy"))?;
+            }
+        }
+        writeln!(
+            f,
+            "Services: {}",
+            groups(&self.services, |name, count| format!("{count} {name}"))
+        )?;
+        writeln!(f, "Ingress: {}", self.ingresses.line("with TLS", "without TLS"))?;
+        writeln!(f, "\nSecurity:\n  Image scans: not checked")?;
+        writeln!(f, "  Network policies: {}", self.policies_line())?;
+        writeln!(f, "  Pod security: not checked")?;
+        writeln!(f, "  Certificates: {}", or(self.next_expiry.as_ref(), "none"))?;
+        writeln!(f, "\nStore: {}", or(self.store.as_ref(), "not checked"))?;
+        writeln!(
+            f,
+            "Cost: {}",
+            or(
+                self.cost.as_ref(),
+                "unknown (no node is in a NodePool with spec.pricePerHour)"
+            )
+        )
+    }
+}
+
+impl Summary {
+    fn nodes_line(&self) -> String {
+        let mut line = groups(&self.nodes, |name, count| format!("{count} {name}"));
+        let asleep = self
+            .nodes
+            .values()
+            .sum::<u64>()
+            .saturating_sub(self.node_health.total);
+        if asleep > 0 {
+            line += &format!(", {asleep} powered off");
+        }
+        if self.node_health.failing > 0 {
+            line += &format!(", {}", self.node_health.failures("not ready"));
+        }
+        line
+    }
+
+    fn pods_line(&self) -> String {
+        let count = |phase: &str| self.pods.get(phase).copied().unwrap_or(0);
+        let mut line = format!("{} running", count("Running"));
+        if self.pods_not_ready > 0 {
+            line += &format!(" ({} not ready)", self.pods_not_ready);
+        }
+        line += &format!(", {} pending, {} failed", count("Pending"), count("Failed"));
+        for phase in ["Succeeded", "Unknown"]
+            .into_iter()
+            .filter(|phase| count(phase) > 0)
+        {
+            line += &format!(", {} {}", count(phase), phase.to_lowercase());
+        }
+        line
+    }
+
+    fn policies_line(&self) -> String {
+        let policies = &self.policies;
+        if policies.total == 0 {
+            return "none".to_owned();
+        }
+        format!(
+            "{} (default-deny in {} of {} + {})",
+            policies.total,
+            policies.default_deny_namespaces,
+            counted(self.namespaces.values().sum(), "namespace"),
+            counted(policies.allow_rules, "allow rule"),
+        )
+    }
+}
+
+impl Health {
+    fn line(&self, good: &str, bad: &str) -> String {
+        match (self.total, self.failing) {
+            (0, _) => "0".to_owned(),
+            (total, 0) => format!("{total} (all {good})"),
+            (total, _) => format!("{total} ({})", self.failures(bad)),
+        }
+    }
+
+    fn failures(&self, bad: &str) -> String {
+        let more = if self.failing > self.examples.len() as u64 {
+            ", …"
+        } else {
+            ""
+        };
+        format!("{} {bad}: {}{more}", self.failing, self.examples.join(", "))
+    }
+}
+
+impl Display for Utilization {
+    fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
+        match self.used {
+            Some(used) => write!(f, "{used}% of cluster capacity")?,
+            None => write!(f, "not measured")?,
+        }
+        self.requested
+            .map_or(Ok(()), |requested| write!(f, " ({requested}% requested)"))
+    }
+}
+
+impl Display for StoreHealth {
+    fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
+        let servers = counted(self.servers.total, "server");
+        match (self.read_millis, self.servers.failing) {
+            (None, _) => write!(
+                f,
+                "NO QUORUM among {servers}; the figures above may be out of date"
+            ),
+            (Some(millis), 0) => write!(f, "healthy ({servers}, quorum read in {millis:.1} ms)"),
+            (Some(_), _) => write!(
+                f,
+                "degraded ({servers}, {})",
+                self.servers.failures("unreachable")
+            ),
+        }
+    }
+}
+
+impl Display for Expiry {
+    fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
+        let span = human(Duration::from_secs(self.seconds_left.unsigned_abs()));
+        if self.seconds_left < 0 {
+            write!(f, "EXPIRED {span} ago: {}", self.subject)
+        } else {
+            write!(f, "the first expires in {span}: {}", self.subject)
+        }
+    }
+}
+
+impl Display for Cost {
+    fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
+        write!(f, "{}/month", money(self.monthly))?;
+        if self.spot_savings > 0.0 {
+            write!(f, " (spot savings: {}/month)", money(self.spot_savings))?;
+        }
+        if self.unpriced_nodes > 0 {
+            write!(
+                f,
+                ", plus {} without a price",
+                counted(self.unpriced_nodes, "node")
+            )?;
+        }
+        Ok(())
+    }
+}
+
+/// The total, and the groups by size.
+fn groups(counts: &Counts, group: fn(&str, u64) -> String) -> String {
+    let total: u64 = counts.values().sum();
+    if counts.keys().all(String::is_empty) {
+        return total.to_string();
+    }
+    let mut sorted: Vec<_> = counts.iter().collect();
+    sorted.sort_by_key(|(name, count)| (name.is_empty(), Reverse(**count)));
+    let parts = sorted
+        .into_iter()
+        .map(|(name, count)| group(if name.is_empty() { "other" } else { name }, *count));
+    format!("{total} ({})", parts.collect::<Vec<_>>().join(", "))
+}
+
+fn money(amount: f64) -> String {
+    let mut digits = format!("{amount:.0}");
+    for position in (1..digits.len()).rev().skip(2).step_by(3) {
+        digits.insert(position, ',');
+    }
+    digits
+}
+
+fn counted(count: u64, noun: &str) -> String {
+    format!("{count} {noun}{}", if count == 1 { "" } else { "s" })
+}
+
+fn or(value: Option<impl Display>, otherwise: &str) -> String {
+    value.map_or_else(|| otherwise.to_owned(), |value| value.to_string())
+}

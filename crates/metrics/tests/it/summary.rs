@@ -1,0 +1,75 @@
+//! The text of `skep status`.
+
+use expect_test::expect;
+use serde_json::json;
+use skep_api::{Certificate, Ingress, NetworkPolicy, NodePool, ServiceType, well_known::POOL};
+use skep_metrics::{Summary, Window};
+use skep_testkit::{at, deployment, namespace, node, pod, service};
+
+use crate::{object, report, state};
+
+#[test]
+fn every_line_comes_from_the_state() {
+    let ingress = |name, host| {
+        object::<Ingress>(
+            name,
+            json!({ "spec": { "tls": [{ "hosts": ["*.shop.example"] }], "rules": [{ "host": host }] } }),
+        )
+    };
+    let state = state([
+        object::<NodePool>(
+            "spot",
+            json!({ "spec": { "pricePerHour": "1", "onDemandPricePerHour": "1.5" } }),
+        ),
+        node("c").label(POOL, "spot").object(),
+        node("d").label(POOL, "spot").not_ready().object(),
+        namespace("shop").label("environment", "prod").object(),
+        pod("ready").node("a").cpu("2").memory("16Gi").ready().object(),
+        pod("starting").node("a").running().object(),
+        pod("done").node("a").cpu("2").succeeded().object(),
+        pod("waiting").object(),
+        deployment("off", 0).object(),
+        deployment("web", 2).object(),
+        service("web").of_type(ServiceType::NodePort).object(),
+        ingress("covered", "www.shop.example"),
+        ingress("bare", "shop.example"),
+        object::<NetworkPolicy>("deny", json!({ "spec": { "policyTypes": ["Ingress"] } })),
+        object::<Certificate>("web", json!({ "status": { "notAfter": at(30 * 86_400) } })),
+    ]);
+    let mut window = Window::default();
+    window.record(&state, "a", report(&[]), at(0));
+    expect![[r"
+        Nodes: 4 (2 spot, 2 other), 1 not ready: d
+        Pods: 2 running (1 not ready), 1 pending, 0 failed, 1 succeeded
+        Namespaces: 2 (prod: 1, other: 1)
+
+        Resource utilization: 1 of 4 nodes measured
+          CPU: 25% of cluster capacity (13% requested)
+          Memory: 25% of cluster capacity (25% requested)
+
+        Deployments: 2 (1 unhealthy: default/web)
+        Services: 1 (1 NodePort)
+        Ingress: 2 (1 without TLS: default/bare)
+
+        Security:
+          Image scans: not checked
+          Network policies: 1 (default-deny in 1 of 2 namespaces + 0 allow rules)
+          Pod security: not checked
+          Certificates: the first expires in 30d: certificate default/web
+
+        Store: not checked
+        Cost: 1,460/month (spot savings: 730/month), plus 2 nodes without a price
+    "]]
+    .assert_eq(&Summary::of(&state, &window, at(0)).to_string());
+}
+
+#[test]
+fn nothing_is_claimed_without_grounds() {
+    let open = object::<NetworkPolicy>(
+        "open",
+        json!({ "spec": { "policyTypes": ["Ingress"], "ingress": [{}] } }),
+    );
+    let summary = Summary::of(&state([open]), &Window::default(), at(0));
+    assert_eq!((summary.cpu.used, summary.cost), (None, None));
+    assert_eq!(summary.policies.default_deny_namespaces, 0);
+}
