@@ -31,7 +31,7 @@ use crate::{
     session::Session,
     shared::{Bridge, Machine, Shared},
     spec::Dns,
-    storage,
+    storage, usage,
 };
 
 /// Timeout for the engine's first answer.
@@ -109,6 +109,7 @@ async fn start(
     membership: Option<Arc<Membership>>,
     saved: Saved,
 ) -> Result<Arc<Shared>, AgentError> {
+    let endpoint = usage::listen(config.metrics_listen).await?;
     let facts = MachineFacts::read(&config);
     let (prober, probes) = Prober::new();
     let machine = machine(&config, &facts).await?;
@@ -165,6 +166,7 @@ async fn start(
     let collected = gc::collect(Arc::clone(&shared), engine, in_use, reclaims);
     parts.spawn(named("image collector", collected));
     parts.spawn(named("eviction", evictor.run(reclaim, evict)));
+    parts.spawn(named("usage", usage::measure(Arc::clone(&shared), endpoint)));
     parts.spawn(named("local door", local::serve(Arc::clone(&shared))));
     if let Some(membership) = membership {
         parts.spawn(named(

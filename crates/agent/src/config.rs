@@ -2,6 +2,7 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
+    net::SocketAddr,
     path::PathBuf,
     time::Duration,
 };
@@ -42,6 +43,10 @@ pub struct AgentConfig {
     pub domain_servers: Vec<DomainServers>,
     /// The most pods on the node.
     pub pods_max: u32,
+    /// The machine's id at an `externalgrpc` provider; may be empty.
+    pub provider_id: String,
+    /// A shell command with which the node autoscaler may power the machine off.
+    pub power_off_command: Option<String>,
     /// `cpu`, `memory` and `ephemeral-storage` reserved for the system.
     pub system_reserved: ResourceList,
     /// Devices that pods can request, besides GPUs.
@@ -64,6 +69,10 @@ pub struct AgentConfig {
     pub log_bytes_max: u64,
     /// Interval between full resyncs with the engine.
     pub resync: Duration,
+    /// Time between readings of resource usage; not zero.
+    pub metrics_interval: Duration,
+    /// Where Prometheus can scrape this node directly, without authentication.
+    pub metrics_listen: Option<SocketAddr>,
     /// How long to wait for a server after the start before the pods of the checkpoint are started.
     pub offline_after: Duration,
     /// The network between machines: TCP, or a simulated one.
@@ -84,6 +93,8 @@ impl Default for AgentConfig {
             ingress: None,
             domain_servers: Vec::new(),
             pods_max: 110,
+            provider_id: String::new(),
+            power_off_command: None,
             system_reserved: ResourceList::new(),
             devices: Vec::new(),
             gpus: GpuConfig::default(),
@@ -95,6 +106,8 @@ impl Default for AgentConfig {
             parallel_starts: 8,
             log_bytes_max: 20 << 20,
             resync: Duration::from_secs(60),
+            metrics_interval: Duration::from_secs(10),
+            metrics_listen: None,
             offline_after: Duration::from_secs(3),
             wire: Wire::default(),
         }

@@ -135,12 +135,16 @@ async fn follow_once(
     loop {
         tokio::select! {
             event = events.next() => match event {
-                Some(event) => drop(news.send(EngineNews::Event(event)).await),
+                Some(event) => {
+                    shared.inventory.invalidate(&event.id);
+                    drop(news.send(EngineNews::Event(event)).await);
+                }
                 None => return Ok(()),
             },
             _ = resync.tick() => {
                 let asked_at = clock::now();
                 let containers = containers(shared).await?;
+                shared.inventory.replace(&containers);
                 if !is_told {
                     state.send_replace(EngineState { info: Some(info.clone()), away: None });
                     let _ = news.send(EngineNews::Up).await;

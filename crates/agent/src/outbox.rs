@@ -10,7 +10,7 @@ use skep_api::{
     PodStatus, convert,
     proto::{
         AgentMessage, EventReport, EventReports, IngressTraffic, NetworkApplied, PodReport, PodReports,
-        RouteTraffic, VolumeReport, agent_message::Message,
+        RouteTraffic, UsageReport, VolumeReport, agent_message::Message,
     },
 };
 use skep_ingress::Traffic;
@@ -41,6 +41,7 @@ struct State {
     traffic: BTreeMap<Route, Answered>,
     /// Unsent reports by the name of their volume.
     volumes: BTreeMap<String, VolumeReport>,
+    usage: Option<UsageReport>,
     events: VecDeque<EventReport>,
     /// Events that were sent but not acknowledged, by message number.
     unconfirmed: VecDeque<(u64, Vec<EventReport>)>,
@@ -118,6 +119,12 @@ impl Outbox {
         self.changed.notify_one();
     }
 
+    /// Queues a reading of resource usage.
+    pub(crate) fn usage(&self, report: UsageReport) {
+        self.lock().usage = Some(report);
+        self.changed.notify_one();
+    }
+
     /// Queues an event.
     pub(crate) fn event(&self, event: EventReport) {
         let mut state = self.lock();
@@ -185,7 +192,8 @@ impl Outbox {
                     .map(|(_, report)| Message::Volume(report))
             })
             .or_else(|| state.next_events(number))
-            .or_else(|| state.next_traffic());
+            .or_else(|| state.next_traffic())
+            .or_else(|| state.usage.take().map(Message::Usage));
         message.map(|message| AgentMessage {
             message: Some(message),
         })

@@ -35,6 +35,7 @@ use crate::{
     runtime::Runtime,
     spec::{Dns, Facts},
     storage::Storage,
+    usage::Inventory,
     volumes::Volumes,
 };
 
@@ -56,6 +57,8 @@ pub(crate) struct Shared {
     pub(crate) checkpoint: Arc<Checkpoint>,
     /// The pods of this node, for local queries.
     pub(crate) roster: Roster,
+    /// The running containers, for measuring their usage.
+    pub(crate) inventory: Inventory,
     /// The state of the session with a server.
     pub(crate) link: Link,
     pub(crate) prober: Prober,
@@ -121,6 +124,7 @@ impl Shared {
             outbox: Outbox::default(),
             checkpoint: Arc::default(),
             roster: Roster::default(),
+            inventory: Inventory::default(),
             link: Link::new(clock::now()),
             starts: Semaphore::new(config.parallel_starts.max(1)),
             cluster: OnceLock::new(),

@@ -5,6 +5,7 @@ mod container_spec;
 mod docker;
 mod engine;
 mod error;
+mod stats;
 mod storage;
 mod stream;
 
@@ -18,6 +19,7 @@ pub use container_spec::{CgroupSpec, ContainerSpec, Mount, NetworkMode, PortMapp
 pub use docker::{Docker, HOLDER_COMMAND, HOLDER_IMAGE};
 pub use engine::{Credentials, EngineInfo, FoundNetwork, ImageInfo, Network, Usage};
 pub use error::RuntimeError;
+pub use stats::{EngineStats, Stats};
 pub use storage::{EngineMount, EngineStorage, EngineVolume};
 pub use stream::{AttachSpec, Exec, ExecInput, ExecSpec, LogOptions, Output};
 
@@ -45,6 +47,11 @@ pub trait Runtime: Send + Sync + 'static {
 
     /// Its part in persistent volumes; `None` for a simulated engine.
     fn storage(&self) -> Option<&dyn EngineStorage> {
+        None
+    }
+
+    /// Its statistics of containers; `None` for a simulated engine.
+    fn stats(&self) -> Option<&dyn EngineStats> {
         None
     }
 

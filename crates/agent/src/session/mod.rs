@@ -7,8 +7,10 @@ mod copy;
 mod exec;
 mod logs;
 mod pace;
+mod ping;
 mod port_forward;
 mod tunnel;
 mod volume;
 
 pub(crate) use client::Session;
+pub(crate) use connect::Connection;

@@ -42,7 +42,7 @@ pub(super) async fn serve(tunnel: &mut Tunnel, start: &PortForwardStart) -> Resu
         .map_err(|error| failed("Internal", error))
 }
 
-struct PodNetwork {
+pub(super) struct PodNetwork {
     /// `None` on the node's network.
     namespace: Option<Namespace>,
     address: Option<IpAddr>,
@@ -50,7 +50,7 @@ struct PodNetwork {
 
 impl PodNetwork {
     /// `None` while nothing runs in it.
-    async fn find(shared: &Shared, pod_uid: &str) -> Result<Option<Self>, Refusal> {
+    pub(super) async fn find(shared: &Shared, pod_uid: &str) -> Result<Option<Self>, Refusal> {
         let containers = streams::containers(shared, pod_uid).await?;
         let mut running = containers
             .iter()
@@ -70,6 +70,14 @@ impl PodNetwork {
         ))
     }
 
+    /// Opens a socket that belongs to the pod's network.
+    pub(super) fn within<T: Send>(&self, open: impl FnOnce() -> io::Result<T> + Send) -> io::Result<T> {
+        match &self.namespace {
+            Some(namespace) => namespace.run(open)?,
+            None => open(),
+        }
+    }
+
     /// Tries both loopback addresses, then the pod's own.
     async fn connect(self, port: u16) -> io::Result<TcpStream> {
         let mut connected = self.dial(Ipv4Addr::LOCALHOST.into(), port).await;
@@ -87,10 +95,7 @@ impl PodNetwork {
         } else {
             TcpSocket::new_v6
         };
-        let socket = match &self.namespace {
-            Some(namespace) => namespace.run(open)??,
-            None => open()?,
-        };
+        let socket = self.within(open)?;
         socket.set_nodelay(true)?;
         timeout(CONNECT_TIMEOUT, socket.connect((address, port).into())).await?
     }

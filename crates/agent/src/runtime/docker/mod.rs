@@ -16,6 +16,7 @@ mod leash;
 mod lifecycle;
 mod logs;
 mod network;
+mod stats;
 mod storage;
 mod usage;
 
@@ -30,7 +31,8 @@ use tokio::sync::{Mutex, OnceCell};
 
 use super::{
     AttachSpec, CgroupSpec, Container, ContainerEvent, ContainerId, ContainerSpec, Credentials, EngineInfo,
-    Exec, ExecSpec, FoundNetwork, ImageInfo, LogOptions, Network, Output, Runtime, RuntimeError, Usage,
+    EngineStats, Exec, ExecSpec, FoundNetwork, ImageInfo, LogOptions, Network, Output, Runtime, RuntimeError,
+    Usage,
 };
 pub use holder_image::{HOLDER_COMMAND, HOLDER_IMAGE};
 
@@ -152,6 +154,10 @@ impl Runtime for Docker {
 
     async fn set_cpus(&self, id: &str, cpus: &str) -> Result<(), RuntimeError> {
         lifecycle::set_cpus(self.client().await?, id, cpus).await
+    }
+
+    fn stats(&self) -> Option<&dyn EngineStats> {
+        Some(self)
     }
 
     async fn usage(&self, id: &str, with_disk: bool) -> Result<Option<Usage>, RuntimeError> {

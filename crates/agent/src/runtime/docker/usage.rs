@@ -13,18 +13,22 @@ use super::error;
 use crate::runtime::{RuntimeError, Usage};
 
 pub(super) async fn of(client: &Client, id: &str, with_disk: bool) -> Result<Option<Usage>, RuntimeError> {
-    let options = StatsOptionsBuilder::new().stream(false).one_shot(true).build();
-    let stats = match client.stats(id, Some(options)).next().await {
-        Some(Ok(stats)) => stats,
-        Some(Err(failure)) if error::is_not_found(&failure) => return Ok(None),
-        Some(Err(failure)) => return Err(error::from(failure)),
-        None => return Ok(None),
+    let Some(stats) = stats(client, id).await? else {
+        return Ok(None);
     };
     let disk_bytes = if with_disk { disk(client, id).await? } else { 0 };
     Ok(Some(Usage {
         disk_bytes,
         ..of_stats(&stats)
     }))
+}
+
+pub(super) async fn stats(client: &Client, id: &str) -> Result<Option<ContainerStatsResponse>, RuntimeError> {
+    let options = StatsOptionsBuilder::new().stream(false).one_shot(true).build();
+    match client.stats(id, Some(options)).next().await.transpose() {
+        Err(failure) if error::is_not_found(&failure) => Ok(None),
+        answer => answer.map_err(error::from),
+    }
 }
 
 fn of_stats(stats: &ContainerStatsResponse) -> Usage {
@@ -37,7 +41,7 @@ fn of_stats(stats: &ContainerStatsResponse) -> Usage {
 }
 
 /// Memory without reclaimable page cache; the keys differ between cgroup v1 and v2.
-fn working_set(memory: &ContainerMemoryStats) -> u64 {
+pub(super) fn working_set(memory: &ContainerMemoryStats) -> u64 {
     let nothing = HashMap::new();
     let parts = memory.stats.as_ref().unwrap_or(&nothing);
     let inactive = parts
@@ -48,7 +52,7 @@ fn working_set(memory: &ContainerMemoryStats) -> u64 {
 }
 
 /// The size of its writable layer, and of its log if that is a file on this machine.
-async fn disk(client: &Client, id: &str) -> Result<u64, RuntimeError> {
+pub(super) async fn disk(client: &Client, id: &str) -> Result<u64, RuntimeError> {
     let found = match client
         .inspect_container(id, Some(InspectContainerOptions { size: true }))
         .await

@@ -1,0 +1,152 @@
+//! Times a DNS query and a round trip from within a pod's network namespace, so that its image needs no tools.
+
+use std::{
+    io,
+    net::{IpAddr, SocketAddr},
+    time::{Duration, Instant},
+};
+
+use prost::Message;
+use skep_api::{
+    DnsPolicy, Pod,
+    proto::{PingResponse, PingTask, Timing, tunnel_up::Message as Up},
+};
+use socket2::{Domain, Protocol, Socket, Type};
+use tokio::{
+    net::{TcpSocket, UdpSocket},
+    time::timeout,
+};
+
+use super::{port_forward::PodNetwork, tunnel::Tunnel};
+use crate::{shared::Shared, streams::Refusal};
+
+const TIMEOUT: Duration = Duration::from_secs(2);
+
+pub(super) async fn serve(tunnel: &mut Tunnel, task: PingTask) -> Result<(), Refusal> {
+    let (shared, uid) = (&tunnel.shared, &tunnel.pod_uid);
+    let pod = shared
+        .roster
+        .all()
+        .into_iter()
+        .find(|pod| pod.metadata.uid == *uid);
+    let (Some(pod), Some(network)) = (pod, PodNetwork::find(shared, uid).await?) else {
+        return Err(Refusal::new("BadRequest", "the pod to ping from is not running"));
+    };
+    let dns = timing(resolve(shared, &pod, &network, &task.dns_name)).await;
+    let round_trip = timing(round_trip(&network, &task)).await;
+    let response = PingResponse {
+        task: Some(task),
+        dns: Some(dns),
+        round_trip: Some(round_trip),
+    };
+    tunnel.send(Up::Stdout(response.encode_to_vec())).await;
+    Ok(())
+}
+
+async fn timing(probe: impl Future<Output = io::Result<Duration>>) -> Timing {
+    let (took, error) = match timeout(TIMEOUT, probe).await {
+        Ok(Ok(took)) => (took, String::new()),
+        Ok(Err(error)) => (Duration::ZERO, error.to_string()),
+        Err(_) => (
+            Duration::ZERO,
+            format!("no answer within {} s", TIMEOUT.as_secs()),
+        ),
+    };
+    Timing {
+        micros: took.as_micros() as u64,
+        error,
+    }
+}
+
+async fn round_trip(network: &PodNetwork, task: &PingTask) -> io::Result<Duration> {
+    let address: IpAddr = task.address.parse().map_err(io::Error::other)?;
+    let target = SocketAddr::new(address, task.port.try_into().map_err(io::Error::other)?);
+    if task.port == 0 {
+        return echo(network, target).await;
+    }
+    let socket = TcpSocket::from_std_stream(open(network, target, Type::STREAM, Protocol::TCP)?.into());
+    let start = Instant::now();
+    socket.connect(target).await.map(|_stream| start.elapsed())
+}
+
+/// An ICMP echo (RFC 792) whose identifier is random, and whose sequence number is 0.
+async fn echo(network: &PodNetwork, target: SocketAddr) -> io::Result<Duration> {
+    const REQUEST: u16 = 0x0800;
+    // Small enough for the checksum to have no carry.
+    let id = rand::random::<u16>() >> 1;
+    let request = [REQUEST, !(REQUEST + id), id, 0].map(u16::to_be_bytes).concat();
+    let reply = [0, !id, id, 0].map(u16::to_be_bytes).concat();
+    let socket = open(network, target, Type::RAW, Protocol::ICMPV4)?;
+    Ok(
+        exchange(socket, target, &request, |packet| packet.ends_with(&reply))
+            .await?
+            .0,
+    )
+}
+
+/// Asks the pod's first name server for an A record (RFC 1035).
+async fn resolve(shared: &Shared, pod: &Pod, network: &PodNetwork, name: &str) -> io::Result<Duration> {
+    if !shared.connects_pods() {
+        return Err(io::Error::other(
+            "the node has no cluster DNS: the engine connects its pods",
+        ));
+    }
+    let policy = pod.spec.dns_policy;
+    if policy == DnsPolicy::Default || policy == DnsPolicy::ClusterFirst && pod.spec.host_network {
+        return Err(io::Error::other(
+            "the pod's dnsPolicy leaves it without cluster DNS",
+        ));
+    }
+    let servers = shared.network.names(pod, &shared.machine.resolv_conf).0.servers();
+    let server = *servers
+        .first()
+        .ok_or_else(|| io::Error::other("the pod has no name server"))?;
+    let query = dns_query(rand::random(), name);
+    let socket = open(network, server, Type::DGRAM, Protocol::UDP)?;
+    let (took, answer) = exchange(socket, server, &query, |packet| packet.starts_with(&query[..2])).await?;
+    match answer[..] {
+        [_, _, _, flags, _, _, high, low, ..] if flags.trailing_zeros() >= 4 && [high, low] != [0, 0] => {
+            Ok(took)
+        }
+        _ => Err(io::Error::other(format!(
+            "{} has no address for the name",
+            server.ip()
+        ))),
+    }
+}
+
+fn dns_query(id: u16, name: &str) -> Vec<u8> {
+    const RECURSION_DESIRED: u16 = 0x0100;
+    const TYPE_A_CLASS_IN: [u8; 4] = [0, 1, 0, 1];
+    let mut query = [id, RECURSION_DESIRED, 1, 0, 0, 0].map(u16::to_be_bytes).concat();
+    for label in name.split('.').chain([""]) {
+        query.push(label.len() as u8);
+        query.extend(label.bytes());
+    }
+    query.extend(TYPE_A_CLASS_IN);
+    query
+}
+
+/// Sends a datagram, and waits for its answer.
+async fn exchange(
+    socket: Socket,
+    target: SocketAddr,
+    request: &[u8],
+    is_answer: impl Fn(&[u8]) -> bool,
+) -> io::Result<(Duration, Vec<u8>)> {
+    socket.connect(&target.into())?;
+    let (socket, mut buffer) = (UdpSocket::from_std(socket.into())?, [0; 512]);
+    socket.writable().await?;
+    let start = Instant::now();
+    socket.send(request).await?;
+    loop {
+        let length = socket.recv(&mut buffer).await?;
+        if is_answer(&buffer[..length]) {
+            return Ok((start.elapsed(), buffer[..length].to_vec()));
+        }
+    }
+}
+
+fn open(network: &PodNetwork, target: SocketAddr, r#type: Type, protocol: Protocol) -> io::Result<Socket> {
+    network.within(|| Socket::new(Domain::for_address(target), r#type.nonblocking(), Some(protocol)))
+}

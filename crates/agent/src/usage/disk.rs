@@ -1,0 +1,94 @@
+//! Measures space on disk, rarely: it takes a walk over all files.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
+
+use skep_api::{ObjectKey, proto::ClaimUsage};
+use tokio::{
+    sync::watch,
+    time::{Instant, sleep},
+};
+
+use crate::{
+    blocking::blocking,
+    runtime::{ContainerId, EngineStats},
+    shared::Shared,
+    storage,
+    volumes::HIDDEN_BYTES,
+};
+
+/// The least intervals between two rounds.
+const INTERVALS_MIN: u32 = 12;
+
+/// The pause after a round is at least this many times as long as the round.
+const REST_FACTOR: u32 = 100;
+
+/// Bytes on disk, as of the latest round.
+#[derive(Debug, Default)]
+pub(super) struct DiskUsage {
+    pub(super) containers: BTreeMap<ContainerId, u64>,
+    /// Of emptyDir volumes, by the uid of their pod.
+    pub(super) volumes: BTreeMap<String, u64>,
+    pub(super) claims: Vec<ClaimUsage>,
+}
+
+pub(super) async fn measure(
+    shared: &Arc<Shared>,
+    engine: &dyn EngineStats,
+    latest: &watch::Sender<DiskUsage>,
+) {
+    let pause_min = shared.config.metrics_interval * INTERVALS_MIN;
+    sleep(pause_min).await;
+    loop {
+        let start = Instant::now();
+        latest.send_replace(round(shared, engine).await);
+        sleep((start.elapsed() * REST_FACTOR).clamp(pause_min, pause_min * 5)).await;
+    }
+}
+
+async fn round(shared: &Arc<Shared>, engine: &dyn EngineStats) -> DiskUsage {
+    let (mut usage, mut claims) = (DiskUsage::default(), BTreeSet::new());
+    let runs = shared.inventory.runs();
+    for run in &runs {
+        if run.name.is_some()
+            && let Ok(bytes) = engine.disk_bytes(&run.id).await
+        {
+            usage.containers.insert(run.id.clone(), bytes);
+        }
+    }
+    for pod in shared.roster.all() {
+        let (uid, shared) = (pod.metadata.uid.clone(), Arc::clone(shared));
+        if pod.metadata.is_deleting() || runs.iter().all(|run| run.pod_uid != uid) {
+            continue;
+        }
+        claims.extend(pod.claims());
+        if let Ok(bytes @ ..HIDDEN_BYTES) = blocking(move || shared.volumes.usage(&pod)).await {
+            usage.volumes.insert(uid, bytes);
+        }
+    }
+    for key in claims {
+        usage.claims.extend(claim(shared, key).await);
+    }
+    usage
+}
+
+/// Only volumes on the node's own disks: every node would walk a shared one, over the network.
+async fn claim(shared: &Shared, key: ObjectKey) -> Option<ClaimUsage> {
+    let volume = shared
+        .objects
+        .volume(&shared.objects.claim(&key)?.spec.volume_name)?;
+    volume.home()?;
+    let usage = storage::usage(shared, &volume).await.ok()?;
+    let capacity_bytes = volume.size().units().unsigned_abs();
+    Some(ClaimUsage {
+        namespace: key.namespace,
+        name: key.name,
+        used_bytes: usage.used_bytes,
+        capacity_bytes,
+        available_bytes: usage
+            .free_bytes
+            .min(capacity_bytes.saturating_sub(usage.used_bytes)),
+    })
+}

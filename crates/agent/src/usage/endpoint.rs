@@ -1,0 +1,92 @@
+//! The agent's optional Prometheus endpoint: plain HTTP, and independent of the servers.
+
+use std::{convert::Infallible, net::SocketAddr, sync::Arc, time::Duration};
+
+use bytes::Bytes;
+use http::{HeaderValue, Request, Response, StatusCode, header};
+use http_body_util::Full;
+use hyper::{body::Incoming, server::conn::http1, service::service_fn};
+use hyper_util::rt::TokioIo;
+use skep_metrics::{
+    Received,
+    prometheus::{self, Exposition, Labels, NodeReading},
+};
+use tokio::{
+    net::{TcpListener, TcpStream},
+    sync::watch,
+    task::JoinSet,
+    time::{sleep, timeout},
+};
+
+use crate::{AgentError, shared::Shared};
+
+const CONNECTIONS_MAX: usize = 16;
+const CONNECTION_TIMEOUT: Duration = Duration::from_secs(10);
+const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
+
+type Latest = watch::Receiver<Option<Received>>;
+
+/// Binds the endpoint's address, if there is one.
+pub(crate) async fn listen(address: Option<SocketAddr>) -> Result<Option<TcpListener>, AgentError> {
+    let Some(address) = address else { return Ok(None) };
+    TcpListener::bind(address).await.map(Some).map_err(|error| {
+        AgentError::Config(format!("--metrics-listen: cannot listen on {address}: {error}; choose a free port on an address of this machine"))
+    })
+}
+
+pub(super) async fn serve(shared: &Arc<Shared>, listener: Option<TcpListener>, latest: Latest) {
+    let Some(listener) = listener else { return };
+    let mut connections = JoinSet::new();
+    loop {
+        tokio::select! {
+            accepted = listener.accept(), if connections.len() < CONNECTIONS_MAX => match accepted {
+                Ok((client, _)) => drop(connections.spawn(connection(client, Arc::clone(shared), latest.clone()))),
+                Err(_) => sleep(ACCEPT_PAUSE).await,
+            },
+            Some(_) = connections.join_next() => {}
+        }
+    }
+}
+
+async fn connection(client: TcpStream, shared: Arc<Shared>, latest: Latest) {
+    let service = service_fn(|request: Request<Incoming>| {
+        let received = latest.borrow().clone();
+        std::future::ready(Ok::<_, Infallible>(answer(
+            &shared,
+            received.as_ref(),
+            request.uri().path(),
+        )))
+    });
+    let served = http1::Builder::new()
+        .keep_alive(false)
+        .serve_connection(TokioIo::new(client), service);
+    drop(timeout(CONNECTION_TIMEOUT, served).await);
+}
+
+fn answer(shared: &Shared, received: Option<&Received>, path: &str) -> Response<Full<Bytes>> {
+    let (status, body) = match path {
+        "/metrics" => (StatusCode::OK, scrape(shared, received)),
+        _ => (StatusCode::NOT_FOUND, b"an agent serves only /metrics\n".to_vec()),
+    };
+    let mut response = Response::new(Full::from(body));
+    *response.status_mut() = status;
+    response.headers_mut().insert(
+        header::CONTENT_TYPE,
+        HeaderValue::from_static(prometheus::CONTENT_TYPE),
+    );
+    response
+}
+
+fn scrape(shared: &Shared, received: Option<&Received>) -> Vec<u8> {
+    let (node, pods, mut body) = (&shared.config.node_name, shared.roster.all(), Vec::new());
+    let reading = received.map(|received| NodeReading::new(node, received, pods.iter().map(AsRef::as_ref)));
+    let mut out = Exposition::new(&mut body);
+    prometheus::cadvisor(&mut out, reading.as_slice());
+    prometheus::kubelet(&mut out, reading.as_slice());
+    out.group("skep_agent", [(Labels::new(&[("node", node)]), ())])
+        .value("connected", "1 while there is a session with a server.", |()| {
+            shared.link.is_up()
+        });
+    out.finish().expect("writing to memory cannot fail");
+    body
+}

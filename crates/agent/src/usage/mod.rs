@@ -1,0 +1,59 @@
+//! Measures the node, its pods and their containers, and reports to the server.
+//!
+//! `meter` reads the kernel's files at every interval. `disk` and `gpu` take longer and may hang, so they run beside it, and
+//! each report carries their latest results.
+
+mod disk;
+mod endpoint;
+mod files;
+mod gpu;
+mod inventory;
+mod meter;
+
+use std::{sync::Arc, time::Duration};
+
+use skep_metrics::Received;
+use tokio::{
+    net::TcpListener,
+    sync::watch,
+    time::{Instant, MissedTickBehavior},
+};
+
+use self::{disk::DiskUsage, gpu::Gpus, meter::Meter};
+pub(crate) use self::{endpoint::listen, inventory::Inventory};
+use crate::{clock, shared::Shared};
+
+/// The second reading follows the first this soon, so that a node has rates right after its start.
+const FIRST_WINDOW: Duration = Duration::from_secs(1);
+
+/// Runs for ever. A simulated engine has no containers on this machine, and nothing is measured.
+pub(crate) async fn measure(shared: Arc<Shared>, listener: Option<TcpListener>) {
+    let Some(engine) = shared.runtime.stats() else {
+        return std::future::pending().await;
+    };
+    let disk = watch::Sender::<DiskUsage>::default();
+    let gpus = watch::Sender::<Gpus>::default();
+    let (latest, scraped) = watch::channel(None);
+    let report = async {
+        let mut meter = Meter::new(&shared, engine);
+        let mut ticks =
+            tokio::time::interval_at(Instant::now() + FIRST_WINDOW, shared.config.metrics_interval);
+        ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
+        loop {
+            meter.read().await;
+            let report = meter.report(&disk.borrow(), &gpus.borrow());
+            shared.outbox.usage(report.clone());
+            latest.send_replace(Some(Received {
+                at: clock::now(),
+                report: Arc::new(report),
+            }));
+            ticks.tick().await;
+        }
+    };
+    tokio::join!(
+        report,
+        disk::measure(&shared, engine, &disk),
+        gpu::measure(&shared, &gpus),
+        endpoint::serve(&shared, listener, scraped),
+    );
+}
