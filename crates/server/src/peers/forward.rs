@@ -9,7 +9,9 @@ use std::{
 use futures::{Stream, StreamExt};
 use skep_api::{
     Node, ObjectKey,
-    proto::{ExecInput, ExecOutput, LogChunk, LogsRequest, peer_client::PeerClient},
+    proto::{
+        ExecInput, ExecOutput, LogChunk, LogsRequest, PingRequest, PingResponse, peer_client::PeerClient,
+    },
 };
 use skep_state::State;
 use tokio::sync::mpsc;
@@ -32,6 +34,17 @@ pub(crate) async fn logs_elsewhere(
         Ok(answer) => Ok(relay(core, answer.into_inner())),
         Err(status) => Err(told_by(status)),
     })
+}
+
+/// As [`logs_elsewhere`], for a ping.
+pub(crate) async fn ping_elsewhere(
+    core: &Core,
+    state: &State,
+    node: &str,
+    request: &PingRequest,
+) -> Option<Result<PingResponse, Status>> {
+    let answer = holder(core, state, node).await?.ping(request.clone()).await;
+    Some(answer.map(tonic::Response::into_inner).map_err(told_by))
 }
 
 /// Opens a stream to a pod through the server that holds the agent's session. Returns the input if that is this

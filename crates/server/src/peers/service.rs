@@ -7,14 +7,15 @@ use skep_api::{
     proto::{
         CertificateInfo, CertificateRequest, DismissRequest, DismissResponse, EnterRequest, EnterResponse,
         ExecInput, ExecOutput, HeardRequest, HeardResponse, IngressTraffic, LogChunk, LogsRequest,
-        NetworkApplied, ObjectRef, peer_server::Peer,
+        NetworkApplied, ObjectRef, PingRequest, PingResponse, SharedUsage, SharedUsageResponse,
+        peer_server::Peer,
     },
 };
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Request, Response, Status, Streaming};
 
 use super::{consensus::server_id, enter::enter, touch};
-use crate::{core::Core, join, members::check_removed, streams};
+use crate::{core::Core, join, members::check_removed, metrics, streams};
 
 /// `skep.v1.Peer`.
 #[derive(Clone)]
@@ -98,6 +99,22 @@ impl Peer for PeerService {
         let ObjectRef { namespace, name, .. } = request.into_inner();
         let ingress = ObjectKey::new(namespace, name);
         Ok(Response::new(self.0.network.requests.of(&ingress)))
+    }
+
+    async fn share_usage(
+        &self,
+        request: Request<SharedUsage>,
+    ) -> Result<Response<SharedUsageResponse>, Status> {
+        self.caller(&request)?;
+        metrics::take_shared(&self.0, request.into_inner());
+        Ok(Response::new(SharedUsageResponse {}))
+    }
+
+    async fn ping(&self, request: Request<PingRequest>) -> Result<Response<PingResponse>, Status> {
+        self.caller(&request)?;
+        streams::ping_here(&self.0, request.get_ref())
+            .await
+            .map(Response::new)
     }
 
     async fn logs(&self, request: Request<LogsRequest>) -> Result<Response<Self::LogsStream>, Status> {

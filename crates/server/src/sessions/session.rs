@@ -34,7 +34,7 @@ use crate::{
     clock::now,
     core::Core,
     failure::Failure,
-    join,
+    join, metrics,
     network::{Follower, Subscription, subscribe},
     peers,
 };
@@ -220,10 +220,14 @@ impl Session {
                 traffic.routes.truncate(limits::REPORTS_MAX);
                 self.core.network.requests.add(&state, traffic);
             }
-            Some(Up::Heartbeat(_)) | None => {
-                self.ask_after_lost_pods(&state).await?;
-                changes.extend(self.node_change(&state)?);
+            Some(Up::Usage(report)) => {
+                if let Err(why) = metrics::take_report(&self.core, &self.node.metadata.name, report) {
+                    self.refuse("the usage", &why);
+                }
+                // An agent that reports often enough sends no heartbeats.
+                changes.extend(self.heartbeat(&state).await?);
             }
+            Some(Up::Heartbeat(_)) | None => changes.extend(self.heartbeat(&state).await?),
             Some(Up::Pods(reports)) => {
                 let node = &self.node.metadata.name;
                 self.check_count(reports.pods.len());
@@ -255,6 +259,11 @@ impl Session {
             .reports
             .hand_in(&self.node.metadata.name, changes, notes, bytes)
             .await)
+    }
+
+    async fn heartbeat(&self, state: &State) -> Result<Option<Change>, Status> {
+        self.ask_after_lost_pods(state).await?;
+        Ok(self.node_change(state)?)
     }
 
     fn check_count(&self, count: usize) {

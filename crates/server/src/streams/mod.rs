@@ -2,6 +2,7 @@
 
 mod exec;
 mod logs;
+mod ping;
 mod target;
 mod volume;
 
@@ -12,6 +13,7 @@ use tonic::{Code, Status};
 
 pub(crate) use exec::{Inputs, exec, exec_here};
 pub(crate) use logs::{logs, logs_here};
+pub(crate) use ping::{ping, ping_ends, ping_here};
 
 use self::target::Target;
 use crate::{core::Core, failure::Failure, tunnels::Tunnel};

@@ -1,0 +1,93 @@
+//! The metrics of this server itself: its store, requests, certificates and process.
+
+use skep_api::Ingress;
+use skep_metrics::{
+    prometheus::{Exposition, Labels},
+    summary::StoreHealth,
+};
+use skep_state::State;
+
+use crate::{clock::now, core::Core, join};
+
+pub(super) fn write(out: &mut Exposition<'_>, core: &Core, state: &State, store: &StoreHealth) {
+    out.group("skep", [(Labels::default(), ())])
+        .samples("build_info", "The version.", |(), out| {
+            out.put(&[("version", env!("CARGO_PKG_VERSION"))], 1);
+        })
+        .value("store_is_leader", "1 on the leader.", |()| core.leads())
+        .value("store_term", "The Raft term.", |()| core.store.term().0)
+        .value("store_revision", "The applied revision.", |()| state.revision())
+        .value("store_objects", "Stored objects.", |()| state.len())
+        .value("store_has_quorum", "1 if a linearizable read succeeds.", |()| {
+            store.read_millis.is_some()
+        })
+        .value("store_read_seconds", "Duration of a linearizable read.", |()| {
+            store.read_millis.map(|millis| millis / 1000.0)
+        })
+        .value("store_servers", "Members.", |()| store.servers.total)
+        .value("store_servers_unreachable", "Members that do not answer.", |()| {
+            store.servers.failing
+        })
+        .value(
+            "audit_events_dropped_total",
+            "Audit events that were lost.",
+            |()| Some(core.access.audit.as_ref()?.dropped()),
+        )
+        .samples(
+            "certificate_expiration_timestamp_seconds",
+            "End of validity.",
+            |(), out| {
+                for (subject, not_after) in join::expiries(core, state) {
+                    out.put(&[("subject", &subject)], not_after);
+                }
+            },
+        );
+    core.metrics.requests.write(out);
+    ingresses(out, core, state);
+    process(out, core);
+}
+
+/// What the agents of this server have counted.
+fn ingresses(out: &mut Exposition<'_>, core: &Core, state: &State) {
+    let routes = state
+        .list::<Ingress>(None)
+        .flat_map(|ingress| core.network.requests.of(&ingress.metadata.key()).routes);
+    let routes: Vec<_> = routes.collect();
+    let labelled = routes.iter().map(|route| {
+        (
+            Labels::new(&[
+                ("namespace", &route.namespace),
+                ("ingress", &route.ingress),
+                ("host", &route.host),
+                ("path", &route.path),
+            ]),
+            route,
+        )
+    });
+    out.group("skep_ingress", labelled)
+        .value("requests_total", "Answered requests.", |route| route.requests)
+        .value(
+            "failures_total",
+            "Answers with a status of 500 or more.",
+            |route| route.failures,
+        )
+        .value("request_seconds_total", "Time spent on answers.", |route| {
+            route.millis as f64 / 1000.0
+        });
+}
+
+fn process(out: &mut Exposition<'_>, core: &Core) {
+    let read = |name: &str| std::fs::read_to_string(format!("/proc/self/{name}")).unwrap_or_default();
+    let usage = skep_metrics::kernel::process(&read("stat"), &read("status"));
+    let start = now().as_millis() as f64 / 1000.0 - core.started.elapsed().as_secs_f64();
+    // Computed once, because alerts take a change for a restart.
+    let start = *core.metrics.start_seconds.get_or_init(|| start.round());
+    out.group("process", usage.map(|usage| (Labels::default(), usage)))
+        .value("cpu_seconds_total", "CPU time.", |usage| {
+            usage.cpu_nanos_total as f64 / 1e9
+        })
+        .value("resident_memory_bytes", "Resident memory.", |usage| {
+            usage.rss_bytes
+        })
+        .value("start_time_seconds", "When the server started.", |_| start);
+}

@@ -1,0 +1,216 @@
+//! `/metrics` and its parts, streamed to Prometheus from a blocking thread.
+
+use std::{
+    io::{self, BufWriter, Write},
+    sync::Arc,
+    time::Duration,
+};
+
+use bytes::Bytes;
+use flate2::{Compression, write::GzEncoder};
+use futures::{StreamExt, stream};
+use http::{HeaderValue, Method, Request, Response, StatusCode, header};
+use http_body_util::{Full, StreamBody};
+use hyper::body::{Frame, Incoming};
+use skep_access::Attributes;
+use skep_api::Node;
+use skep_metrics::prometheus::{self, Exposition, NodeReading};
+use skep_state::State;
+use tokio::{
+    runtime::Handle,
+    sync::{OwnedSemaphorePermit, Semaphore, mpsc},
+    time::{Instant, timeout_at},
+};
+use tokio_stream::wrappers::ReceiverStream;
+use tonic::{Status, body::Body};
+
+use super::{own, summary::store_health};
+use crate::{authorize::caller, clock::now, core::Core};
+
+const SCRAPES_MAX: usize = 8;
+const SCRAPE_TIMEOUT: Duration = Duration::from_secs(60);
+
+const PAGES: [(&str, Page); 6] = [
+    ("/metrics", Page::All),
+    ("/metrics/server", Page::Server),
+    ("/metrics/state", Page::State),
+    ("/metrics/cadvisor", Page::Cadvisor),
+    ("/metrics/kubelet", Page::Kubelet),
+    ("/metrics/targets", Page::Targets),
+];
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Page {
+    All,
+    Server,
+    State,
+    Cadvisor,
+    Kubelet,
+    Targets,
+}
+
+/// Limits concurrent scrapes.
+pub(super) struct Slots(Arc<Semaphore>);
+
+impl Default for Slots {
+    fn default() -> Self {
+        Self(Arc::new(Semaphore::new(SCRAPES_MAX)))
+    }
+}
+
+/// Answers a request for a path that begins with `/metrics`.
+pub(crate) async fn serve(core: Arc<Core>, request: Request<Incoming>) -> Response<Body> {
+    let (page, slot) = match admit(&core, &request) {
+        Ok(admitted) => admitted,
+        Err((status, message)) => {
+            return response(
+                status,
+                "text/plain; charset=utf-8",
+                Body::new(Full::<Bytes>::from(message + "\n")),
+            );
+        }
+    };
+    let accepted = request
+        .headers()
+        .get(header::ACCEPT_ENCODING)
+        .and_then(|value| value.to_str().ok());
+    let gzip = accepted.is_some_and(|list| list.split(',').any(|coding| coding.trim() == "gzip"));
+    let body = streamed(move |pipe| {
+        let _slot = slot;
+        if !gzip {
+            return write(&core, page, pipe);
+        }
+        let mut encoder = GzEncoder::new(pipe, Compression::fast());
+        write(&core, page, &mut encoder)?;
+        encoder.try_finish()
+    });
+    let content_type = if page == Page::Targets {
+        "application/json"
+    } else {
+        prometheus::CONTENT_TYPE
+    };
+    let mut response = response(StatusCode::OK, content_type, body);
+    if gzip {
+        response
+            .headers_mut()
+            .insert(header::CONTENT_ENCODING, HeaderValue::from_static("gzip"));
+    }
+    response
+}
+
+fn admit(
+    core: &Core,
+    request: &Request<Incoming>,
+) -> Result<(Page, OwnedSemaphorePermit), (StatusCode, String)> {
+    let path = request.uri().path();
+    core.authorize(&caller(request.extensions()), &Attributes::path("get", path))
+        .map_err(|failure| (StatusCode::FORBIDDEN, Status::from(failure).message().to_owned()))?;
+    let Some((_, page)) = PAGES.into_iter().find(|(known, _)| *known == path) else {
+        let known = PAGES.map(|(known, _)| known).join(", ");
+        return Err((
+            StatusCode::NOT_FOUND,
+            format!("no such path: the paths are {known}"),
+        ));
+    };
+    if request.method() != Method::GET {
+        return Err((
+            StatusCode::METHOD_NOT_ALLOWED,
+            "metrics are read with GET".to_owned(),
+        ));
+    }
+    let busy = |_| {
+        (
+            StatusCode::TOO_MANY_REQUESTS,
+            format!("{SCRAPES_MAX} scrapes are in progress: try again later"),
+        )
+    };
+    Ok((
+        page,
+        core.metrics.scrapes.0.clone().try_acquire_owned().map_err(busy)?,
+    ))
+}
+
+fn response(status: StatusCode, content_type: &'static str, body: Body) -> Response<Body> {
+    let mut response = Response::new(body);
+    *response.status_mut() = status;
+    response
+        .headers_mut()
+        .insert(header::CONTENT_TYPE, HeaderValue::from_static(content_type));
+    response
+}
+
+fn write(core: &Core, page: Page, sink: &mut dyn Write) -> io::Result<()> {
+    let state = core.view();
+    if page == Page::Targets {
+        return sink.write_all(&serde_json::to_vec(&prometheus::targets(&state))?);
+    }
+    let mut out = Exposition::new(sink);
+    let has = |part| page == part || page == Page::All;
+    if has(Page::Server) {
+        own::write(
+            &mut out,
+            core,
+            &state,
+            &Handle::current().block_on(store_health(core)),
+        );
+    }
+    if has(Page::State) {
+        prometheus::kube_state(&mut out, &state);
+    }
+    if has(Page::Cadvisor) {
+        with_readings(core, &state, |nodes| prometheus::cadvisor(&mut out, nodes));
+    }
+    if has(Page::Kubelet) {
+        with_readings(core, &state, |nodes| prometheus::kubelet(&mut out, nodes));
+    }
+    out.finish()
+}
+
+/// The window is not locked while `write` waits for the client.
+fn with_readings(core: &Core, state: &State, write: impl FnOnce(&[NodeReading<'_>])) {
+    let names = state.list::<Node>(None).map(|node| &node.metadata.name);
+    let reports: Vec<_> = names
+        .filter_map(|name| Some((name, core.metrics.window().report(name, now())?.clone())))
+        .collect();
+    let readings = reports
+        .iter()
+        .map(|(name, received)| NodeReading::new(name, received, state.pods_on(name)));
+    write(&readings.collect::<Vec<_>>());
+}
+
+/// A body that ends with an error if `write` does, so that half a scrape never passes for a whole one.
+fn streamed(write: impl FnOnce(&mut dyn Write) -> io::Result<()> + Send + 'static) -> Body {
+    let (chunks, received) = mpsc::channel(4);
+    let mut pipe = BufWriter::new(Pipe {
+        chunks,
+        deadline: Instant::now() + SCRAPE_TIMEOUT,
+    });
+    let writer = tokio::task::spawn_blocking(move || write(&mut pipe).and_then(|()| pipe.flush()));
+    let failure = stream::once(writer)
+        .filter_map(|ended| std::future::ready(ended.map_err(io::Error::other).flatten().err().map(Err)));
+    Body::new(StreamBody::new(
+        ReceiverStream::new(received)
+            .map(Frame::data)
+            .map(Ok)
+            .chain(failure),
+    ))
+}
+
+struct Pipe {
+    chunks: mpsc::Sender<Bytes>,
+    deadline: Instant,
+}
+
+impl Write for Pipe {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        let sent = timeout_at(self.deadline, self.chunks.send(Bytes::copy_from_slice(bytes)));
+        Handle::current()
+            .block_on(sent)?
+            .map_err(|_| io::ErrorKind::BrokenPipe)?;
+        Ok(bytes.len())
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        Ok(())
+    }
+}

@@ -1,0 +1,49 @@
+//! Completes the cluster's summary with what only a server knows. It answers without a quorum too.
+
+use std::time::Duration;
+
+use skep_metrics::{Summary, summary::StoreHealth};
+use tokio::time::{Instant, timeout};
+
+use crate::{clock::now, core::Core, join, long::long};
+
+const STORE_TIMEOUT: Duration = Duration::from_secs(3);
+
+pub(super) async fn summary(core: &Core) -> Summary {
+    let store = store_health(core).await;
+    let (state, now) = (core.view(), now());
+    long(|| {
+        let mut summary = Summary::of(&state, &core.metrics.window(), now);
+        summary.store = Some(store);
+        for (subject, not_after) in join::expiries(core, &state) {
+            summary.note_expiry(subject, not_after, now);
+        }
+        summary
+    })
+}
+
+pub(super) async fn store_health(core: &Core) -> StoreHealth {
+    let check = async {
+        let start = Instant::now();
+        core.read(false).await.ok()?;
+        let read_millis = Some(start.elapsed().as_secs_f64() * 1000.0);
+        let members = core.store.roll_call().await.ok()?.into_iter();
+        let servers = members
+            .map(|status| (status.member.name, status.leads || status.reached.is_some()))
+            .collect();
+        Some(StoreHealth { servers, read_millis })
+    };
+    timeout(STORE_TIMEOUT, check)
+        .await
+        .ok()
+        .flatten()
+        .unwrap_or_else(|| {
+            let members = core.store.peers().borrow().clone().into_iter();
+            StoreHealth {
+                servers: members
+                    .map(|member| (member.name, member.id == core.store.server_id()))
+                    .collect(),
+                read_millis: None,
+            }
+        })
+}
