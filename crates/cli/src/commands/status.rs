@@ -1,0 +1,86 @@
+//! `skep status`: the cluster at a glance.
+
+use std::{io::IsTerminal, process::ExitCode, time::Duration};
+
+use clap::Args;
+use skep_api::{convert, proto::SummaryRequest};
+use skep_metrics::Summary;
+use tonic::{Code, Status};
+
+use crate::{context::Context, output};
+
+const REFRESH: Duration = Duration::from_secs(2);
+const CLEAR_SCREEN: &str = "\x1b[H\x1b[2J";
+
+/// Arguments of `skep status`.
+#[derive(Args, Debug)]
+pub(crate) struct StatusArgs {
+    /// Refresh every 2 seconds
+    #[arg(short, long)]
+    watch: bool,
+    /// Output format
+    #[arg(short, long, value_name = "FORMAT", value_parser = ["json", "yaml"])]
+    output: Option<String>,
+}
+
+/// Prints the summary. A watch outlasts a restart of the server.
+///
+/// # Errors
+/// If the server cannot be reached at first, or refuses.
+pub(crate) async fn run(args: StatusArgs, ctx: &Context) -> anyhow::Result<ExitCode> {
+    let format = args.output.as_deref();
+    let mut text = fetch(ctx, format).await?;
+    if !args.watch {
+        return output::write(&text).map(|()| ExitCode::SUCCESS);
+    }
+    let separator = match format {
+        Some("yaml") => "---\n",
+        None if std::io::stdout().is_terminal() => CLEAR_SCREEN,
+        _ => "\n",
+    };
+    loop {
+        output::write(&format!("{separator}{text}"))?;
+        text = refresh(ctx, format).await?;
+    }
+}
+
+async fn refresh(ctx: &Context, format: Option<&str>) -> anyhow::Result<String> {
+    let is_transient =
+        |status: &Status| !matches!(status.code(), Code::PermissionDenied | Code::Unauthenticated);
+    loop {
+        tokio::time::sleep(REFRESH).await;
+        match fetch(ctx, format).await {
+            Err(error) if error.downcast_ref().is_some_and(is_transient) => {
+                eprintln!("the server does not answer; trying again");
+            }
+            other => return other,
+        }
+    }
+}
+
+async fn fetch(ctx: &Context, format: Option<&str>) -> anyhow::Result<String> {
+    let answer = super::top::client(ctx).await?.summary(SummaryRequest {}).await?;
+    let document = convert::value_from_struct(answer.into_inner().summary.unwrap_or_default());
+    match format {
+        Some("yaml") => output::yaml(&document),
+        Some(_) => output::json(&document),
+        None => Ok(format!(
+            "{}\n{}\n\n{}",
+            title(ctx),
+            "═".repeat(39),
+            serde_json::from_value::<Summary>(document)?
+        )),
+    }
+}
+
+fn title(ctx: &Context) -> String {
+    let globals = ctx.globals();
+    match globals
+        .context
+        .clone()
+        .unwrap_or_else(|| ctx.config().current_context)
+    {
+        name if name.is_empty() || globals.server.is_some() => "CLUSTER STATUS".to_owned(),
+        name => format!("CLUSTER STATUS — {name}"),
+    }
+}

@@ -1,0 +1,251 @@
+//! `skep top`: the current usage of nodes and pods.
+
+use std::{cmp::Reverse, process::ExitCode};
+
+use anyhow::bail;
+use clap::{Args, Subcommand, ValueEnum};
+use skep_api::proto::{NetworkCounters, TopRow, UsageQuery, metrics_client::MetricsClient};
+use skep_metrics::top::amounts;
+
+use crate::{
+    context::{Connection, Context},
+    output::{self, Table, size},
+};
+
+const ANSWER_BYTES_MAX: usize = 256 << 20;
+const UNKNOWN: &str = "<unknown>";
+const WIDE: [&str; 7] = [
+    "RECEIVE",
+    "TRANSMIT",
+    "READ",
+    "WRITE",
+    "DISK",
+    "GPU",
+    "GPU-MEMORY",
+];
+
+/// Arguments of `skep top`.
+#[derive(Args, Debug)]
+#[command(after_help = "\
+Percentages are of what a node can allocate, and of what a pod requests.
+
+Examples:
+  skep top nodes
+  skep top pods -A --sort-by memory
+  skep top pods -l app=web --containers -o wide")]
+pub(crate) struct TopArgs {
+    #[command(subcommand)]
+    subject: Subject,
+}
+
+#[derive(Debug, Subcommand)]
+enum Subject {
+    /// Show the usage of nodes
+    #[command(aliases = ["node", "no"])]
+    Nodes(Common),
+    /// Show the usage of pods
+    #[command(aliases = ["pod", "po"])]
+    Pods(Pods),
+}
+
+#[derive(Args, Debug)]
+struct Pods {
+    #[command(flatten)]
+    common: Common,
+    /// Pods of all namespaces
+    #[arg(short = 'A', long, conflicts_with = "name")]
+    all_namespaces: bool,
+    /// One line for each container
+    #[arg(long)]
+    containers: bool,
+}
+
+#[derive(Args, Debug)]
+struct Common {
+    /// Only the one with this name
+    name: Option<String>,
+    /// Label selector, such as app=web
+    #[arg(short = 'l', long, conflicts_with = "name")]
+    selector: Option<String>,
+    /// Field selector, such as spec.nodeName=n1
+    #[arg(long, conflicts_with = "name")]
+    field_selector: Option<String>,
+    /// Sort by a resource, the largest first
+    #[arg(long, value_name = "RESOURCE")]
+    sort_by: Option<SortBy>,
+    /// Add network, disk and GPU
+    #[arg(short, long, value_name = "FORMAT", value_parser = ["wide"])]
+    output: Option<String>,
+    /// Leave out the header line
+    #[arg(long)]
+    no_headers: bool,
+}
+
+#[derive(Clone, Copy, Debug, ValueEnum)]
+enum SortBy {
+    Cpu,
+    Memory,
+    Network,
+    Io,
+    Disk,
+    Gpu,
+}
+
+/// The cells that name a row, and its figures.
+type Line<'a> = (Vec<&'a str>, &'a TopRow);
+
+/// Prints the table.
+///
+/// # Errors
+/// If the server cannot be reached or refuses, or the named pod is not running.
+pub(crate) async fn run(args: TopArgs, ctx: &Context) -> anyhow::Result<ExitCode> {
+    match args.subject {
+        Subject::Nodes(common) => {
+            let rows = client(ctx)
+                .await?
+                .top_nodes(common.query(""))
+                .await?
+                .into_inner()
+                .rows;
+            common.show(
+                "nodes",
+                &["NAME"],
+                rows.iter().map(|row| (vec![&*row.name], row)).collect(),
+            )?;
+        }
+        Subject::Pods(pods) => pods.run(ctx).await?,
+    }
+    Ok(ExitCode::SUCCESS)
+}
+
+/// A client of `skep.v1.Metrics`.
+pub(super) async fn client(ctx: &Context) -> anyhow::Result<MetricsClient<Connection>> {
+    Ok(MetricsClient::new(ctx.connection().await?).max_decoding_message_size(ANSWER_BYTES_MAX))
+}
+
+impl Pods {
+    async fn run(self, ctx: &Context) -> anyhow::Result<()> {
+        let query = self
+            .common
+            .query(if self.all_namespaces { "" } else { ctx.namespace() });
+        let pods = client(ctx).await?.top_pods(query).await?.into_inner().rows;
+        if let (Some(name), []) = (&self.common.name, &pods[..]) {
+            bail!("pod \"{name}\" is not running: `skep describe pod {name}` says why");
+        }
+        let columns = [self.all_namespaces, self.containers, true];
+        let mut lines = Vec::new();
+        for pod in &pods {
+            let rows = if self.containers {
+                &pod.containers
+            } else {
+                std::slice::from_ref(pod)
+            };
+            lines.extend(
+                rows.iter()
+                    .map(|row| (chosen([&pod.namespace, &pod.name, &row.name], columns), row)),
+            );
+        }
+        self.common.show(
+            "running pods",
+            &chosen(["NAMESPACE", "POD", "NAME"], columns),
+            lines,
+        )
+    }
+}
+
+fn chosen(cells: [&str; 3], columns: [bool; 3]) -> Vec<&str> {
+    cells
+        .into_iter()
+        .zip(columns)
+        .filter_map(|(cell, is_shown)| is_shown.then_some(cell))
+        .collect()
+}
+
+impl Common {
+    fn query(&self, namespace: &str) -> UsageQuery {
+        UsageQuery {
+            namespace: namespace.to_owned(),
+            name: self.name.clone().unwrap_or_default(),
+            label_selector: self.selector.clone().unwrap_or_default(),
+            field_selector: self.field_selector.clone().unwrap_or_default(),
+        }
+    }
+
+    fn show(&self, what: &str, names: &[&str], mut lines: Vec<Line<'_>>) -> anyhow::Result<()> {
+        if lines.is_empty() {
+            eprintln!("No {what} found.");
+            return Ok(());
+        }
+        if let Some(sort_by) = self.sort_by {
+            lines.sort_by_key(|(_, row)| Reverse(sort_by.amount(row)));
+        }
+        let extra = if self.output.is_some() { WIDE.len() } else { 0 };
+        let mut table = Table::new(
+            [
+                names,
+                &["CPU(cores)", "CPU(%)", "MEMORY(bytes)", "MEMORY(%)"],
+                &WIDE[..extra],
+            ]
+            .concat(),
+        );
+        table.show_headers = !self.no_headers;
+        for (names, row) in &lines {
+            let cells = names.iter().map(ToString::to_string).chain(basic(row));
+            table.push(cells.chain(wide(row).into_iter().take(extra)).collect::<Vec<_>>());
+        }
+        output::write(&table.render())?;
+        if lines.iter().any(|(_, row)| row.usage.is_none()) {
+            eprintln!(
+                "{UNKNOWN}: just started or restarting, or the node's agent is disconnected or needs an upgrade"
+            );
+        }
+        Ok(())
+    }
+}
+
+impl SortBy {
+    fn amount(self, row: &TopRow) -> Option<u64> {
+        let usage = row.usage?;
+        Some(match self {
+            Self::Cpu => usage.nanocores,
+            Self::Memory => usage.working_set_bytes,
+            Self::Network => row
+                .network?
+                .received?
+                .bytes_rate
+                .saturating_add(row.network?.transmitted?.bytes_rate),
+            Self::Io => usage.read_bytes_rate.saturating_add(usage.written_bytes_rate),
+            Self::Disk => usage.disk_bytes?,
+            Self::Gpu => usage.gpu_percent?.into(),
+        })
+    }
+}
+
+fn basic(row: &TopRow) -> [String; 4] {
+    let Some([cpu, memory]) = amounts(row) else {
+        return [UNKNOWN; 4].map(str::to_owned);
+    };
+    let percent = |percent: Option<u64>| percent.map_or("-".to_owned(), |percent| format!("{percent}%"));
+    [
+        cpu.used,
+        percent(cpu.percent),
+        memory.used,
+        percent(memory.percent),
+    ]
+}
+
+fn wide(row: &TopRow) -> [String; WIDE.len()] {
+    let (usage, network) = (row.usage, row.usage.and(row.network).unwrap_or_default());
+    let rate = |bytes| size(bytes) + "/s";
+    let traffic = |counters: NetworkCounters| rate(counters.bytes_rate);
+    let cells = [
+        network.received.map(traffic),
+        network.transmitted.map(traffic),
+        usage.map(|usage| rate(usage.read_bytes_rate)),
+        usage.map(|usage| rate(usage.written_bytes_rate)),
+        usage.and_then(|usage| usage.disk_bytes.map(size)),
+        usage.and_then(|usage| usage.gpu_percent.map(|percent| format!("{percent}%"))),
+        usage.and_then(|usage| usage.gpu_percent.map(|_| size(usage.gpu_memory_bytes))),
+    ];
+    cells.map(|cell| cell.map_or("-".to_owned(), |cell| cell.replace(' ', "")))
+}
