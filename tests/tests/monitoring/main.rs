@@ -1,0 +1,37 @@
+//! Usage of real containers: in skep's commands, in kubectl, in Prometheus, and on every server.
+#![expect(clippy::unwrap_used, reason = "in a test, what must work is unwrapped")]
+
+mod commands;
+mod prometheus;
+mod servers;
+
+use std::time::Duration;
+
+use skep_tests::Cluster;
+
+const SOON: Duration = Duration::from_secs(120);
+const EVERY_SECOND: &str = "--metrics-interval=1s";
+
+/// A cluster that runs `shop.yaml`.
+fn shop(flags: &[&str]) -> Cluster {
+    let cluster = Cluster::start_listening(&[flags, &[EVERY_SECOND]].concat());
+    cluster.apply(include_str!("shop.yaml"));
+    cluster.ok(&words("rollout status deployment/web --timeout=120s"));
+    cluster.ok(&words("wait --for=condition=Ready pod/client --timeout=120s"));
+    cluster
+}
+
+fn words(line: &str) -> Vec<&str> {
+    line.split_whitespace().collect()
+}
+
+/// The first amount with this unit in the row that has the cell `name`.
+fn amount(table: &str, name: &str, unit: &str) -> Option<u64> {
+    let row = table.lines().map(words).find(|row| row.contains(&name))?;
+    row.iter().find_map(|cell| cell.strip_suffix(unit)?.parse().ok())
+}
+
+#[track_caller]
+fn assert_has(text: &str, part: &str) {
+    assert!(text.contains(part), "no {part:?} in:\n{text}");
+}
