@@ -23,7 +23,7 @@ use tokio_stream::{StreamExt as _, wrappers::ReceiverStream};
 use tonic::{Request, Response, Status, Streaming};
 
 use crate::{
-    authorize::{caller, of_list, of_pod, of_stream, restricted_description},
+    authorize::{caller, of_list, of_pod, of_stream, of_table, restricted_description},
     clock::now,
     core::Core,
     failure::Failure,
@@ -70,14 +70,6 @@ impl ClusterService {
         };
         *name = kind.alias();
         Ok(kind)
-    }
-
-    async fn authorize_list(&self, caller: &Caller, request: &mut ListRequest) -> Result<(), Failure> {
-        let kind = self.pin_kind(&mut request.kind).await?;
-        self.0.authorize(
-            caller,
-            &of_list("list", kind, &request.namespace, &request.field_selector),
-        )
     }
 
     /// For answers that may name objects of these kinds in any namespace.
@@ -147,13 +139,17 @@ impl Cluster for ClusterService {
 
     async fn list(&self, request: Request<ListRequest>) -> Answer<ListResponse> {
         let (caller, mut request) = (caller(request.extensions()), request.into_inner());
-        self.authorize_list(&caller, &mut request).await?;
+        let kind = self.pin_kind(&mut request.kind).await?;
+        let needed = of_list("list", kind, &request.namespace, &request.field_selector);
+        self.0.authorize(&caller, &needed)?;
         answer(read::list(&self.0, &caller, request).await)
     }
 
     async fn table(&self, request: Request<ListRequest>) -> Answer<TableResponse> {
         let (caller, mut request) = (caller(request.extensions()), request.into_inner());
-        self.authorize_list(&caller, &mut request).await?;
+        let kind = self.pin_kind(&mut request.kind).await?;
+        let needed = of_table(kind, &request.namespace, &request.field_selector);
+        self.0.authorize(&caller, &needed)?;
         answer(read::table(&self.0, &caller, request).await)
     }
 

@@ -23,7 +23,7 @@ pub use access::AccessConfig;
 pub(crate) use bearer::authenticate;
 pub(crate) use describe::restricted_description;
 pub(crate) use headers::{bearer_token, impersonated};
-pub(crate) use requests::{of_list, of_pod, of_stream};
+pub(crate) use requests::{of_list, of_pod, of_stream, of_table};
 pub(crate) use reviews::review;
 pub(crate) use service::AccessService;
 pub(crate) use signer::keep_signing;

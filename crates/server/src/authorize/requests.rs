@@ -17,6 +17,15 @@ pub(crate) fn of_list(verb: &str, kind: Kind, namespace: &str, field_selector: &
     Attributes::object(verb, kind, &ObjectKey::new(namespace, name.unwrap_or_default()))
 }
 
+/// The table of a single object is a `get`: that is how `skep get TYPE NAME` asks for it.
+pub(crate) fn of_table(kind: Kind, namespace: &str, field_selector: &str) -> Attributes {
+    let mut request = of_list("get", kind, namespace, field_selector);
+    if request.name.is_empty() || (kind.namespaced() && namespace.is_empty()) {
+        "list".clone_into(&mut request.verb);
+    }
+    request
+}
+
 pub(crate) fn of_pod(verb: &str, subresource: &str, namespace: &str, pod: &str) -> Attributes {
     let namespace = if namespace.is_empty() {
         DEFAULT_NAMESPACE
