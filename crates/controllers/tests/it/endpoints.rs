@@ -76,26 +76,26 @@ fn pods_are_endpoints_while_they_have_an_address_and_take_traffic_while_they_are
     sim.create(pod("other").node("a").ready().ip("10.244.0.9").port("http", 8080));
     sim.advance(3);
     expect![[r#"
-        web: http 9090
-          10.244.1.1 ready serving
-        web:
-          10.244.1.3 ready serving
         web: http 8080
           10.244.0.1 ready serving
           10.244.1.2
+        web:
+          10.244.1.3 ready serving
+        web: http 9090
+          10.244.1.1 ready serving
     "#]]
     .assert_eq(&slices(&sim));
 
     sim.delete::<Pod>("one", Propagation::Background);
     sim.settle();
     expect![[r#"
-        web: http 9090
-          10.244.1.1 ready serving
-        web:
-          10.244.1.3 ready serving
         web: http 8080
           10.244.0.1 serving terminating
           10.244.1.2
+        web:
+          10.244.1.3 ready serving
+        web: http 9090
+          10.244.1.1 ready serving
     "#]]
     .assert_eq(&slices(&sim));
     sim.advance(5);

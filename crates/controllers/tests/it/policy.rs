@@ -120,6 +120,7 @@ fn what_a_pod_says_itself_wins() {
     assert_eq!(own.spec.priority, Some(-1_000_000));
     own.spec.priority = None;
     own.spec.preemption_policy = None;
+    assert_eq!(std::mem::take(&mut own.spec.service_account_name), "default");
     // Every pod with requests gets these tolerations, with or without a tier.
     let added = std::mem::take(&mut own.spec.tolerations);
     let keys: Vec<&str> = added.iter().map(|one| one.key.as_str()).collect();

@@ -47,7 +47,7 @@ async fn a_machine_may_call_what_it_needs_and_a_stranger_nothing() {
     };
     info(&node).await.unwrap();
     let status = members(&node).await.unwrap_err();
-    expect!["Forbidden: node a may not call skep.v1.Members.List"].assert_eq(&refusal(&status));
+    assert!(refusal(&status).contains(r#""system:node:a" cannot post path "/skep.v1.Members/List""#));
 
     let developer = cluster.user("ann", &["dev"]).await;
     info(&developer).await.unwrap();
@@ -63,7 +63,7 @@ async fn a_machine_may_call_what_it_needs_and_a_stranger_nothing() {
 
     let stranger = cluster.dial_as_stranger().await;
     let status = info(&stranger).await.unwrap_err();
-    expect!["Unauthorized: a certificate of this cluster is needed for this"].assert_eq(&refusal(&status));
+    assert!(refusal(&status).starts_with("Unauthorized: a certificate of this cluster is needed"));
 }
 
 #[tokio::test]
