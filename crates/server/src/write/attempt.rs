@@ -15,7 +15,7 @@ use super::{
     admission, carry_over,
     edit::{Edit, Edited, Ownership},
     reserved,
-    view::View,
+    view::{View, check_subresource},
     writer::Writer,
 };
 use crate::{
@@ -50,6 +50,9 @@ impl<'a> Attempt<'a> {
         edit: &'a Edit,
     ) -> Result<Self, Failure> {
         let (kind, key) = (target.kind, &target.key);
+        if let Some(subresource) = target.subresource {
+            check_subresource(state, kind, subresource)?;
+        }
         let live = match edit {
             Edit::Create(_) => None,
             _ if edit.is_apply() && target.subresource.is_none() && state.object(kind, key).is_none() => {
@@ -60,7 +63,7 @@ impl<'a> Attempt<'a> {
             }
             _ => Some(&**admission::live(state, writer.caller, kind, key)?),
         };
-        let view = View::new(state, target, live)?;
+        let view = View::new(state, target, live);
         let operation = if live.is_some() {
             OperationType::Update
         } else {

@@ -83,7 +83,7 @@ pub(super) fn as_patch(state: &State, kind: Kind, replicas: &Value) -> Result<Va
 }
 
 /// Where a kind has its desired replicas, its observed replicas and its selector.
-fn paths(state: &State, kind: Kind) -> Result<[&str; 3], Failure> {
+pub(super) fn paths(state: &State, kind: Kind) -> Result<[&str; 3], Failure> {
     if matches!(kind, Kind::Deployment | Kind::ReplicaSet | Kind::StatefulSet) {
         return Ok([".spec.replicas", ".status.replicas", ".spec.selector"]);
     }

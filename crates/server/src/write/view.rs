@@ -27,33 +27,15 @@ pub(super) struct View<'a> {
 }
 
 impl<'a> View<'a> {
-    pub(super) fn new(
-        state: &'a State,
-        target: &'a Target,
-        live: Option<&'a Object>,
-    ) -> Result<Self, Failure> {
+    pub(super) fn new(state: &'a State, target: &'a Target, live: Option<&'a Object>) -> Self {
         let mut view = Self {
             state,
             target,
             live,
             before: None,
         };
-        let exists = match target.subresource {
-            None | Some(Subresource::Scale) => true,
-            Some(Subresource::Status) => target.kind.has_status(),
-            Some(Subresource::EphemeralContainers) => target.kind == Kind::Pod,
-            Some(Subresource::Finalize) => target.kind == Kind::Namespace,
-            Some(Subresource::Approval) => target.kind == Kind::CertificateSigningRequest,
-        };
-        if !exists {
-            return Err(Failure::BadRequest(format!(
-                "{} have no {}",
-                target.kind.plural(),
-                view.subresource()
-            )));
-        }
         view.before = live.map(|live| view.document(live));
-        Ok(view)
+        view
     }
 
     /// The version of documents, without the group: the client's for a custom kind, otherwise the kind's own.
@@ -283,4 +265,17 @@ impl<'a> View<'a> {
     fn immutable(&self, field: &str) -> Failure {
         self.invalid(FieldError::new(field, Reason::Immutable, "may not be changed"))
     }
+}
+
+/// Refuses a subresource that the kind does not have.
+pub(super) fn check_subresource(state: &State, kind: Kind, subresource: Subresource) -> Result<(), Failure> {
+    let exists = match subresource {
+        Subresource::Scale => scale::paths(state, kind).is_ok(),
+        Subresource::Status => kind.has_status(),
+        Subresource::EphemeralContainers => kind == Kind::Pod,
+        Subresource::Finalize => kind == Kind::Namespace,
+        Subresource::Approval => kind == Kind::CertificateSigningRequest,
+    };
+    let missing = || Failure::BadRequest(format!("{} have no {}", kind.plural(), subresource.as_str()));
+    exists.then_some(()).ok_or_else(missing)
 }
