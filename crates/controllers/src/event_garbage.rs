@@ -63,8 +63,5 @@ impl Controller for EventGarbageCollector {
 }
 
 fn last_seen(event: &Event) -> Time {
-    event
-        .last_timestamp
-        .or(event.metadata.creation_timestamp)
-        .unwrap_or_default()
+    event.last_seen().unwrap_or_default()
 }

@@ -120,6 +120,7 @@ fn new_event(key: &ObjectKey, note: &EventNote, host: &str, count: i32, now: Tim
         last_timestamp: Some(now.whole_secs()),
         count,
         r#type: note.r#type,
+        ..Event::default()
     }
 }
 

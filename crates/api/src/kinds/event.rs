@@ -3,7 +3,7 @@
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use crate::{ObjectMeta, Time, is_default};
+use crate::{MicroTime, ObjectMeta, Time, is_default};
 
 /// Reports something that happened to an object; a repetition raises `count`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -34,6 +34,35 @@ pub struct Event {
     /// Normal or Warning.
     #[serde(rename = "type")]
     pub r#type: EventType,
+    /// Time of the first occurrence, as clients of `events.k8s.io` write it.
+    #[serde(skip_serializing_if = "is_default")]
+    pub event_time: Option<MicroTime>,
+    /// Repetitions, as clients of `events.k8s.io` count them.
+    #[serde(skip_serializing_if = "is_default")]
+    pub series: Option<EventSeries>,
+    /// What the reporting controller did or failed to do.
+    #[serde(skip_serializing_if = "is_default")]
+    pub action: String,
+    /// A second object that is involved.
+    #[serde(skip_serializing_if = "is_default")]
+    pub related: Option<Box<ObjectReference>>,
+    /// Name of the reporting controller.
+    #[serde(skip_serializing_if = "is_default")]
+    pub reporting_component: String,
+    /// Instance of the reporting controller, such as the name of its pod.
+    #[serde(skip_serializing_if = "is_default")]
+    pub reporting_instance: String,
+}
+
+/// Repetitions of an event.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(default, rename_all = "camelCase")]
+pub struct EventSeries {
+    /// Number of occurrences.
+    pub count: i32,
+    /// Time of the last occurrence.
+    #[serde(skip_serializing_if = "is_default")]
+    pub last_observed_time: Option<MicroTime>,
 }
 
 /// A reference to an object.
@@ -83,4 +112,37 @@ pub enum EventType {
     Normal,
     /// Something is wrong or may go wrong.
     Warning,
+}
+
+impl Event {
+    /// Time of the first occurrence, whichever API reported it.
+    pub fn first_seen(&self) -> Option<Time> {
+        let reported = self.first_timestamp.or(self.event_time.map(|time| time.0));
+        reported.or(self.metadata.creation_timestamp)
+    }
+
+    /// Time of the last occurrence, whichever API reported it.
+    pub fn last_seen(&self) -> Option<Time> {
+        let repeated = self.series.as_ref().and_then(|series| series.last_observed_time);
+        repeated
+            .map(|time| time.0)
+            .or(self.last_timestamp)
+            .or(self.first_seen())
+    }
+
+    /// Number of occurrences, at least 1.
+    pub fn occurrences(&self) -> i32 {
+        self.series
+            .as_ref()
+            .map_or(self.count, |series| series.count)
+            .max(1)
+    }
+
+    /// The component or controller that reported it.
+    pub fn reporter(&self) -> &str {
+        match self.source.component.as_str() {
+            "" => &self.reporting_component,
+            component => component,
+        }
+    }
 }

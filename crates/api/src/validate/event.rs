@@ -2,7 +2,7 @@
 
 use crate::{Event, Kind, errors::Errors, path::Path};
 
-/// An event has to be in the namespace of its object.
+/// An event has to be in the namespace of its object; in `default` or `kube-system` if the object has none.
 pub(super) fn check(event: &Event, path: &Path<'_>, errors: &mut Errors) {
     let path = path.field("involvedObject");
     let involved = &event.involved_object;
@@ -10,12 +10,13 @@ pub(super) fn check(event: &Event, path: &Path<'_>, errors: &mut Errors) {
         errors.required(&path.field("kind"), "is missing");
     }
     let cluster_scoped = Kind::from_name(&involved.kind).is_some_and(|kind| !kind.namespaced());
-    let expected = if cluster_scoped || involved.namespace.is_empty() {
-        "default"
+    let namespace = event.metadata.namespace.as_str();
+    let fits = if cluster_scoped || involved.namespace.is_empty() {
+        matches!(namespace, "default" | "kube-system")
     } else {
-        &involved.namespace
+        namespace == involved.namespace
     };
-    if event.metadata.namespace != expected {
+    if !fits {
         let message = format!("must be the event's own namespace `{}`", event.metadata.namespace);
         errors.invalid(&path.field("namespace"), message);
     }

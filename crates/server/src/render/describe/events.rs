@@ -74,10 +74,10 @@ fn told_with_others(state: &State, pod: &Pod, own: &[&Event]) -> Option<Event> {
 }
 
 fn row(event: &Event, now: Time) -> Vec<String> {
-    let first = event.first_timestamp.or(event.metadata.creation_timestamp);
-    let last = age(now, event.last_timestamp.or(first));
-    let seen = if event.count > 1 {
-        format!("{last} (x{} over {})", event.count, age(now, first))
+    let (first, count) = (event.first_seen(), event.occurrences());
+    let last = age(now, event.last_seen());
+    let seen = if count > 1 {
+        format!("{last} (x{count} over {})", age(now, first))
     } else {
         last
     };
@@ -85,7 +85,7 @@ fn row(event: &Event, now: Time) -> Vec<String> {
         format!("{:?}", event.r#type),
         event.reason.clone(),
         seen,
-        event.source.component.clone(),
+        event.reporter().to_owned(),
         event.message.trim().replace('\n', " "),
     ]
 }

@@ -27,8 +27,7 @@ pub(super) fn events<'a>(state: &'a State, kind: Kind, meta: &'a ObjectMeta) -> 
 
 /// The sort key of events: their last occurrence.
 pub(super) fn last_seen(event: &Event) -> (Option<Time>, u64) {
-    let last = event.last_timestamp.or(event.metadata.creation_timestamp);
-    (last, event.metadata.revision())
+    (event.last_seen(), event.metadata.revision())
 }
 
 /// The object's dependents of one kind.

@@ -69,6 +69,7 @@ fn event<R: Resource>(about: &R, reason: &str, message: &str, secs: u64) -> Even
         } else {
             EventType::Normal
         },
+        ..Event::default()
     }
 }
 

@@ -1,6 +1,6 @@
 //! Events as table rows.
 
-use skep_api::{Event, EventSource, Kind, ObjectReference, Time};
+use skep_api::{Event, Kind, ObjectReference, Time};
 
 use super::{Column, shown, wide};
 use crate::render::age::age;
@@ -19,17 +19,16 @@ pub(super) const COLUMNS: &[Column] = &[
 ];
 
 pub(super) fn row(event: &Event, now: Time) -> Vec<String> {
-    let first = event.first_timestamp.or(event.metadata.creation_timestamp);
     vec![
-        age(now, event.last_timestamp.or(first)),
+        age(now, event.last_seen()),
         format!("{:?}", event.r#type),
         event.reason.clone(),
         object(&event.involved_object),
         event.involved_object.field_path.clone(),
-        source(&event.source),
+        source(event),
         event.message.trim().to_owned(),
-        age(now, first),
-        event.count.max(1).to_string(),
+        age(now, event.first_seen()),
+        event.occurrences().to_string(),
         event.metadata.name.clone(),
     ]
 }
@@ -44,9 +43,10 @@ fn object(reference: &ObjectReference) -> String {
 }
 
 /// `agent, node-1`.
-fn source(source: &EventSource) -> String {
-    match source.host.as_str() {
-        "" => source.component.clone(),
-        host => format!("{}, {host}", source.component),
+fn source(event: &Event) -> String {
+    let places = [&event.source.host, &event.reporting_instance];
+    match places.into_iter().find(|place| !place.is_empty()) {
+        Some(place) => format!("{}, {place}", event.reporter()),
+        None => event.reporter().to_owned(),
     }
 }

@@ -175,6 +175,7 @@ fn an_event_shows_what_happened_to_what() {
         last_timestamp: Some(at(595)),
         count: 7,
         r#type: EventType::Warning,
+        ..skep_api::Event::default()
     };
     check(
         event,
