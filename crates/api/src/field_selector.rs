@@ -36,9 +36,18 @@ pub enum ParseFieldSelectorError {
 }
 
 const COMMON: [&str; 2] = ["metadata.name", "metadata.namespace"];
-const POD: [&str; 3] = ["spec.nodeName", "spec.restartPolicy", "status.phase"];
+const POD: [&str; 8] = [
+    "spec.hostNetwork",
+    "spec.nodeName",
+    "spec.restartPolicy",
+    "spec.schedulerName",
+    "spec.serviceAccountName",
+    "status.nominatedNodeName",
+    "status.phase",
+    "status.podIP",
+];
 const SERVICE: [&str; 2] = ["spec.clusterIP", "spec.type"];
-const EVENT: [&str; 9] = [
+const EVENT: [&str; 11] = [
     "involvedObject.kind",
     "involvedObject.namespace",
     "involvedObject.name",
@@ -47,6 +56,8 @@ const EVENT: [&str; 9] = [
     "involvedObject.resourceVersion",
     "involvedObject.fieldPath",
     "reason",
+    "reportingComponent",
+    "source",
     "type",
 ];
 
@@ -69,7 +80,13 @@ impl FieldSelector {
             Kind::Pod => &POD,
             Kind::Service => &SERVICE,
             Kind::Event => &EVENT,
-            _ => &[],
+            Kind::CertificateSigningRequest => &["spec.signerName"],
+            Kind::Job => &["status.successful"],
+            Kind::Namespace => &["status.phase"],
+            Kind::Node => &["spec.unschedulable"],
+            Kind::ReplicaSet => &["status.replicas"],
+            Kind::Secret => &["type"],
+            _ => kind.selectable_fields(),
         };
         COMMON.into_iter().chain(own.iter().copied())
     }
@@ -138,10 +155,24 @@ fn field<'a>(object: &'a Object, path: &str) -> Cow<'a, str> {
     let text: &str = match (path, object) {
         ("metadata.name", _) => &object.meta().name,
         ("metadata.namespace", _) => &object.meta().namespace,
+        (path, Object::Custom(custom)) => return custom.text(path).into(),
+        ("spec.signerName", Object::CertificateSigningRequest(request)) => &request.spec.signer_name,
+        ("status.successful", Object::Job(job)) => return job.status.succeeded.to_string().into(),
+        ("spec.unschedulable", Object::Node(node)) => return node.spec.unschedulable.to_string().into(),
+        ("status.replicas", Object::ReplicaSet(set)) => return set.status.replicas.to_string().into(),
+        ("type", Object::Secret(secret)) => &secret.r#type,
+        ("spec.hostNetwork", Object::Pod(pod)) => return pod.spec.host_network.to_string().into(),
         ("spec.nodeName", Object::Pod(pod)) => &pod.spec.node_name,
+        ("spec.schedulerName", Object::Pod(pod)) => &pod.spec.scheduler_name,
+        ("spec.serviceAccountName", Object::Pod(pod)) => &pod.spec.service_account_name,
+        ("status.nominatedNodeName", Object::Pod(pod)) => &pod.status.nominated_node_name,
+        ("status.podIP", Object::Pod(pod)) => &pod.status.pod_ip,
         // Variants of these enums are named as documents write them.
         ("spec.restartPolicy", Object::Pod(pod)) => return format!("{:?}", pod.spec.restart_policy).into(),
         ("status.phase", Object::Pod(pod)) => return format!("{:?}", pod.status.phase).into(),
+        ("status.phase", Object::Namespace(namespace)) => {
+            return format!("{:?}", namespace.status.phase).into();
+        }
         ("spec.clusterIP", Object::Service(service)) => &service.spec.cluster_ip,
         ("spec.type", Object::Service(service)) => return format!("{:?}", service.spec.r#type).into(),
         ("involvedObject.kind", Object::Event(event)) => &event.involved_object.kind,
@@ -152,6 +183,8 @@ fn field<'a>(object: &'a Object, path: &str) -> Cow<'a, str> {
         ("involvedObject.resourceVersion", Object::Event(event)) => &event.involved_object.resource_version,
         ("involvedObject.fieldPath", Object::Event(event)) => &event.involved_object.field_path,
         ("reason", Object::Event(event)) => &event.reason,
+        ("reportingComponent", Object::Event(event)) => &event.reporting_component,
+        ("source", Object::Event(event)) => event.reporter(),
         ("type", Object::Event(event)) => match event.r#type {
             EventType::Normal => "Normal",
             EventType::Warning => "Warning",
@@ -185,6 +218,7 @@ mod tests {
             ("status.phase!=Succeeded,status.phase!=Failed", true),
             ("metadata.name=web-0, status.phase=Pending", false),
             ("spec.restartPolicy=Always", true),
+            ("spec.hostNetwork=false,status.podIP=", true),
         ] {
             assert_eq!(
                 FieldSelector::parse(Kind::Pod, text).unwrap().matches(&pod()),
@@ -197,7 +231,7 @@ mod tests {
     #[test]
     fn unsupported_field_is_an_error_that_lists_the_others() {
         let error = FieldSelector::parse(Kind::Pod, "spec.hostname=a").unwrap_err();
-        expect!["Pod objects cannot be selected by field `spec.hostname`: supported are metadata.name, metadata.namespace, spec.nodeName, spec.restartPolicy, status.phase"].assert_eq(&error.to_string());
+        expect!["Pod objects cannot be selected by field `spec.hostname`: supported are metadata.name, metadata.namespace, spec.hostNetwork, spec.nodeName, spec.restartPolicy, spec.schedulerName, spec.serviceAccountName, status.nominatedNodeName, status.phase, status.podIP"].assert_eq(&error.to_string());
         let error = FieldSelector::parse(Kind::Node, "web").unwrap_err();
         expect!["`web` is not a field selector: write path=value, path==value or path!=value"]
             .assert_eq(&error.to_string());
