@@ -63,15 +63,23 @@ pub enum PodFailurePolicyOnExitCodesOperator {
 }
 
 /// Matches a pod by one of its conditions.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, rename_all = "camelCase")]
 pub struct PodFailurePolicyOnPodConditionsPattern {
     /// The condition's type, such as DisruptionTarget for a pod that was evicted.
     #[serde(rename = "type")]
     pub r#type: String,
     /// The condition's status; True where not stated.
-    #[serde(skip_serializing_if = "is_default")]
-    pub status: Option<ConditionStatus>,
+    pub status: ConditionStatus,
+}
+
+impl Default for PodFailurePolicyOnPodConditionsPattern {
+    fn default() -> Self {
+        Self {
+            r#type: String::new(),
+            status: ConditionStatus::True,
+        }
+    }
 }
 
 /// When an Indexed job is complete before all its indexes have succeeded: once one of the rules is met.

@@ -43,7 +43,7 @@ fn matched(rule: &PodFailurePolicyRule, pod: &Pod) -> Option<String> {
         // A pod that has not ended by itself was removed with its node, or by force.
         let removed = pattern.r#type == "DisruptionTarget" && !pod.is_terminal();
         let status = known.or_else(|| removed.then_some(ConditionStatus::True))?;
-        let wanted = pattern.status.unwrap_or(ConditionStatus::True);
+        let wanted = pattern.status;
         (status == wanted).then(|| format!("has the condition {}={wanted:?}", pattern.r#type))
     })
 }

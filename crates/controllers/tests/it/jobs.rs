@@ -309,7 +309,7 @@ fn evictions_need_not_count() {
     let mut sim = Sim::new();
     let pattern = PodFailurePolicyOnPodConditionsPattern {
         r#type: "DisruptionTarget".into(),
-        status: None,
+        ..Default::default()
     };
     let rules = vec![PodFailurePolicyRule {
         on_pod_conditions: vec![pattern],
