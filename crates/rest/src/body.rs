@@ -1,0 +1,172 @@
+//! Reads and decodes request bodies.
+
+use std::{io::Read, time::Duration};
+
+use bytes::Bytes;
+use flate2::read::GzDecoder;
+use http::{
+    HeaderMap, StatusCode,
+    header::{CONTENT_ENCODING, CONTENT_TYPE},
+};
+use http_body_util::BodyExt;
+use serde_json::Value;
+use skep_api::yaml;
+use tonic::body::Body;
+
+use crate::{
+    ApiError, Result,
+    media::{self, Encoding, Range},
+    protobuf,
+};
+
+/// As in Kubernetes; twice the largest object.
+const BODY_BYTES_MAX: usize = 3 << 20;
+
+/// An oversized body is discarded up to this size: many HTTP/1 clients read no answer before they have sent everything.
+const DISCARDED_BYTES_MAX: usize = 32 << 20;
+
+const BODY_WITHIN: Duration = Duration::from_secs(60);
+
+/// Receives and decompresses a body.
+pub(crate) async fn read(headers: &HeaderMap, body: Body) -> Result<Bytes> {
+    let bytes = tokio::time::timeout(BODY_WITHIN, receive(body))
+        .await
+        .map_err(|_| {
+            let message = format!(
+                "the request body did not arrive within {} s",
+                BODY_WITHIN.as_secs()
+            );
+            ApiError::new(StatusCode::GATEWAY_TIMEOUT, message)
+        })??;
+    match headers.get(CONTENT_ENCODING).map(http::HeaderValue::as_bytes) {
+        None | Some(b"identity") => Ok(bytes.into()),
+        Some(b"gzip") => decompress(&bytes),
+        Some(_) => Err(ApiError::new(
+            StatusCode::UNSUPPORTED_MEDIA_TYPE,
+            "Content-Encoding: only gzip is supported",
+        )),
+    }
+}
+
+async fn receive(mut body: Body) -> Result<Vec<u8>> {
+    let (mut bytes, mut received) = (Vec::new(), 0);
+    while received <= DISCARDED_BYTES_MAX
+        && let Some(frame) = body.frame().await
+    {
+        let frame = frame.map_err(|error| {
+            ApiError::bad_request(format!("the request body broke off: {}", error.message()))
+        })?;
+        let data = frame.into_data().unwrap_or_default();
+        received += data.len();
+        if received <= BODY_BYTES_MAX {
+            bytes.extend_from_slice(&data);
+        }
+    }
+    check_size(received).map(|()| bytes)
+}
+
+fn decompress(compressed: &[u8]) -> Result<Bytes> {
+    let mut bytes = Vec::new();
+    let read = GzDecoder::new(compressed)
+        .take(BODY_BYTES_MAX as u64 + 1)
+        .read_to_end(&mut bytes);
+    check_size(read.map_err(|error| malformed("gzip", &error))?).map(|()| bytes.into())
+}
+
+fn check_size(bytes: usize) -> Result<()> {
+    if bytes <= BODY_BYTES_MAX {
+        return Ok(());
+    }
+    let message = format!(
+        "the request body is larger than the limit of {} MiB",
+        BODY_BYTES_MAX >> 20
+    );
+    Err(ApiError::new(StatusCode::PAYLOAD_TOO_LARGE, message))
+}
+
+pub(crate) fn content_type(headers: &HeaderMap) -> Range<'_> {
+    Range(
+        headers
+            .get(CONTENT_TYPE)
+            .and_then(|value| value.to_str().ok())
+            .unwrap_or_default(),
+    )
+}
+
+/// The encoding of a body that is no patch; JSON if none is stated.
+pub(crate) fn encoding(headers: &HeaderMap) -> Result<Encoding> {
+    let stated = content_type(headers);
+    stated
+        .encoding()
+        .ok_or_else(|| unsupported(stated, &[media::JSON, media::YAML, protobuf::MEDIA_TYPE]))
+}
+
+pub(crate) fn unsupported(stated: Range<'_>, supported: &[&str]) -> ApiError {
+    let message = format!(
+        "Content-Type: `{}` is not supported here: send one of {}",
+        stated.essence(),
+        supported.join(", ")
+    );
+    ApiError::new(StatusCode::UNSUPPORTED_MEDIA_TYPE, message)
+}
+
+/// Decodes one document. Duplicate keys are errors in YAML, and in JSON if `strict`.
+pub(crate) fn decode(encoding: Encoding, bytes: &[u8], strict: bool) -> Result<Value> {
+    match encoding {
+        Encoding::Protobuf => protobuf::decode(bytes).map_err(|error| malformed("protobuf", &error)),
+        Encoding::Json => {
+            let bytes = bytes.strip_prefix("\u{feff}".as_bytes()).unwrap_or(bytes);
+            let document = serde_json::from_slice(bytes).map_err(|error| malformed("JSON", &error))?;
+            if strict {
+                documents("JSON", bytes)?;
+            }
+            Ok(document)
+        }
+        Encoding::Yaml => match <[Value; 1]>::try_from(documents("YAML", bytes)?) {
+            Ok([document]) => Ok(document),
+            Err(all) => Err(ApiError::bad_request(format!(
+                "the request body has {} documents: send exactly one",
+                all.len()
+            ))),
+        },
+    }
+}
+
+fn documents(format: &str, bytes: &[u8]) -> Result<Vec<Value>> {
+    let text = str::from_utf8(bytes).map_err(|error| malformed("UTF-8", &error))?;
+    yaml::documents(text).map_err(|error| malformed(format, &error))
+}
+
+fn malformed(format: &str, error: &dyn std::fmt::Display) -> ApiError {
+    ApiError::bad_request(format!("the request body is not valid {format}: {error}"))
+}
+
+#[cfg(test)]
+mod tests {
+    use std::io::Write;
+
+    use flate2::{Compression, write::GzEncoder};
+
+    use super::*;
+
+    #[test]
+    fn the_limit_holds_after_decompression() {
+        let inflated = |bytes: usize| {
+            let mut encoder = GzEncoder::new(Vec::new(), Compression::fast());
+            encoder.write_all(&vec![b' '; bytes]).unwrap();
+            decompress(&encoder.finish().unwrap())
+                .map(|body| body.len())
+                .map_err(|error| error.code)
+        };
+        assert_eq!(inflated(BODY_BYTES_MAX), Ok(BODY_BYTES_MAX));
+        assert_eq!(inflated(BODY_BYTES_MAX + 1), Err(StatusCode::PAYLOAD_TOO_LARGE));
+    }
+
+    #[test]
+    fn duplicate_keys_in_json_are_errors_only_if_strict() {
+        let body = "\u{feff}{\"a\": 1,\r\n\"a\": 2}".as_bytes();
+        assert_eq!(decode(Encoding::Json, body, false).unwrap()["a"], 2);
+        let error = decode(Encoding::Json, body, true).unwrap_err();
+        assert!(error.message.contains("duplicate key `a`"), "{error}");
+    }
+}

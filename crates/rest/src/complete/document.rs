@@ -1,0 +1,55 @@
+//! Complete objects as JSON values, with the fields that Kubernetes stores and skep derives.
+
+use serde_json::{Value, json};
+use skep_api::{Kind, Object};
+
+use super::Complete;
+
+/// An object as Kubernetes' clients expect it, with the fields that skep omits.
+pub fn document(object: &Object) -> Value {
+    if object.kind().is_custom() {
+        return object.to_value();
+    }
+    let mut document = json!(Complete::object(object));
+    match object {
+        // `kubectl rollout undo` sends `data` as a strategic merge patch.
+        Object::ControllerRevision(_) => document["data"]["spec"]["template"]["$patch"] = "replace".into(),
+        // `kubectl logs job/NAME` finds the pods by it.
+        Object::Job(job) => document["spec"]["selector"] = json!(job.selector()),
+        _ => {}
+    }
+    document
+}
+
+/// True if [`document`] has more than [`Complete`].
+pub(crate) fn has_derived_fields(kind: Kind) -> bool {
+    matches!(kind, Kind::ControllerRevision | Kind::Job)
+}
+
+/// Removes from a client's document the additions of [`document`] that admission would refuse, or take for a change of
+/// an immutable field. `live` is `None` for a new object.
+pub fn remove_additions(kind: Kind, live: Option<&Object>, document: &mut Value) {
+    match live {
+        Some(Object::Pod(pod)) if pod.spec.security_context.is_none() => {
+            remove(document, "/spec", "securityContext", &json!({}));
+        }
+        Some(Object::Job(job)) if !job.spec.manual_selector => {
+            remove(document, "/spec", "selector", &json!(job.selector()));
+        }
+        _ if kind == Kind::ControllerRevision => {
+            if let Some(template) = document.pointer_mut("/data/spec/template") {
+                remove(template, "", "$patch", &json!("replace"));
+                remove(template, "/spec", "enableServiceLinks", &json!(true));
+            }
+        }
+        _ => {}
+    }
+}
+
+fn remove(document: &mut Value, parent: &str, name: &str, added: &Value) {
+    if let Some(Value::Object(fields)) = document.pointer_mut(parent)
+        && fields.get(name) == Some(added)
+    {
+        fields.remove(name);
+    }
+}

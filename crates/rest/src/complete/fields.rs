@@ -1,0 +1,121 @@
+//! The fields that skep omits while they have their default value, and that Kubernetes sends: always, or if a manifest states
+//! them. Without the latter, `kubectl apply`, Terraform and Argo CD would see a difference for ever.
+//!
+//! Clients compare lists without a merge key (`envFrom`, `tolerations`) as a whole, so there an added field is a difference
+//! too. Their items get the form that most manifests have.
+
+/// The value of an omitted field.
+#[derive(Clone, Copy)]
+pub(super) enum Omitted {
+    Text(&'static str),
+    Zero,
+    False,
+    True,
+    /// The default value of the type with this name.
+    Struct(&'static str),
+}
+
+use Omitted::{False, Struct, Text, True, Zero};
+
+const EMPTY: Omitted = Text("");
+const NO_FIELDS: Omitted = Struct("");
+
+pub(super) type Fields = &'static [(&'static str, Omitted)];
+
+/// The fields to add to the type with this name. An object that is read and written back has to stay unchanged: either
+/// admission treats a value as if it were omitted, or [`super::remove_additions`] removes it.
+pub(super) fn of(type_name: &str) -> Fields {
+    match type_name {
+        "ClaimRetentionPolicy" => &[("whenDeleted", Text("Retain")), ("whenScaled", Text("Retain"))],
+        "Condition" => &[("reason", EMPTY), ("message", EMPTY)],
+        "ConfigMapVolumeSource" | "KeySelector" | "SecretVolumeSource" => &[("optional", False)],
+        "Container" => &[
+            ("resources", NO_FIELDS),
+            ("terminationMessagePolicy", Text("File")),
+        ],
+        "ContainerStatus" => &[("lastState", NO_FIELDS)],
+        "ControllerRevision" => &[("revision", Zero)],
+        "CronJob" | "Deployment" | "ResourceQuota" => &[("status", NO_FIELDS)],
+        "CronJobSpec" => &[("concurrencyPolicy", Text("Allow")), ("suspend", False)],
+        "DaemonSet" => &[("status", Struct("DaemonSetStatus"))],
+        "DaemonSetStatus" => &[
+            ("currentNumberScheduled", Zero),
+            ("desiredNumberScheduled", Zero),
+            ("numberMisscheduled", Zero),
+            ("numberReady", Zero),
+        ],
+        "Endpoint" => &[("conditions", NO_FIELDS)],
+        "Event" => &[("source", NO_FIELDS)],
+        "HorizontalPodAutoscaler" => &[("status", Struct("HorizontalPodAutoscalerStatus"))],
+        "HorizontalPodAutoscalerStatus" => &[("desiredReplicas", Zero)],
+        "HostPathVolumeSource" => &[("type", EMPTY)],
+        "HttpGetAction" => &[("scheme", Text("HTTP"))],
+        "Ingress" | "Service" => &[("status", Struct("ServiceStatus"))],
+        "IngressStatus" | "ServiceStatus" => &[("loadBalancer", NO_FIELDS)],
+        "Job" => &[("status", Struct("JobStatus"))],
+        "JobSpec" => &[
+            ("completionMode", Text("NonIndexed")),
+            ("manualSelector", False),
+            ("suspend", False),
+        ],
+        "JobStatus" => &[("ready", Zero), ("terminating", Zero)],
+        "JobTemplateSpec" | "PodTemplateSpec" => &[("metadata", NO_FIELDS)],
+        "Namespace" => &[("spec", NO_FIELDS), ("status", Struct("NamespaceStatus"))],
+        "NamespaceStatus" => &[("phase", Text("Active"))],
+        "Node" => &[("spec", NO_FIELDS), ("status", Struct("NodeStatus"))],
+        "NodeStatus" => &[("nodeInfo", Struct("NodeSystemInfo"))],
+        "NodeSystemInfo" => NODE_SYSTEM_INFO,
+        "Pod" => &[("spec", Struct("Pod.spec")), ("status", Struct("PodStatus"))],
+        // `kubectl debug` dereferences `securityContext`. In a template, an empty one would make a new revision.
+        "Pod.spec" => &[
+            ("enableServiceLinks", True),
+            ("securityContext", NO_FIELDS),
+            ("shareProcessNamespace", False),
+        ],
+        "PodDisruptionBudget" => &[("status", Struct("PodDisruptionBudgetStatus"))],
+        "PodDisruptionBudgetStatus" => &[
+            ("currentHealthy", Zero),
+            ("desiredHealthy", Zero),
+            ("disruptionsAllowed", Zero),
+            ("expectedPods", Zero),
+        ],
+        "PodSecurityContext" => &[("fsGroupChangePolicy", Text("Always"))],
+        "PodSpec" => &[("enableServiceLinks", True), ("shareProcessNamespace", False)],
+        "PodStatus" => &[("phase", Text("Pending"))],
+        "ReplicaSet" => &[("status", Struct("ReplicaSetStatus"))],
+        "ReplicaSetStatus" => &[("replicas", Zero)],
+        "RollingUpdateStatefulSetStrategy" => &[("partition", Zero)],
+        "SecurityContext" => &[("privileged", False), ("readOnlyRootFilesystem", False)],
+        "ServiceSpec" => &[("sessionAffinity", Text("None"))],
+        "StatefulSet" => &[("status", Struct("StatefulSetStatus"))],
+        "StatefulSetSpec" => &[(
+            "persistentVolumeClaimRetentionPolicy",
+            Struct("ClaimRetentionPolicy"),
+        )],
+        "StatefulSetStatus" => &[("replicas", Zero), ("availableReplicas", Zero)],
+        "StorageClass" => &[("allowVolumeExpansion", False)],
+        "Toleration" => &[("operator", Text("Equal"))],
+        _ => &[],
+    }
+}
+
+/// The fields to add to the value of one of `fields`.
+pub(super) fn within(fields: Fields, name: &str) -> Fields {
+    match fields.iter().find(|(other, _)| *other == name) {
+        Some((_, Struct(type_name))) => of(type_name),
+        _ => &[],
+    }
+}
+
+const NODE_SYSTEM_INFO: Fields = &[
+    ("architecture", EMPTY),
+    ("bootID", EMPTY),
+    ("containerRuntimeVersion", EMPTY),
+    ("kernelVersion", EMPTY),
+    ("kubeProxyVersion", EMPTY),
+    ("kubeletVersion", EMPTY),
+    ("machineID", EMPTY),
+    ("operatingSystem", EMPTY),
+    ("osImage", EMPTY),
+    ("systemUUID", EMPTY),
+];

@@ -1,0 +1,34 @@
+//! The Kubernetes API over HTTP, for kubectl, Helm and client libraries.
+//!
+//! [`serve`] translates a request to calls of a [`Backend`], which has the reads, writes, admission and tables of the gRPC
+//! API. This crate owns the protocol only: URLs, discovery, media types, API versions and `Status` errors.
+
+mod backend;
+mod body;
+mod call;
+mod complete;
+mod discovery;
+mod error;
+mod media;
+pub mod openapi;
+mod path;
+mod present;
+pub mod protobuf;
+mod query;
+mod resource;
+mod response;
+mod router;
+pub mod streams;
+mod verbs;
+mod versions;
+
+pub use backend::{Backend, Change, ChangeType, Page, Paging, Selection, Table, WatchItem, WatchStream};
+pub use complete::{document, remove_additions};
+pub use error::{ApiError, Cause, Details};
+pub use present::FrameCache;
+pub use router::{Operation, serve};
+
+/// An HTTP response, with the body type that gRPC responses on the same port have.
+pub type Response = http::Response<tonic::body::Body>;
+
+type Result<T> = std::result::Result<T, ApiError>;

@@ -1,0 +1,158 @@
+//! Content negotiation: the headers `Accept` and `Accept-Encoding`.
+
+use http::{
+    HeaderMap, HeaderName, StatusCode,
+    header::{ACCEPT, ACCEPT_ENCODING},
+};
+
+use crate::{ApiError, Result, protobuf};
+
+pub(crate) const JSON: &str = "application/json";
+pub(crate) const YAML: &str = "application/yaml";
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Encoding {
+    Json,
+    Yaml,
+    Protobuf,
+}
+
+/// What an answer shows of objects.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Form {
+    Whole,
+    Metadata,
+    Table,
+}
+
+/// An entry of an `Accept` header, such as `application/json;as=Table;v=v1;g=meta.k8s.io`.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Range<'a>(pub &'a str);
+
+impl Encoding {
+    pub(crate) fn media_type(self) -> &'static str {
+        match self {
+            Self::Json => JSON,
+            Self::Yaml => YAML,
+            Self::Protobuf => protobuf::MEDIA_TYPE,
+        }
+    }
+}
+
+impl<'a> Range<'a> {
+    /// The media type without its parameters.
+    pub(crate) fn essence(self) -> String {
+        self.0
+            .split(';')
+            .next()
+            .unwrap_or_default()
+            .trim()
+            .to_ascii_lowercase()
+    }
+
+    /// Empty if the parameter is missing.
+    pub(crate) fn parameter(self, name: &str) -> &'a str {
+        let mut parameters = self.0.split(';').filter_map(|part| part.trim().split_once('='));
+        parameters
+            .find(|(other, _)| *other == name)
+            .map_or("", |(_, value)| value)
+    }
+
+    pub(crate) fn encoding(self) -> Option<Encoding> {
+        match self.essence().as_str() {
+            JSON | "application/*" | "*/*" | "" => Some(Encoding::Json),
+            YAML => Some(Encoding::Yaml),
+            protobuf::MEDIA_TYPE => Some(Encoding::Protobuf),
+            _ => None,
+        }
+    }
+
+    fn form(self) -> Option<Form> {
+        match (self.parameter("as"), self.parameter("g"), self.parameter("v")) {
+            ("", ..) => Some(Form::Whole),
+            ("Table", "meta.k8s.io", "v1") => Some(Form::Table),
+            ("PartialObjectMetadata" | "PartialObjectMetadataList", "meta.k8s.io", "v1") => {
+                Some(Form::Metadata)
+            }
+            _ => None,
+        }
+    }
+
+    fn quality(self) -> f32 {
+        self.parameter("q").parse().unwrap_or(1.0)
+    }
+}
+
+/// The acceptable entries of a header, the preferred one first.
+pub(crate) fn ranges<'a>(headers: &'a HeaderMap, name: &HeaderName) -> Vec<Range<'a>> {
+    let values = headers
+        .get_all(name)
+        .into_iter()
+        .filter_map(|value| value.to_str().ok());
+    let ranges = values.flat_map(|value| value.split(',')).map(Range);
+    let mut ranges: Vec<_> = ranges.filter(|range| range.quality() > 0.0).collect();
+    ranges.sort_by(|first, second| second.quality().total_cmp(&first.quality()));
+    ranges
+}
+
+/// The first combination that the client accepts and the server offers.
+pub(crate) fn negotiate(
+    headers: &HeaderMap,
+    offers: impl Fn(Form, Encoding) -> bool,
+) -> Result<(Form, Encoding)> {
+    if !headers.contains_key(ACCEPT) {
+        return Ok((Form::Whole, Encoding::Json));
+    }
+    let mut accepted = ranges(headers, &ACCEPT)
+        .into_iter()
+        .filter_map(|range| range.form().zip(range.encoding()));
+    accepted
+        .find(|(form, encoding)| offers(*form, *encoding))
+        .ok_or_else(|| {
+            let all = [Encoding::Json, Encoding::Yaml, Encoding::Protobuf].into_iter();
+            let offered: Vec<_> = all
+                .filter(|encoding| offers(Form::Whole, *encoding))
+                .map(Encoding::media_type)
+                .collect();
+            let message = format!("Accept: this answer is only available as {}", offered.join(", "));
+            ApiError::new(StatusCode::NOT_ACCEPTABLE, message)
+        })
+}
+
+pub(crate) fn accepts_gzip(headers: &HeaderMap) -> bool {
+    ranges(headers, &ACCEPT_ENCODING)
+        .iter()
+        .any(|range| range.essence() == "gzip")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn without_protobuf(accept: &str) -> Option<(Form, Encoding)> {
+        let headers = HeaderMap::from_iter([(ACCEPT, accept.parse().unwrap())]);
+        negotiate(&headers, |_, encoding| encoding != Encoding::Protobuf).ok()
+    }
+
+    #[test]
+    fn the_best_offered_entry_wins() {
+        for (accept, expected) in [
+            (
+                "application/json;as=Table;v=v1;g=meta.k8s.io,application/json",
+                Some((Form::Table, Encoding::Json)),
+            ),
+            (
+                "application/vnd.kubernetes.protobuf, */*",
+                Some((Form::Whole, Encoding::Json)),
+            ),
+            (
+                "application/json; q=0.5, application/yaml",
+                Some((Form::Whole, Encoding::Yaml)),
+            ),
+            ("application/json;as=Table;v=v9;g=meta.k8s.io", None),
+            ("text/html, application/json;q=0", None),
+        ] {
+            assert_eq!(without_protobuf(accept), expected, "{accept}");
+        }
+    }
+}

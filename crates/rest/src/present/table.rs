@@ -1,0 +1,96 @@
+//! The `Table` of `meta.k8s.io`, which `kubectl get` prints.
+
+use serde_json::{Value, json};
+use skep_api::{Object, proto::TableColumn};
+use skep_state::State;
+
+use super::{Item, META, Presenter};
+use crate::{Result, Table, query::Query};
+
+/// What a row carries beside its cells.
+#[derive(Clone, Copy)]
+pub(super) enum Include {
+    Nothing,
+    Metadata,
+    Object,
+}
+
+impl Include {
+    pub(super) fn parse(query: &Query) -> Result<Self> {
+        let choices = [
+            ("None", Self::Nothing),
+            ("Metadata", Self::Metadata),
+            ("Object", Self::Object),
+        ];
+        Ok(query.choice("includeObject", &choices)?.unwrap_or(Self::Metadata))
+    }
+}
+
+impl Presenter {
+    pub(super) fn row<'a>(&self, state: &State, table: &Table, object: &'a Object) -> Item<'a> {
+        let cells = (table.cells)(object);
+        let object = match self.include {
+            Include::Nothing => None,
+            Include::Metadata => Some(Item::metadata(object)),
+            Include::Object => Some(Item::whole(state, &self.resource, object)),
+        };
+        Item::Row {
+            cells: cells
+                .into_iter()
+                .zip(&table.columns)
+                .map(|(text, column)| cell(text, column))
+                .collect(),
+            object: object.map(Box::new),
+        }
+    }
+
+    /// A table of one row.
+    pub(super) fn table_of(&self, state: &State, table: &Table, object: &Object) -> Value {
+        let mut document = head(
+            &table.columns,
+            &json!({"resourceVersion": object.meta().resource_version}),
+        );
+        document["rows"] = vec![self.row(state, table, object).to_value()].into();
+        document
+    }
+}
+
+/// A table without its rows.
+pub(super) fn head(columns: &[TableColumn], metadata: &Value) -> Value {
+    let definition = |column: &TableColumn| {
+        json!({
+            "name": title(&column.name),
+            "type": column.r#type,
+            // `kubectl get all` prefixes the kind to the column of this format.
+            "format": if column.name == "NAME" { "name" } else { "" },
+            "description": column.description,
+            "priority": column.priority,
+        })
+    };
+    let definitions: Value = columns.iter().map(definition).collect();
+    json!({"apiVersion": META, "kind": "Table", "metadata": metadata, "columnDefinitions": definitions})
+}
+
+fn cell(text: String, column: &TableColumn) -> Value {
+    match column.r#type.as_str() {
+        "integer" | "number" => text.parse().map_or(Value::String(text), Value::Number),
+        "boolean" => text.parse().map_or(Value::String(text), Value::Bool),
+        _ => Value::String(text),
+    }
+}
+
+/// Kubernetes' spelling of a heading, by which programs find a column: `Cluster-IP` for `CLUSTER-IP`.
+fn title(heading: &str) -> String {
+    let irregular = ["Up-to-date", "MinPods", "MaxPods", "StorageClass"];
+    if let Some(known) = irregular
+        .into_iter()
+        .find(|known| known.eq_ignore_ascii_case(heading))
+    {
+        return known.to_owned();
+    }
+    let word = |word: &str| match word.split_at_checked(1) {
+        Some((first, rest)) if !matches!(word, "IP" | "OS-") => first.to_owned() + &rest.to_lowercase(),
+        _ => word.to_owned(),
+    };
+    heading.split_inclusive([' ', '-']).map(word).collect()
+}

@@ -1,0 +1,51 @@
+//! Resources without stored objects.
+
+use skep_api::Kind;
+
+use super::{
+    Resource,
+    Source::{self, Empty, Metrics, Review},
+};
+
+const NO_CSI: Source =
+    Empty("use a StorageClass with `provisioner: skep.io/docker` and a Docker volume driver");
+
+const NAMESPACED: bool = true;
+const CLUSTER: bool = false;
+
+/// API version, plural, kind, scope and source.
+#[rustfmt::skip]
+const RESOURCES: &[(&str, &str, &str, bool, Source)] = &[
+    ("authentication.k8s.io/v1", "selfsubjectreviews", "SelfSubjectReview", CLUSTER, Review),
+    ("authentication.k8s.io/v1", "tokenreviews", "TokenReview", CLUSTER, Review),
+    ("authorization.k8s.io/v1", "localsubjectaccessreviews", "LocalSubjectAccessReview", NAMESPACED, Review),
+    ("authorization.k8s.io/v1", "selfsubjectaccessreviews", "SelfSubjectAccessReview", CLUSTER, Review),
+    ("authorization.k8s.io/v1", "selfsubjectrulesreviews", "SelfSubjectRulesReview", CLUSTER, Review),
+    ("authorization.k8s.io/v1", "subjectaccessreviews", "SubjectAccessReview", CLUSTER, Review),
+    ("metrics.k8s.io/v1beta1", "nodes", "NodeMetrics", CLUSTER, Metrics(Kind::Node)),
+    ("metrics.k8s.io/v1beta1", "pods", "PodMetrics", NAMESPACED, Metrics(Kind::Pod)),
+    ("v1", "podtemplates", "PodTemplate", NAMESPACED, Empty("put the template into a Deployment or Job")),
+    ("v1", "replicationcontrollers", "ReplicationController", NAMESPACED, Empty("use a Deployment")),
+    ("node.k8s.io/v1", "runtimeclasses", "RuntimeClass", CLUSTER, Empty("pods use Docker's default runtime")),
+    ("storage.k8s.io/v1", "csidrivers", "CSIDriver", CLUSTER, NO_CSI),
+    ("storage.k8s.io/v1", "csinodes", "CSINode", CLUSTER, NO_CSI),
+    ("storage.k8s.io/v1", "csistoragecapacities", "CSIStorageCapacity", NAMESPACED, NO_CSI),
+    ("storage.k8s.io/v1", "volumeattachments", "VolumeAttachment", CLUSTER, NO_CSI),
+];
+
+pub(super) fn all() -> impl Iterator<Item = Resource> {
+    RESOURCES
+        .iter()
+        .map(|&(api_version, plural, kind, namespaced, source)| {
+            let (group, version) = api_version.split_once('/').unwrap_or(("", api_version));
+            Resource {
+                group,
+                version: version.to_owned(),
+                plural,
+                kind,
+                namespaced,
+                source,
+                alias: None,
+            }
+        })
+}

@@ -1,0 +1,114 @@
+//! Routes a request: finds its resource and verb, authorizes it, and calls the handler.
+
+use std::{sync::Arc, time::Duration};
+
+use http::{Method, Request, StatusCode, request::Parts};
+use skep_access::Attributes;
+use tonic::body::Body;
+
+use crate::{
+    ApiError, Backend, Response, Result, body,
+    call::Call,
+    discovery, media, openapi,
+    path::{self, ResourcePath},
+    resource::{Action, Source},
+    response, verbs,
+};
+
+/// A server that cannot confirm its state with the leader in this time is not ready.
+const READY_WITHIN: Duration = Duration::from_secs(3);
+
+/// Labels a request in metrics. Neither field is chosen by the client.
+#[derive(Clone, Copy, Debug)]
+pub struct Operation {
+    /// Such as `list`; `other` for a request that could not be routed.
+    pub verb: &'static str,
+    /// The plural; empty if the URL names no resource.
+    pub resource: &'static str,
+}
+
+/// Answers a request of the Kubernetes API.
+pub async fn serve(backend: Arc<dyn Backend>, request: Request<Body>) -> (Operation, Response) {
+    let (head, body) = request.into_parts();
+    let unnamed = |verb| Operation { verb, resource: "" };
+    let Some(path) = ResourcePath::parse(head.uri.path()) else {
+        let answer = non_resource(&*backend, head).await;
+        return (unnamed("get"), answer.unwrap_or_else(ApiError::into_response));
+    };
+    let call = match Call::resolve(backend, path, head).await {
+        Ok(call) => call,
+        Err(error) => return (unnamed("other"), error.into_response()),
+    };
+    let operation = Operation {
+        verb: call.verb,
+        resource: call.resource.plural,
+    };
+    let warning = call.resource.warning(&call.backend.view());
+    let response = dispatch(call, body).await.unwrap_or_else(ApiError::into_response);
+    (operation, response::warn(response, warning.as_slice()))
+}
+
+async fn dispatch(mut call: Call, body: Body) -> Result<Response> {
+    let action = call.subresource.map(|subresource| subresource.action);
+    if !call.is_review() {
+        call.backend.authorize(&call.attributes())?;
+    }
+    if !call.head.method.is_safe() && !matches!(action, Some(Action::Stream(_))) {
+        call.body = body::read(&call.head.headers, body).await?;
+    }
+    match (call.resource.source, action, call.verb) {
+        (Source::Review, ..) | (_, Some(Action::Token), _) => verbs::review(&call).await,
+        (Source::Metrics(kind), ..) => verbs::usage(&call, kind),
+        (_, Some(Action::Log), _) => verbs::log(&call).await,
+        (_, Some(Action::Stream(stream)), _) => verbs::connect(call, stream).await,
+        (_, Some(Action::Evict), _) => verbs::evict(&call).await,
+        (_, Some(Action::Bind), _) => verbs::bind(&call).await,
+        (.., "list") => verbs::list(&call).await,
+        (.., "watch") => verbs::watch(&call).await,
+        (Source::Empty(_), ..) => Err(call.resource.missing(&call.key.name)),
+        (Source::Stored(_), _, "create") => verbs::create(&call).await,
+        (Source::Stored(kind), _, "update") => verbs::update(&call, kind).await,
+        (Source::Stored(kind), _, "patch") => verbs::patch(&call, kind).await,
+        (Source::Stored(kind), _, "delete") => verbs::delete(&call, kind).await,
+        (Source::Stored(kind), _, "deletecollection") => verbs::delete_collection(&call, kind).await,
+        (Source::Stored(_), ..) => verbs::get(&call).await,
+    }
+}
+
+async fn non_resource(backend: &dyn Backend, head: Parts) -> Result<Response> {
+    let path = head.uri.path();
+    if !matches!(head.method, Method::GET | Method::HEAD) {
+        let message = format!(
+            "{} is not supported on {path}, which names no resource",
+            head.method
+        );
+        return Err(ApiError::new(StatusCode::METHOD_NOT_ALLOWED, message));
+    }
+    let segments = path::segments(path);
+    backend.authorize(&Attributes::path("get", &format!("/{}", segments.join("/"))))?;
+    let ok = || response::bytes(StatusCode::OK, response::TEXT, "ok");
+    match segments.as_slice() {
+        ["version"] => Ok(response::json(StatusCode::OK, &discovery::version())),
+        ["livez"] | ["livez" | "healthz" | "readyz", "ping"] => Ok(ok()),
+        ["healthz" | "readyz"] => match tokio::time::timeout(READY_WITHIN, backend.read()).await {
+            Ok(Ok(_)) => Ok(ok()),
+            _ => Err(ApiError::new(
+                StatusCode::SERVICE_UNAVAILABLE,
+                "this server cannot reach a quorum",
+            )),
+        },
+        ["openapi", ..] => schemas(backend, head).await,
+        segments => discovery::serve(&backend.view(), segments, &head.headers).ok_or_else(|| {
+            ApiError::not_found(format!(
+                "the server could not find the requested resource: nothing is served at {path}"
+            ))
+        }),
+    }
+}
+
+async fn schemas(backend: &dyn Backend, head: Parts) -> Result<Response> {
+    let (state, gzip) = (backend.view(), media::accepts_gzip(&head.headers));
+    let built = tokio::task::spawn_blocking(move || openapi::serve(&state, &head.uri, &head.headers)).await;
+    let built = built.map_err(|error| ApiError::internal(error.to_string()))?;
+    Ok(response::whole(built, gzip))
+}

@@ -1,0 +1,170 @@
+//! Delete, delete-collection and eviction.
+
+use http::StatusCode;
+use serde::Deserialize;
+use serde_json::{Value, json};
+use skep_api::{
+    Kind,
+    request::{Delete, DeleteCollection, DeleteOptions, Evict, Propagation},
+};
+
+use super::{input, success};
+use crate::{
+    Page, Response, Result, body,
+    call::Call,
+    present::Presenter,
+    query::{choose, refuse},
+    response,
+};
+
+/// Generated clients expect the deleted object for these kinds, and a `Status` for the others.
+const RETURNED: [Kind; 7] = [
+    Kind::PersistentVolume,
+    Kind::PersistentVolumeClaim,
+    Kind::Pod,
+    Kind::ResourceQuota,
+    Kind::Service,
+    Kind::ServiceAccount,
+    Kind::StorageClass,
+];
+
+const POLICIES: [(&str, Propagation); 3] = [
+    ("Background", Propagation::Background),
+    ("Foreground", Propagation::Foreground),
+    ("Orphan", Propagation::Orphan),
+];
+
+/// Kubernetes' `DeleteOptions`.
+#[derive(Default, Deserialize)]
+#[serde(rename_all = "camelCase", expecting = "a mapping")]
+struct Stated {
+    grace_period_seconds: Option<i64>,
+    propagation_policy: Option<String>,
+    orphan_dependents: Option<bool>,
+    preconditions: Option<Preconditions>,
+    dry_run: Option<Vec<String>>,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(rename_all = "camelCase", expecting = "a mapping")]
+struct Preconditions {
+    uid: Option<String>,
+    resource_version: Option<String>,
+}
+
+pub(crate) async fn delete(call: &Call, kind: Kind) -> Result<Response> {
+    let presenter = Presenter::negotiate(call)?;
+    let request = Delete {
+        kind,
+        key: call.key.clone(),
+        options: options(call, &optional_body(call)?)?,
+    };
+    let deleted = call.backend.delete(request).await?;
+    let response = if deleted.gone && !RETURNED.contains(&kind) {
+        let (resource, meta) = (&call.resource, deleted.object.meta());
+        let details =
+            json!({"name": meta.name, "uid": meta.uid, "group": resource.group, "kind": resource.plural});
+        success(StatusCode::OK, &details)
+    } else {
+        presenter.object(StatusCode::OK, &deleted.object)?
+    };
+    Ok(response::warn(response, &deleted.warnings))
+}
+
+pub(crate) async fn delete_collection(call: &Call, kind: Kind) -> Result<Response> {
+    let presenter = Presenter::negotiate(call)?;
+    if let Some(name) = ["limit", "continue"]
+        .into_iter()
+        .find(|name| !matches!(call.query.text(name), "" | "0"))
+    {
+        return Err(refuse(
+            name,
+            "is not supported in a deletion: narrow it with labelSelector or fieldSelector",
+        ));
+    }
+    let request = DeleteCollection {
+        kind,
+        namespace: call.key.namespace.clone(),
+        label_selector: call.query.text("labelSelector").to_owned(),
+        field_selector: call.fields.clone(),
+        options: options(call, &optional_body(call)?)?,
+    };
+    let deleted = call.backend.delete_collection(request).await?.into_iter();
+    let (objects, warnings): (_, Vec<_>) = deleted.map(|one| (one.object, one.warnings)).unzip();
+    let state = call.backend.view();
+    let page = Page {
+        objects,
+        revision: state.revision(),
+        ..Page::default()
+    };
+    Ok(response::warn(
+        presenter.list(state, page).await?,
+        &warnings.concat(),
+    ))
+}
+
+pub(crate) async fn evict(call: &Call) -> Result<Response> {
+    let options = options(call, &input::document(call)?["deleteOptions"])?;
+    let evicted = call
+        .backend
+        .evict(Evict {
+            pod: call.key.clone(),
+            start_first: false,
+            options,
+        })
+        .await?;
+    Ok(response::warn(
+        success(StatusCode::CREATED, &json!({})),
+        &evicted.warnings,
+    ))
+}
+
+fn optional_body(call: &Call) -> Result<Value> {
+    if call.body.is_empty() {
+        return Ok(Value::Null);
+    }
+    input::decode(call, body::encoding(&call.head.headers)?)
+}
+
+/// Options that the document lacks are taken from the query.
+fn options(call: &Call, document: &Value) -> Result<DeleteOptions> {
+    let stated = Option::<Stated>::deserialize(document)
+        .map_err(|error| refuse("DeleteOptions", &error.to_string()))?;
+    let stated = stated.unwrap_or_default();
+    let mut dry_run = input::dry_run(call)?;
+    for word in stated.dry_run.iter().flatten() {
+        dry_run |= choose("dryRun", word, &[("All", ())])?.is_some();
+    }
+    let grace_seconds = stated
+        .grace_period_seconds
+        .or(call.query.parsed("gracePeriodSeconds", "a whole number")?);
+    let propagation = propagation(call, &stated)?;
+    let preconditions = stated.preconditions.unwrap_or_default();
+    Ok(DeleteOptions {
+        // Kubernetes reads a negative period as one second.
+        grace_seconds: grace_seconds.map(|seconds| if seconds < 0 { 1 } else { seconds }),
+        propagation,
+        uid: preconditions.uid.unwrap_or_default(),
+        resource_version: preconditions.resource_version.unwrap_or_default(),
+        dry_run,
+        ..DeleteOptions::default()
+    })
+}
+
+fn propagation(call: &Call, stated: &Stated) -> Result<Propagation> {
+    let policy = stated
+        .propagation_policy
+        .as_deref()
+        .unwrap_or(call.query.text("propagationPolicy"));
+    let orphan = stated
+        .orphan_dependents
+        .or(call.query.boolean("orphanDependents"));
+    match (choose("propagationPolicy", policy, &POLICIES)?, orphan) {
+        (Some(_), Some(_)) => Err(refuse(
+            "orphanDependents",
+            "cannot be combined with propagationPolicy",
+        )),
+        (None, Some(true)) => Ok(Propagation::Orphan),
+        (policy, _) => Ok(policy.unwrap_or_default()),
+    }
+}

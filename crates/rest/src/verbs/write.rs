@@ -1,0 +1,142 @@
+//! Create, update and patch.
+
+use http::StatusCode;
+use skep_api::{
+    Kind,
+    request::{Create, Patch, PatchType, Subresource, Target, Update, WriteResult, Written},
+};
+
+use super::{input, read};
+use crate::{
+    ApiError, Response, Result, body, call::Call, error::UNKNOWN_FIELD, media::Encoding, present::Presenter,
+    protobuf, query::refuse, response,
+};
+
+const PATCH_TYPES: [(&str, PatchType); 4] = [
+    ("application/json-patch+json", PatchType::Json),
+    ("application/merge-patch+json", PatchType::Merge),
+    ("application/apply-patch+yaml", PatchType::Apply { force: false }),
+    ("application/strategic-merge-patch+json", PatchType::Strategic),
+];
+
+pub(crate) async fn create(call: &Call) -> Result<Response> {
+    let presenter = Presenter::negotiate(call)?;
+    let (mut document, options) = (input::document(call)?, input::options(call)?);
+    if let Some(alias) = call.resource.alias {
+        if let Some(conversion) = alias.conversion {
+            (conversion.from_client)(&mut document);
+        }
+        document["apiVersion"] = alias.kind.api_version().into();
+    }
+    let written = call.backend.create(Create { document, options }).await;
+    answer(&presenter, &written.map_err(undecodable)?)
+}
+
+pub(crate) async fn update(call: &Call, kind: Kind) -> Result<Response> {
+    let presenter = Presenter::negotiate(call)?;
+    let (mut document, options) = (input::document(call)?, input::options(call)?);
+    let is_own_type = call.resource.alias.is_none() && call.part() != Some(Subresource::Scale);
+    if is_own_type && body::encoding(&call.head.headers)? == Encoding::Protobuf {
+        protobuf::restore_extensions(&mut document, &read::stored(call, None).await?.to_value());
+    }
+    let written = call
+        .backend
+        .update(Update {
+            target: target(call, kind),
+            document,
+            options,
+        })
+        .await;
+    answer(&presenter, &written.map_err(undecodable)?)
+}
+
+pub(crate) async fn patch(call: &Call, kind: Kind) -> Result<Response> {
+    let presenter = Presenter::negotiate(call)?;
+    let (r#type, mut options, target) = (patch_type(call, kind)?, input::options(call)?, target(call, kind));
+    let mut encoding = Encoding::Json;
+    if matches!(r#type, PatchType::Apply { .. }) {
+        call.query
+            .text("fieldManager")
+            .clone_into(&mut options.field_manager);
+        encoding = Encoding::Yaml;
+    }
+    let patch = input::decode(call, encoding)?;
+    answer(
+        &presenter,
+        &call
+            .backend
+            .patch(Patch {
+                target,
+                r#type,
+                patch,
+                options,
+            })
+            .await?,
+    )
+}
+
+/// Answers a review or a `TokenRequest`; neither is stored.
+pub(crate) async fn review(call: &Call) -> Result<Response> {
+    let presenter = Presenter::negotiate(call)?;
+    let document = input::document(call)?;
+    let answer = match call.subresource {
+        Some(_) => call.backend.token(&call.key, document).await?,
+        None => call.backend.review(document).await?,
+    };
+    presenter.value(StatusCode::CREATED, answer)
+}
+
+fn target(call: &Call, kind: Kind) -> Target {
+    Target {
+        kind,
+        key: call.key.clone(),
+        subresource: call.part(),
+        api_version: call.resource.api_version(),
+        conversion: call.resource.conversion(),
+    }
+}
+
+fn patch_type(call: &Call, kind: Kind) -> Result<PatchType> {
+    let stated = body::content_type(&call.head.headers);
+    let has_merge_keys = !kind.is_custom() || call.part() == Some(Subresource::Scale);
+    let supported = PATCH_TYPES
+        .into_iter()
+        .filter(|(_, r#type)| has_merge_keys || *r#type != PatchType::Strategic);
+    let (essence, force) = (stated.essence(), call.query.flag("force"));
+    match supported.clone().find(|(name, _)| *name == essence) {
+        Some((_, PatchType::Apply { .. })) => Ok(PatchType::Apply { force }),
+        Some(_) if force => Err(refuse("force", "is only for server-side apply")),
+        Some((_, r#type)) => Ok(r#type),
+        None => Err(body::unsupported(
+            stated,
+            &supported.map(|(name, _)| name).collect::<Vec<_>>(),
+        )),
+    }
+}
+
+/// For Kubernetes, a document with unknown fields is a bad request rather than an invalid object.
+fn undecodable(error: ApiError) -> ApiError {
+    if error
+        .details
+        .causes
+        .iter()
+        .any(|cause| cause.reason == UNKNOWN_FIELD)
+    {
+        return ApiError {
+            details: error.details,
+            ..ApiError::bad_request(error.message)
+        };
+    }
+    error
+}
+
+fn answer(presenter: &Presenter, written: &Written) -> Result<Response> {
+    let code = match written.result {
+        WriteResult::Created => StatusCode::CREATED,
+        _ => StatusCode::OK,
+    };
+    Ok(response::warn(
+        presenter.object(code, &written.object)?,
+        &written.warnings,
+    ))
+}

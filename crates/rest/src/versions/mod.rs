@@ -1,0 +1,66 @@
+//! Aliases: other API versions under which built-in kinds are served.
+
+mod autoscaler;
+mod event;
+
+use skep_api::{Kind, request::Conversion};
+
+pub(crate) use event::field_selector as event_field_selector;
+
+/// Another API version of a built-in kind.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Alias {
+    pub kind: Kind,
+    pub group: &'static str,
+    pub version: &'static str,
+    /// `None` for a beta version that Kubernetes has removed, whose documents differ in `apiVersion` only.
+    pub conversion: Option<Conversion>,
+}
+
+/// Betas with other fields or defaults, such as those of Ingress and CustomResourceDefinition, are not served.
+const BETAS: [(Kind, &str); 15] = [
+    (Kind::ClusterRole, "v1beta1"),
+    (Kind::ClusterRoleBinding, "v1beta1"),
+    (Kind::CronJob, "v1beta1"),
+    (Kind::DaemonSet, "v1beta2"),
+    (Kind::Deployment, "v1beta2"),
+    (Kind::HorizontalPodAutoscaler, "v2beta2"),
+    (Kind::Lease, "v1beta1"),
+    (Kind::PodDisruptionBudget, "v1beta1"),
+    (Kind::PriorityClass, "v1beta1"),
+    (Kind::ReplicaSet, "v1beta2"),
+    (Kind::Role, "v1beta1"),
+    (Kind::RoleBinding, "v1beta1"),
+    (Kind::StatefulSet, "v1beta2"),
+    (Kind::StorageClass, "v1beta1"),
+    (Kind::VolumeSnapshot, "v1beta1"),
+];
+
+pub(crate) fn aliases() -> impl Iterator<Item = Alias> {
+    let betas = BETAS.into_iter().map(|(kind, version)| Alias {
+        kind,
+        group: kind.group(),
+        version,
+        conversion: None,
+    });
+    [autoscaler::V1, event::V1].into_iter().chain(betas)
+}
+
+impl Alias {
+    /// The warning for clients that use a removed version.
+    pub(crate) fn warning(&self) -> Option<String> {
+        let Self {
+            kind, group, version, ..
+        } = self;
+        let difference = match kind {
+            Kind::PodDisruptionBudget => ", where an empty selector selects all pods",
+            _ => "",
+        };
+        self.conversion.is_none().then(|| {
+            format!(
+                "{group}/{version} {kind} has been removed from Kubernetes; skep treats it as {}{difference}",
+                kind.api_version()
+            )
+        })
+    }
+}
