@@ -2,27 +2,44 @@
 
 use std::sync::Arc;
 
+use skep_access::Caller;
 use skep_api::{
-    Object, Time, convert,
+    Kind, Object, Time, convert,
     proto::{ListRequest, ListResponse, TableResponse, TableRow},
 };
+use skep_rest::{Page, Paging};
 use skep_state::State;
 
-use super::{filter::Filter, pages::Continue};
-use crate::{clock::now, core::Core, failure::Failure, render};
-
-/// A page of a list.
-struct Page {
-    objects: Vec<Arc<Object>>,
-    revision: u64,
-    next: String,
-    remaining: u64,
-}
+use super::{
+    filter::Filter,
+    pages::{Continue, Pages},
+};
+use crate::{clock::now, core::Core, failure::Failure, render::Layout};
 
 /// Lists objects as documents.
-pub(crate) async fn list(core: &Core, request: ListRequest) -> Result<ListResponse, Failure> {
-    let (_, page) = page(core, request).await?;
-    Ok(ListResponse {
+pub(crate) async fn list(
+    core: &Core,
+    caller: &Caller,
+    request: ListRequest,
+) -> Result<ListResponse, Failure> {
+    let state = core.read(request.stale_ok).await?;
+    let (_, page) = requested_page(core, caller, &state, &request)?;
+    Ok(list_response(page))
+}
+
+/// Lists objects as table rows.
+pub(crate) async fn table(
+    core: &Core,
+    caller: &Caller,
+    request: ListRequest,
+) -> Result<TableResponse, Failure> {
+    let state = core.read(request.stale_ok).await?;
+    let (kind, page) = requested_page(core, caller, &state, &request)?;
+    Ok(table_response(&state, kind, page, now()))
+}
+
+pub(crate) fn list_response(page: Page) -> ListResponse {
+    ListResponse {
         items: page
             .objects
             .iter()
@@ -31,68 +48,99 @@ pub(crate) async fn list(core: &Core, request: ListRequest) -> Result<ListRespon
         resource_version: page.revision.to_string(),
         r#continue: page.next,
         remaining_items: page.remaining,
-    })
+    }
 }
 
-/// Lists objects as table rows.
-pub(crate) async fn table(core: &Core, request: ListRequest) -> Result<TableResponse, Failure> {
-    let (filter, page) = page(core, request).await?;
-    let now = now();
-    Ok(TableResponse {
-        columns: render::columns(filter.kind),
-        rows: page.objects.iter().map(|object| row(object, now)).collect(),
+pub(crate) fn table_response(state: &State, kind: Kind, page: Page, now: Time) -> TableResponse {
+    let layout = Layout::of(state, kind, kind.version());
+    TableResponse {
+        columns: layout.columns(),
+        rows: page
+            .objects
+            .iter()
+            .map(|object| row(&layout, object, now))
+            .collect(),
         resource_version: page.revision.to_string(),
         r#continue: page.next,
-    })
+    }
 }
 
 /// An object as a table row.
-pub(super) fn row(object: &Object, now: Time) -> TableRow {
+pub(super) fn row(layout: &Layout, object: &Object, now: Time) -> TableRow {
     let metadata = serde_json::to_value(object.meta())
         .ok()
         .and_then(convert::struct_from_value);
     TableRow {
-        cells: render::row(object, now),
+        cells: layout.row(object, now),
         metadata,
     }
 }
 
-async fn page(core: &Core, request: ListRequest) -> Result<(Filter, Page), Failure> {
+fn requested_page(
+    core: &Core,
+    caller: &Caller,
+    state: &State,
+    request: &ListRequest,
+) -> Result<(Kind, Page), Failure> {
     let filter = Filter::parse(
+        state,
         &request.kind,
         &request.namespace,
         &request.label_selector,
         &request.field_selector,
     )?;
-    let (state, after) = match Continue::decode(&request.r#continue)? {
-        Some(token) => (core.pages.state(token.revision)?, Some(token.after)),
-        None => (core.read(request.stale_ok).await?, None),
+    let paging = Paging {
+        limit: usize::try_from(request.limit).unwrap_or(usize::MAX),
+        token: &request.r#continue,
+        revision: None,
     };
-    let limit = usize::try_from(request.limit).unwrap_or(usize::MAX);
-    let page = cut(&filter, &state, after.as_ref(), limit);
-    if !page.next.is_empty() {
-        core.pages.keep(&state);
+    Ok((
+        filter.kind,
+        page(&core.pages, state, &filter.seen_by(caller), paging)?,
+    ))
+}
+
+/// A page of a list. A list that began on another server is continued from the history.
+pub(crate) fn page(
+    pages: &Pages,
+    current: &State,
+    filter: &Filter,
+    paging: Paging<'_>,
+) -> Result<Page, Failure> {
+    let token = Continue::decode(paging.token)?;
+    let after = token.as_ref().map(|token| &token.after);
+    let wanted = token.as_ref().map(|token| token.revision).or(paging.revision);
+    let kept = wanted.and_then(|revision| pages.state(revision));
+    let state = kept.as_ref().unwrap_or(current);
+    let revision = wanted.unwrap_or(state.revision());
+    if revision == state.revision() {
+        let page = cut(filter.select(state, after), revision, paging.limit);
+        if !page.next.is_empty() {
+            pages.keep(state);
+        }
+        return Ok(page);
     }
-    Ok((filter, page))
+    match filter.select_at(state, revision, after) {
+        Ok(objects) if revision < state.revision() => Ok(cut(objects.into_iter(), revision, paging.limit)),
+        _ => Err(Failure::Expired(format!(
+            "the list at revision {revision} is no longer available: list again from the start"
+        ))),
+    }
 }
 
 /// At most `limit` objects; all if it is 0.
-fn cut(filter: &Filter, state: &State, after: Option<&skep_api::ObjectKey>, limit: usize) -> Page {
-    let mut selected = filter.select(state, after);
+fn cut<'a>(mut selected: impl Iterator<Item = &'a Arc<Object>>, revision: u64, limit: usize) -> Page {
     let limit = if limit == 0 { usize::MAX } else { limit };
     let objects: Vec<_> = selected.by_ref().take(limit).cloned().collect();
     let remaining = selected.count() as u64;
     let last = objects.last().filter(|_| remaining > 0);
     let next = last.map_or_else(String::new, |object| {
-        Continue {
-            revision: state.revision(),
-            after: object.key(),
-        }
-        .encode()
+        let after = object.key();
+        Continue { revision, after }.encode()
     });
     Page {
         objects,
-        revision: state.revision(),
+        revision,
         next,
         remaining,
     }

@@ -9,26 +9,34 @@ mod pages;
 mod reach;
 mod resources;
 mod watch;
+mod watcher;
 
 use skep_api::{Kind, ObjectKey, proto};
+use skep_state::State;
 
 use crate::failure::Failure;
 
 pub(crate) use documents::Documents;
+pub(crate) use filter::Filter;
 pub(crate) use info::info;
-pub(crate) use list::{list, table};
+pub(crate) use list::{list, list_response, page, table, table_response};
 pub(crate) use names::resolve_name;
 pub(crate) use pages::Pages;
 pub(crate) use reach::{can_reach, facts_of};
 pub(crate) use resources::api_resources;
 pub(crate) use watch::watch;
+pub(crate) use watcher::Watcher;
 
 /// The namespace of objects that do not name one.
 pub(crate) const DEFAULT_NAMESPACE: &str = "default";
 
 /// Finds a kind by any of its names.
-pub(crate) fn kind_named(name: &str) -> Result<Kind, Failure> {
-    Kind::from_alias(name).ok_or_else(|| {
+pub(crate) fn kind_named(state: &State, name: &str) -> Result<Kind, Failure> {
+    state.catalog().find(name).ok_or_else(|| {
+        // KIND.GROUP of a custom kind: its objects are gone with the definition, which deleting clients have to learn.
+        if name.matches('.').count() >= 2 {
+            return Failure::NotFound(Kind::CustomResourceDefinition, ObjectKey::cluster(name));
+        }
         Failure::BadRequest(format!(
             "the server has no resource type \"{name}\": `skep api-resources` lists what it has"
         ))
@@ -36,9 +44,12 @@ pub(crate) fn kind_named(name: &str) -> Result<Kind, Failure> {
 }
 
 /// Kind and key of a reference; the namespace defaults to `default`.
-pub(crate) fn resolve(reference: Option<&proto::ObjectRef>) -> Result<(Kind, ObjectKey), Failure> {
+pub(crate) fn resolve(
+    state: &State,
+    reference: Option<&proto::ObjectRef>,
+) -> Result<(Kind, ObjectKey), Failure> {
     let reference = reference.ok_or_else(|| Failure::BadRequest("ref: say which object".to_owned()))?;
-    let kind = kind_named(&reference.kind)?;
+    let kind = kind_named(state, &reference.kind)?;
     if reference.name.is_empty() {
         return Err(Failure::BadRequest(format!(
             "ref.name: say which {}",

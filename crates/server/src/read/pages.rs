@@ -40,19 +40,14 @@ impl Pages {
         states.push_back((Instant::now(), state.clone()));
     }
 
-    /// The state with which a list began.
-    pub(crate) fn state(&self, revision: u64) -> Result<State, Failure> {
+    /// The state with which a list began, if this server still has it.
+    pub(crate) fn state(&self, revision: u64) -> Option<State> {
         let mut states = self.0.lock().expect("no holder panics");
         states.retain(|(kept, _)| kept.elapsed() < KEPT_FOR);
         states
             .iter()
             .find(|(_, state)| state.revision() == revision)
             .map(|(_, state)| state.clone())
-            .ok_or_else(|| {
-                Failure::Expired(format!(
-                    "the list at revision {revision} is too old to continue: list again from the start"
-                ))
-            })
     }
 }
 

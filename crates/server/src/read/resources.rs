@@ -1,20 +1,18 @@
 //! The kinds of the cluster, for `skep api-resources`.
 
 use skep_api::{
-    Kind, format,
+    Kind,
     proto::{ApiResource, ApiResourcesResponse},
 };
+use skep_state::State;
 
 const VERBS: [&str; 8] = [
     "apply", "create", "delete", "get", "list", "patch", "update", "watch",
 ];
 
 /// The kinds that all servers support, sorted by name.
-pub(crate) fn api_resources(format: u32) -> ApiResourcesResponse {
-    let kinds = Kind::ALL
-        .into_iter()
-        .filter(|kind| format::since(*kind) <= format);
-    let mut resources: Vec<_> = kinds.map(resource).collect();
+pub(crate) fn api_resources(state: &State) -> ApiResourcesResponse {
+    let mut resources: Vec<_> = state.kinds().map(resource).collect();
     resources.sort_by_key(|resource| (resource.api_version != "v1", resource.name.clone()));
     ApiResourcesResponse { resources }
 }

@@ -1,5 +1,6 @@
 //! Read requests: lists, pages, tables, descriptions, kinds.
 
+use base64::{Engine, prelude::BASE64_URL_SAFE_NO_PAD};
 use serde_json::json;
 use skep_api::proto::{self, ListRequest};
 use tonic::Code;
@@ -9,6 +10,7 @@ use crate::harness::{Ask, Server, config_map, document, object_ref, pod, refusal
 fn page(limit: u32, token: &str) -> ListRequest {
     ListRequest {
         kind: "configmaps".to_owned(),
+        field_selector: "metadata.name!=kube-root-ca.crt".to_owned(),
         limit,
         r#continue: token.to_owned(),
         ..Default::default()
@@ -58,14 +60,9 @@ async fn all_pages_of_a_list_show_the_same_moment() {
 }
 
 #[tokio::test]
-async fn a_list_that_was_begun_before_a_restart_has_to_begin_again() {
+async fn a_list_of_a_revision_that_the_server_lacks_has_to_begin_again() {
     let server = Server::start().await;
-    let mut client = server.client();
-    for name in ["a", "b"] {
-        client.create_doc(config_map(name, "1")).await.unwrap();
-    }
-    let token = client.list(page(1, "")).await.unwrap().into_inner().r#continue;
-    let server = Server::start_in(server.stop().await, |_| {}).await;
+    let token = BASE64_URL_SAFE_NO_PAD.encode(r#"{"revision": 1000000, "after": {"name": "a"}}"#);
     let status = server.client().list(page(1, &token)).await.unwrap_err();
     assert_eq!(status.code(), Code::OutOfRange);
     assert!(refusal(&status).starts_with("Expired: "), "{status:?}");
@@ -131,6 +128,7 @@ async fn describe_explains_and_explain_describes() {
     let request = proto::GetRequest {
         r#ref: object_ref("pod", "web"),
         stale_ok: false,
+        managed_fields: false,
     };
     let text = client.describe(request).await.unwrap().into_inner().text;
     assert!(text.contains("Name:") && text.contains("web"), "{text}");
@@ -175,27 +173,38 @@ async fn every_kind_is_listed() {
             "pods",
             "resourcequotas",
             "secrets",
+            "serviceaccounts",
             "services",
             "addresspools",
             "certificates",
+            "certificatesigningrequests",
             "clusterissuers",
+            "clusterrolebindings",
+            "clusterroles",
             "controllerrevisions",
             "cronjobs",
+            "customresourcedefinitions",
             "daemonsets",
             "deployments",
             "egresspolicies",
             "endpointslices",
+            "horizontalpodautoscalers",
             "ingressclasses",
             "ingresses",
             "issuers",
             "jobs",
+            "leases",
+            "mutatingwebhookconfigurations",
             "networkpolicies",
             "nodepools",
             "poddisruptionbudgets",
             "priorityclasses",
             "replicasets",
+            "rolebindings",
+            "roles",
             "statefulsets",
             "storageclasses",
+            "validatingwebhookconfigurations",
             "volumesnapshotclasses",
             "volumesnapshots",
             "workloadtiers",

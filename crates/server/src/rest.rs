@@ -1,0 +1,169 @@
+//! Connects the Kubernetes API of `skep_rest` to this server's reads, writes and streams.
+
+use std::{sync::Arc, time::Instant};
+
+use async_trait::async_trait;
+use bytes::Bytes;
+use futures::{FutureExt, StreamExt, TryStreamExt, stream::BoxStream};
+use hyper::body::Incoming;
+use serde_json::Value;
+use skep_access::{Attributes, Caller};
+use skep_api::{
+    Kind, Object, ObjectKey, Time,
+    proto::{LogsRequest, UsageQuery},
+    request::{Bind, Create, Delete, DeleteCollection, Deleted, Evict, Patch, Update, Written},
+};
+use skep_rest::{
+    ApiError, Backend, FrameCache, Page, Paging, Response, Selection, Table, WatchStream,
+    streams::{Connect, Inputs, Outputs},
+};
+use skep_state::State;
+use tonic::body::Body;
+
+use crate::{
+    authorize,
+    clock::now,
+    core::Core,
+    metrics,
+    read::{self, Filter, Watcher},
+    render::Layout,
+    streams, webhooks, write,
+};
+
+type Result<T> = std::result::Result<T, ApiError>;
+
+/// Answers an authenticated request.
+pub(crate) async fn serve(core: Arc<Core>, request: http::Request<Incoming>) -> Response {
+    let began = Instant::now();
+    let backend = ServerBackend {
+        core: core.clone(),
+        caller: authorize::caller(request.extensions()),
+    };
+    let (operation, response) = skep_rest::serve(Arc::new(backend), request.map(Body::new)).await;
+    let code = response.status().as_u16();
+    core.metrics
+        .requests
+        .observe(operation.verb, operation.resource, code, began.elapsed());
+    response
+}
+
+struct ServerBackend {
+    core: Arc<Core>,
+    caller: Caller,
+}
+
+#[async_trait]
+impl Backend for ServerBackend {
+    fn caller(&self) -> &Caller {
+        &self.caller
+    }
+
+    fn authorize(&self, attributes: &Attributes) -> Result<()> {
+        Ok(self.core.authorize(&self.caller, attributes)?)
+    }
+
+    fn now(&self) -> Time {
+        now()
+    }
+
+    fn view(&self) -> Arc<State> {
+        self.core.view()
+    }
+
+    async fn read(&self) -> Result<Arc<State>> {
+        Ok(Arc::new(self.core.read(false).await?))
+    }
+
+    fn list(&self, state: &State, selection: Selection<'_>, paging: Paging<'_>) -> Result<Page> {
+        let filter = Filter::new(selection)?.seen_by(&self.caller);
+        Ok(read::page(&self.core.pages, state, &filter, paging)?)
+    }
+
+    fn watch(
+        &self,
+        state: &State,
+        selection: Selection<'_>,
+        after: Option<u64>,
+        bookmarks: bool,
+    ) -> Result<WatchStream> {
+        let filter = Filter::new(selection)?.seen_by(&self.caller);
+        let watcher = Watcher::new(self.core.clone(), state, filter, after, bookmarks)?;
+        Ok(watcher.into_stream().err_into().boxed())
+    }
+
+    fn frames(&self) -> &FrameCache {
+        &self.core.frames
+    }
+
+    fn table(&self, kind: Kind, version: &str) -> Table {
+        let layout = Layout::of(&self.core.view(), kind, version);
+        Table {
+            columns: layout.columns(),
+            cells: Box::new(move |object| layout.row(object, now())),
+        }
+    }
+
+    fn scale(&self, object: &Object) -> Result<Value> {
+        Ok(write::scale_of(&self.core.view(), object)?)
+    }
+
+    fn usage(&self, kind: Kind, query: &UsageQuery) -> Result<Value> {
+        Ok(metrics::resource_metrics(&self.core, kind, query)?)
+    }
+
+    async fn create(&self, request: Create) -> Result<Written> {
+        Ok(write::create(&self.core, &self.caller, request).await?)
+    }
+
+    async fn update(&self, request: Update) -> Result<Written> {
+        Ok(write::update(&self.core, &self.caller, request).await?)
+    }
+
+    async fn patch(&self, request: Patch) -> Result<Written> {
+        Ok(write::patch(&self.core, &self.caller, request).await?)
+    }
+
+    async fn delete(&self, request: Delete) -> Result<Deleted> {
+        Ok(write::delete(&self.core, &self.caller, request).await?)
+    }
+
+    async fn delete_collection(&self, request: DeleteCollection) -> Result<Vec<Deleted>> {
+        Ok(write::delete_collection(&self.core, &self.caller, request).await?)
+    }
+
+    async fn evict(&self, request: Evict) -> Result<Deleted> {
+        Ok(write::evict(&self.core, &self.caller, request).await?)
+    }
+
+    async fn bind(&self, request: Bind) -> Result<Written> {
+        Ok(write::bind(&self.core, &self.caller, request).await?)
+    }
+
+    async fn review(&self, document: Value) -> Result<Value> {
+        Ok(authorize::review(&self.core, &self.caller, document).await?)
+    }
+
+    async fn token(&self, account: &ObjectKey, document: Value) -> Result<Value> {
+        Ok(authorize::token_request(&self.core, &self.caller, account, document).await?)
+    }
+
+    async fn logs(&self, request: LogsRequest) -> Result<BoxStream<'static, Result<Bytes>>> {
+        let chunks = streams::logs(&self.core, request).await?;
+        Ok(chunks.map_ok(|chunk| Bytes::from(chunk.data)).err_into().boxed())
+    }
+
+    fn connector(&self) -> Connect {
+        let (core, caller) = (self.core.clone(), self.caller.clone());
+        Arc::new(move |inputs| connect(core.clone(), caller.clone(), inputs).boxed())
+    }
+}
+
+/// Opens a stream once the admission webhooks have allowed its first message.
+async fn connect(core: Arc<Core>, caller: Caller, mut inputs: Inputs) -> tonic::Result<Outputs> {
+    let first = inputs.next().await.transpose()?.unwrap_or_default();
+    if let Some(start) = &first.input {
+        webhooks::connect(&core, &caller, start).await?;
+    }
+    let inputs = tokio_stream::once(Ok(first)).chain(inputs).boxed();
+    Ok(streams::exec(&core, inputs).await?.boxed())
+}
