@@ -24,6 +24,16 @@ pub struct Node {
     pub status: NodeStatus,
 }
 
+impl Node {
+    /// True if a provider's id means this node: it is the one that the agent states, or else ends in the node's name.
+    pub fn is_instance(&self, id: &str) -> bool {
+        match self.status.node_info.provider_id.as_str() {
+            "" => id.rsplit('/').next() == Some(&self.metadata.name),
+            stated => stated == id,
+        }
+    }
+}
+
 /// Desired state of a node.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, rename_all = "camelCase")]
@@ -223,6 +233,12 @@ pub struct NodeSystemInfo {
     /// `amd64`, `arm64`, …
     #[serde(skip_serializing_if = "is_default")]
     pub architecture: String,
+    /// The machine's id at its provider (`skep agent --provider-id`).
+    #[serde(skip_serializing_if = "is_default", rename = "providerID")]
+    pub provider_id: String,
+    /// The MAC address that wakes the machine; only if its agent may power it off (`skep agent --power-off-command`).
+    #[serde(skip_serializing_if = "is_default")]
+    pub wake_on_lan_address: String,
 }
 
 /// An image on a node.
@@ -234,4 +250,11 @@ pub struct ContainerImage {
     /// Its size in bytes.
     #[serde(skip_serializing_if = "is_default")]
     pub size_bytes: i64,
+}
+
+impl Node {
+    /// True if the condition Ready holds.
+    pub fn is_ready(&self) -> bool {
+        NodeCondition::is_true(&self.status.conditions, NodeConditionType::Ready)
+    }
 }

@@ -10,10 +10,10 @@ use crate::{IntOrString, Reason, errors::Errors, names, path::Path, suggest};
 const DURATION_MAX: Duration = Duration::from_secs(30 * 24 * 3600);
 
 /// A value, or what is wrong with it.
-pub(super) type Read<T> = Result<T, String>;
+pub(crate) type Read<T> = Result<T, String>;
 
 /// A mapping that is being read.
-pub(super) struct Fields<'a> {
+pub(crate) struct Fields<'a> {
     entries: &'a Map<String, Value>,
     path: &'a Path<'a>,
     errors: &'a mut Errors,
@@ -21,7 +21,7 @@ pub(super) struct Fields<'a> {
 
 impl<'a> Fields<'a> {
     /// Reports the fields that are not among the `known` ones; `None` if the value is no mapping.
-    pub(super) fn of(
+    pub(crate) fn of(
         value: &'a Value,
         known: &[&str],
         path: &'a Path<'a>,
@@ -45,11 +45,11 @@ impl<'a> Fields<'a> {
         })
     }
 
-    pub(super) fn optional<T>(&mut self, name: &str, read: impl Fn(&Value) -> Read<T>) -> Option<T> {
+    pub(crate) fn optional<T>(&mut self, name: &str, read: impl Fn(&Value) -> Read<T>) -> Option<T> {
         reported(read(self.entries.get(name)?), &self.path.field(name), self.errors)
     }
 
-    pub(super) fn required<T>(&mut self, name: &str, read: impl Fn(&Value) -> Read<T>) -> Option<T> {
+    pub(crate) fn required<T>(&mut self, name: &str, read: impl Fn(&Value) -> Read<T>) -> Option<T> {
         if !self.entries.contains_key(name) {
             self.errors.required(&self.path.field(name), "is missing");
         }
@@ -57,24 +57,24 @@ impl<'a> Fields<'a> {
     }
 
     /// Reports an error of the mapping as a whole.
-    pub(super) fn invalid(&mut self, message: &str) {
+    pub(crate) fn invalid(&mut self, message: &str) {
         self.errors.invalid(self.path, message);
     }
 }
 
-pub(super) fn reported<T>(read: Read<T>, path: &Path<'_>, errors: &mut Errors) -> Option<T> {
+pub(crate) fn reported<T>(read: Read<T>, path: &Path<'_>, errors: &mut Errors) -> Option<T> {
     read.map_err(|message| errors.invalid(path, message)).ok()
 }
 
 /// The message for a name that is not among the `known` ones.
-pub(super) fn unknown(noun: &str, name: &str, known: &[&str]) -> String {
+pub(crate) fn unknown(noun: &str, name: &str, known: &[&str]) -> String {
     match suggest::closest(name, known.iter().copied()) {
         Some(near) => format!("is not a known {noun}; did you mean `{near}`?"),
         None => format!("is not a known {noun}; write one of {}", known.join(", ")),
     }
 }
 
-pub(super) fn text(value: &Value) -> Read<String> {
+pub(crate) fn text(value: &Value) -> Read<String> {
     match value {
         Value::String(text) if text.is_empty() => Err("may not be empty".to_owned()),
         Value::String(text) => Ok(text.clone()),
@@ -83,7 +83,7 @@ pub(super) fn text(value: &Value) -> Read<String> {
 }
 
 /// The name of an object.
-pub(super) fn name(value: &Value) -> Read<String> {
+pub(crate) fn name(value: &Value) -> Read<String> {
     let name = text(value)?;
     match names::dns_subdomain(&name) {
         Some(problem) => Err(format!("`{name}` {problem}")),
@@ -91,7 +91,7 @@ pub(super) fn name(value: &Value) -> Read<String> {
     }
 }
 
-pub(super) fn whole(range: RangeInclusive<u16>) -> impl Fn(&Value) -> Read<u16> {
+pub(crate) fn whole(range: RangeInclusive<u16>) -> impl Fn(&Value) -> Read<u16> {
     move |value| {
         let number = value.as_u64().and_then(|number| u16::try_from(number).ok());
         let wrong = || {
@@ -105,11 +105,11 @@ pub(super) fn whole(range: RangeInclusive<u16>) -> impl Fn(&Value) -> Read<u16> 
     }
 }
 
-pub(super) fn number(value: &Value) -> Read<f64> {
+pub(crate) fn number(value: &Value) -> Read<f64> {
     value.as_f64().ok_or_else(|| format!("{value} is not a number"))
 }
 
-pub(super) fn duration(value: &Value) -> Read<Duration> {
+pub(crate) fn duration(value: &Value) -> Read<Duration> {
     let text = bare(value);
     let duration = crate::duration::parse(&text)?;
     if duration > DURATION_MAX {
@@ -122,7 +122,7 @@ pub(super) fn duration(value: &Value) -> Read<Duration> {
 }
 
 /// A count, or a percentage of at most 100%.
-pub(super) fn share(value: &Value) -> Read<IntOrString> {
+pub(crate) fn share(value: &Value) -> Read<IntOrString> {
     let text = bare(value);
     let share = text
         .parse()

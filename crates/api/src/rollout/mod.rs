@@ -3,7 +3,7 @@
 //! The settings are annotations of the workload, so that its manifest stays valid for other tools. Admission and
 //! controllers read them with one parser, into a [`Policy`]. The progress is a [`RolloutStatus`] in the workload's status.
 
-mod fields;
+pub(crate) mod fields;
 mod pods;
 mod policy;
 mod request;
@@ -18,6 +18,7 @@ pub use policy::{Policy, Strategy};
 pub use request::Request;
 pub use status::{CheckStatus, RolloutPhase, RolloutStatus};
 pub use step::{Check, HttpCheck, Measurement, PrometheusCheck, Step};
+pub(crate) use steps::document;
 
 /// The format of the state that introduced [`RolloutStatus`].
 pub const FORMAT: u32 = 4;

@@ -80,7 +80,7 @@ fn gates(value: Option<&Value>, path: &Path<'_>, errors: &mut Errors) -> Vec<Ste
     steps
 }
 
-fn document(text: &str) -> Read<Value> {
+pub(crate) fn document(text: &str) -> Read<Value> {
     if text.len() > TEXT_BYTES_MAX {
         return Err(format!(
             "is {} bytes long, {TEXT_BYTES_MAX} are allowed",

@@ -106,7 +106,7 @@ fn whole_intervals(passed: Duration, interval: Duration) -> Duration {
     Duration::from_secs(count * interval.as_secs())
 }
 
-fn time_zone_of(name: &str) -> Result<TimeZone, String> {
+pub(crate) fn time_zone_of(name: &str) -> Result<TimeZone, String> {
     if name.is_empty() {
         return Ok(TimeZone::UTC);
     }

@@ -1,8 +1,8 @@
 //! Validates disruption budgets, tiers, pools and priority classes.
 
 use crate::{
-    IntOrString, NodePool, PodDisruptionBudget, PriorityClass, Reason, WorkloadTier, errors::Errors, names,
-    path::Path,
+    IntOrString, NodePool, NodePoolSpec, PodDisruptionBudget, PoolAutoscaling, PriorityClass, Reason,
+    WorkloadTier, errors::Errors, names, path::Path,
 };
 
 use super::{meta, node, selector, workload};
@@ -118,8 +118,17 @@ pub(super) fn pool(pool: &NodePool, path: &Path<'_>, errors: &mut Errors) {
             errors.duplicate(&zones.index(index), zone);
         }
     }
-    if let Some(price) = spec.price_per_hour.filter(crate::Quantity::is_negative) {
-        errors.invalid(&path.field("pricePerHour"), format!("{price} is below 0"));
+    for (field, price) in [
+        ("pricePerHour", spec.price_per_hour),
+        ("onDemandPricePerHour", spec.on_demand_price_per_hour),
+    ] {
+        if let Some(price) = price.filter(crate::Quantity::is_negative) {
+            errors.invalid(&path.field(field), format!("{price} is below 0"));
+        }
+    }
+    if let Some(settings) = &spec.autoscaling {
+        autoscaled_size(spec, &path.field("maxPerZone"), errors);
+        autoscaling(settings, &path.field("autoscaling"), errors);
     }
     meta::non_negative(spec.min_per_zone, &path.field("minPerZone"), errors);
     if let Some(most) = spec.max_per_zone {
@@ -128,6 +137,60 @@ pub(super) fn pool(pool: &NodePool, path: &Path<'_>, errors: &mut Errors) {
             let message = format!("{most} is less than minPerZone, which is {}", spec.min_per_zone);
             errors.invalid(&path.field("maxPerZone"), message);
         }
+    }
+}
+
+fn autoscaled_size(spec: &NodePoolSpec, path: &Path<'_>, errors: &mut Errors) {
+    let Some(per_zone) = spec.max_per_zone else {
+        return errors.required(
+            path,
+            "is missing; an autoscaled pool needs a limit, for example 20",
+        );
+    };
+    let (nodes, limit) = (
+        usize::try_from(per_zone).unwrap_or(0) * spec.zones.len().max(1),
+        PoolAutoscaling::MACHINES_MAX,
+    );
+    if nodes > limit {
+        errors.invalid(
+            path,
+            format!(
+                "makes {nodes} nodes in all zones, an autoscaled pool may have {limit}: use several pools"
+            ),
+        );
+    }
+}
+
+fn autoscaling(settings: &PoolAutoscaling, path: &Path<'_>, errors: &mut Errors) {
+    const WEEK: i64 = 7 * 24 * 3600;
+    meta::reference(&settings.provider, &path.field("provider"), errors);
+    for (field, value, min, max) in [
+        ("scaleUpAfterSeconds", settings.scale_up_after_seconds, 0, WEEK),
+        (
+            "scaleDownAfterSeconds",
+            settings.scale_down_after_seconds,
+            0,
+            WEEK,
+        ),
+        ("cooldownSeconds", settings.cooldown_seconds, 0, WEEK),
+        (
+            "provisionTimeoutSeconds",
+            settings.provision_timeout_seconds,
+            10,
+            WEEK,
+        ),
+        ("idleBelowPercent", settings.idle_below_percent, 1, 100),
+    ] {
+        meta::between(value, min, max, &path.field(field), errors);
+    }
+    let (resources, path) = (&settings.resources, path.field("resources"));
+    for name in ["cpu", "memory"] {
+        if !resources.is_empty() && !resources.contains_key(name) {
+            errors.required(&path.key(name), "is missing; write what a new node has for pods");
+        }
+    }
+    for (name, amount) in resources.iter().filter(|(_, amount)| amount.is_negative()) {
+        errors.invalid(&path.key(name), format!("{amount} is below 0"));
     }
 }
 
