@@ -112,8 +112,10 @@ impl Due {
                 Ok(next.map(request).collect())
             }
             Measurement::Prometheus(check) => {
-                let (pod, port) = prometheus_pod(state, &workload.meta().namespace, check)
-                    .map_err(Finding::Inconclusive)?;
+                let own = &workload.meta().namespace;
+                let service = ObjectKey::new(check.namespace.as_ref().unwrap_or(own), &check.service);
+                let (pod, port) =
+                    service_pod(state, own, &service, check.port).map_err(Finding::Inconclusive)?;
                 let names: Vec<&str> = pods.iter().map(|pod| pod.metadata.name.as_str()).collect();
                 let query = check
                     .query
@@ -195,10 +197,14 @@ fn position(status: &RolloutStatus) -> (&str, u16, Option<Time>, Option<Time>) {
     )
 }
 
-/// A ready pod behind the check's Service, and its port.
-fn prometheus_pod(state: &State, own: &str, check: &PrometheusCheck) -> Result<(ObjectKey, u16), String> {
-    let key = ObjectKey::new(check.namespace.as_deref().unwrap_or(own), &check.service);
-    let service = state.get::<Service>(&key);
+/// A ready pod behind a Service that the namespace `own` may query, and its port.
+pub(crate) fn service_pod(
+    state: &State,
+    own: &str,
+    key: &ObjectKey,
+    wanted: Option<u16>,
+) -> Result<(ObjectKey, u16), String> {
+    let service = state.get::<Service>(key);
     let invited = service.and_then(|service| service.metadata.annotations.get(QUERIES_FROM));
     let is_invited =
         invited.is_some_and(|list| list.split(',').any(|name| ["*", own].contains(&name.trim())));
@@ -209,7 +215,7 @@ fn prometheus_pod(state: &State, own: &str, check: &PrometheusCheck) -> Result<(
     }
     let service = service.ok_or_else(|| format!("there is no service {key}"))?;
     let mut ports = service.spec.ports.iter();
-    let port = ports.find(|port| check.port.is_none_or(|wanted| port.port == i32::from(wanted)));
+    let port = ports.find(|port| wanted.is_none_or(|wanted| port.port == i32::from(wanted)));
     let name = &port
         .ok_or_else(|| format!("service {key} has no such port"))?
         .name;
