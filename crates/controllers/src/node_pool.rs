@@ -9,7 +9,10 @@ use skep_api::{
 };
 use skep_state::{Change, State, StateEvent};
 
-use crate::{Context, Controller, Reconciled, pods::versions};
+use crate::{
+    Context, Controller, Reconciled,
+    pods::{status_change, versions},
+};
 
 const WITHIN_BOUNDS: &str = "WithinBounds";
 
@@ -58,7 +61,7 @@ impl Controller for NodePoolController {
         };
         let status = status(ctx, pool);
         if status != pool.status {
-            result.changes.push(Change::update_status(NodePool {
+            result.changes.push(status_change(NodePool {
                 status,
                 ..pool.clone()
             }));
@@ -113,7 +116,7 @@ impl Controller for PoolMemberController {
     }
 }
 
-fn pool_of(node: &Node) -> Option<&str> {
+pub(crate) fn pool_of(node: &Node) -> Option<&str> {
     node.metadata
         .labels
         .get(well_known::POOL)
@@ -121,14 +124,14 @@ fn pool_of(node: &Node) -> Option<&str> {
         .filter(|pool| !pool.is_empty())
 }
 
-fn zone(node: &Node) -> &str {
+pub(crate) fn zone(node: &Node) -> &str {
     node.metadata
         .labels
         .get(well_known::ZONE)
         .map_or("", String::as_str)
 }
 
-fn is_ready(node: &Node) -> bool {
+pub(crate) fn is_ready(node: &Node) -> bool {
     NodeCondition::is_true(&node.status.conditions, NodeConditionType::Ready)
 }
 
@@ -212,6 +215,10 @@ fn status(ctx: &Context<'_>, pool: &NodePool) -> NodePoolStatus {
         *nodes_by_zone.entry(zone(node).to_owned()).or_default() += 1;
     }
     let mut conditions = pool.status.conditions.clone();
+    if pool.spec.autoscaling.is_none() {
+        // The autoscaler's conditions would be stale.
+        conditions.retain(|condition| condition.r#type == WITHIN_BOUNDS);
+    }
     let outside = outside_bounds(pool, &nodes_by_zone);
     if nodes == 0 || outside.is_empty() {
         conditions.retain(|condition| condition.r#type != WITHIN_BOUNDS);
@@ -237,6 +244,7 @@ fn status(ctx: &Context<'_>, pool: &NodePool) -> NodePoolStatus {
         ready_nodes,
         nodes_by_zone,
         conditions,
+        ..pool.status.clone()
     }
 }
 

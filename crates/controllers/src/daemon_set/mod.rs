@@ -26,6 +26,7 @@ use crate::{
     rollout,
 };
 use nodes::Missing;
+pub(crate) use pod::pod_on;
 
 const NAME: &str = "daemonset-controller";
 

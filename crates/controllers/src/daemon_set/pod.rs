@@ -1,13 +1,16 @@
 //! New pods of a daemon set: each for one node, with the tolerations that Kubernetes adds.
 
 use skep_api::{
-    ControllerRevision, DaemonSet, Kind, NodeSelector, NodeSelectorOperator, NodeSelectorRequirement,
+    ControllerRevision, DaemonSet, Kind, Node, NodeSelector, NodeSelectorOperator, NodeSelectorRequirement,
     NodeSelectorTerm, ObjectMeta, OwnerReference, Pod, PodSpec, TaintEffect, Toleration, TolerationOperator,
 };
+use skep_scheduler::{Fit, NodeFit};
+use skep_state::State;
 
 use super::nodes::Missing;
 use crate::{
-    failed_pods,
+    admission, failed_pods,
+    pods::controlled_by,
     revisions::{REVISION_HASH, hash_of},
 };
 
@@ -59,6 +62,30 @@ pub(super) fn like(sample: &Pod, missing: &Missing<'_>, name: String) -> Pod {
         failed_pods::count(&mut pod, failed);
     }
     pod
+}
+
+/// The pod that the set would add to a node, for predictions; `None` if the node has one already or is to have none.
+pub(crate) fn pod_on(state: &State, set: &DaemonSet, node: &Node) -> Option<Pod> {
+    let (template, name) = (&set.spec.template, &node.metadata.name);
+    let metadata = ObjectMeta {
+        name: format!("{}-{name}", set.metadata.name),
+        namespace: set.metadata.namespace.clone(),
+        uid: format!("{}/{name}", set.metadata.uid),
+        ..template.metadata.clone()
+    };
+    let mut pod = Pod {
+        metadata,
+        spec: template.spec.clone(),
+        ..Pod::default()
+    };
+    tolerate(&mut pod.spec);
+    admission::pod(state, &mut pod).ok()?;
+    let is_there = state
+        .pods_on(name)
+        .any(|pod| controlled_by(&pod.metadata, &set.metadata.uid));
+    let is_missing = !is_there && NodeFit::of(&pod.spec).on(node) == Fit::Yes;
+    pod.spec.node_name.clone_from(name);
+    is_missing.then_some(pod)
 }
 
 fn tolerate(spec: &mut PodSpec) {

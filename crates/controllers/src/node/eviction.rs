@@ -71,6 +71,25 @@ pub(super) fn evict(ctx: &Context<'_>, node: &Node, result: &mut Reconciled) {
     }
 }
 
+/// The pods of unready nodes whose eviction is due: they stay only as long as no other node has room.
+pub(crate) fn stranded_pods<'a>(
+    state: &'a State,
+    settings: &'a Settings,
+    now: Time,
+) -> impl Iterator<Item = &'a Pod> {
+    let unready = state
+        .list::<Node>(None)
+        .filter(|node| node.spec.taints.iter().any(is_outage));
+    unready.flat_map(move |node| {
+        let is_due = move |pod: &&Pod| {
+            deadlines(state, settings, now, node, pod)
+                .outage
+                .is_some_and(|deadline| deadline <= now)
+        };
+        state.pods_on(&node.metadata.name).filter(is_due)
+    })
+}
+
 /// When the pod is evicted from the node; never if no time is set.
 pub(super) fn deadlines(state: &State, settings: &Settings, now: Time, node: &Node, pod: &Pod) -> Deadlines {
     let mut deadlines = Deadlines::default();

@@ -18,6 +18,7 @@ use crate::{Context, Controller, EventNote, Reconciled, pods::versions};
 
 pub(crate) use address::Addresses;
 pub(crate) use elsewhere::Elsewhere;
+pub(crate) use eviction::stranded_pods;
 
 pub(crate) const NAME: &str = "node-controller";
 

@@ -1,11 +1,14 @@
 //! Tracks since when nodes have been unready, as observed by this leader.
 
-use std::{collections::BTreeMap, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
 
 use skep_api::{ConditionStatus, Kind, Node, NodeCondition, NodeConditionType, Time};
 use skep_state::{State, StateEvent};
 
-use crate::{Context, pods::versions};
+use crate::{Context, node_autoscaler::is_retired, pods::versions};
 
 /// If more nodes than this are unready, and at least [`WIDESPREAD_PERCENT`], the cause is assumed to be the network. Both
 /// numbers are those of Kubernetes' node lifecycle controller, which counts by zone; here the whole cluster counts.
@@ -19,6 +22,8 @@ const WIDESPREAD_PERCENT: usize = 55;
 #[derive(Clone, Debug, Default)]
 pub struct Outages {
     nodes: BTreeMap<String, Outage>,
+    /// Those of `nodes` that the autoscaler takes away: they say nothing about the network.
+    retired: BTreeSet<String>,
     widespread: bool,
 }
 
@@ -34,6 +39,9 @@ struct Outage {
 impl Outages {
     /// Loads the unready nodes of the state.
     pub fn of(state: &State) -> Self {
+        let retired = state
+            .list::<Node>(None)
+            .filter(|node| is_retired(node) && unready(node).is_some());
         let unready = state.list::<Node>(None).filter_map(|node| {
             let ready = unready(node)?;
             let (since, found) = (None, true);
@@ -41,6 +49,7 @@ impl Outages {
         });
         let mut outages = Self {
             nodes: unready.collect(),
+            retired: retired.map(|node| node.metadata.name.clone()).collect(),
             widespread: false,
         };
         outages.widespread = outages.are_widespread(state);
@@ -70,6 +79,11 @@ impl Outages {
                         .insert(event.key.name.clone(), Outage { ready, since, found });
                 }
             }
+        }
+        if after.is_some_and(|node| is_retired(node) && unready(node).is_some()) {
+            self.retired.insert(event.key.name.clone());
+        } else {
+            self.retired.remove(&event.key.name);
         }
         let was_widespread = self.widespread;
         self.widespread = self.are_widespread(state);
@@ -113,7 +127,8 @@ impl Outages {
     }
 
     fn are_widespread(&self, state: &State) -> bool {
-        let (unready, all) = (self.nodes.len(), state.count(Kind::Node));
+        let [unready, all] =
+            [self.nodes.len(), state.count(Kind::Node)].map(|count| count.saturating_sub(self.retired.len()));
         unready > 0 && (unready >= all || unready > UNREADY_FEW && unready * 100 >= all * WIDESPREAD_PERCENT)
     }
 }
