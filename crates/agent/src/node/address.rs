@@ -23,6 +23,17 @@ pub(super) fn default_route() -> String {
         .unwrap_or_default()
 }
 
+/// The MAC address of the interface with the node's address.
+pub(super) fn hardware() -> Option<String> {
+    let (own, all): (_, Vec<_>) = (default_route(), getifaddrs().ok()?.collect());
+    let interface = all.iter().find_map(|found| {
+        (found.address?.as_sockaddr_in()?.ip().to_string() == own).then_some(&found.interface_name)
+    })?;
+    let mut links = all.iter().filter(|found| found.interface_name == *interface);
+    let bytes = links.find_map(|found| found.address?.as_link_addr()?.addr())?;
+    (bytes != [0; 6]).then(|| bytes.map(|byte| format!("{byte:02x}")).join(":"))
+}
+
 /// The interface of the default route with the lowest metric, from `/proc/net/route`.
 fn default_interface(routes: &str) -> Option<&str> {
     let defaults = routes.lines().skip(1).filter_map(|line| {

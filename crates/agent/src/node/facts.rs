@@ -46,7 +46,7 @@ impl MachineFacts {
                 .into_iter()
                 .map(|(name, amount)| (name.to_owned(), amount))
                 .collect(),
-            info: system_info(),
+            info: system_info(config),
             host_name: crate::host_name(),
             instance_type: instance_type(&line(config.system_root.join(PRODUCT))),
             address: address::default_route(),
@@ -98,7 +98,11 @@ fn cpus() -> i64 {
         .max(1)
 }
 
-fn system_info() -> NodeSystemInfo {
+pub(super) fn boot_id() -> String {
+    line("/proc/sys/kernel/random/boot_id")
+}
+
+fn system_info(config: &AgentConfig) -> NodeSystemInfo {
     let kernel = uname()
         .ok()
         .map(|name| name.release().to_string_lossy().into_owned());
@@ -106,13 +110,19 @@ fn system_info() -> NodeSystemInfo {
     NodeSystemInfo {
         machine_id: first(&["/etc/machine-id", "/var/lib/dbus/machine-id"]).unwrap_or_default(),
         system_uuid: line("/sys/class/dmi/id/product_uuid"),
-        boot_id: line("/proc/sys/kernel/random/boot_id"),
+        boot_id: boot_id(),
         kernel_version: kernel.unwrap_or_default(),
         os_image: os_image(&fs::read_to_string("/etc/os-release").unwrap_or_default()),
         container_runtime_version: String::new(),
         kubelet_version: format!("v{}", env!("CARGO_PKG_VERSION")),
         operating_system: "linux".to_owned(),
         architecture: architecture(std::env::consts::ARCH).to_owned(),
+        provider_id: config.provider_id.clone(),
+        wake_on_lan_address: config
+            .power_off_command
+            .as_ref()
+            .and_then(|_| address::hardware())
+            .unwrap_or_default(),
     }
 }
 
