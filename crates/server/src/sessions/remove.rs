@@ -33,7 +33,7 @@ impl Nodes for NodesService {
 ///
 /// # Errors
 /// Where the node is ready and the request does not say that it goes all the same, or the state cannot be read or written.
-async fn remove(core: &Core, request: &RemoveNodeRequest) -> Result<RemoveNodeResponse, Failure> {
+pub(crate) async fn remove(core: &Core, request: &RemoveNodeRequest) -> Result<RemoveNodeResponse, Failure> {
     let name = &request.name;
     if let Some(problem) = names::dns_subdomain(name) {
         return Err(Failure::BadRequest(format!("name: `{name}` {problem}")));

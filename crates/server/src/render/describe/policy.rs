@@ -79,7 +79,7 @@ pub(super) fn quota(page: &mut Page, quota: &ResourceQuota) {
 pub(super) fn conditions(page: &mut Page, conditions: &[Condition]) {
     for condition in conditions {
         let text = format!("{:?}: {}", condition.status, condition.message);
-        page.field(0, &condition.r#type, text);
+        page.field(0, &condition.r#type, text.trim_end_matches(": "));
     }
 }
 
@@ -205,4 +205,5 @@ pub(super) fn pool(page: &mut Page, state: &State, pool: &NodePool) {
         .filter(|node| node.metadata.labels.get(well_known::POOL) == Some(&pool.metadata.name));
     page.list(0, "Members", members.map(|node| &node.metadata.name));
     conditions(page, &status.conditions);
+    super::autoscaling::pool(page, pool);
 }

@@ -1,0 +1,166 @@
+//! Reads custom metrics: from pods through their agents, or from the addresses that the operator has configured.
+
+use std::{path::Path, sync::Arc, time::Duration};
+
+use bytes::Bytes;
+use futures::future::join_all;
+use http::{Request, header::AUTHORIZATION, request::Builder};
+use skep_api::{
+    HorizontalPodAutoscaler, MetricSpec, ObjectKey,
+    autoscaling::{Extensions, METRICS, Metric, Origin, Source},
+};
+use skep_controllers::autoscaler::{Series, query};
+use tokio::{sync::Semaphore, time::timeout};
+
+use crate::{
+    core::Core,
+    outbound::{self, Options, Route},
+};
+
+/// Of a request, with its wait for a permit.
+const TIMEOUT: Duration = Duration::from_secs(10);
+
+/// The most requests in flight for one autoscaler.
+const REQUESTS_MAX: usize = 16;
+
+const BODY_BYTES_MAX: usize = 4 << 20;
+
+/// The values of a metric, or why there are none.
+pub(super) type Answer = Result<Vec<Series>, String>;
+
+struct Fetch<'a> {
+    core: &'a Arc<Core>,
+    autoscaler: &'a HorizontalPodAutoscaler,
+    metric: Metric<'a>,
+    source: Source,
+    permits: &'a Semaphore,
+}
+
+/// One answer for each of the autoscaler's metrics; an empty one for resources.
+pub(super) async fn all(core: &Arc<Core>, autoscaler: &HorizontalPodAutoscaler) -> Vec<Answer> {
+    let (sources, permits) = (Extensions::of(autoscaler).sources, &Semaphore::new(REQUESTS_MAX));
+    let mut answers = Vec::new();
+    for metric in autoscaler.spec.metrics.iter().filter_map(MetricSpec::metric) {
+        let source = sources.get(metric.name).cloned().unwrap_or_default();
+        answers.push(
+            Fetch {
+                core,
+                autoscaler,
+                metric,
+                source,
+                permits,
+            }
+            .answer(),
+        );
+    }
+    join_all(answers).await
+}
+
+impl Fetch<'_> {
+    async fn answer(self) -> Answer {
+        if self.metric.custom.is_none() {
+            return Ok(Vec::new());
+        }
+        if let Origin::Configured(name) = &self.source.origin {
+            return self.ask_configured(name).await;
+        }
+        let pods = query::pods_to_ask(&self.core.view(), self.autoscaler, &self.source.origin)?;
+        let answers = join_all(pods.into_iter().map(|(pod, port)| self.ask_pod(pod, port))).await;
+        // Single pods that do not answer count as pods without a sample.
+        match answers.first() {
+            Some(first) if answers.iter().all(Result::is_err) => first.clone(),
+            _ => Ok(answers.into_iter().flatten().flatten().collect()),
+        }
+    }
+
+    async fn ask_pod(&self, pod: ObjectKey, port: u16) -> Answer {
+        let (base, name) = (format!("http://localhost:{port}"), pod.name.clone());
+        let options = Options {
+            route: Route::Pod(pod, port),
+            ..Options::default()
+        };
+        match &self.source.path {
+            Some(path) => self.number(Request::get(base + path), options, Some(name)).await,
+            None => self.query(Request::builder(), &base, options).await,
+        }
+    }
+
+    async fn ask_configured(&self, name: &str) -> Answer {
+        let namespace = &self.autoscaler.metadata.namespace;
+        let configured = self
+            .core
+            .autoscaling
+            .metric_source(name, namespace)
+            .ok_or_else(|| {
+                format!(
+                    "the leader's --autoscaling-config has no metric source {name} for namespace \
+                {namespace}; the annotation {METRICS} can name a Service instead"
+                )
+            })?;
+        let (mut request, mut options) = (
+            Request::builder(),
+            Options {
+                route: Route::Direct,
+                ..Options::default()
+            },
+        );
+        if let Some(file) = &configured.ca_file {
+            options.ca_bundle = read(file).await?.into_bytes();
+        }
+        if let Some(file) = &configured.authorization_file {
+            request = request.header(AUTHORIZATION, read(file).await?.trim());
+        }
+        match (&configured.prometheus, &configured.url) {
+            (Some(base), _) if self.source.field.is_none() => self.query(request, base, options).await,
+            (_, Some(url)) if self.source.query.is_none() => {
+                self.number(request.uri(url), options, None).await
+            }
+            (Some(_), _) => Err(format!(
+                "source {name} is a Prometheus: write query in place of field"
+            )),
+            (None, _) => Err(format!("source {name} is no Prometheus: leave out query")),
+        }
+    }
+
+    async fn query(&self, request: Builder, base: &str, options: Options) -> Answer {
+        let promql = query::promql(&self.metric, &self.source, &self.autoscaler.metadata.namespace)?;
+        let mut url = format!("{}/api/v1/query?query=", base.trim_end_matches('/'));
+        url.extend(form_urlencoded::byte_serialize(promql.as_bytes()));
+        let (status, body) = self.send(request.uri(url), options).await?;
+        query::series(status, &body)
+    }
+
+    async fn number(&self, request: Builder, options: Options, pod: Option<String>) -> Answer {
+        let (status, body) = self.send(request, options).await?;
+        Ok(vec![Series {
+            pod,
+            value: query::number(status, &body, self.source.field.as_deref())?,
+        }])
+    }
+
+    async fn send(&self, request: Builder, options: Options) -> Result<(u16, Bytes), String> {
+        let request = request.body(Bytes::new()).map_err(|error| error.to_string())?;
+        let options = Options {
+            timeout: TIMEOUT,
+            body_bytes_max: BODY_BYTES_MAX,
+            ..options
+        };
+        let exchange = async {
+            let _permit = self.permits.acquire().await;
+            outbound::send(self.core, request, &options)
+                .await
+                .map_err(|error| error.to_string())
+        };
+        let response = timeout(TIMEOUT, exchange)
+            .await
+            .map_err(|_| format!("no answer within {} s", TIMEOUT.as_secs()))??;
+        Ok((response.status().as_u16(), response.into_body()))
+    }
+}
+
+async fn read(file: &Path) -> Result<String, String> {
+    let text = tokio::fs::read_to_string(file)
+        .await
+        .map_err(|error| format!("the leader cannot read {}: {error}", file.display()))?;
+    Ok(text.trim_start_matches('\u{feff}').to_owned())
+}

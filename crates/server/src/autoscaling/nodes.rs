@@ -1,0 +1,48 @@
+//! The loop of the node autoscaler.
+
+use std::{convert::Infallible, future::pending};
+
+use futures::future::join_all;
+use skep_controllers::node_autoscaler::{ADVANCE_EVERY, NodeAutoscaler, RESIZE_EVERY, is_needed};
+use skep_providers::config::Provider;
+use tokio::time::{Instant, sleep};
+
+use super::commit;
+use crate::{clock::now, core::Core, long::long};
+
+/// The pause after a pass is at least this many times its duration, which bounds the CPU taken in a large cluster.
+const REST_FACTOR: u32 = 10;
+
+/// Runs until dropped; sleeps while no pool is autoscaled.
+pub(super) async fn run(core: &Core) -> Infallible {
+    let mut revisions = core.revisions();
+    let mut resize_at = Instant::now();
+    loop {
+        let is_active = is_needed(&core.view());
+        // Also once without pools: nodes may still have the taint of a deleted one.
+        let steps = pass(core, |autoscaler| autoscaler.advance());
+        let applied = join_all(steps.into_iter().map(|step| commit(core, step))).await;
+        if is_active && resize_at <= Instant::now() {
+            let began = Instant::now();
+            let decision = long(|| pass(core, |autoscaler| autoscaler.resize()));
+            resize_at = began + RESIZE_EVERY.max(began.elapsed() * REST_FACTOR);
+            commit(core, decision).await;
+        }
+        sleep(ADVANCE_EVERY).await;
+        while !is_active && applied.is_empty() && !is_needed(&core.view()) {
+            if revisions.changed().await.is_err() {
+                return pending().await;
+            }
+            sleep(ADVANCE_EVERY).await;
+        }
+    }
+}
+
+fn pass<T>(core: &Core, step: impl FnOnce(NodeAutoscaler<'_>) -> T) -> T {
+    step(NodeAutoscaler {
+        state: &core.view(),
+        settings: &core.settings,
+        now: now(),
+        wakes: &|name| matches!(core.autoscaling.providers.get(name), Some(Provider::WakeOnLan(_))),
+    })
+}

@@ -1,0 +1,86 @@
+//! The loop of one horizontal pod autoscaler. A slow metric delays no other autoscaler.
+
+use std::{sync::Arc, time::Duration};
+
+use skep_api::{HorizontalPodAutoscaler, Pod, Resource};
+use skep_controllers::{
+    Transaction,
+    autoscaler::{self, History, Readings, Usage},
+};
+use tokio::time::{Instant, sleep_until};
+
+use super::{
+    commit,
+    fetch::{self, Answer},
+};
+use crate::{clock::now, core::Core};
+
+/// Attempts of a decision whose write conflicts, as with the status updates of a busy workload.
+const ATTEMPTS: usize = 8;
+
+/// Runs until the autoscaler is deleted; returns its uid.
+pub(super) async fn run(core: Arc<Core>, uid: String) -> String {
+    let (began, mut history) = (Instant::now(), History::default());
+    let load = || {
+        core.view()
+            .by_uid(&uid)
+            .and_then(|object| HorizontalPodAutoscaler::from_object(object).cloned())
+    };
+    while let Some(asked) = load() {
+        let tick = Instant::now();
+        let answers = fetch::all(&core, &asked).await;
+        for _ in 0..ATTEMPTS {
+            let Some(current) =
+                load().filter(|current| current.spec == asked.spec && !current.metadata.is_deleting())
+            else {
+                break;
+            };
+            let mut next = history.clone();
+            if commit(
+                &core,
+                evaluate(&core, &current, &answers, tick - began, &mut next),
+            )
+            .await
+            {
+                history = next;
+                break;
+            }
+        }
+        sleep_until(tick + autoscaler::interval(&asked)).await;
+    }
+    uid
+}
+
+fn evaluate(
+    core: &Core,
+    autoscaler: &HorizontalPodAutoscaler,
+    custom: &[Answer],
+    at: Duration,
+    history: &mut History,
+) -> Transaction {
+    let now = now();
+    let usage = |pod: &Pod, container: Option<&str>| {
+        let samples = core.metrics.window().pod(pod, now)?;
+        let sample = match container {
+            Some(wanted) => samples.containers.iter().find(|(name, _)| name == wanted)?.1,
+            None => samples.total,
+        };
+        Some(Usage {
+            time: sample.time,
+            window: sample.window,
+            cpu_millis: sample.cpu_millis(),
+            memory_bytes: sample.memory_bytes,
+        })
+    };
+    autoscaler::evaluate(
+        &core.view(),
+        autoscaler,
+        &Readings {
+            now,
+            at,
+            usage: &usage,
+            custom,
+        },
+        history,
+    )
+}
