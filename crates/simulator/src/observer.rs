@@ -21,6 +21,15 @@ const ROUTINE: [&str; 4] = [
     "ScalingReplicaSet",
 ];
 
+/// Events of which a repetition is a new decision.
+const SCALING: [&str; 5] = [
+    "SuccessfulRescale",
+    "ScaledUpGroup",
+    "MachineReady",
+    "ScaleDown",
+    "ScaleDownEmpty",
+];
+
 #[derive(Default)]
 pub(crate) struct Observer {
     /// Creation times of pending pods by uid. For lookups only: iteration order would not be deterministic.
@@ -88,8 +97,8 @@ impl Observer {
         let fresh = u64::try_from(event.count.max(1) - counted).unwrap_or(0);
         *self.reasons.entry(event.reason.clone()).or_default() += fresh;
         let told = event.r#type == EventType::Warning || !ROUTINE.contains(&event.reason.as_str());
-        // Repetitions are not listed again.
-        if !told || counted > 0 {
+        // Repetitions are not listed again, but for the decisions of autoscalers.
+        if !told || counted > 0 && !SCALING.contains(&event.reason.as_str()) {
             return;
         }
         if self.timeline.len() == TIMELINE_MAX {

@@ -10,7 +10,7 @@ use skep_api::{Condition, Kind, Node, NodeCondition, NodeConditionType, Object, 
 use skep_controllers::topmost_owner;
 use skep_state::State;
 
-use crate::Waits;
+use crate::{ScalingReport, Waits};
 
 /// The most rows of a printed table; programs get all of them.
 const ROWS_MAX: usize = 40;
@@ -35,6 +35,9 @@ pub struct Report {
     pub started: Waits,
     /// Number of events by reason.
     pub events: BTreeMap<String, u64>,
+    /// Autoscalers and costs.
+    #[serde(flatten)]
+    pub scaling: ScalingReport,
 }
 
 /// Summary of a pool.
@@ -242,6 +245,7 @@ impl fmt::Display for Report {
         }
         self.write_pools(f)?;
         self.write_workloads(f)?;
+        write!(f, "{}", self.scaling)?;
         writeln!(f, "\nPods placed  {:>8}  {}", self.placed.count, self.placed)?;
         writeln!(f, "Pods ready   {:>8}  {}", self.started.count, self.started)?;
         if !self.events.is_empty() {

@@ -7,7 +7,7 @@ use serde_json::Value;
 use skep_api::{Object, PoolScoring, Quantity, Taint, duration, yaml};
 use skep_controllers::{Rebalancing, Scoring, Settings};
 
-use crate::admit::admit;
+use crate::{Load, admit::admit};
 
 /// The most nodes in a group.
 const NODES_MAX: u32 = 100_000;
@@ -34,6 +34,8 @@ pub struct Scenario {
     pub nodes: Vec<NodeGroup>,
     /// The steps, in any order.
     pub steps: Vec<Step>,
+    /// The load that autoscalers see.
+    pub load: Vec<Load>,
     /// The objects deployed at the beginning.
     #[serde(skip)]
     pub objects: Vec<Object>,
@@ -52,6 +54,8 @@ pub struct Timing {
     pub stop: Span,
     /// Interval between heartbeats of a node. Default: 10 s.
     pub heartbeat: Span,
+    /// Time from the order of a machine until its node is ready; does not vary. Default: 90 s.
+    pub provision: Span,
 }
 
 /// Scheduling and rebalancing settings, corresponding to flags of `skep server`.
@@ -182,6 +186,7 @@ impl Default for Timing {
             start: Span(Duration::from_secs(2)),
             stop: Span(Duration::from_secs(1)),
             heartbeat: Span(Duration::from_secs(10)),
+            provision: Span(Duration::from_secs(90)),
         }
     }
 }
@@ -258,6 +263,10 @@ impl Scenario {
         }
         for (index, group) in self.nodes.iter().enumerate() {
             group.check(&format!("nodes[{index}]"))?;
+        }
+        for (index, load) in self.load.iter().enumerate() {
+            load.check()
+                .map_err(|why| ScenarioError::at(format!("load[{index}]"), why))?;
         }
         for (index, step) in self.steps.iter().enumerate() {
             step.check(&format!("steps[{index}]"))?;

@@ -7,16 +7,18 @@ use std::{
 };
 
 use rand::{RngExt, SeedableRng, rngs::StdRng};
-use skep_api::{Object, Pod, Resource, Time};
+use skep_api::{Node, Object, Pod, Resource, Time};
 use skep_controllers::{Fate, Manager, Moment, Settings};
 use skep_state::{Change, Entry, Outcome, State, StateEvent};
 
 use crate::{
     Report, Scenario, ScenarioError,
     agents::{self, Agents, Fact},
+    autoscaling::{self, Autoscaling},
     observer::Observer,
     stamp::Stamp,
     steps,
+    what_if::StartTimes,
 };
 
 /// The beginning of simulated time: 2026-01-01T00:00:00Z.
@@ -31,10 +33,13 @@ pub struct Simulation {
     pub(crate) state: State,
     pub(crate) agents: Agents,
     pub(crate) chance: StdRng,
+    begin: Time,
+    start_times: StartTimes,
     /// Time since the beginning.
     pub(crate) now: Duration,
+    pub(crate) autoscaling: Autoscaling,
     manager: Manager,
-    settings: Settings,
+    pub(crate) settings: Settings,
     stamp: Stamp,
     observer: Observer,
     agenda: BinaryHeap<Reverse<(Duration, u64)>>,
@@ -48,6 +53,7 @@ pub struct Simulation {
 
 enum Happening {
     Lead,
+    Autoscale,
     Heartbeat,
     Step(usize),
     /// An event of the pod with this name and uid.
@@ -61,8 +67,35 @@ impl Simulation {
     /// If the state refuses an object of the scenario.
     pub fn new(scenario: Scenario, seed: Option<u64>) -> Result<Self, ScenarioError> {
         let seed = seed.unwrap_or(scenario.seed);
-        let state = State::default();
+        let mut simulation = Self::of(State::default(), scenario, seed);
+        simulation.prepare()?;
+        Ok(simulation)
+    }
+
+    /// Continues a live cluster from `now`, without autoscalers. Nodes that are not ready stay so.
+    pub(crate) fn resume(state: &State, settings: Settings, now: Time) -> Self {
         let mut simulation = Self {
+            begin: now,
+            settings,
+            start_times: StartTimes::measure(state, now),
+            ..Self::of(state.clone(), Scenario::default(), state.revision())
+        };
+        for node in state.list::<Node>(None).filter(|node| node.is_ready()) {
+            simulation.agents.begin(&node.metadata.name, now);
+        }
+        for pod in state.list::<Pod>(None) {
+            simulation.attend(pod);
+        }
+        simulation.plan(Duration::ZERO, Happening::Heartbeat);
+        simulation.lead();
+        simulation
+    }
+
+    fn of(state: State, scenario: Scenario, seed: u64) -> Self {
+        Self {
+            seen: state.revision(),
+            begin: Time::from_secs(BEGIN_SECS),
+            start_times: StartTimes::default(),
             manager: Manager::new(&state),
             state,
             agents: Agents::default(),
@@ -71,28 +104,34 @@ impl Simulation {
             now: Duration::ZERO,
             settings: settings(&scenario),
             observer: Observer::default(),
+            autoscaling: Autoscaling::default(),
             agenda: BinaryHeap::new(),
             happenings: BTreeMap::new(),
             next_happening: 0,
             lead_at: None,
             lead_earliest: Duration::ZERO,
-            seen: 0,
+
             scenario,
-        };
-        simulation.prepare()?;
-        Ok(simulation)
+        }
     }
 
     /// Runs the scenario to its end; `progress` is called with the simulated time of each event.
     ///
     /// # Errors
     /// The step that failed, and why.
-    pub fn run(&mut self, mut progress: impl FnMut(Duration)) -> Result<(), ScenarioError> {
-        let end = self.scenario.duration.0;
-        while let Some(Reverse((at, id))) = self.agenda.pop() {
-            if at > end {
-                break;
-            }
+    pub fn run(&mut self, progress: impl FnMut(Duration)) -> Result<(), ScenarioError> {
+        self.run_until(self.scenario.duration.0, progress)
+    }
+
+    pub(crate) fn run_until(
+        &mut self,
+        end: Duration,
+        mut progress: impl FnMut(Duration),
+    ) -> Result<(), ScenarioError> {
+        while let Some(&Reverse((at, id))) = self.agenda.peek()
+            && at <= end
+        {
+            self.agenda.pop();
             self.now = at;
             progress(at);
             if let Some(happening) = self.happenings.remove(&id) {
@@ -105,7 +144,10 @@ impl Simulation {
 
     /// The report for the current state.
     pub fn report(&self) -> Report {
-        self.observer.report(&self.scenario, &self.state, self.now)
+        Report {
+            scaling: self.autoscaling.report.clone(),
+            ..self.observer.report(&self.scenario, &self.state, self.now)
+        }
     }
 
     /// The timeline, one line for each event, oldest first: joins, losses, placements, preemptions and the like.
@@ -119,7 +161,7 @@ impl Simulation {
     }
 
     pub(crate) fn wall(&self) -> Time {
-        Time::from_secs(BEGIN_SECS).plus(self.now)
+        self.begin.plus(self.now)
     }
 
     /// Applies changes, and schedules the resulting events.
@@ -143,7 +185,9 @@ impl Simulation {
         if !self.agents.is_alive(node) {
             return;
         }
-        if let Some((fact, wait)) = agents::next(pod, &self.scenario.timing) {
+        if let Some((fact, wait)) = agents::next(pod, &self.scenario.timing)
+            && let Some(wait) = self.start_times.wait(pod, wait)
+        {
             let wait = self.jittered(wait);
             self.plan(
                 self.now + wait,
@@ -154,6 +198,7 @@ impl Simulation {
 
     fn prepare(&mut self) -> Result<(), ScenarioError> {
         self.plan(self.scenario.timing.heartbeat.0, Happening::Heartbeat);
+        self.plan(autoscaling::TICK, Happening::Autoscale);
         let times: Vec<Duration> = self.scenario.steps.iter().map(|step| step.at.0).collect();
         for (index, at) in times.into_iter().enumerate() {
             self.plan(at, Happening::Step(index));
@@ -168,16 +213,33 @@ impl Simulation {
         for object in objects {
             steps::apply(self, object).map_err(|why| ScenarioError::at("documents", why))?;
         }
+        if let Some(load) = self
+            .scenario
+            .load
+            .iter()
+            .find(|load| self.state.object(load.of.kind, &load.of.key).is_none())
+        {
+            return Err(ScenarioError::at(
+                "load",
+                format!("there is no {} {} among the documents", load.of.kind, load.of.key),
+            ));
+        }
         Ok(())
     }
 
     fn happen(&mut self, happening: Happening) -> Result<(), ScenarioError> {
         match happening {
+            // An earlier pass has replaced this one, and planned its own successor.
+            Happening::Lead if self.lead_at != Some(self.now) => {}
             Happening::Lead => self.decide(),
             Happening::Heartbeat => {
                 let now = self.wall();
                 self.agents.heartbeat(now);
                 self.plan(self.now + self.scenario.timing.heartbeat.0, Happening::Heartbeat);
+            }
+            Happening::Autoscale => {
+                autoscaling::tick(self);
+                self.plan(self.now + autoscaling::TICK, Happening::Autoscale);
             }
             Happening::Step(index) => steps::take(self, index)?,
             Happening::Pod(key, uid, fact) => self.happen_to(&key, &uid, &fact),

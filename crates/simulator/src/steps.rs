@@ -140,7 +140,7 @@ fn ensure_namespace(simulation: &mut Simulation, key: &ObjectKey) -> Taken {
     write(simulation, Change::create(namespace))
 }
 
-fn scale(simulation: &mut Simulation, wanted: &Scale) -> Taken {
+pub(crate) fn scale(simulation: &mut Simulation, wanted: &Scale) -> Taken {
     let Named { kind, key } = &wanted.target;
     let live = simulation
         .state
@@ -173,7 +173,7 @@ fn missing(named: &Named) -> String {
     format!("there is no {} {} at that time", named.kind, named.key)
 }
 
-fn recover(simulation: &mut Simulation, name: &str) {
+pub(crate) fn recover(simulation: &mut Simulation, name: &str) {
     let now = simulation.wall();
     simulation.agents.begin(name, now);
     let healthy = simulation
@@ -187,7 +187,7 @@ fn recover(simulation: &mut Simulation, name: &str) {
     }
 }
 
-fn cordon(simulation: &mut Simulation, name: &str, cordoned: bool) -> Taken {
+pub(crate) fn cordon(simulation: &mut Simulation, name: &str, cordoned: bool) -> Taken {
     let key = ObjectKey::cluster(name);
     let node = simulation.state.get::<Node>(&key);
     let mut node = node.cloned().ok_or_else(|| format!("there is no node {name}"))?;
@@ -195,7 +195,7 @@ fn cordon(simulation: &mut Simulation, name: &str, cordoned: bool) -> Taken {
     write(simulation, Change::update(node))
 }
 
-fn write(simulation: &mut Simulation, change: Change) -> Taken {
+pub(crate) fn write(simulation: &mut Simulation, change: Change) -> Taken {
     let outcomes = simulation.write(vec![change]);
     for outcome in outcomes {
         outcome.map_err(|refusal| refusal.to_string())?;

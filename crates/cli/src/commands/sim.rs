@@ -7,7 +7,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use anyhow::Context as _;
+use anyhow::{Context as _, anyhow};
 use clap::Args;
 use skep_api::duration;
 use skep_simulator::{Scenario, Simulation, Span};
@@ -34,7 +34,7 @@ deployed at the beginning:
   title: what it shows
   duration: 10m               # simulated time
   seed: 1                     # for random choices
-  timing: { write: 5ms, start: 2s, stop: 1s, heartbeat: 10s }
+  timing: { write: 5ms, start: 2s, stop: 1s, heartbeat: 10s, provision: 90s }
   policy:                     # like the flags of `skep server`
     { scoring: Spread, rebalance: false, rebalancePerMinute: 6, rebalanceAtOnce: 2 }
   nodes:
@@ -53,6 +53,9 @@ deployed at the beginning:
     - { at: 6m, delete: [ deployment/web ] }       # or deployment/NAMESPACE/NAME
     - { at: 7m, join: { name: extra, count: 2, resources: { cpu: \"4\", memory: 16Gi } } }
     - { at: 8m, cordon: { names: [general-2] } }   # also uncordon, remove
+  load:                       # what autoscalers see: totals over the pods
+    - { of: deployment/web, metric: cpu, values: [[0s, 500m], [5m, 6], [8m, null]], ramp: true, repeat: 24h }
+    - { of: deployment/web, metric: memory, perPod: 100Mi, file: memory.csv }   # or a Prometheus range query
 
 A pod's annotations sim.skep.io/start and sim.skep.io/runs-for set how long it takes to start, and after which time it
 succeeds.",
@@ -60,6 +63,8 @@ succeeds.",
 Examples:
   skep sim examples/sim/edge.yaml
   skep sim examples/sim/edge.yaml --seed 7 --timeline
+  # Pods and nodes under a day's load, and what they cost
+  skep sim examples/sim/autoscaling.yaml
   # What would happen if a node of this cluster were lost
   skep get nodes,deployments -A -o yaml > live.yaml
   skep sim lost-node.yaml live.yaml -o json"
@@ -92,6 +97,12 @@ pub(crate) fn run(args: &SimArgs) -> anyhow::Result<ExitCode> {
     let mut scenario = Scenario::read(&text(first)?).with_context(|| first.clone())?;
     for file in files {
         scenario.deploy(&text(file)?, file)?;
+    }
+    for load in &mut scenario.load {
+        let Some(file) = &load.file else { continue };
+        let path = Path::new(first).with_file_name(file);
+        load.read_recording(&manifests::read_text(&path)?)
+            .map_err(|why| anyhow!("{}: {why}", path.display()))?;
     }
     if let Some(length) = args.length {
         scenario.duration = Span(length);
