@@ -33,6 +33,8 @@ pub(super) struct Names {
     resolver: Mutex<Option<(IpAddr, Resolver)>>,
     /// By the pod's uid, with the process whose network namespace it is; the node's own has no uid.
     serving: Mutex<BTreeMap<String, (u32, Serving)>>,
+    /// Held while sockets are opened: a container's start and an inspection of it may both connect its pod.
+    opening: tokio::sync::Mutex<()>,
 }
 
 /// What the cluster answers.
@@ -55,6 +57,7 @@ impl Names {
             domains,
             resolver: Mutex::default(),
             serving: Mutex::default(),
+            opening: tokio::sync::Mutex::default(),
         }
     }
 
@@ -91,6 +94,7 @@ impl Names {
     }
 
     async fn answer(&self, client: Client, pid: u32, place: Listen) -> Result<(), String> {
+        let _opening = self.opening.lock().await;
         let uid = client.uid.clone();
         let is_answered = self.serving().get(&uid).is_some_and(|(known, _)| *known == pid);
         // Simulated containers have no process.
