@@ -151,7 +151,7 @@ fn scaling_pausing_and_restarting_do_what_they_say() {
         "--cascade=foreground",
         "--timeout=60s",
     ]);
-    assert_eq!(cluster.ok(&["get", "all", "-o", "name"]), "");
+    assert_eq!(cluster.ok(&["get", "all", "-o", "name"]), "service/kubernetes\n");
 }
 
 #[test]

@@ -1,12 +1,26 @@
 //! The state of the session with a server.
 
-use std::sync::{Mutex, PoisonError};
+use std::sync::{Arc, Mutex, PoisonError};
 
 use skep_api::Time;
+use tokio::sync::watch;
+
+use crate::session::Connection;
 
 /// The state of the session with a server.
-#[derive(Debug)]
-pub(crate) struct Link(Mutex<LinkState>);
+pub(crate) struct Link {
+    state: Mutex<LinkState>,
+    upstream: watch::Sender<Upstream>,
+}
+
+/// The session's connection, for other calls to the same server.
+#[derive(Clone, Default)]
+pub(crate) struct Upstream {
+    /// `None` without a session.
+    pub(crate) connection: Option<Connection>,
+    /// The CAs that a server announced last.
+    pub(crate) ca_bundle: Arc<str>,
+}
 
 /// The state of the session with a server.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -39,20 +53,28 @@ pub(crate) enum Answer {
 impl Link {
     /// Disconnected since `now`.
     pub(crate) fn new(now: Time) -> Self {
-        Self(Mutex::new(LinkState::CutOff {
+        let state = Mutex::new(LinkState::CutOff {
             since: now,
             why: String::new(),
             answer: Answer::None,
-        }))
+        });
+        Self {
+            state,
+            upstream: watch::Sender::default(),
+        }
     }
 
     /// Records a connection.
-    pub(crate) fn up(&self, server: &str) {
+    pub(crate) fn up(&self, server: &str, connection: Connection) {
+        self.upstream
+            .send_modify(|upstream| upstream.connection = Some(connection));
         self.set(|_| LinkState::Up(server.to_owned()));
     }
 
     /// Records that the session ended or an attempt failed.
     pub(crate) fn down(&self, now: Time, why: &str, answer: Answer) {
+        self.upstream
+            .send_if_modified(|upstream| upstream.connection.take().is_some());
         self.set(|state| LinkState::CutOff {
             since: match state {
                 LinkState::CutOff { since, .. } => *since,
@@ -61,6 +83,18 @@ impl Link {
             why: why.to_owned(),
             answer,
         });
+    }
+
+    /// Records the CAs of a welcome; empty means unchanged.
+    pub(crate) fn set_ca_bundle(&self, pem: &str) {
+        if !pem.is_empty() {
+            self.upstream
+                .send_modify(|upstream| upstream.ca_bundle = pem.into());
+        }
+    }
+
+    pub(crate) fn upstream(&self) -> watch::Receiver<Upstream> {
+        self.upstream.subscribe()
     }
 
     /// The answer to the last attempt.
@@ -77,11 +111,11 @@ impl Link {
     }
 
     pub(crate) fn state(&self) -> LinkState {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner).clone()
+        self.state.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
     fn set(&self, next: impl FnOnce(&LinkState) -> LinkState) {
-        let mut state = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut state = self.state.lock().unwrap_or_else(PoisonError::into_inner);
         *state = next(&state);
     }
 }

@@ -1,10 +1,13 @@
 //! The interface between the agent and the kernel's network.
 
-use std::net::{IpAddr, SocketAddr};
+use std::{
+    io,
+    net::{IpAddr, SocketAddr},
+};
 
 use async_trait::async_trait;
 use skep_network::{links::Peer, rules::Change, settings::Block};
-use tokio::sync::mpsc;
+use tokio::{net::TcpListener, sync::mpsc};
 
 use crate::Error;
 
@@ -26,6 +29,9 @@ pub trait Dataplane: Send + Sync + 'static {
 
     /// The machine's own networks by interface, without those of clusters and engines.
     async fn networks(&self) -> Result<Vec<(String, Block)>, Error>;
+
+    /// Listens on an address of the prepared node; `None` if the network carries no real connections.
+    async fn listen(&self, address: SocketAddr) -> io::Result<Option<TcpListener>>;
 
     /// Replaces the routes to other nodes.
     async fn set_peers(&self, peers: &[Peer]) -> Result<(), Error>;

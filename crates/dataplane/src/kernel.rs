@@ -1,13 +1,14 @@
 //! The implementation of `Dataplane` for the running kernel.
 
 use std::{
-    net::IpAddr,
+    io,
+    net::{IpAddr, SocketAddr},
     sync::{Arc, Mutex, MutexGuard, PoisonError},
 };
 
 use async_trait::async_trait;
 use skep_network::{links::Peer, rules::Change, settings::Block};
-use tokio::sync::mpsc;
+use tokio::{net::TcpListener, sync::mpsc};
 
 use crate::{
     Dataplane, Error, Interface, NodeNetwork, Notice, Stale, connections, events,
@@ -81,6 +82,10 @@ impl Dataplane for Kernel {
 
     async fn networks(&self) -> Result<Vec<(String, Block)>, Error> {
         self.wait(|_| networks::all()).await
+    }
+
+    async fn listen(&self, address: SocketAddr) -> io::Result<Option<TcpListener>> {
+        TcpListener::bind(address).await.map(Some)
     }
 
     async fn set_peers(&self, peers: &[Peer]) -> Result<(), Error> {

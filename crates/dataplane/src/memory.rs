@@ -3,13 +3,13 @@
 use std::{
     collections::BTreeMap,
     io,
-    net::IpAddr,
+    net::{IpAddr, SocketAddr},
     sync::{Mutex, MutexGuard, PoisonError},
 };
 
 use async_trait::async_trait;
 use skep_network::{links::Peer, rules::Change, settings::Block};
-use tokio::sync::mpsc;
+use tokio::{net::TcpListener, sync::mpsc};
 
 use crate::{Dataplane, Error, Interface, NodeNetwork, Notice, Stale};
 
@@ -116,6 +116,10 @@ impl Dataplane for Memory {
 
     async fn networks(&self) -> Result<Vec<(String, Block)>, Error> {
         Ok(Vec::new())
+    }
+
+    async fn listen(&self, _: SocketAddr) -> io::Result<Option<TcpListener>> {
+        Ok(None)
     }
 
     async fn set_peers(&self, _: &[Peer]) -> Result<(), Error> {

@@ -15,6 +15,7 @@ use tokio::{sync::mpsc, time::Instant};
 use super::{
     Member, Order, Orders, Reply,
     alarm::{Alarm, Retry},
+    api_proxy::ApiProxy,
     overlap,
     refusals::Refusals,
 };
@@ -75,6 +76,7 @@ pub(crate) struct Keeper {
     /// The revision of the facts, until the server hears that the rules are of it.
     untold: Option<u64>,
     refusals: Refusals,
+    api_proxy: Option<ApiProxy>,
     retry: Retry,
     repair: Alarm,
     bridges: Alarm,
@@ -102,6 +104,7 @@ impl Keeper {
             has_looked: false,
             untold: None,
             refusals: Refusals::default(),
+            api_proxy: None,
             retry: Retry::default(),
             repair: Alarm::default(),
             bridges: Alarm::default(),
@@ -297,8 +300,27 @@ impl Keeper {
             self.notices = Some(dataplane.notices().await?);
             overlap::report(&self.shared, &node).await;
         }
+        self.start_api_proxy(&node).await;
         self.is_prepared = true;
         Ok(())
+    }
+
+    /// A failure keeps pods from the API, but not from their network.
+    async fn start_api_proxy(&mut self, node: &NodeNetwork) {
+        let network = &self.shared.network;
+        if self
+            .api_proxy
+            .as_ref()
+            .is_none_or(|proxy| proxy.address.ip() != node.pods.address)
+        {
+            match ApiProxy::start(&*network.dataplane, node, self.shared.link.upstream()).await {
+                Ok(proxy) => self.api_proxy = proxy,
+                Err(error) => tracing::warn!(%error, "cannot listen for pods' connections to the API"),
+            }
+        }
+        if let Some(proxy) = &self.api_proxy {
+            network.change().set_api_port(proxy.address.port());
+        }
     }
 
     /// True while pods that the agent before connected are to be admitted again, before the first rules are set.

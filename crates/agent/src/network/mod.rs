@@ -4,6 +4,7 @@
 //! its rules stand; the gate, a program that containers begin with, holds their commands back until then.
 
 mod alarm;
+mod api_proxy;
 mod begun;
 mod drain;
 mod feed;
@@ -21,7 +22,7 @@ use std::{
 };
 
 use skep_api::{
-    Object, Pod,
+    Object, Pod, Service,
     proto::{NetworkFacts, NetworkSettings},
 };
 use skep_dataplane::{Dataplane, Interface};
@@ -252,14 +253,17 @@ impl Network {
         look(self.planner().facts())
     }
 
-    /// Variables with the addresses of the services of a pod's namespace; none where it wants none.
+    /// Variables with the addresses of the API and, unless the pod opts out, of the services of its namespace.
     pub(crate) fn service_links(&self, pod: &Pod) -> Vec<(String, String)> {
-        if pod.spec.enable_service_links == Some(false) {
-            return Vec::new();
-        }
         let planner = self.planner();
-        let services = planner.facts().list(Some(&pod.metadata.namespace));
-        services.flat_map(|(_, service)| service_links(service)).collect()
+        let api = planner.facts().get::<Service>(&Service::api_key());
+        let wants_all = pod.spec.enable_service_links != Some(false);
+        let others = planner.facts().list::<Service>(Some(&pod.metadata.namespace));
+        let others = others
+            .take_while(|_| wants_all)
+            .map(|(_, service)| service)
+            .filter(|service| !service.is_api());
+        api.into_iter().chain(others).flat_map(service_links).collect()
     }
 
     fn planner(&self) -> RwLockReadGuard<'_, Planner> {

@@ -16,7 +16,7 @@ use tokio_stream::wrappers::ReceiverStream;
 use tonic::Streaming;
 
 use super::{
-    connect::{DialError, Dialer},
+    connect::{DialError, Dialer, node_client},
     pace::Pace,
     tunnel::Tunnels,
 };
@@ -135,7 +135,8 @@ impl Session {
     /// One session; `Ok` where nobody takes assignments any more.
     async fn once(&mut self) -> Result<(), SessionError> {
         let server = self.dialer.target();
-        let mut client = self.dialer.dial().await?;
+        let connection = self.dialer.dial().await?;
+        let mut client = node_client(connection.clone());
         let (up, messages) = mpsc::channel(16);
         let _ = up.send(self.hello()).await;
         let answered = client.session(ReceiverStream::new(messages));
@@ -144,7 +145,7 @@ impl Session {
         let mut down = answered.map_err(status)?.into_inner();
         let (heartbeat, beats) = watch::channel(self.welcome(&mut down).await?);
         self.shared.outbox.restart();
-        self.shared.link.up(&server);
+        self.shared.link.up(&server, connection);
         self.stood_since = Some(Instant::now());
         tracing::info!(
             cluster = self.shared.cluster(),
@@ -199,6 +200,7 @@ impl Session {
 
     /// Keeps what the server tells of itself and the others.
     fn heed(&self, welcome: &Welcome) {
+        self.shared.link.set_ca_bundle(&welcome.ca_bundle_pem);
         let Some(membership) = &self.membership else {
             return;
         };

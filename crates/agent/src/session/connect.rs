@@ -26,12 +26,15 @@ const MESSAGE_BYTES_MAX: usize = 64 << 20;
 /// Flow-control window: more than those of all tunnels together, so that pods that do not read cannot hold up assignments.
 const CONNECTION_WINDOW_BYTES: u32 = 1 << 30;
 
+/// An authenticated connection to a server.
+pub(crate) type Connection = InterceptedService<Channel, Bearer>;
+
 /// The server's side of the node service.
-pub(super) type Client = NodeClient<InterceptedService<Channel, Bearer>>;
+pub(super) type Client = NodeClient<Connection>;
 
 /// Shows the token.
 #[derive(Clone)]
-pub(super) struct Bearer(Option<MetadataValue<Ascii>>);
+pub(crate) struct Bearer(Option<MetadataValue<Ascii>>);
 
 impl Interceptor for Bearer {
     fn call(&mut self, mut request: Request<()>) -> Result<Request<()>, Status> {
@@ -115,7 +118,7 @@ impl Dialer {
     }
 
     /// A channel, once it stands.
-    pub(super) async fn dial(&self) -> Result<Client, DialError> {
+    pub(super) async fn dial(&self) -> Result<Connection, DialError> {
         let failed = |error| DialError::Connect(self.target(), error);
         let channel = match &self.way {
             Way::Uri(endpoint) => endpoint.connect().await,
@@ -137,11 +140,17 @@ impl Dialer {
                 endpoint.connect_with_connector(connector.clone()).await
             }
         };
-        let client = NodeClient::with_interceptor(channel.map_err(failed)?, self.bearer.clone());
-        Ok(client
-            .max_decoding_message_size(MESSAGE_BYTES_MAX)
-            .max_encoding_message_size(MESSAGE_BYTES_MAX))
+        Ok(InterceptedService::new(
+            channel.map_err(failed)?,
+            self.bearer.clone(),
+        ))
     }
+}
+
+pub(super) fn node_client(connection: Connection) -> Client {
+    NodeClient::new(connection)
+        .max_decoding_message_size(MESSAGE_BYTES_MAX)
+        .max_encoding_message_size(MESSAGE_BYTES_MAX)
 }
 
 fn endpoint(uri: &str) -> Result<Endpoint, AgentError> {

@@ -37,7 +37,7 @@ pub(crate) fn pod_field(pod: &Pod, facts: &Facts, path: &str) -> Result<String, 
         "metadata.labels" => lines(&meta.labels),
         "metadata.annotations" => lines(&meta.annotations),
         // There are no others.
-        "spec.serviceAccountName" => "default".to_owned(),
+        "spec.serviceAccountName" => pod.spec.account_name().to_owned(),
         "spec.nodeName" => facts.node_name.clone(),
         "status.hostIP" | "status.hostIPs" => facts.host_ip.clone(),
         "status.podIP" | "status.podIPs" => facts.pod_ip(pod.spec.host_network),

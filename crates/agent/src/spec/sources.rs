@@ -2,15 +2,20 @@
 
 use std::{net::Ipv4Addr, sync::Arc};
 
-use skep_api::{ConfigMap, ResourceList, Secret};
+use skep_api::{ConfigMap, ResourceList, Secret, ServiceAccountTokenProjection, proto::IssuedToken};
 
-/// Config maps and secrets as the node knows them.
+/// Config maps, secrets and tokens as the node knows them.
 pub trait Sources: Send + Sync {
     /// The config map; `None` where there is none.
     fn config_map(&self, namespace: &str, name: &str) -> Option<Arc<ConfigMap>>;
 
     /// The secret; `None` where there is none.
     fn secret(&self, namespace: &str, name: &str) -> Option<Arc<Secret>>;
+
+    /// The pod's token for this projection; `None` until a server has issued one.
+    fn token(&self, _projection: &ServiceAccountTokenProjection) -> Option<IssuedToken> {
+        None
+    }
 }
 
 /// What a pod may ask of its node.

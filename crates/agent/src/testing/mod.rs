@@ -12,6 +12,7 @@ mod offline_tests;
 mod runtime;
 mod scene;
 mod server;
+mod token_tests;
 
 pub(crate) use cluster::FakeCluster;
 pub(crate) use runtime::FakeRuntime;

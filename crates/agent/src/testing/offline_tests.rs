@@ -19,14 +19,14 @@ use super::{
 use crate::{AgentConfig, AgentError, local_socket};
 
 /// A node whose agent has been stopped, and whose servers are unreachable.
-struct CutOff {
-    dir: TempDir,
-    runtime: Arc<FakeRuntime>,
+pub(super) struct CutOff {
+    pub(super) dir: TempDir,
+    pub(super) runtime: Arc<FakeRuntime>,
 }
 
 impl CutOff {
     /// After running these objects.
-    async fn after(objects: &[Object], pods: &[&str]) -> Self {
+    pub(super) async fn after(objects: &[Object], pods: &[&str]) -> Self {
         let scene = scene(objects).await;
         for name in pods {
             scene.server.status(&uid(name), "it runs", is_ready).await;
@@ -40,7 +40,7 @@ impl CutOff {
         }
     }
 
-    fn start(&self) -> Agent {
+    pub(super) fn start(&self) -> Agent {
         let config = AgentConfig {
             offline_after: Duration::from_millis(50),
             ..scene::config(&self.dir)
@@ -48,7 +48,7 @@ impl CutOff {
         Agent::start_with(config, &self.runtime)
     }
 
-    async fn reconnect(&self, objects: &[Object]) -> FakeServer {
+    pub(super) async fn reconnect(&self, objects: &[Object]) -> FakeServer {
         let server = FakeServer::listen(&socket(&self.dir));
         server.until("a session stands", |told| told.sessions == 1).await;
         server.snapshot(&[&[node()], objects].concat()).await;

@@ -11,11 +11,13 @@ use futures::{StreamExt, stream::BoxStream};
 use skep_api::{
     Object, Pod, PodStatus, Struct, convert,
     proto::{
-        AgentMessage, Assignments, ErrorDetail, EventReport, NetworkFacts, NetworkSettings, OpenTunnel,
-        PodReport, Removal, ServerMessage, TunnelDown, TunnelUp, Welcome,
+        AgentMessage, ApiChunk, Assignments, ErrorDetail, EventReport, IssuedToken, NetworkFacts,
+        NetworkSettings, OpenTunnel, PodReport, PodTokenRequest, Removal, ServerMessage, TunnelDown,
+        TunnelUp, Welcome,
         agent_message::Message as Up,
         join_server::JoinServer,
         node_server::{Node, NodeServer},
+        pod_tokens_server::{PodTokens, PodTokensServer},
         server_message::Message as Down,
     },
 };
@@ -51,6 +53,7 @@ pub(crate) struct Told {
     pub(crate) heartbeats: u32,
     /// The revision of the node's rules.
     pub(crate) network_applied: u64,
+    pub(crate) token_requests: u32,
 }
 
 /// A server on a Unix socket, or on a TCP port with TLS. Dropping it closes its connections.
@@ -92,11 +95,12 @@ impl FakeServer {
             cluster_id: cluster_id.to_owned(),
             ..Door::new(None)
         };
-        let service = NodeServer::new(door.clone());
+        let (service, tokens) = (NodeServer::new(door.clone()), PodTokensServer::new(door.clone()));
         let task = tokio::spawn(async move {
             let incoming = UnixListenerStream::new(listener);
             tonic::transport::Server::builder()
                 .add_service(service)
+                .add_service(tokens)
                 .serve_with_incoming(incoming)
                 .await
                 .unwrap();
@@ -144,6 +148,15 @@ impl FakeServer {
     /// Sends another welcome: the servers or the CAs have changed.
     pub(crate) async fn welcome_again(&self) {
         self.send(Down::Welcome(self.door.welcome())).await;
+    }
+
+    /// Sends a welcome with these CAs.
+    pub(crate) async fn announce_cas(&self, pem: &str) {
+        self.send(Down::Welcome(Welcome {
+            ca_bundle_pem: pem.to_owned(),
+            ..self.door.welcome()
+        }))
+        .await;
     }
 
     /// Waits until the reports satisfy a condition.
@@ -304,7 +317,7 @@ impl Door {
             Up::Events(reports) => told.events.extend(reports.events),
             Up::Heartbeat(_) => told.heartbeats += 1,
             Up::NetworkApplied(applied) => told.network_applied = applied.revision,
-            Up::IngressTraffic(_) | Up::Volume(_) => {}
+            Up::IngressTraffic(_) | Up::Volume(_) | Up::Usage(_) => {}
         });
     }
 }
@@ -320,6 +333,15 @@ fn node(document: skep_api::Struct) -> skep_api::Node {
 impl Node for Door {
     type SessionStream = ReceiverStream<Result<ServerMessage, Status>>;
     type TunnelStream = BoxStream<'static, Result<TunnelDown, Status>>;
+    type ApiConnectionStream = Streaming<ApiChunk>;
+
+    /// Echoes the pod's bytes.
+    async fn api_connection(
+        &self,
+        request: Request<Streaming<ApiChunk>>,
+    ) -> Result<Response<Self::ApiConnectionStream>, Status> {
+        Ok(Response::new(request.into_inner()))
+    }
 
     async fn session(
         &self,
@@ -360,5 +382,25 @@ impl Node for Door {
         let (down, messages) = mpsc::channel(16);
         self.tunnels.send((request.into_inner(), down)).await.unwrap();
         Ok(Response::new(ReceiverStream::new(messages).boxed()))
+    }
+}
+
+#[tonic::async_trait]
+impl PodTokens for Door {
+    /// A token is the number of its request. The pod `unlucky` is refused at first, and its tokens last a second.
+    async fn issue(&self, request: Request<PodTokenRequest>) -> Result<Response<IssuedToken>, Status> {
+        self.told.send_modify(|told| told.token_requests += 1);
+        let (number, is_unlucky) = (
+            self.told.borrow().token_requests,
+            request.get_ref().pod == "unlucky",
+        );
+        if is_unlucky && number == 1 {
+            return Err(Status::unavailable("no leader"));
+        }
+        Ok(Response::new(IssuedToken {
+            token: number.to_string(),
+            expiration_seconds: if is_unlucky { 1 } else { 3600 },
+            ca_bundle_pem: "ca".to_owned(),
+        }))
     }
 }

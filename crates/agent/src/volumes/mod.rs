@@ -9,6 +9,7 @@ pub(crate) mod host_path;
 pub(crate) mod ownership;
 mod payload;
 mod place;
+mod service_account;
 mod sub_path;
 mod tear_down;
 mod termination;
@@ -33,7 +34,7 @@ use crate::{
 };
 
 /// The assumed size of volumes that cannot be measured.
-const HIDDEN_BYTES: u64 = 1 << 60;
+pub(crate) const HIDDEN_BYTES: u64 = 1 << 60;
 
 /// The volumes of all pods on the node.
 #[derive(Clone, Debug)]
@@ -57,6 +58,7 @@ impl Volumes {
         facts: &Facts,
     ) -> Result<BTreeMap<String, PathBuf>, VolumeError> {
         self.place.prepare()?;
+        self.fill_service_account(pod, sources)?;
         let mut paths = BTreeMap::new();
         for volume in &pod.spec.volumes {
             paths.insert(volume.name.clone(), self.set_up_one(pod, volume, sources, facts)?);
@@ -64,17 +66,20 @@ impl Volumes {
         Ok(paths)
     }
 
-    /// Updates the files from config maps, secrets and the pod's own fields, each volume atomically. Running containers see
+    /// Updates the files from config maps, secrets, tokens and the pod's own fields, each volume atomically. Running containers see
     /// the new files, except those mounted by subPath. True if something has changed.
     pub fn refresh(&self, pod: &Pod, sources: &dyn Sources, facts: &Facts) -> Result<bool, VolumeError> {
-        let mut changed = false;
+        let mut results = vec![self.fill_service_account(pod, sources)];
         for volume in &pod.spec.volumes {
             let path = self.place.volume(pod, volume)?;
             if payload::is_payload(volume) && path.exists() {
-                changed |= fill(&path, pod, volume, sources, facts)?;
+                // A missing config map must not let the token in a later volume expire.
+                results.push(fill(&path, pod, volume, sources, facts));
             }
         }
-        Ok(changed)
+        results
+            .into_iter()
+            .try_fold(false, |any, changed| Ok(any | changed?))
     }
 
     /// The mounts for a run of a container: its volume mounts, and the file for its termination message. The volumes have
@@ -84,6 +89,11 @@ impl Volumes {
         for (index, wanted) in container.volume_mounts.iter().enumerate() {
             mounts.push(self.mount(pod, container, index, wanted)?);
         }
+        mounts.extend(service_account::mount(
+            self.place.service_account(pod)?,
+            pod,
+            container,
+        ));
         if !container.termination_message_path.is_empty() {
             mounts.push(Mount {
                 source: termination::prepare(&self.place, &pod.metadata.uid, &container.name, attempt)?,
@@ -146,6 +156,13 @@ impl Volumes {
     /// Uids of the pods that have files here.
     pub fn known(&self) -> Result<Vec<String>, VolumeError> {
         self.place.known()
+    }
+
+    fn fill_service_account(&self, pod: &Pod, sources: &dyn Sources) -> Result<bool, VolumeError> {
+        if !pod.spec.mounts_api_token() {
+            return Ok(false);
+        }
+        service_account::fill(&self.place.service_account(pod)?, pod, sources)
     }
 
     fn set_up_one(
@@ -221,7 +238,7 @@ fn fill(
     sources: &dyn Sources,
     facts: &Facts,
 ) -> Result<bool, VolumeError> {
-    let files = payload::files(pod, volume, sources, facts)?;
+    let files = payload::files(path, pod, volume, sources, facts)?;
     atomic::write(path, &files, ownership::fs_group(pod))
 }
 

@@ -6,7 +6,10 @@ use std::{
 };
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
-use skep_api::{ConfigMap, DownwardApiVolumeFile, KeyToPath, Pod, Secret, Volume, VolumeProjection};
+use skep_api::{
+    ConfigMap, DownwardApiVolumeFile, KeyToPath, Pod, Secret, ServiceAccountTokenProjection, Volume,
+    VolumeProjection,
+};
 
 use super::VolumeError;
 use crate::spec::{Facts, Sources, pod_field, resource_field};
@@ -34,14 +37,16 @@ pub(super) fn is_secret(volume: &Volume) -> bool {
     volume.secret.is_some() || volume.projected.is_some()
 }
 
-/// The files that the volume should contain now.
+/// The files that the volume at `root` should contain now.
 pub(super) fn files(
+    root: &Path,
     pod: &Pod,
     volume: &Volume,
     sources: &dyn Sources,
     facts: &Facts,
 ) -> Result<Files, VolumeError> {
     let mut filler = Filler {
+        root,
         pod,
         sources,
         facts,
@@ -70,6 +75,7 @@ pub(super) fn files(
 }
 
 struct Filler<'a> {
+    root: &'a Path,
     pod: &'a Pod,
     sources: &'a dyn Sources,
     facts: &'a Facts,
@@ -84,10 +90,23 @@ impl Filler<'_> {
         if let Some(secret) = &source.secret {
             self.secret(&secret.name, &secret.items, mode, secret.optional)?;
         }
+        if let Some(token) = &source.service_account_token {
+            self.token(token, mode)?;
+        }
         source
             .downward_api
             .as_ref()
             .map_or(Ok(()), |downward| self.downward_api(&downward.items, mode))
+    }
+
+    /// While no server issues a token, the old one stays, or the file is missing.
+    fn token(&mut self, projection: &ServiceAccountTokenProjection, mode: i32) -> Result<(), VolumeError> {
+        let new = self
+            .sources
+            .token(projection)
+            .map(|issued| issued.token.into_bytes());
+        let token = new.or_else(|| std::fs::read(self.root.join(&projection.path)).ok());
+        token.map_or(Ok(()), |token| self.put(&projection.path, token, mode))
     }
 
     fn config_map(

@@ -1,4 +1,4 @@
-//! Paths of volumes: `pods/{uid}/volumes/{name}`, `pods/{uid}/sub-paths/{container}/{index}` and
+//! Paths of volumes: `pods/{uid}/volumes/{name}`, `pods/{uid}/service-account`, `pods/{uid}/sub-paths/{container}/{index}` and
 //! `pods/{uid}/termination/{container}/{attempt}`.
 
 use std::{
@@ -52,6 +52,10 @@ impl Place {
             .pod(&pod.metadata.uid)?
             .join("volumes")
             .join(name(&volume.name)?))
+    }
+
+    pub(super) fn service_account(&self, pod: &Pod) -> Result<PathBuf, VolumeError> {
+        Ok(self.pod(&pod.metadata.uid)?.join("service-account"))
     }
 
     pub(super) fn sub_path(&self, uid: &str, container: &str, index: usize) -> Result<PathBuf, VolumeError> {

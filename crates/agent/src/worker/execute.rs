@@ -8,6 +8,7 @@ use super::{
     image, in_use,
     outcome::{Outcome, Problem, Seen},
     start, stop,
+    tokens::{PodSources, Tokens},
 };
 use crate::{
     blocking::blocking,
@@ -34,6 +35,7 @@ pub(super) struct Job {
     pub(super) images: BTreeMap<String, ImageInfo>,
     /// Volumes are there already and only need new contents.
     pub(super) volumes_ready: bool,
+    pub(super) tokens: Arc<Tokens>,
 }
 
 /// What is seen; or what is seen nevertheless, and what failed.
@@ -105,14 +107,30 @@ impl Job {
         }
     }
 
+    async fn renew_tokens(&self) {
+        if let Err(status) = self.tokens.renew(&self.shared.link, &self.desired.pod).await {
+            let message = format!(
+                "No token for the service account, trying again: {}",
+                status.message()
+            );
+            self.note("", true, "FailedToken", message);
+        }
+    }
+
     async fn set_up_volumes(&self) -> Done {
+        self.renew_tokens().await;
+        let tokens = Arc::clone(&self.tokens);
         let (shared, pod) = (Arc::clone(&self.shared), Arc::clone(&self.desired.pod));
         let (facts, refresh) = (self.shared.facts(self.address), self.volumes_ready);
         let result = blocking(move || {
+            let sources = PodSources {
+                objects: &shared.objects,
+                tokens: &tokens,
+            };
             if refresh {
-                shared.volumes.refresh(&pod, &shared.objects, &facts).map(drop)
+                shared.volumes.refresh(&pod, &sources, &facts).map(drop)
             } else {
-                shared.volumes.set_up(&pod, &shared.objects, &facts).map(drop)
+                shared.volumes.set_up(&pod, &sources, &facts).map(drop)
             }
         });
         let result = async {

@@ -14,6 +14,7 @@ mod start;
 mod stop;
 mod storage;
 mod task;
+mod tokens;
 mod trouble;
 
 pub(crate) use inbox::Inbox;

@@ -6,13 +6,13 @@ use std::{
     time::Duration,
 };
 
-use skep_api::{Pod, Time};
+use skep_api::{Pod, PodPhase, Time};
 use tokio::{
     task::JoinSet,
     time::{Instant, sleep_until},
 };
 
-use super::{Inbox, connect, examine, execute::Job, outcome::Outcome, storage};
+use super::{Inbox, connect, examine, execute::Job, outcome::Outcome, storage, tokens::Tokens};
 use crate::{
     clock,
     pod::{self, Action, Address, Desired, Failure, Observed, VolumeState, Work},
@@ -42,6 +42,7 @@ pub(crate) struct Worker {
     pub(super) reported: bool,
     /// Locked while the pod's disk usage is measured.
     pub(super) weighing: Arc<tokio::sync::Mutex<()>>,
+    tokens: Arc<Tokens>,
 }
 
 impl Worker {
@@ -98,6 +99,7 @@ impl Worker {
             tasks,
             reported: false,
             weighing: Arc::default(),
+            tokens: Arc::default(),
         }
     }
 
@@ -116,12 +118,21 @@ impl Worker {
                 () = self.inbox.arrived() => {}
                 Some(done) = self.tasks.join_next() => self.finish(done),
                 () = sleep(again_in) => {}
+                () = self.tokens.due(&self.shared.link), if self.can_refresh_volumes() => {
+                    self.spawn(Action::SetUpVolumes);
+                }
                 () = sleep_until(weigh_at), if is_limited => {
                     weigh_at = Instant::now() + storage::MEASURE_EVERY;
                     self.weigh();
                 }
             }
         }
+    }
+
+    fn can_refresh_volumes(&self) -> bool {
+        matches!(self.observed.volumes, VolumeState::Ready { .. })
+            && !self.observed.working.contains(&Work::Volumes)
+            && !matches!(self.observed.status.phase, PodPhase::Succeeded | PodPhase::Failed)
     }
 
     /// Plans and begins what is to be done now, and reports how the pod is doing.
@@ -214,6 +225,7 @@ impl Worker {
                 .map(|(name, image)| (name.clone(), image.info.clone()))
                 .collect(),
             volumes_ready: matches!(self.observed.volumes, VolumeState::Ready { .. }),
+            tokens: Arc::clone(&self.tokens),
         }
     }
 

@@ -1,8 +1,21 @@
 //! Derived properties of services and ingresses.
 
-use crate::{Ingress, IngressClass, Service, ServiceType, TrafficPolicy};
+use crate::{Ingress, IngressClass, ObjectKey, Service, ServiceType, TrafficPolicy};
 
 impl Service {
+    /// The port on which each agent accepts its pods' connections to the API, unless another program has it.
+    pub const API_TARGET_PORT: u16 = 6443;
+
+    /// The key of the service through which pods reach the API.
+    pub fn api_key() -> ObjectKey {
+        ObjectKey::new("default", "kubernetes")
+    }
+
+    /// True for the service through which pods reach the API. Its endpoint is the agent of the client's node.
+    pub fn is_api(&self) -> bool {
+        self.metadata.name == "kubernetes" && self.metadata.namespace == "default"
+    }
+
     /// True if it is reachable from outside the cluster.
     pub fn is_reached_from_outside(&self) -> bool {
         match self.spec.r#type {

@@ -198,6 +198,32 @@ pub struct VolumeProjection {
     /// Fields of the pod.
     #[serde(skip_serializing_if = "is_default", rename = "downwardAPI")]
     pub downward_api: Option<DownwardApiProjection>,
+    /// A token of the pod's service account.
+    #[serde(skip_serializing_if = "is_default")]
+    pub service_account_token: Option<ServiceAccountTokenProjection>,
+}
+
+/// A token of the pod's service account. It is replaced before it expires, and is invalid once the pod is gone.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(default, rename_all = "camelCase")]
+pub struct ServiceAccountTokenProjection {
+    /// The intended recipient; the cluster's API where not stated.
+    #[serde(skip_serializing_if = "is_default")]
+    pub audience: String,
+    /// Lifetime of each token, at least 600; 3600 where not stated.
+    pub expiration_seconds: i64,
+    /// Path below the mount; relative, without `..`.
+    pub path: String,
+}
+
+impl Default for ServiceAccountTokenProjection {
+    fn default() -> Self {
+        Self {
+            audience: String::new(),
+            expiration_seconds: 3600,
+            path: String::new(),
+        }
+    }
 }
 
 /// Keys of a config map.

@@ -3,8 +3,8 @@
 use std::collections::BTreeSet;
 
 use crate::{
-    DownwardApiVolumeFile, KeyToPath, PodSpec, ProjectedVolumeSource, Volume, errors::Errors, names,
-    path::Path,
+    DownwardApiVolumeFile, KeyToPath, PodSpec, ProjectedVolumeSource, ServiceAccountTokenProjection, Volume,
+    errors::Errors, names, path::Path,
 };
 
 use super::{
@@ -169,6 +169,7 @@ fn projected(projected: &ProjectedVolumeSource, spec: &PodSpec, path: &Path<'_>,
             ("configMap", source.config_map.is_some()),
             ("secret", source.secret.is_some()),
             ("downwardAPI", source.downward_api.is_some()),
+            ("serviceAccountToken", source.service_account_token.is_some()),
         ];
         exactly_one(&set, &path, errors);
         let mut paths: Vec<&str> = Vec::new();
@@ -193,9 +194,24 @@ fn projected(projected: &ProjectedVolumeSource, spec: &PodSpec, path: &Path<'_>,
             );
             paths.extend(source.items.iter().map(|item| item.path.as_str()));
         }
+        if let Some(source) = &source.service_account_token {
+            token(source, &path.field("serviceAccountToken"), errors);
+            paths.push(&source.path);
+        }
         for file in paths.iter().filter(|file| seen.contains(**file)) {
             errors.invalid(&path, format!("`{file}` comes from another source already"));
         }
         seen.extend(paths);
+    }
+}
+
+fn token(token: &ServiceAccountTokenProjection, path: &Path<'_>, errors: &mut Errors) {
+    env::file_path(&token.path, &path.field("path"), errors);
+    let (seconds, min, max) = (token.expiration_seconds, 600, 1 << 32);
+    if !(min..=max).contains(&seconds) {
+        errors.invalid(
+            &path.field("expirationSeconds"),
+            format!("{seconds} must be from {min} to {max}"),
+        );
     }
 }

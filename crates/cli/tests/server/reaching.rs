@@ -48,7 +48,7 @@ fn a_context_may_choose_the_namespace() {
     cluster.ok("create ns shop");
     cluster.ok("config set-context --current --namespace shop");
     cluster.ok("create cm app --from-literal=a=b");
-    assert_eq!(cluster.ok("get cm -n shop -o name"), "configmap/app\n");
+    assert_eq!(cluster.ok("get cm app -n shop -o name"), "configmap/app\n");
     assert!(
         cluster
             .fails("get cm --context far")

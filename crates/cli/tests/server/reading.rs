@@ -4,6 +4,9 @@ use std::process::Stdio;
 
 use super::{config_map, deployment, harness::Cluster};
 
+/// Leaves out the config map that every namespace has.
+const OWN: &str = "--field-selector metadata.name!=kube-root-ca.crt";
+
 #[test]
 fn what_is_not_there_reads_as_with_kubectl() {
     let cluster = Cluster::start();
@@ -75,12 +78,17 @@ fn formats_show_documents() {
     cluster.ok("label cm a tier=front");
     assert_eq!(cluster.ok("get cm a b -o name"), "configmap/a\nconfigmap/b\n");
     assert_eq!(cluster.ok("get cm a -o jsonpath={.data.size}"), "10");
-    assert_eq!(cluster.ok("get cm -o jsonpath={.items[*].metadata.name}"), "a b");
     assert_eq!(
-        cluster.ok("get cm --sort-by=.data.size -o custom-columns=NAME:.metadata.name,N:data.size"),
+        cluster.ok("get cm -o jsonpath={.items[*].metadata.name}"),
+        "a b kube-root-ca.crt"
+    );
+    assert_eq!(
+        cluster.ok(&format!(
+            "get cm {OWN} --sort-by=.data.size -o custom-columns=NAME:.metadata.name,N:data.size"
+        )),
         "NAME   N\nb      2\na      10\n"
     );
-    let sorted = cluster.ok("get cm --sort-by .data.size --no-headers");
+    let sorted = cluster.ok(&format!("get cm {OWN} --sort-by .data.size --no-headers"));
     assert!(sorted.starts_with('b'), "{sorted}");
     assert_eq!(cluster.ok("get cm -l tier=front -o name"), "configmap/a\n");
     assert_eq!(
@@ -104,7 +112,7 @@ fn formats_show_documents() {
 fn a_watch_shows_what_there_is_and_then_what_changes() {
     let cluster = Cluster::start();
     cluster.ok("create cm first --from-literal=a=b");
-    let mut watch = cluster.follow("get cm -w --output-watch-events");
+    let mut watch = cluster.follow(&format!("get cm -w --output-watch-events {OWN}"));
     assert!(watch.line().starts_with("EVENT   NAME    DATA   AGE"));
     assert!(watch.line().starts_with("ADDED   first   1 "));
     cluster.ok("create cm second --from-literal=a=b");

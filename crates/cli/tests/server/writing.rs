@@ -181,7 +181,10 @@ fn delete_waits_until_the_objects_are_gone() {
         cluster.ok("delete -f web.yaml --cascade=foreground --timeout=20s"),
         "deployment.apps \"web\" deleted\nconfigmap \"app\" deleted\n"
     );
-    assert_eq!(cluster.ok("get deploy,rs,pods,cm --ignore-not-found"), "");
+    assert_eq!(
+        cluster.ok("get deploy,rs,pods,cm -o name"),
+        "configmap/kube-root-ca.crt\n"
+    );
     assert_eq!(
         cluster.fails("delete cm app"),
         "Error from server (NotFound): configmaps \"app\" not found\n"
@@ -193,20 +196,20 @@ fn delete_waits_until_the_objects_are_gone() {
 fn delete_selects() {
     let cluster = Cluster::start();
     for name in ["a", "b", "c"] {
-        cluster.ok(&format!("create cm {name} --from-literal=x=y"));
+        cluster.ok(&format!("create secret generic {name} --from-literal=x=y"));
     }
-    cluster.ok("label cm a b tier=front");
-    assert!(cluster.fails("delete cm").contains("no name was specified"));
+    cluster.ok("label secret a b tier=front");
+    assert!(cluster.fails("delete secret").contains("no name was specified"));
     assert_eq!(
-        cluster.ok("delete cm -l tier=front -o name"),
-        "configmap/a\nconfigmap/b\n"
+        cluster.ok("delete secret -l tier=front -o name"),
+        "secret/a\nsecret/b\n"
     );
     assert_eq!(
-        cluster.ok("delete cm --all --dry-run=client"),
-        "configmap \"c\" deleted (dry run)\n"
+        cluster.ok("delete secret --all --dry-run=client"),
+        "secret \"c\" deleted (dry run)\n"
     );
-    assert_eq!(cluster.ok("delete cm --all"), "configmap \"c\" deleted\n");
-    assert_eq!(cluster.skep("delete cm --all").err, "No resources found\n");
+    assert_eq!(cluster.ok("delete secret --all"), "secret \"c\" deleted\n");
+    assert_eq!(cluster.skep("delete secret --all").err, "No resources found\n");
 }
 
 #[test]
@@ -265,7 +268,10 @@ fn labels_and_annotations_are_set_and_taken_away() {
         cluster.ok("get cm app -o jsonpath={.metadata.annotations.note}"),
         "hello,world"
     );
-    assert_eq!(cluster.ok("annotate cm --all note-"), "configmap/app annotated\n");
+    assert_eq!(
+        cluster.ok("annotate cm --all note-"),
+        "configmap/app annotated\nannotation \"note\" not found.\nconfigmap/kube-root-ca.crt not annotated\n"
+    );
     assert_eq!(
         cluster.ok("get cm app -o jsonpath={.metadata.annotations.note}{.metadata.labels}"),
         ""

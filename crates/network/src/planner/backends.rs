@@ -2,8 +2,9 @@
 
 use std::{collections::BTreeMap, net::IpAddr};
 
-use skep_api::{ObjectKey, Service, ServicePort, TrafficDistribution};
+use skep_api::{Node, ObjectKey, Service, ServicePort, TrafficDistribution};
 
+use super::gateway_of;
 use crate::facts::{Endpoint, Facts, number};
 
 /// The address and port of an endpoint.
@@ -24,11 +25,16 @@ pub(crate) struct Place<'a> {
     pub(crate) node: &'a str,
     /// Empty if the node has none.
     pub(crate) zone: &'a str,
+    /// The port of the node's API proxy.
+    pub(crate) api_port: u16,
 }
 
 impl Backends {
     pub(crate) fn of(facts: &Facts, service: &Service, port: &ServicePort, place: Place<'_>) -> Self {
         let endpoints = endpoints(facts, &service.metadata.key(), port);
+        if endpoints.is_empty() && service.is_api() {
+            return Self::api_proxy(facts, place);
+        }
         let all = usable(endpoints.iter().map(|(target, endpoint)| (*target, *endpoint)));
         let here = endpoints
             .iter()
@@ -37,6 +43,17 @@ impl Backends {
         Self {
             all: targets(&nearest(all, service.spec.traffic_distribution, place)),
             local: targets(&local),
+        }
+    }
+
+    fn api_proxy(facts: &Facts, place: Place<'_>) -> Self {
+        let gateway = facts
+            .get::<Node>(&ObjectKey::cluster(place.node))
+            .and_then(gateway_of);
+        let local = Vec::from_iter(gateway.map(|address| (address, place.api_port)));
+        Self {
+            all: local.clone(),
+            local,
         }
     }
 }

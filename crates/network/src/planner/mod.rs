@@ -45,6 +45,7 @@ pub struct Planner {
     node: String,
     settings: Settings,
     facts: Facts,
+    api_port: u16,
     /// The node's own pods by uid.
     pods: BTreeMap<String, LocalPod>,
     planned: Planned,
@@ -83,6 +84,7 @@ impl Planner {
             node: node.to_owned(),
             settings,
             facts: Facts::default(),
+            api_port: Service::API_TARGET_PORT,
             pods: BTreeMap::new(),
             planned: Planned::default(),
             services: BTreeMap::new(),
@@ -135,6 +137,8 @@ impl Planner {
                 self.has_new_nodes = true;
                 if node.metadata.name == self.node && zone(node) != self.place().zone {
                     self.touch_all();
+                } else if node.metadata.name == self.node {
+                    self.touch(&Service::api_key());
                 }
             }
             Object::Namespace(_) => {
@@ -161,6 +165,12 @@ impl Planner {
             _ => self.touch_policies(kind, &key.namespace),
         }
         self.facts.remove(kind, key);
+    }
+
+    /// Sets the port of the node's API proxy, which listens on the first address of the node's pod CIDR.
+    pub fn set_api_port(&mut self, port: u16) {
+        self.touch(&Service::api_key());
+        self.api_port = port;
     }
 
     /// Adds a pod of this node before it starts; its address has to be unique.
@@ -273,6 +283,7 @@ impl Planner {
         Place {
             node: &self.node,
             zone: node.map_or("", zone),
+            api_port: self.api_port,
         }
     }
 

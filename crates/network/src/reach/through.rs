@@ -84,7 +84,12 @@ impl<'a> Way<'a> {
 
     /// The endpoints for clients on a node, with their ports; at least one.
     pub(super) fn endpoints<'b>(&self, facts: &'b Facts, node: &str) -> Result<Vec<(End<'b>, u16)>, Answer> {
-        let backends = Backends::of(facts, self.service, self.port, Place { node, zone: "" });
+        let place = Place {
+            node,
+            zone: "",
+            api_port: Service::API_TARGET_PORT,
+        };
+        let backends = Backends::of(facts, self.service, self.port, place);
         if backends.all.is_empty() {
             return Err(Reason::NoEndpoint(self.service.metadata.key()).into());
         }

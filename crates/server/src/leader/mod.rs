@@ -5,7 +5,10 @@ mod term;
 
 use std::sync::Arc;
 
-use crate::{bootstrap::bootstrap, certificates::keep_certificates, checks::run_checks, core::Core, format};
+use crate::{
+    authorize::keep_signing, autoscaling::autoscale, bootstrap::bootstrap, certificates::keep_certificates,
+    checks::run_checks, core::Core, format, pod_api,
+};
 
 use self::term::Term;
 
@@ -39,6 +42,9 @@ async fn govern(core: &Arc<Core>) {
             () = Term::new(core.clone()).run() => return,
             never = keep_certificates(core) => match never {},
             never = run_checks(core) => match never {},
+            never = keep_signing(core) => match never {},
+            never = autoscale(core) => match never {},
+            never = pod_api::keep_published(core) => match never {},
             () = format::raise_when_all_know(core) => create_initial_objects(core).await,
         }
     }

@@ -43,6 +43,13 @@ pub(crate) fn unsupported_field(state: &State, pod: &Pod) -> Option<String> {
     let mut pod = pod.clone();
     // Servers evaluate them.
     pod.spec.readiness_gates.clear();
+    // Every pod has an account. Only one that names its own and mounts the token is taken to depend on it.
+    if pod.spec.account_name() == "default" || !pod.spec.mounts_api_token() {
+        pod.spec.service_account_name.clear();
+        pod.spec.service_account.clear();
+        pod.spec.automount_service_account_token = None;
+    }
+    pod.metadata.managed_fields = Default::default();
     format::asked_beyond(&pod.into(), format).map(|newer| newer.field)
 }
 

@@ -57,7 +57,7 @@ async fn services_that_are_made_at_the_same_moment_get_addresses_of_their_own() 
     let taken = client.doc("service", "s7").await.unwrap()["spec"]["clusterIP"].clone();
     let asking = service("more", &json!({ "clusterIP": taken, "ports": [{ "port": 80 }] }));
     let told = refusal(&client.create_doc(asking).await.unwrap_err());
-    let expected = "belongs to Service default/s7; 10.96.0.1 is free";
+    let expected = "belongs to Service default/s7; 10.96.0.2 is free";
     assert!(told.starts_with("Invalid") && told.contains(expected), "{told}");
 }
 

@@ -20,7 +20,7 @@ pub(crate) fn service(state: &State, service: &Service, now: Time) -> Vec<String
         true => !endpoints::of_service(state, service).is_empty(),
         false => lacking.is_empty(),
     };
-    if spec.r#type == ServiceType::ExternalName || is_served {
+    if spec.r#type == ServiceType::ExternalName || is_served || service.is_api() {
         return Vec::new();
     }
     if spec.selector.is_empty() {

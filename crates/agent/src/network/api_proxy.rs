@@ -1,0 +1,118 @@
+//! The endpoint of the service `kubernetes`: relays pods' TCP connections to the server over the agent's connection.
+//!
+//! TLS ends at the server, so a pod authenticates as itself and gains nothing from the node's credentials.
+
+use std::{
+    collections::BTreeMap,
+    io,
+    net::{IpAddr, SocketAddr},
+    sync::Arc,
+    time::Duration,
+};
+
+use futures::{StreamExt, stream};
+use skep_api::{
+    Service,
+    proto::{ApiChunk, node_client::NodeClient},
+};
+use skep_dataplane::{Dataplane, NodeNetwork};
+use tokio::{
+    io::AsyncWriteExt,
+    net::{TcpListener, TcpStream},
+    sync::{Semaphore, watch},
+    task::JoinSet,
+};
+use tokio_util::{io::ReaderStream, task::AbortOnDropHandle};
+
+use crate::{link::Upstream, session::Connection};
+
+/// With all tunnels, their flow-control windows stay below that of the connection, which also carries heartbeats.
+const CONNECTIONS_MAX: usize = 240;
+const CONNECTIONS_PER_POD_MAX: usize = 64;
+
+const CHUNK_BYTES: usize = 16 << 10;
+
+/// The pause after a failed accept, as when the process is out of file descriptors.
+const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
+
+/// A listening proxy; dropping it closes all connections.
+pub(super) struct ApiProxy {
+    pub(super) address: SocketAddr,
+    _task: AbortOnDropHandle<()>,
+}
+
+impl ApiProxy {
+    /// Listens on the first address of the node's pod CIDR; `None` in a simulated network.
+    pub(super) async fn start(
+        dataplane: &dyn Dataplane,
+        node: &NodeNetwork,
+        upstream: watch::Receiver<Upstream>,
+    ) -> io::Result<Option<Self>> {
+        let listen = |port| dataplane.listen(SocketAddr::new(node.pods.address, port));
+        let listener = match listen(Service::API_TARGET_PORT).await {
+            Err(error) if error.kind() == io::ErrorKind::AddrInUse => listen(0).await,
+            listener => listener,
+        };
+        let Some(listener) = listener? else {
+            return Ok(None);
+        };
+        Ok(Some(Self {
+            address: listener.local_addr()?,
+            _task: AbortOnDropHandle::new(tokio::spawn(accept(listener, node.clone(), upstream))),
+        }))
+    }
+}
+
+async fn accept(listener: TcpListener, node: NodeNetwork, upstream: watch::Receiver<Upstream>) {
+    let mut relays = JoinSet::new();
+    let mut quotas = BTreeMap::<IpAddr, Arc<Semaphore>>::new();
+    loop {
+        let Ok((stream, peer)) = listener.accept().await else {
+            tokio::time::sleep(ACCEPT_PAUSE).await;
+            continue;
+        };
+        // A server that listens on loopback must not become reachable for other machines.
+        let is_local = node.pods.contains(peer.ip()) || peer.ip() == node.address;
+        let Some(connection) = upstream.borrow().connection.clone().filter(|_| is_local) else {
+            continue;
+        };
+        while relays.try_join_next().is_some() {}
+        let quota = quotas
+            .entry(peer.ip())
+            .or_insert_with(|| Semaphore::new(CONNECTIONS_PER_POD_MAX).into());
+        let permit = Arc::clone(quota).try_acquire_owned().ok();
+        let Some(permit) = permit.filter(|_| relays.len() < CONNECTIONS_MAX) else {
+            tracing::debug!(%peer, "too many connections to the API");
+            continue;
+        };
+        relays.spawn(async move {
+            if let Err(error) = relay(stream, peer, connection).await {
+                tracing::debug!(%peer, %error, "a connection to the API broke");
+            }
+            drop(permit);
+        });
+    }
+}
+
+async fn relay(stream: TcpStream, peer: SocketAddr, connection: Connection) -> io::Result<()> {
+    stream.set_nodelay(true)?;
+    let (reader, mut writer) = stream.into_split();
+    let first = ApiChunk {
+        peer: peer.to_string(),
+        ..ApiChunk::default()
+    };
+    let chunks = ReaderStream::with_capacity(reader, CHUNK_BYTES).filter_map(|data| async {
+        Some(ApiChunk {
+            data: data.ok()?.into(),
+            ..ApiChunk::default()
+        })
+    });
+    let answer = NodeClient::new(connection)
+        .api_connection(stream::iter([first]).chain(chunks))
+        .await;
+    let mut answer = answer.map_err(io::Error::other)?.into_inner();
+    while let Some(chunk) = answer.message().await.map_err(io::Error::other)? {
+        writer.write_all(&chunk.data).await?;
+    }
+    Ok(())
+}
