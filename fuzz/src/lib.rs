@@ -4,8 +4,6 @@
 // Parts of programs, and of no library.
 #[path = "../../crates/cli/src/output/columns.rs"]
 mod columns;
-#[path = "../../crates/cli/src/output/jsonpath/mod.rs"]
-mod jsonpath;
 #[path = "../../crates/server/src/write/json_patch.rs"]
 mod patches;
 #[path = "../../crates/cli/src/output/table.rs"]
@@ -14,9 +12,9 @@ mod table;
 use std::{collections::BTreeMap, sync::LazyLock};
 
 use columns::CustomColumns;
-use jsonpath::JsonPath;
 use prost::Message as _;
 use serde_json::Value;
+use skep_api::jsonpath::{self, JsonPath};
 use skep_api::{
     FieldSelector, Kind, Quantity, Time,
     admit::{self, Validation},
@@ -25,6 +23,7 @@ use skep_api::{
     yaml,
 };
 use skep_compose::{Input, Options, Report, Source};
+use skep_rest::{protobuf as kubernetes_protobuf, streams::spdy::Decoder};
 use skep_trust::{Bundle, Ca, Certificate, Identity, KeyPairFile, Token, Validity};
 use table::Table;
 
@@ -32,7 +31,7 @@ use table::Table;
 pub type Target = (&'static str, fn(&[u8]));
 
 /// All of them.
-pub const TARGETS: [Target; 15] = [
+pub const TARGETS: [Target; 17] = [
     ("compose", compose),
     ("manifest", manifest),
     ("merge", merge),
@@ -48,6 +47,8 @@ pub const TARGETS: [Target; 15] = [
     ("log_record", log_record),
     ("snapshot", snapshot),
     ("peer_message", peer_message),
+    ("protobuf", protobuf),
+    ("spdy", spdy),
 ];
 
 /// A Compose file, then after NUL bytes its `.env` and `other.yaml`. A refusal has a reason, and the merged file that
@@ -272,4 +273,29 @@ pub fn snapshot(bytes: &[u8]) {
 /// Messages from other servers.
 pub fn peer_message(bytes: &[u8]) {
     skep_store::fuzzing::peer_message(bytes);
+}
+
+/// A request body in Kubernetes' protobuf. What is decoded can be encoded and decoded again.
+pub fn protobuf(bytes: &[u8]) {
+    let Ok(document) = kubernetes_protobuf::decode(bytes) else {
+        return;
+    };
+    let text = |name: &str| document[name].as_str().expect("the envelope has it");
+    let encoded = kubernetes_protobuf::encode(text("apiVersion"), text("kind"), &document);
+    let mut again = kubernetes_protobuf::decode(&encoded.expect("it fits its kind")).expect("it is valid");
+    kubernetes_protobuf::restore_extensions(&mut again, &document);
+    drop(admit::decode(again, Validation::Strict));
+}
+
+/// A SPDY connection. The frames do not depend on how the bytes are split.
+pub fn spdy(bytes: &[u8]) {
+    let frames = |size: usize| {
+        let mut decoder = Decoder::default();
+        let chunks = bytes.chunks(size).flat_map(|chunk| {
+            decoder.push(chunk);
+            std::iter::from_fn(|| decoder.pop().transpose()).collect::<Vec<_>>()
+        });
+        chunks.map_while(Result::ok).collect::<Vec<_>>()
+    };
+    assert_eq!(frames(3), frames(usize::MAX));
 }

@@ -1,9 +1,11 @@
-//! Pods on a real engine: attach, cp, port-forward and debug, and the fields that need the kernel's help.
+//! Pods on a real engine: attach, cp, port-forward and debug, their access to the API, and the fields that need the kernel's help.
 
 mod attach;
 mod cp;
 mod debug;
 mod fields;
+mod in_cluster;
+mod kubectl;
 #[cfg(target_arch = "x86_64")]
 mod older_agent;
 mod port_forward;

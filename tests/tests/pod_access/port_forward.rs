@@ -11,7 +11,7 @@ use crate::{SOON, assert_refused, process::Process, words};
 
 /// Port 7000 answers with its host name and the size of the request, once that has ended; port
 /// 7001 sends without end; 8080 is a web server on the loopback only.
-fn server() -> String {
+pub(crate) fn server() -> String {
     let serve = r#"busybox nc -ll -p 7001 -e cat /dev/zero & busybox nc -ll -p 7000 -e sh -c "echo \$HOSTNAME \$(busybox wc -c)" & httpd -p 127.0.0.1:8080 -h /www; exec /start"#;
     format!(
         "{{name: main, image: '{SLEEPER}', command: [sh, -c, '{serve}'], ports: [{{name: count, containerPort: 7000}}]}}"
@@ -40,7 +40,7 @@ pub(crate) fn ask(port: u16, request: &[u8]) -> Option<String> {
     (stream.read_to_string(&mut answer).ok()? > 0).then_some(answer)
 }
 
-fn answer(port: u16, request: &[u8]) -> String {
+pub(crate) fn answer(port: u16, request: &[u8]) -> String {
     eventually("the pod answers", SOON, || ask(port, request))
 }
 

@@ -1,0 +1,7 @@
+//! The encodings other than JSON: protobuf, OpenAPI documents, and streams over WebSocket.
+#![cfg(test)]
+
+mod arbitrary;
+mod openapi;
+mod protobuf;
+mod websocket;
