@@ -88,6 +88,7 @@ impl Client {
                 name: name.to_owned(),
             }),
             stale_ok: false,
+            managed_fields: false,
         };
         let response = self.servers[server].clone().get(request).await?.into_inner();
         Ok(document(response.object))
@@ -101,6 +102,7 @@ impl Client {
         let request = ListRequest {
             kind: "configmaps".to_owned(),
             namespace: "default".to_owned(),
+            field_selector: "metadata.name!=kube-root-ca.crt".to_owned(),
             stale_ok,
             ..ListRequest::default()
         };
@@ -120,6 +122,7 @@ impl Client {
         let request = WatchRequest {
             kind: "configmaps".to_owned(),
             namespace: "default".to_owned(),
+            field_selector: "metadata.name!=kube-root-ca.crt".to_owned(),
             resource_version: after.to_string(),
             bookmarks: true,
             ..WatchRequest::default()
@@ -155,7 +158,7 @@ fn options(request_id: &str) -> WriteOptions {
     }
 }
 
-fn credentials(config: &Path) -> Credentials {
+pub(crate) fn credentials(config: &Path) -> Credentials {
     let text = fs::read_to_string(config).expect("the administrator's config");
     let config = skep_api::yaml::documents(&text).expect("it is YAML").remove(0);
     let pem = |field: &Value| {

@@ -1,0 +1,35 @@
+//! The Kubernetes API of the real binary: three versions of kubectl, plain HTTP, and a thousand watchers.
+
+mod transcript;
+mod watchers;
+
+use skep_tests::{Cluster, ControlPlane, kubernetes::KUBECTLS};
+
+use crate::transcript::Shell;
+
+/// Every version has to give the same output and exit codes.
+fn check_commands(kubectl: &str) {
+    let cluster = Cluster::start_listening(&[]);
+    Shell::new(kubectl, &cluster.path("config")).check("kubectl.txt");
+}
+
+#[test]
+fn the_oldest_kubectl_works() {
+    check_commands(KUBECTLS[0]);
+}
+
+#[test]
+fn a_kubectl_between_works() {
+    check_commands(KUBECTLS[1]);
+}
+
+#[test]
+fn the_newest_kubectl_works() {
+    check_commands(KUBECTLS[2]);
+}
+
+#[test]
+fn plain_http_requests_follow_the_rules_of_kubernetes() {
+    let cluster = ControlPlane::on_loopback(1);
+    Shell::new("kubectl", &cluster.config()).check("http.txt");
+}

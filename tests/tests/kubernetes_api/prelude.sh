@@ -1,0 +1,37 @@
+# shellcheck shell=bash
+# Functions for the commands of transcripts.
+set -o pipefail
+export REPOSITORY=$FILES/../../..
+
+kubectl() { timeout 120 "$KUBECTL" "$@"; }
+
+# field OBJECT JSONPATH
+field() { kubectl get "$1" -o jsonpath="$2"; }
+
+# `kubectl events`, which is an alpha command in the oldest version.
+events() {
+  if kubectl events --help >/dev/null 2>&1; then kubectl events "$@"; else kubectl alpha events "$@"; fi
+}
+
+# Saves the server's address and the credentials for `http`.
+save_credentials() {
+  setting() { kubectl config view --raw --minify -o jsonpath="{..$1}"; }
+  setting cluster.server >server
+  setting certificate-authority-data | base64 -d >ca.pem
+  setting client-certificate-data | base64 -d >cert.pem
+  setting client-key-data | base64 -d >key.pem
+}
+
+# http METHOD PATH [CURL OPTION]...: prints the body, then the status code. A relative path is in the namespace `default`.
+http() {
+  local method=$1 path=$2
+  [[ $path == /* ]] || path=/api/v1/namespaces/default/$path
+  curl -sS --http1.1 --max-time 60 --cacert ca.pem --cert cert.pem --key key.pem \
+    -X "$method" -w '\n%{http_code}\n' "${@:3}" "$(<server)$path"
+}
+
+# send METHOD PATH SUBTYPE BODY [CURL OPTION]...
+send() { http "$1" "$2" -H "Content-Type: application/$3" --data-binary "$4" "${@:5}"; }
+
+# first NAME: the first string of this name in the JSON on standard input.
+first() { grep -o "\"$1\":\"[^\"]*" | sed -n '1s/.*"//p'; }
