@@ -109,7 +109,7 @@ fn release(state: &State, results: Vec<ReviewedPod>, held: &mut Vec<Pod>, wanted
                 wanted.changes.push(Change::create(pod));
             }
             (Err(why), Some(_)) => {
-                refusal = refusal.or_else(|| failed_create(state, &proposed.metadata, &why))
+                refusal = refusal.or_else(|| failed_create(state, &proposed.metadata, &why));
             }
         }
     }

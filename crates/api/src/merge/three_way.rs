@@ -36,10 +36,8 @@ pub fn three_way(last_applied: Option<&Value>, live: &Value, desired: &Value, ki
         .map(|last| normal(last, kind, shape))
         .unwrap_or_default();
     if kind.has_status() || !kind.is_custom() {
-        if kind.has_status() || !kind.is_custom() {
-            desired.remove("status");
-            last.remove("status");
-        }
+        desired.remove("status");
+        last.remove("status");
     }
     let Value::Object(live) = live else {
         return Value::Object(desired);

@@ -80,13 +80,13 @@ fn keep_added_tolerations(live: &Pod, new: &mut Pod) {
 pub(super) fn rollout_progress(live: &Object, new: &mut Object) {
     match (live, new) {
         (Object::Deployment(live), Object::Deployment(new)) => {
-            new.status.rollout.clone_from(&live.status.rollout)
+            new.status.rollout.clone_from(&live.status.rollout);
         }
         (Object::StatefulSet(live), Object::StatefulSet(new)) => {
-            new.status.rollout.clone_from(&live.status.rollout)
+            new.status.rollout.clone_from(&live.status.rollout);
         }
         (Object::DaemonSet(live), Object::DaemonSet(new)) => {
-            new.status.rollout.clone_from(&live.status.rollout)
+            new.status.rollout.clone_from(&live.status.rollout);
         }
         _ => {}
     }
