@@ -284,7 +284,10 @@ fn check_accepted(object: &Object) -> Result<(), TestCaseError> {
     prop_assert_eq!(&again.object, object);
     let over_the_wire = convert::from_struct(convert::to_struct(object))
         .map_err(|error| TestCaseError::fail(error.to_string()))?;
-    prop_assert_eq!(&over_the_wire, object);
+    // gRPC leaves out the field managers.
+    let mut shown = object.clone();
+    shown.meta_mut().managed_fields = Default::default();
+    prop_assert_eq!(over_the_wire, shown);
     let text = yaml::to_string(&value);
     let read = yaml::documents(&text).map_err(|error| TestCaseError::fail(format!("{error}\n{text}")))?;
     prop_assert_eq!(read, vec![value]);
