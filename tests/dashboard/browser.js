@@ -30,6 +30,9 @@ export async function visit(link, steps) {
   page.on("pageerror", (error) => faults.push(`${error.stack}`));
   page.on("console", (message) => /Content Security|Trusted/.test(message.text()) && faults.push(message.text()));
   page.on("request", (request) => request.url().startsWith(new URL(link).origin) || faults.push(request.url()));
+  /** @type {string[]} */
+  const unanswered = [];
+  page.on("requestfailed", (request) => unanswered.push(`${request.url()}: ${request.failure()?.errorText}`));
   if (DASHBOARD_FILES) {
     await page.route(/\.(js|css)$/, (route) =>
       route.fulfill({ path: `${DASHBOARD_FILES}/${route.request().url().split("/dashboard/")[1]}` }),
@@ -40,7 +43,7 @@ export async function visit(link, steps) {
     await steps(page);
     assert.deepEqual(faults, []);
   } catch (error) {
-    console.log(page.url(), faults, await page.locator("body").innerText());
+    console.log(page.url(), faults, unanswered, await page.locator("body").innerText());
     throw error;
   } finally {
     await page.close();

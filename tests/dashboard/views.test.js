@@ -21,8 +21,8 @@ describe("the dashboard", () => {
   it("lists any kind, and hides the values of Secrets", signedIn(listsResources));
   it("offers a reader only what the role allows", signedIn(obeysRoles, "dashboard --as reader"));
   it("shows usage and what fills the nodes, in under 200 KB", signedIn(showsUsage));
-  it("follows a rollout, scales, and names the author", signedIn(followsRollout));
   it("keeps its content while the server is away", signedIn(survivesOutage));
+  it("follows a rollout, scales, and names the author", signedIn(followsRollout));
 });
 
 async function signsIn() {

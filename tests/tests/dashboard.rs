@@ -1,23 +1,14 @@
 //! The dashboard in Chromium (the scripts of `tests/dashboard`), and the history behind `--at` and `skep changes`.
 
-use std::{process::Command, time::SystemTime};
+use std::{fs::File, process::Command, time::SystemTime};
 
+use nix::sched::{CloneFlags, setns};
 use skep_api::Time;
-use skep_tests::{Cluster, kubernetes::in_repository};
+use skep_tests::{Cluster, Engine, kubernetes::in_repository};
 
-fn node(script: &str) -> Command {
-    let mut command = Command::new("node");
-    command.arg(in_repository("tests/dashboard").join(script));
-    command
-}
-
-fn assert_passes(script: &mut Command) {
-    assert!(
-        script
-            .status()
-            .expect("node is installed: run ./dev test")
-            .success()
-    );
+fn assert_passes(node: &mut Command, script: &str) {
+    let status = node.arg(in_repository("tests/dashboard").join(script)).status();
+    assert!(status.expect("node is installed: run ./dev test").success());
 }
 
 fn ok(cluster: &Cluster, line: &str) -> String {
@@ -45,20 +36,26 @@ fn now() -> Time {
 
 #[test]
 fn the_terminal_interprets_control_sequences() {
-    assert_passes(&mut node("screen.test.js"));
+    assert_passes(&mut Command::new("node"), "screen.test.js");
 }
 
 #[test]
 fn every_view_works_in_a_browser() {
-    let cluster = Cluster::start_listening(&[]);
+    // A network namespace of its own: Chromium aborts requests when an interface changes, as with other tests' pods.
+    let mut cluster = Cluster::prepare(Engine::own("dashboard", 57));
+    let name = cluster.engine.namespace().unwrap();
+    let namespace = File::open(format!("/run/netns/{name}")).unwrap();
+    setns(namespace, CloneFlags::CLONE_NEWNET).unwrap();
+    cluster.listen();
+    cluster.up();
+    cluster.wait_for_node();
     cluster.apply(include_str!("../dashboard/cluster.yaml"));
     ok(&cluster, "rollout status deployment/web --timeout=120s");
     assert_refused(&cluster, "dashboard --duration 13h", "from 1m to 12h");
-    assert_passes(
-        node("views.test.js")
-            .env("SKEP", cluster.command(&[]).get_program())
-            .env("SKEP_CONFIG", cluster.path("config")),
-    );
+    let mut node = Command::new("node");
+    node.env("SKEP", cluster.command(&[]).get_program())
+        .env("SKEP_CONFIG", cluster.path("config"));
+    assert_passes(&mut node, "views.test.js");
 }
 
 #[test]
