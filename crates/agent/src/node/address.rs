@@ -1,6 +1,6 @@
 //! Determines the node's address: that of the interface with the default route.
 
-use std::fs;
+use std::{fs, net::Ipv4Addr};
 
 use nix::ifaddrs::getifaddrs;
 
@@ -8,19 +8,23 @@ use nix::ifaddrs::getifaddrs;
 pub(super) fn default_route() -> String {
     let routes = fs::read_to_string("/proc/net/route").unwrap_or_default();
     let interface = default_interface(&routes);
-    let addresses: Vec<(String, std::net::Ipv4Addr)> = getifaddrs()
+    let addresses: Vec<(String, Ipv4Addr)> = getifaddrs()
         .into_iter()
         .flatten()
         .filter_map(|found| Some((found.interface_name, found.address?.as_sockaddr_in()?.ip())))
         .filter(|(_, address)| !address.is_loopback())
         .collect();
-    let of_route = addresses
-        .iter()
-        .find(|(name, _)| Some(name.as_str()) == interface);
-    of_route
-        .or_else(|| addresses.first())
-        .map(|(_, address)| address.to_string())
+    choose(&addresses, interface)
+        .map(|address| address.to_string())
         .unwrap_or_default()
+}
+
+/// `lo` comes last: after a restart it has the address that the agent itself has put there for its pods.
+fn choose(addresses: &[(String, Ipv4Addr)], default_interface: Option<&str>) -> Option<Ipv4Addr> {
+    let best = addresses
+        .iter()
+        .min_by_key(|(name, _)| (Some(name.as_str()) != default_interface, name == "lo"));
+    best.map(|(_, address)| *address)
 }
 
 /// The MAC address of the interface with the node's address.
@@ -47,6 +51,14 @@ fn default_interface(routes: &str) -> Option<&str> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn without_a_default_route_the_address_for_pods_is_not_the_nodes() {
+        let address = |name: &str, network| (name.to_owned(), Ipv4Addr::new(10, network, 0, 1));
+        let addresses = [address("lo", 1), address("eth0", 2), address("eth1", 3)];
+        assert_eq!(choose(&addresses, None), Some(addresses[1].1));
+        assert_eq!(choose(&addresses, Some("eth1")), Some(addresses[2].1));
+    }
 
     #[test]
     fn the_default_route_with_the_lowest_metric_wins() {
