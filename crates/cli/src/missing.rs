@@ -2,25 +2,22 @@
 
 use clap::error::{ContextKind, ContextValue, ErrorKind};
 
-const COMMANDS: [(&str, &str); 7] = [
+const COMMANDS: &[(&str, &str)] = &[
     (
-        "auth",
-        "whoever reaches a server's socket, or holds a certificate of its CA, may do everything that it is for",
+        "api-versions",
+        "`skep api-resources` lists each kind with its version",
     ),
-    ("autoscale", "`skep scale --replicas=N` sets the number of pods"),
+    (
+        "certificate",
+        "`skep user add` issues certificates, and `kubectl certificate` works with skep's config",
+    ),
     (
         "kustomize",
-        "`kubectl kustomize FOLDER | skep apply -f -` applies one",
+        "`skep apply -k FOLDER` applies a kustomization; with `--dry-run=client -o yaml` it prints the result",
     ),
-    ("proxy", "programs speak gRPC with the server"),
     (
-        "replace",
-        "`skep apply -f FILE` makes an object as the file says; to make it anew, `skep delete -f FILE` first",
-    ),
-    ("run", "`skep create deployment NAME --image=IMAGE` runs an image"),
-    (
-        "top",
-        "`docker stats` on a node shows what containers use, `skep describe node NODE` what is asked for",
+        "proxy",
+        "`kubectl proxy` works with skep's config, and `skep dashboard` opens the dashboard",
     ),
 ];
 
@@ -48,9 +45,9 @@ mod tests {
             let error = Cli::grouped().try_get_matches_from(line.split(' ')).unwrap_err();
             explain(&error, line.split(' ').nth(1))
         };
-        assert!(told("skep top pods").unwrap().contains("docker stats"));
+        assert!(told("skep proxy").unwrap().contains("kubectl proxy"));
         assert_eq!(told("skep gte pods"), None);
-        assert_eq!(told("skep rollout run"), None);
+        assert_eq!(told("skep rollout proxy"), None);
     }
 
     #[test]

@@ -5,9 +5,10 @@ use std::fmt;
 use clap::{Args, ValueEnum};
 use serde_json::{Map, Value};
 use skep_api::{
-    convert::{proto_from_value, value_from_struct},
+    convert::{proto_from_value, struct_from_value, value_from_struct},
     proto::{
-        DeleteRequest, PatchRequest, Validation, WriteOptions, WriteResponse, WriteResult, patch_request,
+        CreateRequest, DeleteRequest, PatchRequest, Validation, WriteOptions, WriteResponse, WriteResult,
+        patch_request,
     },
 };
 
@@ -153,6 +154,20 @@ impl Written {
             .filter(|id| !id.name.is_empty())
             .unwrap_or_else(|| asked.clone())
     }
+}
+
+/// Creates an object.
+///
+/// # Errors
+/// The server's error.
+pub(crate) async fn create(ctx: &Context, document: Value, options: WriteOptions) -> anyhow::Result<Written> {
+    let request = CreateRequest {
+        object: struct_from_value(document),
+        options: Some(options),
+    };
+    Ok(Written::from_response(
+        ctx.client().await?.create(request).await?.into_inner(),
+    ))
 }
 
 /// Patches an object.

@@ -1,17 +1,13 @@
 //! `skep debug`: adds an ephemeral container to a running pod.
 
-use std::{io::IsTerminal, path::PathBuf, process::ExitCode, time::Duration};
+use std::{path::PathBuf, process::ExitCode};
 
 use anyhow::bail;
 use clap::{Args, ValueEnum};
 use serde_json::{Value, json};
-use skep_api::{Kind, Pod, convert::proto_from_value, duration, merge::merge_patch, proto::PatchRequest};
+use skep_api::{Kind, Pod, convert::proto_from_value, merge::merge_patch, proto::PatchRequest};
 
-use super::{
-    attach,
-    exec::{Console, NO_TERMINAL},
-    targets,
-};
+use super::{new_container::NewContainerArgs, targets};
 use crate::{
     args::{self, ResourceId},
     context::Context,
@@ -31,48 +27,23 @@ pub(crate) struct DebugArgs {
     /// POD or TYPE/NAME
     #[arg(value_name = "POD")]
     pod: String,
-    /// Image of the new container
-    #[arg(long)]
-    image: String,
-    /// When the image is pulled
-    #[arg(long, value_name = "POLICY", value_parser = ["Always", "IfNotPresent", "Never"])]
-    image_pull_policy: Option<String>,
+    #[command(flatten)]
+    new: NewContainerArgs,
     /// Name of the new container; generated if not given
     #[arg(short, long, value_name = "NAME")]
     container: Option<String>,
     /// Container whose processes the new one sees
     #[arg(long, value_name = "NAME")]
     target: Option<String>,
-    /// Environment variable; may be repeated
-    #[arg(long, value_name = "NAME=VALUE", value_parser = variable)]
-    env: Vec<Value>,
     /// Privileges of the new container
     #[arg(long, value_enum, default_value_t)]
     profile: Profile,
     /// YAML or JSON file with more fields of the container, such as volumeMounts
     #[arg(long, value_name = "FILE")]
     custom: Option<PathBuf>,
-    /// Connect standard input
-    #[arg(short = 'i', long)]
-    stdin: bool,
-    /// Allocate a terminal
-    #[arg(short, long, requires = "stdin")]
-    tty: bool,
-    /// Attach to the container, and end with its exit code; the default with -i
-    #[arg(long, num_args = 0..=1, require_equals = true, default_missing_value = "true")]
-    attach: Option<bool>,
     /// Pass COMMAND as arguments to the image's entry point
     #[arg(long)]
     arguments_only: bool,
-    /// Print only the container's output
-    #[arg(short, long)]
-    quiet: bool,
-    /// How long to wait for the container to start before attaching
-    #[arg(long, value_name = "DURATION", value_parser = duration::parse, default_value = "5m")]
-    pod_running_timeout: Duration,
-    /// Command and arguments, after --
-    #[arg(last = true, value_name = "COMMAND")]
-    command: Vec<String>,
 }
 
 #[derive(Clone, Copy, Debug, Default, ValueEnum)]
@@ -111,27 +82,16 @@ pub(crate) async fn run(mut args: DebugArgs, ctx: &Context) -> anyhow::Result<Ex
             pod.metadata.name
         );
     }
-    let attaches = args.attach.unwrap_or(args.stdin);
-    if attaches && args.tty && !std::io::stdin().is_terminal() {
-        eprintln!("{NO_TERMINAL}");
-        args.tty = false;
-    }
     add(ctx, &pod, &container(&args, &name)?).await?;
     let added = format!("container {name} added to pod/{}\n", pod.metadata.name);
-    if !attaches {
-        output::write(if args.quiet { "" } else { &added })?;
+    if !args.new.attaches() {
+        output::write(if args.new.quiet { "" } else { &added })?;
         return Ok(ExitCode::SUCCESS);
     }
-    if !args.quiet {
+    if !args.new.quiet {
         eprint!("{added}");
     }
-    attach::wait_for_start(ctx, &pod, &name, args.pod_running_timeout, args.quiet).await?;
-    let console = Console {
-        stdin: args.stdin,
-        tty: args.tty,
-        quiet: args.quiet,
-    };
-    attach::attach(ctx, &pod, &name, console, true).await
+    args.new.attach(ctx, &pod, &name).await
 }
 
 /// The container's document; flags win over the file of `--custom`.
@@ -143,22 +103,14 @@ fn container(args: &DebugArgs, name: &str) -> anyhow::Result<Value> {
     if !custom.is_object() {
         bail!("--custom: the file must be a mapping with fields of a container");
     }
-    let mut flags = json!({
+    let fields = json!({
         "name": name,
-        "image": args.image,
-        "imagePullPolicy": args.image_pull_policy,
         "targetContainerName": args.target,
-        "env": args.env,
         "securityContext": args.profile.security_context(),
-        "stdin": args.stdin,
-        // The end of piped input has to reach the command.
-        "stdinOnce": args.stdin && !args.tty,
-        "tty": args.tty,
     });
-    flags[if args.arguments_only { "args" } else { "command" }] = json!(args.command);
-    if let Some(fields) = flags.as_object_mut() {
-        fields.retain(|_, value| !value.is_null() && *value != json!([]));
-    }
+    let flags = args
+        .new
+        .document(fields, if args.arguments_only { "args" } else { "command" });
     Ok(merge_patch(&custom, &flags))
 }
 
@@ -191,9 +143,4 @@ impl Profile {
             Self::Sysadmin => json!({ "privileged": true }),
         }
     }
-}
-
-fn variable(text: &str) -> Result<Value, &'static str> {
-    let (name, value) = text.split_once('=').ok_or("write NAME=VALUE")?;
-    Ok(json!({ "name": name, "value": value }))
 }

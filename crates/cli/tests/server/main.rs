@@ -5,7 +5,9 @@
 mod harness;
 mod reaching;
 mod reading;
+mod replacing;
 mod sealed;
+mod what_if;
 mod workloads;
 mod writing;
 

@@ -51,7 +51,7 @@ pub(super) fn is_needed(error: &anyhow::Error) -> bool {
 }
 
 /// Deletes the live object with its dependents, once the server has admitted the new one in a dry run.
-pub(super) async fn make_way(
+pub(crate) async fn make_way(
     ctx: &Context,
     document: &Document,
     options: WriteOptions,
