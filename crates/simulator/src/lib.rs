@@ -6,6 +6,8 @@
 
 mod admit;
 mod agents;
+mod autoscaling;
+mod load;
 mod observer;
 mod report;
 mod scenario;
@@ -13,8 +15,12 @@ mod simulation;
 mod stamp;
 mod steps;
 mod waits;
+mod what_if;
 
+pub use autoscaling::{AutoscalerReport, CostReport, ScalingReport};
+pub use load::Load;
 pub use report::{PendingGroup, PoolReport, Report, WorkloadReport};
-pub use scenario::{NodeGroup, Policy, Scenario, ScenarioError, Span, Step, Timing};
+pub use scenario::{Named, NodeGroup, Policy, Scale, Scenario, ScenarioError, Span, Step, Timing};
 pub use simulation::Simulation;
 pub use waits::Waits;
+pub use what_if::{Impact, Live, Obstacle, Prediction, WhatIf, WhatIfError};
