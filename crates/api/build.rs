@@ -5,16 +5,21 @@ use std::{env, error::Error, fs, path::PathBuf};
 use prost::Message;
 
 const ROOT: &str = "../../proto";
-const FILES: [&str; 9] = [
+const FILES: &[&str] = &[
+    "skep/v1/access.proto",
     "skep/v1/cluster.proto",
+    "skep/v1/dashboard.proto",
+    "skep/v1/history.proto",
     "skep/v1/join.proto",
     "skep/v1/local.proto",
     "skep/v1/members.proto",
+    "skep/v1/metrics.proto",
     "skep/v1/node.proto",
     "skep/v1/nodes.proto",
     "skep/v1/peer.proto",
     "skep/v1/raft.proto",
     "skep/v1/seal.proto",
+    "skep/v1/what_if.proto",
 ];
 
 fn main() -> Result<(), Box<dyn Error>> {

@@ -117,6 +117,23 @@ fn volumes_of_format_4_open_with_their_data() {
     }
 }
 
+#[test]
+fn roles_and_custom_objects_of_format_5_open_whole() {
+    let cluster = opened(5);
+    assert_eq!(
+        cluster.ok(&["auth", "can-i", "list", "pods", "--as=reader"]),
+        "yes\n"
+    );
+    let managers = [
+        "get",
+        "promo/spring",
+        "--show-managed-fields",
+        "-o",
+        "jsonpath={..manager}",
+    ];
+    assert_eq!(cluster.ok(&managers), "shop");
+}
+
 /// Starts on the data folder of a `skep up`, which has to have the same objects as then: no fewer, and no new revisions or pods.
 fn opened(format: u32) -> Cluster {
     let mut cluster = Cluster::prepare(Engine::own("opened", 39));
@@ -132,13 +149,14 @@ fn opened(format: u32) -> Cluster {
         .filter_map(|item| item["kind"].as_str())
         .collect();
     kinds.dedup();
+    let mut found = cluster.object(&kinds.join(","))["items"].take();
+    // Format 5 adds this Service to every cluster.
+    found
+        .as_array_mut()
+        .expect("a list")
+        .retain(|item| item["metadata"]["name"] != "kubernetes");
     let mut faults = Vec::new();
-    lost(
-        &stored["items"],
-        &cluster.object(&kinds.join(","))["items"],
-        "items",
-        &mut faults,
-    );
+    lost(&stored["items"], &found, "items", &mut faults);
     assert!(kinds.len() > 10 && faults.is_empty(), "{kinds:?} {faults:#?}");
     cluster
 }

@@ -10,6 +10,7 @@ use std::{
     time::Duration,
 };
 
+use skep_api::format::NEWEST;
 use skep_tests::{Cluster, ControlPlane, Engine, Loopback, eventually, manifest, released};
 
 const SOON: Duration = Duration::from_secs(60);
@@ -75,7 +76,7 @@ fn servers_are_upgraded_one_by_one_while_clients_write() {
             }
         }
         eventually("the servers agree on the next format", SOON, || {
-            (format_of(&cluster) == "4").then_some(())
+            (format_of(&cluster) == NEWEST.to_string()).then_some(())
         });
         done.store(true, Ordering::Relaxed);
         writer.join().expect("the writer's end")
@@ -122,7 +123,7 @@ fn servers_are_upgraded_one_by_one_while_clients_write() {
     let refused = join.output().expect("the release runs");
     let told = String::from_utf8_lossy(&refused.stderr);
     assert!(
-        !refused.status.success() && told.contains("the cluster is at format 4"),
+        !refused.status.success() && told.contains(&format!("the cluster is at format {NEWEST}")),
         "{told}"
     );
 }
@@ -204,5 +205,9 @@ fn a_machine_is_upgraded_and_its_containers_run_on_and_are_reached_and_policed()
     eventually("nobody reaches them", SOON, || {
         (reached(&cluster, client, &before) == 0).then_some(())
     });
-    assert!(cluster.ok(&["cluster-info"]).contains("format 4"));
+    assert!(
+        cluster
+            .ok(&["cluster-info"])
+            .contains(&format!("format {NEWEST}"))
+    );
 }

@@ -20,7 +20,7 @@ use crate::{
 };
 
 /// The newest format that this program supports.
-pub const NEWEST: u32 = 4;
+pub const NEWEST: u32 = 5;
 
 /// The oldest format that this program supports.
 pub const OLDEST: u32 = 1;
@@ -87,6 +87,41 @@ const SINCE: &[(u32, &[&str])] = &[
             "StatefulSetStatus.rollout",
         ],
     ),
+    (
+        5,
+        &[
+            "CertificateSigningRequest",
+            "ClusterRole",
+            "ClusterRoleBinding",
+            "CustomResourceDefinition",
+            "HorizontalPodAutoscaler",
+            "Lease",
+            "MutatingWebhookConfiguration",
+            "Role",
+            "RoleBinding",
+            "ServiceAccount",
+            "ValidatingWebhookConfiguration",
+            "JobSpec.managedBy",
+            "ObjectMeta.managedFields",
+            "PodSpec.automountServiceAccountToken",
+            "PodSpec.serviceAccount",
+            "PodSpec.serviceAccountName",
+            "VolumeProjection.serviceAccountToken",
+            "NodePoolSpec.autoscaling",
+            "NodePoolSpec.onDemandPricePerHour",
+            "NodePoolStatus.backoffs",
+            "NodePoolStatus.lastScaleUpTime",
+            "NodePoolStatus.machines",
+            "NodeSystemInfo.providerID",
+            "NodeSystemInfo.wakeOnLanAddress",
+            "Event.action",
+            "Event.eventTime",
+            "Event.related",
+            "Event.reportingComponent",
+            "Event.reportingInstance",
+            "Event.series",
+        ],
+    ),
 ];
 
 /// A part of a document that needs a newer format.
@@ -106,7 +141,7 @@ impl fmt::Display for Newer {
 
 /// The format that introduced the kind.
 pub fn since(kind: Kind) -> u32 {
-    BUILT_IN.since(kind.as_str())
+    BUILT_IN.kind_since(kind)
 }
 
 /// The first field that needs a newer format and was set by the author of the object, not by defaults.
@@ -143,14 +178,21 @@ impl Table {
         row.map_or(1, |(since, _)| *since)
     }
 
+    fn kind_since(&self, kind: Kind) -> u32 {
+        match kind {
+            Kind::Custom(_) => self.kind_since(Kind::CustomResourceDefinition),
+            _ => self.since(kind.as_str()),
+        }
+    }
+
     fn has_newer(&self, format: u32) -> bool {
         self.0
             .iter()
             .any(|(since, members)| *since > format && !members.is_empty())
     }
 
-    fn prune(&self, kind: Kind, document: &mut Value, format: u32) -> Vec<Newer> {
-        let since = self.since(kind.as_str());
+    fn prune(&self, kind: Kind, document: &mut Value, format: u32, exempt: Exempt) -> Vec<Newer> {
+        let since = self.kind_since(kind);
         if since > format {
             let field = String::new();
             return vec![Newer { field, since }];
@@ -158,6 +200,7 @@ impl Table {
         let mut pruning = Pruning {
             table: self,
             format,
+            exempt,
             found: Vec::new(),
         };
         if let Value::Object(fields) = document {
@@ -168,7 +211,9 @@ impl Table {
 
     fn fitted(&self, object: Object, format: u32) -> Result<Object, Newer> {
         let mut document = object.to_value();
-        let mut found = self.prune(object.kind(), &mut document, format).into_iter();
+        let mut found = self
+            .prune(object.kind(), &mut document, format, |_, _| false)
+            .into_iter();
         let Some(first) = found.next() else {
             return Ok(object);
         };
@@ -181,7 +226,7 @@ impl Table {
     fn asked_beyond(&self, object: &Object, format: u32) -> Option<Newer> {
         let mut document = object.to_value();
         let first = self
-            .prune(object.kind(), &mut document, format)
+            .prune(object.kind(), &mut document, format, was_ignored)
             .into_iter()
             .next()?;
         let mut fitted = Object::from_value(document).ok()?;
@@ -209,10 +254,24 @@ impl Table {
     }
 }
 
+/// Tells by member and value whether a field stays, whatever the format.
+type Exempt = fn(&str, &Value) -> bool;
+
+/// True for values that releases before the field accepted and dropped. Manifests with them keep working during an upgrade.
+fn was_ignored(member: &str, value: &Value) -> bool {
+    match member {
+        "PodSpec.serviceAccountName" | "PodSpec.serviceAccount" => value == "default",
+        "PodSpec.automountServiceAccountToken" => value == false,
+        "JobSpec.managedBy" => value == "kubernetes.io/job-controller",
+        _ => false,
+    }
+}
+
 /// Removes from a document what a format does not have.
 struct Pruning<'a> {
     table: &'a Table,
     format: u32,
+    exempt: Exempt,
     found: Vec<Newer>,
 }
 
@@ -224,7 +283,8 @@ impl Pruning<'_> {
             };
             let member = format!("{}.{name}", shape.name);
             let path = path.field(name);
-            self.has(&member, &path) && self.value(value, &field.shape, &member, &path)
+            (self.exempt)(&member, value)
+                || (self.has(&member, &path) && self.value(value, &field.shape, &member, &path))
         });
     }
 
@@ -329,7 +389,7 @@ mod tests {
     #[test]
     fn what_a_format_does_not_have_is_named_and_left_out() {
         let found = |format| -> Vec<_> {
-            let found = LATER.prune(Kind::Deployment, &mut deployment(), format);
+            let found = LATER.prune(Kind::Deployment, &mut deployment(), format, |_, _| false);
             found
                 .into_iter()
                 .map(|newer| (newer.field, newer.since))

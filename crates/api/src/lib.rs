@@ -1,11 +1,14 @@
 //! Kubernetes-shaped resource types, their defaulting and validation, and the generated gRPC code.
 //!
 //! An object is one document (`apiVersion`, `kind`, `metadata`, `spec`, `status`) everywhere: in YAML, over gRPC as
-//! `google.protobuf.Struct`, and on the log. [`Object`] is the closed set of kinds; [`Resource`] is what they share.
+//! `google.protobuf.Struct`, and on the log. [`Object`] is one of any kind; [`Resource`] is what the built-in kinds share.
 
 pub mod admit;
+pub mod autoscaling;
+mod changes;
 mod cidr;
 pub mod convert;
+pub mod custom;
 pub mod default;
 pub mod duration;
 mod errors;
@@ -15,6 +18,7 @@ mod field_selector;
 pub mod format;
 mod index_set;
 mod int_or_string;
+pub mod jsonpath;
 mod key;
 mod kind;
 pub mod kinds;
@@ -26,6 +30,7 @@ pub mod node_label;
 mod object;
 mod path;
 mod quantity;
+pub mod request;
 pub mod rollout;
 mod schedule;
 pub mod schema;
@@ -56,12 +61,13 @@ pub mod proto {
 }
 
 pub use cidr::{Cidr, ParseCidrError};
+pub use custom::CustomObject;
 pub use field_error::{FieldError, Reason};
 pub use field_selector::{FieldSelector, ParseFieldSelectorError};
 pub use index_set::{IndexSet, ParseIndexSetError};
 pub use int_or_string::IntOrString;
 pub use key::ObjectKey;
-pub use kind::Kind;
+pub use kind::{CustomKind, Kind};
 pub use kinds::*;
 pub use meta::{ObjectMeta, OwnerReference};
 pub use object::{DecodeError, Object, Resource};
@@ -70,7 +76,7 @@ pub use schedule::{ParseScheduleError, Schedule};
 pub use selector::{LabelSelector, LabelSelectorOperator, LabelSelectorRequirement};
 pub use shared::Shared;
 pub use suggest::closest;
-pub use time::Time;
+pub use time::{MicroTime, Time};
 pub use wire::{Struct, StructError};
 
 /// True if the field has its default value, and is therefore not serialized.

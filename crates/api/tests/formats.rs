@@ -2,10 +2,11 @@
 
 use std::{collections::BTreeSet, env, fs, path::Path};
 
-use skep_api::format;
+use serde_json::json;
+use skep_api::{Object, format};
 
 /// The released formats, with their members in `formats/N.txt`.
-const RELEASED: [u32; 3] = [1, 3, 4];
+const RELEASED: [u32; 4] = [1, 3, 4, 5];
 
 #[test]
 fn a_released_format_never_changes() {
@@ -30,4 +31,14 @@ fn a_released_format_never_changes() {
             "clusters have stored these, and they have to stay as they are: {gone:#?}"
         );
     }
+}
+
+#[test]
+fn values_that_format_4_ignored_are_left_out_and_not_refused() {
+    let pod =
+        |spec| Object::from_value(json!({ "apiVersion": "v1", "kind": "Pod", "spec": spec })).expect("a pod");
+    let exported = pod(json!({ "serviceAccountName": "default", "automountServiceAccountToken": false }));
+    assert_eq!(format::asked_beyond(&exported, 4), None);
+    assert_eq!(format::fitted(exported, 4), Ok(pod(json!({}))));
+    assert!(format::asked_beyond(&pod(json!({ "serviceAccountName": "reader" })), 4).is_some());
 }

@@ -3,9 +3,12 @@
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
-use skep_api::{Kind, Object, ObjectKey, Time};
+use skep_api::{Kind, Object, ObjectKey, Time, request::Author};
 
 use crate::{Format, Sent};
+
+/// The first format whose log names the authors of changes.
+const AUTHORS_SINCE: u32 = 5;
 
 /// An entry of the log: a batch of changes, each accepted or refused on its own.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -62,7 +65,7 @@ pub enum Verb {
     /// difference does not increment the revision. If it removes the last finalizer of an object that is being deleted, the
     /// object is removed.
     Update(Box<Object>),
-    /// Replaces the status.
+    /// Replaces the status, and `managedFields` if the object has any.
     UpdateStatus(Box<Object>),
     /// Requests the deletion of an object.
     Delete {
@@ -95,6 +98,8 @@ pub enum Verb {
     /// that do not support the format fail to read this entry, which keeps their state from diverging: its encoding must
     /// never change.
     Raise(Format),
+    /// A client's change with its author, whom the resulting events name.
+    By(Arc<Author>, Box<Change>),
 }
 
 /// Options of a deletion.
@@ -239,6 +244,7 @@ impl Verb {
             | Self::Evict { .. }
             // This verb itself leads from one format to the next.
             | Self::Raise(_) => 1,
+            Self::By(..) => AUTHORS_SINCE,
         }
     }
 }
@@ -250,6 +256,15 @@ impl Change {
             only_if: Precondition::default(),
             verb,
         }
+    }
+
+    /// Names the change's author, if a log of this format can.
+    #[must_use]
+    pub fn by(self, author: &Arc<Author>, format: u32) -> Self {
+        if format < AUTHORS_SINCE {
+            return self;
+        }
+        Self::new(Verb::By(author.clone(), Box::new(self)))
     }
 
     /// Creates the object.

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use imbl::OrdMap;
-use skep_api::{Kind, Object, ObjectKey};
+use skep_api::{Kind, Object, ObjectKey, Time, request::Author};
 
 /// The most events in the history.
 pub const HISTORY_EVENTS_MAX: usize = 12_000;
@@ -24,6 +24,10 @@ pub struct StateEvent {
     pub before: Option<Arc<Object>>,
     /// The new version; `None` if the object was removed.
     pub after: Option<Arc<Object>>,
+    /// The time of the change's entry in the log.
+    pub time: Time,
+    /// The client that made the change; `None` for controllers and agents.
+    pub author: Option<Arc<Author>>,
 }
 
 /// The history no longer contains the changes after the requested revision: list again, and watch from there.
@@ -36,6 +40,10 @@ pub struct Compacted {
 
 #[derive(Clone, Debug, Default)]
 pub(crate) struct History {
+    /// The time of the entry that is being applied.
+    pub(crate) now: Time,
+    /// The author of the change that is being applied.
+    pub(crate) author: Option<Arc<Author>>,
     events: OrdMap<u64, Kept>,
     /// `events` has every change after this revision.
     oldest: u64,

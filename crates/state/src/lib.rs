@@ -7,6 +7,7 @@ mod apply;
 mod change;
 mod claims;
 mod copies;
+mod custom;
 mod format;
 mod history;
 mod indexes;

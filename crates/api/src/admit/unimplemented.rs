@@ -14,14 +14,11 @@ pub(super) enum Foreign {
 }
 
 /// Fields that Kubernetes servers write into objects.
-const SERVER_WRITTEN: [(&str, &[&str]); 1] = [(
-    "ObjectMeta",
-    &["managedFields", "selfLink", "clusterName", "initializers"],
-)];
+const SERVER_WRITTEN: &[(&str, &[&str])] = &[("ObjectMeta", &["selfLink", "clusterName", "initializers"])];
 
 /// About things that skep does without: helper pods that cert-manager starts, and fields of volumes that have no effect in
 /// Kubernetes either.
-const POINTLESS: [(&str, &[&str]); 5] = [
+const POINTLESS: &[(&str, &[&str])] = &[
     (
         "AcmeHttp01Ingress",
         &["serviceType", "podTemplate", "ingressTemplate"],
@@ -32,7 +29,7 @@ const POINTLESS: [(&str, &[&str]); 5] = [
     ("LocalVolumeSource", &["fsType"]),
 ];
 
-const SECURITY: [(&str, &[&str]); 5] = [
+const SECURITY: &[(&str, &[&str])] = &[
     ("PodSpec", &["runtimeClassName", "hostUsers"]),
     (
         "PodSecurityContext",
@@ -52,18 +49,10 @@ const SECURITY: [(&str, &[&str]); 5] = [
     ("CertificateSpec", &["nameConstraints"]),
 ];
 
-const NOT_IMPLEMENTED: [(&str, &[&str]); 29] = [
+const NOT_IMPLEMENTED: &[(&str, &[&str])] = &[
     (
         "PodSpec",
-        &[
-            "serviceAccountName",
-            "serviceAccount",
-            "automountServiceAccountToken",
-            "resourceClaims",
-            "os",
-            "hostnameOverride",
-            "workloadRef",
-        ],
+        &["resourceClaims", "os", "hostnameOverride", "workloadRef"],
     ),
     (
         "Container",
@@ -99,10 +88,7 @@ const NOT_IMPLEMENTED: [(&str, &[&str]); 29] = [
             "vsphereVolume",
         ],
     ),
-    (
-        "VolumeProjection",
-        &["serviceAccountToken", "clusterTrustBundle", "podCertificate"],
-    ),
+    ("VolumeProjection", &["clusterTrustBundle", "podCertificate"]),
     ("ServiceSpec", &["topologyKeys"]),
     ("IngressBackend", &["resource"]),
     ("IngressClassSpec", &["parameters"]),
@@ -170,29 +156,18 @@ const NOT_IMPLEMENTED: [(&str, &[&str]); 29] = [
     ("VolumeSnapshotSource", &["volumeSnapshotContentName"]),
     ("VolumeSnapshotClass", &["parameters"]),
     ("DaemonSetSpec", &["templateGeneration"]),
-    ("JobSpec", &["managedBy"]),
+    ("Webhook", &["matchConditions"]),
     ("NodeSpec", &["providerID", "externalID", "configSource"]),
-    (
-        "Event",
-        &[
-            "eventTime",
-            "action",
-            "series",
-            "related",
-            "reportingComponent",
-            "reportingInstance",
-        ],
-    ),
 ];
 
 /// Classifies the field `name` of the type `owner`; `None` if Kubernetes does not have it either.
 pub(super) fn classify(owner: &str, name: &str, value: &Value) -> Option<Foreign> {
-    if lists(&SERVER_WRITTEN, owner, name) || lists(&POINTLESS, owner, name) {
+    if lists(SERVER_WRITTEN, owner, name) || lists(POINTLESS, owner, name) {
         return Some(Foreign::Harmless);
     }
-    let class = if lists(&SECURITY, owner, name) {
+    let class = if lists(SECURITY, owner, name) {
         Foreign::Security
-    } else if lists(&NOT_IMPLEMENTED, owner, name) {
+    } else if lists(NOT_IMPLEMENTED, owner, name) {
         Foreign::NotImplemented
     } else {
         return None;
@@ -204,6 +179,9 @@ pub(super) fn classify(owner: &str, name: &str, value: &Value) -> Option<Foreign
 /// What to write instead of a field that skep does not implement.
 pub(super) fn instead(owner: &str, name: &str) -> Option<&'static str> {
     match (owner, name) {
+        ("Webhook", "matchConditions") => {
+            Some("use rules and selectors, or let the webhook allow what does not concern it")
+        }
         ("Volume", "csi" | "iscsi" | "rbd" | "cephfs" | "glusterfs") => Some(
             "claim a volume of a storage class with `provisioner: skep.io/docker` and a Docker volume driver",
         ),
@@ -230,9 +208,6 @@ fn is_empty(value: &Value) -> bool {
 /// Values that describe what skep does anyway; most are Kubernetes' defaults in exported manifests.
 fn changes_nothing(owner: &str, name: &str, value: &Value) -> bool {
     match (owner, name) {
-        ("PodSpec", "serviceAccountName" | "serviceAccount") => value == "default",
-        ("PodSpec", "automountServiceAccountToken") => value == false,
-        ("JobSpec", "managedBy") => value == "kubernetes.io/job-controller",
         ("PodSpec", "hostUsers") => value == true,
         ("PodSpec", "os") => value["name"] == "linux",
         ("PodSecurityContext" | "SecurityContext", "appArmorProfile") => value["type"] == "RuntimeDefault",
@@ -275,18 +250,6 @@ mod tests {
     #[test]
     fn only_values_that_change_nothing_are_harmless() {
         let class = |name, value| classify("PodSpec", name, &value);
-        assert_eq!(
-            class("serviceAccountName", json!("default")),
-            Some(Foreign::Harmless)
-        );
-        assert_eq!(
-            class("serviceAccountName", json!("robot")),
-            Some(Foreign::NotImplemented)
-        );
-        assert_eq!(
-            class("automountServiceAccountToken", json!(true)),
-            Some(Foreign::NotImplemented)
-        );
         assert_eq!(class("hostUsers", json!(true)), Some(Foreign::Harmless));
         assert_eq!(class("hostUsers", json!(false)), Some(Foreign::Security));
         assert_eq!(class("resourceClaims", json!([])), Some(Foreign::Harmless));
