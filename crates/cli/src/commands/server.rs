@@ -14,9 +14,11 @@ use clap::{ArgGroup, Args, Subcommand};
 use run::{PORT, with_port};
 
 use crate::{
+    access_args::AccessArgs,
     context::Context,
     daemon::{self, DaemonArgs},
     duration,
+    history_args::HistoryArgs,
     network_args::NetworkArgs,
     policy_args::PolicyArgs,
 };
@@ -105,6 +107,9 @@ struct RunArgs {
     /// Stay a learner (without a vote) until promoted
     #[arg(long)]
     learner: bool,
+    /// Interval between the leader's heartbeats; longer for slow disks or links, the same for all servers [default: 100ms]
+    #[arg(long, value_name = "DURATION", value_parser = heartbeat_interval)]
+    heartbeat_interval: Option<Duration>,
     /// Address range of the pods, a /24 for each node; the same for all servers
     #[arg(long, value_name = "CIDR", default_value = "10.244.0.0/16")]
     pod_cidr: String,
@@ -118,6 +123,10 @@ struct RunArgs {
     /// Scheduling and rebalancing; the same for all servers.
     #[command(flatten)]
     policy: PolicyArgs,
+    #[command(flatten)]
+    access: AccessArgs,
+    #[command(flatten)]
+    history: HistoryArgs,
     /// Interval between backups of the state to DATA-DIR/server/backups; 0 disables them
     #[arg(long, value_name = "DURATION", value_parser = duration::parse, default_value = "1h")]
     backup_interval: Duration,
@@ -203,4 +212,14 @@ impl ServerArgs {
     pub(crate) fn is_daemon(&self) -> bool {
         self.action.is_none()
     }
+}
+
+/// With more than a second, agents would give up on their servers during an election.
+fn heartbeat_interval(text: &str) -> Result<Duration, String> {
+    let interval = duration::parse(text)?;
+    let allowed = Duration::from_millis(50)..=Duration::from_secs(1);
+    allowed
+        .contains(&interval)
+        .then_some(interval)
+        .ok_or_else(|| "must be between 50ms and 1s".to_owned())
 }

@@ -63,6 +63,9 @@ fn config(args: &RunArgs, folder: &Path) -> ServerConfig {
     };
     args.network.apply(&mut config);
     args.policy.apply(&mut config);
+    args.access.apply(&mut config);
+    args.history.apply(&mut config);
+    config.heartbeat = args.heartbeat_interval;
     config
 }
 
