@@ -10,7 +10,7 @@ use std::{
 use serde_json::Value;
 
 /// The dependencies that each crate may have in this workspace.
-const MAY_USE: [(&str, &[&str]); 17] = [
+const MAY_USE: [(&str, &[&str]); 23] = [
     ("base2histogram", &[]),
     ("skep-api", &[]),
     ("skep-state", &["skep-api"]),
@@ -22,18 +22,33 @@ const MAY_USE: [(&str, &[&str]); 17] = [
     ("skep-resolver", &["skep-network"]),
     ("skep-store", &["skep-api", "skep-state"]),
     ("skep-scheduler", &["skep-api"]),
+    ("skep-access", &["skep-api", "skep-state"]),
+    ("skep-rest", &["skep-access", "skep-api", "skep-state"]),
+    ("skep-metrics", &["skep-api", "skep-state"]),
+    (
+        "skep-history",
+        &["skep-access", "skep-api", "skep-state", "skep-store"],
+    ),
+    ("skep-providers", &["skep-api"]),
+    ("skep-kustomize", &["skep-api"]),
     ("skep-controllers", &["skep-api", "skep-state", "skep-scheduler"]),
     ("skep-certificates", &["skep-api", "skep-controllers"]),
     (
         "skep-server",
         &[
+            "skep-access",
             "skep-api",
             "skep-certificates",
             "skep-state",
             "skep-store",
             "skep-scheduler",
             "skep-controllers",
+            "skep-history",
+            "skep-metrics",
             "skep-network",
+            "skep-providers",
+            "skep-rest",
+            "skep-simulator",
             "skep-trust",
         ],
     ),
@@ -47,6 +62,7 @@ const MAY_USE: [(&str, &[&str]); 17] = [
             "skep-api",
             "skep-dataplane",
             "skep-ingress",
+            "skep-metrics",
             "skep-network",
             "skep-resolver",
             "skep-trust",
@@ -60,6 +76,8 @@ const MAY_USE: [(&str, &[&str]); 17] = [
             "skep-server",
             "skep-agent",
             "skep-ingress",
+            "skep-kustomize",
+            "skep-metrics",
             "skep-simulator",
             "skep-trust",
         ],
@@ -67,7 +85,16 @@ const MAY_USE: [(&str, &[&str]); 17] = [
 ];
 
 /// Crates without side effects: the same input gives the same output.
-const PURE: [&str; 6] = ["api", "compose", "state", "network", "scheduler", "controllers"];
+const PURE: [&str; 8] = [
+    "access",
+    "api",
+    "compose",
+    "metrics",
+    "state",
+    "network",
+    "scheduler",
+    "controllers",
+];
 
 const IMPURE_DEPENDENCIES: [&str; 7] = [
     "tokio",
@@ -160,7 +187,7 @@ fn crates_use_only_what_the_table_of_rooms_allows() {
 
 #[test]
 fn every_crate_stands_in_the_table_of_rooms() {
-    let free = ["skep-sim", "skep-testkit", "skep-tests"];
+    let free = ["skep-sim", "skep-test-operator", "skep-testkit", "skep-tests"];
     let table: BTreeSet<&str> = MAY_USE.iter().map(|(name, _)| *name).chain(free).collect();
     let found = dependencies();
     assert_eq!(found.keys().map(String::as_str).collect::<BTreeSet<_>>(), table);

@@ -43,6 +43,7 @@ mod storage;
 mod streams;
 #[cfg(test)]
 mod testing;
+mod usage;
 pub mod volumes;
 mod worker;
 

@@ -45,6 +45,12 @@ pub(crate) struct Globals {
     /// Connect to this server: unix:///PATH, http://HOST:PORT or https://HOST:PORT
     #[arg(short, long, global = true, value_name = "ADDRESS")]
     pub(crate) server: Option<String>,
+    /// Act as this user, such as system:serviceaccount:NAMESPACE:NAME
+    #[arg(long = "as", global = true, value_name = "USER")]
+    pub(crate) as_user: Option<String>,
+    /// Act as a member of this group; may be repeated
+    #[arg(long, global = true, value_name = "GROUP")]
+    pub(crate) as_group: Vec<String>,
     /// Timeout for each request, such as 30s; 0 for none
     #[arg(long, global = true, value_name = "DURATION", value_parser = duration::parse, default_value = "0")]
     pub(crate) request_timeout: Duration,
@@ -60,6 +66,8 @@ pub(crate) struct Globals {
 /// Every command; the first line of each is its help text.
 #[derive(Debug, Subcommand)]
 pub(crate) enum Command {
+    /// Recommend requests and limits from measured usage
+    Advise(commands::advise::AdviseArgs),
     /// Run this machine as a node of a cluster, or show its pods
     Agent(Box<commands::agent::AgentArgs>),
     /// Add, change and remove annotations
@@ -106,6 +114,10 @@ pub(crate) enum Command {
     Edit(commands::edit::EditArgs),
     /// Show events
     Events(commands::events::EventsArgs),
+    /// Show who changed what, and what followed from it
+    Changes(commands::changes::ChangesArgs),
+    /// Print a link that opens the dashboard
+    Dashboard(commands::dashboard::DashboardArgs),
     /// Run a command in a container
     Exec(commands::exec::ExecArgs),
     /// Show the fields of a kind and their meaning
@@ -127,23 +139,31 @@ pub(crate) enum Command {
     Node(commands::node::NodeArgs),
     /// Patch fields of objects
     Patch(commands::patch::PatchArgs),
+    /// Time DNS and the network between pods
+    Ping(commands::ping::PingArgs),
     /// Predict the effect of apply: changes, scheduling, preemptions, obstacles
     Plan(commands::plan::PlanArgs),
     /// Forward local ports to a pod
     PortForward(commands::port_forward::PortForwardArgs),
+    /// Overwrite objects with their manifests
+    Replace(commands::replace::ReplaceArgs),
     /// Show what a pod finds when it looks up a name, and why
     Resolve(commands::resolve::ResolveArgs),
     /// Remove skep from this machine
     Reset(Box<commands::reset::ResetArgs>),
     /// Show, undo, restart and pause rollouts
     Rollout(commands::rollout::RolloutArgs),
+    /// Run an image as a single pod
+    Run(Box<commands::run::RunArgs>),
     /// Change the number of replicas
     Scale(commands::scale::ScaleArgs),
+    /// Scale a workload by its CPU and memory use
+    Autoscale(Box<commands::autoscale::AutoscaleArgs>),
     /// Run this machine as a server of a cluster
     Server(Box<commands::server::ServerArgs>),
     /// Change images, variables and resources in pod templates
     Set(commands::set::SetArgs),
-    /// Simulate a cluster: what would happen if
+    /// Simulate a cluster from a scenario
     Sim(commands::sim::SimArgs),
     /// Save, inspect and restore the cluster's state
     Snapshot(commands::snapshot::SnapshotArgs),
@@ -151,8 +171,16 @@ pub(crate) enum Command {
     Stack(commands::stack::StackArgs),
     /// Create, list and revoke join tokens
     Token(commands::token::TokenArgs),
+    /// Add, list and remove users
+    User(commands::user::UserArgs),
+    /// Show who you are and what you may do
+    Auth(commands::auth::AuthArgs),
+    /// Show the cluster at a glance
+    Status(commands::status::StatusArgs),
     /// Add, change and remove taints of nodes
     Taint(commands::taint::TaintArgs),
+    /// Show the resource usage of nodes or pods
+    Top(commands::top::TopArgs),
     /// Show an object with everything that it owns
     Tree(commands::tree::TreeArgs),
     /// Include nodes in scheduling again
@@ -165,6 +193,8 @@ pub(crate) enum Command {
     Volume(commands::volume::VolumeArgs),
     /// Wait for a condition of objects
     Wait(commands::wait::WaitArgs),
+    /// Predict who would be down after a lost node, a drain or a new size
+    WhatIf(commands::what_if::WhatIfArgs),
 }
 
 /// Commands by heading of the help. A test compares it with [`Command`].
@@ -172,23 +202,36 @@ const GROUPS: [(&str, &[&str]); 7] = [
     ("Start", &["up", "server", "agent", "reset"]),
     (
         "Cluster commands",
-        &["member", "node", "volume", "token", "snapshot", "ca", "cert"],
+        &[
+            "member", "node", "volume", "token", "snapshot", "ca", "cert", "user", "auth",
+        ],
     ),
     (
         "Basic commands",
         &[
-            "apply", "plan", "create", "expose", "get", "tree", "explain", "edit", "delete",
+            "apply", "plan", "create", "run", "expose", "get", "tree", "explain", "edit", "delete",
         ],
     ),
     (
         "Deploy commands",
         &[
-            "rollout", "scale", "set", "stack", "cordon", "uncordon", "drain", "taint",
+            "rollout",
+            "scale",
+            "autoscale",
+            "set",
+            "stack",
+            "cordon",
+            "uncordon",
+            "drain",
+            "taint",
         ],
     ),
     (
         "Look inside",
         &[
+            "status",
+            "top",
+            "advise",
             "describe",
             "logs",
             "exec",
@@ -197,14 +240,19 @@ const GROUPS: [(&str, &[&str]); 7] = [
             "port-forward",
             "debug",
             "events",
+            "changes",
+            "dashboard",
             "resolve",
             "can-reach",
+            "ping",
             "wait",
         ],
     ),
     (
         "Advanced commands",
-        &["diff", "patch", "label", "annotate", "convert", "sim"],
+        &[
+            "diff", "patch", "replace", "label", "annotate", "convert", "sim", "what-if",
+        ],
     ),
     (
         "Other commands",
@@ -314,11 +362,14 @@ mod tests {
               snapshot       Save, inspect and restore the cluster's state
               ca             Rotate the cluster's CA
               cert           Show CAs and certificates, and revoke certificates
+              user           Add, list and remove users
+              auth           Show who you are and what you may do
 
             Basic commands:
               apply          Create and update objects from manifests
               plan           Predict the effect of apply: changes, scheduling, preemptions, obstacles
               create         Create an object from a file or from flags
+              run            Run an image as a single pod
               expose         Make a service for the pods of an object
               get            List objects
               tree           Show an object with everything that it owns
@@ -329,6 +380,7 @@ mod tests {
             Deploy commands:
               rollout        Show, undo, restart and pause rollouts
               scale          Change the number of replicas
+              autoscale      Scale a workload by its CPU and memory use
               set            Change images, variables and resources in pod templates
               stack          Deploy, list and remove stacks from Compose files
               cordon         Exclude nodes from scheduling
@@ -337,6 +389,9 @@ mod tests {
               taint          Add, change and remove taints of nodes
 
             Look inside:
+              status         Show the cluster at a glance
+              top            Show the resource usage of nodes or pods
+              advise         Recommend requests and limits from measured usage
               describe       Show details of objects, what they wait for, and their events
               logs           Print the logs of containers
               exec           Run a command in a container
@@ -345,17 +400,22 @@ mod tests {
               port-forward   Forward local ports to a pod
               debug          Add an ephemeral container to a pod
               events         Show events
+              changes        Show who changed what, and what followed from it
+              dashboard      Print a link that opens the dashboard
               resolve        Show what a pod finds when it looks up a name, and why
               can-reach      Tell whether a connection is allowed, and why
+              ping           Time DNS and the network between pods
               wait           Wait for a condition of objects
 
             Advanced commands:
               diff           Show the changes that apply would make
               patch          Patch fields of objects
+              replace        Overwrite objects with their manifests
               label          Add, change and remove labels
               annotate       Add, change and remove annotations
               convert        Print the manifests for a Compose file
-              sim            Simulate a cluster: what would happen if
+              sim            Simulate a cluster from a scenario
+              what-if        Predict who would be down after a lost node, a drain or a new size
 
             Other commands:
               api-resources  List the kinds of objects
@@ -371,6 +431,8 @@ mod tests {
               -n, --namespace <NAME>            Use this namespace
               -s, --server <ADDRESS>            Connect to this server: unix:///PATH, http://HOST:PORT or
                                                 https://HOST:PORT
+                  --as <USER>                   Act as this user, such as system:serviceaccount:NAMESPACE:NAME
+                  --as-group <GROUP>            Act as a member of this group; may be repeated
                   --request-timeout <DURATION>  Timeout for each request, such as 30s; 0 for none [default: 0]
               -v, --verbose[=<LEVEL>]           Log more to standard error; -v=2 even more
                   --no-color                    Print no colours, even on a terminal

@@ -1,19 +1,23 @@
 //! The `skep` binary: the daemons and the client commands.
 
+mod access_args;
 mod args;
 mod cli;
 mod commands;
 mod config;
 mod context;
 mod daemon;
+mod discovery;
 mod errors;
 mod flags;
+mod history_args;
 mod manifests;
 mod missing;
 mod network_args;
 mod node_args;
 mod output;
 mod passphrase;
+mod past;
 mod policy_args;
 mod reads;
 mod retry;

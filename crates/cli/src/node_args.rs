@@ -12,6 +12,7 @@ use skep_api::{
     Quantity, ResourceList, Taint, TaintEffect, duration, names, node_label,
     well_known::{POOL, ZONE},
 };
+use skep_metrics::report::{INTERVAL_MAX, INTERVAL_MIN};
 
 /// The most GPUs that can be declared, and the most containers that can share one.
 const GPUS_MAX: u32 = 64;
@@ -43,6 +44,18 @@ pub(crate) struct NodeArgs {
     /// Maximum number of pods
     #[arg(long, value_name = "NUMBER", default_value_t = 110, help_heading = NODE)]
     max_pods: u32,
+    /// Time between readings of resource usage, from 1s to 1m
+    #[arg(long, value_name = "DURATION", default_value = "10s", value_parser = metrics_interval, help_heading = NODE)]
+    metrics_interval: Duration,
+    /// Serve this node's /metrics here, over HTTP and without authentication
+    #[arg(long, value_name = "IP:PORT", help_heading = NODE)]
+    metrics_listen: Option<SocketAddr>,
+    /// Id of this machine at the node autoscaler's externalgrpc provider, unless it ends in the node's name
+    #[arg(long, value_name = "ID", help_heading = NODE)]
+    provider_id: Option<String>,
+    /// Let a Wake-on-LAN pool power this machine off when it is idle, with a shell command such as 'systemctl poweroff'
+    #[arg(long, value_name = "COMMAND", help_heading = NODE)]
+    power_off_command: Option<String>,
     /// Who connects pods
     #[arg(long, value_name = "WHO", value_enum, default_value_t = Connector::Skep, help_heading = NODE)]
     pod_network: Connector,
@@ -193,6 +206,10 @@ impl NodeArgs {
         });
         config.domain_servers.clone_from(&self.domain_servers);
         config.pods_max = self.max_pods;
+        config.metrics_interval = self.metrics_interval;
+        config.metrics_listen = self.metrics_listen;
+        config.provider_id = self.provider_id.clone().unwrap_or_default();
+        config.power_off_command.clone_from(&self.power_off_command);
         config.system_reserved.extend(self.reserved());
         config.devices.clone_from(&self.devices);
         config.gpus = GpuConfig {
@@ -361,6 +378,12 @@ fn gpu(text: &str) -> Result<String, String> {
         return Err("write ids as `nvidia-smi -L` shows them, or indexes".to_owned());
     }
     Ok(text.to_owned())
+}
+
+fn metrics_interval(text: &str) -> Result<Duration, String> {
+    let interval =
+        Some(duration::parse(text)?).filter(|interval| (INTERVAL_MIN..=INTERVAL_MAX).contains(interval));
+    interval.ok_or_else(|| "must be between 1s and 1m".to_owned())
 }
 
 #[cfg(test)]

@@ -1,7 +1,7 @@
 //! Scheduling and rebalancing flags of `skep server` and `skep up`.
 
 use clap::{Args, ValueEnum};
-use skep_server::{Rebalancing, Scoring, ServerConfig};
+use skep_server::{AutoscalingConfig, Rebalancing, Scoring, ServerConfig};
 
 /// Scheduling and rebalancing flags; to be flattened into a command's arguments.
 #[derive(Args, Clone, Debug)]
@@ -18,6 +18,9 @@ pub(crate) struct PolicyArgs {
     /// Maximum number of moves in progress
     #[arg(long, value_name = "NUMBER", default_value_t = Rebalancing::default().at_once)]
     rebalance_at_once: usize,
+    /// YAML file with the machine providers and metric sources that autoscalers may use
+    #[arg(long, value_name = "FILE", value_parser = autoscaling_config)]
+    autoscaling_config: Option<AutoscalingConfig>,
 }
 
 #[derive(Clone, Copy, Debug, ValueEnum)]
@@ -33,12 +36,18 @@ impl PolicyArgs {
             Filling::Spread => Scoring::Spread,
             Filling::BinPack => Scoring::Pack,
         };
+        config.autoscaling = self.autoscaling_config.clone().unwrap_or_default();
         config.rebalancing = Rebalancing {
             everywhere: self.rebalance,
             per_minute: self.rebalance_per_minute,
             at_once: self.rebalance_at_once,
         };
     }
+}
+
+fn autoscaling_config(file: &str) -> Result<AutoscalingConfig, String> {
+    let text = crate::manifests::read_text(file.as_ref()).map_err(|error| format!("{error:#}"))?;
+    AutoscalingConfig::parse(&text)
 }
 
 #[cfg(test)]

@@ -4,9 +4,11 @@
 //! the resulting state it proposes nothing. It has no memory, clock or randomness. All controllers can run on the same
 //! state, and their changes are batched in one log entry.
 
+mod access;
 pub mod admission;
 mod adoption;
 mod allocation;
+pub mod autoscaler;
 pub mod certificates;
 mod controller;
 mod count;
@@ -14,6 +16,7 @@ mod creation;
 mod cron_job;
 mod daemon_set;
 mod defaults;
+mod definition;
 mod deployment;
 mod disruption;
 mod endpoints;
@@ -28,9 +31,11 @@ mod manager;
 mod names;
 mod namespace;
 mod node;
+pub mod node_autoscaler;
 mod node_pool;
 mod outside;
 mod pod_garbage;
+mod pod_reviews;
 mod pods;
 mod quota;
 mod rebalance;
@@ -43,7 +48,9 @@ mod start_order;
 mod stateful_set;
 mod storage;
 mod tier_budget;
+mod transaction;
 
+pub use access::missing_default_account;
 pub use allocation::{Allocation, ServiceRanges};
 pub use controller::{Context, Controller, EventNote, Lease, Reconciled, Shared};
 pub use defaults::{DEFAULTS_ANNOTATION, SYSTEM_NAMESPACE, defaults_version, missing_defaults};
@@ -52,11 +59,13 @@ pub use job::retries_at;
 pub use manager::{Draft, Fate, Manager, Moment, Origin, Work};
 pub use node::{Evictions, Outages, is_taken_for_lost};
 pub use outside::serves;
+pub use pod_reviews::{PodReviews, ReviewedPod};
 pub use rebalance::{Held, Move, Moving, RebalancePlan, plan as rebalance_plan};
 pub use replacement::{Replacement, keep_up, replaceable, replacement};
 pub use rollout::checks;
 pub use settings::{Ipv4Block, ParseBlockError, Rebalancing, Settings, heartbeat};
 pub use skep_scheduler::Scoring;
+pub use transaction::Transaction;
 
 /// All controllers.
 pub fn all() -> Vec<Box<dyn Controller>> {
@@ -73,6 +82,7 @@ pub fn all() -> Vec<Box<dyn Controller>> {
         Box::new(adoption::AdoptionController),
         Box::new(garbage::GarbageCollector),
         Box::new(namespace::NamespaceController),
+        Box::new(definition::DefinitionController),
         Box::new(node::NodeController),
         Box::new(node_pool::NodePoolController),
         Box::new(node_pool::PoolMemberController),
@@ -93,5 +103,7 @@ pub fn all() -> Vec<Box<dyn Controller>> {
         Box::new(outside::IngressController),
         Box::new(outside::IngressClassController),
         Box::new(certificates::IngressCertificateController),
+        Box::new(access::ServiceAccountController),
+        Box::new(access::AggregationController),
     ]
 }

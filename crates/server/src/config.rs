@@ -3,6 +3,8 @@
 use std::{net::SocketAddr, ops::RangeInclusive, path::PathBuf, sync::Arc, time::Duration};
 
 use skep_controllers::{Rebalancing, Scoring};
+use skep_history::Retention;
+use skep_providers::config::AutoscalingConfig;
 use skep_trust::Wire;
 use tokio::sync::Notify;
 
@@ -13,10 +15,12 @@ pub struct ServerConfig {
     pub data_dir: PathBuf,
     /// The Unix socket to serve on, mode 0600. A stale socket is replaced.
     pub socket: PathBuf,
-    /// An additional loopback address to serve on, port 0 for any; calls need the token.
+    /// An additional loopback address to serve on, port 0 for any; with TLS, and in plaintext for calls with a token.
     pub listen: Option<SocketAddr>,
     /// The bearer token that calls over TCP must carry (`authorization: Bearer TOKEN`).
     pub token: String,
+    /// Further means of authentication, and the audit log.
+    pub access: crate::AccessConfig,
     /// Address range of the pods; each node gets a /24 of it.
     pub pod_cidr: String,
     /// How the cluster's network is set up.
@@ -27,6 +31,12 @@ pub struct ServerConfig {
     pub scoring: Scoring,
     /// Settings of the rebalancer.
     pub rebalancing: Rebalancing,
+    /// The providers and metric sources that autoscalers may use.
+    pub autoscaling: AutoscalingConfig,
+    /// Bounds of the history of past states; nothing is recorded if `None`.
+    pub history: Option<Retention>,
+    /// Interval between the leader's heartbeats, which the election timeouts follow; the store's default if `None`.
+    pub heartbeat: Option<Duration>,
     /// Membership of a multi-server cluster; `None` for a single server on one machine.
     pub cluster: Option<ClusterConfig>,
     /// The network between machines: TCP, or a simulated one.
@@ -102,11 +112,15 @@ impl ServerConfig {
             data_dir,
             listen: None,
             token: String::new(),
+            access: crate::AccessConfig::default(),
             pod_cidr: "10.244.0.0/16".to_owned(),
             network: NetworkConfig::default(),
             eviction: Some(Duration::from_secs(30)),
             scoring: Scoring::default(),
             rebalancing: Rebalancing::default(),
+            autoscaling: AutoscalingConfig::default(),
+            history: None,
+            heartbeat: None,
             cluster: None,
             locked: None,
             wire: Wire::default(),

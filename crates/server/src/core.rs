@@ -3,16 +3,21 @@
 use std::{sync::Arc, time::Instant};
 
 use skep_controllers::Settings;
+use skep_providers::config::AutoscalingConfig;
 use skep_state::{Change, Entry, Outcome, State};
 use skep_store::{ProposeError, Store};
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
 use crate::{
+    authorize::Access,
     clock::now,
+    dashboard::Links,
     failure::Failure,
+    history::History,
     home::Home,
     members::Departure,
+    metrics::Metrics,
     network::Network,
     peers::{Channels, Heard},
     read::{Documents, Pages},
@@ -23,7 +28,9 @@ use crate::{
 /// State shared by the server's tasks.
 pub(crate) struct Core {
     pub store: Store,
+    pub access: Access,
     pub settings: Settings,
+    pub autoscaling: AutoscalingConfig,
     pub leases: Leases,
     pub heard: Heard,
     pub sessions: Sessions,
@@ -31,8 +38,14 @@ pub(crate) struct Core {
     pub greeting: Greeting,
     pub network: Network,
     pub reports: Reports,
+    pub metrics: Metrics,
     pub tunnels: Tunnels,
     pub pages: Pages,
+    /// Held during a prediction of `skep what-if`, so that predictions take one core at most.
+    pub predicting: Arc<tokio::sync::Mutex<()>>,
+    pub history: History,
+    pub links: Links,
+    pub frames: Arc<skep_rest::FrameCache>,
     pub documents: Arc<Documents>,
     pub addresses: Vec<String>,
     /// This server's identity in its cluster; `None` for a single server.

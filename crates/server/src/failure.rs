@@ -5,6 +5,7 @@ use skep_api::{
     proto::{self, ErrorDetail, ObjectRef},
     status,
 };
+use skep_rest::ApiError;
 use skep_state::Refusal;
 use tonic::{Code, Status};
 
@@ -17,6 +18,10 @@ pub(crate) enum Failure {
     AlreadyExists(Kind, ObjectKey),
     /// The object was changed meanwhile.
     Conflict(Kind, ObjectKey, String),
+    /// A server-side apply would change fields that others manage.
+    ApplyConflict(Kind, ObjectKey, String, Vec<FieldError>),
+    /// An admission webhook has denied the request or failed; `code` is an HTTP status.
+    Webhook { code: u16, message: String },
     /// Fields of a document are invalid.
     Invalid {
         kind: Option<Kind>,
@@ -25,6 +30,10 @@ pub(crate) enum Failure {
     },
     /// The request is malformed.
     BadRequest(String),
+    /// The request has no valid credentials.
+    Unauthenticated(String),
+    /// The caller lacks the permission.
+    Denied(String),
     /// A policy forbids the request.
     Forbidden(Kind, ObjectKey, String),
     /// The request may succeed later; with the current obstacles.
@@ -42,17 +51,30 @@ pub(crate) enum Failure {
 }
 
 impl Failure {
+    fn detail(&self) -> ErrorDetail {
+        ErrorDetail {
+            reason: self.reason().to_owned(),
+            message: self.message(),
+            r#ref: self.object(),
+            causes: self.causes(),
+        }
+    }
+
     fn code(&self) -> Code {
         match self {
             Self::NotFound(..) => Code::NotFound,
             Self::AlreadyExists(..) => Code::AlreadyExists,
             Self::Conflict(..) | Self::Stale(_) => Code::Aborted,
             Self::Invalid { .. } | Self::BadRequest(_) => Code::InvalidArgument,
-            Self::Forbidden(..) => Code::PermissionDenied,
+            Self::Unauthenticated(_) => Code::Unauthenticated,
+            Self::Denied(_) | Self::Forbidden(..) => Code::PermissionDenied,
             Self::Expired(_) => Code::OutOfRange,
             Self::TooLarge(_) | Self::TooManyRequests(..) => Code::ResourceExhausted,
             Self::Unavailable(_) => Code::Unavailable,
-            Self::Internal(_) => Code::Internal,
+            Self::ApplyConflict(..) => Code::Aborted,
+            Self::Webhook { code: 403, .. } => Code::PermissionDenied,
+            Self::Webhook { code: ..500, .. } => Code::InvalidArgument,
+            Self::Webhook { .. } | Self::Internal(_) => Code::Internal,
         }
     }
 
@@ -63,12 +85,17 @@ impl Failure {
             Self::Conflict(..) | Self::Stale(_) => "Conflict",
             Self::Invalid { .. } => "Invalid",
             Self::BadRequest(_) => "BadRequest",
-            Self::Forbidden(..) => "Forbidden",
+            Self::Unauthenticated(_) => "Unauthorized",
+            Self::Denied(_) | Self::Forbidden(..) => "Forbidden",
             Self::TooManyRequests(..) => "TooManyRequests",
             Self::Expired(_) => "Expired",
             Self::TooLarge(_) => "RequestEntityTooLarge",
             Self::Unavailable(_) => "Unavailable",
-            Self::Internal(_) => "InternalError",
+            Self::ApplyConflict(..) => "Conflict",
+            Self::Webhook { code: 403, .. } => "Forbidden",
+            Self::Webhook { code: 422, .. } => "Invalid",
+            Self::Webhook { code: ..500, .. } => "BadRequest",
+            Self::Webhook { .. } | Self::Internal(_) => "InternalError",
         }
     }
 
@@ -86,7 +113,11 @@ impl Failure {
                 format!("{} \"{}\" is forbidden: {why}", kind.qualified(), key.name)
             }
             Self::TooManyRequests(_, _, message, _)
+            | Self::ApplyConflict(_, _, message, _)
+            | Self::Webhook { message, .. }
             | Self::BadRequest(message)
+            | Self::Unauthenticated(message)
+            | Self::Denied(message)
             | Self::Stale(message)
             | Self::Expired(message)
             | Self::TooLarge(message)
@@ -100,6 +131,7 @@ impl Failure {
         | Self::AlreadyExists(kind, key)
         | Self::Conflict(kind, key, _)
         | Self::Forbidden(kind, key, _)
+        | Self::ApplyConflict(kind, key, ..)
         | Self::TooManyRequests(kind, key, ..)
         | Self::Invalid {
             kind: Some(kind),
@@ -117,7 +149,10 @@ impl Failure {
     }
 
     fn causes(&self) -> Vec<proto::FieldError> {
-        let (Self::Invalid { causes, .. } | Self::TooManyRequests(_, _, _, causes)) = self else {
+        let (Self::Invalid { causes, .. }
+        | Self::ApplyConflict(_, _, _, causes)
+        | Self::TooManyRequests(_, _, _, causes)) = self
+        else {
             return Vec::new();
         };
         let wire = |cause: &FieldError| proto::FieldError {
@@ -148,13 +183,25 @@ fn invalid_message(kind: Option<Kind>, key: &ObjectKey, causes: &[FieldError]) -
 
 impl From<Failure> for Status {
     fn from(failure: Failure) -> Self {
-        let detail = ErrorDetail {
-            reason: failure.reason().to_owned(),
-            message: failure.message(),
-            r#ref: failure.object(),
-            causes: failure.causes(),
-        };
-        status::with_detail(failure.code(), detail)
+        status::with_detail(failure.code(), failure.detail())
+    }
+}
+
+impl From<Failure> for ApiError {
+    fn from(failure: Failure) -> Self {
+        let mut error = Self::from_detail(failure.code(), failure.detail());
+        match failure {
+            Failure::NotFound(kind, _)
+            | Failure::AlreadyExists(kind, _)
+            | Failure::Conflict(kind, ..)
+            | Failure::Invalid { kind: Some(kind), .. } => error = error.about(kind),
+            Failure::Webhook {
+                code: code @ 400..600,
+                ..
+            } => error.code = code.try_into().unwrap_or(error.code),
+            _ => {}
+        }
+        error
     }
 }
 

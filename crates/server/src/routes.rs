@@ -3,19 +3,26 @@
 use std::sync::Arc;
 
 use skep_api::proto::{
-    FILE_DESCRIPTOR_SET, cluster_server::ClusterServer, join_server::JoinServer,
-    members_server::MembersServer, node_server::NodeServer, nodes_server::NodesServer,
-    peer_server::PeerServer, raft_server::RaftServer, trust_server::TrustServer,
+    FILE_DESCRIPTOR_SET, access_server::AccessServer, cluster_server::ClusterServer,
+    dashboard_server::DashboardServer, history_server::HistoryServer, join_server::JoinServer,
+    members_server::MembersServer, metrics_server::MetricsServer, node_server::NodeServer,
+    nodes_server::NodesServer, peer_server::PeerServer, pod_tokens_server::PodTokensServer,
+    raft_server::RaftServer, trust_server::TrustServer, what_if_server::WhatIfServer,
 };
 use tonic::service::Routes;
 
 use crate::{
+    authorize::AccessService,
     core::Core,
+    dashboard::DashboardService,
+    history::HistoryService,
     join::{JoinService, TrustService},
     members::MembersService,
+    metrics::MetricsService,
     peers::{MESSAGE_BYTES_MAX as PEER_MESSAGE_BYTES_MAX, PeerService, RaftService},
     services::{ClusterService, NodeService},
     sessions::NodesService,
+    what_if::WhatIfService,
 };
 
 /// The largest message that is received: above the largest object, so that an oversized object gets a specific error.
@@ -40,36 +47,33 @@ pub(crate) async fn for_clients(core: &Arc<Core>) -> Routes {
     let routes = Routes::new(cluster)
         .add_service(node)
         .add_service(NodesServer::new(NodesService(core.clone())))
+        .add_service(HistoryServer::new(HistoryService(core.clone())))
+        .add_service(DashboardServer::new(DashboardService(core.clone())))
+        .add_service(MetricsServer::new(MetricsService(core.clone())))
+        .add_service(WhatIfServer::new(WhatIfService(core.clone())))
+        .add_service(AccessServer::new(AccessService(core.clone())))
+        .add_service(PodTokensServer::new(AccessService(core.clone())))
+        .add_service(TrustServer::new(TrustService(core.clone())))
         .add_service(health)
         .add_service(reflection);
     if core.peers.is_none() {
         return routes;
     }
-    routes
-        .add_service(MembersServer::new(MembersService(core.clone())))
-        .add_service(TrustServer::new(TrustService(core.clone())))
+    routes.add_service(MembersServer::new(MembersService(core.clone())))
 }
 
-/// The services of the TLS listener, and the state of its authorization.
-pub(crate) struct ForAll {
-    pub core: Arc<Core>,
-    pub routes: Routes,
-}
-
-/// The services for clients, agents, other servers and joining machines; the authorization layer decides who may call what.
-pub(crate) async fn for_all(core: &Arc<Core>) -> ForAll {
+/// Adds the services for other servers and joining machines, unless this is a single server.
+pub(crate) fn with_machines(core: &Arc<Core>, for_clients: Routes) -> Routes {
+    if core.peers.is_none() {
+        return for_clients;
+    }
     let raft = RaftServer::new(RaftService(core.clone()))
         .max_decoding_message_size(PEER_MESSAGE_BYTES_MAX)
         .max_encoding_message_size(PEER_MESSAGE_BYTES_MAX);
-    let routes = for_clients(core)
-        .await
+    for_clients
         .add_service(raft)
         .add_service(PeerServer::new(PeerService(core.clone())))
         .add_service(
             JoinServer::new(JoinService(core.clone())).max_decoding_message_size(JOIN_MESSAGE_BYTES_MAX),
-        );
-    ForAll {
-        core: core.clone(),
-        routes,
-    }
+        )
 }

@@ -21,14 +21,18 @@ use tokio_util::sync::CancellationToken;
 
 use crate::{
     ServerConfig, ServerError,
+    authorize::Access,
     bootstrap::bootstrap,
     core::Core,
-    doors::{self, Listeners, Local, Token},
+    dashboard::Links,
+    doors::{self, Listeners, Local},
     failure::Failure,
+    history::{self, History},
     home::{self, Home},
     join,
     leader::lead,
     members::{Departure, keep_standing},
+    metrics::{Metrics, share_usage},
     network::{Network, keep_network, service_ranges},
     peers::{Channels, Heard, PeerTransport, keep_in_touch, knock},
     read::Pages,
@@ -98,6 +102,7 @@ async fn serve(
     let peers = home
         .as_ref()
         .map(|home| Arc::new(Channels::new(home.tls.clone(), config.wire.clone())));
+    let access = Access::open(&config, home.as_deref())?;
     let vault = seal::vault(&keys);
     let store = store_config(&config, home.as_deref(), peers.as_ref()).vault(vault.clone());
     let store = Store::open(store).await?;
@@ -108,7 +113,9 @@ async fn serve(
     let network = Network::new(&settings, config.network.direct_routes);
     let core = Arc::new(Core {
         store: store.clone(),
+        access,
         settings,
+        autoscaling: config.autoscaling.clone(),
         leases: Leases::default(),
         heard: Heard::default(),
         sessions: Sessions::default(),
@@ -116,8 +123,13 @@ async fn serve(
         greeting: Greeting::default(),
         network,
         reports,
+        metrics: Metrics::default(),
         tunnels: Tunnels::default(),
         pages: Pages::default(),
+        history: History::new(&config, vault.clone()),
+        links: Links::default(),
+        frames: Arc::default(),
+        predicting: Arc::default(),
         documents: Arc::default(),
         addresses: listeners.addresses(&config, advertised.as_deref()),
         home: home.clone(),
@@ -212,6 +224,7 @@ async fn open_home(
 
 fn store_config(config: &ServerConfig, home: Option<&Home>, peers: Option<&Arc<Channels>>) -> StoreConfig {
     let mut store = StoreConfig::new(&config.data_dir);
+    store.heartbeat = config.heartbeat.unwrap_or(store.heartbeat);
     if let (Some(home), Some(peers), Some(cluster)) = (home, peers, &config.cluster) {
         store.member = home.member();
         store.start = home.start();
@@ -293,30 +306,31 @@ impl Server<'_> {
     }
 
     async fn parts(&self, listeners: Listeners, queue: ReportQueue) -> Parts {
-        let (core, shutdown) = (self.core, &self.core.shutdown);
+        let core = self.core;
         let mut parts = Parts::new();
         let services = routes::for_clients(core).await;
-        if let Some(listener) = listeners.loopback {
-            let token = Token::new(&self.config.token);
-            let served = doors::serve_loopback(listener, token, services.clone(), shutdown.clone());
-            parts.spawn(async { ("the TCP door", served.await) });
-        }
-        let services = services.add_service(SealServer::new(self.seal.clone()));
-        let served = doors::serve_local(listeners.local, services, shutdown.clone());
-        parts.spawn(async { ("the Unix socket", served.await) });
-        if let (Some(listener), Some(home)) = (listeners.tls, self.home) {
-            let services = routes::for_all(core).await;
-            let served = doors::serve_tls(listener, home.tls.clone(), services, shutdown.clone());
-            parts.spawn(async { ("the TLS door", served.await) });
+        let local = services.clone().add_service(SealServer::new(self.seal.clone()));
+        parts.spawn(part(
+            "the Unix socket",
+            doors::serve_local(core.clone(), listeners.local, local),
+        ));
+        let services = routes::with_machines(core, services);
+        let served = doors::serve_network(core.clone(), listeners.loopback, listeners.tls, services);
+        parts.spawn(part("the network listeners", served));
+        parts.spawn(part(
+            "the care for certificates",
+            join::keep_credentials(core.clone()),
+        ));
+        if self.home.is_some() {
             parts.spawn(part("the word to agents", keep_greeting(core.clone())));
             parts.spawn(part("the talk with the leader", keep_in_touch(core.clone())));
-            let trusted = join::keep_credentials(core.clone());
-            parts.spawn(part("the care for certificates", trusted));
+            parts.spawn(part("the sharing of usage", share_usage(core.clone())));
             parts.spawn(part("the look at the members", keep_standing(core.clone())));
         }
         parts.spawn(part("the waking of sessions", wake_sessions(core.clone())));
         parts.spawn(part("the word on the network", keep_network(core.clone())));
         parts.spawn(part("the leader's loop", lead(core.clone())));
+        parts.spawn(part("the history recorder", history::record(core.clone())));
         let batcher = core.clone();
         parts.spawn(part("the writer of reports", async move {
             batch_reports(&batcher, queue).await;

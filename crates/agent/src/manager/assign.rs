@@ -16,6 +16,11 @@ use crate::{
 impl Manager {
     pub(super) async fn assign(&mut self, news: Assignments) {
         let Documents { objects, unread } = read(news.upserts);
+        for object in &objects {
+            if let Object::Node(node) = object {
+                self.power.follow(&self.shared, node);
+            }
+        }
         let mut changed_namespaces = BTreeSet::new();
         if news.snapshot {
             self.saved = None;

@@ -23,7 +23,7 @@ use tokio::{
 use self::network::Retry;
 pub(crate) use self::read::Unread;
 use crate::{
-    checkpoint::Saved, engine::EngineNews, eviction::Eviction, link::Answer, runtime::Container,
+    checkpoint::Saved, engine::EngineNews, eviction::Eviction, link::Answer, node::Power, runtime::Container,
     shared::Shared, worker::Inbox,
 };
 
@@ -49,6 +49,7 @@ pub(crate) struct Manager {
     images_in_use: watch::Sender<BTreeSet<String>>,
     network: NetworkState,
     network_retry: Retry,
+    power: Power,
 }
 
 struct Assigned {
@@ -94,6 +95,7 @@ impl Manager {
             images_in_use,
             network: NetworkState::Unknown,
             network_retry: Retry::now(),
+            power: Power::default(),
             shared,
         }
     }

@@ -1,12 +1,16 @@
 //! The commands, one file each: `XArgs` has the arguments, `run` executes the command and returns the exit code.
 
+pub(crate) mod advise;
 pub(crate) mod agent;
 pub(crate) mod annotate;
 pub(crate) mod api_resources;
 pub(crate) mod apply;
 pub(crate) mod attach;
+pub(crate) mod auth;
+pub(crate) mod autoscale;
 pub(crate) mod ca;
 pub(crate) mod can_reach;
+pub(crate) mod changes;
 pub(crate) mod cluster_info;
 pub(crate) mod completion;
 pub(crate) mod config;
@@ -14,6 +18,7 @@ pub(crate) mod convert;
 pub(crate) mod cordon;
 pub(crate) mod cp;
 pub(crate) mod create;
+pub(crate) mod dashboard;
 pub(crate) mod debug;
 pub(crate) mod delete;
 pub(crate) mod describe;
@@ -30,27 +35,35 @@ pub(crate) mod label;
 mod live;
 pub(crate) mod logs;
 pub(crate) mod member;
+mod new_container;
 pub(crate) mod node;
 pub(crate) mod patch;
+pub(crate) mod ping;
 pub(crate) mod plan;
 pub(crate) mod port_forward;
+pub(crate) mod replace;
 pub(crate) mod reset;
 pub(crate) mod resolve;
 pub(crate) mod rollout;
+pub(crate) mod run;
 pub(crate) mod scale;
 pub(crate) mod server;
 pub(crate) mod set;
 pub(crate) mod sim;
 pub(crate) mod snapshot;
 pub(crate) mod stack;
+pub(crate) mod status;
 pub(crate) mod taint;
 mod targets;
 pub(crate) mod token;
+pub(crate) mod top;
 pub(crate) mod tree;
 pub(crate) mod up;
+pub(crate) mod user;
 pub(crate) mod version;
 pub(crate) mod volume;
 pub(crate) mod wait;
+pub(crate) mod what_if;
 
 use std::process::ExitCode;
 
@@ -70,6 +83,7 @@ use crate::{
 /// The error that ended it; `errors::exit_code` prints it.
 pub(crate) async fn run(command: Command, ctx: &Context) -> anyhow::Result<ExitCode> {
     match command {
+        Command::Advise(args) => advise::run(args, ctx).await,
         Command::Agent(args) => agent::run(*args, ctx).await,
         Command::Annotate(args) => annotate::run(args, ctx).await,
         Command::ApiResources(args) => api_resources::run(args, ctx).await,
@@ -78,6 +92,7 @@ pub(crate) async fn run(command: Command, ctx: &Context) -> anyhow::Result<ExitC
         Command::CanReach(args) => can_reach::run(args, ctx).await,
         Command::Ca(args) => ca::run(args, ctx).await,
         Command::Cert(args) => ca::status(args, ctx).await,
+        Command::Changes(args) => changes::run(args, ctx).await,
         Command::ClusterInfo(args) => cluster_info::run(args, ctx).await,
         Command::Completion(args) => completion::run(args, ctx).await,
         Command::Config(args) => config::run(args, ctx).await,
@@ -85,6 +100,7 @@ pub(crate) async fn run(command: Command, ctx: &Context) -> anyhow::Result<ExitC
         Command::Cordon(args) => cordon::run(args, ctx).await,
         Command::Cp(args) => cp::run(args, ctx).await,
         Command::Create(args) => create::run(args, ctx).await,
+        Command::Dashboard(args) => dashboard::run(args, ctx).await,
         Command::Debug(args) => debug::run(args, ctx).await,
         Command::Delete(args) => delete::run(args, ctx).await,
         Command::Describe(args) => describe::run(args, ctx).await,
@@ -102,25 +118,34 @@ pub(crate) async fn run(command: Command, ctx: &Context) -> anyhow::Result<ExitC
         Command::Member(args) => member::run(args, ctx).await,
         Command::Node(args) => node::run(args, ctx).await,
         Command::Patch(args) => patch::run(args, ctx).await,
+        Command::Ping(args) => ping::run(args, ctx).await,
         Command::Plan(args) => plan::run(args, ctx).await,
         Command::Reset(args) => reset::run(*args, ctx).await,
         Command::PortForward(args) => port_forward::run(args, ctx).await,
+        Command::Replace(args) => replace::run(args, ctx).await,
         Command::Resolve(args) => resolve::run(args, ctx).await,
         Command::Rollout(args) => rollout::run(args, ctx).await,
+        Command::Run(args) => run::run(*args, ctx).await,
+        Command::Autoscale(args) => autoscale::run(*args, ctx).await,
         Command::Scale(args) => scale::run(args, ctx).await,
         Command::Server(args) => server::run(*args, ctx).await,
         Command::Set(args) => set::run(args, ctx).await,
         Command::Sim(args) => sim::run(&args),
         Command::Snapshot(args) => snapshot::run(args, ctx).await,
         Command::Stack(args) => stack::run(args, ctx).await,
+        Command::Auth(args) => auth::run(args, ctx).await,
+        Command::User(args) => user::run(args, ctx).await,
         Command::Token(args) => token::run(args, ctx).await,
+        Command::Status(args) => status::run(args, ctx).await,
         Command::Taint(args) => taint::run(args, ctx).await,
+        Command::Top(args) => top::run(args, ctx).await,
         Command::Tree(args) => tree::run(args, ctx).await,
         Command::Uncordon(args) => cordon::run_uncordon(args, ctx).await,
         Command::Up(args) => up::run(*args, ctx).await,
         Command::Version(args) => version::run(args, ctx).await,
         Command::Volume(args) => volume::run(args, ctx).await,
         Command::Wait(args) => wait::run(args, ctx).await,
+        Command::WhatIf(args) => what_if::run(args, ctx).await,
     }
 }
 

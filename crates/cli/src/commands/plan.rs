@@ -44,7 +44,7 @@ pub(crate) struct PlanArgs {
     #[command(flatten)]
     validate: ValidateArgs,
     /// Plan rebalancing instead: which pods would be moved
-    #[arg(long, conflicts_with_all = ["files", "recursive", "validate"])]
+    #[arg(long, conflicts_with_all = ["files", "recursive", "kustomize", "validate"])]
     rebalance: bool,
 }
 
@@ -60,7 +60,7 @@ pub(crate) async fn run(args: PlanArgs, ctx: &Context) -> anyhow::Result<ExitCod
         bail!("must specify -f, such as -f app.yaml, or --rebalance");
     }
     let mut failures = Failures::default();
-    let documents = args.files.load(ctx, &mut failures);
+    let documents = args.files.load(ctx, &mut failures).await;
     if failures.any() {
         return Ok(failures.exit_code());
     }
@@ -229,7 +229,7 @@ fn name(object: Option<&ObjectRef>) -> String {
     let Some(object) = object else {
         return String::new();
     };
-    let kind = Kind::from_name(&object.kind).map_or_else(|| object.kind.clone(), qualified_singular);
+    let kind = Kind::from_name(&object.kind).map_or_else(|| object.kind.to_lowercase(), qualified_singular);
     let namespace = match object.namespace.as_str() {
         "" | "default" => String::new(),
         namespace => format!(" in {namespace}"),

@@ -5,8 +5,8 @@ use std::{net::SocketAddr, path::PathBuf, process::ExitCode};
 use clap::Args;
 
 use crate::{
-    context::Context, daemon::DaemonArgs, network_args::NetworkArgs, node_args::NodeArgs,
-    policy_args::PolicyArgs, up,
+    access_args::AccessArgs, context::Context, daemon::DaemonArgs, history_args::HistoryArgs,
+    network_args::NetworkArgs, node_args::NodeArgs, policy_args::PolicyArgs, up,
 };
 
 /// Arguments of `skep up`.
@@ -42,6 +42,10 @@ pub(crate) struct UpArgs {
     /// Scheduling and rebalancing.
     #[command(flatten)]
     pub(crate) policy: PolicyArgs,
+    #[command(flatten)]
+    pub(crate) access: AccessArgs,
+    #[command(flatten)]
+    pub(crate) history: HistoryArgs,
     /// The Docker engine, such as unix:///run/docker.sock [default: DOCKER_HOST, else the usual socket]
     #[arg(long, value_name = "ADDRESS")]
     pub(crate) docker_host: Option<String>,

@@ -41,7 +41,7 @@ pub(crate) async fn run(args: &UpArgs, config_path: &Path) -> anyhow::Result<()>
     let parts = parts::Parts::start(server, agent.clone());
     parts
         .watch(async |ready| {
-            let context = client_config::write(config_path, &ready.socket, &token);
+            let context = client_config::write(config_path, ready, &token).await;
             greeting::print(ready, &agent, context.as_ref());
             notify::ready();
             tokio::spawn(readiness::tell(ready.socket.clone(), agent.node_name.clone()));
@@ -97,6 +97,8 @@ fn server_config(args: &UpArgs, data_dir: &Path, token: &str) -> ServerConfig {
     };
     args.network.apply(&mut config);
     args.policy.apply(&mut config);
+    args.access.apply(&mut config);
+    args.history.apply(&mut config);
     config
 }
 

@@ -17,7 +17,7 @@ use skep_api::{Object, ObjectKey, Pod, Time};
 use skep_scheduler::Scheduler;
 use skep_state::{Refusal, State, StateEvent, Verb};
 
-use crate::{Context, Controller, Lease, Outages, Settings, Shared, admission, events, node};
+use crate::{Context, Controller, Lease, Outages, Reconciled, Settings, Shared, admission, events, node};
 use placing::Placing;
 use queue::Queue;
 use rebalancing::Rebalancing;
@@ -120,9 +120,18 @@ impl Manager {
     /// Computes the next batch of changes. Call it after [`Manager::follow`] with the same state, and again until the batch
     /// is empty and [`Manager::is_ready`] returns false.
     pub fn decide(&mut self, moment: &Moment<'_>) -> Draft {
+        self.decide_with(moment, &mut |_, _| {})
+    }
+
+    /// As [`Manager::decide`]; `gate` may change what the controllers want.
+    pub fn decide_with(
+        &mut self,
+        moment: &Moment<'_>,
+        gate: &mut dyn FnMut(&Work, &mut Reconciled),
+    ) -> Draft {
         let mut draft = Draft::default();
         self.compare_clocks(moment);
-        self.reconcile(moment, &mut draft);
+        self.reconcile(moment, &mut draft, gate);
         self.placing.fill(moment.settings.scoring);
         let placed = self.placing.place(moment.state, moment.wall, moment.at);
         for placement in placed.placements {
@@ -159,6 +168,11 @@ impl Manager {
             (Origin::Placement(..), Fate::Accepted) | (Origin::Note, _) => {}
         }
         None
+    }
+
+    /// Queues a key for the next pass.
+    pub fn wake(&mut self, work: Work) {
+        self.queue.wake(work);
     }
 
     /// True if keys are queued for the next pass.
@@ -250,7 +264,12 @@ impl Manager {
         }
     }
 
-    fn reconcile(&mut self, moment: &Moment<'_>, draft: &mut Draft) {
+    fn reconcile(
+        &mut self,
+        moment: &Moment<'_>,
+        draft: &mut Draft,
+        gate: &mut dyn FnMut(&Work, &mut Reconciled),
+    ) {
         let works = self.queue.take(moment.at, KEYS_MAX);
         // Controllers only read the lease of the node that they reconcile.
         let names: Vec<&str> = works.iter().map(|work| work.key.name.as_str()).collect();
@@ -267,7 +286,8 @@ impl Manager {
         };
         let mut works = works.into_iter();
         for work in works.by_ref() {
-            let wanted = self.controllers[work.controller].reconcile(&context, &work.key);
+            let mut wanted = self.controllers[work.controller].reconcile(&context, &work.key);
+            gate(&work, &mut wanted);
             if let Some(again_in) = wanted.again_in {
                 self.queue
                     .wake_at(work.clone(), moment.at + again_in.max(AGAIN_IN_LEAST));

@@ -21,7 +21,7 @@ pub(crate) use greeting::{Greeting, keep_greeting};
 pub(crate) use leases::Leases;
 pub(crate) use older_agents::{older_format, unsupported_field};
 pub(crate) use registry::Sessions;
-pub(crate) use remove::NodesService;
+pub(crate) use remove::{NodesService, remove as remove_node};
 pub(crate) use reports::{ReportQueue, Reports, batch_reports};
 pub(crate) use session::{SERVER_ANNOTATION, converse};
 pub(crate) use wakes::{Wakes, wake_sessions};
