@@ -19,6 +19,7 @@ const MIB: f64 = 1024.0 * 1024.0;
 
 pub(crate) fn run(report: &mut Report) {
     let mut cluster = Cluster::prepare(Engine::shared());
+    cluster.listen();
     let start = Instant::now();
     cluster.up();
     eventually("the server serves", Duration::from_secs(30), || {
@@ -26,6 +27,9 @@ pub(crate) fn run(report: &mut Report) {
     });
     let ready_ms = start.elapsed().as_secs_f64() * 1000.0;
     cluster.wait_for_node();
+    // Discovery and schemas are built at their first use.
+    cluster.tool("kubectl").ok(&["explain", "pods"]);
+    cluster.tool("kubectl").ok(&["get", "all", "--all-namespaces"]);
     wait(SETTLE);
     let before = cpu_seconds(cluster.pid());
     wait(WATCHED);
@@ -43,7 +47,7 @@ pub(crate) fn run(report: &mut Report) {
     add(
         "resident memory, against the bound",
         resident_mib(cluster.pid()),
-        30.0,
+        45.0,
         "MiB",
     );
     add("processor time of one core, against the bound", share, 0.5, "%");

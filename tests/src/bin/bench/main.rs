@@ -7,10 +7,12 @@ mod deploy;
 mod endtoend;
 mod failover;
 mod idle;
+mod metrics;
 mod network;
 mod objects;
 mod process;
 mod report;
+mod rest;
 mod rounds;
 mod scale;
 mod scheduler;
@@ -27,6 +29,8 @@ const USAGE: &str = "usage: bench NAME... [--json] [--rounds N] [SIZE...]
   deploy     --pods 50
   endtoend   --nodes 5000 --pods 100000
   job        --pods 1000
+  metrics    --nodes 5000 --pods 100000
+  rest       --pods 10000
   rollout    --pods 50
   scale      --objects 100000
   services   --services 10000 (with five endpoints each)
@@ -70,6 +74,8 @@ fn benchmark(name: &str) -> Option<fn(&mut Report, Numbers)> {
         "idle" => |report, _| idle::run(report),
         "ingress" => |report, n| network::ingress::run(report, n.rounds.unwrap_or(5)),
         "job" => |report, n| workloads::job(report, n.rounds.unwrap_or(1), n.pods.unwrap_or(1000)),
+        "metrics" => |report, n| metrics::run(report, n.nodes.unwrap_or(5000), n.pods.unwrap_or(100_000)),
+        "rest" => |report, n| rest::run(report, n.rounds.unwrap_or(5), n.pods.unwrap_or(10_000)),
         "rollout" => |report, n| workloads::rollout(report, n.rounds.unwrap_or(1), n.pods.unwrap_or(50)),
         "scale" => |report, n| scale::run(report, n.objects),
         "scheduler" => |report, _| scheduler::run(report),
