@@ -16,7 +16,7 @@ use nix::{
 use serde_json::Value;
 use tempfile::TempDir;
 
-use crate::{Engine, block, eventually};
+use crate::{Engine, block, control_plane::free_port, eventually, kubernetes::Tool};
 
 /// A running `skep up`. Dropping it stops the process and removes its containers, network and data.
 pub struct Cluster {
@@ -25,6 +25,8 @@ pub struct Cluster {
     dir: TempDir,
     node: String,
     pod_cidr: String,
+    /// The value of `--listen`.
+    listen: String,
     process: Option<Child>,
     skep: PathBuf,
     /// Additional arguments of `skep up`.
@@ -71,6 +73,7 @@ impl Cluster {
             dir,
             node: format!("n{number}-{process}"),
             pod_cidr: block::reserve(),
+            listen: "none".to_owned(),
             process: None,
             skep: skep_binary(),
             extra: Vec::new(),
@@ -84,6 +87,31 @@ impl Cluster {
         cluster.up();
         cluster.wait_for_node();
         cluster
+    }
+
+    /// As [`Cluster::start_with`], with a port on loopback for Kubernetes' clients.
+    pub fn start_listening(args: &[&str]) -> Self {
+        let mut cluster = Self::prepare(Engine::shared());
+        cluster.listen();
+        cluster.set_args(args);
+        cluster.up();
+        cluster.wait_for_node();
+        cluster
+    }
+
+    /// Makes later starts listen on a free port of loopback.
+    pub fn listen(&mut self) {
+        self.listen = format!("127.0.0.1:{}", free_port());
+    }
+
+    /// `host:port` of a cluster that listens.
+    pub fn address(&self) -> &str {
+        &self.listen
+    }
+
+    /// kubectl or Helm, by a name that [`Tool::new`] takes, as the administrator of a cluster that listens.
+    pub fn tool(&self, name: &str) -> Tool {
+        Tool::new(name, &self.path("config"))
     }
 
     /// Sets the program for later starts and commands; `None` for the one under test.
@@ -108,7 +136,7 @@ impl Cluster {
             .args([
                 "up",
                 "--listen",
-                "none",
+                &self.listen,
                 "--node-name",
                 &self.node,
                 "--pod-cidr",
@@ -305,7 +333,7 @@ pub(crate) fn outcome(output: &std::process::Output) -> Outcome {
 }
 
 /// The binary under test: `SKEP_BIN`, or else the one built beside this test.
-pub(crate) fn skep_binary() -> PathBuf {
+pub fn skep_binary() -> PathBuf {
     if let Some(path) = env::var_os("SKEP_BIN") {
         return PathBuf::from(path);
     }

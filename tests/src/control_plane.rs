@@ -558,7 +558,8 @@ impl Daemon {
     }
 }
 
-fn free_port() -> u16 {
+/// A TCP port for this test alone.
+pub fn free_port() -> u16 {
     let listener = TcpListener::bind("127.0.0.1:0").expect("a port");
     listener.local_addr().expect("its address").port()
 }

@@ -31,14 +31,7 @@ http { access_log off; include /etc/nginx/conf.d/*.conf; }";
 /// Makes all of them. The engine has to be a private one, as they take well-known names.
 pub fn make(engine: &Engine) {
     Root::new().import(engine, "busybox:1", "exec sh");
-
-    let redis = Root::new();
-    redis.programs(&["/usr/bin/redis-server", "/usr/bin/redis-cli"]);
-    redis.import(
-        engine,
-        "redis:7-alpine",
-        "exec redis-server --protected-mode no --save ''",
-    );
+    make_redis(engine, "redis:7-alpine");
 
     let nginx = Root::new();
     nginx.programs(&["/usr/sbin/nginx"]);
@@ -57,6 +50,13 @@ pub fn make(engine: &Engine) {
     prometheus.import(engine, "prom/prometheus", start);
 
     make_postgres(engine);
+}
+
+/// Makes Redis alone, under this name.
+pub fn make_redis(engine: &Engine, name: &str) {
+    let redis = Root::new();
+    redis.programs(&["/usr/bin/redis-server", "/usr/bin/redis-cli"]);
+    redis.import(engine, name, "exec redis-server --protected-mode no --save ''");
 }
 
 /// Makes `postgres:15-alpine` alone.

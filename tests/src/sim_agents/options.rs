@@ -65,6 +65,7 @@ impl SimOptions {
             kubelet_version: env!("CARGO_PKG_VERSION").to_owned(),
             operating_system: "linux".to_owned(),
             architecture: "amd64".to_owned(),
+            ..NodeSystemInfo::default()
         };
         node.status.images = (0..IMAGES).map(image).collect();
         node

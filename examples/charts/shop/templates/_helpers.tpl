@@ -1,0 +1,4 @@
+{{- define "shop.password" -}}
+valueFrom:
+  secretKeyRef: { name: {{ .Release.Name }}-database, key: password }
+{{- end }}

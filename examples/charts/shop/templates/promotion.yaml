@@ -1,0 +1,6 @@
+apiVersion: shop.example.com/v1
+kind: Promotion
+metadata:
+  name: {{ .Release.Name }}
+spec:
+  percent: {{ .Values.discount }}

@@ -1,0 +1,12 @@
+//! Helm, client libraries and an operator, unchanged, against real clusters.
+
+#![expect(clippy::unwrap_used, reason = "tests")]
+
+mod helm;
+mod libraries;
+mod operator;
+mod run;
+
+use std::time::Duration;
+
+const WITHIN: Duration = Duration::from_secs(120);
