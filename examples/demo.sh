@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # skep's main job on real manifests: deploy a gateway, serve it over TLS while it rolls to a new version and back, and keep strangers out.
-# Then a stack from a Compose file.
+# Then a stack from a Compose file, the gateway growing under load, and the cluster as its status, its dashboard and kubectl show it.
 # usage: examples/demo.sh PATH-TO-SKEP
 set -euo pipefail
 cd "$(dirname "$0")/.."
@@ -79,7 +79,7 @@ docker images registry.internal/api-gateway
 
 say "One machine becomes a cluster"
 printf '\033[1m$ skep up --data-dir %s\033[0m\n' "$work/data"
-"$skep_binary" up --data-dir "$work/data" --node-name "$node" --listen none --pod-cidr 10.231.0.0/16 \
+"$skep_binary" up --data-dir "$work/data" --node-name "$node" --listen 127.0.0.1:17443 --metrics-interval 2s --pod-cidr 10.231.0.0/16 \
   --ingress-http 127.0.0.1:18080 --ingress-https "127.0.0.1:$https_port" >"$work/log" 2>&1 &
 up_pid=$!
 for _ in $(seq 1 300); do
@@ -146,6 +146,32 @@ skep stack services hello
 printf '\033[1m$ curl http://127.0.0.1:18081\033[0m\n'
 curl -sSf --max-time 5 http://127.0.0.1:18081
 
+say "Under load the gateway grows, and skep says why"
+# An absolute target: a busy machine may not have 70 % of the pods' requests to spare.
+skep autoscale deployment/api-gateway -n production --min=3 --max=6 --cpu=20m --memory=80%
+"$skep_binary" exec deployment/api-gateway -n production -- \
+  timeout 90 sh -c 'while :; do wget -qO /dev/null http://127.0.0.1:8080/health; done' >/dev/null 2>&1 &
+client_pid=$!
+skep wait deployment/api-gateway -n production '--for=jsonpath={.spec.replicas}=6' --timeout=90s
+skep top pods -n production --sort-by cpu
+skep describe hpa api-gateway -n production
+skep rollout status deployment/api-gateway -n production --timeout=120s
+
+say "The cluster at a glance, its recent past, and what it has room for"
+skep status
+skep changes deployment/api-gateway -n production --limit 1
+skep what-if scale deployment/api-gateway=400 -n production
+
+say "The dashboard: this link signs in once"
+skep dashboard
+
+say "kubectl and Helm take the same config"
+printf '\033[1m$ export KUBECONFIG=%s\033[0m\n' "$SKEP_CONFIG"
+if kubectl=$(command -v kubectl || command -v target/clients/bin/kubectl); then
+  printf '\033[1m$ kubectl get deployments,hpa -n production\033[0m\n'
+  "$kubectl" --kubeconfig "$SKEP_CONFIG" --cache-dir "$work/cache" get deployments,hpa -n production
+fi
+
 say "What to try next"
 cat <<TEXT
   skep describe deployment/api-gateway -n production    why it is as it is
@@ -160,6 +186,6 @@ cat <<TEXT
 On a machine of your own: \`skep up\` as root, then \`skep apply -f examples/api-gateway.yaml -f examples/api-gateway-network.yaml\`.
 TEXT
 if [ -t 0 ] && [ -t 1 ]; then
-  printf '\nThe cluster still runs. In another terminal:\n  export SKEP_CONFIG=%s PATH=%s:$PATH\n' "$SKEP_CONFIG" "$(dirname "$skep_binary")"
+  printf '\nThe cluster still runs. In another terminal:\n  export SKEP_CONFIG=%s KUBECONFIG=%s PATH=%s:$PATH\n' "$SKEP_CONFIG" "$SKEP_CONFIG" "$(dirname "$skep_binary")"
   read -r -p "Enter ends the demo and removes everything it made. "
 fi
