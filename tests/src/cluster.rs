@@ -16,7 +16,7 @@ use nix::{
 use serde_json::Value;
 use tempfile::TempDir;
 
-use crate::{Engine, block, control_plane::free_port, eventually, kubernetes::Tool};
+use crate::{Clock, Engine, Host, block, control_plane::free_port, eventually, kubernetes::Tool};
 
 /// A running `skep up`. Dropping it stops the process and removes its containers, network and data.
 pub struct Cluster {
@@ -126,12 +126,21 @@ impl Cluster {
 
     /// Starts `skep up` and returns at once.
     pub fn up(&mut self) {
+        self.spawn(self.engine.command(&self.skep));
+    }
+
+    /// As [`Cluster::up`], with another time; on the machine's engine only.
+    pub fn up_with_clock(&mut self, clock: &Clock) {
+        self.spawn(clock.command(&self.skep));
+    }
+
+    fn spawn(&mut self, mut command: Command) {
         let log = fs::OpenOptions::new()
             .create(true)
             .append(true)
             .open(self.path("log"))
             .expect("its log");
-        let mut command = self.engine.command(&self.skep);
+
         command
             .args([
                 "up",

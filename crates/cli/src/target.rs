@@ -39,8 +39,8 @@ pub(crate) struct Target {
     servers: Servers,
     /// Set for a daemon on this machine, for which the command prints its own advice.
     on_the_spot: bool,
-    /// Set for the cluster of `skep up`.
-    is_single: bool,
+    /// The socket that the config names for a cluster of `skep up`.
+    up_socket: Option<PathBuf>,
 }
 
 #[derive(Debug)]
@@ -83,7 +83,7 @@ impl Target {
             token: user.token.clone(),
             servers,
             on_the_spot: false,
-            is_single: cluster.socket().is_some(),
+            up_socket: cluster.socket().map(PathBuf::from),
         })
     }
 
@@ -93,7 +93,7 @@ impl Target {
             token: String::new(),
             servers: Servers::Unix(path.into()),
             on_the_spot: true,
-            is_single: false,
+            up_socket: None,
         }
     }
 
@@ -103,6 +103,27 @@ impl Target {
     /// # Errors
     /// If no server answers.
     pub(crate) async fn channel(&self, timeout: Duration) -> anyhow::Result<Channel> {
+        let connected = self.connect(timeout).await;
+        // TLS fails while the clock is outside the CA's validity, which must not lock the administrator out.
+        if connected.is_err()
+            && let Some(socket) = self.own_socket()
+        {
+            return Self::socket(socket).connect(timeout).await.or(connected);
+        }
+        connected
+    }
+
+    /// The socket of `skep up`, if the token beside it shows that it is the same cluster, and the user its administrator.
+    fn own_socket(&self) -> Option<&PathBuf> {
+        let socket = self
+            .up_socket
+            .as_ref()
+            .filter(|_| matches!(self.servers, Servers::Tls(..)))?;
+        let token = std::fs::read_to_string(socket.with_file_name("token")).ok()?;
+        (token.trim() == self.token).then_some(socket)
+    }
+
+    async fn connect(&self, timeout: Duration) -> anyhow::Result<Channel> {
         let uri = match &self.servers {
             Servers::Plain(uri) => uri,
             _ => "http://localhost",
@@ -161,7 +182,7 @@ impl Target {
 
     fn hint(&self) -> &'static str {
         match &self.servers {
-            Servers::Tls(..) if !self.is_single => "is `skep server` running there?",
+            Servers::Tls(..) if self.up_socket.is_none() => "is `skep server` running there?",
             _ => "is `skep up` running?",
         }
     }

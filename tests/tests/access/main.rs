@@ -2,6 +2,7 @@
 #![expect(clippy::unwrap_used, reason = "in a test, what must work is unwrapped")]
 
 mod audit;
+mod clock;
 mod oidc;
 mod table;
 mod users;
