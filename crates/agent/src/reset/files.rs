@@ -26,10 +26,11 @@ const AGENT: [&str; 10] = [
 ];
 
 /// Files in the folder of a server's store, in the order of removal.
-const SERVER: [&str; 7] = [
+const SERVER: [&str; 8] = [
     "log",
     "snapshots",
     "backups",
+    "history",
     "space",
     "seal.key",
     "identity.",
