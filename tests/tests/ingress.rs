@@ -339,7 +339,6 @@ impl Site {
 }
 
 #[test]
-#[ignore = "known failure with a debug build, see docs/testing.md; part of ./dev soak"]
 fn no_request_is_lost_while_pods_nodes_and_agents_come_and_go() {
     let mut site = Site::new();
     site.apply(3, WEB_V1);

@@ -24,7 +24,7 @@ use crate::{
     lock::Lock,
     manager::Manager,
     membership::Membership,
-    network::{Keeper, Network},
+    network::{Keeper, Network, sweep_connections},
     node::{self, MachineFacts, allocatable},
     probe::Prober,
     runtime::Runtime,
@@ -149,6 +149,7 @@ async fn start(
     ));
     if shared.connects_pods() {
         parts.spawn(named("network", Keeper::new(Arc::clone(&shared), orders).run()));
+        parts.spawn(named("connection sweep", sweep_connections(Arc::clone(&shared))));
         if let Some(config) = shared.config.ingress.clone() {
             parts.spawn(named("ingress", ingress::keep(Arc::clone(&shared), config)));
         }

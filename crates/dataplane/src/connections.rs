@@ -76,12 +76,12 @@ impl Conntrack {
 }
 
 /// Removes stale entries, and returns their number.
-pub(crate) fn forget(stale: &Stale) -> Result<u64, Error> {
+pub(crate) fn forget(stale: &[Stale]) -> Result<u64, Error> {
     let mut socket = open()?;
     let question = || Messages::one(GET, DUMP, &filter_header(libc::AF_INET, 0), |_| {});
     let read = |body: &[u8]| {
         Connection::parse(body)
-            .filter(|found| found.is_stale(stale))
+            .filter(|found| stale.iter().any(|stale| found.is_stale(stale)))
             .map(|found| found.name)
     };
     let found = socket.ask(question, read).doing("list connections")?;

@@ -43,7 +43,7 @@ pub trait Dataplane: Send + Sync + 'static {
     async fn change_rules(&self, changes: Vec<Change>) -> Result<(), Error>;
 
     /// Removes stale connections from connection tracking, and returns their number.
-    async fn forget_connections(&self, stale: Stale) -> Result<u64, Error>;
+    async fn forget_connections(&self, stale: Vec<Stale>) -> Result<u64, Error>;
 
     /// Subscribes to changes made by other programs, and to logged packets.
     async fn notices(&self) -> Result<mpsc::Receiver<Notice>, Error>;

@@ -104,7 +104,7 @@ impl Dataplane for Kernel {
             .await
     }
 
-    async fn forget_connections(&self, stale: Stale) -> Result<u64, Error> {
+    async fn forget_connections(&self, stale: Vec<Stale>) -> Result<u64, Error> {
         self.wait(move |_| connections::forget(&stale)).await
     }
 

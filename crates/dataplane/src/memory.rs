@@ -9,7 +9,10 @@ use std::{
 
 use async_trait::async_trait;
 use skep_network::{links::Peer, rules::Change, settings::Block};
-use tokio::{net::TcpListener, sync::mpsc};
+use tokio::{
+    net::TcpListener,
+    sync::{mpsc, oneshot},
+};
 
 use crate::{Dataplane, Error, Interface, NodeNetwork, Notice, Stale};
 
@@ -26,6 +29,7 @@ struct State {
     interfaces: BTreeMap<String, Interface>,
     replaced: u32,
     refusal: Option<String>,
+    stall: Option<oneshot::Sender<()>>,
     notices: Option<mpsc::Sender<Notice>>,
 }
 
@@ -60,6 +64,13 @@ impl Memory {
     /// How often all rules were replaced.
     pub fn replaced(&self) -> u32 {
         self.lock().replaced
+    }
+
+    /// The next sweep of connections never ends. The receiver completes when it has begun.
+    pub fn stall_next_sweep(&self) -> oneshot::Receiver<()> {
+        let (begun, receiver) = oneshot::channel();
+        self.lock().stall = Some(begun);
+        receiver
     }
 
     /// Another program does something.
@@ -135,8 +146,12 @@ impl Dataplane for Memory {
         self.prepared().map(drop)
     }
 
-    async fn forget_connections(&self, _: Stale) -> Result<u64, Error> {
-        self.prepared().map(|_| 0)
+    async fn forget_connections(&self, _: Vec<Stale>) -> Result<u64, Error> {
+        let stall = self.prepared()?.stall.take();
+        if stall.is_some_and(|begun| begun.send(()).is_ok()) {
+            std::future::pending::<()>().await;
+        }
+        Ok(0)
     }
 
     async fn notices(&self) -> Result<mpsc::Receiver<Notice>, Error> {

@@ -3,12 +3,12 @@
 use std::{
     collections::{BTreeMap, BTreeSet},
     net::IpAddr,
-    sync::{Arc, PoisonError},
+    sync::Arc,
     time::Duration,
 };
 
 use skep_api::proto::NetworkSettings;
-use skep_dataplane::{Error, NodeNetwork, Notice, Stale};
+use skep_dataplane::{Error, NodeNetwork, Notice};
 use skep_network::links::interface_of;
 use tokio::{sync::mpsc, time::Instant};
 
@@ -36,16 +36,11 @@ const ENGINE_EVERY: Duration = Duration::from_secs(1);
 /// How often bridges of earlier releases are looked at until they can go.
 const BRIDGES_EVERY: Duration = Duration::from_secs(5);
 
-/// Changes that come this close together share one look at the connections that they end.
-const SWEEP_AFTER: Duration = Duration::from_millis(500);
-
 /// How long what the network depends on may be newer than the disk says.
 const KEEP_WITHIN: Duration = Duration::from_secs(5);
 
 /// How long the rules of the agent before stay in force if pods that it connected are not admitted again.
 const CLAIM_WITHIN: Duration = Duration::from_secs(5);
-
-const UDP: u8 = 17;
 
 /// The one who changes the node's rules and routes.
 pub(crate) struct Keeper {
@@ -80,7 +75,6 @@ pub(crate) struct Keeper {
     retry: Retry,
     repair: Alarm,
     bridges: Alarm,
-    sweep: Alarm,
     keep: Alarm,
     claims: Alarm,
 }
@@ -108,7 +102,6 @@ impl Keeper {
             retry: Retry::default(),
             repair: Alarm::default(),
             bridges: Alarm::default(),
-            sweep: Alarm::default(),
             keep: Alarm::default(),
             claims: Alarm::default(),
         }
@@ -128,7 +121,6 @@ impl Keeper {
                 () = self.retry.alarm.rings() => {}
                 () = self.repair.rings() => {}
                 () = self.bridges.rings() => self.has_looked = false,
-                () = self.sweep.rings() => self.end_connections().await,
                 () = self.keep.rings() => self.shared.checkpoint.keep_facts(),
                 () = self.claims.rings() => self.unclaimed.clear(),
             }
@@ -362,7 +354,7 @@ impl Keeper {
             dataplane.replace_rules(plan.changes).await?;
         } else if !plan.changes.is_empty() {
             dataplane.change_rules(plan.changes).await?;
-            self.sweep.set(SWEEP_AFTER);
+            self.shared.network.rules_changed.notify_one();
         }
         if let Some(peers) = &plan.peers {
             dataplane.set_peers(peers).await?;
@@ -422,28 +414,6 @@ impl Keeper {
             // Of an engine that is away, the node tells anyway.
             Err(RuntimeError::Unavailable(_)) => None,
             Err(error) => Some(Bridge::ReplacementFailed(error.to_string())),
-        }
-    }
-
-    /// Ends connections to endpoints that have gone, and those that policies no longer allow.
-    async fn end_connections(&mut self) {
-        let planner = || Arc::clone(&self.shared.network.planner);
-        let (serves, allows) = (planner(), planner());
-        let stale = [
-            Stale::Udp(Box::new(move |frontend, endpoint| {
-                let planner = serves.read().unwrap_or_else(PoisonError::into_inner);
-                !planner.serves(frontend, endpoint, UDP)
-            })),
-            Stale::Refused(Box::new(move |client, server, protocol| {
-                let planner = allows.read().unwrap_or_else(PoisonError::into_inner);
-                !planner.allows(client, server, protocol)
-            })),
-        ];
-        for stale in stale {
-            if let Err(error) = self.shared.network.dataplane.forget_connections(stale).await {
-                let error = &error as &dyn std::error::Error;
-                tracing::warn!(error, "connections that should end may go on");
-            }
         }
     }
 }

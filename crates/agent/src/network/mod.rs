@@ -13,6 +13,7 @@ mod keeper;
 mod overlap;
 mod refusals;
 mod resolver;
+mod sweep;
 
 use std::{
     collections::BTreeSet,
@@ -29,7 +30,7 @@ use skep_dataplane::{Dataplane, Interface};
 use skep_network::{Planner, facts::Facts, links::interface_of, names::ResolvConf};
 use tokio::sync::{Notify, mpsc, oneshot, watch};
 
-pub(crate) use self::{begun::has_begun, keeper::Keeper, refusals::Refusals};
+pub(crate) use self::{begun::has_begun, keeper::Keeper, refusals::Refusals, sweep::sweep_connections};
 use self::{drain::Revisions, host_ports::HostPorts, resolver::Names};
 use crate::{AgentConfig, error::with_causes, mesh::Mesh, spec::service_links};
 
@@ -53,6 +54,8 @@ pub(crate) struct Network {
     is_gone: Notify,
     /// Somebody may have changed the node's settings.
     is_touched: Notify,
+    /// Established connections may have become stale.
+    rules_changed: Notify,
 }
 
 /// A pod that the network lets in.
@@ -107,6 +110,7 @@ impl Network {
             gone: Mutex::default(),
             is_gone: Notify::new(),
             is_touched: Notify::new(),
+            rules_changed: Notify::new(),
         };
         (network, Orders(receiver))
     }

@@ -104,14 +104,8 @@ async fn a_pod_on_the_engines_bridge_leaves_it_and_keeps_its_address() {
 
 #[tokio::test]
 async fn a_node_without_a_server_goes_on_with_what_it_knew() {
-    let service: Object = serde_json::from_value(serde_json::json!({
-        "apiVersion": "v1", "kind": "Service",
-        "metadata": { "name": "db", "namespace": "default", "uid": "uid-db" },
-        "spec": { "clusterIP": "10.96.0.7", "ports": [{ "port": 5432 }] },
-    }))
-    .unwrap();
     let scene = own_scene(&[]).await;
-    scene.server.network(&[service], 7).await;
+    scene.server.network(&[database()], 7).await;
     scene
         .server
         .until("its rules are told", |told| told.network_applied == 7)
@@ -137,4 +131,33 @@ async fn a_node_without_a_server_goes_on_with_what_it_knew() {
     until("it runs again", || scene.runtime.running() == [name]).await;
     assert!(has_link(name));
     agent.stop().await;
+}
+
+#[tokio::test]
+async fn rules_follow_the_cluster_while_connections_are_swept() {
+    let scene = own_scene(&[pod("web").into()]).await;
+    ready(&scene, "web").await;
+    let apply = async |objects: &[Object], revision| {
+        scene.server.network(objects, revision).await;
+        scene
+            .server
+            .until("the rules are changed", |told| told.network_applied == revision)
+            .await;
+    };
+    apply(&[], 7).await;
+    let sweep = scene.network.stall_next_sweep();
+    apply(&[database()], 8).await;
+    sweep.await.unwrap();
+
+    apply(&[], 9).await;
+    scene.agent.stop().await;
+}
+
+fn database() -> Object {
+    serde_json::from_value(serde_json::json!({
+        "apiVersion": "v1", "kind": "Service",
+        "metadata": { "name": "db", "namespace": "default", "uid": "uid-db" },
+        "spec": { "clusterIP": "10.96.0.7", "ports": [{ "port": 5432 }] },
+    }))
+    .unwrap()
 }

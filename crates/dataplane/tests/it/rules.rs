@@ -419,7 +419,7 @@ fn a_denied_pod_is_cut_off_and_logged() {
         let stale = move |client, server, protocol| (client, server, protocol) == (from, to, TCP);
         assert_eq!(
             kernel
-                .forget_connections(Stale::Refused(Box::new(stale)))
+                .forget_connections(vec![Stale::Refused(Box::new(stale))])
                 .await
                 .unwrap(),
             1
@@ -465,7 +465,7 @@ fn udp_leaves_an_endpoint_that_no_longer_serves() {
         let stale = |_, endpoint: SocketAddr| endpoint.ip() == IpAddr::from([10, 64, 1, 3]);
         assert_eq!(
             kernel
-                .forget_connections(Stale::Udp(Box::new(stale)))
+                .forget_connections(vec![Stale::Udp(Box::new(stale))])
                 .await
                 .unwrap(),
             1
