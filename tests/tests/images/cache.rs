@@ -3,6 +3,7 @@
 
 use std::{
     fs,
+    io::Write,
     os::unix::fs::PermissionsExt,
     time::{Duration, SystemTime},
 };
@@ -10,7 +11,7 @@ use std::{
 use serde_json::json;
 use skep_registry::{Manifest, Store};
 use skep_tests::{
-    Cluster, Engine, eventually,
+    Cluster, Disk, Engine, eventually,
     registry::{PASSWORD, Registry, USER, small_image},
 };
 
@@ -47,12 +48,7 @@ async fn public_images_are_cached_until_they_are_pruned() {
 
     scene.ok("delete pod --all");
     let store = Store::new(scene.cluster.path(STORE));
-    for blob in store.blobs().unwrap() {
-        fs::File::open(store.path(blob.digest))
-            .unwrap()
-            .set_modified(SystemTime::UNIX_EPOCH)
-            .unwrap();
-    }
+    make_old(&store);
     assert_eq!(scene.ok("image prune"), format!("{image} removed"));
     eventually("only the pushed image is left", Duration::from_secs(60), || {
         (store.blobs().unwrap().len() == 4).then_some(())
@@ -81,6 +77,45 @@ async fn private_images_need_a_pull_secret_or_a_credential_helper() {
     drop(registry);
     scene.start("late", &image, "");
     scene.cannot_pull("late", "refused");
+}
+
+#[tokio::test]
+async fn a_full_disk_costs_the_cache_but_no_pushed_image() {
+    let (scene, registry) = (start(), Registry::start());
+    let disk = Disk::new(&scene.cluster.path(STORE), 32);
+    let (image, pushed) = publish(&scene, &registry, "pushed").await;
+    scene.ok(&format!("image push {image} --from registry --name kept:1"));
+    scene.ok(&format!("image push {image} --from registry --name spare:1"));
+    scene.start("spare", "spare:1", "");
+    scene.prints("spare", "pushed");
+    let (_, cached) = publish(&scene, &registry, "cached").await;
+    scene.start("cached", &image, "");
+    scene.prints("cached", "cached");
+    drop(registry);
+
+    let store = Store::new(disk.path());
+    make_old(&store);
+    let mut filler = fs::File::create(disk.path().join("filler")).unwrap();
+    // A sync releases the blocks that ext4 has reserved for delayed writes.
+    for _ in 0..3 {
+        while filler.write_all(&[1; 1024]).is_ok() {}
+        filler.sync_all().unwrap();
+    }
+    // A removal starts the collection at once.
+    scene.ok("image rm spare:1 --force");
+    eventually("the cache is freed", Duration::from_secs(60), || {
+        store.size(cached.layers[1].digest).is_none().then_some(())
+    });
+    scene.start("kept", "kept:1", "");
+    scene.prints("kept", "pushed");
+    assert!(store.has_blobs(&pushed));
+}
+
+fn make_old(store: &Store) {
+    for blob in store.blobs().unwrap() {
+        let file = fs::File::open(store.path(blob.digest)).unwrap();
+        file.set_modified(SystemTime::UNIX_EPOCH).unwrap();
+    }
 }
 
 fn a_pinned_image_gets_a_lost_layer_from_its_registry(scene: &Scene, image: &str, manifest: &Manifest) {

@@ -92,8 +92,12 @@ async fn sweep(shared: &Shared, bytes_to_free: u64) -> Result<Swept> {
                 .or(attached_to(name))
                 .is_some_and(|digest| listed.contains(&digest))
     };
-    blocking(move || writer.update_names(|names| names.retain(|name, _| is_listed(name)))).await?;
-    roots.extend(store.names()?.into_values());
+    let mut names = store.names()?;
+    names.retain(|name, _| is_listed(name));
+    roots.extend(names.into_values());
+    // A disk without a free block cannot take the shorter list, and needs the sweep most.
+    let unnamed =
+        blocking(move || writer.update_names(|names| names.retain(|name, _| is_listed(name)))).await;
     let sweep = Sweep {
         kept,
         cached: store.reachable(roots).await?,
@@ -105,7 +109,9 @@ async fn sweep(shared: &Shared, bytes_to_free: u64) -> Result<Swept> {
         },
         age_min: shared.config.image_gc.age_min,
     };
-    store.sweep(&sweep, SystemTime::now()).await
+    let mut swept = store.sweep(&sweep, SystemTime::now()).await?;
+    swept.is_deferred |= unnamed.is_err();
+    Ok(swept)
 }
 
 /// Refreshes the setting, which comes with the answer to any look-up.
