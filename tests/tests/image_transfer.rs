@@ -4,7 +4,7 @@ use std::{fs, process::Stdio, time::Duration};
 
 use serde_json::json;
 use skep_registry::{Descriptor, Store};
-use skep_tests::{ControlPlane, Lan, Machine, eventually, registry::small_image};
+use skep_tests::{ControlPlane, Engine, Lan, Loopback, Machine, eventually, registry::small_image};
 
 const SOON: Duration = Duration::from_secs(120);
 const PAYLOAD_BYTES: usize = 3_000_000;
@@ -113,4 +113,33 @@ fn an_image_reaches_a_far_site_and_outlives_its_first_node() {
             .then_some(())
     });
     assert!(!cluster.agents[2].log().contains("blobs pass through the server"));
+}
+
+#[test]
+fn a_transfer_outlasts_the_leader() {
+    let (mut cluster, engine) = (ControlPlane::on_loopback(3), Engine::shared().host());
+    cluster.add_agent(&Loopback, &engine, &["--zone", "office"]);
+    cluster.ok(&[
+        "image",
+        "settings",
+        "--offline",
+        "--copies=1",
+        "--limit=harbour=2Mbit",
+    ]);
+    let payload: Vec<u8> = (0..PAYLOAD_BYTES).map(|_| rand::random()).collect();
+    let layer = load(&cluster, "web:1", &payload);
+    let far = cluster.add_agent(&Loopback, &engine, &["--zone", "harbour"]);
+    let (store, leader) = (
+        Store::new(cluster.agents[far].data_dir().join("images")),
+        cluster.leader(),
+    );
+
+    let mut prefetch = cluster.command(&["image", "prefetch", "web:1"]).spawn().unwrap();
+    eventually("the transfer has begun", SOON, || {
+        fs::metadata(store.partial_path(layer.digest)).ok()
+    });
+    cluster.servers[leader].kill();
+
+    assert!(prefetch.wait().unwrap().success());
+    assert_eq!(store.size(layer.digest), Some(layer.size));
 }

@@ -1,6 +1,7 @@
 //! [`Cluster`]: the client of `skep.v1.Images`.
 
 mod content;
+mod distribute;
 mod transport;
 
 use std::{
@@ -13,7 +14,7 @@ use skep_api::proto::{
     LocateBlobRequest, NodeImages, PinImageRequest, RegisterImageRequest, RelayBlobRequest,
     RemoveImagesRequest, SurveyImagesRequest, images_client::ImagesClient,
 };
-use skep_registry::{Digest, Error, Reference, Result};
+use skep_registry::{Digest, Reference, Result};
 use tonic::{body::Body, codegen::StdError};
 use tower::Service;
 
@@ -113,35 +114,6 @@ impl Cluster {
     /// As [`Cluster::survey`]; the nodes also fetch the rest, in the background.
     pub async fn prefetch(&self, images: &[Reference], nodes: &[String]) -> Result<Vec<NodeImages>> {
         self.ask_nodes(images, nodes, true).await
-    }
-
-    /// Prefetches until every node that answers has the images. Fails when a node gives up; a further call resumes.
-    pub async fn distribute(
-        &self,
-        images: &[Reference],
-        nodes: &[String],
-        mut progress: impl FnMut(&[NodeImages]),
-    ) -> Result<Vec<NodeImages>> {
-        loop {
-            let survey = self.prefetch(images, nodes).await?;
-            progress(&survey);
-            for node in &survey {
-                if let Some(failed) = node.images.iter().find(|image| !image.error.is_empty()) {
-                    return Err(Error::Unavailable(format!(
-                        "node {}: {}",
-                        node.node, failed.error
-                    )));
-                }
-            }
-            if survey
-                .iter()
-                .flat_map(|node| &node.images)
-                .all(|image| image.complete)
-            {
-                return Ok(survey);
-            }
-            tokio::time::sleep(POLL_INTERVAL).await;
-        }
     }
 
     async fn ask_nodes(
