@@ -4,6 +4,7 @@ mod kills;
 mod machine;
 mod release;
 mod rolling;
+mod slow_link;
 
 use std::time::Duration;
 
