@@ -11,7 +11,7 @@ use crate::Finding;
 /// Falco shortens container ids to this length.
 const SHORT_ID_CHARS: usize = 12;
 
-/// One alert of Falco.
+/// An event in Falco's JSON output.
 #[derive(Debug, Deserialize)]
 pub struct FalcoAlert {
     rule: String,

@@ -20,7 +20,7 @@ const HANDSHAKE_RECORD: u8 = 22;
 /// A proxy's ClientHello is shorter, and arrives in one segment.
 const HELLO_BYTES_MAX: usize = 512;
 
-/// How a client begins.
+/// The classification of a connection's first bytes.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Opening {
     /// With the ClientHello of a proxy.

@@ -72,7 +72,7 @@ impl Default for UpgradeSpec {
 pub struct UpgradeStatus {
     /// The generation that this status describes.
     pub observed_generation: i64,
-    /// How far the upgrade is.
+    /// The phase of the upgrade as a whole; each machine has its own step.
     pub phase: UpgradePhase,
     /// What the upgrade does or waits for.
     #[serde(skip_serializing_if = "is_default")]
@@ -136,7 +136,7 @@ pub struct MachineUpgrade {
     pub message: String,
 }
 
-/// How far a machine is in an upgrade.
+/// The progress of one server or node, from the download to the end of its trial.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub enum UpgradeStep {
     /// The machine has not begun.
@@ -150,10 +150,10 @@ pub enum UpgradeStep {
     Manual,
     /// It runs another program on trial.
     Trying,
-    /// It runs the new program.
+    /// The new program has passed its trial.
     Upgraded,
     /// A program has failed; the machine runs the last one that worked.
     Failed,
-    /// It has returned to its previous program.
+    /// A rollback has restored the previous program.
     Reverted,
 }

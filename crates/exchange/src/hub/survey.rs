@@ -25,7 +25,7 @@ impl Hub {
             .collect()
     }
 
-    /// All nodes if none is named.
+    /// The nodes with these names, or all for an empty list. An unknown name is an error.
     pub(super) fn select(&self, names: &[String]) -> Result<Vec<Member>, Error> {
         let mut members = self.0.members();
         members.retain(|member| names.is_empty() || names.contains(&member.name));

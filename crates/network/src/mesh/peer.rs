@@ -13,12 +13,12 @@ use crate::{
 /// Labels that name the workload of a pod, by precedence.
 const WORKLOAD_LABELS: [&str; 4] = ["app.kubernetes.io/name", "app", "k8s-app", "job-name"];
 
-/// One end of a connection.
+/// The client or server of a connection, as identified by its address.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Peer {
     /// A pod with a network of its own.
     Pod {
-        /// Its ServiceAccount.
+        /// The ServiceAccount that the pod's certificate must name.
         account: ObjectKey,
         /// Its Deployment, the value of a label such as `app`, or its own name.
         workload: String,

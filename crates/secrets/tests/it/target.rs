@@ -1,4 +1,4 @@
-//! Which Secrets a generator may write.
+//! Ownership of the Secrets that SealedSecrets and ExternalSecrets write.
 
 use skep_api::SecretTemplate;
 use skep_secrets::{TargetError, secret_change};

@@ -18,7 +18,7 @@ pub(super) struct ApplyArgs {
     release: ReleaseArgs,
     #[command(flatten)]
     members: MemberArgs,
-    /// All clusters of the config file
+    /// Apply to every context in the config file
     #[arg(long, conflicts_with = "selector")]
     all: bool,
     /// The sizes of the waves, as numbers or shares of the clusters; the last one repeats

@@ -8,7 +8,7 @@ use crate::render::age::age;
 pub(super) const COLUMNS: &[Column] = &[
     NAME,
     shown("VERSION", "string", "The version of the new programs."),
-    shown("PHASE", "string", "How far the upgrade is."),
+    shown("PHASE", "string", "The phase of the upgrade as a whole."),
     shown(
         "UPGRADED",
         "string",
