@@ -1,14 +1,15 @@
-//! The one who changes the node's rules and routes.
+//! The task that serializes all changes of the node's rules and routes.
+
+mod node;
 
 use std::{
     collections::{BTreeMap, BTreeSet},
-    net::IpAddr,
     sync::Arc,
     time::Duration,
 };
 
 use skep_api::proto::NetworkSettings;
-use skep_dataplane::{Error, NodeNetwork, Notice};
+use skep_dataplane::{Error, Notice};
 use skep_network::links::interface_of;
 use tokio::{sync::mpsc, time::Instant};
 
@@ -16,14 +17,11 @@ use super::{
     Member, Order, Orders, Reply,
     alarm::{Alarm, Retry},
     api_proxy::ApiProxy,
-    mesh_error, overlap,
     refusals::Refusals,
 };
 use crate::{
     error::with_causes,
-    manager::leftovers,
     pod::Note,
-    runtime::RuntimeError,
     shared::{Bridge, Shared},
 };
 
@@ -33,16 +31,10 @@ const REPAIR_EVERY: Duration = Duration::from_secs(5);
 /// How often an engine that is away is asked again who else has addresses of the node's pods.
 const ENGINE_EVERY: Duration = Duration::from_secs(1);
 
-/// How often bridges of earlier releases are looked at until they can go.
-const BRIDGES_EVERY: Duration = Duration::from_secs(5);
-
 /// How long what the network depends on may be newer than the disk says.
 const KEEP_WITHIN: Duration = Duration::from_secs(5);
 
-/// How long the rules of the agent before stay in force if pods that it connected are not admitted again.
-const CLAIM_WITHIN: Duration = Duration::from_secs(5);
-
-/// The one who changes the node's rules and routes.
+/// Applies orders and the kernel's notices to the planner, and its plans to the dataplane.
 pub(crate) struct Keeper {
     pub(super) shared: Arc<Shared>,
     orders: mpsc::Receiver<Order>,
@@ -277,69 +269,12 @@ impl Keeper {
         !is_being_told && self.shared.network.planner().facts().is_complete()
     }
 
-    /// Prepares the node, unless it is prepared.
-    async fn prepare(&mut self, block: &str) -> Result<(), Error> {
-        if self.is_prepared {
-            return Ok(());
-        }
-        let dataplane = Arc::clone(&self.shared.network.dataplane);
-        let node = self.node(block);
-        dataplane.prepare(&node).await?;
-        if self.notices.is_none() {
-            let found = dataplane.interfaces().await?;
-            self.unclaimed = found.into_iter().map(|(name, _)| name).collect();
-            self.claims.set(CLAIM_WITHIN);
-            self.notices = Some(dataplane.notices().await?);
-            overlap::report(&self.shared, &node).await;
-        }
-        self.start_api_proxy(&node).await;
-        self.shared.network.mesh.prepare(node.pods.address);
-        self.is_prepared = true;
-        Ok(())
-    }
-
-    /// A failure keeps pods from the API, but not from their network.
-    async fn start_api_proxy(&mut self, node: &NodeNetwork) {
-        let network = &self.shared.network;
-        if self
-            .api_proxy
-            .as_ref()
-            .is_none_or(|proxy| proxy.address.ip() != node.pods.address)
-        {
-            match ApiProxy::start(&*network.dataplane, node, self.shared.link.upstream()).await {
-                Ok(proxy) => self.api_proxy = proxy,
-                Err(error) => tracing::warn!(%error, "cannot listen for pods' connections to the API"),
-            }
-        }
-        if let Some(proxy) = &self.api_proxy {
-            network.change().set_api_port(proxy.address.port());
-        }
-    }
-
     /// True while pods that the agent before connected are to be admitted again, before the first rules are set.
     fn awaits_pods(&mut self) -> bool {
         for member in self.members.values() {
             self.unclaimed.remove(&member.interface.name);
         }
         !self.has_rules && !self.unclaimed.is_empty()
-    }
-
-    /// Starts the proxies for mutual TLS that the facts call for.
-    async fn follow_mesh(&mut self, block: &str) -> Result<(), Error> {
-        let network = &self.shared.network;
-        if !network.mesh.reconcile().await {
-            self.repair.set(REPAIR_EVERY);
-        }
-        if network.planner().lacks_mesh_proxy() {
-            let gateway = self.node(block).pods.address;
-            let started = network
-                .mesh
-                .start_node_proxy(&*network.dataplane, &self.shared.config.node_name);
-            if let Some(port) = started.await.map_err(mesh_error)? {
-                network.change().set_mesh_proxy(gateway, port);
-            }
-        }
-        Ok(())
     }
 
     async fn bring_up(&mut self, block: &str) -> Result<(), Error> {
@@ -379,41 +314,6 @@ impl Keeper {
                     self.repair.set(REPAIR_EVERY);
                 }
             }
-        }
-    }
-
-    fn node(&self, block: &str) -> NodeNetwork {
-        let planner = self.shared.network.planner();
-        let settings = planner.settings();
-        let address = self.shared.machine.host_ip.parse();
-        NodeNetwork {
-            owner: self.shared.owner(),
-            cluster: settings.pods,
-            pods: block.parse().unwrap_or(settings.pods),
-            services: settings.services,
-            address: address.unwrap_or(IpAddr::from([127, 0, 0, 1])),
-            vxlan: !settings.direct_routes,
-            resolver: Some(settings.resolver()),
-        }
-    }
-
-    /// Looks who else has addresses of the block; `None` where the engine does not say.
-    async fn look_around(&mut self, block: &str) -> Option<Bridge> {
-        if self.has_looked {
-            return Some(Bridge::Replaced);
-        }
-        match leftovers::make_way(&self.shared, block).await {
-            Ok(left) => {
-                self.shared.borrow_network(None, &left.taken);
-                if left.bridges {
-                    self.bridges.set(BRIDGES_EVERY);
-                }
-                self.has_looked = true;
-                Some(Bridge::Replaced)
-            }
-            // Of an engine that is away, the node tells anyway.
-            Err(RuntimeError::Unavailable(_)) => None,
-            Err(error) => Some(Bridge::ReplacementFailed(error.to_string())),
         }
     }
 }

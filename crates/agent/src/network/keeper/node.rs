@@ -1,0 +1,113 @@
+//! The keeper's work on the node itself: its devices and settings, its proxies, and the bridges of earlier releases.
+
+use std::{net::IpAddr, sync::Arc, time::Duration};
+
+use skep_dataplane::{Error, NodeNetwork};
+
+use super::{Keeper, REPAIR_EVERY};
+use crate::{
+    manager::leftovers,
+    network::{api_proxy::ApiProxy, mesh_error, overlap},
+    runtime::RuntimeError,
+    shared::Bridge,
+};
+
+/// How often bridges of earlier releases are looked at until they can go.
+const BRIDGES_EVERY: Duration = Duration::from_secs(5);
+
+/// How long the rules of the agent before stay in force if pods that it connected are not admitted again.
+const CLAIM_WITHIN: Duration = Duration::from_secs(5);
+
+impl Keeper {
+    /// Prepares the node, unless it is prepared.
+    pub(super) async fn prepare(&mut self, block: &str) -> Result<(), Error> {
+        if self.is_prepared {
+            return Ok(());
+        }
+        let dataplane = Arc::clone(&self.shared.network.dataplane);
+        let node = self.node(block);
+        dataplane.prepare(&node).await?;
+        if self.notices.is_none() {
+            let found = dataplane.interfaces().await?;
+            self.unclaimed = found.into_iter().map(|(name, _)| name).collect();
+            self.claims.set(CLAIM_WITHIN);
+            self.notices = Some(dataplane.notices().await?);
+            overlap::report(&self.shared, &node).await;
+        }
+        self.start_api_proxy(&node).await;
+        self.shared.network.mesh.prepare(node.pods.address);
+        self.is_prepared = true;
+        Ok(())
+    }
+
+    /// A failure keeps pods from the API, but not from their network.
+    async fn start_api_proxy(&mut self, node: &NodeNetwork) {
+        let network = &self.shared.network;
+        if self
+            .api_proxy
+            .as_ref()
+            .is_none_or(|proxy| proxy.address.ip() != node.pods.address)
+        {
+            match ApiProxy::start(&*network.dataplane, node, self.shared.link.upstream()).await {
+                Ok(proxy) => self.api_proxy = proxy,
+                Err(error) => tracing::warn!(%error, "cannot listen for pods' connections to the API"),
+            }
+        }
+        if let Some(proxy) = &self.api_proxy {
+            network.change().set_api_port(proxy.address.port());
+        }
+    }
+
+    /// Starts the proxies for mutual TLS that the facts call for.
+    pub(super) async fn follow_mesh(&mut self, block: &str) -> Result<(), Error> {
+        let network = &self.shared.network;
+        if !network.mesh.reconcile().await {
+            self.repair.set(REPAIR_EVERY);
+        }
+        if network.planner().lacks_mesh_proxy() {
+            let gateway = self.node(block).pods.address;
+            let started = network
+                .mesh
+                .start_node_proxy(&*network.dataplane, &self.shared.config.node_name);
+            if let Some(port) = started.await.map_err(mesh_error)? {
+                network.change().set_mesh_proxy(gateway, port);
+            }
+        }
+        Ok(())
+    }
+
+    fn node(&self, block: &str) -> NodeNetwork {
+        let planner = self.shared.network.planner();
+        let settings = planner.settings();
+        let address = self.shared.machine.host_ip.parse();
+        NodeNetwork {
+            owner: self.shared.owner(),
+            cluster: settings.pods,
+            pods: block.parse().unwrap_or(settings.pods),
+            services: settings.services,
+            address: address.unwrap_or(IpAddr::from([127, 0, 0, 1])),
+            vxlan: !settings.direct_routes,
+            resolver: Some(settings.resolver()),
+        }
+    }
+
+    /// Looks who else has addresses of the block; `None` where the engine does not say.
+    pub(super) async fn look_around(&mut self, block: &str) -> Option<Bridge> {
+        if self.has_looked {
+            return Some(Bridge::Replaced);
+        }
+        match leftovers::make_way(&self.shared, block).await {
+            Ok(left) => {
+                self.shared.borrow_network(None, &left.taken);
+                if left.bridges {
+                    self.bridges.set(BRIDGES_EVERY);
+                }
+                self.has_looked = true;
+                Some(Bridge::Replaced)
+            }
+            // Of an engine that is away, the node tells anyway.
+            Err(RuntimeError::Unavailable(_)) => None,
+            Err(error) => Some(Bridge::ReplacementFailed(error.to_string())),
+        }
+    }
+}
