@@ -24,6 +24,7 @@ use tokio_rustls::{
     },
 };
 
+use super::proxy::Proxy;
 use crate::{
     ByteStream, Error, Result,
     http_client::{Body, Connection, exchange, full},
@@ -52,9 +53,7 @@ pub(super) async fn send(url: &Uri, request: Builder, body: Body) -> Result<Resp
         .body(body);
     let request =
         request.map_err(|error| Error::Invalid(format!("cannot make a request to {peer}: {error}")))?;
-    let connection = timeout(CONNECT_TIMEOUT, Box::pin(connect(url)))
-        .await
-        .unwrap_or_else(|late| Err(late.into()));
+    let connection = Box::pin(connect(url)).await;
     let connection =
         connection.map_err(|error| Error::Unavailable(format!("cannot connect to {peer}: {error}")))?;
     exchange(connection, request, peer, IDLE_TIMEOUT).await
@@ -92,11 +91,38 @@ pub(crate) fn is_loopback(url: &Uri) -> bool {
             .is_ok_and(|address| address.is_loopback())
 }
 
-async fn connect(url: &Uri) -> io::Result<Connection> {
+pub(super) async fn dial(url: &Uri) -> io::Result<Connection> {
     let stream = TcpStream::connect((host(url), port(url))).await?;
     stream.set_nodelay(true)?;
+    Ok(Box::new(stream))
+}
+
+/// If the proxy fails, the host is tried directly: `NO_PROXY` often lacks a site's own registry.
+async fn connect(url: &Uri) -> io::Result<Connection> {
+    let Some(proxy) = Proxy::for_url(url) else {
+        return establish(url, dial(url)).await;
+    };
+    match establish(url, proxy.tunnel(url)).await {
+        Ok(connection) => Ok(connection),
+        Err(proxied) => establish(url, dial(url)).await.map_err(|direct| {
+            io::Error::other(format!(
+                "through the proxy {}: {proxied}; directly: {direct}",
+                proxy.url()
+            ))
+        }),
+    }
+}
+
+async fn establish(
+    url: &Uri,
+    transport: impl Future<Output = io::Result<Connection>>,
+) -> io::Result<Connection> {
+    timeout(CONNECT_TIMEOUT, async { secure(url, transport.await?).await }).await?
+}
+
+async fn secure(url: &Uri, stream: Connection) -> io::Result<Connection> {
     if !is_tls(url) {
-        return Ok(Box::new(stream));
+        return Ok(stream);
     }
     let config = ClientConfig::builder_with_provider(Arc::new(ring::default_provider()))
         .with_safe_default_protocol_versions()
@@ -144,11 +170,11 @@ fn host(url: &Uri) -> &str {
     url.host().unwrap_or_default().trim_matches(['[', ']'])
 }
 
-fn port(url: &Uri) -> u16 {
+pub(super) fn port(url: &Uri) -> u16 {
     url.port_u16().unwrap_or(if is_tls(url) { 443 } else { 80 })
 }
 
-fn is_tls(url: &Uri) -> bool {
+pub(super) fn is_tls(url: &Uri) -> bool {
     url.scheme_str() == Some("https")
 }
 

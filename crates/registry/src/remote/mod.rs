@@ -5,6 +5,7 @@ mod client;
 mod connect;
 mod credentials;
 mod helper;
+mod proxy;
 
 use async_trait::async_trait;
 use http::{Method, StatusCode};
