@@ -4,6 +4,7 @@ use std::{
     fs::{self, File},
     io::Write,
     net::IpAddr,
+    path::Path,
     process::{Child, Command},
     time::Duration,
 };
@@ -23,7 +24,7 @@ pub const USER: &str = "reader";
 pub const PASSWORD: &str = "test-password";
 const PASSWORD_BCRYPT: &str = "$2b$04$wrGcIA9K42kz3/0kLVxMxeqJdJYglvWjw5/BO7HYCPyropxuNzB1S";
 
-/// A registry with plain HTTP on a free port; ends when dropped.
+/// A registry on a free port; ends when dropped.
 pub struct Registry {
     process: Child,
     folder: TempDir,
@@ -46,6 +47,16 @@ impl Registry {
         Self::spawn(
             [127, 0, 0, 1].into(),
             json!({"auth": {"htpasswd": {"realm": "test", "path": "users"}}}),
+        )
+    }
+
+    /// A second registry for the same images, with TLS. `folder` has `tls.crt` and `tls.key`.
+    #[must_use]
+    pub fn with_tls(&self, ip: impl Into<IpAddr>, folder: &Path) -> Self {
+        let tls = json!({"certificate": folder.join("tls.crt"), "key": folder.join("tls.key")});
+        Self::spawn(
+            ip.into(),
+            json!({"http": {"tls": tls}, "storage": storage(&self.folder)}),
         )
     }
 
@@ -87,8 +98,10 @@ impl Registry {
     fn spawn(ip: IpAddr, mut config: Value) -> Self {
         let folder = tempfile::tempdir().expect("a folder");
         config["version"] = json!("0.1");
-        config["storage"] = json!({"filesystem": {"rootdirectory": folder.path().join("data")}});
-        config["http"] = json!({"addr": format!("{ip}:0")});
+        if config["storage"].is_null() {
+            config["storage"] = storage(&folder);
+        }
+        config["http"]["addr"] = json!(format!("{ip}:0"));
         fs::write(folder.path().join("config.yaml"), format!("{config:#}")).expect("the configuration");
         fs::write(folder.path().join("users"), format!("{USER}:{PASSWORD_BCRYPT}\n")).expect("the users");
         let log = File::create(folder.path().join("log")).expect("a log");
@@ -110,7 +123,7 @@ impl Registry {
                     .log()
                     .split_once("listening on ")?
                     .1
-                    .split_once('"')?
+                    .split_once(['"', ','])?
                     .0
                     .to_owned(),
             )
@@ -124,6 +137,10 @@ impl Drop for Registry {
         let _ = self.process.kill();
         let _ = self.process.wait();
     }
+}
+
+fn storage(folder: &TempDir) -> Value {
+    json!({"filesystem": {"rootdirectory": folder.path().join("data")}})
 }
 
 /// Stores an image of two gzipped layers: busybox, and the file `/payload`. It prints the payload's start and waits.

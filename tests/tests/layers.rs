@@ -108,7 +108,7 @@ const MAY_USE: [(&str, &[&str]); 33] = [
         ],
     ),
     ("skep-alerts", &["skep-api"]),
-    ("skep-bundle", &["skep-api", "skep-provenance", "skep-registry"]),
+    ("skep-bundle", &["skep-delta", "skep-provenance", "skep-registry"]),
     ("skep-delta", &[]),
     (
         "skep-exchange",

@@ -8,8 +8,12 @@ use skep_registry::{Digest, MANIFEST_BYTES_MAX, Plan, Platform, Reference, Resul
 /// The file with the plain manifests, as a JSON array.
 pub const MANIFESTS: &str = "manifests.json";
 
-/// The version of the bundle format that this program writes, and the newest that it reads.
-pub(crate) const VERSION: u32 = 1;
+/// A bundle states the oldest format that can hold it, so that sites with an older skep can read it.
+pub(crate) const VERSION_FIRST: u32 = 1;
+/// A delta with a [`Diff`](crate::delta::Diff).
+pub(crate) const VERSION_OF_DIFFS: u32 = 2;
+/// The newest format that this program reads.
+pub(crate) const VERSION: u32 = VERSION_OF_DIFFS;
 
 /// The table of contents. That of a delta also lists the parts that were left out.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
@@ -20,7 +24,7 @@ pub struct Contents {
     pub name: String,
     /// RFC 3339. Never compared with a clock, which may be wrong where the bundle is installed.
     pub created: String,
-    /// Of the program that created the bundle.
+    /// Of the bundle's skep programs; without any, of the program that created it.
     pub skep_version: String,
     /// The newest cluster format of that program.
     pub skep_format: u32,

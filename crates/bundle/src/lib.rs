@@ -12,6 +12,7 @@ mod gzip;
 mod hashing;
 mod key;
 mod layout;
+mod release;
 mod tool;
 
 pub use builder::{Builder, Layers};
@@ -20,6 +21,7 @@ pub use contents::{Base, Chart, Contents, Image, MANIFESTS, platforms_of};
 pub use delta::Overlay;
 pub use discover::NamedImages;
 pub use key::SigningKey;
+pub use release::Release;
 pub use tool::{Tool, ToolFile};
 
 use skep_registry::{Error, Result};

@@ -1,14 +1,16 @@
 //! Bundles are written, read back, damaged and patched.
 #![expect(clippy::unwrap_used, reason = "helpers of tests")]
 
-use std::{fs, path::PathBuf, process::Command, sync::Arc};
+use std::{fs, io::Read, path::PathBuf, process::Command, sync::Arc};
 
-use futures::TryStreamExt;
+use async_trait::async_trait;
+use flate2::{Compression, read::GzEncoder};
+use futures::{StreamExt, TryStreamExt, stream};
 use rand::{Rng, SeedableRng, rngs::SmallRng};
-use skep_bundle::{Builder, Bundle, Layers, Overlay, SigningKey, Tool, Trust};
+use skep_bundle::{Builder, Bundle, Layers, Overlay, Release, SigningKey, Tool, Trust};
 use skep_registry::{
-    CopyOptions, Error, Manifest, Plan, Platform, Progress, Reference, Result, Sink, Source, Store,
-    attachment, copy, media_type,
+    ByteStream, CopyOptions, Descriptor, Error, Manifest, Plan, Platform, Progress, Reference, Result, Sink,
+    Source, Store, attachment, copy, media_type,
 };
 use tempfile::TempDir;
 
@@ -45,12 +47,12 @@ impl Workshop {
     async fn image(&self, name: &str, contents: &[&[u8]]) -> Reference {
         let (store, name, mut layers) = (self.store("origin"), name.parse().unwrap(), Vec::new());
         for content in contents {
-            layers.push(
-                store
-                    .put_bytes(media_type::LAYER, content.to_vec())
-                    .await
-                    .unwrap(),
-            );
+            let kind = if content.starts_with(&[0x1f, 0x8b]) {
+                media_type::LAYER_GZIP
+            } else {
+                media_type::LAYER
+            };
+            layers.push(store.put_bytes(kind, content.to_vec()).await.unwrap());
         }
         let config = store
             .put_bytes(media_type::CONFIG, r#"{"os":"linux","architecture":"arm64"}"#)
@@ -62,7 +64,7 @@ impl Workshop {
     }
 
     async fn bundle(&self, file: &str, images: &[&str], base: Option<&Bundle>) -> Bundle {
-        let mut builder = Builder::new(&self.path(file), String::new(), base.cloned())
+        let mut builder = Builder::new(&self.path(file), String::new(), Release::own(), base.cloned())
             .await
             .unwrap();
         let origin = self.store("origin");
@@ -99,10 +101,7 @@ impl Workshop {
     }
 
     fn overlay<'a>(&self, bundle: &'a Bundle) -> Overlay<'a> {
-        Overlay {
-            bundle,
-            base: Arc::new(self.store("cluster")),
-        }
+        Overlay::new(bundle, Arc::new(self.store("cluster")))
     }
 
     async fn install(&self, bundle: &Bundle) -> Result<()> {
@@ -131,6 +130,36 @@ impl Workshop {
         assert!(output.status.success(), "{output:?}");
         String::from_utf8(output.stdout).unwrap()
     }
+}
+
+/// Cuts every transfer after its first chunk.
+struct Failing(Store);
+
+#[async_trait]
+impl Source for Failing {
+    async fn manifest(&self, image: &Reference) -> Result<Manifest> {
+        self.0.manifest(image).await
+    }
+
+    async fn blob(&self, image: &Reference, blob: &Descriptor, offset: u64) -> Result<ByteStream> {
+        let cut = stream::iter([Err(Error::Unavailable("cut".to_owned()))]);
+        Ok(self.0.blob(image, blob, offset).await?.take(1).chain(cut).boxed())
+    }
+}
+
+fn format_of(bundle: &Bundle) -> u64 {
+    bundle.json::<serde_json::Value>("bundle.json").unwrap()["version"]
+        .as_u64()
+        .unwrap()
+}
+
+/// As a registry has it: one changed byte changes the whole rest.
+fn gzipped(content: &[u8]) -> Vec<u8> {
+    let mut packed = Vec::new();
+    GzEncoder::new(content, Compression::default())
+        .read_to_end(&mut packed)
+        .unwrap();
+    packed
 }
 
 /// Compresses to a little more than half.
@@ -186,16 +215,62 @@ async fn delta_holds_the_changed_part_of_a_layer_and_resumes_anywhere() {
         full.plans().await.unwrap()[0].root.layers[1].digest
     );
     let whole = fs::read(workshop.store("cluster").path(layer.digest)).unwrap();
+    let overlay = workshop.overlay(&delta);
     for offset in (1..whole.len()).step_by(150_000) {
-        let rest = workshop
-            .overlay(&delta)
-            .blob(&image, &layer, offset as u64)
-            .await
-            .unwrap();
+        let rest = overlay.blob(&image, &layer, offset as u64).await.unwrap();
         assert!(
             rest.try_collect::<Vec<_>>().await.unwrap().concat() == whole[offset..],
             "{offset}"
         );
+    }
+}
+
+#[tokio::test]
+async fn gzip_layer_of_a_registry_is_patched_and_keeps_its_digest_over_a_failing_link() {
+    let (workshop, mut content) = (Workshop::new(), noise(1, 1 << 20));
+    workshop.image("shop:1", &[&gzipped(&content)]).await;
+    content.splice(1000..2000, noise(2, 3000));
+    let image = workshop.image("shop:2", &[&gzipped(&content)]).await;
+    workshop.image("shop:latest", &[&gzipped(&content)]).await;
+    let full = workshop.bundle("full", &["shop:1"], None).await;
+    let delta = workshop
+        .bundle("delta", &["shop:2", "shop:latest"], Some(&full))
+        .await;
+
+    assert!(workshop.size("delta") < workshop.size("full") * 15 / 100);
+    assert_eq!([&full, &delta].map(format_of), [1, 2]);
+    workshop.install(&full).await.unwrap();
+    let cluster = workshop.store("cluster");
+    let overlay = Overlay::new(&delta, Arc::new(Failing(cluster.clone())));
+    let plan = copy(&overlay, &cluster, &image, &ALL, &Progress::default())
+        .await
+        .unwrap();
+    assert!(fs::read(cluster.path(plan.root.layers[0].digest)).unwrap() == gzipped(&content));
+}
+
+/// Each archive has a bundle and a delta with one patch, as the first release of that format wrote them.
+#[tokio::test]
+async fn deltas_of_every_released_format_install_unless_their_base_is_damaged() {
+    for format in [1, 2] {
+        let workshop = Workshop::new();
+        workshop.shell(&format!(
+            "tar xf '{}/tests/formats/{format}.tar.gz'",
+            env!("CARGO_MANIFEST_DIR")
+        ));
+        let [full, delta] =
+            ["full", "delta"].map(|file| Bundle::open(&workshop.path(file), Trust::Anyone).unwrap());
+        assert_eq!(format_of(&delta), format);
+        workshop.install(&full).await.unwrap();
+        let layer = &delta.plans().await.unwrap()[0].root.layers[0];
+        let (cluster, base) = (workshop.store("cluster"), delta.prerequisites(layer)[0]);
+
+        workshop.install(&delta).await.unwrap();
+        assert_eq!(cluster.size(layer.digest), Some(layer.size));
+
+        cluster.remove(layer.digest).unwrap();
+        fs::write(cluster.path(base.digest), vec![0; base.size as usize]).unwrap();
+        assert!(workshop.install(&delta).await.is_err());
+        assert_eq!(cluster.size(layer.digest), None);
     }
 }
 
@@ -275,7 +350,7 @@ async fn program_is_an_artifact_and_a_file() {
 #[tokio::test]
 async fn staging_folder_is_neither_shared_nor_taken_over() {
     let workshop = Workshop::new();
-    let begin = async |file| Builder::new(&workshop.path(file), String::new(), None).await;
+    let begin = async |file| Builder::new(&workshop.path(file), String::new(), Release::own(), None).await;
     let _first = begin("a").await.unwrap();
     assert!(begin("a").await.is_err());
     fs::create_dir(workshop.path("b.parts")).unwrap();

@@ -6,8 +6,10 @@
 //! the original bit for bit, whichever program compressed it.
 //!
 //! All functions block. Chunk hashes are short: the caller has to check the result against a digest.
+//! Bundles store patches, so the tokens and the boundaries of chunks are part of their format.
 
 mod bits;
+mod choice;
 mod gzip;
 mod huffman;
 mod patch;
@@ -15,6 +17,7 @@ mod signature;
 #[cfg(test)]
 mod tests;
 
+pub use choice::{BLOB_BYTES_MIN, likely_bases};
 pub use patch::{Base, diff};
 
 fn invalid(why: &'static str) -> std::io::Error {

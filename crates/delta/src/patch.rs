@@ -4,7 +4,7 @@ use std::{
     fs::File,
     io::{self, BufRead, BufReader, BufWriter, Cursor, ErrorKind, Read, Result, Seek, SeekFrom, Write},
     os::unix::fs::FileExt,
-    path::{Path, PathBuf},
+    path::Path,
 };
 
 use crate::{
@@ -28,7 +28,7 @@ pub struct Base {
 
 impl Base {
     /// Needs about twice the size of the blobs in the folder `scratch`.
-    pub fn new(blobs: &[PathBuf], scratch: &Path) -> Result<Self> {
+    pub fn new(blobs: &[File], scratch: &Path) -> Result<Self> {
         let tokens = tempfile::tempfile_in(scratch)?;
         for blob in blobs {
             append_tokens(blob, &tokens)?;
@@ -47,7 +47,7 @@ impl Base {
     }
 
     /// Writes the sender's blob. Fails if it would be larger than `size`.
-    pub fn apply(&self, patch: &File, size: u64, output: &File) -> Result<()> {
+    pub fn apply(&self, patch: impl Read, size: u64, output: &File) -> Result<()> {
         let mut patch = BufReader::new(zstd::Decoder::new(patch)?);
         let frames = read_sized(&mut patch)?;
         let mut tokens = BufReader::new(Patched {
@@ -74,7 +74,7 @@ impl Base {
 }
 
 /// Writes the patch from the base with this signature to `blob`. Equal inputs give equal patches.
-pub fn diff(signature: &[u8], blob: &Path, scratch: &Path, patch: &File) -> Result<()> {
+pub fn diff(signature: &[u8], blob: &File, scratch: &Path, patch: impl Write) -> Result<()> {
     let signature = Signature::parse(signature)?;
     let tokens = tempfile::tempfile_in(scratch)?;
     let mut patch = zstd::Encoder::new(patch, ZSTD_LEVEL)?;
@@ -95,13 +95,15 @@ pub fn diff(signature: &[u8], blob: &Path, scratch: &Path, patch: &File) -> Resu
 }
 
 /// Returns the frames. A blob that is not gzip has none, and its bytes are its tokens.
-fn append_tokens(blob: &Path, mut tokens: &File) -> Result<Vec<u8>> {
+fn append_tokens(mut blob: &File, mut tokens: &File) -> Result<Vec<u8>> {
     let start = tokens.stream_position()?;
-    match gzip::split(BufReader::new(File::open(blob)?), BufWriter::new(tokens)) {
+    blob.rewind()?;
+    match gzip::split(BufReader::new(blob), BufWriter::new(tokens)) {
         Err(error) if error.kind() == ErrorKind::InvalidData => {
             tokens.set_len(start)?;
             tokens.seek(SeekFrom::Start(start))?;
-            io::copy(&mut File::open(blob)?, &mut tokens).map(|_| Vec::new())
+            blob.rewind()?;
+            io::copy(&mut blob, &mut tokens).map(|_| Vec::new())
         }
         frames => frames,
     }

@@ -35,15 +35,15 @@ fn transfer(old: &[u8], new: &[u8], size: usize) -> Result<f64> {
     let path = |name| dir.path().join(name);
     fs::write(path("old"), old)?;
     fs::write(path("new"), new)?;
-    let base = Base::new(&[path("old")], dir.path())?;
+    let base = Base::new(&[File::open(path("old"))?], dir.path())?;
     diff(
         base.signature(),
-        &path("new"),
+        &File::open(path("new"))?,
         dir.path(),
-        &File::create(path("patch"))?,
+        File::create(path("patch"))?,
     )?;
     base.apply(
-        &File::open(path("patch"))?,
+        File::open(path("patch"))?,
         size as u64,
         &File::create(path("result"))?,
     )?;

@@ -2,17 +2,13 @@
 
 use std::time::Duration;
 
-use futures::TryStreamExt;
-use http::Request;
-use tokio::{
-    io::AsyncWriteExt,
-    net::{TcpStream, UnixStream},
-};
+use http::{Request, Response};
+use tokio::net::{TcpStream, UnixStream};
 
 use crate::{
-    Archive, ByteStream, Error, Reference, Result,
-    archive::{scratch_error, scratch_file},
-    http_client::{Connection, exchange, full, query, successful},
+    Archive, ByteStream, Digest, Error, Reference, Result,
+    http_client::{Connection, exchange, full, json, query, successful},
+    scratch,
 };
 
 /// The classic image store writes the whole archive to disk before it answers.
@@ -37,11 +33,19 @@ impl Engine {
         Self::new(host.as_deref().unwrap_or("unix:///var/run/docker.sock"))
     }
 
-    /// True if [`Engine::save`] can export the image. That excludes names with a digest, which the classic store does
-    /// not preserve.
-    pub async fn has(&self, image: &Reference) -> Result<bool> {
+    /// The ID of an image that [`Engine::save`] can export: the digest of its config in the classic store, and of its
+    /// manifest or index in containerd's. Names with a digest have none, as the classic store does not preserve it.
+    pub async fn id(&self, image: &Reference) -> Result<Option<Digest>> {
+        if image.digest().is_some() {
+            return Ok(None);
+        }
         let path = format!("/images/{}/json", image.familiar());
-        Ok(image.digest().is_none() && Error::optional(self.get(&path, INSPECT_IDLE).await)?.is_some())
+        let Some(response) = Error::optional(self.get(&path, INSPECT_IDLE).await)? else {
+            return Ok(None);
+        };
+        let id = json(response).await?["Id"].as_str().unwrap_or_default().parse();
+        id.map(Some)
+            .map_err(|error| Error::Invalid(format!("the engine's ID of {}: {error}", image.familiar())))
     }
 
     /// Exports images into an unnamed file in `TMPDIR` or `/var/tmp`.
@@ -50,20 +54,15 @@ impl Engine {
             .iter()
             .map(|image| query(&[("names", &image.familiar())]))
             .collect();
-        let mut content = self
+        let response = self
             .get(&format!("/images/get?{}", names.join("&")), SAVE_IDLE)
             .await?;
-        let mut file = tokio::fs::File::from_std(scratch_file()?);
-        while let Some(chunk) = content.try_next().await? {
-            file.write_all(&chunk)
-                .await
-                .map_err(|error| scratch_error(&error))?;
-        }
-        file.flush().await.map_err(|error| scratch_error(&error))?;
-        Archive::from_file(file.into_std().await, "the engine's export".to_owned()).await
+        let file = scratch::file()?;
+        scratch::append(&file, response.into_body()).await?;
+        Archive::from_file(file, "the engine's export".to_owned()).await
     }
 
-    async fn get(&self, path: &str, idle: Duration) -> Result<ByteStream> {
+    async fn get(&self, path: &str, idle: Duration) -> Result<Response<ByteStream>> {
         let peer = format!("the Docker engine at {}", self.host);
         let unreachable = |error| Error::Unavailable(format!("cannot connect to {peer}: {error}"));
         let connection: Connection = match self.host.split_once("://") {
@@ -82,10 +81,6 @@ impl Engine {
             .header("content-length", 0)
             .body(full(""));
         let request = request.map_err(|error| Error::Invalid(format!("cannot ask {peer}: {error}")))?;
-        Ok(
-            successful(exchange(connection, request, &peer, idle).await?, &peer)
-                .await?
-                .into_body(),
-        )
+        successful(exchange(connection, request, &peer, idle).await?, &peer).await
     }
 }

@@ -12,6 +12,7 @@ mod manifest;
 pub mod media_type;
 mod platform;
 mod remote;
+pub mod scratch;
 pub mod serve;
 mod source;
 mod store;

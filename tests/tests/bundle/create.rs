@@ -102,3 +102,21 @@ fn only_the_signers_key_verifies() {
         &["was not checked"],
     );
 }
+
+#[test]
+fn a_bundle_states_the_release_of_its_programs() {
+    let desk = Desk::new();
+    desk.write("next", "code\0skep release 9.1.0 format 41\0code");
+    desk.ok("skep bundle create --program arm64=next -o a.bundle");
+    desk.prints(
+        "tar xOf a.bundle bundle.json",
+        &[r#""skepVersion": "9.1.0""#, r#""skepFormat": 41"#],
+    );
+    desk.refuses(
+        "skep bundle create --program arm64=next --program amd64=bin/skep -o b.bundle",
+        &format!(
+            "next is skep 9.1.0 (format 41), but bin/skep is skep {}",
+            env!("CARGO_PKG_VERSION")
+        ),
+    );
+}

@@ -2,6 +2,7 @@
 
 mod images;
 mod pack;
+mod patches;
 mod staging;
 
 use std::{
@@ -16,9 +17,9 @@ use skep_registry::{Descriptor, Digest, Error, Plan, Result};
 pub use self::images::Layers;
 use self::staging::Staging;
 use crate::{
-    Base, Bundle, Chart, Contents, Tool, ToolFile,
-    contents::VERSION,
-    delta::Patches,
+    Base, Bundle, Chart, Contents, Release, Tool, ToolFile,
+    contents::VERSION_FIRST,
+    delta::Diff,
     hashing::hash_file,
     layout::{FILE_BYTES_MAX, Sums},
 };
@@ -37,24 +38,25 @@ pub struct Builder {
     blobs: BTreeSet<Digest>,
     /// Members that are hard links to blobs.
     links: Sums,
-    patches: Patches,
+    /// By the digest of the layer that each replaces.
+    diffs: BTreeMap<Digest, Diff>,
     /// By the digest of the uncompressed layer.
     compressed: BTreeMap<Digest, Descriptor>,
 }
 
 impl Builder {
     /// An empty bundle; with a `base`, a delta, which leaves out the layers and programs that the base has.
-    pub async fn new(output: &Path, created: String, base: Option<Bundle>) -> Result<Self> {
+    pub async fn new(output: &Path, created: String, release: Release, base: Option<Bundle>) -> Result<Self> {
         let contents = Contents {
-            version: VERSION,
+            version: VERSION_FIRST,
             name: output
                 .file_stem()
                 .unwrap_or_default()
                 .to_string_lossy()
                 .into_owned(),
             created,
-            skep_version: env!("CARGO_PKG_VERSION").to_owned(),
-            skep_format: skep_api::format::NEWEST,
+            skep_version: release.version,
+            skep_format: release.format,
             since: base.as_ref().map(|base| Base {
                 name: base.contents().name.clone(),
                 id: base.id(),
@@ -75,7 +77,7 @@ impl Builder {
             files: BTreeMap::new(),
             blobs: BTreeSet::new(),
             links: Sums::new(),
-            patches: Patches::new(),
+            diffs: BTreeMap::new(),
             compressed: BTreeMap::new(),
         })
     }

@@ -20,7 +20,6 @@ const INSTALL_SCRIPT: &str = include_str!("../../../../packaging/install.sh");
 impl Builder {
     /// Signs and writes the bundle, replacing a file of its name.
     pub async fn finish(mut self, key: &SigningKey) -> Result<()> {
-        self.patch_layers().await?;
         self.add_tables()?;
         let mut sums = self.links.clone();
         sums.extend(self.blobs.iter().map(|digest| (blob_name(*digest), *digest)));
@@ -47,7 +46,7 @@ impl Builder {
             "manifest.json",
             Value::from_iter(self.plans.iter().filter_map(docker_entry)).to_string(),
         )?;
-        self.add_file(PATCHES, json!(self.patches).to_string())?;
+        self.add_file(PATCHES, json!(self.diffs).to_string())?;
         self.add_file(CONTENTS, format!("{:#}\n", json!(self.contents)))
     }
 

@@ -3,13 +3,14 @@
 use std::{
     collections::{BTreeMap, BTreeSet},
     fs::File,
+    io,
     path::{Path, PathBuf},
     sync::Arc,
 };
 
 use futures::TryStreamExt;
 use skep_api::proto::{ReadBlob, blob_request::Operation};
-use skep_delta::Base;
+use skep_delta::{BLOB_BYTES_MIN, Base, likely_bases};
 use skep_registry::{Descriptor, Digest, Error, Manifest, Reference, Result, digest_of, file_stream};
 use tokio::time::Instant;
 
@@ -18,9 +19,6 @@ use crate::{
     link::{Link, STALL_MAX},
     pace::Pace,
 };
-
-const BLOB_BYTES_MIN: u64 = 128 << 10;
-const BASES_MAX: usize = 2;
 
 impl Node {
     /// The stored layers of the repository that the blob may replace: those closest in size, outside its own image.
@@ -37,15 +35,10 @@ impl Node {
                 layers.extend(digests.filter_map(|digest| Some((digest, self.store().size(digest)?))));
             }
         }
-        layers.retain(|digest, size| {
-            !siblings.contains(digest) && (blob.size / 3..blob.size * 3).contains(size)
-        });
-        let mut layers = Vec::from_iter(layers);
-        layers.sort_by_key(|(_, size)| size.abs_diff(blob.size));
-        layers
+        layers.retain(|digest, _| !siblings.contains(digest));
+        likely_bases(blob.size, layers)
             .iter()
-            .take(BASES_MAX)
-            .map(|(digest, _)| self.store().path(*digest))
+            .map(|digest| self.store().path(*digest))
             .collect()
     }
 
@@ -95,8 +88,9 @@ impl Node {
             root,
             3 * (blob.size + bases.iter().map(|base| disk::length(base)).sum::<u64>()),
         )?;
-        let (bases, scratch) = (bases.to_vec(), root.to_owned());
-        let base = disk::blocking(move || Base::new(&bases, &scratch))
+        let bases: io::Result<Vec<_>> = bases.iter().map(File::open).collect();
+        let scratch = root.to_owned();
+        let base = disk::blocking(move || Base::new(&bases?, &scratch))
             .await
             .map_err(Error::disk(root))?;
         let bytes = request_patch(link, base.signature()).await?;
@@ -120,7 +114,7 @@ impl Node {
         let (path, scratch, size) = (patch.to_owned(), self.store().root().to_owned(), blob.size);
         let restored = disk::blocking(move || {
             let output = tempfile::tempfile_in(scratch)?;
-            base.apply(&File::open(path)?, size, &output)
+            base.apply(File::open(path)?, size, &output)
                 .map(|()| Arc::new(output))
         });
         let content = file_stream(restored.await.map_err(Error::disk(patch))?, 0, size);

@@ -81,7 +81,7 @@ impl Node {
         disk::need_room(&scratch, 4 * disk::length(&path))?;
         let computed = disk::blocking(move || {
             let patch = tempfile::tempfile_in(&scratch)?;
-            skep_delta::diff(&signature, &path, &scratch, &patch).map(|()| Arc::new(patch))
+            skep_delta::diff(&signature, &File::open(path)?, &scratch, &patch).map(|()| Arc::new(patch))
         });
         computed.await.map_err(Error::disk(self.store().root()))
     }

@@ -11,7 +11,7 @@ use std::{
 
 use tar::EntryType;
 
-use crate::{ByteStream, Error, Result, file_stream, media_type, stream::CHUNK_BYTES};
+use crate::{ByteStream, Error, Result, file_stream, media_type, scratch, stream::CHUNK_BYTES};
 
 const MEMBERS_MAX: usize = 100_000;
 const UNPACKED_BYTES_MAX: u64 = 256 << 30;
@@ -38,7 +38,7 @@ pub(super) struct Member {
 impl Members {
     pub(super) fn of_tar(file: File, label: &str) -> Result<Self> {
         let failed = |error: io::Error| match error.kind() {
-            io::ErrorKind::StorageFull => scratch_error(&error),
+            io::ErrorKind::StorageFull => scratch::error(&error),
             io::ErrorKind::UnexpectedEof => Error::Invalid(format!("{label} is cut short: copy it again")),
             io::ErrorKind::FileTooLarge => Error::Invalid(format!("{label} is too large: {error}")),
             _ if error.raw_os_error().is_some() => Error::Disk(format!("{label}: {error}")),
@@ -47,7 +47,7 @@ impl Members {
             )),
         };
         let file = match decoder(&file).map_err(failed)? {
-            Some(content) => unpack(content, scratch_file()?).map_err(failed)?,
+            Some(content) => unpack(content, scratch::file()?).map_err(failed)?,
             None => file,
         };
         index(&Arc::new(file)).map(Self::Tar).map_err(failed)
@@ -88,27 +88,6 @@ impl Member {
             _ => media_type::LAYER,
         }
     }
-}
-
-/// `/tmp` is often in memory, and images are large.
-fn scratch_folder() -> PathBuf {
-    let on_disk = PathBuf::from("/var/tmp");
-    if std::env::var_os("TMPDIR").is_none() && on_disk.is_dir() {
-        on_disk
-    } else {
-        std::env::temp_dir()
-    }
-}
-
-pub(crate) fn scratch_file() -> Result<File> {
-    tempfile::tempfile_in(scratch_folder()).map_err(|error| scratch_error(&error))
-}
-
-pub(crate) fn scratch_error(error: &io::Error) -> Error {
-    Error::Disk(format!(
-        "cannot write a temporary file in {}: {error}; TMPDIR chooses another folder",
-        scratch_folder().display()
-    ))
 }
 
 /// `None` for a plain, seekable file.

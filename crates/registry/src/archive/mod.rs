@@ -10,7 +10,7 @@ use bytes::Bytes;
 
 pub use self::docker::docker_archive;
 use self::members::{Member, Members};
-pub(crate) use self::members::{scratch_error, scratch_file};
+
 use crate::{
     ByteStream, Descriptor, Digest, Error, MANIFEST_BYTES_MAX, Manifest, Reference, Result, Source,
     stream::{blocking, collect},

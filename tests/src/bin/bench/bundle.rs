@@ -47,12 +47,18 @@ pub(crate) fn run(report: &mut Report, rounds: usize) {
         "$SKEP bundle install b.bundle --key bundle.pub",
     ];
     let [load, install] = interleaved(rounds, &readers, |script| fill_and_run(folder, script));
+    let delta = create_delta(folder, &engine, &create, &names[0], rounds);
     let megabytes = |name| folder.join(name).metadata().expect("the file").len() as f64 / 1e6;
     for (row, figures, unit) in [
         ("create from a registry, against docker save", [pulled, save], "s"),
         (
             "create from the engine, against docker save",
             [exported, save],
+            "s",
+        ),
+        (
+            "create a delta from the engine, one image changed, against docker save",
+            [delta, save],
             "s",
         ),
         (
@@ -79,6 +85,17 @@ pub(crate) fn run(report: &mut Report, rounds: usize) {
             AIM,
         ));
     }
+}
+
+/// Adds a layer to one image; returns the seconds for a delta since `b.bundle`.
+fn create_delta(folder: &Path, engine: &Engine, create: &str, image: &str, rounds: usize) -> f64 {
+    let change = format!(
+        "docker create --name next {image} && docker cp pods.yaml next:/ && docker commit next {image}"
+    );
+    shell(folder, engine, &change);
+    let script = format!("{create} --since b.bundle -o delta.bundle");
+    let [[seconds]] = interleaved(rounds, &[script], |script| [shell(folder, engine, script)]);
+    seconds
 }
 
 /// Pushes the images, writes `pods.yaml`, and returns the names.

@@ -59,7 +59,7 @@ pub(super) async fn verify(args: &VerifyArgs, ctx: &Context) -> anyhow::Result<(
 pub(super) fn summary(bundle: &Bundle) -> anyhow::Result<String> {
     let contents = bundle.contents();
     let mut text = format!(
-        "Bundle {} ({}), created {} by skep {}\n",
+        "Bundle {} ({}), created {} with skep {}\n",
         contents.name,
         bundle.id().short(),
         contents.created,

@@ -96,8 +96,9 @@ impl Push {
             }
             Some(Place::Engine) => Ok(true),
             None => engine
-                .has(image)
+                .id(image)
                 .await
+                .map(|id| id.is_some())
                 .map_err(|error| anyhow::anyhow!("{error}; --from registry needs no engine")),
         }
     }

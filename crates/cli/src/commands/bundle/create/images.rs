@@ -1,17 +1,16 @@
-//! Chooses the images of a bundle, and the source of each.
+//! Chooses the images of a bundle, and adds them.
 
-use std::{collections::BTreeMap, path::PathBuf, sync::Arc};
+use std::{collections::BTreeMap, path::PathBuf};
 
 use anyhow::{Context as _, anyhow, ensure};
 use clap::Args;
 use futures::{StreamExt, stream};
 use serde_json::Value;
 use skep_api::Kind;
-use skep_bundle::{Builder, Layers, NamedImages, ToolFile, platforms_of};
-use skep_registry::{
-    Archive, Auth, CopyOptions, Engine, Error, Plan, Platform, Progress, Reference, Remote, Source,
-};
+use skep_bundle::{Builder, Bundle, Layers, NamedImages, ToolFile};
+use skep_registry::{Archive, Auth, CopyOptions, Platform, Progress, Reference, Remote};
 
+use super::origins::{Found, Origin, find, of_engine};
 use crate::{commands::bundle::meter::Meter, context::Context, errors::Failures, reads::Listing};
 
 const PARALLEL_LOOKUPS: usize = 8;
@@ -41,20 +40,6 @@ pub(super) struct ImagesArgs {
     platform: Vec<Platform>,
 }
 
-/// An image whose manifests have been read.
-pub(super) struct Found {
-    origin: Origin,
-    plan: Plan,
-    missing_platforms: Vec<String>,
-}
-
-#[derive(Clone)]
-struct Origin {
-    name: String,
-    source: Arc<dyn Source>,
-    layers: Layers,
-}
-
 /// A guessed name may turn out to be no image.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Certainty {
@@ -68,10 +53,11 @@ impl ImagesArgs {
         &self,
         documents: impl Iterator<Item = &Value>,
         programs: &[ToolFile],
+        base: Option<&Bundle>,
         ctx: &Context,
     ) -> anyhow::Result<Vec<Found>> {
         let wanted = self.names(documents, ctx).await?;
-        let origins = self.origins(wanted.keys()).await?;
+        let origins = self.origins(wanted.keys(), base).await?;
         let options = CopyOptions {
             platforms: self.platforms(programs),
             signatures: true,
@@ -147,18 +133,18 @@ impl ImagesArgs {
     }
 
     /// Archives, the engine, and the registries, in this order.
-    async fn origins(&self, names: impl Iterator<Item = &Reference>) -> anyhow::Result<Vec<Origin>> {
+    async fn origins(
+        &self,
+        names: impl Iterator<Item = &Reference>,
+        base: Option<&Bundle>,
+    ) -> anyhow::Result<Vec<Origin>> {
         let mut origins = Vec::new();
         for path in &self.archive {
             let name = path.file_name().unwrap_or_default().to_string_lossy();
             origins.push(Origin::new(&name, Archive::open(path).await?, Layers::Compress));
         }
         if !self.pull {
-            origins.extend(
-                export(names)
-                    .await?
-                    .map(|archive| Origin::new("engine", archive, Layers::Compress)),
-            );
+            origins.extend(of_engine(names, base).await?);
         }
         origins.push(Origin::new(
             "registry",
@@ -166,35 +152,6 @@ impl ImagesArgs {
             Layers::Keep,
         ));
         Ok(origins)
-    }
-}
-
-impl Origin {
-    fn new(name: &str, source: impl Source + 'static, layers: Layers) -> Self {
-        Self {
-            name: name.to_owned(),
-            source: Arc::new(source),
-            layers,
-        }
-    }
-
-    async fn read(&self, name: &Reference, options: &CopyOptions) -> Result<Found, Error> {
-        let plan = Plan::read(&*self.source, name, options).await?;
-        let offered = platforms_of(&*self.source, &plan).await?;
-        let is_missing = |wanted: &&Platform| {
-            !offered.is_empty() && !offered.iter().any(|offered| wanted.accepts(offered))
-        };
-        let missing_platforms = options
-            .platforms
-            .iter()
-            .filter(is_missing)
-            .map(ToString::to_string)
-            .collect();
-        Ok(Found {
-            origin: self.clone(),
-            plan,
-            missing_platforms,
-        })
     }
 }
 
@@ -223,34 +180,4 @@ pub(super) async fn add(images: Vec<Found>, builder: &mut Builder) -> anyhow::Re
         added.with_context(|| format!("cannot add {name} (the same command resumes)"))?;
     }
     Ok(())
-}
-
-/// From the first origin that has the name: a later one may mean another image by it.
-async fn find(name: &Reference, origins: &[Origin], options: &CopyOptions) -> Result<Found, Error> {
-    let (registry, local) = origins.split_last().expect("the registry is always an origin");
-    for origin in local {
-        if let Some(found) = Error::optional(origin.read(name, options).await)? {
-            return Ok(found);
-        }
-    }
-    registry.read(name, options).await
-}
-
-/// The images that the local engine has, if one is running.
-async fn export(names: impl Iterator<Item = &Reference>) -> Result<Option<Archive>, Error> {
-    let (engine, mut present) = (Engine::from_env(), Vec::new());
-    for name in names {
-        match engine.has(name).await {
-            Ok(has) => present.extend(has.then(|| name.clone())),
-            Err(error) => {
-                eprintln!("Warning: local images are not used: {error}");
-                return Ok(None);
-            }
-        }
-    }
-    if present.is_empty() {
-        return Ok(None);
-    }
-    eprintln!("Exporting images from the engine");
-    engine.save(&present).await.map(Some)
 }

@@ -3,6 +3,7 @@
 mod charts;
 mod images;
 mod objects;
+mod origins;
 
 use std::path::PathBuf;
 
@@ -10,7 +11,7 @@ use anyhow::{Context as _, ensure};
 use clap::Args;
 use serde_json::Value;
 use skep_api::Time;
-use skep_bundle::{Builder, Bundle, MANIFESTS, Tool, ToolFile, Trust};
+use skep_bundle::{Builder, Bundle, MANIFESTS, Release, Tool, ToolFile, Trust};
 use skep_registry::Platform;
 
 use self::{charts::ChartsArgs, images::ImagesArgs};
@@ -62,15 +63,19 @@ pub(super) async fn run(args: &CreateArgs, ctx: &Context) -> anyhow::Result<()> 
         None => Vec::new(),
     };
     let programs = args.or_default(&args.program, Tool::Skep, Some(std::env::current_exe()?))?;
+    let skep = Release::of(&programs)?;
     let helms = args.or_default(&args.helm, Tool::Helm, helm.map(|helm| helm.0))?;
     let key = keys::signing_key(ctx, args.key.as_deref())?;
     let documents = objects
         .iter()
         .chain(releases.iter().flat_map(|release| &release.objects));
-    let images = args.images.resolve(documents, &programs, ctx).await?;
+    let images = args
+        .images
+        .resolve(documents, &programs, base.as_ref(), ctx)
+        .await?;
 
     let created = Time::from(jiff::Timestamp::now()).whole_secs().to_string();
-    let mut builder = Builder::new(&args.output, created, base).await?;
+    let mut builder = Builder::new(&args.output, created, skep, base).await?;
     builder.add_file(MANIFESTS, Value::from(objects).to_string())?;
     releases
         .into_iter()

@@ -86,11 +86,8 @@ impl Images {
 
     /// Unchanged images are named again: that adds new signatures, and protects a merely cached image from collection.
     pub(super) async fn upload(&self, session: &Session<'_>) -> anyhow::Result<()> {
-        let source = Overlay {
-            bundle: session.bundle,
-            base: Arc::new(session.cluster.clone()),
-        };
         for Planned { plan, .. } in &self.0 {
+            let source = Overlay::new(session.bundle, Arc::new(session.cluster.clone()));
             let (name, position) = (plan.image.familiar(), Cell::new(0));
             let attempt = async || {
                 let progress = Progress::default();

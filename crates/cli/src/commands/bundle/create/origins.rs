@@ -1,0 +1,123 @@
+//! The sources of a bundle's images: archives, the local engine and registries.
+
+use std::{collections::BTreeSet, sync::Arc};
+
+use skep_bundle::{Bundle, Layers, platforms_of};
+use skep_registry::{CopyOptions, Digest, Engine, Error, Plan, Platform, Reference, Source};
+
+const ENGINE: &str = "engine";
+
+/// An image whose manifests have been read.
+pub(super) struct Found {
+    pub(super) origin: Origin,
+    pub(super) plan: Plan,
+    pub(super) missing_platforms: Vec<String>,
+}
+
+#[derive(Clone)]
+pub(super) struct Origin {
+    pub(super) name: String,
+    pub(super) source: Arc<dyn Source>,
+    pub(super) layers: Layers,
+    /// Restricts the source to these names.
+    only: Option<Arc<BTreeSet<Reference>>>,
+}
+
+impl Origin {
+    pub(super) fn new(name: &str, source: impl Source + 'static, layers: Layers) -> Self {
+        Self {
+            name: name.to_owned(),
+            source: Arc::new(source),
+            layers,
+            only: None,
+        }
+    }
+
+    fn may_have(&self, name: &Reference) -> bool {
+        self.only.as_ref().is_none_or(|names| names.contains(name))
+    }
+
+    async fn read(&self, name: &Reference, options: &CopyOptions) -> Result<Found, Error> {
+        let plan = Plan::read(&*self.source, name, options).await?;
+        let offered = platforms_of(&*self.source, &plan).await?;
+        let is_missing = |wanted: &&Platform| {
+            !offered.is_empty() && !offered.iter().any(|offered| wanted.accepts(offered))
+        };
+        let missing_platforms = options
+            .platforms
+            .iter()
+            .filter(is_missing)
+            .map(ToString::to_string)
+            .collect();
+        Ok(Found {
+            origin: self.clone(),
+            plan,
+            missing_platforms,
+        })
+    }
+}
+
+/// From the first origin that has the name: a later one may mean another image by it.
+pub(super) async fn find(
+    name: &Reference,
+    origins: &[Origin],
+    options: &CopyOptions,
+) -> Result<Found, Error> {
+    let (registry, local) = origins.split_last().expect("the registry is always an origin");
+    for origin in local.iter().filter(|origin| origin.may_have(name)) {
+        if let Some(found) = Error::optional(origin.read(name, options).await)? {
+            return Ok(found);
+        }
+    }
+    registry.read(name, options).await
+}
+
+/// The images that the local engine has, if one is running. An export is slow, so those that have not changed since a
+/// delta's base are read from there.
+pub(super) async fn of_engine(
+    names: impl Iterator<Item = &Reference>,
+    base: Option<&Bundle>,
+) -> Result<Vec<Origin>, Error> {
+    let (engine, mut changed, mut unchanged) = (Engine::from_env(), Vec::new(), BTreeSet::new());
+    for name in names {
+        match (engine.id(name).await, base) {
+            (Ok(None), _) => {}
+            (Ok(Some(id)), Some(base)) if has_export(base, name, id).await => {
+                unchanged.insert(name.clone());
+            }
+            (Ok(Some(_)), _) => changed.push(name.clone()),
+            (Err(error), _) => {
+                eprintln!("Warning: local images are not used: {error}");
+                return Ok(Vec::new());
+            }
+        }
+    }
+    let mut origins = Vec::from_iter(base.map(|base| Origin {
+        only: Some(Arc::new(unchanged)),
+        ..Origin::new(ENGINE, base.clone(), Layers::Keep)
+    }));
+    if !changed.is_empty() {
+        eprintln!("Exporting {} of the images from the engine", changed.len());
+        origins.push(Origin::new(
+            ENGINE,
+            engine.save(&changed).await?,
+            Layers::Compress,
+        ));
+    }
+    Ok(origins)
+}
+
+/// False for an index, of which the bundle may lack platforms that the engine has.
+async fn has_export(bundle: &Bundle, name: &Reference, id: Digest) -> bool {
+    let is_exported = bundle
+        .contents()
+        .images
+        .iter()
+        .any(|image| image.name == *name && image.origin == ENGINE);
+    is_exported
+        && bundle.manifest(name).await.is_ok_and(|manifest| {
+            manifest
+                .config
+                .is_some_and(|config| id == config.digest || id == manifest.digest)
+        })
+}
