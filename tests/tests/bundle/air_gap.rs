@@ -84,7 +84,12 @@ fn shop_is_installed_upgraded_and_repaired_without_a_route_outside() {
     site.assert_serves("v1");
     site.skep("exec shop-database-0 -- redis-cli set stock 12");
 
+    site.desk.refuses(
+        &site.line("fleet diff --bundle v2.bundle"),
+        "missing: image registry.internal/shop:v2",
+    );
     site.upgrade_over_failing_links();
+    assert_has(&site.skep("fleet diff --bundle v2.bundle"), &["up to date"]);
     site.assert_serves("v2");
 
     site.desk.ok("rm v1.bundle v2.bundle");
@@ -169,7 +174,7 @@ impl Site {
 
     /// The client is killed, then loses its connections, then any link drops packets.
     fn upgrade_over_failing_links(&self) {
-        self.limit_uplink("2mbit");
+        self.machines[1].limit_uplink("2mbit");
         let mut dice = Dice::new("cuts", 1);
         let mut killed = self.start_upgrade("killed.log");
         pause(dice.between(500, 1500));
@@ -181,7 +186,7 @@ impl Site {
         self.on(&self.machines[1], "nft -f reset.nft");
         self.wait_for_line("upgrade.log", "trying again");
         self.on(&self.machines[1], "nft delete table inet broken");
-        self.limit_uplink("20mbit");
+        self.machines[1].limit_uplink("20mbit");
         for _ in 0..5 {
             pause(dice.between(100, 1000));
             let machine = &self.machines[dice.index(3)];
@@ -220,13 +225,6 @@ impl Site {
             assert!(!text.lines().any(|line| line.starts_with("error:")), "{text}");
             text.contains(part).then_some(())
         });
-    }
-
-    fn limit_uplink(&self, rate: &str) {
-        self.on(
-            &self.machines[1],
-            &format!("tc qdisc replace dev eth0 root tbf rate {rate} burst 64kb latency 200ms"),
-        );
     }
 
     /// Not the database's node: its volume is local.

@@ -64,7 +64,13 @@ fn life_of_a_release(helm: &str) {
         ],
     );
     desk.prints("skep bundle install a.bundle", &["release prices unchanged"]);
+    desk.prints("skep fleet diff --bundle a.bundle", &["up to date"]);
+    desk.refuses(
+        "skep delete -n shop promotion/spring; skep fleet diff --bundle a.bundle",
+        "missing: promotion",
+    );
     desk.ok("skep chart upgrade prices a.bundle --set discount=20");
+    desk.refuses("skep fleet diff --bundle a.bundle", "~ configmap/prices");
     assert_eq!(discount(), "20");
     desk.prints("skep bundle install a.bundle --dry-run", &["~ configmap/prices"]);
     desk.write("site.yaml", "discount: 30");

@@ -4,7 +4,7 @@ use serde_json::json;
 use skep_api::Kind;
 use skep_registry::Store;
 use skep_tests::{
-    Cluster, ControlPlane, Disk, Engine, Lan,
+    Cluster, ControlPlane, Disk, Engine, Lan, Loopback,
     registry::{Registry, multi_platform_image, small_image},
 };
 
@@ -105,4 +105,40 @@ async fn signatures_travel_along_and_satisfy_an_image_policy() {
         "skep bundle install signed.bundle --timeout 3m",
         &["job.batch/shop unchanged"],
     );
+}
+
+#[tokio::test]
+async fn images_go_to_a_named_node_and_a_moved_tag_to_the_whole_fleet() {
+    let (mut cluster, registry) = (ControlPlane::on_loopback(1), Registry::start());
+    for _ in 0..2 {
+        cluster.add_agent(&Loopback, &Engine::shared().host(), &[]);
+    }
+    let desk = Desk::with_config(&cluster.config());
+    let (store, name) = (Store::new(desk.path("store")), "registry.internal/shop:1");
+    let mut versions = Vec::new();
+    for file in ["old", "new"] {
+        versions.push(small_image(&store, name, file.as_bytes()).await);
+        let image = registry.push(&store, &name.parse().unwrap()).await;
+        desk.ok(&format!(
+            "skep bundle create --no-programs --image {image} -o {file}"
+        ));
+    }
+    let has = |agent: usize, version: usize| {
+        Store::new(cluster.agents[agent].data_dir().join("images")).has_blobs(&versions[version])
+    };
+
+    let report = desk.ok(&format!(
+        "skep bundle install old --node {}",
+        cluster.agents[1].name
+    ));
+    assert!(
+        has(1, 0) && report.matches("has all images").count() == 1,
+        "{report}"
+    );
+    desk.refuses(
+        "skep fleet diff --bundle new",
+        &format!("is {}, not {}", versions[0].digest, versions[1].digest),
+    );
+    desk.ok("skep fleet apply --bundle new --all; skep fleet diff --bundle new");
+    assert!(has(0, 1) && has(1, 1));
 }

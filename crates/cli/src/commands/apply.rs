@@ -16,7 +16,7 @@ use crate::{
     errors::Failures,
     manifests::{Document, FileArgs},
     output::{self, OutputArgs},
-    writes::{DryRun, DryRunArgs, FIELD_MANAGER, RecordArgs, ValidateArgs, Written, write_options},
+    writes::{DryRun, DryRunArgs, FIELD_MANAGER, RecordArgs, Validate, ValidateArgs, Written, write_options},
 };
 
 /// Arguments of `skep apply`.
@@ -158,9 +158,7 @@ async fn apply_or_recreate(
 /// given.
 async fn apply(ctx: &Context, document: &Document, args: &ApplyArgs) -> anyhow::Result<Written> {
     let request = args.merge.request(document, args.options());
-    let response = ctx.client().await?.apply(request).await;
-    let response = response.map_err(|status| super::about(&document.origin, status))?;
-    let mut written = Written::from_response(response.into_inner());
+    let mut written = send(ctx, document, request).await?;
     if args.dry_run.dry_run == DryRun::Client {
         written.object = document.value.clone();
     }
@@ -200,4 +198,24 @@ pub(super) fn with_word(written: Written) -> (Written, &'static str) {
         WriteResult::Unspecified => "applied",
     };
     (written, word)
+}
+
+/// Applies one document with strict validation and the default field manager.
+pub(super) async fn apply_strictly(
+    ctx: &Context,
+    document: &Document,
+    dry_run: DryRun,
+) -> anyhow::Result<Written> {
+    let request = ApplyRequest {
+        object: struct_from_value(document.value.clone()),
+        options: Some(write_options(Validate::Strict, dry_run)),
+        ..ApplyRequest::default()
+    };
+    send(ctx, document, request).await
+}
+
+async fn send(ctx: &Context, document: &Document, request: ApplyRequest) -> anyhow::Result<Written> {
+    let response = ctx.client().await?.apply(request).await;
+    let response = response.map_err(|status| super::about(&document.origin, status))?;
+    Ok(Written::from_response(response.into_inner()))
 }

@@ -12,7 +12,7 @@ use anyhow::bail;
 use clap::{Args, Subcommand};
 
 pub(crate) use self::{
-    install::{InstallOptions, documents, install, upload_images},
+    install::{InstallOptions, deferred_documents, documents, install, outdated_parts, upload_images},
     keys::TrustArgs,
 };
 use crate::context::Context;

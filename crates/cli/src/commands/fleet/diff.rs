@@ -8,10 +8,14 @@ use skep_api::proto::WriteResult;
 
 use super::{
     members::{Member, MemberArgs, one_line, within},
-    release::{Release, ReleaseArgs, apply},
+    release::{Release, ReleaseArgs},
 };
 use crate::{
-    commands::diff::{TROUBLE, compare},
+    commands::{
+        apply::{apply_strictly, recreate},
+        bundle,
+        diff::{TROUBLE, compare},
+    },
     context::Context,
     discovery, errors,
     manifests::Document,
@@ -21,6 +25,8 @@ use crate::{
 
 /// For one object in one cluster.
 const TIMEOUT: Duration = Duration::from_secs(60);
+/// For a bundle's images and charts in one cluster.
+const BUNDLE_TIMEOUT: Duration = Duration::from_mins(5);
 
 #[derive(Args, Debug)]
 pub(super) struct DiffArgs {
@@ -73,9 +79,16 @@ async fn report(args: &DiffArgs, ctx: &Context) -> anyhow::Result<u8> {
 
 async fn inspect(args: &MemberArgs, release: &Release, member: &Member) -> anyhow::Result<Finding> {
     args.reach(member).await?;
-    let mut text = String::new();
-    for document in within(TIMEOUT, release.documents(&member.ctx)).await? {
-        text += &within(TIMEOUT, difference(&member.ctx, &document)).await?;
+    let ctx = &member.ctx;
+    let (mut documents, mut text) = (within(TIMEOUT, release.documents(ctx)).await?, String::new());
+    if let Release::Bundle(bundle) = release {
+        text = within(BUNDLE_TIMEOUT, bundle::outdated_parts(ctx, bundle)).await?;
+        if text.is_empty() {
+            documents.extend(within(TIMEOUT, bundle::deferred_documents(ctx, bundle)).await?);
+        }
+    }
+    for document in &documents {
+        text += &within(TIMEOUT, difference(ctx, document)).await?;
     }
     Ok(if text.is_empty() {
         Finding::Same
@@ -101,7 +114,12 @@ async fn difference(ctx: &Context, document: &Document) -> anyhow::Result<String
         };
         return Ok(format!("missing: {id}{place}{}\n", id.namespace));
     };
-    let written = apply(ctx, document, DryRun::Server).await?;
+    let written = match apply_strictly(ctx, document, DryRun::Server).await {
+        Err(error) if recreate::is_needed(&error) => {
+            return Ok(format!("differs in an immutable field: {id}\n"));
+        }
+        written => written?,
+    };
     if written.result == WriteResult::Unchanged {
         return Ok(String::new());
     }

@@ -5,25 +5,20 @@ use std::{path::PathBuf, time::Duration};
 use anyhow::{anyhow, ensure};
 use clap::Args;
 use serde_json::Value;
-use skep_api::{
-    convert::struct_from_value,
-    duration,
-    proto::{ApplyRequest, WriteResult},
-    rollout::KINDS,
-};
+use skep_api::{duration, proto::WriteResult, rollout::KINDS};
 use skep_bundle::Bundle;
 use tokio::time::{Instant, timeout_at};
 
 use crate::{
     commands::{
-        about,
+        apply::apply_strictly,
         bundle::{self, InstallOptions, TrustArgs},
         rollout,
     },
     context::Context,
     errors::Failures,
     manifests::{self, Document, FileArgs},
-    writes::{DryRun, Validate, Written, write_options},
+    writes::DryRun,
 };
 
 #[derive(Args, Debug)]
@@ -97,7 +92,7 @@ impl Release {
             .map_err(silent)??;
         let mut changed = 0;
         for document in &documents {
-            let written = timeout_at(deadline, apply(ctx, document, DryRun::None))
+            let written = timeout_at(deadline, apply_strictly(ctx, document, DryRun::None))
                 .await
                 .map_err(silent)??;
             changed += usize::from(written.result != WriteResult::Unchanged);
@@ -112,18 +107,4 @@ impl Release {
         }
         Ok(format!("{changed} of {} objects changed", documents.len()))
     }
-}
-
-pub(super) async fn apply(ctx: &Context, document: &Document, dry_run: DryRun) -> anyhow::Result<Written> {
-    let request = ApplyRequest {
-        object: struct_from_value(document.value.clone()),
-        options: Some(write_options(Validate::Strict, dry_run)),
-        ..ApplyRequest::default()
-    };
-    let response = ctx.client().await?.apply(request).await;
-    Ok(Written::from_response(
-        response
-            .map_err(|status| about(&document.origin, status))?
-            .into_inner(),
-    ))
 }

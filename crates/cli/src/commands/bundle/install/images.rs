@@ -1,10 +1,15 @@
 //! Compares a bundle's images with the cluster's, uploads the missing blobs, and brings them to the nodes.
 
-use std::{cell::Cell, collections::BTreeSet, sync::Arc, time::Duration};
+use std::{
+    cell::Cell,
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+    time::Duration,
+};
 
 use anyhow::{Context as _, ensure};
-use skep_api::proto::{ImageEntry, NodeImages};
-use skep_bundle::Overlay;
+use skep_api::proto::NodeImages;
+use skep_bundle::{Image, Overlay};
 use skep_registry::{BlobState, Descriptor, Error, Plan, Progress, Reference, Sink};
 
 use super::session::Session;
@@ -28,19 +33,14 @@ struct Planned {
 impl Images {
     pub(super) async fn plan(session: &Session<'_>) -> anyhow::Result<Self> {
         let plans = session.bundle.plans().await?;
-        let catalog = if plans.is_empty() {
-            Vec::new()
-        } else {
-            session.cluster.list().await?
-        };
+        let catalog = catalog(session).await?;
         let (mut images, mut seen) = (Vec::new(), BTreeSet::new());
         for plan in plans {
             let mut upload_bytes = 0;
             for blob in plan.blobs.iter().filter(|blob| seen.insert(blob.digest)) {
                 upload_bytes += missing_bytes(session, &plan.image, blob).await?;
             }
-            let is_same = |entry: &&ImageEntry| entry.reference.parse().as_ref() == Ok(&plan.image);
-            let current = catalog.iter().find(is_same).map(|entry| entry.digest.clone());
+            let current = catalog.get(&plan.image).cloned();
             images.push(Planned {
                 plan,
                 current,
@@ -131,6 +131,28 @@ impl Planned {
     fn is_present(&self) -> bool {
         self.upload_bytes == 0 && self.current == Some(self.plan.root.digest.to_string())
     }
+}
+
+/// A line for each image that the cluster lacks, or has with another digest. No node is asked.
+pub(super) async fn outdated(session: &Session<'_>) -> anyhow::Result<String> {
+    let catalog = catalog(session).await?;
+    let line = |Image { name, digest, .. }: &Image| match catalog.get(name) {
+        None => Some(format!("missing: image {}\n", name.familiar())),
+        Some(current) if *current == digest.to_string() => None,
+        Some(current) => Some(format!("image {} is {current}, not {digest}\n", name.familiar())),
+    };
+    Ok(session.bundle.contents().images.iter().filter_map(line).collect())
+}
+
+/// The digests of the cluster's images. A bundle without images needs no permission to list them.
+async fn catalog(session: &Session<'_>) -> anyhow::Result<BTreeMap<Reference, String>> {
+    if session.bundle.contents().images.is_empty() {
+        return Ok(BTreeMap::new());
+    }
+    let entries = session.cluster.list().await?.into_iter();
+    Ok(entries
+        .filter_map(|entry| Some((entry.reference.parse().ok()?, entry.digest)))
+        .collect())
 }
 
 /// Polls until each image is complete, or has failed, on every node that answers.

@@ -17,7 +17,7 @@ use anyhow::ensure;
 use clap::Args;
 use skep_bundle::Bundle;
 
-pub(crate) use self::objects::documents;
+pub(crate) use self::objects::{deferred_documents, documents};
 use self::{images::Images, objects::Objects, releases::Release, room::Room, session::Session};
 use super::TrustArgs;
 use crate::{context::Context, duration};
@@ -109,6 +109,20 @@ pub(crate) async fn upload_images(ctx: &Context, bundle: &Bundle) -> anyhow::Res
     Images::plan(&session).await?.upload(&session).await
 }
 
+/// A line for each image and chart that an installation would change.
+///
+/// # Errors
+/// If the cluster's images or releases cannot be read.
+pub(crate) async fn outdated_parts(ctx: &Context, bundle: &Bundle) -> anyhow::Result<String> {
+    let options = InstallOptions::default();
+    let session = Session::open(ctx, bundle, &options).await?;
+    let mut text = images::outdated(&session).await?;
+    for release in Release::all(&session, &[])? {
+        text.extend(release.changes(&session).await?);
+    }
+    Ok(text)
+}
+
 impl Installation {
     async fn plan(session: &Session<'_>, site: &SiteArgs) -> anyhow::Result<Self> {
         let images = session.retry(async || Images::plan(session).await).await?;
@@ -119,7 +133,9 @@ impl Installation {
         let releases = Release::all(session, &site.values)?;
         let mut text = images.text() + &objects.text();
         for release in &releases {
-            text += &session.retry(async || release.changes(session).await).await?;
+            let changes = session.retry(async || release.changes(session).await).await?;
+            text += "\n";
+            text += &changes.unwrap_or_else(|| format!("= {} is unchanged\n", release.title()));
         }
         session.say(&(text + &room.text()))?;
         room.check()?;

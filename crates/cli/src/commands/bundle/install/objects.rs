@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 use skep_api::{
     Kind,
     convert::struct_from_value,
-    proto::{ApplyRequest, PlanRequest, PlanResponse, Validation},
+    proto::{PlanRequest, PlanResponse, Validation},
 };
 use skep_bundle::{Bundle, MANIFESTS};
 
@@ -19,15 +19,14 @@ use super::{
 use crate::{
     args::ResourceId,
     commands::{
-        about,
-        apply::{recreate, with_word},
+        apply::{apply_strictly, recreate, with_word},
         bundle::inspect::object_name,
         live, plan, rollout,
     },
     context::Context,
     errors::Failures,
     manifests::{self, Document},
-    writes::{DryRun, Validate, Written, write_options},
+    writes::{DryRun, Validate, write_options},
 };
 
 pub(super) struct Objects {
@@ -45,6 +44,14 @@ pub(super) struct Objects {
 /// If the cluster lacks a kind, or a namespace contradicts `--namespace`.
 pub(crate) async fn documents(ctx: &Context, bundle: &Bundle) -> anyhow::Result<Vec<Document>> {
     typed(ctx, partition(bundle)?.0).await
+}
+
+/// The manifests of kinds that the bundle's charts define.
+///
+/// # Errors
+/// If the charts are not installed.
+pub(crate) async fn deferred_documents(ctx: &Context, bundle: &Bundle) -> anyhow::Result<Vec<Document>> {
+    typed(ctx, partition(bundle)?.1).await
 }
 
 impl Objects {
@@ -205,7 +212,7 @@ async fn apply_all(session: &Session<'_>, documents: &[Document]) -> anyhow::Res
                 )
                 .await?;
             }
-            apply(session.ctx, document, DryRun::None).await
+            apply_strictly(session.ctx, document, DryRun::None).await
         };
         let (_, word) = with_word(session.retry(attempt).await?);
         session.say(&format!("{} {word}", document.id))?;
@@ -217,24 +224,10 @@ async fn needs_replacement(ctx: &Context, document: &Document) -> anyhow::Result
     if document.id.kind != Kind::Job {
         return Ok(false);
     }
-    match apply(ctx, document, DryRun::Server).await {
+    match apply_strictly(ctx, document, DryRun::Server).await {
         Err(error) if is_transient(&error) => Err(error),
         tried => Ok(tried.is_err_and(|error| recreate::is_needed(&error))),
     }
-}
-
-async fn apply(ctx: &Context, document: &Document, dry_run: DryRun) -> anyhow::Result<Written> {
-    let request = ApplyRequest {
-        object: struct_from_value(document.value.clone()),
-        options: Some(write_options(Validate::Strict, dry_run)),
-        ..ApplyRequest::default()
-    };
-    let response = ctx.client().await?.apply(request).await;
-    Ok(Written::from_response(
-        response
-            .map_err(|status| about(&document.origin, status))?
-            .into_inner(),
-    ))
 }
 
 /// `None` while the job runs. One that is gone has outlived its `ttlSecondsAfterFinished`.

@@ -76,21 +76,24 @@ impl Release {
             .collect()
     }
 
-    /// The release's part of the plan.
-    pub(super) async fn changes(&self, session: &Session<'_>) -> anyhow::Result<String> {
-        let Chart { release, chart, .. } = &self.chart;
-        let title = format!("release {release} in {}", self.namespace);
+    pub(super) fn title(&self) -> String {
+        format!("release {} in {}", self.chart.release, self.namespace)
+    }
+
+    /// The release's part of the plan; `None` if the cluster runs this chart with these values.
+    pub(super) async fn changes(&self, session: &Session<'_>) -> anyhow::Result<Option<String>> {
+        let (Chart { release, chart, .. }, title) = (&self.chart, self.title());
         let record = self.last_record(session).await?;
         if record.as_ref().is_some_and(|record| self.is_deployed(record)) {
-            return Ok(format!("\n= {title} is unchanged\n"));
+            return Ok(None);
         }
         if record.is_none_or(|record| record.revision == 1 && self.is_abandoned(&record)) {
             let objects = differences(&[], &self.preview(session, false).await?);
-            return Ok(format!("\n+ {title} is installed from {chart}\n{objects}"));
+            return Ok(Some(format!("+ {title} is installed from {chart}\n{objects}")));
         }
         let before = capture(self.helm(session).await?.args(["get", "manifest", release])).await?;
         let objects = differences(&yaml::manifests(&before)?, &self.preview(session, true).await?);
-        Ok(format!("\n~ {title} is upgraded to {chart}\n{objects}"))
+        Ok(Some(format!("~ {title} is upgraded to {chart}\n{objects}")))
     }
 
     pub(super) async fn deploy(&self, session: &Session<'_>) -> anyhow::Result<()> {
