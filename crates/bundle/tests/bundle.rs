@@ -348,6 +348,20 @@ async fn program_is_an_artifact_and_a_file() {
 }
 
 #[tokio::test]
+async fn unsynced_blobs_of_an_interrupted_run_are_not_trusted() {
+    let workshop = Workshop::new();
+    let layer = gzipped(&noise(1, 1000));
+    workshop.image("shop:1", &[&layer]).await;
+    let digest = skep_registry::digest_of(&layer).hex();
+    workshop.shell(&format!(
+        "mkdir -p a.parts/computed; touch a.parts/skep-bundle.lock a.parts/computed/{digest}"
+    ));
+
+    let bundle = workshop.bundle("a", &["shop:1"], None).await;
+    workshop.install(&bundle).await.unwrap();
+}
+
+#[tokio::test]
 async fn staging_folder_is_neither_shared_nor_taken_over() {
     let workshop = Workshop::new();
     let begin = async |file| Builder::new(&workshop.path(file), String::new(), Release::own(), None).await;

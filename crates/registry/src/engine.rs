@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use http::{Request, Response};
+use serde::Deserialize;
 use tokio::net::{TcpStream, UnixStream};
 
 use crate::{
@@ -21,6 +22,17 @@ pub struct Engine {
     host: String,
 }
 
+/// An image that [`Engine::save`] can export.
+#[derive(Clone, Debug)]
+pub struct EngineImage {
+    /// The digest of its config in the classic store, and of its manifest or index in containerd's.
+    pub id: Digest,
+    /// The digests of its uncompressed layers, the lowest first; empty if the engine does not state them.
+    pub layers: Vec<Digest>,
+    /// As the engine counts them: unpacked in the classic store.
+    pub size_bytes: u64,
+}
+
 impl Engine {
     /// `unix://PATH` or `tcp://HOST:PORT`.
     pub fn new(host: impl Into<String>) -> Self {
@@ -33,9 +45,8 @@ impl Engine {
         Self::new(host.as_deref().unwrap_or("unix:///var/run/docker.sock"))
     }
 
-    /// The ID of an image that [`Engine::save`] can export: the digest of its config in the classic store, and of its
-    /// manifest or index in containerd's. Names with a digest have none, as the classic store does not preserve it.
-    pub async fn id(&self, image: &Reference) -> Result<Option<Digest>> {
+    /// `None` also for a name with a digest, which the classic store does not preserve in an export.
+    pub async fn inspect(&self, image: &Reference) -> Result<Option<EngineImage>> {
         if image.digest().is_some() {
             return Ok(None);
         }
@@ -43,9 +54,14 @@ impl Engine {
         let Some(response) = Error::optional(self.get(&path, INSPECT_IDLE).await)? else {
             return Ok(None);
         };
-        let id = json(response).await?["Id"].as_str().unwrap_or_default().parse();
-        id.map(Some)
-            .map_err(|error| Error::Invalid(format!("the engine's ID of {}: {error}", image.familiar())))
+        let answer = json(response).await?;
+        let id = Digest::deserialize(&answer["Id"])
+            .map_err(|error| Error::Invalid(format!("the engine's ID of {}: {error}", image.familiar())))?;
+        Ok(Some(EngineImage {
+            id,
+            layers: Vec::deserialize(&answer["RootFS"]["Layers"]).unwrap_or_default(),
+            size_bytes: answer["Size"].as_u64().unwrap_or_default(),
+        }))
     }
 
     /// Exports images into an unnamed file in `TMPDIR` or `/var/tmp`.

@@ -3,9 +3,9 @@
 use std::{fs::File, io, path::PathBuf};
 
 use futures::TryStreamExt;
-use tokio::io::AsyncWriteExt;
+use tokio::io::{AsyncWriteExt, BufWriter};
 
-use crate::{ByteStream, Error, Result};
+use crate::{ByteStream, Error, Result, stream::CHUNK_BYTES};
 
 /// `TMPDIR`, or else `/var/tmp`, because `/tmp` is often in memory.
 pub fn folder() -> PathBuf {
@@ -25,7 +25,9 @@ pub fn file() -> Result<File> {
 /// Writes at the file's position. If the stream fails, the file has all bytes before the failure.
 pub async fn append(file: &File, mut content: ByteStream) -> Result<()> {
     let failed = |cause| error(&cause);
-    let mut file = tokio::fs::File::from_std(file.try_clone().map_err(failed)?);
+    let file = tokio::fs::File::from_std(file.try_clone().map_err(failed)?);
+    // Each write is handed to another thread, and a socket delivers small chunks.
+    let mut file = BufWriter::with_capacity(CHUNK_BYTES, file);
     loop {
         match content.try_next().await {
             Ok(Some(chunk)) => file.write_all(&chunk).await.map_err(failed)?,

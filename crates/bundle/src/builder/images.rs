@@ -41,10 +41,13 @@ impl Builder {
             ..plan.clone()
         };
         fetched.blobs.retain(|blob| !inherited.contains(&blob.digest));
+        self.blobs.extend(fetched.blobs.iter().map(|blob| blob.digest));
+        fetched
+            .blobs
+            .retain(|blob| !self.staging.has_computed(blob.digest));
         fetched
             .copy(source, &self.staging.store, &plan.image, progress)
             .await?;
-        self.blobs.extend(fetched.blobs.iter().map(|blob| blob.digest));
         self.patch_layers(&plan).await?;
         for manifest in &plan.manifests {
             self.add_file(&blob_name(manifest.digest), manifest.bytes.clone())?;

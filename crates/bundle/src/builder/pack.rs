@@ -61,7 +61,7 @@ impl Builder {
             .iter()
             .filter(|digest| !self.files.contains_key(&blob_name(**digest)))
         {
-            let path = self.staging.store.path(digest);
+            let path = self.staging.path(digest);
             tar.append(
                 &header(&blob_name(digest), path.metadata()?.len(), None)?,
                 File::open(&path)?,

@@ -26,7 +26,7 @@ impl Builder {
             return Ok(());
         }
         let store = self.staging.store.clone();
-        let path = store.path(layer.digest);
+        let path = self.staging.path(layer.digest);
         let (patch, ()) = self
             .staging
             .write(move |output| {

@@ -7,14 +7,18 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use skep_registry::{Descriptor, Error, Result, Store, media_type};
+use skep_registry::{Descriptor, Digest, Error, Result, Store, media_type};
 
 use crate::{blocking, gzip, hashing::Hashing};
 
 /// Also marks the folder as one that may be removed.
 const LOCK: &str = "skep-bundle.lock";
 
+/// Blobs that a run computes. No later run reads them, so they are not synced, and mostly never reach the disk.
+const COMPUTED: &str = "computed";
+
 pub(super) struct Staging {
+    /// Downloaded blobs.
     pub(super) store: Store,
     _lock: File,
 }
@@ -35,10 +39,30 @@ impl Staging {
                 output.display()
             )));
         }
-        Ok(Self {
+        let staging = Self {
             store: Store::new(folder),
             _lock: lock,
-        })
+        };
+        let computed = staging.computed();
+        if computed.exists() {
+            fs::remove_dir_all(&computed).map_err(Error::disk(&computed))?;
+        }
+        fs::create_dir(&computed).map_err(Error::disk(&computed))?;
+        Ok(staging)
+    }
+
+    /// True for the output of [`Staging::write`].
+    pub(super) fn has_computed(&self, digest: Digest) -> bool {
+        self.computed().join(digest.hex()).exists()
+    }
+
+    /// The file of a computed or downloaded blob.
+    pub(super) fn path(&self, digest: Digest) -> PathBuf {
+        if self.has_computed(digest) {
+            self.computed().join(digest.hex())
+        } else {
+            self.store.path(digest)
+        }
     }
 
     /// The file that is being written.
@@ -62,7 +86,8 @@ impl Staging {
             ))
         })
         .await?;
-        self.store.adopt(&self.scratch(), blob.digest).await?;
+        let path = self.computed().join(blob.digest.hex());
+        fs::rename(self.scratch(), &path).map_err(Error::disk(&path))?;
         Ok((blob, result))
     }
 
@@ -77,11 +102,16 @@ impl Staging {
         drop(self);
         fs::remove_dir_all(&folder).map_err(Error::disk(&folder))
     }
+
+    fn computed(&self) -> PathBuf {
+        self.store.root().join(COMPUTED)
+    }
 }
 
 impl Drop for Staging {
-    /// No later run resumes the scratch file, which may have filled the disk.
+    /// No later run resumes these files, which may have filled the disk.
     fn drop(&mut self) {
         let _ = fs::remove_file(self.scratch());
+        let _ = fs::remove_dir_all(self.computed());
     }
 }

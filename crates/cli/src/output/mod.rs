@@ -5,6 +5,7 @@ mod columns;
 mod format;
 mod json;
 
+mod spinner;
 mod table;
 mod yaml;
 
@@ -13,6 +14,7 @@ pub(crate) use columns::CustomColumns;
 pub(crate) use format::{OutputArgs, OutputFormat};
 pub(crate) use json::json;
 pub(crate) use skep_api::jsonpath::{self, JsonPath};
+pub(crate) use spinner::waiting;
 pub(crate) use table::Table;
 pub(crate) use yaml::yaml;
 

@@ -9,13 +9,12 @@ use std::{
 
 use anyhow::{Context as _, bail, ensure};
 use clap::{Args, ValueEnum};
-use indicatif::ProgressBar;
 use skep_exchange::Cluster;
 use skep_registry::{
     Archive, Auth, CopyOptions, Engine, Plan, Platform, Progress, Reference, Remote, Source, attached_to,
 };
 
-use crate::output;
+use crate::output::{self, waiting};
 
 const REDRAW: Duration = Duration::from_millis(100);
 
@@ -96,9 +95,9 @@ impl Push {
             }
             Some(Place::Engine) => Ok(true),
             None => engine
-                .id(image)
+                .inspect(image)
                 .await
-                .map(|id| id.is_some())
+                .map(|found| found.is_some())
                 .map_err(|error| anyhow::anyhow!("{error}; --from registry needs no engine")),
         }
     }
@@ -194,13 +193,4 @@ impl Target {
             name.with_digest(plan.root.digest).familiar()
         ))
     }
-}
-
-/// Shows a spinner on a terminal during work of unknown length.
-async fn waiting<T>(message: String, work: impl Future<Output = T>) -> T {
-    let spinner = ProgressBar::new_spinner().with_message(message);
-    spinner.enable_steady_tick(REDRAW);
-    let outcome = work.await;
-    spinner.finish_and_clear();
-    outcome
 }

@@ -1,6 +1,7 @@
 //! `skep bundle create`: checks all input first, then fetches and packs it.
 
 mod charts;
+mod export;
 mod images;
 mod objects;
 mod origins;

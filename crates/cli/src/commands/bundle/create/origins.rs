@@ -5,6 +5,8 @@ use std::{collections::BTreeSet, sync::Arc};
 use skep_bundle::{Bundle, Layers, platforms_of};
 use skep_registry::{CopyOptions, Digest, Engine, Error, Plan, Platform, Reference, Source};
 
+use super::export::export;
+
 const ENGINE: &str = "engine";
 
 /// An image whose manifests have been read.
@@ -80,12 +82,12 @@ pub(super) async fn of_engine(
 ) -> Result<Vec<Origin>, Error> {
     let (engine, mut changed, mut unchanged) = (Engine::from_env(), Vec::new(), BTreeSet::new());
     for name in names {
-        match (engine.id(name).await, base) {
+        match (engine.inspect(name).await, base) {
             (Ok(None), _) => {}
-            (Ok(Some(id)), Some(base)) if has_export(base, name, id).await => {
+            (Ok(Some(image)), Some(base)) if has_export(base, name, image.id).await => {
                 unchanged.insert(name.clone());
             }
-            (Ok(Some(_)), _) => changed.push(name.clone()),
+            (Ok(Some(image)), _) => changed.push((name.clone(), image)),
             (Err(error), _) => {
                 eprintln!("Warning: local images are not used: {error}");
                 return Ok(Vec::new());
@@ -98,11 +100,8 @@ pub(super) async fn of_engine(
     }));
     if !changed.is_empty() {
         eprintln!("Exporting {} of the images from the engine", changed.len());
-        origins.push(Origin::new(
-            ENGINE,
-            engine.save(&changed).await?,
-            Layers::Compress,
-        ));
+        let archives = export(&engine, &changed).await?.into_iter();
+        origins.extend(archives.map(|archive| Origin::new(ENGINE, archive, Layers::Compress)));
     }
     Ok(origins)
 }
