@@ -17,5 +17,7 @@ systemd-analyze verify skep.service
 eventually skep wait --for=condition=Ready nodes --all --timeout=60s
 skep bundle install box.bundle --yes || fail "bundle install"
 skep rollout status deployment/box --timeout=300s || fail "the pods do not run"
-say "installed; skep holds $(($(ps -o rss= -p "$(main_pid)") / 1024)) MiB"
+heap_mib=$(($(sed -n 's/^RssAnon:\(.*\) kB/\1/p' "/proc/$(main_pid)/status") / 1024))
+say "installed; skep holds $(($(ps -o rss= -p "$(main_pid)") / 1024)) MiB, of which $heap_mib are heap and stacks"
+[ "$heap_mib" -lt 32 ] || fail "too much memory: does skep get huge pages?"
 free -m

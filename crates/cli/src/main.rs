@@ -42,6 +42,7 @@ static ALLOCATOR: tikv_jemallocator::Jemalloc = tikv_jemallocator::Jemalloc;
 const DAEMON_STACK_BYTES: usize = 1 << 20;
 
 fn main() -> ExitCode {
+    refuse_huge_pages();
     skep_trust::install_crypto();
     let cli = match Cli::from_args() {
         Ok(cli) => cli,
@@ -56,6 +57,12 @@ fn main() -> ExitCode {
             outcome
         });
     outcome.unwrap_or_else(|error| errors::exit_code(&error))
+}
+
+/// Where transparent huge pages are `always` on, as in Debian, they round each sparsely used part of the heap up to 2 MiB.
+fn refuse_huge_pages() {
+    // A sandbox that refuses the call only costs memory.
+    let _ = nix::sys::prctl::set_thp_disable(true);
 }
 
 /// Client commands use a single thread, daemons a few.
