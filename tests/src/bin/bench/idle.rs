@@ -1,11 +1,11 @@
 //! Benchmark: memory, processor time, binary size and startup time of an idle `skep up`.
 
 use std::{
-    env, fs,
+    fs,
     time::{Duration, Instant},
 };
 
-use skep_tests::{Cluster, Engine, eventually};
+use skep_tests::{Cluster, Engine, eventually, skep_binary};
 
 use crate::{
     process::{cpu_seconds, resident_mib},
@@ -61,10 +61,5 @@ pub(crate) fn run(report: &mut Report) {
 }
 
 fn binary_mib() -> f64 {
-    let dir = env::current_exe().expect("its own path");
-    let binary = dir.with_file_name("skep");
-    fs::metadata(binary)
-        .expect("skep is built beside the benchmark")
-        .len() as f64
-        / MIB
+    fs::metadata(skep_binary()).expect("skep is built").len() as f64 / MIB
 }
