@@ -225,10 +225,17 @@ fn a_server_that_others_count_on_leaves_first() {
     cluster.servers[1].kill();
     let folder = data.display().to_string();
     let args = ["reset", "--yes", "--without-engine", "--data-dir", &folder];
-    let refused = cluster.skep(&args);
-    assert_eq!(refused.code, 1, "{refused:?}");
-    assert!(refused.stderr.contains("skep server leave"), "{refused:?}");
-    assert!(data.join("server/log").exists());
+    let path = data.join("member.json");
+    let mut record: serde_json::Value = serde_json::from_slice(&fs::read(&path).unwrap()).unwrap();
+    // False if the server ended between its promotion and the record of it.
+    for entered in [false, true] {
+        record["entered"] = entered.into();
+        fs::write(&path, record.to_string()).unwrap();
+        let refused = cluster.skep(&args);
+        assert_eq!(refused.code, 1, "{refused:?}");
+        assert!(refused.stderr.contains("skep server leave"), "{refused:?}");
+        assert!(data.join("server/log").exists());
+    }
     let forced = cluster.skep(&[&args[..], &["--force"]].concat());
     assert_eq!(forced.code, 0, "{forced:?}");
     assert!(!data.exists(), "{forced:?}");
