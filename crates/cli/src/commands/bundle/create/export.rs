@@ -7,7 +7,7 @@ use skep_registry::{Archive, Engine, EngineImage, Error, Reference};
 
 use crate::output::waiting;
 
-/// Beyond this, the disk is the limit.
+/// Bounds the temporary space for layers that several batches repeat.
 const BATCHES_MAX: usize = 4;
 
 /// Each batch repeats the layers that it shares with another. The lowest layer is usually a small distribution; images
