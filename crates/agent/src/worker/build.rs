@@ -1,0 +1,197 @@
+//! Builds the specifications of a pod's containers: gathers the node's inputs for [`crate::spec`], which does no I/O.
+
+use std::sync::Arc;
+
+use skep_network::names::ResolvConf;
+
+use super::{execute::Job, image_policy};
+use crate::{
+    blocking::blocking,
+    pod::{CRASHES_LABEL, SANDBOX_LABEL},
+    runtime::{ContainerSpec, ImageInfo, Mount},
+    spec::{self, ContainerKind, Facts, Grant, Inputs, OwnNetwork, SpecError},
+    storage::{self, Held},
+};
+
+pub(super) fn holder(job: &Job) -> Result<ContainerSpec, SpecError> {
+    let image = ImageInfo::default();
+    let place = Place::of(job);
+    let inputs = inputs(
+        job,
+        ContainerKind::Holder,
+        0,
+        &image,
+        &[],
+        Vec::new(),
+        &place,
+        None,
+    );
+    spec::holder(&job.desired.pod, &inputs)
+}
+
+/// The container in the engine's terms; the error is a configuration error's message.
+pub(super) async fn container(
+    job: &Job,
+    volumes: &Held,
+    name: &str,
+    attempt: u32,
+    crashes: u32,
+) -> Result<ContainerSpec, String> {
+    let pod = &job.desired.pod;
+    let container = job
+        .container(name)
+        .ok_or_else(|| format!("the pod has no container {name}"))?;
+    let facts = Facts {
+        service_links: job.shared.network.service_links(pod),
+        ..job.shared.facts(job.address)
+    };
+    let env =
+        spec::env::resolve(pod, container, &job.shared.objects, &facts).map_err(|error| error.to_string())?;
+    if !env.skipped.is_empty() {
+        let message = format!(
+            "Keys [{}] cannot be names of variables and were skipped",
+            env.skipped.join(", ")
+        );
+        job.note(name, true, "InvalidEnvironmentVariableNames", message);
+    }
+    let grant = job.shared.devices.grant(&pod.metadata.uid, name);
+    let vars = with_devices(env.vars, &grant.env);
+    let expanded = spec::expand_sub_paths(container, &vars).map_err(|error| error.to_string())?;
+    let mounts = mounts(job, expanded, attempt).await?;
+    let seccomp = seccomp_profile(job, container).await?;
+    let is_init = pod.spec.init_containers.iter().any(|init| init.name == name);
+    let kind = if is_init {
+        ContainerKind::Init
+    } else if job.joins.is_some() {
+        ContainerKind::Ephemeral
+    } else {
+        ContainerKind::App
+    };
+    let image = job.images.get(name).cloned().unwrap_or_default();
+    let place = Place::of(job);
+    let inputs = inputs(
+        job,
+        kind,
+        attempt,
+        &image,
+        &vars,
+        mounts,
+        &place,
+        seccomp.as_deref(),
+    );
+    let inputs = Inputs { grant, ..inputs };
+    let mut spec = spec::container(pod, container, &inputs).map_err(|error| error.to_string())?;
+    if image_policy::is_pinned_here(job, container) {
+        // The engine's tag may stand for another image than the checked one.
+        spec.image.clone_from(&image.id);
+    }
+    join_target(job, &mut spec);
+    storage::complete(&job.shared, volumes, container, &mut spec)
+        .await
+        .map_err(|error| error.to_string())?;
+    spec.labels.insert(CRASHES_LABEL.to_owned(), crashes.to_string());
+    spec.labels.insert(SANDBOX_LABEL.to_owned(), job.sandbox.clone());
+    Ok(spec)
+}
+
+/// Adjusts the PID and IPC namespaces of an ephemeral container.
+fn join_target(job: &Job, spec: &mut ContainerSpec) {
+    let Some(joins) = &job.joins else { return };
+    if let Some(target) = joins.pid.as_ref().filter(|_| spec.pid_mode.is_empty()) {
+        spec.pid_mode = format!("container:{target}");
+    }
+    // Only a holder's IPC namespace is shareable.
+    if job.holder.is_none() && !job.desired.pod.spec.host_ipc {
+        spec.ipc_mode.clear();
+    }
+}
+
+/// What the pod says itself wins.
+fn with_devices(vars: Vec<(String, String)>, devices: &[(String, String)]) -> Vec<(String, String)> {
+    let is_own = |name: &str| vars.iter().any(|(known, _)| known == name);
+    let mut all: Vec<_> = devices
+        .iter()
+        .filter(|(name, _)| !is_own(name))
+        .cloned()
+        .collect();
+    all.extend(vars);
+    all
+}
+
+async fn mounts(job: &Job, container: skep_api::Container, attempt: u32) -> Result<Vec<Mount>, String> {
+    let (shared, pod) = (Arc::clone(&job.shared), Arc::clone(&job.desired.pod));
+    let mounts = blocking(move || shared.volumes.mounts(&pod, &container, attempt));
+    mounts.await.map_err(|error| error.to_string())
+}
+
+async fn seccomp_profile(job: &Job, container: &skep_api::Container) -> Result<Option<String>, String> {
+    let Some(name) = spec::localhost_profile(&job.desired.pod, container) else {
+        return Ok(None);
+    };
+    let path = job.shared.seccomp_dir().join(name);
+    let read = path.clone();
+    let text = blocking(move || std::fs::read_to_string(read)).await;
+    text.map(Some)
+        .map_err(|error| format!("cannot read seccomp profile {}: {error}", path.display()))
+}
+
+/// Where a pod is connected.
+struct Place {
+    /// The engine's bridge for pods.
+    bridge: String,
+    /// Where the agent connects pods itself: where names are looked up, and what those of services end with.
+    own: Option<(ResolvConf, String)>,
+}
+
+impl Place {
+    fn of(job: &Job) -> Self {
+        let (shared, pod) = (&job.shared, &job.desired.pod);
+        let own = shared.connects_pods();
+        Self {
+            bridge: shared.bridge_name(),
+            own: own.then(|| shared.network.names(pod, &shared.machine.resolv_conf)),
+        }
+    }
+}
+
+#[expect(
+    clippy::too_many_arguments,
+    reason = "the parts of one value that differ between its two makers"
+)]
+fn inputs<'a>(
+    job: &'a Job,
+    kind: ContainerKind,
+    attempt: u32,
+    image: &'a ImageInfo,
+    env: &'a [(String, String)],
+    mounts: Vec<Mount>,
+    place: &'a Place,
+    seccomp_profile: Option<&'a str>,
+) -> Inputs<'a> {
+    Inputs {
+        cluster: job.shared.cluster(),
+        node: &job.shared.config.node_name,
+        kind,
+        attempt,
+        env,
+        image,
+        mounts,
+        network: &place.bridge,
+        address: job.address,
+        holder: job
+            .joins
+            .as_ref()
+            .map_or(&job.holder, |joins| &joins.network)
+            .as_deref(),
+        seccomp_profile,
+        dns: &job.shared.machine.dns,
+        own: place.own.as_ref().map(|(dns, domain)| OwnNetwork {
+            gate: &job.shared.machine.gate,
+            dns,
+            domain,
+        }),
+        grant: Grant::default(),
+        node_memory_bytes: i64::try_from(job.shared.machine.memory_bytes).unwrap_or(i64::MAX),
+        log_bytes_max: job.shared.config.log_bytes_max,
+    }
+}
