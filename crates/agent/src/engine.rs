@@ -1,6 +1,9 @@
 //! Follows the engine: container events, regular lists, and whether it answers.
 
-use std::{sync::Arc, time::Duration};
+use std::{
+    sync::{Arc, atomic::Ordering},
+    time::Duration,
+};
 
 use futures::StreamExt;
 use skep_api::Time;
@@ -99,6 +102,9 @@ pub(crate) async fn containers(shared: &Shared) -> Result<Vec<Container>, Runtim
 /// the right one would run twice.
 pub(crate) async fn find(shared: &Shared) -> Result<EngineInfo, RuntimeError> {
     let info = shared.runtime.info().await?;
+    shared
+        .has_slow_network_setup
+        .store(info.has_slow_network_setup, Ordering::Relaxed);
     let accepted = shared.config.accept_engine.as_deref();
     let mut checked = shared.home.check_engine(&info, shared.has_pods(), accepted);
     if checked.is_err() && has_last_containers(shared).await? {

@@ -79,6 +79,8 @@ pub(crate) struct Shared {
     cluster_known: watch::Sender<bool>,
     /// Set if the engine may not lower OOM scores on this machine; trying again costs a failed start each time.
     pub(crate) oom_score_refused: AtomicBool,
+    /// See [`crate::runtime::EngineInfo::has_slow_network_setup`].
+    pub(crate) has_slow_network_setup: AtomicBool,
     /// Incremented when the engine's list of images may have changed.
     pub(crate) image_changes: AtomicU64,
     pub(crate) machine: Machine,
@@ -138,6 +140,7 @@ impl Shared {
             cluster: OnceLock::new(),
             cluster_known: watch::channel(false).0,
             oom_score_refused: AtomicBool::new(false),
+            has_slow_network_setup: AtomicBool::new(false),
             image_changes: AtomicU64::new(0),
             useless_gpus: AtomicUsize::new(0),
             pressures: Mutex::default(),

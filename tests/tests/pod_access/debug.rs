@@ -2,7 +2,7 @@
 
 use skep_tests::{Cluster, Outcome, SLEEPER};
 
-use crate::{apply, assert_refused, process::Process, status_with, wait_for, words};
+use crate::{apply, assert_refused, process::Process, shell, status_with, wait_for, words};
 
 fn debug(cluster: &Cluster, arguments: &str) -> Outcome {
     cluster.skep(&words(&format!("debug --image={SLEEPER} {arguments}")))
@@ -62,6 +62,40 @@ fn it_sees_its_targets_processes_and_network_and_leaves_the_pod_alone() {
         "label namespace default pod-security.kubernetes.io/enforce=baseline",
     ));
     assert_refused(&debug(&cluster, "web --profile=sysadmin"), "privileged");
+}
+
+#[test]
+fn it_shares_the_pods_names_whoever_has_written_them() {
+    let cluster = Cluster::start();
+    let fields = "securityContext: {runAsUser: 1000, readOnlyRootFilesystem: true}";
+    apply(
+        &cluster,
+        "web",
+        fields,
+        "hostAliases: [{ip: 192.0.2.7, hostnames: [db]}]",
+    );
+    wait_for(&cluster, "web", "Ready");
+    let files = "cat /etc/hostname /etc/hosts /etc/resolv.conf";
+    let text = shell(&cluster, "web", files);
+    let address = cluster.object("pod/web")["status"]["podIP"].take();
+    let own = format!("{}\tweb", address.as_str().unwrap());
+    for line in [
+        "web",
+        "127.0.0.1\tlocalhost",
+        &own,
+        "192.0.2.7\tdb",
+        "options ndots:5",
+    ] {
+        assert!(text.lines().any(|found| found == line), "{line}: {text}");
+    }
+    assert_eq!(debug(&cluster, &format!("web --attach -- {files}")).stdout, text);
+
+    let docker = |line: &str| cluster.engine.docker_lines(&words(line)).concat();
+    let is_before_28 = docker("version --format={{.Server.Version}}").as_str() < "28";
+    let id = cluster.object("pod/web")["status"]["containerStatuses"][0]["containerID"].take();
+    let id = id.as_str().unwrap().trim_start_matches("docker://");
+    let is_disabled = docker(&format!("inspect --format={{{{.Config.NetworkDisabled}}}} {id}"));
+    assert_eq!(is_disabled, is_before_28.to_string());
 }
 
 #[test]

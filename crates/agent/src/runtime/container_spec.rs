@@ -29,6 +29,8 @@ pub struct ContainerSpec {
     pub hostname: String,
     /// Its network.
     pub network: NetworkMode,
+    /// With [`NetworkMode::None`]: the engine creates the namespace and nothing else, and ignores `dns` and `extra_hosts`.
+    pub network_disabled: bool,
     /// Published ports.
     pub ports: Vec<PortMapping>,
     /// DNS servers, search domains, options; empty: the engine's default.

@@ -15,6 +15,8 @@ pub struct EngineInfo {
     pub root: PathBuf,
     /// Names of its runtimes, such as `runc` and `nvidia`.
     pub runtimes: Vec<String>,
+    /// True if containers start much faster with [`super::ContainerSpec::network_disabled`].
+    pub has_slow_network_setup: bool,
 }
 
 /// The bridge network for pods.

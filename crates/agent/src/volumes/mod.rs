@@ -153,6 +153,11 @@ impl Volumes {
         make_dir(&path).map(|()| path)
     }
 
+    /// The folder for the pod's `hosts` and `resolv.conf`; it may not exist.
+    pub(crate) fn name_files(&self, pod_uid: &str) -> Result<PathBuf, VolumeError> {
+        Ok(self.place.pod(pod_uid)?.join("etc"))
+    }
+
     /// Uids of the pods that have files here.
     pub fn known(&self) -> Result<Vec<String>, VolumeError> {
         self.place.known()

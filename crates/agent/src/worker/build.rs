@@ -1,14 +1,14 @@
 //! Builds the specifications of a pod's containers: gathers the node's inputs for [`crate::spec`], which does no I/O.
 
-use std::sync::Arc;
+use std::sync::{Arc, atomic::Ordering};
 
 use skep_network::names::ResolvConf;
 
-use super::{execute::Job, image_policy};
+use super::{execute::Job, image_policy, name_files};
 use crate::{
     blocking::blocking,
     pod::{CRASHES_LABEL, SANDBOX_LABEL},
-    runtime::{ContainerSpec, ImageInfo, Mount},
+    runtime::{ContainerSpec, ImageInfo, Mount, NetworkMode},
     spec::{self, ContainerKind, Facts, Grant, Inputs, OwnNetwork, SpecError},
     storage::{self, Held},
 };
@@ -91,7 +91,35 @@ pub(super) async fn container(
         .map_err(|error| error.to_string())?;
     spec.labels.insert(CRASHES_LABEL.to_owned(), crashes.to_string());
     spec.labels.insert(SANDBOX_LABEL.to_owned(), job.sandbox.clone());
-    Ok(spec)
+    match place.own {
+        Some((dns, _)) if job.holder.is_none() => with_name_files(job, spec, dns).await,
+        _ => Ok(spec),
+    }
+}
+
+/// Not for pods with a holder: the engine has no statistics of a container that joins one with a disabled network.
+async fn with_name_files(
+    job: &Job,
+    mut spec: ContainerSpec,
+    dns: ResolvConf,
+) -> Result<ContainerSpec, String> {
+    let folder = job.shared.volumes.name_files(&job.desired.pod.metadata.uid);
+    let folder = folder.map_err(|error| error.to_string())?;
+    let is_worthwhile = job.shared.has_slow_network_setup.load(Ordering::Relaxed);
+    let complete = move || {
+        match spec.network {
+            NetworkMode::None if is_worthwhile => {
+                if let Err(error) = name_files::provide(&mut spec, &folder, &dns) {
+                    tracing::warn!(%error, folder = %folder.display(), "cannot write a pod's hosts and resolv.conf; the engine does");
+                }
+            }
+            // The engine passes its target's files on to a debug container, but not after a live restore.
+            NetworkMode::Container(_) => name_files::mount(&mut spec, &folder),
+            _ => {}
+        }
+        spec
+    };
+    Ok(blocking(complete).await)
 }
 
 /// Adjusts the PID and IPC namespaces of an ephemeral container.

@@ -9,6 +9,7 @@ mod image;
 mod image_policy;
 mod in_use;
 mod inbox;
+mod name_files;
 mod news;
 mod outcome;
 mod report;

@@ -249,6 +249,38 @@ async fn a_container_on_no_network_knows_its_names() {
 }
 
 #[tokio::test]
+async fn a_disabled_network_is_a_namespace_that_others_join_without_breaking_measurements() {
+    let engine = Engine::new().await;
+    let owner = ContainerSpec {
+        network_disabled: true,
+        ..engine.script("sleep 600")
+    };
+    let owner = engine.run(&owner).await;
+    let joining = ContainerSpec {
+        network: NetworkMode::Container(owner.clone()),
+        ..engine.script("sleep 600")
+    };
+    let joining = engine.run(&joining).await;
+    assert_eq!(engine.container(&owner).await.network, ContainerNetwork::Own);
+    let namespace = async |id| {
+        engine
+            .exec(id, &["/bin/busybox", "readlink", "/proc/self/ns/net"])
+            .await
+            .0
+    };
+    let machines = std::fs::read_link("/proc/self/ns/net").unwrap();
+    assert_ne!(namespace(&owner).await.trim(), machines.to_str().unwrap());
+    assert_eq!(namespace(&owner).await, namespace(&joining).await);
+
+    let usage = async |id| engine.docker.usage(id, true).await.unwrap().unwrap();
+    assert!(usage(&owner).await.memory_bytes > 0);
+    engine
+        .exec(&joining, &["/bin/busybox", "cp", "/bin/busybox", "/copy"])
+        .await;
+    assert!(usage(&joining).await.disk_bytes > 100_000);
+}
+
+#[tokio::test]
 async fn host_name_hosts_and_name_servers_are_written_down() {
     let engine = Engine::new().await;
     let network = engine.network().await;

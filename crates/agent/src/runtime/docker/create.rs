@@ -82,6 +82,7 @@ fn body(spec: &ContainerSpec) -> ContainerCreateBody {
         entrypoint: list(&spec.entrypoint),
         exposed_ports: list(&spec.ports.iter().map(port_name).collect::<Vec<_>>()),
         labels: Some(spec.labels.clone().into_iter().collect()),
+        network_disabled: spec.network_disabled.then_some(true),
         host_config: Some(host_config(spec)),
         networking_config: networking_config(spec),
         ..ContainerCreateBody::default()

@@ -91,6 +91,7 @@ impl Runtime for Docker {
         runtimes.sort_unstable();
         Ok(EngineInfo {
             id: info.id.unwrap_or_default(),
+            has_slow_network_setup: network::has_slow_setup(&version),
             version,
             root: info.docker_root_dir.unwrap_or_default().into(),
             runtimes,

@@ -12,6 +12,9 @@ use futures::StreamExt;
 use super::error;
 use crate::runtime::{RuntimeError, Usage};
 
+/// The error for a container that joins one with a disabled network. Docker 20.10 answers with empty statistics instead.
+const NO_SANDBOX: &str = "invalid id";
+
 pub(super) async fn of(client: &Client, id: &str, with_disk: bool) -> Result<Option<Usage>, RuntimeError> {
     let Some(stats) = stats(client, id).await? else {
         return Ok(None);
@@ -27,6 +30,9 @@ pub(super) async fn stats(client: &Client, id: &str) -> Result<Option<ContainerS
     let options = StatsOptionsBuilder::new().stream(false).one_shot(true).build();
     match client.stats(id, Some(options)).next().await.transpose() {
         Err(failure) if error::is_not_found(&failure) => Ok(None),
+        Err(failure) if failure.to_string().contains(NO_SANDBOX) => {
+            Ok(Some(ContainerStatsResponse::default()))
+        }
         answer => answer.map_err(error::from),
     }
 }

@@ -38,6 +38,7 @@ fn a_plain_container_is_described_in_full() {
                 network: "skep",
                 address: 10.244.0.9,
             },
+            network_disabled: false,
             ports: [],
             dns: (
                 [],
