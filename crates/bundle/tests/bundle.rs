@@ -23,12 +23,18 @@ const PROGRAM: &str = "#!/bin/sh\necho skep 9\n";
 struct Workshop {
     folder: TempDir,
     key: SigningKey,
+    origin: Store,
+    /// One for all installations: a failed one leaves writes running, which only its own store's locks wait for.
+    cluster: Store,
 }
 
 impl Workshop {
     fn new() -> Self {
+        let folder = tempfile::tempdir().unwrap();
         let workshop = Self {
-            folder: tempfile::tempdir().unwrap(),
+            origin: Store::new(folder.path().join("origin")),
+            cluster: Store::new(folder.path().join("cluster")),
+            folder,
             key: SigningKey::generate().unwrap(),
         };
         fs::write(workshop.path("skep"), PROGRAM).unwrap();
@@ -39,13 +45,9 @@ impl Workshop {
         self.folder.path().join(name)
     }
 
-    fn store(&self, name: &str) -> Store {
-        Store::new(self.path(name))
-    }
-
     /// Returns the name with the digest.
     async fn image(&self, name: &str, contents: &[&[u8]]) -> Reference {
-        let (store, name, mut layers) = (self.store("origin"), name.parse().unwrap(), Vec::new());
+        let (store, name, mut layers) = (&self.origin, name.parse().unwrap(), Vec::new());
         for content in contents {
             let kind = if content.starts_with(&[0x1f, 0x8b]) {
                 media_type::LAYER_GZIP
@@ -67,11 +69,12 @@ impl Workshop {
         let mut builder = Builder::new(&self.path(file), String::new(), Release::own(), base.cloned())
             .await
             .unwrap();
-        let origin = self.store("origin");
         for image in images {
-            let plan = Plan::read(&origin, &image.parse().unwrap(), &ALL).await.unwrap();
+            let plan = Plan::read(&self.origin, &image.parse().unwrap(), &ALL)
+                .await
+                .unwrap();
             builder
-                .add_image(&origin, plan, "test", Layers::Compress, &Progress::default())
+                .add_image(&self.origin, plan, "test", Layers::Compress, &Progress::default())
                 .await
                 .unwrap();
         }
@@ -101,14 +104,14 @@ impl Workshop {
     }
 
     fn overlay<'a>(&self, bundle: &'a Bundle) -> Overlay<'a> {
-        Overlay::new(bundle, Arc::new(self.store("cluster")))
+        Overlay::new(bundle, Arc::new(self.cluster.clone()))
     }
 
     async fn install(&self, bundle: &Bundle) -> Result<()> {
         for plan in bundle.plans().await? {
             plan.copy(
                 &self.overlay(bundle),
-                &self.store("cluster"),
+                &self.cluster,
                 &plan.image,
                 &Progress::default(),
             )
@@ -185,7 +188,7 @@ async fn layers_are_compressed_unless_a_pin_or_signature_needs_the_digest() {
 
     assert!(workshop.size("a") < 64 << 10);
     assert!(!workshop.path("a.parts").exists());
-    let names = workshop.store("cluster").names().unwrap();
+    let names = workshop.cluster.names().unwrap();
     assert_eq!(Some(names[&pinned.key()]), pinned.digest());
     assert_eq!(Some(names[&"signed:1".parse().unwrap()]), signed.digest());
     assert!(names.contains_key(&signature));
@@ -214,7 +217,7 @@ async fn delta_holds_the_changed_part_of_a_layer_and_resumes_anywhere() {
         delta.prerequisites(&layer)[0].digest,
         full.plans().await.unwrap()[0].root.layers[1].digest
     );
-    let whole = fs::read(workshop.store("cluster").path(layer.digest)).unwrap();
+    let whole = fs::read(workshop.cluster.path(layer.digest)).unwrap();
     let overlay = workshop.overlay(&delta);
     for offset in (1..whole.len()).step_by(150_000) {
         let rest = overlay.blob(&image, &layer, offset as u64).await.unwrap();
@@ -240,7 +243,7 @@ async fn gzip_layer_of_a_registry_is_patched_and_keeps_its_digest_over_a_failing
     assert!(workshop.size("delta") < workshop.size("full") * 15 / 100);
     assert_eq!([&full, &delta].map(format_of), [1, 2]);
     workshop.install(&full).await.unwrap();
-    let cluster = workshop.store("cluster");
+    let cluster = workshop.cluster.clone();
     let overlay = Overlay::new(&delta, Arc::new(Failing(cluster.clone())));
     let plan = copy(&overlay, &cluster, &image, &ALL, &Progress::default())
         .await
@@ -262,7 +265,7 @@ async fn deltas_of_every_released_format_install_unless_their_base_is_damaged() 
         assert_eq!(format_of(&delta), format);
         workshop.install(&full).await.unwrap();
         let layer = &delta.plans().await.unwrap()[0].root.layers[0];
-        let (cluster, base) = (workshop.store("cluster"), delta.prerequisites(layer)[0]);
+        let (cluster, base) = (&workshop.cluster, delta.prerequisites(layer)[0]);
 
         workshop.install(&delta).await.unwrap();
         assert_eq!(cluster.size(layer.digest), Some(layer.size));
@@ -330,14 +333,7 @@ async fn program_is_an_artifact_and_a_file() {
     let workshop = Workshop::new();
     let bundle = workshop.bundle("a", &[], None).await;
     let name = bundle.program_artifact().unwrap();
-    let plan = copy(
-        &bundle,
-        &workshop.store("cluster"),
-        &name,
-        &ALL,
-        &Progress::default(),
-    )
-    .await;
+    let plan = copy(&bundle, &workshop.cluster, &name, &ALL, &Progress::default()).await;
     assert_eq!(
         plan.unwrap().root.layers,
         [bundle.program(&Platform::host().architecture).unwrap()]
