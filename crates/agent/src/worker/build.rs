@@ -134,7 +134,7 @@ fn join_target(job: &Job, spec: &mut ContainerSpec) {
     }
 }
 
-/// What the pod says itself wins.
+/// Adds the devices' variables; the container's own of the same name take precedence.
 fn with_devices(vars: Vec<(String, String)>, devices: &[(String, String)]) -> Vec<(String, String)> {
     let is_own = |name: &str| vars.iter().any(|(known, _)| known == name);
     let mut all: Vec<_> = devices
@@ -163,11 +163,11 @@ async fn seccomp_profile(job: &Job, container: &skep_api::Container) -> Result<O
         .map_err(|error| format!("cannot read seccomp profile {}: {error}", path.display()))
 }
 
-/// Where a pod is connected.
+/// The pod's network settings, which its [`Inputs`] borrow.
 struct Place {
     /// The engine's bridge for pods.
     bridge: String,
-    /// Where the agent connects pods itself: where names are looked up, and what those of services end with.
+    /// If the agent connects pods itself: the resolver configuration and the cluster's domain.
     own: Option<(ResolvConf, String)>,
 }
 
