@@ -4,8 +4,6 @@
 // Parts of programs, and of no library.
 #[path = "../../crates/cli/src/output/columns.rs"]
 mod columns;
-#[path = "../../crates/server/src/write/json_patch.rs"]
-mod patches;
 #[path = "../../crates/cli/src/output/table.rs"]
 mod table;
 
@@ -136,7 +134,9 @@ pub fn json_patch(bytes: &[u8]) {
     let mut parts = bytes.splitn(2, |byte| *byte == 0);
     let mut next = || serde_json::from_slice::<Value>(parts.next()?).ok();
     if let (Some(mut document), Some(patch)) = (next(), next()) {
-        drop(patches::apply(&mut document, &patch));
+        drop(merging::json_patch::apply(&mut document, &patch));
+        let text = document.to_string();
+        assert!(text.len() <= bytes.len() * 8 + (4 << 20), "the result is bounded");
     }
 }
 

@@ -20,10 +20,13 @@ use crate::{
 };
 
 /// The newest format that this program supports.
-pub const NEWEST: u32 = 6;
+pub const NEWEST: u32 = 7;
 
 /// The oldest format that this program supports.
 pub const OLDEST: u32 = 1;
+
+/// The first format in which the data of a ControllerRevision is any JSON; before, it is a pod template.
+const UNTYPED_REVISIONS_SINCE: u32 = 7;
 
 /// What each format after 1 introduced:
 ///
@@ -141,6 +144,7 @@ const SINCE: &[(u32, &[&str])] = &[
             "NodeStatus.upgrade",
         ],
     ),
+    (7, &[]),
 ];
 
 /// A part of a document that needs a newer format.
@@ -165,6 +169,14 @@ pub fn since(kind: Kind) -> u32 {
 
 /// The first field that needs a newer format and was set by the author of the object, not by defaults.
 pub fn asked_beyond(object: &Object, format: u32) -> Option<Newer> {
+    if let Object::ControllerRevision(revision) = object
+        && format < UNTYPED_REVISIONS_SINCE
+        && revision.data.stated().is_some()
+        && !revision.data.has_template()
+    {
+        let (field, since) = ("data".to_owned(), UNTYPED_REVISIONS_SINCE);
+        return Some(Newer { field, since });
+    }
     if !BUILT_IN.has_newer(format) {
         return None;
     }
@@ -175,7 +187,12 @@ pub fn asked_beyond(object: &Object, format: u32) -> Option<Newer> {
 ///
 /// # Errors
 /// If the kind itself needs a newer format, or nothing useful is left.
-pub fn fitted(object: Object, format: u32) -> Result<Object, Newer> {
+pub fn fitted(mut object: Object, format: u32) -> Result<Object, Newer> {
+    if let Object::ControllerRevision(revision) = &mut object
+        && format < UNTYPED_REVISIONS_SINCE
+    {
+        revision.data = revision.data.spec.clone().into();
+    }
     if !BUILT_IN.has_newer(format) {
         return Ok(object);
     }

@@ -323,7 +323,8 @@ impl Object {
         Self::from_document(Self::kind_of(&value)?, value)
     }
 
-    /// Decodes a document of a known kind, built-in or custom. Custom objects keep `null` outside their metadata.
+    /// Decodes a document of a known kind, built-in or custom. Untyped content keeps `null`: the data of a revision, and
+    /// custom objects outside their metadata.
     ///
     /// # Errors
     /// Names the first field that does not fit.
@@ -333,7 +334,12 @@ impl Object {
             fields.remove("kind");
         }
         if !kind.is_custom() {
+            let untyped = value.get_mut("data").filter(|_| kind == Kind::ControllerRevision);
+            let untyped = untyped.map(Value::take).filter(|data| !data.is_null());
             drop_nulls(&mut value);
+            if let Some(data) = untyped {
+                value["data"] = data;
+            }
         } else if let Some(metadata) = value.get_mut("metadata") {
             drop_nulls(metadata);
         }
@@ -450,7 +456,7 @@ fn from_stored(document: Value) -> Result<Object, DecodeError> {
 }
 
 /// Removes every field that is `null`, at any depth.
-fn drop_nulls(value: &mut Value) {
+pub(crate) fn drop_nulls(value: &mut Value) {
     match value {
         Value::Object(fields) => {
             fields.retain(|_, field| !field.is_null());

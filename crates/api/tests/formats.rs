@@ -6,26 +6,75 @@ use serde_json::json;
 use skep_api::{Object, format};
 
 /// The released formats, with their members in `formats/N.txt`.
-const RELEASED: [u32; 5] = [1, 3, 4, 5, 6];
+const RELEASED: [u32; 6] = [1, 3, 4, 5, 6, 7];
+
+/// The program's version when each format came. Members and upgrades tell programs apart by it.
+const VERSIONS: [(u32, &str); 2] = [(6, "0.1.0"), (7, "0.2.0")];
+
+/// True for the members that format 7 has widened to any JSON, which holds all their values.
+fn is_widened(member: &str) -> bool {
+    let prefixes = [
+        "ControllerRevision.data ",
+        "ControllerRevisionData.",
+        "ControllerRevisionSpec.",
+    ];
+    prefixes.iter().any(|prefix| member.starts_with(prefix))
+}
+
+#[test]
+fn a_new_format_raises_the_version() {
+    let numbers =
+        |version: &str| -> Vec<u32> { version.split('.').map(|part| part.parse().unwrap()).collect() };
+    let (newest, version) = VERSIONS[VERSIONS.len() - 1];
+    assert_eq!(
+        newest,
+        format::NEWEST,
+        "raise the version, and add it to VERSIONS"
+    );
+    assert!(VERSIONS.is_sorted_by(|(_, a), (_, b)| numbers(a) < numbers(b)));
+    assert!(numbers(env!("CARGO_PKG_VERSION")) >= numbers(version));
+}
+
+#[test]
+fn older_formats_take_only_the_template_of_a_revision() {
+    let revision = |data| {
+        Object::from_value(json!({ "apiVersion": "apps/v1", "kind": "ControllerRevision", "data": data }))
+            .unwrap()
+    };
+    let foreign = revision(json!({ "size": 3, "none": null }));
+    assert_eq!(foreign.to_value()["data"], json!({ "size": 3, "none": null }));
+    assert_eq!(format::fitted(foreign.clone(), 7), Ok(foreign.clone()));
+    assert_eq!(
+        format::asked_beyond(&foreign, 6).map(|newer| newer.since),
+        Some(7)
+    );
+
+    let spec = json!({ "containers": [{ "name": "a", "image": "a" }] });
+    let exported = revision(json!({ "spec": { "template": { "$patch": "replace", "spec": spec } } }));
+    assert_eq!(format::asked_beyond(&exported, 6), None);
+    let fitted = format::fitted(exported, 6).unwrap().to_value();
+    let template = &fitted["data"]["spec"]["template"];
+    assert!(template["$patch"].is_null() && template["spec"]["containers"][0]["image"] == "a");
+}
 
 #[test]
 fn a_released_format_never_changes() {
     for format in RELEASED {
         let path = Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("tests/formats/{format}.txt"));
         let now = format::members(format);
-        if env::var_os("UPDATE_FORMATS").is_some() {
+        if format == format::NEWEST && env::var_os("UPDATE_FORMATS").is_some() {
             let lines: String = now.iter().map(|member| format!("{member}\n")).collect();
             fs::write(&path, lines).expect("the folder takes files");
         }
         let released = fs::read_to_string(&path).expect("a list");
         let released: BTreeSet<String> = released.lines().map(str::to_owned).collect();
-        let new: Vec<_> = now.difference(&released).collect();
+        let new: Vec<_> = now.difference(&released).filter(|one| !is_widened(one)).collect();
         assert!(
             new.is_empty(),
             "format {format} is released and does not have {new:#?}\n\
              Add each to SINCE in crates/api/src/format.rs: a kind as \"Kind\", a field as \"Type.field\", a word as \"Type.field=word\"."
         );
-        let gone: Vec<_> = released.difference(&now).collect();
+        let gone: Vec<_> = released.difference(&now).filter(|one| !is_widened(one)).collect();
         assert!(
             gone.is_empty(),
             "clusters have stored these, and they have to stay as they are: {gone:#?}"

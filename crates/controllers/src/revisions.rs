@@ -162,7 +162,7 @@ fn new(name: String, kind: Kind, owner: &ObjectMeta, template: &PodTemplateSpec)
     };
     ControllerRevision {
         metadata,
-        data: ControllerRevisionData { spec },
+        data: ControllerRevisionData::from(spec),
         revision: 0,
     }
 }

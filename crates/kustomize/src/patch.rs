@@ -4,7 +4,7 @@ use std::mem;
 
 use serde::Deserialize;
 use serde_json::Value;
-use skep_api::yaml;
+use skep_api::{merge::json_patch::Budget, yaml};
 
 use crate::{
     Step, fields,
@@ -42,7 +42,12 @@ pub(crate) fn apply(patch: &Patch, folder: &Folder, resources: &mut Vec<Resource
         match (&target, document) {
             (Some(target), Value::Array(operations)) => {
                 for resource in resources.iter_mut().filter(|resource| target.matches(resource)) {
-                    resource.edit(|document| operations.iter().try_for_each(|one| operate(document, one)))?;
+                    let mut budget = Budget::default();
+                    resource.edit(|document| {
+                        operations
+                            .iter()
+                            .try_for_each(|one| operate(document, one, &mut budget))
+                    })?;
                 }
             }
             (None, Value::Array(_)) => return Err("a JSON patch needs a `target`".to_owned()),
@@ -107,7 +112,7 @@ fn addressed(patch: &Value, target: &Value, options: &PatchOptions) -> Value {
     patch
 }
 
-fn operate(document: &mut Value, operation: &Value) -> Step {
+fn operate(document: &mut Value, operation: &Value, budget: &mut Budget) -> Step {
     let path = fields::text(&operation["path"]);
     let mut lenient = operation.clone();
     // Unlike RFC 6902, kustomize lets `replace` set a field that is missing.
@@ -119,6 +124,9 @@ fn operate(document: &mut Value, operation: &Value) -> Step {
     }
     let parsed = json_patch::PatchOperation::deserialize(lenient)
         .map_err(|error| format!("{operation} is not a JSON patch operation: {error}"))?;
+    budget
+        .charge(document, &parsed)
+        .map_err(|why| format!("the patch cannot be applied: {why}"))?;
     json_patch::patch(document, &[parsed])
         .map_err(|error| format!("{} {path}: {}", fields::text(&operation["op"]), error.kind))
 }

@@ -33,3 +33,16 @@ fn plain_http_requests_follow_the_rules_of_kubernetes() {
     let cluster = ControlPlane::on_loopback(1);
     Shell::new("kubectl", &cluster.config()).check("http.txt");
 }
+
+#[test]
+fn writes_follow_the_rules_of_each_kind() {
+    let cluster = ControlPlane::on_loopback(1);
+    Shell::new("kubectl", &cluster.config()).check("writes.txt");
+}
+
+#[test]
+#[ignore = "needs kube-apiserver: ./dev beside"]
+fn kube_apiserver_follows_the_same_rules_of_writes() {
+    let kubeconfig = std::env::var_os("APISERVER_KUBECONFIG").expect("tests/apiserver sets it");
+    Shell::new("kubectl", kubeconfig.as_ref()).check("writes.txt");
+}

@@ -35,3 +35,19 @@ send() { http "$1" "$2" -H "Content-Type: application/$3" --data-binary "$4" "${
 
 # first NAME: the first string of this name in the JSON on standard input.
 first() { grep -o "\"$1\":\"[^\"]*" | sed -n '1s/.*"//p'; }
+
+# quietly COMMAND...: without warnings, of which skep has more than Kubernetes.
+quietly() { "$@" 2>&1 | sed '/^Warning: /d'; }
+
+# patch_metadata_by_status OBJECT: writes four fields of the metadata to /status, and prints those that come back.
+patch_metadata_by_status() {
+  local owner='{"apiVersion":"example.com/v1","kind":"Unserved","name":"owner","uid":"1"}'
+  kubectl patch "$1" --subresource=status --type=merge \
+    -p '{"metadata":{"annotations":{"a":"annotation"},"labels":{"a":"label"},"finalizers":["example.com/hold"],"ownerReferences":['"$owner"']}}' \
+    -o jsonpath='{.metadata.annotations.a} {.metadata.labels.a} {.metadata.finalizers[?(@=="example.com/hold")]} {.metadata.ownerReferences[*].name}'
+}
+
+# put_unconditionally PATH: writes an object back without its resourceVersion, and prints the status code.
+put_unconditionally() {
+  http GET "$1" -w '' | sed 's/"resourceVersion": *"[0-9]*"/"resourceVersion":""/' | send PUT "$1" json @- -o /dev/null
+}

@@ -1,35 +1,110 @@
 //! Controller revisions.
 
-use schemars::JsonSchema;
-use serde::{Deserialize, Serialize};
+use std::borrow::Cow;
 
-use crate::{ObjectMeta, PodTemplateSpec, is_default};
+use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
+use serde::{Deserialize, Deserializer, Serialize, Serializer};
+use serde_json::Value;
 
-/// A template that a stateful set or daemon set has had: it may not change, and serves `skep rollout undo`.
+use crate::{ObjectMeta, PodTemplateSpec, Shared, is_default, object::drop_nulls};
+
+/// An immutable snapshot of a controller's state. Those of stateful sets and daemon sets serve `skep rollout undo`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, rename_all = "camelCase")]
 pub struct ControllerRevision {
     /// Name, labels and the like.
     pub metadata: ObjectMeta,
-    /// The part of the set that belongs to the revision.
+    /// Any JSON. Stateful sets and daemon sets keep their pod template in `spec.template`.
     pub data: ControllerRevisionData,
     /// The revision's number; the highest is the newest.
     #[serde(skip_serializing_if = "is_default")]
     pub revision: i64,
 }
 
-/// The part of a set that belongs to a revision.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[serde(default, rename_all = "camelCase")]
+/// The data of a revision: any JSON, of which skep reads the pod template.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ControllerRevisionData {
-    /// The fields from the set's spec.
+    /// Empty if the data has no pod template.
     pub spec: ControllerRevisionSpec,
+    /// The data as it was written, unless `spec` reproduces it.
+    stated: Option<Shared<Value>>,
 }
 
 /// Fields from the spec of a set.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
 pub struct ControllerRevisionSpec {
     /// Template for the pods.
     pub template: PodTemplateSpec,
+}
+
+/// The document of data that is only a template.
+#[derive(Serialize)]
+struct Typed<'a> {
+    spec: &'a ControllerRevisionSpec,
+}
+
+impl ControllerRevisionData {
+    /// The data as it was written; `None` if it is only a pod template in skep's own spelling.
+    pub fn stated(&self) -> Option<&Value> {
+        self.stated.as_deref()
+    }
+
+    /// True if the data has a pod template.
+    pub fn has_template(&self) -> bool {
+        !self.spec.template.spec.containers.is_empty()
+    }
+
+    fn of(stated: Value) -> Self {
+        let mut template = stated["spec"]["template"].clone();
+        drop_nulls(&mut template);
+        // A revision that was read over HTTP, or exported from Kubernetes, has to match its set's template again.
+        if !template["$patch"].is_null() && template["spec"]["enableServiceLinks"] == true {
+            template["spec"]["enableServiceLinks"].take();
+            drop_nulls(&mut template);
+        }
+        let spec = ControllerRevisionSpec {
+            template: serde_json::from_value(template).unwrap_or_default(),
+        };
+        let is_exact = serde_json::to_value(Typed { spec: &spec }).is_ok_and(|typed| typed == stated);
+        Self {
+            spec,
+            stated: (!is_exact).then(|| stated.into()),
+        }
+    }
+}
+
+impl From<ControllerRevisionSpec> for ControllerRevisionData {
+    fn from(spec: ControllerRevisionSpec) -> Self {
+        Self { spec, stated: None }
+    }
+}
+
+impl Serialize for ControllerRevisionData {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        match &self.stated {
+            Some(stated) => stated.serialize(serializer),
+            None => Typed { spec: &self.spec }.serialize(serializer),
+        }
+    }
+}
+
+impl<'de> Deserialize<'de> for ControllerRevisionData {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        Value::deserialize(deserializer).map(Self::of)
+    }
+}
+
+impl JsonSchema for ControllerRevisionData {
+    fn inline_schema() -> bool {
+        true
+    }
+
+    fn schema_name() -> Cow<'static, str> {
+        "RawExtension".into()
+    }
+
+    fn json_schema(_: &mut SchemaGenerator) -> Schema {
+        json_schema!({ "type": "object" })
+    }
 }

@@ -1,5 +1,6 @@
-//! Patches: strategic merge, JSON merge patch (RFC 7386), the three-way merge of `apply`, and server-side apply.
+//! Patches: strategic merge, JSON patch, JSON merge patch (RFC 7386), the three-way merge of `apply`, and server-side apply.
 
+pub mod json_patch;
 mod keys;
 pub mod last_applied;
 pub mod managed;

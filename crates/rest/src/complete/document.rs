@@ -13,7 +13,10 @@ pub fn document(object: &Object) -> Value {
     let mut document = json!(Complete::object(object));
     match object {
         // `kubectl rollout undo` sends `data` as a strategic merge patch.
-        Object::ControllerRevision(_) => document["data"]["spec"]["template"]["$patch"] = "replace".into(),
+        Object::ControllerRevision(revision) => match revision.data.stated() {
+            Some(stated) => document["data"] = stated.clone(),
+            None => document["data"]["spec"]["template"]["$patch"] = "replace".into(),
+        },
         // `kubectl logs job/NAME` finds the pods by it.
         Object::Job(job) => document["spec"]["selector"] = json!(job.selector()),
         _ => {}
@@ -28,7 +31,7 @@ pub(crate) fn has_derived_fields(kind: Kind) -> bool {
 
 /// Removes from a client's document the additions of [`document`] that admission would refuse, or take for a change of
 /// an immutable field. `live` is `None` for a new object.
-pub fn remove_additions(kind: Kind, live: Option<&Object>, document: &mut Value) {
+pub fn remove_additions(live: Option<&Object>, document: &mut Value) {
     match live {
         Some(Object::Pod(pod)) if pod.spec.security_context.is_none() => {
             remove(document, "/spec", "securityContext", &json!({}));
@@ -36,11 +39,10 @@ pub fn remove_additions(kind: Kind, live: Option<&Object>, document: &mut Value)
         Some(Object::Job(job)) if !job.spec.manual_selector => {
             remove(document, "/spec", "selector", &json!(job.selector()));
         }
-        _ if kind == Kind::ControllerRevision => {
-            if let Some(template) = document.pointer_mut("/data/spec/template") {
-                remove(template, "", "$patch", &json!("replace"));
-                remove(template, "/spec", "enableServiceLinks", &json!(true));
-            }
+        Some(live @ Object::ControllerRevision(revision))
+            if document["data"] == self::document(live)["data"] =>
+        {
+            document["data"] = json!(revision.data);
         }
         _ => {}
     }

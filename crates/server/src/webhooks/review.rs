@@ -14,7 +14,6 @@ use crate::{
     failure::Failure,
     outbound::{self, Options, Route},
     stamp::uid,
-    write::json_patch,
 };
 
 /// Room for the request's two objects, which many webhooks echo, and a patch.
@@ -197,7 +196,7 @@ impl Verdict {
             return Ok(None);
         };
         let mut patched = object.clone();
-        json_patch::apply(&mut patched, patch)?;
+        skep_api::merge::json_patch::apply(&mut patched, patch)?;
         Ok(Some(patched).filter(|patched| patched != object))
     }
 }

@@ -14,7 +14,7 @@ use skep_state::{Change, Precondition, State, Verb};
 use super::{
     admission, carry_over,
     edit::{Edit, Edited, Ownership},
-    reserved,
+    reserved, strategy,
     view::{View, check_subresource},
     writer::Writer,
 };
@@ -217,7 +217,9 @@ impl<'a> Attempt<'a> {
             return Ok(warnings);
         };
         managed::keep_times(live, new);
-        if !matches!(target.subresource, None | Some(Subresource::Scale)) {
+        if !matches!(target.subresource, None | Some(Subresource::Scale))
+            && !self.is_status_with_metadata(new)
+        {
             return reserved::check_update(live, new).map(|()| Vec::new());
         }
         admission::check_update(live, new)?;
@@ -231,13 +233,24 @@ impl<'a> Attempt<'a> {
         if !self.view.is_status() {
             return Change::update(new);
         }
+        let metadata = self.is_status_with_metadata(&new).then(|| new.clone());
         let managers = std::mem::take(&mut new.meta_mut().managed_fields);
         let mut status = new.only_status();
         status.meta_mut().managed_fields = managers;
-        Change {
+        let status = Change {
             only_if: Precondition::of(live),
             verb: Verb::UpdateStatus(Box::new(status)),
+        };
+        match metadata {
+            // The update comes last, as it may remove the last finalizer and with it the object.
+            Some(new) => Change::new(Verb::All(vec![status, Change::new(Verb::Update(Box::new(new)))])),
+            None => status,
         }
+    }
+
+    fn is_status_with_metadata(&self, new: &Object) -> bool {
+        let differs = |live: &Object| strategy::differs_in_metadata(live.meta(), new.meta());
+        self.view.is_status() && self.view.live.is_some_and(differs)
     }
 }
 

@@ -5,13 +5,13 @@ use skep_api::{
     FieldError, Reason,
     admit::Validation,
     merge::{
-        self, last_applied,
+        self, json_patch, last_applied,
         managed::{self, Apply, FieldManager, ManagedFieldsEntry},
     },
     request::{PatchType, Subresource},
 };
 
-use super::{admission, json_patch, scale, view::View};
+use super::{admission, scale, strategy, view::View};
 use crate::failure::Failure;
 
 /// The content of a write request.
@@ -173,7 +173,12 @@ fn server_side<'a>(
             scale::as_patch(view.state, view.target.kind, &manifest["spec"]["replicas"])?,
             Some(merge::merge_patch(&view.encode_live()?, &manifest)),
         ),
-        _ if view.is_status() => (json!({ "status": manifest["status"] }), None),
+        _ if view.is_status() => {
+            let status = manifest.get("status");
+            let mut stated = status.map_or_else(|| json!({}), |status| json!({ "status": status }));
+            strategy::copy_metadata_of_status(view.target.kind, &manifest, &mut stated);
+            (stated, None)
+        }
         _ => (view.without_status(manifest), None),
     };
     let live = view.before.as_ref().unwrap_or(&Value::Null);

@@ -18,12 +18,12 @@ mod edit;
 mod evict;
 mod fingerprint;
 pub(crate) mod grpc;
-pub(crate) mod json_patch;
 mod plan;
 mod pod;
 mod rebalance;
 mod reserved;
 mod scale;
+mod strategy;
 mod view;
 mod writer;
 

@@ -12,7 +12,7 @@ use skep_state::State;
 use super::{
     admission,
     carry_over::{self, carried_over},
-    pod, scale,
+    pod, scale, strategy,
 };
 use crate::failure::Failure;
 
@@ -102,7 +102,7 @@ impl<'a> View<'a> {
 
     /// The inverse of [`Self::encode`]: what the client may not write here is taken from the live object.
     pub(super) fn decode(&self, mut document: Value, validation: Validation) -> Result<Decoded, Failure> {
-        skep_rest::remove_additions(self.target.kind, self.live, &mut document);
+        skep_rest::remove_additions(self.live, &mut document);
         let (Some(live), Some(before)) = (self.live, &self.before) else {
             return self.admit(self.without_status(document), validation);
         };
@@ -110,7 +110,7 @@ impl<'a> View<'a> {
             return scale::scaled(self.state, live, &document);
         }
         if self.is_status() {
-            return self.decode_status(live, before, &document["status"], validation);
+            return self.decode_status(live, before, &document, validation);
         }
         merge::drop_remains(live.kind(), before, &mut document);
         let Decoded { object, warnings } = self.admit(self.without_status(document), validation)?;
@@ -134,11 +134,11 @@ impl<'a> View<'a> {
         &self,
         live: &Object,
         before: &Value,
-        status: &Value,
+        written: &Value,
         validation: Validation,
     ) -> Result<Decoded, Failure> {
         let mut document = before.clone();
-        document["status"] = status.clone();
+        document["status"] = written["status"].clone();
         let decoded = if live.kind().is_custom() {
             self.admit(document, validation)?
         } else {
@@ -148,14 +148,17 @@ impl<'a> View<'a> {
         let mut object = live.clone();
         object.take_status(decoded.object);
         carry_over::rollout_progress(live, &mut object);
-        let object = match (live, object) {
+        let mut object: Object = match (live, object) {
             (Object::Pod(live), Object::Pod(new)) => pod::with_conditions(live, *new)?.into(),
             (_, object) => object,
         };
-        Ok(Decoded {
-            object,
-            warnings: decoded.warnings,
-        })
+        let (mut annotated, mut warnings) = (before.clone(), decoded.warnings);
+        if strategy::copy_metadata_of_status(live.kind(), written, &mut annotated) {
+            let admitted = self.admit(self.without_status(annotated), validation)?;
+            *object.meta_mut() = carried_over(live, admitted.object).meta().clone();
+            warnings.extend(admitted.warnings);
+        }
+        Ok(Decoded { object, warnings })
     }
 
     /// The result is sure to be the object that was authorized, whatever patches and webhooks have done.

@@ -8,7 +8,7 @@ use skep_api::{
     FieldError, Kind, Pod, Reason, Resource,
     admit::Validation,
     merge::managed,
-    request::{Create, Patch, Target, Update, WriteOptions, Written},
+    request::{Create, Patch, Subresource, Target, Update, WriteOptions, Written},
 };
 use skep_state::{Applied, Refusal, State, Verb};
 
@@ -17,7 +17,7 @@ use super::{
     attempt::{Attempt, Prepared},
     commit::{Ahead, Commit, Rejected, result_of},
     edit::Edit,
-    pod,
+    pod, strategy,
 };
 use crate::{core::Core, failure::Failure};
 
@@ -39,9 +39,20 @@ pub(crate) async fn create(core: &Arc<Core>, caller: &Caller, request: Create) -
     writer.write(&target, &Edit::Create(request.document)).await
 }
 
-/// Replaces an object except for its status, or a subresource.
+/// A PUT: replaces an object except for its status, or a subresource.
 pub(crate) async fn update(core: &Arc<Core>, caller: &Caller, request: Update) -> Result<Written, Failure> {
     let writer = Writer::new(core, caller, request.options)?;
+    let Target { kind, key, .. } = &request.target;
+    let version = request.document["metadata"]["resourceVersion"].as_str();
+    if matches!(version, None | Some("" | "0"))
+        && request.target.subresource != Some(Subresource::Scale)
+        && strategy::needs_resource_version(*kind)
+    {
+        admission::live(&core.read(false).await?, caller, *kind, key)?;
+        let message = "must be specified for an update: read the object first, or patch it";
+        let cause = FieldError::new("metadata.resourceVersion", Reason::Invalid, message);
+        return Err(admission::invalid(Some(*kind), key.clone(), vec![cause]));
+    }
     writer
         .write(&request.target, &Edit::Replace(request.document))
         .await

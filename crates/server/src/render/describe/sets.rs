@@ -81,7 +81,11 @@ pub(super) fn revision(page: &mut Page, revision: &ControllerRevision) {
     labels(page, 0, meta);
     controlled_by(page, meta);
     page.field(0, "Revision", revision.revision.to_string());
-    template(page, &revision.data.spec.template);
+    if revision.data.has_template() {
+        template(page, &revision.data.spec.template);
+    } else if let Some(data) = revision.data.stated() {
+        page.field(0, "Data", skep_api::yaml::to_string(data));
+    }
 }
 
 fn waits(page: &mut Page, waits: Vec<String>) {
