@@ -12,6 +12,9 @@ use crate::{
 /// Names and groups that only the cluster assigns.
 const RESERVED: [&str; 2] = ["system:", "skep:"];
 
+/// In a user's `extra`: the name of the claim whose groups the provider has left out of the token.
+pub(crate) const GROUPS_OMITTED: &str = "skep.io/groups-omitted";
+
 /// The trusted provider, and the meaning of its claims.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct OidcConfig {
@@ -50,7 +53,14 @@ impl OidcConfig {
         }
         let groups = self.groups_claim.iter().flat_map(|claim| claims.strings(claim));
         let groups = groups.map(|group| format!("{}{group}", self.groups_prefix));
-        let user = User::new(self.name(claims)?, groups.filter(|group| !is_reserved(group)));
+        let mut user = User::new(self.name(claims)?, groups.filter(|group| !is_reserved(group)));
+        if let Some(claim) = self
+            .groups_claim
+            .as_ref()
+            .filter(|claim| is_omitted(claims, claim))
+        {
+            user.extra.insert(GROUPS_OMITTED.to_owned(), vec![claim.clone()]);
+        }
         Ok(Caller {
             credential: Arc::new(Credential {
                 source: Source::External,
@@ -82,6 +92,12 @@ impl OidcConfig {
             .filter(|name| !is_reserved(name))
             .ok_or_else(|| refused(&self.username_claim))
     }
+}
+
+/// True if the token refers to the claim instead of stating it: as a distributed claim (OpenID Connect Core, 5.6.2), or by
+/// Entra ID's `hasgroups`.
+fn is_omitted(claims: &Claims, claim: &str) -> bool {
+    claims.0[claim].is_null() && (!claims.0["_claim_names"][claim].is_null() || claims.0["hasgroups"] == true)
 }
 
 fn is_reserved(name: &str) -> bool {

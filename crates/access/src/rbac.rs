@@ -64,7 +64,13 @@ pub struct Denied(String);
 pub fn authorize<'a>(state: &'a State, user: &'a User, request: &'a Attributes) -> Result<Grant<'a>, Denied> {
     find(state, user, request).ok_or_else(|| {
         let (object, hint) = (forbidden(request), hint(state, user, request));
-        Denied(format!("{object}: User {:?} cannot {request}{hint}", user.name))
+        let omitted = if user.extra.contains_key(crate::oidc::GROUPS_OMITTED) {
+            "; the identity provider has left the user's groups out of the token, as Entra ID does above 200: have it send \
+             only the groups that are assigned to the application, or use its roles as the groups claim"
+        } else {
+            ""
+        };
+        Denied(format!("{object}: User {:?} cannot {request}{hint}{omitted}", user.name))
     })
 }
 

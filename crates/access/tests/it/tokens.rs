@@ -107,6 +107,21 @@ fn a_provider_assigns_no_reserved_names_and_every_claim_counts() {
             .groups,
         ["ops", "system:authenticated"]
     );
+    for (claim, value) in [
+        ("_claim_names", json!({ "groups": "src1" })),
+        ("hasgroups", json!(true)),
+        ("other", json!(1)),
+    ] {
+        let user = with(claim, value).unwrap().user;
+        let request =
+            skep_access::Attributes::object("get", skep_api::Kind::Node, &skep_api::ObjectKey::cluster("a"));
+        let denied = skep_access::authorize(&skep_state::State::default(), &user, &request).unwrap_err();
+        assert_eq!(
+            denied.to_string().contains("groups out of the token"),
+            claim != "other",
+            "{denied}"
+        );
+    }
     let refused = json!({ "aud": "other", "exp": null, "nbf": u32::MAX, "email": "system:admin", "email_verified": false, "tenant": "bank" });
     for (claim, value) in refused.as_object().unwrap() {
         assert!(with(claim, value.clone()).is_err(), "{claim}");
