@@ -20,6 +20,7 @@ mod passphrase;
 mod past;
 mod policy_args;
 mod reads;
+mod recovery_args;
 mod retry;
 mod secret_args;
 mod target;

@@ -27,6 +27,10 @@ impl Controller for ServiceAccountController {
         "serviceaccount-controller"
     }
 
+    fn kind(&self) -> Option<Kind> {
+        Some(Kind::Namespace)
+    }
+
     fn wakes(&self, _: &State, event: &StateEvent) -> Vec<ObjectKey> {
         match event.kind {
             Kind::Namespace => vec![ObjectKey::clone(&event.key)],
@@ -57,6 +61,10 @@ pub(crate) struct AggregationController;
 impl Controller for AggregationController {
     fn name(&self) -> &'static str {
         "clusterrole-aggregation-controller"
+    }
+
+    fn kind(&self) -> Option<Kind> {
+        Some(Kind::ClusterRole)
     }
 
     fn wakes(&self, state: &State, event: &StateEvent) -> Vec<ObjectKey> {

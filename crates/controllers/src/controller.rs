@@ -21,6 +21,11 @@ pub trait Controller: Send + Sync {
     /// Kubernetes' name for the controller, such as `deployment-controller`; used as the component of its events.
     fn name(&self) -> &'static str;
 
+    /// The kind of the objects that its keys name; `None` if they are uids, or name no object.
+    fn kind(&self) -> Option<Kind> {
+        None
+    }
+
     /// The keys to enqueue after this event, which `state` includes already. The controller defines what its keys mean;
     /// mostly they are keys of its kind.
     fn wakes(&self, state: &State, event: &StateEvent) -> Vec<ObjectKey>;

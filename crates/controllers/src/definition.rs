@@ -21,6 +21,10 @@ impl Controller for DefinitionController {
         "custom-resource-definition-controller"
     }
 
+    fn kind(&self) -> Option<Kind> {
+        Some(Kind::CustomResourceDefinition)
+    }
+
     fn wakes(&self, state: &State, event: &StateEvent) -> Vec<ObjectKey> {
         let key = match event.kind {
             Kind::CustomResourceDefinition => ObjectKey::clone(&event.key),

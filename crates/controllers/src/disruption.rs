@@ -28,6 +28,10 @@ impl Controller for DisruptionController {
         "disruption-controller"
     }
 
+    fn kind(&self) -> Option<Kind> {
+        Some(Kind::PodDisruptionBudget)
+    }
+
     fn wakes(&self, state: &State, event: &StateEvent) -> Vec<ObjectKey> {
         if event.kind == Kind::PodDisruptionBudget && event.after.is_some() {
             return vec![(*event.key).clone()];

@@ -22,6 +22,10 @@ impl Controller for NamespaceController {
         "namespace-controller"
     }
 
+    fn kind(&self) -> Option<Kind> {
+        Some(Kind::Namespace)
+    }
+
     fn wakes(&self, state: &State, event: &StateEvent) -> Vec<ObjectKey> {
         let name = match event.kind {
             Kind::Namespace => &event.key.name,

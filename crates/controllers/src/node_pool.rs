@@ -29,6 +29,10 @@ impl Controller for NodePoolController {
         "node-pool-controller"
     }
 
+    fn kind(&self) -> Option<Kind> {
+        Some(Kind::NodePool)
+    }
+
     fn wakes(&self, _: &State, event: &StateEvent) -> Vec<ObjectKey> {
         if let Some((before, after)) = versions::<Node>(event) {
             let facts = |node: &Node| {
@@ -73,6 +77,10 @@ impl Controller for NodePoolController {
 impl Controller for PoolMemberController {
     fn name(&self) -> &'static str {
         "pool-member-controller"
+    }
+
+    fn kind(&self) -> Option<Kind> {
+        Some(Kind::Node)
     }
 
     fn wakes(&self, state: &State, event: &StateEvent) -> Vec<ObjectKey> {

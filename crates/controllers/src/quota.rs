@@ -18,6 +18,10 @@ impl Controller for QuotaController {
         "resourcequota-controller"
     }
 
+    fn kind(&self) -> Option<Kind> {
+        Some(Kind::ResourceQuota)
+    }
+
     fn wakes(&self, state: &State, event: &StateEvent) -> Vec<ObjectKey> {
         if state.count(Kind::ResourceQuota) == 0 || !event.kind.namespaced() {
             return Vec::new();

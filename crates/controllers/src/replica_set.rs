@@ -35,6 +35,10 @@ impl Controller for ReplicaSetController {
         NAME
     }
 
+    fn kind(&self) -> Option<Kind> {
+        Some(Kind::ReplicaSet)
+    }
+
     fn wakes(&self, state: &State, event: &StateEvent) -> Vec<ObjectKey> {
         if let Some((before, after)) = versions::<Pod>(event) {
             if !counts_differently(before, after) {

@@ -19,6 +19,10 @@ impl Controller for StartOrderController {
         "start-order-controller"
     }
 
+    fn kind(&self) -> Option<Kind> {
+        Some(Kind::Namespace)
+    }
+
     fn wakes(&self, _: &State, event: &StateEvent) -> Vec<ObjectKey> {
         let after = event
             .after

@@ -6,6 +6,7 @@ use skep_controllers::{Rebalancing, Scoring};
 use skep_history::Retention;
 use skep_providers::config::AutoscalingConfig;
 use skep_secrets::LocalSources;
+use skep_store::BackupConfig;
 use skep_trust::Wire;
 use tokio::sync::Notify;
 
@@ -38,6 +39,10 @@ pub struct ServerConfig {
     pub secret_sources: LocalSources,
     /// Bounds of the history of past states; nothing is recorded if `None`.
     pub history: Option<Retention>,
+    /// Periodic backups of the state; none if `None`.
+    pub backups: Option<BackupConfig>,
+    /// False to run neither controllers nor the scheduler as the leader, so that an administrator can repair objects.
+    pub controllers: bool,
     /// Interval between the leader's heartbeats, which the election timeouts follow; the store's default if `None`.
     pub heartbeat: Option<Duration>,
     /// Membership of a multi-server cluster; `None` for a single server on one machine.
@@ -86,10 +91,6 @@ pub struct ClusterConfig {
     pub advertise: String,
     /// True to stay a learner until promoted by an administrator.
     pub learner: bool,
-    /// Interval between periodic backups; disabled if `None`.
-    pub backup_interval: Option<Duration>,
-    /// The number of periodic backups to keep.
-    pub backups_kept: usize,
 }
 
 /// What to do in a folder that does not belong to a server yet. Otherwise the server resumes with its identity.
@@ -126,6 +127,8 @@ impl ServerConfig {
             autoscaling: AutoscalingConfig::default(),
             secret_sources: LocalSources::default(),
             history: None,
+            backups: None,
+            controllers: true,
             heartbeat: None,
             cluster: None,
             locked: None,

@@ -63,6 +63,6 @@ pub use skep_access::{audit::Policy as AuditPolicy, oidc::OidcConfig};
 pub use skep_controllers::{Rebalancing, Scoring};
 pub use skep_history::Retention;
 pub use skep_providers::config::AutoscalingConfig;
-pub use skep_store::Successor;
+pub use skep_store::{BackupConfig, Successor};
 
 pub use offline::survey;

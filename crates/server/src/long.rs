@@ -1,6 +1,9 @@
 //! CPU-bound work on async threads.
 
-use tokio::runtime::{Handle, RuntimeFlavor};
+use tokio::{
+    runtime::{Handle, RuntimeFlavor},
+    task::JoinError,
+};
 
 /// Runs CPU-bound work while other tasks of this thread move to another one, so that heartbeats between servers are not
 /// delayed. On a single-threaded runtime, as in simulations, it runs in place.
@@ -8,6 +11,22 @@ pub(crate) fn long<T>(work: impl FnOnce() -> T) -> T {
     match Handle::current().runtime_flavor() {
         RuntimeFlavor::CurrentThread => work(),
         _ => tokio::task::block_in_place(work),
+    }
+}
+
+/// Runs work that may not end on a blocking thread, while the calling task goes on. In simulations, it runs in place.
+pub(crate) async fn offload<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> T {
+    if Handle::current().runtime_flavor() == RuntimeFlavor::CurrentThread {
+        return work();
+    }
+    match tokio::task::spawn_blocking(work)
+        .await
+        .map_err(JoinError::try_into_panic)
+    {
+        Ok(result) => result,
+        Err(Ok(panic)) => std::panic::resume_unwind(panic),
+        // The runtime is shutting down.
+        Err(Err(_)) => std::future::pending().await,
     }
 }
 

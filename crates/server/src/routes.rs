@@ -51,7 +51,7 @@ pub(crate) async fn for_clients(core: &Arc<Core>) -> Routes {
         .register_encoded_file_descriptor_set(tonic_health::pb::FILE_DESCRIPTOR_SET)
         .build_v1()
         .expect("the descriptors are those that were compiled in");
-    let routes = Routes::new(cluster)
+    Routes::new(cluster)
         .add_service(node)
         .add_service(NodesServer::new(NodesService(core.clone())))
         .add_service(HistoryServer::new(HistoryService(core.clone())))
@@ -66,12 +66,9 @@ pub(crate) async fn for_clients(core: &Arc<Core>) -> Routes {
         .add_service(UpgradesServer::new(UpgradesService(core.clone())))
         .add_service(SealingKeysServer::new(SealingKeysService::new(core)))
         .add_service(ImagesServer::new(images::hub(core)))
+        .add_service(MembersServer::new(MembersService(core.clone())))
         .add_service(health)
-        .add_service(reflection);
-    if core.peers.is_none() {
-        return routes;
-    }
-    routes.add_service(MembersServer::new(MembersService(core.clone())))
+        .add_service(reflection)
 }
 
 /// Adds the services for other servers and joining machines, unless this is a single server.

@@ -11,7 +11,7 @@ use std::{
 
 use skep_api::proto::seal_server::SealServer;
 use skep_controllers::{Ipv4Block, Settings};
-use skep_store::{BackupConfig, Member, Store, StoreConfig};
+use skep_store::{Member, Store, StoreConfig};
 use skep_trust::Keys;
 use tokio::{
     sync::oneshot,
@@ -31,7 +31,7 @@ use crate::{
     history::{self, History},
     home::{self, Home},
     join,
-    leader::lead,
+    leader::{Journal, lead},
     members::{Departure, keep_standing},
     metrics::{Metrics, share_usage},
     network::{Network, keep_network, service_ranges},
@@ -212,6 +212,14 @@ fn make_folders(config: &ServerConfig) -> Result<(), ServerError> {
     }
 }
 
+fn open_journal(config: &ServerConfig) -> Result<Arc<Journal>, ServerError> {
+    let journal = Journal::open(&config.data_dir).map_err(|source| ServerError::Folder {
+        path: config.data_dir.clone(),
+        source,
+    });
+    journal.map(Arc::new)
+}
+
 async fn open_home(
     config: &ServerConfig,
     listeners: &Listeners,
@@ -231,14 +239,11 @@ async fn open_home(
 fn store_config(config: &ServerConfig, home: Option<&Home>, peers: Option<&Arc<Channels>>) -> StoreConfig {
     let mut store = StoreConfig::new(&config.data_dir);
     store.heartbeat = config.heartbeat.unwrap_or(store.heartbeat);
-    if let (Some(home), Some(peers), Some(cluster)) = (home, peers, &config.cluster) {
+    store.backups = config.backups;
+    if let (Some(home), Some(peers)) = (home, peers) {
         store.member = home.member();
         store.start = home.start();
         store.transport = Some(Arc::new(PeerTransport::new(store.member.id, peers.clone())));
-        store.backups = cluster.backup_interval.map(|interval| BackupConfig {
-            interval,
-            keep: cluster.backups_kept,
-        });
     }
     store
 }
@@ -264,7 +269,8 @@ impl Server<'_> {
         }
         let (core, shutdown) = (self.core, self.core.shutdown.clone());
         let address = listeners.address();
-        let mut parts = self.parts(listeners, queue).await;
+        let journal = Some(open_journal(self.config)?).filter(|_| self.config.controllers);
+        let mut parts = self.parts(listeners, queue, journal).await;
         let mut settling = pin!(self.settle());
         let mut ready = Some(ready);
         let ended = loop {
@@ -311,7 +317,7 @@ impl Server<'_> {
         }
     }
 
-    async fn parts(&self, listeners: Listeners, queue: ReportQueue) -> Parts {
+    async fn parts(&self, listeners: Listeners, queue: ReportQueue, journal: Option<Arc<Journal>>) -> Parts {
         let core = self.core;
         let mut parts = Parts::new();
         let services = routes::for_clients(core).await;
@@ -335,7 +341,7 @@ impl Server<'_> {
         }
         parts.spawn(part("the waking of sessions", wake_sessions(core.clone())));
         parts.spawn(part("the word on the network", keep_network(core.clone())));
-        parts.spawn(part("the leader's loop", lead(core.clone())));
+        parts.spawn(part("the leader's loop", lead(core.clone(), journal)));
         parts.spawn(part("the alert policies", alerts::follow_policies(core.clone())));
         parts.spawn(part(
             "the image replicator",

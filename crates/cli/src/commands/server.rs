@@ -21,6 +21,7 @@ use crate::{
     history_args::HistoryArgs,
     network_args::NetworkArgs,
     policy_args::PolicyArgs,
+    recovery_args::RecoveryArgs,
 };
 
 /// The default data folder of a server.
@@ -127,12 +128,8 @@ struct RunArgs {
     access: AccessArgs,
     #[command(flatten)]
     history: HistoryArgs,
-    /// Interval between backups of the state to DATA-DIR/server/backups; 0 disables them
-    #[arg(long, value_name = "DURATION", value_parser = duration::parse, default_value = "1h")]
-    backup_interval: Duration,
-    /// Number of backups to keep
-    #[arg(long, value_name = "NUMBER", default_value_t = 24)]
-    backups_kept: usize,
+    #[command(flatten)]
+    recovery: RecoveryArgs,
     /// What to log: error, warn, info, debug, trace, or directives such as info,skep_server=debug
     #[arg(
         long,

@@ -6,7 +6,7 @@ use clap::Args;
 
 use crate::{
     access_args::AccessArgs, context::Context, daemon::DaemonArgs, history_args::HistoryArgs,
-    network_args::NetworkArgs, node_args::NodeArgs, policy_args::PolicyArgs, up,
+    network_args::NetworkArgs, node_args::NodeArgs, policy_args::PolicyArgs, recovery_args::RecoveryArgs, up,
 };
 
 /// Arguments of `skep up`.
@@ -46,6 +46,8 @@ pub(crate) struct UpArgs {
     pub(crate) access: AccessArgs,
     #[command(flatten)]
     pub(crate) history: HistoryArgs,
+    #[command(flatten)]
+    pub(crate) recovery: RecoveryArgs,
     /// The Docker engine, such as unix:///run/docker.sock [default: DOCKER_HOST, else the usual socket]
     #[arg(long, value_name = "ADDRESS")]
     pub(crate) docker_host: Option<String>,

@@ -106,6 +106,7 @@ fn server_config(args: &UpArgs, data_dir: &Path, token: &str) -> ServerConfig {
     args.policy.apply(&mut config);
     args.access.apply(&mut config);
     args.history.apply(&mut config);
+    args.recovery.apply(&mut config);
     config
 }
 

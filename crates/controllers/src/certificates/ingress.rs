@@ -24,6 +24,10 @@ impl Controller for IngressCertificateController {
         "ingress-certificate-controller"
     }
 
+    fn kind(&self) -> Option<Kind> {
+        Some(Kind::Ingress)
+    }
+
     fn wakes(&self, state: &State, event: &StateEvent) -> Vec<ObjectKey> {
         if let Some((_, after)) = versions::<Ingress>(event) {
             return after.map(Resource::key).into_iter().collect();

@@ -28,6 +28,10 @@ impl Controller for CronJobController {
         NAME
     }
 
+    fn kind(&self) -> Option<Kind> {
+        Some(Kind::CronJob)
+    }
+
     fn wakes(&self, _: &State, event: &StateEvent) -> Vec<ObjectKey> {
         if let Some((before, after)) = versions::<Job>(event) {
             let facts = |job: &Job| (job.end().is_some(), job.metadata.is_deleting());

@@ -42,6 +42,10 @@ impl Controller for DaemonSetController {
         NAME
     }
 
+    fn kind(&self) -> Option<Kind> {
+        Some(Kind::DaemonSet)
+    }
+
     fn wakes(&self, state: &State, event: &StateEvent) -> Vec<ObjectKey> {
         if let Some((before, after)) = versions::<Pod>(event) {
             if !failed_pods::matters(before, after) {

@@ -34,6 +34,10 @@ impl Controller for EndpointsController {
         "endpoints-controller"
     }
 
+    fn kind(&self) -> Option<Kind> {
+        Some(Kind::Service)
+    }
+
     fn wakes(&self, state: &State, event: &StateEvent) -> Vec<ObjectKey> {
         if event.kind == Kind::Endpoints {
             return vec![(*event.key).clone()];

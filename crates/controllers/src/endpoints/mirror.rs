@@ -31,6 +31,10 @@ impl Controller for MirrorController {
         "endpointslice-mirroring-controller"
     }
 
+    fn kind(&self) -> Option<Kind> {
+        Some(Kind::Endpoints)
+    }
+
     fn wakes(&self, state: &State, event: &StateEvent) -> Vec<ObjectKey> {
         let own = || vec![(*event.key).clone()];
         if let Some((before, after)) = versions::<Service>(event) {

@@ -27,6 +27,10 @@ impl Controller for EndpointSliceController {
         "endpointslice-controller"
     }
 
+    fn kind(&self) -> Option<Kind> {
+        Some(Kind::Service)
+    }
+
     fn wakes(&self, state: &State, event: &StateEvent) -> Vec<ObjectKey> {
         if event.kind == Kind::EndpointSlice {
             return service_of(event, MANAGER).into_iter().collect();

@@ -41,6 +41,10 @@ impl Controller for JobController {
         NAME
     }
 
+    fn kind(&self) -> Option<Kind> {
+        Some(Kind::Job)
+    }
+
     fn wakes(&self, state: &State, event: &StateEvent) -> Vec<ObjectKey> {
         if let Some((before, after)) = versions::<Pod>(event) {
             if !pods::differ(before, after) {

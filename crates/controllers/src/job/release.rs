@@ -15,6 +15,10 @@ impl Controller for JobPodController {
         "job-pod-controller"
     }
 
+    fn kind(&self) -> Option<Kind> {
+        Some(Kind::Pod)
+    }
+
     fn wakes(&self, state: &State, event: &StateEvent) -> Vec<ObjectKey> {
         match (event.kind, event.before.as_deref(), event.after.as_deref()) {
             (Kind::Pod, _, Some(Object::Pod(pod))) if is_left(state, pod) => vec![pod.key()],

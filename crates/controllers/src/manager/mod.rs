@@ -8,22 +8,27 @@ mod placing;
 mod policies;
 mod queue;
 mod rebalancing;
+mod steps;
 mod told;
 mod waiting;
 
-use std::{collections::BTreeMap, time::Duration};
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use skep_api::{Object, ObjectKey, Pod, Time};
 use skep_scheduler::Scheduler;
 use skep_state::{Refusal, State, StateEvent, Verb};
 
-use crate::{Context, Controller, Lease, Outages, Reconciled, Settings, Shared, admission, events, node};
+use crate::{
+    Context, Controller, Lease, Outages, Reconciled, Settings, Shared, admission, events, incidents, node,
+};
 use placing::Placing;
 use queue::Queue;
 use rebalancing::Rebalancing;
+use steps::Steps;
 
 pub use draft::{Draft, Fate, Origin};
 pub use queue::Work;
+pub use steps::{Observer, Step};
 
 /// The most keys reconciled in one pass.
 const KEYS_MAX: usize = 512;
@@ -37,6 +42,11 @@ const AGAIN_IN_LEAST: Duration = Duration::from_millis(10);
 /// A difference between the clocks that counts as a step of the wall clock.
 const CLOCK_STEP: Duration = Duration::from_secs(1);
 
+/// The tasks of a pass that are no controllers: finding the keys that a change concerns, moving pods, and admitting new ones.
+const WATCH: &str = "controller-watch";
+const REBALANCER: &str = "rebalancer";
+const ADMISSION: &str = "pod-admission";
+
 /// Runs all controllers and the scheduler. Created for each term of a leader; nothing in it has to outlive the term.
 pub struct Manager {
     controllers: Vec<Box<dyn Controller>>,
@@ -44,6 +54,7 @@ pub struct Manager {
     placing: Placing,
     outages: Outages,
     rebalancing: Rebalancing,
+    steps: Steps,
     /// Wall clock minus monotonic clock, in milliseconds, as the timers know it.
     clock_ahead: Option<i64>,
     /// The revision up to which events have been processed.
@@ -75,12 +86,23 @@ pub(crate) fn scheduler_of(state: &State, settings: &Settings) -> Scheduler {
 impl Manager {
     /// Begins a term, with a full resync.
     pub fn new(state: &State) -> Self {
+        Self::with_steps(state, Steps::default())
+    }
+
+    /// As [`Manager::new`], with an observer of all steps.
+    pub fn observed(state: &State, observer: Arc<dyn Observer>) -> Self {
+        Self::with_steps(state, Steps::observed_by(observer))
+    }
+
+    fn with_steps(state: &State, mut steps: Steps) -> Self {
+        steps.refresh(state);
         let mut manager = Self {
             controllers: crate::all(),
             queue: Queue::default(),
             placing: Placing::default(),
             outages: Outages::default(),
             rebalancing: Rebalancing::default(),
+            steps,
             clock_ahead: None,
             seen: 0,
         };
@@ -91,22 +113,13 @@ impl Manager {
     /// Wakes the keys that the changes since the last call concern, and passes the events to `heard`.
     pub fn follow(&mut self, state: &State, at: Duration, mut heard: impl FnMut(&StateEvent)) {
         self.outages.look(at);
+        let is_released = self.steps.refresh(state);
         let Ok(events) = state.changes_since(self.seen) else {
             // The history no longer reaches back: full resync.
             return self.begin(state);
         };
         for event in events {
-            let may_wait = is_status_alone(event);
-            for (controller, reconciler) in self.controllers.iter().enumerate() {
-                for key in reconciler.wakes(state, event) {
-                    let work = Work { controller, key };
-                    if may_wait {
-                        self.queue.wake_rested(work, at);
-                    } else {
-                        self.queue.wake(work);
-                    }
-                }
-            }
+            self.wake_for(state, event, at);
             self.placing.follow(event, at);
             if self.outages.follow(state, event, at) {
                 self.wake_unready_nodes();
@@ -115,6 +128,9 @@ impl Manager {
             heard(event);
         }
         self.seen = self.seen.max(state.revision());
+        if is_released {
+            self.wake_all(state);
+        }
     }
 
     /// Computes the next batch of changes. Call it after [`Manager::follow`] with the same state, and again until the batch
@@ -132,16 +148,20 @@ impl Manager {
         let mut draft = Draft::default();
         self.compare_clocks(moment);
         self.reconcile(moment, &mut draft, gate);
+        self.steps.begin(Step::whole(placing::COMPONENT));
         self.placing.fill(moment.settings.scoring);
         let placed = self.placing.place(moment.state, moment.wall, moment.at);
         for placement in placed.placements {
             draft.add_placement(placement);
         }
         draft.notes.extend(placed.notes);
+        self.steps.begin(Step::whole(REBALANCER));
         let (moves, told) = self.rebalancing.decide(moment, self.placing.scheduler());
         draft.add_record(moves);
         draft.notes.extend(told);
+        self.steps.begin(Step::whole(ADMISSION));
         self.admit(moment, &mut draft);
+        draft.add_record(Vec::from_iter(incidents::prune(moment.state, moment.wall)));
         let record = events::record(moment.state, &draft.notes, "", moment.wall);
         draft.add_record(record);
         draft
@@ -220,12 +240,41 @@ impl Manager {
         }
     }
 
-    fn begin(&mut self, state: &State) {
+    fn wake_for(&mut self, state: &State, event: &StateEvent, at: Duration) {
+        let object = event.after.as_ref().or(event.before.as_ref());
+        let uid = object.map(|object| ObjectKey::cluster(&object.meta().uid));
+        let step = Step {
+            key: uid.as_ref(),
+            ..Step::whole(WATCH)
+        };
+        if !self.steps.begin(step) {
+            return;
+        }
+        let may_wait = is_status_alone(event);
         for (controller, reconciler) in self.controllers.iter().enumerate() {
+            for key in reconciler.wakes(state, event) {
+                let work = Work { controller, key };
+                if may_wait {
+                    self.queue.wake_rested(work, at);
+                } else {
+                    self.queue.wake(work);
+                }
+            }
+        }
+    }
+
+    fn wake_all(&mut self, state: &State) {
+        for (controller, reconciler) in self.controllers.iter().enumerate() {
+            self.steps.begin(Step::whole(reconciler.name()));
             for key in reconciler.all(state) {
                 self.queue.wake(Work { controller, key });
             }
         }
+    }
+
+    fn begin(&mut self, state: &State) {
+        self.wake_all(state);
+        self.steps.begin(Step::whole(placing::COMPONENT));
         self.placing = Placing::of(state);
         self.outages = Outages::of(state);
         self.rebalancing = Rebalancing::of(state);
@@ -286,7 +335,16 @@ impl Manager {
         };
         let mut works = works.into_iter();
         for work in works.by_ref() {
-            let mut wanted = self.controllers[work.controller].reconcile(&context, &work.key);
+            let controller = &self.controllers[work.controller];
+            let step = Step {
+                task: controller.name(),
+                kind: controller.kind(),
+                key: Some(&work.key),
+            };
+            if !self.steps.begin(step) {
+                continue;
+            }
+            let mut wanted = controller.reconcile(&context, &work.key);
             gate(&work, &mut wanted);
             if let Some(again_in) = wanted.again_in {
                 self.queue

@@ -31,6 +31,10 @@ impl Controller for NodeController {
         NAME
     }
 
+    fn kind(&self) -> Option<Kind> {
+        Some(Kind::Node)
+    }
+
     fn wakes(&self, state: &State, event: &StateEvent) -> Vec<ObjectKey> {
         if let Some((before, after)) = versions::<Pod>(event) {
             let node = after.map(|pod| ObjectKey::cluster(&pod.spec.node_name));

@@ -17,6 +17,10 @@ impl Controller for IngressClassController {
         "ingress-class-controller"
     }
 
+    fn kind(&self) -> Option<Kind> {
+        Some(Kind::IngressClass)
+    }
+
     fn wakes(&self, state: &State, event: &StateEvent) -> Vec<ObjectKey> {
         match event.kind {
             Kind::Ingress | Kind::IngressClass => self.all(state),

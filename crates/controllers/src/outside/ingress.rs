@@ -15,6 +15,10 @@ impl Controller for IngressController {
         "ingress-status-controller"
     }
 
+    fn kind(&self) -> Option<Kind> {
+        Some(Kind::Ingress)
+    }
+
     fn wakes(&self, state: &State, event: &StateEvent) -> Vec<ObjectKey> {
         match versions::<Ingress>(event) {
             Some((_, after)) => after.map(Resource::key).into_iter().collect(),

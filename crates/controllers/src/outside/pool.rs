@@ -1,6 +1,6 @@
 //! How many addresses of each AddressPool are taken.
 
-use skep_api::{AddressPool, AddressPoolStatus, ObjectKey, Resource, Service};
+use skep_api::{AddressPool, AddressPoolStatus, Kind, ObjectKey, Resource, Service};
 use skep_state::{Change, State, StateEvent};
 
 use crate::{Context, Controller, Reconciled, pods::versions};
@@ -12,6 +12,10 @@ pub(crate) struct AddressPoolController;
 impl Controller for AddressPoolController {
     fn name(&self) -> &'static str {
         "address-pool-controller"
+    }
+
+    fn kind(&self) -> Option<Kind> {
+        Some(Kind::AddressPool)
     }
 
     fn wakes(&self, state: &State, event: &StateEvent) -> Vec<ObjectKey> {

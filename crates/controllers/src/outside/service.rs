@@ -32,6 +32,10 @@ impl Controller for LoadBalancerController {
         NAME
     }
 
+    fn kind(&self) -> Option<Kind> {
+        Some(Kind::Service)
+    }
+
     fn wakes(&self, state: &State, event: &StateEvent) -> Vec<ObjectKey> {
         if let Some((before, after)) = versions::<Service>(event) {
             let is_balanced = |service: &Service| service.spec.r#type == ServiceType::LoadBalancer;

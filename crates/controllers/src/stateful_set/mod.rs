@@ -40,6 +40,10 @@ impl Controller for StatefulSetController {
         NAME
     }
 
+    fn kind(&self) -> Option<Kind> {
+        Some(Kind::StatefulSet)
+    }
+
     fn wakes(&self, state: &State, event: &StateEvent) -> Vec<ObjectKey> {
         if let Some((before, after)) = versions::<Pod>(event) {
             if !failed_pods::matters(before, after) {

@@ -38,6 +38,10 @@ impl Controller for ClaimController {
         NAME
     }
 
+    fn kind(&self) -> Option<Kind> {
+        Some(Kind::PersistentVolumeClaim)
+    }
+
     fn wakes(&self, state: &State, event: &StateEvent) -> Vec<ObjectKey> {
         let unbound = || state.unbound_claims().map(Resource::key);
         if let Some((before, after)) = versions::<Pod>(event) {

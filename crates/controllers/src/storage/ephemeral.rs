@@ -19,6 +19,10 @@ impl Controller for EphemeralController {
         NAME
     }
 
+    fn kind(&self) -> Option<Kind> {
+        Some(Kind::Pod)
+    }
+
     fn wakes(&self, state: &State, event: &StateEvent) -> Vec<ObjectKey> {
         match versions::<Pod>(event) {
             Some((None, Some(pod))) if has_ephemeral(pod) => vec![pod.key()],

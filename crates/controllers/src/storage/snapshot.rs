@@ -21,6 +21,10 @@ impl Controller for SnapshotController {
         "snapshot-controller"
     }
 
+    fn kind(&self) -> Option<Kind> {
+        Some(Kind::VolumeSnapshot)
+    }
+
     fn wakes(&self, state: &State, event: &StateEvent) -> Vec<ObjectKey> {
         if let Some((before, after)) = versions::<PersistentVolume>(event) {
             let holders = before

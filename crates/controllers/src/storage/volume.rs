@@ -21,6 +21,10 @@ impl Controller for VolumeController {
         "persistentvolume-controller"
     }
 
+    fn kind(&self) -> Option<Kind> {
+        Some(Kind::PersistentVolume)
+    }
+
     fn wakes(&self, state: &State, event: &StateEvent) -> Vec<ObjectKey> {
         match (event.kind, event.before.as_deref()) {
             (Kind::PersistentVolume, _) => vec![(*event.key).clone()],

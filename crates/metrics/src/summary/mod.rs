@@ -52,6 +52,9 @@ pub struct Summary {
     pub cost: Option<Cost>,
     /// Set by the server.
     pub store: Option<StoreHealth>,
+    /// Controllers that are off or slow, and the objects that they have set aside; set by the server.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub incidents: Vec<String>,
     /// The certificate that expires first.
     pub next_expiry: Option<Expiry>,
 }

@@ -49,6 +49,9 @@ impl Display for Summary {
         writeln!(f, "Ingress: {}", self.ingresses.line("with TLS", "without TLS"))?;
         self.write_security(f)?;
         writeln!(f, "\nStore: {}", or(self.store.as_ref(), "not checked"))?;
+        for incident in &self.incidents {
+            writeln!(f, "Controllers: {incident}")?;
+        }
         writeln!(
             f,
             "Cost: {}",

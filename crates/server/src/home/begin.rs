@@ -248,8 +248,6 @@ mod tests {
             listen: "127.0.0.1:0".parse().unwrap(),
             advertise: "b:7443".to_owned(),
             learner: false,
-            backup_interval: None,
-            backups_kept: 0,
         }
     }
 

@@ -1,19 +1,24 @@
 //! The leader's loop: runs controllers and scheduler for what has changed, and writes their changes in one entry.
 
 mod entry;
+mod incident;
+mod journal;
 mod term;
+mod watchdog;
 
 use std::sync::Arc;
+
+use skep_controllers::incidents::Cause;
 
 use crate::{
     authorize::keep_signing, autoscaling::autoscale, bootstrap::bootstrap, certificates::keep_certificates,
     checks::run_checks, core::Core, format, pod_api, secrets::keep_secrets,
 };
 
-use self::term::Term;
+pub(crate) use self::journal::Journal;
 
-/// Runs the loop whenever this server is the leader, until the server ends.
-pub(crate) async fn lead(core: Arc<Core>) {
+/// Runs the loop whenever this server is the leader, until the server ends. Without a journal, it runs no controllers.
+pub(crate) async fn lead(core: Arc<Core>, journal: Option<Arc<Journal>>) {
     let mut leadership = core.store.leadership();
     loop {
         let leads = leadership.wait_for(|leads| *leads);
@@ -28,18 +33,26 @@ pub(crate) async fn lead(core: Arc<Core>) {
         tracing::info!("leading");
         create_initial_objects(&core).await;
         tokio::select! {
-            () = govern(&core) => {}
+            () = govern(&core, journal.as_ref()) => {}
             () = lost => tracing::info!("no longer the leader"),
             () = core.shutdown.cancelled() => return,
         }
     }
 }
 
-/// Runs a term, and restarts with a full resync when the state's format is raised.
-async fn govern(core: &Arc<Core>) {
+/// Runs a term, and restarts with a full resync when the state's format is raised or a step hangs.
+async fn govern(core: &Arc<Core>, journal: Option<&Arc<Journal>>) {
+    let Some(journal) = journal else {
+        incident::record_surely(core, journal::Line::default(), Cause::Disabled).await;
+        return std::future::pending().await;
+    };
+    if let Some(step) = journal.culprit() {
+        incident::record_surely(core, step, Cause::Crashed).await;
+        journal.forget_crashes();
+    }
     loop {
         tokio::select! {
-            () = Term::new(core.clone()).run() => return,
+            ended = term::run(core, journal) => if ended.is_some() { return },
             never = keep_certificates(core) => match never {},
             never = keep_secrets(core) => match never {},
             never = run_checks(core) => match never {},

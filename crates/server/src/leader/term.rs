@@ -7,16 +7,13 @@ use skep_state::{Refusal, State, StateEvent};
 use skep_store::ProposeError;
 use tokio::time::Instant;
 
-use super::entry::Entries;
-use crate::{clock::now, core::Core, long::long, stamp::stamp_new, webhooks::PodAdmission};
-
-/// Passes over more changes, keys and pods than this may take long.
-const LITTLE: usize = 64;
+use super::{entry::Entries, incident, journal::Journal, watchdog::Watchdog};
+use crate::{clock::now, core::Core, stamp::stamp_new, webhooks::PodAdmission};
 
 /// Delay after the log could not be written.
 const FAILURE_PAUSE: Duration = Duration::from_millis(500);
 
-pub(super) struct Term {
+struct Term {
     core: Arc<Core>,
     began: Instant,
     manager: Manager,
@@ -24,51 +21,56 @@ pub(super) struct Term {
     admission: PodAdmission,
 }
 
-impl Term {
-    pub(super) fn new(core: Arc<Core>) -> Self {
+/// Runs a term until dropped. `None` if a step hangs: it is set aside, and the next term goes on without it.
+pub(super) async fn run(core: &Arc<Core>, journal: &Arc<Journal>) -> Option<()> {
+    let watchdog = Watchdog::new(journal.clone());
+    let report = |step, cause| incident::record(core, step, cause);
+    let (state, observer, shared) = (core.state(), watchdog.clone(), core.clone());
+    core.leases.grant(&state);
+    let begin = move || Box::new(Term::new(shared, Manager::observed(&state, observer)));
+    let mut term = watchdog.run(true, begin, report).await?;
+    let mut revisions = core.revisions();
+    loop {
+        revisions.borrow_and_update();
         let state = core.state();
-        core.leases.grant(&state);
+        let has_news = term.manager.backlog(&state) > 0;
+        let pass = move || {
+            term.follow(&state);
+            let draft = term.decide(&state);
+            (term, draft)
+        };
+        let draft;
+        (term, draft) = watchdog.run(has_news, pass, report).await?;
+        if !draft.is_empty() {
+            term.write(draft).await;
+            continue;
+        }
+        if term.manager.is_ready() {
+            // A new leader starts with a full resync: it has to send heartbeats and answer calls meanwhile.
+            tokio::task::yield_now().await;
+            continue;
+        }
+        let timer = term
+            .manager
+            .next_at(term.began.elapsed())
+            .and_then(|at| term.began.checked_add(at));
+        tokio::select! {
+            changed = revisions.changed() => if changed.is_err() { return Some(()) },
+            () = term.admission.progress() => {}
+            () = sleep_until(timer) => {}
+        }
+    }
+}
+
+impl Term {
+    fn new(core: Arc<Core>, manager: Manager) -> Self {
         Self {
             admission: PodAdmission::new(core.clone()),
             core,
             began: Instant::now(),
-            manager: long(|| Manager::new(&state)),
+            manager,
             entries: Entries::new(),
         }
-    }
-
-    /// Runs until dropped.
-    pub(super) async fn run(mut self) {
-        let mut revisions = self.core.revisions();
-        loop {
-            revisions.borrow_and_update();
-            let state = self.core.state();
-            let draft = self.look(&state);
-            if !draft.is_empty() {
-                self.write(draft).await;
-                continue;
-            }
-            if self.manager.is_ready() {
-                // A new leader starts with a full resync: it has to send heartbeats and answer calls meanwhile.
-                tokio::task::yield_now().await;
-                continue;
-            }
-            let timer = self.manager.next_at(self.began.elapsed());
-            tokio::select! {
-                changed = revisions.changed() => if changed.is_err() { return },
-                () = self.admission.progress() => {}
-                () = sleep_until(timer.map(|at| self.began + at)) => {}
-            }
-        }
-    }
-
-    fn look(&mut self, state: &State) -> Draft {
-        let much = self.manager.backlog(state) > LITTLE;
-        let mut look = || {
-            self.follow(state);
-            self.decide(state)
-        };
-        if much { long(look) } else { look() }
     }
 
     fn follow(&mut self, state: &State) {

@@ -15,6 +15,8 @@ pub(super) async fn summary(core: &Core) -> Summary {
     long(|| {
         let mut summary = Summary::of(&state, &core.metrics.window(), now);
         summary.store = Some(store);
+        let incidents = skep_controllers::incidents::current(&state, now);
+        summary.incidents = incidents.iter().map(ToString::to_string).collect();
         for (subject, not_after) in join::expiries(core, &state) {
             summary.note_expiry(subject, not_after, now);
         }

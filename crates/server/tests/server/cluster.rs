@@ -43,8 +43,6 @@ impl Cluster {
                 listen: "127.0.0.1:0".parse().unwrap(),
                 advertise: "127.0.0.1:0".to_owned(),
                 learner: false,
-                backup_interval: None,
-                backups_kept: 0,
             });
         })
         .await;

@@ -9,6 +9,7 @@ mod access;
 mod certificates;
 mod deletion;
 mod errors;
+mod incidents;
 mod members;
 mod network;
 mod nodes;

@@ -247,8 +247,6 @@ fn config(name: &str, begin: &Begin, address: &str, folder: &Path, wire: Wire) -
         listen: address.parse().unwrap(),
         advertise: address.to_owned(),
         learner: false,
-        backup_interval: None,
-        backups_kept: 0,
     };
     ServerConfig {
         socket: folder.join("skep.sock"),

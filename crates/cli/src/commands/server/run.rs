@@ -69,6 +69,7 @@ fn config(args: &RunArgs, folder: &Path) -> ServerConfig {
     args.policy.apply(&mut config);
     args.access.apply(&mut config);
     args.history.apply(&mut config);
+    args.recovery.apply(&mut config);
     config.heartbeat = args.heartbeat_interval;
     config
 }
@@ -90,8 +91,6 @@ fn cluster(args: &RunArgs, home: PathBuf) -> ClusterConfig {
         listen: args.listen,
         advertise: with_port(&advertise, args.listen.port()),
         learner: args.learner,
-        backup_interval: Some(args.backup_interval).filter(|interval| !interval.is_zero()),
-        backups_kept: args.backups_kept,
     }
 }
 

@@ -1,0 +1,38 @@
+//! Records incidents of the controllers in the log and in the cluster.
+
+use std::time::Duration;
+
+use skep_controllers::{
+    Step,
+    incidents::{self, Cause},
+};
+
+use super::journal::Line;
+use crate::{clock::now, core::Core, stamp::stamp_new};
+
+const RETRY_AFTER: Duration = Duration::from_millis(500);
+
+/// True once the incident is in this server's state.
+pub(super) async fn record(core: &Core, step: Line, cause: Cause) -> bool {
+    let mut changes = step.with_step(|step| {
+        let Step { task, kind, key } = step;
+        tracing::warn!(
+            task,
+            ?kind,
+            key = key.map(ToString::to_string),
+            ?cause,
+            "incident of the controllers"
+        );
+        incidents::record(&core.view(), step, cause, now())
+    });
+    stamp_new(&mut changes, now());
+    let outcomes = core.propose("", changes).await;
+    outcomes.is_ok_and(|outcomes| outcomes.first().is_some_and(Result::is_ok))
+}
+
+/// As [`record`], until it succeeds.
+pub(super) async fn record_surely(core: &Core, step: Line, cause: Cause) {
+    while !record(core, step.clone(), cause).await {
+        tokio::time::sleep(RETRY_AFTER).await;
+    }
+}

@@ -1,0 +1,257 @@
+//! The step that the controllers are at, in memory for the watchdog and in a file for the next start.
+//!
+//! A stack overflow or the OOM killer leaves no time to record anything, so the file is written before each step. It is never
+//! synced: the page cache outlives the process.
+
+use std::{
+    fs::{self, File, OpenOptions},
+    io,
+    os::unix::fs::FileExt,
+    path::Path,
+    sync::{Mutex, MutexGuard, PoisonError},
+};
+
+use skep_api::{Kind, ObjectKey};
+use skep_controllers::Step;
+
+/// In the server's folder. It has two lines: the running step at 0, and at [`SUSPECT_AT`] the number of crashes with their step.
+const FILE: &str = "reconciling";
+const SUSPECT_AT: usize = 2048;
+
+/// One crash may be a power cut or an administrator's `kill`.
+const CRASHES_MAX: u32 = 2;
+
+/// The journal of a server's process.
+pub(crate) struct Journal(Mutex<Inner>);
+
+/// A step as a line of the journal: task, kind, namespace and name, separated by tabs.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(super) struct Line(String);
+
+struct Inner {
+    file: File,
+    /// Identifies the pass that may write; an abandoned one runs on.
+    pass: u64,
+    /// False during a pass that is kept off the disk.
+    is_durable: bool,
+    /// Counts the steps.
+    steps: u64,
+    running: Line,
+    /// The step during which the last processes ended, and their number; until the step has finished once.
+    suspect: Option<(u32, Line)>,
+}
+
+impl Journal {
+    /// Opens the journal, and charges the step that the last process left in it with a crash.
+    pub(crate) fn open(folder: &Path) -> io::Result<Self> {
+        let path = folder.join(FILE);
+        let before = fs::read(&path).unwrap_or_default();
+        let mut suspect = line_at(&before, SUSPECT_AT).and_then(|line| {
+            let (crashes, step) = line.split_once('\t')?;
+            Some((crashes.parse::<u32>().ok()?, Line::of_text(step)))
+        });
+        if let Some(left) = line_at(&before, 0).map(Line::of_text) {
+            let earlier = suspect
+                .filter(|(_, step)| *step == left)
+                .map_or(0, |(crashes, _)| crashes);
+            suspect = Some((earlier.saturating_add(1), left));
+        }
+        let file = OpenOptions::new()
+            .write(true)
+            .create(true)
+            .truncate(false)
+            .open(path)?;
+        let inner = Inner {
+            file,
+            pass: 0,
+            is_durable: false,
+            steps: 0,
+            running: Line::default(),
+            suspect,
+        };
+        inner.write(0, "\n");
+        inner.write_suspect();
+        Ok(Self(Mutex::new(inner)))
+    }
+
+    /// The step that has ended the process repeatedly.
+    pub(super) fn culprit(&self) -> Option<Line> {
+        let suspect = self.lock().suspect.clone();
+        suspect
+            .filter(|(crashes, _)| *crashes >= CRASHES_MAX)
+            .map(|(_, step)| step)
+    }
+
+    /// Forgets the crashes, once they are recorded in the cluster.
+    pub(super) fn forget_crashes(&self) {
+        self.lock().forget_crashes();
+    }
+
+    /// Begins a pass and abandons any earlier one. Passes of an idle cluster are not `durable`, so that they wear no disk.
+    pub(super) fn begin_pass(&self, durable: bool) -> u64 {
+        let mut inner = self.lock();
+        inner.clear();
+        inner.pass += 1;
+        inner.is_durable = durable;
+        inner.pass
+    }
+
+    pub(super) fn begin_step(&self, pass: u64, step: Step<'_>) {
+        let mut inner = self.lock();
+        if inner.pass == pass {
+            inner.finish_step();
+            inner.steps += 1;
+            inner.running.set(step);
+            if inner.is_durable {
+                inner.write(0, &inner.running.0);
+            }
+        }
+    }
+
+    pub(super) fn end_pass(&self, pass: u64) {
+        let mut inner = self.lock();
+        if inner.pass == pass {
+            inner.finish_step();
+            inner.clear();
+        }
+    }
+
+    /// The number of the running step, and the step.
+    pub(super) fn running(&self) -> (u64, Line) {
+        let inner = self.lock();
+        (inner.steps, inner.running.clone())
+    }
+
+    fn lock(&self) -> MutexGuard<'_, Inner> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl Inner {
+    fn finish_step(&mut self) {
+        if self
+            .suspect
+            .as_ref()
+            .is_some_and(|(_, step)| *step == self.running)
+        {
+            self.forget_crashes();
+        }
+    }
+
+    fn forget_crashes(&mut self) {
+        self.suspect = None;
+        self.write_suspect();
+    }
+
+    fn clear(&mut self) {
+        if self.is_durable && !self.running.0.is_empty() {
+            self.write(0, "\n");
+        }
+        self.running.0.clear();
+    }
+
+    fn write_suspect(&self) {
+        match &self.suspect {
+            Some((crashes, step)) => self.write(SUSPECT_AT, &format!("{crashes}\t{}", step.0)),
+            None => self.write(SUSPECT_AT, "\n"),
+        }
+    }
+
+    /// A full disk must not stop the controllers.
+    fn write(&self, offset: usize, line: &str) {
+        self.file.write_all_at(line.as_bytes(), offset as u64).ok();
+    }
+}
+
+impl Line {
+    fn of_text(text: &str) -> Self {
+        Self(format!("{text}\n"))
+    }
+
+    fn set(&mut self, step: Step<'_>) {
+        self.0.clear();
+        self.0.push_str(step.task);
+        if let Some(key) = step.key {
+            let kind = step.kind.map_or("", Kind::as_str);
+            self.0.extend(["\t", kind, "\t", &key.namespace, "\t", &key.name]);
+        }
+        self.0.push('\n');
+    }
+
+    /// Calls `use_step` with the step.
+    pub(super) fn with_step<T>(&self, use_step: impl FnOnce(Step<'_>) -> T) -> T {
+        let mut fields = self.0.trim_end_matches('\n').splitn(4, '\t');
+        let (task, kind) = (
+            fields.next().unwrap_or_default(),
+            fields.next().and_then(Kind::from_name),
+        );
+        let key = fields.next().zip(fields.next());
+        let key = key.map(|(namespace, name)| ObjectKey::new(namespace, name));
+        use_step(Step {
+            task,
+            kind,
+            key: key.as_ref(),
+        })
+    }
+}
+
+/// The text from `offset` to the next line feed, unless it is empty.
+fn line_at(bytes: &[u8], offset: usize) -> Option<&str> {
+    let rest = bytes.get(offset..)?;
+    let end = rest
+        .iter()
+        .position(|byte| *byte == b'\n')
+        .filter(|end| *end > 0)?;
+    std::str::from_utf8(&rest[..end]).ok()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// A process that reconciles these deployments, and dies during the last one unless it `finishes`. Returns the name that
+    /// its start has found guilty.
+    fn process(folder: &Path, names: &[&str], finishes: bool) -> Option<String> {
+        let journal = Journal::open(folder).unwrap();
+        let culprit = journal.culprit();
+        let pass = journal.begin_pass(true);
+        for name in names {
+            let step = Step {
+                task: "deployment-controller",
+                kind: Some(Kind::Deployment),
+                key: Some(&ObjectKey::new("shop", *name)),
+            };
+            journal.begin_step(pass, step);
+        }
+        if finishes {
+            journal.end_pass(pass);
+        }
+        culprit?.with_step(|step| Some(format!("{} {}", step.kind?, step.key?)))
+    }
+
+    #[test]
+    fn the_step_of_two_crashes_is_the_culprit_also_after_a_start_that_did_not_reach_it() {
+        let folder = tempfile::tempdir().unwrap();
+        assert_eq!(process(folder.path(), &["a-longer-name", "web"], false), None);
+        assert_eq!(process(folder.path(), &[], true), None);
+        assert_eq!(process(folder.path(), &["a-longer-name", "web"], false), None);
+        assert_eq!(process(folder.path(), &[], true).unwrap(), "Deployment shop/web");
+    }
+
+    #[test]
+    fn a_step_that_has_finished_since_its_last_crash_is_no_culprit() {
+        let folder = tempfile::tempdir().unwrap();
+        for _ in 0..4 {
+            assert_eq!(process(folder.path(), &["web", "db", "web"], false), None);
+        }
+    }
+
+    #[test]
+    fn an_abandoned_pass_writes_nothing() {
+        let folder = tempfile::tempdir().unwrap();
+        let journal = Journal::open(folder.path()).unwrap();
+        let (abandoned, _) = (journal.begin_pass(true), journal.begin_pass(true));
+        journal.begin_step(abandoned, Step::whole("late"));
+        assert_eq!(journal.running(), (0, Line::default()));
+    }
+}

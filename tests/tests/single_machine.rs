@@ -1,0 +1,58 @@
+//! `skep up` is a whole cluster.
+
+use std::{fs, time::Duration};
+
+use skep_tests::{Cluster, eventually, manifest};
+
+const SOON: Duration = Duration::from_secs(60);
+
+#[test]
+fn a_lost_state_is_restored_from_a_snapshot_and_backups_are_kept() {
+    let mut cluster = Cluster::start_with(&["--backup-interval", "1s"]);
+    cluster.apply(&manifest::sleepers("web", 1));
+    cluster.ok(&["rollout", "status", "deployment/web"]);
+    let (running, server) = (cluster.running_containers(), cluster.path("data/server"));
+    eventually("a backup can be read", SOON, || {
+        let backup = fs::read_dir(server.join("backups")).ok()?.next()?.ok()?.path();
+        (cluster
+            .skep(&["snapshot", "inspect", &backup.display().to_string()])
+            .code
+            == 0)
+            .then_some(())
+    });
+    let [file, data] = ["state.snapshot", "data"].map(|name| cluster.path(name).display().to_string());
+    cluster.ok(&["snapshot", "save", &file]);
+
+    cluster.kill();
+    fs::remove_dir_all(server).expect("the server's folder");
+    cluster.ok(&["snapshot", "restore", &file, "--data-dir", &data]);
+    cluster.up();
+    cluster.wait_for_node();
+    cluster.ok(&["scale", "deployment/web", "--replicas=2"]);
+    cluster.ok(&["rollout", "status", "deployment/web"]);
+    assert!(cluster.running_containers().contains(&running[0]));
+}
+
+#[test]
+fn commands_about_the_cluster_work_or_say_why_not() {
+    let cluster = Cluster::start_listening(&[]);
+    let working = "member list, cluster-info, status, site status, cert status, token list, user list, upgrade status, sealing-key show, \
+                   image ls, volume ls, top nodes, changes, audit, fleet status, version";
+    for line in working.split(", ") {
+        cluster.ok(&line.split(' ').collect::<Vec<_>>());
+    }
+    let socket = format!("--data-dir={}", cluster.path("data").display());
+    for (words, why) in [
+        (vec!["member", "remove", "1"], "voter"),
+        (vec!["member", "transfer"], "server"),
+        (vec!["token", "create"], "skep up"),
+        (vec!["server", "leave", &socket], "voter"),
+    ] {
+        let refused = cluster.skep(&words);
+        let (_, message) = refused.stderr.split_once(": ").unwrap_or_default();
+        assert!(
+            refused.code == 1 && message.contains(why),
+            "{words:?}: {refused:?}"
+        );
+    }
+}
