@@ -290,7 +290,22 @@ impl Drop for Cluster {
             reset(&self.path("data"));
         }
         unmount_below(self.dir.path());
+        assert_no_defect(&self.log());
     }
+}
+
+/// Fails the test if a daemon or its proxy has panicked or aborted, even if the test has not noticed.
+pub(crate) fn assert_no_defect(log: &str) {
+    let signs = [
+        "skep ends because of a defect",
+        "has overflowed its stack",
+        "memory allocation of",
+    ];
+    let has_defect = signs.iter().any(|sign| log.contains(sign));
+    assert!(
+        !has_defect || std::thread::panicking(),
+        "a daemon has crashed:\n{log}"
+    );
 }
 
 /// Removes what an ended agent with this data folder has left in the machine's network: routes, addresses, rules.

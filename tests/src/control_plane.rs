@@ -457,6 +457,7 @@ impl Drop for ControlPlane {
             reset(&agent.data_dir());
         }
         unmount_below(self.dir.path());
+        crate::cluster::assert_no_defect(&self.logs());
     }
 }
 

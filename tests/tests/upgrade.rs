@@ -53,15 +53,20 @@ fn replace(cluster: &mut ControlPlane, server: usize, program: Option<&Path>) {
     cluster.start_server(server, &Loopback);
 }
 
+/// From the first release, or from the program that `SKEP_RELEASED` names.
 #[test]
 fn servers_are_upgraded_one_by_one_while_clients_write() {
-    let release = released::program(1);
+    let release = std::env::var_os("SKEP_RELEASED").map_or_else(|| released::program(1), PathBuf::from);
     let mut cluster = ControlPlane::new();
     cluster.set_program(Some(&release));
     for _ in 0..3 {
         cluster.add_server(&Loopback, &[]);
     }
     cluster.wait_for_voters(3);
+    let old_format = eventually("the release has agreed on its format", SOON, || {
+        let is_agreed = !cluster.ok(&["member", "list"]).contains("until every server");
+        is_agreed.then(|| format_of(&cluster))
+    });
     let (done, commands) = (AtomicBool::new(false), cluster.commands());
     let written = thread::scope(|scope| {
         let writer = scope.spawn(|| commands.write_until(&done));
@@ -71,7 +76,7 @@ fn servers_are_upgraded_one_by_one_while_clients_write() {
             replace(&mut cluster, server, None);
             cluster.wait_for_voters(3);
             if server < 2 {
-                assert_eq!(format_of(&cluster), "1", "a server of the release is left");
+                assert_eq!(format_of(&cluster), old_format, "a server of the release is left");
                 assert!(reads(&release, &state_of(&cluster, server)));
             }
         }

@@ -34,6 +34,16 @@ impl DaemonArgs {
     }
 }
 
+/// Makes a panic of any task end the process in every build profile, so that tests see what a release does.
+pub(crate) fn abort_on_panic() {
+    let print = std::panic::take_hook();
+    std::panic::set_hook(Box::new(move |panic| {
+        print(panic);
+        eprintln!("skep ends because of a defect; its containers go on running");
+        std::process::abort();
+    }));
+}
+
 /// Hands the process over to the program of an upgrade; returns if this program is the one to run.
 ///
 /// # Errors

@@ -39,8 +39,8 @@ use skep_api::duration;
 #[global_allocator]
 static ALLOCATOR: tikv_jemallocator::Jemalloc = tikv_jemallocator::Jemalloc;
 
-/// Stack size of the daemon's threads: half the default is plenty.
-const DAEMON_STACK_BYTES: usize = 1 << 20;
+/// Stack size of the daemon's threads: half the default is plenty for optimized code, whose frames are a fraction as large.
+const DAEMON_STACK_BYTES: usize = if cfg!(debug_assertions) { 16 << 20 } else { 1 << 20 };
 
 fn main() -> ExitCode {
     refuse_huge_pages();
@@ -49,6 +49,9 @@ fn main() -> ExitCode {
         Ok(cli) => cli,
         Err(error) => return usage(&error),
     };
+    if cli.command.is_daemon() || matches!(cli.command, Command::Ingress(_)) {
+        daemon::abort_on_panic();
+    }
     let outcome = runtime(&cli.command)
         .map_err(anyhow::Error::from)
         .and_then(|runtime| {

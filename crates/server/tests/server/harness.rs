@@ -38,6 +38,7 @@ impl Server {
     }
 
     pub(crate) async fn start_in(folder: TempDir, change: impl FnOnce(&mut ServerConfig)) -> Self {
+        abort_if_a_task_panics();
         let mut config = ServerConfig::new(folder.path());
         change(&mut config);
         let (send, ready) = oneshot::channel();
@@ -66,6 +67,20 @@ impl Server {
         within(self.task).await.unwrap().unwrap();
         self.folder
     }
+}
+
+/// As the release does; the runtime would only end the task.
+fn abort_if_a_task_panics() {
+    static HOOK: std::sync::Once = std::sync::Once::new();
+    HOOK.call_once(|| {
+        let print = std::panic::take_hook();
+        std::panic::set_hook(Box::new(move |panic| {
+            print(panic);
+            if tokio::task::try_id().is_some() {
+                std::process::abort();
+            }
+        }));
+    });
 }
 
 pub(crate) async fn connect(socket: PathBuf) -> Channel {
