@@ -42,6 +42,7 @@ mod shared;
 pub mod stack;
 pub mod status;
 mod suggest;
+pub mod terminal;
 mod time;
 pub mod validate;
 pub mod well_known;

@@ -117,6 +117,23 @@ pub(crate) fn is_not_found(error: &anyhow::Error) -> bool {
         .is_some_and(|status| reason(status) == "NotFound")
 }
 
+/// The result, or `None` if the user may not make the request: for reads that a command can do without.
+///
+/// # Errors
+/// Any other error of the result.
+pub(crate) fn if_permitted<T>(result: anyhow::Result<T>) -> anyhow::Result<Option<T>> {
+    match result {
+        Err(error)
+            if error
+                .downcast_ref()
+                .is_some_and(|status| reason(status) == "Forbidden") =>
+        {
+            Ok(None)
+        }
+        result => result.map(Some),
+    }
+}
+
 /// True if the connection broke or was refused.
 pub(crate) fn is_connection_lost(error: &anyhow::Error) -> bool {
     error
@@ -132,7 +149,13 @@ fn describe_status(status: &Status) -> String {
         );
     }
     let detail = skep_api::status::detail(status).unwrap_or_default();
-    let message = whole_lines(status.message());
+    let message = match whole_lines(status.message()) {
+        "" if status.code() == Code::Unimplemented => {
+            "the server does not know this command: compare the versions with `skep version`, and upgrade the server"
+        }
+        "" => status.code().description(),
+        message => message,
+    };
     let mut text = format!("Error from server ({}): {message}", reason(status));
     let lists = message.contains("\n* ");
     let bullet = if lists { "\n* " } else { "\n  " };
@@ -175,6 +198,12 @@ mod tests {
     use skep_api::{proto::ErrorDetail, status};
 
     use super::*;
+
+    #[test]
+    fn an_error_without_a_message_still_says_something() {
+        assert!(describe_status(&Status::unimplemented("")).ends_with("and upgrade the server"));
+        assert!(describe_status(&Status::internal("")).ends_with("): Internal error"));
+    }
 
     #[test]
     fn a_list_of_causes_that_is_too_long_for_its_message_is_told_once_and_in_whole_lines() {

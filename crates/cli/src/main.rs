@@ -1,5 +1,9 @@
 //! The `skep` binary: the daemons and the client commands.
 
+// First, as its macros replace those of the standard library in all other modules.
+#[macro_use]
+mod stderr;
+
 mod access_args;
 mod args;
 mod cli;

@@ -60,7 +60,7 @@ async fn differences(args: &DiffArgs, ctx: &Context) -> anyhow::Result<bool> {
             continue;
         };
         different |= !text.is_empty();
-        output::write(&text)?;
+        output::write_styled(&text)?;
     }
     if failures.any() {
         bail!("not everything could be compared");
@@ -117,7 +117,12 @@ pub(super) fn compare(
         .context_radius(3)
         .header(&format!("live/{name}"), &format!("merged/{name}"))
         .to_string();
-    Ok(if color { colored(&unified) } else { unified })
+    let unified = skep_api::terminal::escape(&unified);
+    Ok(if color {
+        colored(&unified)
+    } else {
+        unified.into_owned()
+    })
 }
 
 /// As `apps.v1.Deployment.default.web`.

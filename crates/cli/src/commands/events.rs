@@ -76,7 +76,7 @@ pub(crate) async fn run(args: EventsArgs, ctx: &Context) -> anyhow::Result<ExitC
     if let Some(format) = &args.output.output
         && !args.watch
     {
-        output::write(&format.documents(documents, !args.no_headers)?)?;
+        output::write_data(&format.documents(documents, !args.no_headers)?)?;
         return Ok(ExitCode::SUCCESS);
     }
     let mut printer = Printer::new(&args);
@@ -226,7 +226,7 @@ impl Printer {
         if let Some(format) = &self.format {
             return documents
                 .iter()
-                .try_for_each(|document| output::write(&format.document(document)?));
+                .try_for_each(|document| output::write_data(&format.document(document)?));
         }
         let now = Time::from(jiff::Timestamp::now());
         let events = documents

@@ -151,7 +151,7 @@ async fn documents(
             format.documents(objects, !args.no_headers)?
         }
     };
-    output::write(&text)?;
+    output::write_data(&text)?;
     Ok(failures.exit_code())
 }
 

@@ -177,7 +177,7 @@ fn show_written(format: Option<&OutputFormat>, mut objects: Vec<Value>) -> anyho
         [_] => format.document(&objects.remove(0))?,
         _ => format.documents(objects, true)?,
     };
-    output::write(&text)
+    output::write_data(&text)
 }
 
 /// Adds the file's name to a server's error.

@@ -39,7 +39,8 @@ pub(crate) async fn run(args: StatusArgs, ctx: &Context) -> anyhow::Result<ExitC
         _ => "\n",
     };
     loop {
-        output::write(&format!("{separator}{text}"))?;
+        output::write_styled(separator)?;
+        output::write(&text)?;
         text = refresh(ctx, format).await?;
     }
 }

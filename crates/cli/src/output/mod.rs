@@ -18,13 +18,35 @@ pub(crate) use spinner::waiting;
 pub(crate) use table::Table;
 pub(crate) use yaml::yaml;
 
-use std::io::Write;
+use std::io::{IsTerminal, Write};
 
-/// Writes text to standard output and flushes it.
+use skep_api::terminal;
+
+/// Writes text for people to standard output, with control characters escaped, and flushes it.
 ///
 /// # Errors
 /// If it cannot be written, for example because the reader is gone; to be returned to `main`, which handles it.
 pub(crate) fn write(text: &str) -> anyhow::Result<()> {
+    write_bytes(terminal::escape(text).as_bytes())
+}
+
+/// As [`write()`], for the formats of `-o`: a file or a pipe gets the text as it is.
+///
+/// # Errors
+/// As [`write()`].
+pub(crate) fn write_data(text: &str) -> anyhow::Result<()> {
+    if std::io::stdout().is_terminal() {
+        write(text)
+    } else {
+        write_bytes(text.as_bytes())
+    }
+}
+
+/// As [`write()`], for text with skep's own escape sequences, in which all else is escaped already.
+///
+/// # Errors
+/// As [`write()`].
+pub(crate) fn write_styled(text: &str) -> anyhow::Result<()> {
     write_bytes(text.as_bytes())
 }
 

@@ -14,7 +14,10 @@ pub(crate) struct Table {
 impl Table {
     /// An empty table.
     pub(crate) fn new<H: Into<String>>(headers: impl IntoIterator<Item = H>) -> Self {
-        let headers = headers.into_iter().map(Into::into).collect();
+        let headers = headers
+            .into_iter()
+            .map(|header| one_line(header.into()))
+            .collect();
         Self {
             show_headers: true,
             color: false,
@@ -25,7 +28,7 @@ impl Table {
 
     /// Adds a row, one cell for each heading.
     pub(crate) fn push(&mut self, row: impl Into<Vec<String>>) {
-        self.rows.push(row.into());
+        self.rows.push(row.into().into_iter().map(one_line).collect());
     }
 
     /// The width of each column, not less than `at_least`.
@@ -58,6 +61,14 @@ impl Table {
         }
         text
     }
+}
+
+/// A cell can neither control the terminal nor pose as another row.
+fn one_line(cell: String) -> String {
+    if !cell.contains(char::is_control) {
+        return cell;
+    }
+    skep_api::terminal::escape(&cell).replace(['\n', '\t'], " ")
 }
 
 fn line(text: &mut String, cells: &[String], widths: &[usize], paint: impl Fn(&str) -> Option<&'static str>) {
@@ -138,6 +149,13 @@ mod tests {
             a-much-longer-name   0/1   CrashLoopBackOff
         "#]]
         .assert_eq(&table.render());
+    }
+
+    #[test]
+    fn a_cell_stays_text_on_one_line() {
+        let mut table = Table::new(["MESSAGE", "AGE"]);
+        table.push(["\x1b[2Ja\nb", "1s"].map(str::to_owned));
+        assert_eq!(table.render(), "MESSAGE    AGE\n^[[2Ja b   1s\n");
     }
 
     #[test]

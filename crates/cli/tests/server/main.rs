@@ -7,6 +7,7 @@ mod reaching;
 mod reading;
 mod replacing;
 mod sealed;
+mod terminal;
 mod what_if;
 mod workloads;
 mod writing;

@@ -46,7 +46,7 @@ pub(super) async fn run(args: &GetArgs, parts: &[Part], ctx: &Context) -> anyhow
             .rows
             .iter()
             .for_each(|row| table.push(layout.row(row)));
-        output::write(&table.render())?;
+        output::write_styled(&table.render())?;
     }
     if shown == 0 && !failures.any() && !args.ignore_not_found {
         eprintln!("{}", nothing_found(parts));

@@ -65,7 +65,7 @@ async fn rows(args: &GetArgs, part: &Part, listing: &Listing, ctx: &Context) -> 
         rows.into_iter().for_each(|row| table.push(row));
         // Columns only grow, so that lines stay aligned.
         widths = table.widths(&widths);
-        output::write(&table.render_with(&widths))
+        output::write_styled(&table.render_with(&widths))
     };
     let mut headers = !args.no_headers;
     if !args.watch_only && !answer.table.rows.is_empty() {
@@ -125,7 +125,7 @@ impl Documents<'_> {
             OutputFormat::Yaml if !headings => format!("---\n{}", self.format.document(&object)?),
             format => format.document(&object)?,
         };
-        output::write(&text)
+        output::write_data(&text)
     }
 }
 

@@ -75,7 +75,9 @@ impl Progress {
                 lines.push(format!("  and {more} more pods"));
             }
             match &self.spinner {
-                Some(spinner) => spinner.set_message(lines.join("\n")),
+                Some(spinner) => {
+                    spinner.set_message(skep_api::terminal::escape(&lines.join("\n")).into_owned());
+                }
                 None => lines
                     .iter()
                     .filter(|line| !shown.contains(*line))

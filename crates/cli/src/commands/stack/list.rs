@@ -135,7 +135,7 @@ impl FormatArgs {
         let mut table = Table::new(columns.map(str::to_uppercase));
         table.color = ctx.color();
         rows.for_each(|row| table.push(row));
-        output::write(&table.render())
+        output::write_styled(&table.render())
     }
 
     /// The accepted values, by the index of their column.

@@ -117,7 +117,7 @@ pub(super) async fn list(args: &ListArgs, ctx: &Context) -> anyhow::Result<()> {
             );
         }
     }
-    output::write(&table.render())
+    output::write_styled(&table.render())
 }
 
 pub(super) async fn usage(args: &ListArgs, ctx: &Context) -> anyhow::Result<ExitCode> {
