@@ -108,6 +108,38 @@ fn data_outlives_pods_and_is_copied_by_snapshots_and_backups() {
 }
 
 #[test]
+fn the_role_edit_lists_backs_up_and_restores_the_volumes_of_its_namespace() {
+    let cluster = Cluster::start();
+    cluster.ok(&["create", "rolebinding", "dev", "--clusterrole=edit", "--user=dev"]);
+    cluster.apply(&claim("data", "local", ""));
+    cluster.apply(&user("writer", &["data"]));
+    sh(&cluster, "writer", "echo monday >/data/day");
+    let piped = cluster
+        .command(&["--as=dev", "volume", "backup", "data", "-"])
+        .output()
+        .unwrap();
+    assert!(piped.status.success(), "{piped:?}");
+    let backup = cluster.path("data.tar.gz").display().to_string();
+    fs::write(&backup, piped.stdout).unwrap();
+
+    cluster.ok(&[
+        "--as=dev",
+        "volume",
+        "restore",
+        &backup,
+        "copy",
+        "--node",
+        cluster.node(),
+    ]);
+    for action in ["ls", "usage"] {
+        let table = cluster.ok(&["--as=dev", "volume", action, "copy"]);
+        assert!(table.contains("16Mi"), "{table}");
+    }
+    cluster.apply(&user("reader", &["copy"]));
+    assert_eq!(sh(&cluster, "reader", "cat /copy/day").stdout, "monday\n");
+}
+
+#[test]
 fn loop_files_are_bounded_and_docker_volumes_come_and_go() {
     let cluster = Cluster::start_on(Engine::own("volumes", 37));
     cluster.apply(&example("kind: StorageClass"));

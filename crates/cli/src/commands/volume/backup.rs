@@ -1,17 +1,18 @@
 //! `skep volume backup`: saves a volume to a file.
 
 use std::{
-    io::Write,
+    io::{self, IsTerminal, Write},
     path::{Path, PathBuf},
 };
 
-use anyhow::Context as _;
+use anyhow::{Context as _, anyhow, ensure};
 use clap::Args;
 use indicatif::{ProgressBar, ProgressStyle};
 use skep_api::{
     PersistentVolumeClaim,
     proto::{VolumeOperation, exec_output::Output},
 };
+use tempfile::NamedTempFile;
 
 use super::{claim_id, file, open};
 use crate::{
@@ -24,7 +25,8 @@ use crate::{
 pub(super) struct BackupArgs {
     /// Name of the claim
     claim: String,
-    /// File to write, such as db.tar.gz; it is replaced only by a complete and verified backup
+    /// File to write, such as db.tar.gz; it is replaced only by a complete and verified backup. - is standard output, which gets
+    /// the backup once it is verified in TMPDIR
     file: PathBuf,
 }
 
@@ -36,9 +38,18 @@ async fn save(args: &BackupArgs, ctx: &Context) -> anyhow::Result<()> {
     let (id, path) = (claim_id(ctx, &args.claim), &args.file);
     let claim = live::get_as::<PersistentVolumeClaim>(ctx, &id).await?;
     let cannot_write = || format!("cannot write {}", path.display());
-    let folder = path.parent().filter(|folder| !folder.as_os_str().is_empty());
-    let mut draft =
-        tempfile::NamedTempFile::new_in(folder.unwrap_or(Path::new("."))).with_context(cannot_write)?;
+    let is_piped = path == Path::new("-");
+    let draft = if is_piped {
+        ensure!(
+            !io::stdout().is_terminal(),
+            "a backup is not written to a terminal: name a file, or redirect the output"
+        );
+        NamedTempFile::new()
+    } else {
+        let folder = path.parent().filter(|folder| !folder.as_os_str().is_empty());
+        NamedTempFile::new_in(folder.unwrap_or(Path::new(".")))
+    };
+    let mut draft = draft.with_context(cannot_write)?;
     draft
         .write_all(&file::header(&claim.spec)?)
         .with_context(cannot_write)?;
@@ -55,6 +66,12 @@ async fn save(args: &BackupArgs, ctx: &Context) -> anyhow::Result<()> {
     bar.finish_and_clear();
     draft.as_file().sync_all().with_context(cannot_write)?;
     let content = file::verify(draft.path()).await?;
+    if is_piped {
+        // Not an `io::Error`: a reader that has gone has no backup, which must not pass for success.
+        let mut stdout = io::stdout().lock();
+        let written = io::copy(&mut draft.reopen()?, &mut stdout).and_then(|_| stdout.flush());
+        return written.map_err(|error| anyhow!("cannot write the backup to standard output: {error}"));
+    }
     draft.persist(path).with_context(cannot_write)?;
     output::write(&format!(
         "claim {} saved to {} and verified: {} files, {} in {}\n",

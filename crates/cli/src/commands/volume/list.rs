@@ -6,7 +6,8 @@ use anyhow::{Context as _, bail};
 use clap::Args;
 use futures::{StreamExt, stream};
 use skep_api::{
-    Kind, ObjectKey, PersistentVolume, PersistentVolumeClaim, Pod, Resource, StorageDriver, VolumePhase,
+    ClaimPhase, Kind, ObjectKey, PersistentVolume, PersistentVolumeClaim, Pod, Quantity, Resource, STORAGE,
+    StorageDriver, VolumePhase,
     proto::{VolumeOperation, VolumeUsage, exec_output::Output},
 };
 
@@ -15,7 +16,7 @@ use crate::{
     args::ResourceId,
     commands::{exec::stream::next, live},
     context::Context,
-    errors::Failures,
+    errors::{Failures, if_permitted},
     output::{self, Table},
 };
 
@@ -65,8 +66,7 @@ pub(super) async fn list(args: &ListArgs, ctx: &Context) -> anyhow::Result<()> {
     for claim in args.claims(ctx).await? {
         let [size, limit, node] = volumes
             .get(&claim.spec.volume_name)
-            .map(cells)
-            .unwrap_or_default();
+            .map_or_else(|| claim_cells(&claim), cells);
         let pods = users
             .get(&claim.key())
             .map(|pods| pods.join(","))
@@ -128,7 +128,7 @@ pub(super) async fn usage(args: &ListArgs, ctx: &Context) -> anyhow::Result<Exit
     let measured = stream::iter(&claims).map(|claim| {
         let volume = volumes.get(&claim.spec.volume_name);
         async move {
-            let usage = if volume.is_some_and(is_measurable) {
+            let usage = if volume.map_or(claim.status.phase == ClaimPhase::Bound, is_measurable) {
                 Some(measure(ctx, claim).await)
             } else {
                 None
@@ -142,8 +142,11 @@ pub(super) async fn usage(args: &ListArgs, ctx: &Context) -> anyhow::Result<Exit
         let usage = usage.and_then(|usage| {
             failures.keep(usage.with_context(|| format!("cannot measure {}", claim.key())))
         });
-        let [size, limit, node] = volume.map(cells).unwrap_or_default();
-        let [used, share, free] = usage.zip(volume).map(amounts).unwrap_or_default();
+        let [size, limit, node] = volume.map_or_else(|| claim_cells(claim), cells);
+        let capacity = volume
+            .map(PersistentVolume::provided_size)
+            .or_else(|| capacity(claim));
+        let [used, share, free] = usage.zip(capacity).map(amounts).unwrap_or_default();
         table.push([args.name(claim.key()), size, used, share, free, limit, node].map(or_dash));
     }
     output::write(&table.render())?;
@@ -163,10 +166,12 @@ async fn measure(ctx: &Context, claim: &PersistentVolumeClaim) -> anyhow::Result
     }
 }
 
+/// Empty for a user who may only read a namespace.
 async fn volumes(ctx: &Context) -> anyhow::Result<BTreeMap<String, PersistentVolume>> {
-    let all = live::list_as::<PersistentVolume>(ctx, "", "").await?;
+    let all = if_permitted(live::list_as::<PersistentVolume>(ctx, "", "").await)?;
     Ok(all
         .into_iter()
+        .flatten()
         .map(|volume| (volume.metadata.name.clone(), volume))
         .collect())
 }
@@ -190,8 +195,18 @@ fn cells(volume: &PersistentVolume) -> [String; 3] {
     ]
 }
 
-fn amounts((usage, volume): (VolumeUsage, &PersistentVolume)) -> [String; 3] {
-    let percent = 100.0 * usage.used_bytes as f64 / volume.provided_size().units() as f64;
+/// As [`cells`], as far as the claim tells.
+fn claim_cells(claim: &PersistentVolumeClaim) -> [String; 3] {
+    let size = capacity(claim).map(|size| size.to_string());
+    [size.unwrap_or_default(), String::new(), String::new()]
+}
+
+fn capacity(claim: &PersistentVolumeClaim) -> Option<Quantity> {
+    claim.status.capacity.get(STORAGE).copied()
+}
+
+fn amounts((usage, capacity): (VolumeUsage, Quantity)) -> [String; 3] {
+    let percent = 100.0 * usage.used_bytes as f64 / capacity.units() as f64;
     [
         output::size(usage.used_bytes),
         format!("{percent:.0}%"),

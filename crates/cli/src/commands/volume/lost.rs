@@ -15,6 +15,7 @@ use crate::{
     args::ResourceId,
     commands::live,
     context::Context,
+    errors::if_permitted,
     output,
     writes::{DryRun, Validate, delete_if_present, request_id, write_options},
 };
@@ -135,11 +136,14 @@ async fn replaceable_pods(ctx: &Context, claim: &PersistentVolumeClaim) -> anyho
 
 async fn replace(ctx: &Context, pods: Vec<Pod>) -> anyhow::Result<()> {
     for pod in pods {
-        let node = find::<Node>(ctx, &ResourceId::new(Kind::Node, "", &pod.spec.node_name)).await?;
-        let ready = node
-            .as_ref()
-            .and_then(|node| NodeCondition::find(&node.status.conditions, NodeConditionType::Ready));
-        let is_silent = ready.is_none_or(|ready| ready.status == ConditionStatus::Unknown);
+        let node = find::<Node>(ctx, &ResourceId::new(Kind::Node, "", &pod.spec.node_name)).await;
+        // A node that the user may not read is not known to be silent: its pod ends gracefully.
+        let is_silent = if_permitted(node)?.is_some_and(|node| {
+            let ready = node
+                .as_ref()
+                .and_then(|node| NodeCondition::find(&node.status.conditions, NodeConditionType::Ready));
+            ready.is_none_or(|ready| ready.status == ConditionStatus::Unknown)
+        });
         let id = ResourceId::new(Kind::Pod, &pod.metadata.namespace, &pod.metadata.name);
         let request = DeleteRequest {
             r#ref: Some(id.to_ref()),

@@ -16,7 +16,7 @@ use skep_api::{
 };
 
 use super::{exec::stream::PodStream, live};
-use crate::{args::ResourceId, context::Context, reads};
+use crate::{args::ResourceId, context::Context, errors::if_permitted, reads};
 
 /// Arguments of `skep volume`.
 #[derive(Args, Debug)]
@@ -76,9 +76,9 @@ async fn find<K: Resource>(ctx: &Context, id: &ResourceId) -> anyhow::Result<Opt
 }
 
 async fn check_node(ctx: &Context, name: &str) -> anyhow::Result<()> {
-    let node = live::get_as::<Node>(ctx, &ResourceId::new(Kind::Node, "", name)).await?;
+    let node = if_permitted(live::get_as::<Node>(ctx, &ResourceId::new(Kind::Node, "", name)).await)?;
     ensure!(
-        node.serves_volumes(),
+        node.is_none_or(|node| node.serves_volumes()),
         "node {name} is not ready, or its agent is too old for volumes"
     );
     Ok(())

@@ -24,6 +24,7 @@ use crate::{
         live,
     },
     context::Context,
+    errors::if_permitted,
     output,
     writes::{DryRun, Validate, write_options},
 };
@@ -96,7 +97,7 @@ async fn prepare(
         return Ok(());
     }
     let mut claim = stored.clone().unwrap_or_else(|| new_claim(id, content));
-    claim.spec.storage_class_name = Some(class(args, &claim, ctx).await?);
+    claim.spec.storage_class_name = class(args, &claim, ctx).await?;
     claim
         .spec
         .resources
@@ -142,11 +143,17 @@ fn new_claim(id: &ResourceId, content: &Content) -> PersistentVolumeClaim {
     claim
 }
 
-/// Checked before the claim gives up its volume.
-async fn class(args: &RestoreArgs, claim: &PersistentVolumeClaim, ctx: &Context) -> anyhow::Result<String> {
-    let mut classes = live::list_as::<StorageClass>(ctx, "", "").await?;
-    classes.retain(|class| matches!(class.driver(), Some(StorageDriver::Local | StorageDriver::Nfs)));
+/// Checked before the claim gives up its volume, if the user may list the classes. `None` leaves the default to the server.
+async fn class(
+    args: &RestoreArgs,
+    claim: &PersistentVolumeClaim,
+    ctx: &Context,
+) -> anyhow::Result<Option<String>> {
     let wanted = args.class.as_deref().unwrap_or(claim.spec.class());
+    let Some(mut classes) = if_permitted(live::list_as::<StorageClass>(ctx, "", "").await)? else {
+        return Ok(Some(wanted.to_owned()).filter(|wanted| !wanted.is_empty()));
+    };
+    classes.retain(|class| matches!(class.driver(), Some(StorageDriver::Local | StorageDriver::Nfs)));
     let found = classes
         .iter()
         .filter(|class| class.metadata.name == wanted || wanted.is_empty() && class.is_default());
@@ -159,7 +166,7 @@ async fn class(args: &RestoreArgs, claim: &PersistentVolumeClaim, ctx: &Context)
                 names.join(", ")
             )
         })?;
-    Ok(found.metadata.name.clone())
+    Ok(Some(found.metadata.name.clone()))
 }
 
 async fn wait(
