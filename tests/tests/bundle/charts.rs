@@ -112,3 +112,27 @@ fn installation_resumes_after_helm_was_killed() {
         &["revision 1", "bundle a is installed"],
     );
 }
+
+#[test]
+fn no_upgrade_deletes_a_claim_unless_it_is_told_to() {
+    for helm in ["helm-3", "helm-4"] {
+        let cluster = ControlPlane::on_loopback(1);
+        let desk = desk_with_bundle(&cluster, helm, "discount: 10");
+        desk.write("site.yaml", "stuck: true");
+        desk.ok("skep bundle install a.bundle --values site.yaml --wait=false");
+        for upgrade in [
+            "bundle install a.bundle",
+            "bundle install a.bundle --dry-run",
+            "fleet apply --bundle a.bundle --all",
+            "chart upgrade prices a.bundle",
+            "chart upgrade prices chart --set discount=5 --namespace=shop",
+        ] {
+            desk.refuses(
+                &format!("skep {upgrade}"),
+                "would delete persistentvolumeclaim/stuck",
+            );
+        }
+        desk.ok("skep chart upgrade prices chart -n shop --reuse-values --set discount=5; skep get -n shop pvc/stuck");
+        desk.ok("skep fleet apply --bundle a.bundle --all --delete-claims; skep wait -n shop --for=delete pvc/stuck");
+    }
+}

@@ -1,5 +1,6 @@
 //! `skep chart`: Helm with skep's context, on charts from files and bundles.
 
+pub(super) mod claims;
 pub(super) mod helm;
 pub(super) mod unpacked;
 
@@ -7,13 +8,18 @@ use std::{ffi::OsString, fs::Permissions, os::unix::fs::PermissionsExt, path::Pa
 
 use anyhow::{Context as _, bail, ensure};
 use clap::{Args, Subcommand};
-use skep_api::{names, yaml};
+use serde_json::Value;
+use skep_api::{Kind, names, yaml};
 use tempfile::TempDir;
 use tokio::process::Command;
 
-use self::{helm::Helm, unpacked::Unpacked};
+use self::{
+    claims::DataHolders,
+    helm::{Helm, capture},
+    unpacked::Unpacked,
+};
 use super::bundle::{TrustArgs, upload_images};
-use crate::{context::Context, manifests::read_text};
+use crate::{context::Context, manifests::read_text, reads::Listing};
 
 /// Helm's limit.
 const RELEASE_CHARS_MAX: usize = 53;
@@ -59,6 +65,9 @@ struct DeployArgs {
     chart: PathBuf,
     #[command(flatten)]
     trust: TrustArgs,
+    /// Delete the claims that the new revision no longer has, with their data
+    #[arg(long)]
+    delete_claims: bool,
     #[command(flatten)]
     helm: HelmArgs,
 }
@@ -102,6 +111,7 @@ async fn deploy(verb: &str, args: &DeployArgs, ctx: &Context) -> anyhow::Result<
         chart: path,
         trust,
         helm,
+        ..
     } = args;
     ensure!(
         path.exists(),
@@ -113,8 +123,10 @@ async fn deploy(verb: &str, args: &DeployArgs, ctx: &Context) -> anyhow::Result<
             .extension()
             .is_some_and(|extension| extension == "tgz" || extension == "gz")
     {
-        let mut command = Helm::find(ctx, None)?.connected(ctx, ctx.namespace()).await?;
-        return exit_code(command.args([verb, release]).arg(path).args(&helm.words)).await;
+        let (program, chart) = (Helm::find(ctx, None)?, [release.into(), path.into()]);
+        check_claims(verb, args, (&program, ctx.namespace()), &chart, ctx).await?;
+        let mut command = program.connected(ctx, ctx.namespace()).await?;
+        return exit_code(command.arg(verb).args(chart).args(&helm.words)).await;
     }
     let bundle = trust.open(ctx, path)?;
     let chart = bundle
@@ -129,18 +141,93 @@ async fn deploy(verb: &str, args: &DeployArgs, ctx: &Context) -> anyhow::Result<
         )
     })?;
     let namespace = chart.namespace.as_deref().filter(|_| !ctx.namespace_is_given());
-    let mut command = Helm::find(ctx, Some(&bundle))?
-        .connected(ctx, namespace.unwrap_or(ctx.namespace()))
-        .await?;
+    let (program, namespace) = (
+        Helm::find(ctx, Some(&bundle))?,
+        namespace.unwrap_or(ctx.namespace()),
+    );
+    let mut command = program.connected(ctx, namespace).await?;
     let unpacked = Unpacked::from_bundle(&bundle, chart)?;
-    if !helm
-        .words
-        .iter()
-        .any(|word| word.as_encoded_bytes().starts_with(b"--dry-run"))
-    {
+    check_claims(verb, args, (&program, namespace), &unpacked.args, ctx).await?;
+    if !helm.is_dry_run() {
         upload_images(ctx, &bundle).await?;
     }
     exit_code(command.arg(verb).args(&unpacked.args).args(&helm.words)).await
+}
+
+/// Refuses an upgrade that would delete a claim, by a dry run with the same words.
+async fn check_claims(
+    verb: &str,
+    args: &DeployArgs,
+    (helm, namespace): (&Helm, &str),
+    chart: &[OsString],
+    ctx: &Context,
+) -> anyhow::Result<()> {
+    if verb != "upgrade" || args.delete_claims || args.helm.is_dry_run() {
+        return Ok(());
+    }
+    let namespace = args.helm.namespace().unwrap_or(namespace);
+    let holders = DataHolders::of(ctx, helm, namespace, &args.release).await?;
+    if holders.is_empty() {
+        return Ok(());
+    }
+    if args.helm.reads_a_pipe() {
+        eprintln!(
+            "Warning: values from a pipe can be read only once: not checked whether the upgrade deletes claims"
+        );
+        return Ok(());
+    }
+    let mut command = helm.connected(ctx, namespace).await?;
+    command.arg(verb).args(chart).args(&args.helm.words);
+    let release: Value =
+        serde_json::from_str(&capture(command.args(["--dry-run=server", "--output=json"])).await?)
+            .context("cannot read the result of Helm's dry run")?;
+    holders.check(&yaml::manifests(
+        release["manifest"].as_str().unwrap_or_default(),
+    )?)
+}
+
+impl HelmArgs {
+    fn texts(&self) -> impl Iterator<Item = &str> {
+        self.words.iter().filter_map(|word| word.to_str())
+    }
+
+    fn is_dry_run(&self) -> bool {
+        self.texts().any(|word| word.starts_with("--dry-run"))
+    }
+
+    fn reads_a_pipe(&self) -> bool {
+        let mut values = self.texts().flat_map(|word| word.split(['=', ',']));
+        values.any(|value| {
+            matches!(value, "-" | "-f-")
+                || value.starts_with("/dev/fd/")
+                || value.starts_with("/proc/")
+                || value == "/dev/stdin"
+        })
+    }
+
+    /// A namespace among the words overrides skep's.
+    fn namespace(&self) -> Option<&str> {
+        let (mut words, mut namespace) = (self.texts(), None);
+        while let Some(word) = words.next() {
+            namespace = match word {
+                "-n" | "--namespace" => words.next(),
+                _ => word
+                    .strip_prefix("--namespace=")
+                    .or_else(|| word.strip_prefix("-n="))
+                    .or(namespace),
+            };
+        }
+        namespace
+    }
+}
+
+/// The Secrets in which Helm records the revisions of a release.
+pub(super) async fn records(ctx: &Context, namespace: &str, release: &str) -> anyhow::Result<Vec<Value>> {
+    let listing = Listing {
+        label_selector: format!("owner=helm,name={release}"),
+        ..Listing::new(Kind::Secret, namespace)
+    };
+    listing.objects(ctx).await
 }
 
 async fn exit_code(command: &mut Command) -> anyhow::Result<ExitCode> {

@@ -35,6 +35,9 @@ pub(super) struct ApplyArgs {
     /// How long each cluster has to get its workloads ready
     #[arg(long, value_name = "DURATION", default_value = "10m", value_parser = positive_duration)]
     timeout: Duration,
+    /// Delete the claims that a chart's new revision no longer has, with their data
+    #[arg(long, requires = "bundle")]
+    delete_claims: bool,
     /// Only show the waves
     #[arg(long)]
     dry_run: bool,
@@ -93,7 +96,7 @@ async fn roll_out(args: &ApplyArgs, release: &Release, members: &[&Member]) -> T
             continue;
         }
         say(&title);
-        let tasks = wave.iter().map(|member| deploy(release, member, args.timeout));
+        let tasks = wave.iter().map(|member| deploy(release, member, args));
         let ready = args
             .members
             .join(tasks)
@@ -107,8 +110,8 @@ async fn roll_out(args: &ApplyArgs, release: &Release, members: &[&Member]) -> T
     tally
 }
 
-async fn deploy(release: &Release, member: &Member, timeout: Duration) -> bool {
-    let result = Box::pin(release.deploy(&member.ctx, timeout)).await;
+async fn deploy(release: &Release, member: &Member, args: &ApplyArgs) -> bool {
+    let result = Box::pin(release.deploy(&member.ctx, args.timeout, args.delete_claims)).await;
     say(&match &result {
         Ok(changes) => format!("  {}: ready, {changes}", member.name),
         Err(error) => format!("  {}: failed: {}", member.name, one_line(error)),

@@ -73,12 +73,18 @@ impl Release {
     }
 
     /// Brings one cluster to the release, and waits for its workloads; returns what has changed, for people.
-    pub(super) async fn deploy(&self, ctx: &Context, timeout: Duration) -> anyhow::Result<String> {
+    pub(super) async fn deploy(
+        &self,
+        ctx: &Context,
+        timeout: Duration,
+        delete_claims: bool,
+    ) -> anyhow::Result<String> {
         if let Self::Bundle(bundle) = self {
             let options = InstallOptions {
                 dry_run: false,
                 wait: true,
                 timeout,
+                delete_claims,
                 quiet: true,
             };
             return bundle::install(ctx, bundle, &options)

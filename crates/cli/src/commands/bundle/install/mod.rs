@@ -50,6 +50,9 @@ pub(crate) struct InstallOptions {
     /// How long to wait for each workload, and for a lost connection; 0 for no limit
     #[arg(long, value_name = "DURATION", value_parser = duration::parse, default_value = "10m")]
     pub(crate) timeout: Duration,
+    /// Delete the claims that a chart's new revision no longer has, with their data
+    #[arg(long)]
+    pub(crate) delete_claims: bool,
     /// Print only progress, warnings and errors
     #[arg(short, long)]
     pub(crate) quiet: bool,
@@ -139,6 +142,11 @@ impl Installation {
         }
         session.say(&(text + &room.text()))?;
         room.check()?;
+        for release in &releases {
+            session
+                .retry(async || release.check_claims(session).await)
+                .await?;
+        }
         // An image policy can only admit an image once the cluster has its signature.
         if session.options.dry_run || images.are_all_present() {
             objects.check()?;

@@ -4,7 +4,7 @@ use std::{collections::BTreeMap, time::Duration};
 
 use anyhow::Context as _;
 use serde_json::Value;
-use skep_api::{Kind, proto::DeleteRequest, yaml};
+use skep_api::{proto::DeleteRequest, yaml};
 use skep_bundle::{Bundle, Chart};
 use tokio::process::Command;
 
@@ -17,12 +17,12 @@ use crate::{
     commands::{
         bundle::{by_release, inspect::object_name},
         chart::{
+            claims::DataHolders,
             helm::{Helm, capture},
-            read_values,
+            read_values, records,
             unpacked::Unpacked,
         },
     },
-    reads::Listing,
     writes::{delete_if_present, request_id},
 };
 
@@ -96,7 +96,22 @@ impl Release {
         Ok(Some(format!("~ {title} is upgraded to {chart}\n{objects}")))
     }
 
+    /// Refuses an upgrade that would delete a claim, unless the user has asked for that.
+    pub(super) async fn check_claims(&self, session: &Session<'_>) -> anyhow::Result<()> {
+        let record = self.last_record(session).await?;
+        if session.options.delete_claims || record.is_none_or(|record| self.is_deployed(&record)) {
+            return Ok(());
+        }
+        let holders = DataHolders::of(session.ctx, &self.helm, &self.namespace, &self.chart.release).await?;
+        if holders.is_empty() {
+            return Ok(());
+        }
+        holders.check(&self.preview(session, true).await?)
+    }
+
     pub(super) async fn deploy(&self, session: &Session<'_>) -> anyhow::Result<()> {
+        // Again, as the chart may render differently now that the bundle's manifests are applied.
+        self.check_claims(session).await?;
         let name = &self.chart.release;
         let revision = match self.last_record(session).await? {
             None => 1,
@@ -158,11 +173,7 @@ impl Release {
     }
 
     async fn last_record(&self, session: &Session<'_>) -> anyhow::Result<Option<Record>> {
-        let listing = Listing {
-            label_selector: format!("owner=helm,name={}", self.chart.release),
-            ..Listing::new(Kind::Secret, &self.namespace)
-        };
-        let secrets = listing.objects(session.ctx).await?;
+        let secrets = records(session.ctx, &self.namespace, &self.chart.release).await?;
         Ok(secrets
             .iter()
             .filter_map(Record::of)
