@@ -93,7 +93,7 @@ impl<'a> Provisioner<'a> {
     }
 
     /// Records the answer to an order. Without an answer the machines may still come, so they are waited for. After a refusal,
-    /// whatever there is of them is deleted.
+    /// the order is withdrawn.
     pub(crate) async fn ordered(
         &self,
         machines: &[Machine],
@@ -106,10 +106,10 @@ impl<'a> Provisioner<'a> {
         let record = |status: &mut NodePoolStatus| {
             for machine in status.machines.iter_mut().filter(is_meant) {
                 match answer {
+                    // `since` stays: the timeout counts from the request, and a node that is older is not the order's.
                     Err(ProviderError::Failed(_)) if machine.node.is_empty() => {
-                        machine.enter(MachinePhase::Deleting, now);
+                        machine.phase = MachinePhase::Deleting
                     }
-                    // `since` stays: the timeout counts from the request.
                     _ => machine.phase = MachinePhase::Starting,
                 }
                 machine.message = answer.as_ref().err().map(ToString::to_string).unwrap_or_default();

@@ -2,6 +2,8 @@
 //!
 //! The protocol has no names for orders, only "make the group larger". So the instances that exist before a request are recorded
 //! as foreign, and those that appear while it is open fulfil it. In doubt an instance is foreign.
+//!
+//! A request that fails may still have created some instances, so a withdrawn order takes one too.
 
 use skep_api::{Machine, MachinePhase, NodePoolStatus, Time};
 
@@ -51,6 +53,14 @@ impl Group<'_> {
             && matches!(machine.phase, MachinePhase::Requested | MachinePhase::Starting)
     }
 
+    /// True for a request that has failed or timed out, and has no instance.
+    pub(super) fn is_withdrawn(&self, machine: &Machine) -> bool {
+        self.has(machine)
+            && machine.id.is_empty()
+            && machine.node.is_empty()
+            && machine.phase == MachinePhase::Deleting
+    }
+
     /// Records the instances, and turns orders into requests.
     pub(super) fn record(&self, status: &mut NodePoolStatus, cluster: &dyn Cluster) {
         self.follow_known(status, cluster.now());
@@ -69,9 +79,19 @@ impl Group<'_> {
         }
     }
 
+    /// The requests that a new instance may belong to.
+    fn awaited(&self, status: &NodePoolStatus) -> usize {
+        self.open(status)
+            + status
+                .machines
+                .iter()
+                .filter(|machine| self.is_withdrawn(machine))
+                .count()
+    }
+
     fn follow_known(&self, status: &mut NodePoolStatus, now: Time) {
         // While a request is open, a foreign instance that is missing from one listing must not return as a new one.
-        if self.open(status) == 0 {
+        if self.awaited(status) == 0 {
             status.machines.retain(|machine| {
                 !self.has(machine)
                     || machine.phase != MachinePhase::Foreign
@@ -102,18 +122,24 @@ impl Group<'_> {
             !instance.is_deleting() && status.machines.iter().all(|machine| machine.id != instance.id)
         };
         let new: Vec<&Instance> = self.instances.iter().filter(is_new).collect();
-        if !new.is_empty() && new.len() + self.unfulfilled() > self.open(status) {
+        let is_ambiguous = !new.is_empty() && new.len() + self.unfulfilled() > self.awaited(status);
+        if is_ambiguous {
             // Somebody else has ordered too, and nothing tells whose instance is whose.
             status.machines.retain(|machine| !self.is_open(machine));
         }
         for Instance { id, .. } in new {
             let joined = cluster.node(id).and_then(|node| node.metadata.creation_timestamp);
-            match status
-                .machines
-                .iter_mut()
-                .find(|machine| self.is_open(machine) && joined.is_none_or(|joined| joined >= machine.since))
-            {
-                Some(order) => (order.id, order.phase) = (id.clone(), MachinePhase::Starting),
+            let orders = status.machines.iter_mut().filter(|machine| {
+                (self.is_open(machine) || self.is_withdrawn(machine) && !is_ambiguous)
+                    && joined.is_none_or(|joined| joined >= machine.since)
+            });
+            match orders.min_by_key(|order| self.is_withdrawn(order)) {
+                Some(order) => {
+                    if self.is_withdrawn(order) {
+                        order.enter(MachinePhase::Starting, cluster.now());
+                    }
+                    (order.id, order.phase) = (id.clone(), MachinePhase::Starting);
+                }
                 None => status.machines.push(Machine {
                     name: id.clone(),
                     id: id.clone(),

@@ -137,7 +137,16 @@ async fn delete(
     status: &NodePoolStatus,
 ) -> Result<(), ProviderError> {
     let mut surplus = group.unfulfilled().saturating_sub(group.open(status));
+    let now = provisioner.cluster.now();
+    let is_backing_off = status
+        .backoffs
+        .iter()
+        .any(|backoff| backoff.zone == group.zone && now < backoff.until);
     for machine in in_phase(group, status, MachinePhase::Deleting) {
+        // A failed order stays on record while its instance may still be listed late.
+        if group.is_withdrawn(&machine) && surplus == 0 && is_backing_off {
+            continue;
+        }
         let (instance, id) = (group.instance(&machine), group.id.to_owned());
         let meta = provisioner
             .cluster

@@ -26,6 +26,8 @@ struct Cloud {
     instances: Vec<&'static str>,
     /// The calls that change something.
     calls: Vec<String>,
+    /// Requests to grow are answered with an error.
+    is_over_quota: bool,
 }
 
 fn field(number: u8, content: &[u8]) -> Vec<u8> {
@@ -84,11 +86,16 @@ async fn respond(
         .strip_prefix("/clusterautoscaler.cloudprovider.v1.externalgrpc.CloudProvider/")
         .unwrap();
     let body = body.collect().await.unwrap().to_bytes();
-    let answer = cloud.lock().unwrap().answer(method, &body[5..]);
+    let mut cloud = cloud.lock().unwrap();
+    let (answer, code) = if cloud.is_over_quota && method == "NodeGroupIncreaseSize" {
+        (Vec::new(), tonic::Code::Unknown)
+    } else {
+        (cloud.answer(method, &body[5..]), tonic::Code::Ok)
+    };
     let frame = [vec![0, 0, 0, 0, u8::try_from(answer.len()).unwrap()], answer].concat();
     let trailers = http::HeaderMap::from_iter([(
         http::HeaderName::from_static("grpc-status"),
-        http::HeaderValue::from(0),
+        http::HeaderValue::from(code as i32),
     )]);
     Ok(http::Response::new(tonic::body::Body::new(
         Full::new(Bytes::from(frame)).with_trailers(std::future::ready(Some(Ok(trailers)))),
@@ -187,6 +194,28 @@ async fn an_instance_that_cannot_start_is_deleted_and_backs_off() {
     cloud.lock().unwrap().instances.push("broken");
     assert_eq!(cluster.lead().await, "old Foreign old");
     assert_eq!(cluster.status().backoffs[0].message, "Quota: no cores");
+}
+
+#[tokio::test]
+async fn the_instances_of_a_request_that_has_partly_failed_are_the_autoscalers() {
+    let (cluster, cloud) = ordered().await;
+    cloud.lock().unwrap().instances.push("first");
+    cluster.lead().await;
+    cloud.lock().unwrap().is_over_quota = true;
+    cluster.set("b", Ordered);
+    cluster.set("c", Ordered);
+    cluster.lead().await;
+    cloud.lock().unwrap().instances.push("late");
+    cloud.lock().unwrap().size += 1;
+    assert!(
+        cluster.lead().await.contains("b Starting late, c Deleting"),
+        "{:?}",
+        cluster.status()
+    );
+    cluster.pool.lock().unwrap().status.backoffs.clear();
+    cluster.set("b", Deleting);
+    assert_eq!(cluster.lead().await, "a Starting first, old Foreign old");
+    assert_eq!(cloud.lock().unwrap().calls, ["+1", "delete late"]);
 }
 
 #[tokio::test]
