@@ -56,7 +56,7 @@ fn evictions(pool: &Pool<'_>, machine: &Machine) -> Result<Vec<Change>, String> 
         return Ok(changes);
     }
     for pod in pods_to_move(pool.state, &machine.node) {
-        if pool.has_passed(machine.since, TIMEOUT_SECONDS) {
+        if pool.has_lasted(machine.since, TIMEOUT_SECONDS) {
             return Err(format!(
                 "pod {} could not be moved within {TIMEOUT_SECONDS} s",
                 pod.key()

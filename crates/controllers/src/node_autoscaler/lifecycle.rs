@@ -80,7 +80,7 @@ pub(super) fn advance(pool: &mut Pool<'_>, is_paused: bool, changes: &mut Vec<Ch
             }
             MachinePhase::Draining => drain::advance(pool, &mut machine, changes),
             MachinePhase::PoweringOff if !ready => machine.enter(MachinePhase::Asleep, pool.now),
-            MachinePhase::PoweringOff if pool.has_passed(machine.since, POWER_OFF_SECONDS) => {
+            MachinePhase::PoweringOff if pool.has_lasted(machine.since, POWER_OFF_SECONDS) => {
                 drain::give_up(
                     pool,
                     &mut machine,
@@ -158,7 +158,7 @@ fn await_node(pool: &mut Pool<'_>, machine: &mut Machine, is_paused: bool) {
             .backoffs
             .retain(|backoff| backoff.zone != machine.zone);
         pool.note("MachineReady", format!("Node {} is ready", machine.node));
-    } else if pool.has_passed(machine.since, timeout) && !is_paused {
+    } else if pool.has_lasted(machine.since, timeout) && !is_paused {
         fail(
             pool,
             machine,

@@ -7,6 +7,7 @@ mod blockers;
 mod drain;
 mod grow;
 mod lifecycle;
+mod observation;
 mod pool;
 mod shrink;
 mod template;
@@ -20,6 +21,7 @@ use skep_state::State;
 use self::{pool::Pool, trial::Trial};
 use crate::{Settings, Transaction, node_pool::is_ready};
 
+pub use observation::Observation;
 pub use template::new_node;
 
 /// Interval between calls of [`NodeAutoscaler::advance`].
@@ -31,7 +33,7 @@ pub const RESIZE_EVERY: Duration = Duration::from_secs(5);
 /// The source of its events, named as in Kubernetes.
 pub const COMPONENT: &str = "cluster-autoscaler";
 
-const SCALING_ACTIVE: &str = "ScalingActive";
+pub(crate) const SCALING_ACTIVE: &str = "ScalingActive";
 
 /// With more unready nodes than this, and more than this share, the network is the likely cause. The numbers are those of
 /// Kubernetes' cluster autoscaler.
@@ -47,6 +49,8 @@ pub struct NodeAutoscaler<'a> {
     pub settings: &'a Settings,
     /// The wall clock.
     pub now: Time,
+    /// From an [`Observation`]. Earlier time counts towards no timeout and no idle time.
+    pub observed_since: Time,
     /// True if the provider of this name wakes existing machines instead of creating new ones.
     pub wakes: &'a dyn Fn(&str) -> bool,
 }

@@ -22,6 +22,7 @@ const PREFIX_CHARS_MAX: usize = 50;
 pub(super) struct Pool<'a> {
     pub(super) state: &'a State,
     pub(super) now: Time,
+    observed_since: Time,
     pub(super) stored: &'a NodePool,
     /// Without a provider if autoscaling was switched off.
     pub(super) settings: PoolAutoscaling,
@@ -58,6 +59,7 @@ impl<'a> Pool<'a> {
         Self {
             state: input.state,
             now: input.now,
+            observed_since: input.observed_since,
             stored,
             wakes: (input.wakes)(&settings.provider),
             settings,
@@ -175,6 +177,11 @@ impl<'a> Pool<'a> {
 
     pub(super) fn has_passed(&self, since: Time, seconds: i32) -> bool {
         self.now.since(since) >= Duration::from_secs(seconds.unsigned_abs().into())
+    }
+
+    /// As [`Self::has_passed`], for the timers that give up a machine: only observed time counts.
+    pub(super) fn has_lasted(&self, since: Time, seconds: i32) -> bool {
+        self.has_passed(since.max(self.observed_since), seconds)
     }
 
     /// # Errors

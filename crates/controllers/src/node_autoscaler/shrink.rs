@@ -130,7 +130,7 @@ fn retire_when_due(pool: &mut Pool<'_>, machine: &mut Machine, is_empty: bool, p
     } else {
         ("not ready", after.max(UNREADY_SECONDS))
     };
-    let wait = if !pool.has_passed(since, after) {
+    let wait = if !pool.has_lasted(since, after) {
         format!("removed after {after} s of that")
     } else if pace.is_growing
         || pace

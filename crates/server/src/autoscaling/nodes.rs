@@ -3,7 +3,9 @@
 use std::{convert::Infallible, future::pending};
 
 use futures::future::join_all;
-use skep_controllers::node_autoscaler::{ADVANCE_EVERY, NodeAutoscaler, RESIZE_EVERY, is_needed};
+use skep_controllers::node_autoscaler::{
+    ADVANCE_EVERY, NodeAutoscaler, Observation, RESIZE_EVERY, is_needed,
+};
 use skep_providers::config::Provider;
 use tokio::time::{Instant, sleep};
 
@@ -17,14 +19,15 @@ const REST_FACTOR: u32 = 10;
 pub(super) async fn run(core: &Core) -> Infallible {
     let mut revisions = core.revisions();
     let mut resize_at = Instant::now();
+    let mut observation = Observation::default();
     loop {
         let is_active = is_needed(&core.view());
         // Also once without pools: nodes may still have the taint of a deleted one.
-        let steps = pass(core, |autoscaler| autoscaler.advance());
+        let steps = pass(core, &mut observation, |autoscaler| autoscaler.advance());
         let applied = join_all(steps.into_iter().map(|step| commit(core, step))).await;
         if is_active && resize_at <= Instant::now() {
             let began = Instant::now();
-            let decision = long(|| pass(core, |autoscaler| autoscaler.resize()));
+            let decision = long(|| pass(core, &mut observation, |autoscaler| autoscaler.resize()));
             resize_at = began + RESIZE_EVERY.max(began.elapsed() * REST_FACTOR);
             commit(core, decision).await;
         }
@@ -38,11 +41,15 @@ pub(super) async fn run(core: &Core) -> Infallible {
     }
 }
 
-fn pass<T>(core: &Core, step: impl FnOnce(NodeAutoscaler<'_>) -> T) -> T {
-    step(NodeAutoscaler {
+fn pass<T>(core: &Core, observation: &mut Observation, step: impl FnOnce(NodeAutoscaler<'_>) -> T) -> T {
+    let began = now();
+    let result = step(NodeAutoscaler {
         state: &core.view(),
         settings: &core.settings,
-        now: now(),
+        now: began,
+        observed_since: observation.resume(began),
         wakes: &|name| matches!(core.autoscaling.providers.get(name), Some(Provider::WakeOnLan(_))),
-    })
+    });
+    observation.pause(now());
+    result
 }

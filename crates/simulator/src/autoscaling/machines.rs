@@ -1,6 +1,6 @@
 //! The node autoscaler with a simulated provider, whose machines join after `timing.provision`.
 
-use skep_api::{Condition, Kind, Machine, MachinePhase, Node, NodePool, ObjectKey, well_known::POOL};
+use skep_api::{Condition, Kind, Machine, MachinePhase, Node, NodePool, ObjectKey, Time, well_known::POOL};
 use skep_controllers::node_autoscaler::{NodeAutoscaler, is_needed, new_node};
 use skep_state::{Change, DeleteOptions, State};
 
@@ -41,6 +41,8 @@ fn pass<T>(simulation: &Simulation, step: impl FnOnce(NodeAutoscaler<'_>) -> T) 
         state,
         settings,
         now: simulation.wall(),
+        // The simulated leader never fails.
+        observed_since: Time::default(),
         wakes: &|provider| wakes(state, provider),
     })
 }

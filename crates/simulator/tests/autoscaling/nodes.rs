@@ -1,7 +1,10 @@
 //! The node autoscaler with its default times, on machines of four cores that take 90 s to come.
 
+use std::time::Duration;
+
 use expect_test::expect;
 use skep_api::{Event, Machine, MachinePhase, NodePool};
+use skep_controllers::{Settings, node_autoscaler::NodeAutoscaler};
 
 use super::*;
 
@@ -287,4 +290,31 @@ fn machines_of_ones_own_sleep_and_the_one_that_fits_is_woken() {
         .filter(|machine| machine.phase != MachinePhase::Asleep);
     assert_eq!(awake.map(|machine| machine.node).collect::<Vec<_>>(), ["box-8"]);
     assert_eq!(simulation.report().workloads["default/web"].ready, 1);
+}
+
+#[test]
+fn time_without_a_leader_counts_neither_as_idle_nor_towards_the_timeout_of_an_order() {
+    for (duration, reason) in [("1m", "FailedToScaleUpGroup"), ("6m", "ScaleDown")] {
+        let fields = format!(
+            "duration: {duration}, steps: [{}]",
+            if duration == "6m" { EMPTIED } else { "" }
+        );
+        let simulation = play(scenario(&fields, &[&general(), &deployment("web", 1, "3", "")]));
+        let began = machines(&simulation)[0].since;
+        let now = began.plus(Duration::from_secs(3600));
+        let gives_up = |observed_since| {
+            let autoscaler = NodeAutoscaler {
+                state: simulation.state(),
+                settings: &Settings::default(),
+                now,
+                observed_since,
+                wakes: &|_| false,
+            };
+            let steps = autoscaler.advance().into_iter().chain([autoscaler.resize()]);
+            steps
+                .flat_map(|step| step.events)
+                .any(|event| event.reason == reason)
+        };
+        assert_eq!([began, now].map(gives_up), [true, false], "{reason}");
+    }
 }
