@@ -147,17 +147,14 @@ impl Availability {
         let pending = new.map(|pod| {
             let scheduled = Condition::find(&pod.status.conditions, "PodScheduled");
             let reason = scheduled.map_or("not scheduled yet", |condition| &condition.message);
-            (Workload::of(state, pod), reason.to_owned())
+            ((Workload::of(state, pod), reason.to_owned()), 1)
         });
         let refused = state.list::<ReplicaSet>(None).filter_map(|set| {
             let failure = Condition::find(&set.status.conditions, "ReplicaFailure")?;
             let missing = usize::try_from(set.spec.replicas - set.status.replicas).ok()?;
-            Some(std::iter::repeat_n(
-                (Workload::of_set(state, set), failure.message.clone()),
-                missing,
-            ))
+            (missing > 0).then(|| ((Workload::of_set(state, set), failure.message.clone()), missing))
         });
-        Obstacle::group(pending.chain(refused.flatten()))
+        Obstacle::sum(pending.chain(refused))
     }
 
     fn update(&mut self, simulation: &Simulation, pod: &Pod, exists: bool) {

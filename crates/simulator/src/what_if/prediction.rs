@@ -74,9 +74,14 @@ pub struct Obstacle {
 
 impl Obstacle {
     pub(super) fn group(pods: impl Iterator<Item = (Workload, String)>) -> Vec<Self> {
+        Self::sum(pods.map(|pod| (pod, 1)))
+    }
+
+    /// As [`Self::group`], with a number of pods for each workload and reason.
+    pub(super) fn sum(groups: impl Iterator<Item = ((Workload, String), usize)>) -> Vec<Self> {
         let mut counts = BTreeMap::new();
-        for pod in pods {
-            *counts.entry(pod).or_insert(0) += 1;
+        for (group, pods) in groups {
+            *counts.entry(group).or_insert(0) += pods;
         }
         let obstacles = counts.into_iter().map(|((workload, reason), pods)| Self {
             workload: workload.label(),
