@@ -6,7 +6,7 @@ use std::{borrow::Cow, sync::Arc};
 use skep_api::{Kind, LabelSelector, Object, ObjectKey, ObjectMeta, OwnerReference, Resource, well_known};
 use skep_state::{Change, State, StateEvent};
 
-use crate::{Context, Controller, Reconciled, stateful_set};
+use crate::{Context, Controller, Reconciled, owners::controller_of, stateful_set};
 
 /// Sets and removes owner references. Its keys are uids.
 #[derive(Clone, Copy, Debug)]
@@ -155,7 +155,7 @@ fn has_ended(owner: &Object) -> bool {
 
 /// The references without an owner whose selector no longer matches; `None` if it matches, or the owner is being deleted.
 fn released(state: &State, meta: &ObjectMeta, owner: &OwnerReference) -> Option<Vec<OwnerReference>> {
-    let object = state.by_uid(&owner.uid)?;
+    let object = controller_of(state, meta)?;
     let (_, selector) = selects(object)?;
     if selector.matches(&meta.labels) || object.meta().is_deleting() {
         return None;

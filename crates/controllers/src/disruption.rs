@@ -13,6 +13,7 @@ use skep_state::{Change, State, StateEvent};
 
 use crate::{
     Context, Controller, Reconciled,
+    owners::controllers_of,
     pods::{dependents, versions},
 };
 
@@ -99,6 +100,7 @@ fn selected<'a>(state: &'a State, budget: &'a PodDisruptionBudget) -> Vec<&'a Po
     owners
         .flat_map(|uid| state.owned_by(uid))
         .filter_map(|object| Pod::from_object(object))
+        .filter(|pod| pod.metadata.namespace == budget.metadata.namespace)
         .filter(counts)
         .collect()
 }
@@ -233,14 +235,10 @@ fn scale(state: &State, pods: &[&Pod]) -> i32 {
 
 /// The topmost owner with a number of replicas, and that number.
 fn scaled_by(state: &State, pod: &Pod) -> Option<(String, i32)> {
-    let mut found = None;
-    let mut meta = &pod.metadata;
-    while let Some(owner) = meta.controller().and_then(|owner| state.by_uid(&owner.uid)) {
-        let Some(replicas) = replicas(owner) else { break };
-        meta = owner.meta();
-        found = Some((meta.uid.clone(), replicas));
-    }
-    found
+    let owners = controllers_of(state, &pod.metadata);
+    owners
+        .map_while(|owner| Some((owner.meta().uid.clone(), replicas(owner)?)))
+        .last()
 }
 
 fn count(pods: usize) -> i32 {

@@ -37,7 +37,7 @@ pub(crate) fn replaced_at(pod: &Pod) -> Time {
 pub(crate) fn count(pod: &mut Pod, failed: &Pod) {
     let began = failed.metadata.creation_timestamp.unwrap_or_default();
     if ended_at(failed).since(began) < DELAY_MAX {
-        let failures = failures_before(failed) + 1;
+        let failures = failures_before(failed).saturating_add(1);
         pod.metadata
             .annotations
             .insert(FAILURES.to_owned(), failures.to_string());

@@ -7,11 +7,11 @@ use std::{
 };
 
 use skep_api::{
-    Condition, ConditionStatus, Kind, Node, Object, ObjectKey, Pod, PodPhase, ReplicaSet, Resource, Time,
+    Condition, ConditionStatus, Kind, Node, ObjectKey, Pod, PodPhase, ReplicaSet, Resource, Time,
 };
 use skep_state::{Change, DeleteOptions, Entry, Precondition, State, Verb};
 
-use crate::{Fate, Lease, Manager, Moment, Settings};
+use crate::{Fate, Lease, Manager, Moment, Settings, owners::controllers_of};
 
 /// Limit on the number of rounds; every rollout that converges needs fewer.
 const ROUNDS_MAX: usize = 2000;
@@ -257,13 +257,8 @@ fn ready(pod: &Pod) -> Pod {
 
 /// The topmost owner, or the pod itself.
 pub fn topmost_owner(state: &State, pod: &Pod) -> (Kind, ObjectKey) {
-    let mut found = (Kind::Pod, pod.key());
-    let mut meta = &pod.metadata;
-    while let Some(owner) = meta.controller().and_then(|owner| state.by_uid(&owner.uid)) {
-        found = (owner.kind(), owner.key());
-        meta = Object::meta(owner);
-    }
-    found
+    let topmost = controllers_of(state, &pod.metadata).last();
+    topmost.map_or_else(|| (Kind::Pod, pod.key()), |owner| (owner.kind(), owner.key()))
 }
 
 /// Replica sets that fail to create their pods, and did not before.

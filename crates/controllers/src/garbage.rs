@@ -1,16 +1,21 @@
 //! Garbage collection of dependents by owner uid.
 
+use std::collections::BTreeSet;
+
 use skep_api::{Object, ObjectKey, ObjectMeta, OwnerReference};
 use skep_state::{
     Change, DeleteOptions, FOREGROUND_FINALIZER, ORPHAN_FINALIZER, Propagation, State, StateEvent,
 };
 
-use crate::{Context, Controller, Reconciled};
+use crate::{
+    Context, Controller, Reconciled,
+    owners::{Presence, may_own},
+};
 
 /// The most dependents handled in one pass; the next one continues.
 const DEPENDENTS_PER_PASS_MAX: usize = 500;
 
-/// Deletes objects whose owners are all gone, and implements the finalizers of foreground deletion and orphaning. Its keys
+/// Deletes objects whose owners are all known to be gone, and implements the finalizers of foreground deletion and orphaning. Its keys
 /// are uids of existing objects or of deleted owners.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct GarbageCollector;
@@ -29,13 +34,22 @@ impl Controller for GarbageCollector {
                 let owners = &after.meta().owner_references;
                 let retied = before.is_none_or(|before| before.meta().owner_references != *owners);
                 // If an owner is deleted later, its own event wakes the key.
-                if (retied && owners.iter().any(|owner| !is_present(state, after.meta(), owner)))
+                if (retied && owners.iter().any(|owner| is_gone(state, after.meta(), owner)))
                     || is_held(after.meta())
                 {
                     uids.push(&after.meta().uid);
                 }
             }
             (None, None) => {}
+        }
+        // Owners of a kind that is served from now on can be looked up.
+        if let Some(Object::CustomResourceDefinition(definition)) = after
+            && before.is_none_or(|before| before.meta().generation != definition.metadata.generation)
+        {
+            let is_of_kind = |owner: &OwnerReference| owner.kind == definition.spec.names.kind;
+            let metas = state.all_objects().map(|object| object.meta());
+            let dependents = metas.filter(|meta| meta.owner_references.iter().any(is_of_kind));
+            uids.extend(dependents.map(|meta| &meta.uid));
         }
         // An owner that waits for its dependents is checked again when one is deleted or released.
         let owners = before
@@ -62,7 +76,7 @@ impl Controller for GarbageCollector {
         let mut result = Reconciled::default();
         match ctx.state.by_uid(&key.name) {
             Some(object) => {
-                result.changes.extend(without_owners(ctx.state, object));
+                result.changes.extend(without_owners(ctx.state, object, None));
                 if has_finalizer(object.meta(), ORPHAN_FINALIZER) {
                     orphan_dependents(ctx.state, object, &mut result);
                 } else if has_finalizer(object.meta(), FOREGROUND_FINALIZER) {
@@ -70,10 +84,10 @@ impl Controller for GarbageCollector {
                 }
             }
             None => {
-                let dependents = ctx.state.owned_by(&key.name).take(DEPENDENTS_PER_PASS_MAX);
-                result
-                    .changes
-                    .extend(dependents.filter_map(|object| without_owners(ctx.state, object)));
+                let dependents = ctx.state.owned_by(&key.name);
+                let changes =
+                    dependents.filter_map(|object| without_owners(ctx.state, object, Some(&key.name)));
+                result.changes.extend(changes.take(DEPENDENTS_PER_PASS_MAX));
             }
         }
         if result.changes.len() >= DEPENDENTS_PER_PASS_MAX {
@@ -92,32 +106,30 @@ fn has_finalizer(meta: &ObjectMeta, name: &str) -> bool {
     meta.is_deleting() && meta.finalizers.iter().any(|finalizer| finalizer == name)
 }
 
-/// Deletes an object without remaining owners; otherwise removes the references to deleted ones.
-fn without_owners(state: &State, object: &Object) -> Option<Change> {
+/// Deletes an object without remaining owners; otherwise removes the references to deleted ones. `deleted` is the uid of an
+/// object whose deletion was seen: it is gone even if its definition has followed it.
+fn without_owners(state: &State, object: &Object, deleted: Option<&str>) -> Option<Change> {
     let meta = object.meta();
     if meta.owner_references.is_empty() || meta.is_deleting() {
         return None;
     }
-    let (present, gone): (Vec<&OwnerReference>, Vec<&OwnerReference>) = meta
+    let deleted = deleted.filter(|_| !meta.namespace.is_empty());
+    let (gone, remaining): (Vec<&OwnerReference>, Vec<&OwnerReference>) = meta
         .owner_references
         .iter()
-        .partition(|owner| is_present(state, meta, owner));
+        .partition(|owner| deleted == Some(owner.uid.as_str()) || is_gone(state, meta, owner));
     if gone.is_empty() {
         return None;
     }
-    if present.is_empty() {
+    if remaining.is_empty() {
         return Some(Change::delete(object, DeleteOptions::default()));
     }
-    let owners = present.into_iter().cloned().collect();
+    let owners = remaining.into_iter().cloned().collect();
     Some(with_owners(object, owners))
 }
 
-/// An owner counts if the uid matches and it is in the same namespace, or cluster-scoped.
-fn is_present(state: &State, dependent: &ObjectMeta, owner: &OwnerReference) -> bool {
-    state.by_uid(&owner.uid).is_some_and(|owner| {
-        let namespace = &owner.meta().namespace;
-        namespace.is_empty() || *namespace == dependent.namespace
-    })
+fn is_gone(state: &State, dependent: &ObjectMeta, owner: &OwnerReference) -> bool {
+    Presence::of(state, dependent, owner) == Presence::Gone
 }
 
 fn with_owners(object: &Object, owners: Vec<OwnerReference>) -> Change {
@@ -149,9 +161,14 @@ fn orphan_dependents(state: &State, owner: &Object, result: &mut Reconciled) {
 /// remaining owner only loses this reference.
 fn delete_dependents_first(state: &State, owner: &Object, result: &mut Reconciled) {
     let uid = &owner.meta().uid;
+    let waiting = waiting_for(state, owner.meta());
     let mut blocked = false;
     for dependent in state.owned_by(uid) {
         let meta = dependent.meta();
+        // A dependent that itself waits for the owner closes a cycle.
+        if !may_own(owner.meta(), meta) || waiting.contains(meta.uid.as_str()) {
+            continue;
+        }
         let (mine, others): (Vec<_>, Vec<_>) = meta
             .owner_references
             .iter()
@@ -160,7 +177,7 @@ fn delete_dependents_first(state: &State, owner: &Object, result: &mut Reconcile
         if meta.is_deleting() || result.changes.len() >= DEPENDENTS_PER_PASS_MAX {
             continue;
         }
-        if others.iter().any(|other| is_present(state, meta, other)) {
+        if others.iter().any(|other| !is_gone(state, meta, other)) {
             result
                 .changes
                 .push(with_owners(dependent, others.into_iter().cloned().collect()));
@@ -181,6 +198,27 @@ fn delete_dependents_first(state: &State, owner: &Object, result: &mut Reconcile
             .changes
             .push(without_finalizer(owner, FOREGROUND_FINALIZER));
     }
+}
+
+/// The uids of the direct and indirect owners whose foreground deletion waits for the object.
+fn waiting_for<'a>(state: &'a State, object: &'a ObjectMeta) -> BTreeSet<&'a str> {
+    let (mut waiting, mut next) = (BTreeSet::new(), vec![object]);
+    while let Some(dependent) = next.pop() {
+        let blocked = dependent
+            .owner_references
+            .iter()
+            .filter(|owner| owner.block_owner_deletion);
+        for owner in blocked.filter_map(|owner| state.by_uid(&owner.uid)) {
+            let owner = owner.meta();
+            if may_own(owner, dependent)
+                && has_finalizer(owner, FOREGROUND_FINALIZER)
+                && waiting.insert(owner.uid.as_str())
+            {
+                next.push(owner);
+            }
+        }
+    }
+    waiting
 }
 
 pub(crate) fn without_finalizer(object: &Object, name: &str) -> Change {

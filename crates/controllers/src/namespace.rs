@@ -1,4 +1,4 @@
-//! Namespace deletion: the contents are deleted first.
+//! Namespace deletion: the pods are deleted first, then the other contents, then the namespace.
 
 use std::time::Duration;
 
@@ -84,13 +84,16 @@ fn going<'a>(state: &'a State, key: &ObjectKey) -> Option<&'a Namespace> {
     })
 }
 
-/// The contents in reverse order of creation, so that owners are deleted before the objects that they would recreate.
-/// Events come last: there are many, and they create nothing.
+/// The contents that are due for deletion. While there are pods, only those: policies guard them to their end, and their hooks
+/// may need any other object. Then the rest in reverse order of creation, so that owners are deleted before the objects that
+/// they would recreate. Events come last: there are many, and they create nothing.
 fn contents<'a>(state: &'a State, namespace: &'a str) -> impl Iterator<Item = &'a Object> {
+    let has_pods = state.objects(Kind::Pod, Some(namespace)).next().is_some();
     let makers = state.stored_kinds().rev();
     let makers = makers.filter(|kind| kind.namespaced() && *kind != Kind::Event);
     makers
         .chain([Kind::Event])
+        .filter(move |kind| !has_pods || *kind == Kind::Pod)
         .flat_map(move |kind| state.objects(kind, Some(namespace)))
         .map(AsRef::as_ref)
 }

@@ -11,6 +11,7 @@ use skep_state::{Change, State, StateEvent};
 
 use crate::{
     Context, Controller, Reconciled,
+    node_autoscaler::SCALING_ACTIVE,
     pods::{status_change, versions},
 };
 
@@ -225,7 +226,9 @@ fn status(ctx: &Context<'_>, pool: &NodePool) -> NodePoolStatus {
     let mut conditions = pool.status.conditions.clone();
     if pool.spec.autoscaling.is_none() {
         // The autoscaler's conditions would be stale.
-        conditions.retain(|condition| condition.r#type == WITHIN_BOUNDS);
+        conditions.retain(|condition| {
+            ![SCALING_ACTIVE, NodePool::PROVIDER_READY].contains(&condition.r#type.as_str())
+        });
     }
     let outside = outside_bounds(pool, &nodes_by_zone);
     if nodes == 0 || outside.is_empty() {

@@ -8,7 +8,7 @@ use std::{collections::BTreeMap, mem, time::Duration};
 use skep_api::{Condition, EventType, Object, ObjectMeta, Pod, Resource};
 use skep_state::{Change, State, Verb};
 
-use crate::{EventNote, Moment, Reconciled, Work, creation};
+use crate::{EventNote, Moment, Reconciled, Work, creation, pods::status_change};
 
 /// The most pods of one workload in a review.
 const PODS_MAX: usize = 32;
@@ -160,9 +160,7 @@ fn note_refusal(moment: &Moment<'_>, pod: &Pod, why: &str, wanted: &mut Reconcil
         list.extend(known);
         creation::note_failure(list, Some(why.to_owned()), moment.wall);
     }
-    wanted
-        .changes
-        .extend((next != live).then(|| Change::update_status(next)));
+    wanted.changes.extend((next != live).then(|| status_change(next)));
     Some(())
 }
 

@@ -6,6 +6,8 @@ use skep_api::{
 };
 use skep_state::{Change, Precondition, State, StateEvent};
 
+use crate::owners::may_own;
+
 /// True for a pod that counts as a replica: neither terminated nor being deleted.
 pub(crate) fn is_active(pod: &Pod) -> bool {
     !pod.is_terminal() && !pod.metadata.is_deleting()
@@ -14,6 +16,11 @@ pub(crate) fn is_active(pod: &Pod) -> bool {
 /// A count as statuses hold it.
 pub(crate) fn number(count: usize) -> i32 {
     i32::try_from(count).unwrap_or(i32::MAX)
+}
+
+/// The sum of counts that users may have chosen; saturates.
+pub(crate) fn total(counts: impl Iterator<Item = i32>) -> i32 {
+    counts.fold(0, i32::saturating_add)
 }
 
 /// Until when the pod is marked for replacement.
@@ -45,10 +52,12 @@ pub(crate) fn controlled_by(meta: &ObjectMeta, uid: &str) -> bool {
 
 /// The objects of a type that the owner with this uid manages.
 pub(crate) fn dependents<'a, K: Resource>(state: &'a State, uid: &'a str) -> impl Iterator<Item = &'a K> {
+    let owner = state.by_uid(uid).map(|owner| owner.meta());
     state
         .owned_by(uid)
         .filter_map(|object| K::from_object(object))
         .filter(move |object| controlled_by(object.meta(), uid))
+        .filter(move |object| owner.is_none_or(|owner| may_own(owner, object.meta())))
 }
 
 /// The object before and after an event, if it is of this type.
@@ -121,7 +130,8 @@ pub(crate) fn disrupted(pod: &Pod, reason: &str, message: String, now: Time) -> 
     status_change(marked)
 }
 
-/// Replaces the status, unless the object has changed: a delayed write of an earlier leader must not undo a newer one.
+/// Replaces the status, unless the object has changed: a delayed write must undo neither a later leader's nor a condition that
+/// another program has just added.
 pub(crate) fn status_change(object: impl Into<Object>) -> Change {
     let object = object.into();
     Change {

@@ -3,9 +3,9 @@
 use skep_api::{
     Condition, ConditionStatus, Kind, ObjectKey, Quantity, Resource, ResourceQuota, ResourceQuotaStatus,
 };
-use skep_state::{Change, State, StateEvent};
+use skep_state::{State, StateEvent};
 
-use crate::{Context, Controller, Reconciled};
+use crate::{Context, Controller, Reconciled, pods::status_change};
 
 const EXCEEDED: &str = "Exceeded";
 
@@ -64,7 +64,7 @@ impl Controller for QuotaController {
             };
             Condition::set(&mut status.conditions, condition);
         }
-        result.changes.push(Change::update_status(ResourceQuota {
+        result.changes.push(status_change(ResourceQuota {
             status,
             ..quota.clone()
         }));

@@ -8,7 +8,10 @@ use skep_api::{
 };
 use skep_state::{Change, State};
 
-use crate::pods::{is_active, replaced_until};
+use crate::{
+    owners::controller_of,
+    pods::{is_active, replaced_until},
+};
 
 /// How long a mark for replacement lasts without a renewal.
 const REPLACED_FOR: Duration = Duration::from_secs(300);
@@ -34,7 +37,7 @@ pub fn replaceable<'a>(state: &'a State, pod: &Pod) -> Option<&'a ReplicaSet> {
     if claims.any(|claim| claim.spec.access_modes == [AccessMode::ReadWriteOnce]) {
         return None;
     }
-    let owner = state.by_uid(&pod.metadata.controller().filter(|_| serves)?.uid)?;
+    let owner = controller_of(state, &pod.metadata).filter(|_| serves)?;
     ReplicaSet::from_object(owner).filter(|set| set.spec.replicas > 0 && !set.metadata.is_deleting())
 }
 

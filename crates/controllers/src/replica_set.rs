@@ -6,22 +6,23 @@ use skep_api::{
     Condition, Kind, LabelSelector, ObjectKey, ObjectMeta, OwnerReference, Pod, PodPhase, ReplicaSet,
     ReplicaSetStatus, Resource, Time,
 };
-use skep_state::{Change, DeleteOptions, State, StateEvent};
+use skep_state::{Change, DeleteOptions, PodCounts, State, StateEvent};
 
 use crate::{
     Context, Controller, EventNote, Reconciled,
+    allowance::Allowance,
     count::{Count, at_a_glance, rest},
     creation::{self, REPLICA_FAILURE, admitted, is_open, note_failure, told, within_quota},
     names::fresh_names,
     pods::{
         counts_differently, dependents, is_active, is_replaced, owners_of_kind, replaced_until, replicas,
-        versions,
+        status_change, versions,
     },
 };
 
 const NAME: &str = "replicaset-controller";
 
-/// The most pods created or deleted in one pass; the next one continues.
+/// The most pods deleted in one pass; the next one continues.
 const PODS_PER_PASS_MAX: usize = 500;
 
 const DELETION_COST: &str = "controller.kubernetes.io/pod-deletion-cost";
@@ -89,7 +90,7 @@ impl Controller for ReplicaSetController {
         let mut status = status(set, count);
         note_failure(&mut status.conditions, failure, ctx.now);
         if status != set.status {
-            result.changes.push(Change::update_status(ReplicaSet {
+            result.changes.push(status_change(ReplicaSet {
                 status,
                 ..set.clone()
             }));
@@ -166,12 +167,12 @@ fn create(ctx: &Context<'_>, set: &ReplicaSet, missing: usize, result: &mut Reco
     if !is_open(ctx.state, &set.metadata.namespace) {
         return None;
     }
-    let names = fresh_names(
-        ctx.state,
-        Kind::Pod,
-        &set.metadata,
-        missing.min(PODS_PER_PASS_MAX),
-    );
+    let mut existing = PodCounts::default();
+    for group in ctx.state.pods_managed_by(&set.metadata.uid) {
+        existing += group.counts;
+    }
+    let allowance = Allowance::of(ctx, &set.spec, existing, missing);
+    let names = fresh_names(ctx.state, Kind::Pod, &set.metadata, allowance.pods);
     let named = |pod: &Pod, name: String| {
         let mut pod = pod.clone();
         pod.metadata.name = name;
@@ -181,6 +182,7 @@ fn create(ctx: &Context<'_>, set: &ReplicaSet, missing: usize, result: &mut Reco
         Ok(pod) => within_quota(ctx, names.into_iter().map(|name| named(&pod, name)).collect()),
         Err(why) => (Vec::new(), Some(why)),
     };
+    let failure = failure.or(allowance.refusal);
     let created = (pods, failure.as_deref());
     creation::create(ctx, set, NAME, &set.status.conditions, created, result);
     failure

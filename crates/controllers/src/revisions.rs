@@ -55,7 +55,7 @@ impl<'a> Revisions<'a> {
             }
         };
         let newest = old.last().map_or(0, |revision| revision.revision);
-        update.revision = update.revision.max(newest + 1);
+        update.revision = update.revision.max(newest.saturating_add(1));
         copy_annotations(&meta.annotations, &mut update.metadata.annotations);
         match before {
             None => result.changes.push(Change::create(update.clone())),

@@ -33,6 +33,8 @@ pub struct Settings {
     pub default_toleration: Option<Duration>,
     /// The most terminated pods that are kept; default 1000.
     pub terminated_pods_max: usize,
+    /// The most pods that a workload gets beyond the capacity of all nodes; default 5,000.
+    pub excess_pods_max: usize,
     /// How long events are kept; default 1 h.
     pub event_ttl: Duration,
     /// The most events that are kept; default 10,000.
@@ -83,6 +85,7 @@ impl Default for Settings {
             node_lease: Duration::from_secs(40),
             default_toleration: Some(Duration::from_secs(30)),
             terminated_pods_max: 1000,
+            excess_pods_max: 5000,
             event_ttl: Duration::from_secs(60 * 60),
             events_max: 10_000,
             scoring: Scoring::default(),

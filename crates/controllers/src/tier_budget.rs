@@ -62,7 +62,9 @@ impl Controller for TierBudgetController {
             return result;
         };
         let wanted = wanted(ctx.state, object);
-        let mine: Vec<&PodDisruptionBudget> = dependents(ctx.state, &key.name).collect();
+        let mine: Vec<&PodDisruptionBudget> = dependents(ctx.state, &key.name)
+            .filter(|budget| is_from_tier(budget))
+            .collect();
         match (mine.first(), wanted) {
             (None, Some(budget)) => create(ctx, object, budget, &mut result),
             (Some(mine), Some(budget)) if mine.spec != budget.spec => {
@@ -141,9 +143,9 @@ fn wanted(state: &State, object: &Object) -> Option<PodDisruptionBudget> {
     })
 }
 
-/// Budgets created by this controller are owned by a workload.
+/// Budgets created by this controller are owned by a workload and labelled with its tier.
 fn is_from_tier(budget: &PodDisruptionBudget) -> bool {
-    budget.metadata.controller().is_some()
+    budget.metadata.controller().is_some() && budget.metadata.labels.contains_key(well_known::TIER)
 }
 
 fn create(ctx: &Context<'_>, workload: &Object, budget: PodDisruptionBudget, result: &mut Reconciled) {

@@ -6,6 +6,8 @@ use skep_api::{
 };
 use skep_state::State;
 
+use crate::owners::controller_of;
+
 /// The label that distinguishes the revisions of a deployment's pods.
 const TEMPLATE_HASH: &str = "pod-template-hash";
 
@@ -45,10 +47,7 @@ pub(super) fn find<'a>(state: &'a State, name: &str, place: &str) -> Result<&'a 
 
 /// Selects the pods to spread: the owner's selector, or else the pod's own labels.
 pub(super) fn selector_of(state: &State, pod: &Pod) -> LabelSelector {
-    let owner = pod
-        .metadata
-        .controller()
-        .and_then(|owner| state.by_uid(&owner.uid));
+    let owner = controller_of(state, &pod.metadata);
     match owner.and_then(|owner| owner.pod_selector()) {
         Some(selector) => selector.clone(),
         None => LabelSelector {

@@ -21,7 +21,7 @@ use crate::{
     creation::{self, REPLICA_FAILURE, admitted, is_open, within_quota},
     failed_pods,
     names::fresh_names,
-    pods::{owners_of_kind, versions},
+    pods::{owners_of_kind, status_change, versions},
     revisions::{Revisions, hash_of, revision_of},
     rollout,
 };
@@ -122,7 +122,7 @@ impl Controller for DaemonSetController {
         };
         revisions.trim(ctx.state, set.spec.revision_history_limit, is_used, &mut result);
         if status != set.status {
-            result.changes.push(rollout.status_change(DaemonSet {
+            result.changes.push(status_change(DaemonSet {
                 status,
                 ..set.clone()
             }));

@@ -88,6 +88,11 @@ impl<'a> Pass<'_, 'a> {
         is_active(pod) && pod.is_available(self.set.spec.min_ready_seconds, self.ctx.now)
     }
 
+    /// True for an old pod that has to be replaced within the limits, even if `minReadySeconds` was raised along with the template.
+    fn serves(pod: &Pod) -> bool {
+        is_active(pod) && pod.is_ready()
+    }
+
     /// Creates the missing pod of a node, and deletes failed and surplus ones.
     fn keep(&mut self, on: &OnNode<'a>, surges: bool) {
         if on.fit == Fit::No {
@@ -128,14 +133,14 @@ impl<'a> Pass<'_, 'a> {
         }
     }
 
-    /// Deletes old pods, as far as `maxUnavailable` allows; those that are not available are always replaced.
+    /// Deletes old pods, as far as `maxUnavailable` allows; those that are not ready are always replaced.
     fn replace(&mut self, nodes: &[OnNode<'a>], limit: usize) {
         let mut unavailable = nodes.iter().filter(|on| self.holds_up(on)).count();
         for on in nodes.iter().filter(|on| on.fit == Fit::Yes && on.pods.len() == 1) {
             let (None, Some(old)) = on.wanted_and_other() else {
                 continue;
             };
-            if !self.is_available(old) {
+            if !Self::serves(old) {
                 self.steps.delete.push(old);
             } else if unavailable < limit {
                 self.steps.delete.push(old);
@@ -156,18 +161,18 @@ impl<'a> Pass<'_, 'a> {
     fn surge(&mut self, nodes: &[OnNode<'a>], limit: usize) {
         let fitting = || nodes.iter().filter(|on| on.fit == Fit::Yes);
         let starts = |on: &&OnNode<'a>| match on.wanted_and_other() {
-            (Some(new), Some(old)) => !self.is_available(new) && self.is_available(old),
+            (Some(new), Some(old)) => !self.is_available(new) && Self::serves(old),
             _ => false,
         };
         let mut surging = fitting().filter(starts).count();
         let (mut create, mut delete) = (Vec::new(), Vec::new());
         for on in fitting() {
             match on.wanted_and_other() {
-                (Some(new), Some(old)) if self.is_available(new) || !self.is_available(old) => {
+                (Some(new), Some(old)) if self.is_available(new) || !Self::serves(old) => {
                     delete.push(old);
                 }
                 (None, Some(old)) if on.pods.len() == 1 => {
-                    let counts = self.is_available(old);
+                    let counts = Self::serves(old);
                     if !counts || surging < limit {
                         create.push(on.missing(None));
                         surging += usize::from(counts);

@@ -7,7 +7,7 @@ use super::{
     scaling,
     sets::{SetView, Sets},
 };
-use crate::rollout::Hold;
+use crate::{pods::total, rollout::Hold};
 
 /// One step towards the sizes that the hold asks for, within the limits. Sets that are neither new nor stable are emptied.
 /// The sizes follow from the deployment's, so scaling needs no rules of its own.
@@ -25,7 +25,7 @@ pub(super) fn step(deployment: &Deployment, hold: &Hold, sets: &mut Sets<'_>) {
         name if *name == hold.stable => stable,
         _ => 0,
     };
-    let mut room = (total_max - sets.iter().map(SetView::most).sum::<i32>()).max(0);
+    let mut room = (total_max - total(sets.iter().map(SetView::most))).max(0);
     let mut spare =
         (sets.iter().map(SetView::available).sum::<i32>() - bounds.available_min(deployment)).max(0);
     for view in sets.iter_mut() {

@@ -17,7 +17,7 @@ use skep_state::{Change, State, StateEvent};
 use crate::{
     Context, Controller, Reconciled,
     count::rest,
-    pods::{counts_differently, fails_differently, is_active, owners_of_kind, versions},
+    pods::{counts_differently, fails_differently, is_active, owners_of_kind, status_change, versions},
     rollout::{self, Observed, Rollout},
 };
 use sets::{SetView, Sets};
@@ -101,9 +101,7 @@ impl Controller for DeploymentController {
             result.changes.push(Change::update(annotated));
             result.changes.extend(reported.map(Change::update_status));
         } else {
-            result
-                .changes
-                .extend(reported.map(|reported| rollout.status_change(reported)));
+            result.changes.extend(reported.map(status_change));
         }
         result
     }

@@ -13,7 +13,8 @@ pub(super) fn step<'a>(ctx: &Context<'a>, deployment: &mut Deployment, sets: &mu
     for view in &mut sets.old {
         runs |= view.wanted() > 0 || {
             let pods = view.pods_all();
-            pods.all > pods.ended
+            // The counts include pods of other namespaces that name the set as their owner.
+            pods.all > pods.ended && view.pods().any(|pod| !pod.is_terminal())
         };
         if view.wanted() > 0 {
             view.resize(0);

@@ -32,7 +32,7 @@ pub(super) fn is_of_template(set: &ReplicaSet, deployment: &Deployment) -> bool 
 
 /// Updates the revision annotations of the new set, if it exists, and of the deployment.
 pub(super) fn follow(deployment: &mut Deployment, sets: &mut Sets<'_>) {
-    let newest = sets.old.iter().map(|view| number(&view.set)).max().unwrap_or(0) + 1;
+    let newest = next_number(sets);
     let Some(new) = &mut sets.new else { return };
     if new.before.is_some() {
         copy_annotations(deployment, &mut new.set);
@@ -51,7 +51,7 @@ pub(super) fn follow(deployment: &mut Deployment, sets: &mut Sets<'_>) {
 /// As [`follow`]; creates the replica set if it does not exist, without pods.
 pub(super) fn follow_or_create<'a>(ctx: &Context<'a>, deployment: &mut Deployment, sets: &mut Sets<'a>) {
     if sets.new.is_none() {
-        let newest = sets.old.iter().map(|view| number(&view.set)).max().unwrap_or(0) + 1;
+        let newest = next_number(sets);
         let set = new_set(ctx, deployment, newest);
         let view = SetView::to_create(ctx, set);
         sets.new = Some(view);
@@ -73,6 +73,12 @@ pub(super) fn name(ctx: &Context<'_>, deployment: &Deployment, sets: &Sets<'_>) 
             .name
         }
     }
+}
+
+/// The number after the highest of the old sets.
+fn next_number(sets: &Sets<'_>) -> i64 {
+    let highest = sets.old.iter().map(|view| number(&view.set)).max();
+    highest.unwrap_or(0).saturating_add(1)
 }
 
 /// The set's revision; 0 if it has none.

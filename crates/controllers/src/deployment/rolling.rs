@@ -7,6 +7,7 @@ use super::{
     scaling,
     sets::{SetView, Sets},
 };
+use crate::pods::total;
 
 /// One step: adds as many new pods as the surge allows, then removes as many old ones as may be unavailable.
 pub(super) fn step(deployment: &Deployment, sets: &mut Sets<'_>) {
@@ -17,8 +18,7 @@ pub(super) fn step(deployment: &Deployment, sets: &mut Sets<'_>) {
 /// Scales the new set towards the deployment's size, within the limit on all pods. Terminating pods count.
 pub(super) fn grow_new(deployment: &Deployment, sets: &mut Sets<'_>) {
     let bounds = Bounds::of(deployment);
-    let total: i32 = sets.iter().map(SetView::most).sum();
-    let room = (bounds.total_max(deployment) - total).max(0);
+    let room = (bounds.total_max(deployment) - total(sets.iter().map(SetView::most))).max(0);
     let Some(new) = &mut sets.new else { return };
     let missing = deployment.spec.replicas - new.wanted();
     if missing != 0 {
@@ -27,15 +27,22 @@ pub(super) fn grow_new(deployment: &Deployment, sets: &mut Sets<'_>) {
     }
 }
 
-/// Removes old pods: unavailable ones first, as they serve nobody, then as many available ones as allowed.
+/// Removes old pods: unready ones first, as they serve nobody, then those that are not available yet, then as many available
+/// ones as allowed.
 fn shrink_old(deployment: &Deployment, sets: &mut Sets<'_>) {
     let bounds = Bounds::of(deployment);
     let available_min = bounds.available_min(deployment);
     let unavailable_new = sets.new.as_ref().map_or(0, |new| new.wanted() - new.available());
-    let spare = sets.wanted() - available_min - unavailable_new;
-    if spare <= 0 {
+    // A saturated sum would shrink huge sets by a few pods a pass.
+    let wanted: i64 = sets.iter().map(|view| i64::from(view.wanted())).sum();
+    let spare = wanted - i64::from(available_min) - i64::from(unavailable_new);
+    let spare = i32::try_from(spare.max(0)).unwrap_or(i32::MAX);
+    if spare == 0 {
         return;
     }
+    let spare = shrink(&mut sets.old, spare, deployment, |view| {
+        view.wanted() - view.counts.ready
+    });
     shrink(&mut sets.old, spare, deployment, |view| {
         view.wanted() - view.available()
     });
@@ -45,13 +52,13 @@ fn shrink_old(deployment: &Deployment, sets: &mut Sets<'_>) {
     });
 }
 
-/// Removes up to `most` pods, from the oldest set first, and at most `least(set)` from each.
+/// Removes up to `most` pods, from the oldest set first, and at most `least(set)` from each; returns what is left of `most`.
 fn shrink(
     sets: &mut [SetView<'_>],
     mut most: i32,
     deployment: &Deployment,
     least: impl Fn(&SetView<'_>) -> i32,
-) {
+) -> i32 {
     let bounds = Bounds::of(deployment);
     for view in sets {
         let count = least(view).min(most);
@@ -61,4 +68,5 @@ fn shrink(
             most -= count;
         }
     }
+    most
 }

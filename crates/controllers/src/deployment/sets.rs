@@ -7,7 +7,7 @@ use super::{NAME, revision};
 use crate::{
     Context, EventNote, Reconciled,
     count::{Count, at_a_glance},
-    pods::{dependents, is_active, replicas},
+    pods::{dependents, is_active, replicas, total},
 };
 
 /// The replica sets of a deployment.
@@ -42,12 +42,12 @@ impl<'a> Sets<'a> {
         let new = sets
             .iter()
             .position(|set| revision::is_of_template(set, deployment));
-        let new = new.map(|index| SetView::of(ctx, deployment, sets.remove(index)));
+        let new = new.map(|index| SetView::of(ctx, sets.remove(index), deployment.spec.min_ready_seconds));
         Self {
             new,
             old: sets
                 .into_iter()
-                .map(|set| SetView::of(ctx, deployment, set))
+                .map(|set| SetView::of(ctx, set, set.spec.min_ready_seconds))
                 .collect(),
         }
     }
@@ -62,7 +62,7 @@ impl<'a> Sets<'a> {
 
     /// The total size of all sets.
     pub(super) fn wanted(&self) -> i32 {
-        self.iter().map(SetView::wanted).sum()
+        total(self.iter().map(SetView::wanted))
     }
 
     /// Proposes the changes, with an event for each change of size.
@@ -99,8 +99,8 @@ impl<'a> Sets<'a> {
 }
 
 impl<'a> SetView<'a> {
-    fn of(ctx: &Context<'a>, deployment: &Deployment, set: &'a ReplicaSet) -> Self {
-        let min_ready = deployment.spec.min_ready_seconds;
+    /// Only the new set takes the deployment's `minReadySeconds`; old sets keep their own.
+    fn of(ctx: &Context<'a>, set: &'a ReplicaSet, min_ready: i32) -> Self {
         let glance = at_a_glance(ctx.state, set, min_ready, ctx.now, |_| true);
         Self {
             set: set.clone(),

@@ -26,7 +26,7 @@ pub(super) fn of(
 ) -> DeploymentStatus {
     let mut status = counted(deployment, sets);
     status.rollout.clone_from(&rollout.status);
-    look_again_when_available(ctx, deployment, sets, result);
+    look_again_when_available(ctx, sets, result);
     let condition = available(deployment, &status);
     set(&mut status, ctx.now, condition);
     failure(&mut status, ctx.now, sets);
@@ -69,19 +69,14 @@ fn counted(deployment: &Deployment, sets: &Sets<'_>) -> DeploymentStatus {
     }
 }
 
-fn look_again_when_available(
-    ctx: &Context<'_>,
-    deployment: &Deployment,
-    sets: &Sets<'_>,
-    result: &mut Reconciled,
-) {
-    let min_ready = deployment.spec.min_ready_seconds;
-    let pods = sets.iter().filter(|view| view.ripens).flat_map(SetView::pods);
-    for time in pods
-        .filter_map(|pod| pod.available_at(min_ready))
-        .filter(|time| *time > ctx.now)
-    {
-        result.again_at(ctx.now, time);
+fn look_again_when_available(ctx: &Context<'_>, sets: &Sets<'_>, result: &mut Reconciled) {
+    for view in sets.iter().filter(|view| view.ripens) {
+        let times = view
+            .pods()
+            .filter_map(|pod| pod.available_at(view.set.spec.min_ready_seconds));
+        for time in times.filter(|time| *time > ctx.now) {
+            result.again_at(ctx.now, time);
+        }
     }
 }
 

@@ -10,9 +10,10 @@ use skep_state::{Change, DeleteOptions};
 use super::{
     NAME, PODS_PER_PASS_MAX,
     pods::{self, Pods},
+    ranges::Ranges,
     tally::Indexes,
 };
-use crate::{Context, EventNote, Reconciled};
+use crate::{Context, EventNote, Reconciled, pods::total};
 
 /// Condition of a job that will be Complete.
 const SUCCESS_CRITERIA_MET: &str = "SuccessCriteriaMet";
@@ -126,22 +127,18 @@ fn overdue(job: &Job) -> Decision {
     )
 }
 
-/// Too many pods have failed, or containers were restarted too often.
+/// Too many pods have failed, or containers have failed too often.
 fn exhausted(job: &Job, pods: &Pods<'_>) -> Option<Decision> {
     let limit = job.spec.backoff_limit?;
     let failed = job.status.failed;
-    let restarts = match job.spec.template.spec.restart_policy {
-        RestartPolicy::OnFailure => pods
-            .active
-            .iter()
-            .map(|pod| pods::restarts(pod))
-            .fold(0, i32::saturating_add),
+    let failures = match job.spec.template.spec.restart_policy {
+        RestartPolicy::OnFailure => total(pods.active.iter().map(|pod| pods::container_failures(pod))),
         _ => 0,
     };
     let message = if failed > limit {
         format!("{failed} pods have failed, and backoffLimit is {limit}")
-    } else if restarts >= limit.max(1) {
-        format!("Containers were restarted {restarts} times, and backoffLimit is {limit}")
+    } else if failures > limit {
+        format!("Containers have failed {failures} times, and backoffLimit is {limit}")
     } else {
         return None;
     };
@@ -151,18 +148,19 @@ fn exhausted(job: &Job, pods: &Pods<'_>) -> Option<Decision> {
 /// Too many indexes have failed, or some have and all others are done.
 fn without_indexes(job: &Job, indexes: &Indexes) -> Option<Decision> {
     let completions = job.spec.completions.filter(|_| job.spec.is_indexed())?;
-    let failed = indexes.failed.filter(|index| index < completions);
-    let count = failed.len();
+    let failed = &indexes.failed;
+    let count = Ranges::of(failed).count_below(completions);
     if let Some(limit) = job.spec.max_failed_indexes.filter(|limit| count > *limit) {
         let message = format!("{count} indexes have failed, and maxFailedIndexes is {limit}");
         return Some(failure("MaxFailedIndexesExceeded", message));
     }
-    let is_over = count > 0 && job.status.succeeded + count >= completions;
+    let is_over = count > 0 && job.status.succeeded.saturating_add(count) >= completions;
     is_over.then(|| failure("FailedIndexes", format!("Job has failed indexes: {failed}")))
 }
 
 fn successful_enough(job: &Job, indexes: &Indexes) -> Option<Decision> {
     let rules = &job.spec.success_policy.as_ref()?.rules;
+    let completed = Ranges::of(&indexes.completed);
     let met = rules.iter().position(|rule| {
         let Ok(wanted) = rule.succeeded_indexes.parse::<IndexSet>() else {
             return false;
@@ -172,7 +170,7 @@ fn successful_enough(job: &Job, indexes: &Indexes) -> Option<Decision> {
                 .succeeded_count
                 .is_some_and(|count| job.status.succeeded >= count);
         }
-        let succeeded = wanted.filter(|index| indexes.completed.contains(index)).len();
+        let succeeded = completed.count_common(&Ranges::of(&wanted));
         succeeded >= rule.succeeded_count.unwrap_or(wanted.len())
     })?;
     Some(success(

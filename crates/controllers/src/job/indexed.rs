@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use skep_api::{Job, JobSpec, Pod, PodReplacementPolicy, Time, well_known};
 
 use super::{
-    backoff,
+    PODS_PER_PASS_MAX, backoff,
     pace::{Adjustment, size},
     pods::Pods,
     tally::Indexes,
@@ -38,17 +38,21 @@ pub(super) fn adjust<'a>(job: &Job, pods: &Pods<'a>, indexes: &Indexes, now: Tim
     if spec.replaces() == PodReplacementPolicy::Failed {
         ending.extend(pods.terminating.iter().filter_map(|pod| index_of(spec, pod)));
     }
-    let room = parallelism.saturating_sub(running.len() + ending.len());
+    let room = parallelism
+        .saturating_sub(running.len() + ending.len())
+        .min(PODS_PER_PASS_MAX);
     let pauses = Pauses::of(job, pods, indexes, now);
-    let free =
-        |index: &i32| !indexes.is_over(*index) && !running.contains_key(index) && !ending.contains(index);
-    for index in (0..spec.completions.unwrap_or(0)).filter(free) {
+    let free = |index: &i32| !running.contains_key(index) && !ending.contains(index);
+    for index in indexes.open(spec.completions.unwrap_or(0)).filter(free) {
         if adjustment.missing.len() >= room {
             break;
         }
         match pauses.until(index) {
             Some(until) => adjustment.wait(until),
             None => adjustment.missing.push(Some(index)),
+        }
+        if matches!(pauses, Pauses::All(Some(_))) {
+            break;
         }
     }
     adjustment

@@ -9,6 +9,7 @@ mod indexed;
 mod pace;
 mod pods;
 mod policy;
+mod ranges;
 mod release;
 mod tally;
 mod template;

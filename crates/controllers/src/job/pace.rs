@@ -12,6 +12,7 @@ use super::{
 };
 use crate::{
     Context, EventNote, Reconciled,
+    allowance::Allowance,
     creation::{self, admitted, is_open, note_failure, told, within_quota},
     names::names_after,
 };
@@ -57,7 +58,7 @@ pub(super) fn step(ctx: &Context<'_>, job: &mut Job, pods: &Pods<'_>, result: &m
     } else {
         let adjustment = adjust(job, pods, &indexes, ctx.now);
         active -= delete(job, &adjustment.surplus, result);
-        active += create(ctx, job, adjustment, result);
+        active += create(ctx, job, pods, adjustment, result);
     }
     let count = |number: usize| i32::try_from(number).unwrap_or(i32::MAX);
     let status = &mut job.status;
@@ -119,7 +120,7 @@ fn adjust<'a>(job: &Job, pods: &Pods<'a>, indexes: &Indexes, now: Time) -> Adjus
     } else if active + ending < wanted {
         match backoff::of_job(&job.status, now) {
             Some(until) => adjustment.wait(until),
-            None => adjustment.missing = vec![None; wanted - active - ending],
+            None => adjustment.missing = vec![None; (wanted - active - ending).min(PODS_PER_PASS_MAX)],
         }
     }
     adjustment
@@ -156,12 +157,19 @@ fn delete(job: &Job, surplus: &[&Pod], result: &mut Reconciled) -> usize {
 }
 
 /// Creates the missing pods as far as admission and quotas allow; returns their number.
-fn create(ctx: &Context<'_>, job: &mut Job, adjustment: Adjustment<'_>, result: &mut Reconciled) -> usize {
+fn create(
+    ctx: &Context<'_>,
+    job: &mut Job,
+    pods: &Pods<'_>,
+    adjustment: Adjustment<'_>,
+    result: &mut Reconciled,
+) -> usize {
     if let Some(until) = adjustment.not_before {
         result.again_at(ctx.now, until);
     }
     let mut indexes = adjustment.missing;
-    indexes.truncate(PODS_PER_PASS_MAX);
+    let allowance = Allowance::of(ctx, &job.spec, pods.counts(), indexes.len());
+    indexes.truncate(allowance.pods);
     if !is_open(ctx.state, &job.metadata.namespace) {
         return 0;
     }
@@ -171,7 +179,7 @@ fn create(ctx: &Context<'_>, job: &mut Job, adjustment: Adjustment<'_>, result: 
     };
     let names = names_after(ctx.state, Kind::Pod, &job.metadata, indexes.iter().map(beginning));
     let (created, failure) = if names.is_empty() {
-        (Vec::new(), None)
+        (Vec::new(), allowance.refusal)
     } else {
         match admitted(ctx.state, template::pod(job)) {
             Ok(pod) => {

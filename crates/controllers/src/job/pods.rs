@@ -1,9 +1,9 @@
 //! The pods of a job, by what is to be done with them.
 
-use skep_api::{Job, Kind, Pod, PodReplacementPolicy, RestartPolicy, well_known};
-use skep_state::{Change, DeleteOptions, State, Verb};
+use skep_api::{Container, ContainerStatus, Job, Kind, Pod, PodReplacementPolicy, RestartPolicy, well_known};
+use skep_state::{Change, DeleteOptions, PodCounts, State, Verb};
 
-use crate::pods::{counts_differently, dependents};
+use crate::pods::{counts_differently, dependents, total};
 
 /// The pods of a job.
 pub(super) struct Pods<'a> {
@@ -42,6 +42,15 @@ impl<'a> Pods<'a> {
         pods
     }
 
+    /// The numbers of all pods and of the ended ones.
+    pub(super) fn counts(&self) -> PodCounts {
+        PodCounts {
+            all: self.alive() + self.ended.len(),
+            ended: self.ended.len(),
+            ..PodCounts::default()
+        }
+    }
+
     /// The number of pods that may still run.
     pub(super) fn alive(&self) -> usize {
         self.active.len() + self.terminating.len()
@@ -69,19 +78,38 @@ pub(super) fn differ(before: Option<&Pod>, after: Option<&Pod>) -> bool {
     counts_differently(before, after)
         || has_ended(old) != has_ended(new)
         || is_tracked(old) != is_tracked(new)
-        || new.spec.restart_policy == RestartPolicy::OnFailure && restarts(old) != restarts(new)
+        || new.spec.restart_policy == RestartPolicy::OnFailure
+            && container_failures(old) != container_failures(new)
 }
 
-/// How often containers of the pod were restarted.
-pub(super) fn restarts(pod: &Pod) -> i32 {
+/// How often containers of the pod have failed: their restarts, and the failed runs that await one.
+pub(super) fn container_failures(pod: &Pod) -> i32 {
     let status = &pod.status;
     let statuses = status
         .init_container_statuses
         .iter()
         .chain(&status.container_statuses);
-    statuses
-        .map(|status| status.restart_count)
-        .fold(0, i32::saturating_add)
+    total(statuses.map(|status| {
+        status
+            .restart_count
+            .saturating_add(awaits_restart(pod, status).into())
+    }))
+}
+
+/// True if the latest run of the container has failed. Sidecars are stopped at the pod's end, with any exit code.
+fn awaits_restart(pod: &Pod, status: &ContainerStatus) -> bool {
+    let state = &status.state;
+    let last = status
+        .last_state
+        .terminated
+        .as_ref()
+        .filter(|_| state.waiting.is_some());
+    let latest = state.terminated.as_ref().or(last);
+    latest.is_some_and(|run| run.exit_code != 0)
+        && !pod
+            .spec
+            .container(&status.name)
+            .is_some_and(Container::is_sidecar)
 }
 
 /// The pod without the job's finalizer.

@@ -4,7 +4,7 @@ use skep_api::{Job, Kind, Object, ObjectKey, Pod, Resource};
 use skep_state::{State, StateEvent};
 
 use super::pods::{is_tracked, released};
-use crate::{Context, Controller, Reconciled};
+use crate::{Context, Controller, Reconciled, owners::controller_of};
 
 /// Removes the job's finalizer from such pods, which could not be deleted otherwise. Its keys are pods.
 #[derive(Clone, Copy, Debug)]
@@ -51,7 +51,7 @@ impl Controller for JobPodController {
 
 fn is_left(state: &State, pod: &Pod) -> bool {
     let job = || {
-        let owner = state.by_uid(&pod.metadata.controller()?.uid)?;
+        let owner = controller_of(state, &pod.metadata)?;
         Job::from_object(owner)
     };
     is_tracked(pod) && !job().is_some_and(counts)

@@ -7,11 +7,14 @@ use skep_api::{
 };
 use skep_state::{Change, Verb};
 
-use super::{PODS_PER_PASS_MAX, end, indexed, pods, policy};
+use super::{PODS_PER_PASS_MAX, end, indexed, pods, policy, ranges::Ranges};
 use crate::pods::status_change;
 
 /// The log takes a transaction as a whole, or not at all.
 const TRANSACTION_BYTES_MAX: usize = 4 << 20;
+
+/// The most indexes whose failures are remembered: a status that a client has written may name billions.
+const RETRIED_MAX: usize = 100_000;
 
 /// The indexes in a job's status.
 #[derive(Clone, Debug, Default)]
@@ -81,17 +84,16 @@ fn failed(job: &mut Job, indexes: &mut Indexes, pod: &Pod, now: Time) {
 
 impl Indexes {
     pub(super) fn of(status: &JobStatus) -> Self {
-        // The status is written here only, so the texts are well-formed.
         let parse = |text: &str| text.parse::<IndexSet>().unwrap_or_default();
         let groups = status.retried_indexes.iter();
         let retried = groups.flat_map(|group| {
-            let indexes = parse(&group.indexes).iter().collect::<Vec<_>>();
+            let indexes = parse(&group.indexes).iter().take(RETRIED_MAX).collect::<Vec<_>>();
             indexes.into_iter().map(|index| (index, group.failures))
         });
         Self {
             completed: parse(&status.completed_indexes),
             failed: parse(&status.failed_indexes),
-            retried: retried.collect(),
+            retried: retried.take(RETRIED_MAX).collect(),
         }
     }
 
@@ -131,7 +133,19 @@ impl Indexes {
     /// The number of indexes of an Indexed job that have succeeded. The job may have shrunk since.
     pub(super) fn succeeded(&self, spec: &JobSpec) -> Option<i32> {
         let completions = spec.completions.filter(|_| spec.is_indexed())?;
-        Some(self.completed.filter(|index| index < completions).len())
+        Some(Ranges::of(&self.completed).count_below(completions))
+    }
+
+    /// The indexes below `end` that are not over, ascending.
+    pub(super) fn open(&self, end: i32) -> impl Iterator<Item = i32> {
+        let over = [&self.completed, &self.failed].map(Ranges::of);
+        let first_from = move |mut index: i32| {
+            while let Some(after) = over.iter().find_map(|ranges| ranges.end_of(index)) {
+                index = after;
+            }
+            (index < end).then_some(index)
+        };
+        std::iter::successors(first_from(0), move |index| first_from(index + 1))
     }
 
     /// True if nothing remains to be done for the index.

@@ -8,6 +8,7 @@ use skep_state::State;
 
 use super::Outages;
 use crate::{
+    owners::controller_of,
     pods::{dependents, is_active},
     storage::Restriction,
 };
@@ -74,10 +75,7 @@ fn awaited<'a>(state: &'a State, outages: &Outages) -> Vec<&'a Pod> {
     let evicted = evicted.filter(|pod| pod.metadata.is_deleting());
     evicted
         .filter(|pod| {
-            let set = pod
-                .metadata
-                .controller()
-                .and_then(|owner| state.by_uid(&owner.uid));
+            let set = controller_of(state, &pod.metadata);
             let Some(set) = set.and_then(|owner| ReplicaSet::from_object(owner)) else {
                 return false;
             };

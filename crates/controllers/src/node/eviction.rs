@@ -9,7 +9,7 @@ use super::{
     NAME,
     taints::{NOT_READY, UNREACHABLE},
 };
-use crate::{Context, EventNote, Reconciled, Settings, pods::disrupted};
+use crate::{Context, EventNote, Reconciled, Settings, owners::controller_of, pods::disrupted};
 
 /// Reason of a pod that is not ready because its node is lost.
 const NODE_NOT_READY: &str = "NodeNotReady";
@@ -134,10 +134,7 @@ fn patience_with_outage(state: &State, settings: &Settings, pod: &Pod, taint: &T
 
 /// True if the pod has an owner that recreates it.
 pub(super) fn is_made_again(state: &State, pod: &Pod) -> bool {
-    let owner = pod
-        .metadata
-        .controller()
-        .and_then(|owner| state.by_uid(&owner.uid));
+    let owner = controller_of(state, &pod.metadata);
     owner.is_some_and(|owner| matches!(owner.kind(), Kind::ReplicaSet | Kind::Job))
 }
 

@@ -11,6 +11,7 @@ use skep_state::{Change, DeleteOptions, Precondition, State, Verb};
 use super::{COMPONENT, Move, Moving, is_better, told};
 use crate::{
     EventNote, forecast,
+    owners::controller_of,
     pods::{dependents, is_active},
     replacement::{self, Replacement, replaceable},
 };
@@ -172,10 +173,7 @@ pub(crate) fn started(state: &State, pod: &Pod, moving: &Moving) -> Vec<EventNot
 
 /// Events for the eviction of a moved pod.
 pub(crate) fn stopped(state: &State, pod: &Pod) -> Vec<EventNote> {
-    let set = pod
-        .metadata
-        .controller()
-        .and_then(|owner| state.by_uid(&owner.uid));
+    let set = controller_of(state, &pod.metadata);
     let set = set.and_then(|owner| ReplicaSet::from_object(owner));
     let from = &pod.spec.node_name;
     let new = set.and_then(|set| newest(state, set, pod));

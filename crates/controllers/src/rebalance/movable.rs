@@ -9,6 +9,7 @@ use skep_api::{
 use skep_state::State;
 
 use crate::{
+    owners::controller_of,
     pods::{dependents, is_active, is_replaced},
     replacement::replaceable,
 };
@@ -119,10 +120,7 @@ fn at_rest(state: &State, set: &ReplicaSet, now: Time) -> Result<(), String> {
             set.metadata.name
         ));
     }
-    let owner = set
-        .metadata
-        .controller()
-        .and_then(|owner| state.by_uid(&owner.uid));
+    let owner = controller_of(state, &set.metadata);
     let Some(deployment) = owner.and_then(|owner| Deployment::from_object(owner)) else {
         return Ok(());
     };

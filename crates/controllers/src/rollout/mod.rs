@@ -16,7 +16,7 @@ use skep_api::{
     IntOrString, Job, Kind, Object, ObjectKey, Pod, Resource,
     rollout::{self, Policy, RolloutPhase, RolloutStatus, Step},
 };
-use skep_state::{Change, Precondition, StateEvent};
+use skep_state::StateEvent;
 
 use crate::{
     Context, Reconciled,
@@ -119,18 +119,6 @@ impl Rollout {
     pub(crate) fn is_waiting(&self) -> bool {
         let phase = self.status.as_ref().map(|status| status.phase);
         matches!(phase, Some(RolloutPhase::Paused | RolloutPhase::Checking))
-    }
-
-    /// Writes the workload's status. During the steps it must be unchanged: neither a measurement nor a later leader's
-    /// progress may be overwritten.
-    pub(crate) fn status_change(&self, workload: impl Into<Object>) -> Change {
-        let workload = workload.into();
-        let unchanged = Precondition::of(&workload);
-        let mut change = Change::update_status(workload);
-        if self.hold.is_some() {
-            change.only_if = unchanged;
-        }
-        change
     }
 }
 

@@ -88,6 +88,17 @@ fn resumed(ctx: &Context<'_>, workload: &Object, policy: &Policy, seen: &Observe
     if is_same && (stored.phase == RolloutPhase::Complete || stored.steps_hash == steps_hash) {
         return stored;
     }
+    // Only a promotion or a rollback moves the traffic of blue/green, so a switch that was made stays in effect.
+    let mut step = 0;
+    if traffic::has_switched(ctx.state, workload, &stored) {
+        if is_same {
+            let switch = policy.steps.iter().position(|step| *step == Step::Switch);
+            step = switch.and_then(|at| u16::try_from(at + 1).ok()).unwrap_or(0);
+        } else if seen.revision != stored.stable_revision {
+            stored.previous_revision =
+                std::mem::replace(&mut stored.stable_revision, stored.revision.clone());
+        }
+    }
     RolloutStatus {
         // Without pods there is nothing to replace, and scaling up later is no rollout.
         phase: if seen.size == 0 && seen.old == 0 {
@@ -100,6 +111,7 @@ fn resumed(ctx: &Context<'_>, workload: &Object, policy: &Policy, seen: &Observe
         stable_revision: stored.stable_revision,
         previous_revision: stored.previous_revision,
         serving_revision: stored.serving_revision,
+        step,
         steps_hash,
         ..RolloutStatus::default()
     }
@@ -256,7 +268,7 @@ impl Pass<'_, '_> {
             .status
             .progress_time
             .get_or_insert(now)
-            .plus(self.policy.deadline + grace);
+            .plus(self.policy.deadline.saturating_add(grace));
         if now < deadline {
             self.result.again_at(now, deadline);
         }

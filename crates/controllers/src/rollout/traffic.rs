@@ -12,7 +12,7 @@ use skep_api::{
 use skep_state::{State, StateEvent};
 
 use super::spec;
-use crate::pods::dependents;
+use crate::{owners::controller_of, pods::dependents};
 
 /// Finds the pods that a rollout keeps out of a Service.
 pub(crate) struct Traffic<'a> {
@@ -46,7 +46,7 @@ fn served<'a>(state: &'a State, service: &Service, set_uid: &str) -> Option<&'a 
     let set = state
         .by_uid(set_uid)
         .filter(|set| set.kind() == Kind::ReplicaSet)?;
-    let (serving, new, preview) = routes(state.by_uid(&set.meta().controller()?.uid)?)?;
+    let (serving, new, preview) = routes(controller_of(state, set.meta())?)?;
     Some(if preview.as_ref() == Some(&service.metadata.name) {
         new
     } else {
@@ -97,13 +97,9 @@ pub(super) fn serving(
     }
     let mut ahead = policy.steps.iter().skip(status.step.into());
     let (revision, has_pods) = if status.is_leaving_stable() && ahead.any(|step| *step == Step::Switch) {
-        let stable = spec::revision(state, workload, &status.stable_revision);
-        let mut groups = stable
-            .into_iter()
-            .flat_map(|set| state.pods_managed_by(&set.meta().uid));
         (
             &status.stable_revision,
-            groups.any(|group| group.counts.ready > 0),
+            has_ready_pods(state, workload, &status.stable_revision),
         )
     } else {
         (&status.revision, available > 0)
@@ -115,4 +111,19 @@ pub(super) fn serving(
         &status.serving_revision
     }
     .clone()
+}
+
+/// True if the revision that is rolled out has the traffic already, and pods to serve it.
+pub(super) fn has_switched(state: &State, workload: &Object, status: &RolloutStatus) -> bool {
+    status.is_leaving_stable()
+        && status.serving_revision == status.revision
+        && has_ready_pods(state, workload, &status.revision)
+}
+
+fn has_ready_pods(state: &State, workload: &Object, revision: &str) -> bool {
+    let set = spec::revision(state, workload, revision);
+    let mut groups = set
+        .into_iter()
+        .flat_map(|set| state.pods_managed_by(&set.meta().uid));
+    groups.any(|group| group.counts.ready > 0)
 }

@@ -2,6 +2,8 @@
 //!
 //! The controller deletes no claim. It makes the set or a surplus pod the owner, and the garbage collector follows.
 
+use std::collections::BTreeMap;
+
 use skep_api::{
     Kind, ObjectKey, OwnerReference, PersistentVolumeClaim, PersistentVolumeClaimTemplate, Pod,
     ReclaimPolicy, Resource, StatefulSet,
@@ -50,14 +52,15 @@ pub(super) fn update(
     result: &mut Reconciled,
 ) -> Option<String> {
     let mut failure = None;
+    let surplus: BTreeMap<&String, &Pod> = members
+        .surplus
+        .iter()
+        .map(|pod| (&pod.metadata.name, *pod))
+        .collect();
     for template in &set.spec.volume_claim_templates {
         for (pod, claim) in existing(state, set, template) {
-            let surplus = members
-                .surplus
-                .iter()
-                .find(|surplus| surplus.metadata.name == pod);
             let mut changed = claim.clone();
-            changed.metadata.owner_references = owners(state, set, claim, &pod, surplus.copied());
+            changed.metadata.owner_references = owners(state, set, claim, &pod, surplus.get(&pod).copied());
             if changed != *claim {
                 result.changes.push(Change::update(changed));
             } else if claim.spec.size() < template.spec.size() {
@@ -111,16 +114,17 @@ fn owners(
     pod: &str,
     surplus: Option<&Pod>,
 ) -> Vec<OwnerReference> {
-    let is_ours = |owner: &OwnerReference| {
-        owner.uid == set.metadata.uid
-            || owner.kind == Kind::Pod.as_str() && owner.name == pod && state.by_uid(&owner.uid).is_some()
+    let is_pod = |owner: &OwnerReference| owner.kind == Kind::Pod.as_str() && owner.name == pod;
+    let is_ours = |owner: &&OwnerReference| {
+        owner.uid == set.metadata.uid || is_pod(owner) && state.by_uid(&owner.uid).is_some()
     };
     let present = &claim.metadata.owner_references;
-    // Somebody else's claim, or the garbage collector's because its pod is gone.
-    if !present.iter().all(is_ours) {
+    let others = || present.iter().filter(|owner| !is_ours(owner));
+    // Another controller's claim, or the garbage collector's because its pod is gone.
+    if others().any(|owner| owner.controller || is_pod(owner)) {
         return present.clone();
     }
-    owner(set, surplus).into_iter().collect()
+    others().cloned().chain(owner(set, surplus)).collect()
 }
 
 fn owner(set: &StatefulSet, surplus: Option<&Pod>) -> Option<OwnerReference> {

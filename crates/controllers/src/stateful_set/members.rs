@@ -1,41 +1,50 @@
 //! The pods of a stateful set by their numbers.
 
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, ops::Range};
 
 use skep_api::{Pod, StatefulSet};
-use skep_state::State;
+use skep_state::{PodCounts, State};
 
 use crate::pods::dependents;
 
 /// The pods of a stateful set.
 #[derive(Debug)]
 pub(super) struct Members<'a> {
-    /// The numbers that the set wants, lowest first, with their pods.
-    pub(super) wanted: Vec<(i32, Option<&'a Pod>)>,
+    /// The numbers that the set wants. There may be billions.
+    pub(super) ordinals: Range<i32>,
+    /// The pods with these numbers.
+    pub(super) wanted: BTreeMap<i32, &'a Pod>,
     /// The pods with other numbers, highest first.
     pub(super) surplus: Vec<&'a Pod>,
 }
 
 impl<'a> Members<'a> {
     pub(super) fn of(state: &'a State, set: &'a StatefulSet) -> Self {
-        let pods = dependents::<Pod>(state, &set.metadata.uid);
-        let mut pods: BTreeMap<i32, &Pod> = pods
-            .filter_map(|pod| Some((ordinal(&set.metadata.name, &pod.metadata.name)?, pod)))
-            .collect();
         let start = first(set);
-        let wanted = (start..start.saturating_add(set.spec.replicas.max(0)))
-            .map(|ordinal| (ordinal, pods.remove(&ordinal)))
-            .collect();
+        let ordinals = start..start.saturating_add(set.spec.replicas.max(0));
+        let (wanted, surplus): (BTreeMap<i32, &Pod>, BTreeMap<i32, &Pod>) =
+            dependents::<Pod>(state, &set.metadata.uid)
+                .filter_map(|pod| Some((ordinal(&set.metadata.name, &pod.metadata.name)?, pod)))
+                .partition(|(ordinal, _)| ordinals.contains(ordinal));
         Self {
+            ordinals,
             wanted,
-            surplus: pods.into_values().rev().collect(),
+            surplus: surplus.into_values().rev().collect(),
         }
     }
 
     /// All pods.
     pub(super) fn pods(&self) -> impl Iterator<Item = &'a Pod> {
-        let wanted = self.wanted.iter().filter_map(|(_, pod)| *pod);
-        wanted.chain(self.surplus.iter().copied())
+        self.wanted.values().chain(&self.surplus).copied()
+    }
+
+    /// The numbers of all pods and of the terminated ones.
+    pub(super) fn counts(&self) -> PodCounts {
+        PodCounts {
+            all: self.pods().count(),
+            ended: self.pods().filter(|pod| pod.is_terminal()).count(),
+            ..PodCounts::default()
+        }
     }
 }
 

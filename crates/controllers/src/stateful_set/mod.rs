@@ -20,7 +20,7 @@ use crate::{
     Context, Controller, Reconciled, adoption,
     creation::{self, REPLICA_FAILURE, admitted, is_open, within_quota},
     failed_pods,
-    pods::{owners_of_kind, versions},
+    pods::{owners_of_kind, status_change, versions},
     revisions::{Revisions, revision_of},
     rollout,
 };
@@ -99,10 +99,12 @@ impl Controller for StatefulSetController {
         let target = Target::of(set, &revisions, &rollout);
         let steps = steps::next(ctx, set, &members, &target, &mut result);
         let refused = claims::update(ctx.state, set, &members, &mut result);
-        let pods = members.wanted.iter().filter_map(|(_, pod)| *pod);
+        let pods = members.wanted.values().copied();
         let refused = claims::create(ctx.state, set, pods, &mut result).or(refused);
         creation::delete(ctx, set, NAME, &steps.delete, &mut result);
-        let failure = create(ctx, set, &target, &steps.create, &mut result).or(refused);
+        let failure = create(ctx, set, &target, &steps.create, &mut result)
+            .or(refused)
+            .or(steps.refusal);
         let mut status = status::of(ctx, set, &members, &revisions, failure, &mut result);
         status.rollout.clone_from(&rollout.status);
         let is_used = |revision: &ControllerRevision| {
@@ -113,7 +115,7 @@ impl Controller for StatefulSetController {
         };
         revisions.trim(ctx.state, set.spec.revision_history_limit, is_used, &mut result);
         if status != set.status {
-            result.changes.push(rollout.status_change(StatefulSet {
+            result.changes.push(status_change(StatefulSet {
                 status,
                 ..set.clone()
             }));

@@ -44,7 +44,8 @@ pub(super) fn of(
         ..set.status.clone()
     };
     let size = set.spec.replicas;
-    let complete = rolling(set).is_some()
+    // Without pods the counts below agree, but a partition still holds the template back.
+    let complete = rolling(set).is_some_and(|update| size > 0 || update.partition == 0)
         && [
             status.updated_replicas,
             status.replicas,

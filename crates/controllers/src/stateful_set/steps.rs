@@ -5,13 +5,14 @@ use skep_api::{Pod, PodManagementPolicyType, StatefulSet};
 use super::{members::Members, rolling, target::Target};
 use crate::{
     Context, Reconciled,
+    allowance::Allowance,
     failed_pods::{is_over, replaced_at},
     node::is_taken_for_lost,
     pods::is_active,
     revisions::revision_of,
 };
 
-/// The most pods created in one pass; the next one continues.
+/// The most pods created or replaced in one pass; the next one continues.
 const PODS_PER_PASS_MAX: usize = 500;
 
 /// The pods to create and delete next.
@@ -20,6 +21,8 @@ pub(super) struct Steps<'a> {
     /// Numbers of missing pods, each with the failed pod that it replaces.
     pub(super) create: Vec<(i32, Option<&'a Pod>)>,
     pub(super) delete: Vec<&'a Pod>,
+    /// Why missing pods are not created.
+    pub(super) refusal: Option<String>,
 }
 
 /// The next steps towards the set's size and its revisions.
@@ -67,15 +70,23 @@ impl<'a> Pass<'_, 'a> {
     /// Creates missing pods; true if all wanted pods are available. In order, a pod is created once all lower ones are
     /// available.
     fn fill(&mut self) -> bool {
+        let members = self.members;
+        let missing = members.ordinals.len() - members.wanted.len();
+        let mut allowance = Allowance::of(self.ctx, &self.set.spec, members.counts(), missing);
         let mut complete = true;
-        for (ordinal, pod) in &self.members.wanted {
-            let available = match pod {
+        for ordinal in members.ordinals.clone() {
+            let available = match members.wanted.get(&ordinal).copied() {
+                None if allowance.pods == 0 => {
+                    self.steps.refusal = allowance.refusal;
+                    return false;
+                }
                 None => {
-                    self.steps.create.push((*ordinal, None));
+                    allowance.pods -= 1;
+                    self.steps.create.push((ordinal, None));
                     false
                 }
                 Some(pod) if is_over(pod) && !pod.metadata.is_deleting() => {
-                    self.replace_failed(*ordinal, pod);
+                    self.replace_failed(ordinal, pod);
                     false
                 }
                 Some(pod) => self.is_available(pod),
@@ -120,7 +131,7 @@ impl<'a> Pass<'_, 'a> {
 
     /// Replaces pods of other revisions, the highest first, as far as `maxUnavailable` allows.
     ///
-    /// Pods that are not available come before all others: they are what a broken template has left, and waiting for them
+    /// Pods that are not ready come before all others: they are what a broken template has left, and waiting for them
     /// would take for ever. Only as many of the new revision are tried at a time as may be unavailable, and pods on lost nodes
     /// are left alone, as they may come back.
     fn roll(&mut self) {
@@ -133,17 +144,19 @@ impl<'a> Pass<'_, 'a> {
         };
         let wanted = &self.members.wanted;
         let is_available = |pod: &Pod| self.is_available(pod);
-        let unavailable = wanted.iter().filter(|(_, pod)| !pod.is_some_and(is_available));
-        let mut unavailable = unavailable.count();
-        let tried = wanted.iter().filter_map(|(_, pod)| *pod).filter(|pod| {
+        let available = wanted.values().filter(|pod| is_available(pod)).count();
+        let mut unavailable = self.members.ordinals.len() - available;
+        let tried = wanted.values().filter(|pod| {
             !is_available(pod)
                 && (pod.metadata.is_deleting() || revision_of(pod) == self.target.update.metadata.name)
         });
         let mut tried = tried.count() + self.steps.create.len();
-        let stale = wanted.iter().rev().filter_map(|(ordinal, pod)| {
-            pod.filter(|pod| is_active(pod) && self.target.is_stale(*ordinal, pod))
-        });
-        let (sound, ill): (Vec<&Pod>, Vec<&Pod>) = stale.partition(|pod| is_available(pod));
+        let stale = wanted
+            .iter()
+            .rev()
+            .filter(|(ordinal, pod)| is_active(pod) && self.target.is_stale(**ordinal, pod));
+        // An old pod that is ready serves, even if `minReadySeconds` was raised along with the template.
+        let (sound, ill): (Vec<&Pod>, Vec<&Pod>) = stale.map(|(_, pod)| *pod).partition(|pod| pod.is_ready());
         let mut delete = Vec::new();
         for pod in ill.into_iter().filter(|pod| !is_taken_for_lost(pod)) {
             if tried < limit {

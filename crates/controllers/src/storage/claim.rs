@@ -10,7 +10,10 @@ use super::{
     binding::Candidates, has_finalizer, is_node_change, transaction, volume, with_finalizer,
     without_finalizer,
 };
-use crate::{Context, Controller, EventNote, Reconciled, pods::versions};
+use crate::{
+    Context, Controller, EventNote, Reconciled,
+    pods::{status_change, versions},
+};
 
 /// Finalizer: the claim stays while a pod on a node names it.
 pub(super) const PROTECTION: &str = "kubernetes.io/pvc-protection";
@@ -129,7 +132,7 @@ impl Controller for ClaimController {
             Step::Done => {}
         }
         if status != claim.status {
-            result.changes.push(Change::update_status(PersistentVolumeClaim {
+            result.changes.push(status_change(PersistentVolumeClaim {
                 status,
                 ..claim.clone()
             }));
@@ -139,7 +142,13 @@ impl Controller for ClaimController {
 }
 
 fn status(claim: &PersistentVolumeClaim, volume: Option<&PersistentVolume>) -> PersistentVolumeClaimStatus {
-    let mut status = PersistentVolumeClaimStatus::default();
+    let mut status = PersistentVolumeClaimStatus {
+        conditions: claim.status.conditions.clone(),
+        ..PersistentVolumeClaimStatus::default()
+    };
+    status
+        .conditions
+        .retain(|condition| condition.r#type != PersistentVolumeClaim::WAITING);
     match volume {
         Some(volume) if volume.is_usable() => {
             status.phase = ClaimPhase::Bound;

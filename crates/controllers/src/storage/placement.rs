@@ -10,7 +10,7 @@ use skep_api::{
 use skep_state::{Change, State};
 
 use super::{binding::Candidates, claim::stranded, transaction};
-use crate::pods::controlled_by;
+use crate::{owners::is_garbage, pods::controlled_by};
 
 /// Where a pod's volumes allow it to run.
 pub(crate) struct Restriction<'a> {
@@ -89,9 +89,7 @@ impl<'a> Restriction<'a> {
         let claim = state
             .get::<PersistentVolumeClaim>(key)
             .ok_or("it does not exist")?;
-        let owners = &claim.metadata.owner_references;
-        let is_garbage = !owners.is_empty() && owners.iter().all(|owner| state.by_uid(&owner.uid).is_none());
-        if claim.metadata.is_deleting() || is_garbage {
+        if claim.metadata.is_deleting() || is_garbage(state, &claim.metadata) {
             return Err("it is being deleted".to_owned());
         }
         if source.ephemeral.is_some() && !controlled_by(&claim.metadata, &self.pod.metadata.uid) {

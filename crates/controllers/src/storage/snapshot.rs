@@ -7,7 +7,11 @@ use skep_api::{
 use skep_state::{Change, State, StateEvent};
 
 use super::{has_finalizer, provision, transaction, volume, with_finalizer, without_finalizer};
-use crate::{Context, Controller, Reconciled, controller::reference, pods::versions};
+use crate::{
+    Context, Controller, Reconciled,
+    controller::reference,
+    pods::{status_change, versions},
+};
 
 /// Finalizer: the deletion policy has not been applied to the snapshot's volume.
 const PROTECTION: &str = "snapshot.storage.kubernetes.io/volumesnapshot-bound-protection";
@@ -96,7 +100,7 @@ fn next(ctx: &Context<'_>, snapshot: &VolumeSnapshot) -> Option<Change> {
         },
     };
     (status != snapshot.status).then(|| {
-        Change::update_status(VolumeSnapshot {
+        status_change(VolumeSnapshot {
             status,
             ..snapshot.clone()
         })

@@ -3,7 +3,7 @@
 use skep_api::{
     ConfigMap, Deployment, Event, Kind, Namespace, Node, ObjectKey, OwnerReference, Pod, ReplicaSet, Resource,
 };
-use skep_state::{Propagation, State};
+use skep_state::{Change, Propagation, State};
 use skep_testkit::{config_map, deployment, namespace, node, pod, secret};
 
 use crate::sim::Sim;
@@ -116,6 +116,32 @@ fn namespace_goes_after_its_contents() {
             .all(|kind| sim.state.objects(kind, Some("shop")).next().is_none())
     );
     assert_eq!(sim.get::<Deployment>("web").status.available_replicas, 1);
+}
+
+#[test]
+fn namespace_keeps_all_else_until_its_last_pod_is_gone() {
+    let mut sim = Sim::new();
+    sim.create(namespace("shop"));
+    sim.create(config_map("settings").namespace("shop"));
+    sim.create(deployment("web", 1).namespace("shop"));
+    sim.create(
+        pod("slow")
+            .cpu("1000")
+            .namespace("shop")
+            .finalizer("example.com/hold"),
+    );
+    sim.advance(5);
+    sim.delete::<Namespace>("shop", Propagation::Background);
+    sim.advance(60);
+    assert_eq!(
+        [Kind::Pod, Kind::ConfigMap, Kind::Deployment].map(|kind| sim.state.count(kind)),
+        [1, 1, 1]
+    );
+    let mut slow = Pod::clone(sim.pods()[0]);
+    slow.metadata.finalizers.clear();
+    sim.propose(Change::update(slow)).unwrap();
+    sim.advance(5);
+    assert!(sim.find::<Namespace>("shop").is_none());
 }
 
 #[test]

@@ -165,3 +165,14 @@ fn on_delete_leaves_the_update_to_people() {
     sim.advance(10);
     assert_eq!(pods(&sim), "a v1, b v2, c v1");
 }
+
+#[test]
+fn a_higher_min_ready_seconds_does_not_replace_all_pods_at_once() {
+    let mut sim = Sim::new();
+    sim.create(daemon_set("log").image("v1"));
+    sim.advance(5);
+    sim.edit::<DaemonSet>("log", |log| log.spec.min_ready_seconds = 300);
+    set_image(&mut sim, "broken");
+    sim.advance(400);
+    assert_eq!(pods(&sim), "a broken, b v1, c v1");
+}

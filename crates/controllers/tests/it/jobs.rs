@@ -225,27 +225,32 @@ fn a_deadline_stops_the_pods_and_keeps_their_logs() {
 }
 
 #[test]
-fn restarts_of_containers_count_towards_the_limit() {
+fn failures_of_containers_count_towards_the_limit_and_the_last_retry_runs_to_its_end() {
     let mut sim = Sim::new();
     sim.create(job("sum").with(|spec| {
         spec.template.spec.restart_policy = RestartPolicy::OnFailure;
         spec.backoff_limit = Some(3);
     }));
     sim.advance(5);
-    let name = sim.pods()[0].metadata.name.clone();
-    for restarts in 1..=3 {
-        let job = sim.get::<Job>("sum");
-        assert!(!Condition::is_true(&job.status.conditions, "FailureTarget"));
-        sim.status::<Pod>(&name, |pod| {
-            pod.status.container_statuses[0].restart_count = restarts;
-        });
-        sim.settle();
-    }
-    let job = sim.get::<Job>("sum");
-    let target = Condition::find(&job.status.conditions, "FailureTarget").unwrap();
+    let Pod { metadata, spec, .. } = sim.pods()[0].clone();
+    sim.kubelet.dead.insert(spec.node_name.clone());
+    let target =
+        |sim: &Sim| Condition::find(&sim.get::<Job>("sum").status.conditions, "FailureTarget").cloned();
+    sim.status::<Pod>(&metadata.name, |pod| {
+        pod.status.container_statuses[0].restart_count = 3
+    });
+    sim.settle();
+    assert_eq!(target(&sim), None);
+    sim.status::<Pod>(&metadata.name, |pod| {
+        let status = &mut pod.status.container_statuses[0];
+        status.state.running = None;
+        status.state.waiting.get_or_insert_default();
+        status.last_state.terminated.get_or_insert_default().exit_code = 1;
+    });
+    sim.settle();
     assert_eq!(
-        target.message,
-        "Containers were restarted 3 times, and backoffLimit is 3"
+        target(&sim).unwrap().message,
+        "Containers have failed 4 times, and backoffLimit is 3"
     );
 }
 

@@ -547,3 +547,17 @@ fn a_forecast_says_who_would_make_room_and_leaves_the_state_alone() {
     );
     assert!(sim.state == before);
 }
+
+#[test]
+fn a_condition_of_another_program_stays_on_a_pool() {
+    let mut sim = tiered();
+    let own = Condition::new("Audited", skep_api::ConditionStatus::True, "", "");
+    sim.status::<NodePool>("general-pool", |pool| pool.status.conditions.push(own.clone()));
+    sim.settle();
+    assert!(
+        sim.get::<NodePool>("general-pool")
+            .status
+            .conditions
+            .contains(&own)
+    );
+}

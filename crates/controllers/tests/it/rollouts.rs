@@ -1,7 +1,7 @@
 //! Rollouts of deployments: their steps and messages.
 
 use expect_test::{Expect, expect};
-use skep_api::{Condition, Deployment, IntOrString, ReplicaSet, Resource};
+use skep_api::{Condition, Deployment, IntOrString, Pod, ReplicaSet, Resource};
 use skep_testkit::deployment;
 
 use crate::sim::{Sim, revision};
@@ -462,4 +462,25 @@ fn size_and_bounds_may_be_percentages() {
     let rolling = web.spec.strategy.rolling_update.unwrap();
     assert_eq!(rolling.max_surge.scaled(10, true), Some(3));
     assert_eq!(rolling.max_unavailable.scaled(10, false), Some(2));
+}
+
+#[test]
+fn a_higher_min_ready_seconds_never_costs_the_serving_pod() {
+    for is_raised_first in [false, true] {
+        let mut sim = Sim::new();
+        sim.create(deployment("web", 1).image("v1").rolling(1, 0));
+        sim.advance(5);
+        let serving = sim.pods()[0].metadata.name.clone();
+        sim.edit::<Deployment>("web", |web| web.spec.min_ready_seconds = 300);
+        if is_raised_first {
+            sim.settle();
+        }
+        for image in ["broken:1", "broken:2"] {
+            roll(&mut sim, image);
+            sim.advance(5);
+        }
+        assert!(sim.find::<Pod>(&serving).is_some(), "{is_raised_first}");
+        let available = sim.get::<Deployment>("web").status.available_replicas;
+        assert_eq!(available, i32::from(!is_raised_first));
+    }
 }

@@ -326,3 +326,16 @@ fn a_revision_whose_name_is_taken_is_counted_as_a_collision() {
     sim.advance(5);
     assert_eq!(sim.get::<StatefulSet>("web").status.collision_count, Some(1));
 }
+
+#[test]
+fn a_partition_holds_through_zero_replicas() {
+    let mut sim = Sim::new();
+    sim.create(stateful_set("web", 1).image("v1").rolling(9, 1));
+    sim.advance(5);
+    set_image(&mut sim, "staged");
+    for replicas in [0, 1] {
+        sim.edit::<StatefulSet>("web", |web| web.spec.replicas = replicas);
+        sim.advance(5);
+    }
+    assert_eq!(pods(&sim), "web-0 v1");
+}

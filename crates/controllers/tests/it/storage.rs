@@ -3,14 +3,14 @@
 use expect_test::{Expect, expect};
 use serde_json::json;
 use skep_api::{
-    Condition, Node, Object, ObjectKey, PersistentVolume, PersistentVolumeClaim as Claim, Pod, Resource,
-    STORAGE, StatefulSet, VolumeData, VolumeSnapshot,
+    Condition, ConditionStatus, Node, Object, ObjectKey, OwnerReference, PersistentVolume,
+    PersistentVolumeClaim as Claim, Pod, Resource, STORAGE, Secret, StatefulSet, VolumeData, VolumeSnapshot,
     admit::{Validation, decode},
     well_known, yaml,
 };
 use skep_controllers::admission;
 use skep_state::{Change, DeleteOptions};
-use skep_testkit::{node, quantity};
+use skep_testkit::{node, quantity, secret};
 
 use crate::{moving::Led, sim::Sim};
 
@@ -530,4 +530,47 @@ fn hundreds_of_claims_get_a_volume_each() {
         ),
         (0, 0, 0)
     );
+}
+
+#[test]
+fn a_set_owns_a_claim_beside_an_owner_that_is_no_controller() {
+    let mut store = Store::new();
+    store.led.create(secret("bundle").build());
+    let bundle = store.led.state.get::<Secret>(&key::<Secret>("bundle")).unwrap();
+    let mut data = claim("data-db-0", "1Gi", "");
+    data.meta_mut().owner_references.push(OwnerReference {
+        controller: false,
+        ..OwnerReference::controller_of(Secret::KIND, &bundle.metadata)
+    });
+    store.led.create(data);
+    store.set("whenDeleted: Delete");
+    store.delete::<Secret>("bundle");
+    store.run();
+    let data = store.led.state.get::<Claim>(&key::<Claim>("data-db-0")).unwrap();
+    assert!(!data.metadata.is_deleting());
+    assert_eq!(data.metadata.controller().unwrap().name, "db");
+}
+
+#[test]
+fn a_condition_of_another_program_stays_on_a_claim() {
+    let mut store = Store::new();
+    store.led.create(claim("data", "1Gi", ""));
+    store.run();
+    let stored = |store: &Store| {
+        store
+            .led
+            .state
+            .get::<Claim>(&key::<Claim>("data"))
+            .unwrap()
+            .clone()
+    };
+    let (mut data, own) = (
+        stored(&store),
+        Condition::new("BackedUp", ConditionStatus::True, "", ""),
+    );
+    data.status.conditions.push(own.clone());
+    store.led.apply(vec![Change::update_status(data)]);
+    store.pod("user", "data", "");
+    store.run();
+    assert_eq!(stored(&store).status.conditions, [own]);
 }

@@ -88,3 +88,17 @@ fn pausing_scaling_and_newer_versions_leave_the_traffic_with_the_stable_one() {
     assert_eq!(stages(web.spec("paused", false), 20), "4 v1, 4 v3 -> 4 v1");
     assert_eq!(stages(web.image("broken"), 5), "4 v1 -> 4 v1");
 }
+
+#[test]
+fn the_promoted_version_keeps_the_traffic_when_template_or_steps_change_after_the_switch() {
+    let mut web = web("{before: [{pause: manual}], keepOld: 10m}");
+    web.image("v2").run(20);
+    assert_eq!(stages(web.ask(Request::Promote), 5), "3 v1, 3 v2 -> 3 v2");
+    web.annotate(BLUE_GREEN, "{before: [{pause: manual}], keepOld: 20m}");
+    assert_eq!(stages(&mut web, 5), "3 v1, 3 v2 -> 3 v2");
+    web.image("v3").run(1);
+    assert_eq!(served(&web, "web"), "3 v2");
+    web.run(20);
+    assert_eq!(stages(&mut web, 5), "3 v2, 3 v3 -> 3 v2");
+    assert_eq!(stages(web.ask(Request::Abort), 5), "3 v2 -> 3 v2");
+}
