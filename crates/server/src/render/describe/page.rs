@@ -9,6 +9,9 @@ pub(super) struct Page {
 
 const GAP: usize = 2;
 
+/// A wider cell does not widen its column: each of the other lines would be padded to it.
+const CELL_CHARS_MAX: usize = 500;
+
 impl Page {
     /// `Label:  value`, indented by `level`; further lines of the value follow below the first.
     pub(super) fn field(&mut self, level: usize, label: &str, value: impl AsRef<str>) {
@@ -113,9 +116,10 @@ impl Page {
                 let widest = self.lines[block.clone()]
                     .iter()
                     .map(|line| line[column].chars().count())
+                    .filter(|chars| *chars <= CELL_CHARS_MAX)
                     .max();
-                for line in &mut widths[block] {
-                    line[column] = widest.unwrap_or(0) + GAP;
+                for (line, cells) in widths[block.clone()].iter_mut().zip(&self.lines[block]) {
+                    line[column] = widest.unwrap_or(0).max(cells[column].chars().count()) + GAP;
                 }
                 first += run + 1;
             }
