@@ -57,6 +57,7 @@ pub use config::{Begin, ClusterConfig, NetworkConfig, ServerConfig};
 pub use error::ServerError;
 pub use network::{MachineNetwork, check_ranges};
 pub use offline::{Kept, Recovered, check_home, holds_cluster, inspect, recover, restore, seal_home};
+pub use render::render;
 pub use run::{Ready, Running, run};
 pub use seal::{Opener, key_file, label_of};
 pub use skep_access::{audit::Policy as AuditPolicy, oidc::OidcConfig};

@@ -9,3 +9,14 @@ mod table;
 
 pub(crate) use describe::{describe, describe_with_usage};
 pub(crate) use table::Layout;
+
+/// An object's row in a table and its description, as the API renders them.
+pub fn render(
+    settings: &skep_controllers::Settings,
+    state: &skep_state::State,
+    object: &skep_api::Object,
+    now: skep_api::Time,
+) -> (Vec<String>, String) {
+    let row = Layout::of(state, object.kind(), object.kind().version()).row(object, now);
+    (row, describe(settings, state, object, &[], now))
+}
