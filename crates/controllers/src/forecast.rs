@@ -19,6 +19,9 @@ const ROUNDS_MAX: usize = 2000;
 /// The most new pods that are simulated.
 const PODS_MAX: usize = 20_000;
 
+/// The most new pods that may vanish again, such as those bound to a node that does not exist: that would never end.
+const VANISHED_PODS_MAX: usize = 100;
+
 /// How far the clock may advance without any other change: enough for the scheduler's delays, not for deadlines.
 const PATIENCE: Duration = Duration::from_secs(2);
 
@@ -72,6 +75,7 @@ pub fn forecast(before: &State, after: State, settings: &Settings, now: Time) ->
         now,
         at: Duration::ZERO,
         stamps: 0,
+        created_pods: 0,
         preempted: BTreeSet::new(),
     };
     world.run(settings);
@@ -85,6 +89,7 @@ struct World {
     now: Time,
     at: Duration,
     stamps: usize,
+    created_pods: usize,
     preempted: BTreeSet<Preempted>,
 }
 
@@ -123,7 +128,10 @@ impl World {
                 manager.settle(origin, fate, self.at);
             }
             self.apply(reports);
-            if self.state.count(Kind::Pod) > self.known.len() + PODS_MAX {
+            let pods = self.state.count(Kind::Pod);
+            if pods > self.known.len() + PODS_MAX
+                || self.created_pods > pods + self.known.len() + VANISHED_PODS_MAX
+            {
                 return;
             }
         }
@@ -137,6 +145,7 @@ impl World {
                 && object.meta().uid.is_empty()
             {
                 self.stamps += 1;
+                self.created_pods += usize::from(object.kind() == Kind::Pod);
                 let (stamp, meta) = (self.stamps, object.meta_mut());
                 meta.uid = format!("planned-{stamp}");
                 if meta.name.is_empty() {
