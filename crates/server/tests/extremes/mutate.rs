@@ -135,8 +135,9 @@ impl Mutator {
                 set_first(document, pointer, numbers.map(values::number), accepts);
             }
             (Mood::Largest | Mood::Smallest, Some(Value::String(text))) => {
-                // From the last to the first, so that the earlier positions stay valid.
-                for digits in digit_runs(&text).into_iter().rev() {
+                // From the last to the first, so that the earlier positions stay valid. A range keeps its start.
+                let runs = digit_runs(&text).into_iter().rev();
+                for digits in runs.filter(|(_, end)| !text[*end..].starts_with('-')) {
                     let current = document.pointer(pointer).unwrap().as_str().unwrap().to_owned();
                     let with = |number| {
                         json!(format!(
