@@ -33,7 +33,7 @@ pub(super) fn check(job: &Job, root: &Path<'_>, errors: &mut Errors) {
     }
     let path = root.field("spec");
     spec(&job.spec, &path, errors);
-    let last = job.spec.completions.unwrap_or(0) - 1;
+    let last = job.spec.completions.unwrap_or(0).saturating_sub(1);
     if job.spec.is_indexed() && last >= 0 && !name.is_empty() {
         let hostname = format!("{name}-{last}");
         if let Some(problem) = names::dns_label(&hostname) {
@@ -166,7 +166,10 @@ fn success_rule(rule: &SuccessPolicyRule, completions: i32, path: &Path<'_>, err
     match rule.succeeded_indexes.parse::<IndexSet>() {
         Err(error) => errors.invalid(&place, format!("`{}` {error}", rule.succeeded_indexes)),
         Ok(indexes) if indexes.last().is_some_and(|last| last >= completions) => {
-            let message = format!("`{indexes}` goes beyond the last index, {}", completions - 1);
+            let message = format!(
+                "`{indexes}` goes beyond the last index, {}",
+                completions.saturating_sub(1)
+            );
             errors.invalid(&place, message);
         }
         Ok(indexes) if !indexes.is_empty() => counted = indexes.len(),

@@ -21,7 +21,7 @@ pub(crate) const NUMBERS: [i128; 17] = [
     1,
     0,
     -1,
-    -(i32::MAX as i128),
+    i32::MIN as i128,
 ];
 
 const TEXTS: [&str; 20] = [
