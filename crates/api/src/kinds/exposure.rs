@@ -1,6 +1,8 @@
 //! How Services of type LoadBalancer are reached from outside.
 
-use crate::{Condition, ConditionStatus, Service, ServiceType};
+use std::collections::BTreeSet;
+
+use crate::{Condition, ConditionStatus, Protocol, Service, ServicePort, ServiceType};
 
 /// How a Service of type LoadBalancer is reached from outside. Its condition [`Exposure::CONDITION`] has this as its reason.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -14,6 +16,10 @@ pub enum Exposure {
 impl Exposure {
     /// The condition of a Service that says whether it is reached from outside.
     pub const CONDITION: &'static str = "AddressAssigned";
+
+    /// The condition of a Service at the nodes' addresses that lists the ports which it has even where a program of the machine
+    /// listens: its message ends with their [labels](ServicePort::label).
+    pub const OVERRIDES: &'static str = "OverridesMachinePorts";
 
     /// The reason of the condition.
     pub const fn reason(self) -> &'static str {
@@ -35,5 +41,43 @@ impl Service {
         [Exposure::Pool, Exposure::Nodes]
             .into_iter()
             .find(|exposure| exposure.reason() == condition.reason)
+    }
+
+    /// The labels of the ports that it has at the nodes' addresses even where a program of the machine listens. Earlier
+    /// releases gave a Service all its ports in this way, and wrote no condition [`Exposure::OVERRIDES`].
+    pub fn overriding_ports(&self) -> BTreeSet<String> {
+        if self.exposure() != Some(Exposure::Nodes) {
+            return BTreeSet::new();
+        }
+        let labels = self.spec.ports.iter().map(ServicePort::label);
+        let Some(condition) = Condition::find(&self.status.conditions, Exposure::OVERRIDES) else {
+            return labels.collect();
+        };
+        let listed: BTreeSet<&str> = condition.message.split_whitespace().collect();
+        labels.filter(|label| listed.contains(label.as_str())).collect()
+    }
+}
+
+impl ServicePort {
+    /// Number and protocol, such as `53/UDP`.
+    pub fn label(&self) -> String {
+        let protocol = match self.protocol {
+            Protocol::Tcp => "TCP",
+            Protocol::Udp => "UDP",
+            Protocol::Sctp => "SCTP",
+        };
+        format!("{}/{protocol}", self.port)
+    }
+}
+
+/// What skep itself serves at this port of the machines. No Service gets such a port at their addresses.
+pub fn reserved_port(protocol: Protocol, port: i32) -> Option<&'static str> {
+    match (protocol, port) {
+        (Protocol::Tcp, 6443) => Some("the API for pods"),
+        (Protocol::Tcp, 7443) => Some("the API"),
+        (Protocol::Tcp, 7448) => Some("the transfer of images"),
+        (Protocol::Udp, 7445) => Some("the heartbeats of load balancers"),
+        (Protocol::Udp, 8472) => Some("the pod network"),
+        _ => None,
     }
 }
