@@ -1,29 +1,18 @@
-//! Annotations of ingress-nginx that are not implemented.
+//! Annotations of ingress-nginx that are invalid or not implemented.
 
-/// True if the annotation restricts access, so that ignoring it would be a security problem.
+/// True for implemented annotations that restrict access, so that ignoring an invalid value would be a security problem.
 pub(super) fn is_guard(name: &str) -> bool {
-    const GUARDS: [&str; 19] = [
+    const GUARDS: [&str; 8] = [
         "allowlist-source-range",
-        "configuration-snippet",
         "cors-allow-credentials",
         "cors-allow-origin",
         "denylist-source-range",
-        "enable-modsecurity",
-        "enable-owasp-core-rules",
         "force-ssl-redirect",
-        "global-rate-limit",
-        "limit-connections",
         "limit-rpm",
         "limit-rps",
-        "modsecurity-snippet",
-        "proxy-ssl-secret",
-        "proxy-ssl-verify",
-        "satisfy",
-        "server-snippet",
-        "ssl-passthrough",
         "whitelist-source-range",
     ];
-    name.starts_with("auth-") || GUARDS.contains(&name)
+    GUARDS.contains(&name)
 }
 
 /// True if ignoring the annotation does not change responses.

@@ -1,5 +1,5 @@
 //! Options of routes: the annotations of ingress-nginx, with the prefix `nginx.ingress.kubernetes.io/`. If an annotation that
-//! restricts access is unknown or invalid, the routes are not served, instead of being served without the restriction.
+//! restricts access is invalid, unknown or another controller's, the routes are not served, instead of being served without the restriction.
 
 mod affinity;
 mod canary;
@@ -8,9 +8,10 @@ mod known;
 mod limits;
 mod values;
 
-use std::{collections::BTreeMap, time::Duration};
+use std::{collections::BTreeSet, time::Duration};
 
 use http::{HeaderValue, StatusCode};
+use skep_api::Ingress;
 
 pub(crate) use affinity::Affinity;
 pub(crate) use canary::Canary;
@@ -18,8 +19,6 @@ pub(crate) use cors::Cors;
 pub(crate) use limits::Limiter;
 
 use crate::block::Block;
-
-const PREFIX: &str = "nginx.ingress.kubernetes.io/";
 
 /// Asks for an access log, on an Ingress or on a class.
 pub(crate) const ACCESS_LOG: &str = "skep.io/access-log";
@@ -130,18 +129,22 @@ impl Default for Options {
 
 impl Options {
     /// Parses the annotations of an Ingress, and returns those that have no effect.
-    pub(crate) fn read(annotations: &BTreeMap<String, String>) -> (Self, Vec<Complaint>) {
+    pub(crate) fn read(ingress: &Ingress) -> (Self, Vec<Complaint>) {
+        let annotations = &ingress.metadata.annotations;
+        let unknown_guards: BTreeSet<&str> = ingress.unknown_guards().collect();
         let (mut options, mut complaints) = (Self::default(), Vec::new());
         options.access_log = annotations.get(ACCESS_LOG).is_some_and(|value| value == "true");
         for (full, value) in annotations {
-            let Some(name) = full.strip_prefix(PREFIX) else {
-                continue;
-            };
-            let (is_guard, problem) = match options.set(name, value.trim()) {
-                Ok(()) => continue,
-                Err(Wrong::Value(right)) => (known::is_guard(name), format!("`{value}`: {right}")),
-                Err(Wrong::Name) if known::is_harmless(name, value) => continue,
-                Err(Wrong::Name) => (known::is_guard(name), "skep does not know it".to_owned()),
+            let unknown = || "skep does not know it".to_owned();
+            let (is_guard, problem) = match full.strip_prefix(Ingress::OPTION) {
+                _ if unknown_guards.contains(full.as_str()) => (true, unknown()),
+                None => continue,
+                Some(name) => match options.set(name, value.trim()) {
+                    Ok(()) => continue,
+                    Err(Wrong::Value(right)) => (known::is_guard(name), format!("`{value}`: {right}")),
+                    Err(Wrong::Name) if known::is_harmless(name, value) => continue,
+                    Err(Wrong::Name) => (false, unknown()),
+                },
             };
             let (reason, effect) = if is_guard {
                 ("Refused", "its routes are not served, as it guards them")
@@ -155,6 +158,22 @@ impl Options {
             complaints.push(Complaint { reason, message });
         }
         (options, complaints)
+    }
+
+    /// The options of a route that is not served, for this reason.
+    pub(crate) fn closed(why: &str) -> Self {
+        Self {
+            refused: Some(why.to_owned()),
+            ..Self::default()
+        }
+    }
+
+    /// True if the routes do not admit every request.
+    pub(crate) fn is_guarded(&self) -> bool {
+        self.refused.is_some()
+            || !self.allowed.is_empty()
+            || !self.denied.is_empty()
+            || !self.limits.is_empty()
     }
 
     /// Applies an annotation. They are sorted by name, so `limit-burst-multiplier` precedes the limits.
@@ -238,12 +257,15 @@ impl Protocol {
 mod tests {
     use super::*;
 
+    const PREFIX: &str = Ingress::OPTION;
+
     fn read(annotations: &[(&str, &str)]) -> (Options, Vec<String>) {
-        let annotations = annotations
+        let mut ingress = Ingress::default();
+        ingress.metadata.annotations = annotations
             .iter()
             .map(|(name, value)| (format!("{PREFIX}{name}"), (*value).to_owned()))
             .collect();
-        let (options, complaints) = Options::read(&annotations);
+        let (options, complaints) = Options::read(&ingress);
         let complaints = complaints
             .into_iter()
             .map(|complaint| format!("{}: {}", complaint.reason, complaint.message.replace(PREFIX, "")))

@@ -7,6 +7,9 @@ use skep_api::duration;
 
 use super::Wrong;
 
+/// The longest timeout: ten years stand for "never", and can be added to any instant.
+const TIMEOUT_MAX: Duration = Duration::from_secs(10 * 365 * 24 * 3600);
+
 pub(super) fn flag(value: &str) -> Result<bool, Wrong> {
     match value.to_ascii_lowercase().as_str() {
         "true" | "on" | "1" => Ok(true),
@@ -24,7 +27,7 @@ pub(super) fn number(value: &str) -> Result<u32, Wrong> {
 /// Seconds, or a duration with its unit.
 pub(super) fn seconds(value: &str) -> Result<Duration, Wrong> {
     match duration::parse(value) {
-        Ok(duration) if !duration.is_zero() => Ok(duration),
+        Ok(duration) if !duration.is_zero() => Ok(duration.min(TIMEOUT_MAX)),
         _ => Err(Wrong::Value("write seconds, such as 60".to_owned())),
     }
 }

@@ -8,11 +8,16 @@ use std::{
 use regex_lite::Regex;
 use skep_api::{IngressBackend, ObjectKey, PathType};
 
-use super::{rules::Rules, secrets::Secrets, services::Services};
+use super::{
+    locations::{self, Locations},
+    rules::Rules,
+    secrets::Secrets,
+    services::Services,
+};
 use crate::{
     annotations::{Complaint, Options},
     certificates,
-    routes::{Counters, Host, Route},
+    routes::{Counters, Host, Location, Route},
     upstream::Upstream,
 };
 
@@ -26,7 +31,10 @@ pub(super) struct Maker<'a> {
     secrets: &'a Secrets,
     /// The counters of its previous routes.
     counters: HashMap<(ObjectKey, Box<str>), Arc<Counters>>,
-    canaries: BTreeMap<Box<str>, Canary>,
+    /// By namespace and path: a canary gets no requests of another namespace.
+    canaries: BTreeMap<(String, String), Canary>,
+    /// See [`Locations::further`].
+    further: Vec<(Location, Arc<Route>)>,
     host: Host,
     complaints: Complaints,
 }
@@ -55,6 +63,7 @@ impl<'a> Maker<'a> {
             secrets,
             counters: counters.collect(),
             canaries: BTreeMap::new(),
+            further: Vec::new(),
             host: Host::default(),
             complaints: Vec::new(),
         }
@@ -64,17 +73,27 @@ impl<'a> Maker<'a> {
     pub(super) fn make(mut self, ingresses: &[Arc<Rules>]) -> (Host, Complaints) {
         let (canaries, others): (Vec<_>, Vec<_>) =
             ingresses.iter().partition(|rules| rules.options.canary.enabled);
-        for rules in canaries {
+        for rules in canaries
+            .into_iter()
+            .filter(|rules| rules.options.refused.is_none())
+        {
             self.add_canary(rules);
         }
+        let is_regex_host = others
+            .iter()
+            .any(|rules| paths(rules, self.name).any(|(path, ..)| locations::asks_for_regex(rules, path)));
         for rules in others {
             self.add_certificate(rules);
-            self.add_routes(rules);
+            self.add_routes(rules, is_regex_host);
         }
-        for (path, canary) in &self.canaries {
+        for (location, route) in self.further {
+            // A path of its own comes first.
+            drop(self.host.add(location, &route));
+        }
+        for ((_, path), canary) in &self.canaries {
             if !canary.is_used {
                 let message = format!(
-                    "no other Ingress has path {path} of host `{}`: this canary gets no requests for it",
+                    "no other Ingress of its namespace has path {path} of host `{}`: this canary gets no requests for it",
                     self.name
                 );
                 self.complaints
@@ -89,7 +108,8 @@ impl<'a> Maker<'a> {
             let Some(upstream) = self.upstream(rules, backend) else {
                 continue;
             };
-            self.canaries.entry(path.into()).or_insert_with(|| Canary {
+            let name = (rules.key.namespace.clone(), path.to_owned());
+            self.canaries.entry(name).or_insert_with(|| Canary {
                 ingress: rules.key.clone(),
                 options: Arc::clone(&rules.options),
                 upstream,
@@ -123,58 +143,82 @@ impl<'a> Maker<'a> {
             .push((rules.key.clone(), complaint("Certificate", message)));
     }
 
-    fn add_routes(&mut self, rules: &Rules) {
+    fn add_routes(&mut self, rules: &Rules, is_regex_host: bool) {
+        let has_certificate = rules.secret(self.name).is_some();
         for (path, path_type, backend) in paths(rules, self.name) {
-            let pattern = match pattern(&rules.options, path_type, path) {
-                Ok(pattern) => pattern,
-                Err(error) => {
-                    let message = format!("path {path} is no regular expression that skep knows: {error}");
-                    self.complaints
-                        .push((rules.key.clone(), complaint("Ignored", message)));
-                    continue;
-                }
-            };
-            let Some(route) = self.route(rules, path, pattern, backend) else {
+            let Some(mut route) = self.route(rules, path, backend, has_certificate) else {
                 continue;
             };
-            if let Err(taken) = self.host.add(path_type, route) {
-                let message = format!(
-                    "path {path} of host `{}` belongs to Ingress {} already, which is older: this one gets no requests for it",
-                    self.name, taken.ingress
-                );
-                self.complaints
-                    .push((rules.key.clone(), complaint("Conflict", message)));
+            match Locations::of(rules, path, path_type, is_regex_host) {
+                Ok(locations) => {
+                    route.pattern = captures(rules, &locations.main);
+                    self.add_route(route, locations);
+                }
+                Err(error) => self.add_unreadable(rules, route, &error),
             }
         }
-        let is_ruled =
-            rules.spec.rules.is_empty() || rules.spec.rules.iter().any(|rule| rule.host == self.name);
+        let has_rule = rules.spec.rules.iter().any(|rule| rule.host == self.name);
+        let is_ruled = has_rule || rules.spec.rules.is_empty();
+        self.host.has_rules |= has_rule;
         if let Some(backend) = rules.spec.default_backend.as_ref().filter(|_| is_ruled)
             && self.host.fallback.is_none()
         {
-            self.host.fallback = self.route(rules, "", None, backend).map(Arc::new);
+            self.host.fallback = self.route(rules, "", backend, has_certificate).map(Arc::new);
         }
+    }
+
+    fn add_route(&mut self, route: Route, locations: Locations) {
+        let route = Arc::new(route);
+        let Err(taken) = self.host.add(locations.main, &route) else {
+            let further = locations.further.into_iter();
+            self.further
+                .extend(further.map(|location| (location, Arc::clone(&route))));
+            return;
+        };
+        let message = format!(
+            "path {} of host `{}` belongs to Ingress {} already, which is older: this one gets no requests for it",
+            route.path, self.name, taken.ingress
+        );
+        self.complaints
+            .push((route.ingress.clone(), complaint("Conflict", message)));
+    }
+
+    /// A path that cannot be matched is left out, unless its requests would then pass a guard.
+    fn add_unreadable(&mut self, rules: &Rules, mut route: Route, error: &str) {
+        let path = &route.path;
+        let mut problem = complaint(
+            "Ignored",
+            format!("path {path} is no regular expression that skep knows: {error}"),
+        );
+        if let Some(location) = locations::around(rules, path).filter(|_| rules.options.is_guarded()) {
+            problem.reason = "Refused";
+            problem.message += ": paths that begin like it are not served, as the Ingress guards it";
+            route.options = Arc::new(Options::closed(&problem.message));
+            self.further.push((location, Arc::new(route)));
+        }
+        self.complaints.push((rules.key.clone(), problem));
     }
 
     fn route(
         &mut self,
         rules: &Rules,
         path: &str,
-        pattern: Option<Regex>,
         backend: &IngressBackend,
+        has_certificate: bool,
     ) -> Option<Route> {
         let upstream = self.upstream(rules, backend)?;
-        let canary = self.canaries.get_mut(path).map(|canary| {
+        let name = (rules.key.namespace.clone(), path.to_owned());
+        let canary = self.canaries.get_mut(&name).map(|canary| {
             canary.is_used = true;
             (Arc::clone(&canary.options), Arc::clone(&canary.upstream))
         });
         let options = &rules.options;
-        let has_certificate = rules.secret(self.name).is_some();
         let counters = self.counters.get(&(rules.key.clone(), path.into()));
         Some(Route {
             ingress: rules.key.clone(),
             host: self.name.into(),
             path: path.into(),
-            pattern,
+            pattern: None,
             redirects_to_https: options.force_https_redirect || options.https_redirect && has_certificate,
             options: Arc::clone(options),
             upstream,
@@ -212,15 +256,10 @@ fn paths<'a>(rules: &'a Rules, host: &str) -> impl Iterator<Item = (&'a str, Pat
         })
 }
 
-/// The path as a regular expression, if it is one: with `use-regex`, or with `rewrite-target`, which implies it.
-fn pattern(options: &Options, path_type: PathType, path: &str) -> Result<Option<Regex>, regex_lite::Error> {
-    let has_signs = || path.contains(['(', '[', '*', '+', '?', '|', '^', '$', '\\']);
-    let is_pattern = match path_type {
-        PathType::Exact => false,
-        PathType::Prefix => (options.regex || options.rewrite.is_some()) && has_signs(),
-        PathType::ImplementationSpecific => options.regex || options.rewrite.is_some() && has_signs(),
-    };
-    is_pattern
-        .then(|| Regex::new(&format!("(?i)^(?:{path})")))
-        .transpose()
+/// The pattern whose groups `rewrite-target` refers to.
+fn captures(rules: &Rules, location: &Location) -> Option<Regex> {
+    match location {
+        Location::Pattern(_, pattern) if rules.options.rewrite.is_some() => Some(pattern.clone()),
+        _ => None,
+    }
 }

@@ -2,6 +2,7 @@
 
 mod classes;
 mod host;
+mod locations;
 mod rules;
 mod secrets;
 mod services;
@@ -32,6 +33,9 @@ use crate::{
 
 /// The label of ConfigMaps that hold the response to an ACME http-01 challenge.
 const CHALLENGE: &str = "skep.io/acme-challenge";
+
+/// The namespace in which servers write them. A response is served for all hosts, so its author could get their certificates.
+const CHALLENGE_NAMESPACE: &str = "kube-system";
 
 /// The objects that routes are made from.
 pub(crate) struct Cluster {
@@ -198,7 +202,8 @@ impl Cluster {
     fn put_challenge(&mut self, map: &ConfigMap) {
         let key = map.metadata.key();
         let entry = |name: &str| map.data.get(name).cloned();
-        let is_challenge = map.metadata.labels.contains_key(CHALLENGE);
+        let is_challenge =
+            key.namespace == CHALLENGE_NAMESPACE && map.metadata.labels.contains_key(CHALLENGE);
         self.general_touched |= match entry("token").zip(entry("answer")).filter(|_| is_challenge) {
             Some(challenge) => self.challenges.insert(key, challenge.clone()) != Some(challenge),
             None => self.challenges.remove(&key).is_some(),

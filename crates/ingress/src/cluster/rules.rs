@@ -2,12 +2,9 @@
 
 use std::{collections::BTreeSet, sync::Arc};
 
-use skep_api::{Ingress, IngressBackend, IngressSpec, ObjectKey, Time};
+use skep_api::{Ingress, IngressBackend, IngressSpec, ObjectKey, PathCompiler, Time};
 
 use crate::annotations::{Complaint, Options};
-
-/// The annotation that named the class before there was a field for it.
-const OLD_CLASS: &str = "kubernetes.io/ingress.class";
 
 /// An Ingress.
 pub(super) struct Rules {
@@ -17,6 +14,7 @@ pub(super) struct Rules {
     pub(super) age: (Option<Time>, ObjectKey),
     pub(super) class: Option<String>,
     pub(super) spec: IngressSpec,
+    pub(super) compiler: PathCompiler,
     pub(super) options: Arc<Options>,
     pub(super) complaints: Vec<Complaint>,
 }
@@ -33,7 +31,8 @@ pub(super) enum Need {
 impl Rules {
     pub(super) fn read(ingress: Ingress) -> Self {
         let key = ingress.metadata.key();
-        let (options, complaints) = Options::read(&ingress.metadata.annotations);
+        let (options, complaints) = Options::read(&ingress);
+        let class = ingress.class().map(str::to_owned);
         let mut spec = ingress.spec;
         for rule in &mut spec.rules {
             rule.host.make_ascii_lowercase();
@@ -41,11 +40,11 @@ impl Rules {
         for host in spec.tls.iter_mut().flat_map(|tls| &mut tls.hosts) {
             host.make_ascii_lowercase();
         }
-        let class = spec.ingress_class_name.take();
         Self {
             age: (ingress.metadata.creation_timestamp, key.clone()),
             uid: ingress.metadata.uid,
-            class: class.or_else(|| ingress.metadata.annotations.get(OLD_CLASS).cloned()),
+            class,
+            compiler: PathCompiler::of(&spec),
             key,
             spec,
             options: Arc::new(options),

@@ -3,6 +3,8 @@ use serde_json::{Value, json};
 
 use super::*;
 
+mod guards;
+
 /// Services are called `s1` to `s9`; the endpoint of `s3` is 10.0.0.3.
 struct Table {
     cluster: Cluster,
@@ -35,7 +37,10 @@ impl Table {
         self.created += 1;
         let annotations: BTreeMap<_, _> = annotations
             .iter()
-            .map(|(name, value)| (format!("nginx.ingress.kubernetes.io/{name}"), *value))
+            .map(|(name, value)| {
+                let prefix = if name.contains('/') { "" } else { Ingress::OPTION };
+                (format!("{prefix}{name}"), *value)
+            })
             .collect();
         let mut document = json!({
             "apiVersion": "networking.k8s.io/v1", "kind": "Ingress",
@@ -71,6 +76,9 @@ impl Table {
         let Some(route) = self.cluster.router.find(host, path) else {
             return "404".to_owned();
         };
+        if route.options.refused.is_some() {
+            return "closed".to_owned();
+        }
         let endpoints = route.upstream.endpoints();
         let of = |endpoint: &Arc<crate::upstream::Endpoint>| {
             let address = endpoint.address.ip().to_string();
@@ -184,7 +192,7 @@ fn a_wildcard_covers_one_label_and_the_closest_host_comes_first() {
             a.com/ -> 404
             z.y.a.com/ -> 404
             x.a.com/x -> s2
-            x.a.com/y -> s1
+            x.a.com/y -> 404
             other.org/any -> s3
             y.a.com/any -> s1"#]],
     );
@@ -248,7 +256,7 @@ fn patterns_are_regular_expressions_among_plain_paths() {
         &expect![[r#"
             a.com/shop/x -> s2
             a.com/SHOP -> s2
-            a.com/shopping -> s1
+            a.com/shopping -> s3
             b.com/v12/x -> s4
             b.com/v -> 404
             c.com/ab -> 404"#]],
@@ -375,7 +383,7 @@ fn a_canary_shares_the_route_of_another_ingress() {
     assert_eq!(
         table.settle(),
         [
-            "canary: Conflict: no other Ingress has path /x of host `a.com`: this canary gets no requests for it"
+            "canary: Conflict: no other Ingress of its namespace has path /x of host `a.com`: this canary gets no requests for it"
         ]
     );
     assert_eq!(table.target("a.com/x"), "s1");

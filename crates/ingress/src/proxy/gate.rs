@@ -26,7 +26,7 @@ impl Direct {
 pub(super) fn check(route: &Route, asked: &Asked<'_>, origin: &Origin, https_port: u16) -> Option<Direct> {
     let options = &*route.options;
     if options.refused.is_some() {
-        let why = "This Ingress has an annotation that skep does not know; its events name it.";
+        let why = "This Ingress has a guard that skep does not understand; its events name it.";
         return Some(Direct::refuse(StatusCode::SERVICE_UNAVAILABLE, why));
     }
     // ACME http-01 challenges use plain HTTP.

@@ -1,15 +1,15 @@
-//! Removes hop-by-hop headers.
+//! Headers that differ from hop to hop.
 
 use http::{
     HeaderMap, HeaderName, HeaderValue,
-    header::{CONNECTION, CONTENT_LENGTH, EXPECT, TE, TRANSFER_ENCODING, UPGRADE},
+    header::{CONNECTION, CONTENT_LENGTH, COOKIE, EXPECT, TE, TRANSFER_ENCODING, UPGRADE},
 };
 
 const KEEP_ALIVE: HeaderName = HeaderName::from_static("keep-alive");
 const PROXY_CONNECTION: HeaderName = HeaderName::from_static("proxy-connection");
 const HTTP2_SETTINGS: HeaderName = HeaderName::from_static("http2-settings");
 
-/// Removes them from a request.
+/// Removes hop-by-hop headers from a request.
 pub(super) fn strip_request(headers: &mut HeaderMap) {
     if headers.contains_key(TRANSFER_ENCODING) {
         headers.remove(CONTENT_LENGTH);
@@ -33,6 +33,18 @@ pub(super) fn strip_request(headers: &mut HeaderMap) {
 /// Removes them from a response.
 pub(super) fn strip_answer(headers: &mut HeaderMap) {
     strip(headers);
+}
+
+/// Joins the `Cookie` fields of a request: HTTP/2 has one for each cookie, HTTP/1.1 one for all (RFC 9113, 8.2.3).
+pub(super) fn join_cookies(headers: &mut HeaderMap) {
+    let fields = headers.get_all(COOKIE);
+    if fields.iter().nth(1).is_none() {
+        return;
+    }
+    let fields: Vec<&[u8]> = fields.iter().map(HeaderValue::as_bytes).collect();
+    if let Ok(joined) = HeaderValue::from_bytes(&fields.join(b"; ".as_slice())) {
+        headers.insert(COOKIE, joined);
+    }
 }
 
 fn strip(headers: &mut HeaderMap) {

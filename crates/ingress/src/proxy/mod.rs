@@ -36,6 +36,9 @@ use crate::{
 
 const CHALLENGES: &str = "/.well-known/acme-challenge/";
 
+/// The longest path, as in nginx: the time to match a pattern grows with it.
+const PATH_BYTES_MAX: usize = 8 << 10;
+
 /// How long the rest of an oversized body is read: many clients read the response only after sending the whole request.
 const DISCARDING: Duration = Duration::from_secs(5);
 
@@ -89,6 +92,12 @@ pub(crate) async fn answer(
         let why = "The request has no valid host or path.";
         return direct(Direct::refuse(StatusCode::BAD_REQUEST, why), entry);
     };
+    if path.len() > PATH_BYTES_MAX {
+        return direct(
+            Direct::refuse(StatusCode::URI_TOO_LONG, "The path is too long."),
+            entry,
+        );
+    }
     let general = worker.proxy.router.general();
     let origin = Origin::of(request.headers(), &client, &general.trusted);
     let asked = Asked {

@@ -119,7 +119,7 @@ impl Exchange<'_> {
         let old = request.uri();
         let path = match &options.rewrite {
             Some(target) => {
-                let new = rewritten(target, self.route.pattern.as_ref(), self.path, old.query());
+                let new = rewritten(target, self.route.pattern.as_ref(), self.path, old.query())?;
                 Some(PathAndQuery::try_from(new).ok()?)
             }
             None if protocol.is_http2() || old.authority().is_some() => old.path_and_query().cloned(),
@@ -144,6 +144,7 @@ impl Exchange<'_> {
             if let Some(path) = path {
                 *request.uri_mut() = Uri::from(path);
             }
+            hop::join_cookies(request.headers_mut());
             let host = host.clone();
             request.headers_mut().insert(HOST, host);
         }

@@ -1,58 +1,67 @@
-//! The routes of a host. The longest matching path takes precedence, and an exact path before a prefix of the same length.
+//! The routes of a host, matched as nginx matches locations: an exact path, else the longest prefix or pattern.
 
-use std::{collections::HashMap, sync::Arc};
+use std::{
+    cmp::Reverse,
+    collections::{BTreeMap, BTreeSet, HashMap, hash_map::Entry},
+    sync::Arc,
+};
 
 use regex_lite::Regex;
 use rustls::sign::CertifiedKey;
-use skep_api::PathType;
 
 use super::Route;
 
 /// The routes and certificate of a host.
 #[derive(Debug, Default)]
 pub(crate) struct Host {
-    /// By path; prefixes without their final slash.
-    paths: HashMap<Box<str>, Ends>,
-    /// The longest first.
-    patterns: Vec<(Regex, Arc<Route>)>,
+    exact: HashMap<String, Arc<Route>>,
+    prefixes: HashMap<String, Arc<Route>>,
+    /// The lengths of the prefixes.
+    lengths: BTreeSet<usize>,
+    /// By length and text of the path, in the order in which ingress-nginx tries them.
+    patterns: BTreeMap<Reverse<(usize, String)>, (Regex, Arc<Route>)>,
     /// The default backend.
     pub(crate) fallback: Option<Arc<Route>>,
     pub(crate) certificate: Option<Arc<CertifiedKey>>,
+    /// True if a rule names the host, and not only a TLS entry.
+    pub(crate) has_rules: bool,
 }
 
-#[derive(Debug, Default)]
-struct Ends {
-    exact: Option<Arc<Route>>,
-    below: Option<Arc<Route>>,
+/// The paths that lead to a route.
+#[derive(Debug)]
+pub(crate) enum Location {
+    /// This path.
+    Exact(String),
+    /// All that begin with this text.
+    Prefix(String),
+    /// All that match the pattern, which was compiled from this text.
+    Pattern(String, Regex),
 }
 
 impl Host {
-    /// Adds a route.
+    /// Adds a location of a route.
     ///
     /// # Errors
-    /// The route that has the path already.
-    pub(crate) fn add(&mut self, path_type: PathType, route: Route) -> Result<(), Arc<Route>> {
-        let route = Arc::new(route);
-        if let Some(pattern) = &route.pattern {
-            if let Some((_, taken)) = self.patterns.iter().find(|(_, other)| other.path == route.path) {
-                return Err(Arc::clone(taken));
+    /// The route that has the location already.
+    pub(crate) fn add(&mut self, location: Location, route: &Arc<Route>) -> Result<(), Arc<Route>> {
+        let entry = match location {
+            Location::Exact(path) => self.exact.entry(path),
+            Location::Prefix(path) => {
+                self.lengths.insert(path.len());
+                self.prefixes.entry(path)
             }
-            let place = self
-                .patterns
-                .partition_point(|(_, other)| other.path.len() >= route.path.len());
-            self.patterns.insert(place, (pattern.clone(), route));
-            return Ok(());
-        }
-        let slot = if path_type == PathType::Exact {
-            &mut self.paths.entry(route.path.clone()).or_default().exact
-        } else {
-            let path = route.path.trim_end_matches('/');
-            &mut self.paths.entry(path.into()).or_default().below
+            Location::Pattern(text, pattern) => {
+                let entry = self.patterns.entry(Reverse((text.len(), text)));
+                let (_, holder) = entry.or_insert_with(|| (pattern, Arc::clone(route)));
+                return Arc::ptr_eq(holder, route)
+                    .then_some(())
+                    .ok_or_else(|| Arc::clone(holder));
+            }
         };
-        match slot {
-            Some(taken) => Err(Arc::clone(taken)),
-            None => {
-                *slot = Some(route);
+        match entry {
+            Entry::Occupied(taken) => Err(Arc::clone(taken.get())),
+            Entry::Vacant(vacant) => {
+                vacant.insert(Arc::clone(route));
                 Ok(())
             }
         }
@@ -60,35 +69,29 @@ impl Host {
 
     /// Finds the route of a normalized path.
     pub(crate) fn find(&self, path: &str) -> Option<&Arc<Route>> {
-        let plain = self.plain(path);
-        let length = plain.map_or(0, |route| route.path.len());
-        self.patterns
-            .iter()
-            .take_while(|(_, route)| route.path.len() > length)
-            .find_map(|(pattern, route)| pattern.is_match(path).then_some(route))
-            .or(plain)
-    }
-
-    fn plain(&self, path: &str) -> Option<&Arc<Route>> {
-        if let Some(exact) = self.paths.get(path).and_then(|ends| ends.exact.as_ref()) {
+        if let Some(exact) = self.exact.get(path) {
             return Some(exact);
         }
-        let mut start = path.trim_end_matches('/');
-        loop {
-            if let Some(below) = self.paths.get(start).and_then(|ends| ends.below.as_ref()) {
-                return Some(below);
-            }
-            start = &start[..start.rfind('/')?];
-        }
+        let mut lengths = self.lengths.range(..=path.len()).rev();
+        let prefix = lengths.find_map(|length| self.prefixes.get_key_value(path.get(..*length)?));
+        let length = prefix.map_or(0, |(prefix, _)| prefix.len());
+        // In nginx, `$` matches before a final line break too.
+        let line = path.strip_suffix('\n');
+        let matches =
+            |pattern: &Regex| pattern.is_match(path) || line.is_some_and(|line| pattern.is_match(line));
+        self.patterns
+            .iter()
+            .take_while(|(Reverse((longer, _)), _)| *longer > length)
+            .find_map(|(_, (pattern, route))| matches(pattern).then_some(route))
+            .or(prefix.map(|(_, route)| route))
     }
 
-    /// All routes.
+    /// All routes, each once for every location of it.
     pub(crate) fn routes(&self) -> impl Iterator<Item = &Arc<Route>> {
-        self.paths
+        self.exact
             .values()
-            .flat_map(|ends| [ends.exact.as_ref(), ends.below.as_ref()])
-            .flatten()
-            .chain(self.patterns.iter().map(|(_, route)| route))
+            .chain(self.prefixes.values())
+            .chain(self.patterns.values().map(|(_, route)| route))
             .chain(&self.fallback)
     }
 }

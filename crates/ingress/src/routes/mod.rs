@@ -19,7 +19,7 @@ use rustls::{
 };
 use skep_api::ObjectKey;
 
-pub(crate) use host::Host;
+pub(crate) use host::{Host, Location};
 pub(crate) use name::bare;
 pub(crate) use rewrite::rewritten;
 pub(crate) use traffic::Counters;
@@ -35,7 +35,7 @@ pub(crate) struct Route {
     pub(crate) host: Box<str>,
     /// The path of the rule.
     pub(crate) path: Box<str>,
-    /// The path as a regular expression, if it is one.
+    /// The path as a regular expression, for the groups of `rewrite-target`.
     pub(crate) pattern: Option<Regex>,
     /// Redirects HTTP to HTTPS.
     pub(crate) redirects_to_https: bool,
@@ -95,14 +95,15 @@ impl Router {
         Arc::clone(&self.read().general)
     }
 
-    /// Finds the route of a request: in the host, its wildcard, the rules for all hosts, and then their default backends.
+    /// Finds the route of a request in the closest host that has rules: the name itself, its wildcard, or all hosts. Without a
+    /// path there, it is that host's default backend, or the one for all hosts.
     pub(crate) fn find(&self, host: &str, path: &str) -> Option<Arc<Route>> {
         let state = self.read();
-        let hosts = || state.of_name(host);
-        hosts()
-            .find_map(|host| host.find(path))
-            .or_else(|| hosts().find_map(|host| host.fallback.as_ref()))
-            .cloned()
+        let is_served = |host: &&Arc<Host>| host.has_rules || host.fallback.is_some();
+        let host = Arc::clone(state.of_name(host).find(is_served)?);
+        let last = state.hosts.get("").and_then(|all| all.fallback.clone());
+        drop(state);
+        host.find(path).or(host.fallback.as_ref()).cloned().or(last)
     }
 
     /// The host of this name in a rule, such as `*.example.com`.

@@ -4,21 +4,27 @@ use regex_lite::{Captures, Regex};
 
 use super::path;
 
-/// The new path and query. `$1` to `$9` in the target stand for the capture groups of the route's pattern.
-pub(crate) fn rewritten(target: &str, pattern: Option<&Regex>, path: &str, query: Option<&str>) -> String {
+/// The longest expansion of a target, which may repeat a group any number of times.
+const BYTES_MAX: usize = 16 << 10;
+
+/// The new path and query; `None` if it is too long. `$1` to `$9` in the target stand for the capture groups of the route's pattern.
+pub(crate) fn rewritten(
+    target: &str,
+    pattern: Option<&Regex>,
+    path: &str,
+    query: Option<&str>,
+) -> Option<String> {
     let captures = pattern.and_then(|pattern| pattern.captures(path));
-    let (target_path, target_query) = target
-        .split_once('?')
-        .map_or((target, None), |(path, query)| (path, Some(query)));
-    let mut result = path::encode(&expand(target_path, captures.as_ref()));
+    let (target_path, target_query) = target.split_once('?').unwrap_or((target, ""));
+    let mut result = path::encode(&expand(target_path, captures.as_ref())?);
     if !result.starts_with('/') {
         result.insert(0, '/');
     }
-    let new = target_query.map(|query| path::encode(&expand(query.trim_end_matches('?'), captures.as_ref())));
+    let new = path::encode(&expand(target_query.trim_end_matches('?'), captures.as_ref())?);
     // As nginx has it: the client's query follows the target's, unless that ends with a question mark.
     let old = query.filter(|_| !target.ends_with('?'));
     let mut separator = '?';
-    for query in [new.as_deref(), old]
+    for query in [Some(new.as_str()), old]
         .into_iter()
         .flatten()
         .filter(|query| !query.is_empty())
@@ -27,10 +33,10 @@ pub(crate) fn rewritten(target: &str, pattern: Option<&Regex>, path: &str, query
         result.push_str(query);
         separator = '&';
     }
-    result
+    Some(result)
 }
 
-fn expand(template: &str, captures: Option<&Captures<'_>>) -> String {
+fn expand(template: &str, captures: Option<&Captures<'_>>) -> Option<String> {
     let mut parts = template.split('$');
     let mut text = parts.next().unwrap_or_default().to_owned();
     for part in parts {
@@ -43,8 +49,11 @@ fn expand(template: &str, captures: Option<&Captures<'_>>) -> String {
         let matched = captures.and_then(|captures| captures.get(group as usize));
         text.push_str(matched.map_or("", |matched| matched.as_str()));
         text.push_str(&part[1..]);
+        if text.len() > BYTES_MAX {
+            return None;
+        }
     }
-    text
+    Some(text)
 }
 
 #[cfg(test)]
@@ -66,11 +75,20 @@ mod tests {
             ("/a$b$9", "/shop", None, "/a$b"),
         ] {
             assert_eq!(
-                rewritten(target, Some(&pattern), path, query),
+                rewritten(target, Some(&pattern), path, query).unwrap(),
                 expected,
                 "{target} {path}"
             );
         }
-        assert_eq!(rewritten("/new$1", None, "/old", None), "/new");
+        assert_eq!(rewritten("/new$1", None, "/old", None).unwrap(), "/new");
+    }
+
+    #[test]
+    fn a_target_that_repeats_a_group_has_a_limit() {
+        let pattern = Regex::new("(.*)").unwrap();
+        assert_eq!(
+            rewritten(&"$1".repeat(10_000), Some(&pattern), "/abc", None),
+            None
+        );
     }
 }

@@ -186,3 +186,34 @@ async fn silent() -> SocketAddr {
     });
     address
 }
+
+#[tokio::test]
+async fn the_largest_numbers_in_annotations_leave_the_proxy_serving() {
+    let (seconds, count) = (u64::MAX.to_string(), u32::MAX.to_string());
+    let timeouts = [
+        "proxy-connect-timeout",
+        "proxy-read-timeout",
+        "proxy-send-timeout",
+    ];
+    let counts = [
+        "limit-burst-multiplier",
+        "limit-rpm",
+        "limit-rps",
+        "cors-max-age",
+        "session-cookie-max-age",
+    ];
+    let annotations = [
+        &timeouts.map(|name| (name, seconds.as_str()))[..],
+        &counts.map(|name| (name, count.as_str())),
+        &[("affinity", "cookie"), ("proxy-body-size", &seconds)],
+    ];
+    let objects = [
+        service("web", &[echo("web").await]),
+        vec![ingress("a.com", "web", &annotations.concat())],
+    ];
+    let proxy = Proxy::start(&objects.concat()).await;
+    let answer = proxy.ask("GET / a.com").await;
+    assert!(answer.starts_with("HTTP/1.1 200"), "{answer}");
+    let answer = proxy.ask(&format!("GET /{} a.com", "a".repeat(9000))).await;
+    assert!(answer.starts_with("HTTP/1.1 414"), "{answer}");
+}

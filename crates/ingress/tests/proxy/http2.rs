@@ -90,3 +90,23 @@ async fn http2_clients_reach_services_that_speak_http1() {
         "{text}"
     );
 }
+
+#[tokio::test]
+async fn the_cookies_of_an_http2_client_reach_an_http1_service_in_one_line() {
+    let objects = [
+        service("web", &[echo("web").await]),
+        vec![ingress("a.com", "web", &[])],
+    ];
+    let proxy = Proxy::start(&objects.concat()).await;
+    let mut request = request("http://a.com/", "");
+    for cookie in ["a=1", "b=2; c=3", "d=4"] {
+        request
+            .headers_mut()
+            .append("cookie", HeaderValue::from_static(cookie));
+    }
+    let answer = client(&proxy).await.send_request(request).await.unwrap();
+    let body = answer.into_body().collect().await.unwrap().to_bytes();
+    let text = String::from_utf8_lossy(&body);
+    let cookies: Vec<_> = text.lines().filter(|line| line.starts_with("cookie:")).collect();
+    assert_eq!(cookies, ["cookie: a=1; b=2; c=3; d=4"]);
+}

@@ -53,7 +53,7 @@ async fn each_host_has_its_certificate_and_sends_clients_to_https() {
     let (b, b_secret) = certificate("b.com");
     let challenge = json!({
         "apiVersion": "v1", "kind": "ConfigMap",
-        "metadata": { "name": "c", "namespace": "shop", "labels": { "skep.io/acme-challenge": "" } },
+        "metadata": { "name": "c", "namespace": "kube-system", "labels": { "skep.io/acme-challenge": "" } },
         "data": { "token": "t0ken", "answer": "t0ken.key" },
     });
     let objects = [

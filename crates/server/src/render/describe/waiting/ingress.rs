@@ -77,7 +77,7 @@ fn taken(state: &State, ingress: &Ingress) -> Vec<String> {
             let host = if host.is_empty() { "every host" } else { host };
             waits.push(format!(
                 "path {} of {host}, which Ingress {} has already",
-                place(route).1,
+                if route.path.is_empty() { "/" } else { &route.path },
                 owner.key()
             ));
         }
@@ -97,14 +97,16 @@ fn routes(ingress: &Ingress) -> impl Iterator<Item = (&str, &HttpIngressPath)> {
     })
 }
 
-/// Two routes of a host with the same place exclude each other: a path can be had exactly, and with all below it.
-fn place(route: &HttpIngressPath) -> (bool, &str) {
-    let is_exact = route.path_type == PathType::Exact;
+/// Two routes of a host with the same place exclude each other: an exact path, or a prefix. That of the type `Prefix` ends with
+/// a slash.
+fn place(route: &HttpIngressPath) -> (bool, String) {
     let path = match route.path.as_str() {
-        path if is_exact => path,
-        path => path.trim_end_matches('/'),
+        path if route.path_type == PathType::Prefix || path.is_empty() => {
+            format!("{}/", path.trim_end_matches('/'))
+        }
+        path => path.to_owned(),
     };
-    (is_exact, if path.is_empty() { "/" } else { path })
+    (route.path_type == PathType::Exact, path)
 }
 
 fn services(ingress: &Ingress) -> BTreeSet<&str> {
