@@ -6,7 +6,7 @@ use std::{
 };
 
 use async_trait::async_trait;
-use skep_network::{links::Peer, rules::Change, settings::Block};
+use skep_network::{Ports, links::Peer, rules::Change, settings::Block};
 use tokio::{net::TcpListener, sync::mpsc};
 
 use crate::Error;
@@ -29,6 +29,9 @@ pub trait Dataplane: Send + Sync + 'static {
 
     /// The machine's own networks by interface, without those of clusters and engines.
     async fn networks(&self) -> Result<Vec<(String, Block)>, Error>;
+
+    /// The ports on which programs of the machine listen, other than on loopback.
+    async fn listeners(&self) -> io::Result<Ports>;
 
     /// Listens on an address of the prepared node; `None` if the network carries no real connections.
     async fn listen(&self, address: SocketAddr) -> io::Result<Option<TcpListener>>;

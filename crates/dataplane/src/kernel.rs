@@ -7,7 +7,7 @@ use std::{
 };
 
 use async_trait::async_trait;
-use skep_network::{links::Peer, rules::Change, settings::Block};
+use skep_network::{Ports, links::Peer, rules::Change, settings::Block};
 use tokio::{net::TcpListener, sync::mpsc};
 
 use crate::{
@@ -82,6 +82,10 @@ impl Dataplane for Kernel {
 
     async fn networks(&self) -> Result<Vec<(String, Block)>, Error> {
         self.wait(|_| networks::all()).await
+    }
+
+    async fn listeners(&self) -> io::Result<Ports> {
+        tokio::task::spawn_blocking(crate::listeners::all).await?
     }
 
     async fn listen(&self, address: SocketAddr) -> io::Result<Option<TcpListener>> {

@@ -12,6 +12,7 @@ pub mod gate;
 mod iptables;
 mod kernel;
 mod links;
+mod listeners;
 mod memory;
 mod namespace;
 mod netlink;

@@ -8,7 +8,7 @@ use std::{
 };
 
 use async_trait::async_trait;
-use skep_network::{links::Peer, rules::Change, settings::Block};
+use skep_network::{Ports, links::Peer, rules::Change, settings::Block};
 use tokio::{
     net::TcpListener,
     sync::{mpsc, oneshot},
@@ -127,6 +127,10 @@ impl Dataplane for Memory {
 
     async fn networks(&self) -> Result<Vec<(String, Block)>, Error> {
         Ok(Vec::new())
+    }
+
+    async fn listeners(&self) -> io::Result<Ports> {
+        Ok(Ports::new())
     }
 
     async fn listen(&self, _: SocketAddr) -> io::Result<Option<TcpListener>> {

@@ -12,4 +12,4 @@ pub mod reach;
 pub mod rules;
 pub mod settings;
 
-pub use planner::{Plan, Planner};
+pub use planner::{Plan, Planner, PortConflict, Ports};

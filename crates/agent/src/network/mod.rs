@@ -10,6 +10,7 @@ mod drain;
 mod feed;
 mod host_ports;
 mod keeper;
+mod listeners;
 mod overlap;
 mod refusals;
 mod resolver;

@@ -57,7 +57,12 @@ pub(crate) fn hello(shared: &Shared, facts: &MachineFacts, engine: &EngineState)
         announced: Vec::new(),
         before: &[],
     };
-    convert::to_struct(&node(&view, clock::now()).into())
+    let mut node = node(&view, clock::now());
+    if shared.connects_pods() && shared.config.ingress.is_none() {
+        let key = skep_network::facts::NO_INGRESS.to_owned();
+        node.metadata.annotations.insert(key, "true".to_owned());
+    }
+    convert::to_struct(&node.into())
 }
 
 /// The Node with its current status.

@@ -4,6 +4,7 @@ use std::{collections::BTreeSet, net::IpAddr, sync::Arc};
 
 use skep_api::{
     Exposure, IpMode, LoadBalancerIngress, ObjectKey, Protocol, Resource, Service, ServicePort, ServiceType,
+    reserved_port,
 };
 
 /// The label of services that another program serves.
@@ -11,6 +12,9 @@ const PROXY_NAME: &str = "service.kubernetes.io/service-proxy-name";
 
 /// The label of services that have a cluster IP and are not served at it.
 const HEADLESS: &str = "service.kubernetes.io/headless";
+
+/// The most frontends of a service at external IPs: they are the product of two lists.
+const EXTERNAL_FRONTENDS_MAX: usize = 65_536;
 
 /// An address, protocol and port of a service.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -80,14 +84,22 @@ impl Frontends {
         }
     }
 
-    fn at(&self, address: IpAddr) -> impl Iterator<Item = &(Frontend, Door, Arc<ObjectKey>)> {
+    /// The frontends with this address, once for each service that claims them.
+    pub(super) fn with(
+        &self,
+        address: Option<IpAddr>,
+    ) -> impl Iterator<Item = &(Frontend, Door, Arc<ObjectKey>)> {
         let first = Frontend {
-            address: Some(address),
+            address,
             protocol: 0,
             port: 0,
         };
         self.from(first)
-            .take_while(move |(frontend, ..)| frontend.address == Some(address))
+            .take_while(move |(frontend, ..)| frontend.address == address)
+    }
+
+    fn at(&self, address: IpAddr) -> impl Iterator<Item = &(Frontend, Door, Arc<ObjectKey>)> {
+        self.with(Some(address))
     }
 
     fn from(&self, frontend: Frontend) -> impl Iterator<Item = &(Frontend, Door, Arc<ObjectKey>)> {
@@ -115,6 +127,7 @@ pub(crate) fn frontends(service: &Service) -> Vec<(Frontend, Door, &ServicePort)
         return Vec::new();
     }
     let addresses: Vec<(Door, IpAddr)> = addresses(service).collect();
+    let is_of_pool = service.exposure() == Some(Exposure::Pool);
     let mut found = Vec::new();
     for port in &service.spec.ports {
         let protocol = number(port.protocol);
@@ -122,6 +135,11 @@ pub(crate) fn frontends(service: &Service) -> Vec<(Frontend, Door, &ServicePort)
             let Some(port_number) = u16::try_from(number).ok().filter(|number| *number != 0) else {
                 return;
             };
+            // Any other address may be that of a server or a node.
+            let is_allocated = door == Door::Cluster || door == Door::LoadBalancer && is_of_pool;
+            if !is_allocated && reserved_port(port.protocol, number).is_some() {
+                return;
+            }
             let frontend = Frontend {
                 address,
                 protocol,
@@ -162,7 +180,12 @@ fn addresses(service: &Service) -> impl Iterator<Item = (Door, IpAddr)> {
                 .filter_map(virtual_ip)
                 .map(|ip| (Door::LoadBalancer, ip)),
         )
-        .chain(spec.external_ips.iter().filter_map(of(Door::External)))
+        .chain(
+            spec.external_ips
+                .iter()
+                .take(EXTERNAL_FRONTENDS_MAX / spec.ports.len().max(1))
+                .filter_map(of(Door::External)),
+        )
 }
 
 /// The address, if packets arrive at nodes with it as their destination.

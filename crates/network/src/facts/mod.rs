@@ -9,7 +9,7 @@ mod reduced;
 pub use endpoints::{Endpoint, Slice};
 pub use frontend::{Door, Frontend, number, protocol_name};
 pub use pods::{NamedPort, Pod};
-pub use reduced::{ACME_CHALLENGE, reduced};
+pub use reduced::{ACME_CHALLENGE, NO_INGRESS, reduced};
 
 pub(crate) use frontend::frontends;
 pub(crate) use learned::{end_of, names_match};
@@ -165,6 +165,11 @@ impl Facts {
     /// The services that claim a frontend; the first one owns it.
     pub fn services_behind(&self, frontend: Frontend) -> impl Iterator<Item = &ObjectKey> {
         self.frontends.services(frontend)
+    }
+
+    /// The frontends at an address; for `None`, those at all addresses of the node.
+    pub(crate) fn frontends_at(&self, address: Option<IpAddr>) -> impl Iterator<Item = Frontend> {
+        self.frontends.with(address).map(|(frontend, ..)| *frontend)
     }
 
     /// The services with a frontend at the same address or port as one of these: a change of one may affect the others.

@@ -11,6 +11,9 @@ use super::pods::{PodMtls, named_ports, reduced_spec};
 /// The label of ConfigMaps that hold the response to an ACME http-01 challenge.
 pub const ACME_CHALLENGE: &str = "skep.io/acme-challenge";
 
+/// The annotation by which the agent of a node without a proxy for Ingresses declines their TLS secrets, in its hello.
+pub const NO_INGRESS: &str = "skep.io/no-ingress";
+
 /// The label that every namespace has: its name.
 const NAMESPACE_NAME: &str = "kubernetes.io/metadata.name";
 

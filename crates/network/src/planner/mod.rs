@@ -7,6 +7,7 @@ mod backends;
 mod base;
 mod connections;
 mod groups;
+mod listeners;
 mod mesh;
 mod part;
 mod peers;
@@ -17,6 +18,7 @@ mod shared;
 mod sticky;
 
 pub(crate) use backends::{Backends, Place};
+pub use listeners::{PortConflict, Ports};
 pub(crate) use peers::{address as address_of, gateway as gateway_of};
 
 use std::{
@@ -48,6 +50,8 @@ pub struct Planner {
     settings: Settings,
     facts: Facts,
     api_port: u16,
+    /// The ports on which programs of the machine listen.
+    listeners: Ports,
     /// The node's own pods by uid.
     pods: BTreeMap<String, LocalPod>,
     planned: Planned,
@@ -88,6 +92,7 @@ impl Planner {
             settings,
             facts: Facts::default(),
             api_port: Service::API_TARGET_PORT,
+            listeners: Ports::new(),
             pods: BTreeMap::new(),
             planned: Planned::default(),
             services: BTreeMap::new(),
@@ -305,7 +310,13 @@ impl Planner {
 
     /// The rules of a service, from the cached objects.
     fn service(&self, key: &ObjectKey) -> Part {
-        services::part(&self.facts, key, self.place(), self.settings.pods)
+        services::part(
+            &self.facts,
+            key,
+            self.place(),
+            self.settings.pods,
+            &self.listeners,
+        )
     }
 
     /// Records the old rules of a service before an object changes that they depend on.

@@ -7,6 +7,7 @@ use skep_api::{Exposure, ObjectKey, Service, ServicePort, SessionAffinity, Traff
 use super::{
     backends::{Backends, Place, Target},
     base::{ENDPOINTS, NODE_ENDPOINTS, NODE_PORTS, REFUSE, SERVICES, VIRTUAL_IPS, rule, verdict},
+    listeners::{Ports, yields},
     part::Part,
     shared::{self, Shared},
     sticky::{self, Sticky},
@@ -18,7 +19,7 @@ use crate::{
 };
 
 /// The rules of a service.
-pub(super) fn part(facts: &Facts, key: &ObjectKey, place: Place<'_>, pods: Block) -> Part {
+pub(super) fn part(facts: &Facts, key: &ObjectKey, place: Place<'_>, pods: Block, listeners: &Ports) -> Part {
     let mut part = Part::default();
     let Some(service) = facts.get::<Service>(key) else {
         return part;
@@ -35,6 +36,9 @@ pub(super) fn part(facts: &Facts, key: &ObjectKey, place: Place<'_>, pods: Block
         }
         // Two services may claim the same external IP, and a service may list an address twice.
         if facts.services_behind(frontend).next() != Some(key) || part.has(&frontend) {
+            continue;
+        }
+        if listeners.contains(&(frontend.protocol, frontend.port)) && yields(service, frontend, door, port) {
             continue;
         }
         let backends = match known.take() {

@@ -248,3 +248,56 @@ fn pods_leave_the_cluster_with_the_nodes_address() {
     );
     assert_eq!(node.fates(CLIENT, "10.64.2.2", TCP, 8080), "10.64.2.2:8080");
 }
+
+/// The service `web` at these ports of all nodes; `overrides` is the message of its condition for the machine's ports.
+fn at_nodes(ports: &[u16], overrides: Option<&str>) -> skep_api::Object {
+    let ports: Vec<_> = ports.iter().map(|port| json!({"port": port})).collect();
+    let mut conditions =
+        vec![json!({"type": "AddressAssigned", "status": "True", "reason": "NodeAddresses"})];
+    conditions.extend(
+        overrides.map(|ports| json!({"type": "OverridesMachinePorts", "status": "True", "message": ports})),
+    );
+    object(json!({
+        "apiVersion": "v1", "kind": "Service", "metadata": {"name": "web", "namespace": "shop"},
+        "spec": {"type": "LoadBalancer", "clusterIP": "10.96.0.20", "externalIPs": ["192.0.2.1"], "ports": ports},
+        "status": {"conditions": conditions},
+    }))
+}
+
+#[test]
+fn a_program_of_the_machine_keeps_its_port_unless_the_service_overrides_it() {
+    let mut node = shop(json!({}));
+    node.set(&at_nodes(&[2222], Some("")));
+    let look = |node: &mut NodeA| {
+        node.follow();
+        let conflicts = node
+            .planner
+            .port_conflicts()
+            .into_iter()
+            .map(|conflict| conflict.is_taken);
+        (
+            node.fates(OUTSIDE, NODE, TCP, 2222).contains(":8080"),
+            Vec::from_iter(conflicts),
+        )
+    };
+    assert_eq!(node.planner.wanted_ports(), [(TCP, 2222)].into());
+    assert_eq!(look(&mut node), (true, vec![]));
+    node.planner.set_listeners([(TCP, 2222)].into());
+    assert_eq!(look(&mut node), (false, vec![false]));
+    for overrides in [Some("2222/TCP"), None] {
+        node.set(&at_nodes(&[2222], overrides));
+        assert_eq!(look(&mut node), (true, vec![true]));
+    }
+    node.set(&at_nodes(&[2222], Some("")));
+    node.planner.set_listeners([(UDP, 2222)].into());
+    assert_eq!(look(&mut node), (true, vec![]));
+}
+
+#[test]
+fn a_port_of_skep_is_served_at_the_cluster_ip_alone() {
+    let mut node = shop(json!({}));
+    node.set(&at_nodes(&[7443, 8080], None));
+    let mut is_served = |address, port| node.fates(CLIENT, address, TCP, port).contains("10.64.1.2:8080");
+    assert!(is_served("10.96.0.20", 7443) && is_served(NODE, 8080));
+    assert!(!is_served(NODE, 7443) && !is_served("192.0.2.1", 7443));
+}

@@ -80,12 +80,16 @@ impl Feed {
     }
 
     /// What an agent has to be told that was told everything up to a change; all there is where it was told nothing.
-    pub(super) fn since(&self, told: Option<u64>) -> News {
-        let Some(told) = told.filter(|told| *told >= self.forgotten) else {
-            let contents = self
+    pub(super) fn since(&self, told: Option<u64>, with_secrets: bool) -> News {
+        let content = |name: &Name| {
+            let document = self
                 .documents
-                .values()
-                .filter_map(|document| document.content.clone());
+                .get(name)
+                .filter(|_| with_secrets || name.0 != Kind::Secret)?;
+            document.content.clone()
+        };
+        let Some(told) = told.filter(|told| *told >= self.forgotten) else {
+            let contents = self.documents.keys().filter_map(content);
             return News {
                 is_snapshot: true,
                 upserts: contents.collect(),
@@ -94,11 +98,8 @@ impl Feed {
         };
         let mut news = News::default();
         for (_, name) in self.changes.range(told + 1..) {
-            match self
-                .documents
-                .get(name)
-                .and_then(|document| document.content.clone())
-            {
+            // A withheld secret goes as a removal: the agent still has to confirm the revision.
+            match content(name) {
                 Some(content) => news.upserts.push(content),
                 None => news.removals.push(removal(name)),
             }
@@ -230,6 +231,7 @@ mod tests {
     /// What an agent has that takes in all messages.
     #[derive(Default)]
     struct Agent {
+        has_no_ingress: bool,
         told: Option<u64>,
         has: BTreeMap<String, Object>,
     }
@@ -237,7 +239,7 @@ mod tests {
     impl Agent {
         /// Says in one line what it was told.
         fn listen(&mut self, feed: &Feed) -> String {
-            let news = feed.since(self.told);
+            let news = feed.since(self.told, !self.has_no_ingress);
             self.told = Some(feed.last());
             let mut line = if news.is_snapshot { "all:" } else { "news:" }.to_owned();
             if news.is_snapshot {
@@ -322,11 +324,20 @@ mod tests {
         apply(&mut state, class("skep", "skep.io/ingress", true));
         feed.follow(&state);
         assert_eq!(agent.listen(&feed), "news: IngressClass/skep Secret/one");
+        let mut without = Agent {
+            has_no_ingress: true,
+            ..Agent::default()
+        };
+        assert!(!without.listen(&feed).contains("Secret"));
         let mut changed = ingress("two");
         changed.metadata.uid.clear();
         apply(&mut state, Change::new(Verb::Update(Box::new(changed.into()))));
         feed.follow(&state);
         assert_eq!(agent.listen(&feed), "news: -Secret/one Ingress/shop Secret/two");
+        assert_eq!(
+            without.listen(&feed),
+            "news: -Secret/one -Secret/two Ingress/shop"
+        );
         delete(&mut state, Kind::Ingress, "shop");
         feed.follow(&state);
         assert_eq!(agent.listen(&feed), "news: -Ingress/shop -Secret/two");

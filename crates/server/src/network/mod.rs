@@ -13,8 +13,12 @@ use std::{
     time::Duration,
 };
 
-use skep_api::proto::NetworkSettings;
+use skep_api::{
+    convert,
+    proto::{Hello, NetworkSettings},
+};
 use skep_controllers::Settings;
+use skep_network::facts::NO_INGRESS;
 use skep_state::State;
 use tokio::{sync::watch, time::timeout};
 
@@ -110,9 +114,15 @@ async fn follow_state(core: &Core) {
     }
 }
 
+/// False for an agent with `--no-ingress`, which needs no TLS secrets.
+pub(crate) fn serves_ingresses(hello: &Hello) -> bool {
+    let node = convert::value_from_struct(hello.node.clone().unwrap_or_default());
+    node["metadata"]["annotations"].get(NO_INGRESS).is_none()
+}
+
 /// What an agent is told from now on. The first one of a server waits until all there is has been encoded.
-pub(crate) fn subscribe(core: &Arc<Core>) -> Subscription {
-    let subscription = Subscription::new(core.clone(), core.network.news.subscribe());
+pub(crate) fn subscribe(core: &Arc<Core>, with_secrets: bool) -> Subscription {
+    let subscription = Subscription::new(core.clone(), core.network.news.subscribe(), with_secrets);
     long(|| core.network.follow(&core.view()));
     subscription
 }

@@ -17,18 +17,21 @@ pub(crate) struct Subscription {
     core: Arc<Core>,
     news: watch::Receiver<u64>,
     settled: watch::Receiver<u64>,
+    /// True for a node that serves Ingresses.
+    with_secrets: bool,
     told: Option<u64>,
     parts: VecDeque<NetworkFacts>,
 }
 
 impl Subscription {
-    pub(super) fn new(core: Arc<Core>, news: watch::Receiver<u64>) -> Self {
+    pub(super) fn new(core: Arc<Core>, news: watch::Receiver<u64>, with_secrets: bool) -> Self {
         let mut settled = core.network.progress.settled();
         settled.mark_changed();
         Self {
             core,
             news,
             settled,
+            with_secrets,
             told: None,
             parts: VecDeque::new(),
         }
@@ -61,7 +64,11 @@ impl Subscription {
         self.news.mark_unchanged();
         let (news, last, revision) = {
             let feed = self.core.network.feed();
-            (feed.since(self.told), feed.last(), feed.changed_at())
+            (
+                feed.since(self.told, self.with_secrets),
+                feed.last(),
+                feed.changed_at(),
+            )
         };
         self.told = Some(last);
         self.parts = parts(news, revision);

@@ -2,7 +2,7 @@
 
 use skep_api::{
     Condition, Event, EventType, Ingress, Kind, ObjectKey, ObjectMeta, ObjectReference, Pod, PodStatus,
-    Service, ServiceType, convert,
+    Service, convert,
     proto::{EventReport, PodReport},
 };
 use skep_controllers::EventNote;
@@ -78,10 +78,10 @@ pub(super) fn note(state: &State, node: &str, report: EventReport) -> Option<Eve
     let mut uid = report.uid;
     let about_this_node = match kind {
         Kind::Node => key.name == node,
-        // Every node may announce its addresses.
+        // Every node may announce its addresses, and serves its ports.
         Kind::Service => state.get::<Service>(&key).is_some_and(|service| {
             uid.clone_from(&service.metadata.uid);
-            service.spec.r#type == ServiceType::LoadBalancer
+            service.is_reached_from_outside()
         }),
         Kind::Pod => state
             .get::<Pod>(&key)

@@ -105,6 +105,7 @@ pub(crate) async fn converse(
         node,
         down,
         follower,
+        serves_ingresses: crate::network::serves_ingresses(&hello),
     };
     tokio::spawn(session.run(up, place));
     Ok(ReceiverStream::new(messages))
@@ -137,6 +138,7 @@ struct Session {
     down: Down,
     /// Where the agent runs the pods' network itself.
     follower: Option<Follower>,
+    serves_ingresses: bool,
 }
 
 impl Session {
@@ -148,7 +150,10 @@ impl Session {
             self.node.metadata.name.clone(),
         );
         let heard = place.heard.clone();
-        let network = self.follower.as_ref().map(|_| subscribe(&core));
+        let network = self
+            .follower
+            .as_ref()
+            .map(|_| subscribe(&core, self.serves_ingresses));
         let end = tokio::select! {
             end = self.listen(up, acks, heard) => end,
             end = tell(&core, &name, &down, acked, network) => end,

@@ -17,6 +17,7 @@ use super::{
     Member, Order, Orders, Reply,
     alarm::{Alarm, Retry},
     api_proxy::ApiProxy,
+    listeners::Listeners,
     refusals::Refusals,
 };
 use crate::{
@@ -63,6 +64,7 @@ pub(crate) struct Keeper {
     /// The revision of the facts, until the server hears that the rules are of it.
     untold: Option<u64>,
     refusals: Refusals,
+    listeners: Listeners,
     api_proxy: Option<ApiProxy>,
     retry: Retry,
     repair: Alarm,
@@ -90,6 +92,7 @@ impl Keeper {
             has_looked: false,
             untold: None,
             refusals: Refusals::default(),
+            listeners: Listeners::default(),
             api_proxy: None,
             retry: Retry::default(),
             repair: Alarm::default(),
@@ -112,6 +115,7 @@ impl Keeper {
                 () = self.shared.network.is_touched.notified() => self.heed(Notice::NodeTouched),
                 () = self.retry.alarm.rings() => {}
                 () = self.repair.rings() => {}
+                () = self.listeners.alarm.rings() => {}
                 () = self.bridges.rings() => self.has_looked = false,
                 () = self.keep.rings() => self.shared.checkpoint.keep_facts(),
                 () = self.claims.rings() => self.unclaimed.clear(),
@@ -279,6 +283,7 @@ impl Keeper {
 
     async fn bring_up(&mut self, block: &str) -> Result<(), Error> {
         self.follow_mesh(block).await?;
+        self.listeners.follow(&self.shared).await;
         let dataplane = Arc::clone(&self.shared.network.dataplane);
         let builds = std::mem::take(&mut self.has_rules);
         let plan = {

@@ -1,0 +1,100 @@
+//! Tells the planner on which of the Services' ports programs of the machine listen, and reports these conflicts as events.
+
+use std::{collections::BTreeSet, time::Duration};
+
+use skep_api::{Protocol, proto::EventReport};
+use skep_network::{
+    PortConflict, Ports,
+    facts::{number, protocol_name},
+};
+use tokio::time::Instant;
+
+use super::alarm::Alarm;
+use crate::{clock, shared::Shared};
+
+/// How often the listeners are read while a Service wants a port of the node.
+const LOOK_EVERY: Duration = Duration::from_secs(5);
+
+/// How often a lasting conflict is reported again, so that its event does not expire.
+const REPORT_EVERY: Duration = Duration::from_secs(30 * 60);
+
+/// The last look at the machine's listeners.
+#[derive(Debug, Default)]
+pub(super) struct Listeners {
+    pub(super) alarm: Alarm,
+    wanted: Ports,
+    looked: Option<Instant>,
+    reported: BTreeSet<PortConflict>,
+    repeated: Option<Instant>,
+}
+
+impl Listeners {
+    /// To be called before each plan, so that a new Service does not have a program's port even for a moment.
+    pub(super) async fn follow(&mut self, shared: &Shared) {
+        let wanted = shared.network.planner().wanted_ports();
+        let is_due = self.looked.is_none_or(|looked| looked.elapsed() >= LOOK_EVERY);
+        if !wanted.is_empty() && (is_due || wanted != self.wanted) {
+            self.looked = Some(Instant::now());
+            match shared.network.dataplane.listeners().await {
+                Ok(listeners) => set(shared, listeners),
+                Err(error) => tracing::warn!(%error, "cannot read the ports on which the machine listens"),
+            }
+        }
+        if let Some(looked) = self.looked.filter(|_| !wanted.is_empty()) {
+            self.alarm.set(LOOK_EVERY.saturating_sub(looked.elapsed()));
+        }
+        self.wanted = wanted;
+        self.report(shared);
+    }
+
+    fn report(&mut self, shared: &Shared) {
+        if self
+            .repeated
+            .is_none_or(|repeated| repeated.elapsed() >= REPORT_EVERY)
+        {
+            self.repeated = Some(Instant::now());
+            self.reported.clear();
+        }
+        let conflicts = shared.network.planner().port_conflicts();
+        for conflict in conflicts.difference(&self.reported) {
+            shared.outbox.event(event(&shared.config.node_name, conflict));
+        }
+        self.reported = conflicts;
+    }
+}
+
+/// The proxy for Ingresses is left out: servers decide between it and Services.
+fn set(shared: &Shared, mut listeners: Ports) {
+    let proxy = shared.ingress.standing().unwrap_or_default();
+    for port in [proxy.http_port, proxy.https_port] {
+        listeners.remove(&(number(Protocol::Tcp), u16::try_from(port).unwrap_or_default()));
+    }
+    shared.network.change().set_listeners(listeners);
+}
+
+fn event(node: &str, conflict: &PortConflict) -> EventReport {
+    let (protocol, port) = (protocol_name(conflict.frontend.protocol), conflict.frontend.port);
+    let (reason, effect) = if conflict.is_taken {
+        (
+            "MachinePortTaken",
+            "this Service gets its connections: choose another port to give them back",
+        )
+    } else {
+        (
+            "MachinePortInUse",
+            "keeps it: choose another port, add an AddressPool, or list the port in the namespace's annotation skep.io/allow-ports",
+        )
+    };
+    let message = format!("a program of node {node} listens on {protocol} port {port}, and {effect}");
+    tracing::warn!(service = %conflict.service, "{message}");
+    EventReport {
+        kind: "Service".to_owned(),
+        namespace: conflict.service.namespace.clone(),
+        name: conflict.service.name.clone(),
+        warning: true,
+        reason: reason.to_owned(),
+        message,
+        time_millis: clock::now().as_millis(),
+        ..EventReport::default()
+    }
+}
