@@ -560,7 +560,7 @@ fn paths_may_be_regular_expressions() {
 }
 
 #[test]
-fn options_that_guard_an_ingress_and_that_skep_lacks_are_refused() {
+fn guards_of_an_ingress_are_left_to_the_server_and_its_two_classes_have_to_agree() {
     let with = |annotations: Value| {
         let mut ingress = document(
             Kind::Ingress,
@@ -578,9 +578,9 @@ fn options_that_guard_an_ingress_and_that_skep_lacks_are_refused() {
     guarded["spec"]["ingressClassName"] = "other".into();
     refused(
         guarded,
-        &expect![[r#"
-        metadata.annotations[nginx.ingress.kubernetes.io/auth-type]: is not implemented by skep, and is refused because it concerns security
-        metadata.annotations[kubernetes.io/ingress.class]: `nginx` contradicts spec.ingressClassName, which is `other`: remove one of them"#]],
+        &expect![
+            "metadata.annotations[kubernetes.io/ingress.class]: `nginx` contradicts spec.ingressClassName, which is `other`: remove one of them"
+        ],
     );
 }
 

@@ -4,6 +4,7 @@
 mod audit;
 mod clock;
 mod oidc;
+mod privileges;
 mod secrets;
 mod table;
 mod threats;

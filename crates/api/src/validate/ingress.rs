@@ -1,28 +1,11 @@
 //! Ingresses and their classes.
 
-use regex_lite::Regex;
-
 use crate::{
-    HttpIngressPath, Ingress, IngressBackend, IngressClass, IngressRule, IngressTls, PathType, Reason,
+    HttpIngressPath, Ingress, IngressBackend, IngressClass, IngressRule, IngressTls, PathCompiler, PathType,
     errors::Errors, names, path::Path,
 };
 
 use super::meta;
-
-/// Options of ingress-nginx that restrict access and are not implemented, besides those with the prefix `auth-`.
-const MISSING_GUARDS: [&str; 11] = [
-    "configuration-snippet",
-    "enable-modsecurity",
-    "enable-owasp-core-rules",
-    "global-rate-limit",
-    "limit-connections",
-    "modsecurity-snippet",
-    "proxy-ssl-secret",
-    "proxy-ssl-verify",
-    "satisfy",
-    "server-snippet",
-    "ssl-passthrough",
-];
 
 /// Parts that are removed from paths before they are matched.
 const NORMALIZED: [&str; 5] = ["//", "/./", "/../", "%2f", "%2F"];
@@ -45,8 +28,9 @@ pub(super) fn check(ingress: &Ingress, path: &Path<'_>, errors: &mut Errors) {
         tls(one, &list.index(index), errors);
     }
     let list = path.field("rules");
+    let regex = ingress.has_regex_paths().then(|| PathCompiler::of(spec));
     for (index, one) in spec.rules.iter().enumerate() {
-        rule(one, ingress.has_regex_paths(), &list.index(index), errors);
+        rule(one, regex, &list.index(index), errors);
     }
 }
 
@@ -73,14 +57,6 @@ fn annotations(ingress: &Ingress, errors: &mut Errors) {
     let path = Path::ROOT.field("metadata");
     let path = path.field("annotations");
     let annotations = &ingress.metadata.annotations;
-    for (key, value) in annotations {
-        let option = key.strip_prefix(Ingress::OPTION).unwrap_or_default();
-        let is_guard = option.starts_with("auth-") || MISSING_GUARDS.contains(&option);
-        if is_guard && !["", "false", "off"].contains(&value.trim()) {
-            let message = "is not implemented by skep, and is refused because it concerns security";
-            errors.push(&path.key(key), Reason::NotImplemented, message);
-        }
-    }
     let (old, new) = (annotations.get(Ingress::CLASS), &ingress.spec.ingress_class_name);
     if let (Some(old), Some(new)) = (old, new)
         && old != new
@@ -101,7 +77,7 @@ fn tls(tls: &IngressTls, path: &Path<'_>, errors: &mut Errors) {
     }
 }
 
-fn rule(rule: &IngressRule, regex: bool, path: &Path<'_>, errors: &mut Errors) {
+fn rule(rule: &IngressRule, regex: Option<PathCompiler>, path: &Path<'_>, errors: &mut Errors) {
     if !rule.host.is_empty() {
         errors.about(&path.field("host"), &rule.host, names::host_pattern(&rule.host));
     }
@@ -119,7 +95,7 @@ fn rule(rule: &IngressRule, regex: bool, path: &Path<'_>, errors: &mut Errors) {
 }
 
 /// The problem with the path of a route.
-fn wrong_path(route: &HttpIngressPath, regex: bool) -> Option<String> {
+fn wrong_path(route: &HttpIngressPath, regex: Option<PathCompiler>) -> Option<String> {
     let (path, exact) = (&route.path, route.path_type == PathType::Exact);
     if path.is_empty() && route.path_type == PathType::ImplementationSpecific {
         return None;
@@ -127,8 +103,8 @@ fn wrong_path(route: &HttpIngressPath, regex: bool) -> Option<String> {
     if !path.starts_with('/') {
         return Some("must begin with `/`".to_owned());
     }
-    if regex && !exact {
-        let wrong = Regex::new(path).err();
+    if let Some(compiler) = regex.filter(|_| !exact) {
+        let wrong = compiler.compile(path).err();
         return wrong.map(|error| format!("is not a regular expression: {error}"));
     }
     if route.path_type == PathType::ImplementationSpecific {

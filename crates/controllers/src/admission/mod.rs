@@ -10,6 +10,7 @@ mod outlook;
 mod pod_security;
 mod pressure;
 mod priority;
+pub mod privileges;
 mod selector;
 mod service_account;
 mod tier;

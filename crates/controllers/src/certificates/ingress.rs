@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 use skep_api::{
-    Certificate, CertificatePrivateKey, CertificateSpec, Ingress, IssuerReference, Kind, Object, ObjectKey,
-    ObjectMeta, OwnerReference, Resource, validate,
+    Certificate, CertificatePrivateKey, CertificateSpec, Ingress, IngressTls, IssuerReference, Kind, Object,
+    ObjectKey, ObjectMeta, OwnerReference, Resource, validate,
 };
 use skep_state::{Change, DeleteOptions, State, StateEvent};
 
@@ -14,6 +14,10 @@ use super::{COMPONENT, content::names};
 use crate::{Context, Controller, EventNote, Reconciled, events, pods::versions};
 
 const PREFIX: &str = "cert-manager.io/";
+
+/// The most certificates of an Ingress, and the most hosts in all of them: each entry without hosts repeats those of all rules.
+const CERTIFICATES_MAX: usize = 256;
+const HOSTS_MAX: usize = 4096;
 
 /// Keeps a Certificate for each entry of `spec.tls` of an Ingress that names an issuer.
 #[derive(Clone, Copy, Debug)]
@@ -59,7 +63,7 @@ impl Controller for IngressCertificateController {
             return result;
         }
         let mut problems = Vec::new();
-        let wanted = wanted(ingress, &mut problems);
+        let wanted = valid(ingress, &mut problems);
         for certificate in wanted.values() {
             match keep(ctx.state, ingress, certificate) {
                 Ok(change) => result.changes.extend(change),
@@ -122,12 +126,42 @@ fn keep(state: &State, ingress: &Ingress, wanted: &Certificate) -> Result<Option
     }
 }
 
+/// Those of [`wanted_by`] that are valid.
+fn valid(ingress: &Ingress, problems: &mut Vec<String>) -> BTreeMap<String, Certificate> {
+    let mut wanted = wanted_by(ingress, problems);
+    wanted.retain(|_, certificate| {
+        let errors = validate::object(&certificate.clone().into());
+        let told = errors.iter().map(|error| {
+            let name = &certificate.metadata.name;
+            format!("no Certificate {name} can be made: {error}")
+        });
+        problems.extend(told);
+        errors.is_empty()
+    });
+    wanted
+}
+
 /// The Certificates that the annotations of an Ingress ask for, by name.
-fn wanted(ingress: &Ingress, problems: &mut Vec<String>) -> BTreeMap<String, Certificate> {
+pub(crate) fn wanted_by(ingress: &Ingress, problems: &mut Vec<String>) -> BTreeMap<String, Certificate> {
     let mut wanted = BTreeMap::new();
     let Some(template) = template(ingress, problems) else {
         return wanted;
     };
+    let count = |tls: &IngressTls| {
+        if tls.hosts.is_empty() {
+            ingress.spec.rules.len()
+        } else {
+            tls.hosts.len()
+        }
+    };
+    if ingress.spec.tls.len() > CERTIFICATES_MAX
+        || ingress.spec.tls.iter().map(count).sum::<usize>() > HOSTS_MAX
+    {
+        problems.push(format!(
+            "spec.tls asks for more than {CERTIFICATES_MAX} certificates or {HOSTS_MAX} hosts: divide the Ingress"
+        ));
+        return wanted;
+    }
     for (index, tls) in ingress.spec.tls.iter().enumerate() {
         if tls.secret_name.is_empty() {
             problems.push(format!(
@@ -151,15 +185,6 @@ fn wanted(ingress: &Ingress, problems: &mut Vec<String>) -> BTreeMap<String, Cer
             }
         }
     }
-    wanted.retain(|_, certificate| {
-        let errors = validate::object(&certificate.clone().into());
-        let told = errors.iter().map(|error| {
-            let name = &certificate.metadata.name;
-            format!("no Certificate {name} can be made: {error}")
-        });
-        problems.extend(told);
-        errors.is_empty()
-    });
     wanted
 }
 

@@ -11,7 +11,7 @@ mod secret;
 mod status;
 
 pub use content::{Content, key_of, names};
-pub(crate) use ingress::IngressCertificateController;
+pub(crate) use ingress::{IngressCertificateController, wanted_by};
 pub use issuer::{AnyIssuer, OWN_CA, own_issuer};
 pub use next::{Found, Step, acme_names, check_issued, next};
 pub use secret::{TLS_SECRET, filled, labelled};

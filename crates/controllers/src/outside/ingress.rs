@@ -1,10 +1,12 @@
 //! The addresses of Ingresses: those of the nodes that serve them.
 
 use skep_api::{Ingress, IngressClass, Kind, ObjectKey, Resource};
-use skep_state::{Change, State, StateEvent};
+use skep_state::{State, StateEvent};
 
-use super::nodes;
-use crate::{Context, Controller, Reconciled, pods::versions};
+use super::{foreign, nodes};
+use crate::{Context, Controller, Reconciled, events, pods::versions};
+
+const NAME: &str = "ingress-status-controller";
 
 /// Keeps the status of Ingresses.
 #[derive(Clone, Copy, Debug)]
@@ -12,7 +14,7 @@ pub(crate) struct IngressController;
 
 impl Controller for IngressController {
     fn name(&self) -> &'static str {
-        "ingress-status-controller"
+        NAME
     }
 
     fn kind(&self) -> Option<Kind> {
@@ -37,19 +39,35 @@ impl Controller for IngressController {
             return result;
         };
         let mut status = ingress.status.clone();
-        status.load_balancer.ingress = if serves(ctx.state, ingress) {
-            nodes::serving(ctx.state)
-        } else {
-            Vec::new()
-        };
+        let addresses = &mut status.load_balancer.ingress;
+        let publisher = foreign::publisher(&ingress.metadata).filter(|_| !addresses.is_empty());
+        match (serves(ctx.state, ingress), publisher) {
+            (true, Some(publisher)) if !names_skep(ctx.state, ingress) => {
+                let note = foreign::note(ingress, NAME, publisher);
+                result
+                    .events
+                    .extend((!events::is_recorded(ctx.state, &note)).then_some(note));
+            }
+            (true, _) => *addresses = nodes::serving(ctx.state),
+            (false, Some(_)) => {}
+            (false, None) => addresses.retain(|one| !nodes::has_address(ctx.state, &one.ip)),
+        }
         if status != ingress.status {
-            result.changes.push(Change::update_status(Ingress {
+            result.changes.push(foreign::update_status(Ingress {
                 status,
                 ..ingress.clone()
             }));
         }
         result
     }
+}
+
+/// True if the Ingress names a class of skep's own. Other controllers may serve one without a class, or with that of ingress-nginx.
+fn names_skep(state: &State, ingress: &Ingress) -> bool {
+    let class = ingress
+        .class()
+        .and_then(|name| state.get::<IngressClass>(&ObjectKey::cluster(name)));
+    class.is_some_and(|class| class.spec.controller == IngressClass::CONTROLLER)
 }
 
 /// True where skep serves the Ingress.

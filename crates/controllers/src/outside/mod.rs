@@ -1,6 +1,7 @@
 //! How Services and Ingresses are reached from outside the cluster.
 
 mod class;
+mod foreign;
 mod ingress;
 mod nodes;
 mod pool;
@@ -13,7 +14,7 @@ pub(crate) use class::IngressClassController;
 pub(crate) use ingress::IngressController;
 pub use ingress::serves;
 pub(crate) use pool::AddressPoolController;
-pub(crate) use service::LoadBalancerController;
+pub(crate) use service::{LoadBalancerController, answers_at_nodes};
 pub(crate) use vacancies::Vacancies;
 
 /// Addresses as a status has them.

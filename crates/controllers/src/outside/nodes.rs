@@ -38,6 +38,12 @@ pub(super) fn serving(state: &State) -> Vec<LoadBalancerIngress> {
     found
 }
 
+/// True if a node has the address.
+pub(super) fn has_address(state: &State, address: &str) -> bool {
+    let mut addresses = state.list::<Node>(None).flat_map(|node| &node.status.addresses);
+    addresses.any(|one| one.address == address)
+}
+
 /// True if the proxy for Ingresses of a node listens on this port.
 pub(super) fn serve_ingresses_at(state: &State, port: i32) -> bool {
     let mut serving = state

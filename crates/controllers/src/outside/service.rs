@@ -3,16 +3,20 @@
 use std::net::IpAddr;
 
 use skep_api::{
-    AddressPool, Condition, ConditionStatus, Exposure, Kind, ObjectKey, Protocol, Resource, Service,
-    ServiceStatus, ServiceType,
+    AddressPool, Condition, ConditionStatus, Exposure, Kind, Namespace, ObjectKey, Protocol, Resource,
+    Service, ServicePort, ServiceStatus, ServiceType, reserved_port,
 };
-use skep_state::{Change, Claim, State, StateEvent};
+use skep_state::{Claim, State, StateEvent};
 
 use super::{
-    listed, nodes,
+    foreign, listed, nodes,
     vacancies::{Vacancies, gives_by_itself, is_free, kept, pool_of},
 };
-use crate::{Context, Controller, EventNote, Reconciled, pods::versions};
+use crate::{
+    Context, Controller, EventNote, Reconciled,
+    admission::privileges::{Grants, Setting},
+    pods::versions,
+};
 
 const NAME: &str = "service-lb-controller";
 
@@ -56,6 +60,11 @@ impl Controller for LoadBalancerController {
         if is_pool {
             return balanced(state, |_| true);
         }
+        if let Some((Some(before), Some(after))) = versions::<Namespace>(event)
+            && before.metadata.annotations != after.metadata.annotations
+        {
+            return balanced(state, |service| service.metadata.namespace == after.metadata.name);
+        }
         if nodes::concerns(event) {
             return balanced(state, |service| service.exposure() != Some(Exposure::Pool));
         }
@@ -75,7 +84,8 @@ impl Controller for LoadBalancerController {
             && service.spec.load_balancer_class.is_none()
             && !service.metadata.is_deleting();
         let known = Condition::find(&service.status.conditions, Exposure::CONDITION);
-        let status = if is_ours {
+        let publisher = foreign::of_service(service);
+        let status = if is_ours && publisher.is_none() {
             let outcome = outcome(ctx, service);
             if let Outcome::Pending(reason, message) = &outcome
                 && known.is_none_or(|known| known.message != *message)
@@ -88,22 +98,36 @@ impl Controller for LoadBalancerController {
         } else if known.is_some() && !service.metadata.is_deleting() {
             // It was ours.
             let mut status = service.status.clone();
-            status.load_balancer.ingress.clear();
+            match publisher {
+                Some(publisher) => result.events.push(foreign::note(service, NAME, publisher)),
+                None => status.load_balancer.ingress.clear(),
+            }
+            let own = [Exposure::CONDITION, Exposure::OVERRIDES];
             status
                 .conditions
-                .retain(|condition| condition.r#type != Exposure::CONDITION);
+                .retain(|condition| !own.contains(&condition.r#type.as_str()));
             status
         } else {
             return result;
         };
         if status != service.status {
-            result.changes.push(Change::update_status(Service {
+            result.changes.push(foreign::update_status(Service {
                 status,
                 ..service.clone()
             }));
         }
         result
     }
+}
+
+/// True if skep serves the ports of a Service at the addresses of all nodes, once they are free.
+pub(crate) fn answers_at_nodes(state: &State, service: &Service) -> bool {
+    let spec = &service.spec;
+    spec.r#type == ServiceType::LoadBalancer
+        && spec.load_balancer_class.is_none()
+        && spec.load_balancer_ip.is_empty()
+        && kept(state, service).is_none()
+        && !state.list::<AddressPool>(None).any(gives_by_itself)
 }
 
 fn holds_something(service: &Service) -> bool {
@@ -136,7 +160,47 @@ fn status(ctx: &Context<'_>, service: &Service, outcome: Outcome) -> ServiceStat
         ..Condition::new(Exposure::CONDITION, holds, reason, message)
     };
     Condition::set(&mut status.conditions, condition);
+    if reason == Exposure::Nodes.reason() {
+        Condition::set(&mut status.conditions, overrides(ctx, service));
+    } else {
+        status
+            .conditions
+            .retain(|condition| condition.r#type != Exposure::OVERRIDES);
+    }
     status
+}
+
+/// The ports that nodes give the Service even where a program listens: those that it has in this way, and those granted.
+fn overrides(ctx: &Context<'_>, service: &Service) -> Condition {
+    let grants = Grants::of(ctx.state, &service.metadata.namespace);
+    let is_granted = |port: &&ServicePort| grants.allows(Setting::Ports, &port.port.to_string());
+    let mut ports = service.overriding_ports();
+    ports.extend(
+        service
+            .spec
+            .ports
+            .iter()
+            .filter(is_granted)
+            .map(ServicePort::label),
+    );
+    let (holds, reason, message) = if ports.is_empty() {
+        (
+            ConditionStatus::False,
+            "NotAllowed",
+            "programs of the nodes keep their ports".to_owned(),
+        )
+    } else {
+        let ports = Vec::from_iter(ports).join(" ");
+        (
+            ConditionStatus::True,
+            "Allowed",
+            format!("it has these ports even where a program of a node listens: {ports}"),
+        )
+    };
+    Condition {
+        last_transition_time: Some(ctx.now),
+        ..Condition::new(Exposure::OVERRIDES, holds, reason, message)
+    }
 }
 
 fn outcome(ctx: &Context<'_>, service: &Service) -> Outcome {
@@ -184,6 +248,17 @@ fn taken(state: &State, address: IpAddr) -> String {
 /// Its ports at the addresses of all nodes, where no other Service has them.
 fn at_nodes(state: &State, service: &Service) -> Outcome {
     let key = service.key();
+    let is_reserved = |port: &ServicePort| reserved_port(port.protocol, port.port).is_some();
+    // With further ports, nodes serve those alone.
+    if service.spec.ports.iter().all(is_reserved)
+        && let Some(port) = service.spec.ports.first()
+    {
+        let message = format!(
+            "port {} of the nodes belongs to skep: choose another port, or add an AddressPool",
+            port.label()
+        );
+        return Outcome::Pending("PortTaken", message);
+    }
     for port in &service.spec.ports {
         let number = u16::try_from(port.port).unwrap_or_default();
         let holder = state.holder(Claim::NodePort(port.protocol, number));

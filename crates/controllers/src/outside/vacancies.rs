@@ -2,8 +2,10 @@
 
 use std::{collections::BTreeMap, net::IpAddr};
 
-use skep_api::{AddressPool, Exposure, Node, ObjectKey, Resource, Service, ServiceType};
+use skep_api::{AddressPool, Exposure, ObjectKey, Resource, Service, ServiceType};
 use skep_state::{Claim, State};
+
+use super::{foreign, nodes};
 
 /// Addresses for the Services that wait for one at the same time, though all look at the same state: the first free one for the
 /// first of them by name, and so on.
@@ -36,9 +38,7 @@ pub(super) fn gives_by_itself(pool: &AddressPool) -> bool {
 
 /// True where neither a Service nor a node has the address.
 pub(super) fn is_free(state: &State, address: IpAddr) -> bool {
-    let text = address.to_string();
-    let mut of_nodes = state.list::<Node>(None).flat_map(|node| &node.status.addresses);
-    state.holder(Claim::LoadBalancerIp(address)).is_none() && !of_nodes.any(|one| one.address == text)
+    state.holder(Claim::LoadBalancerIp(address)).is_none() && !nodes::has_address(state, &address.to_string())
 }
 
 fn waits(service: &Service) -> bool {
@@ -46,6 +46,7 @@ fn waits(service: &Service) -> bool {
         && service.spec.load_balancer_class.is_none()
         && service.spec.load_balancer_ip.is_empty()
         && !service.metadata.is_deleting()
+        && foreign::of_service(service).is_none()
 }
 
 /// The address that a Service has and may keep, with its pool.

@@ -21,6 +21,7 @@ mod outside;
 mod owners;
 mod placing;
 mod policy;
+mod privileges;
 mod rebalance;
 mod replica_sets;
 mod rollouts;

@@ -180,3 +180,96 @@ fn the_first_ingress_brings_a_class_and_is_reached_at_the_nodes_that_serve_it() 
     sim.settle();
     assert_eq!(reached(&sim, "theirs"), "10.0.0.1 10.0.0.3:8080");
 }
+
+#[test]
+fn a_service_overrides_the_machines_ports_only_by_a_grant_or_since_an_earlier_release() {
+    let mut sim = cluster();
+    sim.create(balanced("old", 22));
+    sim.create(balanced("new", 2222));
+    sim.create(balanced("api", 7443));
+    sim.settle();
+    sim.status::<Service>("old", |old| {
+        old.status
+            .conditions
+            .retain(|one| one.r#type == Exposure::CONDITION)
+    });
+    sim.settle();
+    sim.edit::<Service>("old", |old| {
+        old.spec.ports.extend(balanced("old", 8080).build().spec.ports)
+    });
+    sim.settle();
+    let overriding = |sim: &Sim, name: &str| Vec::from_iter(sim.get::<Service>(name).overriding_ports());
+    assert_eq!(overriding(&sim, "old"), ["22/TCP"]);
+    assert_eq!(overriding(&sim, "new"), [""; 0]);
+    sim.edit::<skep_api::Namespace>("default", |namespace| {
+        namespace.metadata.annotations = [("skep.io/allow-ports".to_owned(), "*".to_owned())].into();
+    });
+    sim.settle();
+    assert_eq!(overriding(&sim, "new"), ["2222/TCP"]);
+    let reserved = "api at [] PortTaken: port 7443/TCP of the nodes belongs to skep";
+    assert!(told(&sim).starts_with(reserved), "{}", told(&sim));
+}
+
+#[test]
+fn the_addresses_of_an_ingress_are_withdrawn_when_it_goes_to_another_controller() {
+    let mut sim = cluster();
+    sim.status::<Node>("a", |node| {
+        node.status.ingress = Some(NodeIngress {
+            http_port: 80,
+            ..NodeIngress::default()
+        });
+    });
+    let mut ingress = Ingress::default();
+    ingress.metadata.name = "shop".to_owned();
+    ingress.metadata.namespace = "default".to_owned();
+    sim.create(ingress);
+    sim.settle();
+    let addresses = |sim: &Sim| sim.get::<Ingress>("shop").status.load_balancer.ingress;
+    let mut theirs = addresses(&sim);
+    sim.edit::<Ingress>("shop", |shop| {
+        shop.spec.ingress_class_name = Some("other".to_owned())
+    });
+    sim.settle();
+    assert_eq!(addresses(&sim), []);
+    theirs[0].ip = "192.0.2.7".to_owned();
+    sim.status::<Ingress>("shop", |shop| {
+        shop.status.load_balancer.ingress.clone_from(&theirs)
+    });
+    sim.settle();
+    assert_eq!(addresses(&sim), theirs);
+}
+
+#[test]
+fn a_status_that_a_client_has_written_stays_even_with_the_address_of_a_node() {
+    let mut sim = cluster();
+    let metadata = serde_json::json!({ "name": "shop", "namespace": "default", "managedFields": [{
+        "manager": "traefik", "operation": "Update", "subresource": "status", "fieldsType": "FieldsV1",
+        "fieldsV1": { "f:status": { "f:loadBalancer": { "f:ingress": {} } } },
+    }] });
+    let theirs = vec![skep_api::LoadBalancerIngress {
+        ip: "10.0.0.2".to_owned(),
+        ..Default::default()
+    }];
+    let (mut ingress, mut service) = (Ingress::default(), balanced("shop", 8080).build());
+    ingress.metadata = serde_json::from_value(metadata).unwrap();
+    service.metadata.clone_from(&ingress.metadata);
+    sim.create(ingress);
+    sim.create(service);
+    sim.settle();
+    sim.status::<Ingress>("shop", |shop| {
+        shop.status.load_balancer.ingress.clone_from(&theirs)
+    });
+    sim.status::<Service>("shop", |shop| {
+        shop.status.load_balancer.ingress.clone_from(&theirs)
+    });
+    for class in [None, Some("other".to_owned())] {
+        sim.edit::<Ingress>("shop", |shop| shop.spec.ingress_class_name = class);
+        sim.settle();
+        assert_eq!(sim.get::<Ingress>("shop").status.load_balancer.ingress, theirs);
+    }
+    let status = sim.get::<Service>("shop").status;
+    assert_eq!(
+        (status.load_balancer.ingress, status.conditions),
+        (theirs, Vec::new())
+    );
+}

@@ -48,6 +48,9 @@ pub struct Summary {
     pub policies: Policies,
     /// `None` from a server of an earlier release.
     pub security: Option<Security>,
+    /// Objects that reach beyond their namespace without a grant, or that are not served for security. Set by the server.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub security_warnings: Vec<String>,
     /// `None` if no node has a price.
     pub cost: Option<Cost>,
     /// Set by the server.

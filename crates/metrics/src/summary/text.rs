@@ -71,7 +71,19 @@ impl Summary {
         for (label, line) in self.security.iter().flat_map(Security::lines) {
             writeln!(f, "  {label}: {line}")?;
         }
-        writeln!(f, "  Certificates: {}", or(self.next_expiry.as_ref(), "none"))
+        writeln!(f, "  Certificates: {}", or(self.next_expiry.as_ref(), "none"))?;
+        self.write_security_warnings(f)
+    }
+
+    fn write_security_warnings(&self, f: &mut Formatter<'_>) -> fmt::Result {
+        const SHOWN_MAX: usize = 20;
+        for warning in self.security_warnings.iter().take(SHOWN_MAX) {
+            writeln!(f, "  Warning: {warning}")?;
+        }
+        match self.security_warnings.len().saturating_sub(SHOWN_MAX) {
+            0 => Ok(()),
+            more => writeln!(f, "  {more} more in skep status -o json"),
+        }
     }
 
     fn nodes_line(&self) -> String {

@@ -17,6 +17,7 @@ pub(super) async fn summary(core: &Core) -> Summary {
         summary.store = Some(store);
         let incidents = skep_controllers::incidents::current(&state, now);
         summary.incidents = incidents.iter().map(ToString::to_string).collect();
+        summary.security_warnings = skep_controllers::admission::privileges::warnings(&state);
         for (subject, not_after) in join::expiries(core, &state) {
             summary.note_expiry(subject, not_after, now);
         }

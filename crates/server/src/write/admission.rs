@@ -78,7 +78,7 @@ pub(super) fn complete_new(
 }
 
 /// Violations of limits and priority classes are `Forbidden`; other errors are `Invalid`.
-fn not_admitted(kind: Kind, key: ObjectKey, causes: Vec<FieldError>) -> Failure {
+pub(super) fn not_admitted(kind: Kind, key: ObjectKey, causes: Vec<FieldError>) -> Failure {
     if !rules::forbids(&causes) {
         return invalid(Some(kind), key, causes);
     }
@@ -95,6 +95,9 @@ pub(super) fn stands_alone(kind: Kind) -> bool {
             Kind::Pod
                 | Kind::PersistentVolumeClaim
                 | Kind::Service
+                | Kind::Ingress
+                | Kind::Certificate
+                | Kind::Issuer
                 | Kind::WorkloadTier
                 | Kind::PriorityClass
                 | Kind::PodSecurityConfiguration

@@ -14,7 +14,7 @@ use skep_state::{Change, Precondition, State, Verb};
 use super::{
     admission, carry_over,
     edit::{Edit, Edited, Ownership},
-    reserved, strategy,
+    privileges, reserved, strategy,
     view::{View, check_subresource},
     writer::Writer,
 };
@@ -200,6 +200,9 @@ impl<'a> Attempt<'a> {
         let admitted = self.apply_rules(new);
         pod_security::annotate(state, caller, new);
         warnings.extend(admitted?);
+        if self.view.target.subresource.is_none() || self.is_status_with_metadata(new) {
+            warnings.extend(privileges::check(core, state, caller, *live, new)?);
+        }
         warnings.extend(image_policy::admit(core, state, *live, new).await?);
         Ok(warnings)
     }

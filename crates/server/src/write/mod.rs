@@ -20,6 +20,7 @@ mod fingerprint;
 pub(crate) mod grpc;
 mod plan;
 mod pod;
+mod privileges;
 mod rebalance;
 mod reserved;
 mod scale;

@@ -1,0 +1,131 @@
+//! The privileges of Ingresses: hosts of other namespaces, and those of the Certificates that they ask for. Also their guards.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use skep_api::{FieldError, Ingress, Object, Reason, Resource};
+use skep_state::State;
+
+use super::{Hosts, NAMED_MAX, Privilege, Setting, certificates, grants::ALL};
+use crate::{certificates::wanted_by, outside::serves};
+
+pub(super) fn privileges(state: &State, hosts: &Hosts<'_>, ingress: &Ingress) -> Vec<Privilege> {
+    let mut privileges = if serves(state, ingress) {
+        of_hosts(hosts, ingress)
+    } else {
+        Vec::new()
+    };
+    for certificate in wanted_by(ingress, &mut Vec::new()).values() {
+        for mut privilege in certificates::of_certificate(state, hosts, certificate) {
+            let (name, field) = (&certificate.metadata.name, &privilege.field);
+            privilege.why = format!("{field} of its Certificate {name}: {}", privilege.why);
+            "spec.tls".clone_into(&mut privilege.field);
+            privileges.push(privilege);
+        }
+    }
+    privileges
+}
+
+fn of_hosts(hosts: &Hosts<'_>, ingress: &Ingress) -> Vec<Privilege> {
+    let (namespace, spec) = (&ingress.metadata.namespace, &ingress.spec);
+    let mut privileges = Vec::new();
+    for (host, (index, uses)) in uses_by_host(ingress) {
+        let privilege = hosts.for_rule(namespace, host, &format!("spec.rules[{index}].host"));
+        privileges.extend(privilege.map(|privilege| privilege.used_for(uses)));
+    }
+    for (index, tls) in spec.tls.iter().enumerate() {
+        for host in &tls.hosts {
+            let privilege = hosts.for_certificate(namespace, host, &format!("spec.tls[{index}].hosts"));
+            privileges.extend(privilege.map(|privilege| Privilege {
+                why: format!("{}, and would get this certificate", privilege.why),
+                ..privilege
+            }));
+        }
+    }
+    let has_hostless_rule = spec.rules.iter().any(|rule| rule.host.is_empty());
+    if spec.default_backend.is_some() && (has_hostless_rule || spec.rules.is_empty()) {
+        let why = "without a host, it gets the unmatched requests for the hosts of all namespaces";
+        privileges.push(Privilege::new(
+            Setting::Hosts,
+            ALL,
+            "spec.defaultBackend",
+            why.to_owned(),
+        ));
+    }
+    if has_hostless_rule
+        && spec
+            .tls
+            .iter()
+            .any(|tls| tls.hosts.is_empty() && !tls.secret_name.is_empty())
+    {
+        let why = "without a host, its certificate is served for the hosts of all namespaces";
+        privileges.push(Privilege::new(Setting::Hosts, ALL, "spec.tls", why.to_owned()));
+    }
+    privileges
+}
+
+/// For each host its first rule, and all that decides which of its requests the Ingress gets.
+fn uses_by_host(ingress: &Ingress) -> BTreeMap<&str, (usize, BTreeSet<String>)> {
+    let spec = &ingress.spec;
+    let is_set = |option: &str| ingress.option(option).is_some_and(|value| value != "false");
+    let is_regex = is_set("use-regex") || is_set("rewrite-target");
+    let traits = [
+        (is_regex, "regex"),
+        (ingress.option("canary") != Some("true"), "routes"),
+        (ingress.unknown_guards().next().is_some(), "closed"),
+        (spec.default_backend.is_some(), "default backend"),
+        (spec.tls.iter().any(|tls| tls.hosts.is_empty()), "certificate"),
+    ];
+    let traits = traits
+        .into_iter()
+        .filter(|(has, _)| *has)
+        .map(|(_, name)| name.to_owned());
+    let traits: BTreeSet<String> = traits.collect();
+    let mut by_host = BTreeMap::new();
+    for (index, rule) in spec.rules.iter().enumerate() {
+        let (_, uses) = by_host
+            .entry(rule.host.as_str())
+            .or_insert_with(|| (index, traits.clone()));
+        let paths = rule.http.iter().flat_map(|http| &http.paths);
+        uses.extend(paths.map(|path| format!("{:?} {}", path.path_type, path.path)));
+    }
+    by_host
+}
+
+/// Warns of the guards that close the routes of an Ingress that skep serves.
+///
+/// # Errors
+/// The write adds a guard of ingress-nginx, which skep stands in for: its author expects it to work.
+pub(super) fn check_guards(
+    state: &State,
+    live: Option<&Object>,
+    ingress: &Ingress,
+) -> Result<Vec<String>, Vec<FieldError>> {
+    if !serves(state, ingress) {
+        return Ok(Vec::new());
+    }
+    let live = live.and_then(Ingress::from_object);
+    let held: BTreeSet<&str> = live.into_iter().flat_map(Ingress::unknown_guards).collect();
+    let added = ingress
+        .unknown_guards()
+        .filter(|key| Ingress::is_missing_option(key) && !held.contains(key));
+    let refusal = |key: &str| {
+        let message = "is not implemented by skep, and is refused because it concerns security";
+        FieldError::new(
+            format!("metadata.annotations[{key}]"),
+            Reason::NotImplemented,
+            message,
+        )
+    };
+    let errors: Vec<FieldError> = added.map(refusal).collect();
+    if !errors.is_empty() {
+        return Err(errors);
+    }
+    Ok(ingress.unknown_guards().take(NAMED_MAX).map(closed_by).collect())
+}
+
+pub(super) fn closed_by(key: &str) -> String {
+    format!(
+        "metadata.annotations[{key}]: skep does not implement this guard, so the routes answer 503: remove it, or name the class \
+         of a controller that does in spec.ingressClassName"
+    )
+}

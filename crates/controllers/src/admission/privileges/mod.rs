@@ -1,0 +1,149 @@
+//! Privileges: what the built-in load balancer, Ingress proxy and issuers give an object beyond its own namespace.
+//!
+//! A write may add a privilege if its author is an administrator, or if an annotation of the namespace grants it. An object keeps
+//! the privileges that it has, whoever updates it; [`warnings`] names those that no annotation covers.
+
+mod certificates;
+mod grants;
+mod hosts;
+mod ingress;
+mod service;
+mod warnings;
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    rc::Rc,
+};
+
+use skep_api::{FieldError, Kind, Object, Reason};
+use skep_state::State;
+
+pub(crate) use self::grants::{Grants, Setting};
+use self::hosts::Hosts;
+pub use self::warnings::warnings;
+
+/// The kinds that have privileges, or grant them.
+pub const KINDS: [Kind; 5] = [
+    Kind::Service,
+    Kind::Ingress,
+    Kind::Certificate,
+    Kind::Issuer,
+    Kind::Namespace,
+];
+
+/// The most privileges that a refusal or the warnings of a write name.
+const NAMED_MAX: usize = 10;
+
+/// The circumstances of a write.
+#[derive(Clone, Copy, Debug)]
+pub struct Request<'a> {
+    /// True if the author needs no grant.
+    pub is_administrator: bool,
+    /// The TCP ports on which the servers serve the API.
+    pub api_ports: &'a [u16],
+}
+
+/// One thing that an object takes beyond its namespace.
+#[derive(Clone, Debug)]
+struct Privilege {
+    /// The annotation that grants it, if it lists `value`.
+    setting: Setting,
+    value: String,
+    field: String,
+    /// Why it is a privilege.
+    why: String,
+    /// What the object does with it, such as the paths of a host. An update that adds to these needs the privilege anew.
+    uses: Rc<BTreeSet<String>>,
+}
+
+impl Privilege {
+    fn new(setting: Setting, value: &str, field: &str, why: String) -> Self {
+        Self {
+            setting,
+            value: value.to_owned(),
+            field: field.to_owned(),
+            why,
+            uses: Rc::default(),
+        }
+    }
+
+    fn used_for(self, uses: impl Into<Rc<BTreeSet<String>>>) -> Self {
+        Self {
+            uses: uses.into(),
+            ..self
+        }
+    }
+
+    fn remedy(&self, namespace: &str) -> String {
+        let (value, annotation) = (self.value.escape_debug(), self.setting.annotation());
+        format!(
+            "an administrator allows it with `{value}` in the annotation {annotation} of namespace {namespace}"
+        )
+    }
+}
+
+/// Checks a write, and returns warnings for its author. `live` is `None` for a new object.
+///
+/// # Errors
+/// The object takes a port of skep, has a guard of ingress-nginx that skep lacks, or gains a privilege that its author may not give it.
+pub fn check(
+    state: &State,
+    request: Request<'_>,
+    live: Option<&Object>,
+    new: &Object,
+) -> Result<Vec<String>, Vec<FieldError>> {
+    let mut warnings = match new {
+        Object::Namespace(namespace) => return grants::check(request, live, namespace),
+        Object::Service(service) => {
+            service::check_reserved(state, request, live, service).map(|()| Vec::new())?
+        }
+        Object::Ingress(ingress) => ingress::check_guards(state, live, ingress)?,
+        _ => Vec::new(),
+    };
+    let (hosts, namespace) = (Hosts::new(state), &new.meta().namespace);
+    let held = live
+        .map(|live| ungranted(state, &hosts, live))
+        .unwrap_or_default();
+    let held: BTreeMap<_, _> = held
+        .iter()
+        .map(|one| ((one.setting, &one.value, &one.why), &one.uses))
+        .collect();
+    let is_gained = |one: &Privilege| {
+        let uses = held.get(&(one.setting, &one.value, &one.why));
+        uses.is_none_or(|uses| !one.uses.is_subset(uses))
+    };
+    let gained = ungranted(state, &hosts, new)
+        .into_iter()
+        .filter(is_gained)
+        .take(NAMED_MAX);
+    if request.is_administrator {
+        // An administrator may not know of the other namespace.
+        let shared = gained.filter(|one| one.setting == Setting::Hosts && one.value != grants::ALL);
+        warnings.extend(shared.map(|one| format!("{}: {}", one.field, one.why)));
+        return Ok(warnings);
+    }
+    let refusal = |one: Privilege| {
+        let message = format!("{}; {}", one.why, one.remedy(namespace));
+        FieldError::new(one.field, Reason::Forbidden, message)
+    };
+    let errors: Vec<FieldError> = gained.map(refusal).collect();
+    if errors.is_empty() {
+        Ok(warnings)
+    } else {
+        Err(errors)
+    }
+}
+
+/// The privileges of an object that its namespace does not grant.
+fn ungranted(state: &State, hosts: &Hosts<'_>, object: &Object) -> Vec<Privilege> {
+    let mut privileges = match object {
+        Object::Service(service) => service::privileges(state, service),
+        Object::Ingress(ingress) => ingress::privileges(state, hosts, ingress),
+        Object::Certificate(certificate) => certificates::of_certificate(state, hosts, certificate),
+        Object::Issuer(issuer) => certificates::of_issuer(state, hosts, issuer),
+        _ => Vec::new(),
+    };
+    let grants = Grants::of(state, &object.meta().namespace);
+    privileges.retain(|one| !grants.allows(one.setting, &one.value));
+    privileges
+}

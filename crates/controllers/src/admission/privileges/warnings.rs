@@ -1,0 +1,67 @@
+//! Warnings for `skep status`: objects of earlier releases and of administrators go on, and are named here.
+
+use skep_api::{Event, Kind, Object};
+use skep_state::State;
+
+use super::{Hosts, KINDS, ingress, service, ungranted};
+use crate::outside::serves;
+
+/// The reasons of agents' events about a Service and a program of their machine, with their meaning.
+const PORT_CONFLICTS: [(&str, &str); 2] = [
+    ("MachinePortTaken", "has taken a port from a program of a node"),
+    ("MachinePortInUse", "has left a port to a program of a node"),
+];
+
+/// One line for each object with a privilege that its namespace does not grant, a port of skep or of a machine, or closed routes.
+pub fn warnings(state: &State) -> Vec<String> {
+    let hosts = Hosts::new(state);
+    let objects = KINDS.into_iter().flat_map(|kind| state.objects(kind, None));
+    let line = |object: &Object| {
+        Some(format!(
+            "{} {}: {}",
+            object.kind(),
+            object.key(),
+            problem(state, &hosts, object)?
+        ))
+    };
+    let mut lines: Vec<String> = objects.filter_map(|object| line(object)).collect();
+    lines.extend(
+        state
+            .list::<Event>(None)
+            .filter_map(|event| port_conflict(state, event)),
+    );
+    lines.dedup();
+    lines
+}
+
+fn problem(state: &State, hosts: &Hosts<'_>, object: &Object) -> Option<String> {
+    let unserved = match object {
+        Object::Service(one) => service::reserved(state, &[], one)
+            .first()
+            .map(ToString::to_string),
+        Object::Ingress(one) if serves(state, one) => one.unknown_guards().next().map(ingress::closed_by),
+        _ => None,
+    };
+    unserved.or_else(|| {
+        let first = ungranted(state, hosts, object).into_iter().next()?;
+        Some(format!(
+            "{}: {}; {}",
+            first.field,
+            first.why,
+            first.remedy(&object.meta().namespace)
+        ))
+    })
+}
+
+fn port_conflict(state: &State, event: &Event) -> Option<String> {
+    let (_, what) = PORT_CONFLICTS
+        .iter()
+        .find(|(reason, _)| *reason == event.reason)?;
+    let service = state
+        .by_uid(&event.involved_object.uid)
+        .filter(|object| object.kind() == Kind::Service)?;
+    Some(format!(
+        "Service {}: {what} lately: see its events",
+        service.key()
+    ))
+}

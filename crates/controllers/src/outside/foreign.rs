@@ -1,0 +1,43 @@
+//! Addresses that another controller has published in the status of an Ingress or a Service.
+
+use skep_api::{Object, ObjectMeta, Resource, Service};
+use skep_state::{Change, Precondition};
+
+use crate::EventNote;
+
+/// The field manager of `status.loadBalancer.ingress`. Only writes through the API record one, so it is never skep's controller.
+/// The addresses themselves tell nothing: a controller behind a LoadBalancer publishes those of the nodes, too.
+pub(super) fn publisher(meta: &ObjectMeta) -> Option<&str> {
+    let mut of_status = meta
+        .managed_fields
+        .iter()
+        .filter(|entry| entry.subresource == "status");
+    let entry = of_status.find(|entry| {
+        let fields = serde_json::to_value(&entry.fields_v1).unwrap_or_default();
+        fields.pointer("/f:status/f:loadBalancer/f:ingress").is_some()
+    })?;
+    Some(&entry.manager)
+}
+
+/// The [`publisher`] of a Service's addresses, if it has any.
+pub(super) fn of_service(service: &Service) -> Option<&str> {
+    publisher(&service.metadata).filter(|_| !service.status.load_balancer.ingress.is_empty())
+}
+
+/// The event for an object that skep would publish addresses for.
+pub(super) fn note(object: &impl Resource, component: &str, publisher: &str) -> EventNote {
+    let message = format!(
+        "{publisher} has written status.loadBalancer, so skep leaves it alone: if that controller is gone, clear the field \
+         with kubectl patch --subresource=status"
+    );
+    EventNote::normal(object, component, "ForeignStatus", message)
+}
+
+/// A status update that fails if another controller has written in the meantime.
+pub(super) fn update_status(object: impl Into<Object>) -> Change {
+    let object = object.into();
+    Change {
+        only_if: Precondition::of(&object),
+        ..Change::update_status(object)
+    }
+}

@@ -1,0 +1,37 @@
+//! Checks what a write gives an object beyond its namespace, by the rights of its author.
+
+use skep_access::{Attributes, Caller, allows};
+use skep_api::{Kind, Object};
+use skep_controllers::admission::privileges::{self, Request};
+use skep_state::State;
+
+use super::admission::not_admitted;
+use crate::{core::Core, failure::Failure};
+
+/// Returns warnings for the author. `live` is `None` for a new object.
+pub(super) fn check(
+    core: &Core,
+    state: &State,
+    caller: &Caller,
+    live: Option<&Object>,
+    new: &Object,
+) -> Result<Vec<String>, Failure> {
+    let kind = new.kind();
+    if !privileges::KINDS.contains(&kind) {
+        return Ok(Vec::new());
+    }
+    // A binding within the namespace counts for neither: its subjects are the ones whom the boundary is for.
+    let may = |verb: &str, kind: Kind| allows(state, &caller.user, &Attributes::collection(verb, kind, ""));
+    let ports = core
+        .addresses
+        .iter()
+        .filter(|address| address.starts_with("https://"));
+    let api_ports: Vec<u16> = ports
+        .filter_map(|address| address.rsplit(':').next()?.parse().ok())
+        .collect();
+    let request = Request {
+        is_administrator: may("patch", Kind::Namespace) || kind.namespaced() && may("create", kind),
+        api_ports: &api_ports,
+    };
+    privileges::check(state, request, live, new).map_err(|causes| not_admitted(kind, new.key(), causes))
+}
