@@ -153,6 +153,25 @@ impl Site {
         }
     }
 
+    /// Gives the last machine a new lease, and a second card with the default route.
+    fn move_machine(&self) {
+        let script = "ip link add wan0 type veth peer name modem; ip addr add 192.168.8.100/24 dev wan0
+            ip link set modem up; ip link set wan0 up; ip route replace default via 192.168.8.1
+            ip addr del 192.168.99.3/24 dev eth0; ip addr add 192.168.99.103/24 dev eth0";
+        let moved = self.machines[2]
+            .engine
+            .command("sh")
+            .args(["-ec", script])
+            .status();
+        assert!(moved.expect("iproute2 is installed").success());
+        eventually("the node has its new address", SOON, || {
+            let node = self
+                .cluster
+                .ok(&["get", "node", &self.cluster.agents[2].name, "-o", "wide"]);
+            node.contains(" 192.168.99.103 ").then_some(())
+        });
+    }
+
     /// Replaces all pods of the web server.
     fn roll_out(&mut self) {
         self.cluster.ok(&["rollout", "restart", "deployment/web"]);
@@ -217,8 +236,10 @@ fn pods_of_all_machines_are_reached_through_rollouts_and_the_loss_of_a_machine()
 }
 
 #[test]
-fn machines_on_one_link_reach_each_other_without_vxlan() {
+fn machines_on_one_link_reach_each_other_without_vxlan_also_at_a_new_address() {
     let site = Site::new(&["--direct-routes"]);
+    site.all_reach_all();
+    site.move_machine();
     site.all_reach_all();
     for machine in &site.machines {
         let devices = machine

@@ -1,9 +1,8 @@
 //! Starts, supervises and stops the agent's tasks; a task that ends unexpectedly ends the agent.
 
-use std::{collections::BTreeSet, path::PathBuf, sync::Arc, time::Duration};
+use std::{collections::BTreeSet, net::SocketAddr, path::PathBuf, sync::Arc, time::Duration};
 
 use skep_dataplane::{Dataplane, gate};
-use skep_network::names::ResolvConf;
 use tokio::{
     sync::{mpsc, watch},
     task::JoinSet,
@@ -25,12 +24,11 @@ use crate::{
     manager::Manager,
     membership::Membership,
     network::{Keeper, Network, sweep_connections},
-    node::{self, MachineFacts, allocatable},
+    node::{self, Machine},
     probe::Prober,
     runtime::Runtime,
     session::Session,
-    shared::{Bridge, Machine, Shared},
-    spec::Dns,
+    shared::{Bridge, Shared},
     storage, usage,
 };
 
@@ -110,9 +108,11 @@ async fn start(
     saved: Saved,
 ) -> Result<Arc<Shared>, AgentError> {
     let endpoint = usage::listen(config.metrics_listen).await?;
-    let facts = MachineFacts::read(&config);
     let (prober, probes) = Prober::new();
-    let machine = machine(&config, &facts).await?;
+    let machine = (
+        machine(&config, membership.as_deref()),
+        install_gate(&config).await?,
+    );
     let (network, orders) = Network::new(&config, dataplane);
     let devices = Devices::new(
         &config.devices,
@@ -132,7 +132,7 @@ async fn start(
     let mut evictor = Evictor::new(Arc::clone(&shared), engine.clone());
     // So that the first report of the node is correct.
     evictor.look();
-    let (hello, node) = watch::channel(node::hello(&shared, &facts, &first));
+    let (hello, node) = watch::channel(node::hello(&shared, &first));
     shared.checkpoint.begin(&saved);
     let (images_in_use, in_use) = watch::channel(BTreeSet::new());
     let (assign, assignments) = mpsc::channel(16);
@@ -167,7 +167,7 @@ async fn start(
             crate::upgrade::run(Arc::clone(&shared), host, hello.subscribe()),
         ));
     }
-    let told = node::report(Arc::clone(&shared), facts, engine.clone(), hello);
+    let told = node::report(Arc::clone(&shared), engine.clone(), hello);
     parts.spawn(named("node report", told));
     parts.spawn(named(
         "device watch",
@@ -275,23 +275,20 @@ async fn first_look(shared: &Shared) -> EngineState {
     }
 }
 
-async fn machine(config: &AgentConfig, facts: &MachineFacts) -> Result<Machine, AgentError> {
-    let read = |path: &str| std::fs::read_to_string(path).ok();
-    let (dns, resolv_conf) = blocking(move || (Dns::of_machine(read), ResolvConf::of_machine(read))).await;
+fn machine(config: &AgentConfig, membership: Option<&Membership>) -> Machine {
+    let server = membership.and_then(|membership| membership.servers().current());
+    let server = server.and_then(|server| server.parse::<SocketAddr>().ok());
+    Machine::new(config, server.map(|server| server.ip()))
+}
+
+async fn install_gate(config: &AgentConfig) -> Result<PathBuf, AgentError> {
     let folder = config.data_dir.clone();
     let gate = match config.pod_network {
         PodNetwork::Engine => Ok(PathBuf::new()),
         PodNetwork::Own => blocking(move || gate::install(&folder)).await,
     };
-    Ok(Machine {
-        host_ip: facts.address.clone(),
-        allocatable: allocatable(&facts.capacity, config),
-        memory_bytes: facts.memory_bytes,
-        dns,
-        resolv_conf,
-        gate: gate.map_err(|source| AgentError::DataDir {
-            path: config.data_dir.clone(),
-            source,
-        })?,
+    gate.map_err(|source| AgentError::DataDir {
+        path: config.data_dir.clone(),
+        source,
     })
 }

@@ -2,7 +2,7 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
-    net::SocketAddr,
+    net::{Ipv4Addr, SocketAddr},
     path::PathBuf,
     time::Duration,
 };
@@ -35,6 +35,8 @@ pub struct AgentConfig {
     pub labels: BTreeMap<String, String>,
     /// Taints that the node registers with.
     pub taints: Vec<Taint>,
+    /// The address at which other nodes reach this one.
+    pub node_ip: NodeIp,
     /// Who connects pods.
     pub pod_network: PodNetwork,
     /// Where the node serves Ingresses, which it can where the agent connects pods.
@@ -93,6 +95,7 @@ impl Default for AgentConfig {
             accept_engine: None,
             labels: BTreeMap::new(),
             taints: Vec::new(),
+            node_ip: NodeIp::default(),
             pod_network: PodNetwork::default(),
             ingress: None,
             domain_servers: Vec::new(),
@@ -118,6 +121,18 @@ impl Default for AgentConfig {
             wire: Wire::default(),
         }
     }
+}
+
+/// How the node's address is chosen.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub enum NodeIp {
+    /// The source address of the connection to the server; with a local server, that of the best uplink.
+    #[default]
+    Detect,
+    /// This address. The node is not ready while the machine lacks it.
+    Address(Ipv4Addr),
+    /// The IPv4 address of this interface. The node is not ready while it has none.
+    Interface(String),
 }
 
 /// Who connects pods.

@@ -1,6 +1,6 @@
 //! Connects the node's part of the registry to the session's server and to other nodes.
 
-use std::net::SocketAddr;
+use std::{net::SocketAddr, sync::Arc};
 
 use skep_exchange::{Cluster, Peering, Uplink};
 
@@ -13,13 +13,14 @@ const PORT: u16 = 7448;
 pub(crate) fn attach(shared: &Shared, membership: Option<&Membership>) -> impl Future<Output = ()> + use<> {
     let upstream = shared.link.upstream();
     let cluster = Box::new(move || upstream.borrow().connection.clone().map(Cluster::new));
-    let peering = membership
-        .zip(shared.machine.host_ip.parse().ok())
-        .map(|(membership, ip)| Peering {
+    let peering = membership.map(|membership| {
+        let facts = shared.machine.subscribe();
+        Peering {
             tls: membership.tls().clone(),
             wire: shared.config.wire.clone(),
-            address: SocketAddr::new(ip, PORT),
-        });
+            address: Arc::new(move || Some(SocketAddr::from((facts.borrow().address()?, PORT)))),
+        }
+    });
     let attached = shared.exchange.attach(Uplink { cluster, peering });
     async move {
         let _attached = attached;

@@ -53,7 +53,7 @@ pub mod volumes;
 mod worker;
 
 pub use config::{
-    AgentConfig, CpuManager, ImageGcThresholds, PodNetwork, ServerAddress, TlsFiles, host_name,
+    AgentConfig, CpuManager, ImageGcThresholds, NodeIp, PodNetwork, ServerAddress, TlsFiles, host_name,
 };
 pub use devices::{Declared, DeviceDeclaration, GPU, Gpu, GpuConfig, parse_cpu_list};
 pub use error::AgentError;

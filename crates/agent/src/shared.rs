@@ -12,8 +12,7 @@ use std::{
     },
 };
 
-use skep_api::{Container, Pod, ResourceList, proto::EventReport};
-use skep_network::names::ResolvConf;
+use skep_api::{Container, Pod, proto::EventReport};
 use tokio::sync::{Notify, Semaphore, watch};
 
 use crate::{
@@ -28,13 +27,14 @@ use crate::{
     ingress::Ingress,
     link::Link,
     network::Network,
+    node::Machine,
     objects::Objects,
     outbox::Outbox,
     pod::Note,
     probe::Prober,
     roster::Roster,
     runtime::Runtime,
-    spec::{Dns, Facts},
+    spec::Facts,
     storage::Storage,
     usage::Inventory,
     volumes::Volumes,
@@ -84,6 +84,8 @@ pub(crate) struct Shared {
     /// Incremented when the engine's list of images may have changed.
     pub(crate) image_changes: AtomicU64,
     pub(crate) machine: Machine,
+    /// The program that containers begin with where the agent connects pods itself; see [`crate::spec::gate`].
+    pub(crate) gate: PathBuf,
     /// The number of GPUs that were reported as unusable because the engine lacks a runtime for them.
     pub(crate) useless_gpus: AtomicUsize,
     pressures: Mutex<Pressures>,
@@ -96,28 +98,12 @@ pub(crate) struct Shared {
     net: Mutex<Net>,
 }
 
-/// Facts about the machine that do not change while the agent runs.
-#[derive(Clone, Debug, Default)]
-pub(crate) struct Machine {
-    /// The node's address; empty where it has none.
-    pub(crate) host_ip: String,
-    /// The node's allocatable resources.
-    pub(crate) allocatable: ResourceList,
-    pub(crate) memory_bytes: u64,
-    /// The node's DNS configuration.
-    pub(crate) dns: Dns,
-    /// The same, as its files say.
-    pub(crate) resolv_conf: ResolvConf,
-    /// The program that containers begin with where the agent connects pods itself; see [`crate::spec::gate`].
-    pub(crate) gate: PathBuf,
-}
-
 impl Shared {
     pub(crate) fn new(
         config: AgentConfig,
         home: Home,
         runtime: Arc<dyn Runtime>,
-        machine: Machine,
+        (machine, gate): (Machine, PathBuf),
         prober: Prober,
         devices: Devices,
         network: Network,
@@ -155,6 +141,7 @@ impl Shared {
             home,
             runtime,
             machine,
+            gate,
             prober,
         }
     }
@@ -259,9 +246,9 @@ impl Shared {
     pub(crate) fn facts(&self, pod_address: Option<Ipv4Addr>) -> Facts {
         Facts {
             node_name: self.config.node_name.clone(),
-            host_ip: self.machine.host_ip.clone(),
+            host_ip: self.host_ip(),
             pod_address,
-            allocatable: self.machine.allocatable.clone(),
+            allocatable: self.machine.facts().allocatable.clone(),
             service_links: Vec::new(),
         }
     }

@@ -1,11 +1,15 @@
 //! Arguments that describe this machine as a node, for `skep agent` and `skep up`.
 
-use std::{collections::BTreeMap, net::SocketAddr, time::Duration};
+use std::{
+    collections::BTreeMap,
+    net::{Ipv4Addr, SocketAddr},
+    time::Duration,
+};
 
 use clap::{Args, ValueEnum};
 use skep_agent::{
     AgentConfig, Amount, CpuManager, DeviceDeclaration, DomainServers, EvictionConfig, GpuConfig,
-    ImageGcThresholds, IngressConfig, PodNetwork, Signal, SoftThreshold, parse_grace_periods,
+    ImageGcThresholds, IngressConfig, NodeIp, PodNetwork, Signal, SoftThreshold, parse_grace_periods,
     parse_thresholds,
 };
 use skep_api::{
@@ -26,6 +30,13 @@ pub(crate) struct NodeArgs {
     /// Accept a new container engine although pods ran on another one before: the code is printed in the log
     #[arg(long, value_name = "CODE")]
     accept_engine: Option<String>,
+    /// Address at which other nodes reach this one [default: the source address of its connection to the server; with a
+    /// local server, that of the default route]
+    #[arg(long, value_name = "IP", value_parser = node_ip, help_heading = NODE)]
+    node_ip: Option<Ipv4Addr>,
+    /// Take the node's address from this interface, also when it changes
+    #[arg(long, value_name = "NAME", value_parser = interface, conflicts_with = "node_ip", help_heading = NODE)]
+    node_interface: Option<String>,
     /// Label of the node, KEY=VALUE; can be repeated
     #[arg(long = "label", value_name = "LABEL", value_parser = label, value_delimiter = ',', help_heading = NODE)]
     labels: Vec<(String, String)>,
@@ -197,6 +208,11 @@ impl NodeArgs {
             config.labels.extend(value);
         }
         config.taints.clone_from(&self.taints);
+        config.node_ip = match (self.node_ip, &self.node_interface) {
+            (Some(address), _) => NodeIp::Address(address),
+            (None, Some(name)) => NodeIp::Interface(name.clone()),
+            (None, None) => NodeIp::Detect,
+        };
         config.pod_network = match self.pod_network {
             Connector::Engine => PodNetwork::Engine,
             Connector::Skep => PodNetwork::Own,
@@ -310,6 +326,25 @@ impl NodeArgs {
             None => Some(self.gpu_ids.clone()),
         }
     }
+}
+
+/// Parses an address that another machine could reach.
+fn node_ip(text: &str) -> Result<Ipv4Addr, String> {
+    let address: Ipv4Addr = text
+        .parse()
+        .map_err(|_| "write an IPv4 address of this machine")?;
+    if address.is_loopback() || address.is_unspecified() || address.is_multicast() || address.is_broadcast() {
+        return Err("other nodes cannot reach it: write the address of a network interface".to_owned());
+    }
+    Ok(address)
+}
+
+/// Parses the name of a network interface, which need not exist yet.
+fn interface(text: &str) -> Result<String, String> {
+    if !(1..=15).contains(&text.len()) || text.contains(['/', ':', ' ']) {
+        return Err("write the name of an interface, as `ip link` shows it".to_owned());
+    }
+    Ok(text.to_owned())
 }
 
 /// Parses `KEY=VALUE`.
@@ -438,6 +473,10 @@ mod tests {
         for (line, part) in [
             ("--label disk", "KEY=VALUE"),
             ("--label node-role.kubernetes.io/master=x", "protected"),
+            ("--node-ip 127.0.0.1", "cannot reach"),
+            ("--node-ip fd00::1", "IPv4"),
+            ("--node-ip 10.0.0.2 --node-interface eth0", "cannot be used with"),
+            ("--node-interface 10.0.0.0/24", "ip link"),
             ("--pool a/b", "letters"),
             ("--taint gpu=yes", "EFFECT"),
             ("--taint gpu:Never", "is no effect"),

@@ -156,7 +156,7 @@ impl Shared {
         Ok(())
     }
 
-    fn node(&self) -> Result<Arc<Node>, Error> {
+    pub(crate) fn node(&self) -> Result<Arc<Node>, Error> {
         lock(&self.node).clone().ok_or(Error::Unprepared)
     }
 

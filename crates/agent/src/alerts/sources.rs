@@ -127,7 +127,7 @@ fn scan(shared: &Shared) {
         return;
     }
     let mut cluster = settings.cluster.clone();
-    cluster.extend(format!("{}/32", shared.machine.host_ip).parse::<Cidr>());
+    cluster.extend(format!("{}/32", shared.host_ip()).parse::<Cidr>());
     let table = ProcessTable::read(&shared.config.system_root.join("proc"));
     for run in shared.inventory.runs() {
         if let Some(pod) = pods.iter().find(|pod| pod.metadata.uid == run.pod_uid)

@@ -38,8 +38,7 @@ pub(super) struct Announcer {
 }
 
 impl Announcer {
-    pub(super) fn new(shared: Arc<Shared>, membership: Option<Arc<Membership>>) -> Self {
-        let own = shared.machine.host_ip.parse().unwrap_or(Ipv4Addr::UNSPECIFIED);
+    pub(super) fn new(shared: Arc<Shared>, membership: Option<Arc<Membership>>, own: Ipv4Addr) -> Self {
         let mut known = shared.network.known();
         known.mark_changed();
         Self {

@@ -8,7 +8,7 @@ mod announcer;
 mod health;
 mod heartbeats;
 
-use std::{sync::Arc, time::Duration};
+use std::{net::Ipv4Addr, sync::Arc, time::Duration};
 
 use tokio::{sync::watch, time::Instant};
 
@@ -20,8 +20,24 @@ const LOOK_EVERY: Duration = Duration::from_millis(100);
 
 /// Runs as long as the agent.
 pub(crate) async fn run(shared: Arc<Shared>, membership: Option<Arc<Membership>>) {
-    let announcer = Announcer::new(Arc::clone(&shared), membership);
-    tokio::join!(announcer.run(), health::serve(shared));
+    tokio::join!(announce(&shared, membership), health::serve(Arc::clone(&shared)));
+}
+
+/// Starts over when the node's address changes: sockets are bound to it, and elections depend on it.
+async fn announce(shared: &Arc<Shared>, membership: Option<Arc<Membership>>) {
+    loop {
+        let own = shared.machine.address();
+        let announcer = Announcer::new(
+            Arc::clone(shared),
+            membership.clone(),
+            own.unwrap_or(Ipv4Addr::UNSPECIFIED),
+        );
+        tokio::select! {
+            biased;
+            () = shared.machine.address_differs(own) => shared.set_announced(Vec::new()),
+            () = announcer.run() => return,
+        }
+    }
 }
 
 /// Waits until the network's facts have changed since they were looked at.

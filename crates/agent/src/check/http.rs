@@ -37,7 +37,7 @@ pub(super) async fn call(target: &Target, action: &HttpGetAction) -> Result<(), 
 async fn get(target: &Target, action: &HttpGetAction) -> Result<StatusCode, String> {
     let mut place = Place {
         tls: action.scheme == UriScheme::Https,
-        host: target.host(&action.host).to_owned(),
+        host: target.host(&action.host),
         port: target.port(&action.port)?,
         path: if action.path.starts_with('/') {
             action.path.clone()

@@ -9,7 +9,7 @@ mod tcp;
 mod tests;
 mod tls;
 
-pub(crate) use target::Target;
+pub(crate) use target::{Network, Target};
 
 use std::time::Duration;
 

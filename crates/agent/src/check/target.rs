@@ -1,10 +1,14 @@
 //! The target of a check.
 
-use std::sync::Arc;
+use std::{net::Ipv4Addr, sync::Arc};
 
 use skep_api::{Container, IntOrString};
+use tokio::sync::watch;
 
-use crate::runtime::{ContainerId, Runtime};
+use crate::{
+    node::MachineFacts,
+    runtime::{ContainerId, Runtime},
+};
 
 /// A running container and its address.
 #[derive(Clone)]
@@ -12,9 +16,18 @@ pub(crate) struct Target {
     /// Runs exec checks.
     pub(crate) runtime: Arc<dyn Runtime>,
     pub(crate) id: ContainerId,
-    pub(crate) address: String,
+    pub(crate) network: Network,
     /// The container's definition, for the names of its ports.
     pub(crate) container: Arc<Container>,
+}
+
+/// The network that a container is on.
+#[derive(Clone)]
+pub(crate) enum Network {
+    /// The pod's own, with this address.
+    Pod(String),
+    /// The node's, whose address may change while the container runs.
+    Node(watch::Receiver<Arc<MachineFacts>>),
 }
 
 impl Target {
@@ -37,7 +50,15 @@ impl Target {
     }
 
     /// The host to connect to: the stated one, or else the pod's address.
-    pub(super) fn host<'a>(&'a self, stated: &'a str) -> &'a str {
-        if stated.is_empty() { &self.address } else { stated }
+    pub(super) fn host(&self, stated: &str) -> String {
+        match &self.network {
+            _ if !stated.is_empty() => stated.to_owned(),
+            Network::Pod(address) => address.clone(),
+            Network::Node(facts) => facts
+                .borrow()
+                .address()
+                .unwrap_or(Ipv4Addr::LOCALHOST)
+                .to_string(),
+        }
     }
 }

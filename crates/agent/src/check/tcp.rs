@@ -7,7 +7,7 @@ use super::Target;
 
 pub(super) async fn connect(target: &Target, action: &TcpSocketAction) -> Result<(), String> {
     let port = target.port(&action.port)?;
-    open(target.host(&action.host), port).await.map(drop)
+    open(&target.host(&action.host), port).await.map(drop)
 }
 
 /// Connects; the error names the address.

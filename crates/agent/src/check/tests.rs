@@ -17,7 +17,7 @@ use tokio_rustls::{
     },
 };
 
-use super::{Target, probe};
+use super::{Network, Target, probe};
 use crate::testing::FakeRuntime;
 
 fn target(port: u16) -> Target {
@@ -29,7 +29,7 @@ fn target(port: u16) -> Target {
     Target {
         runtime: Arc::new(FakeRuntime::new(&[])),
         id: "c1".to_owned(),
-        address: "127.0.0.1".to_owned(),
+        network: Network::Pod("127.0.0.1".to_owned()),
         container: Arc::new(container),
     }
 }

@@ -47,7 +47,7 @@ impl Manager {
         self.network_retry = Retry::now();
         self.engine_away = away;
         if !away {
-            self.shared.network.engine_is_back();
+            self.shared.network.prepare_again();
         }
         for inbox in self.workers.values() {
             inbox.engine(away);

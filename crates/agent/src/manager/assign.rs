@@ -226,7 +226,7 @@ impl Manager {
             pod: Arc::clone(pod),
             ending: ending.or(asked),
             sources: self.shared.objects.sources_of(pod),
-            host_ip: self.shared.machine.host_ip.clone(),
+            host_ip: self.shared.host_ip(),
             wants: Arc::new(self.shared.devices.wants(pod)),
             hashes: Arc::new(containers.map(|c| (c.name.clone(), container_hash(c))).collect()),
         }

@@ -110,6 +110,7 @@ impl Manager {
         let begin = Instant::now();
         let patience = tokio::time::sleep(self.shared.config.offline_after);
         tokio::pin!(patience);
+        let mut machine = self.shared.machine.subscribe();
         loop {
             let wants_network = self.wants_network();
             let network_again = self.network_retry.at;
@@ -126,6 +127,7 @@ impl Manager {
                 Some(done) = self.tasks.join_next() => self.finish(done),
                 () = tokio::time::sleep_until(network_again), if wants_network => self.set_up_network().await,
                 () = self.shared.network_ready.notified() => self.retry(),
+                Ok(()) = machine.changed() => self.follow_machine(),
                 () = self.shared.devices.freed() => self.retry(),
                 () = &mut patience, if self.saved.is_some() => {
                     if self.shared.link.answer() == Answer::Later && begin.elapsed() < ANSWER_WITHIN {
@@ -141,6 +143,15 @@ impl Manager {
     /// What pods have waited for is there.
     fn retry(&self) {
         self.workers.values().for_each(|inbox| inbox.retry());
+    }
+
+    /// The status and the downward API of pods contain facts of the machine.
+    fn follow_machine(&self) {
+        let namespaces = self
+            .pods
+            .values()
+            .map(|assigned| assigned.pod.metadata.namespace.clone());
+        self.desire_again(&namespaces.collect(), &BTreeSet::new());
     }
 
     fn evict(&self, eviction: Eviction) {

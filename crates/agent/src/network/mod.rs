@@ -226,8 +226,8 @@ impl Network {
         self.ports.open(pod, address).await
     }
 
-    /// The engine has started anew, and may have changed rules of the node that nobody tells of.
-    pub(crate) fn engine_is_back(&self) {
+    /// Sets the node's devices, routes and rules again: the engine has restarted, or the uplink has changed.
+    pub(crate) fn prepare_again(&self) {
         self.is_touched.notify_one();
     }
 

@@ -1,98 +1,194 @@
-//! Determines the node's address: that of the interface with the default route.
+//! Chooses the node's address: the configured one, or the source address of the connection to the server, or that of the
+//! best uplink.
 
-use std::{fs, net::Ipv4Addr};
+use std::net::{IpAddr, Ipv4Addr};
 
-use nix::ifaddrs::getifaddrs;
+use super::interfaces::{Interfaces, Local};
+use crate::NodeIp;
 
-/// The address of the default route's interface; without one, the first non-loopback address, or empty.
-pub(super) fn default_route() -> String {
-    let routes = fs::read_to_string("/proc/net/route").unwrap_or_default();
-    let interface = default_interface(&routes);
-    let addresses: Vec<(String, Ipv4Addr)> = getifaddrs()
-        .into_iter()
-        .flatten()
-        .filter_map(|found| Some((found.interface_name, found.address?.as_sockaddr_in()?.ip())))
-        .filter(|(_, address)| !address.is_loopback())
-        .collect();
-    choose(&addresses, interface)
-        .map(|address| address.to_string())
-        .unwrap_or_default()
+/// The node's address, and the interface that has it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Uplink {
+    pub(crate) address: Ipv4Addr,
+    pub(crate) interface: String,
 }
 
-/// `lo` comes last: after a restart it has the address that the agent itself has put there for its pods.
-fn choose(addresses: &[(String, Ipv4Addr)], default_interface: Option<&str>) -> Option<Ipv4Addr> {
-    let best = addresses.iter().min_by_key(|(name, _)| {
-        (
-            Some(name.as_str()) != default_interface,
-            name == "lo",
-            is_local_bridge(name),
-        )
+/// Evidence for the address at which other machines of the cluster reach this one.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Hints {
+    /// The local and the remote address of the last connection to a server, except on loopback.
+    pub(super) connection: Option<(IpAddr, IpAddr)>,
+    /// The source address that the kernel would choose for a new connection to the server.
+    pub(super) route: Option<IpAddr>,
+    /// Addresses that belong to load balancers or to the pod network.
+    pub(super) excluded: Vec<Ipv4Addr>,
+}
+
+/// `None` if nothing is configured and the machine has no uplink, as a single machine may.
+///
+/// # Errors
+/// If the machine lacks the configured address or interface.
+pub(super) fn choose(wanted: &NodeIp, all: &Interfaces, hints: &Hints) -> Result<Option<Uplink>, String> {
+    let candidates = all.addresses.iter().filter_map(|local| match local.address {
+        IpAddr::V4(address) if !address.is_loopback() && !hints.excluded.contains(&address) => {
+            Some((local, address))
+        }
+        _ => None,
     });
-    best.map(|(_, address)| *address)
+    let mut candidates: Vec<(&Local, Ipv4Addr)> = candidates.collect();
+    candidates.sort_by_key(|(local, address)| {
+        let is_default = Some(&local.interface) == all.default_route.as_ref();
+        (address.is_link_local(), !is_default, !local.has_carrier)
+    });
+    let first = |is_wanted: &dyn Fn(&Local) -> bool| {
+        let (local, address) = candidates.iter().find(|(local, _)| is_wanted(local))?;
+        Some(Uplink {
+            address: *address,
+            interface: local.interface.clone(),
+        })
+    };
+    // An IPv6 address stands for its interface, and a local server's virtual address for the interface's own.
+    let of_source = |source: IpAddr, server: Option<IpAddr>| {
+        let owner = all.addresses.iter().find(|local| local.address == source)?;
+        let sibling = |local: &Local| local.interface == owner.interface && local.interface != LOOPBACK;
+        first(&|local| server == Some(source) && sibling(local) && local.contains(source))
+            .or_else(|| first(&|local| local.address == source))
+            .or_else(|| first(&sibling))
+            .filter(|uplink| !is_local_bridge(&uplink.interface))
+    };
+    let server = hints.connection.map(|(_, server)| server);
+    match wanted {
+        NodeIp::Address(address) => first(&|local| local.address == *address)
+            .map(Some)
+            .ok_or_else(|| format!("--node-ip: no interface that is up has the address {address}")),
+        NodeIp::Interface(name) => first(&|local| local.interface == *name)
+            .map(Some)
+            .ok_or_else(|| format!("--node-interface: {name} is missing, is down, or has no IPv4 address")),
+        NodeIp::Detect => {
+            let connected = hints.connection.and_then(|(source, _)| of_source(source, server));
+            // Without a route to the server, the fallback route of the service CIDR may match.
+            let routed = || of_source(hints.route?, server).filter(|uplink| uplink.interface != LOOPBACK);
+            let best = || first(&|local| local.interface != LOOPBACK && !is_local_bridge(&local.interface));
+            Ok(connected.or_else(routed).or_else(best))
+        }
+    }
 }
+
+/// It has the addresses that the agent itself has set for its pods.
+const LOOPBACK: &str = "lo";
 
 /// True for the bridges of engines and hypervisors, whose addresses other machines cannot reach.
 fn is_local_bridge(interface: &str) -> bool {
+    const PREFIXES: [&str; 9] = [
+        "docker", "podman", "virbr", "lxcbr", "lxdbr", "incusbr", "cni", "flannel", "skep",
+    ];
     // Docker names the bridge of a network after the first twelve digits of its id.
     let is_id = |id: &str| id.len() == 12 && id.bytes().all(|digit| digit.is_ascii_hexdigit());
     interface.strip_prefix("br-").is_some_and(is_id)
-        || ["docker", "podman", "virbr", "lxcbr", "lxdbr"]
-            .iter()
-            .any(|prefix| interface.starts_with(prefix))
-}
-
-/// The MAC address of the interface with the node's address.
-pub(super) fn hardware() -> Option<String> {
-    let (own, all): (_, Vec<_>) = (default_route(), getifaddrs().ok()?.collect());
-    let interface = all.iter().find_map(|found| {
-        (found.address?.as_sockaddr_in()?.ip().to_string() == own).then_some(&found.interface_name)
-    })?;
-    let mut links = all.iter().filter(|found| found.interface_name == *interface);
-    let bytes = links.find_map(|found| found.address?.as_link_addr()?.addr())?;
-    (bytes != [0; 6]).then(|| bytes.map(|byte| format!("{byte:02x}")).join(":"))
-}
-
-/// The interface of the default route with the lowest metric, from `/proc/net/route`.
-fn default_interface(routes: &str) -> Option<&str> {
-    let defaults = routes.lines().skip(1).filter_map(|line| {
-        let fields: Vec<&str> = line.split_whitespace().collect();
-        let is_default = *fields.get(1)? == "00000000" && *fields.get(7)? == "00000000";
-        is_default.then_some((fields.get(6)?.parse::<u32>().ok()?, *fields.first()?))
-    });
-    defaults.min().map(|(_, interface)| interface)
+        || PREFIXES.iter().any(|prefix| interface.starts_with(prefix))
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
+    /// Interfaces from words such as `eth0=10.0.0.2/24`; a star marks the default route.
+    fn machine(words: &str) -> Interfaces {
+        let mut all = Interfaces::default();
+        for word in words.split_whitespace() {
+            let (name, block) = word.split_once('=').unwrap();
+            let (address, prefix) = block.split_once('/').unwrap();
+            let interface = name.trim_start_matches('*').to_owned();
+            if name.starts_with('*') {
+                all.default_route = Some(interface.clone());
+            }
+            all.addresses.push(Local {
+                interface,
+                address: address.parse().unwrap(),
+                prefix: prefix.parse().unwrap(),
+                has_carrier: true,
+            });
+        }
+        all
+    }
+
+    fn connected(source: &str, server: &str) -> Hints {
+        Hints {
+            connection: Some((source.parse().unwrap(), server.parse().unwrap())),
+            ..Hints::default()
+        }
+    }
+
+    fn chosen(wanted: &NodeIp, words: &str, hints: &Hints) -> String {
+        match choose(wanted, &machine(words), hints) {
+            Ok(uplink) => uplink.map_or("none".to_owned(), |uplink| uplink.address.to_string()),
+            Err(why) => why,
+        }
+    }
+
+    fn detected(words: &str, hints: &Hints) -> String {
+        chosen(&NodeIp::Detect, words, hints)
+    }
+
+    const TWO_CARDS: &str = "*wan0=192.168.8.100/24 eth0=10.0.0.2/24 eth0=fd00::2/64";
+
     #[test]
-    fn without_a_default_route_the_address_for_pods_is_not_the_nodes() {
-        let address = |name: &str, network| (name.to_owned(), Ipv4Addr::new(10, network, 0, 1));
-        let addresses = [address("lo", 1), address("eth0", 2), address("eth1", 3)];
-        assert_eq!(choose(&addresses, None), Some(addresses[1].1));
-        assert_eq!(choose(&addresses, Some("eth1")), Some(addresses[2].1));
+    fn the_connection_to_the_server_wins_over_the_default_route() {
+        assert_eq!(
+            detected(TWO_CARDS, &connected("10.0.0.2", "10.0.0.1")),
+            "10.0.0.2"
+        );
+        assert_eq!(detected(TWO_CARDS, &connected("fd00::2", "fd00::1")), "10.0.0.2");
+        assert_eq!(detected(TWO_CARDS, &Hints::default()), "192.168.8.100");
     }
 
     #[test]
-    fn without_a_default_route_the_engines_bridges_come_after_the_lan() {
-        let address = |name: &str, network| (name.to_owned(), Ipv4Addr::new(10, network, 0, 1));
-        let addresses = [
-            address("docker0", 1),
-            address("br-0123456789ab", 2),
-            address("br-lan", 3),
-        ];
-        assert_eq!(choose(&addresses, None), Some(addresses[2].1));
-        assert_eq!(choose(&addresses[..2], None), Some(addresses[0].1));
+    fn after_a_new_lease_the_route_to_the_server_counts() {
+        let hints = Hints {
+            route: Some([10, 0, 0, 2].into()),
+            ..connected("10.0.0.77", "10.0.0.1")
+        };
+        assert_eq!(detected(TWO_CARDS, &hints), "10.0.0.2");
     }
 
     #[test]
-    fn the_default_route_with_the_lowest_metric_wins() {
-        let routes = "Iface\tDestination\tGateway\tFlags\tRefCnt\tUse\tMetric\tMask\tMTU\tWindow\tIRTT\n\
-            eth0\t00000000\t0102A8C0\t0003\t0\t0\t100\t00000000\t0\t0\t0\n\
-            wlan0\t00000000\t0102A8C0\t0003\t0\t0\t600\t00000000\t0\t0\t0\n\
-            docker0\t000011AC\t00000000\t0001\t0\t0\t0\t0000FFFF\t0\t0\t0\n";
-        assert_eq!(default_interface(routes), Some("eth0"));
-        assert_eq!(default_interface(""), None);
+    fn local_bridges_and_the_address_for_pods_are_never_detected() {
+        let local = "lo=127.0.0.1/8 lo=10.64.0.1/32 docker0=172.17.0.1/16 br-0123456789ab=172.18.0.1/16";
+        let hints = Hints {
+            route: Some([10, 64, 0, 1].into()),
+            ..connected("172.17.0.1", "172.17.0.2")
+        };
+        assert_eq!(detected(local, &hints), "none");
+        for bridge in ["br0", "vmbr0", "br-lan"] {
+            assert_eq!(
+                detected(&format!("{local} {bridge}=10.0.0.2/24"), &hints),
+                "10.0.0.2"
+            );
+        }
+    }
+
+    #[test]
+    fn virtual_and_link_local_addresses_give_way() {
+        let words = "eth1=169.254.3.3/16 eth0=10.0.0.2/24 eth0=10.0.0.100/32";
+        assert_eq!(detected(words, &Hints::default()), "10.0.0.2");
+        assert_eq!(
+            detected(words, &connected("10.0.0.100", "10.0.0.100")),
+            "10.0.0.2"
+        );
+        let announced = Hints {
+            excluded: vec![[10, 0, 0, 100].into()],
+            ..connected("10.0.0.100", "10.0.0.1")
+        };
+        assert_eq!(detected(words, &announced), "10.0.0.2");
+    }
+
+    #[test]
+    fn a_configured_address_or_interface_wins_and_has_to_exist() {
+        let hints = connected("10.0.0.2", "10.0.0.1");
+        let with = |wanted| chosen(&wanted, TWO_CARDS, &hints);
+        assert_eq!(with(NodeIp::Address([192, 168, 8, 100].into())), "192.168.8.100");
+        assert_eq!(with(NodeIp::Interface("wan0".to_owned())), "192.168.8.100");
+        assert!(with(NodeIp::Address([10, 0, 0, 3].into())).starts_with("--node-ip: "));
+        assert!(with(NodeIp::Interface("eth9".to_owned())).starts_with("--node-interface: "));
     }
 }

@@ -1,62 +1,102 @@
-//! Static facts about the machine.
+//! Reads the facts about the machine: resources, system, address, name servers.
 
-use std::{fs, path::Path};
+use std::{fs, net::Ipv4Addr, path::Path};
 
 use nix::{
     sys::utsname::uname,
     unistd::{SysconfVar, sysconf},
 };
 use skep_api::{NodeSystemInfo, Quantity, ResourceList};
+use skep_network::names::ResolvConf;
 
-use super::{address, disk};
-use crate::AgentConfig;
+use super::{
+    address::{self, Hints, Uplink},
+    disk,
+    interfaces::Interfaces,
+};
+use crate::{AgentConfig, spec::Dns};
 
 /// The file with the machine's model, below the system's root.
 const PRODUCT: &str = "sys/class/dmi/id/product_name";
 
-/// Static facts about the machine.
+/// One reading of the facts about the machine.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(crate) struct MachineFacts {
     /// `cpu`, `memory`, `ephemeral-storage`, `pods`.
     pub(crate) capacity: ResourceList,
+    pub(crate) allocatable: ResourceList,
     /// Machine, kernel and distribution; the engine's version is added later.
     pub(crate) info: NodeSystemInfo,
     pub(crate) host_name: String,
     /// The model as the firmware reports it, such as `t3.large` or `PowerEdge-R640`; empty if unknown.
     pub(crate) instance_type: String,
-    /// The address of the default route's interface; empty if there is none.
-    pub(crate) address: String,
+    pub(crate) uplink: Option<Uplink>,
+    /// Set while the machine lacks the configured address or interface.
+    pub(crate) address_error: Option<String>,
     pub(crate) memory_bytes: u64,
+    storage_bytes: u64,
+    /// The node's DNS configuration, for the engine.
+    pub(crate) dns: Dns,
+    /// The same, for the files that the agent writes.
+    pub(crate) resolv_conf: ResolvConf,
 }
 
 impl MachineFacts {
-    /// Reads the facts from the system; unknown ones stay empty.
-    pub(crate) fn read(config: &AgentConfig) -> Self {
-        let memory_bytes = super::gauges::memory().total_bytes;
+    /// Reads the facts from the system; sizes and addresses that cannot be read stay as `before`.
+    pub(super) fn read(config: &AgentConfig, hints: &Hints, before: &Self) -> Self {
+        let memory_bytes = steady(before.memory_bytes, super::gauges::memory().total_bytes);
         let storage = disk(&config.data_dir).map_or(0, |disk| disk.total_bytes);
+        let storage_bytes = steady(before.storage_bytes, storage);
         let bytes = |count: u64| Quantity::from_bytes(i64::try_from(count).unwrap_or(i64::MAX));
         let capacity = [
             ("cpu", Quantity::from_units(cpus())),
             ("memory", bytes(memory_bytes)),
-            ("ephemeral-storage", bytes(storage)),
+            ("ephemeral-storage", bytes(storage_bytes)),
             ("pods", Quantity::from_units(i64::from(config.pods_max))),
         ];
+        let capacity: ResourceList = capacity.map(|(name, amount)| (name.to_owned(), amount)).into();
+        let Some(interfaces) =
+            Interfaces::read().or_else(|| before.capacity.is_empty().then(Interfaces::default))
+        else {
+            return before.clone();
+        };
+        let chosen = address::choose(&config.node_ip, &interfaces, hints);
+        let uplink = chosen.clone().unwrap_or_default();
+        let woken = uplink.as_ref().filter(|_| config.power_off_command.is_some());
+        let read = |path: &str| fs::read_to_string(path).ok();
         Self {
-            capacity: capacity
-                .into_iter()
-                .map(|(name, amount)| (name.to_owned(), amount))
-                .collect(),
-            info: system_info(config),
+            allocatable: allocatable(&capacity, config),
+            capacity,
+            info: system_info(config, woken.and_then(|uplink| interfaces.mac(&uplink.interface))),
             host_name: crate::host_name(),
             instance_type: instance_type(&line(config.system_root.join(PRODUCT))),
-            address: address::default_route(),
+            uplink,
+            address_error: chosen.err(),
             memory_bytes,
+            storage_bytes,
+            dns: Dns::of_machine(read),
+            resolv_conf: ResolvConf::of_machine(read),
         }
+    }
+
+    /// The node's address.
+    pub(crate) fn address(&self) -> Option<Ipv4Addr> {
+        self.uplink.as_ref().map(|uplink| uplink.address)
+    }
+}
+
+/// Ignores a failed reading, and changes below 1 %: the sizes of ZFS datasets and of ballooned memory move all the time, and
+/// each change of a node is a write.
+fn steady(before: u64, now: u64) -> u64 {
+    if now == 0 || now.abs_diff(before) < before / 100 {
+        before
+    } else {
+        now
     }
 }
 
 /// Allocatable resources: the capacity minus the reserves for the system and for eviction thresholds.
-pub(crate) fn allocatable(capacity: &ResourceList, config: &AgentConfig) -> ResourceList {
+fn allocatable(capacity: &ResourceList, config: &AgentConfig) -> ResourceList {
     let mut reserved = config.system_reserved.clone();
     if let Some(cpus) = &config.reserved_cpus {
         let count = i64::try_from(cpus.len()).unwrap_or(i64::MAX);
@@ -102,7 +142,7 @@ pub(super) fn boot_id() -> String {
     line("/proc/sys/kernel/random/boot_id")
 }
 
-fn system_info(config: &AgentConfig) -> NodeSystemInfo {
+fn system_info(config: &AgentConfig, mac: Option<String>) -> NodeSystemInfo {
     let kernel = uname()
         .ok()
         .map(|name| name.release().to_string_lossy().into_owned());
@@ -118,11 +158,7 @@ fn system_info(config: &AgentConfig) -> NodeSystemInfo {
         operating_system: "linux".to_owned(),
         architecture: architecture(std::env::consts::ARCH).to_owned(),
         provider_id: config.provider_id.clone(),
-        wake_on_lan_address: config
-            .power_off_command
-            .as_ref()
-            .and_then(|_| address::hardware())
-            .unwrap_or_default(),
+        wake_on_lan_address: mac.unwrap_or_default(),
     }
 }
 
@@ -211,5 +247,13 @@ mod tests {
             "Debian GNU/Linux 12"
         );
         assert_eq!(os_image(""), "Linux");
+    }
+
+    #[test]
+    fn a_size_is_followed_unless_it_only_jitters() {
+        assert_eq!(steady(0, 1000), 1000);
+        assert_eq!(steady(1000, 2000), 2000);
+        assert_eq!(steady(1000, 995), 1000);
+        assert_eq!(steady(1000, 0), 1000);
     }
 }

@@ -6,7 +6,7 @@ use skep_api::{
     NodeIngress, NodeStatus, StorageDriver, Time, convert, node_label, well_known::HOSTNAME,
 };
 
-use super::{MachineFacts, allocatable, conditions::conditions};
+use super::{MachineFacts, conditions::conditions};
 use crate::{
     AgentConfig, clock,
     devices::Devices,
@@ -41,12 +41,12 @@ pub(super) struct NodeView<'a> {
 }
 
 /// The Node for registration, before the images are known.
-pub(crate) fn hello(shared: &Shared, facts: &MachineFacts, engine: &EngineState) -> Struct {
-    let pressures = shared.pressures();
+pub(crate) fn hello(shared: &Shared, engine: &EngineState) -> Struct {
+    let (facts, pressures) = (shared.machine.facts(), shared.pressures());
     let view = NodeView {
         config: &shared.config,
         devices: &shared.devices,
-        facts,
+        facts: &facts,
         barred: shared.home.barred(),
         engine,
         bridge: &Bridge::Untried,
@@ -99,7 +99,7 @@ pub(super) fn node(view: &NodeView<'_>, now: Time) -> Node {
     }
     let (all, there) = view.devices.amounts();
     let mut capacity = facts.capacity.clone();
-    let mut allocatable = allocatable(&capacity, config);
+    let mut allocatable = facts.allocatable.clone();
     capacity.extend(all);
     allocatable.extend(there);
     node.status = NodeStatus {
@@ -119,12 +119,17 @@ pub(super) fn node(view: &NodeView<'_>, now: Time) -> Node {
 
 fn dated(view: &NodeView<'_>, now: Time) -> Vec<NodeCondition> {
     let mut found = conditions(view.pressures, view.engine, view.bridge, view.trouble, now);
+    let no_address = view.facts.address_error.clone();
+    let barred = view
+        .barred
+        .clone()
+        .or(no_address.map(|why| ("NodeAddressMissing", why)));
     for condition in &mut found {
         let before = view
             .before
             .iter()
             .find(|before| before.r#type == condition.r#type);
-        if let Some((reason, why)) = &view.barred
+        if let Some((reason, why)) = &barred
             && condition.r#type == NodeConditionType::Ready
         {
             condition.status = ConditionStatus::False;
@@ -140,8 +145,12 @@ fn dated(view: &NodeView<'_>, now: Time) -> Vec<NodeCondition> {
 }
 
 fn addresses(facts: &MachineFacts) -> Vec<NodeAddress> {
+    let address = facts
+        .address()
+        .map(|address| address.to_string())
+        .unwrap_or_default();
     let all = [
-        (NodeAddressType::InternalIP, &facts.address),
+        (NodeAddressType::InternalIP, &address),
         (NodeAddressType::Hostname, &facts.host_name),
     ];
     let told = all.into_iter().filter(|(_, address)| !address.is_empty());

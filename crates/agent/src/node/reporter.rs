@@ -10,7 +10,6 @@ use tokio::{
 };
 
 use super::{
-    MachineFacts,
     conditions::ENGINE_PATIENCE,
     object::{NodeView, node},
 };
@@ -22,7 +21,6 @@ const IMAGES_EVERY: Duration = Duration::from_secs(300);
 
 struct Reporter {
     shared: Arc<Shared>,
-    facts: MachineFacts,
     engine: watch::Receiver<EngineState>,
     hello: watch::Sender<Struct>,
     images: Vec<ImageInfo>,
@@ -34,7 +32,6 @@ struct Reporter {
 /// Runs for ever. `hello` has the Node for registration.
 pub(crate) async fn report(
     shared: Arc<Shared>,
-    facts: MachineFacts,
     mut engine: watch::Receiver<EngineState>,
     hello: watch::Sender<Struct>,
 ) {
@@ -43,7 +40,6 @@ pub(crate) async fn report(
     engine.mark_unchanged();
     let mut reporter = Reporter {
         shared: Arc::clone(&shared),
-        facts,
         engine: engine.clone(),
         hello,
         images: Vec::new(),
@@ -54,12 +50,14 @@ pub(crate) async fn report(
         reporter.tell().await;
         let away = engine.borrow().away.is_some();
         tokio::select! {
-            _ = tick.tick() => {}
-            () = shared.node_changed.notified() => {}
-            changed = engine.changed() => if changed.is_err() { return },
-            // Reports again when the engine's outage has lasted long enough to matter.
-            () = tokio::time::sleep(ENGINE_PATIENCE), if away => {}
+                   _ = tick.tick() => {
+        super::refresh(&shared, None);
         }
+                   () = shared.node_changed.notified() => {}
+                   changed = engine.changed() => if changed.is_err() { return },
+                   // Reports again when the engine's outage has lasted long enough to matter.
+                   () = tokio::time::sleep(ENGINE_PATIENCE), if away => {}
+               }
     }
 }
 
@@ -70,6 +68,7 @@ impl Reporter {
             self.list_images().await;
         }
         let pressures = self.shared.pressures();
+        let facts = self.shared.machine.facts();
         let bridge = self.shared.bridge();
         let trouble = self.shared.trouble();
         let before: &[NodeCondition] = self
@@ -79,7 +78,7 @@ impl Reporter {
         let view = NodeView {
             config: &self.shared.config,
             devices: &self.shared.devices,
-            facts: &self.facts,
+            facts: &facts,
             barred: self.shared.home.barred(),
             engine: &engine,
             bridge: &bridge,

@@ -20,7 +20,9 @@ use super::{
     pace::Pace,
     tunnel::Tunnels,
 };
-use crate::{AgentError, clock, error::with_causes, link::Answer, membership::Membership, shared::Shared};
+use crate::{
+    AgentError, clock, error::with_causes, link::Answer, membership::Membership, node, shared::Shared,
+};
 
 /// Changes that come this close together ride in one message.
 const COALESCE: Duration = Duration::from_millis(3);
@@ -30,6 +32,9 @@ const OTHER_CLUSTER: &str = "OtherCluster";
 
 /// How long the server may take for its first word.
 const WELCOME_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// How long the registration waits for a Node with the new address.
+const NODE_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Keeps a session with the server.
 pub(crate) struct Session {
@@ -138,7 +143,12 @@ impl Session {
     /// One session; `Ok` where nobody takes assignments any more.
     async fn once(&mut self) -> Result<(), SessionError> {
         let server = self.dialer.target();
-        let connection = self.dialer.dial().await?;
+        let (connection, ends) = self.dialer.dial().await?;
+        self.node.mark_unchanged();
+        if node::refresh(&self.shared, ends) {
+            // Otherwise other nodes would route to the wrong address for a moment.
+            drop(tokio::time::timeout(NODE_TIMEOUT, self.node.changed()).await);
+        }
         let mut client = node_client(connection.clone());
         let (up, messages) = mpsc::channel(16);
         let _ = up.send(self.hello()).await;

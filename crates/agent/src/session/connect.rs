@@ -1,11 +1,17 @@
 //! A channel to a server: over a Unix socket, over HTTP with a token, or to one of several over mutual TLS.
 
-use std::{path::PathBuf, sync::Arc, time::Duration};
+use std::{
+    io,
+    net::IpAddr,
+    path::PathBuf,
+    sync::{Arc, OnceLock},
+    time::Duration,
+};
 
 use hyper_util::rt::TokioIo;
 use skep_api::proto::node_client::NodeClient;
-use skep_trust::Connector;
-use tokio::net::UnixStream;
+use skep_trust::{Connector, Stream};
+use tokio::net::{TcpStream, UnixStream};
 use tonic::{
     Request, Status,
     metadata::{Ascii, MetadataValue},
@@ -57,6 +63,43 @@ enum Way {
     Uri(Endpoint),
     Unix(Endpoint, PathBuf),
     Tls(Connector, Arc<Membership>),
+}
+
+/// Records the local and the remote address of a channel's TCP connection.
+#[derive(Clone, Default)]
+struct Ends(Arc<OnceLock<(IpAddr, IpAddr)>>);
+
+impl Ends {
+    fn record(&self, tcp: &TcpStream) -> io::Result<()> {
+        let ends = (
+            tcp.local_addr()?.ip().to_canonical(),
+            tcp.peer_addr()?.ip().to_canonical(),
+        );
+        self.0.get_or_init(|| ends);
+        Ok(())
+    }
+
+    async fn connect(self, uri: Uri) -> io::Result<TokioIo<TcpStream>> {
+        let host = uri.host().unwrap_or_default().trim_matches(['[', ']']);
+        let tcp = TcpStream::connect((host, uri.port_u16().unwrap_or(80))).await?;
+        tcp.set_nodelay(true)?;
+        self.record(&tcp)?;
+        Ok(TokioIo::new(tcp))
+    }
+
+    async fn connect_tls(
+        self,
+        connector: Connector,
+        uri: Uri,
+    ) -> io::Result<TokioIo<skep_trust::Connection>> {
+        let connection = connector
+            .connect(uri.authority().map_or("", |server| server.as_str()))
+            .await?;
+        if let Stream::Tcp(tcp) = connection.get_ref().get_ref().0 {
+            self.record(tcp)?;
+        }
+        Ok(TokioIo::new(connection))
+    }
 }
 
 /// Why there is no channel.
@@ -117,11 +160,16 @@ impl Dialer {
         }
     }
 
-    /// A channel, once it stands.
-    pub(super) async fn dial(&self) -> Result<Connection, DialError> {
+    /// A channel, once it stands; over TCP with its local and its remote address.
+    pub(super) async fn dial(&self) -> Result<(Connection, Option<(IpAddr, IpAddr)>), DialError> {
+        let ends = Ends::default();
+        let recorder = ends.clone();
         let failed = |error| DialError::Connect(self.target(), error);
         let channel = match &self.way {
-            Way::Uri(endpoint) => endpoint.connect().await,
+            Way::Uri(endpoint) => {
+                let connector = tower::service_fn(move |uri| recorder.clone().connect(uri));
+                endpoint.connect_with_connector(connector).await
+            }
             Way::Unix(endpoint, path) => {
                 let path = path.clone();
                 let connector = tower::service_fn(move |_: Uri| {
@@ -137,13 +185,14 @@ impl Dialer {
                     .initial_connection_window_size(CONNECTION_WINDOW_BYTES)
                     .http2_keep_alive_interval(PING_EVERY)
                     .keep_alive_timeout(PONG_WITHIN);
-                endpoint.connect_with_connector(connector.clone()).await
+                let connector = connector.clone();
+                let connector =
+                    tower::service_fn(move |uri| recorder.clone().connect_tls(connector.clone(), uri));
+                endpoint.connect_with_connector(connector).await
             }
         };
-        Ok(InterceptedService::new(
-            channel.map_err(failed)?,
-            self.bearer.clone(),
-        ))
+        let connection = InterceptedService::new(channel.map_err(failed)?, self.bearer.clone());
+        Ok((connection, ends.0.get().copied()))
     }
 }
 

@@ -101,7 +101,11 @@ async fn resolve(shared: &Shared, pod: &Pod, network: &PodNetwork, name: &str) -
             "the pod's dnsPolicy leaves it without cluster DNS",
         ));
     }
-    let servers = shared.network.names(pod, &shared.machine.resolv_conf).0.servers();
+    let servers = shared
+        .network
+        .names(pod, &shared.machine.facts().resolv_conf)
+        .0
+        .servers();
     let server = *servers
         .first()
         .ok_or_else(|| io::Error::other("the pod has no name server"))?;

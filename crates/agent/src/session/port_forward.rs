@@ -59,7 +59,7 @@ impl PodNetwork {
             |container| match ContainerLabels::parse(&container.labels)?.pod_address {
                 None => Some(Self {
                     namespace: None,
-                    address: shared.machine.host_ip.parse().ok(),
+                    address: shared.host_ip().parse().ok(),
                 }),
                 Some(_) if container.network == ContainerNetwork::Shared => None,
                 Some(address) => Some(Self {

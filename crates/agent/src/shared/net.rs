@@ -83,6 +83,12 @@ impl Shared {
             .map(|(cidr, ipam)| (cidr.clone(), ipam.gateway()))
     }
 
+    /// The address at which pods reach the node: its own, or on a machine without an uplink the one in its podCIDR.
+    pub(crate) fn host_ip(&self) -> String {
+        let address = self.machine.address().or_else(|| Some(self.block()?.1));
+        address.map(|address| address.to_string()).unwrap_or_default()
+    }
+
     /// Whether the bridge is as wanted; true where that is news.
     pub(crate) fn set_bridge(&self, bridge: &Bridge) -> bool {
         let is_news = std::mem::replace(&mut self.net().bridge, bridge.clone()) != *bridge;

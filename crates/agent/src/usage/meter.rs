@@ -7,10 +7,6 @@ use std::{
     time::{Duration, Instant},
 };
 
-use nix::{
-    ifaddrs::getifaddrs,
-    unistd::{SysconfVar, sysconf},
-};
 use skep_api::proto::{ContainerUsage, MachineUsage, NetworkUsage, PodUsage, Usage, UsageReport};
 use skep_metrics::{
     kernel,
@@ -27,9 +23,10 @@ use super::{
 use crate::{
     AgentConfig,
     blocking::blocking,
-    clock, node,
+    clock,
+    node::{self, MachineFacts},
     runtime::{ContainerId, EngineStats, Stats},
-    shared::{Machine, Shared},
+    shared::Shared,
 };
 
 /// How long a slow engine may delay a reading, once for inspecting and once for statistics.
@@ -66,10 +63,7 @@ impl<'a> Meter<'a> {
         Self {
             shared,
             engine,
-            readings: Readings {
-                machine: machine(&shared.machine),
-                ..Readings::default()
-            },
+            readings: Readings::default(),
         }
     }
 
@@ -79,6 +73,7 @@ impl<'a> Meter<'a> {
             .await
             .ok();
         self.readings = blocking(move || {
+            describe(&mut readings.machine, &shared.machine.facts());
             readings.read_files(&shared.config, shared.inventory.runs());
             readings
         })
@@ -225,15 +220,13 @@ impl Latest {
     }
 }
 
-/// The facts that do not change. The node's address is that of the default route, if there is one.
-fn machine(machine: &Machine) -> MachineUsage {
-    let interface = getifaddrs().into_iter().flatten().find_map(|found| {
-        (found.address?.as_sockaddr_in()?.ip().to_string() == machine.host_ip).then_some(found.interface_name)
-    });
-    MachineUsage {
-        cores: sysconf(SysconfVar::_NPROCESSORS_ONLN).ok().flatten().unwrap_or(0) as u32,
-        memory_bytes: machine.memory_bytes,
-        interface: interface.unwrap_or_default(),
-        ..MachineUsage::default()
-    }
+/// Copies the machine's size and uplink into a report.
+fn describe(usage: &mut MachineUsage, facts: &MachineFacts) {
+    usage.cores = facts.capacity.get("cpu").map_or(0, |cpus| cpus.units() as u32);
+    usage.memory_bytes = facts.memory_bytes;
+    usage.interface = facts
+        .uplink
+        .as_ref()
+        .map(|uplink| uplink.interface.clone())
+        .unwrap_or_default();
 }

@@ -7,6 +7,7 @@ use skep_network::names::ResolvConf;
 use super::{execute::Job, image_policy, name_files};
 use crate::{
     blocking::blocking,
+    node::MachineFacts,
     pod::{CRASHES_LABEL, SANDBOX_LABEL},
     runtime::{ContainerSpec, ImageInfo, Mount, NetworkMode},
     spec::{self, ContainerKind, Facts, Grant, Inputs, OwnNetwork, SpecError},
@@ -169,15 +170,17 @@ struct Place {
     bridge: String,
     /// If the agent connects pods itself: the resolver configuration and the cluster's domain.
     own: Option<(ResolvConf, String)>,
+    machine: Arc<MachineFacts>,
 }
 
 impl Place {
     fn of(job: &Job) -> Self {
         let (shared, pod) = (&job.shared, &job.desired.pod);
-        let own = shared.connects_pods();
+        let (own, machine) = (shared.connects_pods(), shared.machine.facts());
         Self {
             bridge: shared.bridge_name(),
-            own: own.then(|| shared.network.names(pod, &shared.machine.resolv_conf)),
+            own: own.then(|| shared.network.names(pod, &machine.resolv_conf)),
+            machine,
         }
     }
 }
@@ -212,14 +215,14 @@ fn inputs<'a>(
             .map_or(&job.holder, |joins| &joins.network)
             .as_deref(),
         seccomp_profile,
-        dns: &job.shared.machine.dns,
+        dns: &place.machine.dns,
         own: place.own.as_ref().map(|(dns, domain)| OwnNetwork {
-            gate: &job.shared.machine.gate,
+            gate: &job.shared.gate,
             dns,
             domain,
         }),
         grant: Grant::default(),
-        node_memory_bytes: i64::try_from(job.shared.machine.memory_bytes).unwrap_or(i64::MAX),
+        node_memory_bytes: i64::try_from(place.machine.memory_bytes).unwrap_or(i64::MAX),
         log_bytes_max: job.shared.config.log_bytes_max,
     }
 }

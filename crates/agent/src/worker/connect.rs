@@ -31,7 +31,7 @@ pub(super) async fn begin(job: &Job, id: &str) -> Result<(), RuntimeError> {
         opened.map_err(RuntimeError::Engine)?;
     }
     connect(shared, pod, &container).await?;
-    let begun = tokio::time::timeout(BEGIN_WITHIN, has_begun(&shared.machine.gate, container.pid)).await;
+    let begun = tokio::time::timeout(BEGIN_WITHIN, has_begun(&shared.gate, container.pid)).await;
     match begun {
         Ok(true) => Ok(()),
         // It has ended: for want of its command, or by itself, which the engine tells of.

@@ -12,7 +12,7 @@ use super::{
 };
 use crate::{
     blocking::blocking,
-    check::{self, No, Target},
+    check::{self, Network, No, Target},
     pod::{Action, Desired, HOLDER, Hook, Namespaces, Note, VolumeState},
     runtime::{ImageInfo, RuntimeError},
     shared::Shared,
@@ -95,14 +95,15 @@ impl Job {
 
     /// A container to ask.
     pub(super) fn target(&self, container: &Container, id: &str) -> Target {
-        let address = self.address.filter(|_| !self.desired.pod.spec.host_network);
+        let network = match self.address {
+            _ if self.desired.pod.spec.host_network => Network::Node(self.shared.machine.subscribe()),
+            Some(address) => Network::Pod(address.to_string()),
+            None => Network::Pod(self.shared.host_ip()),
+        };
         Target {
             runtime: Arc::clone(&self.shared.runtime),
             id: id.to_owned(),
-            address: address.map_or_else(
-                || self.shared.machine.host_ip.clone(),
-                |address| address.to_string(),
-            ),
+            network,
             container: Arc::new(container.clone()),
         }
     }

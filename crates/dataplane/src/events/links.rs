@@ -45,7 +45,7 @@ impl LinkEvents {
     fn notice(&mut self, event: &Answer<'_>) -> Option<Notice> {
         let touched = match event.kind {
             LINK_GONE => return self.link_gone(&Link::parse(event.body)?),
-            NEW_LINK => self.uplink_is_back(&Link::parse(event.body)?),
+            NEW_LINK => self.uplink_has_changed(&Link::parse(event.body)?),
             ROUTE_GONE => {
                 let route = Route::parse(event.body)?;
                 route.metric == self.node.tag.metric && self.shared.has_peer(route.to)
@@ -65,13 +65,14 @@ impl LinkEvents {
         is_ours.then(|| Notice::InterfaceGone(link.name.clone()))
     }
 
-    /// True if the uplink has come up again: it lost its routes when it went down.
-    fn uplink_is_back(&mut self, link: &Link) -> bool {
-        if self.node.uplink.is_none_or(|uplink| uplink.index != link.index) {
+    /// True if the uplink has another MTU, or has come up again: it lost its routes when it went down.
+    fn uplink_has_changed(&mut self, link: &Link) -> bool {
+        let uplink = self.shared.node().ok().and_then(|node| node.uplink);
+        let Some(uplink) = uplink.filter(|uplink| uplink.index == link.index) else {
             return false;
-        }
+        };
         let was_down = std::mem::replace(&mut self.uplink_is_down, !link.is_up);
-        was_down && link.is_up
+        (was_down && link.is_up) || link.mtu != uplink.mtu
     }
 }
 

@@ -12,8 +12,8 @@ use super::{
     link::Link,
     mac, offload,
     requests::{
-        NewLink, SourceCheck, bring_up, remove_link, set_forwarding, set_forwarding_entry, set_neighbour,
-        unset_forwarding_entry, unset_neighbour,
+        NewLink, SourceCheck, bring_up, remove_link, set_forwarding, set_forwarding_entry, set_mtu,
+        set_neighbour, unset_forwarding_entry, unset_neighbour,
     },
     routes::{self, unset_route, with_metric},
     set_route, socket,
@@ -123,6 +123,13 @@ impl Ways {
         let there = Link::find(socket, &node.tag.name).doing("look for the VXLAN device")?;
         let vxlan = match there {
             None if needed => Some(make_vxlan(socket, node)?),
+            // Running pods keep their MTU, and learn of a smaller one by ICMP.
+            Some(link) if link.mtu != node.mtu => {
+                socket
+                    .execute(set_mtu(link.index, node.mtu))
+                    .doing("set the MTU of the VXLAN device")?;
+                Some(link.index)
+            }
             there => there.map(|link| link.index),
         };
         Ok(Self {

@@ -106,6 +106,12 @@ pub(super) fn bring_up(messages: &mut Messages, index: u32) {
     messages.add(SET_LINK, 0, &link(index, UP), |_| {});
 }
 
+pub(super) fn set_mtu(index: u32, mtu: u32) -> Messages {
+    Messages::one(SET_LINK, 0, &link(index, 0), |attributes| {
+        attributes.number(attribute::MTU, mtu);
+    })
+}
+
 /// Sets the alias of an interface.
 pub(super) fn set_alias(messages: &mut Messages, index: u32, alias: &str) {
     messages.add(SET_LINK, 0, &link(index, 0), |attributes| {

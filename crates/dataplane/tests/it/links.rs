@@ -4,11 +4,11 @@ use std::{
     io::{Read, Write},
     net::{IpAddr, SocketAddr, TcpListener, TcpStream},
     thread,
-    time::Instant,
+    time::{Duration, Instant},
 };
 
 use expect_test::expect;
-use skep_dataplane::{Dataplane, Error, Kernel, Namespace, NodeNetwork};
+use skep_dataplane::{Dataplane, Error, Kernel, Namespace, NodeNetwork, Notice};
 use skep_network::links::{Peer, Way};
 use tokio::task::JoinSet;
 
@@ -227,5 +227,29 @@ fn pods_of_two_nodes_reach_each_other_through_vxlan() {
         assert_eq!(run("ip route show proto 73 | grep -c 'via 10.64'"), "1\n");
         next.set_peers(&[]).await.unwrap();
         assert_eq!(run(&format!("bridge fdb show dev {device}")), "");
+    });
+}
+
+#[test]
+fn the_vxlan_device_follows_the_mtu_of_the_uplink() {
+    isolated(async {
+        run(
+            "ip link add uplink type veth peer name switch; ip addr add 192.0.2.1/24 dev uplink; ip link set uplink up",
+        );
+        let (kernel, network) = (Kernel::new(), node(1, [192, 0, 2, 1]));
+        let peers = [Peer {
+            pods: block([10, 64, 2, 0], 24),
+            node: [192, 0, 2, 2].into(),
+            way: Way::Vxlan([0x02, 0x73, 10, 64, 2, 0]),
+        }];
+        kernel.prepare(&network).await.unwrap();
+        kernel.set_peers(&peers).await.unwrap();
+        let mut notices = kernel.notices().await.unwrap();
+        run("ip link set uplink mtu 1400");
+        let notice = tokio::time::timeout(Duration::from_secs(30), notices.recv()).await;
+        assert_eq!(notice, Ok(Some(Notice::NodeTouched)));
+        kernel.prepare(&network).await.unwrap();
+        kernel.set_peers(&peers).await.unwrap();
+        assert!(run("ip link show type vxlan").contains("mtu 1350"));
     });
 }

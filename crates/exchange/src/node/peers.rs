@@ -26,10 +26,11 @@ use skep_api::proto::{
 use skep_registry::{Descriptor, Digest, Error, Result};
 use skep_trust::{Connector, Identity, Listener, Stream, Tls, Wire, identity_of};
 use tokio::{
-    sync::{OnceCell, Semaphore},
+    sync::Semaphore,
     time::{Instant, sleep, timeout},
 };
 use tokio_rustls::TlsAcceptor;
+use tokio_util::sync::{CancellationToken, DropGuard};
 use tonic::{Request, Response, Status, codegen::StdError};
 
 use super::Node;
@@ -55,15 +56,21 @@ pub struct Peering {
     pub tls: Tls,
     /// TCP, or a simulated network.
     pub wire: Wire,
-    /// Where to listen. If the port is taken, any free one is used.
-    pub address: SocketAddr,
+    /// Where to listen at present; `None` while the node has no address. If the port is taken, any free one is used.
+    pub address: Arc<dyn Fn() -> Option<SocketAddr> + Send + Sync>,
 }
 
 #[derive(Default)]
 pub(super) struct Peers {
-    /// The listener's address, and the key of its tickets.
-    listening: OnceCell<(SocketAddr, hmac::Key)>,
+    listening: tokio::sync::Mutex<Option<Listening>>,
     unreachable: Mutex<BTreeMap<String, Instant>>,
+}
+
+/// An open port; dropping this closes it.
+struct Listening {
+    address: SocketAddr,
+    tickets: hmac::Key,
+    _close: DropGuard,
 }
 
 #[derive(Clone)]
@@ -95,12 +102,12 @@ impl Node {
             }))
     }
 
-    /// Opens the port on first use. `NotFound` if the node cannot listen.
+    /// Opens the port on first use, and again after the node's address has changed. `NotFound` if the node cannot listen.
     pub(super) async fn introduce(&self, digest: Digest) -> Result<BlobReply> {
-        let listening = self.0.peers.listening.get_or_try_init(|| self.listen()).await;
+        let listening = self.listen().await;
         let (address, key) =
             listening.map_err(|error| Error::NotFound(format!("no port for other nodes: {error}")))?;
-        let ticket = hmac::sign(key, digest.to_string().as_bytes()).as_ref().to_vec();
+        let ticket = hmac::sign(&key, digest.to_string().as_bytes()).as_ref().to_vec();
         Ok(BlobReply {
             address: address.to_string(),
             ticket,
@@ -115,7 +122,15 @@ impl Node {
     async fn listen(&self) -> io::Result<(SocketAddr, hmac::Key)> {
         let Peering { tls, wire, address } =
             self.peering().ok_or_else(|| io::Error::other("no certificate"))?;
-        let listener = match wire.listen(*address).await {
+        let address = address().ok_or_else(|| io::Error::other("no address"))?;
+        let mut listening = self.0.peers.listening.lock().await;
+        if let Some(open) = listening
+            .as_ref()
+            .filter(|open| open.address.ip() == address.ip())
+        {
+            return Ok((open.address, open.tickets.clone()));
+        }
+        let listener = match wire.listen(address).await {
             Ok(listener) => listener,
             Err(_) => wire.listen(SocketAddr::new(address.ip(), 0)).await?,
         };
@@ -126,7 +141,18 @@ impl Node {
             node: self.clone(),
             tickets: key.clone(),
         };
-        self.spawn(service.accept(listener, tls.server_config().into()));
+        let (close, accepting) = (
+            CancellationToken::new(),
+            service.accept(listener, tls.server_config().into()),
+        );
+        *listening = Some(Listening {
+            address,
+            tickets: key.clone(),
+            _close: close.clone().drop_guard(),
+        });
+        self.spawn(async move {
+            close.run_until_cancelled(accepting).await;
+        });
         Ok((address, key))
     }
 }

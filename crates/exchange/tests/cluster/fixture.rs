@@ -61,7 +61,7 @@ impl Fixture {
             let peering = tls(name).map(|tls| Peering {
                 tls,
                 wire: Wire::default(),
-                address: ([127, 0, 0, 1], 0).into(),
+                address: Arc::new(|| Some(([127, 0, 0, 1], 0).into())),
             });
             node.attach(Uplink {
                 cluster: Box::new(move || Some(cluster.clone())),

@@ -1,5 +1,6 @@
 //! Conversations with agents: registration, assignments down, reports up, and tunnels on demand.
 
+mod addresses;
 mod assignments;
 mod changes;
 mod greeting;

@@ -4,12 +4,12 @@ use std::{sync::Arc, time::Duration};
 
 use futures::{StreamExt, stream::FuturesOrdered};
 use skep_api::{
-    Kind, Node, convert,
+    Kind, Node, NodeAddressType, convert,
     proto::{
         Ack, AgentMessage, ServerMessage, TellAgain, agent_message::Message as Up, server_message::Message,
     },
 };
-use skep_controllers::{heartbeat, is_taken_for_lost};
+use skep_controllers::{EventNote, heartbeat, is_taken_for_lost};
 use skep_state::{Change, State};
 use skep_trust::Certificate;
 use tokio::{
@@ -20,6 +20,7 @@ use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Status, Streaming};
 
 use super::{
+    addresses,
     assignments::Assignments,
     changes::{note, pod_change},
     limits,
@@ -106,6 +107,7 @@ pub(crate) async fn converse(
         down,
         follower,
         serves_ingresses: crate::network::serves_ingresses(&hello),
+        checked_address: None,
     };
     tokio::spawn(session.run(up, place));
     Ok(ReceiverStream::new(messages))
@@ -139,6 +141,8 @@ struct Session {
     /// Where the agent runs the pods' network itself.
     follower: Option<Follower>,
     serves_ingresses: bool,
+    /// The node's address when it was last compared with those of other nodes.
+    checked_address: Option<String>,
 }
 
 impl Session {
@@ -264,11 +268,21 @@ impl Session {
                 }
             }
         }
+        notes.extend(self.check_address(&state));
         Ok(self
             .core
             .reports
             .hand_in(&self.node.metadata.name, changes, notes, bytes)
             .await)
+    }
+
+    fn check_address(&mut self, state: &State) -> Vec<EventNote> {
+        let address = addresses::address(&self.node, NodeAddressType::InternalIP);
+        if address == self.checked_address.as_deref() {
+            return Vec::new();
+        }
+        self.checked_address = address.map(str::to_owned);
+        addresses::duplicates(state, &self.node)
     }
 
     async fn heartbeat(&self, state: &State) -> Result<Option<Change>, Status> {

@@ -115,3 +115,30 @@ async fn of_a_machine_and_its_copy_the_one_that_lives_stays_the_node() {
     );
     let _after_a_restart_of_the_agent = connect(&server, booted("1")).await.unwrap();
 }
+
+#[tokio::test]
+async fn two_machines_with_one_address_both_get_an_event() {
+    let server = Server::start().await;
+    let at = |name: &str, address: &str| {
+        let mut node = node_document(name, "4");
+        node["status"]["addresses"] =
+            json!([{ "type": "InternalIP", "address": address }, { "type": "Hostname", "address": name }]);
+        node
+    };
+    let mut agents = Vec::new();
+    for node in [at("a", "10.0.2.15"), at("b", "10.0.2.16"), at("c", "10.0.2.15")] {
+        let mut agent = connect(&server, node).await.unwrap();
+        agent.heartbeat().await;
+        agent.until(|seen| seen.acked == 1).await;
+        agents.push(agent);
+    }
+    let mut events = server.client().docs("event", "").await;
+    events.retain(|event| event["reason"] == "DuplicateNodeAddress" && event["type"] == "Warning");
+    let mut nodes = Vec::from_iter(
+        events
+            .iter()
+            .map(|event| event["involvedObject"]["name"].as_str().unwrap()),
+    );
+    nodes.sort_unstable();
+    assert_eq!(nodes, ["a", "c"]);
+}

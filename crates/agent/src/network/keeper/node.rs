@@ -1,6 +1,6 @@
 //! The keeper's work on the node itself: its devices and settings, its proxies, and the bridges of earlier releases.
 
-use std::{net::IpAddr, sync::Arc, time::Duration};
+use std::{net::Ipv4Addr, sync::Arc, time::Duration};
 
 use skep_dataplane::{Error, NodeNetwork};
 
@@ -79,13 +79,13 @@ impl Keeper {
     fn node(&self, block: &str) -> NodeNetwork {
         let planner = self.shared.network.planner();
         let settings = planner.settings();
-        let address = self.shared.machine.host_ip.parse();
+        let address = self.shared.machine.address();
         NodeNetwork {
             owner: self.shared.owner(),
             cluster: settings.pods,
             pods: block.parse().unwrap_or(settings.pods),
             services: settings.services,
-            address: address.unwrap_or(IpAddr::from([127, 0, 0, 1])),
+            address: address.unwrap_or(Ipv4Addr::LOCALHOST).into(),
             vxlan: !settings.direct_routes,
             resolver: Some(settings.resolver()),
         }

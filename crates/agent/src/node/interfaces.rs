@@ -1,0 +1,114 @@
+//! Reads the machine's network interfaces and routes.
+
+use std::{
+    collections::BTreeMap,
+    fs,
+    net::{IpAddr, Ipv4Addr, Ipv6Addr, UdpSocket},
+};
+
+use nix::{
+    ifaddrs::{InterfaceAddress, getifaddrs},
+    net::if_::InterfaceFlags,
+};
+
+/// The interfaces that are up.
+#[derive(Debug, Default)]
+pub(super) struct Interfaces {
+    /// The primary address of an interface comes before its others.
+    pub(super) addresses: Vec<Local>,
+    /// The name of the default route's interface.
+    pub(super) default_route: Option<String>,
+    macs: BTreeMap<String, [u8; 6]>,
+}
+
+/// An address of this machine.
+#[derive(Debug)]
+pub(super) struct Local {
+    pub(super) interface: String,
+    pub(super) address: IpAddr,
+    /// The length of an IPv4 subnet's prefix.
+    pub(super) prefix: u32,
+    pub(super) has_carrier: bool,
+}
+
+impl Interfaces {
+    /// `None` if the kernel does not answer, as for lack of file descriptors.
+    pub(super) fn read() -> Option<Self> {
+        let routes = fs::read_to_string("/proc/net/route").unwrap_or_default();
+        let mut all = Self {
+            default_route: default_interface(&routes).map(str::to_owned),
+            ..Self::default()
+        };
+        let found = getifaddrs().ok()?;
+        for found in found.filter(|found| found.flags.contains(InterfaceFlags::IFF_UP)) {
+            all.addresses.extend(Local::of(&found));
+            let mac = found.address.and_then(|address| address.as_link_addr()?.addr());
+            all.macs.extend(mac.map(|mac| (found.interface_name, mac)));
+        }
+        Some(all)
+    }
+
+    /// The MAC address of an interface.
+    pub(super) fn mac(&self, interface: &str) -> Option<String> {
+        let bytes = self.macs.get(interface).filter(|bytes| **bytes != [0; 6])?;
+        Some(bytes.map(|byte| format!("{byte:02x}")).join(":"))
+    }
+}
+
+impl Local {
+    /// True if an IPv4 address is in this one's subnet.
+    pub(super) fn contains(&self, other: IpAddr) -> bool {
+        matches!((self.address, other), (IpAddr::V4(own), IpAddr::V4(other))
+            if (own.to_bits() ^ other.to_bits()).leading_zeros() >= self.prefix)
+    }
+
+    fn of(found: &InterfaceAddress) -> Option<Self> {
+        let address = found.address?;
+        let v4 = address.as_sockaddr_in().map(|address| IpAddr::V4(address.ip()));
+        let mask = found.netmask.and_then(|mask| Some(mask.as_sockaddr_in()?.ip()));
+        Some(Self {
+            // An address with a label, such as `eth0:1`, is listed under that.
+            interface: found.interface_name.split(':').next()?.to_owned(),
+            address: v4.or_else(|| Some(address.as_sockaddr_in6()?.ip().into()))?,
+            prefix: mask.map_or(0, |mask| mask.to_bits().count_ones()),
+            has_carrier: found.flags.contains(InterfaceFlags::IFF_RUNNING),
+        })
+    }
+}
+
+/// The source address of the route to a machine. Connecting a UDP socket sends nothing.
+pub(super) fn source_for(machine: IpAddr) -> Option<IpAddr> {
+    const DISCARD: u16 = 9;
+    let any: IpAddr = match machine {
+        IpAddr::V4(_) => Ipv4Addr::UNSPECIFIED.into(),
+        IpAddr::V6(_) => Ipv6Addr::UNSPECIFIED.into(),
+    };
+    let socket = UdpSocket::bind((any, 0)).ok()?;
+    socket.connect((machine, DISCARD)).ok()?;
+    Some(socket.local_addr().ok()?.ip())
+}
+
+/// The interface of the default route with the lowest metric, from `/proc/net/route`.
+fn default_interface(routes: &str) -> Option<&str> {
+    let defaults = routes.lines().skip(1).filter_map(|line| {
+        let fields: Vec<&str> = line.split_whitespace().collect();
+        let is_default = *fields.get(1)? == "00000000" && *fields.get(7)? == "00000000";
+        is_default.then_some((fields.get(6)?.parse::<u32>().ok()?, *fields.first()?))
+    });
+    defaults.min().map(|(_, interface)| interface)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_default_route_with_the_lowest_metric_wins() {
+        let routes = "Iface\tDestination\tGateway\tFlags\tRefCnt\tUse\tMetric\tMask\tMTU\tWindow\tIRTT\n\
+            eth0\t00000000\t0102A8C0\t0003\t0\t0\t100\t00000000\t0\t0\t0\n\
+            wlan0\t00000000\t0102A8C0\t0003\t0\t0\t600\t00000000\t0\t0\t0\n\
+            docker0\t000011AC\t00000000\t0001\t0\t0\t0\t0000FFFF\t0\t0\t0\n";
+        assert_eq!(default_interface(routes), Some("eth0"));
+        assert_eq!(default_interface(""), None);
+    }
+}
