@@ -102,6 +102,20 @@ impl Images {
         }
     }
 
+    /// See [`Registry::replacement`].
+    pub(crate) async fn replacement(
+        &self,
+        image: &str,
+        present: &ImageInfo,
+    ) -> Result<Option<String>, RuntimeError> {
+        match &self.registry {
+            Some(registry) if self.runtime.importer().is_some() => {
+                registry.replacement(image, &present.id).await
+            }
+            _ => Ok(None),
+        }
+    }
+
     /// Invalidates the cached look-up.
     pub(crate) async fn forget(&self, image: &str) {
         self.seen.lock().await.remove(image);

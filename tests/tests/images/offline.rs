@@ -38,6 +38,7 @@ async fn story(engine: Engine) {
     skopeo_copies_all_platforms(&scene, index, &token);
     docker_pulls_and_pushes(&scene, &token);
     images_come_from_the_engine(&scene);
+    a_replaced_tag_reaches_new_containers(&scene).await;
     only_unused_images_are_removed(&scene);
 }
 
@@ -81,6 +82,38 @@ async fn pull_policy_never_takes_a_pushed_image(scene: &Scene) {
     let container = "{name: main, image: 'loaded:1', imagePullPolicy: Never}";
     scene.cluster.apply(&manifest::pod("never", container, ""));
     scene.prints("never", "loaded");
+}
+
+async fn a_replaced_tag_reaches_new_containers(scene: &Scene) {
+    let registry = Registry::start();
+    let push = async |payload: &str| {
+        let source = format!("{payload}:1");
+        small_image(&scene.store, &source, format!("{payload}\n").as_bytes()).await;
+        let there = registry.push(&scene.store, &source.parse().unwrap()).await;
+        let pushed = scene
+            .cluster
+            .skep(&["image", "push", &there.to_string(), "--name", "moved:1"]);
+        pushed.stderr
+    };
+    let start = |pod: &str, policy: &str, payload: &str| {
+        let container = format!("{{name: main, image: 'moved:1', imagePullPolicy: {policy}}}");
+        scene.cluster.apply(&manifest::pod(pod, &container, ""));
+        scene.prints(pod, payload);
+    };
+    assert_eq!(push("old").await, "");
+    start("before", "IfNotPresent", "old");
+    scene.ok("wait pod/before --for condition=Ready");
+    let warning = push("new").await;
+    assert!(
+        warning.contains("old image of moved:1 (default/before)"),
+        "{warning}"
+    );
+    start("after", "IfNotPresent", "new");
+    start("after-never", "Never", "new");
+    let listed = scene.ok("image ls");
+    let former = listed.lines().find(|line| line.starts_with("moved@"));
+    assert!(former.is_some_and(|line| line.contains(" yes ")), "{listed}");
+    assert!(scene.ok("describe pod before").contains("ImageReplaced"));
 }
 
 fn token_of_deployer(scene: &Scene) -> String {

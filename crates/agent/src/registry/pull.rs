@@ -35,6 +35,39 @@ impl Registry {
         matches!(resolver.in_cluster(&image).await, Ok(Lookup::Found(found)) if found.origin != Origin::Pinned)
     }
 
+    /// If a tag means another image in the cluster than the engine's with the id `present`: that image's name by digest.
+    /// While no server answers, the tag means what the node has learned last.
+    pub(crate) async fn replacement(
+        &self,
+        image: &str,
+        present: &str,
+    ) -> Result<Option<String>, RuntimeError> {
+        let Some(name) = image
+            .parse::<Reference>()
+            .ok()
+            .filter(|name| name.digest().is_none())
+        else {
+            return Ok(None);
+        };
+        let image = self.cluster_name(&name)?;
+        let resolver = Resolver::new(self.node.clone(), Auth::Anonymous);
+        let Lookup::Found(found) = resolver.in_cluster(&image).await? else {
+            return Ok(None);
+        };
+        if let Err(error) = resolver.remember(&image, &found).await {
+            tracing::warn!(%image, %error, "cannot cache an image's name");
+        }
+        let manifest = platform_manifest(&self.node, &image, &found.root, &Platform::host()).await;
+        let is_same = found.root.digest.to_string() == present
+            || manifest
+                .as_ref()
+                .is_ok_and(|manifest| engine_ids(manifest).iter().any(|id| id == present));
+        // Without a server, missing blobs cannot be fetched.
+        let is_out_of_reach = found.origin == Origin::Cache
+            && !manifest.is_ok_and(|manifest| self.node.store().has_blobs(&manifest));
+        Ok((!is_same && !is_out_of_reach).then(|| name.at(found.root.digest).familiar()))
+    }
+
     /// Makes the engine know the current version of `image` under that name.
     pub(crate) async fn pull(
         &self,

@@ -3,6 +3,8 @@
 //! The store's names are the cache. They hold only images that anybody may run, so for a private image the registry checks
 //! the credentials of every pull.
 
+use std::time::Duration;
+
 use async_trait::async_trait;
 use skep_exchange::Node;
 use skep_registry::{
@@ -11,6 +13,9 @@ use skep_registry::{
 };
 
 use crate::blocking::blocking;
+
+/// A server that takes longer for a name counts as unreachable.
+const CATALOG_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The images that one identity may read.
 pub(super) struct Resolver {
@@ -50,7 +55,9 @@ impl Resolver {
     }
 
     pub(super) async fn in_cluster(&self, image: &Reference) -> Result<Lookup> {
-        let entry = match self.node.resolve(image).await {
+        let resolved = tokio::time::timeout(CATALOG_TIMEOUT, self.node.resolve(image)).await;
+        let silent = || Error::Unavailable("the server does not answer".to_owned());
+        let entry = match resolved.unwrap_or_else(|_| Err(silent())) {
             Ok(resolved) => resolved.entry,
             Err(error) => {
                 return Ok(self

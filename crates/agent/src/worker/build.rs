@@ -4,7 +4,7 @@ use std::sync::{Arc, atomic::Ordering};
 
 use skep_network::names::ResolvConf;
 
-use super::{execute::Job, image_policy, name_files};
+use super::{execute::Job, image::lacks_tag, image_policy, name_files};
 use crate::{
     blocking::blocking,
     node::MachineFacts,
@@ -82,8 +82,8 @@ pub(super) async fn container(
     );
     let inputs = Inputs { grant, ..inputs };
     let mut spec = spec::container(pod, container, &inputs).map_err(|error| error.to_string())?;
-    if image_policy::is_pinned_here(job, container) {
-        // The engine's tag may stand for another image than the checked one.
+    if image_policy::is_pinned_here(job, container) || lacks_tag(&image, &container.image) {
+        // The engine's tag may stand for another image than the checked one, or than in the cluster.
         spec.image.clone_from(&image.id);
     }
     join_target(job, &mut spec);

@@ -1,11 +1,12 @@
-//! Sees to it that a container's image is there, by its pull policy.
+//! Sees to it that a container's image is there, by its pull policy. With any policy, a name in the cluster's registry wins
+//! over the engine's.
 
 use std::{
     sync::{Arc, atomic::Ordering},
     time::Instant,
 };
 
-use skep_api::{Container, ImagePullPolicy, Secret};
+use skep_api::{Container, ImagePullPolicy, Secret, image::Reference};
 
 use super::{
     execute::{Done, Job},
@@ -60,9 +61,24 @@ async fn find(job: &Job, container: &Container) -> Result<ImageInfo, Problem> {
         return pull(job, container).await;
     }
     if let Some(info) = job.shared.images.get(image).await.map_err(failed)? {
-        let message = format!("Container image \"{image}\" already present on machine");
-        job.note(&container.name, false, "Pulled", message);
-        return Ok(info);
+        let replacement = job.shared.images.replacement(image, &info).await;
+        // By digest: the engine's tag may be a local build that is about to be pushed.
+        if let Some(image) = replacement.map_err(|error| Problem::image(&error))? {
+            return match job.shared.images.get(&image).await.map_err(failed)? {
+                Some(info) => Ok(present(job, container, info)),
+                None => {
+                    pull(
+                        job,
+                        &Container {
+                            image,
+                            ..container.clone()
+                        },
+                    )
+                    .await
+                }
+            };
+        }
+        return Ok(present(job, container, info));
     }
     // Manifests for air gaps say `Never`, and expect the images that were loaded beforehand.
     if policy == ImagePullPolicy::Never && !job.shared.images.is_in_cluster(image).await {
@@ -71,6 +87,22 @@ async fn find(job: &Job, container: &Container) -> Result<ImageInfo, Problem> {
         return Err(Problem::new("ErrImageNeverPull", message));
     }
     pull(job, container).await
+}
+
+fn present(job: &Job, container: &Container, info: ImageInfo) -> ImageInfo {
+    let message = format!(
+        "Container image \"{}\" already present on machine",
+        container.image
+    );
+    job.note(&container.name, false, "Pulled", message);
+    info
+}
+
+/// True if the engine knows the image under other names than this tag, which then stands for other content.
+pub(super) fn lacks_tag(info: &ImageInfo, image: &str) -> bool {
+    let parse = |name: &str| name.parse::<Reference>().ok();
+    let tag = parse(image).filter(|tag| tag.digest().is_none() && !info.names.is_empty());
+    tag.is_some_and(|tag| info.names.iter().all(|name| parse(name).as_ref() != Some(&tag)))
 }
 
 async fn pull(job: &Job, container: &Container) -> Result<ImageInfo, Problem> {

@@ -18,7 +18,7 @@ use skep_state::{Change, Refusal, Verb};
 use skep_trust::Identity;
 use tonic::{Response, Status};
 
-use super::objects;
+use super::{objects, replaced};
 use crate::{
     authorize::{authenticate, caller, check_own_node},
     clock::now,
@@ -80,7 +80,11 @@ impl Backend for Server {
 
     async fn replace(&self, old: &[ImageEntry], new: &[ImageEntry]) -> Result<(), Status> {
         let changes = objects::replace(&self.0.view(), old, new)?;
-        self.commit(changes).await
+        let notes = replaced::notes(&self.0.view(), old, new);
+        self.commit(changes).await?;
+        // The push does not wait for its events.
+        drop(self.0.reports.hand_in("", Vec::new(), notes, 0).await);
+        Ok(())
     }
 
     fn in_use(&self) -> BTreeSet<Reference> {

@@ -2,6 +2,7 @@
 
 mod backend;
 mod objects;
+mod replaced;
 
 use std::{sync::Arc, time::Duration};
 

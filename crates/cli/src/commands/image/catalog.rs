@@ -8,7 +8,9 @@ use skep_api::{
 use skep_exchange::Cluster;
 use skep_registry::{Digest, Reference, attached_to};
 
+use super::running::Running;
 use crate::{
+    context::Context,
     duration,
     output::{self, Table},
 };
@@ -52,12 +54,22 @@ pub(super) struct Pin {
 }
 
 impl List {
-    pub(super) async fn run(self, cluster: &Cluster) -> anyhow::Result<()> {
+    pub(super) async fn run(self, ctx: &Context, cluster: &Cluster) -> anyhow::Result<()> {
         let mut entries = cluster.list().await?;
         entries.retain(|entry| self.all || !is_attachment(entry));
         if entries.is_empty() {
             eprintln!("The cluster has no images; `skep image push` adds one.");
             return Ok(());
+        }
+        let may_be_former = |entry: &ImageEntry| !entry.in_use && entry.reference.contains('@');
+        if entries.iter().any(may_be_former) {
+            let running = Running::read(ctx).await?;
+            for entry in entries.iter_mut().filter(|entry| may_be_former(entry)) {
+                match running.has_former(cluster, entry).await {
+                    Ok(in_use) => entry.in_use = in_use,
+                    Err(error) => eprintln!("Warning: cannot tell whether pods run {}: {error}", name(entry)),
+                }
+            }
         }
         entries.sort_by_cached_key(name);
         let now = Time::from(jiff::Timestamp::now());

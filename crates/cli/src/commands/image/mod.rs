@@ -4,6 +4,7 @@ mod catalog;
 mod prefetch;
 mod push;
 mod report;
+pub(crate) mod running;
 mod settings;
 mod verify;
 
@@ -63,14 +64,14 @@ enum Action {
 pub(crate) async fn run(args: ImageArgs, ctx: &Context) -> anyhow::Result<ExitCode> {
     let cluster = async || ctx.connection().await.map(Cluster::new);
     match args.action {
-        Action::Push(args) => args.run(&cluster().await?).await?,
-        Action::Load(args) => args.run(&cluster().await?).await?,
-        Action::Ls(args) => args.run(&cluster().await?).await?,
+        Action::Push(args) => args.run(ctx, &cluster().await?).await?,
+        Action::Load(args) => args.run(ctx, &cluster().await?).await?,
+        Action::Ls(args) => args.run(ctx, &cluster().await?).await?,
         Action::Rm(args) => args.run(&cluster().await?).await?,
         Action::Prune(args) => args.run(&cluster().await?).await?,
         Action::Pin(args) => args.run(&cluster().await?, true).await?,
         Action::Unpin(args) => args.run(&cluster().await?, false).await?,
-        Action::Prefetch(args) => args.run(&cluster().await?).await?,
+        Action::Prefetch(args) => args.run(ctx, &cluster().await?).await?,
         Action::Settings(args) => args.run(&cluster().await?).await?,
         Action::Verify(args) => return verify::run(args, ctx).await,
         Action::Report(args) => return report::run(args, ctx).await,

@@ -5,7 +5,11 @@ use skep_api::proto::NodeImages;
 use skep_exchange::Cluster;
 use skep_registry::Reference;
 
-use crate::output::{self, Table};
+use super::running::warn_of_outdated;
+use crate::{
+    context::Context,
+    output::{self, Table},
+};
 
 #[derive(Args, Debug)]
 pub(super) struct Prefetch {
@@ -21,7 +25,8 @@ pub(super) struct Prefetch {
 }
 
 impl Prefetch {
-    pub(super) async fn run(self, cluster: &Cluster) -> anyhow::Result<()> {
+    pub(super) async fn run(self, ctx: &Context, cluster: &Cluster) -> anyhow::Result<()> {
+        warn_of_outdated(ctx, cluster, &self.images).await;
         if self.dry_run {
             return print(&cluster.survey(&self.images, &self.nodes).await?);
         }

@@ -14,7 +14,11 @@ use skep_registry::{
     Archive, Auth, CopyOptions, Engine, Plan, Platform, Progress, Reference, Remote, Source, attached_to,
 };
 
-use crate::output::{self, waiting};
+use super::running::warn_of_outdated;
+use crate::{
+    context::Context,
+    output::{self, waiting},
+};
 
 const REDRAW: Duration = Duration::from_millis(100);
 
@@ -59,7 +63,7 @@ struct Target {
 }
 
 impl Push {
-    pub(super) async fn run(self, cluster: &Cluster) -> anyhow::Result<()> {
+    pub(super) async fn run(self, ctx: &Context, cluster: &Cluster) -> anyhow::Result<()> {
         self.target.check(self.images.len())?;
         let (engine, remote) = (
             Engine::from_env(),
@@ -83,6 +87,7 @@ impl Push {
                 copied.with_context(|| format!("cannot copy {name}{why} from its registry"))?;
             }
         }
+        self.target.warn(ctx, cluster, &self.images).await;
         Ok(())
     }
 
@@ -104,8 +109,9 @@ impl Push {
 }
 
 impl Load {
-    pub(super) async fn run(self, cluster: &Cluster) -> anyhow::Result<()> {
+    pub(super) async fn run(self, ctx: &Context, cluster: &Cluster) -> anyhow::Result<()> {
         self.target.check(self.files.len())?;
+        let mut loaded = Vec::new();
         for file in &self.files {
             let path = if file == Path::new("-") {
                 Path::new("/dev/stdin")
@@ -123,8 +129,10 @@ impl Load {
                 .with_context(|| path.display().to_string())?
             {
                 self.target.copy(&archive, &image, cluster, &origin).await?;
+                loaded.push(image);
             }
         }
+        self.target.warn(ctx, cluster, &loaded).await;
         Ok(())
     }
 
@@ -155,6 +163,10 @@ impl Target {
             "--name names one image, but there are {images}"
         );
         Ok(())
+    }
+
+    async fn warn(&self, ctx: &Context, cluster: &Cluster, images: &[Reference]) {
+        warn_of_outdated(ctx, cluster, self.name.as_ref().map_or(images, slice::from_ref)).await;
     }
 
     async fn copy(

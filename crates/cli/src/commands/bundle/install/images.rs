@@ -14,7 +14,10 @@ use skep_registry::{BlobState, Descriptor, Error, Plan, Progress, Reference, Sin
 
 use super::session::Session;
 use crate::{
-    commands::bundle::{inspect::section, meter::Meter},
+    commands::{
+        bundle::{inspect::section, meter::Meter},
+        image::running::Running,
+    },
     output::size,
 };
 
@@ -133,7 +136,7 @@ impl Planned {
     }
 }
 
-/// A line for each image that the cluster lacks, or has with another digest. No node is asked.
+/// A line for each image that the cluster lacks, or has with another digest; or else for pods that run an old one.
 pub(super) async fn outdated(session: &Session<'_>) -> anyhow::Result<String> {
     let catalog = catalog(session).await?;
     let line = |Image { name, digest, .. }: &Image| match catalog.get(name) {
@@ -141,7 +144,20 @@ pub(super) async fn outdated(session: &Session<'_>) -> anyhow::Result<String> {
         Some(current) if *current == digest.to_string() => None,
         Some(current) => Some(format!("image {} is {current}, not {digest}\n", name.familiar())),
     };
-    Ok(session.bundle.contents().images.iter().filter_map(line).collect())
+    let mut text: String = session.bundle.contents().images.iter().filter_map(line).collect();
+    if text.is_empty() && !catalog.is_empty() {
+        let running = Running::read(session.ctx).await?;
+        for line in running.outdated(&session.cluster, &names(session)).await? {
+            text += &format!("{line}\n");
+        }
+    }
+    Ok(text)
+}
+
+/// The names of the bundle's images.
+pub(super) fn names(session: &Session<'_>) -> Vec<Reference> {
+    let images = session.bundle.contents().images.iter();
+    images.map(|image| image.name.clone()).collect()
 }
 
 /// The digests of the cluster's images. A bundle without images needs no permission to list them.

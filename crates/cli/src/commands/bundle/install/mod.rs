@@ -20,7 +20,7 @@ use skep_bundle::Bundle;
 pub(crate) use self::objects::{deferred_documents, documents};
 use self::{images::Images, objects::Objects, releases::Release, room::Room, session::Session};
 use super::TrustArgs;
-use crate::{context::Context, duration};
+use crate::{commands::image::running::warn_of_outdated, context::Context, duration};
 
 #[derive(Args, Debug)]
 pub(super) struct InstallArgs {
@@ -176,6 +176,7 @@ impl Installation {
         if session.options.wait {
             self.objects.wait(session).await?;
         }
+        warn_of_outdated(session.ctx, &session.cluster, &images::names(session)).await;
         session.say(&format!("bundle {} is installed", session.bundle.contents().name))
     }
 }

@@ -1,0 +1,40 @@
+//! Events for pods that go on running an image whose tag has moved.
+
+use skep_api::{Pod, image::Reference, proto::ImageEntry};
+use skep_controllers::EventNote;
+use skep_state::State;
+
+/// The most pods that get an event for one push.
+const PODS_MAX: usize = 100;
+
+/// The events for an edit of the catalog. A node's record of its own pull moves no tag for other nodes.
+pub(super) fn notes(state: &State, old: &[ImageEntry], new: &[ImageEntry]) -> Vec<EventNote> {
+    let has_moved = |new: &&ImageEntry| {
+        new.pulled_by.is_empty()
+            && old
+                .iter()
+                .any(|old| old.reference == new.reference && old.digest != new.digest)
+    };
+    let moved = new.iter().filter(has_moved);
+    let moved = moved.filter_map(|entry| Some((entry.reference.parse::<Reference>().ok()?, &entry.digest)));
+    let notes = moved.flat_map(|(tag, digest)| {
+        let message = format!(
+            "{} now means {digest}, but the pod still runs the previous image: replace it, as with `skep rollout restart`",
+            tag.familiar()
+        );
+        let pods = state.list::<Pod>(None).filter(move |pod| runs(pod, &tag));
+        pods.map(move |pod| EventNote::warning(pod, "registry", "ImageReplaced", message.clone()))
+    });
+    notes.take(PODS_MAX).collect()
+}
+
+fn runs(pod: &Pod, tag: &Reference) -> bool {
+    pod.spec.all_containers().any(|container| {
+        let status = pod.status.container(&container.name);
+        status.is_some_and(|status| status.state.running.is_some())
+            && container
+                .image
+                .parse()
+                .is_ok_and(|image: Reference| image == *tag)
+    })
+}
