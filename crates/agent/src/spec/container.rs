@@ -5,8 +5,9 @@ use std::collections::BTreeMap;
 use skep_api::{Container, Pod};
 
 use super::{
-    ContainerKind, Inputs, SpecError, container_name, expand::expand, gate, identity, labels, network,
-    resources, security,
+    ContainerKind, Inputs, SpecError, container_name,
+    expand::{Budget, TooLarge, index},
+    gate, identity, labels, network, resources, security,
 };
 use crate::runtime::{ContainerSpec, NetworkMode};
 
@@ -15,12 +16,13 @@ pub fn container(pod: &Pod, container: &Container, inputs: &Inputs<'_>) -> Resul
     let context = container.security_context.clone().unwrap_or_default();
     let capabilities = context.capabilities.unwrap_or_default();
     let amounts = resources::effective(pod, container);
+    let (entrypoint, command) = command_line(container, inputs.env)?;
     let mut spec = ContainerSpec {
         name: container_name(pod, &container.name, inputs.attempt),
         labels: labels::labels(pod, Some(container), inputs),
         image: container.image.clone(),
-        entrypoint: expanded(&container.command, inputs.env),
-        command: expanded(&container.args, inputs.env),
+        entrypoint,
+        command,
         env: inputs
             .env
             .iter()
@@ -78,12 +80,27 @@ fn own_sysctls(pod: &Pod, inputs: &Inputs<'_>) -> Result<BTreeMap<String, String
     })
 }
 
-fn expanded(words: &[String], env: &[(String, String)]) -> Vec<String> {
-    let lookup = |name: &str| {
-        env.iter()
-            .rev()
-            .find(|(known, _)| known == name)
-            .map(|(_, value)| value.clone())
+/// `command` and `args`, expanded. They share the kernel's limit with the variables.
+fn command_line(
+    container: &Container,
+    env: &[(String, String)],
+) -> Result<(Vec<String>, Vec<String>), TooLarge> {
+    let (values, mut budget) = (index(env), Budget::default());
+    for (name, value) in env {
+        budget.charge(name.len() + value.len(), || "env".to_owned())?;
+    }
+    let mut expand = |field: &str, words: &[String]| {
+        let words = words.iter().enumerate().map(|(at, word)| {
+            budget.expand(
+                word,
+                |name| values.get(name).copied(),
+                || format!("{field}[{at}]"),
+            )
+        });
+        words.collect::<Result<Vec<_>, _>>()
     };
-    words.iter().map(|word| expand(word, lookup)).collect()
+    Ok((
+        expand("command", &container.command)?,
+        expand("args", &container.args)?,
+    ))
 }

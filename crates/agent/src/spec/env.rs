@@ -5,7 +5,11 @@ use std::{collections::BTreeMap, sync::Arc};
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use skep_api::{Container, EnvFromSource, EnvVar, EnvVarSource, KeySelector, Pod, Secret};
 
-use super::{Facts, FieldError, Sources, expand::expand, pod_field, resource_field};
+use super::{
+    Facts, FieldError, Sources,
+    expand::{Budget, STRING_BYTES_MAX, TooLarge, expand},
+    pod_field, resource_field,
+};
 
 /// A container's variables, and what was left out.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -52,6 +56,9 @@ pub enum EnvError {
     /// No such field.
     #[error(transparent)]
     Field(#[from] FieldError),
+    /// No process could be started with the variables.
+    #[error(transparent)]
+    TooLarge(#[from] TooLarge),
 }
 
 /// The container's variables: those of services, then `envFrom`, then `env`; later ones win, and may use earlier ones as `$(VAR)`.
@@ -66,18 +73,21 @@ pub fn resolve(
         container,
         sources,
         facts,
-        env: Env {
-            vars: facts.service_links.clone(),
-            skipped: Vec::new(),
-        },
+        vars: BTreeMap::new(),
+        count: 0,
+        skipped: Vec::new(),
+        budget: Budget::default(),
     };
+    for (name, value) in &facts.service_links {
+        resolver.put(name.clone(), value.clone())?;
+    }
     for source in &container.env_from {
         resolver.add_from(source)?;
     }
     for var in &container.env {
         resolver.add(var)?;
     }
-    Ok(resolver.env)
+    resolver.finish()
 }
 
 struct Resolver<'a> {
@@ -85,7 +95,12 @@ struct Resolver<'a> {
     container: &'a Container,
     sources: &'a dyn Sources,
     facts: &'a Facts,
-    env: Env,
+    /// By name: the position among all definitions, and the value.
+    vars: BTreeMap<String, (usize, String)>,
+    count: usize,
+    skipped: Vec<String>,
+    /// Definitions that are replaced or skipped count too, which bounds the work.
+    budget: Budget,
 }
 
 impl Resolver<'_> {
@@ -113,9 +128,11 @@ impl Resolver<'_> {
         for (key, value) in found {
             let name = format!("{}{key}", source.prefix);
             if is_env_name(&name) {
-                self.put(name, value);
+                self.put(name, value)?;
             } else {
-                self.env.skipped.push(name);
+                self.budget
+                    .charge(name.len() + value.len(), || "envFrom".to_owned())?;
+                self.skipped.push(name);
             }
         }
         Ok(())
@@ -124,19 +141,13 @@ impl Resolver<'_> {
     fn add(&mut self, var: &EnvVar) -> Result<(), EnvError> {
         let value = match &var.value_from {
             None => {
-                let known = &self.env.vars;
-                let lookup = |name: &str| {
-                    known
-                        .iter()
-                        .find(|(n, _)| n == name)
-                        .map(|(_, value)| value.clone())
-                };
-                Some(expand(&var.value, lookup))
+                let lookup = |name: &str| self.vars.get(name).map(|(_, value)| value.as_str());
+                Some(expand(&var.value, lookup).ok_or_else(|| TooLarge::One(variable(&var.name)))?)
             }
             Some(source) => self.value_from(source)?,
         };
         if let Some(value) = value {
-            self.put(var.name.clone(), value);
+            self.put(var.name.clone(), value)?;
         }
         Ok(())
     }
@@ -196,10 +207,31 @@ impl Resolver<'_> {
         }
     }
 
-    fn put(&mut self, name: String, value: String) {
-        self.env.vars.retain(|(known, _)| *known != name);
-        self.env.vars.push((name, value));
+    fn put(&mut self, name: String, value: String) -> Result<(), TooLarge> {
+        self.budget.charge(name.len() + value.len(), || variable(&name))?;
+        self.count += 1;
+        self.vars.insert(name, (self.count, value));
+        Ok(())
     }
+
+    fn finish(self) -> Result<Env, EnvError> {
+        let mut vars = Vec::from_iter(self.vars);
+        vars.sort_by_key(|(_, (position, _))| *position);
+        let checked = vars.into_iter().map(|(name, (_, value))| {
+            if name.len() + "=".len() + value.len() > STRING_BYTES_MAX {
+                return Err(TooLarge::One(variable(&name)));
+            }
+            Ok((name, value))
+        });
+        Ok(Env {
+            vars: checked.collect::<Result<_, _>>()?,
+            skipped: self.skipped,
+        })
+    }
+}
+
+fn variable(name: &str) -> String {
+    format!("the variable {name:.100}")
 }
 
 fn missing(selector: &KeySelector, error: EnvError) -> Result<Option<String>, EnvError> {

@@ -126,6 +126,9 @@ pub enum SpecError {
     /// A `subPathExpr` cannot be expanded.
     #[error("subPathExpr: the variable {0} is unset or empty: give it a value in the container's env")]
     SubPathVariable(String),
+    /// No process could be started with the command, or no folder has so long a name.
+    #[error(transparent)]
+    TooLarge(#[from] super::TooLarge),
     /// A Localhost seccomp profile was not read.
     #[error("cannot find the seccomp profile `{0}` in the node's seccomp folder")]
     NoSeccompProfile(String),

@@ -23,6 +23,7 @@ mod unconnected;
 
 pub use container::container;
 pub use dns::Dns;
+pub use expand::TooLarge;
 pub use fields::FieldError;
 pub use holder::{holder, needs_holder};
 pub use identity::RunAsNonRootError;

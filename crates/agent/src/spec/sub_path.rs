@@ -4,23 +4,24 @@ use std::cell::OnceCell;
 
 use skep_api::Container;
 
-use super::{SpecError, expand::expand};
+use super::{
+    SpecError,
+    expand::{Budget, index},
+};
 
 /// The container with the `subPath` that each `subPathExpr` stands for. Mounting checks that it stays within the volume.
 ///
 /// # Errors
-/// If a variable is unset or empty: the container would get a folder that is not its own.
+/// If a variable is unset or empty: the container would get a folder that is not its own. If the result is too large.
 pub(crate) fn expand_sub_paths(
     container: &Container,
     env: &[(String, String)],
 ) -> Result<Container, SpecError> {
     let (mut container, missing) = (container.clone(), OnceCell::new());
+    let (values, mut budget) = (index(env), Budget::default());
     let lookup = |name: &str| {
-        let value = env
-            .iter()
-            .rfind(|(known, _)| known == name)
-            .map(|(_, value)| value.clone());
-        if value.as_ref().is_none_or(String::is_empty) {
+        let value = values.get(name).copied();
+        if value.is_none_or(str::is_empty) {
             missing.get_or_init(|| name.to_owned());
         }
         value
@@ -30,7 +31,8 @@ pub(crate) fn expand_sub_paths(
         .iter_mut()
         .filter(|mount| !mount.sub_path_expr.is_empty())
     {
-        mount.sub_path = expand(&mount.sub_path_expr, lookup);
+        let field = || format!("the subPathExpr of volume {}", mount.name);
+        mount.sub_path = budget.expand(&mount.sub_path_expr, lookup, field)?;
     }
     missing
         .into_inner()

@@ -25,6 +25,9 @@ pub enum VolumeError {
     /// A file's path would escape its volume.
     #[error("path {0:?} must be relative and stay within its volume")]
     Path(String),
+    /// The generated files exceed this many MiB.
+    #[error("the volume's files exceed {0} MiB: project fewer items, or use a persistent volume")]
+    TooLarge(usize),
     /// The pod has no such field.
     #[error(transparent)]
     Field(#[from] FieldError),

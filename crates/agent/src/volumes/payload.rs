@@ -21,6 +21,10 @@ pub(super) struct File {
     pub(super) mode: u32,
 }
 
+/// The most bytes in one volume, each file counted as a page at least. Items can repeat a source any number of times.
+const BYTES_MAX: usize = 128 << 20;
+const PAGE_BYTES: usize = 4096;
+
 /// Files by their path in the volume.
 pub(super) type Files = BTreeMap<String, File>;
 
@@ -51,6 +55,7 @@ pub(super) fn files(
         sources,
         facts,
         files: Files::new(),
+        bytes: 0,
     };
     if let Some(source) = &volume.config_map {
         filler.config_map(&source.name, &source.items, source.default_mode, source.optional)?;
@@ -80,6 +85,7 @@ struct Filler<'a> {
     sources: &'a dyn Sources,
     facts: &'a Facts,
     files: Files,
+    bytes: usize,
 }
 
 impl Filler<'_> {
@@ -191,6 +197,10 @@ impl Filler<'_> {
         // Names that begin with two dots are reserved for atomic updates.
         if !plain || path.is_empty() || path.starts_with("..") {
             return Err(VolumeError::Path(path.to_owned()));
+        }
+        self.bytes += bytes.len().max(PAGE_BYTES);
+        if self.bytes > BYTES_MAX {
+            return Err(VolumeError::TooLarge(BYTES_MAX >> 20));
         }
         let mode = u32::try_from(mode).unwrap_or(0o400) & 0o777;
         self.files.insert(path.to_owned(), File { bytes, mode });

@@ -227,3 +227,11 @@ fn a_file_cannot_leave_its_volume() {
         );
     }
 }
+
+#[test]
+fn items_cannot_multiply_a_source_without_bounds() {
+    let items = Vec::from_iter((0..200).map(|n| json!({ "key": "large", "path": format!("copy-{n}") })));
+    let mut node = Node::with(json!({ "configMap": { "name": "settings", "items": items } }));
+    node.config_map("settings", json!({ "large": "x".repeat(1 << 20) }));
+    assert_eq!(node.set_up(), Err(crate::volumes::VolumeError::TooLarge(128)));
+}
