@@ -46,7 +46,7 @@ async fn get(target: &Target, action: &HttpGetAction) -> Result<StatusCode, Stri
         },
     };
     for _ in 0..=REDIRECTS_MAX {
-        let (status, location) = ask(&place, action).await?;
+        let (status, location) = ask(target, &place, action).await?;
         let next = location
             .filter(|_| status.is_redirection())
             .and_then(|location| place.redirected(&location));
@@ -61,9 +61,13 @@ async fn get(target: &Target, action: &HttpGetAction) -> Result<StatusCode, Stri
     ))
 }
 
-async fn ask(place: &Place, action: &HttpGetAction) -> Result<(StatusCode, Option<String>), String> {
+async fn ask(
+    target: &Target,
+    place: &Place,
+    action: &HttpGetAction,
+) -> Result<(StatusCode, Option<String>), String> {
     let told = |error: String| format!("Get \"{}\": {error}", place.url());
-    let stream = tcp::open(&place.host, place.port).await.map_err(told)?;
+    let stream = tcp::open(target, &place.host, place.port).await.map_err(told)?;
     let request = request(place, action).map_err(told)?;
     if place.tls {
         let stream = tls::handshake(stream, &place.host).await.map_err(told)?;

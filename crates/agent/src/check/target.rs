@@ -49,6 +49,14 @@ impl Target {
             .ok_or_else(|| format!("port {number} is not between 1 and 65535"))
     }
 
+    /// False for a host that a user has stated for a pod with its own network: the agent connects from the node's.
+    pub(super) fn may_use_loopback(&self, host: &str) -> bool {
+        match &self.network {
+            Network::Pod(address) => host == address,
+            Network::Node(_) => true,
+        }
+    }
+
     /// The host to connect to: the stated one, or else the pod's address.
     pub(super) fn host(&self, stated: &str) -> String {
         match &self.network {

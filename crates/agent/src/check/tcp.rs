@@ -1,21 +1,38 @@
 //! TCP checks.
 
+use std::net::{IpAddr, SocketAddr};
+
 use skep_api::TcpSocketAction;
-use tokio::net::TcpStream;
+use tokio::net::{TcpStream, lookup_host};
 
 use super::Target;
 
 pub(super) async fn connect(target: &Target, action: &TcpSocketAction) -> Result<(), String> {
     let port = target.port(&action.port)?;
-    open(&target.host(&action.host), port).await.map(drop)
+    open(target, &target.host(&action.host), port).await.map(drop)
 }
 
-/// Connects; the error names the address.
-pub(super) async fn open(host: &str, port: u16) -> Result<TcpStream, String> {
+/// Connects; the error names the address. The addresses that were checked are dialled: a name may resolve differently next time.
+pub(super) async fn open(target: &Target, host: &str, port: u16) -> Result<TcpStream, String> {
+    let may_be_loopback = target.may_use_loopback(host);
     let host = host.trim_start_matches('[').trim_end_matches(']');
-    TcpStream::connect((host, port))
+    let failed = |why: &str| format!("dial tcp {host}:{port}: {why}");
+    let addresses = lookup_host((host, port)).await;
+    let addresses: Vec<SocketAddr> = addresses.map_err(|error| failed(&words(&error)))?.collect();
+    if !may_be_loopback && addresses.iter().any(|address| is_loopback(address.ip())) {
+        return Err(failed(
+            "this is the node's loopback, which only pods with hostNetwork may call: leave `host` out to call the pod",
+        ));
+    }
+    TcpStream::connect(&*addresses)
         .await
-        .map_err(|error| format!("dial tcp {host}:{port}: {}", words(&error)))
+        .map_err(|error| failed(&words(&error)))
+}
+
+/// Linux connects the unspecified address to loopback.
+fn is_loopback(address: IpAddr) -> bool {
+    let address = address.to_canonical();
+    address.is_loopback() || address.is_unspecified()
 }
 
 /// The system's error message without its number.

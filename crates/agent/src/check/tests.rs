@@ -235,3 +235,41 @@ async fn the_grpc_health_service_is_asked_by_name() {
         &expect!["health check failed: service not registered"],
     );
 }
+
+#[tokio::test]
+async fn only_a_pod_on_the_nodes_network_may_call_the_nodes_loopback() {
+    let port = http_server().await;
+    let on = |network| Target {
+        network,
+        ..target(port)
+    };
+    let pod = on(Network::Pod("192.0.2.9".to_owned()));
+    let node = on(Network::Node(tokio::sync::watch::channel(Arc::default()).1));
+    for host in [
+        "127.0.0.1",
+        "localhost",
+        "127.1",
+        "2130706433",
+        "0.0.0.0",
+        "[::1]",
+        "::",
+        "::ffff:127.0.0.1",
+    ] {
+        for action in ["httpGet", "tcpSocket"] {
+            let wanted = serde_json::json!({ action: { "host": host, "port": port } });
+            let probed = probe(&pod, &serde_json::from_value(wanted.clone()).unwrap()).await;
+            let hooked = super::hook(&pod, &serde_json::from_value(wanted).unwrap()).await;
+            for refusal in [probed.unwrap_err(), hooked.unwrap_err()] {
+                assert!(
+                    refusal.to_string().contains("the node's loopback"),
+                    "{host}: {refusal}"
+                );
+            }
+        }
+    }
+    let wanted = serde_json::json!({ "httpGet": { "host": "127.0.0.1", "port": port, "path": "/ok" } });
+    assert_eq!(
+        probe(&node, &serde_json::from_value(wanted).unwrap()).await,
+        Ok(())
+    );
+}
