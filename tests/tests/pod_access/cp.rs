@@ -49,6 +49,10 @@ fn a_folder_goes_into_a_volume_as_the_containers_user_and_comes_back_the_same() 
         "Read-only file system",
     );
     assert_refused(
+        &cluster.skep(&["cp", &local(&cluster, "site"), "box:/dev"]),
+        "Permission denied",
+    );
+    assert_refused(
         &cluster.skep(&["cp", &local(&cluster, "none"), "box:/data"]),
         "No such file",
     );

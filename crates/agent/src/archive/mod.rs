@@ -9,6 +9,7 @@ mod root;
 #[cfg(test)]
 mod tests;
 mod unpack;
+mod user;
 
 use std::{io, path::Path};
 

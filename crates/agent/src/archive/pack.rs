@@ -35,7 +35,7 @@ pub fn pack(root: Root, path: PathBuf) -> mpsc::Receiver<io::Result<Packed>> {
     tokio::task::spawn_blocking(move || {
         // Dropping the builder writes the end of the archive, so an error is sent before that.
         let mut archive = Builder::new(BufWriter::with_capacity(CHUNK_BYTES, Chunks(&sender)));
-        if let Err(error) = write(&root, &path, &mut archive, &sender) {
+        if let Err(error) = root.as_user(|| write(&root, &path, &mut archive, &sender)) {
             // The receiver may be gone.
             drop(sender.blocking_send(Err(error)));
         }

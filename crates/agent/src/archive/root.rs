@@ -13,6 +13,8 @@ use nix::{
     sys::stat::Mode,
 };
 
+use super::user::User;
+
 /// The kernel gives up resolving `..` when any mount or rename happens meanwhile.
 const RESOLVE_TRIES: usize = 32;
 
@@ -26,17 +28,18 @@ struct Confined {
     working_dir: PathBuf,
     /// Uid and gid of the container's main process.
     owner: (u32, u32),
+    user: User,
 }
 
 impl Root {
     /// The files of this process.
     pub const LOCAL: Self = Self(None);
 
-    /// The files of the container with this id and main process, with all its mounts.
+    /// The files of the container with this id and main process, with all its mounts. `uid` is its configured user, if known.
     ///
     /// # Errors
     /// If the process has ended, or the engine is on another machine.
-    pub(crate) fn of_container(id: &str, pid: i32) -> io::Result<Self> {
+    pub(crate) fn of_container(id: &str, pid: i32, uid: Option<u32>) -> io::Result<Self> {
         // The open folder stays that of one process, even if its number is reused.
         let process = File::open(format!("/proc/{pid}"))?;
         let folder = path_of(&process);
@@ -47,17 +50,26 @@ impl Root {
         }
         let status = fs::read(folder.join("status"))?;
         let status = String::from_utf8_lossy(&status);
-        let number = |field: &str| {
-            let ids = status.lines().find_map(|line| line.strip_prefix(field))?;
-            ids.split_whitespace().next()?.parse().ok()
-        };
+        // A kernel without user namespaces has no such file.
+        let uid_map =
+            fs::read_to_string(folder.join("uid_map")).unwrap_or_else(|_| format!("0 0 {}", u32::MAX));
+        let (main, user) = User::parse(&status, &uid_map, None)
+            .zip(User::parse(&status, &uid_map, uid))
+            .ok_or_else(|| io::Error::other("its user is unknown"))?;
         Ok(Self(Some(Confined {
             root: File::open(folder.join("root"))?,
             working_dir: fs::read_link(folder.join("cwd"))?,
-            owner: number("Uid:")
-                .zip(number("Gid:"))
-                .ok_or_else(|| io::Error::other("its user is unknown"))?,
+            owner: (main.uid, main.gid),
+            user,
         })))
+    }
+
+    /// Runs blocking work with the rights of the container's user.
+    pub(super) fn as_user<T: Send>(&self, work: impl FnOnce() -> io::Result<T> + Send) -> io::Result<T> {
+        match &self.0 {
+            Some(confined) => confined.user.run(work),
+            None => work(),
+        }
     }
 
     /// A handle (`O_PATH`) of the file that a path leads to.

@@ -43,7 +43,8 @@ pub struct Destination {
 pub async fn unpack(destination: Destination, chunks: impl Stream<Item = Vec<u8>>) -> io::Result<()> {
     let (sender, receiver) = mpsc::channel::<io::Result<Bytes>>(QUEUE_MAX);
     let reader = SyncIoBridge::new(StreamReader::new(ReceiverStream::new(receiver)));
-    let mut unpacked = tokio::task::spawn_blocking(move || destination.read(reader));
+    let mut unpacked =
+        tokio::task::spawn_blocking(move || destination.root.as_user(|| destination.read(reader)));
     let feed = async move {
         let mut chunks = pin!(chunks);
         while let Some(chunk) = chunks.next().await {
@@ -168,13 +169,6 @@ impl Destination {
     }
 
     fn set_attributes(&self, file: &File, header: &Header) -> io::Result<()> {
-        if let Some((uid, gid)) = self.root.owner() {
-            match fchown(file, Some(uid), Some(gid)) {
-                // Such as on NFS with root squashing.
-                Err(error) if error.kind() == ErrorKind::PermissionDenied => {}
-                changed => changed?,
-            }
-        }
         let modified = SystemTime::UNIX_EPOCH.checked_add(Duration::from_secs(header.mtime()?));
         if let Some(modified) = modified.filter(|_| self.preserve) {
             file.set_modified(modified)?;
@@ -183,7 +177,17 @@ impl Destination {
             mode if self.preserve => mode & 0o1777,
             mode if mode & 0o100 != 0 => 0o755,
             _ => 0o644,
-        }))
+        }))?;
+        // Last: the user may have no rights to a file of another owner.
+        match self
+            .root
+            .owner()
+            .map(|(uid, gid)| fchown(file, Some(uid), Some(gid)))
+        {
+            // Without `CAP_CHOWN`, or on NFS with root squashing.
+            Some(Err(error)) if error.kind() != ErrorKind::PermissionDenied => Err(error),
+            _ => Ok(()),
+        }
     }
 }
 

@@ -10,12 +10,16 @@ use skep_api::proto::{CopyStart, Opened, Upload, tunnel_down::Message as Down, t
 use super::tunnel::Tunnel;
 use crate::{
     archive::{self, Destination, Packed, Root},
+    runtime::Container,
+    shared::Shared,
+    spec::{self, ContainerLabels},
     streams::{self, Refusal},
 };
 
 pub(super) async fn serve(tunnel: &mut Tunnel, start: CopyStart) -> Result<(), Refusal> {
     let run = streams::running(&tunnel.shared, &tunnel.pod_uid, &start.pod, &start.container).await?;
-    let root = Root::of_container(&run.id, run.pid)
+    let uid = configured_uid(&tunnel.shared, &tunnel.pod_uid, &run).await;
+    let root = Root::of_container(&run.id, run.pid, uid)
         .map_err(|error| Refusal::new("Internal", format!("cannot reach the container's files: {error}")))?;
     let path = start.path.into();
     let copied = match start.upload {
@@ -41,6 +45,22 @@ pub(super) async fn serve(tunnel: &mut Tunnel, start: CopyStart) -> Result<(), R
     })?;
     tunnel.send(Up::ExitCode(0)).await;
     Ok(())
+}
+
+/// The uid that the container was created with; `None` if it is unknown, or a name that only the image resolves.
+async fn configured_uid(shared: &Shared, pod_uid: &str, run: &Container) -> Option<u32> {
+    let pods = shared.roster.all();
+    let pod = pods.iter().find(|pod| pod.metadata.uid == pod_uid)?;
+    let container = pod
+        .spec
+        .container(&ContainerLabels::parse(&run.labels)?.container_name)?;
+    let image = shared.runtime.image(&run.image_id).await.ok()??;
+    let stated = spec::user(pod, container, &image).ok()?;
+    let user = if stated.is_empty() { &image.user } else { &stated };
+    match user.split(':').next()? {
+        "" | "root" => Some(0),
+        number => number.parse().ok(),
+    }
 }
 
 async fn send(tunnel: &Tunnel, root: Root, path: std::path::PathBuf) -> io::Result<()> {

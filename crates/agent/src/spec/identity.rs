@@ -38,7 +38,7 @@ pub enum RunAsNonRootError {
 }
 
 /// `uid[:gid]` for the engine; empty: the image's. The container's own wishes win over the pod's.
-pub(super) fn user(pod: &Pod, container: &Container, image: &ImageInfo) -> Result<String, RunAsNonRootError> {
+pub(crate) fn user(pod: &Pod, container: &Container, image: &ImageInfo) -> Result<String, RunAsNonRootError> {
     let of_pod = pod.spec.security_context.as_ref();
     let own = container.security_context.as_ref();
     let run_as_user = own

@@ -37,6 +37,7 @@ pub use security::localhost_profile;
 pub use sources::{Facts, Sources};
 
 pub(crate) use fields::{pod_field, resource_field};
+pub(crate) use identity::user;
 pub(crate) use resources::pod_cgroup;
 pub(crate) use sub_path::expand_sub_paths;
 
