@@ -4,6 +4,8 @@ use std::net::IpAddr;
 
 use skep_api::{DnsPolicy, Pod, PodDnsConfig};
 
+use super::SpecError;
+
 /// Name servers, search domains and resolver options.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Dns {
@@ -47,6 +49,21 @@ impl Dns {
         }
         dns
     }
+}
+
+/// Refuses a `dnsConfig` that would break the lines of `resolv.conf`, whether the engine or the agent writes it.
+pub(super) fn check(pod: &Pod) -> Result<(), SpecError> {
+    let mut words = pod.spec.dns_config.iter().flat_map(|config| {
+        let options = config
+            .options
+            .iter()
+            .flat_map(|option| option.value.iter().chain([&option.name]));
+        options.chain(&config.nameservers).chain(&config.searches)
+    });
+    let broken = words.find(|word| word.contains(|c: char| c.is_control() && c != '\t'));
+    broken.map_or(Ok(()), |word| {
+        Err(SpecError::DnsConfig(word.chars().take(100).collect()))
+    })
 }
 
 /// In the engine's terms; empty lists leave the choice to the engine, which looks where the node looks.

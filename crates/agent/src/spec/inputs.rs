@@ -129,6 +129,9 @@ pub enum SpecError {
     /// No process could be started with the command, or no folder has so long a name.
     #[error(transparent)]
     TooLarge(#[from] super::TooLarge),
+    /// An entry would add lines to `resolv.conf`.
+    #[error("dnsConfig: {0:?} contains a line break or another control character: remove it")]
+    DnsConfig(String),
     /// A Localhost seccomp profile was not read.
     #[error("cannot find the seccomp profile `{0}` in the node's seccomp folder")]
     NoSeccompProfile(String),

@@ -11,6 +11,7 @@ const HOSTNAME_MAX: usize = 63;
 /// Puts the container into its namespaces. What the owner of the network's decides for all (host name, name servers,
 /// hosts, ports) is stated on the owner only: the engine refuses it elsewhere.
 pub(super) fn apply(spec: &mut ContainerSpec, pod: &Pod, inputs: &Inputs<'_>) -> Result<(), SpecError> {
+    dns::check(pod)?;
     spec.network = mode(pod, inputs)?;
     spec.ipc_mode = ipc_mode(pod, inputs);
     spec.pid_mode = pid_mode(pod, inputs);

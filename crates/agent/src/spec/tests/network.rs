@@ -264,3 +264,20 @@ fn names_are_looked_up_where_policy_and_configuration_say() {
         "the node's own resolver can be reached from the node's network"
     );
 }
+
+#[test]
+fn a_dns_config_cannot_add_lines_to_resolv_conf() {
+    let line = "a\nnameserver 192.0.2.9";
+    for config in [
+        json!({ "options": [{ "name": line }] }),
+        json!({ "options": [{ "name": "ndots", "value": line }] }),
+        json!({ "searches": [line] }),
+    ] {
+        let pod =
+            super::pod(json!({ "dnsConfig": config, "containers": [{ "name": "web", "image": "web:v1" }] }));
+        assert_eq!(
+            super::first(&pod),
+            Err(crate::spec::SpecError::DnsConfig(line.to_owned()))
+        );
+    }
+}
