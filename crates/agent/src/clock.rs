@@ -2,7 +2,7 @@
 
 use std::{
     sync::LazyLock,
-    time::{Instant, SystemTime},
+    time::{Duration, Instant, SystemTime},
 };
 
 use skep_api::Time;
@@ -26,6 +26,11 @@ pub(crate) fn steady_at(shown: Time) -> Time {
     let age = now().since(shown);
     let age = i64::try_from(age.as_millis()).unwrap_or(i64::MAX);
     Time::from_millis(steady().as_millis().saturating_sub(age))
+}
+
+/// A user's number of seconds, at most 68 years: adding that to a clock overflows neither here nor in the engine.
+pub(crate) fn seconds(count: i64) -> Duration {
+    Duration::from_secs(count.clamp(0, i32::MAX.into()).unsigned_abs())
 }
 
 /// Sleeps until a time of the monotonic clock; for ever if `None`.

@@ -77,7 +77,7 @@ pub(crate) async fn hook(target: &Target, handler: &LifecycleHandler) -> Result<
     } else if let Some(action) = &handler.tcp_socket {
         tcp::connect(target, action).await.map_err(No::Answered)
     } else if let Some(action) = &handler.sleep {
-        tokio::time::sleep(Duration::from_secs(u64::try_from(action.seconds).unwrap_or(0))).await;
+        tokio::time::sleep(crate::clock::seconds(action.seconds)).await;
         Ok(())
     } else {
         Ok(())

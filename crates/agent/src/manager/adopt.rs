@@ -3,7 +3,6 @@
 use std::{
     collections::{BTreeMap, BTreeSet},
     sync::Arc,
-    time::Duration,
 };
 
 use skep_api::{Pod, PodPhase, Time};
@@ -172,7 +171,7 @@ impl Manager {
         pod.metadata.uid = uid.to_owned();
         pod.metadata.name = labels.pod_name;
         pod.metadata.namespace = labels.pod_namespace;
-        let grace = Duration::from_secs(u64::try_from(labels.grace_seconds).unwrap_or(30));
+        let grace = crate::clock::seconds(labels.grace_seconds);
         tracing::info!(pod = %pod.metadata.key(), uid, "removing a pod that is not assigned to this node");
         let desired = self.desired(&Arc::new(pod), Some(grace));
         self.spawn(desired, containers, true);

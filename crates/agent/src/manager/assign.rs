@@ -9,6 +9,7 @@ use super::{
     read::{Documents, read},
 };
 use crate::{
+    clock::seconds,
     pod::{Desired, Note},
     spec::container_hash,
 };
@@ -213,7 +214,6 @@ impl Manager {
     }
 
     pub(super) fn desired(&self, pod: &Arc<Pod>, ending: Option<Duration>) -> Desired {
-        let seconds = |count: i64| Duration::from_secs(u64::try_from(count).unwrap_or(0));
         let meta = &pod.metadata;
         let asked = meta.is_deleting().then(|| {
             seconds(

@@ -76,8 +76,7 @@ impl Desired {
     /// The pod's grace period.
     pub(crate) fn grace(&self) -> Duration {
         let stated = self.pod.spec.termination_grace_period_seconds;
-        self.ending
-            .unwrap_or(Duration::from_secs(u64::try_from(stated).unwrap_or(0)))
+        self.ending.unwrap_or(crate::clock::seconds(stated))
     }
 
     /// The current hash of a container's definition.

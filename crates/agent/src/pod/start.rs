@@ -243,9 +243,7 @@ fn probe_grace(container: &Container, probe: &str) -> Option<std::time::Duration
         &container.liveness_probe
     };
     let seconds = probe.as_ref()?.termination_grace_period_seconds?;
-    Some(std::time::Duration::from_secs(
-        u64::try_from(seconds).unwrap_or(0),
-    ))
+    Some(crate::clock::seconds(seconds))
 }
 
 fn advance(observed: &Observed, container: &Container, next: &Next<'_>, placed: bool, plan: &mut Plan<'_>) {

@@ -14,7 +14,6 @@ use std::{
     collections::BTreeSet,
     io,
     path::{Path, PathBuf},
-    time::Duration,
 };
 
 use futures::{StreamExt, stream};
@@ -242,7 +241,7 @@ impl Reset {
 async fn end(engine: &dyn Runtime, container: &Container) -> Result<(), RuntimeError> {
     if is_running(container) {
         let seconds = ContainerLabels::parse(&container.labels).map_or(30, |labels| labels.grace_seconds);
-        let grace = Duration::from_secs(u64::try_from(seconds).unwrap_or(0));
+        let grace = crate::clock::seconds(seconds);
         engine.stop(&container.id, grace).await?;
     }
     engine.remove(&container.id).await?;

@@ -6,6 +6,7 @@ mod device_tests;
 mod eviction_tests;
 mod home_tests;
 mod ingress_tests;
+mod limit_tests;
 mod membership_tests;
 mod network_tests;
 mod offline_tests;

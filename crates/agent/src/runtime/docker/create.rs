@@ -73,7 +73,8 @@ fn body(spec: &ContainerSpec) -> ContainerCreateBody {
         cmd: list(&spec.command),
         image: Some(spec.image.clone()),
         working_dir: text(&spec.working_dir),
-        stop_timeout: spec.grace_seconds,
+        // The engine multiplies it to nanoseconds.
+        stop_timeout: spec.grace_seconds.map(|seconds| seconds.min(i32::MAX.into())),
         // Disables the image's own health check: pods have probes.
         healthcheck: Some(HealthConfig {
             test: Some(vec!["NONE".to_owned()]),
