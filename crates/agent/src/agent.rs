@@ -11,7 +11,7 @@ use tokio_util::sync::CancellationToken;
 
 use crate::{
     AgentConfig, AgentError, PodNetwork, alerts, balancer,
-    blocking::{blocking, caught},
+    blocking::{blocking, joined},
     checkpoint::{self, Disk, Saved},
     clock, cpus,
     devices::{self, CpuPolicy, Devices, find_gpus},
@@ -57,7 +57,8 @@ pub(crate) async fn run(
             () = shutdown.cancelled() => return Ok(()),
         }
     }
-    let (disk, saved) = open_checkpoint(config.data_dir.clone()).await;
+    let place = checkpoint::Place::new(&config.data_dir, &config.checkpoint_check);
+    let (disk, saved) = open_checkpoint(place.clone()).await;
     let home =
         Home::open(&config.data_dir, &config.node_name, &saved).map_err(|source| AgentError::DataDir {
             path: config.data_dir.clone(),
@@ -70,7 +71,7 @@ pub(crate) async fn run(
     let writer = tokio::spawn(checkpoint::write(
         Arc::clone(&shared.checkpoint),
         disk,
-        shared.config.data_dir.clone(),
+        place,
         stop_writing.clone(),
     ));
     let ended = tokio::select! {
@@ -93,8 +94,7 @@ pub(crate) async fn run(
             remove_unused_network(&shared).await;
             Ok(())
         }
-        Err(Ok(part)) => Err(AgentError::PartEnded(part)),
-        Err(Err(error)) => std::panic::resume_unwind(error.into_panic()),
+        Err(ended) => joined(ended).map_or(Ok(()), |part| Err(AgentError::PartEnded(part))),
     }
 }
 
@@ -201,15 +201,14 @@ async fn start(
 }
 
 /// Opens the checkpoint and reads its content. If it cannot be opened now, the agent runs without it and retries.
-async fn open_checkpoint(data_dir: PathBuf) -> (Option<Disk>, Saved) {
-    match caught(move || Disk::open_once_closed(&data_dir)).await {
-        Ok(Ok((disk, saved))) => (Some(disk), saved),
-        Ok(Err(error)) => {
+async fn open_checkpoint(place: checkpoint::Place) -> (Option<Disk>, Saved) {
+    match blocking(move || Disk::open_once_closed(&place)).await {
+        Ok((disk, saved)) => (Some(disk), saved),
+        Err(error) => {
             let error = &error as &dyn std::error::Error;
             tracing::warn!(error, "there is no checkpoint to start from");
             (None, Saved::default())
         }
-        Err(panic) => std::panic::resume_unwind(panic),
     }
 }
 

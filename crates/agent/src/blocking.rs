@@ -3,23 +3,29 @@
 //! On a multi-threaded runtime it runs on the blocking thread pool. On a single-threaded runtime it runs in place, so that
 //! the order of events does not depend on other threads; the simulation relies on that.
 
-use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
-
-use tokio::runtime::{Handle, RuntimeFlavor};
-
-/// Runs blocking work and waits for it; returns the payload if it panics.
-pub(crate) async fn caught<T: Send + 'static>(
-    work: impl FnOnce() -> T + Send + 'static,
-) -> std::thread::Result<T> {
-    if Handle::current().runtime_flavor() == RuntimeFlavor::CurrentThread {
-        return catch_unwind(AssertUnwindSafe(work));
-    }
-    tokio::task::spawn_blocking(work)
-        .await
-        .map_err(tokio::task::JoinError::into_panic)
-}
+use tokio::{
+    runtime::{Handle, RuntimeFlavor},
+    task::JoinError,
+};
 
 /// Runs blocking work and waits for it; propagates a panic.
 pub(crate) async fn blocking<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> T {
-    caught(work).await.unwrap_or_else(|panic| resume_unwind(panic))
+    if Handle::current().runtime_flavor() == RuntimeFlavor::CurrentThread {
+        return work();
+    }
+    match joined(tokio::task::spawn_blocking(work).await) {
+        Some(result) => result,
+        // The runtime drops this task next.
+        None => std::future::pending().await,
+    }
+}
+
+/// The result of a task; `None` if it was cancelled, as when the runtime shuts down. A panic, which aborts the program before
+/// it gets here, is propagated for tests.
+pub(crate) fn joined<T>(result: Result<T, JoinError>) -> Option<T> {
+    match result.map_err(JoinError::try_into_panic) {
+        Ok(value) => Some(value),
+        Err(Ok(panic)) => std::panic::resume_unwind(panic),
+        Err(Err(_)) => None,
+    }
 }

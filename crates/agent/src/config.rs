@@ -51,6 +51,9 @@ pub struct AgentConfig {
     pub power_off_command: Option<String>,
     /// The process that an upgrade restarts; without it, the agent takes no part in upgrades.
     pub host: Option<skep_upgrade::Host>,
+    /// A program and its arguments that call [`crate::check_checkpoint`] for the folder that is appended. If empty, a damaged
+    /// checkpoint may end the agent twice before it is set aside.
+    pub checkpoint_check: Vec<String>,
     /// `cpu`, `memory` and `ephemeral-storage` reserved for the system.
     pub system_reserved: ResourceList,
     /// Devices that pods can request, besides GPUs.
@@ -103,6 +106,7 @@ impl Default for AgentConfig {
             provider_id: String::new(),
             power_off_command: None,
             host: None,
+            checkpoint_check: Vec::new(),
             system_reserved: ResourceList::new(),
             devices: Vec::new(),
             gpus: GpuConfig::default(),

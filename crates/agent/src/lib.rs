@@ -52,6 +52,7 @@ mod usage;
 pub mod volumes;
 mod worker;
 
+pub use checkpoint::check_checkpoint;
 pub use config::{
     AgentConfig, CpuManager, ImageGcThresholds, NodeIp, PodNetwork, ServerAddress, TlsFiles, host_name,
 };

@@ -21,6 +21,9 @@ use skep_metrics::report::{INTERVAL_MAX, INTERVAL_MIN};
 /// The most GPUs that can be declared, and the most containers that can share one.
 const GPUS_MAX: u32 = 64;
 
+/// This program, also after its file was replaced.
+const CHECKPOINT_CHECK: [&str; 3] = ["/proc/self/exe", "agent", "check-checkpoint"];
+
 /// Describes this machine as a node.
 #[derive(Args, Clone, Debug)]
 pub(crate) struct NodeArgs {
@@ -197,6 +200,7 @@ impl NodeArgs {
     /// Applies the arguments to an agent's configuration, except for the name.
     pub(crate) fn apply(&self, config: &mut AgentConfig) {
         config.accept_engine.clone_from(&self.accept_engine);
+        config.checkpoint_check = CHECKPOINT_CHECK.map(str::to_owned).into();
         config.labels.extend(self.labels.iter().cloned());
         let named = [
             (POOL, &self.pool),
@@ -548,6 +552,7 @@ mod tests {
         let config = config("").unwrap();
         let expected = AgentConfig {
             ingress: Some(IngressConfig::default()),
+            checkpoint_check: CHECKPOINT_CHECK.map(str::to_owned).into(),
             registry_listen: Some(([127, 0, 0, 1], 7450).into()),
             ..AgentConfig::default()
         };

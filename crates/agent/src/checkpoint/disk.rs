@@ -3,7 +3,6 @@
 use std::{
     fs,
     io::ErrorKind,
-    panic::{AssertUnwindSafe, catch_unwind},
     path::{Path, PathBuf},
     thread,
     time::Duration,
@@ -16,6 +15,7 @@ use super::{
     error::CheckpointError,
     saved::Saved,
     store::{Changes, Opened, Store, sync_folder},
+    trial,
 };
 
 /// Free disk space to keep: a store that fills the disk would fail for good.
@@ -31,9 +31,11 @@ pub(crate) struct Disk {
     store: Store,
 }
 
+/// Where a checkpoint is, and how it is checked before it is opened.
 #[derive(Clone, Debug)]
-struct Place {
+pub(crate) struct Place {
     data_dir: PathBuf,
+    check: Vec<String>,
 }
 
 impl Disk {
@@ -47,14 +49,14 @@ impl Disk {
     ///
     /// # Errors
     /// As there.
-    pub(crate) fn open_once_closed(data_dir: &Path) -> Result<(Self, Saved), CheckpointError> {
+    pub(crate) fn open_once_closed(place: &Place) -> Result<(Self, Saved), CheckpointError> {
         for _ in 1..BUSY_ATTEMPTS {
-            match Self::open(data_dir) {
+            match Self::open(place) {
                 Err(CheckpointError::Busy) => thread::park_timeout(BUSY_PAUSE),
                 opened => return opened,
             }
         }
-        Self::open(data_dir)
+        Self::open(place)
     }
 
     /// Opens and reads the checkpoint of a data folder. A damaged one is set aside, and its intact records are copied to a
@@ -62,10 +64,7 @@ impl Disk {
     ///
     /// # Errors
     /// If the disk refuses; a later attempt may succeed.
-    pub(crate) fn open(data_dir: &Path) -> Result<(Self, Saved), CheckpointError> {
-        let place = Place {
-            data_dir: data_dir.to_owned(),
-        };
+    pub(crate) fn open(place: &Place) -> Result<(Self, Saved), CheckpointError> {
         let attempts = Attempts::new(place.data_dir.join("checkpoint.opening"));
         if !attempts.begin() {
             place.set_aside("opening it has ended the agent before")?;
@@ -76,7 +75,7 @@ impl Disk {
         let saved = Saved::read(&opened.documents);
         Ok((
             Self {
-                place,
+                place: place.clone(),
                 store: opened.store,
             },
             saved,
@@ -94,12 +93,19 @@ impl Disk {
 }
 
 impl Place {
+    pub(crate) fn new(data_dir: &Path, check: &[String]) -> Self {
+        Self {
+            data_dir: data_dir.to_owned(),
+            check: check.to_vec(),
+        }
+    }
+
     fn open(&self) -> Result<Opened, CheckpointError> {
         let sealer = self.sealer()?;
-        let (folder, sealer_ref) = (self.store(), &sealer);
-        // sled panics on some kinds of damage.
-        let opened = catch_unwind(AssertUnwindSafe(|| Store::open(&folder, sealer_ref)));
-        match opened.unwrap_or(Err(CheckpointError::GaveUp)) {
+        if let Some(why) = trial::damage(&self.check, &self.store()) {
+            self.set_aside(&why)?;
+        }
+        match Store::open(&self.store(), &sealer) {
             Ok(opened) if opened.damage == 0 => Ok(opened),
             Ok(opened) => self.salvage(opened, &sealer),
             Err(error) if is_damage(&error) => {
@@ -177,12 +183,12 @@ impl Place {
 }
 
 /// True if another attempt would fail in the same way.
-fn is_damage(error: &CheckpointError) -> bool {
+pub(super) fn is_damage(error: &CheckpointError) -> bool {
     match error {
         CheckpointError::Store(sled::Error::Io(error)) => {
             matches!(error.kind(), ErrorKind::UnexpectedEof | ErrorKind::InvalidData)
         }
-        CheckpointError::Store(_) | CheckpointError::GaveUp => true,
+        CheckpointError::Store(_) => true,
         _ => false,
     }
 }

@@ -17,8 +17,6 @@ pub(crate) enum CheckpointError {
     Store(#[source] sled::Error),
     #[error("the store is still being closed")]
     Busy,
-    #[error("the store gave up")]
-    GaveUp,
     #[error("the disk has {0} bytes left: free some space")]
     DiskFull(u64),
 }

@@ -10,12 +10,14 @@ mod handle;
 mod parts;
 mod saved;
 mod store;
+mod trial;
 mod writer;
 
 #[cfg(test)]
 mod tests;
 
-pub(crate) use disk::Disk;
+pub(crate) use disk::{Disk, Place};
 pub(crate) use handle::Checkpoint;
 pub(crate) use saved::{Owner, Saved};
+pub use trial::check_checkpoint;
 pub(crate) use writer::write;

@@ -49,11 +49,7 @@ impl Store {
     pub(super) fn open(folder: &Path, sealer: &Sealer) -> Result<Opened, CheckpointError> {
         let is_new = !folder.exists();
         fs::create_dir_all(folder).map_err(CheckpointError::file(folder))?;
-        let db = sled::Config::new()
-            .path(folder)
-            .cache_capacity(CACHE_BYTES)
-            .flush_every_ms(None)
-            .open()?;
+        let db = open_sled(folder)?;
         let path = folder.join("db");
         let file = File::open(&path).map_err(CheckpointError::file(&path))?;
         if is_new {
@@ -149,6 +145,14 @@ impl Known {
             parts,
         }
     }
+}
+
+pub(super) fn open_sled(folder: &Path) -> sled::Result<sled::Db> {
+    sled::Config::new()
+        .path(folder)
+        .cache_capacity(CACHE_BYTES)
+        .flush_every_ms(None)
+        .open()
 }
 
 /// Syncs a folder, so that its entries survive a power cut.

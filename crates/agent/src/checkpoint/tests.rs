@@ -5,7 +5,7 @@ use std::{collections::BTreeMap, fs, path::Path};
 use skep_api::{ConfigMap, Object, PodPhase, PodStatus};
 use tempfile::TempDir;
 
-use super::{Checkpoint, Disk, Owner, Saved, error::CheckpointError};
+use super::{Checkpoint, Disk, Owner, Place, Saved, error::CheckpointError};
 
 const WORD: &str = "the-secret-word-of-this-test";
 
@@ -37,7 +37,13 @@ fn pod(name: &str) -> Object {
 
 /// Opens the checkpoint in a folder, once an earlier one is closed.
 fn open(dir: &Path) -> Result<(Disk, Saved), CheckpointError> {
-    Disk::open_once_closed(dir)
+    open_after(dir, &[])
+}
+
+/// The same, after this command has checked it.
+fn open_after(dir: &Path, check: &[&str]) -> Result<(Disk, Saved), CheckpointError> {
+    let check: Vec<String> = check.iter().map(|word| (*word).to_owned()).collect();
+    Disk::open_once_closed(&Place::new(dir, &check))
 }
 
 /// Writes the pending changes.
@@ -190,6 +196,30 @@ fn a_damaged_store_is_set_aside_and_a_new_one_works() {
         assert_eq!(names(&saved), ["Pod/new"], "after {damage:?}");
     }
     assert!(salvaged > 0, "what is whole is not given up");
+}
+
+#[test]
+fn a_store_that_aborts_its_check_is_set_aside_unopened() {
+    for (script, is_damaged) in [
+        ("kill -ABRT $$", true),
+        ("exit 3", true),
+        ("kill -TERM $$", false),
+        ("exit 1", false),
+    ] {
+        let dir = filled();
+        let (_, saved) = open_after(dir.path(), &["sh", "-c", &format!("ulimit -c 0; {script}")]).unwrap();
+        assert_eq!(saved.objects.is_empty(), is_damaged, "{script}");
+        assert_eq!(
+            dir.path().join("checkpoint.damaged/db").exists(),
+            is_damaged,
+            "{script}"
+        );
+    }
+    let dir = filled();
+    assert_eq!(
+        names(&open_after(dir.path(), &["/no/such/program"]).unwrap().1),
+        FILLED
+    );
 }
 
 #[test]

@@ -1,11 +1,11 @@
 //! Writes the checkpoint in batches, and a last time before the agent ends.
 
-use std::{path::PathBuf, sync::Arc, time::Duration};
+use std::{sync::Arc, time::Duration};
 
 use tokio_util::sync::CancellationToken;
 
-use super::{Checkpoint, Disk, error::CheckpointError};
-use crate::blocking::caught;
+use super::{Checkpoint, Disk, Place, error::CheckpointError};
+use crate::blocking::blocking;
 
 /// Debounce: changes within this time are written together.
 const COALESCE: Duration = Duration::from_millis(100);
@@ -17,7 +17,7 @@ const BACKOFF_MAX: Duration = Duration::from_secs(60);
 pub(crate) async fn write(
     checkpoint: Arc<Checkpoint>,
     mut disk: Option<Disk>,
-    data_dir: PathBuf,
+    place: Place,
     stop: CancellationToken,
 ) {
     let mut wait = BACKOFF_MIN;
@@ -28,7 +28,7 @@ pub(crate) async fn write(
         }
         pause(COALESCE, &stop).await;
         let is_last = stop.is_cancelled();
-        match write_once(&checkpoint, disk.take(), data_dir.clone()).await {
+        match write_once(&checkpoint, disk.take(), place.clone()).await {
             Ok(written) => {
                 disk = Some(written);
                 wait = BACKOFF_MIN;
@@ -58,28 +58,21 @@ async fn pause(duration: Duration, stop: &CancellationToken) {
 async fn write_once(
     checkpoint: &Checkpoint,
     disk: Option<Disk>,
-    data_dir: PathBuf,
+    place: Place,
 ) -> Result<Disk, CheckpointError> {
     let mut disk = match disk {
         Some(disk) => disk,
         None => {
-            let (disk, saved) = on_disk(move || Disk::open_once_closed(&data_dir)).await?;
+            let (disk, saved) = blocking(move || Disk::open_once_closed(&place)).await?;
             checkpoint.found(&saved.names);
             disk
         }
     };
     let changes = Arc::new(checkpoint.take());
     let theirs = Arc::clone(&changes);
-    let written = on_disk(move || disk.write(&theirs).map(|()| disk)).await;
+    let written = blocking(move || disk.write(&theirs).map(|()| disk)).await;
     if written.is_err() {
         checkpoint.give_back(&changes);
     }
     written
-}
-
-/// Runs blocking work; sled panics on some disk errors.
-async fn on_disk<T: Send + 'static>(
-    work: impl FnOnce() -> Result<T, CheckpointError> + Send + 'static,
-) -> Result<T, CheckpointError> {
-    caught(work).await.unwrap_or(Err(CheckpointError::GaveUp))
 }

@@ -14,7 +14,7 @@ use super::{
     usage::{self, OnDisk},
 };
 use crate::{
-    blocking::caught, clock, engine::EngineState, gc, pod::Evicted, runtime::RuntimeError, shared::Shared,
+    blocking::blocking, clock, engine::EngineState, gc, pod::Evicted, runtime::RuntimeError, shared::Shared,
 };
 
 /// Current pressures with their descriptions.
@@ -152,8 +152,8 @@ impl Evictor {
     /// True if a pod still has processes or volume files.
     async fn is_there(&self, uid: &str, running: &usage::Running) -> bool {
         let shared = Arc::clone(&self.shared);
-        let known = caught(move || shared.volumes.known()).await;
-        let known = known.ok().and_then(Result::ok).unwrap_or_default();
+        let known = blocking(move || shared.volumes.known()).await;
+        let known = known.unwrap_or_default();
         running.contains_key(uid) || known.iter().any(|known| known == uid)
     }
 

@@ -9,7 +9,7 @@ use super::{
     rank::{ContainerUse, PodUse},
 };
 use crate::{
-    blocking::caught,
+    blocking::blocking,
     runtime::{Container, RunState, RuntimeError},
     shared::Shared,
     spec::{ContainerLabels, node_labels},
@@ -99,8 +99,8 @@ pub(super) async fn of_pod(
     }
     if on_disk.volumes {
         let (shared, pod) = (Arc::clone(shared), Arc::clone(pod));
-        let bytes = caught(move || shared.volumes.usage(&pod)).await;
-        used.volume_bytes = bytes.ok().and_then(Result::ok).unwrap_or_default();
+        let bytes = blocking(move || shared.volumes.usage(&pod)).await;
+        used.volume_bytes = bytes.unwrap_or_default();
     }
     Ok(used)
 }

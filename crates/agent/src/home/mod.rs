@@ -16,7 +16,7 @@ use skep_trust::{Credentials, Identity};
 use self::record::{EngineId, Record, VERSION, path, read, write};
 use crate::{
     TlsFiles,
-    checkpoint::{Disk, Saved},
+    checkpoint::{Disk, Place, Saved},
     runtime::EngineInfo,
 };
 
@@ -43,14 +43,14 @@ struct State {
 
 /// The node name of a data folder; `None` for an unused folder.
 ///
-/// Folders of versions without this file have the name in their certificate or checkpoint.
-pub fn remembered_node_name(data_dir: &Path) -> Option<String> {
+/// Folders of versions without this file have the name in their certificate or checkpoint; see [`crate::AgentConfig::checkpoint_check`].
+pub fn remembered_node_name(data_dir: &Path, checkpoint_check: &[String]) -> Option<String> {
     // An unreadable record is reported when the agent starts.
     let recorded = read(&path(data_dir)).ok().flatten();
     recorded
         .map(|record| record.node_name)
         .or_else(|| certified_name(data_dir))
-        .or_else(|| checkpointed_name(data_dir))
+        .or_else(|| checkpointed_name(data_dir, checkpoint_check))
 }
 
 fn certified_name(data_dir: &Path) -> Option<String> {
@@ -61,11 +61,11 @@ fn certified_name(data_dir: &Path) -> Option<String> {
     }
 }
 
-fn checkpointed_name(data_dir: &Path) -> Option<String> {
+fn checkpointed_name(data_dir: &Path, check: &[String]) -> Option<String> {
     if !Disk::is_in(data_dir) {
         return None;
     }
-    match Disk::open(data_dir) {
+    match Disk::open(&Place::new(data_dir, check)) {
         Ok((_, saved)) => saved.owner.map(|owner| owner.node_name),
         Err(error) => {
             let error = &error as &dyn std::error::Error;
@@ -258,9 +258,9 @@ mod tests {
     #[test]
     fn the_folder_knows_the_names_that_its_node_had() {
         let dir = tempfile::tempdir().unwrap();
-        assert_eq!(remembered_node_name(dir.path()), None);
+        assert_eq!(remembered_node_name(dir.path(), &[]), None);
         home(&dir, "a").join("c");
-        assert_eq!(remembered_node_name(dir.path()).as_deref(), Some("a"));
+        assert_eq!(remembered_node_name(dir.path(), &[]).as_deref(), Some("a"));
         let renamed = home(&dir, "b");
         assert_eq!(
             (renamed.cluster().as_str(), renamed.former_names()),

@@ -23,8 +23,8 @@ use tokio::{
 use self::network::Retry;
 pub(crate) use self::read::Unread;
 use crate::{
-    checkpoint::Saved, engine::EngineNews, eviction::Eviction, link::Answer, node::Power, runtime::Container,
-    shared::Shared, worker::Inbox,
+    blocking::joined, checkpoint::Saved, engine::EngineNews, eviction::Eviction, link::Answer, node::Power,
+    runtime::Container, shared::Shared, worker::Inbox,
 };
 
 /// A server that is in reach may take so long to say what is to run; then the checkpoint is followed all the same.
@@ -161,10 +161,7 @@ impl Manager {
     }
 
     fn finish(&mut self, done: Result<String, tokio::task::JoinError>) {
-        let uid = match done {
-            Ok(uid) => uid,
-            Err(error) => std::panic::resume_unwind(error.into_panic()),
-        };
+        let Some(uid) = joined(done) else { return };
         self.workers.remove(&uid);
         match self.pods.get_mut(&uid) {
             Some(assigned) => assigned.gone = true,

@@ -6,7 +6,7 @@ use skep_api::{PersistentVolume, VolumeData};
 use tokio::{task::JoinSet, time::Instant};
 
 use super::{manage::manage, pause};
-use crate::shared::Shared;
+use crate::{blocking::joined, shared::Shared};
 
 pub(super) const RETRY_MIN: Duration = Duration::from_secs(1);
 const RETRY_MAX: Duration = Duration::from_secs(15);
@@ -48,9 +48,8 @@ pub(crate) async fn keep(shared: Arc<Shared>) {
         let due = due.filter(|_| keeper.tasks.len() < PARALLEL);
         tokio::select! {
             biased;
-            Some(done) = keeper.tasks.join_next() => match done {
-                Ok((uid, is_settled)) => keeper.finish(&uid, is_settled),
-                Err(error) => std::panic::resume_unwind(error.into_panic()),
+            Some(done) = keeper.tasks.join_next() => if let Some((uid, is_settled)) = joined(done) {
+                keeper.finish(&uid, is_settled);
             },
             _ = assigned.changed() => {}
             () = tokio::time::sleep_until(due.unwrap_or_else(Instant::now)), if due.is_some() => {}

@@ -309,7 +309,11 @@ async fn a_pod_that_the_agent_cannot_read_is_left_as_it_is() {
         .await;
     assert_eq!(scene.runtime.running().len(), 2, "and the other one runs on");
     agent.stop().await;
-    let (_, saved) = crate::checkpoint::Disk::open_once_closed(&scene.dir.path().join("data")).unwrap();
+    let (_, saved) = crate::checkpoint::Disk::open_once_closed(&crate::checkpoint::Place::new(
+        &scene.dir.path().join("data"),
+        &[],
+    ))
+    .unwrap();
     let kept = saved.objects.iter().any(|object| object.key().name == "web");
     assert!(kept, "it is still in the checkpoint");
 }
@@ -319,7 +323,7 @@ async fn containers_of_a_version_that_kept_no_record_are_adopted_without_a_resta
     let before = Before::new().await;
     std::fs::remove_file(before.dir.path().join("data/node.json")).unwrap();
     let data = before.dir.path().join("data");
-    let name = tokio::task::spawn_blocking(move || crate::remembered_node_name(&data));
+    let name = tokio::task::spawn_blocking(move || crate::remembered_node_name(&data, &[]));
     assert_eq!(
         name.await.unwrap().as_deref(),
         Some("n1"),

@@ -5,7 +5,7 @@ use std::{sync::Arc, time::Duration};
 use skep_api::{Container, Pod, Quantity};
 
 use crate::{
-    blocking::caught,
+    blocking::blocking,
     runtime::{ContainerId, RuntimeError},
     shared::Shared,
 };
@@ -56,8 +56,8 @@ pub(super) async fn exceeded(
         return Ok(None);
     };
     let (owned, measured) = (Arc::clone(shared), Arc::clone(pod));
-    let volumes = caught(move || owned.volumes.usage(&measured)).await;
-    let used = used.saturating_add(volumes.ok().and_then(Result::ok).unwrap_or_default());
+    let volumes = blocking(move || owned.volumes.usage(&measured)).await;
+    let used = used.saturating_add(volumes.unwrap_or_default());
     Ok((used > bytes(all))
         .then(|| format!("Pod ephemeral local storage usage exceeds the total limit of containers {all}. ")))
 }

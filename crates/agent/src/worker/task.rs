@@ -269,9 +269,8 @@ impl Worker {
     }
 
     fn finish(&mut self, done: Result<(Option<ContainerId>, Outcome), tokio::task::JoinError>) {
-        let (looked_at, outcome) = match done {
-            Ok(done) => done,
-            Err(error) => std::panic::resume_unwind(error.into_panic()),
+        let Some((looked_at, outcome)) = crate::blocking::joined(done) else {
+            return;
         };
         let was_away = outcome.failure.as_ref().is_some_and(|problem| problem.passing);
         self.tell_of_engine(&outcome);

@@ -51,6 +51,12 @@ enum Action {
     Logs(local::LogsArgs),
     /// Raise alerts for Falco's JSON output, read from standard input
     Falco(HereArgs),
+    /// Read a checkpoint's store; the agent runs this before it opens the store itself
+    #[command(hide = true)]
+    CheckCheckpoint {
+        /// The store's folder
+        folder: PathBuf,
+    },
 }
 
 /// Selects an agent on this machine.
@@ -108,6 +114,7 @@ pub(crate) async fn run(mut args: AgentArgs, ctx: &Context) -> anyhow::Result<Ex
             run::run(&args.run).await
         }
         Some(Action::Falco(here)) => falco::run(&here, ctx).await,
+        Some(Action::CheckCheckpoint { folder }) => Ok(skep_agent::check_checkpoint(&folder)),
         Some(Action::Pods(here)) => local::pods(&here, ctx).await,
         Some(Action::Logs(logs)) => local::logs(&logs, ctx).await,
     }

@@ -11,7 +11,7 @@ pub(crate) fn name_node(config: &mut AgentConfig, given: Option<&str>) -> anyhow
     let host = host_name();
     let (name, whose) = match given {
         Some(name) => (name.to_owned(), "--node-name"),
-        None => match remembered_node_name(&config.data_dir) {
+        None => match remembered_node_name(&config.data_dir, &config.checkpoint_check) {
             Some(name) => {
                 if name != after_host(&host) {
                     tracing::info!(

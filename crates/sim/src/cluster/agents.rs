@@ -93,7 +93,7 @@ impl Agents {
 
     /// Changes a machine's host name, once its data folder has the node's name.
     pub(super) fn rename(&mut self, node: &str) {
-        if skep_agent::remembered_node_name(&self.root.join(node)).is_none() {
+        if skep_agent::remembered_node_name(&self.root.join(node), &[]).is_none() {
             return;
         }
         let machine = self.machines.get_mut(node).unwrap();
@@ -205,7 +205,7 @@ impl Agents {
     fn config(&self, node: &str, data_dir: &Path) -> AgentConfig {
         let host_name = || self.machines[node].host_name.clone();
         let mut config = AgentConfig {
-            node_name: skep_agent::remembered_node_name(data_dir).unwrap_or_else(host_name),
+            node_name: skep_agent::remembered_node_name(data_dir, &[]).unwrap_or_else(host_name),
             server: ServerAddress::Tls {
                 addresses: self.servers.clone(),
                 files: TlsFiles::in_data_dir(data_dir),
