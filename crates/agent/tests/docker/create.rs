@@ -92,3 +92,20 @@ async fn logs_are_bounded() {
         log.len()
     );
 }
+
+#[tokio::test]
+async fn the_root_folder_can_be_mounted_without_a_stated_propagation() {
+    let engine = Engine::new().await;
+    let mut spec = engine.script("true");
+    spec.mounts.push(skep_agent::runtime::Mount {
+        source: "/".into(),
+        target: "/rootfs".to_owned(),
+        read_only: true,
+        propagation: "rprivate",
+    });
+    engine
+        .docker
+        .create(&spec)
+        .await
+        .expect("the engine takes the mount");
+}

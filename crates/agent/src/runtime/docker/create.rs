@@ -198,9 +198,10 @@ fn port_bindings(ports: &[PortMapping]) -> HashMap<String, Option<Vec<PortBindin
 
 fn mount(mount: &Mount) -> EngineMount {
     let propagation = match mount.propagation {
-        "rshared" => MountBindOptionsPropagationEnum::RSHARED,
-        "rslave" => MountBindOptionsPropagationEnum::RSLAVE,
-        _ => MountBindOptionsPropagationEnum::RPRIVATE,
+        "rshared" => Some(MountBindOptionsPropagationEnum::RSHARED),
+        "rslave" => Some(MountBindOptionsPropagationEnum::RSLAVE),
+        // The engine's default is `rprivate`, but `rslave` for a path in or above its data folder, where it refuses the former.
+        _ => None,
     };
     EngineMount {
         target: Some(mount.target.clone()),
@@ -208,7 +209,7 @@ fn mount(mount: &Mount) -> EngineMount {
         typ: Some(MountType::BIND),
         read_only: Some(mount.read_only),
         bind_options: Some(MountBindOptions {
-            propagation: Some(propagation),
+            propagation,
             ..MountBindOptions::default()
         }),
         ..EngineMount::default()
