@@ -4,31 +4,47 @@ use std::{fs, io, num::NonZero, path::Path, thread};
 
 use crate::{Error, error::Doing};
 
-/// Sets the sysctls that the pod network needs.
+const HOUR_SECONDS: usize = 3600;
+
+/// Sets the sysctls that the pod network needs; those of conntrack are kube-proxy's defaults.
 pub(crate) fn apply() -> Result<(), Error> {
     set("ipv4/ip_forward", "1")?;
     // Packets that conntrack considers invalid bypass NAT, and the client would reset its connection.
     set("netfilter/nf_conntrack_tcp_be_liberal", "1")?;
+    // NAT ends with the entry. The kernel's 60 s lose a late answer to a client that has closed its sending side.
+    raise(&conntrack("tcp_timeout_close_wait"), HOUR_SECONDS)?;
+    raise(&conntrack("tcp_timeout_established"), 24 * HOUR_SECONDS)?;
     raise_connections()
 }
 
 /// Raises the size of the conntrack table: when it is full, the kernel drops packets of all pods.
 fn raise_connections() -> Result<(), Error> {
-    const FILE: &str = "/proc/sys/net/netfilter/nf_conntrack_max";
     const FOR_EACH_CORE: usize = 32 << 10;
     const LEAST: usize = 128 << 10;
+    const FOR_EACH_BUCKET: usize = 4;
     let cores = thread::available_parallelism().map_or(1, NonZero::get);
     let wanted = LEAST.max(cores * FOR_EACH_CORE);
-    let there = fs::read_to_string(FILE)
+    raise(&conntrack("max"), wanted)?;
+    raise(&conntrack("buckets"), wanted / FOR_EACH_BUCKET)
+}
+
+fn conntrack(name: &str) -> String {
+    format!("netfilter/nf_conntrack_{name}")
+}
+
+/// Sets a sysctl unless it is at least that already, or the kernel does not have it.
+fn raise(name: &str, least: usize) -> Result<(), Error> {
+    let file = Path::new("/proc/sys/net").join(name);
+    let there = fs::read_to_string(&file)
         .ok()
         .and_then(|there| there.trim().parse().ok());
-    if there.is_none_or(|there: usize| there >= wanted) {
+    if there.is_none_or(|there: usize| there >= least) {
         return Ok(());
     }
-    match fs::write(FILE, wanted.to_string()) {
-        // Only the machine's own namespace may change it, for all.
+    match fs::write(file, least.to_string()) {
+        // Only the machine's own namespace may change the table's size, for all.
         Err(error) if error.kind() == io::ErrorKind::PermissionDenied => Ok(()),
-        written => written.doing(format_args!("set net.netfilter.nf_conntrack_max to {wanted}")),
+        written => written.doing(format_args!("set net.{} to {least}", name.replace('/', "."))),
     }
 }
 

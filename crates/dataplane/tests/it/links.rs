@@ -253,3 +253,22 @@ fn the_vxlan_device_follows_the_mtu_of_the_uplink() {
         assert!(run("ip link show type vxlan").contains("mtu 1350"));
     });
 }
+
+#[test]
+fn conntrack_timeouts_are_raised_and_never_lowered() {
+    isolated(async {
+        let timeouts = "/proc/sys/net/netfilter/nf_conntrack_tcp_timeout";
+        let read = || {
+            run(&format!(
+                "cat {timeouts}_close_wait {timeouts}_established | xargs"
+            ))
+        };
+        Kernel::new().prepare(&node(1, NODE)).await.unwrap();
+        assert_eq!(read().trim(), "3600 432000");
+        run(&format!(
+            "echo 7200 >{timeouts}_close_wait; echo 600 >{timeouts}_established"
+        ));
+        Kernel::new().prepare(&node(1, NODE)).await.unwrap();
+        assert_eq!(read().trim(), "7200 86400");
+    });
+}
