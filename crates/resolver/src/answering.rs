@@ -99,6 +99,10 @@ impl Desk {
                 reply::answer(&query, &name, &answer, transport.limit(&query), out);
                 return Step::Answered;
             }
+            Ok(None) if self.is_searched_cluster_name(&name) => {
+                reply::answer(&query, &name, &Answer::default(), transport.limit(&query), out);
+                return Step::Answered;
+            }
             Ok(begun) => begun,
         };
         let Ok(slot) = self.slots.clone().try_acquire_owned() else {
@@ -111,6 +115,20 @@ impl Desk {
             transport,
             begun,
             _slot: slot,
+        })
+    }
+
+    /// True for the full name of a Service or pod with a search domain appended. With `ndots:5`, clients try those first, and
+    /// would wait for name servers outside the cluster.
+    fn is_searched_cluster_name(&self, name: &str) -> bool {
+        let name = name.to_ascii_lowercase();
+        self.client.searches.iter().any(|domain| {
+            let domain = domain.trim_matches('.').to_ascii_lowercase();
+            let asked = name.strip_suffix(&domain).and_then(|rest| rest.strip_suffix('.'));
+            asked.is_some_and(|asked| {
+                (asked.contains(".svc.") || asked.contains(".pod."))
+                    && self.core.cluster.lookup(asked, RecordType::Any) != Ok(None)
+            })
         })
     }
 

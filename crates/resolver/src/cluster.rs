@@ -28,4 +28,6 @@ pub struct Client {
     pub pod: String,
     /// Its uid.
     pub uid: String,
+    /// The search domains that it has besides the cluster's.
+    pub searches: Vec<String>,
 }

@@ -71,6 +71,13 @@ impl Names {
             namespace: meta.namespace.clone(),
             pod: meta.name.clone(),
             uid: meta.uid.clone(),
+            searches: member
+                .pod
+                .spec
+                .dns_config
+                .iter()
+                .flat_map(|config| config.searches.clone())
+                .collect(),
         };
         let place = match interface.resolver {
             Some(_) => Listen::In(interface.pid),
@@ -88,12 +95,13 @@ impl Names {
             namespace: String::new(),
             pod: node_name.to_owned(),
             uid: String::new(),
+            searches: Vec::new(),
         };
         self.answer(client, std::process::id(), Listen::From(LOOPBACK.to_owned()))
             .await
     }
 
-    async fn answer(&self, client: Client, pid: u32, place: Listen) -> Result<(), String> {
+    async fn answer(&self, mut client: Client, pid: u32, place: Listen) -> Result<(), String> {
         let _opening = self.opening.lock().await;
         let uid = client.uid.clone();
         let is_answered = self.serving().get(&uid).is_some_and(|(known, _)| *known == pid);
@@ -102,6 +110,7 @@ impl Names {
             return Ok(());
         }
         let resolver = self.resolver();
+        client.searches.extend(blocking(of_machine).await.searches);
         let serving = blocking(move || match place {
             Listen::In(pid) => match File::open(format!("/proc/{pid}/ns/net")) {
                 Ok(namespace) => resolver
@@ -144,9 +153,7 @@ impl Names {
             _ => {
                 let settings = Settings {
                     address,
-                    machine: Box::new(|| {
-                        ResolvConf::of_machine(|path| std::fs::read_to_string(path).ok()).servers()
-                    }),
+                    machine: Box::new(|| of_machine().servers()),
                     domains: self.domains.clone(),
                 };
                 let resolver = Resolver::new(Arc::clone(&self.cluster) as Arc<dyn Cluster>, settings);
@@ -159,6 +166,10 @@ impl Names {
     fn serving(&self) -> MutexGuard<'_, BTreeMap<String, (u32, Serving)>> {
         self.serving.lock().unwrap_or_else(PoisonError::into_inner)
     }
+}
+
+fn of_machine() -> ResolvConf {
+    ResolvConf::of_machine(|path| std::fs::read_to_string(path).ok())
 }
 
 /// Where questions of a client come in.

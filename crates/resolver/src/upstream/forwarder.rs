@@ -29,6 +29,9 @@ const ASKED_MAX: usize = 512;
 /// Shorter than the usual client timeout of 5 s.
 const ANSWER_WITHIN: Duration = Duration::from_millis(4500);
 
+/// How long a client waits if all name servers are silent. The query goes on without it, so that their return is noticed.
+const SILENT_WITHIN: Duration = Duration::from_millis(250);
+
 /// The minimum number of attempts, also with a single name server, as packets get lost.
 const TRIES_MIN: usize = 3;
 
@@ -49,7 +52,7 @@ pub(crate) struct Forwarder {
     own: SocketAddr,
     known: Mutex<Known>,
     cache: Mutex<Cache>,
-    slots: Semaphore,
+    slots: Arc<Semaphore>,
     /// Distinguishes our probe names from those of other nodes.
     token: u64,
 }
@@ -78,7 +81,7 @@ impl Forwarder {
             own,
             known: Mutex::new(known),
             cache: Mutex::default(),
-            slots: Semaphore::new(ASKED_MAX),
+            slots: Arc::new(Semaphore::new(ASKED_MAX)),
             token: rand::random(),
         }
     }
@@ -91,13 +94,36 @@ impl Forwarder {
         }
         let servers = routes.servers_for(&question.name());
         self.probe(&servers);
-        let asked = timeout(ANSWER_WITHIN, async {
-            let _slot = self.slots.acquire().await.ok()?;
-            ask_in_turn(&servers, &question).await
-        });
-        let answer = Arc::new(asked.await.ok()??);
+        let answer = if servers.iter().all(|server| server.is_silent()) {
+            let (slot, question) = (self.slots.clone().try_acquire_owned().ok()?, question.clone());
+            let asked = tokio::spawn(async move {
+                let _slot = slot;
+                timeout(ANSWER_WITHIN, ask_in_turn(&servers, &question))
+                    .await
+                    .ok()?
+            });
+            timeout(SILENT_WITHIN, asked).await.ok()?.ok()?
+        } else {
+            self.ask_patiently(&servers, &question).await
+        };
+        let answer = Arc::new(answer?);
         self.cache().keep(question, answer.clone());
         Some(Found { answer, age: 0 })
+    }
+
+    async fn ask_patiently(&self, servers: &[Arc<Server>], question: &Question) -> Option<Relayed> {
+        let before: Vec<u64> = servers.iter().map(|server| server.exchanges()).collect();
+        let asked = timeout(ANSWER_WITHIN, async {
+            let _slot = self.slots.acquire().await.ok()?;
+            ask_in_turn(servers, question).await
+        });
+        asked.await.unwrap_or_else(|_| {
+            servers
+                .iter()
+                .zip(before)
+                .for_each(|(server, before)| server.timed_out(before));
+            None
+        })
     }
 
     fn cache(&self) -> std::sync::MutexGuard<'_, Cache> {

@@ -3,7 +3,7 @@
 use std::{
     io,
     net::SocketAddr,
-    sync::atomic::{AtomicBool, Ordering::Relaxed},
+    sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed},
     time::Duration,
 };
 
@@ -20,6 +20,9 @@ const PATIENCE_ONCE_SLOW: Duration = Duration::from_millis(200);
 pub(super) struct Server {
     pub(super) address: SocketAddr,
     slow: AtomicBool,
+    /// The number of exchanges that have ended, with an answer or an error.
+    exchanges: AtomicU64,
+    silent: AtomicBool,
     probed: AtomicBool,
     circular: AtomicBool,
 }
@@ -29,13 +32,18 @@ impl Server {
         Self {
             address,
             slow: AtomicBool::new(false),
+            exchanges: AtomicU64::new(0),
+            silent: AtomicBool::new(false),
             probed: AtomicBool::new(false),
             circular: AtomicBool::new(false),
         }
     }
 
     pub(super) async fn ask(&self, question: &Question) -> io::Result<Relayed> {
-        let answer = exchange::ask(self.address, question).await?;
+        let answer = exchange::ask(self.address, question).await;
+        self.exchanges.fetch_add(1, Relaxed);
+        self.silent.store(false, Relaxed);
+        let answer = answer?;
         self.slow.store(false, Relaxed);
         Ok(answer)
     }
@@ -46,6 +54,22 @@ impl Server {
         } else {
             PATIENCE
         }
+    }
+
+    pub(super) fn exchanges(&self) -> u64 {
+        self.exchanges.load(Relaxed)
+    }
+
+    /// Marks it as silent after a query has timed out, unless it has answered another since [`Self::exchanges`] was `before`.
+    pub(super) fn timed_out(&self, before: u64) {
+        if self.exchanges() == before {
+            self.silent.store(true, Relaxed);
+        }
+    }
+
+    /// True from a timeout until its next answer.
+    pub(super) fn is_silent(&self) -> bool {
+        self.silent.load(Relaxed)
     }
 
     /// Marks it as slow.

@@ -70,6 +70,7 @@ impl TestCluster {
     pub(crate) fn serve(&self, place: Place<'_>) -> Result<Serving, Error> {
         let _inside = self.runtime.enter();
         let client = Client {
+            searches: vec!["plant.example".to_owned()],
             namespace: "shop".to_owned(),
             pod: "web-1".to_owned(),
             uid: "1".to_owned(),

@@ -142,3 +142,54 @@ fn a_name_server_that_asks_us_in_turn_is_no_longer_asked() {
         assert_eq!(circular.count("example.com"), before);
     });
 }
+
+#[test]
+fn a_cluster_name_with_a_search_domain_is_not_forwarded() {
+    let outside = Upstream::start(|_| vec![Ipv4Addr::new(192, 0, 2, 1)]);
+    let cluster = TestCluster::new(Shop::Known, &[outside.address]);
+    let pod = Namespace::new();
+    let _serving = cluster.serve(Place::Namespace(pod.fd())).unwrap();
+    pod.enter(|| {
+        for name in [
+            "web.shop.svc.cluster.local.plant.example",
+            "No.shop.svc.cluster.local.Plant.example",
+        ] {
+            assert_eq!(ask(name, A), Reply::new(MISSING, &[]), "{name}");
+        }
+        for name in [
+            "web.shop.svc.cluster.local.other.example",
+            "web.svc.east.plant.example",
+        ] {
+            assert_eq!(ask(name, A), Reply::new(OK, &["192.0.2.1"]), "{name}");
+        }
+    });
+}
+
+#[test]
+fn a_silent_name_server_is_waited_for_once_and_used_when_it_is_back() {
+    let live = Upstream::start(|_| vec![Ipv4Addr::new(192, 0, 2, 1)]).address;
+    let relay = UdpSocket::bind("127.0.0.1:0").unwrap();
+    let cluster = TestCluster::new(Shop::Known, &[relay.local_addr().unwrap()]);
+    let pod = Namespace::new();
+    let _serving = cluster.serve(Place::Namespace(pod.fd())).unwrap();
+    pod.enter(|| {
+        assert_eq!(ask("first.example.com", A), Reply::new(FAILED, &[]));
+        let begin = Instant::now();
+        assert_eq!(ask("second.example.com", A), Reply::new(FAILED, &[]));
+        assert!(begin.elapsed() < Duration::from_secs(4), "{:?}", begin.elapsed());
+    });
+    std::thread::spawn(move || {
+        let (onward, mut packet) = (UdpSocket::bind("127.0.0.1:0").unwrap(), [0; 1232]);
+        while let Ok((length, from)) = relay.recv_from(&mut packet) {
+            onward.send_to(&packet[..length], live).unwrap();
+            let length = onward.recv(&mut packet).unwrap();
+            relay.send_to(&packet[..length], from).unwrap();
+        }
+    });
+    pod.enter(|| {
+        let deadline = Instant::now() + Duration::from_secs(20);
+        while ask("third.example.com", A) != Reply::new(OK, &["192.0.2.1"]) {
+            assert!(Instant::now() < deadline, "its return is not noticed");
+        }
+    });
+}
