@@ -65,7 +65,7 @@ impl Devices {
     }
 
     /// True if GPUs exist, or did earlier.
-    pub(super) fn has_gpus(&self) -> bool {
+    pub(crate) fn has_gpus(&self) -> bool {
         self.lock().pool_mut(GPU).is_some()
     }
 

@@ -200,3 +200,28 @@ async fn cpus_cannot_be_given_away_without_one_for_the_system() {
         assert!(error.contains(part), "{error}");
     }
 }
+
+#[tokio::test]
+async fn a_container_sees_only_the_gpus_that_it_was_granted() {
+    let dir = tempfile::tempdir().unwrap();
+    let runtime = std::sync::Arc::new(FakeRuntime::new(&["web:v1"]));
+    let server = FakeServer::listen(&socket(&dir));
+    let mut config = config(&dir);
+    config.gpus.declared = Some(vec!["GPU-a".to_owned()]);
+    let agent = Agent::start_with(config, &runtime);
+    let mut greedy = pod("greedy");
+    greedy.spec.containers[0].env =
+        serde_json::from_value(json!([{ "name": "NVIDIA_VISIBLE_DEVICES", "value": "all" }])).unwrap();
+    let granted = asks("granted", &json!({ crate::GPU: "1" }));
+    server.until("a session stands", |told| told.sessions == 1).await;
+    server
+        .snapshot(&[node(), pod("plain").into(), greedy.into(), granted.into()])
+        .await;
+    for (name, visible) in [("plain", "void"), ("greedy", "void"), ("granted", "GPU-a")] {
+        server.status("it is ready", &uid(name), is_ready).await;
+        let mut env = runtime.environment(&format!("skep_main_{name}_default_uid{name:.5}_0"));
+        env.retain(|var| var.starts_with("NVIDIA_"));
+        assert_eq!(env, [format!("NVIDIA_VISIBLE_DEVICES={visible}")], "{name}");
+    }
+    agent.stop().await;
+}

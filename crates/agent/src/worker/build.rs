@@ -56,7 +56,10 @@ pub(super) async fn container(
         job.note(name, true, "InvalidEnvironmentVariableNames", message);
     }
     let grant = job.shared.devices.grant(&pod.metadata.uid, name);
-    let vars = with_devices(env.vars, &grant.env);
+    let mut vars = with_devices(env.vars, &grant.env);
+    if job.shared.devices.has_gpus() {
+        confine_gpus(&mut vars, container, &grant);
+    }
     let expanded = spec::expand_sub_paths(container, &vars).map_err(|error| error.to_string())?;
     let mounts = mounts(job, expanded, attempt).await?;
     let seccomp = seccomp_profile(job, container).await?;
@@ -145,6 +148,26 @@ fn with_devices(vars: Vec<(String, String)>, devices: &[(String, String)]) -> Ve
         .collect();
     all.extend(vars);
     all
+}
+
+/// As the engine's default runtime, `nvidia` gives a container the GPUs in this variable, which CUDA images set to `all`.
+/// A privileged container has all devices anyway.
+fn confine_gpus(vars: &mut Vec<(String, String)>, container: &skep_api::Container, grant: &Grant) {
+    const VISIBLE: &str = "NVIDIA_VISIBLE_DEVICES";
+    if container
+        .security_context
+        .as_ref()
+        .is_some_and(|context| context.privileged)
+    {
+        return;
+    }
+    let granted = if grant.gpus.is_empty() {
+        "void".to_owned()
+    } else {
+        grant.gpus.join(",")
+    };
+    vars.retain(|(name, _)| name != VISIBLE);
+    vars.push((VISIBLE.to_owned(), granted));
 }
 
 async fn mounts(job: &Job, container: skep_api::Container, attempt: u32) -> Result<Vec<Mount>, String> {
