@@ -84,13 +84,25 @@ pub(crate) async fn running(
     container: &str,
 ) -> Result<Container, Refusal> {
     let mut runs = runs(shared, pod_uid, container).await?.into_iter();
-    runs.find(|run| matches!(run.state, RunState::Running { .. }))
+    let run = runs
+        .find(|run| matches!(run.state, RunState::Running { .. }))
         .ok_or_else(|| {
             Refusal::new(
                 "BadRequest",
                 format!("container {container:?} in pod {pod:?} is not running"),
             )
-        })
+        })?;
+    if shared
+        .runtime
+        .storage()
+        .is_some_and(|engine| engine.is_paused(&run.id))
+    {
+        let message = format!(
+            "pod {pod:?} is paused while its volume is copied: try again when the backup or snapshot is done"
+        );
+        return Err(Refusal::new("BadRequest", message));
+    }
+    Ok(run)
 }
 
 /// The runs of a container, newest first. An empty name selects the pod's only container.

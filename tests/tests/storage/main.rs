@@ -83,6 +83,11 @@ fn data_outlives_pods_and_is_copied_by_snapshots_and_backups() {
     sh(&cluster, "db-0", "echo tuesday >/data/day");
     let backup = cluster.path("db.tar.gz").display().to_string();
     cluster.ok(&["volume", "backup", "data-db-0", &backup]);
+    shows(
+        &cluster,
+        &["describe", "pod", "db-0"],
+        "paused while its volume is copied",
+    );
     sh(&cluster, "db-0", "echo wednesday >/data/day");
     cluster.ok(&["delete", "pod", "db-0"]);
     assert_eq!(sh(&cluster, "db-0", "cat /data/day").stdout, "wednesday\n");
@@ -209,6 +214,18 @@ fn missing_data_stops_a_pod_and_neither_force_nor_reset_erases_any() {
     ]);
     shows(&cluster, &["volume", "ls"], "the data is kept");
     cluster.ok(&["delete", "pv", "--all"]);
+    cluster.kill();
+    let interrupted = folder.with_file_name(".pvc-1.backup");
+    fs::create_dir_all(interrupted.join("copy")).unwrap();
+    cluster.up();
+    shows(
+        &cluster,
+        &["describe", "node", cluster.node()],
+        "has data of PersistentVolumeClaim default/data",
+    );
+    eventually("the copy of a backup is removed", SOON, || {
+        (!interrupted.exists()).then_some(())
+    });
     cluster.kill();
     let reset = cluster.ok(&[
         "reset",

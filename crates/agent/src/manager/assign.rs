@@ -81,6 +81,9 @@ impl Manager {
             self.adopt(before);
         }
         self.note_pods();
+        if news.snapshot {
+            crate::storage::report_strays(&self.shared).await;
+        }
     }
 
     /// Takes in what is no pod, and gives the pods.

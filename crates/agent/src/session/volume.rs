@@ -45,7 +45,16 @@ async fn back_up(tunnel: &mut Tunnel, volume: PersistentVolume) -> Result<(), St
     let shared = Arc::clone(&tunnel.shared);
     // A task of its own resumes the pods and removes its copy even if the session ends.
     let packed = tokio::spawn(async move { storage::back_up(&shared, &volume, out).await });
-    while let Some(chunk) = chunks.recv().await {
+    loop {
+        let chunk = tokio::select! {
+            chunk = chunks.recv() => chunk,
+            heard = tunnel.down.message() => match heard {
+                Ok(Some(_)) => continue,
+                // The reader has gone; dropping the receiver ends the copy and the pause.
+                Ok(None) | Err(_) => return Err(broken_off()),
+            },
+        };
+        let Some(chunk) = chunk else { break };
         if !tunnel.send(Up::Stdout(chunk)).await {
             return Err(broken_off());
         }

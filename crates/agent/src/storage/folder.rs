@@ -4,6 +4,7 @@ use std::{
     fs::{self, File},
     os::unix::fs::PermissionsExt,
     path::{Path, PathBuf},
+    process::Stdio,
 };
 
 use nix::{sys::statvfs::statvfs, unistd::syncfs};
@@ -14,8 +15,7 @@ use super::{
     error::At,
     loop_file,
     mounts::{Opened, unique_folder},
-    program::{command, run},
-    quota,
+    program, quota,
 };
 use crate::volumes::walk::{self, Usage};
 
@@ -194,7 +194,7 @@ impl Drop for Scratch {
 }
 
 /// Handles do not begin with a dot.
-fn sibling(place: &Path, purpose: &str) -> PathBuf {
+pub(super) fn sibling(place: &Path, purpose: &str) -> PathBuf {
     place.with_file_name(format!(
         ".{}.{purpose}",
         place.file_name().unwrap_or_default().display()
@@ -202,18 +202,21 @@ fn sibling(place: &Path, purpose: &str) -> PathBuf {
 }
 
 /// Copies with owners, times, links, holes and extended attributes; by reflink where the file system can.
-pub(super) fn copy(from: &Path, to: &Path) -> Result<()> {
-    run(command("cp")
-        .args([
-            "--archive",
-            "--one-file-system",
-            "--reflink=auto",
-            "--no-target-directory",
-            "--",
-        ])
-        .arg(from.join("."))
-        .arg(to))
-    .map(drop)
+/// Does not block; dropping the future kills the copy.
+pub(super) async fn copy(from: &Path, to: &Path) -> Result<()> {
+    let mut cp = tokio::process::Command::from(program::command("cp"));
+    cp.args([
+        "--archive",
+        "--one-file-system",
+        "--reflink=auto",
+        "--no-target-directory",
+        "--",
+    ]);
+    cp.arg(from.join("."))
+        .arg(to)
+        .stderr(Stdio::piped())
+        .kill_on_drop(true);
+    program::outcome("cp", cp.output().await).map(drop)
 }
 
 pub(super) fn used_bytes(data: &Path) -> Result<u64> {

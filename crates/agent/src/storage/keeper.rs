@@ -2,10 +2,10 @@
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
-use skep_api::{PersistentVolume, VolumeData};
+use skep_api::{PersistentVolume, StorageDriver, VolumeData};
 use tokio::{task::JoinSet, time::Instant};
 
-use super::{manage::manage, pause};
+use super::{manage::manage, pause, strays};
 use crate::{blocking::joined, shared::Shared};
 
 pub(super) const RETRY_MIN: Duration = Duration::from_secs(1);
@@ -13,6 +13,9 @@ const RETRY_MAX: Duration = Duration::from_secs(15);
 
 /// A failing copy pauses pods each time.
 const RETRY_PENDING_MAX: Duration = Duration::from_secs(300);
+
+/// How often the engine is asked for its volumes: `docker volume prune` removes those without a container.
+const RECHECK_EVERY: Duration = Duration::from_secs(60);
 
 /// The most volumes worked on concurrently.
 const PARALLEL: usize = 16;
@@ -23,7 +26,8 @@ struct Attempt {
     goal: (i64, VolumeData),
     is_running: bool,
     backoff: Duration,
-    /// `None` if it succeeded.
+    is_rechecked: bool,
+    /// `None` if it succeeded, and is not rechecked.
     again_at: Option<Instant>,
 }
 
@@ -37,6 +41,7 @@ struct Keeper {
 /// Runs for ever.
 pub(crate) async fn keep(shared: Arc<Shared>) {
     pause::resume_paused(&shared).await;
+    strays::remove_backups(&shared).await;
     let (mut keeper, mut assigned) = (Keeper::default(), shared.storage.assigned.subscribe());
     loop {
         keeper.start_due(&shared, &assigned.borrow_and_update());
@@ -87,6 +92,8 @@ impl Keeper {
                     goal,
                     is_running: true,
                     backoff,
+                    is_rechecked: goal.1 == VolumeData::Provisioned
+                        && matches!(volume.driver(), Some((StorageDriver::Docker, _))),
                     again_at: None,
                 },
             );
@@ -99,7 +106,12 @@ impl Keeper {
     fn finish(&mut self, uid: &str, is_settled: bool) {
         if let Some(attempt) = self.attempts.get_mut(uid) {
             attempt.is_running = false;
-            attempt.again_at = (!is_settled).then(|| Instant::now() + attempt.backoff);
+            let wait = if is_settled {
+                attempt.is_rechecked.then_some(RECHECK_EVERY)
+            } else {
+                Some(attempt.backoff)
+            };
+            attempt.again_at = wait.map(|wait| Instant::now() + wait);
         }
     }
 }

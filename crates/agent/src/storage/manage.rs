@@ -7,7 +7,14 @@ use skep_api::{
     well_known,
 };
 
-use super::{Result, StorageError, backend::Backend, folder::Folder, id, pause, size_bytes, users};
+use super::{
+    Result, StorageError,
+    backend::Backend,
+    folder::Folder,
+    id, pause, size_bytes,
+    strays::{self, Label},
+    users,
+};
 use crate::{
     blocking::blocking,
     runtime::{EngineStorage, EngineVolume},
@@ -67,11 +74,28 @@ async fn advance(
                 return Ok(());
             }
             let bytes = size_bytes(volume);
-            blocking(move || folder.resize(bytes)).await?
+            let resized = folder.clone();
+            let limit = blocking(move || resized.resize(bytes)).await?;
+            tidy(shared, volume, folder).await?;
+            limit
         }
         _ => return Ok(()),
     };
     (status.data, status.capacity) = (VolumeData::Provisioned, Some(volume.size()));
+    Ok(())
+}
+
+/// Labels the volume's folder, and removes the copy of an interrupted backup. A full disk does not keep a volume from its pods.
+async fn tidy(shared: &Shared, volume: &PersistentVolume, folder: Folder) -> Result<()> {
+    let label = Label::of(volume);
+    let place = blocking(move || {
+        let place = folder.place()?;
+        if let Some(Err(error)) = label.map(|label| label.write(&place.path)) {
+            tracing::warn!(%error, "cannot label a volume's folder");
+        }
+        Ok::<_, StorageError>(place.path.clone())
+    });
+    strays::remove_backup(shared, id(volume), &place.await?).await;
     Ok(())
 }
 
@@ -102,7 +126,14 @@ async fn copy(shared: &Arc<Shared>, name: &str, to: &std::path::Path) -> Result<
     let backend = Backend::of(&shared.storage.data_dir, &source)?;
     let _alone = shared.storage.lock(id(&source)).await;
     let from = blocking(move || backend.open()).await?;
-    pause::copy(shared, pause::writers(shared, id(&source)).await?, &from.path, to).await
+    pause::copy(
+        shared,
+        pause::writers(shared, id(&source)).await?,
+        &from.path,
+        to,
+        std::future::pending(),
+    )
+    .await
 }
 
 async fn erase(shared: &Shared, volume: &PersistentVolume, backend: Backend) -> Result<()> {
@@ -116,7 +147,10 @@ async fn erase(shared: &Shared, volume: &PersistentVolume, backend: Backend) -> 
             copy.metadata.name
         )));
     }
-    let _no_backup = shared.storage.lock(&super::transfer::backup_lock(volume)).await;
+    let _no_backup = shared
+        .storage
+        .lock(&super::transfer::backup_lock(id(volume)))
+        .await;
     let (data_dir, id) = (shared.storage.data_dir.clone(), id(volume).to_owned());
     if let Some(user) = blocking(move || users::of(&data_dir, &id)).await?.pop() {
         return Err(StorageError::InUse(user.pod_name));

@@ -16,6 +16,7 @@ mod mounts;
 mod pause;
 mod program;
 mod quota;
+mod strays;
 mod transfer;
 mod users;
 
@@ -34,6 +35,7 @@ pub(crate) use self::{
     keeper::keep,
     mounts::clear as clear_mounts,
     pause::resume_paused,
+    strays::report_strays,
     transfer::{back_up, restore, usage},
 };
 

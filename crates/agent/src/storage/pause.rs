@@ -7,10 +7,11 @@ use std::{
     path::Path,
 };
 
-use super::{Result, error::At, folder, manage::engine, users};
+use super::{Result, StorageError, error::At, folder, manage::engine, users};
 use crate::{
     blocking::blocking,
-    runtime::{ContainerId, RunState, RuntimeError},
+    pod::Note,
+    runtime::{Container, RunState, RuntimeError},
     shared::Shared,
     spec::label,
 };
@@ -19,7 +20,7 @@ use crate::{
 const RECORD: &str = "node.paused";
 
 /// The running containers of pods that have the volume.
-pub(super) async fn writers(shared: &Shared, id: &str) -> Result<Vec<ContainerId>> {
+pub(super) async fn writers(shared: &Shared, id: &str) -> Result<Vec<Container>> {
     let (data_dir, id) = (shared.storage.data_dir.clone(), id.to_owned());
     let uses = blocking(move || users::of(&data_dir, &id)).await?;
     let pods: BTreeSet<String> = uses
@@ -35,31 +36,73 @@ pub(super) async fn writers(shared: &Shared, id: &str) -> Result<Vec<ContainerId
             .await?;
         running.extend(
             all.into_iter()
-                .filter(|one| matches!(one.state, RunState::Running { .. }))
-                .map(|one| one.id),
+                .filter(|one| matches!(one.state, RunState::Running { .. })),
         );
     }
     Ok(running)
 }
 
-/// Copies the files of a volume whose lock the caller holds. Not to be cancelled while the agent runs.
-pub(super) async fn copy(shared: &Shared, writers: Vec<ContainerId>, from: &Path, to: &Path) -> Result<()> {
+/// Copies the files of a volume whose lock the caller holds, unless `abandoned` ends first. Not to be cancelled while the agent runs.
+pub(super) async fn copy(
+    shared: &Shared,
+    writers: Vec<Container>,
+    from: &Path,
+    to: &Path,
+    abandoned: impl Future<Output = ()>,
+) -> Result<()> {
     let (source, target) = (from.to_owned(), to.to_owned());
     blocking(move || folder::check_room(&target, folder::used_bytes(&source)?)).await?;
-    let (from, to) = (from.to_owned(), to.to_owned());
     // One at a time: two volumes may belong to the same pod.
     let _alone = shared.storage.lock("/pause").await;
     let record = shared.storage.data_dir.join(RECORD);
-    fs::write(&record, writers.join("\n")).at("write", &record)?;
+    let ids: Vec<&str> = writers.iter().map(|writer| writer.id.as_str()).collect();
+    fs::write(&record, ids.join("\n")).at("write", &record)?;
+    record_event(
+        shared,
+        &writers,
+        "Paused",
+        "the pod is paused while its volume is copied",
+    );
     let copied = async {
-        for id in &writers {
+        for id in ids {
             engine(shared)?.pause(id).await?;
         }
-        blocking(move || folder::copy(&from, &to)).await
+        tokio::select! {
+            biased;
+            () = abandoned => Err(StorageError::NotNow("the transfer was broken off".to_owned())),
+            copied = folder::copy(from, to) => copied,
+        }
     }
     .await;
     // A container that is no longer paused has been stopped, and may have written during the copy.
-    copied.and(resume_recorded(shared).await)
+    let resumed = resume_recorded(shared).await;
+    record_event(shared, &writers, "Resumed", "the copy of its volume has ended");
+    copied.and(resumed).map_err(|error| match error {
+        StorageError::Engine(error) => StorageError::NotNow(format!(
+            "a pod of the volume did not stay paused during the copy, as when it is deleted: try again ({error})"
+        )),
+        other => other,
+    })
+}
+
+/// Records an event for each pod of these containers.
+fn record_event(shared: &Shared, writers: &[Container], reason: &'static str, message: &str) {
+    for pod in shared.roster.all() {
+        if writers
+            .iter()
+            .any(|writer| writer.labels.get(label::POD_UID) == Some(&pod.metadata.uid))
+        {
+            let message = message.to_owned();
+            shared.event(
+                &pod,
+                Note {
+                    reason,
+                    message,
+                    ..Note::default()
+                },
+            );
+        }
+    }
 }
 
 /// Resumes the containers of a copy that was interrupted.

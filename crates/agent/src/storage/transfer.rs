@@ -46,7 +46,7 @@ pub(crate) async fn back_up(
 ) -> Result<()> {
     let backend = Backend::of(&shared.storage.data_dir, volume)?;
     let alone = shared.storage.lock(id(volume)).await;
-    let backup = shared.storage.lock_of(&backup_lock(volume)).try_write_owned();
+    let backup = shared.storage.lock_of(&backup_lock(id(volume))).try_write_owned();
     let _backup =
         backup.map_err(|_| StorageError::NotNow("another backup of this volume is under way".to_owned()))?;
     let place = match &backend {
@@ -60,7 +60,7 @@ pub(crate) async fn back_up(
     }
     let scratch = blocking(move || Scratch::beside(&place, "backup")).await?;
     let sent = async {
-        pause::copy(shared, writers, &data.path, &scratch.path).await?;
+        pause::copy(shared, writers, &data.path, &scratch.path, out.closed()).await?;
         drop((data, alone));
         pack(&scratch.path, out).await
     }
@@ -69,8 +69,8 @@ pub(crate) async fn back_up(
     sent
 }
 
-pub(super) fn backup_lock(volume: &PersistentVolume) -> String {
-    format!("{}/backup", id(volume))
+pub(super) fn backup_lock(id: &str) -> String {
+    format!("{id}/backup")
 }
 
 /// Provisions the volume from an archive: whole, or not at all.
