@@ -62,10 +62,39 @@ impl IndexSet {
         self.ranges.iter().flat_map(|(first, last)| *first..=*last)
     }
 
-    /// The indexes for which this holds.
-    #[must_use]
-    pub fn filter(&self, holds: impl Fn(i32) -> bool) -> Self {
-        self.iter().filter(|index| holds(*index)).collect()
+    /// The number of indexes below `end`. As with the methods below, the cost depends on the ranges, not on their length.
+    pub fn count_below(&self, end: i32) -> i32 {
+        self.count_within(0, end.saturating_sub(1))
+    }
+
+    /// The number of indexes that are in both sets.
+    pub fn count_common(&self, other: &Self) -> i32 {
+        let counts = other
+            .ranges
+            .iter()
+            .map(|(first, last)| self.count_within(*first, *last));
+        counts.sum()
+    }
+
+    /// The index after the range that contains `index`; `None` if none does.
+    pub fn end_of(&self, index: i32) -> Option<i32> {
+        let (first, last) = self.ranges_from(index).first()?;
+        (*first <= index).then(|| last + 1)
+    }
+
+    fn count_within(&self, from: i32, to: i32) -> i32 {
+        let ranges = self
+            .ranges_from(from)
+            .iter()
+            .take_while(|(first, _)| *first <= to);
+        ranges
+            .map(|(first, last)| to.min(*last) - from.max(*first) + 1)
+            .sum()
+    }
+
+    /// The ranges that do not end before `index`.
+    fn ranges_from(&self, index: i32) -> &[(i32, i32)] {
+        &self.ranges[self.ranges.partition_point(|(_, last)| *last < index)..]
     }
 }
 
@@ -156,6 +185,18 @@ mod tests {
     }
 
     proptest! {
+        #[test]
+        fn counts_agree_with_those_of_plain_sets(
+            one in prop::collection::btree_set(0..30, 0..25),
+            other in prop::collection::btree_set(0..30, 0..25),
+            at in 0..32,
+        ) {
+            let [set, others] = [&one, &other].map(|plain| plain.iter().copied().collect::<IndexSet>());
+            prop_assert_eq!(usize::try_from(set.count_common(&others)), Ok(one.intersection(&other).count()));
+            prop_assert_eq!(usize::try_from(set.count_below(at)), Ok(one.range(..at).count()));
+            prop_assert_eq!(set.end_of(at), one.contains(&at).then(|| (at..).find(|next| !one.contains(next))).flatten());
+        }
+
         #[test]
         fn it_is_a_set(indexes in prop::collection::vec(0..30, 0..30)) {
             let mut set = IndexSet::default();

@@ -10,7 +10,6 @@ use skep_state::{Change, DeleteOptions};
 use super::{
     NAME, PODS_PER_PASS_MAX,
     pods::{self, Pods},
-    ranges::Ranges,
     tally::Indexes,
 };
 use crate::{Context, EventNote, Reconciled, pods::total};
@@ -149,7 +148,7 @@ fn exhausted(job: &Job, pods: &Pods<'_>) -> Option<Decision> {
 fn without_indexes(job: &Job, indexes: &Indexes) -> Option<Decision> {
     let completions = job.spec.completions.filter(|_| job.spec.is_indexed())?;
     let failed = &indexes.failed;
-    let count = Ranges::of(failed).count_below(completions);
+    let count = failed.count_below(completions);
     if let Some(limit) = job.spec.max_failed_indexes.filter(|limit| count > *limit) {
         let message = format!("{count} indexes have failed, and maxFailedIndexes is {limit}");
         return Some(failure("MaxFailedIndexesExceeded", message));
@@ -160,7 +159,6 @@ fn without_indexes(job: &Job, indexes: &Indexes) -> Option<Decision> {
 
 fn successful_enough(job: &Job, indexes: &Indexes) -> Option<Decision> {
     let rules = &job.spec.success_policy.as_ref()?.rules;
-    let completed = Ranges::of(&indexes.completed);
     let met = rules.iter().position(|rule| {
         let Ok(wanted) = rule.succeeded_indexes.parse::<IndexSet>() else {
             return false;
@@ -170,7 +168,7 @@ fn successful_enough(job: &Job, indexes: &Indexes) -> Option<Decision> {
                 .succeeded_count
                 .is_some_and(|count| job.status.succeeded >= count);
         }
-        let succeeded = completed.count_common(&Ranges::of(&wanted));
+        let succeeded = indexes.completed.count_common(&wanted);
         succeeded >= rule.succeeded_count.unwrap_or(wanted.len())
     })?;
     Some(success(

@@ -9,7 +9,6 @@ mod indexed;
 mod pace;
 mod pods;
 mod policy;
-mod ranges;
 mod release;
 mod tally;
 mod template;

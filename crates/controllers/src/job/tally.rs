@@ -7,7 +7,7 @@ use skep_api::{
 };
 use skep_state::{Change, Verb};
 
-use super::{PODS_PER_PASS_MAX, end, indexed, pods, policy, ranges::Ranges};
+use super::{PODS_PER_PASS_MAX, end, indexed, pods, policy};
 use crate::pods::status_change;
 
 /// The log takes a transaction as a whole, or not at all.
@@ -133,12 +133,12 @@ impl Indexes {
     /// The number of indexes of an Indexed job that have succeeded. The job may have shrunk since.
     pub(super) fn succeeded(&self, spec: &JobSpec) -> Option<i32> {
         let completions = spec.completions.filter(|_| spec.is_indexed())?;
-        Some(Ranges::of(&self.completed).count_below(completions))
+        Some(self.completed.count_below(completions))
     }
 
     /// The indexes below `end` that are not over, ascending.
     pub(super) fn open(&self, end: i32) -> impl Iterator<Item = i32> {
-        let over = [&self.completed, &self.failed].map(Ranges::of);
+        let over = [&self.completed, &self.failed];
         let first_from = move |mut index: i32| {
             while let Some(after) = over.iter().find_map(|ranges| ranges.end_of(index)) {
                 index = after;
