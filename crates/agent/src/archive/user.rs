@@ -7,7 +7,7 @@
 
 use std::{io, thread};
 
-use nix::{errno::Errno, libc, unistd::geteuid};
+use nix::{errno::Errno, libc, sys::prctl, unistd::geteuid};
 
 /// `CAP_CHOWN`, `CAP_DAC_OVERRIDE`, `CAP_DAC_READ_SEARCH`, `CAP_FOWNER` and `CAP_FSETID`.
 const FILE_CAPABILITIES: u64 = 0b1_1111;
@@ -60,7 +60,11 @@ impl User {
         }
         thread::scope(|scope| {
             let thread = thread::Builder::new().spawn_scoped(scope, || {
-                self.assume()
+                // A change of ids resets this flag of the whole process to `fs.suid_dumpable`.
+                let is_dumpable = prctl::get_dumpable()?;
+                let assumed = self.assume();
+                prctl::set_dumpable(is_dumpable)?;
+                assumed
                     .map_err(|error| io::Error::other(format!("cannot act as user {}: {error}", self.uid)))?;
                 work()
             })?;
