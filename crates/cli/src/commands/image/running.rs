@@ -18,10 +18,7 @@ pub(crate) struct Running(BTreeMap<Reference, Vec<(String, String)>>);
 impl Running {
     /// Empty for a user who may not list the pods of all namespaces.
     pub(crate) async fn read(ctx: &Context) -> anyhow::Result<Self> {
-        let pods = match reads::list::<Pod>(ctx).await {
-            Err(error) if is_forbidden(&error) => Vec::new(),
-            pods => pods?,
-        };
+        let pods = errors::if_permitted(reads::list::<Pod>(ctx).await)?.unwrap_or_default();
         let mut running = Self::default();
         for pod in pods.iter().filter(|pod| !pod.metadata.is_deleting()) {
             for container in pod.spec.all_containers() {
@@ -115,11 +112,4 @@ async fn engine_ids(
         ids.extend(manifest.config.map(|config| config.digest.to_string()));
     }
     Ok(ids)
-}
-
-fn is_forbidden(error: &anyhow::Error) -> bool {
-    let mut statuses = error
-        .chain()
-        .filter_map(|cause| cause.downcast_ref::<tonic::Status>());
-    statuses.any(|status| status.code() == tonic::Code::PermissionDenied)
 }
