@@ -11,10 +11,10 @@ use std::{collections::BTreeMap, sync::LazyLock};
 
 use columns::CustomColumns;
 use prost::Message as _;
-use serde_json::Value;
+use serde_json::{Value, json};
 use skep_api::jsonpath::{self, JsonPath};
 use skep_api::{
-    FieldSelector, Kind, Quantity, Time,
+    FieldSelector, Kind, Object, Quantity, Time,
     admit::{self, Validation},
     convert, explain as explained, labels, merge as merging,
     proto::CreateRequest,
@@ -29,9 +29,10 @@ use table::Table;
 pub type Target = (&'static str, fn(&[u8]));
 
 /// All of them.
-pub const TARGETS: [Target; 17] = [
+pub const TARGETS: [Target; 18] = [
     ("compose", compose),
     ("manifest", manifest),
+    ("annotations", annotations),
     ("merge", merge),
     ("json_patch", json_patch),
     ("template", template),
@@ -126,6 +127,40 @@ pub fn merge(bytes: &[u8]) {
     for kind in Kind::ALL {
         drop(merging::strategic(&live, &wanted, kind));
         drop(merging::three_way(before.as_ref(), &live, &wanted, kind));
+    }
+}
+
+/// Lines of `KEY=VALUE`, as the annotations of the kinds that skep reads some of. A line without `=` is the path of an Ingress.
+pub fn annotations(bytes: &[u8]) {
+    let text = String::from_utf8_lossy(bytes);
+    let annotations: BTreeMap<&str, &str> = text.lines().filter_map(|line| line.split_once('=')).collect();
+    let path = text.lines().find(|line| !line.contains('=')).unwrap_or("/");
+    let backend = json!({ "service": { "name": "web", "port": { "number": 80 } } });
+    let route = json!({ "path": path, "pathType": "ImplementationSpecific", "backend": backend });
+    let (labels, containers) = (
+        json!({ "app": "web" }),
+        json!([{ "name": "main", "image": "web" }]),
+    );
+    let template = json!({ "metadata": { "labels": labels }, "spec": { "containers": containers } });
+    for (kind, spec) in [
+        (
+            Kind::Ingress,
+            json!({ "rules": [{ "http": { "paths": [route] } }] }),
+        ),
+        (
+            Kind::Deployment,
+            json!({ "selector": { "matchLabels": labels }, "template": template }),
+        ),
+        (Kind::Service, json!({ "ports": [{ "port": 80 }] })),
+        (Kind::Namespace, json!({})),
+    ] {
+        let metadata = json!({ "name": "web", "annotations": annotations });
+        let document = json!({ "apiVersion": kind.api_version(), "kind": kind.as_str(), "metadata": metadata, "spec": spec });
+        if let Ok(Object::Ingress(ingress)) =
+            admit::decode(document, Validation::Warn).map(|decoded| decoded.object)
+        {
+            assert!(ingress.unknown_guards().all(|key| annotations.contains_key(key)));
+        }
     }
 }
 
