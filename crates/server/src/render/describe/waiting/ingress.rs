@@ -77,7 +77,9 @@ fn taken(state: &State, ingress: &Ingress) -> Vec<String> {
             let host = if host.is_empty() { "every host" } else { host };
             waits.push(format!(
                 "path {} of {host}, which Ingress {} has already",
-                if route.path.is_empty() { "/" } else { &route.path },
+                Some(route.path.trim_end_matches('/'))
+                    .filter(|path| !path.is_empty())
+                    .unwrap_or("/"),
                 owner.key()
             ));
         }
