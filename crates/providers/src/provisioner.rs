@@ -108,7 +108,7 @@ impl<'a> Provisioner<'a> {
                 match answer {
                     // `since` stays: the timeout counts from the request, and a node that is older is not the order's.
                     Err(ProviderError::Failed(_)) if machine.node.is_empty() => {
-                        machine.phase = MachinePhase::Deleting
+                        machine.phase = MachinePhase::Deleting;
                     }
                     _ => machine.phase = MachinePhase::Starting,
                 }

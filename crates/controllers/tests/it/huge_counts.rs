@@ -49,7 +49,7 @@ fn a_deployment_of_the_largest_size_rolls_scales_and_is_deleted() {
     sim.create(deployment("web", i32::MAX).rolling(i32::MAX, "100%"));
     sim.advance(5);
     sim.edit::<Deployment>("web", |web| {
-        web.spec.template.spec.containers[0].image = "v2".to_owned()
+        web.spec.template.spec.containers[0].image = "v2".to_owned();
     });
     sim.advance(5);
     let mut stray = replica_set("stray", i32::MAX)

@@ -237,7 +237,7 @@ fn failures_of_containers_count_towards_the_limit_and_the_last_retry_runs_to_its
     let target =
         |sim: &Sim| Condition::find(&sim.get::<Job>("sum").status.conditions, "FailureTarget").cloned();
     sim.status::<Pod>(&metadata.name, |pod| {
-        pod.status.container_statuses[0].restart_count = 3
+        pod.status.container_statuses[0].restart_count = 3;
     });
     sim.settle();
     assert_eq!(target(&sim), None);

@@ -191,11 +191,11 @@ fn a_service_overrides_the_machines_ports_only_by_a_grant_or_since_an_earlier_re
     sim.status::<Service>("old", |old| {
         old.status
             .conditions
-            .retain(|one| one.r#type == Exposure::CONDITION)
+            .retain(|one| one.r#type == Exposure::CONDITION);
     });
     sim.settle();
     sim.edit::<Service>("old", |old| {
-        old.spec.ports.extend(balanced("old", 8080).build().spec.ports)
+        old.spec.ports.extend(balanced("old", 8080).build().spec.ports);
     });
     sim.settle();
     let overriding = |sim: &Sim, name: &str| Vec::from_iter(sim.get::<Service>(name).overriding_ports());
@@ -227,13 +227,13 @@ fn the_addresses_of_an_ingress_are_withdrawn_when_it_goes_to_another_controller(
     let addresses = |sim: &Sim| sim.get::<Ingress>("shop").status.load_balancer.ingress;
     let mut theirs = addresses(&sim);
     sim.edit::<Ingress>("shop", |shop| {
-        shop.spec.ingress_class_name = Some("other".to_owned())
+        shop.spec.ingress_class_name = Some("other".to_owned());
     });
     sim.settle();
     assert_eq!(addresses(&sim), []);
     theirs[0].ip = "192.0.2.7".to_owned();
     sim.status::<Ingress>("shop", |shop| {
-        shop.status.load_balancer.ingress.clone_from(&theirs)
+        shop.status.load_balancer.ingress.clone_from(&theirs);
     });
     sim.settle();
     assert_eq!(addresses(&sim), theirs);
@@ -257,10 +257,10 @@ fn a_status_that_a_client_has_written_stays_even_with_the_address_of_a_node() {
     sim.create(service);
     sim.settle();
     sim.status::<Ingress>("shop", |shop| {
-        shop.status.load_balancer.ingress.clone_from(&theirs)
+        shop.status.load_balancer.ingress.clone_from(&theirs);
     });
     sim.status::<Service>("shop", |shop| {
-        shop.status.load_balancer.ingress.clone_from(&theirs)
+        shop.status.load_balancer.ingress.clone_from(&theirs);
     });
     for class in [None, Some("other".to_owned())] {
         sim.edit::<Ingress>("shop", |shop| shop.spec.ingress_class_name = class);

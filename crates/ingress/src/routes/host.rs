@@ -11,6 +11,9 @@ use rustls::sign::CertifiedKey;
 
 use super::Route;
 
+/// Length and text of a path, in the order in which ingress-nginx tries them.
+type PatternOrder = Reverse<(usize, String)>;
+
 /// The routes and certificate of a host.
 #[derive(Debug, Default)]
 pub(crate) struct Host {
@@ -18,8 +21,7 @@ pub(crate) struct Host {
     prefixes: HashMap<String, Arc<Route>>,
     /// The lengths of the prefixes.
     lengths: BTreeSet<usize>,
-    /// By length and text of the path, in the order in which ingress-nginx tries them.
-    patterns: BTreeMap<Reverse<(usize, String)>, (Regex, Arc<Route>)>,
+    patterns: BTreeMap<PatternOrder, (Regex, Arc<Route>)>,
     /// The default backend.
     pub(crate) fallback: Option<Arc<Route>>,
     pub(crate) certificate: Option<Arc<CertifiedKey>>,

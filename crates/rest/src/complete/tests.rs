@@ -15,7 +15,7 @@ fn empty(kind: Kind) -> Object {
 fn added_fields_decode_to_what_was_omitted() {
     for mut object in Kind::ALL.map(empty) {
         let mut read = document(&object);
-        remove_additions(object.kind(), Some(&object), &mut read);
+        remove_additions(Some(&object), &mut read);
         let mut read = Object::from_value(read).unwrap();
         default::apply(&mut object);
         default::apply(&mut read);

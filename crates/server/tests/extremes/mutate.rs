@@ -150,7 +150,7 @@ impl Mutator {
                 }
             }
             (Mood::Longest, Some(Value::Array(items))) => {
-                set_first(document, pointer, continued(items), accepts)
+                set_first(document, pointer, continued(items), accepts);
             }
             // Most texts name other objects, which a long name would not find.
             (Mood::Longest, Some(Value::String(_))) if self.chance.random_bool((1.0 - self.share) / 3.0) => {

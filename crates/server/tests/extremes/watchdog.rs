@@ -50,8 +50,8 @@ impl Watchdog {
     }
 
     pub(crate) fn begin(&self, name: String) {
-        // A failed allocation or an overflow of the stack aborts without the hook.
-        writeln!(io::stderr(), "{name}").unwrap();
+        // A failed allocation or an overflow of the stack aborts without the hook, and loses what `eprintln!` has captured.
+        writeln!(io::stderr(), "{name}").ok();
         *self.0.lock().unwrap() = Case {
             name,
             began_at_ticks: ticks(),
