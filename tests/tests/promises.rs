@@ -152,6 +152,12 @@ fn images_sealing_keys_and_bundles_of_format_6_open_whole() {
     });
 }
 
+#[test]
+fn untyped_revisions_of_format_7_open_whole() {
+    let data = opened(7).object("controllerrevision/shop-1")["data"].take();
+    assert_eq!(data, serde_json::json!({ "size": 3, "none": null }));
+}
+
 /// Starts on the data folder of a `skep up`, which has to have the same objects as then: no fewer, and no new revisions or pods.
 fn opened(format: u32) -> Cluster {
     let mut cluster = Cluster::prepare(Engine::own("opened", 39));
