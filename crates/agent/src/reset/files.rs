@@ -34,6 +34,7 @@ const SERVER: &[&str] = &[
     "backups",
     "history",
     "clock",
+    "reconciling",
     "space",
     "seal.key",
     "identity.",
