@@ -36,7 +36,7 @@ fn a_lost_state_is_restored_from_a_snapshot_and_backups_are_kept() {
 #[test]
 fn commands_about_the_cluster_work_or_say_why_not() {
     let cluster = Cluster::start_listening(&[]);
-    let working = "member list, cluster-info, status, site status, cert status, token list, user list, upgrade status, sealing-key show, \
+    let working = "member list, cluster-info, status, site status, cert status, token list, user list, sealing-key show, \
                    image ls, volume ls, top nodes, changes, audit, fleet status, version";
     for line in working.split(", ") {
         cluster.ok(&line.split(' ').collect::<Vec<_>>());
@@ -46,6 +46,7 @@ fn commands_about_the_cluster_work_or_say_why_not() {
         (vec!["member", "remove", "1"], "voter"),
         (vec!["member", "transfer"], "server"),
         (vec!["token", "create"], "skep up"),
+        (vec!["upgrade", "status"], "no upgrade"),
         (vec!["server", "leave", &socket], "voter"),
     ] {
         let refused = cluster.skep(&words);

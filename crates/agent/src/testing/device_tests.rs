@@ -218,7 +218,7 @@ async fn a_container_sees_only_the_gpus_that_it_was_granted() {
         .snapshot(&[node(), pod("plain").into(), greedy.into(), granted.into()])
         .await;
     for (name, visible) in [("plain", "void"), ("greedy", "void"), ("granted", "GPU-a")] {
-        server.status("it is ready", &uid(name), is_ready).await;
+        server.status(&uid(name), "it is ready", is_ready).await;
         let mut env = runtime.environment(&format!("skep_main_{name}_default_uid{name:.5}_0"));
         env.retain(|var| var.starts_with("NVIDIA_"));
         assert_eq!(env, [format!("NVIDIA_VISIBLE_DEVICES={visible}")], "{name}");

@@ -27,7 +27,7 @@ async fn a_pod_with_the_largest_durations_starts_and_can_be_killed() {
     let scene = scene(&[extreme.clone().into()]).await;
     scene
         .server
-        .status("it is ready", &uid("extreme"), is_ready)
+        .status(&uid("extreme"), "it is ready", is_ready)
         .await;
     extreme.metadata.deletion_timestamp = Some(crate::clock::now());
     scene.server.upsert(&[extreme.clone().into()]).await;
