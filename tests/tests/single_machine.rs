@@ -43,11 +43,11 @@ fn commands_about_the_cluster_work_or_say_why_not() {
     }
     let socket = format!("--data-dir={}", cluster.path("data").display());
     for (words, why) in [
-        (vec!["member", "remove", "1"], "voter"),
-        (vec!["member", "transfer"], "server"),
+        (vec!["member", "remove", "1"], "only one that votes"),
+        (vec!["member", "transfer"], "no other voter"),
         (vec!["token", "create"], "skep up"),
         (vec!["upgrade", "status"], "no upgrade"),
-        (vec!["server", "leave", &socket], "voter"),
+        (vec!["server", "leave", &socket], "only one that votes"),
     ] {
         let refused = cluster.skep(&words);
         let (_, message) = refused.stderr.split_once(": ").unwrap_or_default();

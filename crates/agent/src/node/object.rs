@@ -27,6 +27,8 @@ pub(super) struct NodeView<'a> {
     pub(super) config: &'a AgentConfig,
     pub(super) devices: &'a Devices,
     pub(super) facts: &'a MachineFacts,
+    /// See [`Shared::host_ip`]. Without one, a machine without an uplink could publish no load balancer or Ingress.
+    pub(super) host_ip: String,
     /// The reason for which no pods are started although machine and engine are healthy.
     pub(super) barred: Option<(&'static str, String)>,
     pub(super) engine: &'a EngineState,
@@ -47,6 +49,7 @@ pub(crate) fn hello(shared: &Shared, engine: &EngineState) -> Struct {
         config: &shared.config,
         devices: &shared.devices,
         facts: &facts,
+        host_ip: shared.host_ip(),
         barred: shared.home.barred(),
         engine,
         bridge: &Bridge::Untried,
@@ -106,7 +109,7 @@ pub(super) fn node(view: &NodeView<'_>, now: Time) -> Node {
         capacity,
         allocatable,
         conditions: dated(view, now),
-        addresses: addresses(facts),
+        addresses: addresses(view),
         node_info: info,
         images: images(view.images),
         ingress: view.ingress.clone(),
@@ -144,11 +147,11 @@ fn dated(view: &NodeView<'_>, now: Time) -> Vec<NodeCondition> {
     found
 }
 
-fn addresses(facts: &MachineFacts) -> Vec<NodeAddress> {
+fn addresses(NodeView { facts, host_ip, .. }: &NodeView<'_>) -> Vec<NodeAddress> {
     let address = facts
-        .address()
-        .map(|address| address.to_string())
-        .unwrap_or_default();
+        .address_error
+        .as_ref()
+        .map_or_else(|| host_ip.clone(), |_| String::new());
     let all = [
         (NodeAddressType::InternalIP, &address),
         (NodeAddressType::Hostname, &facts.host_name),

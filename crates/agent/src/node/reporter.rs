@@ -79,6 +79,7 @@ impl Reporter {
             config: &self.shared.config,
             devices: &self.shared.devices,
             facts: &facts,
+            host_ip: self.shared.host_ip(),
             barred: self.shared.home.barred(),
             engine: &engine,
             bridge: &bridge,

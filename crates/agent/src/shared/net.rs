@@ -85,7 +85,15 @@ impl Shared {
 
     /// The address at which pods reach the node: its own, or on a machine without an uplink the one in its podCIDR.
     pub(crate) fn host_ip(&self) -> String {
-        let address = self.machine.address().or_else(|| Some(self.block()?.1));
+        let address = self.machine.address().or_else(|| {
+            let (cidr, gateway) = self.block()?;
+            // Only the engine's bridge has the gateway; the agent's own network has the block's first address, on `lo`.
+            if self.connects_pods() {
+                cidr.split('/').next()?.parse().ok()
+            } else {
+                Some(gateway)
+            }
+        });
         address.map(|address| address.to_string()).unwrap_or_default()
     }
 
