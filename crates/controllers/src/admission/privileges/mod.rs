@@ -1,7 +1,7 @@
 //! Privileges: what the built-in load balancer, Ingress proxy and issuers give an object beyond its own namespace.
 //!
 //! A write may add a privilege if its author is an administrator, or if an annotation of the namespace grants it. An object keeps
-//! the privileges that it has, whoever updates it; [`warnings`] names those that no annotation covers.
+//! the privileges that it has, whoever updates it; [`warnings()`] names those that no annotation covers.
 
 mod certificates;
 mod grants;
