@@ -106,9 +106,10 @@ pub(super) fn read_record(input: &mut impl Read, out: &mut Vec<u8>) -> io::Resul
     if len > RECORD_BYTES_MAX {
         return Err(damaged("the length of a record is damaged"));
     }
-    let start = out.len();
-    out.resize(start + len, 0);
-    input.read_exact(&mut out[start..])?;
+    // Memory grows with the bytes that are there, not with a length that may be damaged.
+    if input.take(len as u64).read_to_end(out)? < len {
+        return Err(io::ErrorKind::UnexpectedEof.into());
+    }
     Ok(true)
 }
 
