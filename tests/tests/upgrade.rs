@@ -76,7 +76,12 @@ fn servers_are_upgraded_one_by_one_while_clients_write() {
             replace(&mut cluster, server, None);
             cluster.wait_for_voters(3);
             if server < 2 {
-                assert_eq!(format_of(&cluster), old_format, "a server of the release is left");
+                // A server that has just started tells the format of the entries that it has applied so far.
+                eventually(
+                    "the format stays while a server of the release is left",
+                    SOON,
+                    || (format_of(&cluster) == old_format).then_some(()),
+                );
                 assert!(reads(&release, &state_of(&cluster, server)));
             }
         }
