@@ -17,7 +17,7 @@ pub enum TooLarge {
     /// This field or variable alone.
     #[error("{0} is longer than the 128 KiB that the kernel takes: shorten it, or mount the value as a file")]
     One(String),
-    /// All up to this one.
+    /// The sum of the strings up to this field or variable.
     #[error(
         "with {0}, variables and arguments exceed the 6 MiB that the kernel takes: mount large values as files"
     )]

@@ -34,9 +34,9 @@ pub(crate) struct Host {
 pub(crate) enum Location {
     /// This path.
     Exact(String),
-    /// All that begin with this text.
+    /// The paths that begin with this prefix.
     Prefix(String),
-    /// All that match the pattern, which was compiled from this text.
+    /// The paths that match the pattern, which was compiled from this text.
     Pattern(String, Regex),
 }
 
@@ -88,7 +88,7 @@ impl Host {
             .or(prefix.map(|(_, route)| route))
     }
 
-    /// All routes, each once for every location of it.
+    /// The routes of the host; one with several locations is repeated.
     pub(crate) fn routes(&self) -> impl Iterator<Item = &Arc<Route>> {
         self.exact
             .values()

@@ -17,7 +17,7 @@ const LIST_ITEMS: usize = 40;
 /// Attempts to make a valid document from its schema alone.
 const ATTEMPTS: usize = 40;
 
-/// How documents are changed.
+/// The mutation strategy of a seed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Mood {
     /// Each number, also within a text, is the largest that is accepted.
