@@ -5,15 +5,12 @@ use std::{
     sync::{Mutex, MutexGuard, PoisonError},
 };
 
-use skep_api::Struct;
-use skep_api::{
-    PodStatus, convert,
-    proto::{
-        AgentMessage, EventReport, EventReports, IngressTraffic, NetworkApplied, PodReport, PodReports,
-        RouteTraffic, UsageReport, VolumeReport, agent_message::Message,
-    },
-};
+use skep_api::{PodStatus, Struct, convert};
 use skep_ingress::Traffic;
+use skep_proto::{
+    AgentMessage, EventReport, EventReports, IngressTraffic, NetworkApplied, PodReport, PodReports,
+    RouteTraffic, UsageReport, VolumeReport, agent_message::Message,
+};
 use tokio::sync::Notify;
 
 /// The most pods or events in a message.

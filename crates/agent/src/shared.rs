@@ -12,7 +12,8 @@ use std::{
     },
 };
 
-use skep_api::{Container, Pod, proto::EventReport};
+use skep_api::{Container, Pod};
+use skep_proto::EventReport;
 use tokio::sync::{Notify, Semaphore, watch};
 
 use crate::{

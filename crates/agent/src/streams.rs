@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use futures::{StreamExt, stream::BoxStream};
-use skep_api::proto::LogsRequest;
+use skep_proto::LogsRequest;
 
 use crate::{
     clock,

@@ -2,10 +2,9 @@
 
 use std::{convert::Infallible, io, sync::Arc, time::Duration};
 
-use skep_api::{
-    Object, Struct, convert,
-    proto::{FollowUpgradeRequest, UpgradeOrder, upgrades_client::UpgradesClient},
-};
+use skep_api::{Object, Struct, convert};
+use skep_grpc::upgrades_client::UpgradesClient;
+use skep_proto::{FollowUpgradeRequest, UpgradeOrder};
 use skep_registry::Source;
 use skep_upgrade::{Daemon, Host};
 use tokio::sync::watch;

@@ -6,8 +6,7 @@ use std::fmt;
 
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
 
-pub use custom::CustomKind;
-pub(crate) use custom::Description;
+pub use custom::{CustomKind, Description};
 
 struct Names {
     group: &'static str,

@@ -1,11 +1,11 @@
-//! Kubernetes-shaped resource types, their defaulting and validation, and the generated gRPC code.
+//! Kubernetes-shaped resource types, with their defaults and validation.
 //!
 //! An object is one document (`apiVersion`, `kind`, `metadata`, `spec`, `status`) everywhere: in YAML, over gRPC as
 //! `google.protobuf.Struct`, and on the log. [`Object`] is one of any kind; [`Resource`] is what the built-in kinds share.
 
 pub mod admit;
+mod author;
 pub mod autoscaling;
-mod changes;
 mod cidr;
 pub mod convert;
 pub mod custom;
@@ -33,14 +33,12 @@ mod object;
 mod path;
 mod public_key;
 mod quantity;
-pub mod request;
 pub mod rollout;
 mod schedule;
 pub mod schema;
 mod selector;
 mod shared;
 pub mod stack;
-pub mod status;
 mod suggest;
 pub mod terminal;
 mod time;
@@ -50,20 +48,7 @@ mod wire;
 mod workload;
 pub mod yaml;
 
-/// Generated gRPC messages, clients and servers of the package `skep.v1`.
-#[expect(
-    missing_docs,
-    clippy::all,
-    clippy::allow_attributes,
-    reason = "generated code"
-)]
-pub mod proto {
-    tonic::include_proto!("skep.v1");
-
-    /// Encoded descriptors of every skep service, for gRPC reflection.
-    pub const FILE_DESCRIPTOR_SET: &[u8] = include_bytes!(concat!(env!("OUT_DIR"), "/skep.v1.bin"));
-}
-
+pub use author::Author;
 pub use cidr::{Cidr, ParseCidrError};
 pub use custom::CustomObject;
 pub use field_error::{FieldError, Reason};
@@ -71,7 +56,7 @@ pub use field_selector::{FieldSelector, ParseFieldSelectorError};
 pub use index_set::{IndexSet, ParseIndexSetError};
 pub use int_or_string::IntOrString;
 pub use key::ObjectKey;
-pub use kind::{CustomKind, Kind};
+pub use kind::{CustomKind, Description as KindDescription, Kind};
 pub use kinds::*;
 pub use meta::{ObjectMeta, OwnerReference};
 pub use object::{DecodeError, Object, Resource};

@@ -5,7 +5,8 @@ use std::fmt;
 use anyhow::{anyhow, bail};
 use clap::Args;
 use serde_json::Value;
-use skep_api::{Kind, proto::ObjectRef};
+use skep_api::Kind;
+use skep_proto::ObjectRef;
 
 use crate::{context::Context, discovery, errors::Failures, manifests::FileArgs, reads::Listing};
 

@@ -7,10 +7,9 @@ use std::{
 };
 
 use anyhow::{anyhow, bail};
-use skep_api::{
-    Kind, format,
-    proto::{InfoRequest, cluster_client::ClusterClient},
-};
+use skep_api::{Kind, format};
+use skep_grpc::cluster_client::ClusterClient;
+use skep_proto::InfoRequest;
 use tokio::sync::OnceCell;
 use tonic::{
     Request, Status,

@@ -1,6 +1,7 @@
 //! Asks the server for its kinds. Commands do so only if the built-in kinds do not explain their arguments.
 
-use skep_api::{Kind, proto::ApiResourcesRequest};
+use skep_api::Kind;
+use skep_proto::ApiResourcesRequest;
 
 use crate::context::Context;
 
@@ -14,7 +15,7 @@ pub(crate) async fn kinds(ctx: &Context) -> anyhow::Result<Vec<Kind>> {
         .into_inner()
         .resources
         .into_iter()
-        .map(Kind::discovered)
+        .map(Kind::from)
         .collect();
     kinds.sort();
     Ok(kinds)

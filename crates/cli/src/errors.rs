@@ -2,9 +2,8 @@
 
 use std::{error::Error as _, io, process::ExitCode};
 
+use skep_proto::FieldError;
 use tonic::{Code, Status};
-
-use skep_api::proto::FieldError;
 
 use crate::args::ResourceId;
 
@@ -89,7 +88,7 @@ pub(crate) fn describe(error: &anyhow::Error) -> String {
 
 /// The reason of a failed call in Kubernetes' terms, such as `NotFound`.
 pub(crate) fn reason(status: &Status) -> String {
-    if let Some(detail) = skep_api::status::detail(status).filter(|detail| !detail.reason.is_empty()) {
+    if let Some(detail) = skep_grpc::status::detail(status).filter(|detail| !detail.reason.is_empty()) {
         return detail.reason;
     }
     match status.code() {
@@ -148,7 +147,7 @@ fn describe_status(status: &Status) -> String {
             innermost(cause)
         );
     }
-    let detail = skep_api::status::detail(status).unwrap_or_default();
+    let detail = skep_grpc::status::detail(status).unwrap_or_default();
     let message = match whole_lines(status.message()) {
         "" if status.code() == Code::Unimplemented => {
             "the server does not know this command: compare the versions with `skep version`, and upgrade the server"
@@ -195,7 +194,8 @@ pub(crate) fn innermost<'a>(
 
 #[cfg(test)]
 mod tests {
-    use skep_api::{proto::ErrorDetail, status};
+    use skep_grpc::status;
+    use skep_proto::ErrorDetail;
 
     use super::*;
 

@@ -1,13 +1,10 @@
 //! Reads objects, lists and tables from the server, page by page.
 
 use serde_json::Value;
-use skep_api::{
-    Kind, Resource, Time,
-    convert::value_from_struct,
-    proto::{
-        GetRequest, ListRequest, ListResponse, PastGetRequest, PastListRequest, TableResponse, WatchRequest,
-        history_client::HistoryClient,
-    },
+use skep_api::{Kind, Resource, Time, convert::value_from_struct};
+use skep_grpc::history_client::HistoryClient;
+use skep_proto::{
+    GetRequest, ListRequest, ListResponse, PastGetRequest, PastListRequest, TableResponse, WatchRequest,
 };
 
 use crate::{

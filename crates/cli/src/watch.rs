@@ -1,6 +1,6 @@
 //! Watches objects, reconnecting when necessary.
 
-use skep_api::proto::{WatchEvent, WatchRequest, watch_event::Type};
+use skep_proto::{WatchEvent, WatchRequest, watch_event::Type};
 use tonic::{Code, Status};
 
 use crate::{context::Context, reads::Listing, retry::Backoff};

@@ -4,12 +4,10 @@ use std::fmt;
 
 use clap::{Args, ValueEnum};
 use serde_json::{Map, Value};
-use skep_api::{
-    convert::{proto_from_value, struct_from_value, value_from_struct},
-    proto::{
-        CreateRequest, DeleteRequest, PatchRequest, Validation, WriteOptions, WriteResponse, WriteResult,
-        patch_request,
-    },
+use skep_api::convert::{proto_from_value, struct_from_value, value_from_struct};
+use skep_proto::{
+    CreateRequest, DeleteRequest, PatchRequest, Validation, WriteOptions, WriteResponse, WriteResult,
+    patch_request,
 };
 
 use crate::{args::ResourceId, context::Context, errors};

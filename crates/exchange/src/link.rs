@@ -4,9 +4,8 @@ use std::{ops::Range, time::Duration};
 
 use bytes::Bytes;
 use futures::{StreamExt, stream};
-use skep_api::proto::{
-    BlobReply, BlobRequest, ImagesDone, ReadBlob, blob_request::Operation, blobs_client::BlobsClient,
-};
+use skep_grpc::blobs_client::BlobsClient;
+use skep_proto::{BlobReply, BlobRequest, ImagesDone, ReadBlob, blob_request::Operation};
 use skep_registry::{ByteStream, Digest, Error, Result};
 use tokio::time::Instant;
 use tonic::transport::Channel;

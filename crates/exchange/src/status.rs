@@ -2,7 +2,7 @@
 
 use std::{fmt::Display, str::FromStr, time::Duration};
 
-use skep_api::proto::BlobReply;
+use skep_proto::BlobReply;
 use skep_registry::{Error, Result};
 use tonic::{Code, Response, Status};
 

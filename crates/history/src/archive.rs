@@ -4,10 +4,8 @@
 
 use std::collections::HashMap;
 
-use skep_api::{
-    Object, Time,
-    proto::{ChangesResponse, HistoryGap},
-};
+use skep_api::{Object, Time};
+use skep_proto::{ChangesResponse, HistoryGap};
 use skep_state::State;
 
 use crate::{

@@ -8,10 +8,8 @@ use std::{
     time::Duration,
 };
 
-use skep_api::{
-    Time,
-    proto::{ChangesResponse, HistoryGap, ObjectRef, RecordedChange},
-};
+use skep_api::Time;
+use skep_proto::{ChangesResponse, HistoryGap, ObjectRef, RecordedChange};
 
 use crate::{
     diff::{differences, shortened},

@@ -3,7 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::Value;
-use skep_api::{Secret, merge::LAST_APPLIED, proto::FieldChange};
+use skep_api::{Secret, merge::LAST_APPLIED};
+use skep_proto::FieldChange;
 
 /// Longer values are cut.
 const VALUE_CHARS_MAX: usize = 200;

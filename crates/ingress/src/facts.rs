@@ -3,7 +3,8 @@
 use std::sync::Arc;
 
 use prost::Message;
-use skep_api::{Kind, ObjectKey, convert, proto::NetworkFacts};
+use skep_api::{Kind, ObjectKey, convert};
+use skep_proto::NetworkFacts;
 use tokio::io::AsyncRead;
 use tokio_stream::StreamExt;
 use tokio_util::codec::{FramedRead, LengthDelimitedCodec};

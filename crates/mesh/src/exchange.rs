@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeMap, time::Instant};
 
-use skep_api::proto::FlowCounters;
+use skep_proto::FlowCounters;
 
 /// RFC 9113, sections 3.4, 4.1 and 6.
 const PREFACE: &[u8] = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";

@@ -6,11 +6,9 @@ use std::{
     time::{Duration, Instant},
 };
 
-use skep_api::{
-    mtls::FLOWS_MAX,
-    proto::{Flow, FlowCounters},
-};
+use skep_api::mtls::FLOWS_MAX;
 use skep_network::mesh::Peer;
+use skep_proto::{Flow, FlowCounters};
 
 use crate::exchange::{Exchanges, Sender};
 

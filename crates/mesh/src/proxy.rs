@@ -7,9 +7,9 @@ use std::{
     time::{Duration, Instant},
 };
 
-use skep_api::proto::Flow;
 use skep_dataplane::{Conntrack, Namespace, Sockets};
 use skep_network::mesh::{INBOUND_PORT, OUTBOUND_PORT, Peer, Policy};
+use skep_proto::Flow;
 use socket2::SockRef;
 use tokio::{
     net::{TcpListener, TcpSocket, TcpStream},

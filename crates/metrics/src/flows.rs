@@ -2,10 +2,7 @@
 
 use std::{collections::BTreeMap, time::Duration};
 
-use skep_api::{
-    mtls::LATENCY_BOUNDS_MICROS,
-    proto::{Flow, FlowCounters, FlowEnd},
-};
+use skep_proto::{Flow, FlowCounters, FlowEnd, LATENCY_BOUNDS_MICROS};
 
 /// Sums the flows of replicas, sorted by server, port and client.
 pub fn by_workload<'a>(flows: impl IntoIterator<Item = &'a Flow>) -> Vec<Flow> {

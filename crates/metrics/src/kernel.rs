@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use skep_api::proto::{NetworkCounters, NetworkUsage, Usage};
+use skep_proto::{NetworkCounters, NetworkUsage, Usage};
 
 /// `/proc` counts CPU time in hundredths of a second.
 const TICK_NANOS: u64 = 10_000_000;

@@ -2,10 +2,8 @@
 
 use std::time::Duration;
 
-use skep_api::{
-    mtls::{FLOWS_MAX, LATENCY_BOUNDS_MICROS},
-    proto::{Flow, NetworkUsage, PodUsage, Usage, UsageReport},
-};
+use skep_api::mtls::FLOWS_MAX;
+use skep_proto::{Flow, LATENCY_BOUNDS_MICROS, NetworkUsage, PodUsage, Usage, UsageReport};
 
 use crate::flows;
 

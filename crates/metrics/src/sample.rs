@@ -2,7 +2,8 @@
 
 use std::time::Duration;
 
-use skep_api::{Time, proto::Usage};
+use skep_api::Time;
+use skep_proto::Usage;
 
 /// CPU and memory of a container, a pod or a node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

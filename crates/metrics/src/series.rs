@@ -1,7 +1,8 @@
 //! The recent CPU and memory use of a pod or a node, for graphs.
 
 use serde::Serialize;
-use skep_api::{Time, proto::Usage};
+use skep_api::Time;
+use skep_proto::Usage;
 
 const STEP_MILLIS: i64 = 15_000;
 const STEPS: usize = 60;

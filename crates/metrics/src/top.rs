@@ -1,9 +1,7 @@
 //! Usage beside requests or allocatable resources, for `skep top` and `skep describe`.
 
-use skep_api::{
-    Container, Node, Pod, Quantity, Time,
-    proto::{PodUsage, TopRow},
-};
+use skep_api::{Container, Node, Pod, Quantity, Time};
+use skep_proto::{PodUsage, TopRow};
 
 use crate::{Window, report::pod_total};
 

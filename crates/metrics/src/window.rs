@@ -2,10 +2,8 @@
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
-use skep_api::{
-    Node, ObjectKey, Pod, Resource, Time,
-    proto::{PodUsage, UsageReport},
-};
+use skep_api::{Node, ObjectKey, Pod, Resource, Time};
+use skep_proto::{PodUsage, UsageReport};
 use skep_state::State;
 
 use crate::{

@@ -7,9 +7,9 @@ use bytes::Bytes;
 use futures::stream::BoxStream;
 use serde_json::Value;
 use skep_access::{Attributes, Caller};
-use skep_api::{
-    Kind, Object, ObjectKey, Time,
-    proto::{LogsRequest, TableColumn, UsageQuery},
+use skep_api::{Kind, Object, ObjectKey, Time};
+use skep_proto::{
+    LogsRequest, TableColumn, UsageQuery,
     request::{Bind, Create, Delete, DeleteCollection, Deleted, Evict, Patch, Update, Written},
 };
 use skep_state::State;

@@ -5,7 +5,8 @@ use std::sync::Arc;
 use bytes::Bytes;
 use http::{Method, StatusCode, request::Parts};
 use skep_access::Attributes;
-use skep_api::{FieldSelector, Kind, ObjectKey, request::Subresource};
+use skep_api::{FieldSelector, Kind, ObjectKey};
+use skep_proto::request::Subresource;
 use skep_state::State;
 
 use crate::{

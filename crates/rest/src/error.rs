@@ -3,7 +3,8 @@
 use http::StatusCode;
 use serde::Serialize;
 use serde_json::{Value, json};
-use skep_api::{Kind, proto, status};
+use skep_api::Kind;
+use skep_grpc::status;
 use tonic::Code;
 
 use crate::{Response, protobuf::EncodeError, response};
@@ -113,7 +114,7 @@ impl ApiError {
     }
 
     /// Translates an error of the gRPC API.
-    pub fn from_detail(code: Code, detail: proto::ErrorDetail) -> Self {
+    pub fn from_detail(code: Code, detail: skep_proto::ErrorDetail) -> Self {
         let mut error = Self::new(http_status(code), detail.message);
         if let Some(known) = REASONS.iter().find(|(reason, _)| *reason == detail.reason) {
             (error.reason, error.code) = *known;
@@ -176,8 +177,8 @@ impl From<EncodeError> for ApiError {
     }
 }
 
-impl From<proto::FieldError> for Cause {
-    fn from(error: proto::FieldError) -> Self {
+impl From<skep_proto::FieldError> for Cause {
+    fn from(error: skep_proto::FieldError) -> Self {
         let reason = match error.reason.as_str() {
             "Required" => "FieldValueRequired",
             "Invalid" | "Immutable" => "FieldValueInvalid",

@@ -1,10 +1,8 @@
 //! [`Failure`], the error of API calls, and its mapping to a gRPC status with details.
 
-use skep_api::{
-    FieldError, Kind, ObjectKey, Reason,
-    proto::{self, ErrorDetail, ObjectRef},
-    status,
-};
+use skep_api::{FieldError, Kind, ObjectKey, Reason};
+use skep_grpc::status;
+use skep_proto::{ErrorDetail, ObjectRef};
 use skep_rest::ApiError;
 use skep_state::Refusal;
 use tonic::{Code, Status};
@@ -148,14 +146,14 @@ impl Failure {
         })
     }
 
-    fn causes(&self) -> Vec<proto::FieldError> {
+    fn causes(&self) -> Vec<skep_proto::FieldError> {
         let (Self::Invalid { causes, .. }
         | Self::ApplyConflict(_, _, _, causes)
         | Self::TooManyRequests(_, _, _, causes)) = self
         else {
             return Vec::new();
         };
-        let wire = |cause: &FieldError| proto::FieldError {
+        let wire = |cause: &FieldError| skep_proto::FieldError {
             field: cause.field.clone(),
             reason: cause.reason.as_str().to_owned(),
             message: cause.message.clone(),

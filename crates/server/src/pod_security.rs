@@ -5,11 +5,10 @@
 use std::sync::Arc;
 
 use skep_access::{Attributes, Caller};
-use skep_api::{
-    Kind, Object, ObjectKey, Pod, SecurityLevel, convert,
-    proto::{PodAuditRequest, PodAuditResponse, pod_security_server::PodSecurity},
-};
+use skep_api::{Kind, Object, ObjectKey, Pod, SecurityLevel, convert};
 use skep_controllers::admission::{future_pod, pod_security_refusal};
+use skep_grpc::pod_security_server::PodSecurity;
+use skep_proto::{PodAuditRequest, PodAuditResponse};
 use skep_standards::{Policy, audit::Report, harden_ephemeral};
 use skep_state::State;
 use tonic::{Request, Response, Status};

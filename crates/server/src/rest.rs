@@ -8,9 +8,9 @@ use futures::{FutureExt, StreamExt, TryStreamExt, stream::BoxStream};
 use hyper::body::Incoming;
 use serde_json::Value;
 use skep_access::{Attributes, Caller};
-use skep_api::{
-    Kind, Object, ObjectKey, Time,
-    proto::{LogsRequest, UsageQuery},
+use skep_api::{Kind, Object, ObjectKey, Time};
+use skep_proto::{
+    LogsRequest, UsageQuery,
     request::{Bind, Create, Delete, DeleteCollection, Deleted, Evict, Patch, Update, Written},
 };
 use skep_rest::{

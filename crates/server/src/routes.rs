@@ -2,15 +2,16 @@
 
 use std::sync::Arc;
 
-use skep_api::proto::{
-    FILE_DESCRIPTOR_SET, access_server::AccessServer, cluster_server::ClusterServer,
-    dashboard_server::DashboardServer, history_server::HistoryServer, image_peer_server::ImagePeerServer,
-    images_server::ImagesServer, join_server::JoinServer, members_server::MembersServer,
-    mesh_server::MeshServer, metrics_server::MetricsServer, node_server::NodeServer,
-    nodes_server::NodesServer, peer_server::PeerServer, pod_security_server::PodSecurityServer,
-    pod_tokens_server::PodTokensServer, raft_server::RaftServer, sealing_keys_server::SealingKeysServer,
-    trust_server::TrustServer, upgrades_server::UpgradesServer, what_if_server::WhatIfServer,
+use skep_grpc::{
+    access_server::AccessServer, cluster_server::ClusterServer, dashboard_server::DashboardServer,
+    history_server::HistoryServer, image_peer_server::ImagePeerServer, images_server::ImagesServer,
+    join_server::JoinServer, members_server::MembersServer, mesh_server::MeshServer,
+    metrics_server::MetricsServer, node_server::NodeServer, nodes_server::NodesServer,
+    peer_server::PeerServer, pod_security_server::PodSecurityServer, pod_tokens_server::PodTokensServer,
+    raft_server::RaftServer, sealing_keys_server::SealingKeysServer, trust_server::TrustServer,
+    upgrades_server::UpgradesServer, what_if_server::WhatIfServer,
 };
+use skep_proto::FILE_DESCRIPTOR_SET;
 use tonic::service::Routes;
 
 use crate::{

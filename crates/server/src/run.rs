@@ -9,8 +9,8 @@ use std::{
     time::{Duration, Instant},
 };
 
-use skep_api::proto::seal_server::SealServer;
 use skep_controllers::{Ipv4Block, Settings};
+use skep_grpc::seal_server::SealServer;
 use skep_store::{Member, Store, StoreConfig};
 use skep_trust::Keys;
 use tokio::{

@@ -3,18 +3,16 @@
 use std::sync::Arc;
 
 use skep_access::{Attributes, Caller};
-use skep_api::{
-    Kind, Object, convert, explain,
-    proto::{
-        AgentMessage, ApiChunk, ApiResourcesRequest, ApiResourcesResponse, ApplyPlanRequest,
-        ApplyPlanResponse, ApplyRequest, CanReachRequest, CanReachResponse, CreateRequest, DeleteRequest,
-        DeleteResponse, DescribeResponse, EvictRequest, EvictResponse, ExecInput, ExecOutput, ExplainRequest,
-        ExplainResponse, GetRequest, GetResponse, InfoRequest, InfoResponse, ListRequest, ListResponse,
-        LogChunk, LogsRequest, PatchRequest, PlanRebalanceRequest, PlanRebalanceResponse, PlanRequest,
-        PlanResponse, ResolveRequest, ResolveResponse, ServerMessage, TableResponse, TunnelDown, TunnelUp,
-        UpdateRequest, WatchEvent, WatchRequest, WriteResponse, cluster_server::Cluster, node_server,
-        tunnel_up,
-    },
+use skep_api::{Kind, Object, convert, explain};
+use skep_grpc::{cluster_server::Cluster, node_server};
+use skep_proto::{
+    AgentMessage, ApiChunk, ApiResourcesRequest, ApiResourcesResponse, ApplyPlanRequest, ApplyPlanResponse,
+    ApplyRequest, CanReachRequest, CanReachResponse, CreateRequest, DeleteRequest, DeleteResponse,
+    DescribeResponse, EvictRequest, EvictResponse, ExecInput, ExecOutput, ExplainRequest, ExplainResponse,
+    GetRequest, GetResponse, InfoRequest, InfoResponse, ListRequest, ListResponse, LogChunk, LogsRequest,
+    PatchRequest, PlanRebalanceRequest, PlanRebalanceResponse, PlanRequest, PlanResponse, ResolveRequest,
+    ResolveResponse, ServerMessage, TableResponse, TunnelDown, TunnelUp, UpdateRequest, WatchEvent,
+    WatchRequest, WriteResponse, tunnel_up,
 };
 use skep_state::State;
 use skep_trust::{Certificate, Identity};

@@ -6,7 +6,7 @@ use std::{
     sync::{Arc, Mutex},
 };
 
-use skep_api::proto::{TunnelDown, TunnelUp};
+use skep_proto::{TunnelDown, TunnelUp};
 use tokio::sync::{mpsc, oneshot};
 use tonic::{Status, Streaming};
 

@@ -3,10 +3,9 @@
 use std::{sync::Arc, time::Duration};
 
 use skep_access::Attributes;
-use skep_api::{
-    Kind, convert,
-    proto::{PredictRequest, PredictResponse, Resize, what_if_server},
-};
+use skep_api::{Kind, convert};
+use skep_grpc::what_if_server;
+use skep_proto::{PredictRequest, PredictResponse, Resize};
 use skep_simulator::{Live, Named, Prediction, Scale, WhatIf};
 use skep_state::State;
 use skep_store::Role;

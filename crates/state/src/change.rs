@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
-use skep_api::{Kind, Object, ObjectKey, Time, request::Author};
+use skep_api::{Author, Kind, Object, ObjectKey, Time};
 
 use crate::{Format, Sent};
 

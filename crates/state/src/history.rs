@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use imbl::OrdMap;
-use skep_api::{Kind, Object, ObjectKey, Time, request::Author};
+use skep_api::{Author, Kind, Object, ObjectKey, Time};
 
 /// The most events in the history.
 pub const HISTORY_EVENTS_MAX: usize = 12_000;

@@ -3,12 +3,10 @@
 use std::{io, pin::Pin, sync::Arc, time::Duration};
 
 use rustls::ClientConfig;
-use skep_api::{
-    Time,
-    proto::{
-        ClockRequest, JoinRequest, JoinResponse, JoinRole, RejoinRequest, RenewRequest, RenewResponse,
-        join_client::JoinClient,
-    },
+use skep_api::Time;
+use skep_grpc::join_client::JoinClient;
+use skep_proto::{
+    ClockRequest, JoinRequest, JoinResponse, JoinRole, RejoinRequest, RenewRequest, RenewResponse,
 };
 use tonic::{Code, Response, Status, transport::Channel};
 

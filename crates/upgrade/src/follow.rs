@@ -2,10 +2,8 @@
 
 use std::{convert::Infallible, io, time::Duration};
 
-use skep_api::{
-    UpgradeStep as Step,
-    proto::{UpgradeOrder, upgrade_order::Action},
-};
+use skep_api::UpgradeStep as Step;
+use skep_proto::{UpgradeOrder, upgrade_order::Action};
 use skep_registry::Source;
 use tokio::{
     sync::watch,

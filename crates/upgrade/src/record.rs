@@ -3,7 +3,8 @@
 //! The installed program and every later one read and write the same record: fields may be added, never changed.
 
 use serde::{Deserialize, Serialize};
-use skep_api::{MachineUpgrade, UpgradeStep, proto::UpgradeOrder};
+use skep_api::{MachineUpgrade, UpgradeStep};
+use skep_proto::UpgradeOrder;
 
 /// A power cut or a kill costs a start too, so a single one does not fail the trial.
 const STARTS_MAX: u32 = 3;

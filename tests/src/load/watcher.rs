@@ -5,10 +5,8 @@ use std::{
     time::Duration,
 };
 
-use skep_api::{
-    convert,
-    proto::{WatchEvent, watch_event::Type},
-};
+use skep_api::convert;
+use skep_proto::{WatchEvent, watch_event::Type};
 use tonic::{Code, Status};
 
 use super::Shared;

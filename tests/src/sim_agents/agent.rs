@@ -6,12 +6,11 @@ use std::{
 };
 
 use rand::RngExt;
-use skep_api::{
-    convert,
-    proto::{
-        AgentMessage, Assignments, Heartbeat, Hello, PodReports, ServerMessage, agent_message::Message as Up,
-        node_client::NodeClient, server_message::Message as Down,
-    },
+use skep_api::convert;
+use skep_grpc::node_client::NodeClient;
+use skep_proto::{
+    AgentMessage, Assignments, Heartbeat, Hello, PodReports, ServerMessage, agent_message::Message as Up,
+    server_message::Message as Down,
 };
 use skep_trust::{Connector, Tls};
 use tokio::{
@@ -211,7 +210,7 @@ impl Session<'_> {
         }
     }
 
-    async fn report(&self, pods: Vec<skep_api::proto::PodReport>) -> Result<(), SessionError> {
+    async fn report(&self, pods: Vec<skep_proto::PodReport>) -> Result<(), SessionError> {
         if pods.is_empty() {
             return Ok(());
         }

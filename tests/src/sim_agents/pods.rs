@@ -9,8 +9,8 @@ use serde_json::Value;
 use skep_api::{
     Condition, ConditionStatus, ContainerState, ContainerStateRunning, ContainerStatus, PodIp, PodPhase,
     PodStatus, Struct, Time,
-    proto::{Assignments, PodReport},
 };
+use skep_proto::{Assignments, PodReport};
 use tokio::time::Instant;
 
 use super::{

@@ -2,7 +2,8 @@
 
 use std::path::PathBuf;
 
-use skep_api::proto::{PodTokenRequest, pod_tokens_client::PodTokensClient};
+use skep_grpc::pod_tokens_client::PodTokensClient;
+use skep_proto::PodTokenRequest;
 use skep_tests::{eventually, kubernetes::Tool};
 use skep_trust::{Connector, Credentials, KeyPairFile, Tls, Wire, endpoint};
 use tokio::runtime::Runtime;

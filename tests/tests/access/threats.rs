@@ -12,7 +12,7 @@ use bytes::Bytes;
 use expect_test::expect;
 use prost::Message as _;
 use prost_types::FileDescriptorSet;
-use skep_api::proto::FILE_DESCRIPTOR_SET;
+use skep_proto::FILE_DESCRIPTOR_SET;
 use skep_tests::{Loopback, eventually, rest::Rest};
 use tokio::{
     io,

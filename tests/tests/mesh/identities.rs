@@ -10,8 +10,9 @@ use nix::sys::socket::{
     AddressFamily, SockFlag, SockType, SockaddrStorage, connect, setsockopt, socket, sockopt::Mark,
 };
 use rustls::{ClientConnection, StreamOwned};
-use skep_api::proto::{MeshCertificateRequest, mesh_client::MeshClient};
+use skep_grpc::mesh_client::MeshClient;
 use skep_network::mesh::PROXY_MARK;
+use skep_proto::MeshCertificateRequest;
 use skep_trust::{Bundle, Connector, Credentials, KeyPairFile, Tls, WorkloadTls, endpoint};
 use tonic::Code;
 

@@ -7,10 +7,8 @@ mod sources;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use skep_alerts::{EVENT_REASON, Finding, Limiter, selects};
-use skep_api::{
-    AlertPolicy, Cidr, Container, Pod, convert,
-    proto::{AlertReport, AlertSettings, EventReport},
-};
+use skep_api::{AlertPolicy, Cidr, Container, Pod, convert};
+use skep_proto::{AlertReport, AlertSettings, EventReport};
 use tokio::{sync::watch, time::Instant};
 
 pub(crate) use self::sources::{take_falco, watch};

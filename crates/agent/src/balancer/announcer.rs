@@ -7,8 +7,9 @@ use std::{
     time::Duration,
 };
 
-use skep_api::{ObjectKey, proto::EventReport};
+use skep_api::ObjectKey;
 use skep_network::balancer::{Election, INTERVAL, Standing, watches};
+use skep_proto::EventReport;
 use tokio::{
     sync::watch,
     time::{Instant, MissedTickBehavior, interval, sleep_until},

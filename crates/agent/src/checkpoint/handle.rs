@@ -6,10 +6,9 @@ use std::{
 };
 
 use prost::Message;
-use skep_api::{Kind, Object, ObjectKey, PodStatus, proto::NetworkSettings};
+use skep_api::{Kind, Object, ObjectKey, PodStatus};
+use skep_proto::NetworkSettings;
 use tokio::sync::Notify;
-
-use crate::manager::Unread;
 
 use super::{
     saved::{
@@ -18,6 +17,7 @@ use super::{
     },
     store::Changes,
 };
+use crate::manager::Unread;
 
 /// The checkpoint's pending changes.
 #[derive(Debug, Default)]

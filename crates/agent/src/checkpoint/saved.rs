@@ -4,7 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use prost::Message;
 use serde::{Deserialize, Serialize};
-use skep_api::{Kind, Object, ObjectKey, Pod, PodStatus, proto::NetworkSettings};
+use skep_api::{Kind, Object, ObjectKey, Pod, PodStatus};
+use skep_proto::NetworkSettings;
 
 /// The name of the document with the owner.
 pub(super) const OWNER: &str = "Owner";

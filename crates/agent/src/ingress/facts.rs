@@ -2,11 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use skep_api::{
-    ConfigMap, IngressClass, Kind, Object, ObjectKey, convert,
-    proto::{NetworkFacts, Removal},
-};
+use skep_api::{ConfigMap, IngressClass, Kind, Object, ObjectKey, convert};
 use skep_network::facts::Facts;
+use skep_proto::{NetworkFacts, Removal};
 
 use super::Ingress;
 

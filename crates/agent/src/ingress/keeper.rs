@@ -2,11 +2,9 @@
 
 use std::{sync::Arc, time::Duration};
 
-use skep_api::{
-    NodeIngress,
-    proto::{EventReport, NetworkFacts},
-};
+use skep_api::NodeIngress;
 use skep_ingress::{Notice, Report};
+use skep_proto::{EventReport, NetworkFacts};
 use tokio::time::Instant;
 
 use super::{

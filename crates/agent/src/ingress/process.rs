@@ -7,8 +7,8 @@ use nix::{
     unistd::Pid,
 };
 use prost::Message;
-use skep_api::proto::NetworkFacts;
 use skep_ingress::Report;
+use skep_proto::NetworkFacts;
 use tokio::{
     io::{AsyncBufReadExt, AsyncWriteExt, BufReader, Lines},
     process::{Child, ChildStdin, ChildStdout, Command},

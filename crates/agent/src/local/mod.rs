@@ -5,7 +5,7 @@ mod socket;
 
 use std::{path::Path, sync::Arc};
 
-use skep_api::proto::local_server::LocalServer;
+use skep_grpc::local_server::LocalServer;
 use tokio_stream::wrappers::UnixListenerStream;
 
 use crate::shared::Shared;

@@ -3,13 +3,9 @@
 use std::sync::Arc;
 
 use futures::{StreamExt, stream::BoxStream};
-use skep_api::{
-    Object, ObjectKey, Pod, convert,
-    proto::{
-        FalcoRequest, FalcoResponse, LocalPodsRequest, LocalPodsResponse, LogChunk, LogsRequest,
-        local_server::Local,
-    },
-};
+use skep_api::{Object, ObjectKey, Pod, convert};
+use skep_grpc::local_server::Local;
+use skep_proto::{FalcoRequest, FalcoResponse, LocalPodsRequest, LocalPodsResponse, LogChunk, LogsRequest};
 use tonic::{Request, Response, Status};
 
 use crate::{

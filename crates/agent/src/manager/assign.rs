@@ -2,7 +2,8 @@
 
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
-use skep_api::{Object, ObjectKey, Pod, proto::Assignments};
+use skep_api::{Object, ObjectKey, Pod};
+use skep_proto::Assignments;
 
 use super::{
     Assigned, Manager, Unread, Word,

@@ -13,7 +13,8 @@ use std::{
     time::Duration,
 };
 
-use skep_api::{Pod, proto::Assignments};
+use skep_api::Pod;
+use skep_proto::Assignments;
 use tokio::{
     sync::{mpsc, watch},
     task::JoinSet,

@@ -4,7 +4,8 @@
 use std::time::Duration;
 
 use rand::RngExt;
-use skep_api::{Time, proto::EventReport};
+use skep_api::Time;
+use skep_proto::EventReport;
 use tokio::{
     sync::{Notify, watch},
     time::{Instant, sleep, timeout},

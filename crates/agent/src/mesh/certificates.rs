@@ -9,10 +9,9 @@ use std::{
 
 use futures::future::join_all;
 use serde::{Deserialize, Serialize};
-use skep_api::{
-    mtls::SpiffeId,
-    proto::{MeshCertificateRequest, mesh_client::MeshClient},
-};
+use skep_api::mtls::SpiffeId;
+use skep_grpc::mesh_client::MeshClient;
+use skep_proto::MeshCertificateRequest;
 use skep_trust::{Bundle, KeyPairFile, TrustError, WorkloadTls};
 use tokio::{
     sync::Notify,

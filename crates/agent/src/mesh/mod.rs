@@ -10,10 +10,11 @@ use std::{
     sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock},
 };
 
-use skep_api::{Pod, mtls::SpiffeId, proto::Flow};
+use skep_api::{Pod, mtls::SpiffeId};
 use skep_dataplane::{Dataplane, Interface, Namespace};
 use skep_mesh::{Error, Listeners, Proxy};
 use skep_network::{Planner, mesh::Policy};
+use skep_proto::Flow;
 
 use self::{certificates::Slot, context::Context, pod::PodProxy};
 use crate::shared::Shared;

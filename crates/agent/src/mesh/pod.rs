@@ -5,10 +5,11 @@ use std::{
     sync::{Arc, OnceLock},
 };
 
-use skep_api::{Pod, mtls::SpiffeId, proto::Flow};
+use skep_api::{Pod, mtls::SpiffeId};
 use skep_dataplane::{Interface, Namespace};
 use skep_mesh::{Error, Listeners, Proxy};
 use skep_network::mesh::{Capture, Policy};
+use skep_proto::Flow;
 use tokio::sync::Mutex;
 
 use super::{Context, Slot};

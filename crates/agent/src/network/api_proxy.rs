@@ -11,11 +11,10 @@ use std::{
 };
 
 use futures::{StreamExt, stream};
-use skep_api::{
-    Service,
-    proto::{ApiChunk, node_client::NodeClient},
-};
+use skep_api::Service;
 use skep_dataplane::{Dataplane, NodeNetwork};
+use skep_grpc::node_client::NodeClient;
+use skep_proto::ApiChunk;
 use tokio::{
     io::AsyncWriteExt,
     net::{TcpListener, TcpStream},

@@ -5,14 +5,12 @@ use std::{
     sync::Arc,
 };
 
-use skep_api::{
-    Kind, Object, ObjectKey, convert,
-    proto::{NetworkFacts, NetworkSettings, Removal},
-};
+use skep_api::{Kind, Object, ObjectKey, convert};
 use skep_network::{
     Planner,
     settings::{Block, Settings},
 };
+use skep_proto::{NetworkFacts, NetworkSettings, Removal};
 
 use super::Keeper;
 

@@ -2,11 +2,12 @@
 
 use std::{collections::BTreeSet, time::Duration};
 
-use skep_api::{Protocol, proto::EventReport};
+use skep_api::Protocol;
 use skep_network::{
     PortConflict, Ports,
     facts::{number, protocol_name},
 };
+use skep_proto::EventReport;
 use tokio::time::Instant;
 
 use super::alarm::Alarm;

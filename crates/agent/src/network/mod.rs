@@ -23,12 +23,10 @@ use std::{
     time::Duration,
 };
 
-use skep_api::{
-    Object, Pod, Service,
-    proto::{NetworkFacts, NetworkSettings},
-};
+use skep_api::{Object, Pod, Service};
 use skep_dataplane::{Dataplane, Interface};
 use skep_network::{Planner, facts::Facts, links::interface_of, names::ResolvConf};
+use skep_proto::{NetworkFacts, NetworkSettings};
 use tokio::sync::{Notify, mpsc, oneshot, watch};
 
 pub(crate) use self::{begun::has_begun, keeper::Keeper, refusals::Refusals, sweep::sweep_connections};

@@ -1,7 +1,7 @@
 //! Usage as the engine reports it, for containers whose cgroup files the agent cannot see.
 
 use async_trait::async_trait;
-use skep_api::proto::{NetworkUsage, Usage};
+use skep_proto::{NetworkUsage, Usage};
 
 use super::RuntimeError;
 

@@ -1,6 +1,6 @@
 //! Connects a tunnel to the main process of a container.
 
-use skep_api::proto::{AttachStart, Opened, tunnel_up::Message as Up};
+use skep_proto::{AttachStart, Opened, tunnel_up::Message as Up};
 
 use super::{exec, tunnel::Tunnel};
 use crate::{

@@ -1,7 +1,7 @@
 //! Answers one request of the registry that a server relays.
 
 use prost::Message;
-use skep_api::proto::{BlobRequest, tunnel_down::Message as Down, tunnel_up::Message as Up};
+use skep_proto::{BlobRequest, tunnel_down::Message as Down, tunnel_up::Message as Up};
 
 use super::tunnel::Tunnel;
 use crate::streams::Refusal;

@@ -4,7 +4,7 @@ use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use rand::RngExt;
 use skep_api::Struct;
-use skep_api::proto::{
+use skep_proto::{
     AgentMessage, Assignments, Heartbeat, Hello, ServerMessage, Welcome, agent_message::Message as Up,
     server_message::Message as Down,
 };
@@ -73,7 +73,7 @@ fn answer(error: &SessionError) -> Answer {
     let SessionError::Status(status) = error else {
         return Answer::None;
     };
-    match skep_api::status::detail(status) {
+    match skep_grpc::status::detail(status) {
         Some(detail) if matches!(detail.reason.as_str(), "BadRequest" | "Forbidden") => Answer::Refused,
         Some(_) => Answer::Later,
         None => Answer::None,

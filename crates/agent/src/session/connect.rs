@@ -9,7 +9,7 @@ use std::{
 };
 
 use hyper_util::rt::TokioIo;
-use skep_api::proto::node_client::NodeClient;
+use skep_grpc::node_client::NodeClient;
 use skep_trust::{Connector, Stream};
 use tokio::net::{TcpStream, UnixStream};
 use tonic::{

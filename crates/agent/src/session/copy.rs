@@ -5,7 +5,7 @@
 use std::io;
 
 use futures::{StreamExt, future::ready};
-use skep_api::proto::{CopyStart, Opened, Upload, tunnel_down::Message as Down, tunnel_up::Message as Up};
+use skep_proto::{CopyStart, Opened, Upload, tunnel_down::Message as Down, tunnel_up::Message as Up};
 
 use super::tunnel::Tunnel;
 use crate::{

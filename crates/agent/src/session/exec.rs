@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use futures::StreamExt;
-use skep_api::proto::{ExecStart, TunnelDown, tunnel_down::Message as Down, tunnel_up::Message as Up};
+use skep_proto::{ExecStart, TunnelDown, tunnel_down::Message as Down, tunnel_up::Message as Up};
 
 use super::tunnel::{Tunnel, send};
 use crate::{

@@ -1,7 +1,7 @@
 //! Serves the log of a container through a tunnel.
 
 use futures::StreamExt;
-use skep_api::proto::{LogsRequest, tunnel_up::Message as Up};
+use skep_proto::{LogsRequest, tunnel_up::Message as Up};
 
 use super::tunnel::Tunnel;
 use crate::streams::{self, Refusal};

@@ -7,11 +7,9 @@ use std::{
 };
 
 use prost::Message;
-use skep_api::{
-    DnsPolicy, Pod,
-    proto::{PingResponse, PingTask, Timing, tunnel_up::Message as Up},
-};
+use skep_api::{DnsPolicy, Pod};
 use skep_network::mesh::PROXY_MARK;
+use skep_proto::{PingResponse, PingTask, Timing, tunnel_up::Message as Up};
 use socket2::{Domain, Protocol, Socket, Type};
 use tokio::{
     net::{TcpSocket, UdpSocket},

@@ -6,8 +6,8 @@ use std::{
     time::Duration,
 };
 
-use skep_api::proto::{Opened, PortForwardStart, tunnel_down::Message as Down, tunnel_up::Message as Up};
 use skep_dataplane::Namespace;
+use skep_proto::{Opened, PortForwardStart, tunnel_down::Message as Down, tunnel_up::Message as Up};
 use tokio::{
     io::{AsyncReadExt, AsyncWriteExt},
     net::{TcpSocket, TcpStream},

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use skep_api::proto::{
+use skep_proto::{
     OpenTunnel, TunnelDown, TunnelError, TunnelUp, open_tunnel::Purpose, tunnel_up::Message as Up,
 };
 use tokio::{sync::mpsc, task::JoinSet};

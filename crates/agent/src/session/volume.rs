@@ -3,10 +3,8 @@
 use std::sync::Arc;
 
 use futures::stream;
-use skep_api::{
-    PersistentVolume, convert,
-    proto::{VolumeOperation, VolumeTask, tunnel_down::Message as Down, tunnel_up::Message as Up},
-};
+use skep_api::{PersistentVolume, convert};
+use skep_proto::{VolumeOperation, VolumeTask, tunnel_down::Message as Down, tunnel_up::Message as Up};
 use tokio::sync::mpsc;
 
 use super::tunnel::Tunnel;

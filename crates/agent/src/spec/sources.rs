@@ -2,7 +2,8 @@
 
 use std::{net::Ipv4Addr, sync::Arc};
 
-use skep_api::{ConfigMap, ResourceList, Secret, ServiceAccountTokenProjection, proto::IssuedToken};
+use skep_api::{ConfigMap, ResourceList, Secret, ServiceAccountTokenProjection};
+use skep_proto::IssuedToken;
 
 /// Config maps, secrets and tokens as the node knows them.
 pub trait Sources: Send + Sync {

@@ -2,10 +2,8 @@
 
 use std::sync::Arc;
 
-use skep_api::{
-    PersistentVolume, PersistentVolumeStatus, Struct, VolumeData, VolumeLimit, proto::VolumeReport,
-    well_known,
-};
+use skep_api::{PersistentVolume, PersistentVolumeStatus, Struct, VolumeData, VolumeLimit, well_known};
+use skep_proto::VolumeReport;
 
 use super::{
     Result, StorageError,

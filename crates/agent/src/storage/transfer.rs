@@ -3,7 +3,8 @@
 use std::{path::Path, process::Stdio, sync::Arc};
 
 use futures::{Stream, StreamExt};
-use skep_api::{PersistentVolume, VolumeData, proto::VolumeUsage};
+use skep_api::{PersistentVolume, VolumeData};
+use skep_proto::VolumeUsage;
 use tokio::{
     io::{AsyncReadExt, AsyncWriteExt},
     process::{Child, Command},

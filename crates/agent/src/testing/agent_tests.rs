@@ -2,12 +2,10 @@
 
 use std::sync::Arc;
 
-use skep_api::{
-    ConditionStatus, ConfigMap, NodeConditionType, Object, PodPhase, PodStatus, Probe,
-    proto::{
-        ExecStart, LogsRequest, OpenTunnel, TunnelDown, open_tunnel::Purpose, tunnel_down::Message as Down,
-        tunnel_up::Message as Up,
-    },
+use skep_api::{ConditionStatus, ConfigMap, NodeConditionType, Object, PodPhase, PodStatus, Probe};
+use skep_proto::{
+    ExecStart, LogsRequest, OpenTunnel, TunnelDown, open_tunnel::Purpose, tunnel_down::Message as Down,
+    tunnel_up::Message as Up,
 };
 
 use super::{

@@ -11,9 +11,9 @@ use hyper_util::{
     server::conn::auto::Builder,
     service::TowerToHyperService,
 };
-use skep_api::proto::{
+use skep_grpc::join_server::Join;
+use skep_proto::{
     ClockRequest, ClockResponse, JoinRequest, JoinResponse, RejoinRequest, RenewRequest, RenewResponse,
-    join_server::Join,
 };
 use skep_trust::{
     Bundle, Ca, Certificate, Credentials, Identity, KeyPairFile, Tls, Token, Validity, identity_of,

@@ -4,10 +4,9 @@ use std::{collections::BTreeMap, os::unix::fs::PermissionsExt, path::Path, sync:
 
 use futures::StreamExt;
 use hyper_util::rt::TokioIo;
-use skep_api::{
-    ConfigMap, Object, Pod, PodPhase, PodStatus, convert,
-    proto::{LocalPodsRequest, LocalPodsResponse, LogsRequest, local_client::LocalClient},
-};
+use skep_api::{ConfigMap, Object, Pod, PodPhase, PodStatus, convert};
+use skep_grpc::local_client::LocalClient;
+use skep_proto::{LocalPodsRequest, LocalPodsResponse, LogsRequest};
 use tempfile::TempDir;
 use tokio::net::UnixStream;
 use tonic::transport::{Channel, Endpoint, Uri};

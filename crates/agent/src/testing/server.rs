@@ -8,18 +8,16 @@ use std::{
 };
 
 use futures::{StreamExt, stream::BoxStream};
-use skep_api::{
-    Object, Pod, PodStatus, Struct, convert,
-    proto::{
-        AgentMessage, ApiChunk, Assignments, ErrorDetail, EventReport, IssuedToken, NetworkFacts,
-        NetworkSettings, OpenTunnel, PodReport, PodTokenRequest, Removal, ServerMessage, TunnelDown,
-        TunnelUp, Welcome,
-        agent_message::Message as Up,
-        join_server::JoinServer,
-        node_server::{Node, NodeServer},
-        pod_tokens_server::{PodTokens, PodTokensServer},
-        server_message::Message as Down,
-    },
+use skep_api::{Object, Pod, PodStatus, Struct, convert};
+use skep_grpc::{
+    join_server::JoinServer,
+    node_server::{Node, NodeServer},
+    pod_tokens_server::{PodTokens, PodTokensServer},
+};
+use skep_proto::{
+    AgentMessage, ApiChunk, Assignments, ErrorDetail, EventReport, IssuedToken, NetworkFacts,
+    NetworkSettings, OpenTunnel, PodReport, PodTokenRequest, Removal, ServerMessage, TunnelDown, TunnelUp,
+    Welcome, agent_message::Message as Up, server_message::Message as Down,
 };
 use skep_trust::Identity;
 use tokio::{
@@ -135,7 +133,7 @@ impl FakeServer {
             message: message.to_owned(),
             ..ErrorDetail::default()
         };
-        *self.door.refusal.lock().unwrap() = Some(skep_api::status::with_detail(code, detail));
+        *self.door.refusal.lock().unwrap() = Some(skep_grpc::status::with_detail(code, detail));
     }
 
     /// Stops the server, which frees its port.

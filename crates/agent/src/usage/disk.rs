@@ -5,7 +5,8 @@ use std::{
     sync::Arc,
 };
 
-use skep_api::{ObjectKey, proto::ClaimUsage};
+use skep_api::ObjectKey;
+use skep_proto::ClaimUsage;
 use tokio::{
     sync::watch,
     time::{Instant, sleep},

@@ -7,9 +7,9 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use skep_api::proto::{NetworkUsage, Usage};
 use skep_metrics::kernel::{self, CgroupFile};
 use skep_network::links::interface_of;
+use skep_proto::{NetworkUsage, Usage};
 
 /// Holds any file of a container, so that one system call reads it.
 pub(super) type Buffer = [u8; 16 << 10];

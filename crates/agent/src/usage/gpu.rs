@@ -2,7 +2,7 @@
 
 use std::{process::Stdio, time::Duration};
 
-use skep_api::proto::Usage;
+use skep_proto::Usage;
 use tokio::{
     process::Command,
     sync::watch,

@@ -7,11 +7,11 @@ use std::{
     time::{Duration, Instant},
 };
 
-use skep_api::proto::{ContainerUsage, MachineUsage, NetworkUsage, PodUsage, Usage, UsageReport};
 use skep_metrics::{
     kernel,
     report::{derive_network_rates, derive_rates},
 };
+use skep_proto::{ContainerUsage, MachineUsage, NetworkUsage, PodUsage, Usage, UsageReport};
 use tokio::time::timeout;
 
 use super::{

@@ -2,7 +2,8 @@
 
 use std::{collections::BTreeSet, sync::Arc};
 
-use skep_api::{PodStatus, convert, proto::PodReport};
+use skep_api::{PodStatus, convert};
+use skep_proto::PodReport;
 
 use super::task::Worker;
 use crate::{

@@ -9,10 +9,9 @@ use std::{
     time::Duration,
 };
 
-use skep_api::{
-    ConfigMap, Pod, Secret, ServiceAccountTokenProjection,
-    proto::{IssuedToken, PodTokenRequest, pod_tokens_client::PodTokensClient},
-};
+use skep_api::{ConfigMap, Pod, Secret, ServiceAccountTokenProjection};
+use skep_grpc::pod_tokens_client::PodTokensClient;
+use skep_proto::{IssuedToken, PodTokenRequest};
 use tokio::time::{Instant, sleep_until, timeout};
 use tonic::Status;
 

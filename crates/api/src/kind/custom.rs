@@ -12,7 +12,6 @@ use std::{
 };
 
 use super::{Kind, Names};
-use crate::proto::ApiResource;
 
 /// The number of interned descriptions at which admission refuses new ones. A usual one takes less than 1 KiB.
 const INTERNED_MAX: usize = 16_384;
@@ -21,18 +20,27 @@ const INTERNED_MAX: usize = 16_384;
 #[derive(Clone, Copy)]
 pub struct CustomKind(&'static Interned);
 
-/// Everything that a [`CustomKind`] tells of itself.
+/// The names and properties of a [`CustomKind`].
 #[derive(Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct Description {
-    pub(crate) api_version: String,
-    pub(crate) kind: String,
-    pub(crate) plural: String,
-    pub(crate) singular: String,
-    pub(crate) short_names: Vec<String>,
-    pub(crate) categories: Vec<String>,
-    pub(crate) selectable_fields: Vec<String>,
-    pub(crate) namespaced: bool,
-    pub(crate) has_status: bool,
+pub struct Description {
+    /// `group/version`.
+    pub api_version: String,
+    /// The name in a document's `kind` field.
+    pub kind: String,
+    /// Lower case, as in URLs.
+    pub plural: String,
+    /// Lower case.
+    pub singular: String,
+    /// Abbreviations.
+    pub short_names: Vec<String>,
+    /// Groups of kinds that include this one.
+    pub categories: Vec<String>,
+    /// Paths for field selectors, such as `spec.color`.
+    pub selectable_fields: Vec<String>,
+    /// False for a cluster-scoped kind.
+    pub namespaced: bool,
+    /// True if the kind has the subresource `status`.
+    pub has_status: bool,
 }
 
 struct Interned {
@@ -65,18 +73,9 @@ impl Kind {
     }
 
     /// The kind that a server lists among its resources.
-    pub fn discovered(resource: ApiResource) -> Self {
-        let known = Self::from_name(&resource.kind).filter(|kind| kind.api_version() == resource.api_version);
-        let description = Description {
-            api_version: resource.api_version,
-            kind: resource.kind,
-            plural: resource.name,
-            singular: resource.singular,
-            short_names: resource.short_names,
-            categories: resource.categories,
-            namespaced: resource.namespaced,
-            ..Description::default()
-        };
+    pub fn discovered(description: Description) -> Self {
+        let known = Self::from_name(&description.kind);
+        let known = known.filter(|kind| kind.api_version() == description.api_version);
         known.unwrap_or_else(|| description.intern())
     }
 }

@@ -1,6 +1,6 @@
 //! Validates alert policies.
 
-use tonic::codegen::http::Uri;
+use http::Uri;
 
 use crate::{AlertException, AlertPolicy, AlertWebhook, errors::Errors, names, path::Path};
 

@@ -3,7 +3,7 @@
 use std::{ops::RangeInclusive, time::Duration};
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
-use tonic::codegen::http::Uri;
+use http::Uri;
 
 use super::meta;
 use crate::{

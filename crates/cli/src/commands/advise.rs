@@ -4,8 +4,9 @@ use std::{process::ExitCode, time::Duration};
 
 use anyhow::ensure;
 use clap::Args;
-use skep_api::{ResourceList, convert, duration::human, proto::AdviseRequest};
+use skep_api::{ResourceList, convert, duration::human};
 use skep_metrics::advice::{Advice, ContainerAdvice};
+use skep_proto::AdviseRequest;
 
 use crate::{
     context::Context,

@@ -3,7 +3,7 @@
 use std::process::ExitCode;
 
 use clap::Args;
-use skep_api::proto::{ApiResource, ApiResourcesRequest};
+use skep_proto::{ApiResource, ApiResourcesRequest};
 
 use crate::{
     context::Context,

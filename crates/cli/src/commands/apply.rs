@@ -6,10 +6,8 @@ use std::process::ExitCode;
 
 use anyhow::bail;
 use clap::Args;
-use skep_api::{
-    convert::struct_from_value,
-    proto::{ApplyPlanRequest, ApplyRequest, WriteOptions, WriteResult},
-};
+use skep_api::convert::struct_from_value;
+use skep_proto::{ApplyPlanRequest, ApplyRequest, WriteOptions, WriteResult};
 
 use crate::{
     context::Context,

@@ -4,10 +4,8 @@ use std::{io::IsTerminal, process::ExitCode, time::Duration};
 
 use anyhow::{Context as _, anyhow, bail};
 use clap::Args;
-use skep_api::{
-    Kind, Pod, duration,
-    proto::{AttachStart, exec_input::Input},
-};
+use skep_api::{Kind, Pod, duration};
+use skep_proto::{AttachStart, exec_input::Input};
 
 use super::{
     exec::{self, Console, stream::PodStream},

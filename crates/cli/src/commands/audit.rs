@@ -3,10 +3,9 @@
 use std::process::ExitCode;
 
 use clap::Args;
-use skep_api::{
-    convert::value_from_struct,
-    proto::{PodAuditRequest, pod_security_client::PodSecurityClient},
-};
+use skep_api::convert::value_from_struct;
+use skep_grpc::pod_security_client::PodSecurityClient;
+use skep_proto::PodAuditRequest;
 
 use crate::{
     context::Context,

@@ -8,8 +8,9 @@ use serde_json::{Value, json};
 use skep_api::{
     Kind, PolicyRule,
     convert::{struct_from_value, value_from_struct},
-    proto::{AccessReview, access_client::AccessClient},
 };
+use skep_grpc::access_client::AccessClient;
+use skep_proto::AccessReview;
 
 use crate::{
     args::queries,

@@ -5,13 +5,11 @@ use std::{process::ExitCode, time::Duration};
 use anyhow::Context as _;
 use base64::{Engine, prelude::BASE64_STANDARD};
 use clap::{Args, Subcommand};
-use skep_api::{
-    Kind, Time,
-    proto::{
-        AuthorityInfo, CertStatusRequest, CertStatusResponse, MachineCertificate, MachineKind,
-        RevokeCertificateRequest, RotateCaRequest, revoke_certificate_request::Which,
-        trust_client::TrustClient,
-    },
+use skep_api::{Kind, Time};
+use skep_grpc::trust_client::TrustClient;
+use skep_proto::{
+    AuthorityInfo, CertStatusRequest, CertStatusResponse, MachineCertificate, MachineKind,
+    RevokeCertificateRequest, RotateCaRequest, revoke_certificate_request::Which,
 };
 
 use crate::{
@@ -259,7 +257,7 @@ fn short(hash: &str) -> String {
 #[cfg(test)]
 mod tests {
     use expect_test::expect;
-    use skep_api::proto::CertificateInfo;
+    use skep_proto::CertificateInfo;
 
     use super::*;
 

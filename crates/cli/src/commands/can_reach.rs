@@ -3,7 +3,7 @@
 use std::process::ExitCode;
 
 use clap::Args;
-use skep_api::proto::{CanReachRequest, CanReachResponse};
+use skep_proto::{CanReachRequest, CanReachResponse};
 
 use crate::{context::Context, output};
 

@@ -5,10 +5,8 @@ use std::process::ExitCode;
 use anyhow::bail;
 use clap::{Args, ValueEnum};
 use jiff::{Timestamp, tz::TimeZone};
-use skep_api::{
-    Time, duration,
-    proto::{ChangesRequest, ChangesResponse, ObjectRef, RecordedChange},
-};
+use skep_api::{Time, duration};
+use skep_proto::{ChangesRequest, ChangesResponse, ObjectRef, RecordedChange};
 
 use crate::{context::Context, output, past, reads};
 

@@ -3,7 +3,7 @@
 use std::{process::ExitCode, time::Duration};
 
 use clap::Args;
-use skep_api::proto::InfoResponse;
+use skep_proto::InfoResponse;
 
 use super::version::info;
 use crate::{context::Context, duration, output};

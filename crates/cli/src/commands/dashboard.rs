@@ -3,10 +3,9 @@
 use std::{process::ExitCode, time::Duration};
 
 use clap::Args;
-use skep_api::{
-    duration,
-    proto::{CreateLinkRequest, dashboard_client::DashboardClient},
-};
+use skep_api::duration;
+use skep_grpc::dashboard_client::DashboardClient;
+use skep_proto::CreateLinkRequest;
 
 use crate::{context::Context, output};
 

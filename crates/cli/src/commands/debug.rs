@@ -5,7 +5,8 @@ use std::{path::PathBuf, process::ExitCode};
 use anyhow::bail;
 use clap::{Args, ValueEnum};
 use serde_json::{Value, json};
-use skep_api::{Kind, Pod, convert::proto_from_value, merge::merge_patch, proto::PatchRequest};
+use skep_api::{Kind, Pod, convert::proto_from_value, merge::merge_patch};
+use skep_proto::PatchRequest;
 
 use super::{new_container::NewContainerArgs, targets};
 use crate::{

@@ -5,11 +5,8 @@ use std::{collections::HashSet, process::ExitCode, time::Duration};
 use anyhow::{anyhow, bail};
 use clap::{Args, ValueEnum};
 use serde_json::Value;
-use skep_api::{
-    Kind,
-    convert::value_from_struct,
-    proto::{DeleteRequest, Propagation, watch_event::Type},
-};
+use skep_api::{Kind, convert::value_from_struct};
+use skep_proto::{DeleteRequest, Propagation, watch_event::Type};
 use tokio::time::{Instant, timeout_at};
 
 use crate::{

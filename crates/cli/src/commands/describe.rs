@@ -4,10 +4,8 @@ use std::process::ExitCode;
 
 use anyhow::bail;
 use clap::Args;
-use skep_api::{
-    Time,
-    proto::{GetRequest, PastGetRequest},
-};
+use skep_api::Time;
+use skep_proto::{GetRequest, PastGetRequest};
 
 use crate::{
     args::{self, Query, ResourceId},

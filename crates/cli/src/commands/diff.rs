@@ -6,7 +6,8 @@ use anyhow::bail;
 use clap::Args;
 use serde_json::{Map, Value};
 use similar::TextDiff;
-use skep_api::{Kind, Secret, proto::WriteResult};
+use skep_api::{Kind, Secret};
+use skep_proto::WriteResult;
 
 use super::apply::MergeArgs;
 use crate::{

@@ -11,11 +11,9 @@ use std::{
 use anyhow::bail;
 use clap::Args;
 use serde_json::json;
-use skep_api::{
-    Kind, Pod,
-    proto::{DeleteRequest, EvictRequest},
-    status,
-};
+use skep_api::{Kind, Pod};
+use skep_grpc::status;
+use skep_proto::{DeleteRequest, EvictRequest};
 use tokio::time::Instant;
 
 use super::live;

@@ -2,12 +2,16 @@
 
 mod merge;
 
-use std::{io::Write, path::Path, process::Command, process::ExitCode};
+use std::{
+    io::Write,
+    path::Path,
+    process::{Command, ExitCode},
+};
 
 use anyhow::{Context as _, bail};
 use clap::{Args, ValueEnum};
 use serde_json::Value;
-use skep_api::proto::patch_request;
+use skep_proto::patch_request;
 
 use crate::{
     args::{ResourceId, Selection},

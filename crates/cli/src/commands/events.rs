@@ -5,10 +5,8 @@ use std::{process::ExitCode, str::FromStr};
 use anyhow::bail;
 use clap::Args;
 use serde_json::Value;
-use skep_api::{
-    Condition, ConditionStatus, Event, EventType, Kind, Pod, Time, convert::value_from_struct,
-    proto::watch_event::Type,
-};
+use skep_api::{Condition, ConditionStatus, Event, EventType, Kind, Pod, Time, convert::value_from_struct};
+use skep_proto::watch_event::Type;
 
 use super::live;
 use crate::{

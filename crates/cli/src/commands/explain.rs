@@ -3,7 +3,7 @@
 use std::process::ExitCode;
 
 use clap::Args;
-use skep_api::proto::ExplainRequest;
+use skep_proto::ExplainRequest;
 
 use crate::{args::queries, context::Context, output};
 

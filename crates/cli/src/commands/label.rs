@@ -5,7 +5,8 @@ use std::{collections::BTreeMap, process::ExitCode};
 use anyhow::{anyhow, bail};
 use clap::Args;
 use serde_json::{Map, Value, json};
-use skep_api::{names, proto::patch_request};
+use skep_api::names;
+use skep_proto::patch_request;
 
 use crate::{
     args::{ResourceId, Selection},

@@ -7,8 +7,8 @@ use serde_json::Value;
 use skep_api::{
     Object, Resource,
     convert::{proto_from_value, struct_from_value, value_from_struct},
-    proto::{PatchRequest, UpdateRequest, WriteResponse, WriteResult, patch_request, watch_event::Type},
 };
+use skep_proto::{PatchRequest, UpdateRequest, WriteResponse, WriteResult, patch_request, watch_event::Type};
 use tonic::Status;
 
 use crate::{

@@ -3,9 +3,8 @@
 use std::process::ExitCode;
 
 use clap::{Args, Subcommand};
-use skep_api::proto::{
-    ListMembersRequest, ListMembersResponse, MemberInfo, MemberRequest, members_client::MembersClient,
-};
+use skep_grpc::members_client::MembersClient;
+use skep_proto::{ListMembersRequest, ListMembersResponse, MemberInfo, MemberRequest};
 
 use crate::{
     context::{Connection, Context},

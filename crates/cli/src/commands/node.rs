@@ -5,7 +5,8 @@ mod lost;
 use std::process::ExitCode;
 
 use clap::{Args, Subcommand};
-use skep_api::proto::{RemoveNodeRequest, RemoveNodeResponse, nodes_client::NodesClient};
+use skep_grpc::nodes_client::NodesClient;
+use skep_proto::{RemoveNodeRequest, RemoveNodeResponse};
 
 use self::lost::LostArgs;
 use crate::{context::Context, errors::Failures, output};

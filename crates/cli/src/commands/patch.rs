@@ -5,10 +5,8 @@ use std::{path::PathBuf, process::ExitCode};
 use anyhow::bail;
 use clap::{Args, ValueEnum};
 use serde_json::Value;
-use skep_api::{
-    convert::proto_from_value,
-    proto::{PatchRequest, WriteResult, patch_request},
-};
+use skep_api::convert::proto_from_value;
+use skep_proto::{PatchRequest, WriteResult, patch_request};
 
 use crate::{
     args::{ResourceId, Selection},

@@ -4,10 +4,8 @@ use std::{num::NonZeroU16, process::ExitCode, time::Duration};
 
 use anyhow::ensure;
 use clap::Args;
-use skep_api::{
-    Kind,
-    proto::{PingRequest, PingTask, Timing},
-};
+use skep_api::Kind;
+use skep_proto::{PingRequest, PingTask, Timing};
 
 use crate::{context::Context, output};
 

@@ -6,10 +6,9 @@ use std::{fmt::Write as _, process::ExitCode};
 
 use anyhow::bail;
 use clap::Args;
-use skep_api::{
-    Kind,
-    convert::struct_from_value,
-    proto::{ObjectRef, PlanRequest, PlanResponse, PlannedObject, PlannedPlacement, Validation, WriteResult},
+use skep_api::{Kind, convert::struct_from_value};
+use skep_proto::{
+    ObjectRef, PlanRequest, PlanResponse, PlannedObject, PlannedPlacement, Validation, WriteResult,
 };
 
 use crate::{
@@ -244,7 +243,7 @@ fn name(object: Option<&ObjectRef>) -> String {
 #[cfg(test)]
 mod tests {
     use expect_test::expect;
-    use skep_api::proto::{FieldChange, PlannedCut, PlannedPreemption};
+    use skep_proto::{FieldChange, PlannedCut, PlannedPreemption};
 
     use super::*;
 

@@ -5,7 +5,8 @@ use std::process::ExitCode;
 use anyhow::bail;
 use clap::Args;
 use serde_json::Value;
-use skep_api::{convert::struct_from_value, proto::UpdateRequest};
+use skep_api::convert::struct_from_value;
+use skep_proto::UpdateRequest;
 
 use super::{
     about,

@@ -4,10 +4,8 @@ use std::process::ExitCode;
 
 use anyhow::bail;
 use clap::Args;
-use skep_api::{
-    Kind,
-    proto::{ResolveRequest, ResolvedName},
-};
+use skep_api::Kind;
+use skep_proto::{ResolveRequest, ResolvedName};
 
 use crate::{
     args::parse_target,

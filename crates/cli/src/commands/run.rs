@@ -5,7 +5,8 @@ use std::{collections::BTreeMap, process::ExitCode};
 use anyhow::bail;
 use clap::Args;
 use serde_json::{Value, json};
-use skep_api::{Kind, Pod, merge::merge_patch, proto::DeleteRequest};
+use skep_api::{Kind, Pod, merge::merge_patch};
+use skep_proto::DeleteRequest;
 
 use super::{
     create::{self, Common},

@@ -8,9 +8,10 @@ use std::{
 
 use anyhow::{Context as _, ensure};
 use clap::{Args, Subcommand};
-use skep_api::proto::{
+use skep_grpc::sealing_keys_client::SealingKeysClient;
+use skep_proto::{
     CurrentSealingKeyRequest, ExportSealingKeysRequest, PrivateSealingKeys, PublicSealingKey,
-    RotateSealingKeyRequest, sealing_keys_client::SealingKeysClient,
+    RotateSealingKeyRequest,
 };
 use skep_secrets::PublicKey;
 use tempfile::NamedTempFile;

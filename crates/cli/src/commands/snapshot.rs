@@ -10,17 +10,17 @@ use std::{
 
 use anyhow::Context as _;
 use clap::{Args, Subcommand};
-use skep_api::proto::{SaveSnapshotRequest, members_client::MembersClient};
+use skep_grpc::members_client::MembersClient;
+use skep_proto::SaveSnapshotRequest;
 use skep_server::{Kept, Opener};
 use skep_trust::{KeyFile, PassphraseKey};
-
-use restore::RestoreArgs;
 
 use crate::{
     context::Context,
     output,
     passphrase::{self, PassphraseArgs},
 };
+use restore::RestoreArgs;
 
 /// Arguments of `skep snapshot`.
 #[derive(Args, Debug)]

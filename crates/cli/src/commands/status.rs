@@ -3,8 +3,9 @@
 use std::{io::IsTerminal, process::ExitCode, time::Duration};
 
 use clap::Args;
-use skep_api::{convert, proto::SummaryRequest};
+use skep_api::convert;
 use skep_metrics::Summary;
+use skep_proto::SummaryRequest;
 use tonic::{Code, Status};
 
 use crate::{context::Context, output};

@@ -6,8 +6,9 @@ use std::{cmp::Reverse, process::ExitCode};
 
 use anyhow::bail;
 use clap::{Args, Subcommand, ValueEnum};
-use skep_api::proto::{NetworkCounters, TopRow, UsageQuery, metrics_client::MetricsClient};
+use skep_grpc::metrics_client::MetricsClient;
 use skep_metrics::top::amounts;
+use skep_proto::{NetworkCounters, TopRow, UsageQuery};
 
 use crate::{
     context::{Connection, Context},

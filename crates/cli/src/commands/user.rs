@@ -5,13 +5,11 @@ use std::{path::PathBuf, process::ExitCode, time::Duration};
 use anyhow::{Context as _, bail, ensure};
 use clap::{Args, Subcommand};
 use serde_json::json;
-use skep_api::{
-    Kind, RoleBinding, Subject,
-    convert::struct_from_value,
-    proto::{
-        ApplyRequest, DeleteRequest, IssueUserRequest, RevokeCertificateRequest,
-        revoke_certificate_request::Which, trust_client::TrustClient,
-    },
+use skep_api::{Kind, RoleBinding, Subject, convert::struct_from_value};
+use skep_grpc::trust_client::TrustClient;
+use skep_proto::{
+    ApplyRequest, DeleteRequest, IssueUserRequest, RevokeCertificateRequest,
+    revoke_certificate_request::Which,
 };
 use skep_trust::{Certificate, KeyPairFile};
 

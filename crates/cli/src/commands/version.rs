@@ -4,7 +4,7 @@ use std::process::ExitCode;
 
 use clap::Args;
 use serde_json::{Value, json};
-use skep_api::proto::{InfoRequest, InfoResponse};
+use skep_proto::{InfoRequest, InfoResponse};
 
 use crate::{
     context::Context,

@@ -4,7 +4,7 @@ use std::path::Path;
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use serde_json::{Value, json};
-use skep_api::proto::{IssueUserRequest, RenewResponse};
+use skep_proto::{IssueUserRequest, RenewResponse};
 use skep_trust::{ADMINS, KeyPairFile};
 
 use super::{ClusterEntry, UserEntry};

@@ -1,7 +1,7 @@
 //! Finds the kinds of documents: built in, defined among the documents, or known to the server.
 
 use serde_json::Value;
-use skep_api::{Kind, Object, proto::ApiResource};
+use skep_api::{Kind, KindDescription, Object};
 
 use crate::{context::Context, discovery};
 
@@ -42,12 +42,12 @@ fn defined(document: &Value) -> Option<Kind> {
         .filter(|kind| *kind == Kind::CustomResourceDefinition)?;
     let text = |pointer: &str| Some(document["spec"].pointer(pointer)?.as_str()?.to_owned());
     let kind = text("/names/kind")?;
-    Some(Kind::discovered(ApiResource {
-        name: text("/names/plural")?,
+    Some(Kind::discovered(KindDescription {
+        plural: text("/names/plural")?,
         singular: kind.to_ascii_lowercase(),
         api_version: format!("{}/{}", text("/group")?, text("/versions/0/name")?),
         kind,
         namespaced: document["spec"]["scope"] != "Cluster",
-        ..ApiResource::default()
+        ..KindDescription::default()
     }))
 }

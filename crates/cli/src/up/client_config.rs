@@ -2,7 +2,7 @@
 
 use std::{path::Path, time::Duration};
 
-use skep_api::proto::trust_client::TrustClient;
+use skep_grpc::trust_client::TrustClient;
 use skep_server::Ready;
 use skep_trust::KeyPairFile;
 

@@ -6,11 +6,9 @@ use std::{
 };
 
 use serde_json::Value;
-use skep_api::{
-    Kind,
-    convert::value_from_struct,
-    proto::{WatchEvent, WatchRequest, cluster_client::ClusterClient, watch_event::Type},
-};
+use skep_api::{Kind, convert::value_from_struct};
+use skep_grpc::cluster_client::ClusterClient;
+use skep_proto::{WatchEvent, WatchRequest, watch_event::Type};
 use tokio::time::{Instant, sleep, timeout_at};
 use tonic::Streaming;
 

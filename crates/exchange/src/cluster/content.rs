@@ -3,7 +3,7 @@
 use async_trait::async_trait;
 use bytes::{Bytes, BytesMut};
 use futures::TryStreamExt;
-use skep_api::proto::{LocateBlobRequest, WriteBlob, blob_request::Operation};
+use skep_proto::{LocateBlobRequest, WriteBlob, blob_request::Operation};
 use skep_registry::{
     BlobState, ByteStream, Descriptor, Digest, Error, MANIFEST_BYTES_MAX, Manifest, Reference, Result, Sink,
     Source, verified,

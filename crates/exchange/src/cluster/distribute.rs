@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeSet, time::Duration};
 
-use skep_api::proto::NodeImages;
+use skep_proto::NodeImages;
 use skep_registry::{Error, Reference, Result};
 use tokio::time::{Instant, sleep};
 

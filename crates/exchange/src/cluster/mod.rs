@@ -9,10 +9,11 @@ use std::{
     time::Duration,
 };
 
-use skep_api::proto::{
+use skep_grpc::images_client::ImagesClient;
+use skep_proto::{
     BlobReply, BlobRequest, BlobRoute, ImageEntry, ImageList, ImageSettings, ListImagesRequest,
     LocateBlobRequest, NodeImages, PinImageRequest, RegisterImageRequest, RelayBlobRequest,
-    RemoveImagesRequest, SurveyImagesRequest, images_client::ImagesClient,
+    RemoveImagesRequest, SurveyImagesRequest,
 };
 use skep_registry::{Digest, Reference, Result};
 use tonic::{body::Body, codegen::StdError};

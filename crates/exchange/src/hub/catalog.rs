@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use skep_api::proto::{ImageEntry, RemoveImagesRequest};
+use skep_proto::{ImageEntry, RemoveImagesRequest};
 use skep_registry::{Error, Reference, Result, attached_to, digest_of};
 
 use crate::status::parse;

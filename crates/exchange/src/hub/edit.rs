@@ -1,6 +1,6 @@
 //! Changes the catalog, after checking with the nodes that the content is there.
 
-use skep_api::proto::{HoldImages, ImageEntry, ImageProgress, RegisterImageRequest};
+use skep_proto::{HoldImages, ImageEntry, ImageProgress, RegisterImageRequest};
 use skep_registry::{Digest, Error, Reference};
 use tonic::{Code, Status};
 

@@ -13,9 +13,7 @@ use std::{collections::BTreeSet, sync::Arc};
 
 use async_trait::async_trait;
 use http::Extensions;
-use skep_api::proto::{
-    BlobReply, BlobRequest, BlobRoute, ImageEntry, LocateBlobRequest, blob_request::Operation,
-};
+use skep_proto::{BlobReply, BlobRequest, BlobRoute, ImageEntry, LocateBlobRequest, blob_request::Operation};
 use skep_registry::Reference;
 use tonic::Status;
 

@@ -3,7 +3,7 @@
 use std::{cmp::Reverse, collections::BTreeMap};
 
 use futures::future::join_all;
-use skep_api::proto::{HoldImages, ImageEntry, NodeImages};
+use skep_proto::{HoldImages, ImageEntry, NodeImages};
 use tonic::Status;
 
 use super::{Hub, Member, is_kept};

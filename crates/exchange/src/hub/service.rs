@@ -1,11 +1,11 @@
 //! The methods of `skep.v1.Images`, each with its permission.
 
 use async_trait::async_trait;
-use skep_api::proto::{
+use skep_grpc::images_server::Images;
+use skep_proto::{
     BlobReply, BlobRoute, HoldImages, ImageEntry, ImageList, ImageLogin, ImageProgress, ImageSettings,
     ImageSurvey, ImagesDone, ListImagesRequest, LocateBlobRequest, PinImageRequest, RegisterImageRequest,
     RelayBlobRequest, RemoveImagesRequest, SurveyImagesRequest, blob_request::Operation,
-    images_server::Images,
 };
 use tonic::{Request, Response, Status};
 

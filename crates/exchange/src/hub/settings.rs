@@ -2,7 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use skep_api::{names, proto::ImageSettings};
+use skep_api::names;
+use skep_proto::ImageSettings;
 use skep_registry::{Error, Result};
 
 const LIMIT_KEY: &str = "bytesPerSecond";

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use futures::{StreamExt, stream};
-use skep_api::proto::{BlobReply, BlobRequest, HoldImages, ImageEntry, NodeImages, blob_request::Operation};
+use skep_proto::{BlobReply, BlobRequest, HoldImages, ImageEntry, NodeImages, blob_request::Operation};
 use skep_registry::{Error, Reference};
 use tokio::time::timeout;
 use tonic::Status;

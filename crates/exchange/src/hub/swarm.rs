@@ -5,7 +5,7 @@ use std::{
     time::Duration,
 };
 
-use skep_api::proto::LocateBlobRequest;
+use skep_proto::LocateBlobRequest;
 use tokio::time::Instant;
 
 /// How often a fetcher renews its lease, and learns its share of the limit.

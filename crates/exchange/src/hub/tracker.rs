@@ -6,7 +6,7 @@ use std::{
     sync::{Arc, Mutex},
 };
 
-use skep_api::proto::{BlobFetchEnd, BlobRoute, ImagesDone, LocateBlobRequest, blob_request::Operation};
+use skep_proto::{BlobFetchEnd, BlobRoute, ImagesDone, LocateBlobRequest, blob_request::Operation};
 use skep_registry::Digest;
 use tokio::time::Instant;
 use tonic::Status;

@@ -9,8 +9,8 @@ use std::{
 };
 
 use futures::TryStreamExt;
-use skep_api::proto::{ReadBlob, blob_request::Operation};
 use skep_delta::{BLOB_BYTES_MIN, Base, likely_bases};
+use skep_proto::{ReadBlob, blob_request::Operation};
 use skep_registry::{Descriptor, Digest, Error, Manifest, Reference, Result, digest_of, file_stream};
 use tokio::time::Instant;
 

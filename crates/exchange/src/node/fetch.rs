@@ -8,7 +8,7 @@ use std::{
 };
 
 use futures::{StreamExt, TryStreamExt};
-use skep_api::proto::{BlobFetchEnd, BlobRoute, LocateBlobRequest};
+use skep_proto::{BlobFetchEnd, BlobRoute, LocateBlobRequest};
 use skep_registry::{BlobState, Descriptor, Digest, Error, Reference, Result, Source};
 use tokio::{sync::OwnedMutexGuard, time::sleep};
 

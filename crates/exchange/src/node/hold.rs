@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use futures::{StreamExt, TryStreamExt, stream};
-use skep_api::proto::{HoldImages, ImageEntry, ImageProgress, NodeImages};
+use skep_proto::{HoldImages, ImageEntry, ImageProgress, NodeImages};
 use skep_registry::{
     BlobState, Descriptor, Digest, Error, Manifest, Platform, Reference, Result, Sink, Source,
 };

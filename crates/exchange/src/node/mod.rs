@@ -16,7 +16,7 @@ use std::{
 };
 
 use async_trait::async_trait;
-use skep_api::proto::{ImageEntry, ImageLogin};
+use skep_proto::{ImageEntry, ImageLogin};
 use skep_registry::{ByteStream, Descriptor, Digest, Error, Manifest, Reference, Result, Source, Store};
 use tokio::sync::Notify;
 use tokio_util::sync::{CancellationToken, DropGuard};

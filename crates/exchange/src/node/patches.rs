@@ -7,7 +7,7 @@ use std::{
     time::Duration,
 };
 
-use skep_api::proto::{BlobReply, ReadBlob};
+use skep_proto::{BlobReply, ReadBlob};
 use skep_registry::{Digest, Error, Result, digest_of};
 use tokio::{
     sync::{Notify, SetOnce},

@@ -18,11 +18,8 @@ use hyper_util::{
     service::TowerToHyperService,
 };
 use ring::{hmac, rand::SystemRandom};
-use skep_api::proto::{
-    BlobReply, BlobRequest, ImagesDone,
-    blob_request::Operation,
-    blobs_server::{Blobs, BlobsServer},
-};
+use skep_grpc::blobs_server::{Blobs, BlobsServer};
+use skep_proto::{BlobReply, BlobRequest, ImagesDone, blob_request::Operation};
 use skep_registry::{Descriptor, Digest, Error, Result};
 use skep_trust::{Connector, Identity, Listener, Stream, Tls, Wire, identity_of};
 use tokio::{

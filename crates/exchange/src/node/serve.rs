@@ -3,7 +3,7 @@
 use std::{fs::File, sync::Arc, time::Duration};
 
 use futures::TryStreamExt;
-use skep_api::proto::{BlobReply, BlobRequest, ReadBlob, WriteBlob, blob_request::Operation};
+use skep_proto::{BlobReply, BlobRequest, ReadBlob, WriteBlob, blob_request::Operation};
 use skep_registry::{Digest, Error, Result};
 use tokio::time::{Instant, sleep};
 

@@ -1,5 +1,5 @@
-use skep_api::proto::{ImageSettings, RemoveImagesRequest};
 use skep_exchange::Node;
+use skep_proto::{ImageSettings, RemoveImagesRequest};
 use skep_registry::{Descriptor, Manifest, Platform, Sink, Source, attachment};
 
 use crate::fixture::{Fixture, name, push};

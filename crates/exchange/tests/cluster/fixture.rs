@@ -6,11 +6,10 @@ use std::{
 
 use async_trait::async_trait;
 use http::Extensions;
-use skep_api::{
-    Time,
-    proto::{BlobReply, BlobRequest, BlobRoute, ImageEntry, LocateBlobRequest, images_server::ImagesServer},
-};
+use skep_api::Time;
 use skep_exchange::{Access, Backend, Cluster, Hub, Member, Node, Peering, Settings, Tracker, Uplink};
+use skep_grpc::images_server::ImagesServer;
+use skep_proto::{BlobReply, BlobRequest, BlobRoute, ImageEntry, LocateBlobRequest};
 use skep_registry::{Descriptor, Manifest, Reference, Sink, Store, bytes_stream, digest_of, media_type};
 use skep_trust::{Ca, Credentials, Identity, KeyPairFile, Tls, Validity, Wire};
 use tempfile::TempDir;

@@ -6,9 +6,8 @@ use std::{
 
 use async_trait::async_trait;
 use futures::future::try_join_all;
-use skep_api::proto::{
-    BlobRequest, ImageSettings, ImagesDone, WriteBlob, blob_request::Operation, blobs_client::BlobsClient,
-};
+use skep_grpc::blobs_client::BlobsClient;
+use skep_proto::{BlobRequest, ImageSettings, ImagesDone, WriteBlob, blob_request::Operation};
 use skep_registry::{
     BlobState, ByteStream, Descriptor, Error, Manifest, Reference, Result, Sink, Source, Store, bytes_stream,
     digest_of,

@@ -1,12 +1,9 @@
 //! Causes, effects, and what is left out.
 
 use expect_test::expect;
-use skep_api::{
-    Kind, Secret,
-    merge::LAST_APPLIED,
-    proto::{ChangesResponse, ObjectRef, RecordedChange},
-};
+use skep_api::{Kind, Secret, merge::LAST_APPLIED};
 use skep_history::{NOT_KEPT, Query};
+use skep_proto::{ChangesResponse, ObjectRef, RecordedChange};
 use skep_state::Change;
 use skep_testkit::{at, deployment, pod, replica_set, secret};
 

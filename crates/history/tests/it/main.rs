@@ -5,7 +5,7 @@ mod journal;
 
 use std::{fs, path::PathBuf, sync::Arc, time::Duration};
 
-use skep_api::{ConfigMap, Kind, Object, ObjectKey, request::Author};
+use skep_api::{Author, ConfigMap, Kind, Object, ObjectKey};
 use skep_history::{Archive, Continuity, HistoryError, Journal, Retention};
 use skep_state::{Change, DeleteOptions, Entry, State, Verb};
 use skep_store::{Vault, VaultError};

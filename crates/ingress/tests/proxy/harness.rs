@@ -9,8 +9,9 @@ use std::{
 
 use prost::Message;
 use serde_json::{Value, json};
-use skep_api::{Object, convert, proto::NetworkFacts};
+use skep_api::{Object, convert};
 use skep_ingress::{Options, Report};
+use skep_proto::NetworkFacts;
 use tokio::{
     io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt, DuplexStream, duplex},
     net::{TcpListener, TcpStream},

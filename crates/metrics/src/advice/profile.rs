@@ -2,10 +2,8 @@
 
 use std::collections::{BTreeMap, HashMap};
 
-use skep_api::{
-    Pod, Time,
-    proto::{PodUsage, Usage},
-};
+use skep_api::{Pod, Time};
+use skep_proto::{PodUsage, Usage};
 use skep_state::State;
 
 use super::workload_of;

@@ -2,10 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use skep_api::{
-    Container, Pod, Time,
-    proto::{NetworkCounters, NetworkUsage, PodUsage, Usage, UsageReport},
-};
+use skep_api::{Container, Pod, Time};
+use skep_proto::{NetworkCounters, NetworkUsage, PodUsage, Usage, UsageReport};
 
 use super::{Exposition, Labels};
 use crate::Received;

@@ -2,7 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use skep_api::{ObjectKey, proto::ClaimUsage};
+use skep_api::ObjectKey;
+use skep_proto::ClaimUsage;
 
 use super::{Exposition, Labels, NodeReading};
 

@@ -1,10 +1,7 @@
 //! `skep_mesh_*`: traffic between workloads, labelled with the pod whose proxy has counted it.
 
-use skep_api::{
-    Pod,
-    mtls::LATENCY_BOUNDS_MICROS,
-    proto::{Flow, FlowCounters},
-};
+use skep_api::Pod;
+use skep_proto::{Flow, FlowCounters, LATENCY_BOUNDS_MICROS};
 
 use super::{Exposition, Labels, NodeReading, Samples};
 use crate::flows::names;

@@ -1,8 +1,9 @@
 //! Recommendations for a Deployment with one container.
 
 use serde_json::{Value, json};
-use skep_api::{Object, Pod, proto::Usage};
+use skep_api::{Object, Pod};
 use skep_metrics::{Window, advice::Advice};
+use skep_proto::Usage;
 use skep_testkit::{at, deployment, pod, quantity, replica_set};
 
 use crate::{report, state, usage};

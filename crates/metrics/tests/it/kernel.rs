@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use skep_api::proto::Usage;
 use skep_metrics::{kernel, report::derive_rates};
+use skep_proto::Usage;
 
 /// `files` are by their path below `/sys/fs/cgroup`.
 fn read(membership: &str, files: &[(&str, &str)]) -> Usage {

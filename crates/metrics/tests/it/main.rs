@@ -8,10 +8,8 @@ mod summary;
 mod window;
 
 use serde_json::{Value, json};
-use skep_api::{
-    Object, Pod, Resource,
-    proto::{ContainerUsage, PodUsage, Usage, UsageReport},
-};
+use skep_api::{Object, Pod, Resource};
+use skep_proto::{ContainerUsage, PodUsage, Usage, UsageReport};
 use skep_state::{Change, Entry, Format, State, Verb};
 use skep_testkit::{at, namespace, node};
 

@@ -1,8 +1,8 @@
 //! What the window keeps, and for how long.
 
 use serde_json::json;
-use skep_api::proto::{PodUsage, Usage};
 use skep_metrics::{Window, report::check, resource_api};
+use skep_proto::{PodUsage, Usage};
 use skep_testkit::{at, pod};
 
 use crate::{report, state, usage};

@@ -2,7 +2,8 @@
 
 use std::net::IpAddr;
 
-use skep_api::{Node, ObjectKey, mtls::SpiffeId, proto::FlowEnd};
+use skep_api::{Node, ObjectKey, mtls::SpiffeId};
+use skep_proto::FlowEnd;
 
 use crate::{
     facts::{Facts, Pod},

@@ -1,12 +1,13 @@
 //! Mutual TLS: identities by address, the diversion of a node's own connections, and explanations.
 
 use serde_json::json;
-use skep_api::{Kind, Object, ObjectKey, mtls, proto::FlowEnd};
+use skep_api::{Kind, Object, ObjectKey, mtls};
 use skep_network::{
     facts::reduced,
     mesh::Peer,
     reach::{Client, Destination, can_reach},
 };
+use skep_proto::FlowEnd;
 
 use crate::{
     cluster::{NodeA, TCP, UDP, ip, object, pod, service, settings, slice},

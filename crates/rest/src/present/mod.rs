@@ -9,7 +9,8 @@ use std::sync::Arc;
 
 use http::StatusCode;
 use serde_json::Value;
-use skep_api::{Object, request::Subresource, yaml};
+use skep_api::{Object, yaml};
+use skep_proto::request::Subresource;
 use skep_state::State;
 
 pub use self::frames::FrameCache;

@@ -1,7 +1,8 @@
 //! The `Table` of `meta.k8s.io`, which `kubectl get` prints.
 
 use serde_json::{Value, json};
-use skep_api::{Object, proto::TableColumn};
+use skep_api::Object;
+use skep_proto::TableColumn;
 use skep_state::State;
 
 use super::{Item, META, Presenter};

@@ -3,7 +3,8 @@
 mod subresource;
 mod unstored;
 
-use skep_api::{Kind, format, request::Conversion};
+use skep_api::{Kind, format};
+use skep_proto::request::Conversion;
 use skep_state::State;
 
 pub(crate) use self::subresource::{Action, SubresourceSpec};

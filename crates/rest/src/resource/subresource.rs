@@ -1,6 +1,7 @@
 //! The subresources of each kind.
 
-use skep_api::{Kind, request::Subresource};
+use skep_api::Kind;
+use skep_proto::request::Subresource;
 use skep_state::State;
 
 use super::Resource;

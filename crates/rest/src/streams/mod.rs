@@ -18,7 +18,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use futures::{future::BoxFuture, stream::BoxStream};
 use http::{Request, Response};
-use skep_api::proto::{ExecInput, ExecOutput};
+use skep_proto::{ExecInput, ExecOutput};
 use tonic::Status;
 
 use self::{

@@ -3,7 +3,7 @@
 use futures::{StreamExt, TryFutureExt, stream};
 use serde::Deserialize;
 use serde_json::{Value, json};
-use skep_api::proto::{
+use skep_proto::{
     AttachStart, ExecInput, ExecStart, PortForwardStart, TerminalSize, exec_input::Input, exec_output::Output,
 };
 use tokio::sync::mpsc;

@@ -3,10 +3,8 @@
 use http::StatusCode;
 use serde::Deserialize;
 use serde_json::{Value, json};
-use skep_api::{
-    Kind,
-    request::{Delete, DeleteCollection, DeleteOptions, Evict, Propagation},
-};
+use skep_api::Kind;
+use skep_proto::request::{Delete, DeleteCollection, DeleteOptions, Evict, Propagation};
 
 use super::{input, success};
 use crate::{

@@ -2,7 +2,8 @@
 
 use http::header::USER_AGENT;
 use serde_json::{Map, Value};
-use skep_api::{admit::Validation, request::WriteOptions};
+use skep_api::admit::Validation;
+use skep_proto::request::WriteOptions;
 
 use crate::{ApiError, Result, body, call::Call, media::Encoding, query::refuse};
 

@@ -7,7 +7,8 @@ use futures::{
 };
 use http::{Request, StatusCode};
 use serde_json::json;
-use skep_api::{Time, proto::LogsRequest, request::Bind};
+use skep_api::Time;
+use skep_proto::{LogsRequest, request::Bind};
 
 use super::{input, read, success};
 use crate::{Response, Result, call::Call, query::refuse, response, streams};

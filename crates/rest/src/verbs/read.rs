@@ -3,7 +3,8 @@
 use std::sync::Arc;
 
 use http::StatusCode;
-use skep_api::{Kind, Object, proto::UsageQuery};
+use skep_api::{Kind, Object};
+use skep_proto::UsageQuery;
 use skep_state::State;
 
 use crate::{

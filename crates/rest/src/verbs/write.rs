@@ -1,10 +1,8 @@
 //! Create, update and patch.
 
 use http::StatusCode;
-use skep_api::{
-    Kind,
-    request::{Create, Patch, PatchType, Subresource, Target, Update, WriteResult, Written},
-};
+use skep_api::Kind;
+use skep_proto::request::{Create, Patch, PatchType, Subresource, Target, Update, WriteResult, Written};
 
 use super::{input, read};
 use crate::{

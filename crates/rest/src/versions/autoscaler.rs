@@ -1,7 +1,8 @@
 //! `autoscaling/v1`, which `kubectl autoscale` writes: an autoscaler with a CPU target only.
 
 use serde_json::{Map, Value, json};
-use skep_api::{Kind, request::Conversion};
+use skep_api::Kind;
+use skep_proto::request::Conversion;
 
 use super::Alias;
 

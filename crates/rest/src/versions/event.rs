@@ -1,7 +1,8 @@
 //! `events.k8s.io/v1`: the core group's events under other field names.
 
 use serde_json::Value;
-use skep_api::{Kind, MicroTime, Time, request::Conversion};
+use skep_api::{Kind, MicroTime, Time};
+use skep_proto::request::Conversion;
 
 use super::Alias;
 

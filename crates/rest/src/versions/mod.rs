@@ -3,7 +3,8 @@
 mod autoscaler;
 mod event;
 
-use skep_api::{Kind, request::Conversion};
+use skep_api::Kind;
+use skep_proto::request::Conversion;
 
 pub(crate) use event::field_selector as event_field_selector;
 

@@ -8,7 +8,7 @@ use http_body_util::Full;
 use hyper::{server::conn::http1, service::service_fn};
 use hyper_util::rt::TokioIo;
 use serde_json::Value;
-use skep_api::proto::{ExecOutput, Opened, TerminalSize, exec_input::Input, exec_output::Output};
+use skep_proto::{ExecOutput, Opened, TerminalSize, exec_input::Input, exec_output::Output};
 use skep_rest::streams::{
     self, Connect, Inputs,
     Subresource::{self, Attach, Exec, PortForward},

@@ -5,10 +5,8 @@ mod webhook;
 use std::{sync::Arc, time::Duration};
 
 use serde_json::{Value, json};
-use skep_api::{
-    AlertPolicy, AlertPolicySpec, Kind, Object, ObjectKey, ObjectMeta, Pod, Time, convert,
-    proto::{AlertReport, AlertSettings, EventReport},
-};
+use skep_api::{AlertPolicy, AlertPolicySpec, Kind, Object, ObjectKey, ObjectMeta, Pod, Time, convert};
+use skep_proto::{AlertReport, AlertSettings, EventReport};
 use skep_state::State;
 
 pub(crate) use self::webhook::Queues;

@@ -1,10 +1,8 @@
 //! The permissions that gRPC requests need: those of the same request over REST.
 
 use skep_access::Attributes;
-use skep_api::{
-    FieldSelector, Kind, ObjectKey,
-    proto::{VolumeOperation, exec_input::Input},
-};
+use skep_api::{FieldSelector, Kind, ObjectKey};
+use skep_proto::{VolumeOperation, exec_input::Input};
 
 use crate::read::DEFAULT_NAMESPACE;
 

@@ -8,10 +8,8 @@ use skep_access::{
     Attributes, Caller, jwt,
     token::{Binding, ISSUER, Issued, session_claims},
 };
-use skep_api::{
-    Kind, Object, ObjectKey, ObjectReference,
-    proto::{IssueTokenRequest, IssuedToken},
-};
+use skep_api::{Kind, Object, ObjectKey, ObjectReference};
+use skep_proto::{IssueTokenRequest, IssuedToken};
 use skep_state::State;
 
 use super::{no_credentials, reviews::spec};

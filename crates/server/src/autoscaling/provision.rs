@@ -2,14 +2,12 @@
 
 use std::{sync::Arc, time::Duration};
 
-use skep_api::{
-    Condition, MachinePhase, Node, NodePool, Object, ObjectKey, Resource, Time,
-    proto::{CreateTokenRequest, JoinRole, RemoveNodeRequest},
-};
+use skep_api::{Condition, MachinePhase, Node, NodePool, Object, ObjectKey, Resource, Time};
 use skep_controllers::{
     EventNote, Transaction,
     node_autoscaler::{ADVANCE_EVERY, COMPONENT},
 };
+use skep_proto::{CreateTokenRequest, JoinRole, RemoveNodeRequest};
 use skep_providers::{Cluster, Join, ProviderError, Provisioner};
 use skep_state::{Change, Precondition, State};
 use tokio::time::{Instant, sleep};

@@ -5,14 +5,10 @@ use std::{collections::HashMap, sync::Arc, time::Duration};
 use http::request::Parts;
 use serde_json::{Value, json};
 use skep_access::{Attributes, Caller};
-use skep_api::{
-    Kind, Node, Pod, Resource, convert,
-    proto::{
-        ChangesRequest, GetRequest, ObjectRef, SummaryRequest, cluster_server::Cluster,
-        metrics_server::Metrics,
-    },
-};
+use skep_api::{Kind, Node, Pod, Resource, convert};
+use skep_grpc::{cluster_server::Cluster, metrics_server::Metrics};
 use skep_metrics::Summary;
+use skep_proto::{ChangesRequest, GetRequest, ObjectRef, SummaryRequest};
 use skep_rest::ApiError;
 
 use super::{nodes::nodes, not_found};

@@ -10,10 +10,9 @@ use base64::{Engine, prelude::BASE64_URL_SAFE_NO_PAD};
 use http::HeaderMap;
 use serde_json::{Value, json};
 use sha2::{Digest, Sha256};
-use skep_api::{
-    Time,
-    proto::{CreateLinkRequest, CreateLinkResponse, dashboard_server::Dashboard},
-};
+use skep_api::Time;
+use skep_grpc::dashboard_server::Dashboard;
+use skep_proto::{CreateLinkRequest, CreateLinkResponse};
 use tonic::{Request, Response, Status};
 
 use super::ROOT;

@@ -3,10 +3,9 @@
 use std::time::Duration;
 
 use futures::future::join_all;
-use skep_api::{
-    format,
-    proto::{InfoRequest, InfoResponse, cluster_client::ClusterClient},
-};
+use skep_api::format;
+use skep_grpc::cluster_client::ClusterClient;
+use skep_proto::{InfoRequest, InfoResponse};
 use skep_store::{Member, MemberStatus};
 
 use crate::core::Core;

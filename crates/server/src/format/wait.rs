@@ -1,6 +1,7 @@
 //! Refuses what not every server supports yet: documents of clients, and joining servers of unsuitable releases.
 
-use skep_api::{FieldError, Object, Reason, format, proto::EnterRequest};
+use skep_api::{FieldError, Object, Reason, format};
+use skep_proto::EnterRequest;
 use skep_state::{Change, Verb};
 use skep_store::Member;
 

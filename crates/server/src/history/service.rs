@@ -3,14 +3,13 @@
 use std::{collections::HashMap, sync::Arc};
 
 use skep_access::{Attributes, Caller};
-use skep_api::{
-    Kind, Object, Time, convert,
-    proto::{
-        ChangesRequest, ChangesResponse, DescribeResponse, GetResponse, ListResponse, ObjectRef,
-        PastGetRequest, PastListRequest, TableResponse, history_server,
-    },
-};
+use skep_api::{Kind, Object, Time, convert};
+use skep_grpc::history_server;
 use skep_history::{Query, Scope};
+use skep_proto::{
+    ChangesRequest, ChangesResponse, DescribeResponse, GetResponse, ListResponse, ObjectRef, PastGetRequest,
+    PastListRequest, TableResponse,
+};
 use skep_rest::{Page, Paging};
 use skep_state::State;
 use tonic::{Request, Response, Status};

@@ -2,7 +2,8 @@
 
 use std::{path::Path, time::Duration};
 
-use skep_api::proto::{CertificateRequest, peer_client::PeerClient};
+use skep_grpc::peer_client::PeerClient;
+use skep_proto::CertificateRequest;
 use skep_trust::{Sealer, Tls, Wire};
 
 use super::{credentials_in, record::Record, trust};

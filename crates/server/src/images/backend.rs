@@ -4,16 +4,10 @@ use std::{collections::BTreeSet, sync::Arc};
 
 use http::Extensions;
 use skep_access::Attributes;
-use skep_api::{
-    Kind, Node, NodeCondition, NodeConditionType,
-    image::Reference,
-    proto::{
-        BlobReply, BlobRequest, BlobRoute, ImageEntry, LocateBlobRequest, RelayBlobRequest,
-        image_peer_client::ImagePeerClient,
-    },
-    well_known,
-};
+use skep_api::{Kind, Node, NodeCondition, NodeConditionType, image::Reference, well_known};
 use skep_exchange::{Access, Backend, Member, Settings, Tracker};
+use skep_grpc::image_peer_client::ImagePeerClient;
+use skep_proto::{BlobReply, BlobRequest, BlobRoute, ImageEntry, LocateBlobRequest, RelayBlobRequest};
 use skep_state::{Change, Refusal, Verb};
 use skep_trust::Identity;
 use tonic::{Response, Status};

@@ -7,14 +7,10 @@ mod replaced;
 use std::{sync::Arc, time::Duration};
 
 use skep_access::{Caller, User};
-use skep_api::{
-    Kind,
-    proto::{
-        BlobReply, BlobRoute, LocateBlobRequest, RelayBlobRequest, image_peer_server::ImagePeer,
-        images_server::ImagesServer,
-    },
-};
+use skep_api::Kind;
 use skep_exchange::{Cluster, Hub};
+use skep_grpc::{image_peer_server::ImagePeer, images_server::ImagesServer};
+use skep_proto::{BlobReply, BlobRoute, LocateBlobRequest, RelayBlobRequest};
 use tokio::time::{sleep, timeout};
 use tonic::{Request, Response, Status, body::Body};
 use tower::util::MapRequest;

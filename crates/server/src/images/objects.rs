@@ -2,12 +2,10 @@
 
 use std::collections::BTreeSet;
 
-use skep_api::{
-    ConfigMap, Image, ImageSpec, Kind, Object, ObjectKey, Upgrade, image::Reference, proto::ImageEntry,
-    validate,
-};
+use skep_api::{ConfigMap, Image, ImageSpec, Kind, Object, ObjectKey, Upgrade, image::Reference, validate};
 use skep_controllers::SYSTEM_NAMESPACE;
 use skep_exchange::{Settings, object_name};
+use skep_proto::ImageEntry;
 use skep_state::{Change, DeleteOptions, Precondition, State};
 
 use crate::failure::Failure;

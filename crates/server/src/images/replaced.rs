@@ -1,7 +1,8 @@
 //! Events for pods that go on running an image whose tag has moved.
 
-use skep_api::{Pod, image::Reference, proto::ImageEntry};
+use skep_api::{Pod, image::Reference};
 use skep_controllers::EventNote;
+use skep_proto::ImageEntry;
 use skep_state::State;
 
 /// The most pods that get an event for one push.

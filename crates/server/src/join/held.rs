@@ -6,10 +6,9 @@ use base64::{Engine as _, engine::general_purpose::STANDARD};
 use futures::future::join_all;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
-use skep_api::{
-    Node, NodeCondition, NodeConditionType, ObjectKey, Time,
-    proto::{CertificateInfo, CertificateRequest, MachineCertificate, MachineKind, peer_client::PeerClient},
-};
+use skep_api::{Node, NodeCondition, NodeConditionType, ObjectKey, Time};
+use skep_grpc::peer_client::PeerClient;
+use skep_proto::{CertificateInfo, CertificateRequest, MachineCertificate, MachineKind};
 use skep_state::{Change, Refusal, State};
 use skep_store::Member;
 use skep_trust::{CaHash, Certificate, Credentials, Identity};

@@ -13,11 +13,9 @@ mod tokens;
 mod trust;
 mod users;
 
-use skep_api::{
-    Secret, Time,
-    proto::{CreateTokenRequest, ErrorDetail},
-    status,
-};
+use skep_api::{Secret, Time};
+use skep_grpc::status;
+use skep_proto::{CreateTokenRequest, ErrorDetail};
 use tonic::{Code, Status};
 
 pub(crate) use authorities::{Authorities, CA_SECRET, KEY as CA_KEY, found};

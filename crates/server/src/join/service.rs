@@ -2,12 +2,11 @@
 
 use std::sync::Arc;
 
-use skep_api::{
-    names,
-    proto::{
-        ClockRequest, ClockResponse, JoinRequest, JoinResponse, JoinRole as WireRole, RejoinRequest,
-        RenewRequest, RenewResponse, join_server::Join,
-    },
+use skep_api::names;
+use skep_grpc::join_server::Join;
+use skep_proto::{
+    ClockRequest, ClockResponse, JoinRequest, JoinResponse, JoinRole as WireRole, RejoinRequest,
+    RenewRequest, RenewResponse,
 };
 use skep_state::State;
 use skep_store::Member;

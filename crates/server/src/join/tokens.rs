@@ -4,10 +4,8 @@ use std::time::Duration;
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use sha2::{Digest, Sha256};
-use skep_api::{
-    ObjectKey, ObjectMeta, Secret, Time,
-    proto::{CreateTokenRequest, JoinRole as WireRole, TokenInfo},
-};
+use skep_api::{ObjectKey, ObjectMeta, Secret, Time};
+use skep_proto::{CreateTokenRequest, JoinRole as WireRole, TokenInfo};
 use skep_state::{Change, DeleteOptions, Refusal, State};
 use skep_trust::{CaHash, Certificate, Identity, JoinRole, Token};
 use tonic::Status;

@@ -2,11 +2,12 @@
 
 use std::{sync::Arc, time::Duration};
 
-use skep_api::proto::{
+use skep_grpc::trust_server::Trust;
+use skep_proto::{
     AuthorityInfo, CertStatusRequest, CertStatusResponse, CreateTokenRequest, CreateTokenResponse,
     IssueUserRequest, ListTokensRequest, ListTokensResponse, RenewResponse, RevokeCertificateRequest,
     RevokeCertificateResponse, RevokeTokenRequest, RevokeTokenResponse, RotateCaRequest, RotateCaResponse,
-    revoke_certificate_request::Which, trust_server::Trust,
+    revoke_certificate_request::Which,
 };
 use skep_trust::{CaHash, Identity, Validity};
 use tonic::{Request, Response, Status};

@@ -5,7 +5,7 @@ use std::{
     sync::Arc,
 };
 
-use skep_api::proto::SnapshotChunk;
+use skep_proto::SnapshotChunk;
 use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::Status;

@@ -2,7 +2,8 @@
 
 use std::{sync::Arc, time::Duration};
 
-use skep_api::proto::{DismissRequest, peer_client::PeerClient};
+use skep_grpc::peer_client::PeerClient;
+use skep_proto::DismissRequest;
 use skep_store::{Member, MemberStatus, MembershipError, Role};
 use tokio::sync::watch;
 

@@ -7,9 +7,10 @@ mod standing;
 use std::sync::Arc;
 
 use futures::future::join_all;
-use skep_api::proto::{
+use skep_grpc::members_server::Members;
+use skep_proto::{
     LeaveRequest, LeaveResponse, ListMembersRequest, ListMembersResponse, MemberInfo, MemberRequest,
-    SaveSnapshotRequest, SnapshotChunk, members_server::Members,
+    SaveSnapshotRequest, SnapshotChunk,
 };
 use skep_store::{MemberStatus, MembershipError, Role};
 use skep_trust::Identity;

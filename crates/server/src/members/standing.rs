@@ -2,10 +2,8 @@
 
 use std::{sync::Arc, time::Duration};
 
-use skep_api::{
-    proto::{CertificateRequest, ErrorDetail, peer_client::PeerClient},
-    status,
-};
+use skep_grpc::{peer_client::PeerClient, status};
+use skep_proto::{CertificateRequest, ErrorDetail};
 use skep_store::Store;
 use tokio::{sync::Notify, time::sleep};
 use tonic::{Code, Status};

@@ -2,14 +2,10 @@
 
 use std::{sync::Arc, time::Duration};
 
-use skep_api::{
-    Kind, ObjectKey, Pod,
-    mtls::SpiffeId,
-    proto::{
-        ConnectionsQuery, ConnectionsResponse, MeshCertificate, MeshCertificateRequest, mesh_server::Mesh,
-    },
-};
+use skep_api::{Kind, ObjectKey, Pod, mtls::SpiffeId};
+use skep_grpc::mesh_server::Mesh;
 use skep_metrics::flows;
+use skep_proto::{ConnectionsQuery, ConnectionsResponse, MeshCertificate, MeshCertificateRequest};
 use skep_state::State;
 use skep_trust::{Certificate, Identity, Validity};
 use tonic::{Request, Response, Status};

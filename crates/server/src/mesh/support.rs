@@ -3,8 +3,8 @@
 use skep_api::{
     Kind, Namespace, Node, Object, ObjectKey, Pod, PodPhase,
     mtls::{LABEL, Mode},
-    proto::Hello,
 };
+use skep_proto::Hello;
 use skep_state::State;
 
 use crate::{failure::Failure, sessions::older_format};

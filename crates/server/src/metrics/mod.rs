@@ -11,8 +11,8 @@ mod summary;
 
 use std::sync::{OnceLock, PoisonError, RwLock, RwLockReadGuard};
 
-use skep_api::proto::UsageReport;
 use skep_metrics::{Window, prometheus::Requests};
+use skep_proto::UsageReport;
 
 pub(crate) use self::{
     queries::{resource_metrics, usage_of},

@@ -1,11 +1,9 @@
 //! Selects objects, and looks up their usage. The window is locked for one object at a time.
 
 use serde_json::Value;
-use skep_api::{
-    Kind, Object, ObjectKey, PodPhase, Struct,
-    proto::{TopRow, UsageQuery},
-};
+use skep_api::{Kind, Object, ObjectKey, PodPhase, Struct};
 use skep_metrics::{advice::Advice, resource_api, top};
+use skep_proto::{TopRow, UsageQuery};
 use skep_rest::Selection;
 use skep_state::State;
 

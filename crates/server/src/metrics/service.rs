@@ -3,14 +3,13 @@
 use std::sync::Arc;
 
 use skep_access::Attributes;
-use skep_api::{
-    Kind, ObjectKey, Struct,
-    proto::{
-        AdviseRequest, AdviseResponse, PingRequest, PingResponse, SummaryRequest, SummaryResponse,
-        TopResponse, UsageQuery, metrics_server::Metrics,
-    },
-};
+use skep_api::{Kind, ObjectKey, Struct};
+use skep_grpc::metrics_server::Metrics;
 use skep_metrics::advice;
+use skep_proto::{
+    AdviseRequest, AdviseResponse, PingRequest, PingResponse, SummaryRequest, SummaryResponse, TopResponse,
+    UsageQuery,
+};
 use tonic::{Request, Response, Status};
 
 use super::{queries, summary::summary};

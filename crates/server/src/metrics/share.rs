@@ -7,7 +7,8 @@ use std::{
 };
 
 use prost::Message;
-use skep_api::proto::{NodeReport, SharedUsage, UsageReport, peer_client::PeerClient};
+use skep_grpc::peer_client::PeerClient;
+use skep_proto::{NodeReport, SharedUsage, UsageReport};
 use tokio::{
     sync::Notify,
     task::JoinSet,

@@ -4,8 +4,9 @@
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
-use skep_api::{Kind, Object, ObjectKey, Struct, convert, proto::Removal};
+use skep_api::{Kind, Object, ObjectKey, Struct, convert};
 use skep_network::facts::reduced;
+use skep_proto::Removal;
 use skep_state::State;
 
 use super::certificates::Certificates;

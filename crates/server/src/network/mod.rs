@@ -13,12 +13,10 @@ use std::{
     time::Duration,
 };
 
-use skep_api::{
-    convert,
-    proto::{Hello, NetworkSettings},
-};
+use skep_api::convert;
 use skep_controllers::Settings;
 use skep_network::facts::NO_INGRESS;
+use skep_proto::{Hello, NetworkSettings};
 use skep_state::State;
 use tokio::{sync::watch, time::timeout};
 

@@ -3,7 +3,8 @@
 use std::{future::pending, time::Duration};
 
 use futures::future::join_all;
-use skep_api::proto::{NetworkApplied, peer_client::PeerClient};
+use skep_grpc::peer_client::PeerClient;
+use skep_proto::NetworkApplied;
 use skep_store::Member;
 use tokio::time::{sleep, timeout};
 use tonic::Status;

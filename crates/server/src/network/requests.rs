@@ -7,10 +7,9 @@ use std::{
 };
 
 use futures::future::join_all;
-use skep_api::{
-    Ingress, ObjectKey,
-    proto::{IngressTraffic, ObjectRef, RouteTraffic, peer_client::PeerClient},
-};
+use skep_api::{Ingress, ObjectKey};
+use skep_grpc::peer_client::PeerClient;
+use skep_proto::{IngressTraffic, ObjectRef, RouteTraffic};
 use skep_state::State;
 use skep_store::Member;
 use tokio::time::timeout;

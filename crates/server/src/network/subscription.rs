@@ -3,7 +3,7 @@
 use std::{collections::VecDeque, sync::Arc};
 
 use prost::Message as _;
-use skep_api::proto::{NetworkFacts, NetworkSettled, server_message::Message};
+use skep_proto::{NetworkFacts, NetworkSettled, server_message::Message};
 use tokio::sync::watch;
 
 use super::feed::News;

@@ -5,10 +5,8 @@ use std::{future::ready, io, sync::Arc};
 use bytes::Bytes;
 use futures::{StreamExt, TryStreamExt, stream};
 use rand::seq::SliceRandom;
-use skep_api::{
-    EndpointSlice, ObjectKey, Protocol, Service,
-    proto::{ExecInput, PortForwardStart, exec_input::Input, exec_output::Output},
-};
+use skep_api::{EndpointSlice, ObjectKey, Protocol, Service};
+use skep_proto::{ExecInput, PortForwardStart, exec_input::Input, exec_output::Output};
 use skep_state::State;
 use tokio_util::io::{ReaderStream, StreamReader};
 use tonic::Status;

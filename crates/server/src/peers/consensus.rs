@@ -3,7 +3,8 @@
 use std::{sync::Arc, time::Duration};
 
 use futures::{StreamExt, stream::BoxStream};
-use skep_api::proto::{PeerMessage, raft_server::Raft};
+use skep_grpc::raft_server::Raft;
+use skep_proto::PeerMessage;
 use skep_trust::Identity;
 use tokio::time::sleep;
 use tonic::{Request, Response, Status, Streaming};

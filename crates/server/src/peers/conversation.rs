@@ -7,7 +7,7 @@ use std::{
     time::Duration,
 };
 
-use skep_api::proto::PeerMessage;
+use skep_proto::PeerMessage;
 use skep_store::TransportError;
 use tokio::{
     sync::{mpsc, oneshot},

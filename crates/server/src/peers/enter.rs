@@ -2,7 +2,8 @@
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
-use skep_api::proto::{EnterRequest, peer_client::PeerClient};
+use skep_grpc::peer_client::PeerClient;
+use skep_proto::EnterRequest;
 use skep_store::{Member, MemberStatus, MembershipError, Role};
 use tokio::time::Instant;
 

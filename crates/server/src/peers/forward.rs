@@ -7,12 +7,9 @@ use std::{
 };
 
 use futures::{Stream, StreamExt};
-use skep_api::{
-    Node, ObjectKey,
-    proto::{
-        ExecInput, ExecOutput, LogChunk, LogsRequest, PingRequest, PingResponse, peer_client::PeerClient,
-    },
-};
+use skep_api::{Node, ObjectKey};
+use skep_grpc::peer_client::PeerClient;
+use skep_proto::{ExecInput, ExecOutput, LogChunk, LogsRequest, PingRequest, PingResponse};
 use skep_state::State;
 use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;

@@ -2,14 +2,12 @@
 
 use std::sync::Arc;
 
-use skep_api::{
-    ObjectKey,
-    proto::{
-        CertificateInfo, CertificateRequest, DismissRequest, DismissResponse, EnterRequest, EnterResponse,
-        ExecInput, ExecOutput, HeardRequest, HeardResponse, IngressTraffic, LogChunk, LogsRequest,
-        NetworkApplied, ObjectRef, PingRequest, PingResponse, SharedUsage, SharedUsageResponse,
-        peer_server::Peer,
-    },
+use skep_api::ObjectKey;
+use skep_grpc::peer_server::Peer;
+use skep_proto::{
+    CertificateInfo, CertificateRequest, DismissRequest, DismissResponse, EnterRequest, EnterResponse,
+    ExecInput, ExecOutput, HeardRequest, HeardResponse, IngressTraffic, LogChunk, LogsRequest,
+    NetworkApplied, ObjectRef, PingRequest, PingResponse, SharedUsage, SharedUsageResponse,
 };
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Request, Response, Status, Streaming};

@@ -6,7 +6,8 @@ use std::{
     time::Duration,
 };
 
-use skep_api::proto::{HeardRequest, peer_client::PeerClient};
+use skep_grpc::peer_client::PeerClient;
+use skep_proto::HeardRequest;
 use tokio::time::Instant;
 
 use crate::{core::Core, failure::Failure};

@@ -8,7 +8,8 @@ use std::{
 
 use bytes::Bytes;
 use futures::future::{BoxFuture, Either};
-use skep_api::proto::{PeerMessage, raft_client::RaftClient};
+use skep_grpc::raft_client::RaftClient;
+use skep_proto::PeerMessage;
 use skep_store::{Lane, Member, PEER_MESSAGE_BYTES_MAX, Transport, TransportError};
 use tonic::transport::Channel;
 

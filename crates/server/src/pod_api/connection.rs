@@ -3,7 +3,7 @@
 use std::{io, sync::Arc};
 
 use futures::{StreamExt, TryStreamExt, stream::BoxStream};
-use skep_api::proto::ApiChunk;
+use skep_proto::ApiChunk;
 use tokio_util::{
     bytes::Bytes,
     io::{ReaderStream, StreamReader},

@@ -1,6 +1,7 @@
 //! The service `skep.v1.Cluster`'s `Info`: version, leader, revision and sizes.
 
-use skep_api::{format, proto::InfoResponse};
+use skep_api::format;
+use skep_proto::InfoResponse;
 
 use crate::core::Core;
 

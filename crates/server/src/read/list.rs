@@ -3,10 +3,8 @@
 use std::sync::Arc;
 
 use skep_access::Caller;
-use skep_api::{
-    Kind, Object, Time, convert,
-    proto::{ListRequest, ListResponse, TableResponse, TableRow},
-};
+use skep_api::{Kind, Object, Time, convert};
+use skep_proto::{ListRequest, ListResponse, TableResponse, TableRow};
 use skep_rest::{Page, Paging};
 use skep_state::State;
 

@@ -11,7 +11,7 @@ mod resources;
 mod watch;
 mod watcher;
 
-use skep_api::{Kind, ObjectKey, proto};
+use skep_api::{Kind, ObjectKey};
 use skep_state::State;
 
 use crate::failure::Failure;
@@ -46,7 +46,7 @@ pub(crate) fn kind_named(state: &State, name: &str) -> Result<Kind, Failure> {
 /// Kind and key of a reference; the namespace defaults to `default`.
 pub(crate) fn resolve(
     state: &State,
-    reference: Option<&proto::ObjectRef>,
+    reference: Option<&skep_proto::ObjectRef>,
 ) -> Result<(Kind, ObjectKey), Failure> {
     let reference = reference.ok_or_else(|| Failure::BadRequest("ref: say which object".to_owned()))?;
     let kind = kind_named(state, &reference.kind)?;

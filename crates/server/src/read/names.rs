@@ -1,13 +1,11 @@
 //! What pods see when they look up names.
 
-use skep_api::{
-    EndpointSlice, Kind, Namespace, ObjectKey, Pod, Resource, Service,
-    proto::{ResolveRequest, ResolveResponse, ResolvedName},
-};
+use skep_api::{EndpointSlice, Kind, Namespace, ObjectKey, Pod, Resource, Service};
 use skep_network::{
     names::{Names, ResolvConf},
     settings::{ParseBlockError, Settings},
 };
+use skep_proto::{ResolveRequest, ResolveResponse, ResolvedName};
 use skep_state::State;
 
 use super::{DEFAULT_NAMESPACE, facts_of};

@@ -3,13 +3,13 @@
 use skep_api::{
     EgressPolicy, EndpointSlice, Ingress, IngressClass, Kind, Namespace, NetworkPolicy, Node, Pod, Resource,
     Service,
-    proto::{CanReachRequest, CanReachResponse},
 };
 use skep_network::{
     facts::Facts,
     names::Names,
     reach::{self, Answer, Client, Destination},
 };
+use skep_proto::{CanReachRequest, CanReachResponse};
 use skep_state::State;
 
 use super::{DEFAULT_NAMESPACE, names};

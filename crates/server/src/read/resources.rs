@@ -1,9 +1,7 @@
 //! The kinds of the cluster, for `skep api-resources`.
 
-use skep_api::{
-    Kind,
-    proto::{ApiResource, ApiResourcesResponse},
-};
+use skep_api::Kind;
+use skep_proto::{ApiResource, ApiResourcesResponse};
 use skep_state::State;
 
 const VERBS: [&str; 8] = [

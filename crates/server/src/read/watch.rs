@@ -3,10 +3,8 @@
 use std::sync::Arc;
 
 use skep_access::Caller;
-use skep_api::{
-    Object,
-    proto::{TableColumn, WatchEvent, WatchRequest, watch_event::Type},
-};
+use skep_api::Object;
+use skep_proto::{TableColumn, WatchEvent, WatchRequest, watch_event::Type};
 use skep_rest::{ChangeType, WatchItem};
 use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;

@@ -2,9 +2,9 @@
 
 use std::sync::{Arc, PoisonError, RwLock};
 
-use skep_api::proto::{
+use skep_grpc::seal_server::Seal;
+use skep_proto::{
     ReloadRequest, ReloadResponse, SealStatus, SealStatusRequest, UnlockRequest, UnlockResponse,
-    seal_server::Seal,
 };
 use skep_trust::{KeyFile, Keys, SealError};
 use tokio::sync::Mutex;

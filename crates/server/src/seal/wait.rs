@@ -2,10 +2,15 @@
 
 use std::{convert::Infallible, future::Ready, marker::PhantomData, sync::Arc, task, time::Duration};
 
-use skep_api::proto::{
+use skep_grpc::{
+    cluster_server::ClusterServer,
+    members_server::MembersServer,
+    node_server::NodeServer,
+    seal_server::{Seal, SealServer},
+    trust_server::TrustServer,
+};
+use skep_proto::{
     ReloadRequest, ReloadResponse, SealStatus, SealStatusRequest, UnlockRequest, UnlockResponse,
-    cluster_server::ClusterServer, members_server::MembersServer, node_server::NodeServer, seal_server::Seal,
-    seal_server::SealServer, trust_server::TrustServer,
 };
 use skep_trust::{Keys, LockedKey, SealError};
 use tokio::{

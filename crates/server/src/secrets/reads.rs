@@ -6,7 +6,8 @@ use skep_access::{
     Attributes, Caller, User,
     audit::{Origin, Trail},
 };
-use skep_api::{Kind, Object, ObjectKey, convert::value_from_struct, proto::Assignments};
+use skep_api::{Kind, Object, ObjectKey, convert::value_from_struct};
+use skep_proto::Assignments;
 
 use crate::{clock::now, core::Core, stamp::uid};
 

@@ -2,12 +2,11 @@
 
 use std::sync::Arc;
 
-use skep_api::{
-    Kind, format,
-    proto::{
-        CurrentSealingKeyRequest, ExportSealingKeysRequest, PrivateSealingKeys, PublicSealingKey,
-        RotateSealingKeyRequest, sealing_keys_server::SealingKeys,
-    },
+use skep_api::{Kind, format};
+use skep_grpc::sealing_keys_server::SealingKeys;
+use skep_proto::{
+    CurrentSealingKeyRequest, ExportSealingKeysRequest, PrivateSealingKeys, PublicSealingKey,
+    RotateSealingKeyRequest,
 };
 use skep_secrets::{KeyRing, PrivateKey, SealingError};
 use tokio::sync::Mutex;

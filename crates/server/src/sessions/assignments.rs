@@ -5,7 +5,7 @@ use std::{
     sync::Arc,
 };
 
-use skep_api::{Kind, Object, ObjectKey, PersistentVolumeClaim, Pod, Resource as _, proto};
+use skep_api::{Kind, Object, ObjectKey, PersistentVolumeClaim, Pod, Resource as _};
 use skep_state::State;
 
 use super::{
@@ -42,7 +42,7 @@ impl Assignments {
 
     /// What to send so that the agent has what `state` says, where nothing but this has changed since the last time; `None`
     /// where it has it already. The first message says all there is, whatever the news.
-    pub(crate) fn next(&mut self, state: &State, news: News) -> Option<proto::Assignments> {
+    pub(crate) fn next(&mut self, state: &State, news: News) -> Option<skep_proto::Assignments> {
         let snapshot = self.sent.is_none();
         let names = match news {
             News::Of(names) if !snapshot && !self.may_change_withheld(state, &names) => names,
@@ -51,10 +51,10 @@ impl Assignments {
         let mut touched = self.follow(state, &names);
         touched.extend(self.volumes_of(state, &touched));
         let sent = self.sent.get_or_insert_default();
-        let mut message = proto::Assignments {
+        let mut message = skep_proto::Assignments {
             snapshot,
             revision: state.revision(),
-            ..proto::Assignments::default()
+            ..skep_proto::Assignments::default()
         };
         for name in touched {
             let wanted = wanted(state, &self.node, &self.named, &name);
@@ -200,8 +200,8 @@ fn checks_images(state: &State, node: &str) -> bool {
     state.count(Kind::ImagePolicy) > 0 && older_agents::knows(state, node, Kind::ImagePolicy)
 }
 
-fn removal((kind, key): &Name, object: &Object) -> proto::Removal {
-    proto::Removal {
+fn removal((kind, key): &Name, object: &Object) -> skep_proto::Removal {
+    skep_proto::Removal {
         kind: kind.as_str().to_owned(),
         namespace: key.namespace.clone(),
         name: key.name.clone(),
@@ -264,7 +264,7 @@ mod tests {
         pod.into()
     }
 
-    fn told(message: Option<proto::Assignments>) -> String {
+    fn told(message: Option<skep_proto::Assignments>) -> String {
         let Some(message) = message else {
             return "nothing".to_owned();
         };
@@ -348,7 +348,7 @@ mod tests {
     struct Told(BTreeMap<String, Object>);
 
     impl Told {
-        fn take(&mut self, message: Option<proto::Assignments>) {
+        fn take(&mut self, message: Option<skep_proto::Assignments>) {
             let Some(message) = message else { return };
             if message.snapshot {
                 self.0.clear();

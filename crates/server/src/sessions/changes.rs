@@ -3,9 +3,9 @@
 use skep_api::{
     Condition, Event, EventType, Ingress, Kind, ObjectKey, ObjectMeta, ObjectReference, Pod, PodStatus,
     Service, convert,
-    proto::{EventReport, PodReport},
 };
 use skep_controllers::EventNote;
+use skep_proto::{EventReport, PodReport};
 use skep_state::{Change, DeleteOptions, State};
 
 use super::limits;

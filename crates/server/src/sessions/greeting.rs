@@ -2,8 +2,9 @@
 
 use std::{sync::Arc, time::Duration};
 
-use skep_api::{Kind, proto::Welcome};
+use skep_api::Kind;
 use skep_controllers::heartbeat;
+use skep_proto::Welcome;
 use tokio::sync::watch;
 
 use crate::{alerts, core::Core};

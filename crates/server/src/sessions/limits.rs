@@ -1,7 +1,7 @@
 //! How large what an agent reports may be: no node fills the servers, nor holds up what others report.
 
 use serde_json::Value;
-use skep_api::proto::EventReport;
+use skep_proto::EventReport;
 
 /// Pods or events in one message; what agents send as well.
 pub(super) const REPORTS_MAX: usize = 256;

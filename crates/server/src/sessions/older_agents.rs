@@ -1,8 +1,7 @@
 //! Agents of an earlier release ignore fields that they do not know. They must not start pods that depend on such fields.
 
-use skep_api::{
-    Kind, Node, Object, ObjectKey, Pod, PodSpec, Quantity, Struct, convert, format, proto::Hello,
-};
+use skep_api::{Kind, Node, Object, ObjectKey, Pod, PodSpec, Quantity, Struct, convert, format};
+use skep_proto::Hello;
 use skep_state::State;
 
 use crate::{image_policy, mesh};

@@ -3,8 +3,8 @@
 use serde_json::Value;
 use skep_api::{
     FieldError, Kind, Node, NodeSpec, Object, ObjectKey, ObjectMeta, Reason, convert, names, node_label,
-    proto::Hello,
 };
+use skep_proto::Hello;
 use skep_state::{Change, Refusal, State};
 use skep_trust::Certificate;
 use tonic::Status;

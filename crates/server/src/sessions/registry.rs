@@ -6,7 +6,7 @@ use std::{
     time::Duration,
 };
 
-use skep_api::proto::{OpenTunnel, ServerMessage, server_message::Message};
+use skep_proto::{OpenTunnel, ServerMessage, server_message::Message};
 use tokio::{sync::mpsc, time::Instant};
 use tokio_util::sync::CancellationToken;
 use tonic::Status;

@@ -2,10 +2,9 @@
 
 use std::sync::Arc;
 
-use skep_api::{
-    Kind, Node, NodeCondition, NodeConditionType, ObjectKey, Pod, names,
-    proto::{RemoveNodeRequest, RemoveNodeResponse, nodes_server::Nodes},
-};
+use skep_api::{Kind, Node, NodeCondition, NodeConditionType, ObjectKey, Pod, names};
+use skep_grpc::nodes_server::Nodes;
+use skep_proto::{RemoveNodeRequest, RemoveNodeResponse};
 use skep_state::{Change, DeleteOptions, Refusal, State};
 use skep_trust::Identity;
 use tonic::{Request, Response, Status};

@@ -1,8 +1,7 @@
 //! Turns an agent's report about a persistent volume into a change of its status.
 
-use skep_api::{
-    Object, ObjectKey, PersistentVolume, PersistentVolumeStatus, VolumeData, convert, proto::VolumeReport,
-};
+use skep_api::{Object, ObjectKey, PersistentVolume, PersistentVolumeStatus, VolumeData, convert};
+use skep_proto::VolumeReport;
 use skep_state::{Change, Precondition, State};
 
 /// The longest error that is stored.

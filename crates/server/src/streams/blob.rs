@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use prost::Message;
-use skep_api::proto::{
+use skep_proto::{
     BlobReply, BlobRequest, ImagesDone, TunnelDown, open_tunnel::Purpose, tunnel_down::Message as Down,
     tunnel_up::Message as Up,
 };

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use futures::{StreamExt, stream::BoxStream};
-use skep_api::proto::{
+use skep_proto::{
     ExecInput, ExecOutput, TunnelDown, TunnelUp, exec_input::Input, exec_output::Output,
     open_tunnel::Purpose, tunnel_down::Message as Down, tunnel_up::Message as Up,
 };

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use skep_api::proto::{LogChunk, LogsRequest, open_tunnel::Purpose, tunnel_up::Message};
+use skep_proto::{LogChunk, LogsRequest, open_tunnel::Purpose, tunnel_up::Message};
 use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::Status;

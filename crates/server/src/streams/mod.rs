@@ -9,7 +9,7 @@ mod volume;
 
 use std::{sync::Arc, time::Duration};
 
-use skep_api::proto::{OpenTunnel, TunnelError, open_tunnel::Purpose};
+use skep_proto::{OpenTunnel, TunnelError, open_tunnel::Purpose};
 use tonic::{Code, Status};
 
 pub(crate) use blob::blob_here;
@@ -70,10 +70,10 @@ fn failed(error: TunnelError) -> Status {
         "Unavailable" => Code::Unavailable,
         _ => Code::Internal,
     };
-    let detail = skep_api::proto::ErrorDetail {
+    let detail = skep_proto::ErrorDetail {
         reason: error.reason,
         message: error.message,
         ..Default::default()
     };
-    skep_api::status::with_detail(code, detail)
+    skep_grpc::status::with_detail(code, detail)
 }

@@ -3,10 +3,8 @@
 use std::{sync::Arc, time::Duration};
 
 use prost::Message;
-use skep_api::{
-    Kind, Object, ObjectKey, Pod, Protocol, Service,
-    proto::{PingRequest, PingResponse, PingTask, open_tunnel::Purpose, tunnel_up::Message as Up},
-};
+use skep_api::{Kind, Object, ObjectKey, Pod, Protocol, Service};
+use skep_proto::{PingRequest, PingResponse, PingTask, open_tunnel::Purpose, tunnel_up::Message as Up};
 use skep_state::State;
 use tonic::Status;
 

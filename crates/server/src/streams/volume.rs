@@ -2,11 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use skep_api::{
-    Kind, Node, ObjectKey, PersistentVolume, PersistentVolumeClaim, Struct,
-    proto::{VolumeOperation, VolumeStart, VolumeTask},
-    well_known,
-};
+use skep_api::{Kind, Node, ObjectKey, PersistentVolume, PersistentVolumeClaim, Struct, well_known};
+use skep_proto::{VolumeOperation, VolumeStart, VolumeTask};
 use skep_state::State;
 
 use super::Target;

@@ -3,7 +3,8 @@
 use std::{future::ready, sync::Arc};
 
 use futures::{StreamExt, stream::BoxStream};
-use skep_api::proto::{FollowUpgradeRequest, UpgradeOrder, upgrades_server::Upgrades};
+use skep_grpc::upgrades_server::Upgrades;
+use skep_proto::{FollowUpgradeRequest, UpgradeOrder};
 use skep_trust::Identity;
 use skep_upgrade::Role;
 use tokio_stream::wrappers::WatchStream;

@@ -4,7 +4,8 @@ use std::sync::Arc;
 
 use serde_json::{Value, json};
 use skep_access::Caller;
-use skep_api::{Kind, ObjectKey, OperationType, default::NAMESPACE, proto::exec_input::Input};
+use skep_api::{Kind, ObjectKey, OperationType, default::NAMESPACE};
+use skep_proto::exec_input::Input;
 
 use super::{Request, review};
 use crate::{core::Core, failure::Failure};

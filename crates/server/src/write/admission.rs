@@ -8,10 +8,10 @@ use skep_api::{
     FieldError, Kind, Namespace, Object, ObjectKey, RBAC_GROUP, Reason,
     admit::{self, Decoded, Validation},
     default::{NAMESPACE, NAMESPACE_FINALIZER},
-    request::Target,
     validate,
 };
 use skep_controllers::admission as rules;
+use skep_proto::request::Target;
 use skep_state::State;
 
 use super::reserved;

@@ -7,8 +7,8 @@ use skep_api::{
     Object, OperationType,
     admit::{Decoded, Validation},
     merge::managed::{self, FieldManager, ManagedFieldsEntry},
-    request::{Subresource, Target},
 };
+use skep_proto::request::{Subresource, Target};
 use skep_state::{Change, Precondition, State, Verb};
 
 use super::{

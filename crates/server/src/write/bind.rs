@@ -4,10 +4,8 @@ use std::sync::Arc;
 
 use serde_json::Value;
 use skep_access::Caller;
-use skep_api::{
-    FieldError, Kind, ObjectKey, OperationType, Pod, Reason,
-    request::{Bind, Written},
-};
+use skep_api::{FieldError, Kind, ObjectKey, OperationType, Pod, Reason};
+use skep_proto::request::{Bind, Written};
 use skep_state::{Change, State, Verb};
 
 use super::{

@@ -4,7 +4,8 @@ use std::sync::Arc;
 
 use sha2::{Digest, Sha256};
 use skep_access::Caller;
-use skep_api::request::{Author, WriteResult};
+use skep_api::Author;
+use skep_proto::request::WriteResult;
 use skep_state::{Applied, Change, Effect, Outcome, Refusal, State};
 
 use super::{ATTEMPTS, allocate};

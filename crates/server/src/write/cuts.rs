@@ -8,7 +8,7 @@ use std::{
 
 use skep_api::{
     EgressPolicy, EndpointSlice, Kind, Namespace, NetworkPolicy, Object, ObjectKey, Pod, PodTemplateSpec,
-    Resource, proto::PlannedCut,
+    Resource,
 };
 use skep_controllers::topmost_owner;
 use skep_network::{
@@ -16,6 +16,7 @@ use skep_network::{
     policy::label_keys,
     reach::{self, Cuts, Group},
 };
+use skep_proto::PlannedCut;
 use skep_state::State;
 
 use super::plan::reference;

@@ -5,10 +5,8 @@ use std::sync::Arc;
 use futures::future::join_all;
 use serde_json::Value;
 use skep_access::Caller;
-use skep_api::{
-    Object, OperationType,
-    request::{self, Delete, DeleteCollection, Deleted},
-};
+use skep_api::{Object, OperationType};
+use skep_proto::request::{self, Delete, DeleteCollection, Deleted};
 use skep_state::{Applied, Change, DeleteOptions, Effect, Precondition, Propagation, State, Verb};
 
 use super::{admission, commit::Commit, reserved};

@@ -1,7 +1,8 @@
 //! The changed fields of an object, as a plan shows them.
 
 use serde_json::{Map, Value};
-use skep_api::{Object, merge::LAST_APPLIED, proto::FieldChange};
+use skep_api::{Object, merge::LAST_APPLIED};
+use skep_proto::FieldChange;
 
 use super::fingerprint::Fingerprints;
 

@@ -8,8 +8,8 @@ use skep_api::{
         self, json_patch, last_applied,
         managed::{self, Apply, FieldManager, ManagedFieldsEntry},
     },
-    request::{PatchType, Subresource},
 };
+use skep_proto::request::{PatchType, Subresource};
 
 use super::{admission, scale, strategy, view::View};
 use crate::failure::Failure;

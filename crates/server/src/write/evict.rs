@@ -4,11 +4,9 @@ use std::sync::Arc;
 
 use serde_json::{Value, json};
 use skep_access::Caller;
-use skep_api::{
-    FieldError, Kind, OperationType, Pod, Reason, Resource,
-    request::{Deleted, Evict},
-};
+use skep_api::{FieldError, Kind, OperationType, Pod, Reason, Resource};
 use skep_controllers::{Replacement, keep_up, replaceable, replacement};
+use skep_proto::request::{Deleted, Evict};
 use skep_state::{Change, Precondition, State, Verb};
 
 use super::{

@@ -4,15 +4,11 @@ use std::sync::Arc;
 
 use serde_json::{Value, json};
 use skep_access::{Attributes, Caller};
-use skep_api::{
-    Kind, Object, ObjectKey, Struct,
-    admit::Validation,
-    convert, default,
-    merge::last_applied,
-    proto::{
-        self, ApplyRequest, CreateRequest, DeleteRequest, DeleteResponse, EvictRequest, EvictResponse,
-        ObjectRef, PatchRequest, UpdateRequest, WriteResponse, patch_request::Type,
-    },
+use skep_api::{Kind, Object, ObjectKey, Struct, admit::Validation, convert, default, merge::last_applied};
+use skep_proto::{
+    ApplyRequest, CreateRequest, DeleteRequest, DeleteResponse, EvictRequest, EvictResponse, ObjectRef,
+    PatchRequest, UpdateRequest, WriteResponse,
+    patch_request::Type,
     request::{Delete, DeleteOptions, Evict, PatchType, Subresource, Target, WriteOptions, Written},
 };
 
@@ -247,13 +243,13 @@ fn document(object: Option<Struct>) -> Result<Value, Failure> {
     object.map(convert::value_from_struct).ok_or_else(missing)
 }
 
-fn options(stated: Option<proto::WriteOptions>) -> WriteOptions {
+fn options(stated: Option<skep_proto::WriteOptions>) -> WriteOptions {
     let stated = stated.unwrap_or_default();
     WriteOptions {
         validation: match stated.validation() {
-            proto::Validation::Unspecified | proto::Validation::Strict => Validation::Strict,
-            proto::Validation::Warn => Validation::Warn,
-            proto::Validation::Ignore => Validation::Ignore,
+            skep_proto::Validation::Unspecified | skep_proto::Validation::Strict => Validation::Strict,
+            skep_proto::Validation::Warn => Validation::Warn,
+            skep_proto::Validation::Ignore => Validation::Ignore,
         },
         dry_run: stated.dry_run,
         request_id: stated.request_id,
@@ -262,7 +258,7 @@ fn options(stated: Option<proto::WriteOptions>) -> WriteOptions {
 }
 
 /// `skep apply` gets a manager apart from `skep label` and the like, whose fields a server-side apply must not inherit.
-pub(super) fn three_way_options(stated: Option<proto::WriteOptions>) -> WriteOptions {
+pub(super) fn three_way_options(stated: Option<skep_proto::WriteOptions>) -> WriteOptions {
     let mut options = options(stated);
     if last_applied::MANAGERS.contains(&options.field_manager.as_str()) {
         options.field_manager.push_str(last_applied::MANAGER_SUFFIX);

@@ -5,14 +5,12 @@ use std::sync::Arc;
 use serde_json::Value;
 use sha2::{Digest, Sha256};
 use skep_access::{Attributes, Caller};
-use skep_api::{
-    Kind, Object, ObjectKey, Struct, convert,
-    proto::{
-        ApplyPlanRequest, ApplyPlanResponse, ObjectRef, PlanRequest, PlanResponse, PlannedObject,
-        PlannedPlacement, PlannedPreemption, WriteOptions, WriteResponse, WriteResult,
-    },
-};
+use skep_api::{Kind, Object, ObjectKey, Struct, convert};
 use skep_controllers::{Placed, Preempted, Settings, forecast};
+use skep_proto::{
+    ApplyPlanRequest, ApplyPlanResponse, ObjectRef, PlanRequest, PlanResponse, PlannedObject,
+    PlannedPlacement, PlannedPreemption, WriteOptions, WriteResponse, WriteResult,
+};
 use skep_state::{Change, Entry, Outcome, Refusal, State, Verb};
 
 use super::{

@@ -1,10 +1,8 @@
 //! Plans of the rebalancer, for `skep plan --rebalance`.
 
-use skep_api::{
-    Kind,
-    proto::{HeldMove, PlanRebalanceResponse, PlannedMove},
-};
+use skep_api::Kind;
 use skep_controllers::{Held, Move, RebalancePlan, rebalance_plan};
+use skep_proto::{HeldMove, PlanRebalanceResponse, PlannedMove};
 
 use super::plan::reference;
 use crate::{clock::now, core::Core, failure::Failure};

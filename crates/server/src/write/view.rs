@@ -5,8 +5,8 @@ use skep_api::{
     FieldError, Kind, Object, Reason,
     admit::{self, Decoded, Validation},
     merge::{self, managed::ManagedFieldsEntry},
-    request::{Subresource, Target},
 };
+use skep_proto::request::{Subresource, Target};
 use skep_state::State;
 
 use super::{

@@ -4,12 +4,8 @@ use std::sync::Arc;
 
 use serde_json::Value;
 use skep_access::Caller;
-use skep_api::{
-    FieldError, Kind, Pod, Reason, Resource,
-    admit::Validation,
-    merge::managed,
-    request::{Create, Patch, Subresource, Target, Update, WriteOptions, Written},
-};
+use skep_api::{FieldError, Kind, Pod, Reason, Resource, admit::Validation, merge::managed};
+use skep_proto::request::{Create, Patch, Subresource, Target, Update, WriteOptions, Written};
 use skep_state::{Applied, Refusal, State, Verb};
 
 use super::{

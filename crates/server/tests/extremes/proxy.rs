@@ -8,8 +8,9 @@ use std::{
 
 use prost::Message;
 use serde_json::json;
-use skep_api::{Ingress, Kind, Object, convert, proto::NetworkFacts};
+use skep_api::{Ingress, Kind, Object, convert};
 use skep_ingress::{Options, Report};
+use skep_proto::NetworkFacts;
 use skep_state::State;
 use tokio::{
     io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader, duplex},

@@ -1,6 +1,7 @@
 //! Authorization on each listener.
 
-use skep_api::proto::{InfoRequest, cluster_client::ClusterClient};
+use skep_grpc::cluster_client::ClusterClient;
+use skep_proto::InfoRequest;
 use skep_server::{ServerConfig, ServerError};
 use tokio::sync::oneshot;
 use tokio_util::sync::CancellationToken;

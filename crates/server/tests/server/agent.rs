@@ -6,15 +6,16 @@ use std::{
 };
 
 use serde_json::{Value, json};
-use skep_api::{
-    convert,
-    proto::{
-        self, AgentMessage, Heartbeat, Hello, PodReport, PodReports, TunnelUp, agent_message::Message as Up,
-        node_client::NodeClient, open_tunnel::Purpose, server_message::Message as Down, tunnel_down,
-        tunnel_up,
-    },
+use skep_api::convert;
+use skep_grpc::node_client::NodeClient;
+use skep_proto::{
+    AgentMessage, Heartbeat, Hello, PodReport, PodReports, TunnelUp, agent_message::Message as Up,
+    open_tunnel::Purpose, server_message::Message as Down, tunnel_down, tunnel_up,
 };
-use tokio::{sync::mpsc, sync::watch, task::JoinHandle};
+use tokio::{
+    sync::{mpsc, watch},
+    task::JoinHandle,
+};
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Status, Streaming, transport::Channel};
 
@@ -145,7 +146,7 @@ pub(crate) fn node_document(name: &str, cpu: &str) -> Value {
 }
 
 async fn listen(
-    mut down: Streaming<proto::ServerMessage>,
+    mut down: Streaming<skep_proto::ServerMessage>,
     up: mpsc::WeakSender<AgentMessage>,
     told: watch::Sender<Seen>,
     client: NodeClient<Channel>,
@@ -185,7 +186,7 @@ async fn listen(
 /// Records assignments; returns the reports about them.
 fn take(
     told: &watch::Sender<Seen>,
-    assignments: proto::Assignments,
+    assignments: skep_proto::Assignments,
     reported: &mut BTreeSet<String>,
 ) -> Vec<PodReport> {
     let mut reports = Vec::new();
@@ -214,7 +215,7 @@ fn take(
     reports
 }
 
-fn take_facts(seen: &mut Seen, facts: proto::NetworkFacts) {
+fn take_facts(seen: &mut Seen, facts: skep_proto::NetworkFacts) {
     if facts.snapshot {
         seen.network.clear();
     }
@@ -279,7 +280,7 @@ pub(crate) fn ready_status(pod: &Value) -> Value {
 }
 
 /// Logs consist of three lines; a command returns its input and exits with 3.
-async fn answer(mut client: NodeClient<Channel>, ask: proto::OpenTunnel) {
+async fn answer(mut client: NodeClient<Channel>, ask: skep_proto::OpenTunnel) {
     let (up, messages) = mpsc::channel(16);
     let say = |message| TunnelUp {
         message: Some(message),
@@ -312,7 +313,7 @@ async fn answer(mut client: NodeClient<Channel>, ask: proto::OpenTunnel) {
         }
         Some(Purpose::Exec(start)) => {
             let message = format!("exec: \"{}\": executable file not found", start.command[0]);
-            let error = proto::TunnelError {
+            let error = skep_proto::TunnelError {
                 reason: "BadRequest".to_owned(),
                 message,
             };

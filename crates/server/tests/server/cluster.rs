@@ -3,12 +3,10 @@
 use std::time::Duration;
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
-use skep_api::{
-    Time,
-    proto::{
-        CertStatusRequest, CertStatusResponse, CreateTokenRequest, IssueUserRequest, JoinRole,
-        RotateCaRequest, trust_client::TrustClient,
-    },
+use skep_api::Time;
+use skep_grpc::trust_client::TrustClient;
+use skep_proto::{
+    CertStatusRequest, CertStatusResponse, CreateTokenRequest, IssueUserRequest, JoinRole, RotateCaRequest,
 };
 use skep_server::{Begin, ClusterConfig};
 use skep_trust::{

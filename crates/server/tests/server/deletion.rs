@@ -1,14 +1,13 @@
 //! Deletion of objects.
 
 use serde_json::{Value, json};
-use skep_api::proto::{DeleteRequest, Propagation};
+use skep_proto::{DeleteRequest, PodReports, Propagation, agent_message::Message as Up};
 use tonic::Code;
 
 use crate::{
     agent::{Agent, Behaviour, node_document, pod_report},
     harness::{Ask, Server, config_map, deployment, object_ref, pod, refusal},
 };
-use skep_api::proto::{PodReports, agent_message::Message as Up};
 
 #[tokio::test]
 async fn a_namespace_goes_with_everything_in_it() {

@@ -2,12 +2,12 @@
 
 use expect_test::{Expect, expect};
 use serde_json::{Value, json};
-use skep_api::{proto, status};
+use skep_grpc::status;
 use tonic::{Code, Status};
 
 use crate::harness::{Ask, Server, config_map, deployment, object_ref, pod, refusal};
 
-fn check(refused: Result<proto::WriteResponse, Status>, code: Code, expected: &Expect) {
+fn check(refused: Result<skep_proto::WriteResponse, Status>, code: Code, expected: &Expect) {
     let status = refused.unwrap_err();
     assert_eq!(status.code(), code, "{status:?}");
     expected.assert_eq(&refusal(&status));
@@ -148,7 +148,7 @@ async fn immutable_fields_stay() {
 async fn unknown_kinds_selectors_and_tokens_are_refused() {
     let server = Server::start().await;
     let mut client = server.client();
-    let list = |kind: &str, labels: &str, fields: &str, token: &str| proto::ListRequest {
+    let list = |kind: &str, labels: &str, fields: &str, token: &str| skep_proto::ListRequest {
         kind: kind.to_owned(),
         label_selector: labels.to_owned(),
         field_selector: fields.to_owned(),
@@ -165,7 +165,7 @@ async fn unknown_kinds_selectors_and_tokens_are_refused() {
         assert_eq!(status.code(), Code::InvalidArgument, "{status:?}");
         assert!(refusal(&status).starts_with("BadRequest: "), "{status:?}");
     }
-    let request = proto::GetRequest {
+    let request = skep_proto::GetRequest {
         r#ref: object_ref("pods", ""),
         stale_ok: false,
         managed_fields: false,

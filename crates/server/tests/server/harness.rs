@@ -4,11 +4,8 @@ use std::{future::Future, path::PathBuf, time::Duration};
 
 use hyper_util::rt::TokioIo;
 use serde_json::{Value, json};
-use skep_api::{
-    convert,
-    proto::{self, cluster_client::ClusterClient},
-    status,
-};
+use skep_api::convert;
+use skep_grpc::{cluster_client::ClusterClient, status};
 use skep_server::{Ready, ServerConfig, ServerError};
 use tempfile::TempDir;
 use tokio::{net::UnixStream, sync::oneshot, task::JoinHandle};
@@ -103,20 +100,25 @@ pub(crate) async fn within<F: Future>(future: F) -> F::Output {
 
 /// Calls with documents instead of messages.
 pub(crate) trait Ask {
-    async fn apply_doc(&self, document: Value) -> Result<proto::WriteResponse, Status>;
-    async fn create_doc(&self, document: Value) -> Result<proto::WriteResponse, Status>;
-    async fn update_doc(&self, document: Value) -> Result<proto::WriteResponse, Status>;
-    async fn patch_doc(&self, kind: &str, name: &str, patch: Value) -> Result<proto::WriteResponse, Status>;
+    async fn apply_doc(&self, document: Value) -> Result<skep_proto::WriteResponse, Status>;
+    async fn create_doc(&self, document: Value) -> Result<skep_proto::WriteResponse, Status>;
+    async fn update_doc(&self, document: Value) -> Result<skep_proto::WriteResponse, Status>;
+    async fn patch_doc(
+        &self,
+        kind: &str,
+        name: &str,
+        patch: Value,
+    ) -> Result<skep_proto::WriteResponse, Status>;
     async fn doc(&self, kind: &str, name: &str) -> Result<Value, Status>;
     async fn docs(&self, kind: &str, labels: &str) -> Vec<Value>;
-    async fn delete_named(&self, kind: &str, name: &str) -> Result<proto::DeleteResponse, Status>;
+    async fn delete_named(&self, kind: &str, name: &str) -> Result<skep_proto::DeleteResponse, Status>;
     /// Waits until an object satisfies a condition; `Null` if it does not exist.
     async fn until(&self, kind: &str, name: &str, wanted: impl FnMut(&Value) -> bool) -> Value;
 }
 
 impl Ask for Client {
-    async fn apply_doc(&self, document: Value) -> Result<proto::WriteResponse, Status> {
-        let request = proto::ApplyRequest {
+    async fn apply_doc(&self, document: Value) -> Result<skep_proto::WriteResponse, Status> {
+        let request = skep_proto::ApplyRequest {
             object: convert::struct_from_value(document),
             options: None,
             ..Default::default()
@@ -124,8 +126,8 @@ impl Ask for Client {
         self.clone().apply(request).await.map(tonic::Response::into_inner)
     }
 
-    async fn create_doc(&self, document: Value) -> Result<proto::WriteResponse, Status> {
-        let request = proto::CreateRequest {
+    async fn create_doc(&self, document: Value) -> Result<skep_proto::WriteResponse, Status> {
+        let request = skep_proto::CreateRequest {
             object: convert::struct_from_value(document),
             options: None,
         };
@@ -135,8 +137,8 @@ impl Ask for Client {
             .map(tonic::Response::into_inner)
     }
 
-    async fn update_doc(&self, document: Value) -> Result<proto::WriteResponse, Status> {
-        let request = proto::UpdateRequest {
+    async fn update_doc(&self, document: Value) -> Result<skep_proto::WriteResponse, Status> {
+        let request = skep_proto::UpdateRequest {
             object: convert::struct_from_value(document),
             options: None,
         };
@@ -146,8 +148,13 @@ impl Ask for Client {
             .map(tonic::Response::into_inner)
     }
 
-    async fn patch_doc(&self, kind: &str, name: &str, patch: Value) -> Result<proto::WriteResponse, Status> {
-        let request = proto::PatchRequest {
+    async fn patch_doc(
+        &self,
+        kind: &str,
+        name: &str,
+        patch: Value,
+    ) -> Result<skep_proto::WriteResponse, Status> {
+        let request = skep_proto::PatchRequest {
             r#ref: object_ref(kind, name),
             patch: Some(convert::proto_from_value(patch)),
             ..Default::default()
@@ -156,7 +163,7 @@ impl Ask for Client {
     }
 
     async fn doc(&self, kind: &str, name: &str) -> Result<Value, Status> {
-        let request = proto::GetRequest {
+        let request = skep_proto::GetRequest {
             r#ref: object_ref(kind, name),
             stale_ok: false,
             managed_fields: false,
@@ -168,7 +175,7 @@ impl Ask for Client {
     }
 
     async fn docs(&self, kind: &str, labels: &str) -> Vec<Value> {
-        let request = proto::ListRequest {
+        let request = skep_proto::ListRequest {
             kind: kind.to_owned(),
             label_selector: labels.to_owned(),
             ..Default::default()
@@ -177,8 +184,8 @@ impl Ask for Client {
         items.into_iter().map(|item| document(Some(item))).collect()
     }
 
-    async fn delete_named(&self, kind: &str, name: &str) -> Result<proto::DeleteResponse, Status> {
-        let request = proto::DeleteRequest {
+    async fn delete_named(&self, kind: &str, name: &str) -> Result<skep_proto::DeleteResponse, Status> {
+        let request = skep_proto::DeleteRequest {
             r#ref: object_ref(kind, name),
             ..Default::default()
         };
@@ -190,7 +197,7 @@ impl Ask for Client {
 
     async fn until(&self, kind: &str, name: &str, mut wanted: impl FnMut(&Value) -> bool) -> Value {
         let mut last = Value::Null;
-        let request = proto::WatchRequest {
+        let request = skep_proto::WatchRequest {
             kind: kind.to_owned(),
             field_selector: format!("metadata.name={name}"),
             bookmarks: true,
@@ -204,8 +211,8 @@ impl Ask for Client {
             };
             match event.r#type() {
                 // The first bookmark follows the existing objects: if there was none before it, the object does not exist.
-                proto::watch_event::Type::Bookmark => {}
-                proto::watch_event::Type::Deleted => last = Value::Null,
+                skep_proto::watch_event::Type::Bookmark => {}
+                skep_proto::watch_event::Type::Deleted => last = Value::Null,
                 _ => last = document(event.object),
             }
             if wanted(&last) {
@@ -216,9 +223,9 @@ impl Ask for Client {
 }
 
 /// A reference into the namespace `default`, or into another one written `namespace/name`.
-pub(crate) fn object_ref(kind: &str, name: &str) -> Option<proto::ObjectRef> {
+pub(crate) fn object_ref(kind: &str, name: &str) -> Option<skep_proto::ObjectRef> {
     let (namespace, name) = name.split_once('/').unwrap_or(("", name));
-    Some(proto::ObjectRef {
+    Some(skep_proto::ObjectRef {
         kind: kind.to_owned(),
         namespace: namespace.to_owned(),
         name: name.to_owned(),

@@ -3,7 +3,8 @@
 use std::fs;
 
 use serde_json::{Value, json};
-use skep_api::proto::{SummaryRequest, metrics_client::MetricsClient};
+use skep_grpc::metrics_client::MetricsClient;
+use skep_proto::SummaryRequest;
 
 use crate::harness::{Ask, Server, deployment, document};
 

@@ -1,9 +1,12 @@
 //! Servers that join and leave.
 
-use skep_api::proto::{
+use skep_grpc::{
+    members_client::MembersClient, peer_client::PeerClient, raft_client::RaftClient,
+    trust_client::TrustClient,
+};
+use skep_proto::{
     CertificateRequest, CreateTokenRequest, DismissRequest, EnterRequest, HeardRequest, JoinRole,
-    LeaveRequest, ListMembersRequest, MemberRequest, PeerMessage, members_client::MembersClient,
-    peer_client::PeerClient, raft_client::RaftClient, trust_client::TrustClient,
+    LeaveRequest, ListMembersRequest, MemberRequest, PeerMessage,
 };
 use skep_server::{Begin, ClusterConfig};
 use skep_trust::{Connector, Credentials, KeyPairFile, Tls, Token, Wire, endpoint, join};
@@ -170,11 +173,11 @@ async fn a_server_leaves_by_the_socket_of_its_machine_alone() {
     let first = First::start().await;
     let mut trust = TrustClient::new(first.server.channel.clone());
     let key = KeyPairFile::generate();
-    let request = skep_api::proto::IssueUserRequest {
+    let request = skep_proto::IssueUserRequest {
         csr_pem: key.csr(),
         name: "root".to_owned(),
         groups: vec!["system:masters".to_owned()],
-        ..skep_api::proto::IssueUserRequest::default()
+        ..skep_proto::IssueUserRequest::default()
     };
     let issued = trust.issue_user(request).await.unwrap().into_inner();
     let bundle = skep_trust::Bundle::from_pem(&issued.ca_bundle_pem).unwrap();

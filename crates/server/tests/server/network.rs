@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use futures::future::join_all;
 use serde_json::{Value, json};
-use skep_api::proto::{NetworkApplied, agent_message::Message as Up};
+use skep_proto::{NetworkApplied, agent_message::Message as Up};
 
 use crate::{
     agent::{Agent, Behaviour, Seen, node_document, ready_status},
@@ -68,7 +68,7 @@ async fn a_service_keeps_its_address_and_has_node_ports_while_its_type_asks_for_
     client.apply_doc(web("ClusterIP")).await.unwrap();
     let before = client.doc("service", "web").await.unwrap();
     let again = client.apply_doc(web("ClusterIP")).await.unwrap();
-    assert_eq!(again.result(), skep_api::proto::WriteResult::Unchanged);
+    assert_eq!(again.result(), skep_proto::WriteResult::Unchanged);
     for (r#type, has_node_port) in [("NodePort", true), ("LoadBalancer", true), ("ClusterIP", false)] {
         client.apply_doc(web(r#type)).await.unwrap();
         let now = client.doc("service", "web").await.unwrap();

@@ -1,7 +1,7 @@
 //! The identity of nodes, their deletion, and the permissions of agents.
 
 use serde_json::{Value, json};
-use skep_api::proto::{PodReports, agent_message::Message as Up};
+use skep_proto::{PodReports, agent_message::Message as Up};
 use tonic::{Code, Status};
 
 use crate::{

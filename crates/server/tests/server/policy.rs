@@ -1,11 +1,9 @@
 //! Tiers, quotas, limits, evictions and plans through the API.
 
 use serde_json::{Value, json};
-use skep_api::{
-    convert,
-    proto::{self, WriteResult},
-    status,
-};
+use skep_api::convert;
+use skep_grpc::status;
+use skep_proto::WriteResult;
 use tonic::Status;
 
 use crate::{
@@ -24,8 +22,8 @@ fn tiered(name: &str, tier: &str) -> Value {
     pod
 }
 
-async fn evict(client: &Client, pod: &str, start_first: bool) -> Result<proto::EvictResponse, Status> {
-    let request = proto::EvictRequest {
+async fn evict(client: &Client, pod: &str, start_first: bool) -> Result<skep_proto::EvictResponse, Status> {
+    let request = skep_proto::EvictRequest {
         pod: pod.to_owned(),
         start_first,
         ..Default::default()
@@ -37,8 +35,8 @@ async fn evict(client: &Client, pod: &str, start_first: bool) -> Result<proto::E
         .map(tonic::Response::into_inner)
 }
 
-async fn plan(client: &Client, documents: Vec<Value>) -> proto::PlanResponse {
-    let request = proto::PlanRequest {
+async fn plan(client: &Client, documents: Vec<Value>) -> skep_proto::PlanResponse {
+    let request = skep_proto::PlanRequest {
         objects: documents
             .into_iter()
             .filter_map(convert::struct_from_value)
@@ -53,7 +51,7 @@ async fn apply_plan(
     documents: Vec<Value>,
     revision: &str,
 ) -> Result<Vec<WriteResult>, Status> {
-    let request = proto::ApplyPlanRequest {
+    let request = skep_proto::ApplyPlanRequest {
         objects: documents
             .into_iter()
             .filter_map(convert::struct_from_value)
@@ -65,7 +63,7 @@ async fn apply_plan(
     Ok(response
         .written
         .iter()
-        .map(proto::WriteResponse::result)
+        .map(skep_proto::WriteResponse::result)
         .collect())
 }
 
@@ -455,7 +453,7 @@ async fn the_plan_of_rebalancing_says_where_it_is_on_and_what_holds_pods_back() 
     .await;
     let client = server.client();
     let plan = async || {
-        let request = proto::PlanRebalanceRequest {};
+        let request = skep_proto::PlanRebalanceRequest {};
         client.clone().plan_rebalance(request).await.unwrap().into_inner()
     };
     let off = plan().await;

@@ -2,10 +2,8 @@
 
 use expect_test::{Expect, expect};
 use serde_json::{Value, json};
-use skep_api::{
-    convert,
-    proto::{self, CanReachRequest},
-};
+use skep_api::convert;
+use skep_proto::CanReachRequest;
 
 use crate::{
     agent::{Agent, Behaviour, node_document, ready_status},
@@ -56,13 +54,13 @@ fn clients_of_db(label: &str) -> Value {
 async fn cuts(client: &Client, documents: &[&Value]) -> String {
     let objects = documents.iter().map(|document| (*document).clone());
     let objects = objects.filter_map(convert::struct_from_value);
-    let request = proto::PlanRequest {
+    let request = skep_proto::PlanRequest {
         objects: objects.collect(),
         ..Default::default()
     };
     let plan = client.clone().plan(request).await.unwrap().into_inner();
     assert!(!plan.has_more_cuts);
-    let end = |end: Option<proto::ObjectRef>| {
+    let end = |end: Option<skep_proto::ObjectRef>| {
         end.map_or_else(
             || "outside".to_owned(),
             |end| format!("{} {}", end.kind, end.name),

@@ -2,7 +2,7 @@
 
 use base64::{Engine, prelude::BASE64_URL_SAFE_NO_PAD};
 use serde_json::json;
-use skep_api::proto::{self, ListRequest};
+use skep_proto::ListRequest;
 use tonic::Code;
 
 use crate::harness::{Ask, Server, config_map, document, object_ref, pod, refusal};
@@ -125,20 +125,20 @@ async fn describe_explains_and_explain_describes() {
     let server = Server::start().await;
     let mut client = server.client();
     client.create_doc(pod("web", "1")).await.unwrap();
-    let request = proto::GetRequest {
+    let request = skep_proto::GetRequest {
         r#ref: object_ref("pod", "web"),
         stale_ok: false,
         managed_fields: false,
     };
     let text = client.describe(request).await.unwrap().into_inner().text;
     assert!(text.contains("Name:") && text.contains("web"), "{text}");
-    let request = proto::ExplainRequest {
+    let request = skep_proto::ExplainRequest {
         path: "deployment.spec.strategy".to_owned(),
         recursive: false,
     };
     let text = client.explain(request).await.unwrap().into_inner().text;
     assert!(text.contains("rollingUpdate"), "{text}");
-    let request = proto::ExplainRequest {
+    let request = skep_proto::ExplainRequest {
         path: "deployment.spec.colour".to_owned(),
         recursive: false,
     };
@@ -153,7 +153,7 @@ async fn every_kind_is_listed() {
     let server = Server::start().await;
     let resources = server
         .client()
-        .api_resources(proto::ApiResourcesRequest {})
+        .api_resources(skep_proto::ApiResourcesRequest {})
         .await
         .unwrap()
         .into_inner()
@@ -230,7 +230,7 @@ async fn a_name_is_looked_up_as_a_pod_would() {
     });
     client.create_doc(service).await.unwrap();
     client.create_doc(pod("api", "1")).await.unwrap();
-    let ask = |name: &str, pod: &str| proto::ResolveRequest {
+    let ask = |name: &str, pod: &str| skep_proto::ResolveRequest {
         name: name.to_owned(),
         namespace: "default".to_owned(),
         pod: pod.to_owned(),

@@ -2,7 +2,8 @@
 
 use expect_test::expect;
 use serde_json::json;
-use skep_api::proto::{JoinRole, RemoveNodeRequest, RemoveNodeResponse, nodes_client::NodesClient};
+use skep_grpc::nodes_client::NodesClient;
+use skep_proto::{JoinRole, RemoveNodeRequest, RemoveNodeResponse};
 use skep_trust::Tls;
 use tonic::{Code, Status};
 

@@ -2,9 +2,10 @@
 
 use expect_test::expect;
 use serde_json::json;
-use skep_api::proto::{
-    InfoRequest, ListMembersRequest, RevokeCertificateRequest, WatchRequest, cluster_client::ClusterClient,
-    members_client::MembersClient, revoke_certificate_request::Which,
+use skep_grpc::{cluster_client::ClusterClient, members_client::MembersClient};
+use skep_proto::{
+    InfoRequest, ListMembersRequest, RevokeCertificateRequest, WatchRequest,
+    revoke_certificate_request::Which,
 };
 use skep_trust::Tls;
 use tonic::{Status, transport::Channel};
@@ -78,7 +79,7 @@ async fn a_single_certificate_is_revoked_by_its_number() {
         loop {
             // The open connection is closed; the next one gets the reason.
             let status = members(&lost).await.expect_err("it is revoked");
-            if skep_api::status::detail(&status).is_some() {
+            if skep_grpc::status::detail(&status).is_some() {
                 return status;
             }
         }

@@ -2,7 +2,7 @@
 
 use expect_test::expect;
 use serde_json::{Value, json};
-use skep_api::{convert, proto};
+use skep_api::convert;
 
 use crate::{
     agent::{Agent, Behaviour, node_document},
@@ -69,7 +69,7 @@ async fn a_pod_that_fits_nowhere_says_why_until_a_node_has_room() {
     );
     expect!["0/1 nodes fit: 1 has too little cpu (3 wanted, 1 free at most); it can never fit: 3 cpu wanted, the largest node has 1"]
         .assert_eq(condition["message"].as_str().unwrap());
-    let events = proto::ListRequest {
+    let events = skep_proto::ListRequest {
         kind: "events".to_owned(),
         field_selector: "involvedObject.name=hungry,reason=FailedScheduling".to_owned(),
         ..Default::default()
@@ -112,7 +112,7 @@ async fn a_hundred_pods_are_made_and_bound_in_a_handful_of_entries() {
     };
     let mut watch = client
         .clone()
-        .watch(proto::WatchRequest {
+        .watch(skep_proto::WatchRequest {
             kind: "pods".into(),
             ..Default::default()
         })
@@ -125,7 +125,7 @@ async fn a_hundred_pods_are_made_and_bound_in_a_handful_of_entries() {
 }
 
 async fn only_replica_set(server: &Server) -> String {
-    let request = proto::WatchRequest {
+    let request = skep_proto::WatchRequest {
         kind: "replicasets".to_owned(),
         ..Default::default()
     };

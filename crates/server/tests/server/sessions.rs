@@ -2,7 +2,7 @@
 
 use serde_json::json;
 use skep_api::convert;
-use skep_api::proto::{EventReport, EventReports, PodReports, agent_message::Message as Up};
+use skep_proto::{EventReport, EventReports, PodReports, agent_message::Message as Up};
 use tonic::Code;
 
 use crate::{

@@ -1,7 +1,7 @@
 //! Stateful sets and daemon sets, with simulated agents.
 
 use serde_json::{Value, json};
-use skep_api::{convert, proto};
+use skep_api::convert;
 
 use crate::{
     agent::Agent,
@@ -48,7 +48,7 @@ async fn a_stateful_set_numbers_its_pods_and_is_scaled() {
         (&pod["spec"]["hostname"], &pod["spec"]["subdomain"]),
         (&json!("db-1"), &json!("db"))
     );
-    let scale = proto::PatchRequest {
+    let scale = skep_proto::PatchRequest {
         r#ref: object_ref("statefulset", "db"),
         patch: Some(convert::proto_from_value(json!({ "spec": { "replicas": 3 } }))),
         subresource: "scale".to_owned(),

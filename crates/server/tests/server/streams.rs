@@ -2,9 +2,7 @@
 
 use expect_test::expect;
 use serde_json::json;
-use skep_api::proto::{
-    ExecInput, ExecOutput, ExecStart, LogsRequest, exec_input::Input, exec_output::Output,
-};
+use skep_proto::{ExecInput, ExecOutput, ExecStart, LogsRequest, exec_input::Input, exec_output::Output};
 use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Code, Status};
@@ -121,7 +119,8 @@ async fn a_command_that_is_not_there_is_told_in_the_agents_words() {
 
 #[tokio::test]
 async fn a_tunnel_that_nobody_asked_for_is_refused() {
-    use skep_api::proto::{TunnelUp, node_client::NodeClient, tunnel_up::Message};
+    use skep_grpc::node_client::NodeClient;
+    use skep_proto::{TunnelUp, tunnel_up::Message};
     let server = Server::start().await;
     let accept = TunnelUp {
         message: Some(Message::Accept("guess".to_owned())),

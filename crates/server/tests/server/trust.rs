@@ -3,10 +3,10 @@
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use expect_test::expect;
 use serde_json::json;
-use skep_api::proto::{
+use skep_grpc::{cluster_client::ClusterClient, join_client::JoinClient, members_client::MembersClient};
+use skep_proto::{
     CertStatusResponse, InfoRequest, JoinRole, ListMembersRequest, ListTokensRequest, RejoinRequest,
-    RevokeTokenRequest, cluster_client::ClusterClient, join_client::JoinClient,
-    members_client::MembersClient,
+    RevokeTokenRequest,
 };
 use skep_trust::{EnrollError, Identity, Joined, KeyPairFile, Tls, Token, Wire, join, prove};
 use tonic::{Code, transport::Channel};

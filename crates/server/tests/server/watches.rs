@@ -2,7 +2,7 @@
 
 use expect_test::{Expect, expect};
 use serde_json::json;
-use skep_api::proto::{WatchEvent, WatchRequest, watch_event::Type};
+use skep_proto::{WatchEvent, WatchRequest, watch_event::Type};
 use tonic::{Code, Streaming};
 
 use crate::harness::{Ask, Server, config_map, document, refusal, within};

@@ -1,17 +1,15 @@
 //! Write requests: apply, patch, preconditions, dry run, retries.
 
 use serde_json::{Value, json};
-use skep_api::{
-    convert,
-    proto::{self, WriteOptions, WriteResult, patch_request::Type},
-};
+use skep_api::convert;
+use skep_proto::{WriteOptions, WriteResult, patch_request::Type};
 use tonic::Code;
 
 use crate::harness::{Ask, Client, Server, config_map, deployment, document, object_ref, pod, refusal};
 
 async fn revision(client: &mut Client) -> u64 {
     client
-        .info(proto::InfoRequest {})
+        .info(skep_proto::InfoRequest {})
         .await
         .unwrap()
         .into_inner()
@@ -95,7 +93,7 @@ async fn a_dry_run_answers_as_if_and_writes_nothing() {
         ..Default::default()
     });
     let object = convert::struct_from_value(config_map("draft", "1"));
-    let request = proto::CreateRequest {
+    let request = skep_proto::CreateRequest {
         object,
         options: options.clone(),
     };
@@ -107,7 +105,7 @@ async fn a_dry_run_answers_as_if_and_writes_nothing() {
         Code::NotFound
     );
     client.create_doc(config_map("real", "1")).await.unwrap();
-    let request = proto::DeleteRequest {
+    let request = skep_proto::DeleteRequest {
         r#ref: object_ref("cm", "real"),
         dry_run: true,
         ..Default::default()
@@ -117,7 +115,7 @@ async fn a_dry_run_answers_as_if_and_writes_nothing() {
     assert_eq!(revision(&mut client).await, before + 1, "the one real write");
     let object = convert::struct_from_value(config_map("real", "1"));
     let taken = client
-        .create(proto::CreateRequest { object, options })
+        .create(skep_proto::CreateRequest { object, options })
         .await
         .unwrap_err();
     assert_eq!(
@@ -178,7 +176,7 @@ async fn a_status_in_a_document_is_ignored() {
 }
 
 async fn patch(client: &mut Client, r#type: Type, name: &str, patch: Value) -> Result<Value, tonic::Status> {
-    let request = proto::PatchRequest {
+    let request = skep_proto::PatchRequest {
         r#ref: object_ref("deployment", name),
         r#type: r#type.into(),
         patch: Some(convert::proto_from_value(patch)),
@@ -233,7 +231,7 @@ async fn scaling_changes_the_replicas_and_nothing_else() {
     let server = Server::start().await;
     let mut client = server.client();
     client.create_doc(deployment("web", 0)).await.unwrap();
-    let scale = |replicas: Value| proto::PatchRequest {
+    let scale = |replicas: Value| skep_proto::PatchRequest {
         r#ref: object_ref("deployment", "web"),
         r#type: Type::Merge.into(),
         patch: Some(convert::proto_from_value(
@@ -250,7 +248,7 @@ async fn scaling_changes_the_replicas_and_nothing_else() {
             Code::InvalidArgument
         );
     }
-    let request = proto::PatchRequest {
+    let request = skep_proto::PatchRequest {
         r#ref: object_ref("pod", "web"),
         ..scale(json!(1))
     };
@@ -281,7 +279,7 @@ async fn patches_at_the_same_time_all_arrive() {
 async fn a_retry_with_the_same_request_id_is_answered_as_before() {
     let server = Server::start().await;
     let mut client = server.client();
-    let request = |value: &str| proto::ApplyRequest {
+    let request = |value: &str| skep_proto::ApplyRequest {
         object: convert::struct_from_value(config_map("once", value)),
         options: Some(WriteOptions {
             request_id: "r-1".to_owned(),
@@ -293,11 +291,11 @@ async fn a_retry_with_the_same_request_id_is_answered_as_before() {
     let again = client.apply(request("1")).await.unwrap().into_inner();
     assert_eq!(again.result(), WriteResult::Created);
     assert_eq!(document(first.object), document(again.object));
-    let long = proto::WriteOptions {
+    let long = skep_proto::WriteOptions {
         request_id: "x".repeat(65),
         ..Default::default()
     };
-    let request = proto::ApplyRequest {
+    let request = skep_proto::ApplyRequest {
         options: Some(long),
         ..request("1")
     };
@@ -317,7 +315,7 @@ fn named(id: String) -> Option<WriteOptions> {
 
 /// The response to the `number`th repeated update.
 async fn update_again(client: &Client, number: usize) -> Value {
-    let request = proto::UpdateRequest {
+    let request = skep_proto::UpdateRequest {
         object: convert::struct_from_value(config_map("shared", &number.to_string())),
         options: named(format!("update-{number}")),
     };
@@ -352,7 +350,7 @@ async fn a_create_that_is_sent_many_times_at_once_makes_one_object() {
     let mut client = server.client();
     let before = revision(&mut client).await;
     let create = |client: Client| async move {
-        let request = proto::CreateRequest {
+        let request = skep_proto::CreateRequest {
             object: convert::struct_from_value(config_map("once", "1")),
             options: named("create".to_owned()),
         };
@@ -377,7 +375,7 @@ async fn unknown_fields_are_warned_about_when_asked_to_warn() {
     let mut client = server.client();
     let mut odd = config_map("odd", "1");
     odd["colour"] = json!("red");
-    let request = |validation: proto::Validation| proto::ApplyRequest {
+    let request = |validation: skep_proto::Validation| skep_proto::ApplyRequest {
         object: convert::struct_from_value(odd.clone()),
         options: Some(WriteOptions {
             validation: validation.into(),
@@ -387,14 +385,14 @@ async fn unknown_fields_are_warned_about_when_asked_to_warn() {
     };
     assert_eq!(
         client
-            .apply(request(proto::Validation::Strict))
+            .apply(request(skep_proto::Validation::Strict))
             .await
             .unwrap_err()
             .code(),
         Code::InvalidArgument
     );
     let warned = client
-        .apply(request(proto::Validation::Warn))
+        .apply(request(skep_proto::Validation::Warn))
         .await
         .unwrap()
         .into_inner();
@@ -405,7 +403,7 @@ async fn unknown_fields_are_warned_about_when_asked_to_warn() {
         warned.warnings
     );
     let silent = client
-        .apply(request(proto::Validation::Ignore))
+        .apply(request(skep_proto::Validation::Ignore))
         .await
         .unwrap()
         .into_inner();

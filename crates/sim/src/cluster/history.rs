@@ -2,7 +2,8 @@
 
 use std::{collections::BTreeMap, convert::Infallible, time::Duration};
 
-use skep_api::{Resource, convert, proto::watch_event::Type};
+use skep_api::{Resource, convert};
+use skep_proto::watch_event::Type;
 use tokio::{
     sync::watch::Receiver,
     time::{sleep, timeout},

@@ -16,7 +16,8 @@ pub(crate) mod workloads;
 
 use std::{path::Path, time::Duration};
 
-use skep_api::{ConfigMap, Deployment, Event, Node, Pod, proto::JoinRole};
+use skep_api::{ConfigMap, Deployment, Event, Node, Pod};
+use skep_proto::JoinRole;
 use skep_server::Begin;
 use tokio::{
     sync::watch,

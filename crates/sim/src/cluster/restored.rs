@@ -2,7 +2,7 @@
 
 use std::{fs, path::Path, time::Duration};
 
-use skep_api::proto::JoinRole;
+use skep_proto::JoinRole;
 use skep_server::{Begin, Opener, Successor};
 use skep_trust::KeyFile;
 

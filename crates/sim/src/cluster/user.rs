@@ -8,13 +8,11 @@ use std::{
 };
 
 use serde_json::{Value, json};
-use skep_api::{
-    Kind, Resource, convert,
-    proto::{
-        ApplyRequest, CreateTokenRequest, DeleteRequest, JoinRole, ListMembersRequest, ListRequest,
-        MemberRequest, ObjectRef, SaveSnapshotRequest, WatchEvent, WatchRequest, WriteOptions,
-        cluster_client::ClusterClient, members_client::MembersClient, trust_client::TrustClient,
-    },
+use skep_api::{Kind, Resource, convert};
+use skep_grpc::{cluster_client::ClusterClient, members_client::MembersClient, trust_client::TrustClient};
+use skep_proto::{
+    ApplyRequest, CreateTokenRequest, DeleteRequest, JoinRole, ListMembersRequest, ListRequest,
+    MemberRequest, ObjectRef, SaveSnapshotRequest, WatchEvent, WatchRequest, WriteOptions,
 };
 use skep_trust::{Network, Stream, Wire};
 use tokio::time::sleep;

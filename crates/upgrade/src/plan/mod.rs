@@ -6,10 +6,8 @@ mod tests;
 
 use std::time::Duration;
 
-use skep_api::{
-    Upgrade, UpgradePhase as Phase, UpgradeSpec, UpgradeStatus, UpgradeStep as Step,
-    proto::{UpgradeOrder, upgrade_order::Action},
-};
+use skep_api::{Upgrade, UpgradePhase as Phase, UpgradeSpec, UpgradeStatus, UpgradeStep as Step};
+use skep_proto::{UpgradeOrder, upgrade_order::Action};
 
 use crate::{Machine, Role};
 

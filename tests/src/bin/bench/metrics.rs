@@ -3,11 +3,9 @@
 use std::{process::Command, time::Duration};
 
 use prost::Message;
-use skep_api::{
-    Object,
-    proto::{ContainerUsage, NetworkCounters, NetworkUsage, PodUsage, Usage, UsageReport},
-};
+use skep_api::Object;
 use skep_metrics::Window;
+use skep_proto::{ContainerUsage, NetworkCounters, NetworkUsage, PodUsage, Usage, UsageReport};
 use skep_state::{Change, Entry, State};
 use skep_testkit::{at, deployment, namespace, node, pod, replica_set};
 use skep_tests::{Cluster, free_port, manifest};

@@ -2,7 +2,8 @@
 
 use futures::{StreamExt, stream};
 use serde_json::Value;
-use skep_api::{convert, proto::CreateRequest};
+use skep_api::convert;
+use skep_proto::CreateRequest;
 use tokio::runtime::Runtime;
 
 use crate::scale::Cluster;

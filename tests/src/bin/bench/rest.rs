@@ -4,7 +4,7 @@ use std::{cell::Cell, time::Duration};
 
 use futures::{StreamExt, stream};
 use serde_json::{Value, json};
-use skep_api::proto::ListRequest;
+use skep_proto::ListRequest;
 use skep_tests::{
     Client,
     rest::{JSON, PROTOBUF, Rest},

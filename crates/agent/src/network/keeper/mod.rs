@@ -8,9 +8,9 @@ use std::{
     time::Duration,
 };
 
-use skep_api::proto::NetworkSettings;
 use skep_dataplane::{Error, Notice};
 use skep_network::links::interface_of;
+use skep_proto::NetworkSettings;
 use tokio::{sync::mpsc, time::Instant};
 
 use super::{

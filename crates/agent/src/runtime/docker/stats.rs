@@ -2,7 +2,7 @@
 
 use async_trait::async_trait;
 use bollard::models::{ContainerNetworkStats, ContainerStatsResponse};
-use skep_api::proto::{NetworkCounters, NetworkUsage, Usage};
+use skep_proto::{NetworkCounters, NetworkUsage, Usage};
 
 use super::{Docker, usage};
 use crate::runtime::{EngineStats, RuntimeError, Stats};

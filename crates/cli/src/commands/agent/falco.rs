@@ -3,7 +3,7 @@
 use std::process::ExitCode;
 
 use anyhow::{anyhow, ensure};
-use skep_api::proto::FalcoRequest;
+use skep_proto::FalcoRequest;
 use tokio::io::{self, AsyncBufReadExt, AsyncReadExt, BufReader};
 
 use super::{HereArgs, local};

@@ -5,10 +5,9 @@ use std::{path::PathBuf, process::ExitCode};
 use anyhow::Context as _;
 use clap::Args;
 use serde_json::Value;
-use skep_api::{
-    Time, convert,
-    proto::{LocalPodsRequest, LocalPodsResponse, LogsRequest, local_client::LocalClient},
-};
+use skep_api::{Time, convert};
+use skep_grpc::local_client::LocalClient;
+use skep_proto::{LocalPodsRequest, LocalPodsResponse, LogsRequest};
 use tonic::transport::Channel;
 
 use super::{DATA_DIR, HereArgs};

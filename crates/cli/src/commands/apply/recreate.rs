@@ -3,11 +3,8 @@
 use std::time::Duration;
 
 use anyhow::bail;
-use skep_api::{
-    Kind, Reason,
-    convert::struct_from_value,
-    proto::{CreateRequest, DeleteRequest, Propagation, WriteOptions},
-};
+use skep_api::{Kind, Reason, convert::struct_from_value};
+use skep_proto::{CreateRequest, DeleteRequest, Propagation, WriteOptions};
 use tokio::time::Instant;
 
 use crate::{
@@ -42,7 +39,7 @@ const GONE_WITHIN: Duration = Duration::from_secs(600);
 pub(crate) fn is_needed(error: &anyhow::Error) -> bool {
     let detail = error
         .downcast_ref::<InFile>()
-        .and_then(|error| skep_api::status::detail(&error.status));
+        .and_then(|error| skep_grpc::status::detail(&error.status));
     let causes = detail.unwrap_or_default().causes;
     !causes.is_empty()
         && causes

@@ -2,7 +2,8 @@
 
 use anyhow::{Context as _, bail};
 use base64::{Engine as _, engine::general_purpose::STANDARD};
-use skep_api::proto::{IssueUserRequest, RenewResponse, trust_client::TrustClient};
+use skep_grpc::trust_client::TrustClient;
+use skep_proto::{IssueUserRequest, RenewResponse};
 use skep_trust::{Bundle, Certificate, Identity, KeyPairFile};
 
 use crate::{

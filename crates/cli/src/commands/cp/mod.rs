@@ -7,10 +7,8 @@ use std::{process::ExitCode, time::Duration};
 use anyhow::bail;
 use clap::Args;
 use skep_agent::archive::{Destination, Root};
-use skep_api::{
-    Kind,
-    proto::{CopyStart, Upload},
-};
+use skep_api::Kind;
+use skep_proto::{CopyStart, Upload};
 
 use super::targets;
 use crate::{args::ResourceId, context::Context, errors};

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use anyhow::bail;
 use indicatif::ProgressBar;
 use skep_agent::archive::{self, Destination, Packed, Root};
-use skep_api::proto::{CopyStart, exec_input::Input, exec_output::Output};
+use skep_proto::{CopyStart, exec_input::Input, exec_output::Output};
 use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
 

@@ -5,10 +5,9 @@ use std::{collections::BTreeMap, time::Duration};
 use anyhow::Context as _;
 use clap::Args;
 use serde_json::{Value, json};
-use skep_api::{
-    Kind, PolicyRule, RBAC_GROUP, Subject,
-    proto::{IssueTokenRequest, access_client::AccessClient},
-};
+use skep_api::{Kind, PolicyRule, RBAC_GROUP, Subject};
+use skep_grpc::access_client::AccessClient;
+use skep_proto::IssueTokenRequest;
 
 use super::Common;
 use crate::{commands::auth::ResourceName, context::Context, duration, output};

@@ -7,10 +7,8 @@ mod terminal;
 use std::{io::IsTerminal, process::ExitCode};
 
 use clap::Args;
-use skep_api::{
-    Kind,
-    proto::{ExecStart, exec_input::Input},
-};
+use skep_api::Kind;
+use skep_proto::{ExecStart, exec_input::Input};
 
 use super::targets;
 use crate::{

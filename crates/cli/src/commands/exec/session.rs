@@ -4,7 +4,7 @@ use std::pin::pin;
 
 use anyhow::anyhow;
 use futures::{Stream, StreamExt};
-use skep_api::proto::{ExecInput, ExecOutput, exec_input::Input, exec_output::Output};
+use skep_proto::{ExecInput, ExecOutput, exec_input::Input, exec_output::Output};
 use tokio::{
     io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt},
     signal::unix::{Signal, SignalKind, signal},

@@ -1,7 +1,7 @@
 //! A bidirectional stream to a pod, for `exec`, `attach`, `cp` and `port-forward`.
 
 use anyhow::bail;
-use skep_api::proto::{ExecInput, ExecOutput, Opened, exec_input::Input, exec_output::Output};
+use skep_proto::{ExecInput, ExecOutput, Opened, exec_input::Input, exec_output::Output};
 use tokio::sync::mpsc;
 use tokio_stream::{StreamExt, wrappers::ReceiverStream};
 use tonic::{Status, Streaming};

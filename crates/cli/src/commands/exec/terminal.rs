@@ -6,7 +6,7 @@ use std::{
 };
 
 use nix::sys::termios::{self, SetArg, Termios};
-use skep_api::proto::TerminalSize;
+use skep_proto::TerminalSize;
 
 /// The previous mode. Global, because the panic hook needs it: no destructor runs if a panic aborts.
 static SAVED: Mutex<Option<Termios>> = Mutex::new(None);

@@ -4,7 +4,7 @@ use std::{collections::BTreeMap, process::ExitCode, time::Duration};
 
 use clap::Args;
 use serde_json::Value;
-use skep_api::proto::WriteResult;
+use skep_proto::WriteResult;
 
 use super::{
     members::{Member, MemberArgs, one_line, within},

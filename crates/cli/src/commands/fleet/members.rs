@@ -5,10 +5,8 @@ use std::time::Duration;
 use anyhow::{anyhow, ensure};
 use clap::{Args, value_parser};
 use futures::{StreamExt, stream};
-use skep_api::{
-    duration, labels,
-    proto::{InfoRequest, InfoResponse},
-};
+use skep_api::{duration, labels};
+use skep_proto::{InfoRequest, InfoResponse};
 
 use super::contexts::{Labels, labels_of};
 use crate::{context::Context, errors};

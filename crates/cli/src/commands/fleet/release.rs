@@ -5,8 +5,9 @@ use std::{path::PathBuf, time::Duration};
 use anyhow::{anyhow, ensure};
 use clap::Args;
 use serde_json::Value;
-use skep_api::{duration, proto::WriteResult, rollout::KINDS};
+use skep_api::{duration, rollout::KINDS};
 use skep_bundle::Bundle;
+use skep_proto::WriteResult;
 use tokio::time::{Instant, timeout_at};
 
 use crate::{

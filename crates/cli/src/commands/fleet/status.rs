@@ -4,8 +4,9 @@ use std::process::ExitCode;
 
 use clap::Args;
 use serde::{Deserialize, Serialize};
-use skep_api::{convert::value_from_struct, proto::SummaryRequest};
+use skep_api::convert::value_from_struct;
 use skep_metrics::summary::{Health, StoreHealth};
+use skep_proto::SummaryRequest;
 
 use super::{
     contexts::Labels,

@@ -3,10 +3,8 @@
 use std::{collections::HashMap, process::ExitCode};
 
 use serde_json::Value;
-use skep_api::{
-    convert::value_from_struct,
-    proto::{TableColumn, TableResponse, TableRow},
-};
+use skep_api::convert::value_from_struct;
+use skep_proto::{TableColumn, TableResponse, TableRow};
 
 use super::{GetArgs, plan::Part};
 use crate::{

@@ -3,7 +3,8 @@
 use std::process::ExitCode;
 
 use serde_json::{Value, json};
-use skep_api::{convert::value_from_struct, proto::watch_event::Type};
+use skep_api::convert::value_from_struct;
+use skep_proto::watch_event::Type;
 
 use super::{
     GetArgs,

@@ -1,11 +1,9 @@
 //! `skep image ls`, `rm`, `prune`, `pin` and `unpin`.
 
 use clap::Args;
-use skep_api::{
-    Time,
-    proto::{ImageEntry, RemoveImagesRequest},
-};
+use skep_api::Time;
 use skep_exchange::Cluster;
+use skep_proto::{ImageEntry, RemoveImagesRequest};
 use skep_registry::{Digest, Reference, attached_to};
 
 use super::running::Running;

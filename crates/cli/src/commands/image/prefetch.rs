@@ -1,8 +1,8 @@
 //! `skep image prefetch`.
 
 use clap::Args;
-use skep_api::proto::NodeImages;
 use skep_exchange::Cluster;
+use skep_proto::NodeImages;
 use skep_registry::Reference;
 
 use super::running::warn_of_outdated;

@@ -2,8 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use skep_api::{Pod, proto::ImageEntry};
+use skep_api::Pod;
 use skep_exchange::Cluster;
+use skep_proto::ImageEntry;
 use skep_registry::{Reference, fetch_manifest};
 
 use crate::{context::Context, errors, reads};

@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 
 use clap::Args;
-use skep_api::proto::ImageSettings;
 use skep_exchange::Cluster;
+use skep_proto::ImageSettings;
 
 use crate::output::{self, Table};
 

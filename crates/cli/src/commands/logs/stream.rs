@@ -3,10 +3,8 @@
 use std::process::ExitCode;
 
 use futures::{StreamExt, stream};
-use skep_api::{
-    Time,
-    proto::{LogChunk, LogsRequest},
-};
+use skep_api::Time;
+use skep_proto::{LogChunk, LogsRequest};
 use tonic::Streaming;
 
 use super::{LogsArgs, lines::Lines, sources::Source};

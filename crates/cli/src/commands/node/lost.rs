@@ -2,7 +2,8 @@
 
 use anyhow::bail;
 use clap::Args;
-use skep_api::{ConditionStatus, Kind, Node, NodeCondition, NodeConditionType, Pod, proto::DeleteRequest};
+use skep_api::{ConditionStatus, Kind, Node, NodeCondition, NodeConditionType, Pod};
+use skep_proto::DeleteRequest;
 
 use crate::{
     args::ResourceId,

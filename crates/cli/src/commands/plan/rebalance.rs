@@ -2,7 +2,7 @@
 
 use std::process::ExitCode;
 
-use skep_api::proto::{HeldMove, PlanRebalanceRequest, PlanRebalanceResponse, PlannedMove};
+use skep_proto::{HeldMove, PlanRebalanceRequest, PlanRebalanceResponse, PlannedMove};
 
 use super::name;
 use crate::{
@@ -75,7 +75,7 @@ fn held(one: &HeldMove) -> Vec<String> {
 #[cfg(test)]
 mod tests {
     use expect_test::expect;
-    use skep_api::proto::ObjectRef;
+    use skep_proto::ObjectRef;
 
     use super::*;
 

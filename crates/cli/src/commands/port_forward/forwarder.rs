@@ -3,10 +3,8 @@
 use std::{cell::RefCell, rc::Rc, time::Duration};
 
 use anyhow::bail;
-use skep_api::{
-    IntOrString,
-    proto::{PortForwardStart, exec_input::Input, exec_output::Output},
-};
+use skep_api::IntOrString;
+use skep_proto::{PortForwardStart, exec_input::Input, exec_output::Output};
 use tokio::{
     io::AsyncWriteExt,
     net::TcpStream,

@@ -3,7 +3,8 @@
 use std::{path::PathBuf, process::ExitCode, time::Duration};
 
 use anyhow::Context as _;
-use skep_api::proto::{LeaveRequest, members_client::MembersClient};
+use skep_grpc::members_client::MembersClient;
+use skep_proto::LeaveRequest;
 
 use super::HereArgs;
 use crate::{output, target::Target};

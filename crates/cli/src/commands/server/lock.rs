@@ -8,7 +8,8 @@ use std::{
 
 use anyhow::{Context as _, bail};
 use clap::Args;
-use skep_api::proto::{ReloadRequest, ReloadResponse, SealStatusRequest, seal_client::SealClient};
+use skep_grpc::seal_client::SealClient;
+use skep_proto::{ReloadRequest, ReloadResponse, SealStatusRequest};
 use skep_trust::{KeyFile, Keys};
 
 use super::HereArgs;

@@ -2,7 +2,8 @@
 
 use std::{process::ExitCode, time::Duration};
 
-use skep_api::proto::{SealStatus, SealStatusRequest, seal_client::SealClient};
+use skep_grpc::seal_client::SealClient;
+use skep_proto::{SealStatus, SealStatusRequest};
 
 use super::HereArgs;
 use crate::{output, target::Target};

@@ -4,7 +4,8 @@ use std::{process::ExitCode, time::Duration};
 
 use anyhow::Context as _;
 use clap::Args;
-use skep_api::proto::{SealStatusRequest, UnlockRequest, seal_client::SealClient};
+use skep_grpc::seal_client::SealClient;
+use skep_proto::{SealStatusRequest, UnlockRequest};
 
 use super::HereArgs;
 use crate::{output, passphrase::PassphraseArgs, target::Target};

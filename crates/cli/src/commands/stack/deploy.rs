@@ -6,12 +6,9 @@ use anyhow::bail;
 use clap::{ArgAction, Args};
 use futures::{StreamExt, TryStreamExt, stream};
 use serde_json::Value;
-use skep_api::{
-    Kind,
-    convert::struct_from_value,
-    proto::{ApplyRequest, WriteResponse, WriteResult},
-};
+use skep_api::{Kind, convert::struct_from_value};
 use skep_compose::{Options, Report, Requirement};
+use skep_proto::{ApplyRequest, WriteResponse, WriteResult};
 
 use super::{
     FileArgs,

@@ -5,11 +5,8 @@ use std::time::Duration;
 use anyhow::Context as _;
 use futures::future::try_join_all;
 use serde_json::Value;
-use skep_api::{
-    Kind,
-    proto::{DeleteRequest, Propagation},
-    stack::STACK,
-};
+use skep_api::{Kind, stack::STACK};
+use skep_proto::{DeleteRequest, Propagation};
 
 use crate::{
     args::ResourceId,

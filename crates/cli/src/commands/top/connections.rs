@@ -2,11 +2,10 @@
 
 use anyhow::bail;
 use clap::{Args, ValueEnum};
-use skep_api::{
-    mtls::LABEL,
-    proto::{ConnectionsQuery, Flow, FlowCounters, mesh_client::MeshClient},
-};
+use skep_api::mtls::LABEL;
+use skep_grpc::mesh_client::MeshClient;
 use skep_metrics::flows::{latency, names};
+use skep_proto::{ConnectionsQuery, Flow, FlowCounters};
 use tonic::Code;
 
 use super::ANSWER_BYTES_MAX;

@@ -8,7 +8,8 @@ use std::process::ExitCode;
 use anyhow::{Context as _, bail};
 use clap::{Args, Subcommand};
 use serde_json::{Value, json};
-use skep_api::{Kind, Upgrade, format, proto::patch_request};
+use skep_api::{Kind, Upgrade, format};
+use skep_proto::patch_request;
 
 use super::version::info;
 use crate::{

@@ -5,11 +5,11 @@ use std::{collections::BTreeMap, path::PathBuf, pin::pin, process::ExitCode, tim
 use anyhow::{Context as _, bail, ensure};
 use clap::Args;
 use skep_api::{
-    Kind, Node, Object, Upgrade, UpgradePhase, UpgradeSpec, UpgradeStep, duration, format,
-    proto::{DeleteRequest, ListMembersRequest, members_client::MembersClient},
-    well_known,
+    Kind, Node, Object, Upgrade, UpgradePhase, UpgradeSpec, UpgradeStep, duration, format, well_known,
 };
 use skep_bundle::Bundle;
+use skep_grpc::members_client::MembersClient;
+use skep_proto::{DeleteRequest, ListMembersRequest};
 use skep_registry::{CopyOptions, Plan, Progress};
 use skep_upgrade::MANUAL_INSTALL;
 

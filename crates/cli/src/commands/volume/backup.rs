@@ -8,10 +8,8 @@ use std::{
 use anyhow::{Context as _, anyhow, ensure};
 use clap::Args;
 use indicatif::{ProgressBar, ProgressStyle};
-use skep_api::{
-    PersistentVolumeClaim,
-    proto::{VolumeOperation, exec_output::Output},
-};
+use skep_api::PersistentVolumeClaim;
+use skep_proto::{VolumeOperation, exec_output::Output};
 use tempfile::NamedTempFile;
 
 use super::{claim_id, file, open};

@@ -8,8 +8,8 @@ use futures::{StreamExt, stream};
 use skep_api::{
     ClaimPhase, Kind, ObjectKey, PersistentVolume, PersistentVolumeClaim, Pod, Quantity, Resource, STORAGE,
     StorageDriver, VolumePhase,
-    proto::{VolumeOperation, VolumeUsage, exec_output::Output},
 };
+use skep_proto::{VolumeOperation, VolumeUsage, exec_output::Output};
 
 use super::{claim_id, open};
 use crate::{

@@ -6,9 +6,9 @@ use serde_json::json;
 use skep_api::{
     ConditionStatus, Kind, Node, NodeCondition, NodeConditionType, NodeSelector, PersistentVolume,
     PersistentVolumeClaim, Pod, Resource, convert,
-    proto::{DeleteRequest, UpdateRequest},
     well_known::{ABANDONED_VOLUME, COPY_OF, FROM_BACKUP, VOLUME_NODE},
 };
+use skep_proto::{DeleteRequest, UpdateRequest};
 
 use super::{check_node, claim_id, find};
 use crate::{

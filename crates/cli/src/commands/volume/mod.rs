@@ -10,10 +10,8 @@ use std::process::ExitCode;
 
 use anyhow::ensure;
 use clap::{Args, Subcommand};
-use skep_api::{
-    Kind, Node, Resource,
-    proto::{VolumeOperation, VolumeStart, exec_input::Input},
-};
+use skep_api::{Kind, Node, Resource};
+use skep_proto::{VolumeOperation, VolumeStart, exec_input::Input};
 
 use super::{exec::stream::PodStream, live};
 use crate::{args::ResourceId, context::Context, errors::if_permitted, reads};

@@ -7,9 +7,9 @@ use clap::Args;
 use serde_json::json;
 use skep_api::{
     AccessMode, ClaimPhase, PersistentVolumeClaim, Quantity, STORAGE, StorageClass, StorageDriver, convert,
-    proto::{CreateRequest, VolumeOperation, exec_input::Input},
     well_known::{FROM_BACKUP, SELECTED_NODE},
 };
+use skep_proto::{CreateRequest, VolumeOperation, exec_input::Input};
 use tokio::io::AsyncReadExt;
 
 use super::{

@@ -2,8 +2,9 @@
 
 use skep_api::{
     Ingress, IngressBackend, IngressClass, IngressTls, Kind, ObjectKey, Service, ServiceBackendPort,
-    ServicePort, Time, proto::RouteTraffic,
+    ServicePort, Time,
 };
+use skep_proto::RouteTraffic;
 use skep_state::State;
 
 use super::{endpoints, labels, names, page::Page, waiting};

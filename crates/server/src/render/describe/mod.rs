@@ -32,11 +32,9 @@ mod workload;
 
 use std::collections::BTreeMap;
 
-use skep_api::{
-    Object, ObjectMeta, Time,
-    proto::{RouteTraffic, TopRow},
-};
+use skep_api::{Object, ObjectMeta, Time};
 use skep_controllers::{Evictions, Settings};
+use skep_proto::{RouteTraffic, TopRow};
 use skep_state::State;
 
 use super::cells::NONE;

@@ -1,7 +1,7 @@
 //! Current usage beside the requests of a pod's containers, or beside what a node can allocate.
 
-use skep_api::proto::TopRow;
 use skep_metrics::top::{Amount, amounts};
+use skep_proto::TopRow;
 
 use super::page::Page;
 

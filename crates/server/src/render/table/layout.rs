@@ -5,8 +5,8 @@ use skep_api::{
     CustomResourceColumnDefinition, Kind, Object, Time,
     custom::Definition,
     jsonpath::{self, JsonPath},
-    proto::TableColumn,
 };
+use skep_proto::TableColumn;
 use skep_state::State;
 
 use super::NAME;

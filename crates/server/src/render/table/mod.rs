@@ -29,9 +29,8 @@ pub(crate) use pod::status as pod_status;
 pub(crate) use policy::{tier_budget, tier_spread};
 pub(crate) use storage::storage_phase;
 
-use skep_api::{
-    ConfigMap, Kind, Lease, Namespace, NamespacePhase, Object, ObjectMeta, Time, proto::TableColumn,
-};
+use skep_api::{ConfigMap, Kind, Lease, Namespace, NamespacePhase, Object, ObjectMeta, Time};
+use skep_proto::TableColumn;
 
 use super::age::age;
 

@@ -7,10 +7,8 @@ use std::{
 };
 
 use serde_json::Value;
-use skep_api::{
-    convert,
-    proto::{WatchEvent, WatchRequest},
-};
+use skep_api::convert;
+use skep_proto::{WatchEvent, WatchRequest};
 use tokio::{runtime::Runtime, task::JoinHandle};
 use tonic::{Code, Status};
 

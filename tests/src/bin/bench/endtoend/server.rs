@@ -5,7 +5,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use skep_api::proto::InfoRequest;
+use skep_proto::InfoRequest;
 use skep_tests::{ControlPlane, Loopback, eventually};
 use tokio::runtime::Runtime;
 

@@ -2,10 +2,8 @@
 
 use futures::{StreamExt, TryStreamExt, stream};
 use serde_json::{Value, json};
-use skep_api::{
-    convert,
-    proto::{CreateRequest, ListRequest},
-};
+use skep_api::convert;
+use skep_proto::{CreateRequest, ListRequest};
 use tokio::runtime::Runtime;
 use tonic::Status;
 

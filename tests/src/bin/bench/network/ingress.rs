@@ -13,7 +13,8 @@ use base64::{Engine, prelude::BASE64_STANDARD};
 use nix::sched::{CloneFlags, unshare};
 use prost::Message;
 use serde_json::{Value, json};
-use skep_api::{convert, proto::NetworkFacts};
+use skep_api::convert;
+use skep_proto::NetworkFacts;
 use skep_tests::eventually;
 
 use super::{

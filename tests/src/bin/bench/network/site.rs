@@ -6,8 +6,9 @@ use std::{
 };
 
 use serde_json::{Value, json};
-use skep_api::{convert, proto::UpdateRequest};
+use skep_api::convert;
 use skep_dataplane::Namespace;
+use skep_proto::UpdateRequest;
 use skep_tests::{ControlPlane, Lan, Machine, SLEEPER, eventually, manifest};
 use tokio::runtime::Runtime;
 

@@ -3,10 +3,8 @@
 use std::time::{Duration, Instant};
 
 use futures::{StreamExt, TryStreamExt, stream};
-use skep_api::{
-    convert,
-    proto::{CreateRequest, ListRequest, WriteOptions},
-};
+use skep_api::convert;
+use skep_proto::{CreateRequest, ListRequest, WriteOptions};
 use skep_tests::{SimAgents, SimOptions};
 use tokio::runtime::Runtime;
 use tonic::{Code, Status};

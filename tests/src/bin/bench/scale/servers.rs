@@ -8,7 +8,8 @@ use std::{
 };
 
 use rustls::ClientConfig;
-use skep_api::proto::{InfoRequest, InfoResponse, cluster_client::ClusterClient};
+use skep_grpc::cluster_client::ClusterClient;
+use skep_proto::{InfoRequest, InfoResponse};
 use skep_tests::{ControlPlane, Loopback, eventually};
 use skep_trust::Connector;
 use tokio::runtime::Runtime;

@@ -10,10 +10,8 @@ use std::{
 };
 
 use serde_json::json;
-use skep_api::{
-    convert,
-    proto::{CreateRequest, UpdateRequest},
-};
+use skep_api::convert;
+use skep_proto::{CreateRequest, UpdateRequest};
 use tokio::{runtime::Runtime, task::JoinSet};
 
 use super::servers::{Cluster, Servers};

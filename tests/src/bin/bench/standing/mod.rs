@@ -4,7 +4,7 @@ mod traffic;
 
 use std::time::{Duration, Instant};
 
-use skep_api::proto::InfoRequest;
+use skep_proto::InfoRequest;
 use skep_tests::{SimAgents, SimOptions, eventually};
 use tokio::runtime::Runtime;
 

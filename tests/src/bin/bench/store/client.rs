@@ -6,10 +6,8 @@ use bytes::Bytes;
 use futures::{StreamExt, stream};
 use rustls::ClientConfig;
 use serde_json::json;
-use skep_api::{
-    convert,
-    proto::{InfoRequest, InfoResponse, ListMembersResponse, MemberRequest, ObjectRef},
-};
+use skep_api::convert;
+use skep_proto::{InfoRequest, InfoResponse, ListMembersResponse, MemberRequest, ObjectRef};
 use tonic::{Status, Streaming, transport::Channel};
 
 use super::{

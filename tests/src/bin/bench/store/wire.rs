@@ -2,7 +2,7 @@
 //! protocols.
 
 use bytes::Bytes;
-use skep_api::proto::ObjectRef;
+use skep_proto::ObjectRef;
 use tonic::{
     Request, Status, Streaming,
     client::Grpc,

@@ -8,8 +8,8 @@ use std::{
 };
 
 use anyhow::{Context as _, ensure};
-use skep_api::proto::NodeImages;
 use skep_bundle::{Image, Overlay};
+use skep_proto::NodeImages;
 use skep_registry::{BlobState, Descriptor, Error, Plan, Progress, Reference, Sink};
 
 use super::session::Session;

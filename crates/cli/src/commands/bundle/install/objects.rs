@@ -4,12 +4,9 @@ use std::collections::BTreeSet;
 
 use anyhow::{Context as _, bail, ensure};
 use serde_json::{Value, json};
-use skep_api::{
-    Kind,
-    convert::struct_from_value,
-    proto::{PlanRequest, PlanResponse, Validation},
-};
+use skep_api::{Kind, convert::struct_from_value};
 use skep_bundle::{Bundle, MANIFESTS};
+use skep_proto::{PlanRequest, PlanResponse, Validation};
 
 use super::{
     delays,

@@ -4,8 +4,9 @@ use std::{collections::BTreeMap, time::Duration};
 
 use anyhow::Context as _;
 use serde_json::Value;
-use skep_api::{proto::DeleteRequest, yaml};
+use skep_api::yaml;
 use skep_bundle::{Bundle, Chart};
+use skep_proto::DeleteRequest;
 use tokio::process::Command;
 
 use super::{

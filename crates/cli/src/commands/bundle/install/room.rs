@@ -1,7 +1,7 @@
 //! Estimates whether the nodes' disks have room for a bundle's images.
 
 use anyhow::ensure;
-use skep_api::proto::{ImageProgress, NodeImages};
+use skep_proto::{ImageProgress, NodeImages};
 use skep_registry::Plan;
 
 use super::{images::Images, session::Session};

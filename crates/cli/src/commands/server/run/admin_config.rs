@@ -2,7 +2,7 @@
 
 use std::{path::Path, time::Duration};
 
-use skep_api::proto::trust_client::TrustClient;
+use skep_grpc::trust_client::TrustClient;
 use skep_trust::KeyPairFile;
 
 use crate::{
@@ -40,7 +40,7 @@ async fn add(path: &Path, socket: &Path) -> anyhow::Result<Option<String>> {
     let channel = Target::socket(socket).channel(Duration::from_secs(30)).await?;
     let mut trust = TrustClient::new(channel);
     let status = trust
-        .cert_status(skep_api::proto::CertStatusRequest {})
+        .cert_status(skep_proto::CertStatusRequest {})
         .await?
         .into_inner();
     let hashes: Vec<String> = status
@@ -88,7 +88,7 @@ fn is_of(cluster: &ClusterEntry, hashes: &[String]) -> bool {
 #[cfg(test)]
 mod tests {
     use skep_api::Time;
-    use skep_api::proto::RenewResponse;
+    use skep_proto::RenewResponse;
     use skep_trust::{Ca, Identity, Validity};
 
     use super::*;

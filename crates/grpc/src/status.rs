@@ -2,9 +2,8 @@
 
 use prost::Message;
 use prost_types::Any;
+use skep_proto::{ErrorDetail, FieldError};
 use tonic::{Code, Status};
-
-use crate::proto::{ErrorDetail, FieldError};
 
 const DETAIL_TYPE: &str = "type.googleapis.com/skep.v1.ErrorDetail";
 

@@ -1,11 +1,9 @@
 //! Recorded changes as JSON, for `skep changes -o json` and the dashboard.
 
 use serde_json::{Value, json};
+use skep_api::Time;
 
-use crate::{
-    Time,
-    proto::{ChangesResponse, RecordedChange},
-};
+use crate::{ChangesResponse, RecordedChange};
 
 impl ChangesResponse {
     /// The response as a document, with times in RFC 3339.

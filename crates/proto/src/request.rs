@@ -2,11 +2,10 @@
 
 use std::sync::Arc;
 
-use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-pub use crate::proto::{Propagation, WriteResult};
-use crate::{Kind, Object, ObjectKey, admit::Validation};
+pub use crate::{Propagation, WriteResult};
+use skep_api::{Kind, Object, ObjectKey, admit::Validation};
 
 /// Creates an object.
 #[derive(Clone, Debug)]
@@ -194,16 +193,6 @@ pub struct Deleted {
     pub gone: bool,
     /// From admission webhooks.
     pub warnings: Vec<String>,
-}
-
-/// The client behind a write.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(default)]
-pub struct Author {
-    /// The user's name.
-    pub user: String,
-    /// The field manager, such as `helm`; empty for deletions.
-    pub manager: String,
 }
 
 impl Target {

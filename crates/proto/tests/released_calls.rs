@@ -6,7 +6,7 @@ use prost::Message;
 use prost_types::{
     DescriptorProto, EnumDescriptorProto, FieldDescriptorProto, FileDescriptorProto, FileDescriptorSet,
 };
-use skep_api::proto::FILE_DESCRIPTOR_SET;
+use skep_proto::FILE_DESCRIPTOR_SET;
 
 /// The released formats, with their API in `released/N`.
 const RELEASED: [u32; 1] = [1];

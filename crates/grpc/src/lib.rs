@@ -1,0 +1,10 @@
+//! The clients and servers of the package `skep.v1`, generated from `proto/`. Their messages are in `skep-proto`.
+
+pub mod status;
+
+#[expect(clippy::allow_attributes, reason = "generated code")]
+mod generated {
+    tonic::include_proto!("skep.v1");
+}
+
+pub use generated::*;

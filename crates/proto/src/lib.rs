@@ -1,0 +1,18 @@
+//! The messages of the package `skep.v1`, generated from `proto/`. Clients and servers are in `skep-grpc`, so that pure
+//! crates can use the messages without depending on tonic and tokio.
+
+mod changes;
+mod flow;
+pub mod request;
+mod resource;
+
+#[expect(missing_docs, clippy::all, reason = "generated code")]
+mod generated {
+    include!(concat!(env!("OUT_DIR"), "/skep.v1.rs"));
+}
+
+pub use flow::LATENCY_BOUNDS_MICROS;
+pub use generated::*;
+
+/// Encoded descriptors of every skep service, for gRPC reflection.
+pub const FILE_DESCRIPTOR_SET: &[u8] = include_bytes!(concat!(env!("OUT_DIR"), "/skep.v1.bin"));
