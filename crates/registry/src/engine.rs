@@ -4,11 +4,12 @@ use std::time::Duration;
 
 use http::{Request, Response};
 use serde::Deserialize;
+use skep_http::Connection;
 use tokio::net::{TcpStream, UnixStream};
 
 use crate::{
     Archive, ByteStream, Digest, Error, Reference, Result,
-    http_client::{Connection, exchange, full, json, query, successful},
+    http_client::{exchange, full, json, query, successful},
     scratch,
 };
 

@@ -7,22 +7,13 @@ use futures::{StreamExt, TryStreamExt, stream};
 use http::{HeaderMap, Request, Response};
 use http_body_util::{BodyExt, Full, StreamBody, combinators::UnsyncBoxBody};
 use hyper::body::{Frame, Incoming};
-use hyper_util::rt::TokioIo;
 use serde_json::Value;
-use tokio::{
-    io::{AsyncRead, AsyncWrite},
-    sync::watch,
-    time::timeout,
-};
+use skep_http::Connection;
+use tokio::{sync::watch, time::timeout};
 
 use crate::{ByteStream, Error, Result, stream::collect};
 
 pub(crate) type Body = UnsyncBoxBody<Bytes, Error>;
-pub(crate) type Connection = Box<dyn Duplex>;
-
-pub(crate) trait Duplex: AsyncRead + AsyncWrite + Unpin + Send {}
-
-impl<T: AsyncRead + AsyncWrite + Unpin + Send> Duplex for T {}
 
 pub(crate) fn full(content: impl Into<Bytes>) -> Body {
     Full::new(content.into())
@@ -41,17 +32,15 @@ pub(crate) async fn exchange(
     peer: &str,
     idle: Duration,
 ) -> Result<Response<ByteStream>> {
-    let (mut sender, connection) = hyper::client::conn::http1::handshake::<_, Body>(TokioIo::new(connection))
-        .await
-        .map_err(|error| broken(peer, &error))?;
-    // Ends when the response is complete or dropped.
-    tokio::spawn(connection);
     let (sent, mut activity) = watch::channel(());
     let note = move |frame: Frame<Bytes>| {
         sent.send_replace(());
         frame
     };
-    let mut response = Box::pin(sender.send_request(request.map(|body| body.map_frame(note).boxed_unsync())));
+    let mut response = Box::pin(skep_http::send(
+        connection,
+        request.map(|body| body.map_frame(note).boxed_unsync()),
+    ));
     loop {
         tokio::select! {
             response = &mut response => {

@@ -11,11 +11,12 @@ use std::{
 use bytes::Bytes;
 use http::{Method, Request, Response, StatusCode, Uri, request::Builder};
 use skep_api::image::DEFAULT_REGISTRY;
+use skep_http::url::is_loopback;
 
 use super::{
     Auth,
     challenge::Challenge,
-    connect::{is_loopback, parse_url, resolve, send, send_bytes},
+    connect::{parse_url, resolve, send, send_bytes},
 };
 use crate::{
     ByteStream, Reference, Result,

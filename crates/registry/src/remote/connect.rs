@@ -1,12 +1,6 @@
-//! Connections to URLs: TCP, and TLS with the CAs of the machine and of Docker.
+//! Requests to a registry, with the CAs of the machine and of Docker.
 
-use std::{
-    fs, io,
-    net::IpAddr,
-    path::Path,
-    sync::{Arc, LazyLock},
-    time::Duration,
-};
+use std::{fs, path::Path, time::Duration};
 
 use bytes::Bytes;
 use http::{
@@ -14,20 +8,14 @@ use http::{
     request::Builder,
     uri::{Authority, PathAndQuery},
 };
-use tokio::{net::TcpStream, time::timeout};
-use tokio_rustls::{
-    TlsConnector,
-    rustls::{
-        ClientConfig, RootCertStore,
-        crypto::ring,
-        pki_types::{CertificateDer, ServerName, pem::PemObject},
-    },
+use skep_http::{
+    Trust,
+    url::{is_loopback, is_tls},
 };
 
-use super::proxy::Proxy;
 use crate::{
     ByteStream, Error, Result,
-    http_client::{Body, Connection, exchange, full},
+    http_client::{Body, exchange, full},
 };
 
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
@@ -49,13 +37,15 @@ pub(super) async fn send(url: &Uri, request: Builder, body: Body) -> Result<Resp
     let request = request
         .uri(url.path_and_query().map_or("/", PathAndQuery::as_str))
         .header("host", peer)
-        .header("user-agent", "skep")
         .body(body);
     let request =
         request.map_err(|error| Error::Invalid(format!("cannot make a request to {peer}: {error}")))?;
-    let connection = Box::pin(connect(url)).await;
-    let connection =
-        connection.map_err(|error| Error::Unavailable(format!("cannot connect to {peer}: {error}")))?;
+    let connection = skep_http::connect(url, &trust(peer), CONNECT_TIMEOUT, CONNECT_TIMEOUT).await;
+    let connection = connection.map_err(|error| {
+        let hint = format!(" (a private CA belongs in {DOCKER_CAS}/{peer}/ca.crt)");
+        let hint = if error.is_tls() { hint.as_str() } else { "" };
+        Error::Unavailable(format!("cannot connect to {peer}: {error}{hint}"))
+    })?;
     exchange(connection, request, peer, IDLE_TIMEOUT).await
 }
 
@@ -84,70 +74,8 @@ pub(super) fn resolve(base: &Uri, location: &str) -> Result<Uri> {
     )))
 }
 
-pub(crate) fn is_loopback(url: &Uri) -> bool {
-    host(url) == "localhost"
-        || host(url)
-            .parse::<IpAddr>()
-            .is_ok_and(|address| address.is_loopback())
-}
-
-pub(super) async fn dial(url: &Uri) -> io::Result<Connection> {
-    let stream = TcpStream::connect((host(url), port(url))).await?;
-    stream.set_nodelay(true)?;
-    Ok(Box::new(stream))
-}
-
-/// If the proxy fails, the host is tried directly: `NO_PROXY` often lacks a site's own registry.
-async fn connect(url: &Uri) -> io::Result<Connection> {
-    let Some(proxy) = Proxy::for_url(url) else {
-        return establish(url, dial(url)).await;
-    };
-    match establish(url, proxy.tunnel(url)).await {
-        Ok(connection) => Ok(connection),
-        Err(proxied) => establish(url, dial(url)).await.map_err(|direct| {
-            io::Error::other(format!(
-                "through the proxy {}: {proxied}; directly: {direct}",
-                proxy.url()
-            ))
-        }),
-    }
-}
-
-async fn establish(
-    url: &Uri,
-    transport: impl Future<Output = io::Result<Connection>>,
-) -> io::Result<Connection> {
-    timeout(CONNECT_TIMEOUT, async { secure(url, transport.await?).await }).await?
-}
-
-async fn secure(url: &Uri, stream: Connection) -> io::Result<Connection> {
-    if !is_tls(url) {
-        return Ok(stream);
-    }
-    let config = ClientConfig::builder_with_provider(Arc::new(ring::default_provider()))
-        .with_safe_default_protocol_versions()
-        .map_err(io::Error::other)?
-        .with_root_certificates(roots(authority(url)))
-        .with_no_client_auth();
-    let name = ServerName::try_from(host(url).to_owned()).map_err(io::Error::other)?;
-    let stream = TlsConnector::from(Arc::new(config))
-        .connect(name, stream)
-        .await
-        .map_err(|error| {
-            io::Error::other(format!(
-                "TLS failed: {error} (a private CA belongs in {DOCKER_CAS}/{}/ca.crt)",
-                authority(url)
-            ))
-        })?;
-    Ok(Box::new(stream))
-}
-
-fn roots(authority: &str) -> RootCertStore {
-    static OF_MACHINE: LazyLock<RootCertStore> = LazyLock::new(|| {
-        let mut roots = RootCertStore::empty();
-        roots.add_parsable_certificates(rustls_native_certs::load_native_certs().certs);
-        roots
-    });
+/// The machine's CAs, and those that Docker has for the registry.
+fn trust(authority: &str) -> Trust {
     let files = fs::read_dir(Path::new(DOCKER_CAS).join(authority))
         .into_iter()
         .flatten()
@@ -155,27 +83,11 @@ fn roots(authority: &str) -> RootCertStore {
     let files = files
         .map(|file| file.path())
         .filter(|path| path.extension().is_some_and(|ending| ending == "crt"));
-    let mut roots = OF_MACHINE.clone();
-    for pem in files.flat_map(fs::read) {
-        roots.add_parsable_certificates(CertificateDer::pem_slice_iter(&pem).map_while(Result::ok));
-    }
-    roots
+    Trust::MachineAnd(files.flat_map(fs::read).collect())
 }
 
 fn authority(url: &Uri) -> &str {
     url.authority().map_or("", Authority::as_str)
-}
-
-fn host(url: &Uri) -> &str {
-    url.host().unwrap_or_default().trim_matches(['[', ']'])
-}
-
-pub(super) fn port(url: &Uri) -> u16 {
-    url.port_u16().unwrap_or(if is_tls(url) { 443 } else { 80 })
-}
-
-pub(super) fn is_tls(url: &Uri) -> bool {
-    url.scheme_str() == Some("https")
 }
 
 #[cfg(test)]

@@ -5,12 +5,10 @@ mod client;
 mod connect;
 mod credentials;
 mod helper;
-mod proxy;
 
 use async_trait::async_trait;
 use http::{Method, StatusCode};
 
-pub(crate) use self::connect::is_loopback;
 use self::{client::Call, connect::resolve};
 pub use self::{
     client::Remote,

@@ -14,12 +14,9 @@ use std::{convert::Infallible, sync::Arc, time::Duration};
 
 use async_trait::async_trait;
 use http::{Method, Request, request::Parts};
-use hyper::{body::Incoming, server::conn::http1, service::service_fn};
-use hyper_util::rt::{TokioIo, TokioTimer};
-use tokio::{
-    net::{TcpListener, TcpStream},
-    task::JoinSet,
-};
+use hyper::body::Incoming;
+use skep_http::{Limits, url::is_loopback};
+use tokio::net::TcpListener;
 
 pub use self::route::unprefixed;
 use self::{
@@ -31,12 +28,14 @@ use self::{
 use crate::{
     ByteStream, Error, Manifest, Reference, Result, Source, Store,
     http_client::{header, incoming},
-    remote::is_loopback,
 };
 
-const CONNECTIONS_MAX: usize = 128;
+const LIMITS: Limits = Limits {
+    connections: 128,
+    lifetime: None,
+    keep_alive: true,
+};
 const IDLE_TIMEOUT: Duration = Duration::from_mins(5);
-const ACCEPT_RETRY: Duration = Duration::from_secs(1);
 
 /// The names of a registry that takes pushes.
 #[async_trait]
@@ -74,49 +73,23 @@ impl Server {
     /// Serves until the future is dropped, which closes all connections.
     pub async fn run(self, listener: TcpListener) -> Infallible {
         let server = Arc::new(self);
-        let mut connections = JoinSet::new();
-        loop {
-            tokio::select! {
-                Some(_) = connections.join_next() => {}
-                accepted = listener.accept(), if connections.len() < CONNECTIONS_MAX => match accepted {
-                    Ok((stream, _)) => drop(connections.spawn(Arc::clone(&server).connection(stream))),
-                    Err(error) => {
-                        tracing::warn!(%error, "the registry cannot accept a connection");
-                        tokio::time::sleep(ACCEPT_RETRY).await;
-                    }
-                },
-            }
-        }
+        skep_http::serve(listener, LIMITS, move |request| {
+            Arc::clone(&server).respond(request)
+        })
+        .await
     }
 
-    async fn connection(self: Arc<Self>, stream: TcpStream) {
-        // Only latency depends on it.
-        let _ = stream.set_nodelay(true);
-        let service = service_fn(move |request| Arc::clone(&self).respond(request));
-        // The timer enables the timeout for headers.
-        let served = http1::Builder::new()
-            .timer(TokioTimer::new())
-            .serve_connection(TokioIo::new(stream), service);
-        if let Err(error) = served.await {
-            tracing::debug!(%error, "a connection to the registry ended");
-        }
-    }
-
-    async fn respond(self: Arc<Self>, request: Request<Incoming>) -> Result<Reply, Infallible> {
+    async fn respond(self: Arc<Self>, request: Request<Incoming>) -> Reply {
         let (request, body) = request.into_parts();
         // A web page can reach loopback under a name of its own (DNS rebinding).
         let host = header(&request.headers, "host").and_then(|host| host.parse().ok());
         if !host.is_some_and(|host| is_loopback(&host)) {
-            return Ok(refusal(
-                403,
-                "DENIED",
-                "address this registry as 127.0.0.1 or localhost",
-            ));
+            return refusal(403, "DENIED", "address this registry as 127.0.0.1 or localhost");
         }
         let reply = self
             .dispatch(&request, incoming(body, "the client", IDLE_TIMEOUT))
             .await;
-        Ok(reply.unwrap_or_else(|error| failure(&request, &error)))
+        reply.unwrap_or_else(|error| failure(&request, &error))
     }
 
     async fn dispatch(&self, request: &Parts, body: ByteStream) -> Result<Reply> {

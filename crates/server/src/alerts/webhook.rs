@@ -11,12 +11,13 @@ use bytes::Bytes;
 use http::{Request, Uri, header};
 use skep_api::{AlertPolicy, AlertWebhook, ObjectKey, Secret};
 use skep_controllers::{EventNote, SYSTEM_NAMESPACE};
+use skep_http::{Options, Trust};
 use skep_state::State;
 use tokio::sync::broadcast::{self, error::RecvError};
 
 use crate::{
     core::Core,
-    outbound::{self, Options, Route},
+    outbound::{self, Route},
 };
 
 /// A full queue drops its oldest alert.
@@ -105,12 +106,12 @@ impl Worker {
             return Ok(());
         };
         let request = request(&self.core.view(), &webhook, alert)?;
+        let route = service_route(request.uri()).unwrap_or(Route::Direct);
         let options = Options {
-            route: service_route(request.uri()).unwrap_or(Route::Direct),
-            ca_bundle: webhook.ca_pem().unwrap_or_default(),
+            trust: Trust::of_bundle(webhook.ca_pem().unwrap_or_default()),
             ..Options::default()
         };
-        match outbound::send(&self.core, request, &options).await {
+        match outbound::send(&self.core, &route, request, &options).await {
             Ok(response) if response.status().is_success() => Ok(()),
             Ok(response) => Err(format!("the webhook answers {}", response.status())),
             Err(error) => Err(error.to_string()),

@@ -13,7 +13,7 @@ use skep_access::{
 };
 use tokio::time::Instant;
 
-use crate::{failure::Failure, outbound};
+use crate::failure::Failure;
 
 /// Keys are fetched again after this time, so that withdrawn ones stop working.
 const KEYS_AGE_MAX: Duration = Duration::from_secs(3600);
@@ -107,16 +107,15 @@ impl Provider {
     }
 
     async fn get(&self, url: &str) -> Result<Value, String> {
-        let options = outbound::Options {
-            ca_bundle: self.config.ca_bundle.clone(),
+        let options = skep_http::Options {
+            trust: skep_http::Trust::of_bundle(self.config.ca_bundle.clone()),
             timeout: FETCH_TIMEOUT,
             body_bytes_max: DOCUMENT_BYTES_MAX,
-            ..outbound::Options::default()
         };
         let request = http::Request::get(url)
             .body(Bytes::new())
             .map_err(|error| format!("{url}: {error}"))?;
-        let response = outbound::fetch(request, &options)
+        let response = skep_http::fetch(request, &options)
             .await
             .map_err(|error| format!("{url}: {error}"))?;
         if !response.status().is_success() {

@@ -10,11 +10,12 @@ use skep_api::{
     autoscaling::{Extensions, METRICS, Metric, Origin, Source},
 };
 use skep_controllers::autoscaler::{Series, query};
+use skep_http::{Options, Trust};
 use tokio::{sync::Semaphore, time::timeout};
 
 use crate::{
     core::Core,
-    outbound::{self, Options, Route},
+    outbound::{self, Route},
 };
 
 /// Of a request, with its wait for a permit.
@@ -24,6 +25,9 @@ const TIMEOUT: Duration = Duration::from_secs(10);
 const REQUESTS_MAX: usize = 16;
 
 const BODY_BYTES_MAX: usize = 4 << 20;
+
+/// The way to a source of metrics, and the certificates that it may present.
+type Peer = (Route, Trust);
 
 /// The values of a metric, or why there are none.
 pub(super) type Answer = Result<Vec<Series>, String>;
@@ -75,13 +79,10 @@ impl Fetch<'_> {
 
     async fn ask_pod(&self, pod: ObjectKey, port: u16) -> Answer {
         let (base, name) = (format!("http://localhost:{port}"), pod.name.clone());
-        let options = Options {
-            route: Route::Pod(pod, port),
-            ..Options::default()
-        };
+        let peer = (Route::Pod(pod, port), Trust::Machine);
         match &self.source.path {
-            Some(path) => self.number(Request::get(base + path), options, Some(name)).await,
-            None => self.query(Request::builder(), &base, options).await,
+            Some(path) => self.number(Request::get(base + path), peer, Some(name)).await,
+            None => self.query(Request::builder(), &base, peer).await,
         }
     }
 
@@ -97,24 +98,17 @@ impl Fetch<'_> {
                 {namespace}; the annotation {METRICS} can name a Service instead"
                 )
             })?;
-        let (mut request, mut options) = (
-            Request::builder(),
-            Options {
-                route: Route::Direct,
-                ..Options::default()
-            },
-        );
+        let (mut request, mut trust) = (Request::builder(), Trust::Machine);
         if let Some(file) = &configured.ca_file {
-            options.ca_bundle = read(file).await?.into_bytes();
+            trust = Trust::of_bundle(read(file).await?);
         }
         if let Some(file) = &configured.authorization_file {
             request = request.header(AUTHORIZATION, read(file).await?.trim());
         }
+        let peer = (Route::Direct, trust);
         match (&configured.prometheus, &configured.url) {
-            (Some(base), _) if self.source.field.is_none() => self.query(request, base, options).await,
-            (_, Some(url)) if self.source.query.is_none() => {
-                self.number(request.uri(url), options, None).await
-            }
+            (Some(base), _) if self.source.field.is_none() => self.query(request, base, peer).await,
+            (_, Some(url)) if self.source.query.is_none() => self.number(request.uri(url), peer, None).await,
             (Some(_), _) => Err(format!(
                 "source {name} is a Prometheus: write query in place of field"
             )),
@@ -122,32 +116,32 @@ impl Fetch<'_> {
         }
     }
 
-    async fn query(&self, request: Builder, base: &str, options: Options) -> Answer {
+    async fn query(&self, request: Builder, base: &str, peer: Peer) -> Answer {
         let promql = query::promql(&self.metric, &self.source, &self.autoscaler.metadata.namespace)?;
         let mut url = format!("{}/api/v1/query?query=", base.trim_end_matches('/'));
         url.extend(form_urlencoded::byte_serialize(promql.as_bytes()));
-        let (status, body) = self.send(request.uri(url), options).await?;
+        let (status, body) = self.send(request.uri(url), peer).await?;
         query::series(status, &body)
     }
 
-    async fn number(&self, request: Builder, options: Options, pod: Option<String>) -> Answer {
-        let (status, body) = self.send(request, options).await?;
+    async fn number(&self, request: Builder, peer: Peer, pod: Option<String>) -> Answer {
+        let (status, body) = self.send(request, peer).await?;
         Ok(vec![Series {
             pod,
             value: query::number(status, &body, self.source.field.as_deref())?,
         }])
     }
 
-    async fn send(&self, request: Builder, options: Options) -> Result<(u16, Bytes), String> {
+    async fn send(&self, request: Builder, (route, trust): Peer) -> Result<(u16, Bytes), String> {
         let request = request.body(Bytes::new()).map_err(|error| error.to_string())?;
         let options = Options {
             timeout: TIMEOUT,
             body_bytes_max: BODY_BYTES_MAX,
-            ..options
+            trust,
         };
         let exchange = async {
             let _permit = self.permits.acquire().await;
-            outbound::send(self.core, request, &options)
+            outbound::send(self.core, &route, request, &options)
                 .await
                 .map_err(|error| error.to_string())
         };

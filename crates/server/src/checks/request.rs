@@ -9,13 +9,11 @@ use http::{
     header::{HOST, USER_AGENT},
 };
 use skep_controllers::checks::{Answer, PodRequest};
+use skep_http::Connection;
 use tokio::time::timeout;
 use tonic::Code;
 
-use crate::{
-    core::Core,
-    outbound::{self, Connection},
-};
+use crate::{core::Core, outbound};
 
 /// Timeout of the connection, and then of the response.
 const TIMEOUT: Duration = Duration::from_secs(10);
@@ -52,7 +50,7 @@ async fn get(connection: Connection, request: &PodRequest) -> Result<Answer, Any
         .header(HOST, format!("localhost:{}", request.port))
         .header(USER_AGENT, "skep-rollout")
         .body(Bytes::new())?;
-    let response = outbound::exchange(connection, request, BODY_BYTES_MAX).await?;
+    let response = skep_http::exchange(connection, request, BODY_BYTES_MAX).await?;
     Ok(Answer::Response(
         response.status().as_u16(),
         response.into_body().into(),

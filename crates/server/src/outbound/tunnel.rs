@@ -6,12 +6,12 @@ use bytes::Bytes;
 use futures::{StreamExt, TryStreamExt, stream};
 use rand::seq::SliceRandom;
 use skep_api::{EndpointSlice, ObjectKey, Protocol, Service};
+use skep_http::Connection;
 use skep_proto::{ExecInput, PortForwardStart, exec_input::Input, exec_output::Output};
 use skep_state::State;
 use tokio_util::io::{ReaderStream, StreamReader};
 use tonic::Status;
 
-use super::Connection;
 use crate::{core::Core, streams};
 
 const BUFFER_BYTES: usize = 16 * 1024;

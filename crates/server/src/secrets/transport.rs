@@ -5,11 +5,12 @@ use std::sync::Arc;
 use bytes::Bytes;
 use http::{Request, Response, Uri};
 use skep_api::{ObjectKey, validate::CONFIG_BYTES_MAX};
+use skep_http::{Options, Trust};
 use skep_secrets::Transport;
 
 use crate::{
     core::Core,
-    outbound::{self, Options, Route},
+    outbound::{self, Route},
 };
 
 pub(super) struct Outbound(pub Arc<Core>);
@@ -17,13 +18,13 @@ pub(super) struct Outbound(pub Arc<Core>);
 #[tonic::async_trait]
 impl Transport for Outbound {
     async fn send(&self, request: Request<Bytes>, ca_bundle: Vec<u8>) -> Result<Response<Bytes>, String> {
+        let route = service_route(request.uri()).unwrap_or(Route::Direct);
         let options = Options {
-            route: service_route(request.uri()).unwrap_or(Route::Direct),
-            ca_bundle,
+            trust: Trust::of_bundle(ca_bundle),
             body_bytes_max: 2 * CONFIG_BYTES_MAX,
             ..Options::default()
         };
-        outbound::send(&self.0, request, &options)
+        outbound::send(&self.0, &route, request, &options)
             .await
             .map_err(|error| error.to_string())
     }

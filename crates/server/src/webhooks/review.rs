@@ -7,12 +7,13 @@ use bytes::Bytes;
 use http::header::{ACCEPT, CONTENT_TYPE};
 use serde_json::{Value, json};
 use skep_api::{OperationType, Webhook};
+use skep_http::{Options, Trust};
 
 use super::{Request, matching::Hook};
 use crate::{
     core::Core,
     failure::Failure,
-    outbound::{self, Options, Route},
+    outbound::{self, Route},
     stamp::uid,
 };
 
@@ -42,13 +43,13 @@ pub(super) async fn call(
     old: &Value,
 ) -> Result<Verdict, String> {
     let review = admission_review(hook, request, object, old);
-    let (url, options) = address(&hook.webhook);
+    let (url, route, options) = address(&hook.webhook);
     let post = http::Request::post(format!("{url}?timeout={}s", hook.webhook.timeout_seconds))
         .header(CONTENT_TYPE, "application/json")
         .header(ACCEPT, "application/json")
         .body(Bytes::from(review.to_string()))
         .map_err(|error| error.to_string())?;
-    let response = outbound::send(core, post, &options)
+    let response = outbound::send(core, &route, post, &options)
         .await
         .map_err(|error| format!("{url}: {error}"))?;
     if !response.status().is_success() {
@@ -64,7 +65,7 @@ pub(super) async fn call(
     }
 }
 
-fn address(webhook: &Webhook) -> (String, Options) {
+fn address(webhook: &Webhook) -> (String, Route, Options) {
     let config = &webhook.client_config;
     let (url, route) = match &config.service {
         None => (config.url.clone(), Route::Direct),
@@ -77,12 +78,11 @@ fn address(webhook: &Webhook) -> (String, Options) {
         }
     };
     let options = Options {
-        route,
-        ca_bundle: config.ca_pem().unwrap_or_default(),
+        trust: Trust::of_bundle(config.ca_pem().unwrap_or_default()),
         timeout: Duration::from_secs(webhook.timeout_seconds.unsigned_abs().into()),
         body_bytes_max: ANSWER_BYTES_MAX,
     };
-    (url, options)
+    (url, route, options)
 }
 
 fn admission_review(hook: &Hook, request: &Request<'_>, object: &Value, old: &Value) -> Value {

@@ -137,7 +137,7 @@ async fn an_acme_server_that_does_not_answer_is_told_of() {
     client.create_doc(web).await.unwrap();
     let is_told = |web: &Value| {
         let message = condition(web, "Ready").map(|ready| ready["message"].to_string());
-        message.is_some_and(|message| message.contains(&format!("no connection to {port}")))
+        message.is_some_and(|message| message.contains(&format!("{port}: cannot connect")))
     };
     client.until("certificate", "web", is_told).await;
     let missing = client.doc("secret", "kube-system/account").await.unwrap_err();

@@ -2,20 +2,25 @@
 
 use std::{io, sync::LazyLock};
 
+use bytes::Bytes;
 use http::{Request, Uri, header};
+use http_body_util::Empty;
 use hyper_util::{
     client::proxy::matcher::{Intercept, Matcher},
     rt::TokioIo,
 };
 
-use super::connect::{dial, is_loopback, is_tls, port};
-use crate::http_client::{Connection, full};
+use crate::{
+    Connection,
+    connect::dial,
+    url::{is_loopback, is_tls, port},
+};
 
-pub(super) struct Proxy(Intercept);
+pub(crate) struct Proxy(Intercept);
 
 impl Proxy {
     /// `None` for plain HTTP, loopback and the hosts in `NO_PROXY`.
-    pub(super) fn for_url(url: &Uri) -> Option<Self> {
+    pub(crate) fn for_url(url: &Uri) -> Option<Self> {
         static RULES: LazyLock<Matcher> = LazyLock::new(Matcher::from_env);
         RULES
             .intercept(url)
@@ -24,12 +29,12 @@ impl Proxy {
     }
 
     /// Without the user and password.
-    pub(super) fn url(&self) -> &Uri {
+    pub(crate) fn url(&self) -> &Uri {
         self.0.uri()
     }
 
     /// The proxy resolves the host's name.
-    pub(super) async fn tunnel(&self, url: &Uri) -> io::Result<Connection> {
+    pub(crate) async fn tunnel(&self, url: &Uri) -> io::Result<Connection> {
         if self.url().scheme_str() != Some("http") {
             return Err(io::Error::other("its URL must begin with http://"));
         }
@@ -38,7 +43,7 @@ impl Proxy {
         if let Some(credentials) = self.0.basic_auth() {
             request = request.header(header::PROXY_AUTHORIZATION, credentials);
         }
-        let request = request.body(full("")).map_err(io::Error::other)?;
+        let request = request.body(Empty::<Bytes>::new()).map_err(io::Error::other)?;
         let handshake = hyper::client::conn::http1::handshake(TokioIo::new(dial(self.url()).await?));
         let (mut sender, connection) = handshake.await.map_err(io::Error::other)?;
         // Ends with the upgrade, or when the sender is dropped.

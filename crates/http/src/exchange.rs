@@ -1,0 +1,79 @@
+//! One HTTP/1.1 request on an open connection.
+
+use std::error::Error;
+
+use bytes::Bytes;
+use http::{
+    HeaderValue, Request, Response, Uri,
+    header::{HOST, USER_AGENT},
+};
+use http_body_util::{BodyExt, Full};
+use hyper::{
+    body::{Body, Incoming},
+    client::conn::http1,
+};
+use hyper_util::rt::TokioIo;
+
+use crate::Connection;
+
+/// Sends a request, and returns once the response's head has arrived. A task drives the connection until the response is
+/// complete or dropped.
+///
+/// # Errors
+/// If the connection breaks, or the answer is not HTTP.
+pub async fn send<B>(connection: Connection, request: Request<B>) -> hyper::Result<Response<Incoming>>
+where
+    B: Body<Data = Bytes> + Send + 'static,
+    B::Error: Into<Box<dyn Error + Send + Sync>>,
+{
+    let (mut sender, connection) = http1::handshake(TokioIo::new(connection)).await?;
+    tokio::spawn(connection);
+    sender.send_request(for_origin(request)).await
+}
+
+/// Sends a request, and reads the first `body_bytes` of the response's body. Dropping the future closes the connection.
+///
+/// # Errors
+/// As [`send`].
+pub async fn exchange(
+    connection: Connection,
+    request: Request<Bytes>,
+    body_bytes: usize,
+) -> hyper::Result<Response<Bytes>> {
+    let (mut sender, connection) = http1::handshake(TokioIo::new(connection)).await?;
+    let response = async {
+        let mut response = sender.send_request(for_origin(request).map(Full::new)).await?;
+        let mut body = Vec::new();
+        while body.len() < body_bytes
+            && let Some(frame) = response.frame().await
+        {
+            body.extend_from_slice(&frame?.into_data().unwrap_or_default());
+        }
+        body.truncate(body_bytes);
+        Ok(response.map(|_| body.into()))
+    };
+    // An error of the connection reaches the response as well, unless that is complete.
+    let driver = async move {
+        drop(connection.await);
+        std::future::pending().await
+    };
+    tokio::select! {
+        response = response => response,
+        never = driver => never,
+    }
+}
+
+/// Moves the host of an absolute URL into its header, and names the client.
+fn for_origin<B>(mut request: Request<B>) -> Request<B> {
+    let url = request.uri().clone();
+    if let Some(host) = url
+        .authority()
+        .and_then(|authority| authority.as_str().rsplit('@').next()?.parse().ok())
+    {
+        request.headers_mut().entry(HOST).or_insert(host);
+    }
+    *request.uri_mut() = url.path_and_query().cloned().map(Uri::from).unwrap_or_default();
+    let user_agent = request.headers_mut().entry(USER_AGENT);
+    user_agent.or_insert(HeaderValue::from_static("skep"));
+    request
+}

@@ -1,0 +1,19 @@
+//! HTTP/1.1 for everything except the API and the Ingress proxy: one client and one small server.
+//!
+//! [`fetch`] sends a request to a URL, through the proxy in `HTTPS_PROXY` where there is one; [`fetch_over`] does so on a
+//! connection of the caller's. Each request has a connection of its own, and redirects are not followed. Streaming clients
+//! use the steps: [`connect`], then [`send`]. [`serve`] answers requests on a listener.
+
+mod client;
+mod connect;
+mod exchange;
+mod proxy;
+mod server;
+mod tls;
+pub mod url;
+
+pub use client::{FetchError, Options, fetch, fetch_over};
+pub use connect::{ConnectError, Connection, Stream, connect};
+pub use exchange::{exchange, send};
+pub use server::{Limits, accept_loop, serve};
+pub use tls::{Trust, TrustError};

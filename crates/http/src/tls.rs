@@ -1,0 +1,195 @@
+//! [`Trust`]: which certificates a client accepts.
+
+use std::{
+    io,
+    sync::{Arc, LazyLock},
+};
+
+use tokio_rustls::{
+    TlsConnector,
+    rustls::{
+        CertificateError, ClientConfig, DigitallySignedStruct, Error, RootCertStore, SignatureScheme,
+        client::{
+            WebPkiServerVerifier,
+            danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier},
+            verify_server_name,
+        },
+        crypto::{WebPkiSupportedAlgorithms, ring, verify_tls12_signature, verify_tls13_signature},
+        pki_types::{CertificateDer, ServerName, UnixTime, pem::PemObject},
+        server::ParsedCertificate,
+    },
+};
+
+use crate::Connection;
+
+/// Which certificates a server may present.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub enum Trust {
+    /// Those of the machine's CAs.
+    #[default]
+    Machine,
+    /// Those of the CAs in this PEM text alone.
+    Bundle(Vec<u8>),
+    /// Those of the machine's CAs, and of the CAs in these PEM texts.
+    MachineAnd(Vec<Vec<u8>>),
+    /// Any: the connection is encrypted, but the server is not authenticated.
+    Any,
+}
+
+/// Why no certificate could ever be accepted.
+#[derive(Debug, thiserror::Error)]
+pub enum TrustError {
+    /// The machine has no CA.
+    #[error("this machine trusts no CA: install the package ca-certificates")]
+    NoMachineCa,
+    /// The bundle has none.
+    #[error("the CA bundle has no certificate in PEM")]
+    EmptyBundle,
+}
+
+impl Trust {
+    /// The CAs of a field such as `caBundle`; the machine's if it is empty.
+    pub fn of_bundle(pem: impl Into<Vec<u8>>) -> Self {
+        let pem = pem.into();
+        if pem.is_empty() {
+            Self::Machine
+        } else {
+            Self::Bundle(pem)
+        }
+    }
+
+    /// The configuration of a client without a certificate of its own.
+    ///
+    /// # Errors
+    /// If there is no CA to trust.
+    pub fn client_config(&self) -> Result<ClientConfig, TrustError> {
+        let provider = Arc::new(ring::default_provider());
+        let verifier = Verifier::new(self, provider.signature_verification_algorithms)?;
+        Ok(ClientConfig::builder_with_provider(provider)
+            .with_safe_default_protocol_versions()
+            .expect("the provider has suites for TLS 1.2 and 1.3")
+            .dangerous()
+            .with_custom_certificate_verifier(Arc::new(verifier))
+            .with_no_client_auth())
+    }
+
+    /// Runs the handshake, and verifies the other end as `host`.
+    ///
+    /// # Errors
+    /// If the handshake fails, or the certificate is not trusted.
+    pub async fn handshake(&self, connection: Connection, host: &str) -> io::Result<Connection> {
+        let name = ServerName::try_from(host.to_owned()).map_err(io::Error::other)?;
+        let connector = TlsConnector::from(Arc::new(self.client_config().map_err(io::Error::other)?));
+        Ok(Box::new(connector.connect(name, connection).await?))
+    }
+}
+
+/// The usual verification, except that a certificate of the bundle itself may be presented although it is marked as a CA:
+/// `openssl req -x509` makes such ones, and Kubernetes accepts them.
+#[derive(Debug)]
+struct Verifier {
+    /// `None` accepts any certificate, also one whose signatures webpki cannot check: X.509 v1, or a short RSA key.
+    usual: Option<Arc<WebPkiServerVerifier>>,
+    bundle: Vec<CertificateDer<'static>>,
+    algorithms: WebPkiSupportedAlgorithms,
+}
+
+impl Verifier {
+    fn new(trust: &Trust, algorithms: WebPkiSupportedAlgorithms) -> Result<Self, TrustError> {
+        static OF_MACHINE: LazyLock<Arc<RootCertStore>> = LazyLock::new(|| {
+            with(
+                RootCertStore::empty(),
+                rustls_native_certs::load_native_certs().certs,
+            )
+        });
+        let texts = match trust {
+            Trust::Machine | Trust::Any => &[],
+            Trust::Bundle(pem) => std::slice::from_ref(pem),
+            Trust::MachineAnd(texts) => texts.as_slice(),
+        };
+        let bundle = texts
+            .iter()
+            .flat_map(|pem| CertificateDer::pem_slice_iter(pem).map_while(Result::ok));
+        let bundle: Vec<_> = bundle.collect();
+        let by = |roots, if_empty| {
+            let builder =
+                WebPkiServerVerifier::builder_with_provider(roots, Arc::new(ring::default_provider()));
+            builder.build().map(Some).map_err(|_| if_empty)
+        };
+        let usual = match trust {
+            Trust::Any => None,
+            Trust::Machine => by(OF_MACHINE.clone(), TrustError::NoMachineCa)?,
+            Trust::Bundle(_) => by(
+                with(RootCertStore::empty(), bundle.clone()),
+                TrustError::EmptyBundle,
+            )?,
+            Trust::MachineAnd(_) => by(
+                with(RootCertStore::clone(&OF_MACHINE), bundle.clone()),
+                TrustError::NoMachineCa,
+            )?,
+        };
+        Ok(Self {
+            usual,
+            bundle,
+            algorithms,
+        })
+    }
+}
+
+fn with(mut roots: RootCertStore, certificates: Vec<CertificateDer<'_>>) -> Arc<RootCertStore> {
+    roots.add_parsable_certificates(certificates);
+    Arc::new(roots)
+}
+
+impl ServerCertVerifier for Verifier {
+    fn verify_server_cert(
+        &self,
+        leaf: &CertificateDer<'_>,
+        intermediates: &[CertificateDer<'_>],
+        name: &ServerName<'_>,
+        ocsp: &[u8],
+        now: UnixTime,
+    ) -> Result<ServerCertVerified, Error> {
+        let Some(usual) = &self.usual else {
+            return Ok(ServerCertVerified::assertion());
+        };
+        match usual.verify_server_cert(leaf, intermediates, name, ocsp, now) {
+            // The validity period is checked before the CA flag, and has errors of its own.
+            Err(Error::InvalidCertificate(CertificateError::Other(_)))
+                if self.bundle.iter().any(|trusted| trusted[..] == leaf[..]) =>
+            {
+                verify_server_name(&ParsedCertificate::try_from(leaf)?, name)?;
+                Ok(ServerCertVerified::assertion())
+            }
+            verdict => verdict,
+        }
+    }
+
+    fn verify_tls12_signature(
+        &self,
+        message: &[u8],
+        leaf: &CertificateDer<'_>,
+        signed: &DigitallySignedStruct,
+    ) -> Result<HandshakeSignatureValid, Error> {
+        if self.usual.is_none() {
+            return Ok(HandshakeSignatureValid::assertion());
+        }
+        verify_tls12_signature(message, leaf, signed, &self.algorithms)
+    }
+
+    fn verify_tls13_signature(
+        &self,
+        message: &[u8],
+        leaf: &CertificateDer<'_>,
+        signed: &DigitallySignedStruct,
+    ) -> Result<HandshakeSignatureValid, Error> {
+        if self.usual.is_none() {
+            return Ok(HandshakeSignatureValid::assertion());
+        }
+        verify_tls13_signature(message, leaf, signed, &self.algorithms)
+    }
+
+    fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
+        self.algorithms.supported_schemes()
+    }
+}
