@@ -1,6 +1,6 @@
 //! The cluster roles that every cluster has.
 
-use skep_api::{AggregationRule, ClusterRole, Kind, LabelSelector, PolicyRule, RBAC_GROUP, format};
+use skep_api::{AggregationRule, ClusterRole, Kind, LabelSelector, PolicyRule, RBAC_GROUP};
 use skep_state::{Change, State};
 
 use crate::rule::{self, on_paths, on_resources};
@@ -81,7 +81,7 @@ const INFRASTRUCTURE: Resources = &[
 
 /// Creates missing default roles, and restores missing rules. New objects lack uid and creation time.
 pub fn default_role_changes(state: &State) -> Vec<Change> {
-    if state.format() < format::since(Kind::ClusterRole) {
+    if state.format() < Kind::ClusterRole.since() {
         return Vec::new();
     }
     roles()

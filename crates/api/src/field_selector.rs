@@ -2,7 +2,7 @@
 
 use std::{borrow::Cow, fmt};
 
-use crate::{EventType, Kind, Object};
+use crate::{Kind, Object};
 
 /// Selects objects of one kind by their fields; all parts must hold. An empty selector selects everything.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -36,30 +36,6 @@ pub enum ParseFieldSelectorError {
 }
 
 const COMMON: [&str; 2] = ["metadata.name", "metadata.namespace"];
-const POD: [&str; 8] = [
-    "spec.hostNetwork",
-    "spec.nodeName",
-    "spec.restartPolicy",
-    "spec.schedulerName",
-    "spec.serviceAccountName",
-    "status.nominatedNodeName",
-    "status.phase",
-    "status.podIP",
-];
-const SERVICE: [&str; 2] = ["spec.clusterIP", "spec.type"];
-const EVENT: [&str; 11] = [
-    "involvedObject.kind",
-    "involvedObject.namespace",
-    "involvedObject.name",
-    "involvedObject.uid",
-    "involvedObject.apiVersion",
-    "involvedObject.resourceVersion",
-    "involvedObject.fieldPath",
-    "reason",
-    "reportingComponent",
-    "source",
-    "type",
-];
 
 impl FieldSelector {
     /// Parses a selector for objects of `kind`; an empty text selects everything.
@@ -76,19 +52,7 @@ impl FieldSelector {
 
     /// The fields that objects of `kind` can be selected by.
     pub fn supported(kind: Kind) -> impl Iterator<Item = &'static str> {
-        let own: &'static [&'static str] = match kind {
-            Kind::Pod => &POD,
-            Kind::Service => &SERVICE,
-            Kind::Event => &EVENT,
-            Kind::CertificateSigningRequest => &["spec.signerName"],
-            Kind::Job => &["status.successful"],
-            Kind::Namespace => &["status.phase"],
-            Kind::Node => &["spec.unschedulable"],
-            Kind::ReplicaSet => &["status.replicas"],
-            Kind::Secret => &["type"],
-            _ => kind.selectable_fields(),
-        };
-        COMMON.into_iter().chain(own.iter().copied())
+        COMMON.into_iter().chain(kind.selectable_fields())
     }
 
     /// True where the object satisfies every part.
@@ -152,46 +116,11 @@ fn parse_term(kind: Kind, part: &str) -> Result<Term, ParseFieldSelectorError> {
 }
 
 fn field<'a>(object: &'a Object, path: &str) -> Cow<'a, str> {
-    let text: &str = match (path, object) {
-        ("metadata.name", _) => &object.meta().name,
-        ("metadata.namespace", _) => &object.meta().namespace,
-        (path, Object::Custom(custom)) => return custom.text(path).into(),
-        ("spec.signerName", Object::CertificateSigningRequest(request)) => &request.spec.signer_name,
-        ("status.successful", Object::Job(job)) => return job.status.succeeded.to_string().into(),
-        ("spec.unschedulable", Object::Node(node)) => return node.spec.unschedulable.to_string().into(),
-        ("status.replicas", Object::ReplicaSet(set)) => return set.status.replicas.to_string().into(),
-        ("type", Object::Secret(secret)) => &secret.r#type,
-        ("spec.hostNetwork", Object::Pod(pod)) => return pod.spec.host_network.to_string().into(),
-        ("spec.nodeName", Object::Pod(pod)) => &pod.spec.node_name,
-        ("spec.schedulerName", Object::Pod(pod)) => &pod.spec.scheduler_name,
-        ("spec.serviceAccountName", Object::Pod(pod)) => &pod.spec.service_account_name,
-        ("status.nominatedNodeName", Object::Pod(pod)) => &pod.status.nominated_node_name,
-        ("status.podIP", Object::Pod(pod)) => &pod.status.pod_ip,
-        // Variants of these enums are named as documents write them.
-        ("spec.restartPolicy", Object::Pod(pod)) => return format!("{:?}", pod.spec.restart_policy).into(),
-        ("status.phase", Object::Pod(pod)) => return format!("{:?}", pod.status.phase).into(),
-        ("status.phase", Object::Namespace(namespace)) => {
-            return format!("{:?}", namespace.status.phase).into();
-        }
-        ("spec.clusterIP", Object::Service(service)) => &service.spec.cluster_ip,
-        ("spec.type", Object::Service(service)) => return format!("{:?}", service.spec.r#type).into(),
-        ("involvedObject.kind", Object::Event(event)) => &event.involved_object.kind,
-        ("involvedObject.namespace", Object::Event(event)) => &event.involved_object.namespace,
-        ("involvedObject.name", Object::Event(event)) => &event.involved_object.name,
-        ("involvedObject.uid", Object::Event(event)) => &event.involved_object.uid,
-        ("involvedObject.apiVersion", Object::Event(event)) => &event.involved_object.api_version,
-        ("involvedObject.resourceVersion", Object::Event(event)) => &event.involved_object.resource_version,
-        ("involvedObject.fieldPath", Object::Event(event)) => &event.involved_object.field_path,
-        ("reason", Object::Event(event)) => &event.reason,
-        ("reportingComponent", Object::Event(event)) => &event.reporting_component,
-        ("source", Object::Event(event)) => event.reporter(),
-        ("type", Object::Event(event)) => match event.r#type {
-            EventType::Normal => "Normal",
-            EventType::Warning => "Warning",
-        },
-        _ => "",
-    };
-    text.into()
+    match path {
+        "metadata.name" => object.meta().name.as_str().into(),
+        "metadata.namespace" => object.meta().namespace.as_str().into(),
+        _ => object.selected(path).unwrap_or_default(),
+    }
 }
 
 #[cfg(test)]

@@ -5,7 +5,8 @@
 //! (`skep_state::State::format`), which is raised once every server supports the next one; until then nothing newer is
 //! written to the log.
 //!
-//! Whoever adds a kind, a field, or an enumerated value has to list it in `SINCE`. The rest follows: documents that use it
+//! A new kind states its format in the table of kinds; a new field or enumerated value is listed in `SINCE`.
+//! The rest follows: documents that use it
 //! are refused until the format is raised, and values that defaults, controllers and agents fill in are left out.
 
 use std::{collections::BTreeSet, fmt};
@@ -28,9 +29,8 @@ pub const OLDEST: u32 = 1;
 /// The first format in which the data of a ControllerRevision is any JSON; before, it is a pod template.
 const UNTYPED_REVISIONS_SINCE: u32 = 7;
 
-/// What each format after 1 introduced:
+/// What each format after 1 added to the kinds before it:
 ///
-/// * a kind, with all its fields: `"Service"`;
 /// * a field, by the type that has it, as `skep explain` names types: `"PodSpec.subdomain"`;
 /// * a value of an enumerated field: `"PodSpec.restartPolicy=Sometimes"`.
 ///
@@ -41,22 +41,6 @@ const SINCE: &[(u32, &[&str])] = &[
     (
         3,
         &[
-            "AddressPool",
-            "Certificate",
-            "ClusterIssuer",
-            "ControllerRevision",
-            "CronJob",
-            "DaemonSet",
-            "EgressPolicy",
-            "EndpointSlice",
-            "Endpoints",
-            "Ingress",
-            "IngressClass",
-            "Issuer",
-            "Job",
-            "NetworkPolicy",
-            "Service",
-            "StatefulSet",
             "NodeStatus.ingress",
             "NodeStatus.loadBalancerIPs",
             "PodSpec.enableServiceLinks",
@@ -67,11 +51,6 @@ const SINCE: &[(u32, &[&str])] = &[
     (
         4,
         &[
-            "PersistentVolume",
-            "PersistentVolumeClaim",
-            "StorageClass",
-            "VolumeSnapshot",
-            "VolumeSnapshotClass",
             "LimitRangeItem.type=PersistentVolumeClaim",
             "NodeStatus.storageDrivers",
             "PodSecurityContext.fsGroupChangePolicy",
@@ -93,17 +72,6 @@ const SINCE: &[(u32, &[&str])] = &[
     (
         5,
         &[
-            "CertificateSigningRequest",
-            "ClusterRole",
-            "ClusterRoleBinding",
-            "CustomResourceDefinition",
-            "HorizontalPodAutoscaler",
-            "Lease",
-            "MutatingWebhookConfiguration",
-            "Role",
-            "RoleBinding",
-            "ServiceAccount",
-            "ValidatingWebhookConfiguration",
             "JobSpec.managedBy",
             "ObjectMeta.managedFields",
             "PodSpec.automountServiceAccountToken",
@@ -128,19 +96,10 @@ const SINCE: &[(u32, &[&str])] = &[
     (
         6,
         &[
-            "AlertPolicy",
             "PodSecurityContext.appArmorProfile",
             "PodSecurityContext.seLinuxOptions",
             "SecurityContext.appArmorProfile",
             "SecurityContext.seLinuxOptions",
-            "ExternalSecret",
-            "Image",
-            "ImagePolicy",
-            "PodSecurityConfiguration",
-            "ScanReport",
-            "SealedSecret",
-            "SecretSource",
-            "Upgrade",
             "NodeStatus.upgrade",
         ],
     ),
@@ -160,11 +119,6 @@ impl fmt::Display for Newer {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "needs all servers at format {}", self.since)
     }
-}
-
-/// The format that introduced the kind.
-pub fn since(kind: Kind) -> u32 {
-    BUILT_IN.kind_since(kind)
 }
 
 /// The first field that needs a newer format and was set by the author of the object, not by defaults.
@@ -214,21 +168,15 @@ impl Table {
         row.map_or(1, |(since, _)| *since)
     }
 
-    fn kind_since(&self, kind: Kind) -> u32 {
-        match kind {
-            Kind::Custom(_) => self.kind_since(Kind::CustomResourceDefinition),
-            _ => self.since(kind.as_str()),
-        }
-    }
-
     fn has_newer(&self, format: u32) -> bool {
         self.0
             .iter()
             .any(|(since, members)| *since > format && !members.is_empty())
+            || Kind::ALL.iter().any(|kind| kind.since() > format)
     }
 
     fn prune(&self, kind: Kind, document: &mut Value, format: u32, exempt: Exempt) -> Vec<Newer> {
-        let since = self.kind_since(kind);
+        let since = kind.since();
         if since > format {
             let field = String::new();
             return vec![Newer { field, since }];
@@ -279,7 +227,7 @@ impl Table {
             members: BTreeSet::new(),
         };
         for kind in Kind::ALL {
-            if self.since(kind.as_str()) <= format {
+            if kind.since() <= format {
                 listing
                     .members
                     .insert(format!("{kind} in {}", kind.api_version()));
@@ -403,7 +351,7 @@ mod tests {
     /// A table in which some members came later than they did.
     const LATER: Table = Table(&[
         (2, &["PodSpec.hostname", "ContainerPort.protocol=SCTP"]),
-        (3, &["Secret", "Container.workingDir"]),
+        (3, &["Container.workingDir"]),
     ]);
 
     fn deployment() -> Value {
@@ -467,11 +415,11 @@ mod tests {
 
     #[test]
     fn a_kind_that_a_format_does_not_have_is_refused_whole() {
-        let secret = Object::from(crate::Secret::default());
-        let newer = LATER.fitted(secret.clone(), 2).unwrap_err();
+        let service = Object::from(crate::Service::default());
+        let newer = fitted(service.clone(), 2).unwrap_err();
         assert_eq!((newer.field.as_str(), newer.since), ("", 3));
         assert_eq!(newer.to_string(), "needs all servers at format 3");
-        assert!(LATER.fitted(secret, 3).is_ok());
+        assert!(fitted(service, 3).is_ok());
     }
 
     #[test]
@@ -482,12 +430,8 @@ mod tests {
             between,
             ["ContainerPort.protocol=SCTP", "PodSpec.hostname is string"]
         );
-        assert!(
-            LATER
-                .members(3)
-                .contains("SecretVolumeSource.secretName is string")
-        );
-        assert!(!new.contains("Secret in v1") && LATER.members(3).contains("Secret in v1"));
+        assert!(LATER.members(3).contains("Container.workingDir is string"));
+        assert!(!new.contains("Service in v1") && LATER.members(3).contains("Service in v1"));
     }
 
     #[test]
@@ -496,10 +440,9 @@ mod tests {
         for (since, members) in SINCE {
             assert!((2..=NEWEST).contains(since), "format {since}");
             for member in *members {
-                let there = Kind::from_name(member).is_some()
-                    || all.contains(*member)
+                let there = all.contains(*member)
                     || all.iter().any(|line| line.starts_with(&format!("{member} is ")));
-                assert!(there, "{member} is no kind, no field and no word of one");
+                assert!(there, "{member} is no field and no value of one");
             }
         }
     }

@@ -1,26 +1,16 @@
-//! [`Object`], any API object, and [`Resource`], the trait that all kinds implement.
+//! Decodes an [`Object`] from its document; [`Resource`] is the trait of all kinds with a Rust type.
 
 use std::fmt;
 
 use serde::{
-    Deserialize, Deserializer, Serialize, Serializer,
-    de::{self, DeserializeOwned, MapAccess, Visitor, value::MapAccessDeserializer},
+    Deserialize, Deserializer, Serialize,
+    de::{self, DeserializeOwned, MapAccess, Visitor},
 };
 use serde_json::{Map, Value};
 
-use crate::{
-    AddressPool, AlertPolicy, Certificate, CertificateSigningRequest, ClusterIssuer, ClusterRole,
-    ClusterRoleBinding, ConfigMap, ControllerRevision, CronJob, CustomResourceDefinition, DaemonSet,
-    Deployment, EgressPolicy, EndpointSlice, Endpoints, Event, ExternalSecret, HorizontalPodAutoscaler,
-    Image, ImagePolicy, Ingress, IngressClass, Issuer, Job, Kind, Lease, LimitRange,
-    MutatingWebhookConfiguration, Namespace, NetworkPolicy, Node, NodePool, ObjectKey, ObjectMeta,
-    PersistentVolume, PersistentVolumeClaim, Pod, PodDisruptionBudget, PodSecurityConfiguration,
-    PriorityClass, ReplicaSet, ResourceQuota, Role, RoleBinding, ScanReport, SealedSecret, Secret,
-    SecretSource, Service, ServiceAccount, StatefulSet, StorageClass, Upgrade,
-    ValidatingWebhookConfiguration, VolumeSnapshot, VolumeSnapshotClass, WorkloadTier, custom::CustomObject,
-};
+use crate::{Kind, Object, ObjectKey, ObjectMeta};
 
-/// Implemented by every kind.
+/// Implemented by every kind with a Rust type.
 pub trait Resource:
     Clone + std::fmt::Debug + Default + PartialEq + Serialize + DeserializeOwned + Send + Sync + 'static
 {
@@ -74,239 +64,14 @@ pub enum DecodeError {
     },
 }
 
-macro_rules! objects {
-    ($($kind:ident $({ $status:ident })?),* $(,)?) => {
-        /// Any API object. Variants are boxed, so moving an `Object` is cheap.
-        #[derive(Clone, Debug, PartialEq)]
-        pub enum Object {
-            $(#[doc = concat!("A `", stringify!($kind), "`.")] $kind(Box<$kind>),)*
-            /// An object of a kind that a CustomResourceDefinition adds.
-            Custom(Box<CustomObject>),
-        }
-
-        impl Kind {
-            /// True if objects of the kind have a status that is written apart from their other fields.
-            pub const fn has_status(self) -> bool {
-                match self {
-                    $($(Self::$kind => !stringify!($status).is_empty(),)?)*
-                    Self::Custom(custom) => custom.has_status(),
-                    _ => false,
-                }
-            }
-        }
-
-        impl Object {
-            /// Its kind.
-            pub fn kind(&self) -> Kind {
-                match self {
-                    $(Self::$kind(_) => Kind::$kind,)*
-                    Self::Custom(object) => object.kind,
-                }
-            }
-
-            /// Its metadata.
-            pub fn meta(&self) -> &ObjectMeta {
-                match self {
-                    $(Self::$kind(object) => &object.metadata,)*
-                    Self::Custom(object) => &object.metadata,
-                }
-            }
-
-            /// Its metadata, mutable.
-            pub fn meta_mut(&mut self) -> &mut ObjectMeta {
-                match self {
-                    $(Self::$kind(object) => &mut object.metadata,)*
-                    Self::Custom(object) => &mut object.metadata,
-                }
-            }
-
-            /// Copies the status of another object of the same kind; false if the kind has no status or the kinds differ.
-            pub fn copy_status(&mut self, from: &Self) -> bool {
-                match (self, from) {
-                    $($((Self::$kind(to), Self::$kind(from)) => {
-                        to.$status.clone_from(&from.$status);
-                        true
-                    })?)*
-                    (Self::Custom(to), Self::Custom(from)) => to.copy_status(from),
-                    _ => false,
-                }
-            }
-
-            /// As [`Object::copy_status`], moving the status instead.
-            pub fn take_status(&mut self, from: Self) -> bool {
-                match (self, from) {
-                    $($((Self::$kind(to), Self::$kind(from)) => {
-                        to.$status = from.$status;
-                        true
-                    })?)*
-                    (Self::Custom(to), Self::Custom(from)) => to.copy_status(&from),
-                    _ => false,
-                }
-            }
-
-            /// Identity and status only: the payload of a status update. Kinds without a status stay unchanged.
-            #[must_use]
-            pub fn only_status(self) -> Self {
-                match self {
-                    $($(Self::$kind(object) => Self::from($kind {
-                        metadata: object.metadata.identity(),
-                        $status: object.$status,
-                        ..$kind::default()
-                    }),)?)*
-                    Self::Custom(object) => object.only_status().into(),
-                    other => other,
-                }
-            }
-
-            fn body_from_value(kind: Kind, value: Value) -> Result<Self, serde_json::Error> {
-                Ok(match kind {
-                    $(Kind::$kind => Self::$kind(serde_json::from_value(value)?),)*
-                    Kind::Custom(_) => CustomObject::from_body(kind, value)?.into(),
-                })
-            }
-
-            // rustc lets other crates reuse an instance of a generic function only if it is never inlined, and each instance of
-            // this one holds the decoders of all kinds.
-            #[inline(never)]
-            fn body_from_map<'de, A: MapAccess<'de>>(kind: Kind, rest: A) -> Result<Self, A::Error> {
-                let rest = MapAccessDeserializer::new(rest);
-                Ok(match kind {
-                    $(Kind::$kind => Self::$kind(Deserialize::deserialize(rest)?),)*
-                    Kind::Custom(_) => CustomObject::from_body(kind, rest)?.into(),
-                })
-            }
-
-            fn body_to_value(&self) -> Result<Value, serde_json::Error> {
-                match self {
-                    $(Self::$kind(object) => serde_json::to_value(object),)*
-                    Self::Custom(object) => serde_json::to_value(object),
-                }
-            }
-        }
-
-        /// The JSON schema of a kind's documents, without `apiVersion` and `kind`.
-        pub(crate) fn json_schema(kind: Kind) -> schemars::Schema {
-            match kind {
-                $(Kind::$kind => schemars::schema_for!($kind),)*
-                Kind::Custom(_) => CustomObject::json_schema(),
-            }
-        }
-
-        impl Serialize for Object {
-            // As for `body_from_map`.
-            #[inline(never)]
-            fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-                let (api_version, kind) = (self.kind().api_version(), self.kind().as_str());
-                match self {
-                    $(Self::$kind(body) => Document { api_version, kind, body }.serialize(serializer),)*
-                    Self::Custom(body) => Document { api_version, kind, body }.serialize(serializer),
-                }
-            }
-        }
-
-        $(impl Resource for $kind {
-            const KIND: Kind = Kind::$kind;
-
-            fn meta(&self) -> &ObjectMeta {
-                &self.metadata
-            }
-
-            fn meta_mut(&mut self) -> &mut ObjectMeta {
-                &mut self.metadata
-            }
-
-            fn into_object(self) -> Object {
-                Object::$kind(Box::new(self))
-            }
-
-            fn from_object(object: &Object) -> Option<&Self> {
-                match object {
-                    Object::$kind(inner) => Some(inner),
-                    _ => None,
-                }
-            }
-        }
-
-        impl From<Box<$kind>> for Object {
-            fn from(object: Box<$kind>) -> Self {
-                Self::$kind(object)
-            }
-        }
-
-        impl From<$kind> for Object {
-            fn from(object: $kind) -> Self {
-                Self::$kind(Box::new(object))
-            }
-        })*
-    };
-}
-
-// Kinds with a status name its field.
-objects!(
-    Namespace { status },
-    PriorityClass,
-    NodePool { status },
-    WorkloadTier,
-    Node { status },
-    AddressPool { status },
-    IngressClass,
-    NetworkPolicy,
-    EgressPolicy,
-    ResourceQuota { status },
-    LimitRange,
-    PodDisruptionBudget { status },
-    ConfigMap,
-    Secret,
-    StorageClass,
-    PersistentVolume { status },
-    PersistentVolumeClaim { status },
-    VolumeSnapshotClass,
-    VolumeSnapshot { status },
-    Service { status },
-    Endpoints,
-    EndpointSlice,
-    Pod { status },
-    ReplicaSet { status },
-    Deployment { status },
-    ControllerRevision,
-    StatefulSet { status },
-    DaemonSet { status },
-    Job { status },
-    CronJob { status },
-    ClusterIssuer { status },
-    Issuer { status },
-    Certificate { status },
-    CertificateSigningRequest { status },
-    Ingress { status },
-    HorizontalPodAutoscaler { status },
-    CustomResourceDefinition { status },
-    ClusterRole,
-    ClusterRoleBinding,
-    Lease,
-    MutatingWebhookConfiguration,
-    Role,
-    RoleBinding,
-    ServiceAccount,
-    ValidatingWebhookConfiguration,
-    SecretSource,
-    ExternalSecret { status },
-    SealedSecret { status },
-    Image,
-    ScanReport,
-    ImagePolicy,
-    AlertPolicy,
-    PodSecurityConfiguration,
-    Upgrade { status },
-    Event,
-);
-
+/// An object's body behind its `apiVersion` and `kind`.
 #[derive(Serialize)]
-struct Document<'a, T> {
+pub(crate) struct Document<'a, T> {
     #[serde(rename = "apiVersion")]
-    api_version: &'static str,
-    kind: &'static str,
+    pub(crate) api_version: &'static str,
+    pub(crate) kind: &'static str,
     #[serde(flatten)]
-    body: &'a T,
+    pub(crate) body: &'a T,
 }
 
 impl Object {

@@ -7,7 +7,7 @@ use std::{
 };
 
 use anyhow::{anyhow, bail};
-use skep_api::{Kind, format};
+use skep_api::Kind;
 use skep_grpc::cluster_client::ClusterClient;
 use skep_proto::InfoRequest;
 use tokio::sync::OnceCell;
@@ -250,7 +250,7 @@ impl Context {
         let connection = InterceptedService::new(channel, authorization);
         if self.globals.as_user.is_some() {
             // An older server would ignore the header, and act with the caller's own permissions.
-            let needed = format::since(Kind::Role);
+            let needed = Kind::Role.since();
             if ClusterClient::new(connection.clone())
                 .info(InfoRequest {})
                 .await?

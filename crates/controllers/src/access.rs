@@ -1,6 +1,6 @@
 //! Keeps the service account `default` in every namespace, and the rules of aggregated cluster roles.
 
-use skep_api::{ClusterRole, Kind, ObjectKey, ObjectMeta, Resource, ServiceAccount, format};
+use skep_api::{ClusterRole, Kind, ObjectKey, ObjectMeta, Resource, ServiceAccount};
 use skep_state::{Change, State, StateEvent};
 
 use crate::{Context, Controller, Reconciled, creation::is_open};
@@ -13,7 +13,7 @@ pub fn missing_default_account(state: &State, namespace: &str) -> Option<Service
         ..ObjectMeta::default()
     };
     let is_missing = state.get::<ServiceAccount>(&metadata.key()).is_none();
-    (is_missing && state.format() >= format::since(Kind::ServiceAccount)).then(|| ServiceAccount {
+    (is_missing && state.format() >= Kind::ServiceAccount.since()).then(|| ServiceAccount {
         metadata,
         ..ServiceAccount::default()
     })

@@ -135,8 +135,8 @@ fn fitted(change: Change, format: u32) -> Result<Change, Refusal> {
             let changes = changes.into_iter().map(|change| fitted(change, format));
             Verb::All(changes.collect::<Result<_, _>>()?)
         }
-        Verb::Delete { kind, .. } if format::since(kind) > format => {
-            return Err(newer(kind.as_str(), format::since(kind), format));
+        Verb::Delete { kind, .. } if kind.since() > format => {
+            return Err(newer(kind.as_str(), kind.since(), format));
         }
         other => other,
     };

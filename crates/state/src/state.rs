@@ -7,7 +7,7 @@ use skep_api::{
     FieldError, Kind, LabelSelector, Object, ObjectKey, Pod, Resource,
     admit::{self, Decoded, Validation},
     custom::Catalog,
-    default, format,
+    default,
 };
 
 use crate::{
@@ -59,9 +59,7 @@ impl State {
 
     /// The kinds that clients can use: the built-in ones of the format, then the served custom ones.
     pub fn kinds(&self) -> impl Iterator<Item = Kind> {
-        self.catalog
-            .kinds()
-            .filter(|kind| format::since(*kind) <= self.format())
+        self.catalog.kinds().filter(|kind| kind.since() <= self.format())
     }
 
     /// The kinds that may have objects, served or not, in the order of creation.

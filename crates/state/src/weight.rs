@@ -35,7 +35,7 @@ pub(crate) fn outcome_weight(outcome: &Outcome) -> u32 {
 /// The memory of untyped JSON beyond its text, which is many times that of the text.
 fn untyped_weight(object: &Object) -> usize {
     match object {
-        Object::Custom(custom) => custom.fields.values().map(tree_weight).sum(),
+        Object::Custom(custom) if custom.kind.is_custom() => custom.fields.values().map(tree_weight).sum(),
         Object::CustomResourceDefinition(resource) => {
             let versions = resource.spec.versions.iter();
             versions.map(|version| tree_weight(version.schema())).sum()

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use skep_api::{
     Kind, MachineUpgrade, Node, NodeCondition, NodeConditionType, Time, Upgrade, UpgradeSpec, UpgradeStep,
-    format, well_known,
+    well_known,
 };
 
 /// What an administrator does on a machine that cannot upgrade itself.
@@ -75,7 +75,7 @@ impl Machine {
             .annotations
             .get(well_known::AGENT_FORMAT)
             .and_then(|text| text.parse::<u32>().ok());
-        if agent_format.is_some_and(|known| known < format::since(Kind::Upgrade)) {
+        if agent_format.is_some_and(|known| known < Kind::Upgrade.since()) {
             machine.step = UpgradeStep::Manual;
             machine.message = format!("its release cannot upgrade itself: {MANUAL_INSTALL}");
         }

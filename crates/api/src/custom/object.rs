@@ -4,12 +4,12 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::{Map, Value};
 
-use crate::{Kind, Object, ObjectMeta, jsonpath};
+use crate::{Kind, Object, ObjectMeta, errors::Errors, jsonpath, kind::stored, path::Path};
 
-/// An object of a kind that a CustomResourceDefinition adds.
+/// An object of a kind that a CustomResourceDefinition adds, or of a built-in kind that is only stored.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct CustomObject {
-    /// Always a [`Kind::Custom`].
+    /// A kind without a Rust type.
     #[serde(skip)]
     pub kind: Kind,
     /// Name, labels and the like.
@@ -55,6 +55,21 @@ impl CustomObject {
             metadata,
             fields,
         })
+    }
+
+    /// The object in the one form that its kind's schema gives it. Admission does that for custom kinds.
+    pub(crate) fn normalized(mut self) -> Self {
+        if let Some(schema) = stored::Schema::of(self.kind) {
+            schema.normalize(&mut self.fields);
+        }
+        self
+    }
+
+    /// Admission checks the fields of custom kinds against their definition.
+    pub(crate) fn validate(&self, root: &Path<'_>, errors: &mut Errors) {
+        if let Some(schema) = stored::Schema::of(self.kind) {
+            schema.validate(&self.fields, root, errors);
+        }
     }
 
     pub(crate) fn copy_status(&mut self, from: &Self) -> bool {

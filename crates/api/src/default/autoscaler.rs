@@ -5,7 +5,7 @@ use crate::{
     autoscaling::WINDOWS,
 };
 
-pub(super) fn autoscaler(autoscaler: &mut HorizontalPodAutoscaler) {
+pub(crate) fn autoscaler(autoscaler: &mut HorizontalPodAutoscaler) {
     let spec = &mut autoscaler.spec;
     spec.min_replicas.get_or_insert(1);
     if spec.metrics.is_empty() && !autoscaler.metadata.annotations.contains_key(WINDOWS) {

@@ -3,7 +3,7 @@
 use crate::{Certificate, IssuerSpec};
 
 /// Sets the defaults of a certificate.
-pub(super) fn certificate(certificate: &mut Certificate) {
+pub(crate) fn certificate(certificate: &mut Certificate) {
     let issuer = &mut certificate.spec.issuer_ref;
     for (field, default) in [
         (&mut issuer.kind, "Issuer"),
@@ -16,7 +16,7 @@ pub(super) fn certificate(certificate: &mut Certificate) {
 }
 
 /// Removes line breaks from base64.
-pub(super) fn issuer(spec: &mut IssuerSpec) {
+pub(crate) fn issuer(spec: &mut IssuerSpec) {
     if let Some(acme) = &mut spec.acme {
         acme.ca_bundle.retain(|c| !c.is_ascii_whitespace());
     }

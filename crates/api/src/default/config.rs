@@ -2,10 +2,24 @@
 
 use std::collections::BTreeMap;
 
+use base64::{Engine as _, engine::general_purpose::STANDARD};
+
+use crate::{OPAQUE_SECRET, Secret};
+
 /// Removes line breaks from base64: `base64 FILE` wraps at 76 columns, and a YAML block ends with one.
-pub(super) fn join_lines(data: &mut BTreeMap<String, String>) {
+pub(crate) fn join_lines(data: &mut BTreeMap<String, String>) {
     let is_end = |c: char| matches!(c, '\r' | '\n');
     for text in data.values_mut().filter(|text| text.contains(is_end)) {
         text.retain(|c| !is_end(c));
+    }
+}
+
+pub(crate) fn secret(secret: &mut Secret) {
+    join_lines(&mut secret.data);
+    for (key, text) in std::mem::take(&mut secret.string_data) {
+        secret.data.insert(key, STANDARD.encode(text));
+    }
+    if secret.r#type.is_empty() {
+        OPAQUE_SECRET.clone_into(&mut secret.r#type);
     }
 }

@@ -7,7 +7,7 @@ use crate::{
     custom::{self, Schema},
 };
 
-pub(super) fn definition(resource: &mut CustomResourceDefinition, warnings: &mut Vec<String>) {
+pub(crate) fn definition(resource: &mut CustomResourceDefinition, warnings: &mut Vec<String>) {
     let names = &mut resource.spec.names;
     if names.singular.is_empty() {
         names.singular = names.kind.to_ascii_lowercase();

@@ -12,11 +12,11 @@ const BACKOFF_LIMIT: i32 = 6;
 /// The `managedBy` that means the same as none.
 const OWN_CONTROLLER: &str = "kubernetes.io/job-controller";
 
-pub(super) fn job(job: &mut Job, warnings: &mut Vec<String>) {
+pub(crate) fn job(job: &mut Job, warnings: &mut Vec<String>) {
     spec(&mut job.spec, &Path::ROOT.field("spec"), warnings);
 }
 
-pub(super) fn cron_job(cron_job: &mut CronJob, warnings: &mut Vec<String>) {
+pub(crate) fn cron_job(cron_job: &mut CronJob, warnings: &mut Vec<String>) {
     let path = Path::ROOT.field("spec");
     let path = path.field("jobTemplate");
     spec(

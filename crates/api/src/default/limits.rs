@@ -4,7 +4,7 @@ use super::pod::parts_of_bytes;
 use crate::{LimitRangeItem, LimitType, path::Path};
 
 /// Fills in an entry: the default limit is `max`; the default request is the default limit, or else `min`.
-pub(super) fn item(item: &mut LimitRangeItem) {
+pub(crate) fn item(item: &mut LimitRangeItem) {
     if item.r#type != LimitType::Container {
         return;
     }
@@ -17,7 +17,7 @@ pub(super) fn item(item: &mut LimitRangeItem) {
 }
 
 /// Warns of fractions of a byte.
-pub(super) fn warn(item: &LimitRangeItem, path: &Path<'_>, warnings: &mut Vec<String>) {
+pub(crate) fn warn(item: &LimitRangeItem, path: &Path<'_>, warnings: &mut Vec<String>) {
     for (field, amounts) in [
         ("max", &item.max),
         ("min", &item.min),

@@ -3,7 +3,7 @@
 use crate::{EgressPolicy, NetworkPolicy, PolicyType};
 
 /// Sets the defaults of a network policy.
-pub(super) fn network(policy: &mut NetworkPolicy, warnings: &mut Vec<String>) {
+pub(crate) fn network(policy: &mut NetworkPolicy, warnings: &mut Vec<String>) {
     let spec = &mut policy.spec;
     let ingress = spec.ingress.iter_mut().flat_map(|rule| &mut rule.ports);
     let egress = spec.egress.iter_mut().flat_map(|rule| &mut rule.ports);
@@ -30,7 +30,7 @@ pub(super) fn network(policy: &mut NetworkPolicy, warnings: &mut Vec<String>) {
 }
 
 /// Sets the defaults of an egress policy.
-pub(super) fn egress(policy: &mut EgressPolicy) {
+pub(crate) fn egress(policy: &mut EgressPolicy) {
     for port in policy.spec.egress.iter_mut().flat_map(|rule| &mut rule.ports) {
         port.protocol.get_or_insert_default();
     }

@@ -10,7 +10,7 @@ use crate::{
 /// The most warnings that are returned for one document.
 const WARNINGS_MAX: usize = 200;
 
-pub(super) fn spec(spec: &mut PodSpec, path: &Path<'_>, warnings: &mut Vec<String>) {
+pub(crate) fn spec(spec: &mut PodSpec, path: &Path<'_>, warnings: &mut Vec<String>) {
     let host_network = spec.host_network;
     // Stated or not, it is the same pod: pods of before the field must not seem changed.
     spec.enable_service_links = spec.enable_service_links.filter(|enabled| !enabled);

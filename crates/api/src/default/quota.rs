@@ -15,7 +15,7 @@ pub(crate) fn is_absent(name: &str) -> bool {
 }
 
 /// Warns of quotas that can never be exceeded.
-pub(super) fn warn(quota: &ResourceQuota, warnings: &mut Vec<String>) {
+pub(crate) fn warn(quota: &ResourceQuota, warnings: &mut Vec<String>) {
     parts_of_bytes(
         &quota.spec.hard,
         &Path::ROOT.field("spec").field("hard"),

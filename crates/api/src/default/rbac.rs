@@ -2,7 +2,7 @@
 
 use crate::{RBAC_GROUP, RoleRef, Subject};
 
-pub(super) fn binding(role: &mut RoleRef, subjects: &mut [Subject]) {
+pub(crate) fn binding(role: &mut RoleRef, subjects: &mut [Subject]) {
     let people = subjects
         .iter_mut()
         .filter(|subject| subject.kind != Subject::SERVICE_ACCOUNT);

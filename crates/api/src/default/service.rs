@@ -6,7 +6,7 @@ use crate::{
 };
 
 /// Sets the defaults of a service. The server allocates addresses and node ports.
-pub(super) fn service(service: &mut Service, warnings: &mut Vec<String>) {
+pub(crate) fn service(service: &mut Service, warnings: &mut Vec<String>) {
     let is_outside = service.is_reached_from_outside();
     let spec = &mut service.spec;
     let unset = [IntOrString::Int(0), IntOrString::String(String::new())];
@@ -80,7 +80,7 @@ fn warn(spec: &ServiceSpec, warnings: &mut Vec<String>) {
 }
 
 /// Sets the defaults of an endpoint slice.
-pub(super) fn slice(slice: &mut EndpointSlice) {
+pub(crate) fn slice(slice: &mut EndpointSlice) {
     for port in &mut slice.ports {
         port.name.get_or_insert_default();
         port.protocol.get_or_insert_default();
@@ -88,14 +88,14 @@ pub(super) fn slice(slice: &mut EndpointSlice) {
 }
 
 /// Sets the defaults of endpoints.
-pub(super) fn endpoints(endpoints: &mut Endpoints) {
+pub(crate) fn endpoints(endpoints: &mut Endpoints) {
     for port in endpoints.subsets.iter_mut().flat_map(|subset| &mut subset.ports) {
         port.protocol.get_or_insert_default();
     }
 }
 
 /// Warns of a class that skep does not serve.
-pub(super) fn ingress_class(class: &IngressClass, warnings: &mut Vec<String>) {
+pub(crate) fn ingress_class(class: &IngressClass, warnings: &mut Vec<String>) {
     if !class.is_served() {
         warnings.push(format!(
             "spec.controller: skep serves no ingresses of `{}`, but those of `{}`",

@@ -8,7 +8,7 @@ use crate::{
 /// How manifests named the class before there was a field for it; Kubernetes still reads it.
 const CLASS_ANNOTATION: &str = "volume.beta.kubernetes.io/storage-class";
 
-pub(super) fn class(class: &mut StorageClass, warnings: &mut Vec<String>) {
+pub(crate) fn class(class: &mut StorageClass, warnings: &mut Vec<String>) {
     let driver = class.driver();
     let mode = if driver.is_some_and(|driver| driver.is_node_local(&class.parameters)) {
         VolumeBindingMode::WaitForFirstConsumer
@@ -27,7 +27,7 @@ pub(super) fn class(class: &mut StorageClass, warnings: &mut Vec<String>) {
 }
 
 /// Fills in a claim or a template, which is found at `path`.
-pub(super) fn claim(
+pub(crate) fn claim(
     meta: &ObjectMeta,
     spec: &mut PersistentVolumeClaimSpec,
     path: &Path<'_>,

@@ -8,7 +8,7 @@ use crate::{
 
 use super::{pod, storage};
 
-pub(super) fn replica_set(replica_set: &mut ReplicaSet, warnings: &mut Vec<String>) {
+pub(crate) fn replica_set(replica_set: &mut ReplicaSet, warnings: &mut Vec<String>) {
     template(
         &mut replica_set.spec.template,
         &replica_set.spec.selector,
@@ -16,7 +16,7 @@ pub(super) fn replica_set(replica_set: &mut ReplicaSet, warnings: &mut Vec<Strin
     );
 }
 
-pub(super) fn deployment(deployment: &mut Deployment, warnings: &mut Vec<String>) {
+pub(crate) fn deployment(deployment: &mut Deployment, warnings: &mut Vec<String>) {
     let spec = &mut deployment.spec;
     template(&mut spec.template, &spec.selector, warnings);
     if spec.strategy.r#type == DeploymentStrategyType::RollingUpdate && spec.strategy.rolling_update.is_none()
@@ -25,7 +25,7 @@ pub(super) fn deployment(deployment: &mut Deployment, warnings: &mut Vec<String>
     }
 }
 
-pub(super) fn stateful_set(set: &mut StatefulSet, warnings: &mut Vec<String>) {
+pub(crate) fn stateful_set(set: &mut StatefulSet, warnings: &mut Vec<String>) {
     let spec = &mut set.spec;
     template(&mut spec.template, &spec.selector, warnings);
     for (index, claim) in spec.volume_claim_templates.iter_mut().enumerate() {
@@ -45,7 +45,7 @@ pub(super) fn stateful_set(set: &mut StatefulSet, warnings: &mut Vec<String>) {
     }
 }
 
-pub(super) fn daemon_set(set: &mut DaemonSet, warnings: &mut Vec<String>) {
+pub(crate) fn daemon_set(set: &mut DaemonSet, warnings: &mut Vec<String>) {
     let spec = &mut set.spec;
     template(&mut spec.template, &spec.selector, warnings);
     if spec.update_strategy.r#type != DaemonSetUpdateStrategyType::RollingUpdate {

@@ -11,7 +11,7 @@ use std::{
     sync::{Mutex, MutexGuard, PoisonError},
 };
 
-use super::{Kind, Names};
+use super::{Kind, Row, row};
 
 /// The number of interned descriptions at which admission refuses new ones. A usual one takes less than 1 KiB.
 const INTERNED_MAX: usize = 16_384;
@@ -44,7 +44,7 @@ pub struct Description {
 }
 
 struct Interned {
-    names: Names,
+    row: Row,
     kind: &'static str,
     selectable_fields: &'static [&'static str],
     has_status: bool,
@@ -90,20 +90,20 @@ impl CustomKind {
         self.0.has_status
     }
 
-    pub(super) const fn names(self) -> &'static Names {
-        &self.0.names
+    pub(crate) const fn row(self) -> &'static Row {
+        &self.0.row
     }
 
-    pub(super) const fn name(self) -> &'static str {
+    pub(crate) const fn name(self) -> &'static str {
         self.0.kind
     }
 
-    pub(super) const fn selectable_fields(self) -> &'static [&'static str] {
+    pub(crate) const fn selectable_fields(self) -> &'static [&'static str] {
         self.0.selectable_fields
     }
 
     fn identity(self) -> (&'static str, &'static str) {
-        (self.0.names.group, self.0.kind)
+        (self.0.row.group, self.0.kind)
     }
 }
 
@@ -143,18 +143,14 @@ impl Interner {
 impl Interned {
     fn of(description: &'static Description) -> Self {
         let words = |words: &'static [String]| &*Vec::leak(words.iter().map(String::as_str).collect());
-        let api_version = description.api_version.as_str();
-        let (group, version) = api_version.split_once('/').unwrap_or(("", api_version));
         Self {
-            names: Names {
-                group,
-                version,
-                api_version,
-                plural: &description.plural,
-                singular: &description.singular,
+            row: Row {
                 short: words(&description.short_names),
                 categories: words(&description.categories),
                 namespaced: description.namespaced,
+                conditional_updates: true,
+                since: Kind::CustomResourceDefinition.since(),
+                ..row(&description.plural, &description.singular).api(&description.api_version)
             },
             kind: &description.kind,
             selectable_fields: words(&description.selectable_fields),
@@ -191,7 +187,7 @@ impl Hash for CustomKind {
 
 impl fmt::Debug for CustomKind {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}.{}", self.0.kind, self.0.names.group)
+        write!(f, "{}.{}", self.0.kind, self.0.row.group)
     }
 }
 

@@ -3,7 +3,7 @@
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use crate::{LabelSelector, ObjectMeta, is_default};
+use crate::{LabelSelector, ObjectMeta, errors::Errors, is_default, kind::Rules, path::Path, validate};
 
 /// Addresses of the local network that services of type LoadBalancer get. One node at a time answers for each.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -49,4 +49,10 @@ pub struct AddressPoolStatus {
     pub assigned: i32,
     /// Addresses that are left.
     pub free: i32,
+}
+
+impl Rules for AddressPool {
+    fn validate(&self, root: &Path<'_>, errors: &mut Errors) {
+        validate::address_pool::check(self, &root.field("spec"), errors);
+    }
 }

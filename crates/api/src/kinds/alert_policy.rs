@@ -6,7 +6,7 @@ use base64::{Engine as _, engine::general_purpose::STANDARD};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use crate::{ObjectMeta, is_default};
+use crate::{ObjectMeta, errors::Errors, is_default, kind::Rules, path::Path, validate};
 
 /// Has the agents watch running containers. Alerts become events, lines of the audit log, and requests to a webhook.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -124,5 +124,11 @@ impl AlertWebhook {
         STANDARD
             .decode(self.ca_bundle.split_whitespace().collect::<String>())
             .ok()
+    }
+}
+
+impl Rules for AlertPolicy {
+    fn validate(&self, root: &Path<'_>, errors: &mut Errors) {
+        validate::alert_policy::check(self, &root.field("spec"), errors);
     }
 }

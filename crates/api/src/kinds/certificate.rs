@@ -5,7 +5,9 @@ use std::collections::BTreeMap;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use crate::{Condition, ObjectMeta, Time, is_default};
+use crate::{
+    Condition, ObjectMeta, Time, default, errors::Errors, is_default, kind::Rules, path::Path, validate,
+};
 
 /// A certificate that is kept in a secret and renewed before it expires.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -379,4 +381,34 @@ pub struct AcmeIssuerStatus {
     /// The e-mail address that it was registered with.
     #[serde(skip_serializing_if = "is_default")]
     pub last_registered_email: String,
+}
+
+impl Rules for ClusterIssuer {
+    fn apply_defaults(&mut self, _: &mut Vec<String>) {
+        default::certificate::issuer(&mut self.spec);
+    }
+
+    fn validate(&self, root: &Path<'_>, errors: &mut Errors) {
+        validate::issuer::check(&self.spec, &root.field("spec"), errors);
+    }
+}
+
+impl Rules for Issuer {
+    fn apply_defaults(&mut self, _: &mut Vec<String>) {
+        default::certificate::issuer(&mut self.spec);
+    }
+
+    fn validate(&self, root: &Path<'_>, errors: &mut Errors) {
+        validate::issuer::check(&self.spec, &root.field("spec"), errors);
+    }
+}
+
+impl Rules for Certificate {
+    fn apply_defaults(&mut self, _: &mut Vec<String>) {
+        default::certificate::certificate(self);
+    }
+
+    fn validate(&self, root: &Path<'_>, errors: &mut Errors) {
+        validate::certificate::check(self, &root.field("spec"), errors);
+    }
 }

@@ -6,7 +6,10 @@ use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use serde_json::Value;
 
-use crate::{ObjectMeta, PodTemplateSpec, Shared, is_default, object::drop_nulls};
+use crate::{
+    ObjectMeta, PodTemplateSpec, Shared, errors::Errors, is_default, kind::Rules, object::drop_nulls,
+    path::Path, validate,
+};
 
 /// An immutable snapshot of a controller's state. Those of stateful sets and daemon sets serve `skep rollout undo`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -106,5 +109,15 @@ impl JsonSchema for ControllerRevisionData {
 
     fn json_schema(_: &mut SchemaGenerator) -> Schema {
         json_schema!({ "type": "object" })
+    }
+}
+
+impl Rules for ControllerRevision {
+    fn validate(&self, root: &Path<'_>, errors: &mut Errors) {
+        validate::meta::non_negative(self.revision, &root.field("self"), errors);
+    }
+
+    fn validate_update(&self, old: &Self, root: &Path<'_>, errors: &mut Errors) {
+        validate::update::same(&old.data, &self.data, &root.field("data"), errors);
     }
 }

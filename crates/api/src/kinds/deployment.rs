@@ -4,7 +4,8 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    Condition, IntOrString, LabelSelector, ObjectMeta, PodTemplateSpec, is_default, rollout::RolloutStatus,
+    Condition, IntOrString, LabelSelector, ObjectMeta, PodTemplateSpec, default, errors::Errors, is_default,
+    kind::Rules, path::Path, rollout::RolloutStatus, validate,
 };
 
 /// Keeps pods running and rolls out changes of their template.
@@ -128,4 +129,24 @@ pub struct DeploymentStatus {
     /// Progress of the rollout: stable revision, step and checks.
     #[serde(skip_serializing_if = "is_default")]
     pub rollout: Option<RolloutStatus>,
+}
+
+impl Rules for Deployment {
+    fn apply_defaults(&mut self, warnings: &mut Vec<String>) {
+        default::workload::deployment(self, warnings);
+    }
+
+    fn validate(&self, root: &Path<'_>, errors: &mut Errors) {
+        validate::workload::deployment(self, &root.field("spec"), errors);
+    }
+
+    fn validate_update(&self, old: &Self, root: &Path<'_>, errors: &mut Errors) {
+        let path = root.field("spec");
+        validate::update::same(
+            &old.spec.selector,
+            &self.spec.selector,
+            &path.field("selector"),
+            errors,
+        );
+    }
 }

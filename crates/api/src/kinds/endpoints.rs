@@ -3,7 +3,10 @@
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use crate::{EndpointPort, ObjectMeta, ObjectReference, is_default};
+use crate::{
+    EndpointPort, ObjectMeta, ObjectReference, default, errors::Errors, is_default, kind::Rules, path::Path,
+    validate,
+};
 
 /// All endpoints of the service of the same name, for clients that do not know EndpointSlices.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -46,4 +49,14 @@ pub struct EndpointAddress {
     /// The object behind it.
     #[serde(skip_serializing_if = "is_default")]
     pub target_ref: Option<ObjectReference>,
+}
+
+impl Rules for Endpoints {
+    fn apply_defaults(&mut self, _: &mut Vec<String>) {
+        default::service::endpoints(self);
+    }
+
+    fn validate(&self, root: &Path<'_>, errors: &mut Errors) {
+        validate::endpoints::endpoints(self, root, errors);
+    }
 }

@@ -3,7 +3,7 @@
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use crate::{ObjectMeta, is_default};
+use crate::{ObjectMeta, errors::Errors, is_default, kind::Rules, path::Path, validate};
 
 /// A name in the cluster's registry. `skep image push` and pulls create these objects; the content is on the nodes.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -37,4 +37,10 @@ pub struct ImageSpec {
     /// Keeps the image on several nodes, for all namespaces, and exempts it from pruning.
     #[serde(skip_serializing_if = "is_default")]
     pub pinned: bool,
+}
+
+impl Rules for Image {
+    fn validate(&self, root: &Path<'_>, errors: &mut Errors) {
+        validate::image::check(self, &root.field("spec"), errors);
+    }
 }

@@ -5,7 +5,10 @@ use std::time::Duration;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use crate::{LabelSelector, ObjectMeta, VulnerabilitySeverity, duration, is_default};
+use crate::{
+    LabelSelector, ObjectMeta, VulnerabilitySeverity, duration, errors::Errors, is_default, kind::Rules,
+    path::Path, validate,
+};
 
 /// Restricts the images of pods. An image has to pass every policy that applies to it: on admission, and on its node before
 /// each start.
@@ -113,5 +116,11 @@ impl ScanRule {
             None if self.max_age.ends_with(char::is_numeric) => None,
             None => duration::parse(&self.max_age).ok(),
         }
+    }
+}
+
+impl Rules for ImagePolicy {
+    fn validate(&self, root: &Path<'_>, errors: &mut Errors) {
+        validate::image_policy::check(self, root, errors);
     }
 }

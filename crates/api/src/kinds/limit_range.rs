@@ -3,7 +3,9 @@
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use crate::{ObjectMeta, ResourceList, is_default};
+use crate::{
+    ObjectMeta, ResourceList, default, errors::Errors, is_default, kind::Rules, path::Path, validate,
+};
 
 /// Limits the resources of single pods and containers in a namespace, and sets defaults for containers that state none.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -57,4 +59,21 @@ pub enum LimitType {
     Pod,
     /// Each claim, by its `storage`.
     PersistentVolumeClaim,
+}
+
+impl Rules for LimitRange {
+    fn apply_defaults(&mut self, warnings: &mut Vec<String>) {
+        for (index, item) in self.spec.limits.iter_mut().enumerate() {
+            default::limits::item(item);
+            default::limits::warn(
+                item,
+                &Path::ROOT.field("spec").field("limits").index(index),
+                warnings,
+            );
+        }
+    }
+
+    fn validate(&self, root: &Path<'_>, errors: &mut Errors) {
+        validate::quota::limit_range(self, &root.field("spec"), errors);
+    }
 }

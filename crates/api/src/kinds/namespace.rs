@@ -3,7 +3,14 @@
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use crate::{ObjectMeta, is_default};
+use crate::{
+    ObjectMeta, default,
+    errors::Errors,
+    is_default,
+    kind::{Rules, Selectable},
+    path::Path,
+    validate,
+};
 
 /// Groups objects: names are unique within a namespace.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -44,4 +51,20 @@ pub enum NamespacePhase {
     Active,
     /// Being deleted: nothing new may be created in it.
     Terminating,
+}
+
+impl Rules for Namespace {
+    const SELECTABLE: &'static [Selectable<Self>] = &[("status.phase", |namespace| {
+        format!("{:?}", namespace.status.phase).into()
+    })];
+
+    fn apply_defaults(&mut self, _: &mut Vec<String>) {
+        if self.spec.finalizers.is_empty() && !self.metadata.is_deleting() {
+            self.spec.finalizers.push(default::NAMESPACE_FINALIZER.to_owned());
+        }
+    }
+
+    fn validate(&self, root: &Path<'_>, errors: &mut Errors) {
+        validate::namespace::check(self, root, errors);
+    }
 }

@@ -5,7 +5,14 @@ use std::collections::BTreeMap;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use crate::{MachineUpgrade, ObjectMeta, Quantity, Time, is_default};
+use crate::{
+    MachineUpgrade, ObjectMeta, Quantity, Time,
+    errors::Errors,
+    is_default,
+    kind::{Rules, Selectable},
+    path::Path,
+    validate,
+};
 
 /// Amounts of resources by name: `cpu`, `memory`, `ephemeral-storage`, `pods`, extended resources.
 pub type ResourceList = BTreeMap<String, Quantity>;
@@ -259,5 +266,19 @@ impl Node {
     /// True if the condition Ready holds.
     pub fn is_ready(&self) -> bool {
         NodeCondition::is_true(&self.status.conditions, NodeConditionType::Ready)
+    }
+}
+
+impl Rules for Node {
+    const SELECTABLE: &'static [Selectable<Self>] = &[("spec.unschedulable", |node| {
+        node.spec.unschedulable.to_string().into()
+    })];
+
+    fn validate(&self, root: &Path<'_>, errors: &mut Errors) {
+        validate::node::check(self, root, errors);
+    }
+
+    fn validate_update(&self, old: &Self, root: &Path<'_>, errors: &mut Errors) {
+        validate::update::node(old, self, &root.field("spec"), errors);
     }
 }

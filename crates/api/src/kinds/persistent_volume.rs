@@ -7,7 +7,8 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     HostPathVolumeSource, Kind, Node, NodeCondition, NodeConditionType, NodeSelector, ObjectKey, ObjectMeta,
-    ObjectReference, Quantity, ResourceList, StorageDriver, is_default, well_known,
+    ObjectReference, Quantity, ResourceList, StorageDriver, errors::Errors, is_default, kind::Rules,
+    path::Path, validate, well_known,
 };
 
 /// The name of the resource that volumes have and claims request.
@@ -309,5 +310,15 @@ impl Node {
     pub fn serves_volumes(&self) -> bool {
         !self.status.storage_drivers.is_empty()
             && NodeCondition::is_true(&self.status.conditions, NodeConditionType::Ready)
+    }
+}
+
+impl Rules for PersistentVolume {
+    fn validate(&self, root: &Path<'_>, errors: &mut Errors) {
+        validate::storage::volume(self, &root.field("spec"), errors);
+    }
+
+    fn validate_update(&self, old: &Self, root: &Path<'_>, errors: &mut Errors) {
+        validate::storage::update_volume(&old.spec, &self.spec, &root.field("spec"), errors);
     }
 }

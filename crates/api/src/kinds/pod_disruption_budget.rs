@@ -5,7 +5,10 @@ use std::collections::BTreeMap;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use crate::{Condition, IntOrString, LabelSelector, ObjectMeta, Time, is_default};
+use crate::{
+    Condition, IntOrString, LabelSelector, ObjectMeta, Time, errors::Errors, is_default, kind::Rules,
+    path::Path, validate,
+};
 
 /// Limits voluntary disruptions: how many of the selected pods may be evicted at the same time, as by `skep drain`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -78,5 +81,11 @@ impl PodDisruptionBudget {
             .selector
             .as_ref()
             .is_some_and(|selector| selector.matches(labels))
+    }
+}
+
+impl Rules for PodDisruptionBudget {
+    fn validate(&self, root: &Path<'_>, errors: &mut Errors) {
+        validate::policy::budget(self, &root.field("spec"), errors);
     }
 }

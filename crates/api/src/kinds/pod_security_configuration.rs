@@ -5,7 +5,7 @@ use std::{fmt, str::FromStr};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use crate::{ObjectMeta, is_default};
+use crate::{ObjectMeta, errors::Errors, is_default, kind::Rules, path::Path, validate};
 
 /// The cluster's defaults and exemptions for the Pod Security Standards. There is one at most, named `default`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -128,5 +128,11 @@ impl fmt::Display for SecurityVersion {
             Self::LATEST => f.write_str("latest"),
             Self(minor) => write!(f, "v1.{minor}"),
         }
+    }
+}
+
+impl Rules for PodSecurityConfiguration {
+    fn validate(&self, root: &Path<'_>, errors: &mut Errors) {
+        validate::pod_security_configuration::check(self, &root.field("spec"), errors);
     }
 }

@@ -3,7 +3,10 @@
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use crate::{Condition, ObjectMeta, ResourceList, is_default};
+use crate::{
+    Condition, ObjectMeta, ResourceList, default, errors::Errors, is_default, kind::Rules, path::Path,
+    validate,
+};
 
 /// Limits the total resources and objects of a namespace. Objects that would exceed it are refused; existing ones stay.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -101,4 +104,14 @@ pub struct ResourceQuotaStatus {
     /// Conditions: Exceeded, if the usage is above a limit.
     #[serde(skip_serializing_if = "is_default")]
     pub conditions: Vec<Condition>,
+}
+
+impl Rules for ResourceQuota {
+    fn apply_defaults(&mut self, warnings: &mut Vec<String>) {
+        default::quota::warn(self, warnings);
+    }
+
+    fn validate(&self, root: &Path<'_>, errors: &mut Errors) {
+        validate::quota::quota(self, &root.field("spec"), errors);
+    }
 }

@@ -5,7 +5,10 @@ use std::collections::BTreeMap;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use crate::{ObjectMeta, SecretSyncStatus, SecretTemplate, is_default};
+use crate::{
+    ObjectMeta, SecretSyncStatus, SecretTemplate, errors::Errors, is_default, kind::Rules, path::Path,
+    validate,
+};
 
 /// Type of the Secret with the private keys that open SealedSecrets.
 pub const SEALING_KEYS_TYPE: &str = "skep.io/sealing-keys";
@@ -35,4 +38,10 @@ pub struct SealedSecretSpec {
     /// Type, labels and annotations of the Secret.
     #[serde(skip_serializing_if = "is_default")]
     pub template: SecretTemplate,
+}
+
+impl Rules for SealedSecret {
+    fn validate(&self, root: &Path<'_>, errors: &mut Errors) {
+        validate::secret_sync::sealed(&self.spec, &root.field("spec"), errors);
+    }
 }

@@ -5,7 +5,14 @@ use std::collections::BTreeMap;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use crate::{ObjectMeta, is_default};
+use crate::{
+    ObjectMeta, default,
+    errors::Errors,
+    is_default,
+    kind::{Rules, Selectable},
+    path::Path,
+    validate,
+};
 
 /// Type of secrets that state none.
 pub const OPAQUE_SECRET: &str = "Opaque";
@@ -31,4 +38,21 @@ pub struct Secret {
     /// True where the data may never change again.
     #[serde(skip_serializing_if = "is_default")]
     pub immutable: bool,
+}
+
+impl Rules for Secret {
+    const SELECTABLE: &'static [Selectable<Self>] = &[("type", |secret| secret.r#type.as_str().into())];
+
+    fn apply_defaults(&mut self, _: &mut Vec<String>) {
+        default::config::secret(self);
+    }
+
+    fn validate(&self, root: &Path<'_>, errors: &mut Errors) {
+        validate::config::secret(self, root, errors);
+        validate::secret_sync::rotation(self, root, errors);
+    }
+
+    fn validate_update(&self, old: &Self, root: &Path<'_>, errors: &mut Errors) {
+        validate::update::secret(old, self, root, errors);
+    }
 }

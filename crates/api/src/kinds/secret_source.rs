@@ -3,7 +3,7 @@
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use crate::{ObjectKey, ObjectMeta, is_default};
+use crate::{ObjectKey, ObjectMeta, errors::Errors, is_default, kind::Rules, path::Path, validate};
 
 /// A place outside the cluster that ExternalSecrets read from, and the namespaces that may use it.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -109,5 +109,11 @@ impl CredentialReference {
     /// Namespace and name of the Secret.
     pub fn secret(&self) -> ObjectKey {
         ObjectKey::new(&self.namespace, &self.name)
+    }
+}
+
+impl Rules for SecretSource {
+    fn validate(&self, root: &Path<'_>, errors: &mut Errors) {
+        validate::secret_sync::source(&self.spec, &root.field("spec"), errors);
     }
 }

@@ -3,7 +3,10 @@
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use crate::{LocalObjectReference, ObjectMeta, ObjectReference, PodSpec, is_default};
+use crate::{
+    LocalObjectReference, ObjectMeta, ObjectReference, PodSpec, errors::Errors, is_default, kind::Rules,
+    path::Path, validate,
+};
 
 /// The identity with which pods call the API.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -38,5 +41,11 @@ impl PodSpec {
     /// True if the containers get a token for the API. Pods that were admitted before format 5 name no account, and get none.
     pub fn mounts_api_token(&self) -> bool {
         !self.service_account_name.is_empty() && self.automount_service_account_token != Some(false)
+    }
+}
+
+impl Rules for ServiceAccount {
+    fn validate(&self, root: &Path<'_>, errors: &mut Errors) {
+        validate::access::account(self, root, errors);
     }
 }

@@ -5,8 +5,8 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     Condition, IntOrString, LabelSelector, ObjectMeta, PersistentVolumeClaimTemplate,
-    PersistentVolumeClaimVolumeSource, PodSpec, PodTemplateSpec, ReclaimPolicy, Volume, is_default,
-    rollout::RolloutStatus,
+    PersistentVolumeClaimVolumeSource, PodSpec, PodTemplateSpec, ReclaimPolicy, Volume, default,
+    errors::Errors, is_default, kind::Rules, path::Path, rollout::RolloutStatus, validate,
 };
 
 /// Keeps pods with stable names running, numbered `NAME-0`, `NAME-1`, …, and never two pods of one name.
@@ -199,4 +199,32 @@ pub struct StatefulSetStatus {
     /// Progress of the rollout: stable revision, step and checks.
     #[serde(skip_serializing_if = "is_default")]
     pub rollout: Option<RolloutStatus>,
+}
+
+impl Rules for StatefulSet {
+    fn apply_defaults(&mut self, warnings: &mut Vec<String>) {
+        default::workload::stateful_set(self, warnings);
+    }
+
+    fn validate(&self, root: &Path<'_>, errors: &mut Errors) {
+        validate::stateful_set::check(self, root, errors);
+    }
+
+    fn validate_update(&self, old: &Self, root: &Path<'_>, errors: &mut Errors) {
+        let (path, old, new) = (root.field("spec"), &old.spec, &self.spec);
+        validate::update::same(&old.selector, &new.selector, &path.field("selector"), errors);
+        validate::update::same(
+            &old.service_name,
+            &new.service_name,
+            &path.field("serviceName"),
+            errors,
+        );
+        let templates = path.field("volumeClaimTemplates");
+        validate::claim::update_templates(
+            &old.volume_claim_templates,
+            &new.volume_claim_templates,
+            &templates,
+            errors,
+        );
+    }
 }

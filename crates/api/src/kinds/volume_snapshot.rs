@@ -3,7 +3,9 @@
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use crate::{ObjectMeta, Quantity, ReclaimPolicy, Time, is_default};
+use crate::{
+    ObjectMeta, Quantity, ReclaimPolicy, Time, errors::Errors, is_default, kind::Rules, path::Path, validate,
+};
 
 /// A copy of a claim's local volume at one moment, on the same node.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -79,4 +81,20 @@ pub struct VolumeSnapshotClass {
 impl VolumeSnapshotClass {
     /// Annotation: `true` makes this the class of snapshots that name none.
     pub const IS_DEFAULT: &'static str = "snapshot.storage.kubernetes.io/is-default-class";
+}
+
+impl Rules for VolumeSnapshotClass {
+    fn validate(&self, root: &Path<'_>, errors: &mut Errors) {
+        validate::storage::snapshot_class(self, root, errors);
+    }
+}
+
+impl Rules for VolumeSnapshot {
+    fn validate(&self, root: &Path<'_>, errors: &mut Errors) {
+        validate::claim::snapshot(self, &root.field("spec"), errors);
+    }
+
+    fn validate_update(&self, old: &Self, root: &Path<'_>, errors: &mut Errors) {
+        validate::update::same(&old.spec, &self.spec, &root.field("spec"), errors);
+    }
 }

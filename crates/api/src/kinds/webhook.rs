@@ -4,7 +4,9 @@ use base64::{Engine as _, engine::general_purpose::STANDARD};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use crate::{LabelSelector, ObjectKey, ObjectMeta, is_default};
+use crate::{
+    LabelSelector, ObjectKey, ObjectMeta, errors::Errors, is_default, kind::Rules, path::Path, validate,
+};
 
 /// Webhooks that may change or refuse objects before they are written.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -229,5 +231,17 @@ impl Default for WebhookServiceReference {
             path: String::new(),
             port: 443,
         }
+    }
+}
+
+impl Rules for MutatingWebhookConfiguration {
+    fn validate(&self, root: &Path<'_>, errors: &mut Errors) {
+        validate::webhook::mutating(self, root, errors);
+    }
+}
+
+impl Rules for ValidatingWebhookConfiguration {
+    fn validate(&self, root: &Path<'_>, errors: &mut Errors) {
+        validate::webhook::validating(self, root, errors);
     }
 }

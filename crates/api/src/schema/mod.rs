@@ -9,7 +9,7 @@ use std::{
 
 use serde_json::{Map, Value};
 
-use crate::{Kind, object};
+use crate::{Kind, kind::stored};
 
 /// The type of a value.
 #[derive(Clone, Debug)]
@@ -67,7 +67,7 @@ pub(crate) fn of(kind: Kind) -> &'static Struct {
 
 /// The JSON schema of a kind's documents, without `apiVersion` and `kind`.
 pub fn json_schema(kind: Kind) -> Value {
-    object::json_schema(kind).to_value()
+    stored::Schema::of(kind).map_or_else(|| kind.derived_schema().to_value(), stored::Schema::with_metadata)
 }
 
 impl Shape {

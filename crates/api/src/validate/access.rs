@@ -2,13 +2,13 @@
 
 use super::{meta, selector};
 use crate::{
-    CertificateSigningRequest, ClusterRole, ClusterRoleBinding, Object, PolicyRule, RBAC_GROUP, Reason, Role,
+    CertificateSigningRequest, ClusterRole, ClusterRoleBinding, PolicyRule, RBAC_GROUP, Reason, Role,
     RoleBinding, RoleRef, ServiceAccount, Subject, errors::Errors, path::Path,
 };
 
 const CSR_BYTES_MAX: usize = 32 * 1024;
 
-pub(super) fn role(role: &Role, root: &Path<'_>, errors: &mut Errors) {
+pub(crate) fn role(role: &Role, root: &Path<'_>, errors: &mut Errors) {
     let rules = root.field("rules");
     for (index, one) in role.rules.iter().enumerate() {
         let path = rules.index(index);
@@ -22,7 +22,7 @@ pub(super) fn role(role: &Role, root: &Path<'_>, errors: &mut Errors) {
     }
 }
 
-pub(super) fn cluster_role(role: &ClusterRole, root: &Path<'_>, errors: &mut Errors) {
+pub(crate) fn cluster_role(role: &ClusterRole, root: &Path<'_>, errors: &mut Errors) {
     for (index, one) in role.rules.iter().enumerate() {
         rule(one, &root.field("rules").index(index), errors);
     }
@@ -66,7 +66,7 @@ fn rule(rule: &PolicyRule, path: &Path<'_>, errors: &mut Errors) {
     }
 }
 
-pub(super) fn binding(binding: &RoleBinding, root: &Path<'_>, errors: &mut Errors) {
+pub(crate) fn binding(binding: &RoleBinding, root: &Path<'_>, errors: &mut Errors) {
     role_ref(
         &binding.role_ref,
         &["Role", "ClusterRole"],
@@ -78,7 +78,7 @@ pub(super) fn binding(binding: &RoleBinding, root: &Path<'_>, errors: &mut Error
     }
 }
 
-pub(super) fn cluster_binding(binding: &ClusterRoleBinding, root: &Path<'_>, errors: &mut Errors) {
+pub(crate) fn cluster_binding(binding: &ClusterRoleBinding, root: &Path<'_>, errors: &mut Errors) {
     role_ref(
         &binding.role_ref,
         &["ClusterRole"],
@@ -121,14 +121,14 @@ fn one_of(value: &str, allowed: &[&str], path: &Path<'_>, errors: &mut Errors) {
     }
 }
 
-pub(super) fn account(account: &ServiceAccount, root: &Path<'_>, errors: &mut Errors) {
+pub(crate) fn account(account: &ServiceAccount, root: &Path<'_>, errors: &mut Errors) {
     let path = root.field("imagePullSecrets");
     for (index, secret) in account.image_pull_secrets.iter().enumerate() {
         meta::reference(&secret.name, &path.index(index).field("name"), errors);
     }
 }
 
-pub(super) fn signing_request(request: &CertificateSigningRequest, root: &Path<'_>, errors: &mut Errors) {
+pub(crate) fn signing_request(request: &CertificateSigningRequest, root: &Path<'_>, errors: &mut Errors) {
     let path = root.field("spec");
     let (spec, pem) = (&request.spec, request.pem());
     if pem.len() > CSR_BYTES_MAX || !pem.contains("BEGIN CERTIFICATE REQUEST") {
@@ -160,23 +160,8 @@ pub(super) fn signing_request(request: &CertificateSigningRequest, root: &Path<'
 }
 
 /// Refuses changes of the immutable fields of bindings and signing requests.
-pub(super) fn update(old: &Object, new: &Object, root: &Path<'_>, errors: &mut Errors) {
-    let changed = match (old, new) {
-        (Object::RoleBinding(old), Object::RoleBinding(new)) if old.role_ref != new.role_ref => "roleRef",
-        (Object::ClusterRoleBinding(old), Object::ClusterRoleBinding(new))
-            if old.role_ref != new.role_ref =>
-        {
-            "roleRef"
-        }
-        (Object::CertificateSigningRequest(old), Object::CertificateSigningRequest(new))
-            if old.spec != new.spec =>
-        {
-            "spec"
-        }
-        _ => return,
-    };
-    errors.immutable(
-        &root.field(changed),
-        "may not change: delete the object and create it again",
-    );
+pub(crate) fn unchanged<T: PartialEq>(old: &T, new: &T, path: &Path<'_>, errors: &mut Errors) {
+    if old != new {
+        errors.immutable(path, "may not change: delete the object and create it again");
+    }
 }

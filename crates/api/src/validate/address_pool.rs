@@ -8,7 +8,7 @@ use super::selector;
 const ADDRESSES_MAX: u128 = 1 << 16;
 
 /// Checks a pool, whose spec is found at `path`.
-pub(super) fn check(pool: &AddressPool, path: &Path<'_>, errors: &mut Errors) {
+pub(crate) fn check(pool: &AddressPool, path: &Path<'_>, errors: &mut Errors) {
     let list = path.field("addresses");
     if pool.spec.addresses.is_empty() {
         errors.required(&list, "is missing; write for example 192.168.1.200-192.168.1.220");

@@ -9,7 +9,7 @@ use super::meta;
 /// Every agent receives every policy.
 const SPEC_BYTES_MAX: usize = 64 << 10;
 
-pub(super) fn check(policy: &AlertPolicy, path: &Path<'_>, errors: &mut Errors) {
+pub(crate) fn check(policy: &AlertPolicy, path: &Path<'_>, errors: &mut Errors) {
     let spec = &policy.spec;
     let bytes = serde_json::to_vec(spec).map_or(0, |json| json.len());
     if bytes > SPEC_BYTES_MAX {

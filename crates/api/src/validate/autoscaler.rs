@@ -10,7 +10,7 @@ use crate::{
     suggest,
 };
 
-pub(super) fn check(autoscaler: &HorizontalPodAutoscaler, root: &Path<'_>, errors: &mut Errors) {
+pub(crate) fn check(autoscaler: &HorizontalPodAutoscaler, root: &Path<'_>, errors: &mut Errors) {
     let extensions = annotations(autoscaler, &root.field("metadata.annotations"), errors);
     let (spec, path) = (&autoscaler.spec, root.field("spec"));
     reference(&spec.scale_target_ref, &path.field("scaleTargetRef"), errors);

@@ -47,7 +47,7 @@ const USAGES: [&str; 23] = [
 type Check<'a> = &'a dyn Fn(&str) -> Option<String>;
 
 /// Checks a certificate, whose spec is found at `path`.
-pub(super) fn check(certificate: &Certificate, path: &Path<'_>, errors: &mut Errors) {
+pub(crate) fn check(certificate: &Certificate, path: &Path<'_>, errors: &mut Errors) {
     let spec = &certificate.spec;
     meta::reference(&spec.secret_name, &path.field("secretName"), errors);
     if let Some(template) = &spec.secret_template {

@@ -7,7 +7,7 @@ use crate::{
 };
 
 /// Checks the spec of a claim, which is found at `path`.
-pub(super) fn spec(spec: &PersistentVolumeClaimSpec, path: &Path<'_>, errors: &mut Errors) {
+pub(crate) fn spec(spec: &PersistentVolumeClaimSpec, path: &Path<'_>, errors: &mut Errors) {
     storage::access_modes(&spec.access_modes, &path.field("accessModes"), errors);
     storage::size(
         &spec.resources.requests,
@@ -65,7 +65,7 @@ pub(super) fn templates(all: &[PersistentVolumeClaimTemplate], path: &Path<'_>, 
     }
 }
 
-pub(super) fn snapshot(snapshot: &VolumeSnapshot, path: &Path<'_>, errors: &mut Errors) {
+pub(crate) fn snapshot(snapshot: &VolumeSnapshot, path: &Path<'_>, errors: &mut Errors) {
     let claim = &snapshot.spec.source.persistent_volume_claim_name;
     meta::reference(
         claim,
@@ -75,7 +75,7 @@ pub(super) fn snapshot(snapshot: &VolumeSnapshot, path: &Path<'_>, errors: &mut 
 }
 
 /// Until it has a volume, a claim may change freely; then only its size, and not below that of the volume.
-pub(super) fn update(
+pub(crate) fn update(
     old: &PersistentVolumeClaim,
     new: &PersistentVolumeClaim,
     path: &Path<'_>,
@@ -110,7 +110,7 @@ pub(super) fn update(
 }
 
 /// Templates may be added, and their sizes changed.
-pub(super) fn update_templates(
+pub(crate) fn update_templates(
     old: &[PersistentVolumeClaimTemplate],
     new: &[PersistentVolumeClaimTemplate],
     path: &Path<'_>,

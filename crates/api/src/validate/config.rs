@@ -17,7 +17,7 @@ const TYPED: [(&str, &[&str]); 3] = [
 
 const DOCKER_CONFIG_KEY: &str = ".dockerconfigjson";
 
-pub(super) fn config_map(config_map: &ConfigMap, root: &Path<'_>, errors: &mut Errors) {
+pub(crate) fn config_map(config_map: &ConfigMap, root: &Path<'_>, errors: &mut Errors) {
     let (data, binary) = (root.field("data"), root.field("binaryData"));
     let mut total = 0;
     for (key, text) in &config_map.data {
@@ -34,7 +34,7 @@ pub(super) fn config_map(config_map: &ConfigMap, root: &Path<'_>, errors: &mut E
     check_total(total, &data, errors);
 }
 
-pub(super) fn secret(secret: &Secret, root: &Path<'_>, errors: &mut Errors) {
+pub(crate) fn secret(secret: &Secret, root: &Path<'_>, errors: &mut Errors) {
     let data = root.field("data");
     let mut total = 0;
     for (key, text) in &secret.data {

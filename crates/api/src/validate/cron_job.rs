@@ -8,7 +8,7 @@ use super::{job, meta};
 const NAME_MAX: usize = 52;
 
 /// Checks a cron job.
-pub(super) fn check(cron_job: &CronJob, root: &Path<'_>, errors: &mut Errors) {
+pub(crate) fn check(cron_job: &CronJob, root: &Path<'_>, errors: &mut Errors) {
     let length = cron_job.metadata.name.len();
     if length > NAME_MAX {
         let message =

@@ -5,7 +5,7 @@ use crate::{DaemonSet, DaemonSetUpdateStrategy, DaemonSetUpdateStrategyType, err
 use super::{meta, workload};
 
 /// Checks a daemon set, whose spec is found at `path`.
-pub(super) fn check(set: &DaemonSet, path: &Path<'_>, errors: &mut Errors) {
+pub(crate) fn check(set: &DaemonSet, path: &Path<'_>, errors: &mut Errors) {
     let spec = &set.spec;
     for (field, number) in [
         ("minReadySeconds", spec.min_ready_seconds),

@@ -30,7 +30,7 @@ const RESERVED_GROUPS: [&str; 5] = [
 
 const COLUMN_TYPES: [&str; 5] = ["string", "integer", "number", "boolean", "date"];
 
-pub(super) fn check(resource: &CustomResourceDefinition, root: &Path<'_>, errors: &mut Errors) {
+pub(crate) fn check(resource: &CustomResourceDefinition, root: &Path<'_>, errors: &mut Errors) {
     let (spec, path) = (&resource.spec, root.field("spec"));
     let name = format!("{}.{}", spec.names.plural, spec.group);
     if resource.metadata.name != name {
@@ -63,7 +63,7 @@ pub(super) fn check(resource: &CustomResourceDefinition, root: &Path<'_>, errors
 }
 
 /// Group and plural are part of the name, and so cannot change either.
-pub(super) fn update(old: &Spec, new: &Spec, path: &Path<'_>, errors: &mut Errors) {
+pub(crate) fn update(old: &Spec, new: &Spec, path: &Path<'_>, errors: &mut Errors) {
     same(&old.scope, &new.scope, &path.field("scope"), errors);
     same(
         &old.names.kind,

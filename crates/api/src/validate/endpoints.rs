@@ -14,7 +14,7 @@ const PORTS_MAX: usize = 100;
 const ADDRESSES_MAX: usize = 100;
 
 /// Checks an endpoint slice.
-pub(super) fn slice(slice: &EndpointSlice, root: &Path<'_>, errors: &mut Errors) {
+pub(crate) fn slice(slice: &EndpointSlice, root: &Path<'_>, errors: &mut Errors) {
     let list = root.field("endpoints");
     at_most(slice.endpoints.len(), ENDPOINTS_MAX, &list, errors);
     for (index, one) in slice.endpoints.iter().enumerate().take(ENDPOINTS_MAX) {
@@ -24,7 +24,7 @@ pub(super) fn slice(slice: &EndpointSlice, root: &Path<'_>, errors: &mut Errors)
 }
 
 /// Checks endpoints.
-pub(super) fn endpoints(endpoints: &Endpoints, root: &Path<'_>, errors: &mut Errors) {
+pub(crate) fn endpoints(endpoints: &Endpoints, root: &Path<'_>, errors: &mut Errors) {
     let list = root.field("subsets");
     for (index, one) in endpoints.subsets.iter().enumerate() {
         subset(one, &list.index(index), errors);

@@ -3,7 +3,7 @@
 use crate::{Event, Kind, errors::Errors, path::Path};
 
 /// An event has to be in the namespace of its object; in `default` or `kube-system` if the object has none.
-pub(super) fn check(event: &Event, path: &Path<'_>, errors: &mut Errors) {
+pub(crate) fn check(event: &Event, path: &Path<'_>, errors: &mut Errors) {
     let path = path.field("involvedObject");
     let involved = &event.involved_object;
     if involved.kind.is_empty() {

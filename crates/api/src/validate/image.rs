@@ -11,7 +11,7 @@ const MANIFESTS_MAX: usize = 256;
 const ORIGIN_BYTES_MAX: usize = 1024;
 
 /// Checks an image, whose spec is found at `path`.
-pub(super) fn check(image: &Image, path: &Path<'_>, errors: &mut Errors) {
+pub(crate) fn check(image: &Image, path: &Path<'_>, errors: &mut Errors) {
     let spec = &image.spec;
     if let Err(error) = spec.reference.parse::<Reference>() {
         errors.invalid(&path.field("reference"), error.to_string());

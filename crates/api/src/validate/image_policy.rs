@@ -7,7 +7,7 @@ const KEYS_MAX: usize = 16;
 const PREFIXES_MAX: usize = 256;
 const IGNORED_MAX: usize = 1000;
 
-pub(super) fn check(policy: &ImagePolicy, root: &Path<'_>, errors: &mut Errors) {
+pub(crate) fn check(policy: &ImagePolicy, root: &Path<'_>, errors: &mut Errors) {
     let (spec, path) = (&policy.spec, root.field("spec"));
     if spec.registries.is_empty() && !spec.deny_latest && !spec.needs_digest() {
         errors.required(

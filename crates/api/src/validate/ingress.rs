@@ -11,7 +11,7 @@ use super::meta;
 const NORMALIZED: [&str; 5] = ["//", "/./", "/../", "%2f", "%2F"];
 
 /// Checks an ingress, whose spec is found at `path`.
-pub(super) fn check(ingress: &Ingress, path: &Path<'_>, errors: &mut Errors) {
+pub(crate) fn check(ingress: &Ingress, path: &Path<'_>, errors: &mut Errors) {
     let spec = &ingress.spec;
     annotations(ingress, errors);
     if let Some(class) = &spec.ingress_class_name {
@@ -35,7 +35,7 @@ pub(super) fn check(ingress: &Ingress, path: &Path<'_>, errors: &mut Errors) {
 }
 
 /// Checks a class, whose spec is found at `path`.
-pub(super) fn class(class: &IngressClass, path: &Path<'_>, errors: &mut Errors) {
+pub(crate) fn class(class: &IngressClass, path: &Path<'_>, errors: &mut Errors) {
     let (name, path) = (&class.spec.controller, path.field("controller"));
     match name.split_once('/') {
         _ if name.is_empty() => errors.required(

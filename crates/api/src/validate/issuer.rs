@@ -7,7 +7,7 @@ use crate::{AcmeIssuer, AcmeSolver, IssuerSpec, errors::Errors, path::Path};
 use super::{certificate, meta};
 
 /// Checks the spec of an issuer of either kind, which is found at `path`.
-pub(super) fn check(spec: &IssuerSpec, path: &Path<'_>, errors: &mut Errors) {
+pub(crate) fn check(spec: &IssuerSpec, path: &Path<'_>, errors: &mut Errors) {
     let ways = [
         ("acme", spec.acme.is_some()),
         ("ca", spec.ca.is_some()),

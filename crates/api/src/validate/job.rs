@@ -22,7 +22,7 @@ const MAX_OF_MANY: i32 = 10_000;
 pub(super) const RULES_MAX: usize = 20;
 
 /// Checks a job.
-pub(super) fn check(job: &Job, root: &Path<'_>, errors: &mut Errors) {
+pub(crate) fn check(job: &Job, root: &Path<'_>, errors: &mut Errors) {
     let (name, path) = (&job.metadata.name, root.field("metadata"));
     if name.len() > NAME_MAX {
         let message = format!(
@@ -218,7 +218,7 @@ fn template(template: &PodTemplateSpec, path: &Path<'_>, errors: &mut Errors) {
 }
 
 /// Reports changes of fields that stay as they are once the job exists.
-pub(super) fn update(old: &Job, new: &Job, path: &Path<'_>, errors: &mut Errors) {
+pub(crate) fn update(old: &Job, new: &Job, path: &Path<'_>, errors: &mut Errors) {
     let (was, is) = (&old.spec, &new.spec);
     // Indexed jobs may grow and shrink as a whole.
     let is_elastic = was.is_indexed() && is.completions.is_some() && is.completions == is.parallelism;

@@ -150,7 +150,7 @@ pub(super) fn reference(name: &str, path: &Path<'_>, errors: &mut Errors) {
 }
 
 /// The number may not be below nothing.
-pub(super) fn non_negative(number: impl Into<i64>, path: &Path<'_>, errors: &mut Errors) {
+pub(crate) fn non_negative(number: impl Into<i64>, path: &Path<'_>, errors: &mut Errors) {
     let number = number.into();
     if number < 0 {
         errors.invalid(path, format!("{number} is below 0"));

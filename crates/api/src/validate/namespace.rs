@@ -11,7 +11,7 @@ const SECURITY_LABELS: [&str; 3] = [
 
 const SECURITY_LEVELS: [&str; 3] = ["privileged", "baseline", "restricted"];
 
-pub(super) fn check(namespace: &Namespace, path: &Path<'_>, errors: &mut Errors) {
+pub(crate) fn check(namespace: &Namespace, path: &Path<'_>, errors: &mut Errors) {
     let labels = Path::ROOT.field("metadata");
     let labels = labels.field("labels");
     for name in SECURITY_LABELS {

@@ -8,7 +8,7 @@ use crate::{
 use super::{meta, selector};
 
 /// Checks a network policy, whose spec is found at `path`.
-pub(super) fn network(policy: &NetworkPolicy, path: &Path<'_>, errors: &mut Errors) {
+pub(crate) fn network(policy: &NetworkPolicy, path: &Path<'_>, errors: &mut Errors) {
     let spec = &policy.spec;
     selector::check(&spec.pod_selector, &path.field("podSelector"), errors);
     let ingress = path.field("ingress");
@@ -32,7 +32,7 @@ pub(super) fn network(policy: &NetworkPolicy, path: &Path<'_>, errors: &mut Erro
 }
 
 /// Checks an egress policy, whose spec is found at `path`.
-pub(super) fn egress(policy: &EgressPolicy, path: &Path<'_>, errors: &mut Errors) {
+pub(crate) fn egress(policy: &EgressPolicy, path: &Path<'_>, errors: &mut Errors) {
     let spec = &policy.spec;
     selector::check(&spec.pod_selector, &path.field("podSelector"), errors);
     let list = path.field("egress");

@@ -6,7 +6,7 @@ use crate::{Node, Taint, errors::Errors, names, path::Path};
 
 use super::{meta, resources};
 
-pub(super) fn check(node: &Node, path: &Path<'_>, errors: &mut Errors) {
+pub(crate) fn check(node: &Node, path: &Path<'_>, errors: &mut Errors) {
     let spec = path.field("spec");
     taints(&node.spec.taints, &spec.field("taints"), errors);
     cidrs(node, &spec, errors);

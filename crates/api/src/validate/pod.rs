@@ -26,7 +26,7 @@ const OWN_CONDITIONS: [&str; 6] = [
 ];
 
 /// Checks a pod, whose spec is found at `path`.
-pub(super) fn pod(pod: &Pod, path: &Path<'_>, errors: &mut Errors) {
+pub(crate) fn pod(pod: &Pod, path: &Path<'_>, errors: &mut Errors) {
     common(&pod.spec, path, errors);
     bounded(
         pod.spec.ephemeral_containers.len(),

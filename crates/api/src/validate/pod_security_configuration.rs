@@ -7,7 +7,7 @@ use super::meta;
 /// The user under whose name controllers create pods.
 const CONTROLLERS: &str = "system:controller-manager";
 
-pub(super) fn check(configuration: &PodSecurityConfiguration, path: &Path<'_>, errors: &mut Errors) {
+pub(crate) fn check(configuration: &PodSecurityConfiguration, path: &Path<'_>, errors: &mut Errors) {
     let PodSecurityConfiguration { metadata, spec } = configuration;
     if metadata.name != PodSecurityConfiguration::NAME {
         errors.invalid(

@@ -8,7 +8,7 @@ use crate::{
 use super::{meta, node, selector, workload};
 
 /// Checks a disruption budget, whose spec is found at `path`.
-pub(super) fn budget(budget: &PodDisruptionBudget, path: &Path<'_>, errors: &mut Errors) {
+pub(crate) fn budget(budget: &PodDisruptionBudget, path: &Path<'_>, errors: &mut Errors) {
     let spec = &budget.spec;
     bounds(
         spec.min_available.as_ref(),
@@ -40,7 +40,7 @@ fn bounds(min: Option<&IntOrString>, max: Option<&IntOrString>, path: &Path<'_>,
 }
 
 /// Checks a tier, whose spec is found at `path`.
-pub(super) fn tier(tier: &WorkloadTier, path: &Path<'_>, errors: &mut Errors) {
+pub(crate) fn tier(tier: &WorkloadTier, path: &Path<'_>, errors: &mut Errors) {
     let spec = &tier.spec;
     let name = &tier.metadata.name;
     errors.about(
@@ -93,7 +93,7 @@ pub(super) fn tier(tier: &WorkloadTier, path: &Path<'_>, errors: &mut Errors) {
 }
 
 /// Checks a pool, whose spec is found at `path`.
-pub(super) fn pool(pool: &NodePool, path: &Path<'_>, errors: &mut Errors) {
+pub(crate) fn pool(pool: &NodePool, path: &Path<'_>, errors: &mut Errors) {
     let spec = &pool.spec;
     let name = &pool.metadata.name;
     errors.about(
@@ -194,7 +194,7 @@ fn autoscaling(settings: &PoolAutoscaling, path: &Path<'_>, errors: &mut Errors)
     }
 }
 
-pub(super) fn priority_class(class: &PriorityClass, path: &Path<'_>, errors: &mut Errors) {
+pub(crate) fn priority_class(class: &PriorityClass, path: &Path<'_>, errors: &mut Errors) {
     let name = class.metadata.name.as_str();
     let own = [PriorityClass::CLUSTER_CRITICAL, PriorityClass::NODE_CRITICAL].contains(&name);
     if name.starts_with(PriorityClass::SYSTEM_PREFIX) && !own {

@@ -24,7 +24,7 @@ const COUNTED: [&str; 7] = [
 ];
 
 /// Checks a quota, whose spec is found at `path`.
-pub(super) fn quota(quota: &ResourceQuota, path: &Path<'_>, errors: &mut Errors) {
+pub(crate) fn quota(quota: &ResourceQuota, path: &Path<'_>, errors: &mut Errors) {
     let hard = path.field("hard");
     resources::amounts(&quota.spec.hard, &hard, errors);
     for name in quota.spec.hard.keys() {
@@ -138,7 +138,7 @@ fn unknown(name: &str) -> Option<String> {
 }
 
 /// Checks a limit range, whose spec is found at `path`.
-pub(super) fn limit_range(range: &LimitRange, path: &Path<'_>, errors: &mut Errors) {
+pub(crate) fn limit_range(range: &LimitRange, path: &Path<'_>, errors: &mut Errors) {
     let mut seen = BTreeSet::new();
     let list = path.field("limits");
     for (index, item) in range.spec.limits.iter().enumerate() {

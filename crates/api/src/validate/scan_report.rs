@@ -6,7 +6,7 @@ use crate::{ScanReport, errors::Errors, image::Digest, path::Path};
 /// The longest text in a report.
 const TEXT_BYTES_MAX: usize = 512;
 
-pub(super) fn check(report: &ScanReport, root: &Path<'_>, errors: &mut Errors) {
+pub(crate) fn check(report: &ScanReport, root: &Path<'_>, errors: &mut Errors) {
     let name = &report.metadata.name;
     if name.replacen('-', ":", 1).parse::<Digest>().is_err() {
         let message = format!("`{name}` must be the image's digest: `sha256-` and 64 hexadecimal digits");

@@ -18,7 +18,7 @@ const PATH_BYTES_MAX: usize = 512;
 
 const INTERVALS: RangeInclusive<Duration> = Duration::from_secs(1)..=Duration::from_secs(720 * 3600);
 
-pub(super) fn source(spec: &SecretSourceSpec, path: &Path<'_>, errors: &mut Errors) {
+pub(crate) fn source(spec: &SecretSourceSpec, path: &Path<'_>, errors: &mut Errors) {
     let namespaces = path.field("namespaces");
     if spec.namespaces.is_empty() {
         errors.required(
@@ -63,7 +63,7 @@ pub(super) fn source(spec: &SecretSourceSpec, path: &Path<'_>, errors: &mut Erro
     }
 }
 
-pub(super) fn external(spec: &ExternalSecretSpec, path: &Path<'_>, errors: &mut Errors) {
+pub(crate) fn external(spec: &ExternalSecretSpec, path: &Path<'_>, errors: &mut Errors) {
     meta::reference(&spec.source, &path.field("source"), errors);
     let interval = &spec.refresh_interval;
     if !interval.is_empty() && !duration::parse(interval).is_ok_and(|interval| INTERVALS.contains(&interval))
@@ -81,7 +81,7 @@ pub(super) fn external(spec: &ExternalSecretSpec, path: &Path<'_>, errors: &mut 
     template(&spec.template, &path.field("template"), errors);
 }
 
-pub(super) fn sealed(spec: &SealedSecretSpec, path: &Path<'_>, errors: &mut Errors) {
+pub(crate) fn sealed(spec: &SealedSecretSpec, path: &Path<'_>, errors: &mut Errors) {
     let data = path.field("encryptedData");
     count(spec.encrypted_data.len(), &data, errors);
     for (key, value) in &spec.encrypted_data {
@@ -96,7 +96,7 @@ pub(super) fn sealed(spec: &SealedSecretSpec, path: &Path<'_>, errors: &mut Erro
     template(&spec.template, &path.field("template"), errors);
 }
 
-pub(super) fn rotation(secret: &Secret, root: &Path<'_>, errors: &mut Errors) {
+pub(crate) fn rotation(secret: &Secret, root: &Path<'_>, errors: &mut Errors) {
     if let Err(problem) = secret.rotation_period() {
         errors.invalid(
             &root

@@ -10,7 +10,7 @@ use super::{claim, meta, workload};
 /// names of at most 63 characters.
 const NAME_MAX: usize = 52;
 
-pub(super) fn check(set: &StatefulSet, root: &Path<'_>, errors: &mut Errors) {
+pub(crate) fn check(set: &StatefulSet, root: &Path<'_>, errors: &mut Errors) {
     let spec = &set.spec;
     let path = root.field("spec");
     name(&set.metadata.name, &root.field("metadata").field("name"), errors);

@@ -15,7 +15,7 @@ const SIZE_MAX: Quantity = Quantity::from_bytes(1 << 60);
 /// The longest handle; it becomes part of file names.
 const HANDLE_BYTES_MAX: usize = 200;
 
-pub(super) fn class(class: &StorageClass, root: &Path<'_>, errors: &mut Errors) {
+pub(crate) fn class(class: &StorageClass, root: &Path<'_>, errors: &mut Errors) {
     meta::required(&class.provisioner, &root.field("provisioner"), errors);
     if let Some(driver) = class.driver() {
         parameters(driver, &class.parameters, &root.field("parameters"), errors);
@@ -28,7 +28,7 @@ pub(super) fn class(class: &StorageClass, root: &Path<'_>, errors: &mut Errors) 
     }
 }
 
-pub(super) fn snapshot_class(class: &VolumeSnapshotClass, root: &Path<'_>, errors: &mut Errors) {
+pub(crate) fn snapshot_class(class: &VolumeSnapshotClass, root: &Path<'_>, errors: &mut Errors) {
     if StorageDriver::named(&class.driver) != Some(StorageDriver::Local) {
         errors.invalid(
             &root.field("driver"),
@@ -38,7 +38,7 @@ pub(super) fn snapshot_class(class: &VolumeSnapshotClass, root: &Path<'_>, error
 }
 
 /// Checks a volume, whose spec is found at `path`.
-pub(super) fn volume(volume: &PersistentVolume, path: &Path<'_>, errors: &mut Errors) {
+pub(crate) fn volume(volume: &PersistentVolume, path: &Path<'_>, errors: &mut Errors) {
     let spec = &volume.spec;
     size(&spec.capacity, &path.field("capacity"), errors);
     access_modes(&spec.access_modes, &path.field("accessModes"), errors);
@@ -79,7 +79,7 @@ fn source(spec: &PersistentVolumeSpec, path: &Path<'_>, errors: &mut Errors) {
     }
 }
 
-pub(super) fn update_volume(
+pub(crate) fn update_volume(
     old: &PersistentVolumeSpec,
     new: &PersistentVolumeSpec,
     path: &Path<'_>,

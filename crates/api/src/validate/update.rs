@@ -6,8 +6,6 @@ use crate::{
     ConfigMap, FieldError, Node, Object, ObjectMeta, Pod, PodSpec, Secret, errors::Errors, path::Path,
 };
 
-use super::{access, claim, definition, job, service, storage};
-
 /// Everything in `new` that may not replace what `old` says.
 pub fn update(old: &Object, new: &Object) -> Vec<FieldError> {
     let mut errors = Errors::default();
@@ -20,102 +18,7 @@ pub fn update(old: &Object, new: &Object) -> Vec<FieldError> {
         return errors.into_vec();
     }
     metadata(old.meta(), new.meta(), &root.field("metadata"), &mut errors);
-    match (old, new) {
-        (Object::Deployment(old), Object::Deployment(new)) => {
-            let path = root.field("spec");
-            same(
-                &old.spec.selector,
-                &new.spec.selector,
-                &path.field("selector"),
-                &mut errors,
-            );
-        }
-        (Object::Upgrade(old), Object::Upgrade(new)) => super::upgrade::update(old, new, &root, &mut errors),
-        (Object::ReplicaSet(old), Object::ReplicaSet(new)) => {
-            let path = root.field("spec");
-            same(
-                &old.spec.selector,
-                &new.spec.selector,
-                &path.field("selector"),
-                &mut errors,
-            );
-        }
-        (Object::StatefulSet(old), Object::StatefulSet(new)) => {
-            let (path, old, new) = (root.field("spec"), &old.spec, &new.spec);
-            same(&old.selector, &new.selector, &path.field("selector"), &mut errors);
-            same(
-                &old.service_name,
-                &new.service_name,
-                &path.field("serviceName"),
-                &mut errors,
-            );
-            claim::update_templates(
-                &old.volume_claim_templates,
-                &new.volume_claim_templates,
-                &path.field("volumeClaimTemplates"),
-                &mut errors,
-            );
-        }
-        (Object::DaemonSet(old), Object::DaemonSet(new)) => {
-            let path = root.field("spec");
-            same(
-                &old.spec.selector,
-                &new.spec.selector,
-                &path.field("selector"),
-                &mut errors,
-            );
-        }
-        (Object::CustomResourceDefinition(old), Object::CustomResourceDefinition(new)) => {
-            definition::update(&old.spec, &new.spec, &root.field("spec"), &mut errors);
-        }
-        (Object::Job(old), Object::Job(new)) => job::update(old, new, &root.field("spec"), &mut errors),
-        (Object::ControllerRevision(old), Object::ControllerRevision(new)) => {
-            same(&old.data, &new.data, &root.field("data"), &mut errors);
-        }
-        (Object::PriorityClass(old), Object::PriorityClass(new)) => {
-            same(&old.value, &new.value, &root.field("value"), &mut errors);
-            same(
-                &old.preemption_policy.unwrap_or_default(),
-                &new.preemption_policy.unwrap_or_default(),
-                &root.field("preemptionPolicy"),
-                &mut errors,
-            );
-        }
-        (Object::Pod(old), Object::Pod(new)) => pod(old, new, &root.field("spec"), &mut errors),
-        (Object::Node(old), Object::Node(new)) => node(old, new, &root.field("spec"), &mut errors),
-        (Object::Service(old), Object::Service(new)) => {
-            service::update(old, new, &root.field("spec"), &mut errors);
-        }
-        (Object::EndpointSlice(old), Object::EndpointSlice(new)) => {
-            same(
-                &old.address_type,
-                &new.address_type,
-                &root.field("addressType"),
-                &mut errors,
-            );
-        }
-        (Object::IngressClass(old), Object::IngressClass(new)) => {
-            let path = root.field("spec");
-            same(
-                &old.spec.controller,
-                &new.spec.controller,
-                &path.field("controller"),
-                &mut errors,
-            );
-        }
-        (Object::PersistentVolume(old), Object::PersistentVolume(new)) => {
-            storage::update_volume(&old.spec, &new.spec, &root.field("spec"), &mut errors);
-        }
-        (Object::PersistentVolumeClaim(old), Object::PersistentVolumeClaim(new)) => {
-            claim::update(old, new, &root.field("spec"), &mut errors);
-        }
-        (Object::VolumeSnapshot(old), Object::VolumeSnapshot(new)) => {
-            same(&old.spec, &new.spec, &root.field("spec"), &mut errors);
-        }
-        (Object::ConfigMap(old), Object::ConfigMap(new)) => config_map(old, new, &root, &mut errors),
-        (Object::Secret(old), Object::Secret(new)) => secret(old, new, &root, &mut errors),
-        _ => access::update(old, new, &root, &mut errors),
-    }
+    new.validate_update(old, &root, &mut errors);
     errors.into_vec()
 }
 
@@ -152,7 +55,7 @@ fn metadata(old: &ObjectMeta, new: &ObjectMeta, path: &Path<'_>, errors: &mut Er
     }
 }
 
-pub(super) fn same<T: PartialEq>(old: &T, new: &T, path: &Path<'_>, errors: &mut Errors) {
+pub(crate) fn same<T: PartialEq>(old: &T, new: &T, path: &Path<'_>, errors: &mut Errors) {
     if old != new {
         errors.immutable(
             path,
@@ -161,7 +64,7 @@ pub(super) fn same<T: PartialEq>(old: &T, new: &T, path: &Path<'_>, errors: &mut
     }
 }
 
-fn config_map(old: &ConfigMap, new: &ConfigMap, path: &Path<'_>, errors: &mut Errors) {
+pub(crate) fn config_map(old: &ConfigMap, new: &ConfigMap, path: &Path<'_>, errors: &mut Errors) {
     if old.immutable {
         frozen(new.immutable, old.data == new.data, path, errors);
         if old.binary_data != new.binary_data {
@@ -173,7 +76,7 @@ fn config_map(old: &ConfigMap, new: &ConfigMap, path: &Path<'_>, errors: &mut Er
     }
 }
 
-fn secret(old: &Secret, new: &Secret, path: &Path<'_>, errors: &mut Errors) {
+pub(crate) fn secret(old: &Secret, new: &Secret, path: &Path<'_>, errors: &mut Errors) {
     same(&old.r#type, &new.r#type, &path.field("type"), errors);
     if old.immutable {
         frozen(new.immutable, old.data == new.data, path, errors);
@@ -192,7 +95,7 @@ fn frozen(still_immutable: bool, same_data: bool, path: &Path<'_>, errors: &mut 
     }
 }
 
-fn node(old: &Node, new: &Node, path: &Path<'_>, errors: &mut Errors) {
+pub(crate) fn node(old: &Node, new: &Node, path: &Path<'_>, errors: &mut Errors) {
     if !old.spec.pod_cidr.is_empty() {
         same(
             &old.spec.pod_cidr,
@@ -211,7 +114,7 @@ fn node(old: &Node, new: &Node, path: &Path<'_>, errors: &mut Errors) {
 
 /// Mutable fields of a pod: images, a shorter deadline, more tolerations, fewer gates, another grace period, and a narrower
 /// nodeSelector while a gate holds the pod back.
-fn pod(old: &Pod, new: &Pod, path: &Path<'_>, errors: &mut Errors) {
+pub(crate) fn pod(old: &Pod, new: &Pod, path: &Path<'_>, errors: &mut Errors) {
     let allowed = allowed_changes(&old.spec, &new.spec);
     if allowed == *new.spec {
         return;

@@ -7,7 +7,7 @@ const POOLS_MAX: usize = 100;
 const PARALLEL_MAX: i64 = 1000;
 const TIMEOUT_SECONDS_MAX: i64 = 24 * 60 * 60;
 
-pub(super) fn check(upgrade: &Upgrade, root: &Path<'_>, errors: &mut Errors) {
+pub(crate) fn check(upgrade: &Upgrade, root: &Path<'_>, errors: &mut Errors) {
     if upgrade.metadata.name != Upgrade::NAME {
         let message = format!("must be `{}`: a cluster has one upgrade at a time", Upgrade::NAME);
         errors.invalid(&root.field("metadata").field("name"), message);
@@ -49,7 +49,7 @@ pub(super) fn check(upgrade: &Upgrade, root: &Path<'_>, errors: &mut Errors) {
     }
 }
 
-pub(super) fn update(old: &Upgrade, new: &Upgrade, root: &Path<'_>, errors: &mut Errors) {
+pub(crate) fn update(old: &Upgrade, new: &Upgrade, root: &Path<'_>, errors: &mut Errors) {
     if old.spec.image != new.spec.image {
         let message = "may not change: start another upgrade with `skep upgrade BUNDLE`";
         errors.immutable(&root.field("spec").field("image"), message);

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use tonic::codegen::http::{Uri, uri::PathAndQuery};
+use http::{Uri, uri::PathAndQuery};
 
 use super::selector;
 use crate::{
@@ -10,11 +10,11 @@ use crate::{
     WebhookClientConfig, WebhookServiceReference, errors::Errors, names, path::Path,
 };
 
-pub(super) fn mutating(configuration: &MutatingWebhookConfiguration, root: &Path<'_>, errors: &mut Errors) {
+pub(crate) fn mutating(configuration: &MutatingWebhookConfiguration, root: &Path<'_>, errors: &mut Errors) {
     webhooks(&configuration.webhooks, &root.field("webhooks"), errors);
 }
 
-pub(super) fn validating(
+pub(crate) fn validating(
     configuration: &ValidatingWebhookConfiguration,
     root: &Path<'_>,
     errors: &mut Errors,

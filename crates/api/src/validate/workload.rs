@@ -8,7 +8,7 @@ use crate::{
 use super::{meta, pod, selector};
 
 /// Checks a replica set, whose spec is found at `path`.
-pub(super) fn replica_set(replica_set: &ReplicaSet, path: &Path<'_>, errors: &mut Errors) {
+pub(crate) fn replica_set(replica_set: &ReplicaSet, path: &Path<'_>, errors: &mut Errors) {
     let spec = &replica_set.spec;
     meta::non_negative(spec.replicas, &path.field("replicas"), errors);
     meta::non_negative(spec.min_ready_seconds, &path.field("minReadySeconds"), errors);
@@ -16,7 +16,7 @@ pub(super) fn replica_set(replica_set: &ReplicaSet, path: &Path<'_>, errors: &mu
 }
 
 /// Checks a deployment, whose spec is found at `path`.
-pub(super) fn deployment(deployment: &Deployment, path: &Path<'_>, errors: &mut Errors) {
+pub(crate) fn deployment(deployment: &Deployment, path: &Path<'_>, errors: &mut Errors) {
     let spec = &deployment.spec;
     for (field, number) in [
         ("replicas", spec.replicas),

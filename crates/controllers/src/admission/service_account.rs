@@ -1,11 +1,11 @@
 //! Gives a pod the settings of its service account. The agent mounts the token.
 
-use skep_api::{FieldError, Kind, ObjectKey, Pod, Reason, ServiceAccount, format};
+use skep_api::{FieldError, Kind, ObjectKey, Pod, Reason, ServiceAccount};
 use skep_state::State;
 
 /// Names the account in the pod. Only `default` need not exist yet: it follows its namespace by a moment.
 pub(super) fn resolve(state: &State, pod: &mut Pod) -> Option<FieldError> {
-    if state.format() < format::since(Kind::ServiceAccount) {
+    if state.format() < Kind::ServiceAccount.since() {
         return None;
     }
     let key = ObjectKey::new(&pod.metadata.namespace, pod.spec.account_name());

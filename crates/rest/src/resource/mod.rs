@@ -3,7 +3,7 @@
 mod subresource;
 mod unstored;
 
-use skep_api::{Kind, format};
+use skep_api::Kind;
 use skep_proto::request::Conversion;
 use skep_state::State;
 
@@ -193,5 +193,5 @@ pub(crate) fn api_version(group: &str, version: &str) -> String {
 }
 
 fn is_served(state: &State, kind: Kind) -> bool {
-    kind.is_custom() || format::since(kind) <= state.format()
+    kind.is_custom() || kind.since() <= state.format()
 }

@@ -3,7 +3,7 @@
 use std::{collections::BTreeMap, convert::Infallible, time::Duration};
 
 use serde_json::json;
-use skep_api::{ConfigMap, Kind, Namespace, Object, ObjectKey, Service, default, format};
+use skep_api::{ConfigMap, Kind, Namespace, Object, ObjectKey, Service, default};
 use skep_controllers::{Allocation, ServiceRanges};
 use skep_state::{Change, State};
 use tokio::time::{sleep, timeout};
@@ -49,7 +49,7 @@ pub(crate) async fn publish(core: &Core) -> Result<(), Failure> {
 }
 
 fn changes(state: &State, ranges: &ServiceRanges, ca_bundle: &str) -> Vec<Change> {
-    if state.format() < format::since(Kind::ServiceAccount) {
+    if state.format() < Kind::ServiceAccount.since() {
         return Vec::new();
     }
     let data = BTreeMap::from([("ca.crt".to_owned(), ca_bundle.to_owned())]);

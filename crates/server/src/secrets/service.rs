@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use skep_api::{Kind, format};
+use skep_api::Kind;
 use skep_grpc::sealing_keys_server::SealingKeys;
 use skep_proto::{
     CurrentSealingKeyRequest, ExportSealingKeysRequest, PrivateSealingKeys, PublicSealingKey,
@@ -32,7 +32,7 @@ impl SealingKeysService {
 
     /// An older server would show the keys to everybody who may read Secrets.
     async fn ring(&self) -> Result<KeyRing, Failure> {
-        let (state, needed) = (self.core.read(false).await?, format::since(Kind::SealedSecret));
+        let (state, needed) = (self.core.read(false).await?, Kind::SealedSecret.since());
         if state.format() < needed {
             return Err(Failure::BadRequest(format!(
                 "sealed secrets need all servers at format {needed}: upgrade them first"

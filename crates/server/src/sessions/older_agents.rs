@@ -26,7 +26,7 @@ pub(crate) fn older_format(state: &State, node: &str) -> Option<u32> {
 
 /// False if the node's agent is older than the kind.
 pub(super) fn knows(state: &State, node: &str, kind: Kind) -> bool {
-    older_format(state, node).is_none_or(|format| format >= format::since(kind))
+    older_format(state, node).is_none_or(|format| format >= kind.since())
 }
 
 /// The document to assign. If the agent is too old for a pod, the spec is replaced by an explanation: agents leave a pod
@@ -53,8 +53,7 @@ pub(crate) fn unsupported_field(state: &State, pod: &Pod) -> Option<String> {
     if format == UNSTATED && needs_cgroup(&pod.spec) {
         return Some("spec.resources.limits".to_owned());
     }
-    if let Some(policy) =
-        image_policy::enforced_on(state, pod).filter(|_| format < format::since(Kind::ImagePolicy))
+    if let Some(policy) = image_policy::enforced_on(state, pod).filter(|_| format < Kind::ImagePolicy.since())
     {
         return Some(format!("ImagePolicy {}", policy.metadata.name));
     }

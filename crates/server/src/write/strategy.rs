@@ -36,15 +36,7 @@ pub(super) fn differs_in_metadata(a: &ObjectMeta, b: &ObjectMeta) -> bool {
 
 /// True if a PUT has to state the `resourceVersion` that it replaces.
 pub(super) fn needs_resource_version(kind: Kind) -> bool {
-    is_custom_resource(kind)
-        || matches!(
-            kind,
-            Kind::CustomResourceDefinition
-                | Kind::Lease
-                | Kind::MutatingWebhookConfiguration
-                | Kind::PodDisruptionBudget
-                | Kind::ValidatingWebhookConfiguration
-        )
+    is_custom_resource(kind) || kind.has_conditional_updates()
 }
 
 const OWN_GROUP: &str = "skep.io";

@@ -11,7 +11,7 @@ use super::meta;
 const AFFINITY_SECONDS_MAX: i64 = 86_400;
 
 /// Checks a service, whose spec is found at `path`.
-pub(super) fn check(service: &Service, path: &Path<'_>, errors: &mut Errors) {
+pub(crate) fn check(service: &Service, path: &Path<'_>, errors: &mut Errors) {
     let spec = &service.spec;
     meta::labels(&spec.selector, &path.field("selector"), errors);
     ports::check(service, &path.field("ports"), errors);
@@ -121,7 +121,7 @@ fn load_balancer(spec: &ServiceSpec, path: &Path<'_>, errors: &mut Errors) {
 }
 
 /// Checks immutable fields.
-pub(super) fn update(old: &Service, new: &Service, path: &Path<'_>, errors: &mut Errors) {
+pub(crate) fn update(old: &Service, new: &Service, path: &Path<'_>, errors: &mut Errors) {
     let both = |is: fn(&Service) -> bool| is(old) && is(new);
     let (before, after) = (&old.spec, &new.spec);
     let has_address = both(|service| service.spec.r#type != ServiceType::ExternalName);

@@ -4,9 +4,7 @@ use std::{collections::BTreeMap, path::PathBuf, pin::pin, process::ExitCode, tim
 
 use anyhow::{Context as _, bail, ensure};
 use clap::Args;
-use skep_api::{
-    Kind, Node, Object, Upgrade, UpgradePhase, UpgradeSpec, UpgradeStep, duration, format, well_known,
-};
+use skep_api::{Kind, Node, Object, Upgrade, UpgradePhase, UpgradeSpec, UpgradeStep, duration, well_known};
 use skep_bundle::Bundle;
 use skep_grpc::members_client::MembersClient;
 use skep_proto::{DeleteRequest, ListMembersRequest};
@@ -124,7 +122,7 @@ fn seconds(text: &str) -> Result<i32, String> {
 }
 
 async fn check_formats(ctx: &Context, of_bundle: u32) -> anyhow::Result<()> {
-    let (of_cluster, needed) = (info(ctx).await?.format, format::since(Kind::Upgrade));
+    let (of_cluster, needed) = (info(ctx).await?.format, Kind::Upgrade.since());
     ensure!(
         of_bundle >= of_cluster,
         "the cluster is at format {of_cluster}, and the bundle's programs know formats up to {of_bundle}: take a newer bundle"

@@ -68,11 +68,6 @@ pub(crate) fn describe_with_usage(
     match object {
         Object::Namespace(namespace) => plain::namespace(&mut page, state, namespace),
         Object::CustomResourceDefinition(resource) => custom::definition(&mut page, state, resource),
-        Object::Lease(_)
-        | Object::SecretSource(_)
-        | Object::ExternalSecret(_)
-        | Object::SealedSecret(_)
-        | Object::Custom(_) => custom::any(&mut page, state, object),
         Object::Node(node) => node::node(&mut page, state, node, &evictions, now),
         Object::ConfigMap(config_map) => plain::config_map(&mut page, config_map),
         Object::Secret(secret) => plain::secret(&mut page, secret, now),
@@ -132,6 +127,7 @@ pub(crate) fn describe_with_usage(
         Object::ClusterIssuer(issuer) => {
             certificate::issuer(&mut page, &issuer.metadata, &issuer.spec, &issuer.status);
         }
+        _ => custom::any(&mut page, state, object),
     }
     if let Some(row) = usage {
         usage::usage(&mut page, row);

@@ -1,4 +1,4 @@
-//! [`Layout`]: the table of any kind; for a custom kind, the printer columns of its definition.
+//! [`Layout`]: the table of any kind; for a kind without a Rust type, the printer columns of its definition or schema.
 
 use serde_json::Value;
 use skep_api::{
@@ -9,7 +9,7 @@ use skep_api::{
 use skep_proto::TableColumn;
 use skep_state::State;
 
-use super::NAME;
+use super::{AGE, NAME};
 use crate::render::age::age;
 
 /// The columns of a kind in one version. A watch keeps its layout, so that rows fit the headings that it has sent.
@@ -21,8 +21,8 @@ pub(crate) struct Layout {
 
 #[derive(Clone, Debug)]
 struct Printer {
-    definition: Definition,
-    version: String,
+    /// `None` for a built-in kind that is only stored.
+    definition: Option<(Definition, String)>,
     columns: Vec<(TableColumn, JsonPath)>,
 }
 
@@ -31,7 +31,10 @@ impl Layout {
         let definition = state.catalog().definition(kind);
         Self {
             kind,
-            printer: definition.and_then(|definition| Printer::new(definition, version)),
+            printer: definition.map_or_else(
+                || Printer::of_stored(kind),
+                |definition| Printer::new(definition, version),
+            ),
         }
     }
 
@@ -40,7 +43,8 @@ impl Layout {
             return super::columns(self.kind);
         };
         let own = printer.columns.iter().map(|(column, _)| column.clone());
-        std::iter::once(NAME.to_proto()).chain(own).collect()
+        let age = printer.definition.is_none().then(|| AGE.to_proto());
+        std::iter::once(NAME.to_proto()).chain(own).chain(age).collect()
     }
 
     /// One cell for each column.
@@ -48,7 +52,10 @@ impl Layout {
         let Some(printer) = &self.printer else {
             return super::row(object, now);
         };
-        let document = printer.definition.document(object, &printer.version);
+        let document = match &printer.definition {
+            Some((definition, version)) => definition.document(object, version),
+            None => object.to_value(),
+        };
         let own = printer.columns.iter().map(|(column, path)| {
             let found = path.find(&document).unwrap_or_default();
             found
@@ -56,7 +63,14 @@ impl Layout {
                 .map(|value| cell(value, &column.r#type, now))
                 .unwrap_or_default()
         });
-        std::iter::once(object.meta().name.clone()).chain(own).collect()
+        let age = printer
+            .definition
+            .is_none()
+            .then(|| age(now, object.meta().creation_timestamp));
+        std::iter::once(object.meta().name.clone())
+            .chain(own)
+            .chain(age)
+            .collect()
     }
 }
 
@@ -65,9 +79,17 @@ impl Printer {
     fn new(definition: &Definition, version: &str) -> Option<Self> {
         let declared = &definition.version(version)?.additional_printer_columns;
         (!declared.is_empty()).then(|| Self {
-            definition: definition.clone(),
-            version: version.to_owned(),
+            definition: Some((definition.clone(), version.to_owned())),
             columns: declared.iter().filter_map(column).collect(),
+        })
+    }
+
+    /// The columns of the kind's schema; `None` if it has none.
+    fn of_stored(kind: Kind) -> Option<Self> {
+        let columns: Vec<_> = kind.stored_columns().iter().filter_map(column).collect();
+        (!columns.is_empty()).then_some(Self {
+            definition: None,
+            columns,
         })
     }
 }

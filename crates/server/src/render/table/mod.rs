@@ -29,12 +29,13 @@ pub(crate) use pod::status as pod_status;
 pub(crate) use policy::{tier_budget, tier_spread};
 pub(crate) use storage::storage_phase;
 
-use skep_api::{ConfigMap, Kind, Lease, Namespace, NamespacePhase, Object, ObjectMeta, Time};
+use skep_api::{ConfigMap, Kind, Namespace, NamespacePhase, Object, ObjectMeta, Time};
 use skep_proto::TableColumn;
 
 use super::age::age;
 
-/// The columns of a kind, in the order of a row's cells. [`Layout`] adds the printer columns of custom kinds.
+/// The columns of a kind, in the order of a row's cells. Name and age, unless the kind has its own; [`Layout`] adds the
+/// printer columns of kinds without a Rust type.
 pub(crate) fn columns(kind: Kind) -> Vec<TableColumn> {
     let columns: &[Column] = match kind {
         Kind::Namespace => &[
@@ -53,9 +54,7 @@ pub(crate) fn columns(kind: Kind) -> Vec<TableColumn> {
         Kind::AlertPolicy => runtime_security::ALERT_POLICY_COLUMNS,
         Kind::PodSecurityConfiguration => runtime_security::POD_SECURITY_COLUMNS,
         Kind::Upgrade => upgrade::COLUMNS,
-        Kind::Lease => &[NAME, shown("HOLDER", "string", "The present holder."), AGE],
         Kind::CustomResourceDefinition => &[NAME, shown("CREATED AT", "date", "When it was created.")],
-        Kind::Custom(_) => &[NAME, AGE],
         Kind::Node => node::COLUMNS,
         Kind::Pod => pod::COLUMNS,
         Kind::ReplicaSet => workload::REPLICA_SET_COLUMNS,
@@ -93,6 +92,7 @@ pub(crate) fn columns(kind: Kind) -> Vec<TableColumn> {
         Kind::IngressClass => ingress::CLASS_COLUMNS,
         Kind::Certificate => ingress::CERTIFICATE_COLUMNS,
         Kind::Issuer | Kind::ClusterIssuer => ingress::ISSUER_COLUMNS,
+        _ => &[NAME, AGE],
     };
     columns.iter().map(Column::to_proto).collect()
 }
@@ -101,12 +101,7 @@ pub(crate) fn columns(kind: Kind) -> Vec<TableColumn> {
 pub(crate) fn row(object: &Object, now: Time) -> Vec<String> {
     match object {
         Object::Namespace(namespace) => namespace_row(namespace, now),
-        Object::Lease(lease) => lease_row(lease, now),
         Object::CustomResourceDefinition(resource) => definition_row(&resource.metadata),
-        Object::Custom(custom) => vec![
-            custom.metadata.name.clone(),
-            age(now, custom.metadata.creation_timestamp),
-        ],
         Object::Node(node) => node::row(node, now),
         Object::ConfigMap(config_map) => config_map_row(config_map, now),
         Object::Secret(one) => secret::row(one, now),
@@ -162,6 +157,10 @@ pub(crate) fn row(object: &Object, now: Time) -> Vec<String> {
         Object::ClusterIssuer(issuer) => {
             ingress::issuer_row(&issuer.metadata, &issuer.status.conditions, now)
         }
+        _ => vec![
+            object.meta().name.clone(),
+            age(now, object.meta().creation_timestamp),
+        ],
     }
 }
 
@@ -184,15 +183,6 @@ fn config_map_row(config_map: &ConfigMap, now: Time) -> Vec<String> {
         meta.name.clone(),
         keys.to_string(),
         age(now, meta.creation_timestamp),
-    ]
-}
-
-fn lease_row(lease: &Lease, now: Time) -> Vec<String> {
-    let holder = lease.spec.holder_identity.as_deref().unwrap_or_default();
-    vec![
-        lease.metadata.name.clone(),
-        holder.replace(char::is_control, " "),
-        age(now, lease.metadata.creation_timestamp),
     ]
 }
 
