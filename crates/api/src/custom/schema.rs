@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use serde_json::Value;
 
-use crate::schema::{Choice, Field, Shape, Struct};
+use crate::schema::{Choice, Field, Markers, Shape, Struct};
 
 /// A node of a schema.
 #[derive(Clone, Copy, Debug)]
@@ -92,6 +92,7 @@ impl<'a> Schema<'a> {
     /// The fields as `skep explain` lists them.
     pub(crate) fn to_struct(self) -> Struct {
         let field = |schema: Self| Field {
+            markers: Markers::default(),
             description: schema.text("description").to_owned(),
             shape: schema.to_shape(),
         };
@@ -99,6 +100,7 @@ impl<'a> Schema<'a> {
             .properties()
             .filter(|(name, _)| !(self.is_root && self.is_implicit(name)));
         Struct {
+            markers: Markers::default(),
             name: "Object".to_owned(),
             description: self.text("description").to_owned(),
             fields: own

@@ -37,6 +37,7 @@ pub struct NodeAffinity {
 /// Selects nodes: one of the terms must hold.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, rename_all = "camelCase")]
+#[schemars(extend("x-kubernetes-map-type" = "atomic"))]
 pub struct NodeSelector {
     /// The terms; at least one.
     pub node_selector_terms: Vec<NodeSelectorTerm>,

@@ -138,6 +138,7 @@ pub struct HorizontalPodAutoscalerStatus {
     pub current_metrics: Vec<MetricStatus>,
     /// Conditions: AbleToScale, ScalingActive, ScalingLimited, ScaledToZero.
     #[serde(skip_serializing_if = "is_default")]
+    #[schemars(extend("x-kubernetes-patch-merge-key" = "type"))]
     pub conditions: Vec<Condition>,
     /// Sentences for people: why the workload has this size, and what it would be without each limit.
     #[serde(skip_serializing_if = "is_default")]

@@ -186,6 +186,7 @@ pub enum PrivateKeyRotationPolicy {
 pub struct CertificateStatus {
     /// How it is doing: Ready, Issuing.
     #[serde(skip_serializing_if = "is_default")]
+    #[schemars(extend("x-kubernetes-patch-merge-key" = "type"))]
     pub conditions: Vec<Condition>,
     /// From when it is valid.
     #[serde(skip_serializing_if = "is_default")]
@@ -365,6 +366,7 @@ pub struct SelfSignedIssuer {}
 pub struct IssuerStatus {
     /// How it is doing: Ready.
     #[serde(skip_serializing_if = "is_default")]
+    #[schemars(extend("x-kubernetes-patch-merge-key" = "type"))]
     pub conditions: Vec<Condition>,
     /// Its account with an ACME server.
     #[serde(skip_serializing_if = "is_default")]

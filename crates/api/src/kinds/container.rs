@@ -32,12 +32,14 @@ pub struct Container {
     pub working_dir: String,
     /// Ports that the container listens on.
     #[serde(skip_serializing_if = "is_default")]
+    #[schemars(extend("x-kubernetes-patch-merge-key" = "containerPort"))]
     pub ports: Vec<ContainerPort>,
     /// Environment variables from whole config maps and secrets; later sources win.
     #[serde(skip_serializing_if = "is_default")]
     pub env_from: Vec<EnvFromSource>,
     /// Environment variables; they win over `envFrom`.
     #[serde(skip_serializing_if = "is_default")]
+    #[schemars(extend("x-kubernetes-patch-merge-key" = "name"))]
     pub env: Vec<EnvVar>,
     /// Resource requests and limits.
     #[serde(skip_serializing_if = "is_default")]
@@ -48,6 +50,7 @@ pub struct Container {
     pub restart_policy: Option<ContainerRestartPolicy>,
     /// Volumes mounted into the container.
     #[serde(skip_serializing_if = "is_default")]
+    #[schemars(extend("x-kubernetes-patch-merge-key" = "mountPath"))]
     pub volume_mounts: Vec<VolumeMount>,
     /// Restarts the container when it fails.
     #[serde(skip_serializing_if = "is_default")]

@@ -198,6 +198,7 @@ pub enum ConversionStrategy {
 pub struct CustomResourceDefinitionStatus {
     /// `NamesAccepted`, `Established` and, during deletion, `Terminating`.
     #[serde(skip_serializing_if = "is_default")]
+    #[schemars(extend("x-kubernetes-patch-merge-key" = "type"))]
     pub conditions: Vec<Condition>,
     /// The names under which the kind is served.
     pub accepted_names: CustomResourceDefinitionNames,

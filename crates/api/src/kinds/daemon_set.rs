@@ -30,6 +30,7 @@ pub struct DaemonSetSpec {
     /// Template for the pods; its node selector and affinity choose the nodes. A change starts a rollout.
     pub template: PodTemplateSpec,
     /// How pods of the old template are replaced.
+    #[schemars(extend("x-kubernetes-patch-strategy" = "retainKeys"))]
     pub update_strategy: DaemonSetUpdateStrategy,
     /// Seconds a pod must have been ready to count as available.
     #[serde(skip_serializing_if = "is_default")]
@@ -114,6 +115,7 @@ pub struct DaemonSetStatus {
     pub collision_count: Option<i32>,
     /// Conditions, one for each type.
     #[serde(skip_serializing_if = "is_default")]
+    #[schemars(extend("x-kubernetes-patch-merge-key" = "type"))]
     pub conditions: Vec<Condition>,
     /// Progress of the rollout: stable revision, step and checks.
     #[serde(skip_serializing_if = "is_default")]

@@ -32,6 +32,7 @@ pub struct DeploymentSpec {
     /// Template for the pods; a change starts a rollout.
     pub template: PodTemplateSpec,
     /// How pods of the old template are replaced.
+    #[schemars(extend("x-kubernetes-patch-strategy" = "retainKeys"))]
     pub strategy: DeploymentStrategy,
     /// Seconds a pod must have been ready to count as available.
     #[serde(skip_serializing_if = "is_default")]
@@ -125,6 +126,7 @@ pub struct DeploymentStatus {
     pub unavailable_replicas: i32,
     /// Conditions: Available, Progressing, ReplicaFailure.
     #[serde(skip_serializing_if = "is_default")]
+    #[schemars(extend("x-kubernetes-patch-merge-key" = "type"))]
     pub conditions: Vec<Condition>,
     /// Progress of the rollout: stable revision, step and checks.
     #[serde(skip_serializing_if = "is_default")]

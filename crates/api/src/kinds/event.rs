@@ -75,6 +75,7 @@ pub struct EventSeries {
 /// A reference to an object.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, rename_all = "camelCase")]
+#[schemars(extend("x-kubernetes-map-type" = "atomic"))]
 pub struct ObjectReference {
     /// API version of the object.
     #[serde(skip_serializing_if = "is_default")]

@@ -79,6 +79,7 @@ pub struct SecretSyncStatus {
     pub observed_generation: i64,
     /// `Ready`: whether the Secret has the current values.
     #[serde(skip_serializing_if = "is_default")]
+    #[schemars(extend("x-kubernetes-patch-merge-key" = "type"))]
     pub conditions: Vec<Condition>,
 }
 

@@ -109,6 +109,7 @@ pub enum PodReplacementPolicy {
 pub struct JobStatus {
     /// Conditions: Suspended, SuccessCriteriaMet, FailureTarget, Complete, Failed.
     #[serde(skip_serializing_if = "is_default")]
+    #[schemars(extend("x-kubernetes-patch-merge-key" = "type"))]
     pub conditions: Vec<Condition>,
     /// When the job was started, or resumed.
     #[serde(skip_serializing_if = "is_default")]

@@ -50,6 +50,7 @@ pub struct NodeSpec {
     pub pod_cidr: String,
     /// The same, one for each IP family.
     #[serde(skip_serializing_if = "is_default", rename = "podCIDRs")]
+    #[schemars(extend("x-kubernetes-list-type" = "set"))]
     pub pod_cidrs: Vec<String>,
     /// True excludes the node from scheduling (`skep cordon`).
     #[serde(skip_serializing_if = "is_default")]
@@ -99,9 +100,11 @@ pub struct NodeStatus {
     pub allocatable: ResourceList,
     /// Conditions, one for each type.
     #[serde(skip_serializing_if = "is_default")]
+    #[schemars(extend("x-kubernetes-patch-merge-key" = "type"))]
     pub conditions: Vec<NodeCondition>,
     /// Addresses of the node.
     #[serde(skip_serializing_if = "is_default")]
+    #[schemars(extend("x-kubernetes-patch-merge-key" = "type"))]
     pub addresses: Vec<NodeAddress>,
     /// Addresses of AddressPools that the node answers for.
     #[serde(rename = "loadBalancerIPs", skip_serializing_if = "is_default")]

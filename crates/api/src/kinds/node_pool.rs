@@ -87,6 +87,7 @@ pub struct NodePoolStatus {
     pub nodes_by_zone: BTreeMap<String, i32>,
     /// Conditions: WithinBounds, ProviderReady, ScalingActive.
     #[serde(skip_serializing_if = "is_default")]
+    #[schemars(extend("x-kubernetes-patch-merge-key" = "type"))]
     pub conditions: Vec<Condition>,
     /// The autoscaler's record of orders and machines. It removes no node that is not listed here.
     #[serde(skip_serializing_if = "is_default")]

@@ -82,6 +82,7 @@ pub struct PersistentVolumeClaimStatus {
     pub capacity: ResourceList,
     /// `Waiting` says why the claim is not bound, expanded or deleted yet.
     #[serde(skip_serializing_if = "is_default")]
+    #[schemars(extend("x-kubernetes-patch-merge-key" = "type"))]
     pub conditions: Vec<Condition>,
 }
 

@@ -46,17 +46,22 @@ pub struct PodTemplateSpec {
 pub struct PodSpec {
     /// Init containers: they run one after the other, each to completion, before the other containers start.
     #[serde(skip_serializing_if = "is_default")]
+    #[schemars(extend("x-kubernetes-patch-merge-key" = "name"))]
     pub init_containers: Vec<Container>,
     /// The containers; at least one.
+    #[schemars(extend("x-kubernetes-patch-merge-key" = "name"))]
     pub containers: Vec<Container>,
     /// Containers added to the running pod by `skep debug`. They are never restarted, changed or removed.
     #[serde(skip_serializing_if = "is_default")]
+    #[schemars(extend("x-kubernetes-patch-merge-key" = "name"))]
     pub ephemeral_containers: Vec<Container>,
     /// Conditions, set by a client, that must be true for the pod to be ready.
     #[serde(skip_serializing_if = "is_default")]
     pub readiness_gates: Vec<PodReadinessGate>,
     /// Volumes that the containers can mount.
     #[serde(skip_serializing_if = "is_default")]
+    #[schemars(extend("x-kubernetes-patch-merge-key" = "name"))]
+    #[schemars(extend("x-kubernetes-patch-strategy" = "retainKeys"))]
     pub volumes: Vec<Volume>,
     /// When containers are restarted after they have exited.
     pub restart_policy: RestartPolicy,
@@ -72,6 +77,7 @@ pub struct PodSpec {
     pub dns_config: Option<Box<PodDnsConfig>>,
     /// Labels that the node must have.
     #[serde(skip_serializing_if = "is_default")]
+    #[schemars(extend("x-kubernetes-map-type" = "atomic"))]
     pub node_selector: BTreeMap<String, String>,
     /// Name of the node that the pod is bound to; set by the scheduler where empty.
     #[serde(skip_serializing_if = "is_default")]
@@ -84,6 +90,7 @@ pub struct PodSpec {
     pub affinity: Option<Box<Affinity>>,
     /// Spreads pods like this one over zones, nodes or other domains.
     #[serde(skip_serializing_if = "is_default")]
+    #[schemars(extend("x-kubernetes-patch-merge-key" = "topologyKey"))]
     pub topology_spread_constraints: Vec<TopologySpreadConstraint>,
     /// Name of the pod's priority class, which determines its priority.
     #[serde(skip_serializing_if = "is_default")]
@@ -96,6 +103,7 @@ pub struct PodSpec {
     pub preemption_policy: Option<PreemptionPolicy>,
     /// The pod is not scheduled until all gates have been removed.
     #[serde(skip_serializing_if = "is_default")]
+    #[schemars(extend("x-kubernetes-patch-merge-key" = "name"))]
     pub scheduling_gates: Vec<PodSchedulingGate>,
     /// Resources that running the pod takes in addition to its containers' requests.
     #[serde(skip_serializing_if = "is_default")]
@@ -122,6 +130,7 @@ pub struct PodSpec {
     pub security_context: Option<Box<PodSecurityContext>>,
     /// Secrets with credentials for image registries.
     #[serde(skip_serializing_if = "is_default")]
+    #[schemars(extend("x-kubernetes-patch-merge-key" = "name"))]
     pub image_pull_secrets: Vec<LocalObjectReference>,
     /// The pod's host name; its name where not stated.
     #[serde(skip_serializing_if = "is_default")]
@@ -146,6 +155,7 @@ pub struct PodSpec {
     pub enable_service_links: Option<bool>,
     /// Entries for `/etc/hosts`.
     #[serde(skip_serializing_if = "is_default")]
+    #[schemars(extend("x-kubernetes-patch-merge-key" = "ip"))]
     pub host_aliases: Vec<HostAlias>,
 }
 
@@ -278,6 +288,7 @@ pub enum TolerationOperator {
 /// Refers to an object of the same namespace by name.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, rename_all = "camelCase")]
+#[schemars(extend("x-kubernetes-map-type" = "atomic"))]
 pub struct LocalObjectReference {
     /// Its name.
     pub name: String,

@@ -71,6 +71,7 @@ pub struct PodDisruptionBudgetStatus {
     pub expected_pods: i32,
     /// Conditions: DisruptionAllowed.
     #[serde(skip_serializing_if = "is_default")]
+    #[schemars(extend("x-kubernetes-patch-merge-key" = "type"))]
     pub conditions: Vec<Condition>,
 }
 

@@ -13,6 +13,7 @@ pub struct PodStatus {
     pub phase: PodPhase,
     /// Conditions: PodScheduled, Initialized, ContainersReady, Ready.
     #[serde(skip_serializing_if = "is_default")]
+    #[schemars(extend("x-kubernetes-patch-merge-key" = "type"))]
     pub conditions: Vec<Condition>,
     /// Cause of the phase, for people.
     #[serde(skip_serializing_if = "is_default")]
@@ -28,6 +29,7 @@ pub struct PodStatus {
     pub pod_ip: String,
     /// The same, one for each IP family.
     #[serde(skip_serializing_if = "is_default", rename = "podIPs")]
+    #[schemars(extend("x-kubernetes-patch-merge-key" = "ip"))]
     pub pod_ips: Vec<PodIp>,
     /// When the node's agent accepted the pod.
     #[serde(skip_serializing_if = "is_default")]

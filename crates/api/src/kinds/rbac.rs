@@ -111,6 +111,7 @@ pub struct Subject {
 /// Names the role of a binding.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, rename_all = "camelCase")]
+#[schemars(extend("x-kubernetes-map-type" = "atomic"))]
 pub struct RoleRef {
     /// rbac.authorization.k8s.io.
     pub api_group: String,

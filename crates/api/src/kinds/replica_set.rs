@@ -71,6 +71,7 @@ pub struct ReplicaSetStatus {
     pub observed_generation: i64,
     /// Conditions, one for each type.
     #[serde(skip_serializing_if = "is_default")]
+    #[schemars(extend("x-kubernetes-patch-merge-key" = "type"))]
     pub conditions: Vec<Condition>,
 }
 

@@ -103,6 +103,7 @@ pub struct ResourceQuotaStatus {
     pub used: ResourceList,
     /// Conditions: Exceeded, if the usage is above a limit.
     #[serde(skip_serializing_if = "is_default")]
+    #[schemars(extend("x-kubernetes-patch-merge-key" = "type"))]
     pub conditions: Vec<Condition>,
 }
 

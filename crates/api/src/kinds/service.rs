@@ -36,9 +36,11 @@ pub struct ServiceSpec {
     pub r#type: ServiceType,
     /// Labels of the pods behind it. Empty: its endpoints are managed by others, as EndpointSlices.
     #[serde(skip_serializing_if = "is_default")]
+    #[schemars(extend("x-kubernetes-map-type" = "atomic"))]
     pub selector: BTreeMap<String, String>,
     /// The ports it listens on.
     #[serde(skip_serializing_if = "is_default")]
+    #[schemars(extend("x-kubernetes-patch-merge-key" = "port"))]
     pub ports: Vec<ServicePort>,
     /// Its virtual IP; allocated where empty. `None` makes it headless: its name resolves to the pods themselves.
     #[serde(skip_serializing_if = "is_default", rename = "clusterIP")]
@@ -211,6 +213,7 @@ pub struct ServiceStatus {
     pub load_balancer: LoadBalancerStatus,
     /// How it is doing, one entry a type.
     #[serde(skip_serializing_if = "is_default")]
+    #[schemars(extend("x-kubernetes-patch-merge-key" = "type"))]
     pub conditions: Vec<Condition>,
 }
 

@@ -16,6 +16,7 @@ pub struct ServiceAccount {
     pub metadata: ObjectMeta,
     /// Secrets that belong to the account, for tools that look them up here.
     #[serde(skip_serializing_if = "is_default")]
+    #[schemars(extend("x-kubernetes-patch-merge-key" = "name"))]
     pub secrets: Vec<ObjectReference>,
     /// Registry credentials for pods of this account that name none.
     #[serde(skip_serializing_if = "is_default")]

@@ -61,6 +61,7 @@ pub struct CertificateSigningRequestSpec {
 pub struct CertificateSigningRequestStatus {
     /// Approved, Denied or Failed; none can be taken back.
     #[serde(skip_serializing_if = "is_default")]
+    #[schemars(extend("x-kubernetes-patch-merge-key" = "type"))]
     pub conditions: Vec<CertificateSigningRequestCondition>,
     /// The certificate in PEM, encoded in base64.
     #[serde(skip_serializing_if = "is_default")]

@@ -39,6 +39,7 @@ pub struct StatefulSetSpec {
     /// Whether pods are created and deleted one by one or all at once.
     pub pod_management_policy: PodManagementPolicyType,
     /// How pods of the old template are replaced.
+    #[schemars(extend("x-kubernetes-patch-strategy" = "retainKeys"))]
     pub update_strategy: StatefulSetUpdateStrategy,
     /// Number of old revisions kept for `skep rollout undo`; 10 where not stated.
     pub revision_history_limit: i32,
@@ -195,6 +196,7 @@ pub struct StatefulSetStatus {
     pub collision_count: Option<i32>,
     /// Conditions, one for each type.
     #[serde(skip_serializing_if = "is_default")]
+    #[schemars(extend("x-kubernetes-patch-merge-key" = "type"))]
     pub conditions: Vec<Condition>,
     /// Progress of the rollout: stable revision, step and checks.
     #[serde(skip_serializing_if = "is_default")]

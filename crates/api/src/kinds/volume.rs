@@ -301,6 +301,7 @@ pub struct DownwardApiVolumeFile {
 /// A field of the pod.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, rename_all = "camelCase")]
+#[schemars(extend("x-kubernetes-map-type" = "atomic"))]
 pub struct ObjectFieldSelector {
     /// `v1`.
     #[serde(skip_serializing_if = "is_default")]
@@ -312,6 +313,7 @@ pub struct ObjectFieldSelector {
 /// A container's request or limit.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, rename_all = "camelCase")]
+#[schemars(extend("x-kubernetes-map-type" = "atomic"))]
 pub struct ResourceFieldSelector {
     /// Name of the container; the one that refers to it where not stated.
     #[serde(skip_serializing_if = "is_default")]

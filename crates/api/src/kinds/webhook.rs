@@ -16,6 +16,7 @@ pub struct MutatingWebhookConfiguration {
     pub metadata: ObjectMeta,
     /// Called one after the other; configurations take their turns by name.
     #[serde(skip_serializing_if = "is_default")]
+    #[schemars(extend("x-kubernetes-patch-merge-key" = "name"))]
     pub webhooks: Vec<Webhook>,
 }
 
@@ -27,6 +28,7 @@ pub struct ValidatingWebhookConfiguration {
     pub metadata: ObjectMeta,
     /// Called side by side, after all mutating webhooks.
     #[serde(skip_serializing_if = "is_default")]
+    #[schemars(extend("x-kubernetes-patch-merge-key" = "name"))]
     pub webhooks: Vec<Webhook>,
 }
 

@@ -1,55 +1,13 @@
-//! Merge strategies of lists, by kind and field.
+//! The identity and order of the items of merged lists.
 
 use serde_json::Value;
 
-use crate::schema::{Field, Shape, Struct};
+use crate::schema::{Field, ListMerge, Markers, Shape, Struct};
 
-/// Merge strategy of a list.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum ListMerge {
-    /// The new list replaces the old one.
-    Replace,
-    /// Items are merged by the value of this key field.
-    ByKey(&'static str),
-    /// The list is a set of strings.
-    Set,
-}
-
-/// The merge strategy of the list `field` in the type `owner`.
-pub fn list_merge(owner: &str, field: &str) -> ListMerge {
-    match (owner, field) {
-        (
-            "PodSpec",
-            "containers"
-            | "initContainers"
-            | "ephemeralContainers"
-            | "volumes"
-            | "imagePullSecrets"
-            | "schedulingGates",
-        )
-        | ("Container", "env")
-        | ("ServiceAccount", "secrets")
-        | (_, "webhooks") => ListMerge::ByKey("name"),
-        ("PodSpec", "topologySpreadConstraints") => ListMerge::ByKey("topologyKey"),
-        ("Container", "ports") => ListMerge::ByKey("containerPort"),
-        ("ServiceSpec", "ports") => ListMerge::ByKey("port"),
-        ("Container", "volumeMounts") => ListMerge::ByKey("mountPath"),
-        ("PodSpec", "hostAliases") | ("PodStatus", "podIPs") => ListMerge::ByKey("ip"),
-        ("NodeStatus", "addresses") | (_, "conditions") => ListMerge::ByKey("type"),
-        ("ObjectMeta", "ownerReferences") => ListMerge::ByKey("uid"),
-        ("ObjectMeta", "finalizers") | ("NodeSpec", "podCIDRs") => ListMerge::Set,
-        _ => ListMerge::Replace,
-    }
-}
-
-/// True for a union type: setting another member removes the old one.
-pub fn retains_keys(owner: &str, field: &str) -> bool {
-    matches!(
-        (owner, field),
-        ("PodSpec", "volumes")
-            | ("DeploymentSpec", "strategy")
-            | ("StatefulSetSpec" | "DaemonSetSpec", "updateStrategy")
-    )
+/// The markers of the field `name` in the type `owner`; none for unknown ones.
+pub(super) fn markers(owner: Option<&Struct>, name: &str) -> Markers {
+    let field = owner.and_then(|owner| owner.fields.get(name));
+    field.map(|field| field.markers).unwrap_or_default()
 }
 
 /// The merge key of an item. For ports it includes the protocol, for spread constraints the action, so that items that
@@ -149,7 +107,7 @@ pub fn list_key(kind: crate::Kind, path: &[&str]) -> Option<&'static str> {
     let shape = parents
         .iter()
         .try_fold(root, |shape, name| inner(Some(shape), name))?;
-    match list_merge(&shape.name, list) {
+    match markers(Some(shape), list).list {
         ListMerge::ByKey(key) => Some(key),
         ListMerge::Replace | ListMerge::Set => None,
     }

@@ -10,13 +10,7 @@ mod three_way;
 
 use serde_json::{Map, Value};
 
-pub use self::{
-    keys::list_key,
-    keys::{ListMerge, list_merge, retains_keys},
-    remains::drop_remains,
-    strategic::strategic,
-    three_way::three_way,
-};
+pub use self::{keys::list_key, remains::drop_remains, strategic::strategic, three_way::three_way};
 
 /// The annotation with the document last applied.
 pub const LAST_APPLIED: &str = "kubectl.kubernetes.io/last-applied-configuration";

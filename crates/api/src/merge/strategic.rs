@@ -6,12 +6,12 @@ use serde_json::{Map, Value};
 
 use super::{
     MergeError,
-    keys::{ListMerge, first_key, identity, inner, interleave, list_merge, rename_aliases, second_key},
+    keys::{first_key, identity, inner, interleave, markers, rename_aliases, second_key},
 };
 use crate::{
     Kind,
     path::Path,
-    schema::{self, Struct},
+    schema::{self, ListMerge, Struct},
 };
 
 const PATCH: &str = "$patch";
@@ -55,7 +55,7 @@ fn merge(
         if let Some(field) = name.strip_prefix(DELETE_WORDS) {
             delete_words(&mut current, field, change, &path.field(name))?;
         } else if let Some(field) = name.strip_prefix(SET_ORDER) {
-            let is_merged = shape.is_some_and(|shape| list_merge(&shape.name, field) != ListMerge::Replace);
+            let is_merged = markers(shape, field).list != ListMerge::Replace;
             if is_merged && !patch.contains_key(field) {
                 merge_field(&mut current, field, &Value::Array(Vec::new()), patch, shape, path)?;
             }
@@ -102,13 +102,11 @@ fn merge_field(
                 item: inner(shape, name),
                 path: &path,
             };
-            Value::Array(
-                match shape.map_or(ListMerge::Replace, |shape| list_merge(&shape.name, name)) {
-                    ListMerge::Replace => changes.clone(),
-                    ListMerge::Set => list.merge_words(),
-                    ListMerge::ByKey(key) => list.merge_items(key)?,
-                },
-            )
+            Value::Array(match markers(shape, name).list {
+                ListMerge::Replace => changes.clone(),
+                ListMerge::Set => list.merge_words(),
+                ListMerge::ByKey(key) => list.merge_items(key)?,
+            })
         }
         other => other.clone(),
     };

@@ -6,12 +6,12 @@ use base64::{Engine as _, engine::general_purpose::STANDARD};
 use serde_json::{Map, Value};
 
 use super::{
-    keys::{ListMerge, identity, inner, interleave, list_merge, rename_aliases, retains_keys},
+    keys::{identity, inner, interleave, markers, rename_aliases},
     remains::forget_directions,
 };
 use crate::{
     Kind,
-    schema::{self, Struct},
+    schema::{self, ListMerge, Struct},
 };
 
 /// Metadata that only the server writes: leaving it out does not remove it.
@@ -99,8 +99,8 @@ fn merge(
             merged.remove(name);
             continue;
         }
-        let list = shape.map_or(ListMerge::Replace, |shape| list_merge(&shape.name, name));
-        let retains = shape.is_some_and(|shape| retains_keys(&shape.name, name));
+        let list = markers(shape, name).list;
+        let retains = markers(shape, name).retains_keys;
         let inner = inner(shape, name);
         let value = match (live.get(name), wanted) {
             (Some(Value::Object(there)), Value::Object(wanted)) => {

@@ -4,7 +4,7 @@ use std::{collections::BTreeMap, sync::Arc};
 
 use serde_json::{Map, Value};
 
-use super::{Choice, Field, Shape, Struct};
+use super::{Choice, Field, Markers, Shape, Struct};
 
 /// Compiles the schema of a kind.
 pub(super) fn compile(schema: &Value) -> Arc<Struct> {
@@ -32,6 +32,7 @@ impl<'a> Compiler<'a> {
                 Field {
                     description: description(property),
                     shape: self.shape(property),
+                    markers: Markers::of(property),
                 },
             )
         });
@@ -39,6 +40,7 @@ impl<'a> Compiler<'a> {
             name: name.to_owned(),
             fields: fields.collect(),
             description: description(schema),
+            markers: Markers::of(schema),
         }
     }
 

@@ -1,6 +1,7 @@
 //! The schema of each kind, derived from the Rust types and compiled once.
 
 mod compile;
+mod markers;
 
 use std::{
     collections::BTreeMap,
@@ -9,6 +10,7 @@ use std::{
 
 use serde_json::{Map, Value};
 
+pub(crate) use self::markers::{ListMerge, Markers};
 use crate::{Kind, kind::stored};
 
 /// The type of a value.
@@ -41,6 +43,7 @@ pub(crate) struct Struct {
     pub(crate) name: String,
     pub(crate) description: String,
     pub(crate) fields: BTreeMap<String, Field>,
+    pub(crate) markers: Markers,
 }
 
 /// A field of a mapping.
@@ -48,6 +51,7 @@ pub(crate) struct Struct {
 pub(crate) struct Field {
     pub(crate) description: String,
     pub(crate) shape: Shape,
+    pub(crate) markers: Markers,
 }
 
 /// A value of an enumeration.

@@ -3,11 +3,7 @@
 use std::collections::HashMap;
 
 use serde_json::{Map, Value, json};
-use skep_api::{
-    Kind,
-    merge::{self, ListMerge},
-    schema::json_schema,
-};
+use skep_api::{Kind, schema::json_schema};
 use skep_state::State;
 
 use super::{KIND, Version, custom, items, members, text};
@@ -17,7 +13,12 @@ use crate::{
 };
 
 /// Such fields are listed, so that clients leave it to the server whether a value is harmless.
-const NOT_IMPLEMENTED: &str = "A field of Kubernetes that skep does not implement.";
+pub(super) const NOT_IMPLEMENTED: &str = "A field of Kubernetes that skep does not implement.";
+
+pub(super) const MERGE_KEY: &str = "x-kubernetes-patch-merge-key";
+pub(super) const STRATEGY: &str = "x-kubernetes-patch-strategy";
+pub(super) const MAP_TYPE: &str = "x-kubernetes-map-type";
+const LIST_TYPE: &str = "x-kubernetes-list-type";
 
 pub(super) struct Definitions {
     version: Version,
@@ -104,12 +105,7 @@ impl Definitions {
         match (resource.source, message) {
             (Source::Stored(kind), _) if resource.conversion().is_none() => {
                 let root = json_schema(kind);
-                self.rust_struct(
-                    &root,
-                    kind.as_str(),
-                    &root,
-                    Message::of_kind(kind.api_version(), kind.as_str()),
-                )
+                self.rust_struct(&root, &root, Message::of_kind(kind.api_version(), kind.as_str()))
             }
             (_, Some(message)) => self.table_struct(message),
             (Source::Empty(advice), None) => open(&format!("skep does not implement this kind: {advice}.")),
@@ -164,12 +160,10 @@ impl Definitions {
             .map(message_name)
             .filter(|name| self.origins.get(name).is_none_or(|origin| origin == rust_name));
         let name = name.unwrap_or_else(|| format!("io.skep.v1.{rust_name}"));
-        self.define(&name, rust_name, |this| {
-            this.rust_struct(root, rust_name, schema, message)
-        })
+        self.define(&name, rust_name, |this| this.rust_struct(root, schema, message))
     }
 
-    fn rust_struct(&mut self, root: &Value, rust_name: &str, schema: &Value, message: Counterpart) -> Value {
+    fn rust_struct(&mut self, root: &Value, schema: &Value, message: Counterpart) -> Value {
         let foreign = message.into_iter().flat_map(Message::json_fields);
         let mut properties: Map<_, _> = foreign
             .map(|field| (field.name.to_owned(), open(NOT_IMPLEMENTED)))
@@ -178,10 +172,12 @@ impl Definitions {
             let inner = message.and_then(|message| message.field(name)?.r#type.message());
             let converted = self.rust_type(root, property, inner);
             let mut converted = self.version.describe(converted, text(&property["description"]));
-            add_merge_strategy(&mut converted, rust_name, name);
+            add_markers(&mut converted, property);
             properties.insert(name.clone(), converted);
         }
-        json!({ "type": "object", "description": text(&schema["description"]), "properties": properties })
+        let mut converted = json!({ "type": "object", "description": text(&schema["description"]), "properties": properties });
+        add_markers(&mut converted, schema);
+        converted
     }
 
     /// For kinds without a Rust type: reviews, and versions that are converted.
@@ -248,21 +244,23 @@ impl Definitions {
     }
 }
 
-/// `kubectl apply` computes its patches from these extensions, so they state the rules of [`merge`].
-fn add_merge_strategy(property: &mut Value, owner: &str, field: &str) {
+/// `kubectl apply` computes its patches from these extensions, so they state the rules of [`skep_api::merge`].
+fn add_markers(converted: &mut Value, declared: &Value) {
     let mut strategies = Vec::new();
-    match (property["type"] == "array").then(|| merge::list_merge(owner, field)) {
-        None => {}
-        Some(ListMerge::Replace) => property["x-kubernetes-list-type"] = "atomic".into(),
-        Some(ListMerge::Set) => strategies.push("merge"),
-        Some(ListMerge::ByKey(key)) => {
-            property["x-kubernetes-patch-merge-key"] = key.into();
-            strategies.push("merge");
-        }
+    if let Some(key) = declared.get(MERGE_KEY) {
+        converted[MERGE_KEY] = key.clone();
+        strategies.push("merge");
+    } else if declared[LIST_TYPE] == "set" {
+        strategies.push("merge");
+    } else if converted["type"] == "array" {
+        converted[LIST_TYPE] = "atomic".into();
     }
-    strategies.extend(merge::retains_keys(owner, field).then_some("retainKeys"));
+    strategies.extend(declared[STRATEGY].as_str());
     if !strategies.is_empty() {
-        property["x-kubernetes-patch-strategy"] = strategies.join(",").into();
+        converted[STRATEGY] = strategies.join(",").into();
+    }
+    if let Some(map_type) = declared.get(MAP_TYPE) {
+        converted[MAP_TYPE] = map_type.clone();
     }
 }
 

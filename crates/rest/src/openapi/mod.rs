@@ -6,6 +6,8 @@ mod cache;
 mod custom;
 mod definitions;
 mod gnostic;
+#[cfg(test)]
+mod marker_tests;
 mod paths;
 
 use bytes::Bytes;

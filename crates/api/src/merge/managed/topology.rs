@@ -6,24 +6,12 @@ use serde_json::{Map, Value};
 
 use crate::{
     Kind,
-    merge::keys::{ListMerge, list_merge, retains_keys, second_key},
-    schema::{self, Shape, Struct},
+    merge::keys::second_key,
+    schema::{self, Field, ListMerge, Shape, Struct},
 };
 
 /// Deeper values are atomic, which bounds the nesting of `managedFields`.
 pub(super) const DEPTH_MAX: usize = 32;
-
-/// Types that Kubernetes declares atomic.
-const ATOMIC: [&str; 8] = [
-    "LabelSelector",
-    "NodeSelector",
-    "ObjectReference",
-    "OwnerReference",
-    "RoleRef",
-    "ObjectFieldSelector",
-    "ResourceFieldSelector",
-    "LocalObjectReference",
-];
 
 /// The merge rules at one place of a document.
 #[derive(Clone, Copy, Debug)]
@@ -177,22 +165,24 @@ impl<'a> Topology<'a> {
 
 impl<'a> Node<'a> {
     fn field(owner: &'a Struct, name: &str) -> Self {
-        match owner.fields.get(name).map(|field| &field.shape) {
-            None => Self::Untracked,
-            Some(Shape::List(item)) => match list_merge(&owner.name, name) {
+        let Some(Field { shape, markers, .. }) = owner.fields.get(name) else {
+            return Self::Untracked;
+        };
+        match shape {
+            Shape::List(item) => match markers.list {
                 ListMerge::Replace => Self::Atomic,
                 ListMerge::ByKey(key) => Self::Keyed(item, key),
                 ListMerge::Set => Self::Set,
             },
-            Some(Shape::Map(_)) if matches!(name, "selector" | "nodeSelector") => Self::Atomic,
-            Some(Shape::Struct(members)) if retains_keys(&owner.name, name) => Self::Union(members),
-            Some(shape) => Self::of(shape),
+            _ if markers.is_atomic => Self::Atomic,
+            Shape::Struct(members) if markers.retains_keys => Self::Union(members),
+            _ => Self::of(shape),
         }
     }
 
     fn of(shape: &'a Shape) -> Self {
         match shape {
-            Shape::Struct(fields) if !ATOMIC.contains(&fields.name.as_str()) => Self::Struct(fields),
+            Shape::Struct(fields) if !fields.markers.is_atomic => Self::Struct(fields),
             Shape::Map(entry) => Self::Map(entry),
             _ => Self::Atomic,
         }

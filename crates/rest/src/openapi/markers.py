@@ -1,0 +1,37 @@
+"""Prints markers.txt: the merge markers in the OpenAPI document of a kube-apiserver.
+
+    kubectl get --raw /openapi/v2 | markers.py > markers.txt
+
+`./dev beside` checks that the file is what the real server says.
+"""
+
+import json
+import sys
+from typing import Any
+
+
+def markers(schema: dict[str, Any]) -> list[str]:
+    """The markers of a type or field, in the words of markers.txt."""
+    strategies = schema.get("x-kubernetes-patch-strategy", "").split(",")
+    key = schema.get("x-kubernetes-patch-merge-key")
+    found = []
+    if "merge" in strategies:
+        found.append(f"key={key}" if key else "set")
+    if "retainKeys" in strategies:
+        found.append("retainKeys")
+    if schema.get("x-kubernetes-map-type") == "atomic":
+        found.append("atomic")
+    return found
+
+
+def main() -> None:
+    """Reads the document from standard input."""
+    for name, schema in sorted(json.load(sys.stdin)["definitions"].items()):
+        fields = [(f"{name}.{field}", value) for field, value in sorted(schema.get("properties", {}).items())]
+        for place, value in [(name, schema), *fields]:
+            if found := markers(value):
+                print(place, *found)
+
+
+if __name__ == "__main__":
+    main()
