@@ -30,6 +30,14 @@ pub fn parse(text: &str) -> Result<Duration, String> {
     Duration::try_from_secs_f64(total).map_err(|_| wrong())
 }
 
+/// Parses an age: a duration with a unit, or whole days such as `7d`. A bare `90` is none: it would count seconds.
+pub fn parse_age(text: &str) -> Option<Duration> {
+    match text.strip_suffix('d') {
+        Some(days) => Some(Duration::from_hours(24) * days.parse().ok()?),
+        None => parse(text).ok().filter(|_| text.ends_with(char::is_alphabetic)),
+    }
+}
+
 fn seconds_in(unit: &str) -> Option<f64> {
     Some(match unit {
         "ms" => 0.001,

@@ -12,14 +12,7 @@ pub(crate) fn parse(text: &str) -> Result<Time, String> {
 
 /// Parses a duration that has a unit; also whole days, such as `7d`.
 pub(crate) fn parse_age(text: &str) -> Result<Duration, String> {
-    let days = text.strip_suffix('d').and_then(|days| days.parse::<u32>().ok());
-    let age = days.map(|days| Duration::from_secs(u64::from(days) * 86_400));
-    age.or_else(|| {
-        duration::parse(text)
-            .ok()
-            .filter(|_| text.ends_with(char::is_alphabetic))
-    })
-    .ok_or_else(|| "write a duration such as 90s, 10m, 12h or 7d".to_owned())
+    duration::parse_age(text).ok_or_else(|| "write a duration such as 90s, 10m, 12h or 7d".to_owned())
 }
 
 /// The zone of `TZ`, else the machine's, else UTC.

@@ -13,6 +13,7 @@ use skep_proto::{
     LogsRequest, UsageQuery,
     request::{Bind, Create, Delete, DeleteCollection, Deleted, Evict, Patch, Update, Written},
 };
+use skep_render::Layout;
 use skep_rest::{
     ApiError, Backend, FrameCache, Page, Paging, Response, Selection, Table, WatchStream,
     streams::{Connect, Inputs, Outputs},
@@ -26,7 +27,6 @@ use crate::{
     core::Core,
     metrics,
     read::{self, Filter, Watcher},
-    render::Layout,
     secrets::audit_reads,
     streams, webhooks, write,
 };

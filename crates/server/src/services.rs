@@ -26,7 +26,7 @@ use crate::{
     core::Core,
     failure::Failure,
     network::requests_for,
-    pod_api, read, render, sessions, streams,
+    pod_api, read, sessions, streams,
     tunnels::{TUNNEL_MESSAGES, Tunnel},
     webhooks, write,
 };
@@ -170,7 +170,7 @@ impl Cluster for ClusterService {
         };
         let usage = crate::metrics::usage_of(&self.0, &object);
         let text = restricted_description(&state, &caller, &object).unwrap_or_else(|| {
-            render::describe_with_usage(
+            skep_render::describe_with_usage(
                 &self.0.settings,
                 &state,
                 &object,

@@ -111,11 +111,7 @@ impl Default for ScanRule {
 impl ScanRule {
     /// `maxAge` as a duration; `None` if it is empty, invalid, or has no unit.
     pub fn age_limit(&self) -> Option<Duration> {
-        match self.max_age.strip_suffix('d') {
-            Some(days) => Some(Duration::from_hours(24) * days.parse().ok()?),
-            None if self.max_age.ends_with(char::is_numeric) => None,
-            None => duration::parse(&self.max_age).ok(),
-        }
+        duration::parse_age(&self.max_age)
     }
 }
 

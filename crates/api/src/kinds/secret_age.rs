@@ -46,14 +46,7 @@ impl Secret {
             Some(text) if text == "never" => return Ok(None),
             Some(text) => text,
         };
-        let period = match text.strip_suffix('d') {
-            Some(days) => days.parse::<u32>().ok().map(|days| DAY * days),
-            // A bare `90` would count seconds.
-            None => duration::parse(text)
-                .ok()
-                .filter(|_| text.ends_with(char::is_alphabetic)),
-        };
-        match period.filter(|period| *period <= DAY * ROTATION_DAYS_MAX) {
+        match duration::parse_age(text).filter(|period| *period <= DAY * ROTATION_DAYS_MAX) {
             None => Err(format!(
                 "`{text}` is not an age up to {ROTATION_DAYS_MAX}d: write 30d, 12h or never"
             )),

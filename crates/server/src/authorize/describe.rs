@@ -2,6 +2,7 @@
 
 use skep_access::{Attributes, Caller, allows};
 use skep_api::{Kind, Object, yaml};
+use skep_render::related;
 use skep_state::State;
 
 /// The object's own fields, if the caller may not see its whole description.
@@ -31,27 +32,4 @@ pub(crate) fn restricted_description(state: &State, caller: &Caller, object: &Ob
         yaml::to_string(&document),
         caller.user.name
     ))
-}
-
-/// The kinds that a description lists: from the object's namespace, or from all if it has none.
-fn related(kind: Kind) -> &'static [Kind] {
-    match kind {
-        Kind::Namespace => &[Kind::Pod, Kind::ResourceQuota, Kind::LimitRange],
-        Kind::Deployment => &[Kind::ReplicaSet, Kind::Pod],
-        Kind::Node
-        | Kind::ReplicaSet
-        | Kind::StatefulSet
-        | Kind::DaemonSet
-        | Kind::PersistentVolumeClaim
-        | Kind::ImagePolicy
-        | Kind::NetworkPolicy
-        | Kind::EgressPolicy => &[Kind::Pod],
-        Kind::Service => &[Kind::EndpointSlice, Kind::Pod],
-        Kind::Ingress => &[Kind::Service, Kind::EndpointSlice, Kind::Pod],
-        Kind::IngressClass => &[Kind::Ingress],
-        Kind::AddressPool => &[Kind::Service],
-        Kind::WorkloadTier => &[Kind::Deployment, Kind::ReplicaSet],
-        Kind::NodePool => &[Kind::Node],
-        _ => &[],
-    }
 }

@@ -21,7 +21,6 @@ use crate::{
     failure::Failure,
     long::long,
     read::{self, Filter, Pages},
-    render,
 };
 
 const CHANGES_DEFAULT: u32 = 200;
@@ -51,7 +50,7 @@ impl history_server::History for HistoryService {
         let caller = caller(request.extensions());
         let Past { at, state, found } = object(&self.0, request).await?;
         let text = restricted_description(&self.0.view(), &caller, &found)
-            .unwrap_or_else(|| render::describe(&self.0.settings, &state, &found, &[], at));
+            .unwrap_or_else(|| skep_render::describe(&self.0.settings, &state, &found, &[], at));
         Ok(Response::new(DescribeResponse { text }))
     }
 

@@ -3,15 +3,13 @@
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
 use skep_api::{FieldError, Kind, Object, PodSpec, Reason, ScanReport, image::Reference};
+use skep_policy::images::{self, evidence::Stored, policies_of};
 use skep_provenance::{Checker, Lookup, Signatures};
 use skep_state::State;
 use tokio::time::Instant;
 
 use super::{
-    evidence::Stored,
-    impact,
     pins::{self, Pins},
-    policies_of,
     source::Sources,
 };
 use crate::{clock::now, core::Core, failure::Failure, long::long};
@@ -37,7 +35,7 @@ pub(crate) async fn admit(
     new: &mut Object,
 ) -> Result<Vec<String>, Failure> {
     match new {
-        Object::ImagePolicy(policy) => Ok(long(|| impact::warnings(state, policy))),
+        Object::ImagePolicy(policy) => Ok(long(|| images::warnings(state, policy, now()))),
         Object::ScanReport(report) => check_scan_time(report).map(|()| Vec::new()),
         _ => admit_images(core, state, live, new).await,
     }

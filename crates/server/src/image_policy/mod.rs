@@ -1,41 +1,10 @@
 //! Admission by image policies: checks the images of pods and workloads, pins their tags, and attaches their signatures.
 
 mod admit;
-mod evidence;
-mod impact;
 mod pins;
 mod source;
 
-use std::collections::BTreeMap;
-
-use skep_api::{ImagePolicy, Namespace, ObjectKey, Pod};
-use skep_provenance::applies_to;
-use skep_state::State;
-
 pub(crate) use self::{
     admit::admit,
-    impact::violating_pods,
     pins::{keep_pins, resolves_tag},
 };
-
-/// An enforced policy that applies to one of the pod's images.
-pub(crate) fn enforced_on<'a>(state: &'a State, pod: &Pod) -> Option<&'a ImagePolicy> {
-    policies_of(state, &pod.metadata.namespace)
-        .into_iter()
-        .find(|policy| {
-            let mut containers = pod.spec.containers_with_ephemeral();
-            policy.spec.is_enforced()
-                && containers.any(|container| applies_to(&policy.spec, &container.image))
-        })
-}
-
-fn policies_of<'a>(state: &'a State, namespace: &str) -> Vec<&'a ImagePolicy> {
-    let all = state.list::<ImagePolicy>(None);
-    all.filter(|policy| selects(state, policy, namespace)).collect()
-}
-
-fn selects(state: &State, policy: &ImagePolicy, namespace: &str) -> bool {
-    let namespace = state.get::<Namespace>(&ObjectKey::cluster(namespace));
-    let selector = &policy.spec.namespace_selector;
-    selector.matches(namespace.map_or(&BTreeMap::new(), |namespace| &namespace.metadata.labels))
-}

@@ -3,10 +3,9 @@
 use std::collections::BTreeMap;
 
 use skep_api::{Container, ImagePolicy, Object, Pod, PodSpec, Resource as _};
+use skep_policy::images::policies_of;
 use skep_provenance::applies_to;
 use skep_state::State;
-
-use super::policies_of;
 
 /// Pinned images, by the image as written.
 pub(super) type Pins = BTreeMap<String, String>;

@@ -7,6 +7,7 @@ use skep_access::Attributes;
 use skep_api::{Kind, Node, NodeCondition, NodeConditionType, image::Reference, well_known};
 use skep_exchange::{Access, Backend, Member, Settings, Tracker};
 use skep_grpc::image_peer_client::ImagePeerClient;
+use skep_policy::older_agents::older_format;
 use skep_proto::{BlobReply, BlobRequest, BlobRoute, ImageEntry, LocateBlobRequest, RelayBlobRequest};
 use skep_state::{Change, Refusal, Verb};
 use skep_trust::Identity;
@@ -19,7 +20,6 @@ use crate::{
     core::Core,
     failure::Failure,
     peers::session_holder,
-    sessions::older_format,
     stamp::stamp_new,
     streams,
 };

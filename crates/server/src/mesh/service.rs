@@ -5,12 +5,12 @@ use std::{sync::Arc, time::Duration};
 use skep_api::{Kind, ObjectKey, Pod, mtls::SpiffeId};
 use skep_grpc::mesh_server::Mesh;
 use skep_metrics::flows;
+use skep_policy::mesh::is_meshed;
 use skep_proto::{ConnectionsQuery, ConnectionsResponse, MeshCertificate, MeshCertificateRequest};
 use skep_state::State;
 use skep_trust::{Certificate, Identity, Validity};
 use tonic::{Request, Response, Status};
 
-use super::support::is_meshed;
 use crate::{
     authorize::{caller, check_own_node},
     clock::now,

@@ -10,7 +10,7 @@ use http::{Request, Response};
 use skep_api::ObjectKey;
 use skep_http::{FetchError, Options};
 
-pub(crate) use self::tunnel::{ready_pods, to_pod};
+pub(crate) use self::tunnel::to_pod;
 use crate::core::Core;
 
 /// Where the connection goes. The URL's host is always the name that the certificate must have.

@@ -5,10 +5,10 @@ use std::{future::ready, io, sync::Arc};
 use bytes::Bytes;
 use futures::{StreamExt, TryStreamExt, stream};
 use rand::seq::SliceRandom;
-use skep_api::{EndpointSlice, ObjectKey, Protocol, Service};
+use skep_api::ObjectKey;
+use skep_controllers::ready_pods;
 use skep_http::Connection;
 use skep_proto::{ExecInput, PortForwardStart, exec_input::Input, exec_output::Output};
-use skep_state::State;
 use tokio_util::io::{ReaderStream, StreamReader};
 use tonic::Status;
 
@@ -65,34 +65,4 @@ pub(super) async fn to_service(
         }
     }
     Err(why)
-}
-
-/// Each pod with its target port. Only pods of the Service's namespace count, whatever a slice claims.
-pub(crate) fn ready_pods(
-    state: &State,
-    key: &ObjectKey,
-    number: u16,
-) -> Result<Vec<(ObjectKey, u16)>, String> {
-    let service = state
-        .get::<Service>(key)
-        .ok_or_else(|| format!("service {key} does not exist"))?;
-    let mut ports = service.spec.ports.iter();
-    let port = ports
-        .find(|port| port.port == i32::from(number) && port.protocol == Protocol::default())
-        .ok_or_else(|| format!("service {key} has no TCP port {number}"))?;
-    let slices = state.list::<EndpointSlice>(Some(&key.namespace));
-    let mut pods = Vec::new();
-    for slice in slices.filter(|slice| slice.service() == Some(&key.name)) {
-        let target = slice
-            .ports
-            .iter()
-            .find(|one| one.name.as_deref().unwrap_or_default() == port.name);
-        let Some(target) = target.and_then(|target| u16::try_from(target.port?).ok()) else {
-            continue;
-        };
-        let ready = slice.endpoints.iter().filter(|one| one.conditions.is_ready());
-        let named = ready.filter_map(|one| one.target_ref.as_ref());
-        pods.extend(named.map(|pod| (ObjectKey::new(&key.namespace, &pod.name), target)));
-    }
-    Ok(pods)
 }

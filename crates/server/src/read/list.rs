@@ -5,6 +5,7 @@ use std::sync::Arc;
 use skep_access::Caller;
 use skep_api::{Kind, Object, Time, convert};
 use skep_proto::{ListRequest, ListResponse, TableResponse, TableRow};
+use skep_render::Layout;
 use skep_rest::{Page, Paging};
 use skep_state::State;
 
@@ -12,7 +13,7 @@ use super::{
     filter::Filter,
     pages::{Continue, Pages},
 };
-use crate::{clock::now, core::Core, failure::Failure, render::Layout, secrets::audit_reads};
+use crate::{clock::now, core::Core, failure::Failure, secrets::audit_reads};
 
 /// Lists objects as documents.
 pub(crate) async fn list(

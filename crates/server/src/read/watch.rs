@@ -5,13 +5,14 @@ use std::sync::Arc;
 use skep_access::Caller;
 use skep_api::Object;
 use skep_proto::{TableColumn, WatchEvent, WatchRequest, watch_event::Type};
+use skep_render::Layout;
 use skep_rest::{ChangeType, WatchItem};
 use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::Status;
 
 use super::{Documents, Filter, Watcher, list::row};
-use crate::{clock::now, core::Core, failure::Failure, render::Layout};
+use crate::{clock::now, core::Core, failure::Failure};
 
 /// The most events buffered for a slow client.
 const WAITING_MAX: usize = 32;

@@ -6,10 +6,10 @@ use std::{
 };
 
 use skep_api::{Kind, Object, ObjectKey, PersistentVolumeClaim, Pod, Resource as _};
+use skep_policy::older_agents;
 use skep_state::State;
 
 use super::{
-    older_agents,
     references::{Reference as Name, needed_for},
     wakes::News,
 };

@@ -8,7 +8,6 @@ mod labels;
 mod leases;
 mod limits;
 mod node_status;
-mod older_agents;
 mod references;
 mod register;
 mod registry;
@@ -20,7 +19,6 @@ mod wakes;
 
 pub(crate) use greeting::{Greeting, keep_greeting};
 pub(crate) use leases::Leases;
-pub(crate) use older_agents::{older_format, unsupported_field};
 pub(crate) use registry::Sessions;
 pub(crate) use remove::{NodesService, remove as remove_node};
 pub(crate) use reports::{ReportQueue, Reports, batch_reports};

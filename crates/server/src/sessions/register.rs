@@ -4,6 +4,7 @@ use serde_json::Value;
 use skep_api::{
     FieldError, Kind, Node, NodeSpec, Object, ObjectKey, ObjectMeta, Reason, convert, names, node_label,
 };
+use skep_policy::{mesh, older_agents};
 use skep_proto::Hello;
 use skep_state::{Change, Refusal, State};
 use skep_trust::Certificate;
@@ -13,9 +14,8 @@ use super::{
     labels::{first_metadata, metadata_change},
     limits,
     node_status::status_change,
-    older_agents,
 };
-use crate::{clock::now, core::Core, failure::Failure, join, mesh, stamp::stamp};
+use crate::{clock::now, core::Core, failure::Failure, join, stamp::stamp};
 
 /// How often a registration that loses a race is tried again.
 const ATTEMPTS: usize = 5;

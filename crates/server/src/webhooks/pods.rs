@@ -7,6 +7,7 @@ use futures::future::join_all;
 use skep_access::Caller;
 use skep_api::{Kind, ObjectKey, OperationType, Pod};
 use skep_controllers::{Draft, Manager, Moment, PodReviews, ReviewedPod, Work};
+use skep_policy::images::enforced_on;
 use tokio::{sync::Semaphore, task::JoinSet};
 
 use super::{Request, matching};
@@ -45,7 +46,7 @@ impl PodAdmission {
         let request = Request::new(OperationType::Create, Kind::Pod, &any, &self.caller.user);
         let hooks = matching::hooks(moment.state, &request);
         let needs_review = |pod: &Pod| {
-            image_policy::enforced_on(moment.state, pod).is_some()
+            enforced_on(moment.state, pod).is_some()
                 || hooks.iter().flatten().any(|hook| {
                     hook.selects_namespace(moment.state, &pod.metadata.namespace)
                         && hook.webhook.object_selector.matches(&pod.metadata.labels)

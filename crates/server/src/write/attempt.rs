@@ -4,10 +4,11 @@
 use serde_json::Value;
 use skep_access::Attributes;
 use skep_api::{
-    Object, OperationType,
+    Kind, Object, OperationType,
     admit::{Decoded, Validation},
     merge::managed::{self, FieldManager, ManagedFieldsEntry},
 };
+use skep_policy::mesh;
 use skep_proto::request::{Subresource, Target};
 use skep_state::{Change, Precondition, State, Verb};
 
@@ -21,7 +22,7 @@ use super::{
 use crate::{
     clock::now,
     failure::Failure,
-    image_policy, mesh, pod_security,
+    image_policy, pod_security,
     stamp::stamp,
     webhooks::{Chain, Request},
 };
@@ -194,7 +195,8 @@ impl<'a> Attempt<'a> {
     /// Image policies come last: a request that is refused anyway asks no registry.
     async fn apply_policies(&self, new: &mut Object) -> Result<Vec<String>, Failure> {
         let (View { state, live, .. }, Writer { core, caller, .. }) = (&self.view, self.writer);
-        mesh::check_namespace(state, new)?;
+        mesh::check_namespace(state, new)
+            .map_err(|why| Failure::Forbidden(Kind::Namespace, new.key(), why))?;
         image_policy::keep_pins(state, *live, new);
         let mut warnings = Vec::from_iter(pod_security::check_update(state, caller, *live, new)?);
         let admitted = self.apply_rules(new);

@@ -1,9 +1,10 @@
 //! Admission for the subresources of pods: ephemeral containers, and the conditions of readiness gates.
 
 use skep_api::{Condition, FieldError, Kind, LabelSelector, Pod, Reason};
+use skep_policy::older_agents::older_format;
 use skep_state::State;
 
-use crate::{clock::now, failure::Failure, sessions::older_format};
+use crate::{clock::now, failure::Failure};
 
 const EPHEMERAL: &str = "spec.ephemeralContainers";
 /// The first format whose agents run ephemeral containers.

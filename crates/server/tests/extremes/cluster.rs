@@ -173,7 +173,7 @@ impl Cluster {
 
     pub(crate) fn render(&self) {
         for object in self.state.all_objects() {
-            let (row, _) = skep_server::render(&self.settings, &self.state, object, self.now);
+            let (row, _) = skep_render::render(&self.settings, &self.state, object, self.now);
             assert!(!row.is_empty());
         }
     }

@@ -127,6 +127,6 @@ fn one_wide_cell_does_not_pad_all_lines_of_a_description() {
         "spec": { "containers": [{ "name": "main", "image": "app", "env": env }] },
     });
     let (pod, state) = (Object::from_value(pod).unwrap(), Cluster::new().state);
-    let (_, description) = skep_server::render(&Settings::default(), &state, &pod, skep_testkit::start());
+    let (_, description) = skep_render::render(&Settings::default(), &state, &pod, skep_testkit::start());
     assert!(description.len() < 100_000, "{} bytes", description.len());
 }

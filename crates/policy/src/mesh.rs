@@ -1,0 +1,78 @@
+//! Keeps the pods of namespaces with mutual TLS off nodes that would run them in plaintext.
+
+use skep_api::{
+    Namespace, Node, Object, ObjectKey, Pod, PodPhase,
+    mtls::{LABEL, Mode},
+};
+use skep_proto::Hello;
+use skep_state::State;
+
+use crate::older_agents::older_format;
+
+/// Node annotation: present if the container engine connects the node's pods.
+pub const POD_NETWORK_ANNOTATION: &str = "skep.io/pod-network";
+
+/// The first format whose servers and agents support mutual TLS.
+const SINCE: u32 = 6;
+
+/// The annotation for the node of this agent, if it needs one.
+pub fn pod_network_annotation(hello: &Hello) -> Option<(String, String)> {
+    (hello.format >= SINCE && !hello.network)
+        .then(|| (POD_NETWORK_ANNOTATION.to_owned(), "engine".to_owned()))
+}
+
+/// Why a pod must not start on its node. Any agent can remove a pod.
+pub fn obstacle(state: &State, pod: &Pod) -> Option<String> {
+    let is_affected = is_meshed(state, pod) && !pod.metadata.is_deleting();
+    is_affected.then(|| node_problem(state, &pod.spec.node_name))?
+}
+
+/// Refuses to enable mutual TLS for a namespace unless it takes effect for all its pods.
+///
+/// # Errors
+/// Why it would not.
+pub fn check_namespace(state: &State, object: &Object) -> Result<(), String> {
+    let Object::Namespace(namespace) = object else {
+        return Ok(());
+    };
+    let name = &namespace.metadata.name;
+    if Mode::of(namespace).is_none() || mode(state, name).is_some() {
+        return Ok(());
+    }
+    let problem = if state.format() < SINCE {
+        Some(format!(
+            "the label {LABEL} needs all servers at format {SINCE}: upgrade them first"
+        ))
+    } else {
+        let mut pods = state.list::<Pod>(Some(name)).filter(|pod| has_own_network(pod));
+        pods.find_map(|pod| node_problem(state, &pod.spec.node_name))
+    };
+    problem.map_or(Ok(()), Err)
+}
+
+/// True if the pod takes part in mutual TLS.
+pub fn is_meshed(state: &State, pod: &Pod) -> bool {
+    has_own_network(pod) && mode(state, &pod.metadata.namespace).is_some()
+}
+
+fn has_own_network(pod: &Pod) -> bool {
+    !pod.spec.host_network && !matches!(pod.status.phase, PodPhase::Succeeded | PodPhase::Failed)
+}
+
+fn mode(state: &State, namespace: &str) -> Option<Mode> {
+    Mode::of(state.get::<Namespace>(&ObjectKey::cluster(namespace))?)
+}
+
+fn node_problem(state: &State, name: &str) -> Option<String> {
+    let node = state.get::<Node>(&ObjectKey::cluster(name))?;
+    let remedy = if older_format(state, name).is_some_and(|format| format < SINCE) {
+        "upgrade skep there"
+    } else if node.metadata.annotations.contains_key(POD_NETWORK_ANNOTATION) {
+        "start its agent without --pod-network engine"
+    } else {
+        return None;
+    };
+    Some(format!(
+        "node {name} has no proxy for mutual TLS ({LABEL}): {remedy}, or run the namespace's pods on other nodes"
+    ))
+}
