@@ -7,16 +7,15 @@
 use std::{
     fs::{self, File},
     io::{self, Write},
-    path::{Path, PathBuf},
-    sync::{Arc, LazyLock, Mutex, PoisonError},
+    path::Path,
+    sync::{LazyLock, Mutex, PoisonError},
     time::{Duration, SystemTime, UNIX_EPOCH},
 };
 
 use skep_api::Time;
-use skep_trust::Wire;
 use tokio::time::{Instant, sleep};
 
-use crate::{core::Core, long::long};
+use crate::blocking::long;
 
 /// 2026-01-01, before the first release: a clock that says less is unset.
 const EARLIEST_SECS: i64 = 1_767_225_600;
@@ -24,9 +23,6 @@ const EARLIEST_SECS: i64 = 1_767_225_600;
 /// The record in the server's folder: a time that the server has not passed.
 const FILE: &str = "clock";
 const RECORD_EVERY: Duration = Duration::from_secs(1800);
-
-/// Interval between requests for the time of the other servers, while the clock is unset.
-const ASK_EVERY: Duration = Duration::from_secs(10);
 
 /// A time, and the instant from which it counts on.
 static SUBSTITUTE: LazyLock<Mutex<(Time, Instant)>> =
@@ -40,14 +36,14 @@ pub(crate) fn now() -> Time {
 }
 
 /// `None` if the clock is unset.
-fn machine_time() -> Option<Time> {
+pub(crate) fn machine_time() -> Option<Time> {
     let since = SystemTime::now().duration_since(UNIX_EPOCH).ok()?;
     let time = Time::from_millis(i64::try_from(since.as_millis()).unwrap_or(i64::MAX));
     (time >= Time::from_secs(EARLIEST_SECS)).then_some(time)
 }
 
 /// Moves the substitute forward, never back.
-fn advance_to(time: Time) {
+pub(crate) fn advance_to(time: Time) {
     if time > now() {
         *SUBSTITUTE.lock().unwrap_or_else(PoisonError::into_inner) = (time, Instant::now());
     }
@@ -68,13 +64,8 @@ pub(crate) fn resume(folder: &Path) {
     );
 }
 
-/// Maintains the record and the substitute until the server ends.
-pub(crate) async fn keep(core: Arc<Core>, folder: PathBuf, wire: Wire) {
-    let both = async { tokio::join!(keep_record(&folder), follow_servers(&core, &wire)) };
-    core.shutdown.run_until_cancelled(both).await;
-}
-
-async fn keep_record(folder: &Path) {
+/// Records the time in `folder` from time to time, until dropped.
+pub(crate) async fn keep_record(folder: &Path) {
     if machine_time().is_none() {
         // A server that restarts in a loop would gain an interval with every start.
         sleep(RECORD_EVERY).await;
@@ -93,21 +84,4 @@ fn record(folder: &Path, time: Time) -> io::Result<()> {
     writeln!(file, "{time}")?;
     file.sync_data()?;
     fs::rename(draft, folder.join(FILE))
-}
-
-/// Adopts the latest time among the other servers; returns once the machine's clock is set.
-async fn follow_servers(core: &Core, wire: &Wire) {
-    while machine_time().is_none() {
-        let members = core.store.peers().borrow().clone();
-        for member in members
-            .iter()
-            .filter(|member| member.id != core.store.server_id())
-        {
-            let address = std::slice::from_ref(&member.address);
-            if let Ok(time) = skep_trust::server_time(wire, address, &core.access.tls).await {
-                advance_to(time);
-            }
-        }
-        sleep(ASK_EVERY).await;
-    }
 }

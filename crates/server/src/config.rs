@@ -2,6 +2,7 @@
 
 use std::{net::SocketAddr, ops::RangeInclusive, path::PathBuf, sync::Arc, time::Duration};
 
+use skep_access::oidc::OidcConfig;
 use skep_controllers::{Rebalancing, Scoring};
 use skep_history::Retention;
 use skep_providers::config::AutoscalingConfig;
@@ -9,6 +10,8 @@ use skep_secrets::LocalSources;
 use skep_store::BackupConfig;
 use skep_trust::Wire;
 use tokio::sync::Notify;
+
+use crate::audit::AuditConfig;
 
 /// Configuration of a server.
 #[derive(Clone, Debug)]
@@ -22,7 +25,7 @@ pub struct ServerConfig {
     /// The bearer token that calls over TCP must carry (`authorization: Bearer TOKEN`).
     pub token: String,
     /// Further means of authentication, and the audit log.
-    pub access: crate::AccessConfig,
+    pub access: AccessConfig,
     /// Address range of the pods; each node gets a /24 of it.
     pub pod_cidr: String,
     /// How the cluster's network is set up.
@@ -118,7 +121,7 @@ impl ServerConfig {
             data_dir,
             listen: None,
             token: String::new(),
-            access: crate::AccessConfig::default(),
+            access: AccessConfig::default(),
             pod_cidr: "10.244.0.0/16".to_owned(),
             network: NetworkConfig::default(),
             eviction: Some(Duration::from_secs(30)),
@@ -136,4 +139,18 @@ impl ServerConfig {
             wire: Wire::default(),
         }
     }
+}
+
+/// The domain of the names that pods and Services have.
+pub(crate) const CLUSTER_DOMAIN: &str = "cluster.local";
+
+/// Users beyond those with certificates, and the audit log. Every server of a cluster needs the same.
+#[derive(Clone, Debug, Default)]
+pub struct AccessConfig {
+    /// A file of static bearer tokens; read again when it changes.
+    pub token_file: Option<PathBuf>,
+    /// An OpenID Connect provider whose ID tokens are accepted.
+    pub oidc: Option<OidcConfig>,
+    /// `None` for no audit log.
+    pub audit: Option<AuditConfig>,
 }

@@ -10,20 +10,21 @@ use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
 use crate::{
+    agents::{Heard, Leases, Reports, Sessions},
     alerts,
     authorize::Access,
     clock::now,
     dashboard::Links,
     failure::Failure,
     history::History,
-    home::Home,
+    identity::Home,
     members::Departure,
     metrics::Metrics,
     network::Network,
-    peers::{Channels, Heard},
+    peers::Channels,
     read::{Documents, Pages},
-    sessions::{Greeting, Leases, Reports, Sessions, Wakes},
-    tunnels::Tunnels,
+    sessions::{Greeting, Wakes},
+    streams::tunnels::Tunnels,
 };
 
 /// State shared by the server's tasks.
@@ -43,7 +44,7 @@ pub(crate) struct Core {
     pub metrics: Metrics,
     pub tunnels: Tunnels,
     pub blobs: skep_exchange::Tracker,
-    pub upgrade: crate::upgrade::Published,
+    pub upgrade: crate::tasks::upgrade::Published,
     pub pages: Pages,
     /// Held during a prediction of `skep what-if`, so that predictions take one core at most.
     pub predicting: Arc<tokio::sync::Mutex<()>>,

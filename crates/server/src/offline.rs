@@ -8,7 +8,7 @@ use skep_store::{Member, StoreConfig, Successor, Summary};
 use skep_trust::Keys;
 
 pub use self::living::survey;
-use crate::{Opener, ServerError, home, seal};
+use crate::{Opener, ServerError, identity, seal};
 
 /// Summary of a snapshot.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -46,7 +46,7 @@ pub fn check_home(home: &Path, data_dir: &Path) -> Result<(), ServerError> {
 
 /// The server of this home folder; without a home, the single server of `skep up`.
 fn server_of(home: &Path, data_dir: &Path) -> Result<Member, ServerError> {
-    match home::member_of(home) {
+    match identity::member_of(home) {
         Err(_) if skep_store::is_in_use(data_dir)? => Ok(Member::new(1, "", "")),
         member => member,
     }
@@ -67,7 +67,7 @@ pub fn holds_cluster(data_dir: &Path) -> Result<bool, ServerError> {
 /// # Errors
 /// If a file cannot be read, decrypted or written.
 pub fn seal_home(home: &Path, keys: &Keys) -> Result<(), ServerError> {
-    home::reseal(home, &keys.sealer())
+    identity::reseal(home, &keys.sealer())
 }
 
 /// Turns a server whose cluster has lost its quorum into the only one of its cluster. It must not be running, and the other
@@ -82,8 +82,8 @@ pub fn recover(home: &Path, data_dir: &Path, keys: &mut Keys) -> Result<Recovere
     let kept = skep_store::recover(&config.vault(vault.clone()))?;
     let Member { id, name, address } = member;
     if !address.is_empty() {
-        home::reseal(home, &keys.sealer())?;
-        home::mark_entered(home)?;
+        identity::reseal(home, &keys.sealer())?;
+        identity::mark_entered(home)?;
     }
     seal::forget_old(keys, data_dir, &vault)?;
     Ok(Recovered {
@@ -115,13 +115,13 @@ pub fn restore(
 ) -> Result<Kept, ServerError> {
     let mut config = StoreConfig::new(data_dir).vault(seal::vault(keys));
     // Name and address are set when the server is started.
-    let known = home::member_of(home).ok();
+    let known = identity::member_of(home).ok();
     if let Some(known) = &known {
         config.member.id = known.id;
     }
     let kept = skep_store::restore(file, opener.vault(), &config, successor)?;
     if known.is_some() {
-        home::mark_entered(home)?;
+        identity::mark_entered(home)?;
     }
     Ok(kept.into())
 }

@@ -1,45 +1,14 @@
-//! The server's part in the Pod Security Standards: updates of pods, the mode `audit`, and `skep.v1.PodSecurity`.
+//! The server's part in the Pod Security Standards: updates of pods, and the mode `audit`.
 //!
 //! New pods are checked by `skep_controllers::admission`.
 
-use std::sync::Arc;
-
-use skep_access::{Attributes, Caller};
-use skep_api::{Kind, Object, ObjectKey, Pod, SecurityLevel, convert};
+use skep_access::Caller;
+use skep_api::{Kind, Object, Pod, SecurityLevel};
 use skep_controllers::admission::{future_pod, pod_security_refusal};
-use skep_grpc::pod_security_server::PodSecurity;
-use skep_proto::{PodAuditRequest, PodAuditResponse};
-use skep_standards::{Policy, audit::Report, harden_ephemeral};
+use skep_standards::{Policy, harden_ephemeral};
 use skep_state::State;
-use tonic::{Request, Response, Status};
 
-use crate::{authorize, core::Core, failure::Failure, long::long};
-
-pub(crate) struct PodSecurityService(pub Arc<Core>);
-
-#[tonic::async_trait]
-impl PodSecurity for PodSecurityService {
-    async fn audit(&self, request: Request<PodAuditRequest>) -> Result<Response<PodAuditResponse>, Status> {
-        let caller = authorize::caller(request.extensions());
-        let PodAuditRequest { namespace, standard } = request.into_inner();
-        self.0
-            .authorize(&caller, &Attributes::collection("list", Kind::Pod, &namespace))?;
-        let standard = standard.parse().map_err(Failure::BadRequest)?;
-        let state = self.0.read(false).await?;
-        let namespace = Some(namespace.as_str()).filter(|name| !name.is_empty());
-        if let Some(key) = namespace.map(ObjectKey::cluster)
-            && state.object(Kind::Namespace, &key).is_none()
-        {
-            return Err(Failure::NotFound(Kind::Namespace, key).into());
-        }
-        let report = long(|| Report::of(&state, namespace, standard));
-        Ok(Response::new(PodAuditResponse {
-            text: report.to_string(),
-            passed: report.failing_pods == 0,
-            report: convert::struct_from_value(serde_json::json!(report)),
-        }))
-    }
-}
+use crate::failure::Failure;
 
 /// Checks an update that gives a pod other images or more containers; returns the warning, if any. Other updates pass, so
 /// that a pod from before the policy can still be labelled and deleted.

@@ -22,13 +22,11 @@ use skep_state::State;
 use tonic::body::Body;
 
 use crate::{
-    authorize,
+    authorize::{self, audit_reads},
     clock::now,
     core::Core,
-    metrics,
     read::{self, Filter, Watcher},
-    secrets::audit_reads,
-    streams, webhooks, write,
+    streams, usage, webhooks, write,
 };
 
 type Result<T> = std::result::Result<T, ApiError>;
@@ -111,7 +109,7 @@ impl Backend for ServerBackend {
     }
 
     fn usage(&self, kind: Kind, query: &UsageQuery) -> Result<Value> {
-        Ok(metrics::resource_metrics(&self.core, kind, query)?)
+        Ok(usage::resource_metrics(&self.core, kind, query)?)
     }
 
     async fn create(&self, request: Create) -> Result<Written> {

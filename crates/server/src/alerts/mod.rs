@@ -2,7 +2,7 @@
 
 mod webhook;
 
-use std::{sync::Arc, time::Duration};
+use std::sync::Arc;
 
 use serde_json::{Value, json};
 use skep_api::{AlertPolicy, AlertPolicySpec, Kind, Object, ObjectKey, ObjectMeta, Pod, Time, convert};
@@ -11,8 +11,6 @@ use skep_state::State;
 
 pub(crate) use self::webhook::Queues;
 use crate::{clock::now, core::Core};
-
-const DEBOUNCE: Duration = Duration::from_millis(500);
 
 /// The most bytes of a text that an agent chooses.
 const TEXT_BYTES_MAX: usize = 1024;
@@ -39,30 +37,6 @@ pub(crate) fn settings(core: &Core) -> Option<AlertSettings> {
             core.settings.services.cluster_ips.to_string(),
         ],
     })
-}
-
-/// Passes changes of the policies on until the server ends.
-pub(crate) async fn follow_policies(core: Arc<Core>) {
-    let (mut revisions, mut known) = (core.revisions(), Vec::new());
-    let follow = async {
-        loop {
-            let versions = core
-                .view()
-                .list::<AlertPolicy>(None)
-                .map(|one| one.metadata.resource_version.clone())
-                .collect::<Vec<_>>();
-            if versions != known {
-                known = versions;
-                core.greeting.refresh(&core);
-                core.alert_queues.prune(&core.view());
-            }
-            tokio::time::sleep(DEBOUNCE).await;
-            if revisions.changed().await.is_err() {
-                return std::future::pending::<()>().await;
-            }
-        }
-    };
-    core.shutdown.run_until_cancelled(follow).await;
 }
 
 /// Writes an event to the audit log and queues it for webhooks, if it is an alert about the node or one of its pods.

@@ -55,7 +55,7 @@ impl Queues {
     }
 
     /// Closes the queues of deleted policies.
-    pub(super) fn prune(&self, state: &State) {
+    pub(crate) fn prune(&self, state: &State) {
         self.lock()
             .retain(|name, _| state.get::<AlertPolicy>(&ObjectKey::cluster(name)).is_some());
     }

@@ -1,28 +1,12 @@
 //! [`Access`]: the server's means of authentication, and its audit log.
 
-use std::{path::PathBuf, sync::Arc};
+use std::sync::Arc;
 
-use skep_access::{fingerprint, oidc::OidcConfig};
+use skep_access::fingerprint;
 use skep_trust::Tls;
 
 use super::{bearer::TokenCache, oidc::Provider, token_file::WatchedTokenFile};
-use crate::{
-    ServerConfig, ServerError,
-    audit::{Audit, AuditConfig},
-    doors::Tunneled,
-    home::Home,
-};
-
-/// Users beyond those with certificates, and the audit log. Every server of a cluster needs the same.
-#[derive(Clone, Debug, Default)]
-pub struct AccessConfig {
-    /// A file of static bearer tokens; read again when it changes.
-    pub token_file: Option<PathBuf>,
-    /// An OpenID Connect provider whose ID tokens are accepted.
-    pub oidc: Option<OidcConfig>,
-    /// `None` for no audit log.
-    pub audit: Option<AuditConfig>,
-}
+use crate::{AccessConfig, ServerConfig, ServerError, audit::Audit, grpc::Tunneled, identity::Home};
 
 pub(crate) struct Access {
     /// This server's certificate, also if it is a single one.

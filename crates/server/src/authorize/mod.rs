@@ -6,11 +6,11 @@ mod describe;
 mod headers;
 mod oidc;
 mod requests;
+mod revalidation;
 mod reviews;
 pub(crate) mod rules;
+mod secret_reads;
 mod service;
-mod signer;
-mod standing;
 mod token_file;
 mod tokens;
 
@@ -18,16 +18,15 @@ use skep_access::{Attributes, Caller, User};
 use skep_trust::Identity;
 use tonic::Status;
 
+pub(crate) use self::secret_reads::{audit_delivery, audit_reads};
 pub(crate) use access::Access;
-pub use access::AccessConfig;
 pub(crate) use bearer::authenticate;
 pub(crate) use describe::restricted_description;
 pub(crate) use headers::{bearer_token, impersonated};
 pub(crate) use requests::{of_list, of_pod, of_stream, of_table};
+pub(crate) use revalidation::{Lost, Standing, watch_revocations};
 pub(crate) use reviews::review;
 pub(crate) use service::AccessService;
-pub(crate) use signer::keep_signing;
-pub(crate) use standing::{Lost, Standing, watch_revocations};
 pub(crate) use tokens::{session_token, token_request};
 
 use crate::{core::Core, failure::Failure};

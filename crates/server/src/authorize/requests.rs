@@ -1,10 +1,8 @@
 //! The permissions that gRPC requests need: those of the same request over REST.
 
 use skep_access::Attributes;
-use skep_api::{FieldSelector, Kind, ObjectKey};
+use skep_api::{FieldSelector, Kind, ObjectKey, default};
 use skep_proto::{VolumeOperation, exec_input::Input};
-
-use crate::read::DEFAULT_NAMESPACE;
 
 /// A list or watch; of one object if the field selector names it.
 pub(crate) fn of_list(verb: &str, kind: Kind, namespace: &str, field_selector: &str) -> Attributes {
@@ -26,7 +24,7 @@ pub(crate) fn of_table(kind: Kind, namespace: &str, field_selector: &str) -> Att
 
 pub(crate) fn of_pod(verb: &str, subresource: &str, namespace: &str, pod: &str) -> Attributes {
     let namespace = if namespace.is_empty() {
-        DEFAULT_NAMESPACE
+        default::NAMESPACE
     } else {
         namespace
     };

@@ -13,8 +13,13 @@ use skep_rest::ApiError;
 
 use super::{nodes::nodes, not_found};
 use crate::{
-    authorize::caller, clock::now, core::Core, failure::Failure, history, long::long,
-    metrics::MetricsService, read::Filter, services::ClusterService,
+    authorize::caller,
+    blocking::long,
+    clock::now,
+    core::Core,
+    failure::Failure,
+    grpc::{self, ClusterService, MetricsService},
+    read::Filter,
 };
 
 pub(super) const METRICS_GROUP: &str = "metrics.k8s.io";
@@ -126,9 +131,7 @@ impl Query<'_> {
             of: Some(self.object()),
             ..ChangesRequest::default()
         };
-        Ok(history::changes(self.core, &self.caller, request)
-            .await?
-            .to_value())
+        Ok(grpc::changes(self.core, &self.caller, request).await?.to_value())
     }
 
     fn text(&self, name: &str) -> &str {

@@ -4,9 +4,9 @@
 //! field.
 
 mod known;
-mod raise;
 mod wait;
 
-pub(crate) use known::{Known, known_to, known_to_all};
-pub(crate) use raise::{raise, raise_when_all_know};
-pub(crate) use wait::{check_change, check_newcomer};
+pub(crate) use self::known::known_to;
+pub(crate) use self::wait::check_newcomer;
+pub(crate) use known::{Known, known_to_all};
+pub(crate) use wait::check_change;

@@ -1,7 +1,5 @@
 //! This server's history of the cluster. A task copies applied changes to the journal; writes never wait for it.
 
-mod service;
-
 use std::{
     io,
     path::{Path, PathBuf},
@@ -15,9 +13,7 @@ use skep_state::State;
 use skep_store::Vault;
 use tokio::{sync::Mutex, time};
 
-pub(crate) use service::{HistoryService, changes};
-
-use crate::{ServerConfig, clock::now, core::Core, failure::Failure, long::long};
+use crate::{ServerConfig, blocking::long, clock::now, core::Core, failure::Failure};
 
 /// Changes within this time are written together.
 const BATCH_INTERVAL: Duration = Duration::from_millis(100);
@@ -129,7 +125,7 @@ impl History {
     }
 
     /// A reader of everything that this server has applied.
-    async fn archive(&self, core: &Core) -> Result<Archive, Failure> {
+    pub(crate) async fn archive(&self, core: &Core) -> Result<Archive, Failure> {
         let retention = self.retention.ok_or_else(|| {
             Failure::BadRequest(
                 "this server keeps no history: start it with a --history-size above 0".to_owned(),
@@ -145,12 +141,12 @@ impl History {
         Ok(archive.await?)
     }
 
-    async fn turn(&self) -> Result<tokio::sync::MutexGuard<'_, Cached>, Failure> {
+    pub(crate) async fn turn(&self) -> Result<tokio::sync::MutexGuard<'_, Cached>, Failure> {
         let turn = time::timeout(QUEUE_TIMEOUT, self.reading.lock()).await;
         turn.map_err(|_| Failure::Unavailable("the history is busy with other queries: try again".to_owned()))
     }
 
-    async fn state_at(&self, core: &Core, at: Time) -> Result<State, Failure> {
+    pub(crate) async fn state_at(&self, core: &Core, at: Time) -> Result<State, Failure> {
         let mut cached = self.turn().await?;
         cached.take_if(|(time, _)| *time != at);
         if let Some((_, state)) = &*cached {

@@ -12,7 +12,7 @@ use super::{
     pins::{self, Pins},
     source::Sources,
 };
-use crate::{clock::now, core::Core, failure::Failure, long::long};
+use crate::{blocking::long, clock::now, core::Core, failure::Failure};
 
 /// The time that registries get for all images of an object.
 const LOOKUP_TIMEOUT: Duration = Duration::from_secs(15);

@@ -19,9 +19,8 @@ use crate::{
     clock::now,
     core::Core,
     failure::Failure,
-    peers::session_holder,
     stamp::stamp_new,
-    streams,
+    streams::{self, session_holder},
 };
 
 /// The format that introduced the registry.

@@ -28,7 +28,7 @@ pub(super) fn save_settings(state: &State, settings: &Settings) -> Result<Change
     save(map.into())
 }
 
-pub(super) fn entries(state: &State) -> Vec<ImageEntry> {
+pub(crate) fn entries(state: &State) -> Vec<ImageEntry> {
     state.list::<Image>(None).map(entry).collect()
 }
 

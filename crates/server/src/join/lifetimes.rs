@@ -4,9 +4,6 @@ use std::time::Duration;
 
 const DAY: Duration = Duration::from_secs(24 * 3600);
 
-/// Certificates of servers and nodes; renewed after 50 % to 80 % of this time.
-pub(crate) const MACHINE_LIFETIME: Duration = days(90);
-
 /// Default for certificates of users.
 pub(super) const USER_LIFETIME: Duration = days(365);
 

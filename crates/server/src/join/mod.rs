@@ -18,10 +18,11 @@ use skep_grpc::status;
 use skep_proto::{CreateTokenRequest, ErrorDetail};
 use tonic::{Code, Status};
 
+use crate::clock::now;
+
 pub(crate) use authorities::{Authorities, CA_SECRET, KEY as CA_KEY, found};
 pub(crate) use held::{CERTIFICATE_ANNOTATION, check_own, expiries, own as own_certificate, shown_by_node};
-pub(crate) use lifetimes::MACHINE_LIFETIME;
-pub(crate) use own::{found_single, keep_credentials, server_names};
+pub(crate) use own::{found_single, keep_credentials};
 pub(crate) use revoked::{REVOKED_TYPE, Revoked, check as check_revoked, check_issued, revoke_identity};
 pub(crate) use service::JoinService;
 pub(crate) use tokens::arrived;
@@ -81,4 +82,15 @@ pub(crate) async fn new_token(core: &Core, request: &CreateTokenRequest) -> Resu
         .active
         .hash();
     Ok(tokens::create(core, ca, request).await?.0.to_string())
+}
+
+/// The CAs that verify the servers' certificates, in PEM; `None` until a new cluster has stored its CA.
+pub(crate) fn ca_bundle(core: &Core) -> Option<String> {
+    Some(
+        Authorities::load(&core.view())
+            .ok()?
+            .trusted(now())
+            .ok()?
+            .to_pem(),
+    )
 }

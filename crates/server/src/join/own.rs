@@ -9,17 +9,22 @@ use skep_trust::{
     Ca, CaHash, Certificate, Credentials, Identity, KeyPairFile, TrustError, Validity, renew_at,
 };
 
-use super::{authorities::Authorities, lifetimes::MACHINE_LIFETIME};
-use crate::{ServerError, clock::now, core::Core, failure::Failure, long::long, network::CLUSTER_DOMAIN};
+use super::authorities::Authorities;
+use crate::{
+    ServerError,
+    blocking::long,
+    clock::now,
+    config::CLUSTER_DOMAIN,
+    core::Core,
+    failure::Failure,
+    identity::{MACHINE_LIFETIME, server_names},
+};
 
 /// Shortest interval between checks of the state, which changes all the time under load.
 const PAUSE: Duration = Duration::from_secs(1);
 
 /// Interval between checks of the clock: it may be adjusted, and the machine may suspend.
 const LOOK_AGAIN: Duration = Duration::from_secs(20);
-
-/// Names for every server on its own machine.
-const LOCAL_NAMES: [&str; 3] = ["localhost", "127.0.0.1", "::1"];
 
 /// Gives a single server a CA if it has none, and a certificate, which is kept in memory only.
 pub(crate) async fn found_single(core: &Core) -> Result<(), Failure> {
@@ -192,21 +197,6 @@ fn own_names(core: &Core) -> Vec<String> {
             .filter(|address| address.parse::<std::net::IpAddr>().is_ok())
             .or(first),
     );
-    names
-}
-
-/// The names in a server's certificate, for clients that verify them: its own, that of its address, and the local ones.
-/// Names that are invalid in a certificate are omitted.
-pub(crate) fn server_names(name: &str, address: &str) -> Vec<String> {
-    let host = address.rsplit_once(':').map_or(address, |(host, _)| host);
-    let host = host.trim_start_matches('[').trim_end_matches(']');
-    let mut names = Vec::new();
-    for name in [host, name].into_iter().chain(LOCAL_NAMES) {
-        let fits = name.parse::<std::net::IpAddr>().is_ok() || skep_api::names::dns_subdomain(name).is_none();
-        if fits && !names.iter().any(|known| known == name) {
-            names.push(name.to_owned());
-        }
-    }
     names
 }
 

@@ -14,9 +14,9 @@ use skep_trust::{Certificate, Identity};
 use super::{
     ATTEMPTS,
     authorities::Authorities,
-    lifetimes::{MACHINE_LIFETIME, REJOIN_DAYS, days},
+    lifetimes::{REJOIN_DAYS, days},
 };
-use crate::{clock::now, core::Core, failure::Failure, stamp::stamp};
+use crate::{clock::now, core::Core, failure::Failure, identity::MACHINE_LIFETIME, stamp::stamp};
 
 /// The type of Secrets with revocations.
 pub(crate) const REVOKED_TYPE: &str = "skep.io/revoked";

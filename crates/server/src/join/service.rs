@@ -15,12 +15,15 @@ use tonic::{Request, Response, Status};
 
 use super::{
     authorities::{self, Authorities},
-    denied, held,
-    lifetimes::MACHINE_LIFETIME,
-    own::server_names,
-    revoked, servers, tokens,
+    denied, held, revoked, servers, tokens,
 };
-use crate::{clock::now, core::Core, failure::Failure, peers::silent_rivals};
+use crate::{
+    clock::now,
+    core::Core,
+    failure::Failure,
+    identity::{MACHINE_LIFETIME, server_names},
+    members::silent_rivals,
+};
 
 /// No server has this number.
 const NOBODY: u64 = 0;

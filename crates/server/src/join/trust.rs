@@ -14,13 +14,11 @@ use tonic::{Request, Response, Status};
 
 use super::{
     authorities::{self, Authorities},
-    held,
-    lifetimes::MACHINE_LIFETIME,
-    millis, revoked, servers,
+    held, millis, revoked, servers,
     service::wrong,
     tokens, users,
 };
-use crate::{clock::now, core::Core, failure::Failure};
+use crate::{clock::now, core::Core, failure::Failure, identity::MACHINE_LIFETIME};
 
 /// `skep.v1.Trust`.
 #[derive(Clone)]

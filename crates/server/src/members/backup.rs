@@ -20,7 +20,7 @@ const CHUNKS_MAX: usize = 4;
 type Piece = Result<SnapshotChunk, Status>;
 
 /// Writes the state at the client's pace.
-pub(super) fn stream(core: &Arc<Core>) -> ReceiverStream<Piece> {
+pub(crate) fn stream(core: &Arc<Core>) -> ReceiverStream<Piece> {
     let (out, pieces) = mpsc::channel(CHUNKS_MAX);
     let store = core.store.clone();
     let failed = out.clone();

@@ -35,7 +35,7 @@ impl Departure {
 ///
 /// # Errors
 /// If it is a single server or the only voter, or there is no leader.
-pub(super) async fn leave(core: &Arc<Core>) -> Result<(), Failure> {
+pub(crate) async fn leave(core: &Arc<Core>) -> Result<(), Failure> {
     let id = core.store.server_id();
     let others_vote = |status: &MemberStatus| status.member.id != id && status.role == Role::Voter;
     if !core.store.members().await.iter().any(others_vote) {
@@ -54,7 +54,7 @@ pub(super) async fn leave(core: &Arc<Core>) -> Result<(), Failure> {
 ///
 /// # Errors
 /// If it is the only voter, or there is no leader.
-pub(super) async fn remove(core: &Arc<Core>, member: &Member) -> Result<(), Failure> {
+pub(crate) async fn remove(core: &Arc<Core>, member: &Member) -> Result<(), Failure> {
     if member.id == core.store.server_id() {
         return leave(core).await;
     }

@@ -1,92 +1,26 @@
-//! The service `skep.v1.Members`: lists and changes the servers of the cluster.
+//! Lists and changes the servers of the cluster.
 
-mod backup;
-mod leave;
-mod standing;
-
-use std::sync::Arc;
+pub(crate) mod backup;
+mod clock;
+mod enter;
+pub(crate) mod leave;
+mod removed;
 
 use futures::future::join_all;
-use skep_grpc::members_server::Members;
-use skep_proto::{
-    LeaveRequest, LeaveResponse, ListMembersRequest, ListMembersResponse, MemberInfo, MemberRequest,
-    SaveSnapshotRequest, SnapshotChunk,
-};
+use skep_proto::{ListMembersResponse, MemberInfo};
 use skep_store::{MemberStatus, MembershipError, Role};
-use skep_trust::Identity;
-use tokio_stream::wrappers::ReceiverStream;
-use tonic::{Request, Response, Status};
 
+pub(crate) use self::clock::follow_clocks;
+pub(crate) use self::enter::VOTERS_MAX;
+pub(crate) use self::enter::enter;
+pub(crate) use self::enter::knock;
+pub(crate) use self::enter::silent_rivals;
 pub(crate) use leave::Departure;
-pub(crate) use standing::{Doubts, check_removed, keep_standing};
+pub(crate) use removed::keep_standing;
 
-use crate::{core::Core, failure::Failure, format, peers::VOTERS_MAX};
+use crate::{core::Core, failure::Failure, format};
 
-/// `skep.v1.Members`.
-#[derive(Clone)]
-pub(crate) struct MembersService(pub Arc<Core>);
-
-#[tonic::async_trait]
-impl Members for MembersService {
-    type SaveSnapshotStream = ReceiverStream<Result<SnapshotChunk, Status>>;
-
-    async fn list(&self, _: Request<ListMembersRequest>) -> Result<Response<ListMembersResponse>, Status> {
-        Ok(Response::new(list(&self.0).await))
-    }
-
-    async fn promote(
-        &self,
-        request: Request<MemberRequest>,
-    ) -> Result<Response<ListMembersResponse>, Status> {
-        let member = named(&self.0, &request.into_inner().member).await?;
-        may_vote(&member, &self.0.store.members().await)?;
-        self.0.store.promote(member.member.id).await.map_err(failure)?;
-        Ok(Response::new(list(&self.0).await))
-    }
-
-    async fn remove(&self, request: Request<MemberRequest>) -> Result<Response<ListMembersResponse>, Status> {
-        let member = named(&self.0, &request.into_inner().member).await?;
-        leave::remove(&self.0, &member.member).await?;
-        Ok(Response::new(list(&self.0).await))
-    }
-
-    async fn transfer_leader(
-        &self,
-        request: Request<MemberRequest>,
-    ) -> Result<Response<ListMembersResponse>, Status> {
-        let to = match request.into_inner().member.as_str() {
-            "" => None,
-            name => Some(named(&self.0, name).await?.member.id),
-        };
-        self.0.store.transfer_leader(to).await.map_err(failure)?;
-        Ok(Response::new(list(&self.0).await))
-    }
-
-    async fn leave(&self, request: Request<LeaveRequest>) -> Result<Response<LeaveResponse>, Status> {
-        if request.extensions().get::<Identity>().is_some() {
-            // A remote client cannot know which server answers.
-            let message = "a server leaves by its own machine's socket (`skep server leave`): from elsewhere, name it with \
-                           `skep member remove`";
-            return Err(Failure::BadRequest(message.to_owned()).into());
-        }
-        let aside = self.0.home.as_ref().map(|home| home.aside());
-        leave::leave(&self.0).await?;
-        Ok(Response::new(LeaveResponse {
-            data: aside.map_or_else(String::new, |aside| aside.display().to_string()),
-        }))
-    }
-
-    async fn save_snapshot(
-        &self,
-        _: Request<SaveSnapshotRequest>,
-    ) -> Result<Response<Self::SaveSnapshotStream>, Status> {
-        // A linearizable read, whichever server answers.
-        self.0.read(false).await?;
-        Ok(Response::new(backup::stream(&self.0)))
-    }
-}
-
-async fn list(core: &Core) -> ListMembersResponse {
+pub(crate) async fn list(core: &Core) -> ListMembersResponse {
     let info = |status: MemberStatus| async move {
         let known = format::known_to(core, &status).await;
         let (version, newest_format) = known
@@ -111,7 +45,7 @@ async fn list(core: &Core) -> ListMembersResponse {
 }
 
 /// The server with this name or number.
-async fn named(core: &Core, name: &str) -> Result<MemberStatus, Failure> {
+pub(crate) async fn named(core: &Core, name: &str) -> Result<MemberStatus, Failure> {
     let members = core.store.members().await;
     let number = name.parse::<u64>().ok();
     let by_name = members.iter().find(|status| status.member.name == name);
@@ -126,7 +60,7 @@ async fn named(core: &Core, name: &str) -> Result<MemberStatus, Failure> {
 }
 
 /// Refuses a voter beyond the useful number.
-fn may_vote(member: &MemberStatus, members: &[MemberStatus]) -> Result<(), Failure> {
+pub(crate) fn may_vote(member: &MemberStatus, members: &[MemberStatus]) -> Result<(), Failure> {
     let voters = members.iter().filter(|status| status.role == Role::Voter).count();
     // A server that replaces a voter of the same name does not increase the number.
     let replaces = members

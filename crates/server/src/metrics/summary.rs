@@ -5,11 +5,11 @@ use std::time::Duration;
 use skep_metrics::{Summary, summary::StoreHealth};
 use tokio::time::{Instant, timeout};
 
-use crate::{clock::now, core::Core, join, long::long};
+use crate::{blocking::long, clock::now, core::Core, join};
 
 const STORE_TIMEOUT: Duration = Duration::from_secs(3);
 
-pub(super) async fn summary(core: &Core) -> Summary {
+pub(crate) async fn summary(core: &Core) -> Summary {
     let store = store_health(core).await;
     let (state, now) = (core.view(), now());
     long(|| {

@@ -21,16 +21,13 @@ use skep_state::State;
 use tokio::{sync::watch, time::timeout};
 
 use self::{feed::Feed, progress::Progress, requests::Requests};
-use crate::{core::Core, long::long};
+use crate::{blocking::long, config::CLUSTER_DOMAIN, core::Core};
 
 pub(crate) use progress::Follower;
 pub(crate) use ranges::service_ranges;
 pub use ranges::{MachineNetwork, check_ranges};
 pub(crate) use requests::requests_for;
 pub(crate) use subscription::Subscription;
-
-/// The domain of the names that pods and Services have.
-pub(crate) const CLUSTER_DOMAIN: &str = "cluster.local";
 
 /// The longest wait for nodes: the servers that they are connected to tell within a few seconds.
 const REACHED_WITHIN: Duration = Duration::from_secs(5);

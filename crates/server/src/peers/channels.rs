@@ -6,7 +6,7 @@ use hyper_util::rt::TokioIo;
 use skep_trust::{Connector, Tls, Wire};
 use tonic::transport::{Channel, Uri};
 
-use crate::members::Doubts;
+use crate::peers::Doubts;
 
 /// Timeout for connecting, handshake included.
 const CONNECT_WITHIN: Duration = Duration::from_secs(2);

@@ -17,7 +17,7 @@ use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Status, transport::Channel};
 
 use super::transport;
-use crate::members::Doubts;
+use crate::peers::Doubts;
 
 /// The most queued calls; further ones wait.
 const CALLS_MAX: usize = 256;

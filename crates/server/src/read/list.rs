@@ -13,7 +13,7 @@ use super::{
     filter::Filter,
     pages::{Continue, Pages},
 };
-use crate::{clock::now, core::Core, failure::Failure, secrets::audit_reads};
+use crate::{authorize::audit_reads, clock::now, core::Core, failure::Failure};
 
 /// Lists objects as documents.
 pub(crate) async fn list(

@@ -11,7 +11,7 @@ mod resources;
 mod watch;
 mod watcher;
 
-use skep_api::{Kind, ObjectKey};
+use skep_api::{Kind, ObjectKey, default};
 use skep_state::State;
 
 use crate::failure::Failure;
@@ -26,9 +26,6 @@ pub(crate) use reach::{can_reach, facts_of};
 pub(crate) use resources::api_resources;
 pub(crate) use watch::watch;
 pub(crate) use watcher::Watcher;
-
-/// The namespace of objects that do not name one.
-pub(crate) const DEFAULT_NAMESPACE: &str = "default";
 
 /// Finds a kind by any of its names.
 pub(crate) fn kind_named(state: &State, name: &str) -> Result<Kind, Failure> {
@@ -58,7 +55,7 @@ pub(crate) fn resolve(
     }
     let key = match (kind.namespaced(), reference.namespace.as_str()) {
         (false, _) => ObjectKey::cluster(&reference.name),
-        (true, "") => ObjectKey::new(DEFAULT_NAMESPACE, &reference.name),
+        (true, "") => ObjectKey::new(default::NAMESPACE, &reference.name),
         (true, namespace) => ObjectKey::new(namespace, &reference.name),
     };
     Ok((kind, key))

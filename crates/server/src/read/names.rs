@@ -1,6 +1,6 @@
 //! What pods see when they look up names.
 
-use skep_api::{EndpointSlice, Kind, Namespace, ObjectKey, Pod, Resource, Service};
+use skep_api::{EndpointSlice, Kind, Namespace, ObjectKey, Pod, Resource, Service, default};
 use skep_network::{
     names::{Names, ResolvConf},
     settings::{ParseBlockError, Settings},
@@ -8,8 +8,8 @@ use skep_network::{
 use skep_proto::{ResolveRequest, ResolveResponse, ResolvedName};
 use skep_state::State;
 
-use super::{DEFAULT_NAMESPACE, facts_of};
-use crate::{core::Core, failure::Failure, long::long, network::CLUSTER_DOMAIN};
+use super::facts_of;
+use crate::{blocking::long, config::CLUSTER_DOMAIN, core::Core, failure::Failure};
 
 /// Stands for the node's own name servers, which servers of the cluster do not know.
 const OF_NODE: &str = "the name servers of its node";
@@ -60,7 +60,7 @@ pub(super) fn settings(core: &Core) -> Result<Settings, Failure> {
 /// The pod that asks, or one like any other of the namespace.
 fn client(state: &State, request: &ResolveRequest) -> Result<Pod, Failure> {
     let namespace = match request.namespace.as_str() {
-        "" => DEFAULT_NAMESPACE,
+        "" => default::NAMESPACE,
         namespace => namespace,
     };
     if request.pod.is_empty() {

@@ -2,7 +2,7 @@
 
 use skep_api::{
     EgressPolicy, EndpointSlice, Ingress, IngressClass, Kind, Namespace, NetworkPolicy, Node, Pod, Resource,
-    Service,
+    Service, default,
 };
 use skep_network::{
     facts::Facts,
@@ -12,8 +12,8 @@ use skep_network::{
 use skep_proto::{CanReachRequest, CanReachResponse};
 use skep_state::State;
 
-use super::{DEFAULT_NAMESPACE, names};
-use crate::{core::Core, failure::Failure, long::long};
+use super::names;
+use crate::{blocking::long, core::Core, failure::Failure};
 
 /// Everything that decides about connections.
 const KINDS: [Kind; 9] = [
@@ -31,7 +31,7 @@ const KINDS: [Kind; 9] = [
 /// Whether one end may connect to another, by this server's own state.
 pub(crate) fn can_reach(core: &Core, request: &CanReachRequest) -> Result<CanReachResponse, Failure> {
     let namespace = match request.namespace.as_str() {
-        "" => DEFAULT_NAMESPACE,
+        "" => default::NAMESPACE,
         namespace => namespace,
     };
     let from = Client::parse(&request.from, namespace)

@@ -10,7 +10,7 @@ use skep_state::{State, StateEvent};
 use tokio::{sync::watch, time::Instant};
 
 use super::Filter;
-use crate::{core::Core, failure::Failure, secrets::audit_reads};
+use crate::{authorize::audit_reads, core::Core, failure::Failure};
 
 const BOOKMARK_INTERVAL: Duration = Duration::from_secs(60);
 

@@ -16,7 +16,7 @@ use tokio_util::sync::CancellationToken;
 pub use opener::{Opener, label_of};
 pub(crate) use service::SealService;
 
-use crate::{ServerConfig, ServerError, doors::Local, history};
+use crate::{ServerConfig, ServerError, history, listeners::Local};
 
 /// The file with the key, in the data folder.
 const KEY_FILE: &str = "seal.key";

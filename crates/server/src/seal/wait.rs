@@ -22,10 +22,9 @@ use tonic::{Request, Response, Status, server::NamedService, service::Routes};
 
 use crate::{
     ServerError,
-    doors::{self, Local},
+    grpc::{ClusterService, MembersService, NodeService},
     join::TrustService,
-    members::MembersService,
-    services::{ClusterService, NodeService},
+    listeners::{self, Local},
 };
 
 /// The delay after the first wrong passphrase; doubled by each further one.
@@ -58,7 +57,7 @@ pub(super) async fn for_passphrase(
             () = shutdown.cancelled() => {}
         }
     };
-    let served = doors::serve_local_until(local, routes, until).await;
+    let served = listeners::serve_local_until(local, routes, until).await;
     served.map_err(|error| ServerError::Part {
         part: "the Unix socket",
         why: error.to_string(),

@@ -2,7 +2,7 @@
 
 use std::{sync::Arc, time::Duration};
 
-use skep_api::Kind;
+use skep_api::{AlertPolicy, Kind};
 use skep_controllers::heartbeat;
 use skep_proto::Welcome;
 use tokio::sync::watch;
@@ -11,6 +11,8 @@ use crate::{alerts, core::Core};
 
 /// How often the CAs are looked at, which change once in years, and the number of nodes.
 const LOOK_EVERY: Duration = Duration::from_secs(5);
+
+const DEBOUNCE: Duration = Duration::from_millis(500);
 
 /// The welcome of the moment; the same for every agent.
 #[derive(Debug, Default)]
@@ -69,4 +71,28 @@ fn welcome(core: &Core) -> Welcome {
         ca_bundle_pem: bundle.unwrap_or_default(),
         alerts: alerts::settings(core),
     }
+}
+
+/// Passes changes of the policies on until the server ends.
+pub(crate) async fn follow_policies(core: Arc<Core>) {
+    let (mut revisions, mut known) = (core.revisions(), Vec::new());
+    let follow = async {
+        loop {
+            let versions = core
+                .view()
+                .list::<AlertPolicy>(None)
+                .map(|one| one.metadata.resource_version.clone())
+                .collect::<Vec<_>>();
+            if versions != known {
+                known = versions;
+                core.greeting.refresh(&core);
+                core.alert_queues.prune(&core.view());
+            }
+            tokio::time::sleep(DEBOUNCE).await;
+            if revisions.changed().await.is_err() {
+                return std::future::pending::<()>().await;
+            }
+        }
+    };
+    core.shutdown.run_until_cancelled(follow).await;
 }

@@ -24,24 +24,23 @@ use super::{
     limits,
     node_status::status_change,
     register::{node_in, register, reported_node},
-    registry::{Down, Heard, Place, Taken},
     volumes::volume_change,
     wakes::{News, Sleeper},
 };
 use crate::{
+    agents::{
+        self, SERVER_ANNOTATION,
+        registry::{Down, Heard, Place, Taken},
+    },
     alerts,
-    authorize::check_own_node,
+    authorize::{audit_delivery, check_own_node},
     clock::now,
     core::Core,
     failure::Failure,
-    join, metrics,
+    join,
     network::{Follower, Subscription, subscribe},
-    peers,
-    secrets::audit_delivery,
+    usage,
 };
-
-/// Names, on a node, the server that its agent talks to; written when that changes.
-pub(crate) const SERVER_ANNOTATION: &str = "skep.io/server";
 
 /// How long a new session may take to say hello.
 const HELLO_WITHIN: Duration = Duration::from_secs(10);
@@ -83,7 +82,7 @@ pub(crate) async fn converse(
     if core.peers.is_some() {
         // The leader must not take the node for lost again before it hears of it in the ordinary way; and a server that
         // is cut off takes no agents.
-        peers::tell_leader(&core, vec![node.metadata.name.clone()]).await?;
+        agents::tell_leader(&core, vec![node.metadata.name.clone()]).await?;
         let server = core.store.server_id().to_string();
         node.metadata
             .annotations
@@ -230,7 +229,7 @@ impl Session {
                 self.core.network.requests.add(&state, traffic);
             }
             Some(Up::Usage(report)) => {
-                if let Err(why) = metrics::take_report(&self.core, &self.node.metadata.name, report) {
+                if let Err(why) = usage::take_report(&self.core, &self.node.metadata.name, report) {
                     self.refuse("the usage", &why);
                 }
                 // An agent that reports often enough sends no heartbeats.

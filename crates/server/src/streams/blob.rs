@@ -10,7 +10,7 @@ use skep_proto::{
 use tonic::Status;
 
 use super::{Target, failed, open_tunnel};
-use crate::{core::Core, tunnels::Tunnel};
+use crate::{core::Core, streams::tunnels::Tunnel};
 
 /// Asks an agent with a session on this server.
 pub(crate) async fn blob_here(

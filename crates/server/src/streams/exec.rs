@@ -19,8 +19,10 @@ use super::{
 use crate::{
     core::Core,
     failure::Failure,
-    peers,
-    tunnels::{TUNNEL_MESSAGES, Tunnel},
+    streams::{
+        self,
+        tunnels::{TUNNEL_MESSAGES, Tunnel},
+    },
 };
 
 /// A client's messages, over any protocol. The first one says what the stream is for; an error aborts it.
@@ -34,7 +36,7 @@ pub(crate) async fn exec(core: &Arc<Core>, mut input: Inputs) -> Result<Outputs,
     let first = input.next().await.transpose()?.unwrap_or_default();
     let state = core.read(false).await?;
     let (target, purpose) = resolve(&state, first.clone())?;
-    match peers::exec_elsewhere(core, &state, &target.node, first, input).await {
+    match streams::exec_elsewhere(core, &state, &target.node, first, input).await {
         Ok(answer) => answer,
         Err(input) => begin(core, &target, purpose, input).await,
     }

@@ -11,8 +11,10 @@ use super::{Target, failed, open_tunnel, target};
 use crate::{
     core::Core,
     failure::Failure,
-    peers,
-    tunnels::{TUNNEL_MESSAGES, Tunnel},
+    streams::{
+        self,
+        tunnels::{TUNNEL_MESSAGES, Tunnel},
+    },
 };
 
 /// Streams logs, through another server if that one holds the agent's session.
@@ -22,7 +24,7 @@ pub(crate) async fn logs(
 ) -> Result<ReceiverStream<Result<LogChunk, Status>>, Status> {
     let state = core.read(false).await?;
     let target = target::for_logs(&state, &named(&request), request.previous)?;
-    if let Some(answer) = peers::logs_elsewhere(core, &state, &target.node, &request).await {
+    if let Some(answer) = streams::logs_elsewhere(core, &state, &target.node, &request).await {
         return answer;
     }
     drop(state);

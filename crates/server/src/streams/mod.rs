@@ -2,9 +2,11 @@
 
 mod blob;
 mod exec;
+mod forward;
 mod logs;
 mod ping;
 mod target;
+pub(crate) mod tunnels;
 mod volume;
 
 use std::{sync::Arc, time::Duration};
@@ -12,13 +14,17 @@ use std::{sync::Arc, time::Duration};
 use skep_proto::{OpenTunnel, TunnelError, open_tunnel::Purpose};
 use tonic::{Code, Status};
 
+pub(crate) use self::forward::exec_elsewhere;
+pub(crate) use self::forward::logs_elsewhere;
+pub(crate) use self::forward::ping_elsewhere;
+pub(crate) use self::forward::session_holder;
 pub(crate) use blob::blob_here;
 pub(crate) use exec::{Inputs, exec, exec_here};
 pub(crate) use logs::{logs, logs_here};
 pub(crate) use ping::{ping, ping_ends, ping_here};
 
 use self::target::Target;
-use crate::{core::Core, failure::Failure, tunnels::Tunnel};
+use crate::{core::Core, failure::Failure, streams::tunnels::Tunnel};
 
 /// Timeout for the agent to open a tunnel.
 const OPEN_WITHIN: Duration = Duration::from_secs(10);

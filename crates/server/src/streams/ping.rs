@@ -3,7 +3,7 @@
 use std::{sync::Arc, time::Duration};
 
 use prost::Message;
-use skep_api::{Kind, Object, ObjectKey, Pod, Protocol, Service};
+use skep_api::{Kind, Object, ObjectKey, Pod, Protocol, Service, default};
 use skep_proto::{PingRequest, PingResponse, PingTask, open_tunnel::Purpose, tunnel_up::Message as Up};
 use skep_state::State;
 use tonic::Status;
@@ -12,7 +12,7 @@ use super::{
     failed, open_tunnel,
     target::{Named, Target, whole_pod},
 };
-use crate::{core::Core, failure::Failure, network::CLUSTER_DOMAIN, peers, read::DEFAULT_NAMESPACE};
+use crate::{config::CLUSTER_DOMAIN, core::Core, failure::Failure, streams};
 
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(20);
 
@@ -21,7 +21,7 @@ pub(crate) fn ping_ends(request: &PingRequest) -> Result<(ObjectKey, (Kind, Obje
     let key = |namespace: &str, name: &str| {
         ObjectKey::new(
             if namespace.is_empty() {
-                DEFAULT_NAMESPACE
+                default::NAMESPACE
             } else {
                 namespace
             },
@@ -53,7 +53,7 @@ pub(crate) fn ping_ends(request: &PingRequest) -> Result<(ObjectKey, (Kind, Obje
 pub(crate) async fn ping(core: &Arc<Core>, request: PingRequest) -> Result<PingResponse, Status> {
     let state = core.read(false).await?;
     let (source, _) = plan(&state, &request)?;
-    match peers::ping_elsewhere(core, &state, &source.node, &request).await {
+    match streams::ping_elsewhere(core, &state, &source.node, &request).await {
         Some(answer) => answer,
         None => ping_here(core, &request).await,
     }

@@ -1,9 +1,9 @@
 //! Resolves the pod and container of a logs or exec request.
 
-use skep_api::{ContainerState, ContainerStatus, Kind, ObjectKey, Pod};
+use skep_api::{ContainerState, ContainerStatus, Kind, ObjectKey, Pod, default};
 use skep_state::State;
 
-use crate::{failure::Failure, read::DEFAULT_NAMESPACE};
+use crate::failure::Failure;
 
 /// Pod annotation: the default container for requests that do not name one.
 const DEFAULT_CONTAINER: &str = "kubectl.kubernetes.io/default-container";
@@ -80,7 +80,7 @@ fn find<'a>(state: &'a State, named: &Named<'_>) -> Result<(&'a Pod, Target), Fa
 
 fn pod<'a>(state: &'a State, named: &Named<'_>) -> Result<&'a Pod, Failure> {
     let namespace = if named.namespace.is_empty() {
-        DEFAULT_NAMESPACE
+        default::NAMESPACE
     } else {
         named.namespace
     };

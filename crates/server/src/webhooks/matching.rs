@@ -24,7 +24,7 @@ const CA_FROM: &str = "cert-manager.io/inject-ca-from";
 type Labels = BTreeMap<String, String>;
 
 /// A webhook with a rule that matches a request.
-pub(super) struct Hook {
+pub(crate) struct Hook {
     pub webhook: Webhook,
     /// As `KIND/NAME`.
     pub configuration: String,
@@ -33,7 +33,7 @@ pub(super) struct Hook {
 }
 
 /// The mutating and the validating webhooks for a request, in the order of their calls.
-pub(super) fn hooks(state: &State, request: &Request<'_>) -> [Vec<Hook>; 2] {
+pub(crate) fn hooks(state: &State, request: &Request<'_>) -> [Vec<Hook>; 2] {
     if CONFIGURATIONS.contains(&request.kind) {
         return Default::default();
     }
@@ -122,7 +122,7 @@ fn matches(rule: &RuleWithOperations, request: &Request<'_>, version: &str) -> b
 
 impl Hook {
     /// True if both selectors match. `versions` are the new and the old object, or `null`.
-    pub(super) fn selects(&self, state: &State, request: &Request<'_>, versions: [&Value; 2]) -> bool {
+    pub(crate) fn selects(&self, state: &State, request: &Request<'_>, versions: [&Value; 2]) -> bool {
         let own = versions
             .iter()
             .filter(|version| version.get("metadata").is_some());
@@ -136,7 +136,7 @@ impl Hook {
     }
 
     /// Also true outside of namespaces.
-    pub(super) fn selects_namespace(&self, state: &State, name: &str) -> bool {
+    pub(crate) fn selects_namespace(&self, state: &State, name: &str) -> bool {
         let namespace = state.get::<Namespace>(&ObjectKey::cluster(name));
         namespace.is_none_or(|namespace| {
             self.webhook
@@ -147,7 +147,7 @@ impl Hook {
 
     /// True for the webhook's own Service, the pods that it selects and their workloads: a webhook that is down must not
     /// prevent its repair. Whoever may write those controls the webhook anyway.
-    pub(super) fn depends_on(&self, state: &State, request: &Request<'_>, new: &Value) -> bool {
+    pub(crate) fn depends_on(&self, state: &State, request: &Request<'_>, new: &Value) -> bool {
         let reference = self.webhook.client_config.service.as_ref();
         let Some(own) = reference.filter(|own| own.namespace == request.key.namespace) else {
             return false;

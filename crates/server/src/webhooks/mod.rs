@@ -1,8 +1,7 @@
 //! Admission webhooks: finds those that a request concerns, calls them, and applies their verdicts.
 
 mod connect;
-mod matching;
-mod pods;
+pub(crate) mod matching;
 mod review;
 
 use std::sync::Arc;
@@ -13,7 +12,7 @@ use skep_access::User;
 use skep_api::{Kind, ObjectKey, OperationType, ReinvocationPolicy, WebhookFailurePolicy};
 use skep_state::State;
 
-pub(crate) use self::{connect::connect, pods::PodAdmission};
+pub(crate) use self::connect::connect;
 use self::{matching::Hook, review::Verdict};
 use crate::{core::Core, failure::Failure};
 

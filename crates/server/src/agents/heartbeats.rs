@@ -1,0 +1,114 @@
+//! Reports heartbeats of nodes to the leader, and redirects agents if this server is cut off from it.
+
+use std::{
+    collections::BTreeSet,
+    sync::{Arc, Mutex},
+    time::Duration,
+};
+
+use skep_grpc::peer_client::PeerClient;
+use skep_proto::HeardRequest;
+use tokio::time::Instant;
+
+use crate::{core::Core, failure::Failure};
+
+/// Interval between reports: well within the lease of a node.
+const EVERY: Duration = Duration::from_secs(5);
+
+/// Timeout of a report.
+const WITHIN: Duration = Duration::from_secs(3);
+
+/// How long a server may fail to reach the leader before it sends its agents to others. It fits into a node's lease
+/// together with the interval between heartbeats and one report.
+const OUT_OF_TOUCH_MAX: Duration = Duration::from_secs(12);
+
+/// Nodes with heartbeats that have not been reported yet.
+#[derive(Debug, Default)]
+pub(crate) struct Heard(Mutex<BTreeSet<String>>);
+
+impl Heard {
+    /// Records a heartbeat.
+    pub(crate) fn note(&self, node: &str) {
+        let mut nodes = self.0.lock().expect("no holder panics");
+        if !nodes.contains(node) {
+            nodes.insert(node.to_owned());
+        }
+    }
+
+    fn take(&self) -> BTreeSet<String> {
+        std::mem::take(&mut *self.0.lock().expect("no holder panics"))
+    }
+
+    fn put_back(&self, nodes: impl IntoIterator<Item = String>) {
+        self.0.lock().expect("no holder panics").extend(nodes);
+    }
+}
+
+/// Reports heartbeats to the leader until the server ends.
+pub(crate) async fn keep_in_touch(core: Arc<Core>) {
+    let mut last = Instant::now();
+    loop {
+        tokio::select! {
+            () = tokio::time::sleep(EVERY) => {}
+            () = core.shutdown.cancelled() => return,
+        }
+        if core.sessions.is_empty() {
+            last = Instant::now();
+            continue;
+        }
+        let nodes = core.heard.take();
+        match tell_leader(&core, nodes.iter().cloned().collect()).await {
+            Ok(()) => last = Instant::now(),
+            Err(failure) => {
+                tracing::warn!(
+                    why = tonic::Status::from(failure).message(),
+                    "cannot reach the leader"
+                );
+                core.heard.put_back(nodes);
+            }
+        }
+        if last.elapsed() > OUT_OF_TOUCH_MAX {
+            tracing::warn!("agents are sent to other servers: this one is cut off");
+            core.sessions.send_away();
+        }
+    }
+}
+
+/// Reports heartbeats of nodes; returns once a leader with a quorum has received them.
+///
+/// # Errors
+/// If no such leader can be reached.
+pub(crate) async fn tell_leader(core: &Core, nodes: Vec<String>) -> Result<(), Failure> {
+    let Some(peers) = &core.peers else { return Ok(()) };
+    if core.leads() {
+        return take_in(core, nodes).await;
+    }
+    let unknown = || Failure::Unavailable("no server is known to lead".to_owned());
+    let leader = core.store.leader().ok_or_else(unknown)?;
+    let channel = peers.calls(&leader.address).map_err(Failure::Unavailable)?;
+    let mut peer = PeerClient::new(channel);
+    let told = tokio::time::timeout(WITHIN, peer.heard(HeardRequest { nodes })).await;
+    let late = |_| Failure::Unavailable(format!("server {} does not answer", leader.name));
+    told.map_err(late)?
+        .map(drop)
+        .map_err(|status| Failure::Unavailable(format!("server {}: {}", leader.name, status.message())))
+}
+
+/// Renews the leases of nodes, on the leader.
+///
+/// # Errors
+/// If this server is not the leader, or has no quorum.
+pub(crate) async fn take_in(core: &Core, nodes: Vec<String>) -> Result<(), Failure> {
+    if !core.leads() {
+        return Err(Failure::Unavailable("this server does not lead".to_owned()));
+    }
+    // A leader that was cut off may not know yet that there is another one.
+    let late = |_| Failure::Unavailable("too few servers answer".to_owned());
+    tokio::time::timeout(WITHIN, core.read(false))
+        .await
+        .map_err(late)??;
+    for node in &nodes {
+        core.leases.renew(node);
+    }
+    Ok(())
+}

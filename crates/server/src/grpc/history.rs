@@ -1,0 +1,185 @@
+//! The service `skep.v1.History`. The past is authorized by the present roles.
+
+use std::{collections::HashMap, sync::Arc};
+
+use skep_access::{Attributes, Caller};
+use skep_api::{Kind, Object, Time, convert};
+use skep_grpc::history_server;
+use skep_history::{Query, Scope};
+use skep_proto::{
+    ChangesRequest, ChangesResponse, DescribeResponse, GetResponse, ListResponse, ObjectRef, PastGetRequest,
+    PastListRequest, TableResponse,
+};
+use skep_rest::{Page, Paging};
+use skep_state::State;
+use tonic::{Request, Response, Status};
+
+use crate::{
+    authorize::{caller, restricted_description},
+    blocking::long,
+    clock::now,
+    core::Core,
+    failure::Failure,
+    read::{self, Filter, Pages},
+};
+
+const CHANGES_DEFAULT: u32 = 200;
+const CHANGES_MAX: u32 = 2000;
+
+pub(crate) struct HistoryService(pub Arc<Core>);
+
+type Answer<T> = Result<Response<T>, Status>;
+
+/// The result of a read, with the state that it was found in.
+struct Past<T> {
+    at: Time,
+    state: State,
+    found: T,
+}
+
+#[tonic::async_trait]
+impl history_server::History for HistoryService {
+    async fn get(&self, request: Request<PastGetRequest>) -> Answer<GetResponse> {
+        let past = object(&self.0, request).await?;
+        Ok(Response::new(GetResponse {
+            object: Some(convert::to_struct(&past.found)),
+        }))
+    }
+
+    async fn describe(&self, request: Request<PastGetRequest>) -> Answer<DescribeResponse> {
+        let caller = caller(request.extensions());
+        let Past { at, state, found } = object(&self.0, request).await?;
+        let text = restricted_description(&self.0.view(), &caller, &found)
+            .unwrap_or_else(|| skep_render::describe(&self.0.settings, &state, &found, &[], at));
+        Ok(Response::new(DescribeResponse { text }))
+    }
+
+    async fn list(&self, request: Request<PastListRequest>) -> Answer<ListResponse> {
+        let (_, page) = page(&self.0, request).await?.found;
+        Ok(Response::new(read::list_response(page)))
+    }
+
+    async fn table(&self, request: Request<PastListRequest>) -> Answer<TableResponse> {
+        let Past {
+            at,
+            state,
+            found: (kind, page),
+        } = page(&self.0, request).await?;
+        Ok(Response::new(read::table_response(&state, kind, page, at)))
+    }
+
+    async fn changes(&self, request: Request<ChangesRequest>) -> Answer<ChangesResponse> {
+        let caller = caller(request.extensions());
+        Ok(Response::new(
+            changes(&self.0, &caller, request.into_inner()).await?,
+        ))
+    }
+}
+
+/// The changes of the objects that the caller may list.
+pub(crate) async fn changes(
+    core: &Core,
+    caller: &Caller,
+    request: ChangesRequest,
+) -> Result<ChangesResponse, Failure> {
+    let present = core.read(false).await?;
+    let query = Query {
+        since: Time::from_millis(request.since_millis),
+        until: request.until_millis.map_or_else(now, Time::from_millis),
+        of: authorized_selection(core, caller, &present, request.of.unwrap_or_default())?,
+        limit: match request.limit {
+            0 => CHANGES_DEFAULT,
+            limit @ 1..=CHANGES_MAX => limit,
+            limit => {
+                return Err(Failure::BadRequest(format!(
+                    "limit: {limit} is more than {CHANGES_MAX}"
+                )));
+            }
+        } as usize,
+    };
+    let mut decisions = HashMap::new();
+    let may_list = |Scope {
+                        group,
+                        resource,
+                        namespace,
+                    }: Scope<'_>| {
+        *decisions
+            .entry(format!("{group}/{resource}/{namespace}"))
+            .or_insert_with(|| {
+                let list = Attributes::resource("list", group, resource).in_namespace(namespace);
+                skep_access::allows(&present, &caller.user, &list)
+            })
+    };
+    let _turn = core.history.turn().await?;
+    let archive = core.history.archive(core).await?;
+    Ok(long(|| archive.changes(&query, may_list))?)
+}
+
+/// Resolves the kind, which the caller must be allowed to list. Without a kind, the right to list events is required.
+fn authorized_selection(
+    core: &Core,
+    caller: &Caller,
+    present: &State,
+    mut of: ObjectRef,
+) -> Result<ObjectRef, Failure> {
+    let mut kind = Kind::Event;
+    if !of.kind.is_empty() {
+        kind = read::kind_named(present, &of.kind)?;
+        kind.as_str().clone_into(&mut of.kind);
+    }
+    if !kind.namespaced() {
+        of.namespace.clear();
+    }
+    core.authorize(caller, &Attributes::collection("list", kind, &of.namespace))?;
+    Ok(of)
+}
+
+async fn object(core: &Core, request: Request<PastGetRequest>) -> Result<Past<Arc<Object>>, Failure> {
+    let caller = caller(request.extensions());
+    let request = request.into_inner();
+    let (kind, key) = read::resolve(&core.read(false).await?, request.r#ref.as_ref())?;
+    core.authorize(&caller, &Attributes::object("get", kind, &key))?;
+    let at = Time::from_millis(request.at_millis).min(now());
+    let state = core.history.state_at(core, at).await?;
+    let found = state
+        .object(kind, &key)
+        .cloned()
+        .ok_or(Failure::NotFound(kind, key))?;
+    Ok(Past { at, state, found })
+}
+
+async fn page(core: &Core, request: Request<PastListRequest>) -> Result<Past<(Kind, Page)>, Failure> {
+    let caller = caller(request.extensions());
+    let PastListRequest { at_millis, list } = request.into_inner();
+    let list = list.unwrap_or_default();
+    let present = core.read(list.stale_ok).await?;
+    let filter = Filter::parse(
+        &present,
+        &list.kind,
+        &list.namespace,
+        &list.label_selector,
+        &list.field_selector,
+    )?;
+    core.authorize(
+        &caller,
+        &Attributes::collection(
+            "list",
+            filter.kind,
+            filter.namespace.as_deref().unwrap_or_default(),
+        ),
+    )?;
+    let at = Time::from_millis(at_millis).min(now());
+    let state = core.history.state_at(core, at).await?;
+    let paging = Paging {
+        limit: list.limit as usize,
+        token: &list.r#continue,
+        revision: None,
+    };
+    // Not `core.pages`: a state without the values of Secrets must not continue a list of the present.
+    let page = read::page(&Pages::default(), &state, &filter, paging)?;
+    Ok(Past {
+        at,
+        state,
+        found: (filter.kind, page),
+    })
+}

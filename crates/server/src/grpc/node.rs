@@ -1,0 +1,60 @@
+//! The service `skep.v1.Node`: the sessions and tunnels of agents.
+
+use std::sync::Arc;
+
+use skep_grpc::node_server;
+use skep_proto::{AgentMessage, ApiChunk, ServerMessage, TunnelDown, TunnelUp, tunnel_up};
+use skep_trust::Certificate;
+use tokio::sync::mpsc;
+use tokio_stream::wrappers::ReceiverStream;
+use tonic::{Request, Response, Status, Streaming};
+
+use super::Answer;
+use crate::{
+    core::Core,
+    failure::Failure,
+    grpc, sessions,
+    streams::tunnels::{TUNNEL_MESSAGES, Tunnel},
+};
+
+/// `skep.v1.Node`.
+#[derive(Clone)]
+pub(crate) struct NodeService(pub Arc<Core>);
+
+#[tonic::async_trait]
+impl node_server::Node for NodeService {
+    type SessionStream = ReceiverStream<Result<ServerMessage, Status>>;
+    type TunnelStream = ReceiverStream<Result<TunnelDown, Status>>;
+
+    type ApiConnectionStream = grpc::Chunks;
+
+    async fn api_connection(
+        &self,
+        request: Request<Streaming<ApiChunk>>,
+    ) -> Answer<Self::ApiConnectionStream> {
+        grpc::connection(&self.0, request.into_inner())
+            .await
+            .map(Response::new)
+    }
+
+    async fn session(&self, request: Request<Streaming<AgentMessage>>) -> Answer<Self::SessionStream> {
+        let caller = request.extensions().get::<Arc<Certificate>>().cloned();
+        sessions::converse(self.0.clone(), caller, request.into_inner())
+            .await
+            .map(Response::new)
+    }
+
+    async fn tunnel(&self, request: Request<Streaming<TunnelUp>>) -> Answer<Self::TunnelStream> {
+        let mut up = request.into_inner();
+        let first = up.message().await?.and_then(|message| message.message);
+        let Some(tunnel_up::Message::Accept(id)) = first else {
+            return Err(Failure::BadRequest("the first message must be accept".to_owned()).into());
+        };
+        let (down, messages) = mpsc::channel(TUNNEL_MESSAGES);
+        self.0
+            .tunnels
+            .open(&id, Tunnel { up, down })
+            .map_err(|status| *status)?;
+        Ok(Response::new(ReceiverStream::new(messages)))
+    }
+}

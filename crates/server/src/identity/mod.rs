@@ -1,0 +1,315 @@
+//! A server's identity: its number, name, address and certificate, stored in the home folder.
+
+mod begin;
+mod folder;
+mod names;
+mod record;
+mod twin;
+
+use std::{
+    net::SocketAddr,
+    path::{Path, PathBuf},
+    sync::{Mutex, PoisonError},
+    time::Duration,
+};
+
+use skep_store::{Member, Start};
+use skep_trust::{Ca, Credentials, SealError, SealedFolder, Sealer, Tls, Wire};
+
+pub(crate) use self::names::server_names;
+use self::record::Record;
+pub(crate) use self::{folder::check_data, twin::check_twin};
+use crate::{Begin, ClusterConfig, ServerError};
+
+/// Certificates of servers and nodes; renewed after 50 % to 80 % of this time.
+pub(crate) const MACHINE_LIFETIME: Duration = Duration::from_hours(90 * 24);
+
+/// The subfolder of key, certificate and CAs.
+const TLS_FOLDER: &str = "tls";
+
+/// The CA of a new cluster, until it is stored in the cluster's state.
+const NEW_CA_FILE: &str = "new-ca.pem";
+
+/// A server's identity in its cluster.
+#[derive(Debug)]
+pub(crate) struct Home {
+    folder: PathBuf,
+    data_dir: PathBuf,
+    record: Record,
+    /// Locked while they are written, so that none are encrypted with a key that is about to be removed.
+    credentials: Mutex<SealedFolder>,
+    sealer: Sealer,
+    pub tls: Tls,
+}
+
+impl Home {
+    /// Opens the home folder, or creates it. `bound` is the listening address, `data_dir` the store's folder.
+    ///
+    /// # Errors
+    /// If it cannot be created, or contradicts the configuration.
+    pub(crate) async fn open(
+        config: &ClusterConfig,
+        data_dir: &Path,
+        bound: SocketAddr,
+        wire: &Wire,
+        sealer: Sealer,
+    ) -> Result<Self, ServerError> {
+        let folder = config.home.clone();
+        let address = advertised(&config.advertise, bound)?;
+        let known = Record::load(&folder)?;
+        let sealed = credentials_in(&folder, sealer.clone());
+        let known = match known {
+            Some(record) if !record.entered && !skep_store::is_in_use(data_dir)? => {
+                begin::waiting(record, &sealed, config)?
+            }
+            known => known,
+        };
+        if known.is_none() {
+            check_name(&config.name)?;
+        }
+        let record = match (known, &config.begin) {
+            (Some(record), begin) => {
+                if record.entered && *begin != Begin::Resume {
+                    tracing::info!(
+                        id = record.id,
+                        name = record.name,
+                        "this machine is a server of a cluster already: --init and --join do nothing"
+                    );
+                }
+                record.resume(&folder, &config.name, &address)?
+            }
+            (None, Begin::Resume) => return Err(nobody_yet(&folder)),
+            (None, Begin::Init) => begin::init(&folder, &sealer, &config.name, &address)?,
+            (None, Begin::Join { servers, token }) => {
+                begin::join(wire, &folder, &sealed, (&config.name, &address), servers, token).await?
+            }
+        };
+        reseal(&folder, &sealer)?;
+        let credentials = match sealed.load() {
+            Err(SealError::OtherKey(_)) => {
+                // The data folder was restored with a new key. A new certificate is issued by the CA in its state.
+                tracing::info!(
+                    "the key that encrypted this server's certificate is gone: issuing another one"
+                );
+                begin::certify(&folder, &sealer, &record)?;
+                sealed.load()
+            }
+            loaded => loaded,
+        };
+        let credentials = credentials.map_err(trust)?;
+        let lost = || {
+            let tls = folder.join(TLS_FOLDER);
+            ServerError::Config(format!(
+                "{} holds no certificate: restore it from a backup",
+                tls.display()
+            ))
+        };
+        let tls = Tls::new(credentials.ok_or_else(lost)?).map_err(trust)?;
+        Ok(Self {
+            folder,
+            data_dir: data_dir.to_owned(),
+            record,
+            credentials: Mutex::new(sealed),
+            sealer,
+            tls,
+        })
+    }
+
+    /// This server as a cluster member.
+    pub(crate) fn member(&self) -> Member {
+        let Record {
+            id, name, address, ..
+        } = &self.record;
+        Member::new(*id, name, address)
+    }
+
+    /// How the store initializes an empty folder.
+    pub(crate) fn start(&self) -> Start {
+        if self.record.servers.is_empty() {
+            Start::Init
+        } else {
+            Start::Join
+        }
+    }
+
+    /// The servers to ask for admission; empty once this server is a member.
+    pub(crate) fn gates(&self) -> &[String] {
+        if self.record.entered {
+            &[]
+        } else {
+            &self.record.servers
+        }
+    }
+
+    /// Records that this server is a member.
+    ///
+    /// # Errors
+    /// If the file cannot be written.
+    pub(crate) fn entered(&self) -> Result<(), ServerError> {
+        mark_entered(&self.folder)
+    }
+
+    /// Replaces the certificate, now and for later starts.
+    ///
+    /// # Errors
+    /// If it cannot be used or written.
+    pub(crate) fn replace_credentials(&self, credentials: Credentials) -> Result<(), ServerError> {
+        let folder = self.credentials.lock().unwrap_or_else(PoisonError::into_inner);
+        folder.save(&credentials).map_err(trust)?;
+        self.tls.replace(credentials).map_err(trust)
+    }
+
+    /// Encrypts the key of the certificate with the newest key of `sealer`, now and in future.
+    ///
+    /// # Errors
+    /// If it cannot be read or written: an older key may still be needed then.
+    pub(crate) fn reseal(&self, sealer: Sealer) -> Result<(), ServerError> {
+        let mut folder = self.credentials.lock().unwrap_or_else(PoisonError::into_inner);
+        *folder = credentials_in(&self.folder, sealer);
+        folder.reseal().map_err(trust)
+    }
+
+    /// The CA of a new cluster, until it is stored in the cluster's state.
+    ///
+    /// # Errors
+    /// If its file cannot be read.
+    pub(crate) fn new_ca(&self) -> Result<Option<Ca>, ServerError> {
+        begin::load_new_ca(&self.folder, &self.sealer)
+    }
+
+    /// Deletes the file of the new CA, once it is stored in the cluster's state.
+    ///
+    /// # Errors
+    /// If the file cannot be deleted.
+    pub(crate) fn forget_new_ca(&self) -> Result<(), ServerError> {
+        let path = self.folder.join(NEW_CA_FILE);
+        std::fs::remove_file(&path).map_err(|source| file(&path, source))
+    }
+
+    /// The path to which the data folder will be moved when this server leaves.
+    pub(crate) fn aside(&self) -> PathBuf {
+        folder::aside(&self.data_dir)
+    }
+
+    /// Removes the server's identity from this machine: sets the data folder aside and empties the home folder. Returns the
+    /// new path of the data.
+    ///
+    /// # Errors
+    /// If a file cannot be moved or deleted.
+    pub(crate) fn leave(&self) -> Result<PathBuf, ServerError> {
+        let aside = folder::set_aside(&self.data_dir)?;
+        Record::remove(&self.folder)?;
+        let tls = self.folder.join(TLS_FOLDER);
+        std::fs::remove_dir_all(&tls).map_err(|source| file(&tls, source))?;
+        Ok(aside)
+    }
+}
+
+/// Encrypts all secrets in a home folder with the newest key of `sealer`, after which no older one is needed there. Blocks.
+///
+/// # Errors
+/// If a file cannot be read, decrypted or written.
+pub(crate) fn reseal(home: &Path, sealer: &Sealer) -> Result<(), ServerError> {
+    begin::reseal_new_ca(home, sealer)?;
+    match credentials_in(home, sealer.clone()).reseal() {
+        // Data that can no longer be decrypted needs no key.
+        Ok(()) | Err(SealError::OtherKey(_)) => Ok(()),
+        Err(error) => Err(trust(error)),
+    }
+}
+
+fn credentials_in(home: &Path, sealer: Sealer) -> SealedFolder {
+    SealedFolder::new(home.join(TLS_FOLDER), sealer)
+}
+
+/// The server that this home folder belongs to.
+///
+/// # Errors
+/// If it belongs to none, or cannot be read.
+pub(crate) fn member_of(folder: &Path) -> Result<Member, ServerError> {
+    let record = Record::load(folder)?.ok_or_else(|| {
+        ServerError::Config(format!(
+            "there is no server's data in {}: name the folder that the server was started with (--data-dir)",
+            folder.display()
+        ))
+    })?;
+    Ok(Member::new(record.id, record.name, record.address))
+}
+
+/// Records that the server of this home folder is a member.
+///
+/// # Errors
+/// If the file cannot be read or written.
+pub(crate) fn mark_entered(folder: &Path) -> Result<(), ServerError> {
+    let record = Record::load(folder)?.ok_or_else(|| nobody_yet(folder))?;
+    Record {
+        entered: true,
+        ..record
+    }
+    .save(folder)
+}
+
+/// Checks a server's name, which appears in lists, certificates and command lines.
+fn check_name(name: &str) -> Result<(), ServerError> {
+    match skep_api::names::dns_subdomain(name) {
+        Some(problem) => Err(ServerError::Config(format!(
+            "a server cannot be called `{name}`: a name {problem}; say another with --name"
+        ))),
+        None => Ok(()),
+    }
+}
+
+/// `host:port`, with port 0 replaced by the listening port.
+fn advertised(advertise: &str, bound: SocketAddr) -> Result<String, ServerError> {
+    let wrong = |why: &str| ServerError::Config(format!("--advertise {advertise}: {why}"));
+    let (host, port) = advertise
+        .rsplit_once(':')
+        .ok_or_else(|| wrong("write HOST:PORT"))?;
+    let port: u16 = port.parse().map_err(|_| wrong("write HOST:PORT"))?;
+    if host.is_empty() || host == "0.0.0.0" || host == "[::]" {
+        return Err(wrong("say under which address other machines reach this one"));
+    }
+    let port = if port == 0 { bound.port() } else { port };
+    Ok(format!("{host}:{port}"))
+}
+
+fn nobody_yet(folder: &Path) -> ServerError {
+    ServerError::Config(format!(
+        "{} is no server's yet: start one with --init for a new cluster, or with --join and --token for one that is there",
+        folder.display()
+    ))
+}
+
+fn file(path: &Path, source: std::io::Error) -> ServerError {
+    ServerError::Folder {
+        path: path.to_owned(),
+        source,
+    }
+}
+
+fn trust(error: impl std::fmt::Display) -> ServerError {
+    ServerError::Trust(error.to_string())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_name_that_does_not_fit_a_list_is_refused() {
+        assert!(check_name("machine-1.example").is_ok());
+        let error = check_name("No Such").unwrap_err().to_string();
+        assert!(error.contains("`No Such`") && error.contains("--name"), "{error}");
+    }
+
+    #[test]
+    fn an_address_that_others_cannot_use_is_refused() {
+        let bound: SocketAddr = "0.0.0.0:7443".parse().unwrap();
+        let told = |advertise| advertised(advertise, bound).map_err(|error| error.to_string());
+        assert_eq!(told("a.example:0"), Ok("a.example:7443".to_owned()));
+        assert_eq!(told("10.0.0.1:9"), Ok("10.0.0.1:9".to_owned()));
+        for wrong in ["0.0.0.0:7443", ":7443", "a.example", "a.example:x"] {
+            assert!(told(wrong).is_err(), "{wrong}");
+        }
+    }
+}

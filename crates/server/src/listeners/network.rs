@@ -1,0 +1,228 @@
+//! Accepts connections from the network: TLS 1.3 with optional client certificates and, on loopback, plaintext too.
+
+use std::{future::pending, io, net::SocketAddr, sync::Arc, time::Duration};
+
+use hyper_util::server::graceful::{GracefulShutdown, Watcher};
+use skep_trust::{Certificate, Identity, Io, Listener, Stream};
+use tokio::{net::TcpListener, sync::watch};
+use tokio_rustls::TlsAcceptor;
+use tonic::service::Routes;
+
+use super::{
+    anonymous::{Guest, Guests, Limits},
+    client::Client,
+    connection::{self, Http},
+    connection_limit,
+    gateway::{Gateway, Phase},
+    revocable::Revocable,
+};
+use crate::{
+    authorize::{Standing, watch_revocations},
+    core::Core,
+    join,
+};
+
+/// Connections that have shown neither a certificate nor a request yet. After a server has stopped, all of its agents and
+/// clients connect at once.
+const NEWCOMERS: Limits = Limits {
+    in_all: 2048,
+    of_each_address: 2048,
+    stay: Duration::from_secs(10),
+};
+
+/// Connections whose requests had no valid credentials: joining machines, and health checks.
+const STRANGERS: Limits = Limits {
+    in_all: 256,
+    of_each_address: 32,
+    stay: Duration::from_secs(30),
+};
+
+/// The first byte that a TLS client sends.
+const TLS_HANDSHAKE: u8 = 0x16;
+
+struct Door {
+    core: Arc<Core>,
+    acceptor: TlsAcceptor,
+    routes: Routes,
+    newcomers: Guests,
+    strangers: Guests,
+    standing: Standing,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Encryption {
+    Required,
+    Optional,
+}
+
+/// Serves until the server ends, then completes the calls in progress.
+pub(crate) async fn serve_network(
+    core: Arc<Core>,
+    loopback: Option<TcpListener>,
+    tls: Option<Listener>,
+    routes: Routes,
+) {
+    let (revoked, revocations) = watch::channel(0);
+    let door = Arc::new(Door::new(&core, routes, revocations));
+    let connections = GracefulShutdown::new();
+    tokio::join!(
+        door.listen(tls, Encryption::Required, &connections),
+        door.listen(loopback.map(Listener::Tcp), Encryption::Optional, &connections),
+        door.accept_tunneled(&connections),
+        watch_revocations(&core, revoked),
+    );
+    connections.shutdown().await;
+}
+
+impl Door {
+    fn new(core: &Arc<Core>, routes: Routes, revocations: watch::Receiver<u64>) -> Self {
+        let fits = connection_limit::connections_max();
+        Self {
+            core: core.clone(),
+            acceptor: core.access.tls.server_config().into(),
+            routes: routes.prepare(),
+            newcomers: Guests::new(NEWCOMERS.within(fits / 4)),
+            strangers: Guests::new(STRANGERS.within(fits / 8)),
+            standing: Standing::new(core.clone(), core.access.tls.clone(), revocations),
+        }
+    }
+
+    async fn listen(
+        self: &Arc<Self>,
+        listener: Option<Listener>,
+        encryption: Encryption,
+        connections: &GracefulShutdown,
+    ) {
+        let Some(listener) = listener else { return };
+        let serve = |stream, peer| {
+            self.clone()
+                .serve(stream, peer, encryption, connections.watcher())
+        };
+        connection_limit::accept(listener, &self.core.shutdown, serve).await;
+    }
+
+    async fn accept_tunneled(self: &Arc<Self>, connections: &GracefulShutdown) {
+        let mut queue = self.core.access.tunneled.receiver.lock().await;
+        while let Some(Some((stream, peer))) = self.core.shutdown.run_until_cancelled(queue.recv()).await {
+            tokio::spawn(
+                self.clone()
+                    .serve(stream, peer, Encryption::Required, connections.watcher()),
+            );
+        }
+    }
+
+    async fn serve(
+        self: Arc<Self>,
+        stream: Stream,
+        peer: SocketAddr,
+        encryption: Encryption,
+        watcher: Watcher,
+    ) {
+        let newcomer = self.newcomers.enter(peer.ip());
+        let greeted = tokio::select! {
+            biased;
+            greeted = self.shake_hands(stream, encryption) => greeted,
+            () = newcomer.leaves() => Err(io::ErrorKind::TimedOut.into()),
+            () = self.core.shutdown.cancelled() => return,
+        };
+        let Ok((stream, client)) =
+            greeted.inspect_err(|error| tracing::debug!(%peer, %error, "no handshake"))
+        else {
+            return;
+        };
+        let is_known = matches!(client, Client::Plaintext) || accepted(&client).is_some();
+        let http = if is_known { Http::Known } else { Http::Uncertified };
+        let gateway = Gateway::new(self.core.clone(), self.routes.clone(), client, Some(peer.ip()));
+        let (stream, mut handle) = Revocable::new(stream);
+        let served = async {
+            connection::serve(http, Box::new(stream), gateway.clone(), watcher).await;
+            self.core.shutdown.run_until_cancelled(handle.closed()).await;
+        };
+        // Everything on a connection ends with it: sessions, watches, commands.
+        tokio::select! {
+            biased;
+            () = served => {}
+            () = self.expulsion(&gateway, newcomer, peer) => {}
+        }
+    }
+
+    async fn shake_hands(&self, stream: Stream, encryption: Encryption) -> io::Result<(Box<dyn Io>, Client)> {
+        if let (Stream::Tcp(tcp), Encryption::Optional) = (&stream, encryption) {
+            let mut first = [0];
+            tcp.peek(&mut first).await?;
+            if first != [TLS_HANDSHAKE] {
+                return Ok((Box::new(stream), Client::Plaintext));
+            }
+        }
+        let standing = self.standing.begin();
+        let stream = self.acceptor.accept(stream).await?;
+        let leaf = stream.get_ref().1.peer_certificates().and_then(<[_]>::first);
+        let certificate = leaf.and_then(|leaf| Certificate::from_der(leaf.clone().into_owned()).ok());
+        Ok((
+            Box::new(stream),
+            certificate.map_or(Client::Uncertified, |certificate| {
+                Client::of(certificate, standing)
+            }),
+        ))
+    }
+
+    /// Waits until the connection has to end: its certificate is no longer accepted, or it shows no token in time.
+    async fn expulsion(&self, gateway: &Gateway, newcomer: Guest, peer: SocketAddr) {
+        if let Some((certificate, standing)) = accepted(&gateway.client) {
+            drop(newcomer);
+            self.take_note(certificate);
+            let lost = standing.clone().lost(certificate).await;
+            tracing::info!(%peer, %lost, "a connection was cut");
+            return;
+        }
+        let phase = match next_phase(gateway, Phase::Silent, newcomer).await {
+            Some(Phase::Anonymous) => {
+                next_phase(gateway, Phase::Anonymous, self.strangers.enter(peer.ip())).await
+            }
+            phase => phase,
+        };
+        match phase {
+            Some(_) => pending().await,
+            None => tracing::debug!(%peer, "a stranger had to leave"),
+        }
+    }
+
+    /// A machine that presents its certificate has received the answer to its join request.
+    fn take_note(&self, certificate: &Arc<Certificate>) {
+        let core = &self.core;
+        let is_in = match certificate.identity {
+            Some(Identity::Node { .. }) => true,
+            // A server that has not entered the cluster yet may have to join again.
+            Some(Identity::Server { id, .. }) => {
+                core.store.peers().borrow().iter().any(|member| member.id == id)
+            }
+            _ => false,
+        };
+        if is_in {
+            let (core, certificate) = (core.clone(), certificate.clone());
+            tokio::spawn(async move { join::arrived(&core, &certificate).await });
+        }
+    }
+}
+
+/// The client's certificate, unless it is revoked: then the client is a stranger, and each call tells it why.
+fn accepted(client: &Client) -> Option<(&Arc<Certificate>, &Standing)> {
+    match client {
+        Client::Certified {
+            certificate,
+            standing,
+            ..
+        } if standing.check(certificate).is_ok() => Some((certificate, standing)),
+        _ => None,
+    }
+}
+
+/// The connection's phase after `current`; `None` if the guest has to leave before.
+async fn next_phase(gateway: &Gateway, current: Phase, guest: Guest) -> Option<Phase> {
+    let mut phase = gateway.phase.subscribe();
+    tokio::select! {
+        biased;
+        next = phase.wait_for(|phase| *phase > current) => next.ok().map(|next| *next),
+        () = guest.leaves() => None,
+    }
+}

@@ -1,0 +1,31 @@
+//! Takes the time from the other servers while this machine's clock is unset.
+
+use std::time::Duration;
+
+use skep_trust::Wire;
+use tokio::time::sleep;
+
+use crate::{
+    clock::{advance_to, machine_time},
+    core::Core,
+};
+
+/// Adopts the latest time among the other servers; returns once the machine's clock is set.
+pub(crate) async fn follow_clocks(core: &Core, wire: &Wire) {
+    while machine_time().is_none() {
+        let members = core.store.peers().borrow().clone();
+        for member in members
+            .iter()
+            .filter(|member| member.id != core.store.server_id())
+        {
+            let address = std::slice::from_ref(&member.address);
+            if let Ok(time) = skep_trust::server_time(wire, address, &core.access.tls).await {
+                advance_to(time);
+            }
+        }
+        sleep(ASK_EVERY).await;
+    }
+}
+
+/// Interval between requests for the time of the other servers, while the clock is unset.
+const ASK_EVERY: Duration = Duration::from_secs(10);

@@ -1,0 +1,245 @@
+//! Adds a new server: first as a learner, then as a voter once it has caught up.
+
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
+
+use skep_grpc::peer_client::PeerClient;
+use skep_proto::EnterRequest;
+use skep_store::{Member, MemberStatus, MembershipError, Role};
+use tokio::time::Instant;
+
+use crate::peers::Channels;
+use crate::{
+    core::Core,
+    failure::Failure,
+    format::{self, Known},
+    members::failure,
+};
+
+/// More voters slow every write down and hardly increase the availability.
+pub(crate) const VOTERS_MAX: usize = 5;
+
+/// How long a new server may take to catch up before it has to retry.
+const CATCH_UP_WITHIN: Duration = Duration::from_secs(120);
+
+const LOOK_EVERY: Duration = Duration::from_millis(100);
+
+/// The longest delay between two join attempts.
+const KNOCK_PAUSE_MAX: Duration = Duration::from_secs(5);
+
+/// How long a server may still count as reachable after it stopped; longer than the leader's timeout.
+const SILENT_WITHIN: Duration = Duration::from_secs(5);
+
+/// Adds a server to the cluster; true if it became a voter.
+///
+/// # Errors
+/// If a running server has its name or address, there is no leader, or it does not catch up.
+pub(crate) async fn enter(core: &Arc<Core>, request: EnterRequest) -> Result<bool, Failure> {
+    format::check_newcomer(core, &request)?;
+    let member = Member::new(request.id, request.name, request.address);
+    let replaced = silent_rivals(core, &member).await?;
+    let known = core.store.roll_call().await.map_err(failure)?;
+    let before = known.iter().find(|status| status.member.id == member.id);
+    match before {
+        None => {
+            tracing::info!(
+                id = member.id,
+                name = member.name,
+                address = member.address,
+                "a server enters"
+            );
+            core.store.add_learner(member.clone()).await.map_err(failure)?;
+        }
+        // The address was changed in the meantime, and the server was never reached at the first one.
+        Some(status) if status.member != member => {
+            core.store.relocate(member.clone()).await.map_err(failure)?;
+        }
+        Some(_) => {}
+    }
+    let stays = |status: &&MemberStatus| is_voter(status) && !replaced.contains(&status.member.id);
+    let voter = if before.is_some_and(is_voter) {
+        true
+    } else if request.learner || known.iter().filter(stays).count() >= VOTERS_MAX {
+        false
+    } else {
+        promote(core, member.id).await?;
+        true
+    };
+    if !replaced.is_empty() {
+        replace(core, &member).await?;
+    }
+    Ok(voter)
+}
+
+/// Removes the servers that the new one replaces, now that it follows the log.
+async fn replace(core: &Core, member: &Member) -> Result<(), Failure> {
+    let deadline = Instant::now() + CATCH_UP_WITHIN;
+    loop {
+        let known = core.store.roll_call().await.map_err(failure)?;
+        let new = known.iter().find(|status| status.member.id == member.id);
+        if new.is_some_and(|new| new.reached.is_some() || new.leads) {
+            break;
+        }
+        if Instant::now() > deadline {
+            let message = format!("the others do not reach this server at {}", member.address);
+            return Err(Failure::Unavailable(message));
+        }
+        tokio::time::sleep(LOOK_EVERY).await;
+    }
+    // A server that has returned meanwhile stays.
+    for old in silent_rivals(core, member).await.unwrap_or_default() {
+        tracing::info!(id = old, by = member.id, "a server is replaced");
+        core.store.remove(old).await.map_err(failure)?;
+    }
+    Ok(())
+}
+
+fn is_voter(status: &MemberStatus) -> bool {
+    status.role == Role::Voter
+}
+
+/// Promotes a learner to voter once it has caught up.
+async fn promote(core: &Core, id: u64) -> Result<(), Failure> {
+    let deadline = Instant::now() + CATCH_UP_WITHIN;
+    loop {
+        match core.store.promote(id).await {
+            Ok(()) => return Ok(()),
+            Err(MembershipError::Behind { .. } | MembershipError::InProgress)
+                if Instant::now() < deadline =>
+            {
+                tokio::time::sleep(LOOK_EVERY).await;
+            }
+            Err(error) => return Err(failure(error)),
+        }
+    }
+}
+
+/// The servers that a new one replaces: those with its name or address that are unreachable.
+///
+/// # Errors
+/// If one of them is running, or there is no leader to tell.
+pub(crate) async fn silent_rivals(core: &Core, member: &Member) -> Result<Vec<u64>, Failure> {
+    let deadline = Instant::now() + SILENT_WITHIN;
+    loop {
+        let known = core.store.roll_call().await.map_err(failure)?;
+        let rivals: Vec<&MemberStatus> = rivals(member, &known).collect();
+        for rival in &rivals {
+            if core.store.answers(&rival.member).await {
+                return Err(taken(member, &rival.member));
+            }
+        }
+        // The leader may reach a server that this one does not, or the server has stopped just now.
+        match rivals.iter().find(|rival| rival.leads || rival.reached.is_some()) {
+            None => return Ok(rivals.iter().map(|rival| rival.member.id).collect()),
+            Some(heard) if Instant::now() > deadline => return Err(taken(member, &heard.member)),
+            Some(_) => tokio::time::sleep(LOOK_EVERY).await,
+        }
+    }
+}
+
+/// Other servers with the same name or address.
+fn rivals<'a>(member: &'a Member, known: &'a [MemberStatus]) -> impl Iterator<Item = &'a MemberStatus> {
+    known.iter().filter(|status| {
+        let Member { id, name, address } = &status.member;
+        *id != member.id && (*name == member.name || *address == member.address)
+    })
+}
+
+/// The error for a server whose name or address is taken.
+fn taken(member: &Member, living: &Member) -> Failure {
+    Failure::BadRequest(if living.name == member.name {
+        format!(
+            "a server called {} is in the cluster already, at {}: choose another name with --name",
+            living.name, living.address
+        )
+    } else {
+        format!(
+            "server {} answers at {}: say with --advertise under which address this server is reached",
+            living.name, living.address
+        )
+    })
+}
+
+/// Asks the cluster's servers in turn to add this one, until it succeeds.
+///
+/// # Errors
+/// If the cluster refuses; the reason, for people.
+pub(crate) async fn knock(
+    channels: &Channels,
+    servers: &[String],
+    member: &Member,
+    learner: bool,
+) -> Result<bool, String> {
+    let here = Known::here();
+    let request = EnterRequest {
+        id: member.id,
+        name: member.name.clone(),
+        address: member.address.clone(),
+        learner,
+        version: here.program,
+        oldest_format: here.oldest,
+        newest_format: here.newest,
+    };
+    let mut pause = LOOK_EVERY;
+    let mut told: BTreeMap<&str, String> = BTreeMap::new();
+    loop {
+        for server in servers {
+            let mut peer = PeerClient::new(channels.calls(server)?);
+            match peer.enter(request.clone()).await {
+                Ok(answer) => return Ok(answer.into_inner().voter),
+                Err(status) => match status.code() {
+                    // The server may have been added and removed before it knew. The other servers are asked.
+                    _ if channels.doubts.note(&status) => {}
+                    tonic::Code::InvalidArgument | tonic::Code::PermissionDenied => {
+                        return Err(status.message().to_owned());
+                    }
+                    _ if told
+                        .get(server.as_str())
+                        .is_some_and(|why| why == status.message()) => {}
+                    _ => {
+                        tracing::info!(server, why = status.message(), "not admitted yet: retrying");
+                        told.insert(server, status.message().to_owned());
+                    }
+                },
+            }
+        }
+        tokio::time::sleep(pause).await;
+        pause = (pause * 2).min(KNOCK_PAUSE_MAX);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn status(id: u64, name: &str, address: &str) -> MemberStatus {
+        MemberStatus {
+            member: Member::new(id, name, address),
+            role: Role::Voter,
+            leads: false,
+            reached: None,
+        }
+    }
+
+    #[test]
+    fn a_server_comes_in_the_way_of_those_with_its_name_or_address() {
+        let known = [status(1, "a", "a:7443"), status(2, "b", "b:7443")];
+        let rivals = |id, name: &str, address: &str| -> Vec<u64> {
+            let member = Member::new(id, name, address);
+            rivals(&member, &known).map(|rival| rival.member.id).collect()
+        };
+        assert_eq!(rivals(4, "b", "b:7443"), [2]);
+        assert_eq!(rivals(4, "b", "new:7443"), [2]);
+        assert_eq!(rivals(4, "c", "a:7443"), [1]);
+        assert_eq!(rivals(4, "b", "a:7443"), [1, 2]);
+        assert_eq!(rivals(4, "c", "c:7443"), Vec::<u64>::new());
+        assert_eq!(rivals(2, "b", "b:7443"), Vec::<u64>::new(), "it asks again");
+    }
+
+    #[test]
+    fn a_server_whose_place_is_taken_is_told_what_to_change() {
+        let living = Member::new(2, "b", "b:7443");
+        let told = |name, address| tonic::Status::from(taken(&Member::new(4, name, address), &living));
+        assert!(told("b", "c:7443").message().contains("--name"));
+        assert!(told("c", "b:7443").message().contains("--advertise"));
+    }
+}

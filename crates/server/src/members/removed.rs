@@ -1,0 +1,97 @@
+//! Finds out whether this server has been removed from its cluster.
+
+use std::{sync::Arc, time::Duration};
+
+use skep_grpc::peer_client::PeerClient;
+use skep_proto::CertificateRequest;
+use tokio::time::sleep;
+
+use crate::{
+    core::Core,
+    peers::{Channels, is_refusal},
+};
+
+/// Timeout for another server's answer.
+const ANSWER_WITHIN: Duration = Duration::from_secs(2);
+
+/// The others may learn of a removal a moment after the removed server.
+const ATTEMPTS: u32 = 10;
+const PAUSE: Duration = Duration::from_millis(500);
+
+/// Shortest interval between queries while most servers do not confirm the removal.
+const AGAIN_AFTER: Duration = Duration::from_secs(30);
+
+/// Ends this server once it has been removed. The word of a single server does not suffice: a majority has to confirm it.
+pub(crate) async fn keep_standing(core: Arc<Core>) {
+    let follow = async {
+        let (Some(home), Some(peers)) = (&core.home, &core.peers) else {
+            return std::future::pending().await;
+        };
+        let id = core.store.server_id();
+        loop {
+            let missing = async {
+                if !home.gates().is_empty() {
+                    core.store.joined().await;
+                }
+                let mut members = core.store.peers();
+                let missing = members.wait_for(|members| {
+                    let mut ids = members.iter().map(|member| member.id);
+                    !members.is_empty() && ids.all(|member| member != id)
+                });
+                missing.await.is_ok()
+            };
+            tokio::select! {
+                () = peers.doubts.raised() => {}
+                true = missing => {}
+            }
+            if is_out(&core, peers, home.gates()).await {
+                tracing::warn!("this server was removed from the cluster");
+                return core.departure.depart();
+            }
+            tracing::warn!(
+                "another server says that this one was removed, and most of them do not: it goes on"
+            );
+            sleep(AGAIN_AFTER).await;
+        }
+    };
+    tokio::select! {
+        () = follow => core.shutdown.cancelled().await,
+        () = core.shutdown.cancelled() => {}
+    }
+}
+
+/// True if most of the other servers say that this one was removed. A server that has not heard from its cluster yet asks
+/// those that it is joining through.
+async fn is_out(core: &Core, peers: &Channels, gates: &[String]) -> bool {
+    let id = core.store.server_id();
+    for _ in 0..ATTEMPTS {
+        let members = core.store.peers().borrow().clone();
+        let others = members.into_iter().filter(|member| member.id != id);
+        let mut others: Vec<String> = others.map(|member| member.address).collect();
+        if others.is_empty() {
+            others = gates.to_vec();
+        }
+        let answers = others
+            .iter()
+            .map(|address| says_removed(peers, address, core.store.lineage()));
+        let answers = futures::future::join_all(answers).await;
+        if answers.into_iter().filter(|removed| *removed).count() * 2 > others.len() {
+            return true;
+        }
+        sleep(PAUSE).await;
+    }
+    false
+}
+
+/// True if the server at this address refuses this one as removed.
+async fn says_removed(peers: &Channels, address: &str, lineage: &str) -> bool {
+    let Ok(channel) = peers.calls(address) else {
+        return false;
+    };
+    let mut peer = PeerClient::new(channel);
+    let asked = peer.certificate(CertificateRequest::default());
+    match tokio::time::timeout(ANSWER_WITHIN, asked).await {
+        Ok(Err(status)) => is_refusal(&status, lineage),
+        _ => false,
+    }
+}

@@ -1,0 +1,436 @@
+//! Starts, supervises and stops the server's tasks.
+
+mod routes;
+
+use std::{
+    io,
+    net::SocketAddr,
+    path::PathBuf,
+    pin::{Pin, pin},
+    sync::Arc,
+    time::{Duration, Instant},
+};
+
+use skep_controllers::{Ipv4Block, Settings};
+use skep_grpc::seal_server::SealServer;
+use skep_store::{Member, Store, StoreConfig};
+use skep_trust::Keys;
+use tokio::{
+    sync::oneshot,
+    task::{JoinError, JoinSet},
+};
+use tokio_util::sync::CancellationToken;
+
+use crate::{
+    ServerConfig, ServerError,
+    agents::{Heard, Leases, ReportQueue, Reports, Sessions, batch_reports, keep_in_touch},
+    alerts,
+    authorize::Access,
+    clock,
+    core::Core,
+    dashboard::Links,
+    failure::Failure,
+    history::{self, History},
+    identity::{self, Home},
+    join,
+    listeners::{self, Listeners, Local},
+    members::{Departure, follow_clocks, keep_standing, knock},
+    metrics::Metrics,
+    network::{Network, keep_network, service_ranges},
+    peers::{Channels, PeerTransport},
+    read::Pages,
+    seal::{self, SealService},
+    sessions::{self, Greeting, Wakes, keep_greeting, wake_sessions},
+    streams::tunnels::Tunnels,
+    tasks::{
+        bootstrap::bootstrap,
+        controllers::{Journal, lead},
+    },
+    usage::share_usage,
+};
+
+/// How long calls in progress may continue at shutdown.
+const DRAIN: Duration = Duration::from_secs(5);
+
+/// Timeout for transferring the leadership at shutdown.
+const HAND_OVER_WITHIN: Duration = Duration::from_secs(1);
+
+/// The addresses of a started server.
+#[derive(Clone, Debug)]
+pub struct Ready {
+    /// Its Unix socket.
+    pub socket: PathBuf,
+    /// Its loopback or TLS address, if it listens on one.
+    pub address: Option<SocketAddr>,
+    /// The cluster's id, which never changes.
+    pub cluster_id: String,
+}
+
+/// A running server. Boxed, so that the large future is compiled once, in this crate.
+pub type Running = Pin<Box<dyn Future<Output = Result<(), ServerError>> + Send>>;
+
+type Parts = JoinSet<(&'static str, io::Result<()>)>;
+
+/// Runs a server until `shutdown` is cancelled. Signals `ready` once the server is a member of its cluster and answers
+/// calls.
+///
+/// # Errors
+/// If the configuration is invalid, the data folder cannot be used, an address is in use, the cluster refuses or has
+/// removed the server, or a task fails.
+pub fn run(config: ServerConfig, ready: oneshot::Sender<Ready>, shutdown: CancellationToken) -> Running {
+    Box::pin(serve(config, ready, shutdown))
+}
+
+async fn serve(
+    config: ServerConfig,
+    ready: oneshot::Sender<Ready>,
+    shutdown: CancellationToken,
+) -> Result<(), ServerError> {
+    let started = Instant::now();
+    let settings = settings(&config)?;
+    if let Some(cluster) = &config.cluster {
+        identity::check_data(&cluster.home, &config.data_dir)?;
+    }
+    make_folders(&config)?;
+    clock::resume(&config.data_dir);
+    let mut local = Local::open(&config).await?;
+    let Some(mut keys) = seal::unlocked(&config, &mut local, &shutdown).await? else {
+        return Ok(());
+    };
+    if let Some(cluster) = &config.cluster {
+        identity::check_twin(&cluster.home, &keys.sealer(), &config.wire).await?;
+    }
+    let listeners = Listeners::open(local, &config).await?;
+    let home = tokio::select! {
+        home = open_home(&config, &listeners, &keys) => home?.map(Arc::new),
+        () = shutdown.cancelled() => return Ok(()),
+    };
+    let peers = home
+        .as_ref()
+        .map(|home| Arc::new(Channels::new(home.tls.clone(), config.wire.clone())));
+    let access = Access::open(&config, home.as_deref())?;
+    let vault = seal::vault(&keys);
+    let store = store_config(&config, home.as_deref(), peers.as_ref()).vault(vault.clone());
+    let store = Store::open(store).await?;
+    seal::forget_old(&mut keys, &config.data_dir, &vault)?;
+    let shutdown = shutdown.child_token();
+    let (reports, queue) = Reports::new();
+    let advertised = home.as_ref().map(|home| home.member().address);
+    let network = Network::new(&settings, config.network.direct_routes);
+    let core = Arc::new(Core {
+        store: store.clone(),
+        access,
+        settings,
+        autoscaling: config.autoscaling.clone(),
+        secret_sources: config.secret_sources.clone(),
+        leases: Leases::default(),
+        heard: Heard::default(),
+        sessions: Sessions::default(),
+        wakes: Wakes::default(),
+        greeting: Greeting::default(),
+        network,
+        reports,
+        metrics: Metrics::default(),
+        tunnels: Tunnels::default(),
+        blobs: skep_exchange::Tracker::default(),
+        upgrade: crate::tasks::upgrade::Published::default(),
+        pages: Pages::default(),
+        history: History::new(&config, vault.clone()),
+        links: Links::default(),
+        alert_queues: alerts::Queues::default(),
+        frames: Arc::default(),
+        predicting: Arc::default(),
+        documents: Arc::default(),
+        addresses: listeners.addresses(&config, advertised.as_deref()),
+        home: home.clone(),
+        peers,
+        departure: Departure::default(),
+        started,
+        shutdown: shutdown.clone(),
+    });
+    let parts = Server {
+        core: &core,
+        config: &config,
+        home: home.as_deref(),
+        seal: SealService::new(&core, &vault, &config.data_dir, &keys),
+    };
+    let ended = parts.serve(listeners, queue, ready).await;
+    drop(parts);
+    shutdown.cancel();
+    drop(core);
+    store.shutdown().await;
+    if let (Err(ServerError::Left), Some(home)) = (&ended, &home) {
+        let aside = home.leave()?;
+        tracing::info!(folder = %aside.display(), "this server's data was set aside");
+    }
+    ended
+}
+
+fn settings(config: &ServerConfig) -> Result<Settings, ServerError> {
+    if let Some(address) = config.listen {
+        if !address.ip().is_loopback() {
+            return Err(ServerError::Config(format!(
+                "{address} is not a loopback address: without TLS, a server listens on 127.0.0.1 or [::1] only"
+            )));
+        }
+        if config.token.is_empty() {
+            let message = "a server that listens on TCP needs a token that its clients must carry";
+            return Err(ServerError::Config(message.to_owned()));
+        }
+    }
+    let cluster_cidr: Ipv4Block = config
+        .pod_cidr
+        .parse()
+        .map_err(|error| ServerError::Config(format!("pod CIDR: {error}")))?;
+    let settings = Settings {
+        cluster_cidr,
+        services: service_ranges(&config.network, cluster_cidr)?,
+        default_toleration: config.eviction,
+        scoring: config.scoring,
+        rebalancing: config.rebalancing,
+        ..Settings::default()
+    };
+    if cluster_cidr.blocks(settings.node_cidr_prefix) == 0 {
+        return Err(ServerError::Config(format!(
+            "pod CIDR: `{}` is too small: each node takes a /{} of it; a /16 is enough for 256 nodes",
+            config.pod_cidr, settings.node_cidr_prefix
+        )));
+    }
+    Ok(settings)
+}
+
+fn make_folders(config: &ServerConfig) -> Result<(), ServerError> {
+    let folder = |path: PathBuf| {
+        std::fs::create_dir_all(&path).map_err(|source| ServerError::Folder {
+            path: path.clone(),
+            source,
+        })
+    };
+    folder(config.data_dir.clone())?;
+    if let Some(cluster) = &config.cluster {
+        folder(cluster.home.clone())?;
+    }
+    match config.socket.parent() {
+        Some(parent) if !parent.as_os_str().is_empty() => folder(parent.to_owned()),
+        _ => Ok(()),
+    }
+}
+
+fn open_journal(config: &ServerConfig) -> Result<Arc<Journal>, ServerError> {
+    let journal = Journal::open(&config.data_dir).map_err(|source| ServerError::Folder {
+        path: config.data_dir.clone(),
+        source,
+    });
+    journal.map(Arc::new)
+}
+
+async fn open_home(
+    config: &ServerConfig,
+    listeners: &Listeners,
+    keys: &Keys,
+) -> Result<Option<Home>, ServerError> {
+    match (&config.cluster, listeners.address()) {
+        (Some(cluster), Some(bound)) => {
+            let sealer = keys.sealer();
+            Home::open(cluster, &config.data_dir, bound, &config.wire, sealer)
+                .await
+                .map(Some)
+        }
+        _ => Ok(None),
+    }
+}
+
+fn store_config(config: &ServerConfig, home: Option<&Home>, peers: Option<&Arc<Channels>>) -> StoreConfig {
+    let mut store = StoreConfig::new(&config.data_dir);
+    store.heartbeat = config.heartbeat.unwrap_or(store.heartbeat);
+    store.backups = config.backups;
+    if let (Some(home), Some(peers)) = (home, peers) {
+        store.member = home.member();
+        store.start = home.start();
+        store.transport = Some(Arc::new(PeerTransport::new(store.member.id, peers.clone())));
+    }
+    store
+}
+
+/// A server with its store and listeners open.
+struct Server<'a> {
+    core: &'a Arc<Core>,
+    config: &'a ServerConfig,
+    home: Option<&'a Home>,
+    seal: SealService,
+}
+
+impl Server<'_> {
+    /// Runs the tasks until shutdown, or until one of them fails.
+    async fn serve(
+        &self,
+        listeners: Listeners,
+        queue: ReportQueue,
+        ready: oneshot::Sender<Ready>,
+    ) -> Result<(), ServerError> {
+        if self.home.is_none() {
+            prepare(self.core).await?;
+        }
+        let (core, shutdown) = (self.core, self.core.shutdown.clone());
+        let address = listeners.address();
+        let journal = Some(open_journal(self.config)?).filter(|_| self.config.controllers);
+        let mut parts = self.parts(listeners, queue, journal).await;
+        let mut settling = pin!(self.settle());
+        let mut ready = Some(ready);
+        let ended = loop {
+            tokio::select! {
+                // At shutdown every task ends: that is not a failure.
+                biased;
+                () = shutdown.cancelled() => break Ok(()),
+                () = core.departure.departed() => break Err(ServerError::Left),
+                living = core.store.displaced() => break Err(self.twin_of(living)),
+                why = core.store.failed() => break Err(ServerError::Store(why)),
+                Some(part) = parts.join_next() => break Err(unexpected(part)),
+                settled = &mut settling, if ready.is_some() => {
+                    if let Err(error) = settled {
+                        break Err(error);
+                    }
+                    let where_to_find = Ready {
+                        socket: self.config.socket.clone(),
+                        address,
+                        cluster_id: core.store.cluster_id().to_owned(),
+                    };
+                    // The receiver may have been dropped.
+                    drop(ready.take().map(|ready| ready.send(where_to_find)));
+                }
+            }
+        };
+        hand_over(core).await;
+        shutdown.cancel();
+        let drained = async { while parts.join_next().await.is_some() {} };
+        if tokio::time::timeout(DRAIN, drained).await.is_err() {
+            tracing::warn!("calls in progress were cut off");
+        }
+        parts.shutdown().await;
+        ended
+    }
+
+    /// The error for a copy of a server that runs elsewhere.
+    fn twin_of(&self, living: Member) -> ServerError {
+        let home = self.config.cluster.as_ref().map(|cluster| cluster.home.clone());
+        ServerError::Twin {
+            id: living.id,
+            name: living.name,
+            address: living.address,
+            home: home.unwrap_or_default(),
+        }
+    }
+
+    async fn parts(&self, listeners: Listeners, queue: ReportQueue, journal: Option<Arc<Journal>>) -> Parts {
+        let core = self.core;
+        let mut parts = Parts::new();
+        let services = routes::for_clients(core).await;
+        let local = services.clone().add_service(SealServer::new(self.seal.clone()));
+        parts.spawn(part(
+            "the Unix socket",
+            listeners::serve_local(core.clone(), listeners.local, local),
+        ));
+        let services = routes::with_machines(core, services);
+        let served = listeners::serve_network(core.clone(), listeners.loopback, listeners.tls, services);
+        parts.spawn(part("the network listeners", served));
+        parts.spawn(part(
+            "the care for certificates",
+            join::keep_credentials(core.clone()),
+        ));
+        if self.home.is_some() {
+            parts.spawn(part("the word to agents", keep_greeting(core.clone())));
+            parts.spawn(part("the talk with the leader", keep_in_touch(core.clone())));
+            parts.spawn(part("the sharing of usage", share_usage(core.clone())));
+            parts.spawn(part("the look at the members", keep_standing(core.clone())));
+        }
+        parts.spawn(part("the waking of sessions", wake_sessions(core.clone())));
+        parts.spawn(part("the word on the network", keep_network(core.clone())));
+        parts.spawn(part("the leader's loop", lead(core.clone(), journal)));
+        parts.spawn(part(
+            "the alert policies",
+            sessions::follow_policies(core.clone()),
+        ));
+        parts.spawn(part(
+            "the image replicator",
+            crate::tasks::keep_copies(core.clone()),
+        ));
+        parts.spawn(part("the history recorder", history::record(core.clone())));
+        let (folder, wire) = (self.config.data_dir.clone(), self.config.wire.clone());
+        let clocks = core.clone();
+        parts.spawn(part("the clock", async move {
+            let both = async { tokio::join!(clock::keep_record(&folder), follow_clocks(&clocks, &wire)) };
+            clocks.shutdown.run_until_cancelled(both).await;
+        }));
+        if let Some(host) = self.config.host.clone() {
+            parts.spawn(part(
+                "the upgrade task",
+                crate::tasks::upgrade::run(core.clone(), host),
+            ));
+        }
+        let batcher = core.clone();
+        parts.spawn(part("the writer of reports", async move {
+            batch_reports(&batcher, queue).await;
+        }));
+        parts
+    }
+
+    /// Completes the start: the server joins its cluster, and the cluster gets its CA.
+    async fn settle(&self) -> Result<(), ServerError> {
+        let (Some(home), Some(peers)) = (self.home, &self.core.peers) else {
+            return Ok(());
+        };
+        if !home.gates().is_empty() {
+            let learner = self
+                .config
+                .cluster
+                .as_ref()
+                .is_some_and(|cluster| cluster.learner);
+            let voter = knock(peers, home.gates(), &home.member(), learner).await;
+            let voter = voter.map_err(ServerError::Join)?;
+            self.core.store.joined().await;
+            home.entered()?;
+            tracing::info!(voter, "is a server of the cluster");
+        }
+        if let Some(ca) = home.new_ca()? {
+            prepare(self.core).await?;
+            join::found(self.core, &ca).await.map_err(bootstrap_failed)?;
+            home.forget_new_ca()?;
+        }
+        Ok(())
+    }
+}
+
+async fn prepare(core: &Core) -> Result<(), ServerError> {
+    bootstrap(core).await.map_err(bootstrap_failed)
+}
+
+fn bootstrap_failed(failure: Failure) -> ServerError {
+    ServerError::Bootstrap(tonic::Status::from(failure).message().to_owned())
+}
+
+/// Transfers the leadership while the server can still communicate.
+async fn hand_over(core: &Core) {
+    let alone = core.store.peers().borrow().len() <= 1;
+    if core.peers.is_none() || alone || !core.leads() {
+        return;
+    }
+    match tokio::time::timeout(HAND_OVER_WITHIN, core.store.transfer_leader(None)).await {
+        Ok(Ok(())) => tracing::info!("leadership transferred"),
+        Ok(Err(error)) => tracing::info!("{error}"),
+        Err(_) => tracing::info!("no server took over the leadership in time"),
+    }
+}
+
+async fn part(name: &'static str, runs: impl Future<Output = ()>) -> (&'static str, io::Result<()>) {
+    runs.await;
+    (name, Ok(()))
+}
+
+fn unexpected(part: Result<(&'static str, io::Result<()>), JoinError>) -> ServerError {
+    let (part, why) = match part {
+        Ok((part, Ok(()))) => (part, "nobody told it to".to_owned()),
+        Ok((part, Err(error))) => (part, error.to_string()),
+        Err(error) => ("a part of the server", error.to_string()),
+    };
+    ServerError::Part { part, why }
+}

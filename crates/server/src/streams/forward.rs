@@ -1,0 +1,136 @@
+//! Forwards logs and exec requests to the server that holds the agent's session.
+
+use std::{
+    pin::Pin,
+    sync::Arc,
+    task::{Context, Poll},
+};
+
+use futures::{Stream, StreamExt};
+use skep_api::{Node, ObjectKey};
+use skep_grpc::peer_client::PeerClient;
+use skep_proto::{ExecInput, ExecOutput, LogChunk, LogsRequest, PingRequest, PingResponse};
+use skep_state::State;
+use tokio::sync::mpsc;
+use tokio_stream::wrappers::ReceiverStream;
+use tonic::{Status, Streaming, transport::Channel};
+
+use crate::{
+    agents::SERVER_ANNOTATION,
+    core::Core,
+    failure::Failure,
+    streams::{Inputs, tunnels::TUNNEL_MESSAGES},
+};
+
+/// Streams a container's logs through the server that holds the agent's session; `None` if that is this one, or unknown.
+pub(crate) async fn logs_elsewhere(
+    core: &Arc<Core>,
+    state: &State,
+    node: &str,
+    request: &LogsRequest,
+) -> Option<Result<ReceiverStream<Result<LogChunk, Status>>, Status>> {
+    let mut peer = holder(core, state, node).await?;
+    Some(match peer.logs(request.clone()).await {
+        Ok(answer) => Ok(relay(core, answer.into_inner())),
+        Err(status) => Err(told_by(status)),
+    })
+}
+
+/// As [`logs_elsewhere`], for a ping.
+pub(crate) async fn ping_elsewhere(
+    core: &Core,
+    state: &State,
+    node: &str,
+    request: &PingRequest,
+) -> Option<Result<PingResponse, Status>> {
+    let answer = holder(core, state, node).await?.ping(request.clone()).await;
+    Some(answer.map(tonic::Response::into_inner).map_err(told_by))
+}
+
+/// Opens a stream to a pod through the server that holds the agent's session. Returns the input if that is this
+/// server, or unknown.
+pub(crate) async fn exec_elsewhere(
+    core: &Arc<Core>,
+    state: &State,
+    node: &str,
+    start: ExecInput,
+    input: Inputs,
+) -> Result<Result<ReceiverStream<Result<ExecOutput, Status>>, Status>, Inputs> {
+    let Some(mut peer) = holder(core, state, node).await else {
+        return Err(input);
+    };
+    let input = futures::stream::iter([start]).chain(UntilError(input));
+    Ok(match peer.exec(input).await {
+        Ok(answer) => Ok(relay(core, answer.into_inner())),
+        Err(status) => Err(told_by(status)),
+    })
+}
+
+/// A client's messages until it aborts. A named type, because rustc cannot prove a call with boxed combinators to be `Send`.
+struct UntilError(Inputs);
+
+impl Stream for UntilError {
+    type Item = ExecInput;
+
+    fn poll_next(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Option<ExecInput>> {
+        self.0.poll_next_unpin(context).map(|message| message?.ok())
+    }
+}
+
+async fn holder(core: &Core, state: &State, node: &str) -> Option<PeerClient<Channel>> {
+    session_holder(core, state, node).await.map(PeerClient::new)
+}
+
+/// The server that holds the session of a node's agent, if it is another one.
+pub(crate) async fn session_holder(core: &Core, state: &State, node: &str) -> Option<Channel> {
+    let peers = core.peers.as_ref()?;
+    if core.sessions.has(node) {
+        return None;
+    }
+    let node = state.get::<Node>(&ObjectKey::cluster(node))?;
+    let id: u64 = node.metadata.annotations.get(SERVER_ANNOTATION)?.parse().ok()?;
+    if id == core.store.server_id() {
+        return None;
+    }
+    let members = core.store.members().await;
+    let address = members
+        .into_iter()
+        .find(|status| status.member.id == id)?
+        .member
+        .address;
+    peers.calls(&address).ok()
+}
+
+fn relay<T: Send + 'static>(core: &Core, mut from: Streaming<T>) -> ReceiverStream<Result<T, Status>> {
+    let (out, messages) = mpsc::channel(TUNNEL_MESSAGES);
+    let shutdown = core.shutdown.clone();
+    let client = out.clone();
+    let pipe = async move {
+        while let Some(message) = from.next().await {
+            let last = message.is_err();
+            if out.send(message.map_err(told_by)).await.is_err() || last {
+                return;
+            }
+        }
+    };
+    tokio::spawn(async move {
+        tokio::select! {
+                    () = pipe => {}
+        () = client.closed() => {}
+                    () = shutdown.cancelled() => {}
+                }
+    });
+    ReceiverStream::new(messages)
+}
+
+/// Errors of the other server are passed on; a failed connection gets a message of our own.
+fn told_by(status: Status) -> Status {
+    match std::error::Error::source(&status) {
+        None => status,
+        Some(_) => Failure::Unavailable(format!(
+            "the server that the node's agent talks to cannot be reached: {}",
+            status.message()
+        ))
+        .into(),
+    }
+}

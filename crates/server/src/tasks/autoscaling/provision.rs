@@ -1,0 +1,145 @@
+//! The loop of one pool's provisioner. A provider that hangs delays no other pool.
+
+use std::{sync::Arc, time::Duration};
+
+use skep_api::{Condition, MachinePhase, Node, NodePool, Object, ObjectKey, Resource, Time};
+use skep_controllers::{
+    EventNote, Transaction,
+    node_autoscaler::{ADVANCE_EVERY, COMPONENT},
+};
+use skep_proto::{CreateTokenRequest, JoinRole, RemoveNodeRequest};
+use skep_providers::{Cluster, Join, ProviderError, Provisioner};
+use skep_state::{Change, Precondition, State};
+use tokio::time::{Instant, sleep};
+
+use super::commit;
+use crate::{agents::remove_node, clock::now, core::Core, failure::Failure, join};
+
+/// Interval between syncs while machines come or go or the provider fails, and otherwise.
+const BUSY_INTERVAL: Duration = Duration::from_secs(5);
+const QUIET_INTERVAL: Duration = Duration::from_secs(60);
+
+struct PoolCluster {
+    core: Arc<Core>,
+    uid: String,
+    provider: String,
+}
+
+/// Runs while the pool has this provider; returns the pool's uid.
+pub(super) async fn run(core: Arc<Core>, uid: String, provider: String) -> String {
+    let cluster = PoolCluster { core, uid, provider };
+    let (core, name) = (&cluster.core, &cluster.provider);
+    let mut provisioner = Provisioner::new(&cluster, name, core.autoscaling.providers.get(name));
+    let mut synced: Option<Instant> = None;
+    loop {
+        let Some(interval) = cluster.find(&core.view()).map(interval) else {
+            return cluster.uid.clone();
+        };
+        if synced.is_none_or(|at| at.elapsed() >= interval) {
+            if let Err(error) = provisioner.sync().await {
+                tracing::warn!(provider = name, %error, "machines cannot be provisioned");
+            }
+            synced = Some(Instant::now());
+        }
+        sleep(ADVANCE_EVERY).await;
+    }
+}
+
+fn interval(pool: &NodePool) -> Duration {
+    let is_busy = pool
+        .status
+        .machines
+        .iter()
+        .any(|machine| machine.phase.is_upcoming() || machine.phase == MachinePhase::Deleting);
+    if is_busy || !Condition::is_true(&pool.status.conditions, NodePool::PROVIDER_READY) {
+        BUSY_INTERVAL
+    } else {
+        QUIET_INTERVAL
+    }
+}
+
+impl PoolCluster {
+    fn find<'a>(&self, state: &'a State) -> Option<&'a NodePool> {
+        let pool = NodePool::from_object(state.by_uid(&self.uid)?)?;
+        (pool.spec.autoscaling.as_ref()?.provider == self.provider).then_some(pool)
+    }
+}
+
+#[async_trait::async_trait]
+impl Cluster for PoolCluster {
+    fn now(&self) -> Time {
+        now()
+    }
+
+    async fn pool(&self) -> Result<NodePool, ProviderError> {
+        let state = self.core.read(false).await.map_err(unavailable)?;
+        let pool = self.find(&state).filter(|_| self.core.leads()).cloned();
+        pool.ok_or_else(|| ProviderError::Cluster("the pool or the leader has changed".to_owned()))
+    }
+
+    async fn write(&self, pool: NodePool) -> Result<bool, ProviderError> {
+        let known = self
+            .find(&self.core.view())
+            .map(|pool| pool.status.backoffs.clone())
+            .unwrap_or_default();
+        let mut events = Vec::new();
+        for backoff in pool
+            .status
+            .backoffs
+            .iter()
+            .filter(|backoff| !known.contains(backoff))
+        {
+            events.push(EventNote::warning(
+                &pool,
+                COMPONENT,
+                "FailedToScaleUpGroup",
+                &backoff.message,
+            ));
+        }
+        let object = Object::from(pool);
+        let changes = vec![Change {
+            only_if: Precondition::of(&object),
+            ..Change::update_status(object)
+        }];
+        Ok(commit(&self.core, Transaction { changes, events }).await)
+    }
+
+    fn node(&self, id: &str) -> Option<Node> {
+        let state = self.core.view();
+        let named = state.get::<Node>(&ObjectKey::cluster(id));
+        named
+            .or_else(|| state.list::<Node>(None).find(|node| node.is_instance(id)))
+            .cloned()
+    }
+
+    async fn join(&self, uses: u32, lifetime_seconds: u64) -> Result<Option<Join>, ProviderError> {
+        if self.core.home.is_none() {
+            return Ok(None);
+        }
+        let request = CreateTokenRequest {
+            role: JoinRole::Agent.into(),
+            lifetime_seconds,
+            uses,
+        };
+        let token = join::new_token(&self.core, &request).await.map_err(unavailable)?;
+        Ok(Some(Join {
+            servers: join::servers(&self.core),
+            token,
+        }))
+    }
+
+    async fn remove_node(&self, name: &str) -> Result<(), ProviderError> {
+        let request = RemoveNodeRequest {
+            name: name.to_owned(),
+            even_if_ready: false,
+        };
+        remove_node(&self.core, &request)
+            .await
+            .map(drop)
+            .map_err(unavailable)
+    }
+}
+
+fn unavailable(failure: Failure) -> ProviderError {
+    ProviderError::Cluster(tonic::Status::from(failure).message().to_owned())
+}

@@ -1,0 +1,223 @@
+//! A Certificate: looks at its secret, and issues what is due.
+
+use std::{collections::BTreeMap, sync::Arc};
+
+use skep_api::{
+    Certificate, CertificateSpec, CertificateStatus, ObjectKey, PrivateKeyAlgorithm,
+    PrivateKeyRotationPolicy, Secret, Time,
+};
+use skep_certificates::{Authority, Issued, KEY, PrivateKey, csr, entry, read, self_signed};
+use skep_controllers::{
+    EventNote,
+    certificates::{
+        AnyIssuer, COMPONENT, Content, Found, Step, TLS_SECRET, acme_names, check_issued, failed, filled,
+        issued, issuing, key_of, labelled, next, next_try, status,
+    },
+};
+use skep_state::{Change, Refusal, State};
+use tonic::Status;
+
+use super::{acme, record};
+use crate::{blocking::long, clock::now, core::Core, failure::Failure};
+
+/// The most attempts to write a secret that others change at the same time.
+const ATTEMPTS: u32 = 8;
+
+/// Does what a Certificate needs now; returns when it needs something again.
+pub(super) async fn look(
+    core: &Arc<Core>,
+    key: &ObjectKey,
+    is_changed: bool,
+) -> Result<Option<Time>, Failure> {
+    let state = core.read(false).await?;
+    let Some(stored) = state
+        .get::<Certificate>(key)
+        .filter(|one| !one.metadata.is_deleting())
+    else {
+        return Ok(None);
+    };
+    let mut certificate = stored.clone();
+    if is_changed {
+        certificate.status.failed_issuance_attempts = None;
+        certificate.status.last_failure_time = None;
+    }
+    let found = find(&state, &certificate);
+    let step = next(&state, &certificate, found.as_ref(), now());
+    if let Step::Issue(why) = &step {
+        return issue(core, &state, &certificate, found.as_ref(), why).await;
+    }
+    let status = status(&certificate, found.as_ref(), &step, now());
+    let mut changes = Vec::new();
+    let mut notes = Vec::new();
+    if status != stored.status {
+        // An issuer tells itself why it is not ready.
+        if let Step::Blocked { reason, message } = &step
+            && *reason != "IssuerNotReady"
+        {
+            notes.push(EventNote::warning(stored, COMPONENT, reason, message));
+        }
+        changes.push(with_status(stored, status));
+    }
+    if let (Step::Keep(_), Some(found)) = (&step, &found) {
+        changes.extend(labelled(stored, found.secret).map(Change::update));
+    }
+    record::write(core, changes, &notes).await?;
+    Ok(match step {
+        Step::Keep(at) | Step::Wait(at) => Some(at),
+        Step::Blocked { .. } | Step::Issue(_) => None,
+    })
+}
+
+fn find<'a>(state: &'a State, certificate: &Certificate) -> Option<Found<'a>> {
+    let key = ObjectKey::new(&certificate.metadata.namespace, &certificate.spec.secret_name);
+    let secret = state.get::<Secret>(&key)?;
+    let authority = AnyIssuer::of(state, certificate).and_then(|issuer| authority(state, issuer).ok());
+    let content = long(|| read(secret, authority.as_ref())).map_err(|error| error.to_string());
+    Some(Found { secret, content })
+}
+
+/// The CA that an issuer signs with.
+///
+/// # Errors
+/// Says why there is none.
+pub(super) fn authority(state: &State, issuer: AnyIssuer<'_>) -> Result<Authority, String> {
+    let ca = issuer.spec().ca.as_ref().ok_or("it has no CA")?;
+    let key = issuer.secret(state, &ca.secret_name);
+    let Some(secret) = state.get::<Secret>(&key) else {
+        return Err(format!(
+            "there is no secret {key}: create it, with the CA's certificate in tls.crt and its key in tls.key"
+        ));
+    };
+    Authority::read(secret, now()).map_err(|error| format!("secret {key}: {error}"))
+}
+
+async fn issue(
+    core: &Arc<Core>,
+    state: &State,
+    certificate: &Certificate,
+    found: Option<&Found<'_>>,
+    why: &str,
+) -> Result<Option<Time>, Failure> {
+    let issuer = AnyIssuer::of(state, certificate).expect("next has found it");
+    let (algorithm, _) = key_of(&certificate.spec);
+    // Both take a while.
+    if issuer.spec().acme.is_some() || algorithm == PrivateKeyAlgorithm::RSA {
+        let change = with_status(certificate, issuing(certificate, why, now()));
+        let note = EventNote::normal(certificate, COMPONENT, "Issuing", why);
+        record::write(core, vec![change], &[note]).await?;
+    }
+    let outcome = match make(core, state, certificate, issuer, found).await {
+        Ok((entries, content)) => store(core, certificate, entries).await.map(|()| content),
+        Err(why) => Err(why),
+    };
+    let (status, note) = match &outcome {
+        Ok(content) => {
+            let message = format!(
+                "it is valid until {}, in secret {}",
+                content.not_after, certificate.spec.secret_name
+            );
+            let note = EventNote::normal(certificate, COMPONENT, "Issued", message);
+            (issued(certificate, content, now()), note)
+        }
+        Err(why) => {
+            let note = EventNote::warning(certificate, COMPONENT, "Failed", why);
+            (failed(certificate, why, now()), note)
+        }
+    };
+    let again_at = match &outcome {
+        Ok(content) => Some(content.renew_at(&certificate.spec)),
+        Err(_) => next_try(&status),
+    };
+    record::write(core, vec![with_status(certificate, status)], &[note]).await?;
+    Ok(again_at)
+}
+
+fn with_status(certificate: &Certificate, status: CertificateStatus) -> Change {
+    Change::update_status(Certificate {
+        status,
+        ..certificate.clone()
+    })
+}
+
+/// The entries of the secret, and what its certificate says.
+async fn make(
+    core: &Arc<Core>,
+    state: &State,
+    certificate: &Certificate,
+    issuer: AnyIssuer<'_>,
+    found: Option<&Found<'_>>,
+) -> Result<(BTreeMap<String, String>, Content), String> {
+    let spec = &certificate.spec;
+    let text = |error: skep_certificates::Error| error.to_string();
+    let key = match found.and_then(|found| kept_key(spec, found)) {
+        Some(key) => key,
+        None => new_key(spec).await?,
+    };
+    let issued = if issuer.spec().acme.is_some() {
+        let hosts = acme_names(spec);
+        let names: Vec<String> = hosts.iter().cloned().collect();
+        let request = csr(&names, &spec.common_name, &key).map_err(text)?;
+        let chain = acme::order(core, state, issuer, &hosts, &request).await?;
+        Issued { chain, ca: None }
+    } else if issuer.spec().ca.is_some() {
+        authority(state, issuer)?.sign(spec, &key, now()).map_err(text)?
+    } else {
+        self_signed(spec, &key, now()).map_err(text)?
+    };
+    let encoding = spec.private_key.as_ref().and_then(|key| key.encoding);
+    let entries = issued.entries(&key.pem(encoding.unwrap_or_default()));
+    let content = read(&filled(certificate, None, entries.clone()), None).map_err(text)?;
+    check_issued(spec, &content, now())?;
+    Ok((entries, content))
+}
+
+/// The present key, if it stays.
+fn kept_key(spec: &CertificateSpec, found: &Found<'_>) -> Option<PrivateKey> {
+    let policy = spec.private_key.as_ref()?.rotation_policy;
+    let is_kept = policy == Some(PrivateKeyRotationPolicy::Never);
+    let fits = found
+        .content
+        .as_ref()
+        .is_ok_and(|content| content.key == key_of(spec));
+    let text = entry(found.secret, KEY).ok().filter(|_| is_kept && fits)?;
+    PrivateKey::from_pem(&text).ok()
+}
+
+async fn new_key(spec: &CertificateSpec) -> Result<PrivateKey, String> {
+    let (algorithm, bits) = key_of(spec);
+    let made = tokio::task::spawn_blocking(move || PrivateKey::generate(algorithm, bits)).await;
+    made.expect("it does not panic")
+        .map_err(|error| error.to_string())
+}
+
+/// Puts the entries into the Certificate's secret.
+async fn store(
+    core: &Core,
+    certificate: &Certificate,
+    entries: BTreeMap<String, String>,
+) -> Result<(), String> {
+    let key = ObjectKey::new(&certificate.metadata.namespace, &certificate.spec.secret_name);
+    let told = |failure: Failure| Status::from(failure).message().to_owned();
+    for _ in 0..ATTEMPTS {
+        let state = core.read(false).await.map_err(told)?;
+        let present = state.get::<Secret>(&key);
+        if present.is_some_and(|present| present.r#type != TLS_SECRET) {
+            break;
+        }
+        let secret = filled(certificate, present, entries.clone());
+        let change = if present.is_some() {
+            Change::update(secret)
+        } else {
+            Change::create(secret)
+        };
+        let outcome = record::write(core, vec![change], &[]).await.map_err(told)?.pop();
+        match outcome {
+            Some(Err(
+                Refusal::Conflict { .. } | Refusal::AlreadyExists { .. } | Refusal::NotFound { .. },
+            )) => {}
+            Some(Err(refusal)) => return Err(refusal.to_string()),
+            Some(Ok(_)) | None => return Ok(()),
+        }
+    }
+    Err(format!("secret {} is being changed by somebody else", key.name))
+}

@@ -1,0 +1,122 @@
+//! Has webhooks and image policies review the pods that controllers create, in tasks beside the leader's loop, which never
+//! waits for them.
+
+use std::{future::pending, sync::Arc, time::Duration};
+
+use futures::future::join_all;
+use skep_access::Caller;
+use skep_api::{Kind, ObjectKey, OperationType, Pod};
+use skep_controllers::{Draft, Manager, Moment, PodReviews, ReviewedPod, Work};
+use skep_policy::images::enforced_on;
+use tokio::{sync::Semaphore, task::JoinSet};
+
+use crate::webhooks::{Request, matching};
+use crate::{core::Core, failure::Failure, image_policy, write};
+
+/// The most workloads whose pods are reviewed at a time, and the most calls for each.
+const WORKLOADS_AT_ONCE: usize = 32;
+const PODS_AT_ONCE: usize = 4;
+
+/// The reviews of one term; dropping it cancels them.
+pub(crate) struct PodAdmission {
+    core: Arc<Core>,
+    caller: Caller,
+    reviews: PodReviews,
+    tasks: JoinSet<(Work, Vec<ReviewedPod>)>,
+    finished: Vec<(Work, Vec<ReviewedPod>)>,
+    permits: Arc<Semaphore>,
+}
+
+impl PodAdmission {
+    pub(crate) fn new(core: Arc<Core>) -> Self {
+        Self {
+            core,
+            caller: Caller::system("controller-manager"),
+            reviews: PodReviews::default(),
+            tasks: JoinSet::new(),
+            finished: Vec::new(),
+            permits: Arc::new(Semaphore::new(WORKLOADS_AT_ONCE)),
+        }
+    }
+
+    /// As [`Manager::decide`], holding back pods until they are admitted.
+    pub(crate) fn decide(&mut self, manager: &mut Manager, moment: &Moment<'_>) -> Draft {
+        self.collect(manager, moment.at);
+        let any = ObjectKey::cluster("");
+        let request = Request::new(OperationType::Create, Kind::Pod, &any, &self.caller.user);
+        let hooks = matching::hooks(moment.state, &request);
+        let needs_review = |pod: &Pod| {
+            enforced_on(moment.state, pod).is_some()
+                || hooks.iter().flatten().any(|hook| {
+                    hook.selects_namespace(moment.state, &pod.metadata.namespace)
+                        && hook.webhook.object_selector.matches(&pod.metadata.labels)
+                })
+        };
+        manager.decide_with(moment, &mut |work, wanted| {
+            if let Some(mut pods) = self.reviews.gate(moment, work, wanted, &needs_review) {
+                // The first pod resolves a tag, and the others take its digest.
+                if pods
+                    .first()
+                    .is_some_and(|pod| image_policy::resolves_tag(moment.state, pod))
+                {
+                    pods.truncate(1);
+                }
+                let (core, caller, permits, work) = (
+                    self.core.clone(),
+                    self.caller.clone(),
+                    self.permits.clone(),
+                    work.clone(),
+                );
+                self.tasks.spawn(async move {
+                    let _permit = permits.acquire().await;
+                    (work, review(&core, &caller, &pods).await)
+                });
+            }
+        })
+    }
+
+    /// Waits until a review has ended. Cancel safe.
+    pub(crate) async fn progress(&mut self) {
+        match self.tasks.join_next().await {
+            Some(ended) => self.finished.extend(ended),
+            None => pending().await,
+        }
+    }
+
+    fn collect(&mut self, manager: &mut Manager, at: Duration) {
+        let ended = std::iter::from_fn(|| self.tasks.try_join_next()).flatten();
+        for (work, pods) in self.finished.drain(..).chain(ended) {
+            self.reviews.finish(&work, pods, at);
+            manager.wake(work);
+        }
+    }
+}
+
+/// Gives up after a group of which no pod was admitted: the rest would wait for the same timeout.
+async fn review(core: &Arc<Core>, caller: &Caller, pods: &[Pod]) -> Vec<ReviewedPod> {
+    let mut reviewed = Vec::new();
+    for group in pods.chunks(PODS_AT_ONCE) {
+        let calls: Vec<_> = group
+            .iter()
+            .map(|pod| write::admit_pod(core, caller, pod))
+            .collect();
+        let verdicts = join_all(calls).await;
+        let is_futile = verdicts.iter().all(Result::is_err);
+        reviewed.extend(group.iter().zip(verdicts).map(|(pod, verdict)| ReviewedPod {
+            proposed: pod.clone(),
+            admitted: verdict.map_err(explain),
+        }));
+        if is_futile {
+            break;
+        }
+    }
+    reviewed
+}
+
+/// Without the pod's generated name, so that a repeated refusal changes no status.
+fn explain(failure: Failure) -> String {
+    match failure {
+        Failure::Forbidden(_, _, why) => format!("pod is forbidden: {why}"),
+        other => tonic::Status::from(other).message().to_owned(),
+    }
+}

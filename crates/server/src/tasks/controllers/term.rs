@@ -1,0 +1,146 @@
+//! One term of leadership: follow changes, decide, write, repeat.
+
+use std::{sync::Arc, time::Duration};
+
+use skep_controllers::{Draft, Fate, Manager, Moment, Work};
+use skep_state::{Refusal, State, StateEvent};
+use skep_store::ProposeError;
+use tokio::time::Instant;
+
+use super::{entry::Entries, incident, journal::Journal, watchdog::Watchdog};
+use crate::{clock::now, core::Core, stamp::stamp_new, tasks::controllers::PodAdmission};
+
+/// Delay after the log could not be written.
+const FAILURE_PAUSE: Duration = Duration::from_millis(500);
+
+struct Term {
+    core: Arc<Core>,
+    began: Instant,
+    manager: Manager,
+    entries: Entries,
+    admission: PodAdmission,
+}
+
+/// Runs a term until dropped. `None` if a step hangs: it is set aside, and the next term goes on without it.
+pub(super) async fn run(core: &Arc<Core>, journal: &Arc<Journal>) -> Option<()> {
+    let watchdog = Watchdog::new(journal.clone());
+    let report = |step, cause| incident::record(core, step, cause);
+    let (state, observer, shared) = (core.state(), watchdog.clone(), core.clone());
+    core.leases.grant(&state);
+    let begin = move || Box::new(Term::new(shared, Manager::observed(&state, observer)));
+    let mut term = watchdog.run(true, begin, report).await?;
+    let mut revisions = core.revisions();
+    loop {
+        revisions.borrow_and_update();
+        let state = core.state();
+        let has_news = term.manager.backlog(&state) > 0;
+        let pass = move || {
+            term.follow(&state);
+            let draft = term.decide(&state);
+            (term, draft)
+        };
+        let draft;
+        (term, draft) = watchdog.run(has_news, pass, report).await?;
+        if !draft.is_empty() {
+            term.write(draft).await;
+            continue;
+        }
+        if term.manager.is_ready() {
+            // A new leader starts with a full resync: it has to send heartbeats and answer calls meanwhile.
+            tokio::task::yield_now().await;
+            continue;
+        }
+        let timer = term
+            .manager
+            .next_at(term.began.elapsed())
+            .and_then(|at| term.began.checked_add(at));
+        tokio::select! {
+            changed = revisions.changed() => if changed.is_err() { return Some(()) },
+            () = term.admission.progress() => {}
+            () = sleep_until(timer) => {}
+        }
+    }
+}
+
+impl Term {
+    fn new(core: Arc<Core>, manager: Manager) -> Self {
+        Self {
+            admission: PodAdmission::new(core.clone()),
+            core,
+            began: Instant::now(),
+            manager,
+            entries: Entries::new(),
+        }
+    }
+
+    fn follow(&mut self, state: &State) {
+        let leases = &self.core.leases;
+        let heard = |event: &StateEvent| leases.follow(state, event);
+        self.manager.follow(state, self.began.elapsed(), heard);
+    }
+
+    fn decide(&mut self, state: &State) -> Draft {
+        let wall = now();
+        let mut draft = self.admission.decide(
+            &mut self.manager,
+            &Moment {
+                state,
+                wall,
+                at: self.began.elapsed(),
+                leases: &|names| self.core.leases.of(names.iter().copied(), wall),
+                settings: &self.core.settings,
+            },
+        );
+        stamp_new(&mut draft.changes, wall);
+        draft
+    }
+
+    async fn write(&mut self, draft: Draft) {
+        let results = self.entries.propose(draft, &self.core).await;
+        let at = self.began.elapsed();
+        let mut failure = None;
+        for (origin, result) in results {
+            let fate = match &result {
+                Ok(Ok(_)) => Fate::Accepted,
+                Ok(Err(refusal)) => Fate::Refused(refusal),
+                Err(_) => Fate::NotWritten,
+            };
+            if let Some((controller, work, refusal)) = self.manager.settle(origin, fate, at) {
+                report(controller, &work, refusal);
+            }
+            // Oversized changes are retried in smaller entries.
+            let error = result
+                .err()
+                .filter(|error| !matches!(error, ProposeError::TooLarge { .. }));
+            failure = error.or(failure);
+        }
+        if let Some(error) = failure {
+            pause(&error).await;
+        }
+    }
+}
+
+/// Conflicts are part of normal operation; anything else is logged.
+fn report(controller: &str, work: &Work, refusal: &Refusal) {
+    match refusal {
+        Refusal::Conflict { .. }
+        | Refusal::NotFound { .. }
+        | Refusal::AlreadyExists { .. }
+        | Refusal::Taken { .. } => {
+            tracing::debug!(controller, key = %work.key, %refusal, "lost a race");
+        }
+        _ => tracing::warn!(controller, key = %work.key, %refusal, "a change was refused"),
+    }
+}
+
+async fn pause(error: &ProposeError) {
+    tracing::warn!(%error, "the log could not be written");
+    tokio::time::sleep(FAILURE_PAUSE).await;
+}
+
+async fn sleep_until(timer: Option<Instant>) {
+    match timer {
+        Some(at) => tokio::time::sleep_until(at).await,
+        None => std::future::pending().await,
+    }
+}

@@ -1,0 +1,204 @@
+//! One turn of one object. A turn that finds nothing new writes nothing.
+
+use std::time::Duration;
+
+use skep_api::{
+    Condition, ConditionStatus, ExternalSecret, Kind, Object, ObjectKey, Resource, SealedSecret, Secret,
+    SecretSyncStatus, SecretTemplate, duration,
+};
+use skep_controllers::{EventNote, events};
+use skep_secrets::{Data, KeyRing, Sources, secret_change};
+use skep_state::{Change, Outcome, Refusal, State};
+
+use crate::{clock::now, core::Core, failure::Failure, stamp::stamp_new};
+
+const COMPONENT: &str = "secret-controller";
+const READY: &str = "Ready";
+const RETRY_MIN: Duration = Duration::from_secs(2);
+const RETRY_MAX: Duration = Duration::from_secs(300);
+const REMINDER_INTERVAL: Duration = Duration::from_secs(7 * 86_400);
+
+#[derive(Default)]
+pub(super) struct Done {
+    /// The revision at which the Secret was written.
+    pub written: Option<u64>,
+    pub again_in: Option<Duration>,
+}
+
+/// Reason and message of the condition Ready.
+type Problem = (&'static str, String);
+
+/// A kind that generates the Secret of its name.
+trait Generator: Resource {
+    fn template(&self) -> &SecretTemplate;
+    fn status_mut(&mut self) -> &mut SecretSyncStatus;
+}
+
+pub(super) async fn run(core: &Core, sources: &Sources, kind: Kind, key: &ObjectKey) -> Done {
+    turn(core, sources, kind, key).await.unwrap_or_else(|failure| {
+        tracing::debug!(%kind, %key, why = tonic::Status::from(failure).message(), "sync postponed");
+        Done {
+            written: None,
+            again_in: Some(RETRY_MIN),
+        }
+    })
+}
+
+async fn turn(core: &Core, sources: &Sources, kind: Kind, key: &ObjectKey) -> Result<Done, Failure> {
+    let state = core.read(false).await?;
+    let object = state
+        .object(kind, key)
+        .filter(|object| !object.meta().is_deleting());
+    match object.map(|object| &**object) {
+        Some(Object::Secret(secret)) => remind(core, secret).await,
+        Some(Object::ExternalSecret(external)) => {
+            let data = sources.fetch(&state, external).await;
+            let data = data.map_err(|error| ("SourceFailed", error.to_string()));
+            let mut done = sync(core, &**external, data).await?;
+            done.again_in = done.again_in.into_iter().chain([external.spec.interval()]).min();
+            Ok(done)
+        }
+        Some(Object::SealedSecret(sealed)) => {
+            let (ring, copy) = (KeyRing::of(&state), sealed.clone());
+            let data = blocking(move || ring.open(&copy)).await?;
+            sync(
+                core,
+                &**sealed,
+                data.map_err(|error| ("UnsealFailed", error.to_string())),
+            )
+            .await
+        }
+        _ => Ok(Done::default()),
+    }
+}
+
+async fn sync<G: Generator>(core: &Core, owner: &G, data: Result<Data, Problem>) -> Result<Done, Failure> {
+    let state = core.state();
+    if state.get::<G>(&owner.key()) != Some(owner) {
+        return Err(Failure::Stale("it has changed meanwhile".to_owned()));
+    }
+    let stored = match data {
+        Ok(data) => store(core, &state, owner, &data).await?,
+        Err(problem) => Err(problem),
+    };
+    let mut reported = owner.clone();
+    let unchanged_for = report(
+        reported.status_mut(),
+        owner.meta().generation,
+        stored.as_ref().err(),
+    );
+    let change = (reported != *owner).then(|| Change::update_status(reported.into_object()));
+    let note = match &stored {
+        Ok(written) => written.map(|_| EventNote::normal(owner, COMPONENT, "Synced", "Wrote the Secret")),
+        Err((reason, message)) => change
+            .is_some()
+            .then(|| EventNote::warning(owner, COMPONENT, reason, message)),
+    };
+    write(core, change, note).await?;
+    Ok(Done {
+        again_in: stored.is_err().then(|| unchanged_for.clamp(RETRY_MIN, RETRY_MAX)),
+        written: stored.ok().flatten(),
+    })
+}
+
+/// Writes the Secret if it differs; returns the revision of that write.
+async fn store(
+    core: &Core,
+    state: &State,
+    owner: &impl Generator,
+    data: &Data,
+) -> Result<Result<Option<u64>, Problem>, Failure> {
+    let refused = |message| Ok(Err(("SecretRefused", message)));
+    let change = match secret_change(state, &owner.clone().into_object(), owner.template(), data) {
+        Ok(change) => change,
+        Err(error) => return refused(error.to_string()),
+    };
+    match write(core, change, None).await?.transpose() {
+        Ok(applied) => Ok(Ok(applied.map(|applied| applied.revision))),
+        Err(race @ (Refusal::Conflict { .. } | Refusal::AlreadyExists { .. } | Refusal::NotFound { .. })) => {
+            Err(race.into())
+        }
+        Err(refusal) => refused(refusal.to_string()),
+    }
+}
+
+/// Sets the condition Ready; returns for how long it has had this status.
+fn report(status: &mut SecretSyncStatus, generation: i64, problem: Option<&Problem>) -> Duration {
+    let mut ready = match problem {
+        None => Condition::new(READY, ConditionStatus::True, "Synced", "the Secret is up to date"),
+        Some((reason, message)) => Condition::new(READY, ConditionStatus::False, *reason, message),
+    };
+    ready.last_transition_time = Some(now().whole_secs());
+    Condition::set(&mut status.conditions, ready);
+    status.observed_generation = generation;
+    let since = Condition::find(&status.conditions, READY).and_then(|ready| ready.last_transition_time);
+    now().since(since.unwrap_or_default())
+}
+
+async fn remind(core: &Core, secret: &Secret) -> Result<Done, Failure> {
+    let Some(changed) = secret.changed_at().filter(|_| secret.is_overdue(now())) else {
+        return Ok(Done {
+            written: None,
+            again_in: secret.rotation_due().map(|due| due.since(now())),
+        });
+    };
+    let message = format!(
+        "The data has not changed for {}: rotate it, or set the annotation {} to a longer time or to never",
+        duration::human(now().since(changed)),
+        Secret::ROTATE_AFTER
+    );
+    write(
+        core,
+        None,
+        Some(EventNote::warning(secret, COMPONENT, "RotationDue", message)),
+    )
+    .await?;
+    Ok(Done {
+        written: None,
+        again_in: Some(REMINDER_INTERVAL),
+    })
+}
+
+/// Writes a change and an event in one entry; returns the first outcome.
+pub(crate) async fn write(
+    core: &Core,
+    change: Option<Change>,
+    note: Option<EventNote>,
+) -> Result<Option<Outcome>, Failure> {
+    let mut changes = Vec::from_iter(change);
+    changes.extend(events::record(&core.view(), note.as_slice(), "", now()));
+    if changes.is_empty() {
+        return Ok(None);
+    }
+    stamp_new(&mut changes, now());
+    Ok(core.propose("", changes).await?.into_iter().next())
+}
+
+/// Runs RSA operations off the async threads.
+pub(crate) async fn blocking<T: Send + 'static>(
+    work: impl FnOnce() -> T + Send + 'static,
+) -> Result<T, Failure> {
+    tokio::task::spawn_blocking(work)
+        .await
+        .map_err(|error| Failure::Internal(error.to_string()))
+}
+
+impl Generator for ExternalSecret {
+    fn template(&self) -> &SecretTemplate {
+        &self.spec.template
+    }
+
+    fn status_mut(&mut self) -> &mut SecretSyncStatus {
+        &mut self.status
+    }
+}
+
+impl Generator for SealedSecret {
+    fn template(&self) -> &SecretTemplate {
+        &self.spec.template
+    }
+
+    fn status_mut(&mut self) -> &mut SecretSyncStatus {
+        &mut self.status
+    }
+}

@@ -1,0 +1,110 @@
+//! Passes usage reports on to the other servers. Best effort: the next report replaces a lost one.
+
+use std::{
+    collections::BTreeMap,
+    sync::{Arc, Mutex},
+    time::Duration,
+};
+
+use prost::Message;
+use skep_grpc::peer_client::PeerClient;
+use skep_proto::{NodeReport, SharedUsage, UsageReport};
+use tokio::{
+    sync::Notify,
+    task::JoinSet,
+    time::{sleep, timeout},
+};
+use tonic::transport::Channel;
+
+use crate::core::Core;
+
+/// The least time between batches.
+const PAUSE: Duration = Duration::from_millis(500);
+
+/// Also bounds the batches in flight to a server that does not answer.
+const TIMEOUT: Duration = Duration::from_secs(3);
+
+const MESSAGE_BYTES: usize = 512 << 10;
+
+/// The latest unshared report of each node.
+#[derive(Default)]
+pub(crate) struct Queue {
+    reports: Mutex<BTreeMap<String, UsageReport>>,
+    filled: Notify,
+}
+
+impl Queue {
+    pub(super) fn push(&self, node: &str, report: UsageReport) {
+        self.reports
+            .lock()
+            .expect("no holder panics")
+            .insert(node.to_owned(), report);
+        self.filled.notify_one();
+    }
+
+    fn take(&self) -> Vec<SharedUsage> {
+        let reports = std::mem::take(&mut *self.reports.lock().expect("no holder panics"));
+        let (mut messages, mut bytes) = (Vec::<SharedUsage>::new(), 0);
+        for (node, report) in reports {
+            let report = NodeReport {
+                node,
+                report: Some(report),
+            };
+            let size = report.encoded_len();
+            bytes += size;
+            match messages.last_mut().filter(|_| bytes <= MESSAGE_BYTES) {
+                Some(message) => message.reports.push(report),
+                None => {
+                    messages.push(SharedUsage {
+                        reports: vec![report],
+                    });
+                    bytes = size;
+                }
+            }
+        }
+        messages
+    }
+}
+
+/// Shares the reports of this server's agents until it ends.
+pub(crate) async fn share_usage(core: Arc<Core>) {
+    let (queue, mut calls) = (&core.metrics.unshared, JoinSet::new());
+    let share = async {
+        loop {
+            queue.filled.notified().await;
+            while calls.try_join_next().is_some() {}
+            let messages = queue.take();
+            for channel in others(&core) {
+                calls.spawn(timeout(TIMEOUT, send(channel, messages.clone())));
+            }
+            sleep(PAUSE).await;
+        }
+    };
+    core.shutdown.run_until_cancelled(share).await;
+}
+
+/// Takes the reports of another server's agents.
+pub(crate) fn take_shared(core: &Core, shared: SharedUsage) {
+    for NodeReport { node, report } in shared.reports {
+        super::record(core, &node, report.unwrap_or_default());
+    }
+}
+
+fn others(core: &Core) -> Vec<Channel> {
+    let members = core.store.peers().borrow().clone();
+    let others = members
+        .iter()
+        .filter(|member| member.id != core.store.server_id());
+    others
+        .filter_map(|member| core.peers.as_ref()?.calls(&member.address).ok())
+        .collect()
+}
+
+async fn send(channel: Channel, messages: Vec<SharedUsage>) {
+    let mut peer = PeerClient::new(channel);
+    for message in messages {
+        if let Err(status) = peer.share_usage(message).await {
+            tracing::debug!(why = status.message(), "cannot share usage with another server");
+        }
+    }
+}
