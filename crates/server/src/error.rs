@@ -93,7 +93,7 @@ pub enum ServerError {
     #[error("the store has stopped because its disk failed ({0}): see to the disk and start again")]
     Store(String),
     /// A task of the server ended unexpectedly.
-    #[error("{part} ended unexpectedly: {why}")]
+    #[error("task `{part}` ended unexpectedly: {why}")]
     Part {
         /// Name of the task.
         part: &'static str,

@@ -9,6 +9,7 @@ use hyper::body::Incoming;
 use serde_json::Value;
 use skep_access::{Attributes, Caller};
 use skep_api::{Kind, Object, ObjectKey, Time};
+use skep_metrics::prometheus::Requests;
 use skep_proto::{
     LogsRequest, UsageQuery,
     request::{Bind, Create, Delete, DeleteCollection, Deleted, Evict, Patch, Update, Written},
@@ -22,32 +23,46 @@ use skep_state::State;
 use tonic::body::Body;
 
 use crate::{
-    authorize::{self, audit_reads},
+    authorize::{self, Authorizer, audit_reads},
     clock::now,
-    core::Core,
-    read::{self, Filter, Watcher},
-    streams, usage, webhooks, write,
+    read::{self, Filter, Reader, Watcher},
+    replica::Replica,
+    streams::{self, Streams},
+    usage::{self, Usage},
+    webhooks,
+    write::{self, Writer},
 };
 
 type Result<T> = std::result::Result<T, ApiError>;
 
+/// What the Kubernetes API is served from.
+pub(crate) struct Rest {
+    pub replica: Arc<Replica>,
+    pub authorizer: Arc<Authorizer>,
+    pub reader: Arc<Reader>,
+    pub writer: Arc<Writer>,
+    pub streams: Arc<Streams>,
+    pub usage: Arc<Usage>,
+    pub frames: Arc<FrameCache>,
+    pub requests: Arc<Requests>,
+}
+
 /// Answers an authenticated request.
-pub(crate) async fn serve(core: Arc<Core>, request: http::Request<Incoming>) -> Response {
+pub(crate) async fn serve(rest: Arc<Rest>, request: http::Request<Incoming>) -> Response {
     let began = Instant::now();
     let backend = ServerBackend {
-        core: core.clone(),
+        rest: rest.clone(),
         caller: authorize::caller(request.extensions()),
     };
     let (operation, response) = skep_rest::serve(Arc::new(backend), request.map(Body::new)).await;
     let code = response.status().as_u16();
-    core.metrics
-        .requests
+    rest.requests
         .observe(operation.verb, operation.resource, code, began.elapsed());
     response
 }
 
 struct ServerBackend {
-    core: Arc<Core>,
+    rest: Arc<Rest>,
     caller: Caller,
 }
 
@@ -58,7 +73,7 @@ impl Backend for ServerBackend {
     }
 
     fn authorize(&self, attributes: &Attributes) -> Result<()> {
-        Ok(self.core.authorize(&self.caller, attributes)?)
+        Ok(self.rest.authorizer.authorize(&self.caller, attributes)?)
     }
 
     fn now(&self) -> Time {
@@ -66,17 +81,17 @@ impl Backend for ServerBackend {
     }
 
     fn view(&self) -> Arc<State> {
-        self.core.view()
+        self.rest.replica.view()
     }
 
     async fn read(&self) -> Result<Arc<State>> {
-        Ok(Arc::new(self.core.read(false).await?))
+        Ok(Arc::new(self.rest.replica.read(false).await?))
     }
 
     fn list(&self, state: &State, selection: Selection<'_>, paging: Paging<'_>) -> Result<Page> {
         let filter = Filter::new(selection)?.seen_by(&self.caller);
-        let page = read::page(&self.core.pages, state, &filter, paging)?;
-        audit_reads(&self.core, &self.caller, "list", &page.objects);
+        let page = read::page(&self.rest.reader.pages, state, &filter, paging)?;
+        audit_reads(&self.rest.authorizer, &self.caller, "list", &page.objects);
         Ok(page)
     }
 
@@ -88,16 +103,23 @@ impl Backend for ServerBackend {
         bookmarks: bool,
     ) -> Result<WatchStream> {
         let filter = Filter::new(selection)?.seen_by(&self.caller);
-        let watcher = Watcher::new(self.core.clone(), &self.caller, state, filter, after, bookmarks)?;
+        let watcher = Watcher::new(
+            self.rest.authorizer.clone(),
+            &self.caller,
+            state,
+            filter,
+            after,
+            bookmarks,
+        )?;
         Ok(watcher.into_stream().err_into().boxed())
     }
 
     fn frames(&self) -> &FrameCache {
-        &self.core.frames
+        &self.rest.frames
     }
 
     fn table(&self, kind: Kind, version: &str) -> Table {
-        let layout = Layout::of(&self.core.view(), kind, version);
+        let layout = Layout::of(&self.rest.replica.view(), kind, version);
         Table {
             columns: layout.columns(),
             cells: Box::new(move |object| layout.row(object, now())),
@@ -105,66 +127,66 @@ impl Backend for ServerBackend {
     }
 
     fn scale(&self, object: &Object) -> Result<Value> {
-        Ok(write::scale_of(&self.core.view(), object)?)
+        Ok(write::scale_of(&self.rest.replica.view(), object)?)
     }
 
     fn usage(&self, kind: Kind, query: &UsageQuery) -> Result<Value> {
-        Ok(usage::resource_metrics(&self.core, kind, query)?)
+        Ok(usage::resource_metrics(&self.rest.usage, kind, query)?)
     }
 
     async fn create(&self, request: Create) -> Result<Written> {
-        Ok(write::create(&self.core, &self.caller, request).await?)
+        Ok(write::create(&self.rest.writer, &self.caller, request).await?)
     }
 
     async fn update(&self, request: Update) -> Result<Written> {
-        Ok(write::update(&self.core, &self.caller, request).await?)
+        Ok(write::update(&self.rest.writer, &self.caller, request).await?)
     }
 
     async fn patch(&self, request: Patch) -> Result<Written> {
-        Ok(write::patch(&self.core, &self.caller, request).await?)
+        Ok(write::patch(&self.rest.writer, &self.caller, request).await?)
     }
 
     async fn delete(&self, request: Delete) -> Result<Deleted> {
-        Ok(write::delete(&self.core, &self.caller, request).await?)
+        Ok(write::delete(&self.rest.writer, &self.caller, request).await?)
     }
 
     async fn delete_collection(&self, request: DeleteCollection) -> Result<Vec<Deleted>> {
-        Ok(write::delete_collection(&self.core, &self.caller, request).await?)
+        Ok(write::delete_collection(&self.rest.writer, &self.caller, request).await?)
     }
 
     async fn evict(&self, request: Evict) -> Result<Deleted> {
-        Ok(write::evict(&self.core, &self.caller, request).await?)
+        Ok(write::evict(&self.rest.writer, &self.caller, request).await?)
     }
 
     async fn bind(&self, request: Bind) -> Result<Written> {
-        Ok(write::bind(&self.core, &self.caller, request).await?)
+        Ok(write::bind(&self.rest.writer, &self.caller, request).await?)
     }
 
     async fn review(&self, document: Value) -> Result<Value> {
-        Ok(authorize::review(&self.core, &self.caller, document).await?)
+        Ok(authorize::review(&self.rest.authorizer, &self.caller, document).await?)
     }
 
     async fn token(&self, account: &ObjectKey, document: Value) -> Result<Value> {
-        Ok(authorize::token_request(&self.core, &self.caller, account, document).await?)
+        Ok(authorize::token_request(&self.rest.authorizer, &self.caller, account, document).await?)
     }
 
     async fn logs(&self, request: LogsRequest) -> Result<BoxStream<'static, Result<Bytes>>> {
-        let chunks = streams::logs(&self.core, request).await?;
+        let chunks = streams::logs(&self.rest.streams, request).await?;
         Ok(chunks.map_ok(|chunk| Bytes::from(chunk.data)).err_into().boxed())
     }
 
     fn connector(&self) -> Connect {
-        let (core, caller) = (self.core.clone(), self.caller.clone());
-        Arc::new(move |inputs| connect(core.clone(), caller.clone(), inputs).boxed())
+        let (rest, caller) = (self.rest.clone(), self.caller.clone());
+        Arc::new(move |inputs| connect(rest.streams.clone(), caller.clone(), inputs).boxed())
     }
 }
 
 /// Opens a stream once the admission webhooks have allowed its first message.
-async fn connect(core: Arc<Core>, caller: Caller, mut inputs: Inputs) -> tonic::Result<Outputs> {
+async fn connect(streams: Arc<Streams>, caller: Caller, mut inputs: Inputs) -> tonic::Result<Outputs> {
     let first = inputs.next().await.transpose()?.unwrap_or_default();
     if let Some(start) = &first.input {
-        webhooks::connect(&core, &caller, start).await?;
+        webhooks::connect(&streams, &caller, start).await?;
     }
     let inputs = tokio_stream::once(Ok(first)).chain(inputs).boxed();
-    Ok(streams::exec(&core, inputs).await?.boxed())
+    Ok(streams::exec(&streams, inputs).await?.boxed())
 }

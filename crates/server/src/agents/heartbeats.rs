@@ -10,7 +10,7 @@ use skep_grpc::peer_client::PeerClient;
 use skep_proto::HeardRequest;
 use tokio::time::Instant;
 
-use crate::{core::Core, failure::Failure};
+use crate::{agents::Agents, failure::Failure};
 
 /// Interval between reports: well within the lease of a node.
 const EVERY: Duration = Duration::from_secs(5);
@@ -45,31 +45,31 @@ impl Heard {
 }
 
 /// Reports heartbeats to the leader until the server ends.
-pub(crate) async fn keep_in_touch(core: Arc<Core>) {
+pub(crate) async fn keep_in_touch(agents: Arc<Agents>) {
     let mut last = Instant::now();
     loop {
         tokio::select! {
             () = tokio::time::sleep(EVERY) => {}
-            () = core.shutdown.cancelled() => return,
+            () = agents.replica.shutdown.cancelled() => return,
         }
-        if core.sessions.is_empty() {
+        if agents.sessions.is_empty() {
             last = Instant::now();
             continue;
         }
-        let nodes = core.heard.take();
-        match tell_leader(&core, nodes.iter().cloned().collect()).await {
+        let nodes = agents.heard.take();
+        match tell_leader(&agents, nodes.iter().cloned().collect()).await {
             Ok(()) => last = Instant::now(),
             Err(failure) => {
                 tracing::warn!(
                     why = tonic::Status::from(failure).message(),
                     "cannot reach the leader"
                 );
-                core.heard.put_back(nodes);
+                agents.heard.put_back(nodes);
             }
         }
         if last.elapsed() > OUT_OF_TOUCH_MAX {
             tracing::warn!("agents are sent to other servers: this one is cut off");
-            core.sessions.send_away();
+            agents.sessions.send_away();
         }
     }
 }
@@ -78,13 +78,15 @@ pub(crate) async fn keep_in_touch(core: Arc<Core>) {
 ///
 /// # Errors
 /// If no such leader can be reached.
-pub(crate) async fn tell_leader(core: &Core, nodes: Vec<String>) -> Result<(), Failure> {
-    let Some(peers) = &core.peers else { return Ok(()) };
-    if core.leads() {
-        return take_in(core, nodes).await;
+pub(crate) async fn tell_leader(agents: &Agents, nodes: Vec<String>) -> Result<(), Failure> {
+    let Some(peers) = &agents.membership.peers else {
+        return Ok(());
+    };
+    if agents.replica.leads() {
+        return take_in(agents, nodes).await;
     }
     let unknown = || Failure::Unavailable("no server is known to lead".to_owned());
-    let leader = core.store.leader().ok_or_else(unknown)?;
+    let leader = agents.replica.store.leader().ok_or_else(unknown)?;
     let channel = peers.calls(&leader.address).map_err(Failure::Unavailable)?;
     let mut peer = PeerClient::new(channel);
     let told = tokio::time::timeout(WITHIN, peer.heard(HeardRequest { nodes })).await;
@@ -98,17 +100,17 @@ pub(crate) async fn tell_leader(core: &Core, nodes: Vec<String>) -> Result<(), F
 ///
 /// # Errors
 /// If this server is not the leader, or has no quorum.
-pub(crate) async fn take_in(core: &Core, nodes: Vec<String>) -> Result<(), Failure> {
-    if !core.leads() {
+pub(crate) async fn take_in(agents: &Agents, nodes: Vec<String>) -> Result<(), Failure> {
+    if !agents.replica.leads() {
         return Err(Failure::Unavailable("this server does not lead".to_owned()));
     }
     // A leader that was cut off may not know yet that there is another one.
     let late = |_| Failure::Unavailable("too few servers answer".to_owned());
-    tokio::time::timeout(WITHIN, core.read(false))
+    tokio::time::timeout(WITHIN, agents.replica.read(false))
         .await
         .map_err(late)??;
     for node in &nodes {
-        core.leases.renew(node);
+        agents.leases.renew(node);
     }
     Ok(())
 }

@@ -6,12 +6,15 @@ pub(crate) mod registry;
 mod remove;
 mod reports;
 
+use crate::{membership::Membership, replica::Replica};
+use std::sync::Arc;
+
 pub(crate) use self::heartbeats::Heard;
 pub(crate) use self::heartbeats::keep_in_touch;
 pub(crate) use self::heartbeats::take_in;
 pub(crate) use self::heartbeats::tell_leader;
 pub(crate) use self::leases::Leases;
-pub(crate) use self::registry::Sessions;
+pub(crate) use self::registry::Registry;
 pub(crate) use self::remove::remove as remove_node;
 pub(crate) use self::reports::ReportQueue;
 pub(crate) use self::reports::Reports;
@@ -19,3 +22,22 @@ pub(crate) use self::reports::batch_reports;
 
 /// Names, on a node, the server that its agent talks to; written when that changes.
 pub(crate) const SERVER_ANNOTATION: &str = "skep.io/server";
+
+/// The agents that are connected to this server, and when each node was last heard of.
+pub(crate) struct Agents {
+    pub replica: Arc<Replica>,
+    pub membership: Arc<Membership>,
+    pub sessions: Registry,
+    pub leases: Leases,
+    pub heard: Heard,
+}
+
+impl Agents {
+    /// Records a sign of life of the node, which is reported to the leader in time.
+    pub(crate) fn hear(&self, node: &str) {
+        self.leases.renew(node);
+        if self.membership.peers.is_some() {
+            self.heard.note(node);
+        }
+    }
+}

@@ -16,7 +16,7 @@ pub(crate) type Down = mpsc::Sender<Result<ServerMessage, Status>>;
 
 /// The sessions in progress, by node.
 #[derive(Clone, Default)]
-pub(crate) struct Sessions {
+pub(crate) struct Registry {
     by_node: Arc<Mutex<HashMap<String, Entry>>>,
 }
 
@@ -63,7 +63,7 @@ pub(crate) enum Taken {
 
 /// A session's place in the registry, given up when dropped.
 pub(crate) struct Place {
-    sessions: Sessions,
+    sessions: Registry,
     node: String,
     number: u64,
     pub heard: Heard,
@@ -75,7 +75,7 @@ pub(crate) struct Place {
     pub removed: CancellationToken,
 }
 
-impl Sessions {
+impl Registry {
     /// True where no agent is connected.
     pub(crate) fn is_empty(&self) -> bool {
         self.by_node.lock().expect("no holder panics").is_empty()
@@ -190,7 +190,7 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn of_two_machines_that_are_one_node_the_living_one_keeps_its_place() {
-        let sessions = Sessions::default();
+        let sessions = Registry::default();
         let (down, _told) = mpsc::channel(1);
         let original = sessions.enter("a", "boot-1", down);
         assert_eq!(
@@ -210,7 +210,7 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn a_machine_that_went_down_without_a_word_gets_its_place_back() {
-        let sessions = Sessions::default();
+        let sessions = Registry::default();
         let (down, _told) = mpsc::channel(1);
         let before = sessions.enter("a", "boot-1", down.clone());
         assert_eq!(sessions.contest("a", "boot-2", PATIENCE), Err(Taken::Silent));

@@ -5,7 +5,7 @@ use skep_proto::{RemoveNodeRequest, RemoveNodeResponse};
 use skep_state::{Change, DeleteOptions, Refusal, State};
 use skep_trust::Identity;
 
-use crate::{core::Core, failure::Failure, join};
+use crate::{agents::Agents, failure::Failure, join};
 
 /// Pods whose end is written in one entry.
 const PODS_MAX: usize = 512;
@@ -14,24 +14,27 @@ const PODS_MAX: usize = 512;
 ///
 /// # Errors
 /// Where the node is ready and the request does not say that it goes all the same, or the state cannot be read or written.
-pub(crate) async fn remove(core: &Core, request: &RemoveNodeRequest) -> Result<RemoveNodeResponse, Failure> {
+pub(crate) async fn remove(
+    agents: &Agents,
+    request: &RemoveNodeRequest,
+) -> Result<RemoveNodeResponse, Failure> {
     let name = &request.name;
     if let Some(problem) = names::dns_subdomain(name) {
         return Err(Failure::BadRequest(format!("name: `{name}` {problem}")));
     }
     let key = ObjectKey::cluster(name);
-    let state = core.read(false).await?;
+    let state = agents.replica.read(false).await?;
     let known = state.get::<Node>(&key).is_some();
-    check(core, &state, request)?;
-    join::revoke_identity(core, &Identity::Node { name: name.clone() }).await?;
+    check(agents, &state, request)?;
+    join::revoke_identity(&agents.membership, &Identity::Node { name: name.clone() }).await?;
     let mut pods = 0;
     loop {
-        let state = core.read(false).await?;
+        let state = agents.replica.read(false).await?;
         let changes = changes(&state, &key);
         if changes.is_empty() {
             break;
         }
-        for outcome in core.propose("", changes).await? {
+        for outcome in agents.replica.propose("", changes).await? {
             match outcome {
                 Ok(applied) => pods += u32::from(applied.object.kind() == Kind::Pod),
                 Err(Refusal::NotFound { .. } | Refusal::Conflict { .. }) => {}
@@ -39,14 +42,14 @@ pub(crate) async fn remove(core: &Core, request: &RemoveNodeRequest) -> Result<R
             }
         }
     }
-    core.sessions.end(name);
+    agents.sessions.end(name);
     tracing::info!(node = name, pods, "removed from the cluster");
     Ok(RemoveNodeResponse { known, pods })
 }
 
-fn check(core: &Core, state: &State, request: &RemoveNodeRequest) -> Result<(), Failure> {
+fn check(agents: &Agents, state: &State, request: &RemoveNodeRequest) -> Result<(), Failure> {
     let name = &request.name;
-    if core.home.is_none() && core.sessions.has(name) {
+    if agents.membership.identity.is_none() && agents.sessions.has(name) {
         // Its agent needs no certificate: nothing can keep it out.
         return Err(Failure::BadRequest(format!(
             "node {name} is this machine's own, and would be back at once: stop `skep up`"

@@ -9,7 +9,7 @@ use tokio::{
     time::Instant,
 };
 
-use crate::{clock::now, core::Core, failure::Failure, stamp::stamp_new};
+use crate::{clock::now, failure::Failure, replica::Replica, stamp::stamp_new};
 
 /// How long a report may wait for others to share its entry.
 const LINGER: Duration = Duration::from_millis(2);
@@ -80,15 +80,15 @@ impl Reports {
 }
 
 /// Writes reports until the server ends.
-pub(crate) async fn batch_reports(core: &Core, mut queue: ReportQueue) {
+pub(crate) async fn batch_reports(replica: &Replica, mut queue: ReportQueue) {
     loop {
         let first = tokio::select! {
             first = queue.0.recv() => first,
-            () = core.shutdown.cancelled() => return,
+            () = replica.shutdown.cancelled() => return,
         };
         let Some(first) = first else { return };
         let batch = collect(&mut queue.0, first).await;
-        write(core, batch).await;
+        write(replica, batch).await;
     }
 }
 
@@ -112,7 +112,7 @@ async fn collect(queue: &mut mpsc::Receiver<Report>, first: Report) -> Vec<Repor
     batch
 }
 
-async fn write(core: &Core, batch: Vec<Report>) {
+async fn write(replica: &Replica, batch: Vec<Report>) {
     let (mut changes, mut waiting) = (Vec::new(), Vec::new());
     let mut notes: BTreeMap<String, Vec<EventNote>> = BTreeMap::new();
     for report in batch {
@@ -120,7 +120,7 @@ async fn write(core: &Core, batch: Vec<Report>) {
         notes.entry(report.host).or_default().extend(report.notes);
         waiting.push(report.done);
     }
-    let state = core.view();
+    let state = replica.view();
     for (host, notes) in &notes {
         changes.extend(events::record(&state, notes, host, now()));
     }
@@ -129,7 +129,7 @@ async fn write(core: &Core, batch: Vec<Report>) {
     let written = if changes.is_empty() {
         Ok(Vec::new())
     } else {
-        core.propose("", changes).await
+        replica.propose("", changes).await
     };
     let written = written.map(|outcomes| {
         for refusal in outcomes.iter().filter_map(|outcome| outcome.as_ref().err()) {

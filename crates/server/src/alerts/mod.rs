@@ -9,14 +9,25 @@ use skep_api::{AlertPolicy, AlertPolicySpec, Kind, Object, ObjectKey, ObjectMeta
 use skep_proto::{AlertReport, AlertSettings, EventReport};
 use skep_state::State;
 
+use crate::{agents::Reports, authorize::Authorizer, replica::Replica, streams::Streams};
+
 pub(crate) use self::webhook::Queues;
-use crate::{clock::now, core::Core};
+use crate::clock::now;
 
 /// The most bytes of a text that an agent chooses.
 const TEXT_BYTES_MAX: usize = 1024;
 
+/// Delivers the alerts of agents.
+pub(crate) struct Alerts {
+    pub replica: Arc<Replica>,
+    pub authorizer: Arc<Authorizer>,
+    pub streams: Arc<Streams>,
+    pub reports: Reports,
+    pub queues: Queues,
+}
+
 /// The policies for agents; `None` without any. Webhooks and annotations are left out, as a URL may be a credential.
-pub(crate) fn settings(core: &Core) -> Option<AlertSettings> {
+pub(crate) fn settings(replica: &Replica) -> Option<AlertSettings> {
     let reduced = |policy: &AlertPolicy| {
         convert::to_struct(&Object::from(AlertPolicy {
             metadata: ObjectMeta {
@@ -29,25 +40,25 @@ pub(crate) fn settings(core: &Core) -> Option<AlertSettings> {
             },
         }))
     };
-    let policies: Vec<_> = core.view().list::<AlertPolicy>(None).map(reduced).collect();
+    let policies: Vec<_> = replica.view().list::<AlertPolicy>(None).map(reduced).collect();
     (!policies.is_empty()).then(|| AlertSettings {
         policies,
         cluster_cidrs: vec![
-            core.settings.cluster_cidr.to_string(),
-            core.settings.services.cluster_ips.to_string(),
+            replica.settings.cluster_cidr.to_string(),
+            replica.settings.services.cluster_ips.to_string(),
         ],
     })
 }
 
 /// Writes an event to the audit log and queues it for webhooks, if it is an alert about the node or one of its pods.
-pub(crate) fn forward(core: &Arc<Core>, node: &str, event: &EventReport) {
+pub(crate) fn forward(alerts: &Arc<Alerts>, node: &str, event: &EventReport) {
     let Some(alert) = &event.alert else { return };
-    let state = core.view();
+    let state = alerts.replica.view();
     if !is_own(&state, node, event) {
         return;
     }
     let document = document(node, event, alert);
-    if let Some(audit) = &core.access.audit {
+    if let Some(audit) = &alerts.authorizer.audit {
         audit.write(&document);
     }
     for AlertPolicy { metadata, spec } in state.list::<AlertPolicy>(None) {
@@ -55,8 +66,9 @@ pub(crate) fn forward(core: &Arc<Core>, node: &str, event: &EventReport) {
             && alert.policies.contains(&metadata.name)
             && skep_alerts::watches(spec, &event.namespace)
         {
-            core.alert_queues
-                .push(core, &metadata.name, document.to_string().into());
+            alerts
+                .queues
+                .push(alerts, &metadata.name, document.to_string().into());
         }
     }
 }

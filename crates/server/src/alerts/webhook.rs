@@ -16,7 +16,7 @@ use skep_state::State;
 use tokio::sync::broadcast::{self, error::RecvError};
 
 use crate::{
-    core::Core,
+    alerts::Alerts,
     outbound::{self, Route},
 };
 
@@ -31,17 +31,19 @@ const BACKOFF_SECONDS: [u64; 7] = [0, 1, 2, 5, 15, 40, 60];
 pub(crate) struct Queues(Mutex<BTreeMap<String, broadcast::Sender<Bytes>>>);
 
 impl Queues {
-    pub(super) fn push(&self, core: &Arc<Core>, policy: &str, alert: Bytes) {
+    pub(super) fn push(&self, alerts: &Arc<Alerts>, policy: &str, alert: Bytes) {
         let start = || {
-            let (queue, alerts) = broadcast::channel(QUEUED_MAX);
+            let (queue, queued) = broadcast::channel(QUEUED_MAX);
             let worker = Worker {
-                core: core.clone(),
+                alerts: alerts.clone(),
                 policy: ObjectKey::cluster(policy),
             };
             tokio::spawn(
-                core.shutdown
+                alerts
+                    .replica
+                    .shutdown
                     .clone()
-                    .run_until_cancelled_owned(worker.run(alerts)),
+                    .run_until_cancelled_owned(worker.run(queued)),
             );
             queue
         };
@@ -66,7 +68,7 @@ impl Queues {
 }
 
 struct Worker {
-    core: Arc<Core>,
+    alerts: Arc<Alerts>,
     policy: ObjectKey,
 }
 
@@ -105,13 +107,13 @@ impl Worker {
         let Some(webhook) = self.policy().and_then(|policy| policy.spec.webhook) else {
             return Ok(());
         };
-        let request = request(&self.core.view(), &webhook, alert)?;
+        let request = request(&self.alerts.replica.view(), &webhook, alert)?;
         let route = service_route(request.uri()).unwrap_or(Route::Direct);
         let options = Options {
             trust: Trust::of_bundle(webhook.ca_pem().unwrap_or_default()),
             ..Options::default()
         };
-        match outbound::send(&self.core, &route, request, &options).await {
+        match outbound::send(&self.alerts.streams, &route, request, &options).await {
             Ok(response) if response.status().is_success() => Ok(()),
             Ok(response) => Err(format!("the webhook answers {}", response.status())),
             Err(error) => Err(error.to_string()),
@@ -123,7 +125,7 @@ impl Worker {
             .policy()
             .map(|policy| EventNote::warning(&policy, "alerts", reason, message));
         drop(
-            self.core
+            self.alerts
                 .reports
                 .hand_in("", Vec::new(), Vec::from_iter(note), 0)
                 .await,
@@ -131,7 +133,11 @@ impl Worker {
     }
 
     fn policy(&self) -> Option<AlertPolicy> {
-        self.core.view().get::<AlertPolicy>(&self.policy).cloned()
+        self.alerts
+            .replica
+            .view()
+            .get::<AlertPolicy>(&self.policy)
+            .cloned()
     }
 }
 

@@ -16,8 +16,8 @@ use skep_trust::{Certificate, Identity};
 use tokio::time::Instant;
 
 use crate::{
+    authorize::Authorizer,
     clock::now,
-    core::Core,
     failure::Failure,
     join::{self, Authorities},
 };
@@ -33,12 +33,15 @@ pub(super) struct TokenCache(Mutex<BTreeMap<CacheKey, (Instant, Caller)>>);
 type CacheKey = (String, u64);
 
 /// The caller that a token for the API stands for.
-pub(crate) async fn authenticate(core: &Core, token: &str) -> Result<Caller, Failure> {
-    let key = (fingerprint(token), Authorities::revision(&core.view()));
-    if let Some(caller) = core.access.cache.get(&key) {
-        return unrevoked(core, caller).await;
+pub(crate) async fn authenticate(authorizer: &Authorizer, token: &str) -> Result<Caller, Failure> {
+    let key = (
+        fingerprint(token),
+        Authorities::revision(&authorizer.replica.view()),
+    );
+    if let Some(caller) = authorizer.cache.get(&key) {
+        return unrevoked(authorizer, caller).await;
     }
-    if let Some(user) = core.access.token_file.as_ref().and_then(|file| file.user(&key.0)) {
+    if let Some(user) = authorizer.token_file.as_ref().and_then(|file| file.user(&key.0)) {
         let credential = Arc::new(Credential {
             source: Source::TokenFile(key.0),
             expires: None,
@@ -49,26 +52,29 @@ pub(crate) async fn authenticate(core: &Core, token: &str) -> Result<Caller, Fai
         });
     }
     let jwt = Jwt::parse(token).ok_or(TokenError::Unknown)?;
-    let caller = match core
-        .access
+    let caller = match authorizer
         .oidc
         .as_ref()
         .filter(|provider| provider.config.issuer == jwt.issuer())
     {
         Some(provider) => provider.config.caller(&provider.verify(&jwt).await?, now())?,
-        None => of_cluster(core, &jwt, &API_AUDIENCES).await?,
+        None => of_cluster(authorizer, &jwt, &API_AUDIENCES).await?,
     };
-    core.access.cache.insert(key, caller.clone());
+    authorizer.cache.insert(key, caller.clone());
     Ok(caller)
 }
 
 /// The caller that a token stands for, if the cluster has issued it for one of the audiences.
-pub(super) async fn of_cluster(core: &Core, jwt: &Jwt<'_>, audiences: &[&str]) -> Result<Caller, Failure> {
+pub(super) async fn of_cluster(
+    authorizer: &Authorizer,
+    jwt: &Jwt<'_>,
+    audiences: &[&str],
+) -> Result<Caller, Failure> {
     if jwt.issuer() != ISSUER {
         return Err(TokenError::Unknown.into());
     }
-    let claims = jwt.verify(&trusted_keys(&core.view())?)?;
-    unrevoked(core, token::caller(&claims, audiences, now())?).await
+    let claims = jwt.verify(&trusted_keys(&authorizer.replica.view())?)?;
+    unrevoked(authorizer, token::caller(&claims, audiences, now())?).await
 }
 
 fn trusted_keys(state: &State) -> Result<Vec<PublicKey>, Failure> {
@@ -80,7 +86,7 @@ fn trusted_keys(state: &State) -> Result<Vec<PublicKey>, Failure> {
     Ok(authorities.map(|ca| PublicKey::Ecdsa(ca.public_key())).collect())
 }
 
-async fn unrevoked(core: &Core, caller: Caller) -> Result<Caller, Failure> {
+async fn unrevoked(authorizer: &Authorizer, caller: Caller) -> Result<Caller, Failure> {
     match &caller.credential.source {
         Source::External => {}
         Source::Certificate { serial, issued } => {
@@ -89,12 +95,11 @@ async fn unrevoked(core: &Core, caller: Caller) -> Result<Caller, Failure> {
                 name: caller.authenticated().name.clone(),
                 groups: Vec::new(),
             };
-            join::check_issued(&core.view(), Some(&identity), serial, *issued)
+            join::check_issued(&authorizer.replica.view(), Some(&identity), serial, *issued)
                 .map_err(|revoked| Failure::Unauthenticated(revoked.to_string()))?;
         }
         Source::TokenFile(fingerprint) => {
-            let listed = core
-                .access
+            let listed = authorizer
                 .token_file
                 .as_ref()
                 .and_then(|file| file.user(fingerprint));
@@ -103,9 +108,9 @@ async fn unrevoked(core: &Core, caller: Caller) -> Result<Caller, Failure> {
                 .ok_or(TokenError::Unknown)?;
         }
         Source::ServiceAccount(binding) => {
-            if binding.check(&core.view(), now()).is_err() {
+            if binding.check(&authorizer.replica.view(), now()).is_err() {
                 // This server may lag behind the one that has issued the token.
-                binding.check(&core.read(false).await?, now())?;
+                binding.check(&authorizer.replica.read(false).await?, now())?;
             }
         }
     }

@@ -6,7 +6,7 @@ use base64::{Engine as _, engine::general_purpose::URL_SAFE_NO_PAD};
 use http::{HeaderMap, header};
 use skep_access::{Caller, User, allows, impersonate};
 
-use crate::{core::Core, failure::Failure};
+use crate::{authorize::Authorizer, failure::Failure};
 
 /// Browsers cannot set the headers of a WebSocket, and offer the token as a subprotocol instead.
 const TOKEN_PROTOCOL: &str = "base64url.bearer.authorization.k8s.io.";
@@ -27,7 +27,11 @@ pub(crate) fn bearer_token(headers: &HeaderMap) -> Option<String> {
 }
 
 /// The caller as the user of the `Impersonate-*` headers; unchanged without them.
-pub(crate) fn impersonated(core: &Core, caller: Caller, headers: &HeaderMap) -> Result<Caller, Failure> {
+pub(crate) fn impersonated(
+    authorizer: &Authorizer,
+    caller: Caller,
+    headers: &HeaderMap,
+) -> Result<Caller, Failure> {
     let Some(asked) = asked_user(headers) else {
         return Ok(caller);
     };
@@ -37,13 +41,13 @@ pub(crate) fn impersonated(core: &Core, caller: Caller, headers: &HeaderMap) -> 
         ));
     }
     let (user, needed) = impersonate(asked);
-    let state = core.view();
+    let state = authorizer.replica.view();
     // Only a refusal is an audit event of its own: the request's event names both users.
     for refused in needed
         .iter()
         .filter(|permission| !allows(&state, &caller.user, permission))
     {
-        core.authorize(&caller, refused)?;
+        authorizer.authorize(&caller, refused)?;
     }
     Ok(Caller {
         user: Arc::new(user),

@@ -1,6 +1,6 @@
 //! Authentication and authorization around the pure rules of `skep_access`: files, keys, caches and services.
 
-mod access;
+mod authorizer;
 mod bearer;
 mod describe;
 mod headers;
@@ -19,7 +19,7 @@ use skep_trust::Identity;
 use tonic::Status;
 
 pub(crate) use self::secret_reads::{audit_delivery, audit_reads};
-pub(crate) use access::Access;
+pub(crate) use authorizer::Authorizer;
 pub(crate) use bearer::authenticate;
 pub(crate) use describe::restricted_description;
 pub(crate) use headers::{bearer_token, impersonated};
@@ -29,15 +29,15 @@ pub(crate) use reviews::review;
 pub(crate) use service::AccessService;
 pub(crate) use tokens::{session_token, token_request};
 
-use crate::{core::Core, failure::Failure};
+use crate::failure::Failure;
 
-impl Core {
+impl Authorizer {
     /// Decides on a request by this server's own state, and records the decision in the audit log.
     pub(crate) fn authorize(&self, caller: &Caller, request: &Attributes) -> Result<(), Failure> {
-        let state = self.view();
+        let state = self.replica.view();
         let decision =
             skep_access::authorize(&state, &caller.user, request).map_err(|denied| denied.to_string());
-        if let Some(audit) = &self.access.audit {
+        if let Some(audit) = &self.audit {
             audit.record(caller, request, decision.clone().map(|grant| grant.to_string()));
         }
         match decision {

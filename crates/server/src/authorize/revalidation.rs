@@ -14,9 +14,9 @@ use tonic::Status;
 
 use crate::{
     clock::now,
-    core::Core,
     join::{self, REVOKED_TYPE, Revoked},
     peers::check_removed,
+    replica::Replica,
 };
 
 /// Interval between checks of the clock: it may be adjusted, and machines may suspend.
@@ -28,7 +28,7 @@ const SERVERS_LEARN_WITHIN: Duration = Duration::from_secs(30);
 /// Checks whether certificates are still accepted, and what has changed since a connection began.
 #[derive(Clone)]
 pub(crate) struct Standing {
-    core: Arc<Core>,
+    replica: Arc<Replica>,
     tls: Tls,
     credentials: TlsChanges,
     /// Incremented with each revocation.
@@ -49,9 +49,9 @@ pub(crate) enum Lost {
 }
 
 impl Standing {
-    pub(crate) fn new(core: Arc<Core>, tls: Tls, revoked: watch::Receiver<u64>) -> Self {
+    pub(crate) fn new(replica: Arc<Replica>, tls: Tls, revoked: watch::Receiver<u64>) -> Self {
         Self {
-            core,
+            replica,
             credentials: tls.changes(),
             tls,
             revoked,
@@ -71,22 +71,22 @@ impl Standing {
         if now() > certificate.validity.not_after {
             return Err(Lost::Expired);
         }
-        join::check_revoked(&self.core.view(), certificate).map_err(Lost::from)
+        join::check_revoked(&self.replica.view(), certificate).map_err(Lost::from)
     }
 
     /// Refuses a server that was removed from the cluster.
     pub(crate) fn check_member(&self, id: u64) -> Result<(), Status> {
-        check_removed(&self.core.store, id)
+        check_removed(&self.replica.store, id)
     }
 
     /// Waits until a certificate that was accepted at the start of the connection no longer is.
     pub(crate) async fn lost(mut self, certificate: &Certificate) -> Lost {
-        let core = self.core.clone();
+        let replica = self.replica.clone();
         let is_removed = || match &certificate.identity {
-            Some(Identity::Server { id, .. }) => core.store.was_removed(*id),
+            Some(Identity::Server { id, .. }) => replica.store.was_removed(*id),
             _ => false,
         };
-        let mut members = core.store.peers();
+        let mut members = replica.store.peers();
         // A client may present a certificate of a new CA that this server does not know yet: the handshake verified the
         // cross-certificate.
         let mut trusted = true;
@@ -123,12 +123,12 @@ fn grace(certificate: &Certificate) -> Duration {
 }
 
 /// Counts revocations for [`Standing`], until the server ends.
-pub(crate) async fn watch_revocations(core: &Core, revoked: watch::Sender<u64>) {
-    let mut revisions = core.revisions();
-    let mut seen = core.view().revision();
+pub(crate) async fn watch_revocations(replica: &Replica, revoked: watch::Sender<u64>) {
+    let mut revisions = replica.revisions();
+    let mut seen = replica.view().revision();
     loop {
         revisions.borrow_and_update();
-        let state = core.view();
+        let state = replica.view();
         let news = match state.changes_since(seen) {
             Ok(mut events) => events.any(|event| is_revocation(event)),
             // The history was cut off, by a snapshot from the leader or too many changes: assume a revocation.
@@ -141,7 +141,7 @@ pub(crate) async fn watch_revocations(core: &Core, revoked: watch::Sender<u64>) 
         drop(state);
         tokio::select! {
             changed = revisions.changed() => if changed.is_err() { return },
-            () = core.shutdown.cancelled() => return,
+            () = replica.shutdown.cancelled() => return,
         }
     }
 }

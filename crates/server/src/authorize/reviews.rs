@@ -10,7 +10,7 @@ use skep_access::{
 };
 
 use super::bearer;
-use crate::{core::Core, failure::Failure};
+use crate::{authorize::Authorizer, failure::Failure, replica::Replica};
 
 const AUDIENCES_MAX: usize = 16;
 
@@ -38,7 +38,11 @@ struct TokenSpec {
 }
 
 /// Authorizes a review, and returns it with its status.
-pub(crate) async fn review(core: &Core, caller: &Caller, mut document: Value) -> Result<Value, Failure> {
+pub(crate) async fn review(
+    authorizer: &Authorizer,
+    caller: &Caller,
+    mut document: Value,
+) -> Result<Value, Failure> {
     let text = |pointer| {
         document
             .pointer(pointer)
@@ -56,16 +60,16 @@ pub(crate) async fn review(core: &Core, caller: &Caller, mut document: Value) ->
         ""
     };
     let resource = format!("{}s", text("/kind").to_ascii_lowercase());
-    core.authorize(
+    authorizer.authorize(
         caller,
         &Attributes::resource("create", group, &resource).in_namespace(namespace),
     )?;
     let status = match kind {
         Review::OwnUser => json!({ "userInfo": caller.user }),
-        Review::OwnRules => review::rules(&core.view(), &caller.user, text("/spec/namespace")),
-        Review::Token => token_status(core, spec(&document)?).await?,
+        Review::OwnRules => review::rules(&authorizer.replica.view(), &caller.user, text("/spec/namespace")),
+        Review::Token => token_status(authorizer, spec(&document)?).await?,
         Review::OwnAccess | Review::Access | Review::LocalAccess => {
-            access_status(core, caller, kind, namespace, &spec(&document)?)?
+            access_status(&authorizer.replica, caller, kind, namespace, &spec(&document)?)?
         }
     };
     document["apiVersion"] = format!("{group}/v1").into();
@@ -81,7 +85,7 @@ pub(super) fn spec<T: DeserializeOwned + Default>(document: &Value) -> Result<T,
 }
 
 fn access_status(
-    core: &Core,
+    replica: &Replica,
     caller: &Caller,
     kind: Review,
     namespace: &str,
@@ -89,17 +93,21 @@ fn access_status(
 ) -> Result<Value, Failure> {
     let request = spec.request().map_err(bad)?;
     if kind == Review::OwnAccess {
-        return Ok(review::access(&core.view(), &caller.user, &request));
+        return Ok(review::access(&replica.view(), &caller.user, &request));
     }
     if kind == Review::LocalAccess && (namespace.is_empty() || request.namespace != namespace) {
         return Err(bad(
             "spec.resourceAttributes.namespace: must be the namespace of the review",
         ));
     }
-    Ok(review::access(&core.view(), &spec.user().map_err(bad)?, &request))
+    Ok(review::access(
+        &replica.view(),
+        &spec.user().map_err(bad)?,
+        &request,
+    ))
 }
 
-async fn token_status(core: &Core, spec: TokenSpec) -> Result<Value, Failure> {
+async fn token_status(authorizer: &Authorizer, spec: TokenSpec) -> Result<Value, Failure> {
     let asked = spec
         .audiences
         .filter(|asked| !asked.is_empty())
@@ -109,7 +117,7 @@ async fn token_status(core: &Core, spec: TokenSpec) -> Result<Value, Failure> {
     }
     let (mut user, mut audiences, mut error) = (None, Vec::new(), String::new());
     for audience in asked {
-        match holder(core, &spec.token, &audience).await {
+        match holder(authorizer, &spec.token, &audience).await {
             Ok(caller) => {
                 user = Some(caller.user);
                 audiences.push(audience);
@@ -124,11 +132,16 @@ async fn token_status(core: &Core, spec: TokenSpec) -> Result<Value, Failure> {
     })
 }
 
-async fn holder(core: &Core, token: &str, audience: &str) -> Result<Caller, Failure> {
+async fn holder(authorizer: &Authorizer, token: &str, audience: &str) -> Result<Caller, Failure> {
     if API_AUDIENCES.contains(&audience) {
-        return bearer::authenticate(core, token).await;
+        return bearer::authenticate(authorizer, token).await;
     }
-    bearer::of_cluster(core, &Jwt::parse(token).ok_or(TokenError::Unknown)?, &[audience]).await
+    bearer::of_cluster(
+        authorizer,
+        &Jwt::parse(token).ok_or(TokenError::Unknown)?,
+        &[audience],
+    )
+    .await
 }
 
 fn bad(why: impl Into<String>) -> Failure {

@@ -9,16 +9,16 @@ use skep_access::{
 use skep_api::{Kind, Object, ObjectKey, convert::value_from_struct};
 use skep_proto::Assignments;
 
-use crate::{clock::now, core::Core, stamp::uid};
+use crate::{authorize::Authorizer, clock::now, stamp::uid};
 
 /// Records each Secret among the results of a `list` or a `watch`.
 pub(crate) fn audit_reads<'a>(
-    core: &Core,
+    authorizer: &Authorizer,
     caller: &Caller,
     verb: &str,
     objects: impl IntoIterator<Item = &'a Arc<Object>>,
 ) {
-    let Some(audit) = &core.access.audit else { return };
+    let Some(audit) = &authorizer.audit else { return };
     for secret in objects.into_iter().filter(|object| object.kind() == Kind::Secret) {
         let read = Attributes::object(verb, Kind::Secret, &secret.key());
         audit.record(caller, &read, Ok(format!("returned by the {verb}")));
@@ -26,8 +26,8 @@ pub(crate) fn audit_reads<'a>(
 }
 
 /// Records each Secret that is sent to a node, as a `get` by that node.
-pub(crate) fn audit_delivery(core: &Core, node: &str, message: &Assignments) {
-    let Some(audit) = &core.access.audit else { return };
+pub(crate) fn audit_delivery(authorizer: &Authorizer, node: &str, message: &Assignments) {
+    let Some(audit) = &authorizer.audit else { return };
     let documents = message.upserts.iter().cloned().map(value_from_struct);
     for secret in documents.filter(|document| document["kind"] == Kind::Secret.as_str()) {
         let text = |field: &str| secret["metadata"][field].as_str().unwrap_or_default();

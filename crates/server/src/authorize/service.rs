@@ -9,13 +9,13 @@ use skep_trust::{Certificate, Identity};
 use tonic::{Request, Response, Status};
 
 use super::{caller, check_own_node, review, tokens};
-use crate::{core::Core, failure::Failure, join};
+use crate::{authorize::Authorizer, failure::Failure, join, replica::Replica};
 
 /// How long a pod's request waits for the service account of a new namespace.
 const ACCOUNT_WITHIN: Duration = Duration::from_secs(2);
 
 #[derive(Clone)]
-pub(crate) struct AccessService(pub Arc<Core>);
+pub(crate) struct AccessService(pub Arc<Authorizer>);
 
 #[tonic::async_trait]
 impl access_server::Access for AccessService {
@@ -44,6 +44,7 @@ impl PodTokens for AccessService {
         let key = ObjectKey::new(&request.namespace, &request.pod);
         let pod = self
             .0
+            .replica
             .view()
             .get::<Pod>(&key)
             .filter(|pod| pod.metadata.uid == request.pod_uid)
@@ -51,10 +52,10 @@ impl PodTokens for AccessService {
         let pod = pod.ok_or(Failure::NotFound(Kind::Pod, key))?;
         check_own_node(extensions.get::<Identity>(), &pod.spec.node_name)?;
         if let Some(certificate) = extensions.get::<Arc<Certificate>>() {
-            join::check_own(&self.0.view(), &pod.spec.node_name, certificate)?;
+            join::check_own(&self.0.replica.view(), &pod.spec.node_name, certificate)?;
         }
         let account = ObjectKey::new(request.namespace, pod.spec.account_name());
-        wait_for_account(&self.0, &account).await;
+        wait_for_account(&self.0.replica, &account).await;
         let request = IssueTokenRequest {
             namespace: account.namespace,
             service_account: account.name,
@@ -64,14 +65,14 @@ impl PodTokens for AccessService {
             bound_name: request.pod,
             bound_uid: request.pod_uid,
         };
-        Ok(Response::new(tokens::issue(&self.0.view(), &request)?))
+        Ok(Response::new(tokens::issue(&self.0.replica.view(), &request)?))
     }
 }
 
-async fn wait_for_account(core: &Core, account: &ObjectKey) {
-    let mut revisions = core.revisions();
+async fn wait_for_account(replica: &Replica, account: &ObjectKey) {
+    let mut revisions = replica.revisions();
     let exists = async {
-        while core.view().get::<ServiceAccount>(account).is_none() && revisions.changed().await.is_ok() {}
+        while replica.view().get::<ServiceAccount>(account).is_none() && revisions.changed().await.is_ok() {}
     };
     tokio::time::timeout(ACCOUNT_WITHIN, exists)
         .await

@@ -13,7 +13,7 @@ use skep_proto::{IssueTokenRequest, IssuedToken};
 use skep_state::State;
 
 use super::{no_credentials, reviews::spec};
-use crate::{clock::now, core::Core, failure::Failure, join::Authorities};
+use crate::{authorize::Authorizer, clock::now, failure::Failure, join::Authorities, replica::Replica};
 
 const DEFAULT_SECONDS: i64 = 3600;
 
@@ -31,11 +31,15 @@ struct TokenRequestSpec {
 }
 
 /// A token that stands for the caller. It expires and is revoked with the caller's own credential.
-pub(crate) fn session_token(core: &Core, caller: &Caller, lifetime: Duration) -> Result<Issued, Failure> {
+pub(crate) fn session_token(
+    replica: &Replica,
+    caller: &Caller,
+    lifetime: Duration,
+) -> Result<Issued, Failure> {
     if caller.user.is_anonymous() {
         return Err(no_credentials());
     }
-    let ca = Authorities::load(&core.view())?.active;
+    let ca = Authorities::load(&replica.view())?.active;
     let (claims, expires) = session_claims(caller, now(), lifetime.min(SESSION_MAX));
     Ok(Issued {
         token: jwt::encode(&claims, |input| ca.sign_token(input)),
@@ -45,7 +49,7 @@ pub(crate) fn session_token(core: &Core, caller: &Caller, lifetime: Duration) ->
 
 /// Answers a `TokenRequest` for a service account.
 pub(crate) async fn token_request(
-    core: &Core,
+    authorizer: &Authorizer,
     caller: &Caller,
     account: &ObjectKey,
     document: Value,
@@ -61,7 +65,7 @@ pub(crate) async fn token_request(
         bound_name: bound.name,
         bound_uid: bound.uid,
     };
-    let issued = issue_to(core, caller, &request).await?;
+    let issued = issue_to(authorizer, caller, &request).await?;
     let expires = now().plus(Duration::from_secs(issued.expiration_seconds.unsigned_abs()));
     Ok(json!({
         "apiVersion": "authentication.k8s.io/v1",
@@ -78,16 +82,16 @@ pub(crate) async fn token_request(
 
 /// Authorizes a user's request, and issues the token.
 pub(super) async fn issue_to(
-    core: &Core,
+    authorizer: &Authorizer,
     caller: &Caller,
     request: &IssueTokenRequest,
 ) -> Result<IssuedToken, Failure> {
     let account = ObjectKey::new(&request.namespace, &request.service_account);
-    core.authorize(
+    authorizer.authorize(
         caller,
         &Attributes::object("create", Kind::ServiceAccount, &account).subresource("token"),
     )?;
-    issue(&core.read(false).await?, request)
+    issue(&authorizer.replica.read(false).await?, request)
 }
 
 pub(super) fn issue(state: &State, request: &IssueTokenRequest) -> Result<IssuedToken, Failure> {

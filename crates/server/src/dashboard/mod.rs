@@ -16,9 +16,15 @@ use hyper::body::Incoming;
 use skep_rest::ApiError;
 use tonic::body::Body;
 
-pub(crate) use sign_in::{DashboardService, Links};
+use crate::{
+    authorize::Authorizer,
+    grpc::{ClusterService, HistoryService, MetricsService},
+    membership::Membership,
+    replica::Replica,
+    usage::Usage,
+};
 
-use crate::core::Core;
+pub(crate) use sign_in::{DashboardService, Links};
 
 type Response = http::Response<Body>;
 
@@ -29,10 +35,22 @@ const CONTENT_SECURITY_POLICY: &str = "default-src 'none'; script-src 'self'; st
     connect-src 'self'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'; \
     require-trusted-types-for 'script'; trusted-types 'none'";
 
+/// What the dashboard is served from.
+pub(crate) struct Dashboard {
+    pub replica: Arc<Replica>,
+    pub membership: Arc<Membership>,
+    pub authorizer: Arc<Authorizer>,
+    pub usage: Arc<Usage>,
+    pub cluster: ClusterService,
+    pub metrics: MetricsService,
+    pub history: HistoryService,
+    pub links: Links,
+}
+
 /// Answers a request for a path that begins with `/dashboard`.
-pub(crate) async fn serve(core: Arc<Core>, request: http::Request<Incoming>) -> Response {
+pub(crate) async fn serve(dashboard: Arc<Dashboard>, request: http::Request<Incoming>) -> Response {
     let (request, _) = request.into_parts();
-    let mut response = route(&core, &request)
+    let mut response = route(&dashboard, &request)
         .await
         .unwrap_or_else(ApiError::into_response);
     set(
@@ -46,7 +64,7 @@ pub(crate) async fn serve(core: Arc<Core>, request: http::Request<Incoming>) -> 
     response
 }
 
-async fn route(core: &Arc<Core>, request: &Parts) -> Result<Response, ApiError> {
+async fn route(dashboard: &Arc<Dashboard>, request: &Parts) -> Result<Response, ApiError> {
     let Some(path) = request.uri.path().strip_prefix(ROOT) else {
         return Ok(redirect());
     };
@@ -55,8 +73,8 @@ async fn route(core: &Arc<Core>, request: &Parts) -> Result<Response, ApiError> 
             let (media_type, text) = files::find(path).ok_or_else(not_found)?;
             return Ok(content(media_type, text));
         }
-        (&Method::POST, Some("session")) => sign_in::redeem(core, &request.headers)?,
-        (&Method::GET, Some(name)) => queries::answer(core, name, request).await?,
+        (&Method::POST, Some("session")) => sign_in::redeem(dashboard, &request.headers)?,
+        (&Method::GET, Some(name)) => queries::answer(dashboard, name, request).await?,
         (method, _) => {
             return Err(ApiError::new(
                 StatusCode::METHOD_NOT_ALLOWED,

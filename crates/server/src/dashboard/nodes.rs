@@ -5,14 +5,16 @@ use skep_access::{Attributes, Caller, allows};
 use skep_api::{Kind, Node, Pod, Quantity, ResourceList, well_known};
 
 use super::queries::METRICS_GROUP;
-use crate::{clock::now, core::Core, failure::Failure};
+use crate::{clock::now, dashboard::Dashboard, failure::Failure};
 
 const NODES_MAX: usize = 60;
 
 /// The first nodes whose names contain `search`, unready ones first. Pods and usage are `null` without the right to list them.
-pub(super) fn nodes(core: &Core, caller: &Caller, search: &str) -> Result<Value, Failure> {
-    core.authorize(caller, &Attributes::collection("list", Kind::Node, ""))?;
-    let state = core.view();
+pub(super) fn nodes(dashboard: &Dashboard, caller: &Caller, search: &str) -> Result<Value, Failure> {
+    dashboard
+        .authorizer
+        .authorize(caller, &Attributes::collection("list", Kind::Node, ""))?;
+    let state = dashboard.replica.view();
     let sees_pods = allows(
         &state,
         &caller.user,
@@ -31,7 +33,7 @@ pub(super) fn nodes(core: &Core, caller: &Caller, search: &str) -> Result<Value,
     let items = nodes.iter().take(NODES_MAX).map(|node| {
         let name = &node.metadata.name;
         let pods = state.pods_on(name).filter(|pod| !pod.is_terminal()).map(pod);
-        let used = core.metrics.window().node(name, now()).filter(|_| sees_usage);
+        let used = dashboard.usage.window().node(name, now()).filter(|_| sees_usage);
         json!({
             "name": name,
             "ready": node.is_ready(),

@@ -16,9 +16,9 @@ use crate::{
     authorize::caller,
     blocking::long,
     clock::now,
-    core::Core,
+    dashboard::Dashboard,
     failure::Failure,
-    grpc::{self, ClusterService, MetricsService},
+    grpc::{self},
     read::Filter,
 };
 
@@ -28,12 +28,16 @@ pub(super) const METRICS_GROUP: &str = "metrics.k8s.io";
 const LONG_POLL: Duration = Duration::from_secs(10);
 
 struct Query<'a> {
-    core: &'a Arc<Core>,
+    dashboard: &'a Arc<Dashboard>,
     caller: Caller,
     parameters: HashMap<String, String>,
 }
 
-pub(super) async fn answer(core: &Arc<Core>, name: &str, request: &Parts) -> Result<Value, ApiError> {
+pub(super) async fn answer(
+    dashboard: &Arc<Dashboard>,
+    name: &str,
+    request: &Parts,
+) -> Result<Value, ApiError> {
     let caller = caller(&request.extensions);
     if caller.user.is_anonymous() {
         return Err(Failure::Unauthenticated("sign in with a link from `skep dashboard`".to_owned()).into());
@@ -42,14 +46,14 @@ pub(super) async fn answer(core: &Arc<Core>, name: &str, request: &Parts) -> Res
         .into_owned()
         .collect();
     let query = Query {
-        core,
+        dashboard,
         caller,
         parameters,
     };
     Ok(match name {
         "changes" => query.changes().await?,
         "describe" => query.describe().await?,
-        "nodes" => long(|| nodes(core, &query.caller, query.text("search")))?,
+        "nodes" => long(|| nodes(dashboard, &query.caller, query.text("search")))?,
         "revision" => query.revision().await?,
         "summary" => query.summary().await?,
         "usage" => long(|| query.usage())?,
@@ -60,13 +64,14 @@ pub(super) async fn answer(core: &Arc<Core>, name: &str, request: &Parts) -> Res
 impl Query<'_> {
     /// A long poll: the revision, once it differs from `after`. Browsers allow too few connections for a watch per kind.
     async fn revision(&self) -> Result<Value, Failure> {
-        let (after, mut revisions) = (self.number("after")?, self.core.revisions());
+        let (after, mut revisions) = (self.number("after")?, self.dashboard.replica.revisions());
         let changed = async { revisions.wait_for(|revision| *revision != after).await.is_ok() };
-        self.core
+        self.dashboard
+            .replica
             .shutdown
             .run_until_cancelled(tokio::time::timeout(LONG_POLL, changed))
             .await;
-        Ok(self.core.view().revision().into())
+        Ok(self.dashboard.replica.view().revision().into())
     }
 
     async fn describe(&self) -> Result<Value, ApiError> {
@@ -75,7 +80,9 @@ impl Query<'_> {
             stale_ok: true,
             managed_fields: false,
         });
-        Ok(ClusterService(self.core.clone())
+        Ok(self
+            .dashboard
+            .cluster
             .describe(request)
             .await?
             .into_inner()
@@ -84,7 +91,9 @@ impl Query<'_> {
     }
 
     async fn summary(&self) -> Result<Value, ApiError> {
-        let answer = MetricsService(self.core.clone())
+        let answer = self
+            .dashboard
+            .metrics
             .summary(self.rpc(SummaryRequest {}))
             .await?;
         let document = convert::value_from_struct(answer.into_inner().summary.unwrap_or_default());
@@ -106,8 +115,8 @@ impl Query<'_> {
             ""
         };
         let list = Attributes::resource("list", METRICS_GROUP, kind.plural()).in_namespace(namespace);
-        self.core.authorize(&self.caller, &list)?;
-        let state = self.core.view();
+        self.dashboard.authorizer.authorize(&self.caller, &list)?;
+        let state = self.dashboard.replica.view();
         let filter = Filter::parse(
             &state,
             kind.plural(),
@@ -115,7 +124,7 @@ impl Query<'_> {
             self.text("labelSelector"),
             self.text("fieldSelector"),
         )?;
-        let (objects, window) = (filter.select(&state, None), self.core.metrics.window());
+        let (objects, window) = (filter.select(&state, None), self.dashboard.usage.window());
         let points = if kind == Node::KIND {
             window.node_series(objects.map(|node| node.meta().name.as_str()), now())
         } else {
@@ -131,7 +140,9 @@ impl Query<'_> {
             of: Some(self.object()),
             ..ChangesRequest::default()
         };
-        Ok(grpc::changes(self.core, &self.caller, request).await?.to_value())
+        Ok(grpc::changes(&self.dashboard.history, &self.caller, request)
+            .await?
+            .to_value())
     }
 
     fn text(&self, name: &str) -> &str {

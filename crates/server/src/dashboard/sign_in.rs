@@ -11,15 +11,14 @@ use http::HeaderMap;
 use serde_json::{Value, json};
 use sha2::{Digest, Sha256};
 use skep_api::Time;
-use skep_grpc::dashboard_server::Dashboard;
+use skep_grpc::dashboard_server;
 use skep_proto::{CreateLinkRequest, CreateLinkResponse};
 use tonic::{Request, Response, Status};
 
-use super::ROOT;
+use super::{Dashboard, ROOT};
 use crate::{
     authorize::{caller, session_token},
     clock::now,
-    core::Core,
     failure::Failure,
 };
 
@@ -31,7 +30,7 @@ const SESSION_SECONDS: std::ops::RangeInclusive<u64> = 60..=12 * 3600;
 const LINKS_MAX: usize = 1024;
 
 /// `skep.v1.Dashboard`. Any user may sign in: a session has the user's rights and no others.
-pub(crate) struct DashboardService(pub Arc<Core>);
+pub(crate) struct DashboardService(pub Arc<Dashboard>);
 
 /// The unused links of this server.
 #[derive(Default)]
@@ -45,12 +44,12 @@ struct Link {
 }
 
 #[tonic::async_trait]
-impl Dashboard for DashboardService {
+impl dashboard_server::Dashboard for DashboardService {
     async fn create_link(
         &self,
         request: Request<CreateLinkRequest>,
     ) -> Result<Response<CreateLinkResponse>, Status> {
-        let (core, caller) = (&self.0, caller(request.extensions()));
+        let (dashboard, caller) = (&self.0, caller(request.extensions()));
         let seconds = request.get_ref().session_seconds;
         if !SESSION_SECONDS.contains(&seconds) {
             return Err(Failure::BadRequest(format!(
@@ -58,7 +57,8 @@ impl Dashboard for DashboardService {
             ))
             .into());
         }
-        let origin = core
+        let origin = dashboard
+            .membership
             .addresses
             .iter()
             .find(|address| address.starts_with("http"))
@@ -67,10 +67,10 @@ impl Dashboard for DashboardService {
                     "this server has no port that a browser can reach: start it with --listen".to_owned(),
                 )
             })?;
-        let session = session_token(core, &caller, Duration::from_secs(seconds))?;
+        let session = session_token(&dashboard.replica, &caller, Duration::from_secs(seconds))?;
         Ok(Response::new(CreateLinkResponse {
             origin: origin.clone(),
-            path: format!("{ROOT}#code={}", core.links.create(session.token, now())),
+            path: format!("{ROOT}#code={}", dashboard.links.create(session.token, now())),
             valid_seconds: LINK_LIFETIME.as_secs().min(seconds),
             user: caller.user.name.clone(),
         }))
@@ -78,10 +78,10 @@ impl Dashboard for DashboardService {
 }
 
 /// Exchanges a link's code for the session's token.
-pub(super) fn redeem(core: &Core, headers: &HeaderMap) -> Result<Value, Failure> {
+pub(super) fn redeem(dashboard: &Dashboard, headers: &HeaderMap) -> Result<Value, Failure> {
     let token = headers
         .get(CODE_HEADER)
-        .and_then(|code| core.links.take(code.as_bytes(), now()));
+        .and_then(|code| dashboard.links.take(code.as_bytes(), now()));
     let refusal = "this link was used already, has expired, or is for another server";
     token
         .map(|token| json!({ "token": token }))

@@ -8,7 +8,7 @@ use skep_grpc::cluster_client::ClusterClient;
 use skep_proto::{InfoRequest, InfoResponse};
 use skep_store::{Member, MemberStatus};
 
-use crate::core::Core;
+use crate::membership::Membership;
 
 /// Timeout for a server's answer.
 const ANSWER_WITHIN: Duration = Duration::from_secs(2);
@@ -51,25 +51,25 @@ impl From<InfoResponse> for Known {
 }
 
 /// Asks every server, learners included; `None` for those that do not answer.
-pub(crate) async fn known_to_all(core: &Core) -> Vec<(Member, Option<Known>)> {
-    let members = core.store.members().await;
+pub(crate) async fn known_to_all(membership: &Membership) -> Vec<(Member, Option<Known>)> {
+    let members = membership.replica.store.members().await;
     let asked = members.into_iter().map(|status| async move {
-        let known = known_to(core, &status).await;
+        let known = known_to(membership, &status).await;
         (status.member, known)
     });
     join_all(asked).await
 }
 
 /// Asks a server; `None` if it does not answer, or the leader has not heard from it lately.
-pub(crate) async fn known_to(core: &Core, status: &MemberStatus) -> Option<Known> {
+pub(crate) async fn known_to(membership: &Membership, status: &MemberStatus) -> Option<Known> {
     let member = &status.member;
-    if member.id == core.store.server_id() {
+    if member.id == membership.replica.store.server_id() {
         return Some(Known::here());
     }
     if status.reached.is_none() && !status.leads {
         return None;
     }
-    let channel = core.peers.as_ref()?.calls(&member.address).ok()?;
+    let channel = membership.peers.as_ref()?.calls(&member.address).ok()?;
     let mut client = ClusterClient::new(channel);
     let asked = tokio::time::timeout(ANSWER_WITHIN, client.info(InfoRequest {}));
     let info = asked.await.ok()?.ok()?.into_inner();

@@ -6,21 +6,21 @@ use skep_state::{Change, Verb};
 use skep_store::Member;
 
 use super::{Known, known_to_all};
-use crate::{core::Core, failure::Failure};
+use crate::{failure::Failure, membership::Membership, replica::Replica};
 
 /// Refuses an object that uses features which not every server supports.
 ///
 /// # Errors
 /// Names the field, and the servers that have to be upgraded.
-async fn check(core: &Core, object: &Object) -> Result<(), Failure> {
-    match format::asked_beyond(object, core.view().format()) {
+async fn check(membership: &Membership, object: &Object) -> Result<(), Failure> {
+    match format::asked_beyond(object, membership.replica.view().format()) {
         None => Ok(()),
         Some(newer) => {
             let field = match newer.field.as_str() {
                 "" => "kind",
                 field => field,
             };
-            let servers = known_to_all(core).await;
+            let servers = known_to_all(membership).await;
             let message = format!("{newer}: {}", too_old(&servers, newer.since));
             Err(Failure::Invalid {
                 kind: Some(object.kind()),
@@ -32,14 +32,14 @@ async fn check(core: &Core, object: &Object) -> Result<(), Failure> {
 }
 
 /// As [`check`], for the objects of a change.
-pub(crate) async fn check_change(core: &Core, change: &Change) -> Result<(), Failure> {
+pub(crate) async fn check_change(membership: &Membership, change: &Change) -> Result<(), Failure> {
     let changes = match &change.verb {
         Verb::All(changes) => changes.as_slice(),
         _ => std::slice::from_ref(change),
     };
     for change in changes {
         if let Verb::Create(object) | Verb::Update(object) = &change.verb {
-            check(core, object).await?;
+            check(membership, object).await?;
         }
     }
     Ok(())
@@ -66,8 +66,8 @@ fn too_old(servers: &[(Member, Option<Known>)], since: u32) -> String {
 ///
 /// # Errors
 /// Names the required release.
-pub(crate) fn check_newcomer(core: &Core, request: &EnterRequest) -> Result<(), Failure> {
-    misfit(core.view().format(), request).map_or(Ok(()), |why| Err(Failure::BadRequest(why)))
+pub(crate) fn check_newcomer(replica: &Replica, request: &EnterRequest) -> Result<(), Failure> {
+    misfit(replica.view().format(), request).map_or(Ok(()), |why| Err(Failure::BadRequest(why)))
 }
 
 /// Why a joining server does not support this format; `None` if it does.

@@ -20,24 +20,39 @@ use tonic::{Request, Response, Status, Streaming};
 
 use super::{Answer, answer};
 use crate::{
-    authorize::{caller, of_list, of_pod, of_stream, of_table, restricted_description},
+    authorize::{Authorizer, caller, of_list, of_pod, of_stream, of_table, restricted_description},
     clock::now,
-    core::Core,
     failure::Failure,
-    network::requests_for,
-    read, streams, webhooks, write,
+    membership::Membership,
+    network::{Network, requests_for},
+    read::{self, Reader},
+    replica::Replica,
+    streams::{self, Streams},
+    usage::Usage,
+    webhooks,
+    write::{self, Writer},
 };
 
 /// `skep.v1.Cluster`.
 #[derive(Clone)]
-pub(crate) struct ClusterService(pub Arc<Core>);
+pub(crate) struct ClusterService {
+    pub replica: Arc<Replica>,
+    pub membership: Arc<Membership>,
+    pub authorizer: Arc<Authorizer>,
+    pub reader: Arc<Reader>,
+    pub writer: Arc<Writer>,
+    pub streams: Arc<Streams>,
+    pub usage: Arc<Usage>,
+    pub network: Arc<Network>,
+}
 
 impl ClusterService {
     /// Authorizes a `get`, and reads the object.
     async fn find(&self, caller: &Caller, request: &GetRequest) -> Result<(State, Arc<Object>), Failure> {
-        let state = self.0.read(request.stale_ok).await?;
+        let state = self.replica.read(request.stale_ok).await?;
         let (kind, key) = read::resolve(&state, request.r#ref.as_ref())?;
-        self.0.authorize(caller, &Attributes::object("get", kind, &key))?;
+        self.authorizer
+            .authorize(caller, &Attributes::object("get", kind, &key))?;
         let object = state
             .object(kind, &key)
             .filter(|object| caller.sees(object))
@@ -47,11 +62,11 @@ impl ClusterService {
 
     /// Resolves a kind, and replaces its name by one that no new definition can claim before the request is served.
     async fn pin_kind(&self, name: &mut String) -> Result<Kind, Failure> {
-        let known = read::kind_named(&self.0.view(), name);
+        let known = read::kind_named(&self.replica.view(), name);
         let kind = match known {
             Ok(kind) => kind,
             // This server may not have applied a new definition yet.
-            Err(_) => read::kind_named(&self.0.read(false).await?, name)?,
+            Err(_) => read::kind_named(&self.replica.read(false).await?, name)?,
         };
         *name = kind.alias();
         Ok(kind)
@@ -61,7 +76,7 @@ impl ClusterService {
     fn authorize_everywhere<T>(&self, request: &Request<T>, kinds: &[Kind]) -> Result<(), Failure> {
         let caller = caller(request.extensions());
         kinds.iter().try_for_each(|kind| {
-            self.0
+            self.authorizer
                 .authorize(&caller, &Attributes::collection("list", *kind, ""))
         })
     }
@@ -74,40 +89,42 @@ impl Cluster for ClusterService {
     type ExecStream = ReceiverStream<Result<ExecOutput, Status>>;
 
     async fn apply(&self, request: Request<ApplyRequest>) -> Answer<WriteResponse> {
-        answer(write::grpc::apply(&self.0, &caller(request.extensions()), request.into_inner()).await)
+        answer(write::grpc::apply(&self.writer, &caller(request.extensions()), request.into_inner()).await)
     }
 
     async fn create(&self, request: Request<CreateRequest>) -> Answer<WriteResponse> {
-        answer(write::grpc::create(&self.0, &caller(request.extensions()), request.into_inner()).await)
+        answer(write::grpc::create(&self.writer, &caller(request.extensions()), request.into_inner()).await)
     }
 
     async fn update(&self, request: Request<UpdateRequest>) -> Answer<WriteResponse> {
-        answer(write::grpc::update(&self.0, &caller(request.extensions()), request.into_inner()).await)
+        answer(write::grpc::update(&self.writer, &caller(request.extensions()), request.into_inner()).await)
     }
 
     async fn patch(&self, request: Request<PatchRequest>) -> Answer<WriteResponse> {
-        answer(write::grpc::patch(&self.0, &caller(request.extensions()), request.into_inner()).await)
+        answer(write::grpc::patch(&self.writer, &caller(request.extensions()), request.into_inner()).await)
     }
 
     async fn delete(&self, request: Request<DeleteRequest>) -> Answer<DeleteResponse> {
-        answer(write::grpc::delete(&self.0, &caller(request.extensions()), request.into_inner()).await)
+        answer(write::grpc::delete(&self.writer, &caller(request.extensions()), request.into_inner()).await)
     }
 
     async fn evict(&self, request: Request<EvictRequest>) -> Answer<EvictResponse> {
-        answer(write::grpc::evict(&self.0, &caller(request.extensions()), request.into_inner()).await)
+        answer(write::grpc::evict(&self.writer, &caller(request.extensions()), request.into_inner()).await)
     }
 
     async fn plan(&self, request: Request<PlanRequest>) -> Answer<PlanResponse> {
-        answer(write::grpc::plan(&self.0, &caller(request.extensions()), request.into_inner()).await)
+        answer(write::grpc::plan(&self.writer, &caller(request.extensions()), request.into_inner()).await)
     }
 
     async fn apply_plan(&self, request: Request<ApplyPlanRequest>) -> Answer<ApplyPlanResponse> {
-        answer(write::grpc::apply_plan(&self.0, &caller(request.extensions()), request.into_inner()).await)
+        answer(
+            write::grpc::apply_plan(&self.writer, &caller(request.extensions()), request.into_inner()).await,
+        )
     }
 
     async fn plan_rebalance(&self, request: Request<PlanRebalanceRequest>) -> Answer<PlanRebalanceResponse> {
         self.authorize_everywhere(&request, &[Kind::Pod, Kind::Node])?;
-        answer(write::plan_rebalance(&self.0).await)
+        answer(write::plan_rebalance(&self.replica).await)
     }
 
     async fn get(&self, request: Request<GetRequest>) -> Answer<GetResponse> {
@@ -126,39 +143,39 @@ impl Cluster for ClusterService {
         let (caller, mut request) = (caller(request.extensions()), request.into_inner());
         let kind = self.pin_kind(&mut request.kind).await?;
         let needed = of_list("list", kind, &request.namespace, &request.field_selector);
-        self.0.authorize(&caller, &needed)?;
-        answer(read::list(&self.0, &caller, request).await)
+        self.authorizer.authorize(&caller, &needed)?;
+        answer(read::list(&self.reader, &caller, request).await)
     }
 
     async fn table(&self, request: Request<ListRequest>) -> Answer<TableResponse> {
         let (caller, mut request) = (caller(request.extensions()), request.into_inner());
         let kind = self.pin_kind(&mut request.kind).await?;
         let needed = of_table(kind, &request.namespace, &request.field_selector);
-        self.0.authorize(&caller, &needed)?;
-        answer(read::table(&self.0, &caller, request).await)
+        self.authorizer.authorize(&caller, &needed)?;
+        answer(read::table(&self.reader, &caller, request).await)
     }
 
     async fn watch(&self, request: Request<WatchRequest>) -> Answer<Self::WatchStream> {
         let (caller, mut request) = (caller(request.extensions()), request.into_inner());
         let kind = self.pin_kind(&mut request.kind).await?;
-        self.0.authorize(
+        self.authorizer.authorize(
             &caller,
             &of_list("watch", kind, &request.namespace, &request.field_selector),
         )?;
-        answer(read::watch(self.0.clone(), &caller, request).await)
+        answer(read::watch(self.reader.clone(), &caller, request).await)
     }
 
     async fn describe(&self, request: Request<GetRequest>) -> Answer<DescribeResponse> {
         let caller = caller(request.extensions());
         let (state, object) = self.find(&caller, request.get_ref()).await?;
         let requests = match object.kind() {
-            Kind::Ingress => requests_for(&self.0, &object.key()).await,
+            Kind::Ingress => requests_for(&self.network, &object.key()).await,
             _ => Vec::new(),
         };
-        let usage = crate::usage::usage_of(&self.0, &object);
+        let usage = crate::usage::usage_of(&self.usage, &object);
         let text = restricted_description(&state, &caller, &object).unwrap_or_else(|| {
             skep_render::describe_with_usage(
-                &self.0.settings,
+                &self.replica.settings,
                 &state,
                 &object,
                 &requests,
@@ -171,9 +188,9 @@ impl Cluster for ClusterService {
 
     async fn logs(&self, request: Request<LogsRequest>) -> Answer<Self::LogsStream> {
         let (caller, request) = (caller(request.extensions()), request.into_inner());
-        self.0
+        self.authorizer
             .authorize(&caller, &of_pod("get", "log", &request.namespace, &request.pod))?;
-        streams::logs(&self.0, request).await.map(Response::new)
+        streams::logs(&self.streams, request).await.map(Response::new)
     }
 
     async fn exec(&self, request: Request<Streaming<ExecInput>>) -> Answer<Self::ExecStream> {
@@ -185,20 +202,20 @@ impl Cluster for ClusterService {
         {
             needed
                 .iter()
-                .try_for_each(|permission| self.0.authorize(&caller, permission))?;
-            webhooks::connect(&self.0, &caller, input).await?;
+                .try_for_each(|permission| self.authorizer.authorize(&caller, permission))?;
+            webhooks::connect(&self.streams, &caller, input).await?;
         }
         let inputs: streams::Inputs = Box::pin(tokio_stream::once(Ok(first)).chain(rest));
-        streams::exec(&self.0, inputs).await.map(Response::new)
+        streams::exec(&self.streams, inputs).await.map(Response::new)
     }
 
     async fn api_resources(&self, _: Request<ApiResourcesRequest>) -> Answer<ApiResourcesResponse> {
-        Ok(Response::new(read::api_resources(&self.0.view())))
+        Ok(Response::new(read::api_resources(&self.replica.view())))
     }
 
     async fn explain(&self, request: Request<ExplainRequest>) -> Answer<ExplainResponse> {
         let request = request.into_inner();
-        let text = explain::explain_in(self.0.view().catalog(), &request.path, request.recursive);
+        let text = explain::explain_in(self.replica.view().catalog(), &request.path, request.recursive);
         answer(
             text.map(|text| ExplainResponse { text })
                 .map_err(|error| Failure::BadRequest(error.to_string())),
@@ -207,7 +224,7 @@ impl Cluster for ClusterService {
 
     async fn resolve(&self, request: Request<ResolveRequest>) -> Answer<ResolveResponse> {
         self.authorize_everywhere(&request, &[Kind::Service, Kind::EndpointSlice, Kind::Pod])?;
-        answer(read::resolve_name(&self.0, &request.into_inner()))
+        answer(read::resolve_name(&self.replica, &request.into_inner()))
     }
 
     async fn can_reach(&self, request: Request<CanReachRequest>) -> Answer<CanReachResponse> {
@@ -215,11 +232,11 @@ impl Cluster for ClusterService {
             &request,
             &[Kind::Pod, Kind::Service, Kind::NetworkPolicy, Kind::EgressPolicy],
         )?;
-        answer(read::can_reach(&self.0, &request.into_inner()))
+        answer(read::can_reach(&self.replica, &request.into_inner()))
     }
 
     async fn info(&self, request: Request<InfoRequest>) -> Answer<InfoResponse> {
-        let mut info = read::info(&self.0);
+        let mut info = read::info(&self.membership);
         if let Some(Identity::Server { .. }) = request.extensions().get() {
             // Other servers know this one's address; its socket is only reachable on its own machine.
             info.addresses.clear();

@@ -15,18 +15,24 @@ use skep_state::State;
 use tonic::{Request, Response, Status};
 
 use crate::{
-    authorize::{caller, restricted_description},
+    authorize::{Authorizer, caller, restricted_description},
     blocking::long,
     clock::now,
-    core::Core,
     failure::Failure,
+    history::History,
     read::{self, Filter, Pages},
+    replica::Replica,
 };
 
 const CHANGES_DEFAULT: u32 = 200;
 const CHANGES_MAX: u32 = 2000;
 
-pub(crate) struct HistoryService(pub Arc<Core>);
+#[derive(Clone)]
+pub(crate) struct HistoryService {
+    pub replica: Arc<Replica>,
+    pub authorizer: Arc<Authorizer>,
+    pub history: Arc<History>,
+}
 
 type Answer<T> = Result<Response<T>, Status>;
 
@@ -40,7 +46,7 @@ struct Past<T> {
 #[tonic::async_trait]
 impl history_server::History for HistoryService {
     async fn get(&self, request: Request<PastGetRequest>) -> Answer<GetResponse> {
-        let past = object(&self.0, request).await?;
+        let past = object(self, request).await?;
         Ok(Response::new(GetResponse {
             object: Some(convert::to_struct(&past.found)),
         }))
@@ -48,14 +54,14 @@ impl history_server::History for HistoryService {
 
     async fn describe(&self, request: Request<PastGetRequest>) -> Answer<DescribeResponse> {
         let caller = caller(request.extensions());
-        let Past { at, state, found } = object(&self.0, request).await?;
-        let text = restricted_description(&self.0.view(), &caller, &found)
-            .unwrap_or_else(|| skep_render::describe(&self.0.settings, &state, &found, &[], at));
+        let Past { at, state, found } = object(self, request).await?;
+        let text = restricted_description(&self.replica.view(), &caller, &found)
+            .unwrap_or_else(|| skep_render::describe(&self.replica.settings, &state, &found, &[], at));
         Ok(Response::new(DescribeResponse { text }))
     }
 
     async fn list(&self, request: Request<PastListRequest>) -> Answer<ListResponse> {
-        let (_, page) = page(&self.0, request).await?.found;
+        let (_, page) = page(self, request).await?.found;
         Ok(Response::new(read::list_response(page)))
     }
 
@@ -64,29 +70,32 @@ impl history_server::History for HistoryService {
             at,
             state,
             found: (kind, page),
-        } = page(&self.0, request).await?;
+        } = page(self, request).await?;
         Ok(Response::new(read::table_response(&state, kind, page, at)))
     }
 
     async fn changes(&self, request: Request<ChangesRequest>) -> Answer<ChangesResponse> {
         let caller = caller(request.extensions());
-        Ok(Response::new(
-            changes(&self.0, &caller, request.into_inner()).await?,
-        ))
+        Ok(Response::new(changes(self, &caller, request.into_inner()).await?))
     }
 }
 
 /// The changes of the objects that the caller may list.
 pub(crate) async fn changes(
-    core: &Core,
+    service: &HistoryService,
     caller: &Caller,
     request: ChangesRequest,
 ) -> Result<ChangesResponse, Failure> {
-    let present = core.read(false).await?;
+    let present = service.replica.read(false).await?;
     let query = Query {
         since: Time::from_millis(request.since_millis),
         until: request.until_millis.map_or_else(now, Time::from_millis),
-        of: authorized_selection(core, caller, &present, request.of.unwrap_or_default())?,
+        of: authorized_selection(
+            &service.authorizer,
+            caller,
+            &present,
+            request.of.unwrap_or_default(),
+        )?,
         limit: match request.limit {
             0 => CHANGES_DEFAULT,
             limit @ 1..=CHANGES_MAX => limit,
@@ -110,14 +119,14 @@ pub(crate) async fn changes(
                 skep_access::allows(&present, &caller.user, &list)
             })
     };
-    let _turn = core.history.turn().await?;
-    let archive = core.history.archive(core).await?;
+    let _turn = service.history.turn().await?;
+    let archive = service.history.archive().await?;
     Ok(long(|| archive.changes(&query, may_list))?)
 }
 
 /// Resolves the kind, which the caller must be allowed to list. Without a kind, the right to list events is required.
 fn authorized_selection(
-    core: &Core,
+    authorizer: &Authorizer,
     caller: &Caller,
     present: &State,
     mut of: ObjectRef,
@@ -130,17 +139,22 @@ fn authorized_selection(
     if !kind.namespaced() {
         of.namespace.clear();
     }
-    core.authorize(caller, &Attributes::collection("list", kind, &of.namespace))?;
+    authorizer.authorize(caller, &Attributes::collection("list", kind, &of.namespace))?;
     Ok(of)
 }
 
-async fn object(core: &Core, request: Request<PastGetRequest>) -> Result<Past<Arc<Object>>, Failure> {
+async fn object(
+    service: &HistoryService,
+    request: Request<PastGetRequest>,
+) -> Result<Past<Arc<Object>>, Failure> {
     let caller = caller(request.extensions());
     let request = request.into_inner();
-    let (kind, key) = read::resolve(&core.read(false).await?, request.r#ref.as_ref())?;
-    core.authorize(&caller, &Attributes::object("get", kind, &key))?;
+    let (kind, key) = read::resolve(&service.replica.read(false).await?, request.r#ref.as_ref())?;
+    service
+        .authorizer
+        .authorize(&caller, &Attributes::object("get", kind, &key))?;
     let at = Time::from_millis(request.at_millis).min(now());
-    let state = core.history.state_at(core, at).await?;
+    let state = service.history.state_at(at).await?;
     let found = state
         .object(kind, &key)
         .cloned()
@@ -148,11 +162,14 @@ async fn object(core: &Core, request: Request<PastGetRequest>) -> Result<Past<Ar
     Ok(Past { at, state, found })
 }
 
-async fn page(core: &Core, request: Request<PastListRequest>) -> Result<Past<(Kind, Page)>, Failure> {
+async fn page(
+    service: &HistoryService,
+    request: Request<PastListRequest>,
+) -> Result<Past<(Kind, Page)>, Failure> {
     let caller = caller(request.extensions());
     let PastListRequest { at_millis, list } = request.into_inner();
     let list = list.unwrap_or_default();
-    let present = core.read(list.stale_ok).await?;
+    let present = service.replica.read(list.stale_ok).await?;
     let filter = Filter::parse(
         &present,
         &list.kind,
@@ -160,7 +177,7 @@ async fn page(core: &Core, request: Request<PastListRequest>) -> Result<Past<(Ki
         &list.label_selector,
         &list.field_selector,
     )?;
-    core.authorize(
+    service.authorizer.authorize(
         &caller,
         &Attributes::collection(
             "list",
@@ -169,13 +186,13 @@ async fn page(core: &Core, request: Request<PastListRequest>) -> Result<Past<(Ki
         ),
     )?;
     let at = Time::from_millis(at_millis).min(now());
-    let state = core.history.state_at(core, at).await?;
+    let state = service.history.state_at(at).await?;
     let paging = Paging {
         limit: list.limit as usize,
         token: &list.r#continue,
         revision: None,
     };
-    // Not `core.pages`: a state without the values of Secrets must not continue a list of the present.
+    // Not `service.reader.pages`: a state without the values of Secrets must not continue a list of the present.
     let page = read::page(&Pages::default(), &state, &filter, paging)?;
     Ok(Past {
         at,

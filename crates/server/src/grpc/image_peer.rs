@@ -6,9 +6,12 @@ use skep_grpc::image_peer_server::ImagePeer;
 use skep_proto::{BlobReply, BlobRoute, LocateBlobRequest, RelayBlobRequest};
 use tonic::{Request, Response, Status};
 
-use crate::{core::Core, images::hub, streams};
+use crate::{
+    images::{Images, hub},
+    streams,
+};
 
-pub(crate) struct ImagePeerService(pub Arc<Core>);
+pub(crate) struct ImagePeerService(pub Arc<Images>);
 
 #[tonic::async_trait]
 impl ImagePeer for ImagePeerService {
@@ -18,7 +21,7 @@ impl ImagePeer for ImagePeerService {
 
     async fn relay(&self, request: Request<RelayBlobRequest>) -> Result<Response<BlobReply>, Status> {
         let RelayBlobRequest { node, request } = request.into_inner();
-        streams::blob_here(&self.0, &node, request.unwrap_or_default())
+        streams::blob_here(&self.0.streams, &node, request.unwrap_or_default())
             .await
             .map(Response::new)
     }

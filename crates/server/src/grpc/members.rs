@@ -12,14 +12,14 @@ use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Request, Response, Status};
 
 use crate::{
-    core::Core,
     failure::Failure,
     members::{backup, failure, leave, list, may_vote, named},
+    membership::Membership,
 };
 
 /// `skep.v1.Members`.
 #[derive(Clone)]
-pub(crate) struct MembersService(pub Arc<Core>);
+pub(crate) struct MembersService(pub Arc<Membership>);
 
 #[tonic::async_trait]
 impl Members for MembersService {
@@ -32,14 +32,19 @@ impl Members for MembersService {
         &self,
         request: Request<MemberRequest>,
     ) -> Result<Response<ListMembersResponse>, Status> {
-        let member = named(&self.0, &request.into_inner().member).await?;
-        may_vote(&member, &self.0.store.members().await)?;
-        self.0.store.promote(member.member.id).await.map_err(failure)?;
+        let member = named(&self.0.replica, &request.into_inner().member).await?;
+        may_vote(&member, &self.0.replica.store.members().await)?;
+        self.0
+            .replica
+            .store
+            .promote(member.member.id)
+            .await
+            .map_err(failure)?;
         Ok(Response::new(list(&self.0).await))
     }
 
     async fn remove(&self, request: Request<MemberRequest>) -> Result<Response<ListMembersResponse>, Status> {
-        let member = named(&self.0, &request.into_inner().member).await?;
+        let member = named(&self.0.replica, &request.into_inner().member).await?;
         leave::remove(&self.0, &member.member).await?;
         Ok(Response::new(list(&self.0).await))
     }
@@ -50,9 +55,9 @@ impl Members for MembersService {
     ) -> Result<Response<ListMembersResponse>, Status> {
         let to = match request.into_inner().member.as_str() {
             "" => None,
-            name => Some(named(&self.0, name).await?.member.id),
+            name => Some(named(&self.0.replica, name).await?.member.id),
         };
-        self.0.store.transfer_leader(to).await.map_err(failure)?;
+        self.0.replica.store.transfer_leader(to).await.map_err(failure)?;
         Ok(Response::new(list(&self.0).await))
     }
 
@@ -63,7 +68,7 @@ impl Members for MembersService {
                            `skep member remove`";
             return Err(Failure::BadRequest(message.to_owned()).into());
         }
-        let aside = self.0.home.as_ref().map(|home| home.aside());
+        let aside = self.0.identity.as_ref().map(|home| home.aside());
         leave::leave(&self.0).await?;
         Ok(Response::new(LeaveResponse {
             data: aside.map_or_else(String::new, |aside| aside.display().to_string()),
@@ -75,7 +80,7 @@ impl Members for MembersService {
         _: Request<SaveSnapshotRequest>,
     ) -> Result<Response<Self::SaveSnapshotStream>, Status> {
         // A linearizable read, whichever server answers.
-        self.0.read(false).await?;
-        Ok(Response::new(backup::stream(&self.0)))
+        self.0.replica.read(false).await?;
+        Ok(Response::new(backup::stream(&self.0.replica)))
     }
 }

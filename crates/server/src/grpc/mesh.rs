@@ -12,13 +12,13 @@ use skep_trust::{Certificate, Identity, Validity};
 use tonic::{Request, Response, Status};
 
 use crate::{
-    authorize::{caller, check_own_node},
+    authorize::{Authorizer, caller, check_own_node},
     blocking::long,
     clock::now,
-    core::Core,
     failure::Failure,
     grpc::read_usage,
     join::{self, Authorities},
+    usage::Usage,
 };
 
 /// Agents renew daily; the rest is for nodes that are cut off.
@@ -26,7 +26,10 @@ const LIFETIME: Duration = Duration::from_secs(30 * 24 * 3600);
 
 /// `skep.v1.Mesh`.
 #[derive(Clone)]
-pub(crate) struct MeshService(pub Arc<Core>);
+pub(crate) struct MeshService {
+    pub authorizer: Arc<Authorizer>,
+    pub usage: Arc<Usage>,
+}
 
 #[tonic::async_trait]
 impl Mesh for MeshService {
@@ -35,7 +38,7 @@ impl Mesh for MeshService {
         request: Request<MeshCertificateRequest>,
     ) -> Result<Response<MeshCertificate>, Status> {
         let (_, extensions, request) = request.into_parts();
-        let state = self.0.view();
+        let state = self.authorizer.replica.view();
         check_own_node(extensions.get::<Identity>(), &request.node)?;
         if let Some(certificate) = extensions.get::<Arc<Certificate>>() {
             join::check_own(&state, &request.node, certificate)?;
@@ -49,9 +52,10 @@ impl Mesh for MeshService {
     ) -> Result<Response<ConnectionsResponse>, Status> {
         let namespace = request.get_ref().namespace.as_str();
         let attributes = read_usage(Kind::Pod, &ObjectKey::new(namespace, ""));
-        self.0.authorize(&caller(request.extensions()), &attributes)?;
+        self.authorizer
+            .authorize(&caller(request.extensions()), &attributes)?;
         let flows = long(|| {
-            let (state, window, now) = (self.0.view(), self.0.metrics.window(), now());
+            let (state, window, now) = (self.authorizer.replica.view(), self.usage.window(), now());
             let pods = state.list::<Pod>(Some(namespace).filter(|name| !name.is_empty()));
             flows::by_workload(
                 pods.filter_map(|pod| window.pod_usage(pod, now))

@@ -13,7 +13,11 @@ use skep_proto::{
 use tonic::{Request, Response, Status};
 
 use crate::{
-    authorize::caller, core::Core, failure::Failure, metrics::summary, read::kind_named, streams,
+    authorize::caller,
+    failure::Failure,
+    metrics::{Monitor, summary},
+    read::kind_named,
+    streams::{self, Streams},
     usage::queries,
 };
 
@@ -29,17 +33,22 @@ const SUMMARIZED: [Kind; 6] = [
 
 /// `skep.v1.Metrics`.
 #[derive(Clone)]
-pub(crate) struct MetricsService(pub Arc<Core>);
+pub(crate) struct MetricsService {
+    pub monitor: Arc<Monitor>,
+    pub streams: Arc<Streams>,
+}
 
 impl MetricsService {
     fn authorize<T>(&self, request: &Request<T>, attributes: &Attributes) -> Result<(), Failure> {
-        self.0.authorize(&caller(request.extensions()), attributes)
+        self.monitor
+            .authorizer
+            .authorize(&caller(request.extensions()), attributes)
     }
 
     fn top(&self, kind: Kind, request: &Request<UsageQuery>) -> Result<Response<TopResponse>, Status> {
         let query = request.get_ref();
         self.authorize(request, &read_usage(kind, &queries::key(kind, query)))?;
-        let rows = queries::top_rows(&self.0, kind, query)?;
+        let rows = queries::top_rows(&self.monitor.usage, kind, query)?;
         Ok(Response::new(TopResponse { rows }))
     }
 
@@ -47,7 +56,7 @@ impl MetricsService {
         if name.is_empty() {
             return Ok(advice::KINDS.to_vec());
         }
-        match kind_named(&self.0.view(), name)? {
+        match kind_named(&self.monitor.replica.view(), name)? {
             kind if advice::KINDS.contains(&kind) => Ok(vec![kind]),
             kind => Err(Failure::BadRequest(format!(
                 "there is no advice for a {kind}: name a Deployment, StatefulSet, DaemonSet or CronJob"
@@ -81,7 +90,7 @@ impl Metrics for MetricsService {
         let mut advice = Vec::new();
         for kind in self.advised_kinds(&kind)? {
             self.authorize(&request, &read(kind, &queries::key(kind, &query)))?;
-            advice.extend(queries::advice(&self.0, kind, &query)?);
+            advice.extend(queries::advice(&self.monitor.usage, kind, &query)?);
         }
         Ok(Response::new(AdviseResponse { advice }))
     }
@@ -90,7 +99,7 @@ impl Metrics for MetricsService {
         for kind in SUMMARIZED {
             self.authorize(&request, &Attributes::collection("list", kind, ""))?;
         }
-        let summary = Struct::of(&summary(&self.0).await).ok();
+        let summary = Struct::of(&summary(&self.monitor.usage).await).ok();
         Ok(Response::new(SummaryResponse { summary }))
     }
 
@@ -103,7 +112,7 @@ impl Metrics for MetricsService {
             &Attributes::object("create", Kind::Pod, &source).subresource("exec"),
         )?;
         self.authorize(&request, &read(kind, &target))?;
-        streams::ping(&self.0, request.into_inner())
+        streams::ping(&self.streams, request.into_inner())
             .await
             .map(Response::new)
     }

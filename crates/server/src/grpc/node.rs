@@ -11,15 +11,22 @@ use tonic::{Request, Response, Status, Streaming};
 
 use super::Answer;
 use crate::{
-    core::Core,
     failure::Failure,
-    grpc, sessions,
-    streams::tunnels::{TUNNEL_MESSAGES, Tunnel},
+    grpc::{self, Tunneled},
+    sessions::{self, Sessions},
+    streams::{
+        Streams,
+        tunnels::{TUNNEL_MESSAGES, Tunnel},
+    },
 };
 
 /// `skep.v1.Node`.
 #[derive(Clone)]
-pub(crate) struct NodeService(pub Arc<Core>);
+pub(crate) struct NodeService {
+    pub sessions: Arc<Sessions>,
+    pub streams: Arc<Streams>,
+    pub tunneled: Arc<Tunneled>,
+}
 
 #[tonic::async_trait]
 impl node_server::Node for NodeService {
@@ -32,14 +39,14 @@ impl node_server::Node for NodeService {
         &self,
         request: Request<Streaming<ApiChunk>>,
     ) -> Answer<Self::ApiConnectionStream> {
-        grpc::connection(&self.0, request.into_inner())
+        grpc::connection(self, request.into_inner())
             .await
             .map(Response::new)
     }
 
     async fn session(&self, request: Request<Streaming<AgentMessage>>) -> Answer<Self::SessionStream> {
         let caller = request.extensions().get::<Arc<Certificate>>().cloned();
-        sessions::converse(self.0.clone(), caller, request.into_inner())
+        sessions::converse(self.sessions.clone(), caller, request.into_inner())
             .await
             .map(Response::new)
     }
@@ -51,7 +58,7 @@ impl node_server::Node for NodeService {
             return Err(Failure::BadRequest("the first message must be accept".to_owned()).into());
         };
         let (down, messages) = mpsc::channel(TUNNEL_MESSAGES);
-        self.0
+        self.streams
             .tunnels
             .open(&id, Tunnel { up, down })
             .map_err(|status| *status)?;

@@ -6,11 +6,11 @@ use skep_grpc::nodes_server::Nodes;
 use skep_proto::{RemoveNodeRequest, RemoveNodeResponse};
 use tonic::{Request, Response, Status};
 
-use crate::{agents::remove_node, core::Core};
+use crate::agents::{Agents, remove_node};
 
 /// `skep.v1.Nodes`.
 #[derive(Clone)]
-pub(crate) struct NodesService(pub Arc<Core>);
+pub(crate) struct NodesService(pub Arc<Agents>);
 
 #[tonic::async_trait]
 impl Nodes for NodesService {

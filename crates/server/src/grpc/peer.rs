@@ -13,18 +13,34 @@ use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Request, Response, Status, Streaming};
 
 use crate::{
-    agents, core::Core, grpc::raft::server_id, join, members::enter, peers::check_removed, streams, usage,
+    agents::{self, Agents},
+    grpc::raft::server_id,
+    join,
+    members::enter,
+    membership::Membership,
+    network::Network,
+    peers::check_removed,
+    replica::Replica,
+    streams::{self, Streams},
+    usage::{self, Usage},
 };
 
 /// `skep.v1.Peer`.
 #[derive(Clone)]
-pub(crate) struct PeerService(pub Arc<Core>);
+pub(crate) struct PeerService {
+    pub replica: Arc<Replica>,
+    pub membership: Arc<Membership>,
+    pub agents: Arc<Agents>,
+    pub streams: Arc<Streams>,
+    pub usage: Arc<Usage>,
+    pub network: Arc<Network>,
+}
 
 impl PeerService {
     /// The calling server's number; removed servers are refused.
     fn caller<T>(&self, request: &Request<T>) -> Result<u64, Status> {
         let id = server_id(request).ok_or_else(|| Status::permission_denied("this is for servers"))?;
-        check_removed(&self.0.store, id)?;
+        check_removed(&self.replica.store, id)?;
         Ok(id)
     }
 }
@@ -38,24 +54,24 @@ impl Peer for PeerService {
         if self.caller(&request)? != request.get_ref().id {
             return Err(Status::permission_denied("a server enters for itself only"));
         }
-        let voter = enter(&self.0, request.into_inner()).await?;
+        let voter = enter(&self.replica, request.into_inner()).await?;
         Ok(Response::new(EnterResponse { voter }))
     }
 
     async fn heard(&self, request: Request<HeardRequest>) -> Result<Response<HeardResponse>, Status> {
         self.caller(&request)?;
-        agents::take_in(&self.0, request.into_inner().nodes).await?;
+        agents::take_in(&self.agents, request.into_inner().nodes).await?;
         Ok(Response::new(HeardResponse {}))
     }
 
     async fn dismiss(&self, request: Request<DismissRequest>) -> Result<Response<DismissResponse>, Status> {
         let caller = self.caller(&request)?;
-        let (DismissRequest { id, lineage }, store) = (request.into_inner(), &self.0.store);
+        let (DismissRequest { id, lineage }, store) = (request.into_inner(), &self.replica.store);
         // Older servers do not send their cluster's lineage.
         let ours = lineage.is_empty() || lineage == store.lineage();
         if id == store.server_id()
             && ours
-            && let Some(peers) = &self.0.peers
+            && let Some(peers) = &self.membership.peers
         {
             tracing::info!(
                 server = caller,
@@ -71,11 +87,11 @@ impl Peer for PeerService {
         request: Request<CertificateRequest>,
     ) -> Result<Response<CertificateInfo>, Status> {
         self.caller(&request)?;
-        let id = self.0.store.server_id();
+        let id = self.replica.store.server_id();
         if request.into_inner().id != id {
             return Err(Status::not_found(format!("server {id} answers in its place")));
         }
-        let own = join::own_certificate(&self.0);
+        let own = join::own_certificate(&self.membership);
         own.map(Response::new)
             .ok_or_else(|| Status::unavailable("it has no certificate yet"))
     }
@@ -86,7 +102,7 @@ impl Peer for PeerService {
     ) -> Result<Response<NetworkApplied>, Status> {
         self.caller(&request)?;
         let wanted = request.into_inner().revision;
-        let revision = self.0.network.progress.reached_here(wanted).await;
+        let revision = self.network.progress.reached_here(wanted).await;
         Ok(Response::new(NetworkApplied { revision }))
     }
 
@@ -97,7 +113,7 @@ impl Peer for PeerService {
         self.caller(&request)?;
         let ObjectRef { namespace, name, .. } = request.into_inner();
         let ingress = ObjectKey::new(namespace, name);
-        Ok(Response::new(self.0.network.requests.of(&ingress)))
+        Ok(Response::new(self.network.requests.of(&ingress)))
     }
 
     async fn share_usage(
@@ -105,20 +121,20 @@ impl Peer for PeerService {
         request: Request<SharedUsage>,
     ) -> Result<Response<SharedUsageResponse>, Status> {
         self.caller(&request)?;
-        usage::take_shared(&self.0, request.into_inner());
+        usage::take_shared(&self.usage, request.into_inner());
         Ok(Response::new(SharedUsageResponse {}))
     }
 
     async fn ping(&self, request: Request<PingRequest>) -> Result<Response<PingResponse>, Status> {
         self.caller(&request)?;
-        streams::ping_here(&self.0, request.get_ref())
+        streams::ping_here(&self.streams, request.get_ref())
             .await
             .map(Response::new)
     }
 
     async fn logs(&self, request: Request<LogsRequest>) -> Result<Response<Self::LogsStream>, Status> {
         self.caller(&request)?;
-        let chunks = streams::logs_here(&self.0, request.into_inner()).await?;
+        let chunks = streams::logs_here(&self.streams, request.into_inner()).await?;
         Ok(Response::new(chunks))
     }
 
@@ -127,7 +143,7 @@ impl Peer for PeerService {
         request: Request<Streaming<ExecInput>>,
     ) -> Result<Response<Self::ExecStream>, Status> {
         self.caller(&request)?;
-        let outputs = streams::exec_here(&self.0, Box::pin(request.into_inner())).await?;
+        let outputs = streams::exec_here(&self.streams, Box::pin(request.into_inner())).await?;
         Ok(Response::new(outputs))
     }
 }

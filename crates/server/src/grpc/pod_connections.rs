@@ -1,6 +1,6 @@
 //! Serves a pod's TCP connection that arrives as a gRPC stream from its agent.
 
-use std::{io, net::SocketAddr, sync::Arc};
+use std::{io, net::SocketAddr};
 
 use futures::{StreamExt, TryStreamExt, stream::BoxStream};
 use skep_proto::ApiChunk;
@@ -12,7 +12,7 @@ use tokio_util::{
 };
 use tonic::{Status, Streaming};
 
-use crate::core::Core;
+use crate::grpc::NodeService;
 
 const BUFFER_BYTES: usize = 32 << 10;
 
@@ -20,7 +20,10 @@ const BUFFER_BYTES: usize = 32 << 10;
 pub(crate) type Chunks = BoxStream<'static, Result<ApiChunk, Status>>;
 
 /// The pod makes its own TLS handshake and authenticates like any other client.
-pub(crate) async fn connection(core: &Arc<Core>, mut chunks: Streaming<ApiChunk>) -> Result<Chunks, Status> {
+pub(crate) async fn connection(
+    service: &NodeService,
+    mut chunks: Streaming<ApiChunk>,
+) -> Result<Chunks, Status> {
     let peer = chunks.message().await?.and_then(|first| first.peer.parse().ok());
     let peer = peer.ok_or_else(|| {
         Status::invalid_argument("peer: the first message must have the pod's address and port")
@@ -31,11 +34,18 @@ pub(crate) async fn connection(core: &Arc<Core>, mut chunks: Streaming<ApiChunk>
             .map_err(io::Error::other),
     );
     let (writer, written) = tokio::io::duplex(BUFFER_BYTES);
-    let (core, stream) = (core.clone(), Box::new(tokio::io::join(reader, writer)));
-    let shutdown = core.shutdown.clone().cancelled_owned();
+    let (service, stream) = (service.clone(), Box::new(tokio::io::join(reader, writer)));
+    let shutdown = service.sessions.replica.shutdown.clone().cancelled_owned();
     tokio::spawn(async move {
-        let queued = core.access.tunneled.sender.send((Stream::Other(stream), peer));
-        drop(core.shutdown.run_until_cancelled(queued).await);
+        let queued = service.tunneled.sender.send((Stream::Other(stream), peer));
+        drop(
+            service
+                .sessions
+                .replica
+                .shutdown
+                .run_until_cancelled(queued)
+                .await,
+        );
     });
     let answer = ReaderStream::with_capacity(written, BUFFER_BYTES).map_ok(|data| ApiChunk {
         data: data.into(),

@@ -1,15 +1,21 @@
 //! The service `skep.v1.PodSecurity`.
 
-use crate::{authorize, blocking::long, core::Core, failure::Failure};
+use std::sync::Arc;
+
 use skep_access::Attributes;
 use skep_api::{Kind, ObjectKey, convert};
 use skep_grpc::pod_security_server::PodSecurity;
 use skep_proto::{PodAuditRequest, PodAuditResponse};
 use skep_standards::audit::Report;
-use std::sync::Arc;
 use tonic::{Request, Response, Status};
 
-pub(crate) struct PodSecurityService(pub Arc<Core>);
+use crate::{
+    authorize::{self, Authorizer},
+    blocking::long,
+    failure::Failure,
+};
+
+pub(crate) struct PodSecurityService(pub Arc<Authorizer>);
 
 #[tonic::async_trait]
 impl PodSecurity for PodSecurityService {
@@ -19,7 +25,7 @@ impl PodSecurity for PodSecurityService {
         self.0
             .authorize(&caller, &Attributes::collection("list", Kind::Pod, &namespace))?;
         let standard = standard.parse().map_err(Failure::BadRequest)?;
-        let state = self.0.read(false).await?;
+        let state = self.0.replica.read(false).await?;
         let namespace = Some(namespace.as_str()).filter(|name| !name.is_empty());
         if let Some(key) = namespace.map(ObjectKey::cluster)
             && state.object(Kind::Namespace, &key).is_none()

@@ -9,7 +9,7 @@ use skep_trust::Identity;
 use tokio::time::sleep;
 use tonic::{Request, Response, Status, Streaming};
 
-use crate::{core::Core, peers::check_removed};
+use crate::{peers::check_removed, replica::Replica};
 
 /// The most messages of a stream that are processed concurrently.
 const ANSWERED_AT_ONCE: usize = 256;
@@ -19,7 +19,7 @@ const LASTS: Duration = Duration::from_secs(60 * 60);
 
 /// `skep.v1.Raft`.
 #[derive(Clone)]
-pub(crate) struct RaftService(pub Arc<Core>);
+pub(crate) struct RaftService(pub Arc<Replica>);
 
 #[tonic::async_trait]
 impl Raft for RaftService {

@@ -14,29 +14,29 @@ use tonic::{Request, Response, Status};
 
 use crate::{
     authorize,
-    core::Core,
     failure::Failure,
+    replica::Replica,
     tasks::secrets::sync::{blocking, write},
 };
 
 #[derive(Clone)]
 pub(crate) struct SealingKeysService {
-    core: Arc<Core>,
+    replica: Arc<Replica>,
     /// Held while the first key is generated, so that concurrent calls wait for it.
     creating: Arc<Mutex<()>>,
 }
 
 impl SealingKeysService {
-    pub(crate) fn new(core: &Arc<Core>) -> Self {
+    pub(crate) fn new(replica: &Arc<Replica>) -> Self {
         Self {
-            core: core.clone(),
+            replica: replica.clone(),
             creating: Arc::default(),
         }
     }
 
     /// An older server would show the keys to everybody who may read Secrets.
     async fn ring(&self) -> Result<KeyRing, Failure> {
-        let (state, needed) = (self.core.read(false).await?, Kind::SealedSecret.since());
+        let (state, needed) = (self.replica.read(false).await?, Kind::SealedSecret.since());
         if state.format() < needed {
             return Err(Failure::BadRequest(format!(
                 "sealed secrets need all servers at format {needed}: upgrade them first"
@@ -52,7 +52,7 @@ impl SealingKeysService {
     ) -> Result<(), Failure> {
         let edited = blocking(move || edit(&mut ring).map(|()| ring)).await?;
         let ring = edited.map_err(|error| Failure::BadRequest(error.to_string()))?;
-        write(&self.core, Some(ring.into_change()), None)
+        write(&self.replica, Some(ring.into_change()), None)
             .await?
             .transpose()?;
         Ok(())

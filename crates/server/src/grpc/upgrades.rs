@@ -10,10 +10,13 @@ use skep_upgrade::Role;
 use tokio_stream::wrappers::WatchStream;
 use tonic::{Request, Response, Status};
 
-use crate::{authorize::check_own_node, core::Core, tasks::upgrade::order_for};
+use crate::{
+    authorize::check_own_node,
+    tasks::upgrade::{Upgrader, order_for},
+};
 
 #[derive(Clone)]
-pub(crate) struct UpgradesService(pub Arc<Core>);
+pub(crate) struct UpgradesService(pub Arc<Upgrader>);
 
 #[tonic::async_trait]
 impl Upgrades for UpgradesService {
@@ -26,14 +29,14 @@ impl Upgrades for UpgradesService {
         let name = &request.get_ref().node_name;
         check_own_node(request.extensions().get::<Identity>(), name)?;
         let (id, mut sent) = (Role::Node.id(name), None);
-        let orders = WatchStream::new(self.0.upgrade.subscribe()).filter_map(move |upgrade| {
+        let orders = WatchStream::new(self.0.published.subscribe()).filter_map(move |upgrade| {
             let order = order_for(upgrade.as_ref(), &id);
             let is_new = sent.replace(order.clone()).as_ref() != Some(&order);
             ready(is_new.then_some(Ok(order)))
         });
         Ok(Response::new(
             orders
-                .take_until(self.0.shutdown.clone().cancelled_owned())
+                .take_until(self.0.replica.shutdown.clone().cancelled_owned())
                 .boxed(),
         ))
     }

@@ -11,24 +11,36 @@ use skep_state::State;
 use skep_store::Role;
 use tonic::{Request, Response, Status};
 
-use crate::{authorize, clock::now, core::Core, failure::Failure, read};
+use crate::{
+    authorize::{self, Authorizer},
+    clock::now,
+    failure::Failure,
+    read,
+    replica::Replica,
+};
 
 const DURATION_DEFAULT: Duration = Duration::from_secs(30 * 60);
 
 /// A prediction that computes for longer is cancelled.
 const COMPUTED_WITHIN: Duration = Duration::from_secs(120);
 
-pub(crate) struct WhatIfService(pub Arc<Core>);
+#[derive(Clone)]
+pub(crate) struct WhatIfService {
+    pub replica: Arc<Replica>,
+    pub authorizer: Arc<Authorizer>,
+    /// Held during a prediction, so that predictions take one core at most.
+    pub predicting: Arc<tokio::sync::Mutex<()>>,
+}
 
 #[tonic::async_trait]
 impl what_if_server::WhatIf for WhatIfService {
     async fn predict(&self, request: Request<PredictRequest>) -> Result<Response<PredictResponse>, Status> {
         let caller = authorize::caller(request.extensions());
         for kind in [Kind::Node, Kind::Pod] {
-            self.0
+            self.authorizer
                 .authorize(&caller, &Attributes::collection("list", kind, ""))?;
         }
-        let prediction = predict(&self.0, question(&self.0.state(), request.into_inner())?).await?;
+        let prediction = predict(self, question(&self.replica.state(), request.into_inner())?).await?;
         Ok(Response::new(PredictResponse {
             text: prediction.to_string(),
             harmless: prediction.is_harmless(),
@@ -56,19 +68,19 @@ fn question(state: &State, request: PredictRequest) -> Result<WhatIf, Failure> {
     })
 }
 
-async fn predict(core: &Core, question: WhatIf) -> Result<Prediction, Failure> {
-    let turn = core.predicting.clone().lock_owned().await;
-    let members = core.store.members().await.into_iter();
+async fn predict(service: &WhatIfService, question: WhatIf) -> Result<Prediction, Failure> {
+    let turn = service.predicting.clone().lock_owned().await;
+    let members = service.replica.store.members().await.into_iter();
     let live = Live {
         voters: members
             .filter(|status| status.role == Role::Voter)
             .map(|status| status.member.name)
             .collect(),
-        state: core.read(false).await?,
-        settings: core.settings.clone(),
+        state: service.replica.read(false).await?,
+        settings: service.replica.settings.clone(),
         now: now(),
     };
-    let cancel = core.shutdown.child_token();
+    let cancel = service.replica.shutdown.child_token();
     let _cancel_when_the_call_ends = cancel.clone().drop_guard();
     let computing = tokio::task::spawn_blocking(move || {
         let _turn = turn;

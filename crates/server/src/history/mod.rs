@@ -13,7 +13,7 @@ use skep_state::State;
 use skep_store::Vault;
 use tokio::{sync::Mutex, time};
 
-use crate::{ServerConfig, blocking::long, clock::now, core::Core, failure::Failure};
+use crate::{ServerConfig, blocking::long, clock::now, failure::Failure, replica::Replica};
 
 /// Changes within this time are written together.
 const BATCH_INTERVAL: Duration = Duration::from_millis(100);
@@ -33,6 +33,7 @@ const QUEUE_TIMEOUT: Duration = Duration::from_secs(20);
 type Cached = Option<(Time, State)>;
 
 pub(crate) struct History {
+    replica: Arc<Replica>,
     folder: PathBuf,
     vault: Arc<dyn Vault>,
     retention: Option<Retention>,
@@ -48,22 +49,26 @@ pub(crate) fn folder(data_dir: &Path) -> PathBuf {
 }
 
 /// Records changes until shutdown.
-pub(crate) async fn record(core: Arc<Core>) {
-    let Some(retention) = core.history.retention else {
-        return core.shutdown.cancelled().await;
+pub(crate) async fn record(history: Arc<History>) {
+    let Some(retention) = history.retention else {
+        return history.replica.shutdown.cancelled().await;
     };
-    core.shutdown.run_until_cancelled(follow(&core, retention)).await;
-    if let Err(error) = core.history.catch_up(&core, retention).await {
+    history
+        .replica
+        .shutdown
+        .run_until_cancelled(follow(&history, retention))
+        .await;
+    if let Err(error) = history.catch_up(retention).await {
         tracing::warn!(%error, "the last changes are missing from the history");
     }
 }
 
-async fn follow(core: &Core, retention: Retention) {
-    let mut revisions = core.revisions();
+async fn follow(history: &History, retention: Retention) {
+    let mut revisions = history.replica.revisions();
     let mut previous = Some(Continuity::Continued);
     loop {
         revisions.mark_unchanged();
-        let recorded = core.history.catch_up(core, retention).await;
+        let recorded = history.catch_up(retention).await;
         let pause = match (&recorded, previous) {
             (Err(error), Some(_)) => {
                 tracing::warn!(%error, "the history is not being recorded");
@@ -81,8 +86,9 @@ async fn follow(core: &Core, retention: Retention) {
 }
 
 impl History {
-    pub(crate) fn new(config: &ServerConfig, vault: Arc<dyn Vault>) -> Self {
+    pub(crate) fn new(replica: Arc<Replica>, config: &ServerConfig, vault: Arc<dyn Vault>) -> Self {
         Self {
+            replica,
             folder: folder(&config.data_dir),
             vault,
             retention: config.history,
@@ -98,8 +104,8 @@ impl History {
         long(|| skep_history::reseal(&self.folder, self.vault.clone()))
     }
 
-    async fn catch_up(&self, core: &Core, retention: Retention) -> Result<Continuity, HistoryError> {
-        self.with_journal(retention, |journal| match core.view() {
+    async fn catch_up(&self, retention: Retention) -> Result<Continuity, HistoryError> {
+        self.with_journal(retention, |journal| match self.replica.view() {
             // A server that joins has not received the cluster's objects yet.
             state if state.revision() == 0 => Ok(Continuity::Continued),
             state => journal.record(&state, now()),
@@ -125,14 +131,14 @@ impl History {
     }
 
     /// A reader of everything that this server has applied.
-    pub(crate) async fn archive(&self, core: &Core) -> Result<Archive, Failure> {
+    pub(crate) async fn archive(&self) -> Result<Archive, Failure> {
         let retention = self.retention.ok_or_else(|| {
             Failure::BadRequest(
                 "this server keeps no history: start it with a --history-size above 0".to_owned(),
             )
         })?;
         let archive = self.with_journal(retention, |journal| {
-            let (state, now) = (core.view(), now());
+            let (state, now) = (self.replica.view(), now());
             if let Err(error) = journal.record(&state, now) {
                 tracing::debug!(%error, "a query finds a gap at the end of the history");
             }
@@ -146,13 +152,13 @@ impl History {
         turn.map_err(|_| Failure::Unavailable("the history is busy with other queries: try again".to_owned()))
     }
 
-    pub(crate) async fn state_at(&self, core: &Core, at: Time) -> Result<State, Failure> {
+    pub(crate) async fn state_at(&self, at: Time) -> Result<State, Failure> {
         let mut cached = self.turn().await?;
         cached.take_if(|(time, _)| *time != at);
         if let Some((_, state)) = &*cached {
             return Ok(state.clone());
         }
-        let archive = self.archive(core).await?;
+        let archive = self.archive().await?;
         let state = long(|| archive.state_at(at))?;
         *cached = Some((at, state.clone()));
         let reading = self.reading.clone();

@@ -12,7 +12,7 @@ use super::{
     pins::{self, Pins},
     source::Sources,
 };
-use crate::{blocking::long, clock::now, core::Core, failure::Failure};
+use crate::{blocking::long, clock::now, failure::Failure, images::Images};
 
 /// The time that registries get for all images of an object.
 const LOOKUP_TIMEOUT: Duration = Duration::from_secs(15);
@@ -29,7 +29,7 @@ struct Admitted {
 
 /// Checks and pins the images that a write introduces; returns warnings for its author.
 pub(crate) async fn admit(
-    core: &Arc<Core>,
+    images: &Arc<Images>,
     state: &State,
     live: Option<&Object>,
     new: &mut Object,
@@ -37,7 +37,7 @@ pub(crate) async fn admit(
     match new {
         Object::ImagePolicy(policy) => Ok(long(|| images::warnings(state, policy, now()))),
         Object::ScanReport(report) => check_scan_time(report).map(|()| Vec::new()),
-        _ => admit_images(core, state, live, new).await,
+        _ => admit_images(images, state, live, new).await,
     }
 }
 
@@ -59,7 +59,7 @@ fn check_scan_time(report: &ScanReport) -> Result<(), Failure> {
 }
 
 async fn admit_images(
-    core: &Arc<Core>,
+    images: &Arc<Images>,
     state: &State,
     live: Option<&Object>,
     new: &mut Object,
@@ -71,7 +71,7 @@ async fn admit_images(
     if policies.is_empty() {
         return Ok(Vec::new());
     }
-    let sources = Sources::new(core, state, &new.meta().namespace, spec);
+    let sources = Sources::new(images, state, &new.meta().namespace, spec);
     let checker = Checker {
         policies: &policies,
         evidence: &Stored {

@@ -7,16 +7,16 @@ use skep_provenance::FirstOf;
 use skep_registry::{Auth, Reference, Remote, pull_credentials};
 use skep_state::State;
 
-use crate::{core::Core, images};
+use crate::images::{self, Images};
 
 /// The registries of one pod spec.
 pub(super) struct Sources<'a> {
-    core: &'a Arc<Core>,
+    images: &'a Arc<Images>,
     pull_secrets: Vec<Arc<Secret>>,
 }
 
 impl<'a> Sources<'a> {
-    pub(super) fn new(core: &'a Arc<Core>, state: &State, namespace: &str, spec: &PodSpec) -> Self {
+    pub(super) fn new(images: &'a Arc<Images>, state: &State, namespace: &str, spec: &PodSpec) -> Self {
         // A template gets the secrets of its account only when it becomes a pod.
         let names = match state.get::<ServiceAccount>(&ObjectKey::new(namespace, spec.account_name())) {
             Some(account) if spec.image_pull_secrets.is_empty() => &account.image_pull_secrets,
@@ -26,7 +26,7 @@ impl<'a> Sources<'a> {
             .iter()
             .filter_map(|secret| state.get::<Secret>(&ObjectKey::new(namespace, &secret.name)));
         Self {
-            core,
+            images,
             pull_secrets: secrets.cloned().map(Arc::new).collect(),
         }
     }
@@ -34,7 +34,7 @@ impl<'a> Sources<'a> {
     /// The cluster for its own images and in offline mode, otherwise the image's registry. Connects to nothing yet.
     pub(super) async fn of(&self, image: &str) -> Option<FirstOf> {
         let image: Reference = image.parse().ok()?;
-        let cluster = images::cluster(self.core);
+        let cluster = images::cluster(self.images);
         if !cluster
             .resolve(&image)
             .await

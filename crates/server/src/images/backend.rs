@@ -17,8 +17,8 @@ use super::{objects, replaced};
 use crate::{
     authorize::{authenticate, caller, check_own_node},
     clock::now,
-    core::Core,
     failure::Failure,
+    images::Images,
     stamp::stamp_new,
     streams::{self, session_holder},
 };
@@ -26,17 +26,21 @@ use crate::{
 /// The format that introduced the registry.
 const FORMAT: u32 = 6;
 
-pub(super) struct Server(pub Arc<Core>);
+pub(super) struct Server(pub Arc<Images>);
 
 impl Server {
     async fn commit(&self, mut changes: Vec<Change>) -> Result<(), Status> {
-        if self.0.view().format() < FORMAT {
+        if self.0.replica.view().format() < FORMAT {
             return Err(Status::failed_precondition(
                 "the cluster has no registry until all its servers are upgraded",
             ));
         }
         stamp_new(&mut changes, now());
-        let outcomes = self.0.propose("", vec![Change::new(Verb::All(changes))]).await?;
+        let outcomes = self
+            .0
+            .replica
+            .propose("", vec![Change::new(Verb::All(changes))])
+            .await?;
         match outcomes.into_iter().find_map(Result::err) {
             None => Ok(()),
             Some(race @ (Refusal::AlreadyExists { .. } | Refusal::NotFound { .. })) => {
@@ -56,24 +60,24 @@ impl Backend for Server {
         access: Access<'_>,
     ) -> Result<String, Status> {
         let (caller, identity) = match token {
-            Some(token) => (authenticate(&self.0, token).await?, None),
+            Some(token) => (authenticate(&self.0.authorizer, token).await?, None),
             None => (caller(request), request.get::<Identity>()),
         };
         match (identity, access) {
             (Some(Identity::Node { .. }), Access::List | Access::Read) => {}
             (Some(Identity::Node { .. }), Access::Node(node)) => check_own_node(identity, node)?,
-            _ => self.0.authorize(&caller, &permission(access))?,
+            _ => self.0.authorizer.authorize(&caller, &permission(access))?,
         }
         Ok(caller.user.name.clone())
     }
 
     async fn catalog(&self) -> Result<Vec<ImageEntry>, Status> {
-        Ok(objects::entries(&self.0.read(false).await?))
+        Ok(objects::entries(&self.0.replica.read(false).await?))
     }
 
     async fn replace(&self, old: &[ImageEntry], new: &[ImageEntry]) -> Result<(), Status> {
-        let changes = objects::replace(&self.0.view(), old, new)?;
-        let notes = replaced::notes(&self.0.view(), old, new);
+        let changes = objects::replace(&self.0.replica.view(), old, new)?;
+        let notes = replaced::notes(&self.0.replica.view(), old, new);
         self.commit(changes).await?;
         // The push does not wait for its events.
         drop(self.0.reports.hand_in("", Vec::new(), notes, 0).await);
@@ -81,24 +85,33 @@ impl Backend for Server {
     }
 
     fn in_use(&self) -> BTreeSet<Reference> {
-        objects::in_use(&self.0.view())
+        objects::in_use(&self.0.replica.view())
     }
 
     fn settings(&self) -> Settings {
-        objects::settings(&self.0.view())
+        objects::settings(&self.0.replica.view())
     }
 
     async fn save_settings(&self, settings: &Settings) -> Result<(), Status> {
-        let change = objects::save_settings(&self.0.view(), settings)?;
+        let change = objects::save_settings(&self.0.replica.view(), settings)?;
         self.commit(vec![change]).await
     }
 
     fn members(&self) -> Vec<Member> {
-        let (state, server) = (self.0.view(), self.0.home.as_ref().map(|home| home.member().name));
+        let (state, server) = (
+            self.0.replica.view(),
+            self.0
+                .streams
+                .agents
+                .membership
+                .identity
+                .as_ref()
+                .map(|home| home.member().name),
+        );
         let member = |node: &Node| {
             let name = &node.metadata.name;
             let is_old = older_format(&state, name).is_some_and(|format| format < FORMAT);
-            let is_away = !node.is_ready() && !self.0.sessions.has(name);
+            let is_away = !node.is_ready() && !self.0.streams.agents.sessions.has(name);
             let is_full = NodeCondition::is_true(&node.status.conditions, NodeConditionType::DiskPressure);
             Member {
                 name: name.clone(),
@@ -119,8 +132,8 @@ impl Backend for Server {
     }
 
     async fn ask(&self, node: &str, request: BlobRequest) -> Result<BlobReply, Status> {
-        let Some(server) = session_holder(&self.0, &self.0.view(), node).await else {
-            return streams::blob_here(&self.0, node, request).await;
+        let Some(server) = session_holder(&self.0.streams.agents, &self.0.replica.view(), node).await else {
+            return streams::blob_here(&self.0.streams, node, request).await;
         };
         let request = RelayBlobRequest {
             node: node.to_owned(),
@@ -133,8 +146,21 @@ impl Backend for Server {
     }
 
     async fn route_on_leader(&self, request: &LocateBlobRequest) -> Option<BlobRoute> {
-        let leader = self.0.store.leader().filter(|_| !self.0.leads())?;
-        let channel = self.0.peers.as_ref()?.calls(&leader.address).ok()?;
+        let leader = self
+            .0
+            .replica
+            .store
+            .leader()
+            .filter(|_| !self.0.replica.leads())?;
+        let channel = self
+            .0
+            .streams
+            .agents
+            .membership
+            .peers
+            .as_ref()?
+            .calls(&leader.address)
+            .ok()?;
         ImagePeerClient::new(channel)
             .locate(request.clone())
             .await

@@ -14,16 +14,25 @@ use skep_grpc::images_server::ImagesServer;
 use tonic::body::Body;
 use tower::util::MapRequest;
 
-use crate::core::Core;
+use crate::{agents::Reports, authorize::Authorizer, replica::Replica, streams::Streams};
 
-pub(crate) fn hub(core: &Arc<Core>) -> Hub {
-    Hub(Arc::new(backend::Server(Arc::clone(core))))
+/// The cluster's registry, as this server reaches it.
+pub(crate) struct Images {
+    pub replica: Arc<Replica>,
+    pub authorizer: Arc<Authorizer>,
+    pub streams: Arc<Streams>,
+    pub reports: Reports,
+    pub blobs: skep_exchange::Tracker,
+}
+
+pub(crate) fn hub(images: &Arc<Images>) -> Hub {
+    Hub(Arc::new(backend::Server(Arc::clone(images))))
 }
 
 /// The registry for the server's own use, with all permissions.
-pub(crate) fn cluster(core: &Arc<Core>) -> Cluster {
+pub(crate) fn cluster(images: &Arc<Images>) -> Cluster {
     Cluster::new(MapRequest::new(
-        ImagesServer::new(hub(core)),
+        ImagesServer::new(hub(images)),
         |mut request: http::Request<Body>| {
             request
                 .extensions_mut()

@@ -9,7 +9,7 @@ use skep_state::{Change, Refusal, State};
 use skep_trust::{Bundle, Ca, CaHash, Validity};
 
 use super::{ATTEMPTS, lifetimes};
-use crate::{clock::now, core::Core, failure::Failure, stamp::stamp};
+use crate::{clock::now, failure::Failure, replica::Replica, stamp::stamp};
 
 /// Namespace and name of the Secret that holds the CA.
 pub(crate) const CA_SECRET: (&str, &str) = ("kube-system", "skep-ca");
@@ -52,8 +52,8 @@ pub(crate) struct Retiring {
 ///
 /// # Errors
 /// If the state cannot be read or written.
-pub(crate) async fn found(core: &Core, ca: &Ca) -> Result<(), Failure> {
-    if core.read(false).await?.object(Kind::Secret, &key()).is_some() {
+pub(crate) async fn found(replica: &Replica, ca: &Ca) -> Result<(), Failure> {
+    if replica.read(false).await?.object(Kind::Secret, &key()).is_some() {
         return Ok(());
     }
     let mut secret = Secret {
@@ -65,9 +65,9 @@ pub(crate) async fn found(core: &Core, ca: &Ca) -> Result<(), Failure> {
         r#type: CA_TYPE.to_owned(),
         ..Secret::default()
     };
-    write_fields(&mut secret, ca, &[], core.store.server_id() + 1);
+    write_fields(&mut secret, ca, &[], replica.store.server_id() + 1);
     stamp(&mut secret.metadata, now());
-    let outcomes = core.propose("", vec![Change::create(secret)]).await?;
+    let outcomes = replica.propose("", vec![Change::create(secret)]).await?;
     match outcomes.into_iter().find_map(Result::err) {
         None | Some(Refusal::AlreadyExists { .. }) => Ok(()),
         Some(refusal) => Err(refusal.into()),
@@ -75,15 +75,15 @@ pub(crate) async fn found(core: &Core, ca: &Ca) -> Result<(), Failure> {
 }
 
 /// Reserves a server number that was never used.
-pub(super) async fn new_server_id(core: &Core) -> Result<u64, Failure> {
-    let taken = core
+pub(super) async fn new_server_id(replica: &Replica) -> Result<u64, Failure> {
+    let taken = replica
         .store
         .members()
         .await
         .into_iter()
         .map(|status| status.member.id);
-    let unused = core.store.unused_id().max(taken.max().unwrap_or(0) + 1);
-    change(core, |authorities| {
+    let unused = replica.store.unused_id().max(taken.max().unwrap_or(0) + 1);
+    change(replica, |authorities| {
         let id = authorities.next_server_id.max(unused);
         authorities.next_server_id = id + 1;
         Ok(id)
@@ -93,8 +93,8 @@ pub(super) async fn new_server_id(core: &Core) -> Result<u64, Failure> {
 }
 
 /// Replaces the active CA by a new one; the old one stays trusted for `retire_after`.
-pub(super) async fn rotate(core: &Core, retire_after: Duration) -> Result<Authorities, Failure> {
-    change(core, |authorities| {
+pub(super) async fn rotate(replica: &Replica, retire_after: Duration) -> Result<Authorities, Failure> {
+    change(replica, |authorities| {
         let now = now();
         authorities.retiring.retain(|retiring| retiring.until > now);
         if authorities.retiring.len() >= RETIRING_MAX {
@@ -116,14 +116,14 @@ pub(super) async fn rotate(core: &Core, retire_after: Duration) -> Result<Author
 
 /// Reads, changes and writes the CAs, with retries after a conflict.
 async fn change<T>(
-    core: &Core,
+    replica: &Replica,
     change: impl Fn(&mut Authorities) -> Result<T, Failure>,
 ) -> Result<(T, Authorities), Failure> {
     for _ in 0..ATTEMPTS {
-        let state = core.read(false).await?;
+        let state = replica.read(false).await?;
         let mut authorities = Authorities::load(&state)?;
         let answer = change(&mut authorities)?;
-        let outcomes = core
+        let outcomes = replica
             .propose("", vec![Change::update(authorities.to_secret())])
             .await?;
         match outcomes.into_iter().find_map(Result::err) {

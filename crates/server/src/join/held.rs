@@ -15,7 +15,7 @@ use skep_trust::{CaHash, Certificate, Credentials, Identity};
 use tonic::Status;
 
 use super::{ATTEMPTS, authorities::Authorities, denied};
-use crate::{core::Core, failure::Failure};
+use crate::{failure::Failure, membership::Membership, replica::Replica};
 
 /// Node annotation: the certificate that the node presented last, or was issued since.
 pub(crate) const CERTIFICATE_ANNOTATION: &str = "skep.io/certificate";
@@ -93,12 +93,12 @@ impl Held {
 /// The record to write for a node that presents this certificate; `None` for a single server, and if the node was issued a
 /// newer one since it connected.
 pub(crate) fn shown_by_node(
-    core: &Core,
+    membership: &Membership,
     state: &State,
     node: &str,
     certificate: &Certificate,
 ) -> Option<String> {
-    let home = core.home.as_ref()?;
+    let home = membership.identity.as_ref()?;
     let noted = state.get::<Node>(&ObjectKey::cluster(node)).and_then(noted);
     let is_newer = |noted: &Held| {
         noted.not_before >= certificate.validity.not_before && noted.serial != certificate.serial
@@ -164,7 +164,7 @@ pub(super) fn check_newcomer(state: &State, node: &str, key: &[u8], now: Time) -
 /// # Errors
 /// If the state cannot be read or written.
 pub(super) async fn note_given(
-    core: &Core,
+    replica: &Replica,
     node: &str,
     certificate_pem: &str,
     authorities: &Authorities,
@@ -174,7 +174,7 @@ pub(super) async fn note_given(
     };
     let given = Held::of(&certificate, Some(authorities.active.hash()));
     for _ in 0..ATTEMPTS {
-        let state = core.read(false).await?;
+        let state = replica.read(false).await?;
         let Some(stored) = state.get::<Node>(&ObjectKey::cluster(node)) else {
             return Ok(());
         };
@@ -182,7 +182,7 @@ pub(super) async fn note_given(
         let mut changed = stored.clone();
         let annotations = &mut changed.metadata.annotations;
         annotations.insert(CERTIFICATE_ANNOTATION.to_owned(), held.annotation());
-        let outcomes = core.propose("", vec![Change::update(changed)]).await?;
+        let outcomes = replica.propose("", vec![Change::update(changed)]).await?;
         match outcomes.into_iter().find_map(Result::err) {
             None => return Ok(()),
             Some(Refusal::Conflict { .. } | Refusal::NotFound { .. }) => {}
@@ -194,8 +194,8 @@ pub(super) async fn note_given(
 }
 
 /// This server's certificate; `None` for a single server.
-pub(crate) fn own(core: &Core) -> Option<CertificateInfo> {
-    let home = core.home.as_ref()?;
+pub(crate) fn own(membership: &Membership) -> Option<CertificateInfo> {
+    let home = membership.identity.as_ref()?;
     home.tls.with_credentials(|own| {
         let certificate = own.certificate();
         Held::of(certificate, issuer(own, certificate)).info(own.identity().to_string())
@@ -203,11 +203,11 @@ pub(crate) fn own(core: &Core) -> Option<CertificateInfo> {
 }
 
 /// When the certificates of this server and of all nodes expire, by subject.
-pub(crate) fn expiries(core: &Core, state: &State) -> impl Iterator<Item = (String, Time)> {
+pub(crate) fn expiries(membership: &Membership, state: &State) -> impl Iterator<Item = (String, Time)> {
     let nodes = state
         .list::<Node>(None)
         .filter_map(|node| of_node(node).certificate);
-    let all = own(core).into_iter().chain(nodes);
+    let all = own(membership).into_iter().chain(nodes);
     all.map(|info| (info.subject, Time::from_millis(info.not_after_millis)))
 }
 
@@ -221,25 +221,25 @@ fn issuer(own: &Credentials, certificate: &Certificate) -> Option<CaHash> {
 ///
 /// # Errors
 /// If the nodes cannot be read.
-pub(super) async fn all(core: &Arc<Core>) -> Result<Vec<MachineCertificate>, Failure> {
-    let state = core.read(false).await?;
-    let members = core.store.peers().borrow().clone();
-    let mut all = join_all(members.iter().map(|member| of_server(core, member))).await;
+pub(super) async fn all(membership: &Arc<Membership>) -> Result<Vec<MachineCertificate>, Failure> {
+    let state = membership.replica.read(false).await?;
+    let members = membership.replica.store.peers().borrow().clone();
+    let mut all = join_all(members.iter().map(|member| of_server(membership, member))).await;
     all.extend(state.list::<Node>(None).map(of_node));
     Ok(all)
 }
 
-async fn of_server(core: &Core, member: &Member) -> MachineCertificate {
-    let certificate = if member.id == core.store.server_id() {
-        own(core).ok_or_else(|| "this server has no certificate".to_owned())
+async fn of_server(membership: &Membership, member: &Member) -> MachineCertificate {
+    let certificate = if member.id == membership.replica.store.server_id() {
+        own(membership).ok_or_else(|| "this server has no certificate".to_owned())
     } else {
-        ask(core, member).await
+        ask(membership, member).await
     };
     machine(MachineKind::Server, member.name.clone(), certificate)
 }
 
-async fn ask(core: &Core, member: &Member) -> Result<CertificateInfo, String> {
-    let peers = core.peers.as_ref().ok_or("this server is alone")?;
+async fn ask(membership: &Membership, member: &Member) -> Result<CertificateInfo, String> {
+    let peers = membership.peers.as_ref().ok_or("this server is alone")?;
     let mut peer = PeerClient::new(peers.calls(&member.address)?);
     let asked = peer.certificate(CertificateRequest { id: member.id });
     match tokio::time::timeout(ANSWER_WITHIN, asked).await {

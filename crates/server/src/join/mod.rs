@@ -18,7 +18,7 @@ use skep_grpc::status;
 use skep_proto::{CreateTokenRequest, ErrorDetail};
 use tonic::{Code, Status};
 
-use crate::clock::now;
+use crate::{clock::now, membership::Membership, replica::Replica};
 
 pub(crate) use authorities::{Authorities, CA_SECRET, KEY as CA_KEY, found};
 pub(crate) use held::{CERTIFICATE_ANNOTATION, check_own, expiries, own as own_certificate, shown_by_node};
@@ -29,7 +29,7 @@ pub(crate) use tokens::arrived;
 pub(crate) use trust::TrustService;
 pub(crate) use users::sign_request;
 
-use crate::{core::Core, failure::Failure};
+use crate::failure::Failure;
 
 /// The most attempts of a write that conflicts with others.
 const ATTEMPTS: u32 = 16;
@@ -57,15 +57,15 @@ fn denied(message: impl Into<String>) -> Status {
 }
 
 /// The known addresses of the servers, `host:port`.
-pub(crate) fn servers(core: &Core) -> Vec<String> {
-    if core.home.is_none() {
-        let loopback = core
+pub(crate) fn servers(membership: &Membership) -> Vec<String> {
+    if membership.identity.is_none() {
+        let loopback = membership
             .addresses
             .iter()
             .filter_map(|address| address.strip_prefix("http://"));
         return loopback.map(str::to_owned).collect();
     }
-    let members = core.store.peers();
+    let members = membership.replica.store.peers();
     let members = members.borrow();
     let addresses = members.iter().map(|member| &member.address);
     addresses.filter(|address| !address.is_empty()).cloned().collect()
@@ -77,17 +77,17 @@ fn millis(time: Option<Time>) -> i64 {
 }
 
 /// A join token for machines that the server orders itself.
-pub(crate) async fn new_token(core: &Core, request: &CreateTokenRequest) -> Result<String, Failure> {
-    let ca = authorities::Authorities::load(&core.read(false).await?)?
+pub(crate) async fn new_token(replica: &Replica, request: &CreateTokenRequest) -> Result<String, Failure> {
+    let ca = authorities::Authorities::load(&replica.read(false).await?)?
         .active
         .hash();
-    Ok(tokens::create(core, ca, request).await?.0.to_string())
+    Ok(tokens::create(replica, ca, request).await?.0.to_string())
 }
 
 /// The CAs that verify the servers' certificates, in PEM; `None` until a new cluster has stored its CA.
-pub(crate) fn ca_bundle(core: &Core) -> Option<String> {
+pub(crate) fn ca_bundle(replica: &Replica) -> Option<String> {
     Some(
-        Authorities::load(&core.view())
+        Authorities::load(&replica.view())
             .ok()?
             .trusted(now())
             .ok()?

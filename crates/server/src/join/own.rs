@@ -15,9 +15,9 @@ use crate::{
     blocking::long,
     clock::now,
     config::CLUSTER_DOMAIN,
-    core::Core,
     failure::Failure,
     identity::{MACHINE_LIFETIME, server_names},
+    membership::Membership,
 };
 
 /// Shortest interval between checks of the state, which changes all the time under load.
@@ -27,21 +27,21 @@ const PAUSE: Duration = Duration::from_secs(1);
 const LOOK_AGAIN: Duration = Duration::from_secs(20);
 
 /// Gives a single server a CA if it has none, and a certificate, which is kept in memory only.
-pub(crate) async fn found_single(core: &Core) -> Result<(), Failure> {
-    super::found(core, &Ca::create(now())).await?;
+pub(crate) async fn found_single(membership: &Membership) -> Result<(), Failure> {
+    super::found(&membership.replica, &Ca::create(now())).await?;
     // The server starts without TLS rather than not at all; `keep_credentials` retries and warns.
-    drop(bring_up_to_date(core, &core.state(), 0.0));
+    drop(bring_up_to_date(membership, &membership.replica.state(), 0.0));
     Ok(())
 }
 
 /// Applies changes of the CA, and renews this server's certificate in time, until the server ends.
-pub(crate) async fn keep_credentials(core: Arc<Core>) {
-    let mut revisions = core.revisions();
+pub(crate) async fn keep_credentials(membership: Arc<Membership>) {
+    let mut revisions = membership.replica.revisions();
     let random = rand::random();
     let mut tentative = None;
     loop {
         revisions.borrow_and_update();
-        let wait = match bring_up_to_date(&core, &latest_state(&core, &mut tentative), random) {
+        let wait = match bring_up_to_date(&membership, &latest_state(&membership, &mut tentative), random) {
             Ok(next) => next.since(now()).clamp(PAUSE, LOOK_AGAIN),
             Err(why) => {
                 tracing::warn!(why, "the certificate of this server is not up to date");
@@ -57,32 +57,31 @@ pub(crate) async fn keep_credentials(core: Arc<Core>) {
         tokio::select! {
             () = changed => {}
             () = tokio::time::sleep(wait) => {}
-            () = core.shutdown.cancelled() => return,
+            () = membership.replica.shutdown.cancelled() => return,
         }
     }
 }
 
 /// The applied state, unless the certificate has expired. Then no other server talks to this one, so its log is never applied, and
 /// the CA may be only there: `tentative` holds the state at the log's end until the applied one has caught up.
-fn latest_state(core: &Core, tentative: &mut Option<State>) -> State {
-    let until = core
-        .access
+fn latest_state(membership: &Membership, tentative: &mut Option<State>) -> State {
+    let until = membership
         .tls
         .with_credentials(|own| own.certificate().validity.not_after);
     if tentative.is_none() && until.is_some_and(|until| until < now()) {
-        let read = long(|| core.store.tentative_state());
+        let read = long(|| membership.replica.store.tentative_state());
         *tentative = read
             .inspect_err(|error| tracing::warn!(%error, "cannot read the CA from the log"))
             .ok();
     }
-    let applied = core.state();
+    let applied = membership.replica.state();
     tentative.take_if(|state| state.revision() <= applied.revision());
     tentative.clone().unwrap_or(applied)
 }
 
 /// Replaces the certificate if it is due for renewal, or the active or trusted CAs have changed. Returns when to check
 /// again.
-fn bring_up_to_date(core: &Core, state: &State, random: f64) -> Result<Time, String> {
+fn bring_up_to_date(membership: &Membership, state: &State, random: f64) -> Result<Time, String> {
     if state.revision() == 0 {
         // Nothing has been received from the leader yet.
         return Ok(now().plus(LOOK_AGAIN));
@@ -97,9 +96,9 @@ fn bring_up_to_date(core: &Core, state: &State, random: f64) -> Result<Time, Str
         let status = tonic::Status::from(failure);
         status.message().to_owned()
     })?;
-    check_clock(core, &authorities.active)?;
-    let names = own_names(core);
-    let due = core.access.tls.with_credentials(|own| {
+    check_clock(membership, &authorities.active)?;
+    let names = own_names(membership);
+    let due = membership.tls.with_credentials(|own| {
         let certificate = own.certificate();
         let current = own.bundle() == &bundle
             // The address of a server is one of the names.
@@ -114,7 +113,8 @@ fn bring_up_to_date(core: &Core, state: &State, random: f64) -> Result<Time, Str
     let renew = match due.flatten() {
         Some(due) if due > now() => due,
         _ => {
-            let validity = renew(core, &authorities.active, bundle).map_err(|error| error.to_string())?;
+            let validity =
+                renew(membership, &authorities.active, bundle).map_err(|error| error.to_string())?;
             renew_at(validity, random)
         }
     };
@@ -122,9 +122,9 @@ fn bring_up_to_date(core: &Core, state: &State, random: f64) -> Result<Time, Str
 }
 
 /// Refuses to renew while the clock is obviously wrong: the others would reject the certificate.
-fn check_clock(core: &Core, ca: &Ca) -> Result<(), String> {
+fn check_clock(membership: &Membership, ca: &Ca) -> Result<(), String> {
     let clock = now();
-    let own = core.access.tls.with_credentials(|own| own.certificate().validity);
+    let own = membership.tls.with_credentials(|own| own.certificate().validity);
     if own.is_some_and(|own| !own.holds_at(clock)) {
         tracing::warn!(%clock, "by this machine's clock its certificate is not valid: see whether the clock is right");
     }
@@ -141,14 +141,14 @@ fn check_clock(core: &Core, ca: &Ca) -> Result<(), String> {
     ))
 }
 
-fn renew(core: &Core, ca: &Ca, bundle: skep_trust::Bundle) -> Result<Validity, ServerError> {
-    let member = own_member(core);
+fn renew(membership: &Membership, ca: &Ca, bundle: skep_trust::Bundle) -> Result<Validity, ServerError> {
+    let member = own_member(membership);
     let identity = Identity::Server {
         id: member.id,
         name: member.name,
     };
     let key = KeyPairFile::generate();
-    let names = own_names(core);
+    let names = own_names(membership);
     let validity = Validity::from(now(), MACHINE_LIFETIME);
     let broken = |error: TrustError| ServerError::Trust(error.to_string());
     let certificate = ca
@@ -156,9 +156,8 @@ fn renew(core: &Core, ca: &Ca, bundle: skep_trust::Bundle) -> Result<Validity, S
         .map_err(broken)?;
     let credentials = Credentials::new(key, &certificate, bundle).map_err(broken)?;
     let validity = credentials.certificate().validity;
-    let Some(home) = &core.home else {
-        return core
-            .access
+    let Some(home) = &membership.identity else {
+        return membership
             .tls
             .replace(credentials)
             .map(|()| validity)
@@ -169,27 +168,32 @@ fn renew(core: &Core, ca: &Ca, bundle: skep_trust::Bundle) -> Result<Validity, S
     Ok(validity)
 }
 
-fn own_member(core: &Core) -> Member {
-    match &core.home {
+fn own_member(membership: &Membership) -> Member {
+    match &membership.identity {
         Some(home) => home.member(),
-        None => Member::new(core.store.server_id(), "localhost", super::servers(core).concat()),
+        None => Member::new(
+            membership.replica.store.server_id(),
+            "localhost",
+            super::servers(membership).concat(),
+        ),
     }
 }
 
 /// Includes the names and the address under which pods reach the API.
-fn own_names(core: &Core) -> Vec<String> {
-    let member = own_member(core);
+fn own_names(membership: &Membership) -> Vec<String> {
+    let member = own_member(membership);
     let mut names = server_names(&member.name, &member.address);
     names.extend(["kubernetes", "kubernetes.default", "kubernetes.default.svc"].map(str::to_owned));
     names.push(format!("kubernetes.default.svc.{CLUSTER_DOMAIN}"));
-    let first = core
+    let first = membership
+        .replica
         .settings
         .services
         .cluster_ips
         .address(1)
         .map(|address| address.to_string());
     // In a cluster that is older than the Service, another one may hold the first address.
-    let state = core.view();
+    let state = membership.replica.view();
     let service = state.get::<Service>(&ObjectKey::new("default", "kubernetes"));
     let actual = service.map(|service| service.spec.cluster_ip.clone());
     names.extend(

@@ -16,7 +16,10 @@ use super::{
     authorities::Authorities,
     lifetimes::{REJOIN_DAYS, days},
 };
-use crate::{clock::now, core::Core, failure::Failure, identity::MACHINE_LIFETIME, stamp::stamp};
+use crate::{
+    clock::now, failure::Failure, identity::MACHINE_LIFETIME, membership::Membership, replica::Replica,
+    stamp::stamp,
+};
 
 /// The type of Secrets with revocations.
 pub(crate) const REVOKED_TYPE: &str = "skep.io/revoked";
@@ -86,12 +89,12 @@ pub(crate) fn check_issued(
 ///
 /// # Errors
 /// If the state cannot be read or written.
-pub(crate) async fn revoke_identity(core: &Core, identity: &Identity) -> Result<(), Failure> {
-    if core.home.is_none() && !matches!(identity, Identity::User { .. }) {
+pub(crate) async fn revoke_identity(membership: &Membership, identity: &Identity) -> Result<(), Failure> {
+    if membership.identity.is_none() && !matches!(identity, Identity::User { .. }) {
         // A single server issues no certificates to machines.
         return Ok(());
     }
-    revoke(core, |state| {
+    revoke(&membership.replica, |state| {
         let revoked = Revocation::of_identity(state, identity, now())?;
         Ok(revoked.change(state, key_of(identity)))
     })
@@ -104,9 +107,9 @@ pub(crate) async fn revoke_identity(core: &Core, identity: &Identity) -> Result<
 ///
 /// # Errors
 /// If the serial number is invalid, or the state cannot be read or written.
-pub(super) async fn revoke_certificate(core: &Core, serial: &str) -> Result<(), Failure> {
+pub(super) async fn revoke_certificate(replica: &Replica, serial: &str) -> Result<(), Failure> {
     let serial = read_serial(serial)?;
-    revoke(core, |state| {
+    revoke(replica, |state| {
         let revoked = Revocation {
             subject: format!("certificate {serial}"),
             issued_until: None,
@@ -127,12 +130,15 @@ pub(super) fn issued_at(state: &State, identity: &Identity, now: Time) -> Time {
 }
 
 /// Writes a revocation, and deletes those that have become useless.
-async fn revoke(core: &Core, change: impl Fn(&State) -> Result<Change, Failure>) -> Result<(), Failure> {
+async fn revoke(
+    replica: &Replica,
+    change: impl Fn(&State) -> Result<Change, Failure>,
+) -> Result<(), Failure> {
     for _ in 0..ATTEMPTS {
-        let state = core.read(false).await?;
+        let state = replica.read(false).await?;
         let mut changes = vec![change(&state)?];
         changes.extend(ended(&state, now()));
-        match core.propose("", changes).await?.into_iter().next() {
+        match replica.propose("", changes).await?.into_iter().next() {
             Some(Err(
                 Refusal::Conflict { .. } | Refusal::AlreadyExists { .. } | Refusal::NotFound { .. },
             )) => {}

@@ -19,10 +19,11 @@ use super::{
 };
 use crate::{
     clock::now,
-    core::Core,
     failure::Failure,
     identity::{MACHINE_LIFETIME, server_names},
     members::silent_rivals,
+    membership::Membership,
+    replica::Replica,
 };
 
 /// No server has this number.
@@ -30,7 +31,7 @@ const NOBODY: u64 = 0;
 
 /// `skep.v1.Join`.
 #[derive(Clone)]
-pub(crate) struct JoinService(pub Arc<Core>);
+pub(crate) struct JoinService(pub Arc<Membership>);
 
 #[tonic::async_trait]
 impl Join for JoinService {
@@ -56,7 +57,7 @@ impl Join for JoinService {
 
     async fn rejoin(&self, request: Request<RejoinRequest>) -> Result<Response<RenewResponse>, Status> {
         let request = request.into_inner();
-        let (identity, expired) = proven(&self.0, &request).await?;
+        let (identity, expired) = proven(&self.0.replica, &request).await?;
         tracing::info!(%identity, "renews an expired certificate");
         renew(&self.0, &identity, Some(&expired), &request.csr_pem, "")
             .await
@@ -64,33 +65,33 @@ impl Join for JoinService {
     }
 }
 
-async fn join(core: &Core, request: JoinRequest) -> Result<JoinResponse, Status> {
+async fn join(membership: &Membership, request: JoinRequest) -> Result<JoinResponse, Status> {
     let token: Token = request.token.parse().map_err(wrong)?;
     let bearer = tokens::bearer(&request.csr_pem, &request.name)?;
-    let state = core.read(false).await?;
+    let state = membership.replica.read(false).await?;
     let role = tokens::check(&state, &token, &bearer)?.role;
     check_role(role, request.role())?;
     let (identity, server_id) = match role {
         JoinRole::Agent => (newcomer_node(&state, &request)?, 0),
         JoinRole::Server => {
             check_address(&request.address)?;
-            newcomer_server(core, &request.name, &request.address).await?;
-            let id = authorities::new_server_id(core).await?;
+            newcomer_server(&membership.replica, &request.name, &request.address).await?;
+            let id = authorities::new_server_id(&membership.replica).await?;
             let name = request.name.clone();
             (Identity::Server { id, name }, id)
         }
     };
     let names = server_names(&request.name, &request.address);
-    let issued = issue(core, &identity, &request.csr_pem, &names).await?;
-    tokens::spend(core, &token, &bearer).await?;
-    note_given(core, &identity, &issued).await?;
+    let issued = issue(membership, &identity, &request.csr_pem, &names).await?;
+    tokens::spend(&membership.replica, &token, &bearer).await?;
+    note_given(&membership.replica, &identity, &issued).await?;
     tracing::info!(%identity, token = token.id(), "joins");
     Ok(JoinResponse {
         certificate_pem: issued.certificate_pem,
         ca_bundle_pem: issued.ca_bundle_pem,
         server_id,
         servers: issued.servers,
-        cluster_id: core.store.cluster_id().to_owned(),
+        cluster_id: membership.replica.store.cluster_id().to_owned(),
     })
 }
 
@@ -107,9 +108,9 @@ fn check_role(role: JoinRole, wanted: WireRole) -> Result<(), Status> {
 }
 
 /// Checks first whether a new server would be accepted, so that no token is used up in vain.
-async fn newcomer_server(core: &Core, name: &str, address: &str) -> Result<(), Failure> {
+async fn newcomer_server(replica: &Replica, name: &str, address: &str) -> Result<(), Failure> {
     check_name(name)?;
-    silent_rivals(core, &Member::new(NOBODY, name, address))
+    silent_rivals(replica, &Member::new(NOBODY, name, address))
         .await
         .map(drop)
 }
@@ -144,7 +145,7 @@ fn check_address(address: &str) -> Result<(), Failure> {
 
 /// Renews a certificate, expired or not.
 async fn renew(
-    core: &Core,
+    membership: &Membership,
     identity: &Identity,
     shown: Option<&Certificate>,
     csr_pem: &str,
@@ -154,12 +155,12 @@ async fn renew(
         // A node whose object was deleted registers again. One that was removed has a revoked certificate.
         Identity::Node { name } => {
             if let Some(shown) = shown {
-                held::check_own(&core.read(false).await?, name, shown)?;
+                held::check_own(&membership.replica.read(false).await?, name, shown)?;
             }
             Vec::new()
         }
         Identity::Server { id, name } => {
-            let members = core.store.members().await;
+            let members = membership.replica.store.members().await;
             let known = members.into_iter().find(|status| status.member.id == *id);
             let known = known.ok_or_else(|| denied(format!("{identity} was removed from the cluster")))?;
             let address = Some(address).filter(|address| !address.is_empty());
@@ -171,24 +172,24 @@ async fn renew(
             ));
         }
     };
-    let issued = issue(core, identity, csr_pem, &names).await?;
-    note_given(core, identity, &issued).await?;
+    let issued = issue(membership, identity, csr_pem, &names).await?;
+    note_given(&membership.replica, identity, &issued).await?;
     Ok(issued)
 }
 
 /// Records on the node's object, if it exists, which certificate its machine was issued; others are refused then. If that
 /// fails, the machine retries with its old certificate.
-async fn note_given(core: &Core, identity: &Identity, issued: &RenewResponse) -> Result<(), Failure> {
+async fn note_given(replica: &Replica, identity: &Identity, issued: &RenewResponse) -> Result<(), Failure> {
     let Identity::Node { name } = identity else {
         return Ok(());
     };
-    let authorities = Authorities::load(&core.read(false).await?)?;
-    held::note_given(core, name, &issued.certificate_pem, &authorities).await
+    let authorities = Authorities::load(&replica.read(false).await?)?;
+    held::note_given(replica, name, &issued.certificate_pem, &authorities).await
 }
 
 /// The identity in an expired certificate, if the caller proves possession of its key in time.
-async fn proven(core: &Core, request: &RejoinRequest) -> Result<(Identity, Certificate), Status> {
-    let state = core.read(false).await?;
+async fn proven(replica: &Replica, request: &RejoinRequest) -> Result<(Identity, Certificate), Status> {
+    let state = replica.read(false).await?;
     let authorities = Authorities::load(&state)?;
     let expired = Certificate::from_pem(&request.certificate_pem).map_err(wrong)?;
     let trusted = authorities.trusted(now())?;
@@ -207,12 +208,12 @@ async fn proven(core: &Core, request: &RejoinRequest) -> Result<(Identity, Certi
 }
 
 async fn issue(
-    core: &Core,
+    membership: &Membership,
     identity: &Identity,
     csr_pem: &str,
     names: &[String],
 ) -> Result<RenewResponse, Status> {
-    let state = core.read(false).await?;
+    let state = membership.replica.read(false).await?;
     let authorities = Authorities::load(&state)?;
     let validity = Validity::from(revoked::issued_at(&state, identity, now()), MACHINE_LIFETIME);
     let certificate_pem = authorities
@@ -222,7 +223,7 @@ async fn issue(
     Ok(RenewResponse {
         certificate_pem,
         ca_bundle_pem: authorities.trusted(now())?.to_pem(),
-        servers: servers(core),
+        servers: servers(membership),
     })
 }
 

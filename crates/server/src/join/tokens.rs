@@ -15,7 +15,7 @@ use super::{
     lifetimes::{TOKEN_LIFETIME, TOKEN_LIFETIME_MAX},
     service::wrong,
 };
-use crate::{clock::now, core::Core, failure::Failure, stamp::stamp};
+use crate::{clock::now, failure::Failure, replica::Replica, stamp::stamp};
 
 const NAMESPACE: &str = "kube-system";
 const NAME_PREFIX: &str = "join-token-";
@@ -50,14 +50,14 @@ pub(super) struct Known {
 
 /// Creates a token, and deletes expired ones.
 pub(super) async fn create(
-    core: &Core,
+    replica: &Replica,
     ca: CaHash,
     request: &CreateTokenRequest,
 ) -> Result<(Token, Known), Failure> {
     let known = fresh(&Token::generate(ca), request)?;
     let token = known.0;
     let known = known.1;
-    let state = core.read(false).await?;
+    let state = replica.read(false).await?;
     let (expired, alive): (Vec<_>, Vec<_>) =
         all(&state).into_iter().partition(|known| known.expires <= now());
     if alive.len() >= TOKENS_MAX {
@@ -66,7 +66,7 @@ pub(super) async fn create(
     }
     let mut changes = vec![Change::create(known.stored.clone())];
     changes.extend(expired.into_iter().map(|known| delete(&known)));
-    let outcomes = core.propose("", changes).await?;
+    let outcomes = replica.propose("", changes).await?;
     match outcomes.into_iter().next() {
         Some(Err(refusal)) => Err(refusal.into()),
         _ => Ok((token, known)),
@@ -82,17 +82,17 @@ pub(super) fn usable(state: &State) -> Vec<Known> {
 }
 
 /// Revokes a token; `id` may be the whole token.
-pub(super) async fn revoke(core: &Core, id: &str) -> Result<(), Failure> {
+pub(super) async fn revoke(replica: &Replica, id: &str) -> Result<(), Failure> {
     let id = id
         .parse::<Token>()
         .map_or_else(|_| id.to_owned(), |token| token.id().to_owned());
-    let state = core.read(false).await?;
+    let state = replica.read(false).await?;
     let known = find(&state, &id).ok_or_else(|| {
         Failure::BadRequest(format!(
             "there is no join token {id}: `skep token list` shows those there are"
         ))
     })?;
-    let outcomes = core.propose("", vec![delete(&known)]).await?;
+    let outcomes = replica.propose("", vec![delete(&known)]).await?;
     match outcomes.into_iter().find_map(Result::err) {
         None | Some(Refusal::NotFound { .. }) => Ok(()),
         Some(refusal) => Err(refusal.into()),
@@ -117,15 +117,15 @@ fn bearer_of(key: &[u8], name: &str) -> String {
 
 /// Records that a machine has presented its new certificate, so the answer was not lost. From now on, the same key and name
 /// need another use of a token, for example after the node was removed.
-pub(crate) async fn arrived(core: &Core, certificate: &Certificate) {
+pub(crate) async fn arrived(replica: &Replica, certificate: &Certificate) {
     let (Some(Identity::Node { name }) | Some(Identity::Server { name, .. })) = &certificate.identity else {
         return;
     };
     let bearer = bearer_of(&certificate.public_key(), name);
-    if used_by(&core.view(), &bearer).is_none() {
+    if used_by(&replica.view(), &bearer).is_none() {
         return;
     }
-    if let Err(failure) = forget(core, &bearer).await {
+    if let Err(failure) = forget(replica, &bearer).await {
         let why = Status::from(failure);
         tracing::info!(
             name,
@@ -135,13 +135,15 @@ pub(crate) async fn arrived(core: &Core, certificate: &Certificate) {
     }
 }
 
-async fn forget(core: &Core, bearer: &str) -> Result<(), Failure> {
+async fn forget(replica: &Replica, bearer: &str) -> Result<(), Failure> {
     for _ in 0..ATTEMPTS {
-        let Some(mut known) = used_by(&core.read(false).await?, bearer) else {
+        let Some(mut known) = used_by(&replica.read(false).await?, bearer) else {
             break;
         };
         known.used_by.retain(|known| known != bearer);
-        core.propose("", vec![Change::update(known.to_secret())]).await?;
+        replica
+            .propose("", vec![Change::update(known.to_secret())])
+            .await?;
     }
     Ok(())
 }
@@ -168,14 +170,16 @@ pub(super) fn check(state: &State, token: &Token, bearer: &str) -> Result<Known,
 }
 
 /// Counts a use of the token, once for each machine.
-pub(super) async fn spend(core: &Core, token: &Token, bearer: &str) -> Result<(), Status> {
+pub(super) async fn spend(replica: &Replica, token: &Token, bearer: &str) -> Result<(), Status> {
     for _ in 0..ATTEMPTS {
-        let mut known = check(&core.read(false).await?, token, bearer)?;
+        let mut known = check(&replica.read(false).await?, token, bearer)?;
         if known.uses_left.is_none() || known.was_used_by(bearer) {
             return Ok(());
         }
         known.use_by(bearer);
-        let outcomes = core.propose("", vec![Change::update(known.to_secret())]).await?;
+        let outcomes = replica
+            .propose("", vec![Change::update(known.to_secret())])
+            .await?;
         match outcomes.into_iter().find_map(Result::err) {
             None => return Ok(()),
             Some(Refusal::Conflict { .. } | Refusal::NotFound { .. }) => {}

@@ -18,11 +18,11 @@ use super::{
     service::wrong,
     tokens, users,
 };
-use crate::{clock::now, core::Core, failure::Failure, identity::MACHINE_LIFETIME};
+use crate::{clock::now, failure::Failure, identity::MACHINE_LIFETIME, membership::Membership};
 
 /// `skep.v1.Trust`.
 #[derive(Clone)]
-pub(crate) struct TrustService(pub Arc<Core>);
+pub(crate) struct TrustService(pub Arc<Membership>);
 
 #[tonic::async_trait]
 impl Trust for TrustService {
@@ -30,14 +30,14 @@ impl Trust for TrustService {
         &self,
         request: Request<CreateTokenRequest>,
     ) -> Result<Response<CreateTokenResponse>, Status> {
-        if self.0.home.is_none() {
+        if self.0.identity.is_none() {
             return Err(Status::unimplemented(
                 "no machine can join the single server of `skep up`",
             ));
         }
         let authorities = self.authorities().await?;
         let (token, known) =
-            tokens::create(&self.0, authorities.active.hash(), &request.into_inner()).await?;
+            tokens::create(&self.0.replica, authorities.active.hash(), &request.into_inner()).await?;
         Ok(Response::new(CreateTokenResponse {
             token: token.to_string(),
             info: Some(known.info()),
@@ -48,7 +48,7 @@ impl Trust for TrustService {
         &self,
         _: Request<ListTokensRequest>,
     ) -> Result<Response<ListTokensResponse>, Status> {
-        let state = self.0.read(false).await?;
+        let state = self.0.replica.read(false).await?;
         let tokens = tokens::usable(&state).iter().map(tokens::Known::info).collect();
         Ok(Response::new(ListTokensResponse { tokens }))
     }
@@ -57,7 +57,7 @@ impl Trust for TrustService {
         &self,
         request: Request<RevokeTokenRequest>,
     ) -> Result<Response<RevokeTokenResponse>, Status> {
-        tokens::revoke(&self.0, &request.into_inner().id).await?;
+        tokens::revoke(&self.0.replica, &request.into_inner().id).await?;
         Ok(Response::new(RevokeTokenResponse {}))
     }
 
@@ -66,7 +66,7 @@ impl Trust for TrustService {
         request: Request<IssueUserRequest>,
     ) -> Result<Response<RenewResponse>, Status> {
         let request = request.into_inner();
-        let state = self.0.read(false).await?;
+        let state = self.0.replica.read(false).await?;
         let authorities = Authorities::load(&state)?;
         let identity = Identity::User {
             name: request.name,
@@ -96,7 +96,7 @@ impl Trust for TrustService {
                 let groups = Vec::new();
                 revoked::revoke_identity(&self.0, &Identity::User { name, groups }).await?;
             }
-            Some(Which::Serial(serial)) => revoked::revoke_certificate(&self.0, &serial).await?,
+            Some(Which::Serial(serial)) => revoked::revoke_certificate(&self.0.replica, &serial).await?,
             None => {
                 let message = "say whose certificates are to be revoked, or the serial number of one";
                 return Err(Failure::BadRequest(message.to_owned()).into());
@@ -111,7 +111,7 @@ impl Trust for TrustService {
     ) -> Result<Response<RotateCaResponse>, Status> {
         let retire_after = request.into_inner().retire_after_seconds;
         let retire_after = retire_after.map_or(MACHINE_LIFETIME, Duration::from_secs);
-        let authorities = authorities::rotate(&self.0, retire_after).await?;
+        let authorities = authorities::rotate(&self.0.replica, retire_after).await?;
         tracing::info!(ca = %authorities.active.hash(), "a new CA issues certificates from now on");
         Ok(Response::new(RotateCaResponse {
             authorities: listed(&authorities),
@@ -133,7 +133,7 @@ impl Trust for TrustService {
 
 impl TrustService {
     async fn authorities(&self) -> Result<Authorities, Failure> {
-        Authorities::load(&self.0.read(false).await?)
+        Authorities::load(&self.0.replica.read(false).await?)
     }
 }
 

@@ -8,10 +8,9 @@ use skep_trust::{Certificate, Identity};
 
 use crate::{
     authorize::{
-        self, Lost, Standing,
+        self, Authorizer, Lost, Standing,
         rules::{self, Who},
     },
-    core::Core,
     failure::Failure,
 };
 
@@ -68,7 +67,7 @@ impl Client {
 
     pub(super) async fn authenticate(
         &self,
-        core: &Core,
+        authorizer: &Authorizer,
         request: &Parts,
     ) -> Result<(Caller, Proof<'_>), Failure> {
         let local = || (Caller::new(User::master(LOCAL_USER)), Proof::Local);
@@ -87,9 +86,9 @@ impl Client {
             },
             Self::Plaintext | Self::Uncertified => match authorize::bearer_token(&request.headers) {
                 None => Ok(anonymous()),
-                Some(token) if core.access.is_own_token(&token) => Ok(local()),
+                Some(token) if authorizer.is_own_token(&token) => Ok(local()),
                 Some(token) => Ok((
-                    Box::pin(authorize::authenticate(core, &token)).await?,
+                    Box::pin(authorize::authenticate(authorizer, &token)).await?,
                     Proof::Token,
                 )),
             },

@@ -18,9 +18,9 @@ use crate::{
         impersonated, no_credentials,
         rules::{self, Who},
     },
-    core::Core,
     dashboard,
     failure::Failure,
+    listeners::Handlers,
     metrics, rest,
 };
 
@@ -39,7 +39,7 @@ pub(super) enum Phase {
 
 /// Serves the requests of one connection.
 pub(super) struct Gateway {
-    core: Arc<Core>,
+    handlers: Arc<Handlers>,
     routes: Routes,
     pub client: Client,
     address: Option<IpAddr>,
@@ -56,13 +56,18 @@ enum Destination {
 }
 
 impl Gateway {
-    pub(super) fn new(core: Arc<Core>, routes: Routes, client: Client, address: Option<IpAddr>) -> Arc<Self> {
+    pub(super) fn new(
+        handlers: Arc<Handlers>,
+        routes: Routes,
+        client: Client,
+        address: Option<IpAddr>,
+    ) -> Arc<Self> {
         let (phase, anonymous_calls) = (
             watch::Sender::new(Phase::Silent),
             Semaphore::new(ANONYMOUS_CALLS_MAX),
         );
         Arc::new(Self {
-            core,
+            handlers,
             routes,
             client,
             address,
@@ -75,8 +80,8 @@ impl Gateway {
         let (head, body) = request.into_parts();
         let destination = Destination::of(&head);
         let mut audited = self
-            .core
-            .access
+            .handlers
+            .authorizer
             .audit
             .as_ref()
             .map(|audit| audit.begin(&head, self.address));
@@ -101,7 +106,7 @@ impl Gateway {
         body: Incoming,
         trail: Option<Arc<Trail>>,
     ) -> Result<Response, Status> {
-        let authenticated = self.client.authenticate(&self.core, &head).await;
+        let authenticated = self.client.authenticate(&self.handlers.authorizer, &head).await;
         self.advance(match authenticated {
             Ok((_, Proof::None)) | Err(_) => Phase::Anonymous,
             Ok(_) => Phase::Authenticated,
@@ -116,7 +121,11 @@ impl Gateway {
                 failure,
             )
         })?;
-        let caller = impersonated(&self.core, Caller { trail, ..caller }, &head.headers)?;
+        let caller = impersonated(
+            &self.handlers.authorizer,
+            Caller { trail, ..caller },
+            &head.headers,
+        )?;
         self.check(destination, &head, &caller, &proof)?;
         let is_limited = matches!((destination, &proof), (Destination::Grpc, Proof::None));
         let _permit = is_limited
@@ -143,9 +152,9 @@ impl Gateway {
                 .call(request)
                 .map(|Ok(response)| response)
                 .boxed(),
-            Destination::Metrics => metrics::serve(self.core.clone(), request).boxed(),
-            Destination::Dashboard => dashboard::serve(self.core.clone(), request).boxed(),
-            Destination::Rest => rest::serve(self.core.clone(), request).boxed(),
+            Destination::Metrics => metrics::serve(self.handlers.monitor.clone(), request).boxed(),
+            Destination::Dashboard => dashboard::serve(self.handlers.dashboard.clone(), request).boxed(),
+            Destination::Rest => rest::serve(self.handlers.rest.clone(), request).boxed(),
         }
     }
 
@@ -168,7 +177,8 @@ impl Gateway {
             (Who::Anybody, ..) => Ok(()),
             (_, Proof::None, _) => Err(self.refuse(caller, head, no_credentials())),
             (Who::Administrators, ..) => Ok(self
-                .core
+                .handlers
+                .authorizer
                 .authorize(caller, &Attributes::path("post", head.uri.path()))?),
             (Who::Authenticated, ..)
             | (Who::Nodes, Proof::Local, _)
@@ -196,7 +206,7 @@ impl Gateway {
     /// Records a refusal that comes before authorization.
     fn refuse(&self, caller: &Caller, head: &Parts, failure: Failure) -> Status {
         let status = Status::from(failure);
-        if let Some(audit) = &self.core.access.audit {
+        if let Some(audit) = &self.handlers.authorizer.audit {
             let request = Attributes::path(&head.method.as_str().to_ascii_lowercase(), head.uri.path());
             audit.record(caller, &request, Err(status.message().to_owned()));
         }

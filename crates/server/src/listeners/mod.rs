@@ -16,12 +16,16 @@ use hyper_util::server::graceful::GracefulShutdown;
 use skep_trust::Stream;
 use tonic::{service::Routes, transport::Server};
 
+use crate::{
+    authorize::Authorizer, dashboard::Dashboard, grpc::Tunneled, membership::Membership, metrics::Monitor,
+    replica::Replica, rest::Rest,
+};
+
 pub(crate) use network::serve_network;
 pub(crate) use socket::{Socket, SocketError};
 pub(crate) use sockets::{Listeners, Local};
 
 use self::{client::Client, connection::Http, gateway::Gateway};
-use crate::core::Core;
 
 const KEEPALIVE_INTERVAL: Duration = Duration::from_secs(60);
 const KEEPALIVE_TIMEOUT: Duration = Duration::from_secs(20);
@@ -33,11 +37,27 @@ const STREAMS_MAX: u32 = 4096;
 /// agent's heartbeats share the connection.
 const CONNECTION_WINDOW_BYTES: u32 = 1 << 29;
 
+/// Where the listeners send the requests that are not gRPC, and how they authenticate all.
+pub(crate) struct Handlers {
+    pub replica: Arc<Replica>,
+    pub membership: Arc<Membership>,
+    pub authorizer: Arc<Authorizer>,
+    pub monitor: Arc<Monitor>,
+    pub dashboard: Arc<Dashboard>,
+    pub rest: Arc<Rest>,
+    pub tunneled: Arc<Tunneled>,
+}
+
 /// Serves on the Unix socket until the server ends, then completes the calls in progress.
-pub(crate) async fn serve_local(core: Arc<Core>, mut local: Local, routes: Routes) {
-    let gateway = Gateway::new(core.clone(), routes.prepare(), Client::Local, None);
+pub(crate) async fn serve_local(handlers: Arc<Handlers>, mut local: Local, routes: Routes) {
+    let gateway = Gateway::new(handlers.clone(), routes.prepare(), Client::Local, None);
     let connections = GracefulShutdown::new();
-    while let Some(accepted) = core.shutdown.run_until_cancelled(local.accept()).await {
+    while let Some(accepted) = handlers
+        .replica
+        .shutdown
+        .run_until_cancelled(local.accept())
+        .await
+    {
         match accepted {
             Ok(stream) => drop(tokio::spawn(connection::serve(
                 Http::Known,

@@ -18,8 +18,8 @@ use super::{
 };
 use crate::{
     authorize::{Standing, watch_revocations},
-    core::Core,
     join,
+    listeners::Handlers,
 };
 
 /// Connections that have shown neither a certificate nor a request yet. After a server has stopped, all of its agents and
@@ -41,7 +41,7 @@ const STRANGERS: Limits = Limits {
 const TLS_HANDSHAKE: u8 = 0x16;
 
 struct Door {
-    core: Arc<Core>,
+    handlers: Arc<Handlers>,
     acceptor: TlsAcceptor,
     routes: Routes,
     newcomers: Guests,
@@ -57,33 +57,37 @@ enum Encryption {
 
 /// Serves until the server ends, then completes the calls in progress.
 pub(crate) async fn serve_network(
-    core: Arc<Core>,
+    handlers: Arc<Handlers>,
     loopback: Option<TcpListener>,
     tls: Option<Listener>,
     routes: Routes,
 ) {
     let (revoked, revocations) = watch::channel(0);
-    let door = Arc::new(Door::new(&core, routes, revocations));
+    let door = Arc::new(Door::new(&handlers, routes, revocations));
     let connections = GracefulShutdown::new();
     tokio::join!(
         door.listen(tls, Encryption::Required, &connections),
         door.listen(loopback.map(Listener::Tcp), Encryption::Optional, &connections),
         door.accept_tunneled(&connections),
-        watch_revocations(&core, revoked),
+        watch_revocations(&handlers.replica, revoked),
     );
     connections.shutdown().await;
 }
 
 impl Door {
-    fn new(core: &Arc<Core>, routes: Routes, revocations: watch::Receiver<u64>) -> Self {
+    fn new(handlers: &Arc<Handlers>, routes: Routes, revocations: watch::Receiver<u64>) -> Self {
         let fits = connection_limit::connections_max();
         Self {
-            core: core.clone(),
-            acceptor: core.access.tls.server_config().into(),
+            handlers: handlers.clone(),
+            acceptor: handlers.membership.tls.server_config().into(),
             routes: routes.prepare(),
             newcomers: Guests::new(NEWCOMERS.within(fits / 4)),
             strangers: Guests::new(STRANGERS.within(fits / 8)),
-            standing: Standing::new(core.clone(), core.access.tls.clone(), revocations),
+            standing: Standing::new(
+                handlers.replica.clone(),
+                handlers.membership.tls.clone(),
+                revocations,
+            ),
         }
     }
 
@@ -98,12 +102,18 @@ impl Door {
             self.clone()
                 .serve(stream, peer, encryption, connections.watcher())
         };
-        connection_limit::accept(listener, &self.core.shutdown, serve).await;
+        connection_limit::accept(listener, &self.handlers.replica.shutdown, serve).await;
     }
 
     async fn accept_tunneled(self: &Arc<Self>, connections: &GracefulShutdown) {
-        let mut queue = self.core.access.tunneled.receiver.lock().await;
-        while let Some(Some((stream, peer))) = self.core.shutdown.run_until_cancelled(queue.recv()).await {
+        let mut queue = self.handlers.tunneled.receiver.lock().await;
+        while let Some(Some((stream, peer))) = self
+            .handlers
+            .replica
+            .shutdown
+            .run_until_cancelled(queue.recv())
+            .await
+        {
             tokio::spawn(
                 self.clone()
                     .serve(stream, peer, Encryption::Required, connections.watcher()),
@@ -123,7 +133,7 @@ impl Door {
             biased;
             greeted = self.shake_hands(stream, encryption) => greeted,
             () = newcomer.leaves() => Err(io::ErrorKind::TimedOut.into()),
-            () = self.core.shutdown.cancelled() => return,
+            () = self.handlers.replica.shutdown.cancelled() => return,
         };
         let Ok((stream, client)) =
             greeted.inspect_err(|error| tracing::debug!(%peer, %error, "no handshake"))
@@ -132,11 +142,20 @@ impl Door {
         };
         let is_known = matches!(client, Client::Plaintext) || accepted(&client).is_some();
         let http = if is_known { Http::Known } else { Http::Uncertified };
-        let gateway = Gateway::new(self.core.clone(), self.routes.clone(), client, Some(peer.ip()));
+        let gateway = Gateway::new(
+            self.handlers.clone(),
+            self.routes.clone(),
+            client,
+            Some(peer.ip()),
+        );
         let (stream, mut handle) = Revocable::new(stream);
         let served = async {
             connection::serve(http, Box::new(stream), gateway.clone(), watcher).await;
-            self.core.shutdown.run_until_cancelled(handle.closed()).await;
+            self.handlers
+                .replica
+                .shutdown
+                .run_until_cancelled(handle.closed())
+                .await;
         };
         // Everything on a connection ends with it: sessions, watches, commands.
         tokio::select! {
@@ -189,18 +208,22 @@ impl Door {
 
     /// A machine that presents its certificate has received the answer to its join request.
     fn take_note(&self, certificate: &Arc<Certificate>) {
-        let core = &self.core;
+        let handlers = &self.handlers;
         let is_in = match certificate.identity {
             Some(Identity::Node { .. }) => true,
             // A server that has not entered the cluster yet may have to join again.
-            Some(Identity::Server { id, .. }) => {
-                core.store.peers().borrow().iter().any(|member| member.id == id)
-            }
+            Some(Identity::Server { id, .. }) => handlers
+                .replica
+                .store
+                .peers()
+                .borrow()
+                .iter()
+                .any(|member| member.id == id),
             _ => false,
         };
         if is_in {
-            let (core, certificate) = (core.clone(), certificate.clone());
-            tokio::spawn(async move { join::arrived(&core, &certificate).await });
+            let (handlers, certificate) = (handlers.clone(), certificate.clone());
+            tokio::spawn(async move { join::arrived(&handlers.replica, &certificate).await });
         }
     }
 }

@@ -10,7 +10,7 @@ use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::Status;
 
-use crate::{core::Core, failure::Failure};
+use crate::{failure::Failure, replica::Replica};
 
 const CHUNK_BYTES: usize = 256 << 10;
 
@@ -20,9 +20,9 @@ const CHUNKS_MAX: usize = 4;
 type Piece = Result<SnapshotChunk, Status>;
 
 /// Writes the state at the client's pace.
-pub(crate) fn stream(core: &Arc<Core>) -> ReceiverStream<Piece> {
+pub(crate) fn stream(replica: &Arc<Replica>) -> ReceiverStream<Piece> {
     let (out, pieces) = mpsc::channel(CHUNKS_MAX);
-    let store = core.store.clone();
+    let store = replica.store.clone();
     let failed = out.clone();
     tokio::spawn(async move {
         let buffer = Vec::with_capacity(CHUNK_BYTES);

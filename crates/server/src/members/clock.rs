@@ -7,19 +7,19 @@ use tokio::time::sleep;
 
 use crate::{
     clock::{advance_to, machine_time},
-    core::Core,
+    membership::Membership,
 };
 
 /// Adopts the latest time among the other servers; returns once the machine's clock is set.
-pub(crate) async fn follow_clocks(core: &Core, wire: &Wire) {
+pub(crate) async fn follow_clocks(membership: &Membership, wire: &Wire) {
     while machine_time().is_none() {
-        let members = core.store.peers().borrow().clone();
+        let members = membership.replica.store.peers().borrow().clone();
         for member in members
             .iter()
-            .filter(|member| member.id != core.store.server_id())
+            .filter(|member| member.id != membership.replica.store.server_id())
         {
             let address = std::slice::from_ref(&member.address);
-            if let Ok(time) = skep_trust::server_time(wire, address, &core.access.tls).await {
+            if let Ok(time) = skep_trust::server_time(wire, address, &membership.tls).await {
                 advance_to(time);
             }
         }

@@ -7,12 +7,12 @@ use skep_proto::EnterRequest;
 use skep_store::{Member, MemberStatus, MembershipError, Role};
 use tokio::time::Instant;
 
-use crate::peers::Channels;
 use crate::{
-    core::Core,
     failure::Failure,
     format::{self, Known},
     members::failure,
+    peers::Channels,
+    replica::Replica,
 };
 
 /// More voters slow every write down and hardly increase the availability.
@@ -33,11 +33,11 @@ const SILENT_WITHIN: Duration = Duration::from_secs(5);
 ///
 /// # Errors
 /// If a running server has its name or address, there is no leader, or it does not catch up.
-pub(crate) async fn enter(core: &Arc<Core>, request: EnterRequest) -> Result<bool, Failure> {
-    format::check_newcomer(core, &request)?;
+pub(crate) async fn enter(replica: &Arc<Replica>, request: EnterRequest) -> Result<bool, Failure> {
+    format::check_newcomer(replica, &request)?;
     let member = Member::new(request.id, request.name, request.address);
-    let replaced = silent_rivals(core, &member).await?;
-    let known = core.store.roll_call().await.map_err(failure)?;
+    let replaced = silent_rivals(replica, &member).await?;
+    let known = replica.store.roll_call().await.map_err(failure)?;
     let before = known.iter().find(|status| status.member.id == member.id);
     match before {
         None => {
@@ -47,11 +47,11 @@ pub(crate) async fn enter(core: &Arc<Core>, request: EnterRequest) -> Result<boo
                 address = member.address,
                 "a server enters"
             );
-            core.store.add_learner(member.clone()).await.map_err(failure)?;
+            replica.store.add_learner(member.clone()).await.map_err(failure)?;
         }
         // The address was changed in the meantime, and the server was never reached at the first one.
         Some(status) if status.member != member => {
-            core.store.relocate(member.clone()).await.map_err(failure)?;
+            replica.store.relocate(member.clone()).await.map_err(failure)?;
         }
         Some(_) => {}
     }
@@ -61,20 +61,20 @@ pub(crate) async fn enter(core: &Arc<Core>, request: EnterRequest) -> Result<boo
     } else if request.learner || known.iter().filter(stays).count() >= VOTERS_MAX {
         false
     } else {
-        promote(core, member.id).await?;
+        promote(replica, member.id).await?;
         true
     };
     if !replaced.is_empty() {
-        replace(core, &member).await?;
+        replace(replica, &member).await?;
     }
     Ok(voter)
 }
 
 /// Removes the servers that the new one replaces, now that it follows the log.
-async fn replace(core: &Core, member: &Member) -> Result<(), Failure> {
+async fn replace(replica: &Replica, member: &Member) -> Result<(), Failure> {
     let deadline = Instant::now() + CATCH_UP_WITHIN;
     loop {
-        let known = core.store.roll_call().await.map_err(failure)?;
+        let known = replica.store.roll_call().await.map_err(failure)?;
         let new = known.iter().find(|status| status.member.id == member.id);
         if new.is_some_and(|new| new.reached.is_some() || new.leads) {
             break;
@@ -86,9 +86,9 @@ async fn replace(core: &Core, member: &Member) -> Result<(), Failure> {
         tokio::time::sleep(LOOK_EVERY).await;
     }
     // A server that has returned meanwhile stays.
-    for old in silent_rivals(core, member).await.unwrap_or_default() {
+    for old in silent_rivals(replica, member).await.unwrap_or_default() {
         tracing::info!(id = old, by = member.id, "a server is replaced");
-        core.store.remove(old).await.map_err(failure)?;
+        replica.store.remove(old).await.map_err(failure)?;
     }
     Ok(())
 }
@@ -98,10 +98,10 @@ fn is_voter(status: &MemberStatus) -> bool {
 }
 
 /// Promotes a learner to voter once it has caught up.
-async fn promote(core: &Core, id: u64) -> Result<(), Failure> {
+async fn promote(replica: &Replica, id: u64) -> Result<(), Failure> {
     let deadline = Instant::now() + CATCH_UP_WITHIN;
     loop {
-        match core.store.promote(id).await {
+        match replica.store.promote(id).await {
             Ok(()) => return Ok(()),
             Err(MembershipError::Behind { .. } | MembershipError::InProgress)
                 if Instant::now() < deadline =>
@@ -117,13 +117,13 @@ async fn promote(core: &Core, id: u64) -> Result<(), Failure> {
 ///
 /// # Errors
 /// If one of them is running, or there is no leader to tell.
-pub(crate) async fn silent_rivals(core: &Core, member: &Member) -> Result<Vec<u64>, Failure> {
+pub(crate) async fn silent_rivals(replica: &Replica, member: &Member) -> Result<Vec<u64>, Failure> {
     let deadline = Instant::now() + SILENT_WITHIN;
     loop {
-        let known = core.store.roll_call().await.map_err(failure)?;
+        let known = replica.store.roll_call().await.map_err(failure)?;
         let rivals: Vec<&MemberStatus> = rivals(member, &known).collect();
         for rival in &rivals {
-            if core.store.answers(&rival.member).await {
+            if replica.store.answers(&rival.member).await {
                 return Err(taken(member, &rival.member));
             }
         }

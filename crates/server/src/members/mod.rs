@@ -10,19 +10,20 @@ use futures::future::join_all;
 use skep_proto::{ListMembersResponse, MemberInfo};
 use skep_store::{MemberStatus, MembershipError, Role};
 
+use crate::{membership::Membership, replica::Replica};
+
 pub(crate) use self::clock::follow_clocks;
 pub(crate) use self::enter::VOTERS_MAX;
 pub(crate) use self::enter::enter;
 pub(crate) use self::enter::knock;
 pub(crate) use self::enter::silent_rivals;
-pub(crate) use leave::Departure;
 pub(crate) use removed::keep_standing;
 
-use crate::{core::Core, failure::Failure, format};
+use crate::{failure::Failure, format};
 
-pub(crate) async fn list(core: &Core) -> ListMembersResponse {
+pub(crate) async fn list(membership: &Membership) -> ListMembersResponse {
     let info = |status: MemberStatus| async move {
-        let known = format::known_to(core, &status).await;
+        let known = format::known_to(membership, &status).await;
         let (version, newest_format) = known
             .map(|known| (known.program, known.newest))
             .unwrap_or_default();
@@ -37,16 +38,16 @@ pub(crate) async fn list(core: &Core) -> ListMembersResponse {
             newest_format,
         }
     };
-    let members = core.store.members().await;
+    let members = membership.replica.store.members().await;
     ListMembersResponse {
         members: join_all(members.into_iter().map(info)).await,
-        format: core.view().format(),
+        format: membership.replica.view().format(),
     }
 }
 
 /// The server with this name or number.
-pub(crate) async fn named(core: &Core, name: &str) -> Result<MemberStatus, Failure> {
-    let members = core.store.members().await;
+pub(crate) async fn named(replica: &Replica, name: &str) -> Result<MemberStatus, Failure> {
+    let members = replica.store.members().await;
     let number = name.parse::<u64>().ok();
     let by_name = members.iter().find(|status| status.member.name == name);
     let by_number = || members.iter().find(|status| Some(status.member.id) == number);

@@ -7,8 +7,9 @@ use skep_proto::CertificateRequest;
 use tokio::time::sleep;
 
 use crate::{
-    core::Core,
+    membership::Membership,
     peers::{Channels, is_refusal},
+    replica::Replica,
 };
 
 /// Timeout for another server's answer.
@@ -22,18 +23,18 @@ const PAUSE: Duration = Duration::from_millis(500);
 const AGAIN_AFTER: Duration = Duration::from_secs(30);
 
 /// Ends this server once it has been removed. The word of a single server does not suffice: a majority has to confirm it.
-pub(crate) async fn keep_standing(core: Arc<Core>) {
+pub(crate) async fn keep_standing(membership: Arc<Membership>) {
     let follow = async {
-        let (Some(home), Some(peers)) = (&core.home, &core.peers) else {
+        let (Some(home), Some(peers)) = (&membership.identity, &membership.peers) else {
             return std::future::pending().await;
         };
-        let id = core.store.server_id();
+        let id = membership.replica.store.server_id();
         loop {
             let missing = async {
                 if !home.gates().is_empty() {
-                    core.store.joined().await;
+                    membership.replica.store.joined().await;
                 }
-                let mut members = core.store.peers();
+                let mut members = membership.replica.store.peers();
                 let missing = members.wait_for(|members| {
                     let mut ids = members.iter().map(|member| member.id);
                     !members.is_empty() && ids.all(|member| member != id)
@@ -44,9 +45,9 @@ pub(crate) async fn keep_standing(core: Arc<Core>) {
                 () = peers.doubts.raised() => {}
                 true = missing => {}
             }
-            if is_out(&core, peers, home.gates()).await {
+            if is_out(&membership.replica, peers, home.gates()).await {
                 tracing::warn!("this server was removed from the cluster");
-                return core.departure.depart();
+                return membership.departure.depart();
             }
             tracing::warn!(
                 "another server says that this one was removed, and most of them do not: it goes on"
@@ -55,17 +56,17 @@ pub(crate) async fn keep_standing(core: Arc<Core>) {
         }
     };
     tokio::select! {
-        () = follow => core.shutdown.cancelled().await,
-        () = core.shutdown.cancelled() => {}
+        () = follow => membership.replica.shutdown.cancelled().await,
+        () = membership.replica.shutdown.cancelled() => {}
     }
 }
 
 /// True if most of the other servers say that this one was removed. A server that has not heard from its cluster yet asks
 /// those that it is joining through.
-async fn is_out(core: &Core, peers: &Channels, gates: &[String]) -> bool {
-    let id = core.store.server_id();
+async fn is_out(replica: &Replica, peers: &Channels, gates: &[String]) -> bool {
+    let id = replica.store.server_id();
     for _ in 0..ATTEMPTS {
-        let members = core.store.peers().borrow().clone();
+        let members = replica.store.peers().borrow().clone();
         let others = members.into_iter().filter(|member| member.id != id);
         let mut others: Vec<String> = others.map(|member| member.address).collect();
         if others.is_empty() {
@@ -73,7 +74,7 @@ async fn is_out(core: &Core, peers: &Channels, gates: &[String]) -> bool {
         }
         let answers = others
             .iter()
-            .map(|address| says_removed(peers, address, core.store.lineage()));
+            .map(|address| says_removed(peers, address, replica.store.lineage()));
         let answers = futures::future::join_all(answers).await;
         if answers.into_iter().filter(|removed| *removed).count() * 2 > others.len() {
             return true;

@@ -1,32 +1,33 @@
-//! Resource usage: takes the agents' reports, shares them with the other servers, and answers clients and Prometheus.
-//!
-//! Every server holds the whole window, so any of them answers locally, and a new leader has figures at once.
+//! The health of the cluster and of this server: `/metrics` for Prometheus, and the summary of `skep status`.
 
 mod own;
 mod scrape;
 mod summary;
 
-use std::sync::{OnceLock, PoisonError, RwLock, RwLockReadGuard};
+use std::sync::{Arc, OnceLock};
 
-use skep_metrics::{Window, prometheus::Requests};
+use skep_metrics::prometheus::Requests;
 
+use crate::{
+    authorize::Authorizer, membership::Membership, network::Network, replica::Replica, tasks::Runner,
+    usage::Usage,
+};
+
+pub(crate) use self::scrape::Slots;
 pub(crate) use self::scrape::serve;
 pub(crate) use self::summary::summary;
 
-/// What a server keeps of usage and requests, in memory only.
-#[derive(Default)]
-pub(crate) struct Metrics {
-    pub requests: Requests,
-    pub window: RwLock<Window>,
-    pub unshared: crate::usage::Queue,
-    scrapes: scrape::Slots,
+/// The sources of metrics.
+pub(crate) struct Monitor {
+    pub replica: Arc<Replica>,
+    pub membership: Arc<Membership>,
+    pub authorizer: Arc<Authorizer>,
+    pub usage: Arc<Usage>,
+    pub network: Arc<Network>,
+    pub runner: Arc<Runner>,
+    /// Of the Kubernetes API.
+    pub requests: Arc<Requests>,
+    pub scrapes: Slots,
     /// The start of the server, since the Unix epoch.
-    start_seconds: OnceLock<f64>,
-}
-
-impl Metrics {
-    /// Reports wait while the guard is held.
-    pub(crate) fn window(&self) -> RwLockReadGuard<'_, Window> {
-        self.window.read().unwrap_or_else(PoisonError::into_inner)
-    }
+    pub start_seconds: OnceLock<f64>,
 }

@@ -7,15 +7,25 @@ use skep_metrics::{
 };
 use skep_state::State;
 
-use crate::{clock::now, core::Core, join};
+use crate::{
+    clock::now,
+    join,
+    metrics::Monitor,
+    network::Network,
+    tasks::{Results, Runner},
+};
 
-pub(super) fn write(out: &mut Exposition<'_>, core: &Core, state: &State, store: &StoreHealth) {
+pub(super) fn write(out: &mut Exposition<'_>, monitor: &Monitor, state: &State, store: &StoreHealth) {
     out.group("skep", [(Labels::default(), ())])
         .samples("build_info", "The version.", |(), out| {
             out.put(&[("version", env!("CARGO_PKG_VERSION"))], 1);
         })
-        .value("store_is_leader", "1 on the leader.", |()| core.leads())
-        .value("store_term", "The Raft term.", |()| core.store.term().0)
+        .value("store_is_leader", "1 on the leader.", |()| {
+            monitor.replica.leads()
+        })
+        .value("store_term", "The Raft term.", |()| {
+            monitor.replica.store.term().0
+        })
         .value("store_revision", "The applied revision.", |()| state.revision())
         .value("store_objects", "Stored objects.", |()| state.len())
         .value("store_has_quorum", "1 if a linearizable read succeeds.", |()| {
@@ -31,27 +41,50 @@ pub(super) fn write(out: &mut Exposition<'_>, core: &Core, state: &State, store:
         .value(
             "audit_events_dropped_total",
             "Audit events that were lost.",
-            |()| Some(core.access.audit.as_ref()?.dropped()),
+            |()| Some(monitor.authorizer.audit.as_ref()?.dropped()),
         )
         .samples(
             "certificate_expiration_timestamp_seconds",
             "End of validity.",
             |(), out| {
-                for (subject, not_after) in join::expiries(core, state) {
+                for (subject, not_after) in join::expiries(&monitor.membership, state) {
                     out.put(&[("subject", &subject)], not_after);
                 }
             },
         );
-    core.metrics.requests.write(out);
-    ingresses(out, core, state);
-    process(out, core);
+    monitor.requests.write(out);
+    tasks(out, &monitor.runner);
+    ingresses(out, &monitor.network, state);
+    process(out, monitor);
+}
+
+/// The leader's tasks, as far as they have run on this server.
+fn tasks(out: &mut Exposition<'_>, runner: &Runner) {
+    let results = runner.results();
+    let tasks = results
+        .iter()
+        .map(|(name, results)| (Labels::new(&[("task", *name)]), *results));
+    out.group("skep_task", tasks)
+        .value("runs_total", "Completed runs.", |task: Results| task.runs)
+        .value("failures_total", "Runs that failed.", |task| task.failures)
+        .value(
+            "over_budget_total",
+            "Runs that exceeded their time budget.",
+            |task| task.over_budget,
+        )
+        .value("last_run_failed", "1 if the last run failed.", |task| {
+            task.last_failed
+        })
+        .value("last_run_seconds", "Duration of the last run.", |task| {
+            task.last_duration.as_secs_f64()
+        });
 }
 
 /// What the agents of this server have counted.
-fn ingresses(out: &mut Exposition<'_>, core: &Core, state: &State) {
+fn ingresses(out: &mut Exposition<'_>, network: &Network, state: &State) {
     let routes = state
         .list::<Ingress>(None)
-        .flat_map(|ingress| core.network.requests.of(&ingress.metadata.key()).routes);
+        .flat_map(|ingress| network.requests.of(&ingress.metadata.key()).routes);
     let routes: Vec<_> = routes.collect();
     let labelled = routes.iter().map(|route| {
         (
@@ -76,12 +109,12 @@ fn ingresses(out: &mut Exposition<'_>, core: &Core, state: &State) {
         });
 }
 
-fn process(out: &mut Exposition<'_>, core: &Core) {
+fn process(out: &mut Exposition<'_>, monitor: &Monitor) {
     let read = |name: &str| std::fs::read_to_string(format!("/proc/self/{name}")).unwrap_or_default();
     let usage = skep_metrics::kernel::process(&read("stat"), &read("status"));
-    let start = now().as_millis() as f64 / 1000.0 - core.started.elapsed().as_secs_f64();
+    let start = now().as_millis() as f64 / 1000.0 - monitor.membership.started.elapsed().as_secs_f64();
     // Computed once, because alerts take a change for a restart.
-    let start = *core.metrics.start_seconds.get_or_init(|| start.round());
+    let start = *monitor.start_seconds.get_or_init(|| start.round());
     out.group("process", usage.map(|usage| (Labels::default(), usage)))
         .value("cpu_seconds_total", "CPU time.", |usage| {
             usage.cpu_nanos_total as f64 / 1e9

@@ -25,7 +25,7 @@ use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Status, body::Body};
 
 use super::{own, summary::store_health};
-use crate::{authorize::caller, clock::now, core::Core};
+use crate::{authorize::caller, clock::now, metrics::Monitor, usage::Usage};
 
 const SCRAPES_MAX: usize = 8;
 const SCRAPE_TIMEOUT: Duration = Duration::from_secs(60);
@@ -52,7 +52,7 @@ enum Page {
 }
 
 /// Limits concurrent scrapes.
-pub(super) struct Slots(Arc<Semaphore>);
+pub(crate) struct Slots(Arc<Semaphore>);
 
 impl Default for Slots {
     fn default() -> Self {
@@ -61,8 +61,8 @@ impl Default for Slots {
 }
 
 /// Answers a request for a path that begins with `/metrics`.
-pub(crate) async fn serve(core: Arc<Core>, request: Request<Incoming>) -> Response<Body> {
-    let (page, slot) = match admit(&core, &request) {
+pub(crate) async fn serve(monitor: Arc<Monitor>, request: Request<Incoming>) -> Response<Body> {
+    let (page, slot) = match admit(&monitor, &request) {
         Ok(admitted) => admitted,
         Err((status, message)) => {
             return response(
@@ -80,10 +80,10 @@ pub(crate) async fn serve(core: Arc<Core>, request: Request<Incoming>) -> Respon
     let body = streamed(move |pipe| {
         let _slot = slot;
         if !gzip {
-            return write(&core, page, pipe);
+            return write(&monitor, page, pipe);
         }
         let mut encoder = GzEncoder::new(pipe, Compression::fast());
-        write(&core, page, &mut encoder)?;
+        write(&monitor, page, &mut encoder)?;
         encoder.try_finish()
     });
     let content_type = if page == Page::Targets {
@@ -101,11 +101,13 @@ pub(crate) async fn serve(core: Arc<Core>, request: Request<Incoming>) -> Respon
 }
 
 fn admit(
-    core: &Core,
+    monitor: &Monitor,
     request: &Request<Incoming>,
 ) -> Result<(Page, OwnedSemaphorePermit), (StatusCode, String)> {
     let path = request.uri().path();
-    core.authorize(&caller(request.extensions()), &Attributes::path("get", path))
+    monitor
+        .authorizer
+        .authorize(&caller(request.extensions()), &Attributes::path("get", path))
         .map_err(|failure| (StatusCode::FORBIDDEN, Status::from(failure).message().to_owned()))?;
     let Some((_, page)) = PAGES.into_iter().find(|(known, _)| *known == path) else {
         let known = PAGES.map(|(known, _)| known).join(", ");
@@ -126,10 +128,7 @@ fn admit(
             format!("{SCRAPES_MAX} scrapes are in progress: try again later"),
         )
     };
-    Ok((
-        page,
-        core.metrics.scrapes.0.clone().try_acquire_owned().map_err(busy)?,
-    ))
+    Ok((page, monitor.scrapes.0.clone().try_acquire_owned().map_err(busy)?))
 }
 
 fn response(status: StatusCode, content_type: &'static str, body: Body) -> Response<Body> {
@@ -141,8 +140,8 @@ fn response(status: StatusCode, content_type: &'static str, body: Body) -> Respo
     response
 }
 
-fn write(core: &Core, page: Page, sink: &mut dyn Write) -> io::Result<()> {
-    let state = core.view();
+fn write(monitor: &Monitor, page: Page, sink: &mut dyn Write) -> io::Result<()> {
+    let state = monitor.replica.view();
     if page == Page::Targets {
         return sink.write_all(&serde_json::to_vec(&prometheus::targets(&state))?);
     }
@@ -151,31 +150,35 @@ fn write(core: &Core, page: Page, sink: &mut dyn Write) -> io::Result<()> {
     if has(Page::Server) {
         own::write(
             &mut out,
-            core,
+            monitor,
             &state,
-            &Handle::current().block_on(store_health(core)),
+            &Handle::current().block_on(store_health(&monitor.replica)),
         );
     }
     if has(Page::State) {
         prometheus::kube_state(&mut out, &state);
     }
     if has(Page::Cadvisor) {
-        with_readings(core, &state, |nodes| prometheus::cadvisor(&mut out, nodes));
+        with_readings(&monitor.usage, &state, |nodes| {
+            prometheus::cadvisor(&mut out, nodes)
+        });
     }
     if has(Page::Kubelet) {
-        with_readings(core, &state, |nodes| prometheus::kubelet(&mut out, nodes));
+        with_readings(&monitor.usage, &state, |nodes| {
+            prometheus::kubelet(&mut out, nodes)
+        });
     }
     if has(Page::Mesh) {
-        with_readings(core, &state, |nodes| prometheus::mesh(&mut out, nodes));
+        with_readings(&monitor.usage, &state, |nodes| prometheus::mesh(&mut out, nodes));
     }
     out.finish()
 }
 
 /// The window is not locked while `write` waits for the client.
-fn with_readings(core: &Core, state: &State, write: impl FnOnce(&[NodeReading<'_>])) {
+fn with_readings(usage: &Usage, state: &State, write: impl FnOnce(&[NodeReading<'_>])) {
     let names = state.list::<Node>(None).map(|node| &node.metadata.name);
     let reports: Vec<_> = names
-        .filter_map(|name| Some((name, core.metrics.window().report(name, now())?.clone())))
+        .filter_map(|name| Some((name, usage.window().report(name, now())?.clone())))
         .collect();
     let readings = reports
         .iter()

@@ -5,32 +5,32 @@ use std::time::Duration;
 use skep_metrics::{Summary, summary::StoreHealth};
 use tokio::time::{Instant, timeout};
 
-use crate::{blocking::long, clock::now, core::Core, join};
+use crate::{blocking::long, clock::now, join, replica::Replica, usage::Usage};
 
 const STORE_TIMEOUT: Duration = Duration::from_secs(3);
 
-pub(crate) async fn summary(core: &Core) -> Summary {
-    let store = store_health(core).await;
-    let (state, now) = (core.view(), now());
+pub(crate) async fn summary(usage: &Usage) -> Summary {
+    let store = store_health(&usage.replica).await;
+    let (state, now) = (usage.replica.view(), now());
     long(|| {
-        let mut summary = Summary::of(&state, &core.metrics.window(), now);
+        let mut summary = Summary::of(&state, &usage.window(), now);
         summary.store = Some(store);
         let incidents = skep_controllers::incidents::current(&state, now);
         summary.incidents = incidents.iter().map(ToString::to_string).collect();
         summary.security_warnings = skep_controllers::admission::privileges::warnings(&state);
-        for (subject, not_after) in join::expiries(core, &state) {
+        for (subject, not_after) in join::expiries(&usage.membership, &state) {
             summary.note_expiry(subject, not_after, now);
         }
         summary
     })
 }
 
-pub(super) async fn store_health(core: &Core) -> StoreHealth {
+pub(super) async fn store_health(replica: &Replica) -> StoreHealth {
     let check = async {
         let start = Instant::now();
-        core.read(false).await.ok()?;
+        replica.read(false).await.ok()?;
         let read_millis = Some(start.elapsed().as_secs_f64() * 1000.0);
-        let members = core.store.roll_call().await.ok()?.into_iter();
+        let members = replica.store.roll_call().await.ok()?.into_iter();
         let servers = members
             .map(|status| (status.member.name, status.leads || status.reached.is_some()))
             .collect();
@@ -41,10 +41,10 @@ pub(super) async fn store_health(core: &Core) -> StoreHealth {
         .ok()
         .flatten()
         .unwrap_or_else(|| {
-            let members = core.store.peers().borrow().clone().into_iter();
+            let members = replica.store.peers().borrow().clone().into_iter();
             StoreHealth {
                 servers: members
-                    .map(|member| (member.name, member.id == core.store.server_id()))
+                    .map(|member| (member.name, member.id == replica.store.server_id()))
                     .collect(),
                 read_millis: None,
             }

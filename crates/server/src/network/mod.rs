@@ -14,14 +14,13 @@ use std::{
 };
 
 use skep_api::convert;
-use skep_controllers::Settings;
 use skep_network::facts::NO_INGRESS;
 use skep_proto::{Hello, NetworkSettings};
 use skep_state::State;
 use tokio::{sync::watch, time::timeout};
 
 use self::{feed::Feed, progress::Progress, requests::Requests};
-use crate::{blocking::long, config::CLUSTER_DOMAIN, core::Core};
+use crate::{blocking::long, config::CLUSTER_DOMAIN, membership::Membership, replica::Replica};
 
 pub(crate) use progress::Follower;
 pub(crate) use ranges::service_ranges;
@@ -34,6 +33,8 @@ const REACHED_WITHIN: Duration = Duration::from_secs(5);
 
 /// What agents are told for the network. Nothing is kept while none of them wants to know.
 pub(crate) struct Network {
+    pub replica: Arc<Replica>,
+    pub membership: Arc<Membership>,
     settings: NetworkSettings,
     feed: Mutex<Feed>,
     /// The number of the feed's last change.
@@ -44,8 +45,11 @@ pub(crate) struct Network {
 
 impl Network {
     /// For a cluster that is set up like this.
-    pub(crate) fn new(settings: &Settings, direct_routes: bool) -> Self {
+    pub(crate) fn new(membership: &Arc<Membership>, direct_routes: bool) -> Self {
+        let settings = &membership.replica.settings;
         Self {
+            replica: membership.replica.clone(),
+            membership: membership.clone(),
             settings: NetworkSettings {
                 pod_cidr: settings.cluster_cidr.to_string(),
                 service_cidr: settings.services.cluster_ips.to_string(),
@@ -89,20 +93,20 @@ impl Network {
 }
 
 /// Keeps agents told, until the server ends.
-pub(crate) async fn keep_network(core: Arc<Core>) {
+pub(crate) async fn keep_network(network: Arc<Network>) {
     tokio::select! {
-        () = follow_state(&core) => {}
-        () = core.network.progress.settle() => {}
-        () = others::follow(&core) => {}
-        () = core.shutdown.cancelled() => {}
+        () = follow_state(&network) => {}
+        () = network.progress.settle() => {}
+        () = others::follow(&network) => {}
+        () = network.replica.shutdown.cancelled() => {}
     }
 }
 
-async fn follow_state(core: &Core) {
-    let mut revisions = core.revisions();
+async fn follow_state(network: &Network) {
+    let mut revisions = network.replica.revisions();
     loop {
         revisions.borrow_and_update();
-        core.network.follow(&core.view());
+        network.follow(&network.replica.view());
         if revisions.changed().await.is_err() {
             return std::future::pending().await;
         }
@@ -116,8 +120,8 @@ pub(crate) fn serves_ingresses(hello: &Hello) -> bool {
 }
 
 /// What an agent is told from now on. The first one of a server waits until all there is has been encoded.
-pub(crate) fn subscribe(core: &Arc<Core>, with_secrets: bool) -> Subscription {
-    let subscription = Subscription::new(core.clone(), core.network.news.subscribe(), with_secrets);
-    long(|| core.network.follow(&core.view()));
+pub(crate) fn subscribe(network: &Arc<Network>, with_secrets: bool) -> Subscription {
+    let subscription = Subscription::new(network.clone(), network.news.subscribe(), with_secrets);
+    long(|| network.follow(&network.replica.view()));
     subscription
 }

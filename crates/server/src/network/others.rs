@@ -10,19 +10,19 @@ use tokio::time::{sleep, timeout};
 use tonic::Status;
 
 use super::progress::PATIENCE;
-use crate::core::Core;
+use crate::{membership::Membership, network::Network};
 
 /// The pause after a server has not answered.
 const RETRY_AFTER: Duration = Duration::from_secs(1);
 
 /// Follows all other servers, for ever.
-pub(super) async fn follow(core: &Core) {
-    let mut members = core.store.peers();
+pub(super) async fn follow(network: &Network) {
+    let mut members = network.replica.store.peers();
     loop {
         let mut others = members.borrow_and_update().clone();
-        others.retain(|member| member.id != core.store.server_id());
+        others.retain(|member| member.id != network.replica.store.server_id());
         let all = async {
-            join_all(others.iter().map(|member| follow_one(core, member))).await;
+            join_all(others.iter().map(|member| follow_one(network, member))).await;
             pending::<()>().await;
         };
         tokio::select! {
@@ -32,8 +32,8 @@ pub(super) async fn follow(core: &Core) {
     }
 }
 
-async fn follow_one(core: &Core, member: &Member) {
-    let progress = &core.network.progress;
+async fn follow_one(network: &Network, member: &Member) {
+    let progress = &network.progress;
     let (mut published, follower) = (progress.published(), progress.enter_server());
     let mut known = 0;
     loop {
@@ -44,7 +44,7 @@ async fn follow_one(core: &Core, member: &Member) {
             }
             continue;
         }
-        match ask(core, member, wanted).await {
+        match ask(&network.membership, member, wanted).await {
             Ok(revision) => {
                 known = revision;
                 follower.applied(revision);
@@ -61,9 +61,9 @@ async fn follow_one(core: &Core, member: &Member) {
     }
 }
 
-async fn ask(core: &Core, member: &Member, revision: u64) -> Result<u64, Status> {
+async fn ask(membership: &Membership, member: &Member, revision: u64) -> Result<u64, Status> {
     let unknown = || Status::unavailable("this server is alone");
-    let peers = core.peers.as_ref().ok_or_else(unknown)?;
+    let peers = membership.peers.as_ref().ok_or_else(unknown)?;
     let channel = peers.calls(&member.address).map_err(Status::unavailable)?;
     let mut peer = PeerClient::new(channel);
     let asked = timeout(PATIENCE * 2, peer.network_reached(NetworkApplied { revision })).await;

@@ -14,7 +14,7 @@ use skep_state::State;
 use skep_store::Member;
 use tokio::time::timeout;
 
-use crate::core::Core;
+use crate::{membership::Membership, network::Network};
 
 /// How long another server may take to say what it knows.
 const ANSWER_WITHIN: Duration = Duration::from_secs(1);
@@ -102,14 +102,14 @@ fn has_route(ingress: &Ingress, host: &str, path: &str) -> bool {
 }
 
 /// What all servers know of an Ingress; those that do not answer are left out.
-pub(crate) async fn requests_for(core: &Core, ingress: &ObjectKey) -> Vec<RouteTraffic> {
-    let members = core.store.peers().borrow().clone();
+pub(crate) async fn requests_for(network: &Network, ingress: &ObjectKey) -> Vec<RouteTraffic> {
+    let members = network.replica.store.peers().borrow().clone();
     let others = members
         .iter()
-        .filter(|member| member.id != core.store.server_id());
-    let answers = join_all(others.map(|member| ask(core, member, ingress))).await;
+        .filter(|member| member.id != network.replica.store.server_id());
+    let answers = join_all(others.map(|member| ask(&network.membership, member, ingress))).await;
     let mut sums = BTreeMap::new();
-    let own = core.network.requests.of(ingress);
+    let own = network.requests.of(ingress);
     for route in answers
         .into_iter()
         .flatten()
@@ -121,8 +121,8 @@ pub(crate) async fn requests_for(core: &Core, ingress: &ObjectKey) -> Vec<RouteT
     sums.into_values().collect()
 }
 
-async fn ask(core: &Core, member: &Member, ingress: &ObjectKey) -> Option<IngressTraffic> {
-    let channel = core.peers.as_ref()?.calls(&member.address).ok()?;
+async fn ask(membership: &Membership, member: &Member, ingress: &ObjectKey) -> Option<IngressTraffic> {
+    let channel = membership.peers.as_ref()?.calls(&member.address).ok()?;
     let request = ObjectRef {
         kind: "Ingress".to_owned(),
         namespace: ingress.namespace.clone(),

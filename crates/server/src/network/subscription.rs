@@ -7,14 +7,14 @@ use skep_proto::{NetworkFacts, NetworkSettled, server_message::Message};
 use tokio::sync::watch;
 
 use super::feed::News;
-use crate::core::Core;
+use crate::network::Network;
 
 /// The documents in one message: other messages go in between.
 const PART_BYTES_MAX: usize = 256 * 1024;
 
 /// What an agent has been told, and what is still to be sent.
 pub(crate) struct Subscription {
-    core: Arc<Core>,
+    network: Arc<Network>,
     news: watch::Receiver<u64>,
     settled: watch::Receiver<u64>,
     /// True for a node that serves Ingresses.
@@ -24,11 +24,11 @@ pub(crate) struct Subscription {
 }
 
 impl Subscription {
-    pub(super) fn new(core: Arc<Core>, news: watch::Receiver<u64>, with_secrets: bool) -> Self {
-        let mut settled = core.network.progress.settled();
+    pub(super) fn new(network: Arc<Network>, news: watch::Receiver<u64>, with_secrets: bool) -> Self {
+        let mut settled = network.progress.settled();
         settled.mark_changed();
         Self {
-            core,
+            network,
             news,
             settled,
             with_secrets,
@@ -63,7 +63,7 @@ impl Subscription {
     fn look(&mut self) {
         self.news.mark_unchanged();
         let (news, last, revision) = {
-            let feed = self.core.network.feed();
+            let feed = self.network.feed();
             (
                 feed.since(self.told, self.with_secrets),
                 feed.last(),
@@ -73,7 +73,7 @@ impl Subscription {
         self.told = Some(last);
         self.parts = parts(news, revision);
         if let Some(first) = self.parts.front_mut().filter(|first| first.snapshot) {
-            first.settings = Some(self.core.network.settings.clone());
+            first.settings = Some(self.network.settings.clone());
         }
     }
 }

@@ -10,8 +10,9 @@ use http::{Request, Response};
 use skep_api::ObjectKey;
 use skep_http::{FetchError, Options};
 
+use crate::streams::Streams;
+
 pub(crate) use self::tunnel::to_pod;
-use crate::core::Core;
 
 /// Where the connection goes. The URL's host is always the name that the certificate must have.
 #[derive(Clone, Debug)]
@@ -25,15 +26,15 @@ pub(crate) enum Route {
 
 /// Sends a request with an absolute URL; any status counts as a response.
 pub(crate) async fn send(
-    core: &Arc<Core>,
+    streams: &Arc<Streams>,
     route: &Route,
     request: Request<Bytes>,
     options: &Options,
 ) -> Result<Response<Bytes>, FetchError> {
     let tunnel = match route {
         Route::Direct => return skep_http::fetch(request, options).await,
-        Route::Service(service, port) => tunnel::to_service(core, service, *port).boxed(),
-        Route::Pod(pod, port) => to_pod(core, pod, *port)
+        Route::Service(service, port) => tunnel::to_service(streams, service, *port).boxed(),
+        Route::Pod(pod, port) => to_pod(streams, pod, *port)
             .map_err(|status| status.message().to_owned())
             .boxed(),
     };

@@ -12,7 +12,7 @@ use skep_proto::{ExecInput, PortForwardStart, exec_input::Input, exec_output::Ou
 use tokio_util::io::{ReaderStream, StreamReader};
 use tonic::Status;
 
-use crate::{core::Core, streams};
+use crate::streams::{self, Streams};
 
 const BUFFER_BYTES: usize = 16 * 1024;
 
@@ -20,7 +20,7 @@ const BUFFER_BYTES: usize = 16 * 1024;
 const PODS_TRIED_MAX: usize = 3;
 
 /// Fails with `FailedPrecondition` if the pod refuses the connection.
-pub(crate) async fn to_pod(core: &Arc<Core>, pod: &ObjectKey, port: u16) -> Result<Connection, Status> {
+pub(crate) async fn to_pod(streams: &Arc<Streams>, pod: &ObjectKey, port: u16) -> Result<Connection, Status> {
     let start = Input::PortForward(PortForwardStart {
         namespace: pod.namespace.clone(),
         pod: pod.name.clone(),
@@ -33,7 +33,7 @@ pub(crate) async fn to_pod(core: &Arc<Core>, pod: &ObjectKey, port: u16) -> Resu
     let inputs = stream::iter([Ok(start)])
         .chain(data)
         .map_ok(|input| ExecInput { input: Some(input) });
-    let mut outputs = streams::exec(core, inputs.boxed()).await?;
+    let mut outputs = streams::exec(streams, inputs.boxed()).await?;
     // The first answer says that the connection is open, or why not.
     outputs
         .try_next()
@@ -50,16 +50,16 @@ pub(crate) async fn to_pod(core: &Arc<Core>, pod: &ObjectKey, port: u16) -> Resu
 }
 
 pub(super) async fn to_service(
-    core: &Arc<Core>,
+    streams: &Arc<Streams>,
     service: &ObjectKey,
     port: u16,
 ) -> Result<Connection, String> {
-    let mut pods = ready_pods(&core.view(), service, port)?;
+    let mut pods = ready_pods(&streams.replica.view(), service, port)?;
     pods.shuffle(&mut rand::rng());
     pods.truncate(PODS_TRIED_MAX);
     let mut why = format!("service {service} has no ready pod");
     for (pod, port) in pods {
-        match to_pod(core, &pod, port).await {
+        match to_pod(streams, &pod, port).await {
             Ok(connection) => return Ok(connection),
             Err(status) => why = format!("pod {pod}: {}", status.message()),
         }

@@ -13,28 +13,28 @@ use super::{
     filter::Filter,
     pages::{Continue, Pages},
 };
-use crate::{authorize::audit_reads, clock::now, core::Core, failure::Failure};
+use crate::{authorize::audit_reads, clock::now, failure::Failure, read::Reader};
 
 /// Lists objects as documents.
 pub(crate) async fn list(
-    core: &Core,
+    reader: &Reader,
     caller: &Caller,
     request: ListRequest,
 ) -> Result<ListResponse, Failure> {
-    let state = core.read(request.stale_ok).await?;
-    let (_, page) = requested_page(core, caller, &state, &request)?;
-    audit_reads(core, caller, "list", &page.objects);
+    let state = reader.replica.read(request.stale_ok).await?;
+    let (_, page) = requested_page(reader, caller, &state, &request)?;
+    audit_reads(&reader.authorizer, caller, "list", &page.objects);
     Ok(list_response(page))
 }
 
 /// Lists objects as table rows.
 pub(crate) async fn table(
-    core: &Core,
+    reader: &Reader,
     caller: &Caller,
     request: ListRequest,
 ) -> Result<TableResponse, Failure> {
-    let state = core.read(request.stale_ok).await?;
-    let (kind, page) = requested_page(core, caller, &state, &request)?;
+    let state = reader.replica.read(request.stale_ok).await?;
+    let (kind, page) = requested_page(reader, caller, &state, &request)?;
     Ok(table_response(&state, kind, page, now()))
 }
 
@@ -77,7 +77,7 @@ pub(super) fn row(layout: &Layout, object: &Object, now: Time) -> TableRow {
 }
 
 fn requested_page(
-    core: &Core,
+    reader: &Reader,
     caller: &Caller,
     state: &State,
     request: &ListRequest,
@@ -96,7 +96,7 @@ fn requested_page(
     };
     Ok((
         filter.kind,
-        page(&core.pages, state, &filter.seen_by(caller), paging)?,
+        page(&reader.pages, state, &filter.seen_by(caller), paging)?,
     ))
 }
 

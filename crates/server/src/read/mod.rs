@@ -11,10 +11,12 @@ mod resources;
 mod watch;
 mod watcher;
 
+use std::sync::Arc;
+
 use skep_api::{Kind, ObjectKey, default};
 use skep_state::State;
 
-use crate::failure::Failure;
+use crate::{authorize::Authorizer, failure::Failure, replica::Replica};
 
 pub(crate) use documents::Documents;
 pub(crate) use filter::Filter;
@@ -26,6 +28,14 @@ pub(crate) use reach::{can_reach, facts_of};
 pub(crate) use resources::api_resources;
 pub(crate) use watch::watch;
 pub(crate) use watcher::Watcher;
+
+/// Lists and watches, with their caches.
+pub(crate) struct Reader {
+    pub replica: Arc<Replica>,
+    pub authorizer: Arc<Authorizer>,
+    pub pages: Pages,
+    pub documents: Arc<Documents>,
+}
 
 /// Finds a kind by any of its names.
 pub(crate) fn kind_named(state: &State, name: &str) -> Result<Kind, Failure> {

@@ -9,17 +9,17 @@ use skep_proto::{ResolveRequest, ResolveResponse, ResolvedName};
 use skep_state::State;
 
 use super::facts_of;
-use crate::{blocking::long, config::CLUSTER_DOMAIN, core::Core, failure::Failure};
+use crate::{blocking::long, config::CLUSTER_DOMAIN, failure::Failure, replica::Replica};
 
 /// Stands for the node's own name servers, which servers of the cluster do not know.
 const OF_NODE: &str = "the name servers of its node";
 
 /// The names that are tried for one that a pod looks up, and what is found, by this server's own state.
-pub(crate) fn resolve_name(core: &Core, request: &ResolveRequest) -> Result<ResolveResponse, Failure> {
+pub(crate) fn resolve_name(replica: &Replica, request: &ResolveRequest) -> Result<ResolveResponse, Failure> {
     if request.name.is_empty() {
         return Err(Failure::BadRequest("name: say which name to look up".to_owned()));
     }
-    let (state, settings) = (core.view(), settings(core)?);
+    let (state, settings) = (replica.view(), settings(replica)?);
     let pod = client(&state, request)?;
     let conf = conf(&pod, &settings);
     let kinds = [Namespace::KIND, Service::KIND, EndpointSlice::KIND];
@@ -44,14 +44,14 @@ pub(super) fn conf(pod: &Pod, settings: &Settings) -> ResolvConf {
     ResolvConf::for_pod(pod, &node, settings.resolver(), &settings.domain)
 }
 
-pub(super) fn settings(core: &Core) -> Result<Settings, Failure> {
+pub(super) fn settings(replica: &Replica) -> Result<Settings, Failure> {
     let block = |text: String| {
         text.parse()
             .map_err(|error: ParseBlockError| Failure::Internal(error.to_string()))
     };
     Ok(Settings {
-        pods: block(core.settings.cluster_cidr.to_string())?,
-        services: block(core.settings.services.cluster_ips.to_string())?,
+        pods: block(replica.settings.cluster_cidr.to_string())?,
+        services: block(replica.settings.services.cluster_ips.to_string())?,
         domain: CLUSTER_DOMAIN.to_owned(),
         direct_routes: false,
     })

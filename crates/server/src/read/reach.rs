@@ -13,7 +13,7 @@ use skep_proto::{CanReachRequest, CanReachResponse};
 use skep_state::State;
 
 use super::names;
-use crate::{blocking::long, core::Core, failure::Failure};
+use crate::{blocking::long, failure::Failure, replica::Replica};
 
 /// Everything that decides about connections.
 const KINDS: [Kind; 9] = [
@@ -29,7 +29,7 @@ const KINDS: [Kind; 9] = [
 ];
 
 /// Whether one end may connect to another, by this server's own state.
-pub(crate) fn can_reach(core: &Core, request: &CanReachRequest) -> Result<CanReachResponse, Failure> {
+pub(crate) fn can_reach(replica: &Replica, request: &CanReachRequest) -> Result<CanReachResponse, Failure> {
     let namespace = match request.namespace.as_str() {
         "" => default::NAMESPACE,
         namespace => namespace,
@@ -38,7 +38,7 @@ pub(crate) fn can_reach(core: &Core, request: &CanReachRequest) -> Result<CanRea
         .map_err(|error| Failure::BadRequest(format!("from: {error}")))?;
     let to = Destination::parse(&request.to, namespace)
         .map_err(|error| Failure::BadRequest(format!("to: {error}")))?;
-    let (state, settings) = (core.view(), names::settings(core)?);
+    let (state, settings) = (replica.view(), names::settings(replica)?);
     let client = match &from {
         Client::Pod(key) => state.get::<Pod>(key).cloned(),
         _ => None,

@@ -12,7 +12,7 @@ use tokio_stream::wrappers::ReceiverStream;
 use tonic::Status;
 
 use super::{Documents, Filter, Watcher, list::row};
-use crate::{clock::now, core::Core, failure::Failure};
+use crate::{clock::now, failure::Failure, read::Reader};
 
 /// The most events buffered for a slow client.
 const WAITING_MAX: usize = 32;
@@ -21,11 +21,11 @@ type Sent = Result<WatchEvent, Status>;
 
 /// Streams changes of one kind from a revision on.
 pub(crate) async fn watch(
-    core: Arc<Core>,
+    reader: Arc<Reader>,
     caller: &Caller,
     request: WatchRequest,
 ) -> Result<ReceiverStream<Sent>, Failure> {
-    let state = core.read(false).await?;
+    let state = reader.replica.read(false).await?;
     let filter = Filter::parse(
         &state,
         &request.kind,
@@ -40,11 +40,11 @@ pub(crate) async fn watch(
         columns: layout.iter().flat_map(Layout::columns).collect(),
         layout,
         bookmarks: request.bookmarks,
-        documents: core.documents.clone(),
+        documents: reader.documents.clone(),
     };
     let after = starting_point(&request.resource_version)?;
     let watcher = Watcher::new(
-        core,
+        reader.authorizer.clone(),
         caller,
         &state,
         filter.seen_by(caller),

@@ -10,7 +10,10 @@ use skep_state::{State, StateEvent};
 use tokio::{sync::watch, time::Instant};
 
 use super::Filter;
-use crate::{authorize::audit_reads, core::Core, failure::Failure};
+use crate::{
+    authorize::{Authorizer, audit_reads},
+    failure::Failure,
+};
 
 const BOOKMARK_INTERVAL: Duration = Duration::from_secs(60);
 
@@ -19,7 +22,7 @@ const BATCH_MAX: usize = 64;
 
 /// The position of a watch.
 pub(crate) struct Watcher {
-    core: Arc<Core>,
+    authorizer: Arc<Authorizer>,
     filter: Filter,
     /// The client of a watch of Secrets, for the audit log.
     reader: Option<Caller>,
@@ -35,7 +38,7 @@ pub(crate) struct Watcher {
 impl Watcher {
     /// Starts after a revision, or else with the objects of `state`, which has to be up to date.
     pub(crate) fn new(
-        core: Arc<Core>,
+        authorizer: Arc<Authorizer>,
         caller: &Caller,
         state: &State,
         filter: Filter,
@@ -57,9 +60,9 @@ impl Watcher {
             filter,
             initial: after.is_none().then(|| Box::new((state.clone(), None))),
             seen,
-            revisions: core.revisions(),
+            revisions: authorizer.replica.revisions(),
             bookmark_at: bookmarks.then(|| Instant::now() + BOOKMARK_INTERVAL),
-            core,
+            authorizer,
         })
     }
 
@@ -75,7 +78,7 @@ impl Watcher {
         if let Some(existing) = self.existing() {
             return Ok(existing);
         }
-        while !self.core.shutdown.is_cancelled() {
+        while !self.authorizer.replica.shutdown.is_cancelled() {
             self.revisions.mark_unchanged();
             let changes = self.changes()?;
             if !changes.is_empty() {
@@ -88,7 +91,7 @@ impl Watcher {
                     self.bookmark_at = Some(Instant::now() + BOOKMARK_INTERVAL);
                     return Ok(vec![WatchItem::Bookmark(self.seen)]);
                 }
-                () = self.core.shutdown.cancelled() => {}
+                () = self.authorizer.replica.shutdown.cancelled() => {}
             }
         }
         Err(Failure::Unavailable(
@@ -115,7 +118,7 @@ impl Watcher {
     }
 
     fn changes(&mut self) -> Result<Vec<WatchItem>, Failure> {
-        let (state, kind) = (self.core.view(), self.filter.kind);
+        let (state, kind) = (self.authorizer.replica.view(), self.filter.kind);
         let events = state
             .changes_since(self.seen)
             .map_err(|compacted| Failure::Expired(compacted.to_string()))?;
@@ -139,7 +142,7 @@ impl Watcher {
 
     fn audit<'a>(&self, objects: impl IntoIterator<Item = &'a Arc<Object>>) {
         if let Some(reader) = &self.reader {
-            audit_reads(&self.core, reader, "watch", objects);
+            audit_reads(&self.authorizer, reader, "watch", objects);
         }
     }
 

@@ -1,5 +1,6 @@
 //! Starts, supervises and stops the server's tasks.
 
+mod handles;
 mod routes;
 
 use std::{
@@ -14,38 +15,31 @@ use std::{
 use skep_controllers::{Ipv4Block, Settings};
 use skep_grpc::seal_server::SealServer;
 use skep_store::{Member, Store, StoreConfig};
-use skep_trust::Keys;
+use skep_trust::{Keys, Wire};
 use tokio::{
     sync::oneshot,
     task::{JoinError, JoinSet},
 };
 use tokio_util::sync::CancellationToken;
 
+use self::handles::Handles;
 use crate::{
     ServerConfig, ServerError,
-    agents::{Heard, Leases, ReportQueue, Reports, Sessions, batch_reports, keep_in_touch},
-    alerts,
-    authorize::Access,
+    agents::{ReportQueue, batch_reports, keep_in_touch},
     clock,
-    core::Core,
-    dashboard::Links,
     failure::Failure,
-    history::{self, History},
+    history::{self},
     identity::{self, Home},
     join,
     listeners::{self, Listeners, Local},
-    members::{Departure, follow_clocks, keep_standing, knock},
-    metrics::Metrics,
-    network::{Network, keep_network, service_ranges},
+    members::{follow_clocks, keep_standing, knock},
+    membership::{Departure, Membership},
+    network::{keep_network, service_ranges},
     peers::{Channels, PeerTransport},
-    read::Pages,
+    replica::Replica,
     seal::{self, SealService},
-    sessions::{self, Greeting, Wakes, keep_greeting, wake_sessions},
-    streams::tunnels::Tunnels,
-    tasks::{
-        bootstrap::bootstrap,
-        controllers::{Journal, lead},
-    },
+    sessions::{follow_policies, keep_greeting, wake_sessions},
+    tasks::{Journal, bootstrap, upgrade},
     usage::share_usage,
 };
 
@@ -108,56 +102,43 @@ async fn serve(
     let peers = home
         .as_ref()
         .map(|home| Arc::new(Channels::new(home.tls.clone(), config.wire.clone())));
-    let access = Access::open(&config, home.as_deref())?;
     let vault = seal::vault(&keys);
     let store = store_config(&config, home.as_deref(), peers.as_ref()).vault(vault.clone());
     let store = Store::open(store).await?;
     seal::forget_old(&mut keys, &config.data_dir, &vault)?;
     let shutdown = shutdown.child_token();
-    let (reports, queue) = Reports::new();
     let advertised = home.as_ref().map(|home| home.member().address);
-    let network = Network::new(&settings, config.network.direct_routes);
-    let core = Arc::new(Core {
-        store: store.clone(),
-        access,
-        settings,
-        autoscaling: config.autoscaling.clone(),
-        secret_sources: config.secret_sources.clone(),
-        leases: Leases::default(),
-        heard: Heard::default(),
-        sessions: Sessions::default(),
-        wakes: Wakes::default(),
-        greeting: Greeting::default(),
-        network,
-        reports,
-        metrics: Metrics::default(),
-        tunnels: Tunnels::default(),
-        blobs: skep_exchange::Tracker::default(),
-        upgrade: crate::tasks::upgrade::Published::default(),
-        pages: Pages::default(),
-        history: History::new(&config, vault.clone()),
-        links: Links::default(),
-        alert_queues: alerts::Queues::default(),
-        frames: Arc::default(),
-        predicting: Arc::default(),
-        documents: Arc::default(),
-        addresses: listeners.addresses(&config, advertised.as_deref()),
-        home: home.clone(),
+    let membership = Arc::new(Membership {
+        replica: Arc::new(Replica {
+            store: store.clone(),
+            settings,
+            shutdown: shutdown.clone(),
+        }),
+        identity: home.clone(),
         peers,
-        departure: Departure::default(),
+        tls: home.as_ref().map(|home| home.tls.clone()).unwrap_or_default(),
+        addresses: listeners.addresses(&config, advertised.as_deref()),
         started,
-        shutdown: shutdown.clone(),
+        departure: Departure::default(),
     });
-    let parts = Server {
-        core: &core,
-        config: &config,
-        home: home.as_deref(),
-        seal: SealService::new(&core, &vault, &config.data_dir, &keys),
+    let ended = async {
+        let (handles, queue) = Handles::new(&config, membership, vault.clone())?;
+        let server = Server {
+            seal: SealService::new(
+                &handles.membership,
+                &handles.history,
+                &vault,
+                &config.data_dir,
+                &keys,
+            ),
+            handles,
+            config: &config,
+            home: home.as_deref(),
+        };
+        server.serve(listeners, queue, ready).await
     };
-    let ended = parts.serve(listeners, queue, ready).await;
-    drop(parts);
+    let ended = ended.await;
     shutdown.cancel();
-    drop(core);
     store.shutdown().await;
     if let (Err(ServerError::Left), Some(home)) = (&ended, &home) {
         let aside = home.leave()?;
@@ -254,7 +235,7 @@ fn store_config(config: &ServerConfig, home: Option<&Home>, peers: Option<&Arc<C
 
 /// A server with its store and listeners open.
 struct Server<'a> {
-    core: &'a Arc<Core>,
+    handles: Handles,
     config: &'a ServerConfig,
     home: Option<&'a Home>,
     seal: SealService,
@@ -269,9 +250,12 @@ impl Server<'_> {
         ready: oneshot::Sender<Ready>,
     ) -> Result<(), ServerError> {
         if self.home.is_none() {
-            prepare(self.core).await?;
+            prepare(&self.handles.membership).await?;
         }
-        let (core, shutdown) = (self.core, self.core.shutdown.clone());
+        let Handles {
+            replica, membership, ..
+        } = &self.handles;
+        let shutdown = &replica.shutdown;
         let address = listeners.address();
         let journal = Some(open_journal(self.config)?).filter(|_| self.config.controllers);
         let mut parts = self.parts(listeners, queue, journal).await;
@@ -282,9 +266,9 @@ impl Server<'_> {
                 // At shutdown every task ends: that is not a failure.
                 biased;
                 () = shutdown.cancelled() => break Ok(()),
-                () = core.departure.departed() => break Err(ServerError::Left),
-                living = core.store.displaced() => break Err(self.twin_of(living)),
-                why = core.store.failed() => break Err(ServerError::Store(why)),
+                () = membership.departure.departed() => break Err(ServerError::Left),
+                living = replica.store.displaced() => break Err(self.twin_of(living)),
+                why = replica.store.failed() => break Err(ServerError::Store(why)),
                 Some(part) = parts.join_next() => break Err(unexpected(part)),
                 settled = &mut settling, if ready.is_some() => {
                     if let Err(error) = settled {
@@ -293,14 +277,14 @@ impl Server<'_> {
                     let where_to_find = Ready {
                         socket: self.config.socket.clone(),
                         address,
-                        cluster_id: core.store.cluster_id().to_owned(),
+                        cluster_id: replica.store.cluster_id().to_owned(),
                     };
                     // The receiver may have been dropped.
                     drop(ready.take().map(|ready| ready.send(where_to_find)));
                 }
             }
         };
-        hand_over(core).await;
+        hand_over(membership).await;
         shutdown.cancel();
         let drained = async { while parts.join_next().await.is_some() {} };
         if tokio::time::timeout(DRAIN, drained).await.is_err() {
@@ -322,61 +306,59 @@ impl Server<'_> {
     }
 
     async fn parts(&self, listeners: Listeners, queue: ReportQueue, journal: Option<Arc<Journal>>) -> Parts {
-        let core = self.core;
-        let mut parts = Parts::new();
-        let services = routes::for_clients(core).await;
-        let local = services.clone().add_service(SealServer::new(self.seal.clone()));
+        let mut parts = self.listen(listeners).await;
+        let Handles {
+            replica,
+            membership,
+            sessions,
+            ..
+        } = &self.handles;
         parts.spawn(part(
-            "the Unix socket",
-            listeners::serve_local(core.clone(), listeners.local, local),
-        ));
-        let services = routes::with_machines(core, services);
-        let served = listeners::serve_network(core.clone(), listeners.loopback, listeners.tls, services);
-        parts.spawn(part("the network listeners", served));
-        parts.spawn(part(
-            "the care for certificates",
-            join::keep_credentials(core.clone()),
+            "own-certificate",
+            join::keep_credentials(membership.clone()),
         ));
         if self.home.is_some() {
-            parts.spawn(part("the word to agents", keep_greeting(core.clone())));
-            parts.spawn(part("the talk with the leader", keep_in_touch(core.clone())));
-            parts.spawn(part("the sharing of usage", share_usage(core.clone())));
-            parts.spawn(part("the look at the members", keep_standing(core.clone())));
+            parts.spawn(part("agent-config", keep_greeting(sessions.clone())));
+            parts.spawn(part("heartbeats", keep_in_touch(self.handles.agents.clone())));
+            parts.spawn(part("usage-sharing", share_usage(self.handles.usage.clone())));
+            parts.spawn(part("removal-watch", keep_standing(membership.clone())));
         }
-        parts.spawn(part("the waking of sessions", wake_sessions(core.clone())));
-        parts.spawn(part("the word on the network", keep_network(core.clone())));
-        parts.spawn(part("the leader's loop", lead(core.clone(), journal)));
-        parts.spawn(part(
-            "the alert policies",
-            sessions::follow_policies(core.clone()),
-        ));
-        parts.spawn(part(
-            "the image replicator",
-            crate::tasks::keep_copies(core.clone()),
-        ));
-        parts.spawn(part("the history recorder", history::record(core.clone())));
+        parts.spawn(part("session-wakes", wake_sessions(sessions.clone())));
+        parts.spawn(part("network-feed", keep_network(self.handles.network.clone())));
+        parts.spawn(part("leader", self.handles.leader(self.config).run(journal)));
+        parts.spawn(part("alert-policies", follow_policies(sessions.clone())));
+        parts.spawn(part("history", history::record(self.handles.history.clone())));
         let (folder, wire) = (self.config.data_dir.clone(), self.config.wire.clone());
-        let clocks = core.clone();
-        parts.spawn(part("the clock", async move {
-            let both = async { tokio::join!(clock::keep_record(&folder), follow_clocks(&clocks, &wire)) };
-            clocks.shutdown.run_until_cancelled(both).await;
-        }));
+        parts.spawn(part("clock", keep_time(membership.clone(), folder, wire)));
         if let Some(host) = self.config.host.clone() {
-            parts.spawn(part(
-                "the upgrade task",
-                crate::tasks::upgrade::run(core.clone(), host),
-            ));
+            parts.spawn(part("upgrade", upgrade::run(self.handles.upgrader.clone(), host)));
         }
-        let batcher = core.clone();
-        parts.spawn(part("the writer of reports", async move {
-            batch_reports(&batcher, queue).await;
-        }));
+        let replica = replica.clone();
+        parts.spawn(part(
+            "reports",
+            async move { batch_reports(&replica, queue).await },
+        ));
+        parts
+    }
+
+    async fn listen(&self, sockets: Listeners) -> Parts {
+        let mut parts = Parts::new();
+        let handlers = Arc::new(self.handles.handlers());
+        let services = routes::for_clients(&self.handles, &handlers.dashboard).await;
+        let local = services.clone().add_service(SealServer::new(self.seal.clone()));
+        parts.spawn(part(
+            "unix-socket",
+            listeners::serve_local(handlers.clone(), sockets.local, local),
+        ));
+        let services = routes::with_machines(&self.handles, services);
+        let served = listeners::serve_network(handlers, sockets.loopback, sockets.tls, services);
+        parts.spawn(part("network-listeners", served));
         parts
     }
 
     /// Completes the start: the server joins its cluster, and the cluster gets its CA.
     async fn settle(&self) -> Result<(), ServerError> {
-        let (Some(home), Some(peers)) = (self.home, &self.core.peers) else {
+        let (Some(home), Some(peers)) = (self.home, &self.handles.membership.peers) else {
             return Ok(());
         };
         if !home.gates().is_empty() {
@@ -387,21 +369,28 @@ impl Server<'_> {
                 .is_some_and(|cluster| cluster.learner);
             let voter = knock(peers, home.gates(), &home.member(), learner).await;
             let voter = voter.map_err(ServerError::Join)?;
-            self.core.store.joined().await;
+            self.handles.replica.store.joined().await;
             home.entered()?;
             tracing::info!(voter, "is a server of the cluster");
         }
         if let Some(ca) = home.new_ca()? {
-            prepare(self.core).await?;
-            join::found(self.core, &ca).await.map_err(bootstrap_failed)?;
+            prepare(&self.handles.membership).await?;
+            join::found(&self.handles.replica, &ca)
+                .await
+                .map_err(bootstrap_failed)?;
             home.forget_new_ca()?;
         }
         Ok(())
     }
 }
 
-async fn prepare(core: &Core) -> Result<(), ServerError> {
-    bootstrap(core).await.map_err(bootstrap_failed)
+async fn keep_time(membership: Arc<Membership>, folder: PathBuf, wire: Wire) {
+    let both = async { tokio::join!(clock::keep_record(&folder), follow_clocks(&membership, &wire)) };
+    membership.replica.shutdown.run_until_cancelled(both).await;
+}
+
+async fn prepare(membership: &Membership) -> Result<(), ServerError> {
+    bootstrap(membership).await.map_err(bootstrap_failed)
 }
 
 fn bootstrap_failed(failure: Failure) -> ServerError {
@@ -409,12 +398,13 @@ fn bootstrap_failed(failure: Failure) -> ServerError {
 }
 
 /// Transfers the leadership while the server can still communicate.
-async fn hand_over(core: &Core) {
-    let alone = core.store.peers().borrow().len() <= 1;
-    if core.peers.is_none() || alone || !core.leads() {
+async fn hand_over(membership: &Membership) {
+    let replica = &membership.replica;
+    let alone = replica.store.peers().borrow().len() <= 1;
+    if membership.peers.is_none() || alone || !replica.leads() {
         return;
     }
-    match tokio::time::timeout(HAND_OVER_WITHIN, core.store.transfer_leader(None)).await {
+    match tokio::time::timeout(HAND_OVER_WITHIN, replica.store.transfer_leader(None)).await {
         Ok(Ok(())) => tracing::info!("leadership transferred"),
         Ok(Err(error)) => tracing::info!("{error}"),
         Err(_) => tracing::info!("no server took over the leadership in time"),
@@ -428,9 +418,9 @@ async fn part(name: &'static str, runs: impl Future<Output = ()>) -> (&'static s
 
 fn unexpected(part: Result<(&'static str, io::Result<()>), JoinError>) -> ServerError {
     let (part, why) = match part {
-        Ok((part, Ok(()))) => (part, "nobody told it to".to_owned()),
+        Ok((part, Ok(()))) => (part, "it returned".to_owned()),
         Ok((part, Err(error))) => (part, error.to_string()),
-        Err(error) => ("a part of the server", error.to_string()),
+        Err(error) => ("unknown", error.to_string()),
     };
     ServerError::Part { part, why }
 }

@@ -14,14 +14,13 @@ use skep_grpc::{
 use skep_proto::FILE_DESCRIPTOR_SET;
 use tonic::service::Routes;
 
+use super::handles::Handles;
 use crate::{
     authorize::AccessService,
-    core::Core,
-    dashboard::DashboardService,
+    dashboard::{Dashboard, DashboardService},
     grpc::{
-        ClusterService, HistoryService, ImagePeerService, MembersService, MeshService, MetricsService,
-        NodeService, NodesService, PeerService, PodSecurityService, RaftService, SealingKeysService,
-        UpgradesService, WhatIfService,
+        ClusterService, ImagePeerService, MembersService, MeshService, NodeService, NodesService,
+        PeerService, PodSecurityService, RaftService, SealingKeysService, UpgradesService, WhatIfService,
     },
     images,
     join::{JoinService, TrustService},
@@ -35,10 +34,14 @@ const MESSAGE_BYTES_MAX: usize = 16 * 1024 * 1024;
 const JOIN_MESSAGE_BYTES_MAX: usize = 64 * 1024;
 
 /// The services for clients and agents, the same on every listener.
-pub(crate) async fn for_clients(core: &Arc<Core>) -> Routes {
-    let cluster =
-        ClusterServer::new(ClusterService(core.clone())).max_decoding_message_size(MESSAGE_BYTES_MAX);
-    let node = NodeServer::new(NodeService(core.clone())).max_decoding_message_size(MESSAGE_BYTES_MAX);
+pub(crate) async fn for_clients(handles: &Handles, dashboard: &Arc<Dashboard>) -> Routes {
+    let cluster = ClusterServer::new(handles.cluster_service()).max_decoding_message_size(MESSAGE_BYTES_MAX);
+    let node = NodeServer::new(NodeService {
+        sessions: handles.sessions.clone(),
+        streams: handles.streams.clone(),
+        tunneled: handles.tunneled.clone(),
+    })
+    .max_decoding_message_size(MESSAGE_BYTES_MAX);
     let (reporter, health) = tonic_health::server::health_reporter();
     reporter.set_serving::<ClusterServer<ClusterService>>().await;
     reporter.set_serving::<NodeServer<NodeService>>().await;
@@ -49,37 +52,54 @@ pub(crate) async fn for_clients(core: &Arc<Core>) -> Routes {
         .expect("the descriptors are those that were compiled in");
     Routes::new(cluster)
         .add_service(node)
-        .add_service(NodesServer::new(NodesService(core.clone())))
-        .add_service(HistoryServer::new(HistoryService(core.clone())))
-        .add_service(DashboardServer::new(DashboardService(core.clone())))
-        .add_service(MeshServer::new(MeshService(core.clone())))
-        .add_service(MetricsServer::new(MetricsService(core.clone())))
-        .add_service(WhatIfServer::new(WhatIfService(core.clone())))
-        .add_service(AccessServer::new(AccessService(core.clone())))
-        .add_service(PodTokensServer::new(AccessService(core.clone())))
-        .add_service(TrustServer::new(TrustService(core.clone())))
-        .add_service(PodSecurityServer::new(PodSecurityService(core.clone())))
-        .add_service(UpgradesServer::new(UpgradesService(core.clone())))
-        .add_service(SealingKeysServer::new(SealingKeysService::new(core)))
-        .add_service(ImagesServer::new(images::hub(core)))
-        .add_service(MembersServer::new(MembersService(core.clone())))
+        .add_service(NodesServer::new(NodesService(handles.agents.clone())))
+        .add_service(HistoryServer::new(handles.history_service()))
+        .add_service(DashboardServer::new(DashboardService(dashboard.clone())))
+        .add_service(MeshServer::new(MeshService {
+            authorizer: handles.authorizer.clone(),
+            usage: handles.usage.clone(),
+        }))
+        .add_service(MetricsServer::new(handles.metrics_service()))
+        .add_service(WhatIfServer::new(WhatIfService {
+            replica: handles.replica.clone(),
+            authorizer: handles.authorizer.clone(),
+            predicting: Arc::default(),
+        }))
+        .add_service(AccessServer::new(AccessService(handles.authorizer.clone())))
+        .add_service(PodTokensServer::new(AccessService(handles.authorizer.clone())))
+        .add_service(TrustServer::new(TrustService(handles.membership.clone())))
+        .add_service(PodSecurityServer::new(PodSecurityService(
+            handles.authorizer.clone(),
+        )))
+        .add_service(UpgradesServer::new(UpgradesService(handles.upgrader.clone())))
+        .add_service(SealingKeysServer::new(SealingKeysService::new(&handles.replica)))
+        .add_service(ImagesServer::new(images::hub(&handles.images)))
+        .add_service(MembersServer::new(MembersService(handles.membership.clone())))
         .add_service(health)
         .add_service(reflection)
 }
 
 /// Adds the services for other servers and joining machines, unless this is a single server.
-pub(crate) fn with_machines(core: &Arc<Core>, for_clients: Routes) -> Routes {
-    if core.peers.is_none() {
+pub(crate) fn with_machines(handles: &Handles, for_clients: Routes) -> Routes {
+    if handles.membership.peers.is_none() {
         return for_clients;
     }
-    let raft = RaftServer::new(RaftService(core.clone()))
+    let raft = RaftServer::new(RaftService(handles.replica.clone()))
         .max_decoding_message_size(PEER_MESSAGE_BYTES_MAX)
         .max_encoding_message_size(PEER_MESSAGE_BYTES_MAX);
     for_clients
         .add_service(raft)
-        .add_service(ImagePeerServer::new(ImagePeerService(core.clone())))
-        .add_service(PeerServer::new(PeerService(core.clone())))
+        .add_service(ImagePeerServer::new(ImagePeerService(handles.images.clone())))
+        .add_service(PeerServer::new(PeerService {
+            replica: handles.replica.clone(),
+            membership: handles.membership.clone(),
+            agents: handles.agents.clone(),
+            streams: handles.streams.clone(),
+            usage: handles.usage.clone(),
+            network: handles.network.clone(),
+        }))
         .add_service(
-            JoinServer::new(JoinService(core.clone())).max_decoding_message_size(JOIN_MESSAGE_BYTES_MAX),
+            JoinServer::new(JoinService(handles.membership.clone()))
+                .max_decoding_message_size(JOIN_MESSAGE_BYTES_MAX),
         )
 }

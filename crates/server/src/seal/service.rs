@@ -11,12 +11,13 @@ use tokio::sync::Mutex;
 use tonic::{Request, Response, Status};
 
 use super::{KeyVault, failed, key_file};
-use crate::core::Core;
+use crate::{history::History, membership::Membership};
 
 /// Reports and rotates the encryption key of a running server.
 #[derive(Clone)]
 pub(crate) struct SealService {
-    core: Arc<Core>,
+    membership: Arc<Membership>,
+    history: Arc<History>,
     vault: Arc<KeyVault>,
     path: std::path::PathBuf,
     /// True if the key is protected by a passphrase, as far as known.
@@ -27,13 +28,15 @@ pub(crate) struct SealService {
 
 impl SealService {
     pub(crate) fn new(
-        core: &Arc<Core>,
+        membership: &Arc<Membership>,
+        history: &Arc<History>,
         vault: &Arc<KeyVault>,
         data_dir: &std::path::Path,
         keys: &Keys,
     ) -> Self {
         Self {
-            core: core.clone(),
+            membership: membership.clone(),
+            history: history.clone(),
             vault: vault.clone(),
             path: key_file(data_dir),
             guarded: Arc::new(RwLock::new(keys.is_guarded())),
@@ -42,13 +45,13 @@ impl SealService {
     }
 
     async fn reseal_data(&self) -> Result<(), String> {
-        self.core
+        self.membership
+            .replica
             .store
             .reseal()
             .await
             .map_err(|error| error.to_string())?;
-        self.core
-            .history
+        self.history
             .reseal()
             .await
             .map_err(|error| format!("the history: {error}"))
@@ -96,8 +99,8 @@ impl Seal for SealService {
     async fn reload(&self, request: Request<ReloadRequest>) -> Result<Response<ReloadResponse>, Status> {
         let _changing = self.changing.lock().await;
         let not_yet = self
-            .core
-            .home
+            .membership
+            .identity
             .as_ref()
             .is_some_and(|home| !matches!(home.new_ca(), Ok(None)));
         if not_yet {
@@ -109,7 +112,7 @@ impl Seal for SealService {
         let key_id = keys.sealer().key_id();
         self.vault.change(&keys);
         *self.guarded.write().unwrap_or_else(PoisonError::into_inner) = keys.is_guarded();
-        let certificate = match &self.core.home {
+        let certificate = match &self.membership.identity {
             Some(home) => home.reseal(keys.sealer()),
             None => Ok(()),
         };

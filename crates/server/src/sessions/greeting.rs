@@ -7,7 +7,7 @@ use skep_controllers::heartbeat;
 use skep_proto::Welcome;
 use tokio::sync::watch;
 
-use crate::{alerts, core::Core};
+use crate::{alerts, membership::Membership, sessions::Sessions};
 
 /// How often the CAs are looked at, which change once in years, and the number of nodes.
 const LOOK_EVERY: Duration = Duration::from_secs(5);
@@ -25,8 +25,8 @@ impl Greeting {
     }
 
     /// Brings the welcome up to date.
-    pub(crate) fn refresh(&self, core: &Core) {
-        let welcome = welcome(core);
+    pub(crate) fn refresh(&self, membership: &Membership) {
+        let welcome = welcome(membership);
         self.0.send_if_modified(|told| {
             let changed = **told != welcome;
             if changed {
@@ -38,55 +38,61 @@ impl Greeting {
 }
 
 /// Keeps the welcome up to date until the server ends.
-pub(crate) async fn keep_greeting(core: Arc<Core>) {
-    let mut peers = core.store.peers();
+pub(crate) async fn keep_greeting(sessions: Arc<Sessions>) {
+    let mut peers = sessions.replica.store.peers();
     loop {
         peers.borrow_and_update();
-        core.greeting.refresh(&core);
+        sessions.greeting.refresh(&sessions.membership);
         tokio::select! {
             Ok(()) = peers.changed() => {}
             () = tokio::time::sleep(LOOK_EVERY) => {}
-            () = core.shutdown.cancelled() => return,
+            () = sessions.replica.shutdown.cancelled() => return,
         }
     }
 }
 
-fn welcome(core: &Core) -> Welcome {
-    let servers = core
+fn welcome(membership: &Membership) -> Welcome {
+    let servers = membership
+        .replica
         .store
         .peers()
         .borrow()
         .iter()
         .map(|member| member.address.clone())
         .collect();
-    let bundle = core.home.as_ref().and_then(|home| {
+    let bundle = membership.identity.as_ref().and_then(|home| {
         home.tls
             .with_credentials(|credentials| credentials.bundle().to_pem())
     });
-    let nodes = core.view().count(Kind::Node);
+    let nodes = membership.replica.view().count(Kind::Node);
     Welcome {
         heartbeat_seconds: u32::try_from(heartbeat(nodes).as_secs()).unwrap_or(u32::MAX),
-        cluster_id: core.store.cluster_id().to_owned(),
-        servers: if core.home.is_some() { servers } else { Vec::new() },
+        cluster_id: membership.replica.store.cluster_id().to_owned(),
+        servers: if membership.identity.is_some() {
+            servers
+        } else {
+            Vec::new()
+        },
         ca_bundle_pem: bundle.unwrap_or_default(),
-        alerts: alerts::settings(core),
+        alerts: alerts::settings(&membership.replica),
     }
 }
 
 /// Passes changes of the policies on until the server ends.
-pub(crate) async fn follow_policies(core: Arc<Core>) {
-    let (mut revisions, mut known) = (core.revisions(), Vec::new());
+pub(crate) async fn follow_policies(sessions: Arc<Sessions>) {
+    let (mut revisions, mut known) = (sessions.replica.revisions(), Vec::new());
     let follow = async {
         loop {
-            let versions = core
+            let versions = sessions
+                .replica
                 .view()
                 .list::<AlertPolicy>(None)
                 .map(|one| one.metadata.resource_version.clone())
                 .collect::<Vec<_>>();
             if versions != known {
                 known = versions;
-                core.greeting.refresh(&core);
-                core.alert_queues.prune(&core.view());
+                sessions.greeting.refresh(&sessions.membership);
+                sessions.alerts.queues.prune(&sessions.replica.view());
             }
             tokio::time::sleep(DEBOUNCE).await;
             if revisions.changed().await.is_err() {
@@ -94,5 +100,5 @@ pub(crate) async fn follow_policies(core: Arc<Core>) {
             }
         }
     };
-    core.shutdown.run_until_cancelled(follow).await;
+    sessions.replica.shutdown.run_until_cancelled(follow).await;
 }

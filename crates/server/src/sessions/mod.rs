@@ -13,7 +13,32 @@ mod session;
 mod volumes;
 mod wakes;
 
+use crate::{
+    agents::{Agents, Reports},
+    alerts::Alerts,
+    authorize::Authorizer,
+    membership::Membership,
+    network::Network,
+    replica::Replica,
+    usage::Usage,
+};
+use std::sync::Arc;
+
 pub(crate) use self::greeting::follow_policies;
 pub(crate) use greeting::{Greeting, keep_greeting};
 pub(crate) use session::converse;
 pub(crate) use wakes::{Wakes, wake_sessions};
+
+/// What the conversations with agents send from, and report to.
+pub(crate) struct Sessions {
+    pub replica: Arc<Replica>,
+    pub membership: Arc<Membership>,
+    pub authorizer: Arc<Authorizer>,
+    pub agents: Arc<Agents>,
+    pub reports: Reports,
+    pub network: Arc<Network>,
+    pub usage: Arc<Usage>,
+    pub alerts: Arc<Alerts>,
+    pub greeting: Greeting,
+    pub wakes: Wakes,
+}

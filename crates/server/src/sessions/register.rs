@@ -15,7 +15,7 @@ use super::{
     limits,
     node_status::status_change,
 };
-use crate::{clock::now, core::Core, failure::Failure, join, stamp::stamp};
+use crate::{clock::now, failure::Failure, join, membership::Membership, stamp::stamp};
 
 /// How often a registration that loses a race is tried again.
 const ATTEMPTS: usize = 5;
@@ -100,18 +100,18 @@ pub(super) fn node_in(document: Value) -> Result<Node, String> {
 /// # Errors
 /// Where the node is another machine, or the state cannot be read or written.
 pub(super) async fn register(
-    core: &Core,
+    membership: &Membership,
     reported: &Node,
     certificate: Option<&Certificate>,
 ) -> Result<(), Status> {
     let mut last = None;
     for _ in 0..ATTEMPTS {
-        let state = core.read(false).await?;
+        let state = membership.replica.read(false).await?;
         let mut reported = reported.clone();
         if let Some(certificate) = certificate {
             // Two machines of one name may come at the same time.
             join::check_own(&state, &reported.metadata.name, certificate)?;
-            let shown = join::shown_by_node(core, &state, &reported.metadata.name, certificate);
+            let shown = join::shown_by_node(membership, &state, &reported.metadata.name, certificate);
             let shown = shown.map(|shown| (join::CERTIFICATE_ANNOTATION.to_owned(), shown));
             reported.metadata.annotations.extend(shown);
         }
@@ -119,7 +119,7 @@ pub(super) async fn register(
         if changes.is_empty() {
             return Ok(());
         }
-        let outcomes = core.propose("", changes).await?;
+        let outcomes = membership.replica.propose("", changes).await?;
         match outcomes.into_iter().find_map(Result::err) {
             None => return Ok(()),
             Some(

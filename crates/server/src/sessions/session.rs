@@ -29,16 +29,16 @@ use super::{
 };
 use crate::{
     agents::{
-        self, SERVER_ANNOTATION,
+        self, Agents, SERVER_ANNOTATION,
         registry::{Down, Heard, Place, Taken},
     },
     alerts,
-    authorize::{audit_delivery, check_own_node},
+    authorize::{Authorizer, audit_delivery, check_own_node},
     clock::now,
-    core::Core,
     failure::Failure,
     join,
     network::{Follower, Subscription, subscribe},
+    sessions::Sessions,
     usage,
 };
 
@@ -60,7 +60,7 @@ const ACKS_APART: Duration = Duration::from_secs(1);
 /// Begins a session: registers the node, which must be the one of the caller's certificate, then lets the conversation run
 /// by itself.
 pub(crate) async fn converse(
-    core: Arc<Core>,
+    sessions: Arc<Sessions>,
     caller: Option<Arc<Certificate>>,
     mut up: Streaming<AgentMessage>,
 ) -> Result<ReceiverStream<Result<ServerMessage, Status>>, Status> {
@@ -75,31 +75,34 @@ pub(crate) async fn converse(
     check_own_node(identity, &node.metadata.name)?;
     if let Some(caller) = &caller {
         // Before anybody takes the node for alive because another machine has its name.
-        join::check_own(&core.read(false).await?, &node.metadata.name, caller)?;
+        join::check_own(&sessions.replica.read(false).await?, &node.metadata.name, caller)?;
     }
-    check_place(&core, &node)?;
-    core.hear(&node.metadata.name);
-    if core.peers.is_some() {
+    check_place(&sessions.agents, &node)?;
+    sessions.agents.hear(&node.metadata.name);
+    if sessions.membership.peers.is_some() {
         // The leader must not take the node for lost again before it hears of it in the ordinary way; and a server that
         // is cut off takes no agents.
-        agents::tell_leader(&core, vec![node.metadata.name.clone()]).await?;
-        let server = core.store.server_id().to_string();
+        agents::tell_leader(&sessions.agents, vec![node.metadata.name.clone()]).await?;
+        let server = sessions.replica.store.server_id().to_string();
         node.metadata
             .annotations
             .insert(SERVER_ANNOTATION.to_owned(), server);
     }
-    register(&core, &node, caller.as_deref()).await?;
-    let follower = hello.network.then(|| core.network.progress.enter_node());
+    register(&sessions.membership, &node, caller.as_deref()).await?;
+    let follower = hello.network.then(|| sessions.network.progress.enter_node());
     let (down, messages) = mpsc::channel(WAITING_MAX);
     let boot_id = &node.status.node_info.boot_id;
-    let place = core.sessions.enter(&node.metadata.name, boot_id, down.clone());
+    let place = sessions
+        .agents
+        .sessions
+        .enter(&node.metadata.name, boot_id, down.clone());
     tracing::info!(
         node = node.metadata.name,
         agent = hello.version,
         "agent connected"
     );
     let session = Session {
-        core,
+        sessions,
         node,
         down,
         follower,
@@ -111,10 +114,10 @@ pub(crate) async fn converse(
 }
 
 /// Refuses a copy of a machine that lives: it has the same certificate.
-fn check_place(core: &Core, node: &Node) -> Result<(), Status> {
-    let patience = heartbeat(core.view().count(Kind::Node)) + HEARTBEAT_LATE;
+fn check_place(agents: &Agents, node: &Node) -> Result<(), Status> {
+    let patience = heartbeat(agents.replica.view().count(Kind::Node)) + HEARTBEAT_LATE;
     let name = &node.metadata.name;
-    let taken = core
+    let taken = agents
         .sessions
         .contest(name, &node.status.node_info.boot_id, patience);
     taken.map_err(|taken| match taken {
@@ -131,7 +134,7 @@ fn check_place(core: &Core, node: &Node) -> Result<(), Status> {
 }
 
 struct Session {
-    core: Arc<Core>,
+    sessions: Arc<Sessions>,
     /// As the agent last reported it.
     node: Node,
     down: Down,
@@ -145,8 +148,8 @@ struct Session {
 impl Session {
     async fn run(self, up: Streaming<AgentMessage>, place: Place) {
         let (acks, acked) = watch::channel(0);
-        let (core, down, name) = (
-            self.core.clone(),
+        let (sessions, down, name) = (
+            self.sessions.clone(),
             self.down.clone(),
             self.node.metadata.name.clone(),
         );
@@ -154,14 +157,14 @@ impl Session {
         let network = self
             .follower
             .as_ref()
-            .map(|_| subscribe(&core, self.serves_ingresses));
+            .map(|_| subscribe(&sessions.network, self.serves_ingresses));
         let end = tokio::select! {
             end = self.listen(up, acks, heard) => end,
-            end = tell(&core, &name, &down, acked, network) => end,
+            end = tell(&sessions, &name, &down, acked, network) => end,
             () = place.replaced.cancelled() => Err(Status::aborted("a newer session of this node has begun")),
             () = place.removed.cancelled() => Err(Status::permission_denied("this node was removed from the cluster")),
             () = place.sent_away.cancelled() => Err(Status::unavailable("this server is cut off: dial another one")),
-            () = core.shutdown.cancelled() => Err(Status::unavailable("the server is shutting down")),
+            () = sessions.replica.shutdown.cancelled() => Err(Status::unavailable("the server is shutting down")),
         };
         tracing::info!(
             node = name,
@@ -186,7 +189,7 @@ impl Session {
             tokio::select! {
                 message = up.message(), if in_flight.len() < IN_FLIGHT_MAX => {
                     let Some(message) = message? else { return Ok(()) };
-                    self.core.hear(&self.node.metadata.name);
+                    self.sessions.agents.hear(&self.node.metadata.name);
                     heard.renew();
                     in_flight.push_back(self.take(message).await?);
                 }
@@ -203,7 +206,7 @@ impl Session {
         &mut self,
         message: AgentMessage,
     ) -> Result<oneshot::Receiver<Result<(), Failure>>, Status> {
-        let state = self.core.view();
+        let state = self.sessions.replica.view();
         let (mut changes, mut notes, mut bytes) = (Vec::new(), Vec::new(), 0);
         match message.message {
             Some(Up::Hello(_)) => return Err(Failure::BadRequest("hello is said once".to_owned()).into()),
@@ -226,10 +229,10 @@ impl Session {
             Some(Up::IngressTraffic(mut traffic)) => {
                 self.check_count(traffic.routes.len());
                 traffic.routes.truncate(limits::REPORTS_MAX);
-                self.core.network.requests.add(&state, traffic);
+                self.sessions.network.requests.add(&state, traffic);
             }
             Some(Up::Usage(report)) => {
-                if let Err(why) = usage::take_report(&self.core, &self.node.metadata.name, report) {
+                if let Err(why) = usage::take_report(&self.sessions.usage, &self.node.metadata.name, report) {
                     self.refuse("the usage", &why);
                 }
                 // An agent that reports often enough sends no heartbeats.
@@ -257,7 +260,7 @@ impl Session {
                 for report in reports.events.into_iter().take(limits::REPORTS_MAX) {
                     match limits::event(&report) {
                         Ok(()) => {
-                            alerts::forward(&self.core, node, &report);
+                            alerts::forward(&self.sessions.alerts, node, &report);
                             notes.extend(note(&state, node, report));
                         }
                         Err(why) => self.refuse("an event", &why),
@@ -267,7 +270,7 @@ impl Session {
         }
         notes.extend(self.check_address(&state));
         Ok(self
-            .core
+            .sessions
             .reports
             .hand_in(&self.node.metadata.name, changes, notes, bytes)
             .await)
@@ -328,28 +331,36 @@ impl Session {
 
 /// Sends assignments and acknowledgements, at the pace at which the agent takes them.
 async fn tell(
-    core: &Core,
+    sessions: &Sessions,
     node: &str,
     down: &Down,
     acked: watch::Receiver<u64>,
     mut network: Option<Subscription>,
 ) -> Result<(), Status> {
-    core.greeting.refresh(core);
-    let mut greeting = core.greeting.subscribe();
+    sessions.greeting.refresh(&sessions.membership);
+    let mut greeting = sessions.greeting.subscribe();
     let welcome = greeting.borrow_and_update().clone();
     send(down, Message::Welcome((*welcome).clone())).await?;
     // Before the first pod starts, the agent knows who may talk to it.
     for part in network.as_mut().map(Subscription::snapshot).unwrap_or_default() {
         send(down, Message::Network(part)).await?;
     }
-    let mut sleeper = core.wakes.enter(node);
+    let mut sleeper = sessions.wakes.enter(node);
     let mut assignments = Assignments::new(node);
     let mut acks = Acks::new(acked);
-    bring_up_to_date(core, node, &mut assignments, &mut sleeper, &mut acks, down).await?;
+    bring_up_to_date(
+        &sessions.authorizer,
+        node,
+        &mut assignments,
+        &mut sleeper,
+        &mut acks,
+        down,
+    )
+    .await?;
     loop {
         tokio::select! {
             () = sleeper.woken() => {
-                bring_up_to_date(core, node, &mut assignments, &mut sleeper, &mut acks, down).await?;
+                bring_up_to_date(&sessions.authorizer, node, &mut assignments, &mut sleeper, &mut acks, down).await?;
             }
             Ok(()) = greeting.changed() => {
                 let welcome = greeting.borrow_and_update().clone();
@@ -405,7 +416,7 @@ impl Acks {
 
 /// Tells the agent what it is to run now, where that is news.
 async fn bring_up_to_date(
-    core: &Core,
+    authorizer: &Authorizer,
     node: &str,
     assignments: &mut Assignments,
     sleeper: &mut Sleeper,
@@ -414,10 +425,10 @@ async fn bring_up_to_date(
 ) -> Result<(), Status> {
     let mut news = sleeper.news();
     while !news.is_none() {
-        let message = assignments.next(&core.view(), news);
+        let message = assignments.next(&authorizer.replica.view(), news);
         if let Some(mut message) = message {
             message.acknowledged = acks.along();
-            audit_delivery(core, node, &message);
+            audit_delivery(authorizer, node, &message);
             send(down, Message::Assignments(message)).await?;
         }
         let named = assignments.take_named();

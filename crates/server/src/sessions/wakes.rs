@@ -10,7 +10,7 @@ use skep_state::StateEvent;
 use tokio::sync::Notify;
 
 use super::{assignments::differs, references::Reference};
-use crate::core::Core;
+use crate::sessions::Sessions;
 
 /// Objects that a session is told of by name; more than that and it looks at all there is.
 const NEWS_MAX: usize = 1024;
@@ -239,22 +239,22 @@ fn forget<K: std::hash::Hash + Eq>(numbers: &mut HashMap<K, BTreeSet<u64>>, key:
 }
 
 /// Wakes sessions for what happens, until the server ends.
-pub(crate) async fn wake_sessions(core: Arc<Core>) {
-    let mut revisions = core.revisions();
-    let mut seen = core.view().revision();
+pub(crate) async fn wake_sessions(sessions: Arc<Sessions>) {
+    let mut revisions = sessions.replica.revisions();
+    let mut seen = sessions.replica.view().revision();
     loop {
         revisions.borrow_and_update();
-        let state = core.view();
+        let state = sessions.replica.view();
         match state.changes_since(seen) {
-            Ok(events) => core.wakes.ring(events),
+            Ok(events) => sessions.wakes.ring(events),
             // A snapshot came from the leader, or there was more than the history holds.
-            Err(_) => core.wakes.ring_all(),
+            Err(_) => sessions.wakes.ring_all(),
         }
         seen = state.revision();
         drop(state);
         tokio::select! {
             changed = revisions.changed() => if changed.is_err() { return },
-            () = core.shutdown.cancelled() => return,
+            () = sessions.replica.shutdown.cancelled() => return,
         }
     }
 }

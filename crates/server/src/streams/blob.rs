@@ -10,11 +10,11 @@ use skep_proto::{
 use tonic::Status;
 
 use super::{Target, failed, open_tunnel};
-use crate::{core::Core, streams::tunnels::Tunnel};
+use crate::streams::{Streams, tunnels::Tunnel};
 
 /// Asks an agent with a session on this server.
 pub(crate) async fn blob_here(
-    core: &Arc<Core>,
+    streams: &Arc<Streams>,
     node: &str,
     request: BlobRequest,
 ) -> Result<BlobReply, Status> {
@@ -22,7 +22,7 @@ pub(crate) async fn blob_here(
         node: node.to_owned(),
         ..Target::default()
     };
-    let Tunnel { mut up, down } = open_tunnel(core, &target, Purpose::Blob(ImagesDone {})).await?;
+    let Tunnel { mut up, down } = open_tunnel(streams, &target, Purpose::Blob(ImagesDone {})).await?;
     let broken = || Status::unavailable(format!("the agent of node {node:?} broke off"));
     let message = Some(Down::Stdin(request.encode_to_vec()));
     down.send(Ok(TunnelDown { message }))

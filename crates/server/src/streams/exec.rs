@@ -17,10 +17,9 @@ use super::{
     target::{self, Named},
 };
 use crate::{
-    core::Core,
     failure::Failure,
     streams::{
-        self,
+        self, Streams,
         tunnels::{TUNNEL_MESSAGES, Tunnel},
     },
 };
@@ -32,24 +31,24 @@ pub(crate) type Inputs = BoxStream<'static, Result<ExecInput, Status>>;
 type Outputs = ReceiverStream<Result<ExecOutput, Status>>;
 
 /// Opens a stream, through another server if that one holds the agent's session.
-pub(crate) async fn exec(core: &Arc<Core>, mut input: Inputs) -> Result<Outputs, Status> {
+pub(crate) async fn exec(streams: &Arc<Streams>, mut input: Inputs) -> Result<Outputs, Status> {
     let first = input.next().await.transpose()?.unwrap_or_default();
-    let state = core.read(false).await?;
+    let state = streams.replica.read(false).await?;
     let (target, purpose) = resolve(&state, first.clone())?;
-    match streams::exec_elsewhere(core, &state, &target.node, first, input).await {
+    match streams::exec_elsewhere(&streams.agents, &state, &target.node, first, input).await {
         Ok(answer) => answer,
-        Err(input) => begin(core, &target, purpose, input).await,
+        Err(input) => begin(streams, &target, purpose, input).await,
     }
 }
 
 /// Opens a stream through an agent with a session on this server.
-pub(crate) async fn exec_here(core: &Arc<Core>, mut input: Inputs) -> Result<Outputs, Status> {
+pub(crate) async fn exec_here(streams: &Arc<Streams>, mut input: Inputs) -> Result<Outputs, Status> {
     let first = input.next().await.transpose()?.unwrap_or_default();
     // This server's own copy may not have the container yet that the other server has just seen start.
-    let state = core.read(false).await?;
+    let state = streams.replica.read(false).await?;
     let (target, purpose) = resolve(&state, first)?;
     drop(state);
-    begin(core, &target, purpose, input).await
+    begin(streams, &target, purpose, input).await
 }
 
 /// Checks the first message, and fills in the default container.
@@ -99,14 +98,14 @@ fn named<'a>(namespace: &'a str, pod: &'a str, container: &'a str) -> Named<'a> 
 
 /// Both directions have flow control.
 async fn begin(
-    core: &Arc<Core>,
+    streams: &Arc<Streams>,
     target: &Target,
     purpose: Purpose,
     input: Inputs,
 ) -> Result<Outputs, Status> {
-    let tunnel = open_tunnel(core, target, purpose).await?;
+    let tunnel = open_tunnel(streams, target, purpose).await?;
     let (out, outputs) = mpsc::channel(TUNNEL_MESSAGES);
-    let shutdown = core.shutdown.clone();
+    let shutdown = streams.replica.shutdown.clone();
     tokio::spawn(async move {
         let Tunnel { up, down } = tunnel;
         tokio::select! {

@@ -16,52 +16,52 @@ use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Status, Streaming, transport::Channel};
 
 use crate::{
-    agents::SERVER_ANNOTATION,
-    core::Core,
+    agents::{Agents, SERVER_ANNOTATION},
     failure::Failure,
+    replica::Replica,
     streams::{Inputs, tunnels::TUNNEL_MESSAGES},
 };
 
 /// Streams a container's logs through the server that holds the agent's session; `None` if that is this one, or unknown.
 pub(crate) async fn logs_elsewhere(
-    core: &Arc<Core>,
+    agents: &Arc<Agents>,
     state: &State,
     node: &str,
     request: &LogsRequest,
 ) -> Option<Result<ReceiverStream<Result<LogChunk, Status>>, Status>> {
-    let mut peer = holder(core, state, node).await?;
+    let mut peer = holder(agents, state, node).await?;
     Some(match peer.logs(request.clone()).await {
-        Ok(answer) => Ok(relay(core, answer.into_inner())),
+        Ok(answer) => Ok(relay(&agents.replica, answer.into_inner())),
         Err(status) => Err(told_by(status)),
     })
 }
 
 /// As [`logs_elsewhere`], for a ping.
 pub(crate) async fn ping_elsewhere(
-    core: &Core,
+    agents: &Agents,
     state: &State,
     node: &str,
     request: &PingRequest,
 ) -> Option<Result<PingResponse, Status>> {
-    let answer = holder(core, state, node).await?.ping(request.clone()).await;
+    let answer = holder(agents, state, node).await?.ping(request.clone()).await;
     Some(answer.map(tonic::Response::into_inner).map_err(told_by))
 }
 
 /// Opens a stream to a pod through the server that holds the agent's session. Returns the input if that is this
 /// server, or unknown.
 pub(crate) async fn exec_elsewhere(
-    core: &Arc<Core>,
+    agents: &Arc<Agents>,
     state: &State,
     node: &str,
     start: ExecInput,
     input: Inputs,
 ) -> Result<Result<ReceiverStream<Result<ExecOutput, Status>>, Status>, Inputs> {
-    let Some(mut peer) = holder(core, state, node).await else {
+    let Some(mut peer) = holder(agents, state, node).await else {
         return Err(input);
     };
     let input = futures::stream::iter([start]).chain(UntilError(input));
     Ok(match peer.exec(input).await {
-        Ok(answer) => Ok(relay(core, answer.into_inner())),
+        Ok(answer) => Ok(relay(&agents.replica, answer.into_inner())),
         Err(status) => Err(told_by(status)),
     })
 }
@@ -77,22 +77,22 @@ impl Stream for UntilError {
     }
 }
 
-async fn holder(core: &Core, state: &State, node: &str) -> Option<PeerClient<Channel>> {
-    session_holder(core, state, node).await.map(PeerClient::new)
+async fn holder(agents: &Agents, state: &State, node: &str) -> Option<PeerClient<Channel>> {
+    session_holder(agents, state, node).await.map(PeerClient::new)
 }
 
 /// The server that holds the session of a node's agent, if it is another one.
-pub(crate) async fn session_holder(core: &Core, state: &State, node: &str) -> Option<Channel> {
-    let peers = core.peers.as_ref()?;
-    if core.sessions.has(node) {
+pub(crate) async fn session_holder(agents: &Agents, state: &State, node: &str) -> Option<Channel> {
+    let peers = agents.membership.peers.as_ref()?;
+    if agents.sessions.has(node) {
         return None;
     }
     let node = state.get::<Node>(&ObjectKey::cluster(node))?;
     let id: u64 = node.metadata.annotations.get(SERVER_ANNOTATION)?.parse().ok()?;
-    if id == core.store.server_id() {
+    if id == agents.replica.store.server_id() {
         return None;
     }
-    let members = core.store.members().await;
+    let members = agents.replica.store.members().await;
     let address = members
         .into_iter()
         .find(|status| status.member.id == id)?
@@ -101,9 +101,9 @@ pub(crate) async fn session_holder(core: &Core, state: &State, node: &str) -> Op
     peers.calls(&address).ok()
 }
 
-fn relay<T: Send + 'static>(core: &Core, mut from: Streaming<T>) -> ReceiverStream<Result<T, Status>> {
+fn relay<T: Send + 'static>(replica: &Replica, mut from: Streaming<T>) -> ReceiverStream<Result<T, Status>> {
     let (out, messages) = mpsc::channel(TUNNEL_MESSAGES);
-    let shutdown = core.shutdown.clone();
+    let shutdown = replica.shutdown.clone();
     let client = out.clone();
     let pipe = async move {
         while let Some(message) = from.next().await {

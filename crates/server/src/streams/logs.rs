@@ -9,37 +9,36 @@ use tonic::Status;
 
 use super::{Target, failed, open_tunnel, target};
 use crate::{
-    core::Core,
     failure::Failure,
     streams::{
-        self,
+        self, Streams,
         tunnels::{TUNNEL_MESSAGES, Tunnel},
     },
 };
 
 /// Streams logs, through another server if that one holds the agent's session.
 pub(crate) async fn logs(
-    core: &Arc<Core>,
+    streams: &Arc<Streams>,
     request: LogsRequest,
 ) -> Result<ReceiverStream<Result<LogChunk, Status>>, Status> {
-    let state = core.read(false).await?;
+    let state = streams.replica.read(false).await?;
     let target = target::for_logs(&state, &named(&request), request.previous)?;
-    if let Some(answer) = streams::logs_elsewhere(core, &state, &target.node, &request).await {
+    if let Some(answer) = streams::logs_elsewhere(&streams.agents, &state, &target.node, &request).await {
         return answer;
     }
     drop(state);
-    Ok(pull(core, request, target).await?)
+    Ok(pull(streams, request, target).await?)
 }
 
 /// Streams logs from an agent with a session on this server.
 pub(crate) async fn logs_here(
-    core: &Arc<Core>,
+    streams: &Arc<Streams>,
     request: LogsRequest,
 ) -> Result<ReceiverStream<Result<LogChunk, Status>>, Failure> {
-    let state = core.read(true).await?;
+    let state = streams.replica.read(true).await?;
     let target = target::for_logs(&state, &named(&request), request.previous)?;
     drop(state);
-    pull(core, request, target).await
+    pull(streams, request, target).await
 }
 
 fn named(request: &LogsRequest) -> target::Named<'_> {
@@ -52,15 +51,15 @@ fn named(request: &LogsRequest) -> target::Named<'_> {
 
 /// Transfers logs at the client's pace.
 async fn pull(
-    core: &Arc<Core>,
+    streams: &Arc<Streams>,
     mut request: LogsRequest,
     target: Target,
 ) -> Result<ReceiverStream<Result<LogChunk, Status>>, Failure> {
     request.namespace.clone_from(&target.namespace);
     request.container.clone_from(&target.container);
-    let tunnel = open_tunnel(core, &target, Purpose::Logs(request)).await?;
+    let tunnel = open_tunnel(streams, &target, Purpose::Logs(request)).await?;
     let (out, chunks) = mpsc::channel(TUNNEL_MESSAGES);
-    let shutdown = core.shutdown.clone();
+    let shutdown = streams.replica.shutdown.clone();
     tokio::spawn(async move {
         tokio::select! {
             () = pipe(tunnel, &out) => {}

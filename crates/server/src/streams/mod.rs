@@ -14,6 +14,9 @@ use std::{sync::Arc, time::Duration};
 use skep_proto::{OpenTunnel, TunnelError, open_tunnel::Purpose};
 use tonic::{Code, Status};
 
+use self::tunnels::Tunnels;
+use crate::{agents::Agents, replica::Replica};
+
 pub(crate) use self::forward::exec_elsewhere;
 pub(crate) use self::forward::logs_elsewhere;
 pub(crate) use self::forward::ping_elsewhere;
@@ -24,7 +27,7 @@ pub(crate) use logs::{logs, logs_here};
 pub(crate) use ping::{ping, ping_ends, ping_here};
 
 use self::target::Target;
-use crate::{core::Core, failure::Failure, streams::tunnels::Tunnel};
+use crate::{failure::Failure, streams::tunnels::Tunnel};
 
 /// Timeout for the agent to open a tunnel.
 const OPEN_WITHIN: Duration = Duration::from_secs(10);
@@ -32,17 +35,24 @@ const OPEN_WITHIN: Duration = Duration::from_secs(10);
 /// What agents of every release answer to a kind of tunnel that they do not know.
 const UNKNOWN_PURPOSE: &str = "the stream has no purpose";
 
+/// Opens streams to pods and nodes, on whichever server their agent is connected to.
+pub(crate) struct Streams {
+    pub replica: Arc<Replica>,
+    pub agents: Arc<Agents>,
+    pub tunnels: Tunnels,
+}
+
 /// Requests a tunnel from the agent of the pod's node, and waits until it is open.
-async fn open_tunnel(core: &Arc<Core>, target: &Target, purpose: Purpose) -> Result<Tunnel, Failure> {
+async fn open_tunnel(streams: &Arc<Streams>, target: &Target, purpose: Purpose) -> Result<Tunnel, Failure> {
     let node = &target.node;
-    let mut awaited = core.tunnels.expect();
+    let mut awaited = streams.tunnels.expect();
     let ask = OpenTunnel {
         tunnel_id: awaited.id().to_owned(),
         pod_uid: target.pod_uid.clone(),
         purpose: Some(purpose),
     };
     let opening = async {
-        if core.sessions.ask_for_tunnel(node, ask).await {
+        if streams.agents.sessions.ask_for_tunnel(node, ask).await {
             awaited.opened().await
         } else {
             None

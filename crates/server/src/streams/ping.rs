@@ -12,7 +12,11 @@ use super::{
     failed, open_tunnel,
     target::{Named, Target, whole_pod},
 };
-use crate::{config::CLUSTER_DOMAIN, core::Core, failure::Failure, streams};
+use crate::{
+    config::CLUSTER_DOMAIN,
+    failure::Failure,
+    streams::{self, Streams},
+};
 
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(20);
 
@@ -50,19 +54,19 @@ pub(crate) fn ping_ends(request: &PingRequest) -> Result<(ObjectKey, (Kind, Obje
 }
 
 /// Pings through whichever server holds the agent's session.
-pub(crate) async fn ping(core: &Arc<Core>, request: PingRequest) -> Result<PingResponse, Status> {
-    let state = core.read(false).await?;
+pub(crate) async fn ping(streams: &Arc<Streams>, request: PingRequest) -> Result<PingResponse, Status> {
+    let state = streams.replica.read(false).await?;
     let (source, _) = plan(&state, &request)?;
-    match streams::ping_elsewhere(core, &state, &source.node, &request).await {
+    match streams::ping_elsewhere(&streams.agents, &state, &source.node, &request).await {
         Some(answer) => answer,
-        None => ping_here(core, &request).await,
+        None => ping_here(streams, &request).await,
     }
 }
 
 /// Pings through an agent that is connected to this server.
-pub(crate) async fn ping_here(core: &Arc<Core>, request: &PingRequest) -> Result<PingResponse, Status> {
-    let (source, task) = plan(&core.read(false).await?, request)?;
-    let mut tunnel = open_tunnel(core, &source, Purpose::Ping(task)).await?;
+pub(crate) async fn ping_here(streams: &Arc<Streams>, request: &PingRequest) -> Result<PingResponse, Status> {
+    let (source, task) = plan(&streams.replica.read(false).await?, request)?;
+    let mut tunnel = open_tunnel(streams, &source, Purpose::Ping(task)).await?;
     let silent = || {
         Status::from(Failure::Unavailable(format!(
             "the agent of node \"{}\" did not answer",

@@ -6,35 +6,36 @@ use skep_controllers::{
 };
 use skep_state::{Change, Refusal, State};
 
+use super::{format, pod_api};
 use crate::{
     clock::now,
-    core::Core,
     failure::Failure,
     join,
+    membership::Membership,
+    replica::Replica,
     stamp::{stamp, stamp_new},
-    tasks,
     write::{NAMESPACE_LABEL, SYSTEM_NAMESPACES},
 };
 
 /// Creates missing initial objects: namespaces, and the defaults that the state's format allows. A single server also raises the state
 /// to the newest format at once.
-pub(crate) async fn bootstrap(core: &Core) -> Result<(), Failure> {
-    if core.store.members().await.len() <= 1 {
-        tasks::raise(core).await?;
+pub(crate) async fn bootstrap(membership: &Membership) -> Result<(), Failure> {
+    if membership.replica.store.members().await.len() <= 1 {
+        format::raise(membership).await?;
     }
-    create_missing(core).await?;
-    if core.home.is_none() {
-        join::found_single(core).await?;
+    create_missing(&membership.replica).await?;
+    if membership.identity.is_none() {
+        join::found_single(membership).await?;
     }
-    tasks::publish(core).await
+    pod_api::publish(&membership.replica).await
 }
 
-async fn create_missing(core: &Core) -> Result<(), Failure> {
-    let changes = missing(&core.read(false).await?);
+async fn create_missing(replica: &Replica) -> Result<(), Failure> {
+    let changes = missing(&replica.read(false).await?);
     if changes.is_empty() {
         return Ok(());
     }
-    let refusals = core
+    let refusals = replica
         .propose("", changes)
         .await?
         .into_iter()

@@ -6,8 +6,12 @@ use skep_api::format;
 use skep_state::{Change, Format, Verb};
 use skep_store::Member;
 
-use crate::format::{Known, known_to_all};
-use crate::{core::Core, failure::Failure, tasks::upgrade};
+use crate::{
+    failure::Failure,
+    format::{Known, known_to_all},
+    membership::Membership,
+    tasks::upgrade,
+};
 
 /// Interval between queries while some server is older: an upgrade takes minutes. Queries stop once all support this
 /// program's format.
@@ -15,14 +19,14 @@ const EVERY: Duration = Duration::from_secs(3);
 
 /// Returns once the format has been raised: rules may have changed, so a full resync is needed. Waits for ever if this
 /// program supports no newer one. For the leader.
-pub(crate) async fn raise_when_all_know(core: &Core) {
-    let mut members = core.store.peers();
+pub(crate) async fn raise_when_all_know(membership: &Membership) {
+    let mut members = membership.replica.store.peers();
     loop {
-        if core.view().format() >= format::NEWEST {
+        if membership.replica.view().format() >= format::NEWEST {
             return std::future::pending().await;
         }
         members.borrow_and_update();
-        match raise(core).await {
+        match raise(membership).await {
             Ok(true) => return,
             Ok(false) => {}
             Err(failure) => {
@@ -41,17 +45,21 @@ pub(crate) async fn raise_when_all_know(core: &Core) {
 ///
 /// # Errors
 /// If it cannot be written, or another leader was faster.
-pub(crate) async fn raise(core: &Core) -> Result<bool, Failure> {
-    let format = core.view().format();
-    let agreed = agreed(&known_to_all(core).await).filter(|next| next.number > format);
+pub(crate) async fn raise(membership: &Membership) -> Result<bool, Failure> {
+    let format = membership.replica.view().format();
+    let agreed = agreed(&known_to_all(membership).await).filter(|next| next.number > format);
     let Some(next) = agreed else { return Ok(false) };
-    if upgrade::holds_format(&core.read(false).await?) {
+    if upgrade::holds_format(&membership.replica.read(false).await?) {
         return Ok(false);
     }
     let number = next.number;
-    for outcome in core.propose("", vec![Change::new(Verb::Raise(next))]).await? {
+    for outcome in membership
+        .replica
+        .propose("", vec![Change::new(Verb::Raise(next))])
+        .await?
+    {
         // At the first start, two tasks request it concurrently.
-        if outcome.is_err() && core.read(false).await?.format() >= number {
+        if outcome.is_err() && membership.replica.read(false).await?.format() >= number {
             return Ok(true);
         }
         outcome?;

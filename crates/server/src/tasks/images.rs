@@ -1,54 +1,80 @@
 //! Keeps as many copies of each image as the settings ask for.
 
-use std::{sync::Arc, time::Duration};
-
-use skep_api::Kind;
-use tokio::time::{sleep, timeout};
-
-use crate::{
-    core::Core,
-    images::{entries, hub},
+use std::{
+    sync::{Arc, Mutex},
+    time::Duration,
 };
 
-const DEBOUNCE: Duration = Duration::from_secs(1);
+use skep_api::Kind;
+use skep_exchange::{Member, Settings};
+use skep_proto::ImageEntry;
+use skep_sys::Locked;
+use tokio::time::Instant;
+
+use crate::{
+    failure::Failure,
+    images::{Images, entries, hub},
+    tasks::{
+        queue::{Again, KeyedQueue, When},
+        runner::Task,
+    },
+};
+
 const RETRY_INTERVAL: Duration = Duration::from_secs(15);
 
 /// Copies can also vanish without a change of the state, as with a damaged disk.
 const RECOUNT_INTERVAL: Duration = Duration::from_secs(3600);
 
-/// On the leader, counts the copies of images when the catalog, the nodes or the settings change.
-pub(crate) async fn keep_copies(core: Arc<Core>) {
-    core.shutdown.run_until_cancelled(count_copies(&core)).await;
+/// Counts the copies when the catalog, the nodes or the settings change.
+pub(super) struct ImageCopies {
+    images: Arc<Images>,
+    /// The inputs of the last count, and when the next is due without a change of them.
+    last: Mutex<Option<(Inputs, Instant)>>,
 }
 
-async fn count_copies(core: &Arc<Core>) {
-    let (hub, mut revisions, mut leadership) = (hub(core), core.revisions(), core.store.leadership());
-    let inputs = || {
-        let state = core.view();
-        (core.leads() && state.count(Kind::Image) > 0)
-            .then(|| (entries(&state), hub.0.members(), hub.0.settings()))
-    };
-    loop {
-        let seen = inputs();
-        let is_settled = seen.is_none() || Box::pin(hub.replicate()).await.unwrap_or(false);
-        let changed = async {
-            while inputs() == seen {
-                tokio::select! {
-                    biased;
-                    _ = revisions.changed() => {}
-                    _ = leadership.changed() => {}
-                }
-                sleep(DEBOUNCE).await;
-            }
+type Inputs = (Vec<ImageEntry>, Vec<Member>, Settings);
+
+impl ImageCopies {
+    pub(super) fn new(images: Arc<Images>) -> Self {
+        Self {
+            images,
+            last: Mutex::default(),
+        }
+    }
+}
+
+impl Task for ImageCopies {
+    const NAME: &'static str = "image-copies";
+    const DEBOUNCE: Duration = Duration::from_secs(1);
+    const BUDGET: Option<Duration> = None;
+
+    type Queue = KeyedQueue<When>;
+
+    fn queue(&self) -> Self::Queue {
+        KeyedQueue::new(When(|_| true))
+    }
+
+    async fn reconcile(&self, (): ()) -> Result<Again, Failure> {
+        let (hub, state) = (hub(&self.images), self.images.replica.view());
+        if state.count(Kind::Image) == 0 {
+            *self.last.locked() = None;
+            return Ok(Again::OnChange);
+        }
+        let inputs = (entries(&state), hub.0.members(), hub.0.settings());
+        drop(state);
+        if let Some((counted, due)) = &*self.last.locked()
+            && *counted == inputs
+            && *due > Instant::now()
+        {
+            return Ok(Again::After(due.saturating_duration_since(Instant::now())));
+        }
+        let is_settled = Box::pin(hub.replicate()).await.unwrap_or(false);
+        let interval = if is_settled {
+            RECOUNT_INTERVAL
+        } else {
+            RETRY_INTERVAL
         };
-        let _ = timeout(
-            if is_settled {
-                RECOUNT_INTERVAL
-            } else {
-                RETRY_INTERVAL
-            },
-            changed,
-        )
-        .await;
+        *self.last.locked() = Some((inputs, Instant::now() + interval));
+        Ok(Again::After(interval))
     }
 }

@@ -1,20 +1,116 @@
 //! What a server does in the background while it leads.
+//!
+//! [`controllers`] runs the pure controllers and the scheduler, one log entry for each pass. Work that waits for something
+//! outside the state, such as an ACME server or a pod's metrics, is a [`Task`](runner::Task) of the [`Runner`].
 
 mod autoscaling;
-pub(crate) mod bootstrap;
+mod bootstrap;
 mod certificates;
 mod checks;
-pub(crate) mod controllers;
+mod controllers;
 mod format;
 mod images;
 mod pod_api;
+mod queue;
+mod runner;
 pub(crate) mod secrets;
 mod signer;
 pub(crate) mod upgrade;
 
-pub(crate) use self::format::raise;
-pub(crate) use self::format::raise_when_all_know;
-pub(crate) use self::images::keep_copies;
-pub(crate) use self::pod_api::keep_published;
-pub(crate) use self::pod_api::publish;
-pub(crate) use self::signer::keep_signing;
+use std::{convert::Infallible, future::pending, sync::Arc};
+
+use futures::future::{BoxFuture, select_all};
+use skep_secrets::LocalSources;
+
+pub(crate) use self::{
+    autoscaling::Autoscaling,
+    bootstrap::bootstrap,
+    controllers::{Controllers, Journal},
+    runner::{Results, Runner},
+};
+use self::{
+    autoscaling::{NodeAutoscaling, PodAutoscaling, Provisioning},
+    certificates::Certificates,
+    checks::Checks,
+    images::ImageCopies,
+    pod_api::PodApi,
+    secrets::SecretSync,
+    signer::Signer,
+};
+use crate::{images::Images, membership::Membership, network::Network, streams::Streams};
+
+/// The handles of the leader's tasks.
+pub(crate) struct Leader {
+    pub runner: Arc<Runner>,
+    pub membership: Arc<Membership>,
+    pub controllers: Arc<Controllers>,
+    pub autoscaling: Arc<Autoscaling>,
+    pub images: Arc<Images>,
+    pub network: Arc<Network>,
+    pub streams: Arc<Streams>,
+    pub secret_sources: LocalSources,
+}
+
+impl Leader {
+    /// Runs the tasks whenever this server leads, until it ends. Without a journal, it only keeps the copies of images.
+    pub(crate) async fn run(self, journal: Option<Arc<Journal>>) {
+        let replica = &self.membership.replica;
+        let mut leadership = replica.store.leadership();
+        loop {
+            tokio::select! {
+                leads = leadership.wait_for(|leads| *leads) => if leads.is_err() { return },
+                () = replica.shutdown.cancelled() => return,
+            }
+            tracing::info!("leading");
+            self.create_initial_objects().await;
+            tokio::select! {
+                () = self.govern(journal.as_ref()) => {}
+                never = self.runner.run(ImageCopies::new(self.images.clone())) => match never {},
+                () = async { drop(leadership.wait_for(|leads| !*leads).await) } => tracing::info!("no longer the leader"),
+                () = replica.shutdown.cancelled() => return,
+            }
+        }
+    }
+
+    /// Runs a term, and restarts with a full resync when the state's format is raised or a step hangs.
+    async fn govern(&self, journal: Option<&Arc<Journal>>) {
+        self.controllers.report_start(journal).await;
+        let Some(journal) = journal else {
+            return pending().await;
+        };
+        loop {
+            tokio::select! {
+                ended = controllers::run(&self.controllers, journal) => if ended.is_some() { return },
+                never = self.run_tasks() => match never {},
+                () = format::raise_when_all_know(&self.membership) => self.create_initial_objects().await,
+            }
+        }
+    }
+
+    async fn run_tasks(&self) -> Infallible {
+        let (runner, replica) = (&self.runner, &self.membership.replica);
+        let tasks: [BoxFuture<'_, Infallible>; _] = [
+            Box::pin(async { runner.run(Certificates::start(self.network.clone()).await).await }),
+            runner.run(SecretSync::new(&self.streams, self.secret_sources.clone())),
+            runner.run(Checks::new(self.streams.clone())),
+            runner.run(Signer(replica.clone())),
+            runner.run(PodAutoscaling(self.autoscaling.clone())),
+            runner.run(Provisioning(self.autoscaling.clone())),
+            runner.run(NodeAutoscaling(self.autoscaling.clone())),
+            runner.run(PodApi(replica.clone())),
+        ];
+        select_all(tasks).await.0
+    }
+
+    /// Only in a cluster of several servers: a single server has created them before it is ready.
+    async fn create_initial_objects(&self) {
+        if self.membership.peers.is_some()
+            && let Err(failure) = bootstrap(&self.membership).await
+        {
+            tracing::warn!(
+                why = tonic::Status::from(failure).message(),
+                "cannot create the cluster's initial objects"
+            );
+        }
+    }
+}

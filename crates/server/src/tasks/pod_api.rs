@@ -1,49 +1,58 @@
 //! Keeps the service `kubernetes`, and in each namespace the config map with the cluster's CAs.
 
-use std::{collections::BTreeMap, convert::Infallible, time::Duration};
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use serde_json::json;
 use skep_api::{ConfigMap, Kind, Namespace, Object, ObjectKey, Service, default};
 use skep_controllers::{Allocation, ServiceRanges};
 use skep_state::{Change, State};
-use tokio::time::{sleep, timeout};
 
-use crate::{clock::now, core::Core, failure::Failure, join, stamp::stamp_new};
+use crate::{
+    clock::now,
+    failure::Failure,
+    join,
+    replica::Replica,
+    stamp::stamp_new,
+    tasks::{
+        queue::{Again, KeyedQueue, When},
+        runner::Task,
+    },
+};
 
 const ROOT_CA: &str = "kube-root-ca.crt";
 
 /// The most changes in a log entry.
 const BATCH: usize = 128;
 
-/// The least time between two looks at the state.
-const DEBOUNCE: Duration = Duration::from_millis(200);
-
-/// The most, because a server's CAs change without a write.
+/// The longest time between two runs, because a server's CAs change without a write.
 const RESYNC: Duration = Duration::from_secs(60);
 
-/// Runs on the leader until dropped.
-pub(crate) async fn keep_published(core: &Core) -> Infallible {
-    let mut revisions = core.revisions();
-    loop {
-        revisions.borrow_and_update();
-        if let Err(failure) = publish(core).await {
-            let why = tonic::Status::from(failure);
-            tracing::warn!(why = why.message(), "cannot publish the API to pods");
-        }
-        drop(timeout(RESYNC, revisions.changed()).await);
-        sleep(DEBOUNCE).await;
+pub(super) struct PodApi(pub Arc<Replica>);
+
+impl Task for PodApi {
+    const NAME: &'static str = "pod-api";
+    const DEBOUNCE: Duration = Duration::from_millis(200);
+
+    type Queue = KeyedQueue<When>;
+
+    fn queue(&self) -> Self::Queue {
+        KeyedQueue::new(When(|_| true))
+    }
+
+    async fn reconcile(&self, (): ()) -> Result<Again, Failure> {
+        publish(&self.0).await.map(|()| Again::After(RESYNC))
     }
 }
 
 /// Creates and updates the objects. A refused change has lost against another write, which causes another call.
-pub(crate) async fn publish(core: &Core) -> Result<(), Failure> {
-    let Some(ca_bundle) = join::ca_bundle(core) else {
+pub(crate) async fn publish(replica: &Replica) -> Result<(), Failure> {
+    let Some(ca_bundle) = join::ca_bundle(replica) else {
         return Ok(());
     };
-    let mut changes = changes(&core.view(), &core.settings.services, &ca_bundle);
+    let mut changes = changes(&replica.view(), &replica.settings.services, &ca_bundle);
     stamp_new(&mut changes, now());
     for batch in changes.chunks(BATCH) {
-        core.propose("", batch.to_vec()).await?;
+        replica.propose("", batch.to_vec()).await?;
     }
     Ok(())
 }

@@ -1,6 +1,6 @@
 //! The leader signs approved certificate requests, and fills in the Secrets that ask for a service account's token.
 
-use std::{convert::Infallible, time::Duration};
+use std::{sync::Arc, time::Duration};
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use skep_access::{
@@ -10,13 +10,16 @@ use skep_access::{
 use skep_api::{Kind, Object, ObjectKey, Resource, Secret, ServiceAccount};
 use skep_state::{Change, State, StateEvent};
 use skep_trust::Ca;
-use tokio::time::sleep;
 
 use crate::{
     clock::now,
-    core::Core,
     failure::Failure,
     join::{self, Authorities},
+    replica::Replica,
+    tasks::{
+        queue::{Again, KeyedQueue, When},
+        runner::Task,
+    },
 };
 
 const TOKEN_TYPE: &str = "kubernetes.io/service-account-token";
@@ -26,26 +29,31 @@ const ACCOUNT_UID: &str = "kubernetes.io/service-account.uid";
 /// The most signatures in one log entry.
 const BATCH_MAX: usize = 64;
 
-const DEBOUNCE: Duration = Duration::from_millis(100);
-const RETRY_AFTER: Duration = Duration::from_secs(1);
+pub(super) struct Signer(pub Arc<Replica>);
 
-pub(crate) async fn keep_signing(core: &Core) -> Infallible {
-    loop {
-        let seen = core.view().revision();
-        match sign_pending(core).await {
-            Ok(()) => relevant_change(core, seen).await,
-            Err(_) => sleep(RETRY_AFTER).await,
+impl Task for Signer {
+    const NAME: &'static str = "signer";
+    const DEBOUNCE: Duration = Duration::from_millis(100);
+
+    type Queue = KeyedQueue<When>;
+
+    fn queue(&self) -> Self::Queue {
+        KeyedQueue::new(When(is_relevant))
+    }
+
+    /// Signs a batch. Its changes wake the task for the next, as does the write behind a conflict.
+    async fn reconcile(&self, (): ()) -> Result<Again, Failure> {
+        let state = self.0.view();
+        // A new cluster stores its CA a moment after it has a leader, which wakes the task.
+        if Authorities::revision(&state) == 0 {
+            return Ok(Again::OnChange);
         }
+        let changes = pending(&state)?;
+        if !changes.is_empty() {
+            self.0.propose("", changes).await?;
+        }
+        Ok(Again::OnChange)
     }
-}
-
-/// Signs a batch. Its changes wake the loop for the next, as does the write behind a conflict.
-async fn sign_pending(core: &Core) -> Result<(), Failure> {
-    let changes = pending(&core.view())?;
-    if !changes.is_empty() {
-        core.propose("", changes).await?;
-    }
-    Ok(())
 }
 
 fn pending(state: &State) -> Result<Vec<Change>, Failure> {
@@ -98,24 +106,6 @@ fn fill_secret(state: &State, ca: &Ca, bundle: &str, object: &Object) -> Option<
         ("ca.crt".to_owned(), bundle.to_owned()),
     ]);
     Some(Change::update(filled))
-}
-
-async fn relevant_change(core: &Core, mut seen: u64) {
-    let mut revisions = core.revisions();
-    loop {
-        if revisions.wait_for(|revision| *revision > seen).await.is_err() {
-            return std::future::pending().await;
-        }
-        sleep(DEBOUNCE).await;
-        let state = core.view();
-        if state
-            .changes_since(seen)
-            .map_or(true, |mut events| events.any(|event| is_relevant(event)))
-        {
-            return;
-        }
-        seen = state.revision();
-    }
 }
 
 fn is_relevant(event: &StateEvent) -> bool {

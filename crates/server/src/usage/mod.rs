@@ -1,33 +1,62 @@
 //! Resource usage: takes the agents' reports, shares them with the other servers, and answers queries.
+//!
+//! Every server holds the whole window, so any of them answers locally, and a new leader has figures at once.
 
 pub(crate) mod queries;
 mod share;
 
-use crate::{clock::now, core::Core};
+use std::sync::{Arc, PoisonError, RwLock, RwLockReadGuard};
+
+use skep_metrics::Window;
 use skep_proto::UsageReport;
-use std::sync::PoisonError;
+use skep_sys::RwLocked;
+
+use crate::{clock::now, membership::Membership, replica::Replica};
 
 pub(crate) use self::queries::resource_metrics;
 pub(crate) use self::queries::usage_of;
-pub(crate) use self::share::Queue;
 pub(crate) use self::share::share_usage;
 pub(crate) use self::share::take_shared;
+
+/// The recent usage of all nodes and pods, in memory only.
+pub(crate) struct Usage {
+    pub replica: Arc<Replica>,
+    pub membership: Arc<Membership>,
+    window: RwLock<Window>,
+    unshared: share::Queue,
+}
+
+impl Usage {
+    pub(crate) fn new(membership: &Arc<Membership>) -> Self {
+        Self {
+            replica: membership.replica.clone(),
+            membership: membership.clone(),
+            window: RwLock::default(),
+            unshared: share::Queue::default(),
+        }
+    }
+
+    /// Reports wait while the guard is held.
+    pub(crate) fn window(&self) -> RwLockReadGuard<'_, Window> {
+        self.window.read_locked()
+    }
+}
 
 /// Takes the report of an agent that is connected to this server.
 ///
 /// # Errors
 /// The limit that the report exceeds.
-pub(crate) fn take_report(core: &Core, node: &str, report: UsageReport) -> Result<(), String> {
+pub(crate) fn take_report(usage: &Usage, node: &str, report: UsageReport) -> Result<(), String> {
     skep_metrics::report::check(&report)?;
-    if core.store.peers().borrow().len() > 1 {
-        core.metrics.unshared.push(node, report.clone());
+    if usage.replica.store.peers().borrow().len() > 1 {
+        usage.unshared.push(node, report.clone());
     }
-    record(core, node, report);
+    record(usage, node, report);
     Ok(())
 }
 
-fn record(core: &Core, node: &str, report: UsageReport) {
-    let (state, window) = (core.view(), &core.metrics.window);
+fn record(usage: &Usage, node: &str, report: UsageReport) {
+    let (state, window) = (usage.replica.view(), &usage.window);
     // Waiting for a reader must not hold up the other tasks of this thread.
     let guard = window
         .try_write()

@@ -7,14 +7,14 @@ use skep_proto::{TopRow, UsageQuery};
 use skep_rest::Selection;
 use skep_state::State;
 
-use crate::{blocking::long, clock::now, core::Core, failure::Failure, read::Filter};
+use crate::{blocking::long, clock::now, failure::Failure, read::Filter, usage::Usage};
 
 /// The usage of a node or a running pod; `None` for other objects.
-pub(crate) fn usage_of(core: &Core, object: &Object) -> Option<TopRow> {
+pub(crate) fn usage_of(usage: &Usage, object: &Object) -> Option<TopRow> {
     match object {
-        Object::Node(node) => Some(top::node(&core.metrics.window(), node, now())),
+        Object::Node(node) => Some(top::node(&usage.window(), node, now())),
         Object::Pod(pod) if !pod.is_terminal() => {
-            let row = top::pod(&core.metrics.window(), pod, now());
+            let row = top::pod(&usage.window(), pod, now());
             (row.usage.is_some() || pod.status.phase == PodPhase::Running).then_some(row)
         }
         _ => None,
@@ -25,9 +25,9 @@ pub(crate) fn usage_of(core: &Core, object: &Object) -> Option<TopRow> {
 ///
 /// # Errors
 /// If a selector is invalid, or the named object has no recent reading.
-pub(crate) fn resource_metrics(core: &Core, kind: Kind, query: &UsageQuery) -> Result<Value, Failure> {
-    let mut items = select(&core.view(), kind, query, |object| {
-        resource_api::document(&core.metrics.window(), object, now())
+pub(crate) fn resource_metrics(usage: &Usage, kind: Kind, query: &UsageQuery) -> Result<Value, Failure> {
+    let mut items = select(&usage.replica.view(), kind, query, |object| {
+        resource_api::document(&usage.window(), object, now())
     })?;
     if query.name.is_empty() {
         return Ok(resource_api::list(kind, items));
@@ -37,14 +37,16 @@ pub(crate) fn resource_metrics(core: &Core, kind: Kind, query: &UsageQuery) -> R
         .ok_or_else(|| Failure::NotFound(kind, key(kind, query)))
 }
 
-pub(crate) fn top_rows(core: &Core, kind: Kind, query: &UsageQuery) -> Result<Vec<TopRow>, Failure> {
-    select(&core.view(), kind, query, |object| usage_of(core, object))
+pub(crate) fn top_rows(usage: &Usage, kind: Kind, query: &UsageQuery) -> Result<Vec<TopRow>, Failure> {
+    select(&usage.replica.view(), kind, query, |object| {
+        usage_of(usage, object)
+    })
 }
 
-pub(crate) fn advice(core: &Core, kind: Kind, query: &UsageQuery) -> Result<Vec<Struct>, Failure> {
-    let state = core.view();
+pub(crate) fn advice(usage: &Usage, kind: Kind, query: &UsageQuery) -> Result<Vec<Struct>, Failure> {
+    let state = usage.replica.view();
     select(&state, kind, query, |object| {
-        Struct::of(&Advice::of(&state, &core.metrics.window(), object)?).ok()
+        Struct::of(&Advice::of(&state, &usage.window(), object)?).ok()
     })
 }
 

@@ -16,7 +16,7 @@ use tokio::{
 };
 use tonic::transport::Channel;
 
-use crate::core::Core;
+use crate::{membership::Membership, usage::Usage};
 
 /// The least time between batches.
 const PAUSE: Duration = Duration::from_millis(500);
@@ -28,7 +28,7 @@ const MESSAGE_BYTES: usize = 512 << 10;
 
 /// The latest unshared report of each node.
 #[derive(Default)]
-pub(crate) struct Queue {
+pub(super) struct Queue {
     reports: Mutex<BTreeMap<String, UsageReport>>,
     filled: Notify,
 }
@@ -67,36 +67,36 @@ impl Queue {
 }
 
 /// Shares the reports of this server's agents until it ends.
-pub(crate) async fn share_usage(core: Arc<Core>) {
-    let (queue, mut calls) = (&core.metrics.unshared, JoinSet::new());
+pub(crate) async fn share_usage(usage: Arc<Usage>) {
+    let (queue, mut calls) = (&usage.unshared, JoinSet::new());
     let share = async {
         loop {
             queue.filled.notified().await;
             while calls.try_join_next().is_some() {}
             let messages = queue.take();
-            for channel in others(&core) {
+            for channel in others(&usage.membership) {
                 calls.spawn(timeout(TIMEOUT, send(channel, messages.clone())));
             }
             sleep(PAUSE).await;
         }
     };
-    core.shutdown.run_until_cancelled(share).await;
+    usage.replica.shutdown.run_until_cancelled(share).await;
 }
 
 /// Takes the reports of another server's agents.
-pub(crate) fn take_shared(core: &Core, shared: SharedUsage) {
+pub(crate) fn take_shared(usage: &Usage, shared: SharedUsage) {
     for NodeReport { node, report } in shared.reports {
-        super::record(core, &node, report.unwrap_or_default());
+        super::record(usage, &node, report.unwrap_or_default());
     }
 }
 
-fn others(core: &Core) -> Vec<Channel> {
-    let members = core.store.peers().borrow().clone();
+fn others(membership: &Membership) -> Vec<Channel> {
+    let members = membership.replica.store.peers().borrow().clone();
     let others = members
         .iter()
-        .filter(|member| member.id != core.store.server_id());
+        .filter(|member| member.id != membership.replica.store.server_id());
     others
-        .filter_map(|member| core.peers.as_ref()?.calls(&member.address).ok())
+        .filter_map(|member| membership.peers.as_ref()?.calls(&member.address).ok())
         .collect()
 }
 

@@ -8,10 +8,10 @@ use skep_api::{Kind, ObjectKey, OperationType, default::NAMESPACE};
 use skep_proto::exec_input::Input;
 
 use super::{Request, review};
-use crate::{core::Core, failure::Failure};
+use crate::{failure::Failure, streams::Streams};
 
 /// Reviews the first message of a stream. A copy counts as the `tar` that `kubectl cp` would run.
-pub(crate) async fn connect(core: &Arc<Core>, caller: &Caller, first: &Input) -> Result<(), Failure> {
+pub(crate) async fn connect(streams: &Arc<Streams>, caller: &Caller, first: &Input) -> Result<(), Failure> {
     let (namespace, pod, subresource, mut options) = match first {
         Input::Start(to) => (
             &to.namespace,
@@ -58,7 +58,7 @@ pub(crate) async fn connect(core: &Arc<Core>, caller: &Caller, first: &Input) ->
         subresource,
         ..Request::new(OperationType::Connect, Kind::Pod, &key, &caller.user)
     };
-    review(core, &core.view(), request, options, Value::default)
+    review(streams, &streams.replica.view(), request, options, Value::default)
         .await
         .map(drop)
 }

@@ -12,9 +12,11 @@ use skep_access::User;
 use skep_api::{Kind, ObjectKey, OperationType, ReinvocationPolicy, WebhookFailurePolicy};
 use skep_state::State;
 
+use crate::streams::Streams;
+
 pub(crate) use self::connect::connect;
 use self::{matching::Hook, review::Verdict};
-use crate::{core::Core, failure::Failure};
+use crate::failure::Failure;
 
 /// A request, as the rules of webhooks see it.
 #[derive(Clone, Copy)]
@@ -31,7 +33,7 @@ pub(crate) struct Request<'a> {
 
 /// The webhooks whose rules match a request.
 pub(crate) struct Chain<'a> {
-    core: &'a Arc<Core>,
+    streams: &'a Arc<Streams>,
     state: &'a State,
     request: Request<'a>,
     mutating: Vec<Hook>,
@@ -60,14 +62,14 @@ impl<'a> Request<'a> {
 impl<'a> Chain<'a> {
     /// `None` if no rule matches. `state` may be a plan's trial state: webhooks are only taken from the committed one.
     pub(crate) fn of(
-        core: &'a Arc<Core>,
+        streams: &'a Arc<Streams>,
         state: &'a State,
         request: Request<'a>,
         old: impl FnOnce() -> Value,
     ) -> Option<Self> {
-        let [mutating, validating] = matching::hooks(&core.view(), &request);
+        let [mutating, validating] = matching::hooks(&streams.replica.view(), &request);
         (!mutating.is_empty() || !validating.is_empty()).then(|| Self {
-            core,
+            streams,
             state,
             request,
             mutating,
@@ -123,7 +125,7 @@ impl<'a> Chain<'a> {
             return Ok(Verdict::default());
         }
         let name = &hook.webhook.name;
-        let why = match review::call(self.core, hook, &self.request, object, &self.old).await {
+        let why = match review::call(self.streams, hook, &self.request, object, &self.old).await {
             Ok(verdict) => return verdict.allowing(name),
             Err(why) => why,
         };
@@ -148,13 +150,13 @@ impl<'a> Chain<'a> {
 
 /// Reviews a request that webhooks can only allow or deny; returns their warnings.
 pub(crate) async fn review(
-    core: &Arc<Core>,
+    streams: &Arc<Streams>,
     state: &State,
     request: Request<'_>,
     mut object: Value,
     old: impl FnOnce() -> Value,
 ) -> Result<Vec<String>, Failure> {
-    let Some(mut chain) = Chain::of(core, state, request, old) else {
+    let Some(mut chain) = Chain::of(streams, state, request, old) else {
         return Ok(Vec::new());
     };
     if chain.mutate(&mut object).await? {

@@ -11,10 +11,10 @@ use skep_http::{Options, Trust};
 
 use super::{Request, matching::Hook};
 use crate::{
-    core::Core,
     failure::Failure,
     outbound::{self, Route},
     stamp::uid,
+    streams::Streams,
 };
 
 /// Room for the request's two objects, which many webhooks echo, and a patch.
@@ -36,7 +36,7 @@ pub(super) struct Verdict {
 /// # Errors
 /// Why there is no usable answer: a case for the failure policy.
 pub(super) async fn call(
-    core: &Arc<Core>,
+    streams: &Arc<Streams>,
     hook: &Hook,
     request: &Request<'_>,
     object: &Value,
@@ -49,7 +49,7 @@ pub(super) async fn call(
         .header(ACCEPT, "application/json")
         .body(Bytes::from(review.to_string()))
         .map_err(|error| error.to_string())?;
-    let response = outbound::send(core, &route, post, &options)
+    let response = outbound::send(streams, &route, post, &options)
         .await
         .map_err(|error| format!("{url}: {error}"))?;
     if !response.status().is_success() {

@@ -4,7 +4,7 @@ use skep_api::{Kind, Object, Service};
 use skep_controllers::Allocation;
 use skep_state::{Change, State, Verb};
 
-use crate::{core::Core, failure::Failure};
+use crate::{failure::Failure, replica::Replica};
 
 /// True where the change creates or updates a Service.
 pub(super) fn concerns(change: &Change) -> bool {
@@ -19,8 +19,8 @@ pub(super) fn concerns(change: &Change) -> bool {
 ///
 /// # Errors
 /// Where one asks for what it cannot have.
-pub(super) fn complete(core: &Core, state: &State, mut change: Change) -> Result<Change, Failure> {
-    let mut allocation = Allocation::new(state, &core.settings.services, rand::random());
+pub(super) fn complete(replica: &Replica, state: &State, mut change: Change) -> Result<Change, Failure> {
+    let mut allocation = Allocation::new(state, &replica.settings.services, rand::random());
     let parts = match &mut change.verb {
         Verb::All(changes) => changes.iter_mut().map(|change| &mut change.verb).collect(),
         verb => vec![verb],

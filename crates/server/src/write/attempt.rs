@@ -15,9 +15,9 @@ use skep_state::{Change, Precondition, State, Verb};
 use super::{
     admission, carry_over,
     edit::{Edit, Edited, Ownership},
+    editor::Editor,
     privileges, reserved, strategy,
     view::{View, check_subresource},
-    writer::Writer,
 };
 use crate::{
     clock::now,
@@ -32,7 +32,7 @@ const UNKNOWN_MANAGER: &str = "unknown";
 
 /// An edit of the version of an object that one state has.
 pub(super) struct Attempt<'a> {
-    writer: &'a Writer<'a>,
+    editor: &'a Editor<'a>,
     edit: &'a Edit,
     view: View<'a>,
     webhooks: Option<Chain<'a>>,
@@ -46,7 +46,7 @@ pub(super) struct Prepared {
 
 impl<'a> Attempt<'a> {
     pub(super) fn new(
-        writer: &'a Writer<'a>,
+        editor: &'a Editor<'a>,
         state: &'a State,
         target: &'a Target,
         edit: &'a Edit,
@@ -58,12 +58,13 @@ impl<'a> Attempt<'a> {
         let live = match edit {
             Edit::Create(_) => None,
             _ if edit.is_apply() && target.subresource.is_none() && state.object(kind, key).is_none() => {
-                writer
-                    .core
-                    .authorize(writer.caller, &Attributes::object("create", kind, key))?;
+                editor
+                    .writer
+                    .authorizer
+                    .authorize(editor.caller, &Attributes::object("create", kind, key))?;
                 None
             }
-            _ => Some(&**admission::live(state, writer.caller, kind, key)?),
+            _ => Some(&**admission::live(state, editor.caller, kind, key)?),
         };
         let view = View::new(state, target, live);
         let operation = if live.is_some() {
@@ -74,13 +75,13 @@ impl<'a> Attempt<'a> {
         let request = Request {
             version: view.version(),
             subresource: view.subresource(),
-            dry_run: writer.commit.dry_run,
-            ..Request::new(operation, kind, key, &writer.caller.user)
+            dry_run: editor.commit.dry_run,
+            ..Request::new(operation, kind, key, &editor.caller.user)
         };
         let old = || view.encode_live().unwrap_or_default();
-        let webhooks = Chain::of(writer.core, state, request, old);
+        let webhooks = Chain::of(&editor.writer.streams, state, request, old);
         Ok(Self {
-            writer,
+            editor,
             edit,
             view,
             webhooks,
@@ -98,12 +99,12 @@ impl<'a> Attempt<'a> {
             warnings,
         } = self
             .edit
-            .carry_out(&self.view, self.manager(), self.writer.validation)?;
+            .carry_out(&self.view, self.manager(), self.editor.validation)?;
         // A manifest that was checked by itself has had its errors and warnings.
         let validation = if warnings.is_some() {
             Validation::Ignore
         } else {
-            self.writer.validation
+            self.editor.validation
         };
         let decoded = self.decode(document, validation).await?;
         let (mut new, mut warnings) = (decoded.object, warnings.unwrap_or(decoded.warnings));
@@ -129,7 +130,7 @@ impl<'a> Attempt<'a> {
 
     fn manager(&self) -> FieldManager<'a> {
         FieldManager {
-            name: match self.writer.commit.author.manager.as_str() {
+            name: match self.editor.commit.author.manager.as_str() {
                 "" => UNKNOWN_MANAGER,
                 name => name,
             },
@@ -176,7 +177,7 @@ impl<'a> Attempt<'a> {
         let mut shown = new.clone();
         // Sidecar injectors look for what the cluster's own rules add. Violations count only after the webhooks.
         if self.view.live.is_none()
-            && admission::complete_new(self.view.state, self.writer.caller, &mut shown).is_err()
+            && admission::complete_new(self.view.state, self.editor.caller, &mut shown).is_err()
         {
             shown = new.clone();
         }
@@ -194,7 +195,7 @@ impl<'a> Attempt<'a> {
 
     /// Image policies come last: a request that is refused anyway asks no registry.
     async fn apply_policies(&self, new: &mut Object) -> Result<Vec<String>, Failure> {
-        let (View { state, live, .. }, Writer { core, caller, .. }) = (&self.view, self.writer);
+        let (View { state, live, .. }, Editor { writer, caller, .. }) = (&self.view, self.editor);
         mesh::check_namespace(state, new)
             .map_err(|why| Failure::Forbidden(Kind::Namespace, new.key(), why))?;
         image_policy::keep_pins(state, *live, new);
@@ -203,9 +204,9 @@ impl<'a> Attempt<'a> {
         pod_security::annotate(state, caller, new);
         warnings.extend(admitted?);
         if self.view.target.subresource.is_none() || self.is_status_with_metadata(new) {
-            warnings.extend(privileges::check(core, state, caller, *live, new)?);
+            warnings.extend(privileges::check(&writer.membership, state, caller, *live, new)?);
         }
-        warnings.extend(image_policy::admit(core, state, *live, new).await?);
+        warnings.extend(image_policy::admit(&writer.images, state, *live, new).await?);
         Ok(warnings)
     }
 
@@ -213,11 +214,11 @@ impl<'a> Attempt<'a> {
         let View {
             state, live, target, ..
         } = self.view;
-        skep_access::admit(state, self.writer.caller, self.view.subresource(), live, new)
+        skep_access::admit(state, self.editor.caller, self.view.subresource(), live, new)
             .map_err(|why| Failure::Forbidden(target.kind, target.key.clone(), why))?;
         let Some(live) = live else {
             admission::check_new(new)?;
-            let warnings = admission::complete_new(state, self.writer.caller, new)?;
+            let warnings = admission::complete_new(state, self.editor.caller, new)?;
             stamp(new.meta_mut(), now());
             return Ok(warnings);
         };

@@ -11,23 +11,23 @@ use skep_state::{Change, State, Verb};
 use super::{
     admission,
     delete::precondition,
-    writer::{Writer, written},
+    editor::{Editor, written},
 };
 use crate::{
-    core::Core,
     failure::Failure,
     webhooks::{self, Request},
+    write::Writer,
 };
 
 /// Binds an unbound pod to a node, whether or not it fits there.
-pub(crate) async fn bind(core: &Arc<Core>, caller: &Caller, request: Bind) -> Result<Written, Failure> {
+pub(crate) async fn bind(writer: &Arc<Writer>, caller: &Caller, request: Bind) -> Result<Written, Failure> {
     let Bind {
         pod,
         document,
         options,
     } = request;
-    let commit = Writer::new(core, caller, options)?.commit;
-    let state = core.read(false).await?;
+    let commit = Editor::new(writer, caller, options)?.commit;
+    let state = writer.replica.read(false).await?;
     let stated = |field: &str| document["metadata"][field].as_str().unwrap_or_default();
     let change = Change {
         only_if: precondition(stated("uid"), stated("resourceVersion"))?,
@@ -41,8 +41,11 @@ pub(crate) async fn bind(core: &Arc<Core>, caller: &Caller, request: Bind) -> Re
         dry_run: commit.dry_run,
         ..Request::new(OperationType::Create, Kind::Pod, &pod, &caller.user)
     };
-    let warnings = webhooks::review(core, &state, review, document, Value::default).await?;
-    Ok(written(commit.write(core, &state, change).await?, warnings))
+    let warnings = webhooks::review(&writer.streams, &state, review, document, Value::default).await?;
+    Ok(written(
+        commit.write(&writer.membership, &state, change).await?,
+        warnings,
+    ))
 }
 
 fn node(state: &State, key: &ObjectKey, target: &Value) -> Result<String, Failure> {

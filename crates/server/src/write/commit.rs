@@ -9,7 +9,7 @@ use skep_proto::request::WriteResult;
 use skep_state::{Applied, Change, Effect, Outcome, Refusal, State};
 
 use super::{ATTEMPTS, allocate};
-use crate::{clock::now, core::Core, failure::Failure, format};
+use crate::{clock::now, failure::Failure, format, membership::Membership, replica::Replica};
 
 /// The options of a write.
 #[derive(Clone, Debug, Default)]
@@ -52,19 +52,22 @@ impl Commit {
     /// run, and if nothing would change.
     pub(super) async fn write_ahead(
         &self,
-        core: &Core,
+        membership: &Membership,
         state: &State,
         change: Change,
     ) -> Result<Applied, Ahead> {
         if let Some(outcome) = self.answered_before(state) {
             return outcome.map_err(|_| Ahead::LookAgain);
         }
-        format::check_change(core, &change).await.map_err(Ahead::Failed)?;
+        format::check_change(membership, &change)
+            .await
+            .map_err(Ahead::Failed)?;
         let tried = state.try_change(&change, now());
         if self.dry_run || !tried.is_ok_and(|applied| applied.effect != Effect::Nothing) {
             return Err(Ahead::LookAgain);
         }
-        let outcomes = core
+        let outcomes = membership
+            .replica
             .propose(&self.request_id, vec![change.by(&self.author, state.format())])
             .await;
         match only(outcomes.map_err(Ahead::Failed)?) {
@@ -80,24 +83,25 @@ impl Commit {
     /// refused attempt does not count as an answer to the request.
     pub(super) async fn write(
         &self,
-        core: &Core,
+        membership: &Membership,
         state: &State,
         change: Change,
     ) -> Result<Applied, Rejected> {
-        format::check_change(core, &change)
+        format::check_change(membership, &change)
             .await
             .map_err(Rejected::Failed)?;
         if !allocate::concerns(&change) {
-            return self.write_complete(core, state, change).await;
+            return self.write_complete(&membership.replica, state, change).await;
         }
         let mut newer = None;
         for attempt in 1.. {
             let state = newer.as_ref().unwrap_or(state);
-            let complete = allocate::complete(core, state, change.clone()).map_err(Rejected::Failed)?;
-            match self.write_complete(core, state, complete).await {
+            let complete =
+                allocate::complete(&membership.replica, state, change.clone()).map_err(Rejected::Failed)?;
+            match self.write_complete(&membership.replica, state, complete).await {
                 // Another write got the address first: there are others.
                 Err(Rejected::Refused(Refusal::Taken { .. })) if attempt < ATTEMPTS => {
-                    newer = Some(core.read(false).await.map_err(Rejected::Failed)?);
+                    newer = Some(membership.replica.read(false).await.map_err(Rejected::Failed)?);
                 }
                 written => return written,
             }
@@ -105,7 +109,12 @@ impl Commit {
         unreachable!("the last attempt returns")
     }
 
-    async fn write_complete(&self, core: &Core, state: &State, change: Change) -> Result<Applied, Rejected> {
+    async fn write_complete(
+        &self,
+        replica: &Replica,
+        state: &State,
+        change: Change,
+    ) -> Result<Applied, Rejected> {
         let tried = state.try_change(&change, now());
         let nothing = matches!(&tried, Ok(applied) if applied.effect == Effect::Nothing);
         if nothing {
@@ -116,7 +125,7 @@ impl Commit {
                 .map(|applied| without_revision(state, applied))
                 .map_err(Rejected::Refused);
         }
-        let outcomes = core
+        let outcomes = replica
             .propose(&self.request_id, vec![change.by(&self.author, state.format())])
             .await
             .map_err(Rejected::Failed)?;

@@ -11,10 +11,10 @@ use skep_state::{Applied, Change, DeleteOptions, Effect, Precondition, Propagati
 
 use super::{admission, commit::Commit, reserved};
 use crate::{
-    core::Core,
     failure::Failure,
     read::Filter,
     webhooks::{self, Request},
+    write::Writer,
 };
 
 /// The most deletions of a collection in flight.
@@ -22,16 +22,20 @@ const AT_ONCE: usize = 64;
 
 /// A request's way of deleting.
 struct Deleter<'a> {
-    core: &'a Arc<Core>,
+    writer: &'a Arc<Writer>,
     caller: &'a Caller,
     commit: Commit,
     only_if: Precondition,
     options: DeleteOptions,
 }
 
-pub(crate) async fn delete(core: &Arc<Core>, caller: &Caller, request: Delete) -> Result<Deleted, Failure> {
-    let deleter = Deleter::new(core, caller, &request.options)?;
-    let state = core.read(false).await?;
+pub(crate) async fn delete(
+    writer: &Arc<Writer>,
+    caller: &Caller,
+    request: Delete,
+) -> Result<Deleted, Failure> {
+    let deleter = Deleter::new(writer, caller, &request.options)?;
+    let state = writer.replica.read(false).await?;
     if let Some(outcome) = deleter.commit.answered_before(&state) {
         return Ok(deleted(outcome?, Vec::new()));
     }
@@ -45,7 +49,7 @@ pub(crate) async fn delete(core: &Arc<Core>, caller: &Caller, request: Delete) -
 
 /// Not atomic: after a failure, some of the objects are deleted. Objects that skep protects are passed over.
 pub(crate) async fn delete_collection(
-    core: &Arc<Core>,
+    writer: &Arc<Writer>,
     caller: &Caller,
     mut request: DeleteCollection,
 ) -> Result<Vec<Deleted>, Failure> {
@@ -58,8 +62,8 @@ pub(crate) async fn delete_collection(
     }
     // An id stands for one entry of the log.
     request.options.request_id.clear();
-    let deleter = Deleter::new(core, caller, &request.options)?;
-    let state = core.read(false).await?;
+    let deleter = Deleter::new(writer, caller, &request.options)?;
+    let state = writer.replica.read(false).await?;
     let filter = Filter::parse(
         &state,
         &kind.alias(),
@@ -89,12 +93,12 @@ pub(crate) async fn delete_collection(
 
 impl<'a> Deleter<'a> {
     fn new(
-        core: &'a Arc<Core>,
+        writer: &'a Arc<Writer>,
         caller: &'a Caller,
         stated: &request::DeleteOptions,
     ) -> Result<Self, Failure> {
         Ok(Self {
-            core,
+            writer,
             caller,
             commit: Commit::new(caller, String::new(), &stated.request_id, stated.dry_run)?,
             only_if: precondition(&stated.uid, &stated.resource_version)?,
@@ -109,7 +113,7 @@ impl<'a> Deleter<'a> {
             dry_run: self.commit.dry_run,
             ..Request::new(OperationType::Delete, kind, &key, &self.caller.user)
         };
-        let warnings = webhooks::review(self.core, state, review, Value::Null, || {
+        let warnings = webhooks::review(&self.writer.streams, state, review, Value::Null, || {
             skep_rest::document(object)
         })
         .await?;
@@ -123,7 +127,7 @@ impl<'a> Deleter<'a> {
         };
         Ok(deleted(
             self.commit
-                .write(self.core, state, Change { only_if, verb })
+                .write(&self.writer.membership, state, Change { only_if, verb })
                 .await?,
             warnings,
         ))

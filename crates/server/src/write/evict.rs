@@ -16,12 +16,14 @@ use super::{
 };
 use crate::{
     clock::now,
-    core::Core,
     failure::Failure,
+    replica::Replica,
+    streams::Streams,
     webhooks::{self, Request},
+    write::Writer,
 };
 
-pub(crate) async fn evict(core: &Arc<Core>, caller: &Caller, request: Evict) -> Result<Deleted, Failure> {
+pub(crate) async fn evict(writer: &Arc<Writer>, caller: &Caller, request: Evict) -> Result<Deleted, Failure> {
     let (key, stated) = (request.pod.clone(), &request.options);
     let commit = Commit::new(caller, String::new(), &stated.request_id, stated.dry_run)?;
     let change = Change {
@@ -32,19 +34,19 @@ pub(crate) async fn evict(core: &Arc<Core>, caller: &Caller, request: Evict) -> 
         },
     };
     for attempt in 0.. {
-        let state = core.read(false).await?;
+        let state = writer.replica.read(false).await?;
         if let Some(outcome) = commit.answered_before(&state) {
             return Ok(deleted(outcome?, Vec::new()));
         }
         let Some(pod) = state.get::<Pod>(&key) else {
             return Err(Failure::NotFound(Kind::Pod, key));
         };
-        let warnings = review(core, caller, &state, &request).await?;
+        let warnings = review(&writer.streams, caller, &state, &request).await?;
         let mut alone = None;
         if request.start_first && !stated.dry_run {
-            alone = replace_first(core, &state, pod).await?;
+            alone = replace_first(&writer.replica, &state, pod).await?;
         }
-        match commit.write(core, &state, change.clone()).await {
+        match commit.write(&writer.membership, &state, change.clone()).await {
             Ok(applied) => return Ok(deleted(applied, warnings)),
             Err(rejected)
                 if rejected.lost_a_race()
@@ -68,7 +70,7 @@ fn explained(failure: Failure, alone: Option<String>) -> Failure {
 }
 
 async fn review(
-    core: &Arc<Core>,
+    streams: &Arc<Streams>,
     caller: &Caller,
     state: &State,
     request: &Evict,
@@ -84,19 +86,19 @@ async fn review(
         "metadata": { "namespace": pod.namespace, "name": pod.name },
         "deleteOptions": { "gracePeriodSeconds": options.grace_seconds },
     });
-    webhooks::review(core, state, review, eviction, Value::default).await
+    webhooks::review(streams, state, review, eviction, Value::default).await
 }
 
 /// Start-first: succeeds if the replacement is ready, is not needed, or cannot be created (returns the reason); otherwise
 /// fails with what is missing.
-async fn replace_first(core: &Core, state: &State, pod: &Pod) -> Result<Option<String>, Failure> {
+async fn replace_first(replica: &Replica, state: &State, pod: &Pod) -> Result<Option<String>, Failure> {
     let Some(set) = replaceable(state, pod) else {
         return Ok(None);
     };
     let now = now();
     if let Some(asked) = keep_up(pod, now) {
         // If the pod was changed concurrently, the next call marks it again.
-        core.propose("", vec![asked]).await?;
+        replica.propose("", vec![asked]).await?;
     }
     match replacement(state, set, pod, now) {
         Replacement::Ready => Ok(None),

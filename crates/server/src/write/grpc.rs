@@ -12,20 +12,22 @@ use skep_proto::{
     request::{Delete, DeleteOptions, Evict, PatchType, Subresource, Target, WriteOptions, Written},
 };
 
+use crate::{replica::Replica, write::Writer};
+
 pub(crate) use super::plan::{apply_plan, plan};
 use super::{
     edit::Edit,
-    writer::{Writer, target_of},
+    editor::{Editor, target_of},
 };
-use crate::{core::Core, failure::Failure, read};
+use crate::{failure::Failure, read};
 
 pub(crate) async fn apply(
-    core: &Arc<Core>,
+    writer: &Arc<Writer>,
     caller: &Caller,
     request: ApplyRequest,
 ) -> Result<WriteResponse, Failure> {
     let manifest = document(request.object)?;
-    let target = target_of(core, &manifest).await?;
+    let target = target_of(&writer.replica, &manifest).await?;
     let (edit, options) = match (request.server_side, request.force_conflicts) {
         (true, force) => (
             Edit::Patch(PatchType::Apply { force }, manifest),
@@ -34,7 +36,7 @@ pub(crate) async fn apply(
         (false, false) => (Edit::ThreeWay(manifest), three_way_options(request.options)),
         (false, true) => return Err(Failure::BadRequest("forceConflicts: needs serverSide".to_owned())),
     };
-    write(core, caller, &target, &edit, options)
+    write(writer, caller, &target, &edit, options)
         .await
         .map_err(|mut failure| {
             // kubectl adds such advice by itself.
@@ -48,14 +50,14 @@ pub(crate) async fn apply(
 }
 
 pub(crate) async fn create(
-    core: &Arc<Core>,
+    writer: &Arc<Writer>,
     caller: &Caller,
     request: CreateRequest,
 ) -> Result<WriteResponse, Failure> {
     let document = document(request.object)?;
-    let target = target_of(core, &document).await?;
+    let target = target_of(&writer.replica, &document).await?;
     write(
-        core,
+        writer,
         caller,
         &target,
         &Edit::Create(document),
@@ -65,14 +67,14 @@ pub(crate) async fn create(
 }
 
 pub(crate) async fn update(
-    core: &Arc<Core>,
+    writer: &Arc<Writer>,
     caller: &Caller,
     request: UpdateRequest,
 ) -> Result<WriteResponse, Failure> {
     let document = document(request.object)?;
-    let target = target_of(core, &document).await?;
+    let target = target_of(&writer.replica, &document).await?;
     write(
-        core,
+        writer,
         caller,
         &target,
         &Edit::Replace(document),
@@ -82,11 +84,11 @@ pub(crate) async fn update(
 }
 
 pub(crate) async fn patch(
-    core: &Arc<Core>,
+    writer: &Arc<Writer>,
     caller: &Caller,
     request: PatchRequest,
 ) -> Result<WriteResponse, Failure> {
-    let (kind, key) = resolve(core, request.r#ref.as_ref()).await?;
+    let (kind, key) = resolve(&writer.replica, request.r#ref.as_ref()).await?;
     let target = Target {
         subresource: subresource(&request.subresource)?,
         ..Target::new(kind, key)
@@ -99,7 +101,7 @@ pub(crate) async fn patch(
     let missing = || Failure::BadRequest("patch: say what to change".to_owned());
     let patch = request.patch.map(convert::value_from_proto).ok_or_else(missing)?;
     write(
-        core,
+        writer,
         caller,
         &target,
         &Edit::Patch(r#type, patch),
@@ -109,12 +111,14 @@ pub(crate) async fn patch(
 }
 
 pub(crate) async fn delete(
-    core: &Arc<Core>,
+    writer: &Arc<Writer>,
     caller: &Caller,
     request: DeleteRequest,
 ) -> Result<DeleteResponse, Failure> {
-    let (kind, key) = resolve(core, request.r#ref.as_ref()).await?;
-    core.authorize(caller, &Attributes::object("delete", kind, &key))?;
+    let (kind, key) = resolve(&writer.replica, request.r#ref.as_ref()).await?;
+    writer
+        .authorizer
+        .authorize(caller, &Attributes::object("delete", kind, &key))?;
     let options = DeleteOptions {
         propagation: request.propagation(),
         grace_seconds: request.grace_period_seconds,
@@ -123,15 +127,15 @@ pub(crate) async fn delete(
         dry_run: request.dry_run,
         request_id: request.request_id,
     };
-    let deleted = super::delete(core, caller, Delete { kind, key, options }).await?;
+    let deleted = super::delete(writer, caller, Delete { kind, key, options }).await?;
     Ok(DeleteResponse {
-        object: visible(core, caller, &deleted.object),
+        object: visible(&writer.replica, caller, &deleted.object),
         gone: deleted.gone,
     })
 }
 
 pub(crate) async fn evict(
-    core: &Arc<Core>,
+    writer: &Arc<Writer>,
     caller: &Caller,
     request: EvictRequest,
 ) -> Result<EvictResponse, Failure> {
@@ -139,7 +143,7 @@ pub(crate) async fn evict(
         "" => ObjectKey::new(default::NAMESPACE, &request.pod),
         namespace => ObjectKey::new(namespace, &request.pod),
     };
-    core.authorize(
+    writer.authorizer.authorize(
         caller,
         &Attributes::object("create", Kind::Pod, &pod).subresource("eviction"),
     )?;
@@ -152,7 +156,7 @@ pub(crate) async fn evict(
         ..DeleteOptions::default()
     };
     let evicted = super::evict(
-        core,
+        writer,
         caller,
         Evict {
             pod,
@@ -162,13 +166,13 @@ pub(crate) async fn evict(
     )
     .await?;
     Ok(EvictResponse {
-        object: visible(core, caller, &evicted.object),
+        object: visible(&writer.replica, caller, &evicted.object),
         gone: evicted.gone,
     })
 }
 
 async fn write(
-    core: &Arc<Core>,
+    writer: &Arc<Writer>,
     caller: &Caller,
     target: &Target,
     edit: &Edit,
@@ -186,12 +190,12 @@ async fn write(
         Edit::Replace(body) => (Attributes::object("update", *kind, key), body),
         Edit::Patch(_, body) | Edit::ThreeWay(body) => (Attributes::object("patch", *kind, key), body),
     };
-    core.authorize(
+    writer.authorizer.authorize(
         caller,
         &attributes.subresource(subresource.map_or("", Subresource::as_str)),
     )?;
     caller.record_request(|| body.clone());
-    let written = Writer::new(core, caller, options)?.write(target, edit).await?;
+    let written = Editor::new(writer, caller, options)?.write(target, edit).await?;
     caller.record_response(|| written.object.to_value());
     let Written {
         object,
@@ -199,7 +203,7 @@ async fn write(
         warnings,
     } = written;
     let object = match subresource {
-        Some(Subresource::Scale) => visible(core, caller, &object),
+        Some(Subresource::Scale) => visible(&writer.replica, caller, &object),
         _ => Some(convert::to_struct(&object)),
     };
     Ok(WriteResponse {
@@ -210,9 +214,9 @@ async fn write(
 }
 
 /// The permission to scale, evict or delete an object is not the permission to read it.
-fn visible(core: &Core, caller: &Caller, object: &Object) -> Option<Struct> {
+fn visible(replica: &Replica, caller: &Caller, object: &Object) -> Option<Struct> {
     let get = Attributes::object("get", object.kind(), &object.key());
-    if skep_access::allows(&core.view(), &caller.user, &get) {
+    if skep_access::allows(&replica.view(), &caller.user, &get) {
         return Some(convert::to_struct(object));
     }
     let (kind, metadata) = (object.kind(), object.meta().clone().identity());
@@ -221,11 +225,11 @@ fn visible(core: &Core, caller: &Caller, object: &Object) -> Option<Struct> {
     )
 }
 
-async fn resolve(core: &Core, reference: Option<&ObjectRef>) -> Result<(Kind, ObjectKey), Failure> {
-    match read::resolve(&core.view(), reference) {
+async fn resolve(replica: &Replica, reference: Option<&ObjectRef>) -> Result<(Kind, ObjectKey), Failure> {
+    match read::resolve(&replica.view(), reference) {
         Ok(resolved) => Ok(resolved),
         // Another server may just have added the kind.
-        Err(_) => read::resolve(&core.read(false).await?, reference),
+        Err(_) => read::resolve(&replica.read(false).await?, reference),
     }
 }
 

@@ -1,6 +1,6 @@
 //! Write requests, over any protocol: from a document to a change in the log.
 //!
-//! `writer` repeats an `attempt` until it wins the race for the object. An attempt turns the `edit` into a document, decodes
+//! `editor` repeats an `attempt` until it wins the race for the object. An attempt turns the `edit` into a document, decodes
 //! it in the client's `view`, records field managers, runs admission, and hands the change to `commit`.
 //!
 //! The functions here expect the request's verb to be authorized already; those of [`grpc`] authorize it.
@@ -15,6 +15,7 @@ mod cuts;
 mod delete;
 mod differences;
 mod edit;
+mod editor;
 mod evict;
 mod fingerprint;
 pub(crate) mod grpc;
@@ -26,16 +27,29 @@ mod reserved;
 mod scale;
 mod strategy;
 mod view;
-mod writer;
+
+use crate::{
+    authorize::Authorizer, images::Images, membership::Membership, replica::Replica, streams::Streams,
+};
+use std::sync::Arc;
 
 pub(crate) use admission::NAMESPACE_LABEL;
 pub(crate) use bind::bind;
 pub(crate) use delete::{delete, delete_collection};
+pub(crate) use editor::{admit_pod, create, patch, update};
 pub(crate) use evict::evict;
 pub(crate) use rebalance::plan_rebalance;
 pub(crate) use reserved::SYSTEM_NAMESPACES;
 pub(crate) use scale::scale_of;
-pub(crate) use writer::{admit_pod, create, patch, update};
 
 /// The most attempts of a write that conflicts with others.
 const ATTEMPTS: u32 = 6;
+
+/// Admits and commits the writes of clients, calling webhooks and registries where admission needs them.
+pub(crate) struct Writer {
+    pub replica: Arc<Replica>,
+    pub membership: Arc<Membership>,
+    pub authorizer: Arc<Authorizer>,
+    pub streams: Arc<Streams>,
+    pub images: Arc<Images>,
+}

@@ -15,9 +15,9 @@ use skep_state::{Change, Entry, Outcome, Refusal, State, Verb};
 
 use super::{
     ATTEMPTS, admission, attempt::Prepared, commit::result_of, cuts, differences::differences, edit::Edit,
-    fingerprint::Fingerprints, grpc::three_way_options, writer::Writer,
+    editor::Editor, fingerprint::Fingerprints, grpc::three_way_options,
 };
-use crate::{clock::now, core::Core, failure::Failure, format};
+use crate::{clock::now, failure::Failure, format, write::Writer};
 
 /// The most documents in a plan.
 const OBJECTS_MAX: usize = 1000;
@@ -27,7 +27,7 @@ const REVISION_CHARS: usize = 16;
 
 /// Predicts the effect of applying the documents.
 pub(crate) async fn plan(
-    core: &Arc<Core>,
+    writer: &Arc<Writer>,
     caller: &Caller,
     request: PlanRequest,
 ) -> Result<PlanResponse, Failure> {
@@ -36,32 +36,38 @@ pub(crate) async fn plan(
         dry_run: true,
         ..WriteOptions::default()
     };
-    let writer = Writer::new(core, caller, three_way_options(Some(options)))?;
+    let editor = Editor::new(writer, caller, three_way_options(Some(options)))?;
     let manifests = manifests(request.objects)?;
-    Ok(Planned::of(&writer, &manifests, core.read(false).await?)
-        .await?
-        .response)
+    Ok(
+        Planned::of(&editor, &manifests, writer.replica.read(false).await?)
+            .await?
+            .response,
+    )
 }
 
 /// Applies all documents atomically if the plan still holds.
 pub(crate) async fn apply_plan(
-    core: &Arc<Core>,
+    writer: &Arc<Writer>,
     caller: &Caller,
     request: ApplyPlanRequest,
 ) -> Result<ApplyPlanResponse, Failure> {
-    let writer = Writer::new(core, caller, three_way_options(request.options))?;
+    let editor = Editor::new(writer, caller, three_way_options(request.options))?;
     let manifests = manifests(request.objects)?;
     for _ in 0..ATTEMPTS {
-        let state = core.read(false).await?;
-        let planned = Planned::of(&writer, &manifests, state.clone()).await?;
+        let state = writer.replica.read(false).await?;
+        let planned = Planned::of(&editor, &manifests, state.clone()).await?;
         planned.check(&request.revision)?;
         let written = planned.written();
-        if planned.changes.is_empty() || writer.commit.dry_run {
+        if planned.changes.is_empty() || editor.commit.dry_run {
             return Ok(ApplyPlanResponse { written });
         }
-        match writer
+        match editor
             .commit
-            .write(core, &state, Change::new(Verb::All(planned.changes)))
+            .write(
+                &writer.membership,
+                &state,
+                Change::new(Verb::All(planned.changes)),
+            )
             .await
         {
             Ok(_) => return Ok(ApplyPlanResponse { written }),
@@ -95,15 +101,15 @@ struct Planned {
 }
 
 impl Planned {
-    async fn of(writer: &Writer<'_>, manifests: &[Value], state: State) -> Result<Self, Failure> {
+    async fn of(editor: &Editor<'_>, manifests: &[Value], state: State) -> Result<Self, Failure> {
         let (mut planned, mut after) = (Self::default(), state.clone());
         for manifest in manifests {
-            if let Err(failure) = planned.add(writer, manifest, &mut after).await {
+            if let Err(failure) = planned.add(editor, manifest, &mut after).await {
                 planned.fail(manifest, failure);
             }
             tokio::task::yield_now().await;
         }
-        let (settings, caller) = (writer.core.settings.clone(), writer.caller.clone());
+        let (settings, caller) = (editor.writer.replica.settings.clone(), editor.caller.clone());
         // Planning for a large cluster takes a while, so it runs on a blocking thread.
         let finished = tokio::task::spawn_blocking(move || {
             planned.foresee(&state, after, &settings);
@@ -118,20 +124,21 @@ impl Planned {
             .map_err(|error| Failure::Internal(error.to_string()))
     }
 
-    async fn add(&mut self, writer: &Writer<'_>, manifest: &Value, after: &mut State) -> Result<(), Failure> {
+    async fn add(&mut self, editor: &Editor<'_>, manifest: &Value, after: &mut State) -> Result<(), Failure> {
         let target = admission::target_of(after, manifest)?;
         // A plan shows the values that it would replace.
         for verb in ["get", "patch"] {
-            writer
-                .core
-                .authorize(writer.caller, &Attributes::object(verb, target.kind, &target.key))?;
+            editor
+                .writer
+                .authorizer
+                .authorize(editor.caller, &Attributes::object(verb, target.kind, &target.key))?;
         }
-        writer.caller.record_request(|| manifest.clone());
+        editor.caller.record_request(|| manifest.clone());
         let before = after.object(target.kind, &target.key).cloned();
-        let Prepared { change, warnings } = writer
+        let Prepared { change, warnings } = editor
             .prepare(after, &target, &Edit::ThreeWay(manifest.clone()))
             .await?;
-        format::check_change(writer.core, &change).await?;
+        format::check_change(&editor.writer.membership, &change).await?;
         let applied = try_on(after, &change)?;
         let result = result_of(&applied);
         self.response.objects.push(PlannedObject {

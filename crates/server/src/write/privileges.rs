@@ -6,11 +6,11 @@ use skep_controllers::admission::privileges::{self, Request};
 use skep_state::State;
 
 use super::admission::not_admitted;
-use crate::{core::Core, failure::Failure};
+use crate::{failure::Failure, membership::Membership};
 
 /// Returns warnings for the author. `live` is `None` for a new object.
 pub(super) fn check(
-    core: &Core,
+    membership: &Membership,
     state: &State,
     caller: &Caller,
     live: Option<&Object>,
@@ -22,7 +22,7 @@ pub(super) fn check(
     }
     // A binding within the namespace counts for neither: its subjects are the ones whom the boundary is for.
     let may = |verb: &str, kind: Kind| allows(state, &caller.user, &Attributes::collection(verb, kind, ""));
-    let ports = core
+    let ports = membership
         .addresses
         .iter()
         .filter(|address| address.starts_with("https://"));

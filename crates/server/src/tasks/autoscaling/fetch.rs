@@ -14,8 +14,8 @@ use skep_http::{Options, Trust};
 use tokio::{sync::Semaphore, time::timeout};
 
 use crate::{
-    core::Core,
     outbound::{self, Route},
+    tasks::autoscaling::Autoscaling,
 };
 
 /// Of a request, with its wait for a permit.
@@ -33,7 +33,7 @@ type Peer = (Route, Trust);
 pub(super) type Answer = Result<Vec<Series>, String>;
 
 struct Fetch<'a> {
-    core: &'a Arc<Core>,
+    autoscaling: &'a Arc<Autoscaling>,
     autoscaler: &'a HorizontalPodAutoscaler,
     metric: Metric<'a>,
     source: Source,
@@ -41,14 +41,14 @@ struct Fetch<'a> {
 }
 
 /// One answer for each of the autoscaler's metrics; an empty one for resources.
-pub(super) async fn all(core: &Arc<Core>, autoscaler: &HorizontalPodAutoscaler) -> Vec<Answer> {
+pub(super) async fn all(autoscaling: &Arc<Autoscaling>, autoscaler: &HorizontalPodAutoscaler) -> Vec<Answer> {
     let (sources, permits) = (Extensions::of(autoscaler).sources, &Semaphore::new(REQUESTS_MAX));
     let mut answers = Vec::new();
     for metric in autoscaler.spec.metrics.iter().filter_map(MetricSpec::metric) {
         let source = sources.get(metric.name).cloned().unwrap_or_default();
         answers.push(
             Fetch {
-                core,
+                autoscaling,
                 autoscaler,
                 metric,
                 source,
@@ -68,7 +68,11 @@ impl Fetch<'_> {
         if let Origin::Configured(name) = &self.source.origin {
             return self.ask_configured(name).await;
         }
-        let pods = query::pods_to_ask(&self.core.view(), self.autoscaler, &self.source.origin)?;
+        let pods = query::pods_to_ask(
+            &self.autoscaling.replica.view(),
+            self.autoscaler,
+            &self.source.origin,
+        )?;
         let answers = join_all(pods.into_iter().map(|(pod, port)| self.ask_pod(pod, port))).await;
         // Single pods that do not answer count as pods without a sample.
         match answers.first() {
@@ -89,8 +93,8 @@ impl Fetch<'_> {
     async fn ask_configured(&self, name: &str) -> Answer {
         let namespace = &self.autoscaler.metadata.namespace;
         let configured = self
-            .core
             .autoscaling
+            .config
             .metric_source(name, namespace)
             .ok_or_else(|| {
                 format!(
@@ -141,7 +145,7 @@ impl Fetch<'_> {
         };
         let exchange = async {
             let _permit = self.permits.acquire().await;
-            outbound::send(self.core, &route, request, &options)
+            outbound::send(&self.autoscaling.streams, &route, request, &options)
                 .await
                 .map_err(|error| error.to_string())
         };

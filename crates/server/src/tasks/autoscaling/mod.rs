@@ -6,71 +6,139 @@ mod nodes;
 mod pods;
 mod provision;
 
-use std::{collections::BTreeSet, convert::Infallible, future::pending, sync::Arc, time::Duration};
+use std::{sync::Arc, time::Duration};
 
-use skep_api::{HorizontalPodAutoscaler, NodePool};
+use skep_api::{Kind, NodePool, Resource};
 use skep_controllers::{Transaction, events};
-use tokio::{task::JoinSet, time::sleep};
+use skep_providers::config::AutoscalingConfig;
+use skep_state::{State, StateEvent};
 
-use crate::{clock::now, core::Core, stamp::stamp_new};
+use crate::{
+    clock::now,
+    failure::Failure,
+    replica::Replica,
+    stamp::stamp_new,
+    streams::Streams,
+    tasks::{
+        queue::{Again, KeyedQueue, WakeFilter, When},
+        runner::Task,
+    },
+    usage::Usage,
+};
 
-/// Debounce of changes of the state.
-const PAUSE: Duration = Duration::from_millis(500);
+const DEBOUNCE: Duration = Duration::from_millis(500);
 
-/// Runs until dropped.
-pub(crate) async fn autoscale(core: &Arc<Core>) -> Infallible {
-    tokio::select! {
-        biased;
-        never = supervise(core) => never,
-        never = nodes::run(core) => never,
+/// What the autoscalers measure with and act on.
+pub(crate) struct Autoscaling {
+    pub replica: Arc<Replica>,
+    pub streams: Arc<Streams>,
+    pub usage: Arc<Usage>,
+    pub config: AutoscalingConfig,
+}
+
+/// One loop for each horizontal pod autoscaler.
+pub(super) struct PodAutoscaling(pub Arc<Autoscaling>);
+
+/// One loop for the provider of each autoscaled pool.
+pub(super) struct Provisioning(pub Arc<Autoscaling>);
+
+/// The node autoscaler, while a pool needs it.
+pub(super) struct NodeAutoscaling(pub Arc<Autoscaling>);
+
+/// Wakes the uid of each changed object of a kind.
+pub(super) struct Uids(Kind);
+
+impl Task for PodAutoscaling {
+    const NAME: &'static str = "pod-autoscaler";
+    const CONCURRENCY: usize = usize::MAX;
+    const DEBOUNCE: Duration = DEBOUNCE;
+    const BUDGET: Option<Duration> = None;
+
+    type Queue = KeyedQueue<Uids>;
+
+    fn queue(&self) -> Self::Queue {
+        KeyedQueue::new(Uids(Kind::HorizontalPodAutoscaler))
+    }
+
+    async fn reconcile(&self, uid: String) -> Result<Again, Failure> {
+        pods::run(self.0.clone(), uid).await;
+        Ok(Again::OnChange)
     }
 }
 
-/// Starts the tasks. Each returns the uid of its object when that no longer needs it.
-async fn supervise(core: &Arc<Core>) -> Infallible {
-    let mut revisions = core.revisions();
-    let (mut tasks, mut running) = (JoinSet::new(), BTreeSet::new());
-    loop {
-        revisions.borrow_and_update();
-        for autoscaler in core.view().list::<HorizontalPodAutoscaler>(None) {
-            if running.insert(autoscaler.metadata.uid.clone()) {
-                tasks.spawn(pods::run(core.clone(), autoscaler.metadata.uid.clone()));
-            }
-        }
-        for pool in core.view().list::<NodePool>(None) {
-            if let Some(settings) = &pool.spec.autoscaling
-                && running.insert(pool.metadata.uid.clone())
-            {
-                tasks.spawn(provision::run(
-                    core.clone(),
-                    pool.metadata.uid.clone(),
-                    settings.provider.clone(),
-                ));
-            }
-        }
-        tokio::select! {
-            biased;
-            Some(ended) = tasks.join_next() => { running.remove(&ended.expect("no autoscaler panics")); }
-            changed = revisions.changed() => if changed.is_err() { return pending().await },
-        }
-        sleep(PAUSE).await;
+impl Task for Provisioning {
+    const NAME: &'static str = "provisioner";
+    const CONCURRENCY: usize = usize::MAX;
+    const DEBOUNCE: Duration = DEBOUNCE;
+    const BUDGET: Option<Duration> = None;
+
+    type Queue = KeyedQueue<Uids>;
+
+    fn queue(&self) -> Self::Queue {
+        KeyedQueue::new(Uids(Kind::NodePool))
+    }
+
+    async fn reconcile(&self, uid: String) -> Result<Again, Failure> {
+        let pool = self.0.replica.view().by_uid(&uid).cloned();
+        let settings = pool
+            .as_deref()
+            .and_then(|pool| NodePool::from_object(pool)?.spec.autoscaling.as_ref());
+        let Some(provider) = settings.map(|settings| settings.provider.clone()) else {
+            return Ok(Again::OnChange);
+        };
+        provision::run(self.0.clone(), uid, provider).await;
+        // The pool may have another provider.
+        Ok(Again::After(DEBOUNCE))
+    }
+}
+
+impl Task for NodeAutoscaling {
+    const NAME: &'static str = "node-autoscaler";
+    const DEBOUNCE: Duration = DEBOUNCE;
+    const BUDGET: Option<Duration> = None;
+
+    type Queue = KeyedQueue<When>;
+
+    fn queue(&self) -> Self::Queue {
+        KeyedQueue::new(When(|event| event.kind == Kind::NodePool))
+    }
+
+    async fn reconcile(&self, (): ()) -> Result<Again, Failure> {
+        nodes::run(&self.0).await;
+        Ok(Again::OnChange)
+    }
+}
+
+impl WakeFilter for Uids {
+    type Key = String;
+
+    fn all(&self, state: &State) -> Vec<String> {
+        state
+            .objects(self.0, None)
+            .map(|object| object.meta().uid.clone())
+            .collect()
+    }
+
+    fn woken_by(&self, _: &State, event: &StateEvent) -> Vec<String> {
+        let changed = event.after.as_ref().filter(|_| event.kind == self.0);
+        Vec::from_iter(changed.map(|object| object.meta().uid.clone()))
     }
 }
 
 /// True if the changes were applied; then the events are recorded.
-async fn commit(core: &Core, transaction: Transaction) -> bool {
+async fn commit(replica: &Replica, transaction: Transaction) -> bool {
     let (change, notes) = transaction.into_parts();
     if let Some(change) = change {
-        let outcomes = core.propose("", vec![change]).await;
+        let outcomes = replica.propose("", vec![change]).await;
         if !outcomes.is_ok_and(|outcomes| outcomes.iter().all(Result::is_ok)) {
             return false;
         }
     }
-    let mut record = events::record(&core.view(), &notes, "", now());
+    let mut record = events::record(&replica.view(), &notes, "", now());
     if !record.is_empty() {
         stamp_new(&mut record, now());
         // Events are best effort.
-        core.propose("", record).await.ok();
+        replica.propose("", record).await.ok();
     }
     true
 }

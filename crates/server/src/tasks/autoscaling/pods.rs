@@ -13,22 +13,24 @@ use super::{
     commit,
     fetch::{self, Answer},
 };
-use crate::{clock::now, core::Core};
+use crate::{clock::now, tasks::autoscaling::Autoscaling};
 
 /// Attempts of a decision whose write conflicts, as with the status updates of a busy workload.
 const ATTEMPTS: usize = 8;
 
 /// Runs until the autoscaler is deleted; returns its uid.
-pub(super) async fn run(core: Arc<Core>, uid: String) -> String {
+pub(super) async fn run(autoscaling: Arc<Autoscaling>, uid: String) -> String {
     let (began, mut history) = (Instant::now(), History::default());
     let load = || {
-        core.view()
+        autoscaling
+            .replica
+            .view()
             .by_uid(&uid)
             .and_then(|object| HorizontalPodAutoscaler::from_object(object).cloned())
     };
     while let Some(asked) = load() {
         let tick = Instant::now();
-        let answers = fetch::all(&core, &asked).await;
+        let answers = fetch::all(&autoscaling, &asked).await;
         for _ in 0..ATTEMPTS {
             let Some(current) =
                 load().filter(|current| current.spec == asked.spec && !current.metadata.is_deleting())
@@ -37,8 +39,8 @@ pub(super) async fn run(core: Arc<Core>, uid: String) -> String {
             };
             let mut next = history.clone();
             if commit(
-                &core,
-                evaluate(&core, &current, &answers, tick - began, &mut next),
+                &autoscaling.replica,
+                evaluate(&autoscaling.usage, &current, &answers, tick - began, &mut next),
             )
             .await
             {
@@ -52,7 +54,7 @@ pub(super) async fn run(core: Arc<Core>, uid: String) -> String {
 }
 
 fn evaluate(
-    core: &Core,
+    measured: &crate::usage::Usage,
     autoscaler: &HorizontalPodAutoscaler,
     custom: &[Answer],
     at: Duration,
@@ -60,7 +62,7 @@ fn evaluate(
 ) -> Transaction {
     let now = now();
     let usage = |pod: &Pod, container: Option<&str>| {
-        let samples = core.metrics.window().pod(pod, now)?;
+        let samples = measured.window().pod(pod, now)?;
         let sample = match container {
             Some(wanted) => samples.containers.iter().find(|(name, _)| name == wanted)?.1,
             None => samples.total,
@@ -73,7 +75,7 @@ fn evaluate(
         })
     };
     autoscaler::evaluate(
-        &core.view(),
+        &measured.replica.view(),
         autoscaler,
         &Readings {
             now,

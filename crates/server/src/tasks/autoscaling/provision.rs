@@ -13,26 +13,30 @@ use skep_state::{Change, Precondition, State};
 use tokio::time::{Instant, sleep};
 
 use super::commit;
-use crate::{agents::remove_node, clock::now, core::Core, failure::Failure, join};
+use crate::{agents::remove_node, clock::now, failure::Failure, join, tasks::autoscaling::Autoscaling};
 
 /// Interval between syncs while machines come or go or the provider fails, and otherwise.
 const BUSY_INTERVAL: Duration = Duration::from_secs(5);
 const QUIET_INTERVAL: Duration = Duration::from_secs(60);
 
 struct PoolCluster {
-    core: Arc<Core>,
+    autoscaling: Arc<Autoscaling>,
     uid: String,
     provider: String,
 }
 
 /// Runs while the pool has this provider; returns the pool's uid.
-pub(super) async fn run(core: Arc<Core>, uid: String, provider: String) -> String {
-    let cluster = PoolCluster { core, uid, provider };
-    let (core, name) = (&cluster.core, &cluster.provider);
-    let mut provisioner = Provisioner::new(&cluster, name, core.autoscaling.providers.get(name));
+pub(super) async fn run(autoscaling: Arc<Autoscaling>, uid: String, provider: String) -> String {
+    let cluster = PoolCluster {
+        autoscaling,
+        uid,
+        provider,
+    };
+    let (autoscaling, name) = (&cluster.autoscaling, &cluster.provider);
+    let mut provisioner = Provisioner::new(&cluster, name, autoscaling.config.providers.get(name));
     let mut synced: Option<Instant> = None;
     loop {
-        let Some(interval) = cluster.find(&core.view()).map(interval) else {
+        let Some(interval) = cluster.find(&autoscaling.replica.view()).map(interval) else {
             return cluster.uid.clone();
         };
         if synced.is_none_or(|at| at.elapsed() >= interval) {
@@ -72,14 +76,17 @@ impl Cluster for PoolCluster {
     }
 
     async fn pool(&self) -> Result<NodePool, ProviderError> {
-        let state = self.core.read(false).await.map_err(unavailable)?;
-        let pool = self.find(&state).filter(|_| self.core.leads()).cloned();
+        let state = self.autoscaling.replica.read(false).await.map_err(unavailable)?;
+        let pool = self
+            .find(&state)
+            .filter(|_| self.autoscaling.replica.leads())
+            .cloned();
         pool.ok_or_else(|| ProviderError::Cluster("the pool or the leader has changed".to_owned()))
     }
 
     async fn write(&self, pool: NodePool) -> Result<bool, ProviderError> {
         let known = self
-            .find(&self.core.view())
+            .find(&self.autoscaling.replica.view())
             .map(|pool| pool.status.backoffs.clone())
             .unwrap_or_default();
         let mut events = Vec::new();
@@ -101,11 +108,11 @@ impl Cluster for PoolCluster {
             only_if: Precondition::of(&object),
             ..Change::update_status(object)
         }];
-        Ok(commit(&self.core, Transaction { changes, events }).await)
+        Ok(commit(&self.autoscaling.replica, Transaction { changes, events }).await)
     }
 
     fn node(&self, id: &str) -> Option<Node> {
-        let state = self.core.view();
+        let state = self.autoscaling.replica.view();
         let named = state.get::<Node>(&ObjectKey::cluster(id));
         named
             .or_else(|| state.list::<Node>(None).find(|node| node.is_instance(id)))
@@ -113,7 +120,7 @@ impl Cluster for PoolCluster {
     }
 
     async fn join(&self, uses: u32, lifetime_seconds: u64) -> Result<Option<Join>, ProviderError> {
-        if self.core.home.is_none() {
+        if self.autoscaling.usage.membership.identity.is_none() {
             return Ok(None);
         }
         let request = CreateTokenRequest {
@@ -121,9 +128,11 @@ impl Cluster for PoolCluster {
             lifetime_seconds,
             uses,
         };
-        let token = join::new_token(&self.core, &request).await.map_err(unavailable)?;
+        let token = join::new_token(&self.autoscaling.replica, &request)
+            .await
+            .map_err(unavailable)?;
         Ok(Some(Join {
-            servers: join::servers(&self.core),
+            servers: join::servers(&self.autoscaling.usage.membership),
             token,
         }))
     }
@@ -133,7 +142,7 @@ impl Cluster for PoolCluster {
             name: name.to_owned(),
             even_if_ready: false,
         };
-        remove_node(&self.core, &request)
+        remove_node(&self.autoscaling.streams.agents, &request)
             .await
             .map(drop)
             .map_err(unavailable)

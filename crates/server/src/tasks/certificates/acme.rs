@@ -19,14 +19,14 @@ use skep_state::{Change, State};
 use tonic::Status;
 
 use super::{answers::OnNodes, record};
-use crate::core::Core;
+use crate::{network::Network, replica::Replica};
 
 /// Uses the issuer's account, or registers one and keeps its key in the secret named.
 ///
 /// # Errors
 /// Says what to do.
 pub(super) async fn enter(
-    core: &Core,
+    replica: &Replica,
     state: &State,
     issuer: AnyIssuer<'_>,
 ) -> Result<AcmeIssuerStatus, String> {
@@ -38,7 +38,7 @@ pub(super) async fn enter(
             let binding = binding(state, issuer, spec)?;
             let registered = acme::register(&server, &spec.email, binding.as_ref()).await;
             let (account, key) = registered.map_err(|error| error.to_string())?;
-            keep(core, state, issuer, spec, &key).await?;
+            keep(replica, state, issuer, spec, &key).await?;
             account
         }
     };
@@ -53,7 +53,7 @@ pub(super) async fn enter(
 /// # Errors
 /// Says what to do.
 pub(super) async fn order(
-    core: &Arc<Core>,
+    network: &Arc<Network>,
     state: &State,
     issuer: AnyIssuer<'_>,
     hosts: &BTreeSet<String>,
@@ -69,7 +69,7 @@ pub(super) async fn order(
         )
     })?;
     let account = login(&server, issuer, spec, &key).await?;
-    let answers = OnNodes::new(core);
+    let answers = OnNodes::new(network);
     let ordered = acme::order(&server, &account, hosts, request, &answers).await;
     answers.withdraw().await;
     ordered.map_err(|error| error.to_string())
@@ -129,7 +129,7 @@ fn text(secret: &Secret, key: &ObjectKey, name: &str) -> Result<String, String> 
 }
 
 async fn keep(
-    core: &Core,
+    replica: &Replica,
     state: &State,
     issuer: AnyIssuer<'_>,
     spec: &AcmeIssuer,
@@ -151,7 +151,7 @@ async fn keep(
         r#type: OPAQUE_SECRET.to_owned(),
         ..Secret::default()
     };
-    let written = record::write(core, vec![Change::create(secret)], &[]).await;
+    let written = record::write(replica, vec![Change::create(secret)], &[]).await;
     let outcome = written
         .map_err(|failure| Status::from(failure).message().to_owned())?
         .pop();

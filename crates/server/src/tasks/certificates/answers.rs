@@ -10,7 +10,7 @@ use skep_state::{Change, DeleteOptions};
 use tonic::Status;
 
 use super::record;
-use crate::{core::Core, failure::Failure};
+use crate::{failure::Failure, network::Network, replica::Replica};
 
 /// The namespace of the ConfigMaps.
 const NAMESPACE: &str = "kube-system";
@@ -19,14 +19,14 @@ const PREFIX: &str = "acme-challenge-";
 
 /// The answers of an order.
 pub(super) struct OnNodes {
-    core: Arc<Core>,
+    network: Arc<Network>,
     made: Mutex<Vec<Arc<Object>>>,
 }
 
 impl OnNodes {
-    pub(super) fn new(core: &Arc<Core>) -> Self {
+    pub(super) fn new(network: &Arc<Network>) -> Self {
         Self {
-            core: core.clone(),
+            network: network.clone(),
             made: Mutex::default(),
         }
     }
@@ -34,18 +34,18 @@ impl OnNodes {
     /// Removes them.
     pub(super) async fn withdraw(self) {
         let made = self.made.into_inner().expect("no holder panics");
-        remove(&self.core, deletions(made.iter())).await;
+        remove(&self.network.replica, deletions(made.iter())).await;
     }
 
     async fn try_publish(&self, answers: &[Answer]) -> Result<(), Failure> {
         let changes = answers.iter().map(|answer| Change::create(map(answer))).collect();
         let mut revision = 0;
-        for outcome in record::write(&self.core, changes, &[]).await? {
+        for outcome in record::write(&self.network.replica, changes, &[]).await? {
             let applied = outcome?;
             revision = applied.revision;
             self.made.lock().expect("no holder panics").push(applied.object);
         }
-        self.core.network.reached(revision).await;
+        self.network.reached(revision).await;
         Ok(())
     }
 }
@@ -59,9 +59,9 @@ impl Answers for OnNodes {
 }
 
 /// Removes what an earlier leader has left behind.
-pub(super) async fn clear(core: &Core) {
+pub(super) async fn clear(replica: &Replica) {
     let left = {
-        let state = core.state();
+        let state = replica.state();
         let maps = state.objects(Kind::ConfigMap, Some(NAMESPACE));
         let is_answer = |map: &&Arc<Object>| {
             let meta = map.meta();
@@ -69,7 +69,7 @@ pub(super) async fn clear(core: &Core) {
         };
         deletions(maps.filter(is_answer))
     };
-    remove(core, left).await;
+    remove(replica, left).await;
 }
 
 fn deletions<'a>(maps: impl Iterator<Item = &'a Arc<Object>>) -> Vec<Change> {
@@ -77,8 +77,8 @@ fn deletions<'a>(maps: impl Iterator<Item = &'a Arc<Object>>) -> Vec<Change> {
         .collect()
 }
 
-async fn remove(core: &Core, deletions: Vec<Change>) {
-    if let Err(failure) = record::write(core, deletions, &[]).await {
+async fn remove(replica: &Replica, deletions: Vec<Change>) {
+    if let Err(failure) = record::write(replica, deletions, &[]).await {
         let why = Status::from(failure);
         tracing::warn!(why = why.message(), "answers for an ACME server are left behind");
     }

@@ -18,18 +18,18 @@ use skep_state::{Change, Refusal, State};
 use tonic::Status;
 
 use super::{acme, record};
-use crate::{blocking::long, clock::now, core::Core, failure::Failure};
+use crate::{blocking::long, clock::now, failure::Failure, network::Network, replica::Replica};
 
 /// The most attempts to write a secret that others change at the same time.
 const ATTEMPTS: u32 = 8;
 
 /// Does what a Certificate needs now; returns when it needs something again.
 pub(super) async fn look(
-    core: &Arc<Core>,
+    network: &Arc<Network>,
     key: &ObjectKey,
     is_changed: bool,
 ) -> Result<Option<Time>, Failure> {
-    let state = core.read(false).await?;
+    let state = network.replica.read(false).await?;
     let Some(stored) = state
         .get::<Certificate>(key)
         .filter(|one| !one.metadata.is_deleting())
@@ -44,7 +44,7 @@ pub(super) async fn look(
     let found = find(&state, &certificate);
     let step = next(&state, &certificate, found.as_ref(), now());
     if let Step::Issue(why) = &step {
-        return issue(core, &state, &certificate, found.as_ref(), why).await;
+        return issue(network, &state, &certificate, found.as_ref(), why).await;
     }
     let status = status(&certificate, found.as_ref(), &step, now());
     let mut changes = Vec::new();
@@ -61,7 +61,7 @@ pub(super) async fn look(
     if let (Step::Keep(_), Some(found)) = (&step, &found) {
         changes.extend(labelled(stored, found.secret).map(Change::update));
     }
-    record::write(core, changes, &notes).await?;
+    record::write(&network.replica, changes, &notes).await?;
     Ok(match step {
         Step::Keep(at) | Step::Wait(at) => Some(at),
         Step::Blocked { .. } | Step::Issue(_) => None,
@@ -92,7 +92,7 @@ pub(super) fn authority(state: &State, issuer: AnyIssuer<'_>) -> Result<Authorit
 }
 
 async fn issue(
-    core: &Arc<Core>,
+    network: &Arc<Network>,
     state: &State,
     certificate: &Certificate,
     found: Option<&Found<'_>>,
@@ -104,10 +104,12 @@ async fn issue(
     if issuer.spec().acme.is_some() || algorithm == PrivateKeyAlgorithm::RSA {
         let change = with_status(certificate, issuing(certificate, why, now()));
         let note = EventNote::normal(certificate, COMPONENT, "Issuing", why);
-        record::write(core, vec![change], &[note]).await?;
+        record::write(&network.replica, vec![change], &[note]).await?;
     }
-    let outcome = match make(core, state, certificate, issuer, found).await {
-        Ok((entries, content)) => store(core, certificate, entries).await.map(|()| content),
+    let outcome = match make(network, state, certificate, issuer, found).await {
+        Ok((entries, content)) => store(&network.replica, certificate, entries)
+            .await
+            .map(|()| content),
         Err(why) => Err(why),
     };
     let (status, note) = match &outcome {
@@ -128,7 +130,7 @@ async fn issue(
         Ok(content) => Some(content.renew_at(&certificate.spec)),
         Err(_) => next_try(&status),
     };
-    record::write(core, vec![with_status(certificate, status)], &[note]).await?;
+    record::write(&network.replica, vec![with_status(certificate, status)], &[note]).await?;
     Ok(again_at)
 }
 
@@ -141,7 +143,7 @@ fn with_status(certificate: &Certificate, status: CertificateStatus) -> Change {
 
 /// The entries of the secret, and what its certificate says.
 async fn make(
-    core: &Arc<Core>,
+    network: &Arc<Network>,
     state: &State,
     certificate: &Certificate,
     issuer: AnyIssuer<'_>,
@@ -157,7 +159,7 @@ async fn make(
         let hosts = acme_names(spec);
         let names: Vec<String> = hosts.iter().cloned().collect();
         let request = csr(&names, &spec.common_name, &key).map_err(text)?;
-        let chain = acme::order(core, state, issuer, &hosts, &request).await?;
+        let chain = acme::order(network, state, issuer, &hosts, &request).await?;
         Issued { chain, ca: None }
     } else if issuer.spec().ca.is_some() {
         authority(state, issuer)?.sign(spec, &key, now()).map_err(text)?
@@ -192,14 +194,14 @@ async fn new_key(spec: &CertificateSpec) -> Result<PrivateKey, String> {
 
 /// Puts the entries into the Certificate's secret.
 async fn store(
-    core: &Core,
+    replica: &Replica,
     certificate: &Certificate,
     entries: BTreeMap<String, String>,
 ) -> Result<(), String> {
     let key = ObjectKey::new(&certificate.metadata.namespace, &certificate.spec.secret_name);
     let told = |failure: Failure| Status::from(failure).message().to_owned();
     for _ in 0..ATTEMPTS {
-        let state = core.read(false).await.map_err(told)?;
+        let state = replica.read(false).await.map_err(told)?;
         let present = state.get::<Secret>(&key);
         if present.is_some_and(|present| present.r#type != TLS_SECRET) {
             break;
@@ -210,7 +212,10 @@ async fn store(
         } else {
             Change::create(secret)
         };
-        let outcome = record::write(core, vec![change], &[]).await.map_err(told)?.pop();
+        let outcome = record::write(replica, vec![change], &[])
+            .await
+            .map_err(told)?
+            .pop();
         match outcome {
             Some(Err(
                 Refusal::Conflict { .. } | Refusal::AlreadyExists { .. } | Refusal::NotFound { .. },

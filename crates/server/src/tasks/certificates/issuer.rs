@@ -8,7 +8,7 @@ use skep_controllers::certificates::{AnyIssuer, OWN_CA, TLS_SECRET, issuer_statu
 use skep_state::{Change, State};
 
 use super::{acme, certificate::authority, record};
-use crate::{clock::now, core::Core, failure::Failure};
+use crate::{clock::now, failure::Failure, replica::Replica};
 
 /// The shortest and the longest pause before an ACME server is asked again.
 const PAUSES: (Duration, Duration) = (Duration::from_secs(30), Duration::from_secs(3600));
@@ -17,11 +17,15 @@ const PAUSES: (Duration, Duration) = (Duration::from_secs(30), Duration::from_se
 const ID_CHARS: usize = 8;
 
 /// Looks whether an issuer can sign, and says so in its status; returns when to look again.
-pub(super) async fn look(core: &Arc<Core>, kind: Kind, key: &ObjectKey) -> Result<Option<Time>, Failure> {
-    let mut state = core.read(false).await?;
-    if let Some(secret) = missing_ca(core, &state, kind, key)? {
-        record::write(core, vec![Change::create(secret)], &[]).await?;
-        state = core.read(false).await?;
+pub(super) async fn look(
+    replica: &Arc<Replica>,
+    kind: Kind,
+    key: &ObjectKey,
+) -> Result<Option<Time>, Failure> {
+    let mut state = replica.read(false).await?;
+    if let Some(secret) = missing_ca(replica, &state, kind, key)? {
+        record::write(replica, vec![Change::create(secret)], &[]).await?;
+        state = replica.read(false).await?;
     }
     let Some(issuer) = AnyIssuer::get(&state, kind, key).filter(|issuer| !issuer.meta().is_deleting()) else {
         return Ok(None);
@@ -31,7 +35,7 @@ pub(super) async fn look(core: &Arc<Core>, kind: Kind, key: &ObjectKey) -> Resul
     let outcome = if let Some(problem) = issuer.problem(&state) {
         Err(problem)
     } else if issuer.spec().acme.is_some() {
-        let entered = acme::enter(core, &state, issuer).await;
+        let entered = acme::enter(replica, &state, issuer).await;
         if entered.is_err() {
             again_at = Some(now().plus(pause(issuer)));
         }
@@ -55,7 +59,7 @@ pub(super) async fn look(core: &Arc<Core>, kind: Kind, key: &ObjectKey) -> Resul
     if status != *issuer.status() {
         let notes = outcome.err().map(|problem| issuer.warning(&problem));
         let change = Change::update_status(issuer.with_status(status));
-        record::write(core, vec![change], notes.as_slice()).await?;
+        record::write(replica, vec![change], notes.as_slice()).await?;
     }
     Ok(again_at)
 }
@@ -70,7 +74,12 @@ fn pause(issuer: AnyIssuer<'_>) -> Duration {
 }
 
 /// The secret with the CA of the cluster's services, if the issuer needs it and there is none.
-fn missing_ca(core: &Core, state: &State, kind: Kind, key: &ObjectKey) -> Result<Option<Secret>, Failure> {
+fn missing_ca(
+    replica: &Replica,
+    state: &State,
+    kind: Kind,
+    key: &ObjectKey,
+) -> Result<Option<Secret>, Failure> {
     let Some(issuer) = AnyIssuer::get(state, kind, key).filter(|issuer| issuer.has_own_ca()) else {
         return Ok(None);
     };
@@ -78,7 +87,7 @@ fn missing_ca(core: &Core, state: &State, kind: Kind, key: &ObjectKey) -> Result
     if state.get::<Secret>(&secret).is_some() {
         return Ok(None);
     }
-    let id: String = core.store.cluster_id().chars().take(ID_CHARS).collect();
+    let id: String = replica.store.cluster_id().chars().take(ID_CHARS).collect();
     let made = Authority::create(&format!("skep services {id}"), now());
     let (certificate, private_key) = made.map_err(|error| Failure::Internal(error.to_string()))?;
     Ok(Some(Secret {

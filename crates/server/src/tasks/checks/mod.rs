@@ -5,15 +5,23 @@
 
 mod request;
 
-use std::{collections::BTreeSet, convert::Infallible, future::pending, sync::Arc, time::Duration};
+use std::{sync::Arc, time::Duration};
 
 use futures::future::join_all;
 use skep_api::{Object, rollout::KINDS};
 use skep_controllers::checks::{Due, Finding};
-use skep_state::State;
-use tokio::{sync::Semaphore, task::JoinSet, time::sleep};
+use skep_state::{State, StateEvent};
+use tokio::{sync::Semaphore, time::sleep};
 
-use crate::{clock::now, core::Core};
+use crate::{
+    clock::now,
+    failure::Failure,
+    streams::Streams,
+    tasks::{
+        queue::{Again, KeyedQueue, WakeFilter},
+        runner::Task,
+    },
+};
 
 /// The most measurements in flight.
 const AT_ONCE: usize = 8;
@@ -21,52 +29,63 @@ const AT_ONCE: usize = 8;
 /// Debounce of changes of the state, and the pause before a write is repeated.
 const PAUSE: Duration = Duration::from_millis(200);
 
-/// Runs until dropped.
-pub(crate) async fn run_checks(core: &Arc<Core>) -> Infallible {
-    let mut revisions = core.revisions();
-    let permits = Arc::new(Semaphore::new(AT_ONCE));
-    let (mut tasks, mut running) = (JoinSet::new(), BTreeSet::new());
-    let mut seen = None;
-    loop {
-        revisions.borrow_and_update();
-        for uid in checked(&core.view(), &mut seen) {
-            if running.insert(uid.clone()) {
-                tasks.spawn(follow(core.clone(), uid, permits.clone()));
-            }
+pub(super) struct Checks {
+    streams: Arc<Streams>,
+    permits: Semaphore,
+}
+
+/// Wakes the uids of the workloads that need a measurement.
+pub(super) struct Checked;
+
+impl Checks {
+    pub(super) fn new(streams: Arc<Streams>) -> Self {
+        Self {
+            streams,
+            permits: Semaphore::new(AT_ONCE),
         }
-        tokio::select! {
-            changed = revisions.changed() => if changed.is_err() { return pending().await },
-            Some(ended) = tasks.join_next() => {
-                running.remove(&ended.expect("no check panics"));
-                // The workload's next check may have begun while the task was ending.
-                seen = None;
-            }
-        }
-        sleep(PAUSE).await;
     }
 }
 
-/// The uids of the workloads that need a measurement and have changed after the revision `seen`, which is advanced.
-fn checked(state: &State, seen: &mut Option<u64>) -> Vec<String> {
-    let uid = |workload: &Arc<Object>| Due::of(workload).map(|_| workload.meta().uid.clone());
-    match seen
-        .replace(state.revision())
-        .map(|seen| state.changes_since(seen))
-    {
-        Some(Ok(events)) => events.filter_map(|event| uid(event.after.as_ref()?)).collect(),
-        Some(Err(_)) | None => KINDS
-            .into_iter()
-            .flat_map(|kind| state.objects(kind, None))
-            .filter_map(uid)
-            .collect(),
+impl Task for Checks {
+    const NAME: &'static str = "rollout-checks";
+    const CONCURRENCY: usize = usize::MAX;
+    const DEBOUNCE: Duration = PAUSE;
+    const BUDGET: Option<Duration> = None;
+
+    type Queue = KeyedQueue<Checked>;
+
+    fn queue(&self) -> Self::Queue {
+        KeyedQueue::new(Checked)
+    }
+
+    async fn reconcile(&self, uid: String) -> Result<Again, Failure> {
+        follow(&self.streams, &uid, &self.permits).await;
+        Ok(Again::OnChange)
     }
 }
 
-/// Measures until the workload's check is over; returns its uid.
-async fn follow(core: Arc<Core>, uid: String, permits: Arc<Semaphore>) -> String {
+impl WakeFilter for Checked {
+    type Key = String;
+
+    fn all(&self, state: &State) -> Vec<String> {
+        let workloads = KINDS.into_iter().flat_map(|kind| state.objects(kind, None));
+        workloads.filter_map(|workload| checked(workload)).collect()
+    }
+
+    fn woken_by(&self, _: &State, event: &StateEvent) -> Vec<String> {
+        Vec::from_iter(event.after.as_deref().and_then(checked))
+    }
+}
+
+fn checked(workload: &Object) -> Option<String> {
+    Due::of(workload).map(|_| workload.meta().uid.clone())
+}
+
+/// Measures until the workload's check is over.
+async fn follow(streams: &Arc<Streams>, uid: &str, permits: &Semaphore) {
     /// The step may be promoted or aborted during a long interval.
     const LOOK_AGAIN: Duration = Duration::from_secs(1);
-    let workload = || core.view().by_uid(&uid).cloned();
+    let workload = || streams.replica.view().by_uid(uid).cloned();
     while let Some(asked) = workload()
         && let Some(due) = Due::of(&asked)
     {
@@ -76,24 +95,23 @@ async fn follow(core: Arc<Core>, uid: String, permits: Arc<Semaphore>) -> String
             continue;
         }
         let permit = permits.acquire().await;
-        let finding = measure(&core, &due, &asked).await;
+        let finding = measure(streams, &due, &asked).await;
         drop(permit);
         // Repeated after conflicts and errors: a failure must not get lost. Once it is counted, there is no change.
         while let Some(change) = workload().and_then(|workload| due.record(&workload, &finding, now())) {
-            if let Err(failure) = core.propose("", vec![change]).await {
+            if let Err(failure) = streams.replica.propose("", vec![change]).await {
                 tracing::warn!(workload = %asked.key(), why = tonic::Status::from(failure).message(), "a measurement was not recorded");
             }
             sleep(PAUSE).await;
         }
     }
-    uid
 }
 
-async fn measure(core: &Arc<Core>, due: &Due, workload: &Object) -> Finding {
-    let requests = match due.requests(&core.view(), workload) {
+async fn measure(streams: &Arc<Streams>, due: &Due, workload: &Object) -> Finding {
+    let requests = match due.requests(&streams.replica.view(), workload) {
         Ok(requests) => requests,
         Err(finding) => return finding,
     };
-    let answers = join_all(requests.iter().map(|request| request::send(core, request))).await;
+    let answers = join_all(requests.iter().map(|request| request::send(streams, request))).await;
     due.judge(&requests.into_iter().zip(answers).collect::<Vec<_>>())
 }

@@ -13,7 +13,7 @@ use skep_http::Connection;
 use tokio::time::timeout;
 use tonic::Code;
 
-use crate::{core::Core, outbound};
+use crate::{outbound, streams::Streams};
 
 /// Timeout of the connection, and then of the response.
 const TIMEOUT: Duration = Duration::from_secs(10);
@@ -23,9 +23,9 @@ const BODY_BYTES_MAX: usize = 1 << 20;
 
 type AnyError = Box<dyn Error + Send + Sync>;
 
-pub(super) async fn send(core: &Arc<Core>, request: &PodRequest) -> Answer {
+pub(super) async fn send(streams: &Arc<Streams>, request: &PodRequest) -> Answer {
     let late = || format!("no answer within {} s", TIMEOUT.as_secs());
-    let connection = match timeout(TIMEOUT, outbound::to_pod(core, &request.pod, request.port)).await {
+    let connection = match timeout(TIMEOUT, outbound::to_pod(streams, &request.pod, request.port)).await {
         Ok(Ok(connection)) => connection,
         Ok(Err(status)) if status.code() == Code::FailedPrecondition => {
             return Answer::Broken(status.message().to_owned());

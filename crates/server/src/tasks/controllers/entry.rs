@@ -5,7 +5,7 @@ use skep_controllers::{Draft, Origin};
 use skep_state::{Change, Outcome, fold_copies};
 use skep_store::ProposeError;
 
-use crate::{clock::now, core::Core};
+use crate::{clock::now, replica::Replica};
 
 /// The most changes in an entry.
 const CHANGES_MAX: usize = 1024;
@@ -27,12 +27,12 @@ impl Entries {
     /// Writes the changes in as few entries as the limits allow; reports the result of each change.
     ///
     /// An entry that exceeds the limit in bytes is not written. Its changes will be proposed again, in smaller entries.
-    pub(super) async fn propose(&mut self, draft: Draft, core: &Core) -> Vec<(Origin, Written)> {
+    pub(super) async fn propose(&mut self, draft: Draft, replica: &Replica) -> Vec<(Origin, Written)> {
         let mut changes = draft.changes.into_iter().peekable();
         let mut entries = Vec::new();
         while changes.peek().is_some() {
             let part: Vec<Change> = changes.by_ref().take(self.changes_max).collect();
-            entries.push(write(part, core));
+            entries.push(write(part, replica));
         }
         // All entries are in flight at once, in this order.
         let written: Vec<Written> = join_all(entries).await.into_iter().flatten().collect();
@@ -53,7 +53,7 @@ impl Entries {
     }
 }
 
-async fn write(changes: Vec<Change>, core: &Core) -> Vec<Written> {
+async fn write(changes: Vec<Change>, replica: &Replica) -> Vec<Written> {
     let count = changes.len();
     let entry = skep_state::Entry {
         request_id: String::new(),
@@ -61,7 +61,7 @@ async fn write(changes: Vec<Change>, core: &Core) -> Vec<Written> {
         now: now(),
         changes: fold_copies(changes),
     };
-    match core.store.propose(entry).await {
+    match replica.store.propose(entry).await {
         Ok(outcomes) => outcomes.into_iter().map(Ok).collect(),
         Err(error) => vec![Err(error); count],
     }

@@ -8,12 +8,12 @@ use skep_controllers::{
 };
 
 use super::journal::Line;
-use crate::{clock::now, core::Core, stamp::stamp_new};
+use crate::{clock::now, replica::Replica, stamp::stamp_new};
 
 const RETRY_AFTER: Duration = Duration::from_millis(500);
 
 /// True once the incident is in this server's state.
-pub(super) async fn record(core: &Core, step: Line, cause: Cause) -> bool {
+pub(super) async fn record(replica: &Replica, step: Line, cause: Cause) -> bool {
     let mut changes = step.with_step(|step| {
         let Step { task, kind, key } = step;
         tracing::warn!(
@@ -23,16 +23,16 @@ pub(super) async fn record(core: &Core, step: Line, cause: Cause) -> bool {
             ?cause,
             "incident of the controllers"
         );
-        incidents::record(&core.view(), step, cause, now())
+        incidents::record(&replica.view(), step, cause, now())
     });
     stamp_new(&mut changes, now());
-    let outcomes = core.propose("", changes).await;
+    let outcomes = replica.propose("", changes).await;
     outcomes.is_ok_and(|outcomes| outcomes.first().is_some_and(Result::is_ok))
 }
 
 /// As [`record`], until it succeeds.
-pub(super) async fn record_surely(core: &Core, step: Line, cause: Cause) {
-    while !record(core, step.clone(), cause).await {
+pub(super) async fn record_surely(replica: &Replica, step: Line, cause: Cause) {
+    while !record(replica, step.clone(), cause).await {
         tokio::time::sleep(RETRY_AFTER).await;
     }
 }

@@ -11,72 +11,28 @@ use std::sync::Arc;
 
 use skep_controllers::incidents::Cause;
 
-use crate::{
-    core::Core,
-    tasks::{
-        self, autoscaling::autoscale, bootstrap::bootstrap, certificates::keep_certificates,
-        checks::run_checks, keep_signing, secrets::keep_secrets,
-    },
-};
+use crate::{agents::Agents, replica::Replica, write::Writer};
 
 pub(crate) use self::journal::Journal;
 pub(crate) use self::pod_admission::PodAdmission;
+pub(super) use self::term::run;
 
-/// Runs the loop whenever this server is the leader, until the server ends. Without a journal, it runs no controllers.
-pub(crate) async fn lead(core: Arc<Core>, journal: Option<Arc<Journal>>) {
-    let mut leadership = core.store.leadership();
-    loop {
-        let leads = leadership.wait_for(|leads| *leads);
-        tokio::select! {
-            leads = leads => if leads.is_err() { return },
-            () = core.shutdown.cancelled() => return,
-        }
-        let lost = {
-            let mut leadership = leadership.clone();
-            async move { drop(leadership.wait_for(|leads| !*leads).await) }
+/// What the controllers' loop needs: the leases of nodes, and admission for the pods that it creates.
+pub(crate) struct Controllers {
+    pub replica: Arc<Replica>,
+    pub agents: Arc<Agents>,
+    pub writer: Arc<Writer>,
+}
+
+impl Controllers {
+    /// Sets the object aside that ended the process, if there is one. Without a journal, records that no controllers run.
+    pub(super) async fn report_start(&self, journal: Option<&Arc<Journal>>) {
+        let Some(journal) = journal else {
+            return incident::record_surely(&self.replica, journal::Line::default(), Cause::Disabled).await;
         };
-        tracing::info!("leading");
-        create_initial_objects(&core).await;
-        tokio::select! {
-            () = govern(&core, journal.as_ref()) => {}
-            () = lost => tracing::info!("no longer the leader"),
-            () = core.shutdown.cancelled() => return,
+        if let Some(step) = journal.culprit() {
+            incident::record_surely(&self.replica, step, Cause::Crashed).await;
+            journal.forget_crashes();
         }
-    }
-}
-
-/// Runs a term, and restarts with a full resync when the state's format is raised or a step hangs.
-async fn govern(core: &Arc<Core>, journal: Option<&Arc<Journal>>) {
-    let Some(journal) = journal else {
-        incident::record_surely(core, journal::Line::default(), Cause::Disabled).await;
-        return std::future::pending().await;
-    };
-    if let Some(step) = journal.culprit() {
-        incident::record_surely(core, step, Cause::Crashed).await;
-        journal.forget_crashes();
-    }
-    loop {
-        tokio::select! {
-            ended = term::run(core, journal) => if ended.is_some() { return },
-            never = keep_certificates(core) => match never {},
-            never = keep_secrets(core) => match never {},
-            never = run_checks(core) => match never {},
-            never = keep_signing(core) => match never {},
-            never = autoscale(core) => match never {},
-            never = tasks::keep_published(core) => match never {},
-            () = tasks::raise_when_all_know(core) => create_initial_objects(core).await,
-        }
-    }
-}
-
-/// Only in a cluster of several servers: a single server has created them before it is ready.
-async fn create_initial_objects(core: &Core) {
-    if core.peers.is_some()
-        && let Err(failure) = bootstrap(core).await
-    {
-        tracing::warn!(
-            why = tonic::Status::from(failure).message(),
-            "cannot create the cluster's initial objects"
-        );
     }
 }

@@ -10,8 +10,12 @@ use skep_controllers::{Draft, Manager, Moment, PodReviews, ReviewedPod, Work};
 use skep_policy::images::enforced_on;
 use tokio::{sync::Semaphore, task::JoinSet};
 
-use crate::webhooks::{Request, matching};
-use crate::{core::Core, failure::Failure, image_policy, write};
+use crate::{
+    failure::Failure,
+    image_policy,
+    webhooks::{Request, matching},
+    write::{self, Writer},
+};
 
 /// The most workloads whose pods are reviewed at a time, and the most calls for each.
 const WORKLOADS_AT_ONCE: usize = 32;
@@ -19,7 +23,7 @@ const PODS_AT_ONCE: usize = 4;
 
 /// The reviews of one term; dropping it cancels them.
 pub(crate) struct PodAdmission {
-    core: Arc<Core>,
+    writer: Arc<Writer>,
     caller: Caller,
     reviews: PodReviews,
     tasks: JoinSet<(Work, Vec<ReviewedPod>)>,
@@ -28,9 +32,9 @@ pub(crate) struct PodAdmission {
 }
 
 impl PodAdmission {
-    pub(crate) fn new(core: Arc<Core>) -> Self {
+    pub(crate) fn new(writer: Arc<Writer>) -> Self {
         Self {
-            core,
+            writer,
             caller: Caller::system("controller-manager"),
             reviews: PodReviews::default(),
             tasks: JoinSet::new(),
@@ -61,15 +65,15 @@ impl PodAdmission {
                 {
                     pods.truncate(1);
                 }
-                let (core, caller, permits, work) = (
-                    self.core.clone(),
+                let (writer, caller, permits, work) = (
+                    self.writer.clone(),
                     self.caller.clone(),
                     self.permits.clone(),
                     work.clone(),
                 );
                 self.tasks.spawn(async move {
                     let _permit = permits.acquire().await;
-                    (work, review(&core, &caller, &pods).await)
+                    (work, review(&writer, &caller, &pods).await)
                 });
             }
         })
@@ -93,12 +97,12 @@ impl PodAdmission {
 }
 
 /// Gives up after a group of which no pod was admitted: the rest would wait for the same timeout.
-async fn review(core: &Arc<Core>, caller: &Caller, pods: &[Pod]) -> Vec<ReviewedPod> {
+async fn review(writer: &Arc<Writer>, caller: &Caller, pods: &[Pod]) -> Vec<ReviewedPod> {
     let mut reviewed = Vec::new();
     for group in pods.chunks(PODS_AT_ONCE) {
         let calls: Vec<_> = group
             .iter()
-            .map(|pod| write::admit_pod(core, caller, pod))
+            .map(|pod| write::admit_pod(writer, caller, pod))
             .collect();
         let verdicts = join_all(calls).await;
         let is_futile = verdicts.iter().all(Result::is_err);

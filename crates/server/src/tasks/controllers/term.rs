@@ -8,13 +8,17 @@ use skep_store::ProposeError;
 use tokio::time::Instant;
 
 use super::{entry::Entries, incident, journal::Journal, watchdog::Watchdog};
-use crate::{clock::now, core::Core, stamp::stamp_new, tasks::controllers::PodAdmission};
+use crate::{
+    clock::now,
+    stamp::stamp_new,
+    tasks::controllers::{Controllers, PodAdmission},
+};
 
 /// Delay after the log could not be written.
 const FAILURE_PAUSE: Duration = Duration::from_millis(500);
 
 struct Term {
-    core: Arc<Core>,
+    controllers: Arc<Controllers>,
     began: Instant,
     manager: Manager,
     entries: Entries,
@@ -22,17 +26,17 @@ struct Term {
 }
 
 /// Runs a term until dropped. `None` if a step hangs: it is set aside, and the next term goes on without it.
-pub(super) async fn run(core: &Arc<Core>, journal: &Arc<Journal>) -> Option<()> {
+pub(crate) async fn run(controllers: &Arc<Controllers>, journal: &Arc<Journal>) -> Option<()> {
     let watchdog = Watchdog::new(journal.clone());
-    let report = |step, cause| incident::record(core, step, cause);
-    let (state, observer, shared) = (core.state(), watchdog.clone(), core.clone());
-    core.leases.grant(&state);
+    let report = |step, cause| incident::record(&controllers.replica, step, cause);
+    let (state, observer, shared) = (controllers.replica.state(), watchdog.clone(), controllers.clone());
+    controllers.agents.leases.grant(&state);
     let begin = move || Box::new(Term::new(shared, Manager::observed(&state, observer)));
     let mut term = watchdog.run(true, begin, report).await?;
-    let mut revisions = core.revisions();
+    let mut revisions = controllers.replica.revisions();
     loop {
         revisions.borrow_and_update();
-        let state = core.state();
+        let state = controllers.replica.state();
         let has_news = term.manager.backlog(&state) > 0;
         let pass = move || {
             term.follow(&state);
@@ -63,10 +67,10 @@ pub(super) async fn run(core: &Arc<Core>, journal: &Arc<Journal>) -> Option<()> 
 }
 
 impl Term {
-    fn new(core: Arc<Core>, manager: Manager) -> Self {
+    fn new(controllers: Arc<Controllers>, manager: Manager) -> Self {
         Self {
-            admission: PodAdmission::new(core.clone()),
-            core,
+            admission: PodAdmission::new(controllers.writer.clone()),
+            controllers,
             began: Instant::now(),
             manager,
             entries: Entries::new(),
@@ -74,7 +78,7 @@ impl Term {
     }
 
     fn follow(&mut self, state: &State) {
-        let leases = &self.core.leases;
+        let leases = &self.controllers.agents.leases;
         let heard = |event: &StateEvent| leases.follow(state, event);
         self.manager.follow(state, self.began.elapsed(), heard);
     }
@@ -87,8 +91,8 @@ impl Term {
                 state,
                 wall,
                 at: self.began.elapsed(),
-                leases: &|names| self.core.leases.of(names.iter().copied(), wall),
-                settings: &self.core.settings,
+                leases: &|names| self.controllers.agents.leases.of(names.iter().copied(), wall),
+                settings: &self.controllers.replica.settings,
             },
         );
         stamp_new(&mut draft.changes, wall);
@@ -96,7 +100,7 @@ impl Term {
     }
 
     async fn write(&mut self, draft: Draft) {
-        let results = self.entries.propose(draft, &self.core).await;
+        let results = self.entries.propose(draft, &self.controllers.replica).await;
         let at = self.began.elapsed();
         let mut failure = None;
         for (origin, result) in results {

@@ -1,52 +1,77 @@
-//! While this server leads, syncs ExternalSecrets and SealedSecrets and reminds of old Secrets. Every server serves the sealing
-//! keys, and audits the Secrets that it hands out. The logic is in `skep_secrets`.
+//! Syncs ExternalSecrets and SealedSecrets, and reminds of old Secrets. The logic is in `skep_secrets`.
 
 pub(crate) mod sync;
 mod transport;
 
-use std::{convert::Infallible, future::pending, sync::Arc, time::Duration};
+use std::{sync::Arc, time::Duration};
 
-use futures::{StreamExt, stream::FuturesUnordered};
-use skep_secrets::{Schedule, Sources};
-use tokio::time::sleep;
+use skep_api::{Kind, ObjectKey};
+use skep_secrets::{LocalSources, Schedule, Sources};
+use skep_state::State;
 
-use crate::{clock::now, core::Core};
+use self::sync::{Done, RETRY_MIN};
+use crate::{
+    clock::now,
+    failure::Failure,
+    replica::Replica,
+    streams::Streams,
+    tasks::{
+        queue::until,
+        runner::{Queue, Task},
+    },
+};
 
-/// The most objects that are worked on at once.
-const AT_ONCE: usize = 16;
+pub(super) struct SecretSync {
+    replica: Arc<Replica>,
+    sources: Sources,
+}
 
-/// The longest sleep: the clock may be set meanwhile.
-const SLEEP_MAX: Duration = Duration::from_secs(600);
-
-/// Runs until dropped.
-pub(crate) async fn keep_secrets(core: &Arc<Core>) -> Infallible {
-    let sources = Sources::new(
-        core.secret_sources.clone(),
-        Box::new(transport::Outbound(core.clone())),
-    );
-    let mut revisions = core.revisions();
-    let mut schedule = Schedule::default();
-    let mut running = FuturesUnordered::new();
-    loop {
-        revisions.mark_unchanged();
-        schedule.follow(&core.view(), now());
-        while running.len() < AT_ONCE
-            && let Some(name) = schedule.take(now())
-        {
-            let sources = &sources;
-            running.push(Box::pin(async move {
-                (sync::run(core, sources, name.0, &name.1).await, name)
-            }));
+impl SecretSync {
+    pub(super) fn new(streams: &Arc<Streams>, local: LocalSources) -> Self {
+        Self {
+            replica: streams.replica.clone(),
+            sources: Sources::new(local, Box::new(transport::Outbound(streams.clone()))),
         }
-        let next = schedule.next_at().filter(|_| running.len() < AT_ONCE);
-        let pause = next.map(|at| at.since(now()).min(SLEEP_MAX));
-        tokio::select! {
-            biased;
-            Some((done, name)) = running.next() => {
-                schedule.done(name, done.written, done.again_in.map(|pause| now().plus(pause)), now());
-            }
-            changed = revisions.changed() => if changed.is_err() { return pending().await },
-            () = sleep(pause.unwrap_or_default()), if pause.is_some() => {}
-        }
+    }
+}
+
+impl Task for SecretSync {
+    const NAME: &'static str = "secrets";
+    const CONCURRENCY: usize = 16;
+
+    type Queue = Schedule;
+
+    fn queue(&self) -> Self::Queue {
+        Schedule::default()
+    }
+
+    async fn reconcile(&self, (kind, key): (Kind, ObjectKey)) -> Result<Done, Failure> {
+        sync::turn(&self.replica, &self.sources, kind, &key).await
+    }
+}
+
+/// Unlike a `KeyedQueue`, it does not wake an object for the Secret that the object has just written.
+impl Queue for Schedule {
+    type Key = (Kind, ObjectKey);
+    type Outcome = Done;
+
+    fn follow(&mut self, state: &State) {
+        Schedule::follow(self, state, now());
+    }
+
+    fn take(&mut self) -> Option<Self::Key> {
+        Schedule::take(self, now())
+    }
+
+    fn next_in(&self) -> Option<Duration> {
+        self.next_at().map(|at| until(at, now()))
+    }
+
+    fn done(&mut self, key: Self::Key, outcome: Option<Done>) {
+        let Done { written, again_in } = outcome.unwrap_or(Done {
+            written: None,
+            again_in: Some(RETRY_MIN),
+        });
+        Schedule::done(self, key, written, again_in.map(|pause| now().plus(pause)), now());
     }
 }

@@ -10,16 +10,16 @@ use skep_controllers::{EventNote, events};
 use skep_secrets::{Data, KeyRing, Sources, secret_change};
 use skep_state::{Change, Outcome, Refusal, State};
 
-use crate::{clock::now, core::Core, failure::Failure, stamp::stamp_new};
+use crate::{clock::now, failure::Failure, replica::Replica, stamp::stamp_new};
 
 const COMPONENT: &str = "secret-controller";
 const READY: &str = "Ready";
-const RETRY_MIN: Duration = Duration::from_secs(2);
+pub(super) const RETRY_MIN: Duration = Duration::from_secs(2);
 const RETRY_MAX: Duration = Duration::from_secs(300);
 const REMINDER_INTERVAL: Duration = Duration::from_secs(7 * 86_400);
 
 #[derive(Default)]
-pub(super) struct Done {
+pub(crate) struct Done {
     /// The revision at which the Secret was written.
     pub written: Option<u64>,
     pub again_in: Option<Duration>,
@@ -34,27 +34,22 @@ trait Generator: Resource {
     fn status_mut(&mut self) -> &mut SecretSyncStatus;
 }
 
-pub(super) async fn run(core: &Core, sources: &Sources, kind: Kind, key: &ObjectKey) -> Done {
-    turn(core, sources, kind, key).await.unwrap_or_else(|failure| {
-        tracing::debug!(%kind, %key, why = tonic::Status::from(failure).message(), "sync postponed");
-        Done {
-            written: None,
-            again_in: Some(RETRY_MIN),
-        }
-    })
-}
-
-async fn turn(core: &Core, sources: &Sources, kind: Kind, key: &ObjectKey) -> Result<Done, Failure> {
-    let state = core.read(false).await?;
+pub(super) async fn turn(
+    replica: &Replica,
+    sources: &Sources,
+    kind: Kind,
+    key: &ObjectKey,
+) -> Result<Done, Failure> {
+    let state = replica.read(false).await?;
     let object = state
         .object(kind, key)
         .filter(|object| !object.meta().is_deleting());
     match object.map(|object| &**object) {
-        Some(Object::Secret(secret)) => remind(core, secret).await,
+        Some(Object::Secret(secret)) => remind(replica, secret).await,
         Some(Object::ExternalSecret(external)) => {
             let data = sources.fetch(&state, external).await;
             let data = data.map_err(|error| ("SourceFailed", error.to_string()));
-            let mut done = sync(core, &**external, data).await?;
+            let mut done = sync(replica, &**external, data).await?;
             done.again_in = done.again_in.into_iter().chain([external.spec.interval()]).min();
             Ok(done)
         }
@@ -62,7 +57,7 @@ async fn turn(core: &Core, sources: &Sources, kind: Kind, key: &ObjectKey) -> Re
             let (ring, copy) = (KeyRing::of(&state), sealed.clone());
             let data = blocking(move || ring.open(&copy)).await?;
             sync(
-                core,
+                replica,
                 &**sealed,
                 data.map_err(|error| ("UnsealFailed", error.to_string())),
             )
@@ -72,13 +67,17 @@ async fn turn(core: &Core, sources: &Sources, kind: Kind, key: &ObjectKey) -> Re
     }
 }
 
-async fn sync<G: Generator>(core: &Core, owner: &G, data: Result<Data, Problem>) -> Result<Done, Failure> {
-    let state = core.state();
+async fn sync<G: Generator>(
+    replica: &Replica,
+    owner: &G,
+    data: Result<Data, Problem>,
+) -> Result<Done, Failure> {
+    let state = replica.state();
     if state.get::<G>(&owner.key()) != Some(owner) {
         return Err(Failure::Stale("it has changed meanwhile".to_owned()));
     }
     let stored = match data {
-        Ok(data) => store(core, &state, owner, &data).await?,
+        Ok(data) => store(replica, &state, owner, &data).await?,
         Err(problem) => Err(problem),
     };
     let mut reported = owner.clone();
@@ -94,7 +93,7 @@ async fn sync<G: Generator>(core: &Core, owner: &G, data: Result<Data, Problem>)
             .is_some()
             .then(|| EventNote::warning(owner, COMPONENT, reason, message)),
     };
-    write(core, change, note).await?;
+    write(replica, change, note).await?;
     Ok(Done {
         again_in: stored.is_err().then(|| unchanged_for.clamp(RETRY_MIN, RETRY_MAX)),
         written: stored.ok().flatten(),
@@ -103,7 +102,7 @@ async fn sync<G: Generator>(core: &Core, owner: &G, data: Result<Data, Problem>)
 
 /// Writes the Secret if it differs; returns the revision of that write.
 async fn store(
-    core: &Core,
+    replica: &Replica,
     state: &State,
     owner: &impl Generator,
     data: &Data,
@@ -113,7 +112,7 @@ async fn store(
         Ok(change) => change,
         Err(error) => return refused(error.to_string()),
     };
-    match write(core, change, None).await?.transpose() {
+    match write(replica, change, None).await?.transpose() {
         Ok(applied) => Ok(Ok(applied.map(|applied| applied.revision))),
         Err(race @ (Refusal::Conflict { .. } | Refusal::AlreadyExists { .. } | Refusal::NotFound { .. })) => {
             Err(race.into())
@@ -135,7 +134,7 @@ fn report(status: &mut SecretSyncStatus, generation: i64, problem: Option<&Probl
     now().since(since.unwrap_or_default())
 }
 
-async fn remind(core: &Core, secret: &Secret) -> Result<Done, Failure> {
+async fn remind(replica: &Replica, secret: &Secret) -> Result<Done, Failure> {
     let Some(changed) = secret.changed_at().filter(|_| secret.is_overdue(now())) else {
         return Ok(Done {
             written: None,
@@ -148,7 +147,7 @@ async fn remind(core: &Core, secret: &Secret) -> Result<Done, Failure> {
         Secret::ROTATE_AFTER
     );
     write(
-        core,
+        replica,
         None,
         Some(EventNote::warning(secret, COMPONENT, "RotationDue", message)),
     )
@@ -161,17 +160,17 @@ async fn remind(core: &Core, secret: &Secret) -> Result<Done, Failure> {
 
 /// Writes a change and an event in one entry; returns the first outcome.
 pub(crate) async fn write(
-    core: &Core,
+    replica: &Replica,
     change: Option<Change>,
     note: Option<EventNote>,
 ) -> Result<Option<Outcome>, Failure> {
     let mut changes = Vec::from_iter(change);
-    changes.extend(events::record(&core.view(), note.as_slice(), "", now()));
+    changes.extend(events::record(&replica.view(), note.as_slice(), "", now()));
     if changes.is_empty() {
         return Ok(None);
     }
     stamp_new(&mut changes, now());
-    Ok(core.propose("", changes).await?.into_iter().next())
+    Ok(replica.propose("", changes).await?.into_iter().next())
 }
 
 /// Runs RSA operations off the async threads.

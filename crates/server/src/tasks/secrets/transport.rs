@@ -9,11 +9,11 @@ use skep_http::{Options, Trust};
 use skep_secrets::Transport;
 
 use crate::{
-    core::Core,
     outbound::{self, Route},
+    streams::Streams,
 };
 
-pub(super) struct Outbound(pub Arc<Core>);
+pub(super) struct Outbound(pub Arc<Streams>);
 
 #[tonic::async_trait]
 impl Transport for Outbound {

@@ -11,7 +11,7 @@ use skep_state::State;
 use skep_upgrade::{Daemon, Host, Role};
 use tokio::{sync::watch, time::sleep};
 
-use crate::core::Core;
+use crate::{images::Images, membership::Membership, replica::Replica};
 
 /// Debounces changes of the state; also the interval between plans while machines restart.
 const PASS_EVERY: Duration = Duration::from_millis(300);
@@ -19,34 +19,45 @@ const PASS_EVERY: Duration = Duration::from_millis(300);
 /// The upgrade that orders are derived from.
 pub(crate) type Published = watch::Sender<Option<Upgrade>>;
 
+/// This server's part in upgrades.
+pub(crate) struct Upgrader {
+    pub replica: Arc<Replica>,
+    pub membership: Arc<Membership>,
+    pub images: Arc<Images>,
+    pub published: Published,
+}
+
 /// True while servers may still return to programs that know only the present format.
 pub(crate) fn holds_format(state: &State) -> bool {
     find(state).is_some_and(|upgrade| upgrade.status.phase.is_in_progress())
 }
 
 /// Runs until the server ends. The server of `skep up` restarts on the orders of its node.
-pub(crate) async fn run(core: Arc<Core>, host: Host) {
+pub(crate) async fn run(upgrader: Arc<Upgrader>, host: Host) {
     let (orders, own_orders) = watch::channel(UpgradeOrder::default());
-    let server = Server(core.clone());
+    let server = Server(upgrader.clone());
     tokio::select! {
-        never = keep(&core, &host, &orders) => match never {},
-        never = skep_upgrade::follow(&host, &server, own_orders), if core.home.is_some() => match never {},
-        () = core.shutdown.cancelled() => {}
+        never = keep(&upgrader, &host, &orders) => match never {},
+        never = skep_upgrade::follow(&host, &server, own_orders), if upgrader.membership.identity.is_some() => match never {},
+        () = upgrader.replica.shutdown.cancelled() => {}
     }
 }
 
-async fn keep(core: &Core, host: &Host, orders: &watch::Sender<UpgradeOrder>) -> Infallible {
+async fn keep(upgrader: &Upgrader, host: &Host, orders: &watch::Sender<UpgradeOrder>) -> Infallible {
     // A state that is still catching up may hold orders that were withdrawn.
-    while core.read(false).await.is_err() {
+    while upgrader.replica.read(false).await.is_err() {
         sleep(PASS_EVERY).await;
     }
-    let (mut revisions, mut leadership, mut reports) =
-        (core.revisions(), core.store.leadership(), host.reports());
+    let (mut revisions, mut leadership, mut reports) = (
+        upgrader.replica.revisions(),
+        upgrader.replica.store.leadership(),
+        host.reports(),
+    );
     loop {
-        let upgrade = find(&core.view()).cloned();
-        publish(core, upgrade.as_ref(), orders);
+        let upgrade = find(&upgrader.replica.view()).cloned();
+        publish(upgrader, upgrade.as_ref(), orders);
         let is_settled = match &upgrade {
-            Some(upgrade) => status::update(core, upgrade, host.report()).await,
+            Some(upgrade) => status::update(&upgrader.membership, upgrade, host.report()).await,
             None => true,
         };
         sleep(PASS_EVERY).await;
@@ -60,13 +71,13 @@ async fn keep(core: &Core, host: &Host, orders: &watch::Sender<UpgradeOrder>) ->
     }
 }
 
-fn publish(core: &Core, upgrade: Option<&Upgrade>, orders: &watch::Sender<UpgradeOrder>) {
-    let upgrade = upgrade.filter(|upgrade| upgrade.status.lineage == core.store.lineage());
-    if core.upgrade.borrow().as_ref() == upgrade {
+fn publish(upgrader: &Upgrader, upgrade: Option<&Upgrade>, orders: &watch::Sender<UpgradeOrder>) {
+    let upgrade = upgrade.filter(|upgrade| upgrade.status.lineage == upgrader.replica.store.lineage());
+    if upgrader.published.borrow().as_ref() == upgrade {
         return;
     }
-    core.upgrade.send_replace(upgrade.cloned());
-    if let Some(home) = &core.home {
+    upgrader.published.send_replace(upgrade.cloned());
+    if let Some(home) = &upgrader.membership.identity {
         let order = order_for(upgrade, &Role::Server.id(&home.member().name));
         if *orders.borrow() != order {
             orders.send_replace(order);
@@ -84,19 +95,19 @@ fn find(state: &State) -> Option<&Upgrade> {
     state.get::<Upgrade>(&ObjectKey::cluster(Upgrade::NAME))
 }
 
-struct Server(Arc<Core>);
+struct Server(Arc<Upgrader>);
 
 impl Daemon for Server {
     fn registry(&self) -> impl Source {
-        crate::images::cluster(&self.0)
+        crate::images::cluster(&self.0.images)
     }
 
     /// A linearizable read shows that the server reaches a leader and has applied the whole log.
     async fn is_ready(&self) -> bool {
-        self.0.read(false).await.is_ok()
+        self.0.replica.read(false).await.is_ok()
     }
 
     async fn back_up(&self) -> io::Result<()> {
-        self.0.store.back_up_before_upgrade().await
+        self.0.replica.store.back_up_before_upgrade().await
     }
 }

@@ -7,21 +7,25 @@ use skep_state::{Change, Precondition};
 use skep_store::Role;
 use skep_upgrade::{Cluster, Machine};
 
-use crate::{clock::now, core::Core};
+use crate::{clock::now, membership::Membership};
 
 /// Returns false if another pass is needed even without a change of the state.
-pub(super) async fn update(core: &Core, stored: &Upgrade, report: Option<MachineUpgrade>) -> bool {
+pub(super) async fn update(
+    membership: &Membership,
+    stored: &Upgrade,
+    report: Option<MachineUpgrade>,
+) -> bool {
     let mut upgrade = stored.clone();
     if let (Some(home), Some(report)) = (
-        &core.home,
+        &membership.identity,
         report.filter(|report| report.uid == stored.metadata.uid),
     ) {
         upgrade.status.servers.insert(home.member().name, report);
     }
     let is_final = upgrade.status.phase == UpgradePhase::Complete
         && upgrade.status.observed_generation == upgrade.metadata.generation;
-    if core.leads() && !is_final {
-        upgrade.status = plan(core, &upgrade).await;
+    if membership.replica.leads() && !is_final {
+        upgrade.status = plan(membership, &upgrade).await;
     }
     if upgrade.status == stored.status {
         return !stored.status.phase.is_in_progress() && stored.status.restarting.is_empty();
@@ -32,13 +36,13 @@ pub(super) async fn update(core: &Core, stored: &Upgrade, report: Option<Machine
         ..Change::update_status(object)
     };
     // After a conflict or an election, the next pass writes again.
-    drop(core.propose("", vec![change]).await);
+    drop(membership.replica.propose("", vec![change]).await);
     false
 }
 
-async fn plan(core: &Core, upgrade: &Upgrade) -> UpgradeStatus {
-    let mut machines = servers(core, upgrade).await;
-    let (state, now) = (core.view(), now());
+async fn plan(membership: &Membership, upgrade: &Upgrade) -> UpgradeStatus {
+    let mut machines = servers(membership, upgrade).await;
+    let (state, now) = (membership.replica.view(), now());
     machines.extend(
         state
             .list::<Node>(None)
@@ -47,13 +51,13 @@ async fn plan(core: &Core, upgrade: &Upgrade) -> UpgradeStatus {
     let cluster = Cluster {
         machines: &machines,
         format: state.format(),
-        lineage: core.store.lineage(),
+        lineage: membership.replica.store.lineage(),
     };
     let mut status = skep_upgrade::plan(upgrade, cluster);
-    let restarts_with_node = core.home.is_none()
+    let restarts_with_node = membership.identity.is_none()
         && matches!(status.phase, UpgradePhase::Running | UpgradePhase::Waiting)
         && status.restarting.len() > upgrade.status.restarting.len();
-    if restarts_with_node && let Err(error) = core.store.back_up_before_upgrade().await {
+    if restarts_with_node && let Err(error) = membership.replica.store.back_up_before_upgrade().await {
         status.restarting.clear();
         status.phase = UpgradePhase::RollingBack;
         status.rollback_cause = format!("cannot back up the state: {error}");
@@ -61,11 +65,11 @@ async fn plan(core: &Core, upgrade: &Upgrade) -> UpgradeStatus {
     status
 }
 
-async fn servers(core: &Core, upgrade: &Upgrade) -> Vec<Machine> {
-    if core.home.is_none() {
+async fn servers(membership: &Membership, upgrade: &Upgrade) -> Vec<Machine> {
+    if membership.identity.is_none() {
         return Vec::new();
     }
-    let members = core.store.members().await;
+    let members = membership.replica.store.members().await;
     let machines = members.iter().map(|status| Machine {
         votes: status.role == Role::Voter,
         leads: status.leads,

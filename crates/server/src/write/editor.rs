@@ -15,84 +15,97 @@ use super::{
     edit::Edit,
     pod, strategy,
 };
-use crate::{core::Core, failure::Failure};
+use crate::{failure::Failure, replica::Replica, write::Writer};
 
 /// The most races that a write may lose. Each has a winner, so this many clients can patch one object at once.
 const RACES_MAX: u32 = 64;
 
 /// A client with the options of its request.
-pub(super) struct Writer<'a> {
-    pub core: &'a Arc<Core>,
+pub(super) struct Editor<'a> {
+    pub writer: &'a Arc<Writer>,
     pub caller: &'a Caller,
     pub commit: Commit,
     pub validation: Validation,
 }
 
 /// Creates an object; fails if the name is taken.
-pub(crate) async fn create(core: &Arc<Core>, caller: &Caller, request: Create) -> Result<Written, Failure> {
-    let writer = Writer::new(core, caller, request.options)?;
-    let target = target_of(core, &request.document).await?;
-    writer.write(&target, &Edit::Create(request.document)).await
+pub(crate) async fn create(
+    writer: &Arc<Writer>,
+    caller: &Caller,
+    request: Create,
+) -> Result<Written, Failure> {
+    let editor = Editor::new(writer, caller, request.options)?;
+    let target = target_of(&writer.replica, &request.document).await?;
+    editor.write(&target, &Edit::Create(request.document)).await
 }
 
 /// A PUT: replaces an object except for its status, or a subresource.
-pub(crate) async fn update(core: &Arc<Core>, caller: &Caller, request: Update) -> Result<Written, Failure> {
-    let writer = Writer::new(core, caller, request.options)?;
+pub(crate) async fn update(
+    writer: &Arc<Writer>,
+    caller: &Caller,
+    request: Update,
+) -> Result<Written, Failure> {
+    let editor = Editor::new(writer, caller, request.options)?;
     let Target { kind, key, .. } = &request.target;
     let version = request.document["metadata"]["resourceVersion"].as_str();
     if matches!(version, None | Some("" | "0"))
         && request.target.subresource != Some(Subresource::Scale)
         && strategy::needs_resource_version(*kind)
     {
-        admission::live(&core.read(false).await?, caller, *kind, key)?;
+        admission::live(&writer.replica.read(false).await?, caller, *kind, key)?;
         let message = "must be specified for an update: read the object first, or patch it";
         let cause = FieldError::new("metadata.resourceVersion", Reason::Invalid, message);
         return Err(admission::invalid(Some(*kind), key.clone(), vec![cause]));
     }
-    writer
+    editor
         .write(&request.target, &Edit::Replace(request.document))
         .await
 }
 
 /// Patches an object or a subresource. After a concurrent write, the patch is applied to the new version, unless it states a
 /// resourceVersion.
-pub(crate) async fn patch(core: &Arc<Core>, caller: &Caller, request: Patch) -> Result<Written, Failure> {
-    let writer = Writer::new(core, caller, request.options)?;
-    writer
+pub(crate) async fn patch(writer: &Arc<Writer>, caller: &Caller, request: Patch) -> Result<Written, Failure> {
+    let editor = Editor::new(writer, caller, request.options)?;
+    editor
         .write(&request.target, &Edit::Patch(request.r#type, request.patch))
         .await
 }
 
 /// A controller's new pod after the admission that a client's would get. Nothing is written.
-pub(crate) async fn admit_pod(core: &Arc<Core>, caller: &Caller, pod: &Pod) -> Result<Pod, Failure> {
-    let writer = Writer::new(core, caller, WriteOptions::default())?;
+pub(crate) async fn admit_pod(writer: &Arc<Writer>, caller: &Caller, pod: &Pod) -> Result<Pod, Failure> {
+    let editor = Editor::new(writer, caller, WriteOptions::default())?;
     let (target, edit) = (
         Target::new(Kind::Pod, pod.key()),
         Edit::Create(pod.clone().into_object().to_value()),
     );
-    let admitted = match writer.prepare(&core.view(), &target, &edit).await?.change.verb {
+    let admitted = match editor
+        .prepare(&writer.replica.view(), &target, &edit)
+        .await?
+        .change
+        .verb
+    {
         Verb::Create(object) => Pod::from_object(&object).cloned(),
         _ => None,
     };
     let mut admitted = admitted.ok_or_else(|| Failure::Internal("admission has lost a pod".to_owned()))?;
-    pod::check_still_owned(&core.view(), pod, &admitted)?;
+    pod::check_still_owned(&writer.replica.view(), pod, &admitted)?;
     admitted.metadata.managed_fields = Vec::new();
     admitted.status.clone_from(&pod.status);
     Ok(admitted)
 }
 
 /// The object that a document names.
-pub(super) async fn target_of(core: &Core, document: &Value) -> Result<Target, Failure> {
-    match admission::target_of(&core.view(), document) {
+pub(super) async fn target_of(replica: &Replica, document: &Value) -> Result<Target, Failure> {
+    match admission::target_of(&replica.view(), document) {
         Ok(target) => Ok(target),
         // Another server may just have added the kind.
-        Err(_) => admission::target_of(&core.read(false).await?, document),
+        Err(_) => admission::target_of(&replica.read(false).await?, document),
     }
 }
 
-impl<'a> Writer<'a> {
+impl<'a> Editor<'a> {
     pub(super) fn new(
-        core: &'a Arc<Core>,
+        writer: &'a Arc<Writer>,
         caller: &'a Caller,
         options: WriteOptions,
     ) -> Result<Self, Failure> {
@@ -105,7 +118,7 @@ impl<'a> Writer<'a> {
             return Err(Failure::BadRequest(message));
         }
         Ok(Self {
-            core,
+            writer,
             caller,
             commit: Commit::new(caller, manager, &options.request_id, options.dry_run)?,
             validation: options.validation,
@@ -119,14 +132,14 @@ impl<'a> Writer<'a> {
             Err(Ahead::LookAgain) => {}
         }
         for race in 1.. {
-            let state = self.core.read(false).await?;
+            let state = self.writer.replica.read(false).await?;
             if let Some(outcome) = self.commit.answered_before(&state) {
                 return Ok(written(outcome?, Vec::new()));
             }
             let Prepared { change, warnings } = self.prepare(&state, target, edit).await?;
             // A generated name is drawn anew, and an apply finds the object.
             let can_avoid_duplicate = target.key.name.is_empty() || edit.is_apply();
-            match self.commit.write(self.core, &state, change).await {
+            match self.commit.write(&self.writer.membership, &state, change).await {
                 Ok(applied) => return Ok(written(applied, warnings)),
                 Err(Rejected::Refused(Refusal::AlreadyExists { .. }))
                     if can_avoid_duplicate && race < RACES_MAX => {}
@@ -164,7 +177,7 @@ impl<'a> Writer<'a> {
         if !matches!(edit, Edit::Create(_) | Edit::Replace(_)) || !admission::stands_alone(target.kind) {
             return Err(Ahead::LookAgain);
         }
-        let state = self.core.view();
+        let state = self.writer.replica.view();
         let attempt = Attempt::new(self, &state, target, edit)
             .ok()
             .filter(|attempt| !attempt.has_webhooks());
@@ -175,7 +188,7 @@ impl<'a> Writer<'a> {
             .map_err(|_| Ahead::LookAgain)?;
         let applied = self
             .commit
-            .write_ahead(self.core, &state, prepared.change)
+            .write_ahead(&self.writer.membership, &state, prepared.change)
             .await?;
         Ok(written(applied, prepared.warnings))
     }

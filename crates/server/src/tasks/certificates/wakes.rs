@@ -1,91 +1,57 @@
-//! Which certificates and issuers are to be looked at, and when.
+//! Which certificates and issuers a change concerns.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
-    sync::Arc,
+    sync::{Arc, Mutex},
 };
 
-use skep_api::{Certificate, ClusterIssuer, Issuer, Kind, Object, ObjectKey, Resource, Time};
+use skep_api::{Certificate, ClusterIssuer, Issuer, Kind, Object, ObjectKey, Resource};
 use skep_controllers::certificates::AnyIssuer;
 use skep_state::{State, StateEvent};
+use skep_sys::Locked;
+
+use crate::tasks::queue::WakeFilter;
 
 type Name = (Kind, ObjectKey);
 
-/// A Certificate or an issuer to look at.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Work {
-    pub(super) kind: Kind,
-    pub(super) key: ObjectKey,
-    /// True if it, or its issuer, is another one than before: it is tried at once, whatever has failed.
-    pub(super) is_changed: bool,
+/// The woken objects whose spec, or whose issuer's, has changed: they are tried at once, whatever has failed.
+#[derive(Clone, Default)]
+pub(crate) struct Changed(Arc<Mutex<BTreeSet<Name>>>);
+
+/// The objects that one event wakes; true for those that count as changed.
+#[derive(Default)]
+struct Woken(BTreeMap<Name, bool>);
+
+impl Changed {
+    /// True if the object has changed since the last call.
+    pub(super) fn take(&self, name: &Name) -> bool {
+        self.0.locked().remove(name)
+    }
 }
 
-#[derive(Debug, Default)]
-pub(super) struct Queue {
-    /// The revision up to which changes were taken in; `None` at first.
-    seen: Option<u64>,
-    /// With [`Work::is_changed`].
-    ready: BTreeMap<Name, bool>,
-    timers: BTreeMap<Name, Time>,
-    running: BTreeSet<Name>,
+impl WakeFilter for Changed {
+    type Key = Name;
+
+    fn all(&self, state: &State) -> Vec<Name> {
+        let kinds = [Kind::Issuer, Kind::ClusterIssuer, Kind::Certificate].into_iter();
+        kinds
+            .flat_map(|kind| state.objects(kind, None).map(move |object| (kind, object.key())))
+            .collect()
+    }
+
+    fn woken_by(&self, state: &State, event: &StateEvent) -> Vec<Name> {
+        let mut woken = Woken::default();
+        woken.wake_for(state, event);
+        for (name, _) in woken.0.iter().filter(|(_, is_changed)| **is_changed) {
+            self.0.locked().insert(name.clone());
+        }
+        woken.0.into_keys().collect()
+    }
 }
 
-impl Queue {
-    /// Takes in what has changed since the last call.
-    pub(super) fn follow(&mut self, state: &State) {
-        let known = self.seen.replace(state.revision());
-        match known.map(|seen| state.changes_since(seen)) {
-            Some(Ok(events)) => {
-                for event in events {
-                    self.wake_for(state, event);
-                }
-            }
-            Some(Err(_)) | None => {
-                for kind in [Kind::Issuer, Kind::ClusterIssuer, Kind::Certificate] {
-                    let keys = state.objects(kind, None).map(|object| object.key());
-                    self.ready.extend(keys.map(|key| ((kind, key), false)));
-                }
-            }
-        }
-    }
-
-    /// The next one that is due, if none is running for the same object.
-    pub(super) fn take(&mut self, now: Time) -> Option<Work> {
-        let due = self.timers.iter().filter(|(_, at)| **at <= now);
-        let due: Vec<Name> = due.map(|(name, _)| name.clone()).collect();
-        for name in due {
-            self.timers.remove(&name);
-            self.ready.entry(name).or_default();
-        }
-        let mut idle = self.ready.keys().filter(|name| !self.running.contains(name));
-        let name = idle.next()?.clone();
-        let is_changed = self.ready.remove(&name).unwrap_or_default();
-        self.running.insert(name.clone());
-        let (kind, key) = name;
-        Some(Work {
-            kind,
-            key,
-            is_changed,
-        })
-    }
-
-    /// The next time at which one is due.
-    pub(super) fn next_at(&self) -> Option<Time> {
-        self.timers.values().min().copied()
-    }
-
-    /// One is not running any more, and due again at this time.
-    pub(super) fn done(&mut self, work: &Work, again_at: Option<Time>) {
-        let name = (work.kind, work.key.clone());
-        self.running.remove(&name);
-        match again_at {
-            Some(at) => drop(self.timers.insert(name, at)),
-            None => drop(self.timers.remove(&name)),
-        }
-    }
-
+impl Woken {
     fn wake(&mut self, kind: Kind, key: ObjectKey, is_changed: bool) {
-        *self.ready.entry((kind, key)).or_default() |= is_changed;
+        *self.0.entry((kind, key)).or_default() |= is_changed;
     }
 
     fn wake_for(&mut self, state: &State, event: &StateEvent) {

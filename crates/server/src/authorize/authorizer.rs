@@ -1,18 +1,15 @@
-//! [`Access`]: the server's means of authentication, and its audit log.
+//! [`Authorizer`]: the server's means of authentication, its decisions on requests, and its audit log.
 
 use std::sync::Arc;
 
 use skep_access::fingerprint;
-use skep_trust::Tls;
 
 use super::{bearer::TokenCache, oidc::Provider, token_file::WatchedTokenFile};
-use crate::{AccessConfig, ServerConfig, ServerError, audit::Audit, grpc::Tunneled, identity::Home};
+use crate::{AccessConfig, ServerConfig, ServerError, audit::Audit, replica::Replica};
 
-pub(crate) struct Access {
-    /// This server's certificate, also if it is a single one.
-    pub tls: Tls,
+pub(crate) struct Authorizer {
+    pub replica: Arc<Replica>,
     pub audit: Option<Arc<Audit>>,
-    pub tunneled: Tunneled,
     /// Fingerprint of the token in the server's configuration.
     pub(super) own_token: Option<String>,
     pub(super) token_file: Option<WatchedTokenFile>,
@@ -20,16 +17,16 @@ pub(crate) struct Access {
     pub(super) cache: TokenCache,
 }
 
-impl Access {
+impl Authorizer {
     /// Reads the token file and opens the audit log.
-    pub(crate) fn open(config: &ServerConfig, home: Option<&Home>) -> Result<Self, ServerError> {
+    pub(crate) fn open(config: &ServerConfig, replica: Arc<Replica>) -> Result<Self, ServerError> {
         let AccessConfig {
             token_file,
             oidc,
             audit,
         } = config.access.clone();
         Ok(Self {
-            tls: home.map(|home| home.tls.clone()).unwrap_or_default(),
+            replica,
             token_file: token_file
                 .map(WatchedTokenFile::open)
                 .transpose()
@@ -39,7 +36,7 @@ impl Access {
                 .transpose()
                 .map_err(ServerError::Config)?
                 .map(Arc::new),
-            tunneled: Tunneled::default(),
+
             own_token: (!config.token.is_empty()).then(|| fingerprint(&config.token)),
             oidc: oidc.map(Provider::new),
             cache: TokenCache::default(),

@@ -1,0 +1,249 @@
+//! [`KeyedQueue`]: keys that changes of the state wake, with timers and back-off.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    fmt::Debug,
+    time::Duration,
+};
+
+use skep_api::Time;
+use skep_state::{State, StateEvent};
+use skep_sys::Backoff;
+use tokio::time::Instant;
+
+use super::runner::Queue;
+use crate::clock::now;
+
+/// The longest sleep until a time of the wall clock, which may be set meanwhile.
+const SLEEP_MAX: Duration = Duration::from_secs(600);
+
+/// Between the attempts of a key that fails.
+const BACKOFF: Backoff = Backoff::new(Duration::from_secs(1), Duration::from_secs(5));
+
+/// Decides which keys a change concerns.
+pub(super) trait WakeFilter: Send {
+    type Key: Clone + Debug + Ord + Send + Sync + 'static;
+
+    /// The keys to run at the start, and when changes were missed.
+    fn all(&self, state: &State) -> Vec<Self::Key>;
+
+    /// The keys to run after this change.
+    fn woken_by(&self, state: &State, event: &StateEvent) -> Vec<Self::Key>;
+}
+
+/// The filter of a task without keys, which runs after each change that the function accepts.
+pub(super) struct When(pub fn(&StateEvent) -> bool);
+
+/// When a key runs again, unless a change wakes it before.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Again {
+    OnChange,
+    After(Duration),
+    At(Time),
+}
+
+/// A key that is woken while it runs is run once more afterwards.
+pub(super) struct KeyedQueue<F: WakeFilter> {
+    filter: F,
+    /// The revision up to which changes were followed.
+    seen: Option<u64>,
+    ready: BTreeSet<F::Key>,
+    running: BTreeSet<F::Key>,
+    timers: BTreeMap<F::Key, Timer>,
+    failing: BTreeMap<F::Key, Backoff>,
+}
+
+#[derive(Clone, Copy)]
+enum Timer {
+    Monotonic(Instant),
+    Wall(Time),
+}
+
+impl<F: WakeFilter> KeyedQueue<F> {
+    pub(super) fn new(filter: F) -> Self {
+        Self {
+            filter,
+            seen: None,
+            ready: BTreeSet::new(),
+            running: BTreeSet::new(),
+            timers: BTreeMap::new(),
+            failing: BTreeMap::new(),
+        }
+    }
+}
+
+impl<F: WakeFilter> Queue for KeyedQueue<F> {
+    type Key = F::Key;
+    type Outcome = Again;
+
+    fn follow(&mut self, state: &State) {
+        match self
+            .seen
+            .replace(state.revision())
+            .map(|seen| state.changes_since(seen))
+        {
+            Some(Ok(events)) => self
+                .ready
+                .extend(events.flat_map(|event| self.filter.woken_by(state, event))),
+            Some(Err(_)) | None => self.ready.extend(self.filter.all(state)),
+        }
+    }
+
+    fn take(&mut self) -> Option<F::Key> {
+        let (instant, time) = (Instant::now(), now());
+        let due = self
+            .timers
+            .extract_if(.., |_, timer| timer.left(instant, time).is_zero());
+        self.ready.extend(due.map(|(key, _)| key));
+        let key = self.ready.difference(&self.running).next()?.clone();
+        self.ready.remove(&key);
+        self.timers.remove(&key);
+        self.running.insert(key.clone());
+        Some(key)
+    }
+
+    fn next_in(&self) -> Option<Duration> {
+        let (instant, time) = (Instant::now(), now());
+        self.timers.values().map(|timer| timer.left(instant, time)).min()
+    }
+
+    fn done(&mut self, key: F::Key, outcome: Option<Again>) {
+        self.running.remove(&key);
+        let again = match outcome {
+            Some(again) => {
+                self.failing.remove(&key);
+                again
+            }
+            None => Again::After(self.failing.entry(key.clone()).or_insert(BACKOFF).next_delay()),
+        };
+        let timer = match again {
+            Again::OnChange => return,
+            Again::After(delay) => Timer::Monotonic(Instant::now() + delay),
+            Again::At(time) => Timer::Wall(time),
+        };
+        self.timers.insert(key, timer);
+    }
+}
+
+impl Timer {
+    fn left(self, instant: Instant, time: Time) -> Duration {
+        match self {
+            Self::Monotonic(at) => at.saturating_duration_since(instant),
+            Self::Wall(at) => until(at, time),
+        }
+    }
+}
+
+/// How long to sleep before looking at the wall clock again.
+pub(super) fn until(at: Time, now: Time) -> Duration {
+    at.since(now).min(SLEEP_MAX)
+}
+
+impl WakeFilter for When {
+    type Key = ();
+
+    fn all(&self, _: &State) -> Vec<()> {
+        vec![()]
+    }
+
+    fn woken_by(&self, _: &State, event: &StateEvent) -> Vec<()> {
+        Vec::from_iter((self.0)(event).then_some(()))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use skep_api::{ConfigMap, Kind, Namespace, ObjectMeta};
+    use skep_state::{Change, Entry};
+    use tokio::time::advance;
+
+    use super::*;
+
+    fn create(state: &mut State, object: impl Into<skep_api::Object>) {
+        let entry = Entry {
+            request_id: String::new(),
+            sent: None,
+            now: now(),
+            changes: vec![Change::create(object)],
+        };
+        state.apply(entry).pop().unwrap().unwrap();
+    }
+
+    fn meta(namespace: &str, name: &str) -> ObjectMeta {
+        ObjectMeta {
+            namespace: namespace.into(),
+            name: name.into(),
+            uid: name.into(),
+            ..ObjectMeta::default()
+        }
+    }
+
+    /// A queue that config maps wake, with its first run started.
+    fn started(state: &State) -> KeyedQueue<When> {
+        let mut queue = KeyedQueue::new(When(|event| event.kind == Kind::ConfigMap));
+        queue.follow(state);
+        assert_eq!(queue.take(), Some(()));
+        queue
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_key_that_is_woken_while_it_runs_runs_once_more() {
+        let mut state = State::default();
+        let mut queue = started(&state);
+        create(
+            &mut state,
+            Namespace {
+                metadata: meta("", "shop"),
+                ..Namespace::default()
+            },
+        );
+        queue.follow(&state);
+        assert!(queue.ready.is_empty(), "the filter passes config maps only");
+        for name in ["a", "b"] {
+            create(
+                &mut state,
+                ConfigMap {
+                    metadata: meta("shop", name),
+                    ..ConfigMap::default()
+                },
+            );
+        }
+        queue.follow(&state);
+        assert_eq!(queue.take(), None);
+        queue.done((), Some(Again::OnChange));
+        assert_eq!(queue.take(), Some(()));
+        queue.done((), Some(Again::OnChange));
+        assert_eq!((queue.take(), queue.next_in()), (None, None));
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn failures_back_off_until_a_run_succeeds() {
+        let mut queue = started(&State::default());
+        let mut delays = Vec::new();
+        for outcome in [
+            None,
+            None,
+            None,
+            None,
+            Some(Again::After(Duration::from_secs(60))),
+            None,
+        ] {
+            queue.done((), outcome);
+            let delay = queue.next_in().unwrap();
+            assert_eq!(queue.take(), None);
+            advance(delay).await;
+            assert_eq!(queue.take(), Some(()));
+            delays.push(delay.as_secs());
+        }
+        assert_eq!(delays, [1, 2, 4, 5, 60, 1]);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_time_of_the_wall_clock_is_not_reached_by_sleeping() {
+        let mut queue = started(&State::default());
+        queue.done((), Some(Again::At(now().plus(Duration::from_hours(24)))));
+        assert_eq!(queue.next_in(), Some(SLEEP_MAX));
+        advance(SLEEP_MAX).await;
+        assert_eq!(queue.take(), None);
+    }
+}

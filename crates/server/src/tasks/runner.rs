@@ -1,0 +1,155 @@
+//! The one loop of the leader's tasks: follows the state, starts what is due, and records how it went.
+
+use std::{
+    collections::BTreeMap,
+    convert::Infallible,
+    fmt::Debug,
+    future::pending,
+    pin::pin,
+    sync::{Arc, Mutex},
+    time::Duration,
+};
+
+use futures::future::BoxFuture;
+use skep_state::State;
+use skep_sys::Locked;
+use tokio::{
+    task::JoinSet,
+    time::{Instant, sleep, timeout},
+};
+
+use crate::{failure::Failure, replica::Replica};
+
+/// Background work of the leader, one key at a time.
+pub(super) trait Task: Send + Sync + 'static {
+    /// The label `task` in `/metrics` and in the log.
+    const NAME: &'static str;
+    /// The most keys that are worked on at once.
+    const CONCURRENCY: usize = 1;
+    /// How long further changes of the state are awaited after one.
+    const DEBOUNCE: Duration = Duration::ZERO;
+    /// A run that takes longer is logged and counted, not stopped. `None` for runs that last as long as their object.
+    const BUDGET: Option<Duration> = Some(Duration::from_secs(60));
+
+    /// Decides what is due; [`KeyedQueue`](super::queue::KeyedQueue) for most tasks.
+    type Queue: Queue;
+
+    /// An empty queue.
+    fn queue(&self) -> Self::Queue;
+
+    /// Does what there is to do for one key; idempotent. It is dropped when the leadership ends.
+    fn reconcile(&self, key: Key<Self>) -> impl Future<Output = Result<Outcome<Self>, Failure>> + Send;
+}
+
+pub(super) type Key<T> = <<T as Task>::Queue as Queue>::Key;
+pub(super) type Outcome<T> = <<T as Task>::Queue as Queue>::Outcome;
+
+/// The keys of a task that are due. A key is handed out once at a time.
+pub(super) trait Queue: Send {
+    type Key: Clone + Debug + Send + Sync + 'static;
+    type Outcome: Send + 'static;
+
+    /// Takes in the changes since the last call; everything at the first.
+    fn follow(&mut self, state: &State);
+
+    /// The next key that is due; it counts as running until [`Queue::done`].
+    fn take(&mut self) -> Option<Self::Key>;
+
+    /// The time until a key becomes due without a change of the state.
+    fn next_in(&self) -> Option<Duration>;
+
+    /// Ends a run; `None` if it failed.
+    fn done(&mut self, key: Self::Key, outcome: Option<Self::Outcome>);
+}
+
+/// Runs tasks, and keeps their results for `/metrics`.
+pub(crate) struct Runner {
+    replica: Arc<Replica>,
+    results: Mutex<BTreeMap<&'static str, Results>>,
+}
+
+/// The runs of one task since this server started.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Results {
+    pub runs: u64,
+    pub failures: u64,
+    pub over_budget: u64,
+    pub last_failed: bool,
+    pub last_duration: Duration,
+}
+
+impl Runner {
+    pub(crate) fn new(replica: Arc<Replica>) -> Self {
+        Self {
+            replica,
+            results: Mutex::default(),
+        }
+    }
+
+    /// By the task's name; only tasks that have run.
+    pub(crate) fn results(&self) -> BTreeMap<&'static str, Results> {
+        self.results.locked().clone()
+    }
+
+    /// Runs a task until the future is dropped.
+    pub(super) fn run<T: Task>(self: &Arc<Self>, task: T) -> BoxFuture<'_, Infallible> {
+        Box::pin(self.drive(Arc::new(task)))
+    }
+
+    async fn drive<T: Task>(self: &Arc<Self>, task: Arc<T>) -> Infallible {
+        let mut revisions = self.replica.revisions();
+        let (mut queue, mut running) = (task.queue(), JoinSet::new());
+        loop {
+            revisions.mark_unchanged();
+            queue.follow(&self.replica.view());
+            while running.len() < T::CONCURRENCY
+                && let Some(key) = queue.take()
+            {
+                running.spawn(self.clone().reconcile(task.clone(), key));
+            }
+            let timer = queue.next_in().filter(|_| running.len() < T::CONCURRENCY);
+            tokio::select! {
+                biased;
+                Some(ended) = running.join_next() => match ended {
+                    Ok((key, outcome)) => queue.done(key, outcome),
+                    // The runtime is shutting down: a panic would have ended the process.
+                    Err(error) if error.is_cancelled() => return pending().await,
+                    Err(error) => std::panic::resume_unwind(error.into_panic()),
+                },
+                changed = revisions.changed() => if changed.is_err() { return pending().await },
+                () = sleep(timer.unwrap_or_default()), if timer.is_some() => continue,
+            }
+            if !T::DEBOUNCE.is_zero() {
+                sleep(T::DEBOUNCE).await;
+            }
+        }
+    }
+
+    async fn reconcile<T: Task>(self: Arc<Self>, task: Arc<T>, key: Key<T>) -> (Key<T>, Option<Outcome<T>>) {
+        let began = Instant::now();
+        let mut run = pin!(task.reconcile(key.clone()));
+        let result = match timeout(T::BUDGET.unwrap_or(Duration::MAX), &mut run).await {
+            Ok(result) => result,
+            Err(_) => {
+                tracing::warn!(task = T::NAME, ?key, "a run exceeds its time budget");
+                self.record(T::NAME, |results| results.over_budget += 1);
+                run.await
+            }
+        };
+        self.record(T::NAME, |results| {
+            results.runs += 1;
+            results.failures += u64::from(result.is_err());
+            results.last_failed = result.is_err();
+            results.last_duration = began.elapsed();
+        });
+        let outcome = result.map_err(|failure| {
+            let why = tonic::Status::from(failure);
+            tracing::warn!(task = T::NAME, ?key, why = why.message(), "cannot reconcile");
+        });
+        (key, outcome.ok())
+    }
+
+    fn record(&self, task: &'static str, change: impl FnOnce(&mut Results)) {
+        change(self.results.locked().entry(task).or_default());
+    }
+}
