@@ -5,14 +5,17 @@
 //! counts on from that record, or from the time of the other servers, until the machine's clock is set.
 
 use std::{
-    fs::{self, File},
-    io::{self, Write},
+    fs, io,
     path::Path,
-    sync::{LazyLock, Mutex, PoisonError},
+    sync::{LazyLock, Mutex},
     time::{Duration, SystemTime, UNIX_EPOCH},
 };
 
 use skep_api::Time;
+use skep_sys::{
+    Locked,
+    file::{self, Durability, Mode},
+};
 use tokio::time::{Instant, sleep};
 
 use crate::blocking::long;
@@ -30,7 +33,7 @@ static SUBSTITUTE: LazyLock<Mutex<(Time, Instant)>> =
 
 pub(crate) fn now() -> Time {
     machine_time().unwrap_or_else(|| {
-        let (time, since) = *SUBSTITUTE.lock().unwrap_or_else(PoisonError::into_inner);
+        let (time, since) = *SUBSTITUTE.locked();
         time.plus(since.elapsed())
     })
 }
@@ -45,7 +48,7 @@ pub(crate) fn machine_time() -> Option<Time> {
 /// Moves the substitute forward, never back.
 pub(crate) fn advance_to(time: Time) {
     if time > now() {
-        *SUBSTITUTE.lock().unwrap_or_else(PoisonError::into_inner) = (time, Instant::now());
+        *SUBSTITUTE.locked() = (time, Instant::now());
     }
 }
 
@@ -79,9 +82,10 @@ pub(crate) async fn keep_record(folder: &Path) {
 }
 
 fn record(folder: &Path, time: Time) -> io::Result<()> {
-    let draft = folder.join(FILE).with_extension("new");
-    let mut file = File::create(&draft)?;
-    writeln!(file, "{time}")?;
-    file.sync_data()?;
-    fs::rename(draft, folder.join(FILE))
+    file::replace(
+        &folder.join(FILE),
+        format!("{time}\n"),
+        Mode::Umask,
+        Durability::Synced,
+    )
 }

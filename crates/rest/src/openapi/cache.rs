@@ -3,13 +3,14 @@
 use std::{
     collections::BTreeMap,
     hash::{DefaultHasher, Hash, Hasher},
-    sync::{Mutex, PoisonError},
+    sync::Mutex,
 };
 
 use base64::{Engine as _, engine::general_purpose::URL_SAFE_NO_PAD};
 use bytes::Bytes;
 use sha2::{Digest, Sha256};
 use skep_state::State;
+use skep_sys::Locked;
 
 #[derive(Clone)]
 pub(super) struct Cached {
@@ -36,7 +37,7 @@ pub(super) fn get(
     build: impl FnOnce() -> Option<Vec<u8>>,
 ) -> Option<Cached> {
     let (key, fingerprint) = ((path.to_owned(), media_type), fingerprint(state));
-    let mut cache = CACHE.lock().unwrap_or_else(PoisonError::into_inner);
+    let mut cache = CACHE.locked();
     if cache.fingerprint != fingerprint {
         *cache = Cache {
             fingerprint,

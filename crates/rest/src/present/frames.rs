@@ -2,12 +2,13 @@
 
 use std::{
     collections::BTreeMap,
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    sync::{Arc, Mutex, MutexGuard},
 };
 
 use bytes::Bytes;
 use serde_json::json;
 use skep_api::Object;
+use skep_sys::Locked;
 
 use super::{Item, Presenter};
 use crate::{
@@ -49,7 +50,7 @@ impl FrameCache {
     }
 
     fn lock(&self) -> MutexGuard<'_, Frames> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.locked()
     }
 }
 

@@ -8,6 +8,7 @@ use std::{
 
 use skep_grpc::peer_client::PeerClient;
 use skep_proto::HeardRequest;
+use skep_sys::Locked;
 use tokio::time::Instant;
 
 use crate::{agents::Agents, failure::Failure};
@@ -29,18 +30,18 @@ pub(crate) struct Heard(Mutex<BTreeSet<String>>);
 impl Heard {
     /// Records a heartbeat.
     pub(crate) fn note(&self, node: &str) {
-        let mut nodes = self.0.lock().expect("no holder panics");
+        let mut nodes = self.0.locked();
         if !nodes.contains(node) {
             nodes.insert(node.to_owned());
         }
     }
 
     fn take(&self) -> BTreeSet<String> {
-        std::mem::take(&mut *self.0.lock().expect("no holder panics"))
+        std::mem::take(&mut *self.0.locked())
     }
 
     fn put_back(&self, nodes: impl IntoIterator<Item = String>) {
-        self.0.lock().expect("no holder panics").extend(nodes);
+        self.0.locked().extend(nodes);
     }
 }
 

@@ -9,6 +9,7 @@ use std::{
 use skep_api::{Kind, Node, Object, ObjectKey, Pod, Time};
 use skep_controllers::Lease;
 use skep_state::{State, StateEvent};
+use skep_sys::Locked;
 
 /// When each node was last heard of. Kept by a clock that is never set, so that no node falls silent because somebody set
 /// the server's.
@@ -18,7 +19,7 @@ pub(crate) struct Leases(Mutex<BTreeMap<String, Instant>>);
 impl Leases {
     /// The node was heard of.
     pub(crate) fn renew(&self, node: &str) {
-        let mut leases = self.0.lock().expect("no holder panics");
+        let mut leases = self.0.locked();
         match leases.get_mut(node) {
             Some(renewed) => *renewed = Instant::now(),
             None => {
@@ -34,7 +35,7 @@ impl Leases {
         let of_pods = state.list::<Pod>(None).map(|pod| &pod.spec.node_name);
         let names: BTreeSet<&String> = nodes.chain(of_pods).filter(|name| !name.is_empty()).collect();
         let fresh = names.into_iter().map(|node| (node.clone(), now));
-        self.0.lock().expect("no holder panics").extend(fresh);
+        self.0.locked().extend(fresh);
     }
 
     /// Takes note of a change that `state` has in it. A node that is deleted counts as just heard of while it has pods: they wait
@@ -52,7 +53,7 @@ impl Leases {
             return;
         }
         if state.pods_on(node).next().is_none() {
-            self.0.lock().expect("no holder panics").remove(node);
+            self.0.locked().remove(node);
         } else if event.kind == Kind::Node {
             self.renew(node);
         }
@@ -60,7 +61,7 @@ impl Leases {
 
     /// The leases of those among `names` that are nodes, as times of a clock that shows `now`.
     pub(crate) fn of<'a>(&self, names: impl Iterator<Item = &'a str>, now: Time) -> BTreeMap<String, Lease> {
-        let leases = self.0.lock().expect("no holder panics");
+        let leases = self.0.locked();
         let at = |renewed: &Instant| {
             let age = i64::try_from(renewed.elapsed().as_millis()).unwrap_or(i64::MAX);
             Time::from_millis(now.as_millis().saturating_sub(age))

@@ -7,6 +7,7 @@ use std::{
 };
 
 use skep_proto::{OpenTunnel, ServerMessage, server_message::Message};
+use skep_sys::Locked;
 use tokio::{sync::mpsc, time::Instant};
 use tokio_util::sync::CancellationToken;
 use tonic::Status;
@@ -44,11 +45,11 @@ impl Heard {
 
     /// The agent has said something.
     pub(crate) fn renew(&self) {
-        *self.0.lock().expect("no holder panics") = Instant::now();
+        *self.0.locked() = Instant::now();
     }
 
     fn at(&self) -> Instant {
-        *self.0.lock().expect("no holder panics")
+        *self.0.locked()
     }
 }
 
@@ -78,24 +79,24 @@ pub(crate) struct Place {
 impl Registry {
     /// True where no agent is connected.
     pub(crate) fn is_empty(&self) -> bool {
-        self.by_node.lock().expect("no holder panics").is_empty()
+        self.by_node.locked().is_empty()
     }
 
     /// True where the agent of this node is connected.
     pub(crate) fn has(&self, node: &str) -> bool {
-        self.by_node.lock().expect("no holder panics").contains_key(node)
+        self.by_node.locked().contains_key(node)
     }
 
     /// Ends every session: the agents are to dial another server.
     pub(crate) fn send_away(&self) {
-        for entry in self.by_node.lock().expect("no holder panics").values() {
+        for entry in self.by_node.locked().values() {
             entry.sent_away.cancel();
         }
     }
 
     /// Ends the session of a node that was removed.
     pub(crate) fn end(&self, node: &str) {
-        if let Some(entry) = self.by_node.lock().expect("no holder panics").get(node) {
+        if let Some(entry) = self.by_node.locked().get(node) {
             entry.removed.cancel();
         }
     }
@@ -106,7 +107,7 @@ impl Registry {
     /// # Errors
     /// What is known of the other machine.
     pub(crate) fn contest(&self, node: &str, boot_id: &str, patience: Duration) -> Result<(), Taken> {
-        let mut by_node = self.by_node.lock().expect("no holder panics");
+        let mut by_node = self.by_node.locked();
         let other = by_node.get_mut(node).filter(|entry| {
             let known = !entry.boot_id.is_empty() && !boot_id.is_empty();
             known && entry.boot_id != boot_id
@@ -126,7 +127,7 @@ impl Registry {
     pub(crate) fn enter(&self, node: &str, boot_id: &str, down: Down) -> Place {
         let [replaced, sent_away, removed] = std::array::from_fn(|_| CancellationToken::new());
         let heard = Heard::now();
-        let mut by_node = self.by_node.lock().expect("no holder panics");
+        let mut by_node = self.by_node.locked();
         let number = by_node.get(node).map_or(0, |older| older.number + 1);
         let entry = Entry {
             number,
@@ -155,7 +156,7 @@ impl Registry {
     /// Asks the agent of a node to open a tunnel; false where it is not connected.
     pub(crate) async fn ask_for_tunnel(&self, node: &str, ask: OpenTunnel) -> bool {
         let down = {
-            let by_node = self.by_node.lock().expect("no holder panics");
+            let by_node = self.by_node.locked();
             by_node.get(node).map(|entry| entry.down.clone())
         };
         let Some(down) = down else { return false };
@@ -168,7 +169,7 @@ impl Registry {
 
 impl Drop for Place {
     fn drop(&mut self) {
-        let mut by_node = self.sessions.by_node.lock().expect("no holder panics");
+        let mut by_node = self.sessions.by_node.locked();
         if by_node
             .get(&self.node)
             .is_some_and(|entry| entry.number == self.number)

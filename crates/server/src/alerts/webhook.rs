@@ -2,7 +2,7 @@
 
 use std::{
     collections::BTreeMap,
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    sync::{Arc, Mutex, MutexGuard},
     time::Duration,
 };
 
@@ -13,6 +13,7 @@ use skep_api::{AlertPolicy, AlertWebhook, ObjectKey, Secret};
 use skep_controllers::{EventNote, SYSTEM_NAMESPACE};
 use skep_http::{Options, Trust};
 use skep_state::State;
+use skep_sys::Locked;
 use tokio::sync::broadcast::{self, error::RecvError};
 
 use crate::{
@@ -63,7 +64,7 @@ impl Queues {
     }
 
     fn lock(&self) -> MutexGuard<'_, BTreeMap<String, broadcast::Sender<Bytes>>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.locked()
     }
 }
 

@@ -7,6 +7,8 @@ use std::{
     path::{Path, PathBuf},
 };
 
+use skep_sys::file::{Durability, rename};
+
 pub(super) struct RotatingFile {
     path: PathBuf,
     bytes_max: u64,
@@ -51,9 +53,9 @@ impl RotatingFile {
                 .rev()
                 .filter(|number| self.backup(*number).exists())
             {
-                fs::rename(self.backup(number), self.backup(number + 1))?;
+                rename(self.backup(number), self.backup(number + 1), Durability::Cached)?;
             }
-            fs::rename(&self.path, self.backup(1))?;
+            rename(&self.path, self.backup(1), Durability::Cached)?;
         }
         *self = Self::open(&self.path, self.bytes_max, self.backups)?;
         Ok(())

@@ -12,6 +12,7 @@ use skep_access::{
     token::{self, API_AUDIENCES, ISSUER},
 };
 use skep_state::State;
+use skep_sys::Locked;
 use skep_trust::{Certificate, Identity};
 use tokio::time::Instant;
 
@@ -119,14 +120,14 @@ async fn unrevoked(authorizer: &Authorizer, caller: Caller) -> Result<Caller, Fa
 
 impl TokenCache {
     fn get(&self, key: &CacheKey) -> Option<Caller> {
-        let cached = self.0.lock().expect("no holder panics");
+        let cached = self.0.locked();
         let (verified, caller) = cached.get(key)?;
         let is_valid = caller.credential.expires.is_none_or(|expiry| now() < expiry);
         (is_valid && verified.elapsed() < CACHED_FOR).then(|| caller.clone())
     }
 
     fn insert(&self, key: CacheKey, caller: Caller) {
-        let mut cached = self.0.lock().expect("no holder panics");
+        let mut cached = self.0.locked();
         if cached.len() >= CACHED_MAX {
             cached.clear();
         }

@@ -11,6 +11,7 @@ use skep_access::{
     jwt::{Claims, Jwt, PublicKey},
     oidc::OidcConfig,
 };
+use skep_sys::Locked;
 use tokio::time::Instant;
 
 use crate::failure::Failure;
@@ -61,7 +62,7 @@ impl Provider {
     }
 
     fn keys(&self) -> Option<(Instant, Arc<[PublicKey]>)> {
-        self.keys.lock().expect("no holder panics").clone()
+        self.keys.locked().clone()
     }
 
     async fn refresh(&self) {
@@ -70,7 +71,7 @@ impl Provider {
             return;
         }
         match self.fetch_keys().await {
-            Ok(keys) => *self.keys.lock().expect("no holder panics") = Some((Instant::now(), keys)),
+            Ok(keys) => *self.keys.locked() = Some((Instant::now(), keys)),
             Err(why) => tracing::warn!(why, "cannot fetch the keys of the OpenID Connect provider"),
         }
         *attempted = Some(Instant::now());

@@ -8,6 +8,7 @@ use std::{
 };
 
 use skep_access::{TokenFile, TokenFileError, User};
+use skep_sys::Locked;
 
 const FILE_BYTES_MAX: u64 = 4 << 20;
 
@@ -28,7 +29,7 @@ impl WatchedTokenFile {
     /// The user of a token. A file that has become invalid admits nobody: the edit may have been meant to remove a user.
     pub(super) fn user(&self, fingerprint: &str) -> Option<Arc<User>> {
         let version = version(&self.path);
-        let mut loaded = self.loaded.lock().expect("no holder panics");
+        let mut loaded = self.loaded.locked();
         if loaded.0 != version {
             let file = read(&self.path).inspect_err(|why| tracing::warn!(why, "no static token is accepted"));
             *loaded = (version, file.unwrap_or_default());

@@ -2,7 +2,7 @@
 
 use std::{
     collections::VecDeque,
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    sync::{Arc, Mutex, MutexGuard},
     time::Duration,
 };
 
@@ -13,6 +13,7 @@ use sha2::{Digest, Sha256};
 use skep_api::Time;
 use skep_grpc::dashboard_server;
 use skep_proto::{CreateLinkRequest, CreateLinkResponse};
+use skep_sys::Locked;
 use tonic::{Request, Response, Status};
 
 use super::{Dashboard, ROOT};
@@ -112,7 +113,7 @@ impl Links {
     }
 
     fn valid(&self, now: Time) -> MutexGuard<'_, VecDeque<Link>> {
-        let mut links = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut links = self.0.locked();
         links.retain(|link| now < link.expires);
         links
     }

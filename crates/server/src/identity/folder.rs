@@ -5,6 +5,8 @@ use std::{
     path::{Path, PathBuf},
 };
 
+use skep_sys::file::{Durability, rename};
+
 use super::{NEW_CA_FILE, file, record::Record};
 use crate::ServerError;
 
@@ -48,7 +50,7 @@ pub(super) fn aside(data_dir: &Path) -> PathBuf {
 /// Moves the data folder out of the way; returns its new path.
 pub(super) fn set_aside(data_dir: &Path) -> Result<PathBuf, ServerError> {
     let aside = aside(data_dir);
-    fs::rename(data_dir, &aside).map_err(|source| file(data_dir, source))?;
+    rename(data_dir, &aside, Durability::Cached).map_err(|source| file(data_dir, source))?;
     Ok(aside)
 }
 

@@ -9,11 +9,12 @@ mod twin;
 use std::{
     net::SocketAddr,
     path::{Path, PathBuf},
-    sync::{Mutex, PoisonError},
+    sync::Mutex,
     time::Duration,
 };
 
 use skep_store::{Member, Start};
+use skep_sys::Locked;
 use skep_trust::{Ca, Credentials, SealError, SealedFolder, Sealer, Tls, Wire};
 
 pub(crate) use self::names::server_names;
@@ -154,7 +155,7 @@ impl Home {
     /// # Errors
     /// If it cannot be used or written.
     pub(crate) fn replace_credentials(&self, credentials: Credentials) -> Result<(), ServerError> {
-        let folder = self.credentials.lock().unwrap_or_else(PoisonError::into_inner);
+        let folder = self.credentials.locked();
         folder.save(&credentials).map_err(trust)?;
         self.tls.replace(credentials).map_err(trust)
     }
@@ -164,7 +165,7 @@ impl Home {
     /// # Errors
     /// If it cannot be read or written: an older key may still be needed then.
     pub(crate) fn reseal(&self, sealer: Sealer) -> Result<(), ServerError> {
-        let mut folder = self.credentials.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut folder = self.credentials.locked();
         *folder = credentials_in(&self.folder, sealer);
         folder.reseal().map_err(trust)
     }

@@ -1,13 +1,12 @@
 //! The file with a server's identity.
 
 use std::{
-    fs::{self, File, OpenOptions},
-    io::{self, Write},
-    os::unix::fs::OpenOptionsExt,
+    fs, io,
     path::{Path, PathBuf},
 };
 
 use serde::{Deserialize, Serialize};
+use skep_sys::file::{Durability, Mode, replace};
 
 use super::file;
 use crate::ServerError;
@@ -87,22 +86,7 @@ impl Record {
 
 /// Writes a file of mode 0600 atomically.
 pub(super) fn write_private(path: &Path, bytes: &[u8]) -> Result<(), ServerError> {
-    let draft = path.with_extension("new");
-    let write = || {
-        if draft.exists() {
-            fs::remove_file(&draft)?;
-        }
-        let mut draft_file = OpenOptions::new()
-            .write(true)
-            .create_new(true)
-            .mode(0o600)
-            .open(&draft)?;
-        draft_file.write_all(bytes)?;
-        draft_file.sync_all()?;
-        fs::rename(&draft, path)?;
-        File::open(path.parent().unwrap_or(Path::new(".")))?.sync_all()
-    };
-    write().map_err(|source| file(path, source))
+    replace(path, bytes, Mode::PRIVATE, Durability::Synced).map_err(|source| file(path, source))
 }
 
 #[cfg(test)]

@@ -8,6 +8,7 @@ use std::{
     time::Duration,
 };
 
+use skep_sys::Locked;
 use tokio_util::sync::CancellationToken;
 
 /// Limits on the number and duration of unauthenticated connections.
@@ -85,7 +86,7 @@ impl Guests {
     }
 
     fn list(&self) -> MutexGuard<'_, List> {
-        self.list.lock().expect("no holder panics")
+        self.list.locked()
     }
 }
 

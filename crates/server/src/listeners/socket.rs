@@ -6,6 +6,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
+use skep_sys::file::{Durability, rename};
 use tokio::net::{UnixListener, UnixStream};
 
 /// `sun_path` holds 108 bytes with the terminating zero; two more are needed for the temporary name.
@@ -57,7 +58,7 @@ impl Socket {
         }
         let listener = UnixListener::bind(&draft)?;
         fs::set_permissions(&draft, fs::Permissions::from_mode(0o600))?;
-        fs::rename(&draft, path)?;
+        rename(&draft, path, Durability::Cached)?;
         let inode = fs::metadata(path)?.ino();
         Ok(Self {
             listener,

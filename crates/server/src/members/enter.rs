@@ -5,6 +5,7 @@ use std::{collections::BTreeMap, sync::Arc, time::Duration};
 use skep_grpc::peer_client::PeerClient;
 use skep_proto::EnterRequest;
 use skep_store::{Member, MemberStatus, MembershipError, Role};
+use skep_sys::Backoff;
 use tokio::time::Instant;
 
 use crate::{
@@ -179,7 +180,7 @@ pub(crate) async fn knock(
         oldest_format: here.oldest,
         newest_format: here.newest,
     };
-    let mut pause = LOOK_EVERY;
+    let mut backoff = Backoff::new(LOOK_EVERY, KNOCK_PAUSE_MAX);
     let mut told: BTreeMap<&str, String> = BTreeMap::new();
     loop {
         for server in servers {
@@ -202,8 +203,7 @@ pub(crate) async fn knock(
                 },
             }
         }
-        tokio::time::sleep(pause).await;
-        pause = (pause * 2).min(KNOCK_PAUSE_MAX);
+        tokio::time::sleep(backoff.next_delay()).await;
     }
 }
 

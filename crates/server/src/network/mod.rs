@@ -17,6 +17,7 @@ use skep_api::convert;
 use skep_network::facts::NO_INGRESS;
 use skep_proto::{Hello, NetworkSettings};
 use skep_state::State;
+use skep_sys::Locked;
 use tokio::{sync::watch, time::timeout};
 
 use self::{feed::Feed, progress::Progress, requests::Requests};
@@ -88,7 +89,7 @@ impl Network {
     }
 
     fn feed(&self) -> MutexGuard<'_, Feed> {
-        self.feed.lock().expect("no holder panics")
+        self.feed.locked()
     }
 }
 

@@ -11,6 +11,7 @@ use std::{
 };
 
 use futures::future::Either;
+use skep_sys::Locked;
 use tokio::{
     sync::watch,
     time::{Instant, sleep_until},
@@ -176,7 +177,7 @@ impl Progress {
     }
 
     fn known(&self) -> MutexGuard<'_, Known> {
-        self.0.known.lock().expect("no holder panics")
+        self.0.known.locked()
     }
 }
 

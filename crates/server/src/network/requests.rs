@@ -12,6 +12,7 @@ use skep_grpc::peer_client::PeerClient;
 use skep_proto::{IngressTraffic, ObjectRef, RouteTraffic};
 use skep_state::State;
 use skep_store::Member;
+use skep_sys::Locked;
 use tokio::time::timeout;
 
 use crate::{membership::Membership, network::Network};
@@ -53,7 +54,7 @@ impl Requests {
     }
 
     fn all(&self) -> MutexGuard<'_, BTreeMap<ObjectKey, Sums>> {
-        self.0.lock().expect("no holder panics")
+        self.0.locked()
     }
 }
 

@@ -3,6 +3,7 @@
 use std::{collections::HashMap, sync::Mutex, time::Duration};
 
 use hyper_util::rt::TokioIo;
+use skep_sys::Locked;
 use skep_trust::{Connector, Tls, Wire};
 use tonic::transport::{Channel, Uri};
 
@@ -67,7 +68,7 @@ impl Channels {
     }
 
     fn lines(&self, address: &str) -> Result<Lines, String> {
-        let mut by_address = self.by_address.lock().expect("no holder panics");
+        let mut by_address = self.by_address.locked();
         if let Some(lines) = by_address.get(address) {
             return Ok(lines.clone());
         }

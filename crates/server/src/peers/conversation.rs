@@ -3,12 +3,13 @@
 
 use std::{
     collections::HashMap,
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    sync::{Arc, Mutex, MutexGuard},
     time::Duration,
 };
 
 use skep_proto::PeerMessage;
 use skep_store::TransportError;
+use skep_sys::Locked;
 use tokio::{
     sync::{mpsc, oneshot},
     time::Instant,
@@ -137,7 +138,7 @@ impl Waiting {
     }
 
     fn lock(&self) -> MutexGuard<'_, Open> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.locked()
     }
 }
 

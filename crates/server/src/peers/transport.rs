@@ -2,7 +2,7 @@
 
 use std::{
     collections::HashMap,
-    sync::{Arc, Mutex, PoisonError},
+    sync::{Arc, Mutex},
     time::Duration,
 };
 
@@ -11,6 +11,7 @@ use futures::future::{BoxFuture, Either};
 use skep_grpc::raft_client::RaftClient;
 use skep_proto::PeerMessage;
 use skep_store::{Lane, Member, PEER_MESSAGE_BYTES_MAX, Transport, TransportError};
+use skep_sys::Locked;
 use tonic::transport::Channel;
 
 use super::{Channels, channels::NotConnected, conversation::Conversation};
@@ -43,7 +44,7 @@ impl PeerTransport {
 
     /// The stream to a server for a lane; a new one if there is none, or it has ended.
     fn conversation(&self, to: &Member, lane: Lane) -> Result<Conversation, TransportError> {
-        let mut all = self.conversations.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut all = self.conversations.locked();
         let with = (to.id, to.address.clone(), lane);
         if let Some(conversation) = all.get(&with).filter(|present| present.goes_on()) {
             return Ok(conversation.clone());

@@ -2,10 +2,11 @@
 
 use std::{
     collections::VecDeque,
-    sync::{Arc, Mutex, PoisonError},
+    sync::{Arc, Mutex},
 };
 
 use skep_api::{Object, Struct, convert};
+use skep_sys::Locked;
 
 /// The most cached documents: watchers receive a change at about the same time.
 const KEPT_MAX: usize = 64;
@@ -21,11 +22,11 @@ impl Documents {
             let found = kept.iter().rev().find(|(other, _)| Arc::ptr_eq(other, object));
             found.map(|(_, document)| document.clone())
         };
-        if let Some(document) = find(&self.0.lock().unwrap_or_else(PoisonError::into_inner)) {
+        if let Some(document) = find(&self.0.locked()) {
             return document;
         }
         let document = convert::to_struct(object);
-        let mut kept = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut kept = self.0.locked();
         if kept.len() >= KEPT_MAX {
             kept.pop_front();
         }

@@ -10,6 +10,7 @@ use base64::{Engine, prelude::BASE64_URL_SAFE_NO_PAD};
 use serde::{Deserialize, Serialize};
 use skep_api::ObjectKey;
 use skep_state::State;
+use skep_sys::Locked;
 
 use crate::failure::Failure;
 
@@ -32,7 +33,7 @@ pub(crate) struct Continue {
 impl Pages {
     /// Keeps a state for further pages.
     pub(crate) fn keep(&self, state: &State) {
-        let mut states = self.0.lock().expect("no holder panics");
+        let mut states = self.0.locked();
         states.retain(|(kept, other)| kept.elapsed() < KEPT_FOR && other.revision() != state.revision());
         if states.len() >= STATES_MAX {
             states.pop_front();
@@ -42,7 +43,7 @@ impl Pages {
 
     /// The state with which a list began, if this server still has it.
     pub(crate) fn state(&self, revision: u64) -> Option<State> {
-        let mut states = self.0.lock().expect("no holder panics");
+        let mut states = self.0.locked();
         states.retain(|(kept, _)| kept.elapsed() < KEPT_FOR);
         states
             .iter()

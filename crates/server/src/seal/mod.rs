@@ -6,10 +6,11 @@ mod wait;
 
 use std::{
     path::{Path, PathBuf},
-    sync::{Arc, PoisonError, RwLock},
+    sync::{Arc, RwLock},
 };
 
 use skep_store::{Vault, VaultError};
+use skep_sys::RwLocked;
 use skep_trust::{KeyFile, Keys, SealError, Sealer};
 use tokio_util::sync::CancellationToken;
 
@@ -36,11 +37,11 @@ impl KeyVault {
 
     /// Encrypts with the newest of these keys from now on.
     fn change(&self, keys: &Keys) {
-        *self.0.write().unwrap_or_else(PoisonError::into_inner) = sealing(keys);
+        *self.0.write_locked() = sealing(keys);
     }
 
     fn sealer(&self) -> Sealer {
-        self.0.read().unwrap_or_else(PoisonError::into_inner).0.clone()
+        self.0.read_locked().0.clone()
     }
 }
 
@@ -58,7 +59,7 @@ fn sealing(keys: &Keys) -> (Sealer, String) {
 
 impl Vault for KeyVault {
     fn label(&self) -> String {
-        self.0.read().unwrap_or_else(PoisonError::into_inner).1.clone()
+        self.0.read_locked().1.clone()
     }
 
     fn seal(&self, place: &[u8], plain: &[u8]) -> Vec<u8> {

@@ -1,11 +1,12 @@
 //! The service `skep.v1.Seal` of a running server: status and rotation of the encryption key.
 
-use std::sync::{Arc, PoisonError, RwLock};
+use std::sync::{Arc, RwLock};
 
 use skep_grpc::seal_server::Seal;
 use skep_proto::{
     ReloadRequest, ReloadResponse, SealStatus, SealStatusRequest, UnlockRequest, UnlockResponse,
 };
+use skep_sys::RwLocked;
 use skep_trust::{KeyFile, Keys, SealError};
 use tokio::sync::Mutex;
 use tonic::{Request, Response, Status};
@@ -85,7 +86,7 @@ impl Seal for SealService {
     async fn status(&self, _: Request<SealStatusRequest>) -> Result<Response<SealStatus>, Status> {
         Ok(Response::new(SealStatus {
             waits: false,
-            guarded: *self.guarded.read().unwrap_or_else(PoisonError::into_inner),
+            guarded: *self.guarded.read_locked(),
             key_id: self.vault.sealer().key_id(),
         }))
     }
@@ -111,7 +112,7 @@ impl Seal for SealService {
         let mut keys = self.keys(request.into_inner().passphrase).await?;
         let key_id = keys.sealer().key_id();
         self.vault.change(&keys);
-        *self.guarded.write().unwrap_or_else(PoisonError::into_inner) = keys.is_guarded();
+        *self.guarded.write_locked() = keys.is_guarded();
         let certificate = match &self.membership.identity {
             Some(home) => home.reseal(keys.sealer()),
             None => Ok(()),

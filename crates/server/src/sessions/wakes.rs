@@ -7,6 +7,7 @@ use std::{
 
 use skep_api::{Kind, Object, PersistentVolume, Resource};
 use skep_state::StateEvent;
+use skep_sys::Locked;
 use tokio::sync::Notify;
 
 use super::{assignments::differs, references::Reference};
@@ -90,7 +91,7 @@ impl Wakes {
     }
 
     fn lock(&self) -> MutexGuard<'_, Sleepers> {
-        self.0.lock().expect("no holder panics")
+        self.0.locked()
     }
 }
 
@@ -157,7 +158,7 @@ impl Bell {
     }
 
     fn news(&self) -> MutexGuard<'_, News> {
-        self.news.lock().expect("no holder panics")
+        self.news.locked()
     }
 }
 

@@ -7,6 +7,7 @@ use std::{
 };
 
 use skep_proto::{TunnelDown, TunnelUp};
+use skep_sys::Locked;
 use tokio::sync::{mpsc, oneshot};
 use tonic::{Status, Streaming};
 
@@ -37,7 +38,7 @@ impl Tunnels {
     pub(crate) fn expect(&self) -> Awaited {
         let id = random_id();
         let (open, opened) = oneshot::channel();
-        self.0.lock().expect("no holder panics").insert(id.clone(), open);
+        self.0.locked().insert(id.clone(), open);
         Awaited {
             id,
             tunnels: self.clone(),
@@ -50,7 +51,7 @@ impl Tunnels {
     /// # Errors
     /// If nobody waits for this id any more.
     pub(crate) fn open(&self, id: &str, tunnel: Tunnel) -> Result<(), Box<Status>> {
-        let waiting = self.0.lock().expect("no holder panics").remove(id);
+        let waiting = self.0.locked().remove(id);
         let nobody = || Box::new(Status::not_found("nobody waits for this tunnel any more"));
         waiting.ok_or_else(nobody)?.send(tunnel).map_err(|_| nobody())
     }
@@ -70,7 +71,7 @@ impl Awaited {
 
 impl Drop for Awaited {
     fn drop(&mut self) {
-        self.tunnels.0.lock().expect("no holder panics").remove(&self.id);
+        self.tunnels.0.locked().remove(&self.id);
     }
 }
 

@@ -5,7 +5,7 @@
 pub(crate) mod queries;
 mod share;
 
-use std::sync::{Arc, PoisonError, RwLock, RwLockReadGuard};
+use std::sync::{Arc, RwLock, RwLockReadGuard};
 
 use skep_metrics::Window;
 use skep_proto::UsageReport;
@@ -58,10 +58,8 @@ pub(crate) fn take_report(usage: &Usage, node: &str, report: UsageReport) -> Res
 fn record(usage: &Usage, node: &str, report: UsageReport) {
     let (state, window) = (usage.replica.view(), &usage.window);
     // Waiting for a reader must not hold up the other tasks of this thread.
-    let guard = window
+    window
         .try_write()
-        .or_else(|_| crate::blocking::long(|| window.write()));
-    guard
-        .unwrap_or_else(PoisonError::into_inner)
+        .unwrap_or_else(|_| crate::blocking::long(|| window.write_locked()))
         .record(&state, node, report, now());
 }

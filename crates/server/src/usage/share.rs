@@ -9,6 +9,7 @@ use std::{
 use prost::Message;
 use skep_grpc::peer_client::PeerClient;
 use skep_proto::{NodeReport, SharedUsage, UsageReport};
+use skep_sys::Locked;
 use tokio::{
     sync::Notify,
     task::JoinSet,
@@ -35,15 +36,12 @@ pub(super) struct Queue {
 
 impl Queue {
     pub(super) fn push(&self, node: &str, report: UsageReport) {
-        self.reports
-            .lock()
-            .expect("no holder panics")
-            .insert(node.to_owned(), report);
+        self.reports.locked().insert(node.to_owned(), report);
         self.filled.notify_one();
     }
 
     fn take(&self) -> Vec<SharedUsage> {
-        let reports = std::mem::take(&mut *self.reports.lock().expect("no holder panics"));
+        let reports = std::mem::take(&mut *self.reports.locked());
         let (mut messages, mut bytes) = (Vec::<SharedUsage>::new(), 0);
         for (node, report) in reports {
             let report = NodeReport {

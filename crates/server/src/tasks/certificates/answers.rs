@@ -7,6 +7,7 @@ use skep_api::{ConfigMap, Kind, Object, ObjectMeta};
 use skep_certificates::acme::{Answer, Answers};
 use skep_network::facts::ACME_CHALLENGE;
 use skep_state::{Change, DeleteOptions};
+use skep_sys::Locked;
 use tonic::Status;
 
 use super::record;
@@ -43,7 +44,7 @@ impl OnNodes {
         for outcome in record::write(&self.network.replica, changes, &[]).await? {
             let applied = outcome?;
             revision = applied.revision;
-            self.made.lock().expect("no holder panics").push(applied.object);
+            self.made.locked().push(applied.object);
         }
         self.network.reached(revision).await;
         Ok(())

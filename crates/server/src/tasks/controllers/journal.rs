@@ -8,11 +8,12 @@ use std::{
     io,
     os::unix::fs::FileExt,
     path::Path,
-    sync::{Mutex, MutexGuard, PoisonError},
+    sync::{Mutex, MutexGuard},
 };
 
 use skep_api::{Kind, ObjectKey};
 use skep_controllers::Step;
+use skep_sys::Locked;
 
 /// In the server's folder. It has two lines: the running step at 0, and at [`SUSPECT_AT`] the number of crashes with their step.
 const FILE: &str = "reconciling";
@@ -123,7 +124,7 @@ impl Journal {
     }
 
     fn lock(&self) -> MutexGuard<'_, Inner> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.locked()
     }
 }
 
