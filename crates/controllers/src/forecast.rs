@@ -23,7 +23,7 @@ const PODS_MAX: usize = 20_000;
 const VANISHED_PODS_MAX: usize = 100;
 
 /// How far the clock may advance without any other change: enough for the scheduler's delays, not for deadlines.
-const PATIENCE: Duration = Duration::from_secs(2);
+const TIME_BUDGET: Duration = Duration::from_secs(2);
 
 /// The effect of a change.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -112,10 +112,10 @@ impl World {
             let reports = self.agents();
             if draft.is_empty() && reports.is_empty() && !manager.is_ready() {
                 match manager.next_at(self.at) {
-                    Some(next) if next <= PATIENCE => self.at = next.max(self.at),
+                    Some(next) if next <= TIME_BUDGET => self.at = next.max(self.at),
                     _ => return,
                 }
-                if self.at > PATIENCE {
+                if self.at > TIME_BUDGET {
                     return;
                 }
                 self.at += Duration::from_millis(1);

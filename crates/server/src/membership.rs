@@ -5,13 +5,13 @@ use std::{sync::Arc, time::Instant};
 use skep_trust::Tls;
 use tokio::sync::watch;
 
-use crate::{identity::Home, peers::Channels, replica::Replica};
+use crate::{identity::ServerIdentity, peers::Channels, replica::Replica};
 
 /// Who this server is, and how it reaches the others.
 pub(crate) struct Membership {
     pub replica: Arc<Replica>,
     /// `None` for a single server.
-    pub identity: Option<Arc<Home>>,
+    pub identity: Option<Arc<ServerIdentity>>,
     /// Connections to the other servers; `None` for a single server.
     pub peers: Option<Arc<Channels>>,
     /// This server's certificate, also if it is a single one.

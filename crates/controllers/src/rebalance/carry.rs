@@ -17,7 +17,7 @@ use crate::{
 };
 
 /// How long a replacement may take to become ready.
-const PATIENCE: Duration = Duration::from_secs(300);
+const MOVE_TIMEOUT: Duration = Duration::from_secs(300);
 
 /// How long a pod is left alone after a failed move.
 const PAUSE: Duration = Duration::from_secs(600);
@@ -67,8 +67,8 @@ fn next(state: &State, scheduler: &Scheduler, pod: &Pod, moving: &Moving, now: T
     let Some(set) = replaceable(state, pod) else {
         return Next::GiveUp("it is not ready any more, or its replica set is gone".to_owned());
     };
-    if now.since(moving.since) > PATIENCE {
-        let waited = skep_api::duration::human(PATIENCE);
+    if now.since(moving.since) > MOVE_TIMEOUT {
+        let waited = skep_api::duration::human(MOVE_TIMEOUT);
         return Next::GiveUp(format!("its replacement did not serve within {waited}"));
     }
     match replacement::replacement(state, set, pod, now) {

@@ -17,11 +17,11 @@ use crate::{agents::Agents, failure::Failure};
 const EVERY: Duration = Duration::from_secs(5);
 
 /// Timeout of a report.
-const WITHIN: Duration = Duration::from_secs(3);
+const TIMEOUT: Duration = Duration::from_secs(3);
 
 /// How long a server may fail to reach the leader before it sends its agents to others. It fits into a node's lease
 /// together with the interval between heartbeats and one report.
-const OUT_OF_TOUCH_MAX: Duration = Duration::from_secs(12);
+const PARTITION_TIMEOUT: Duration = Duration::from_secs(12);
 
 /// Nodes with heartbeats that have not been reported yet.
 #[derive(Debug, Default)]
@@ -46,7 +46,7 @@ impl Heard {
 }
 
 /// Reports heartbeats to the leader until the server ends.
-pub(crate) async fn keep_in_touch(agents: Arc<Agents>) {
+pub(crate) async fn report_heartbeats(agents: Arc<Agents>) {
     let mut last = Instant::now();
     loop {
         tokio::select! {
@@ -68,8 +68,8 @@ pub(crate) async fn keep_in_touch(agents: Arc<Agents>) {
                 agents.heard.put_back(nodes);
             }
         }
-        if last.elapsed() > OUT_OF_TOUCH_MAX {
-            tracing::warn!("agents are sent to other servers: this one is cut off");
+        if last.elapsed() > PARTITION_TIMEOUT {
+            tracing::warn!("cut off from the leader: redirecting agents to other servers");
             agents.sessions.send_away();
         }
     }
@@ -90,7 +90,7 @@ pub(crate) async fn tell_leader(agents: &Agents, nodes: Vec<String>) -> Result<(
     let leader = agents.replica.store.leader().ok_or_else(unknown)?;
     let channel = peers.calls(&leader.address).map_err(Failure::Unavailable)?;
     let mut peer = PeerClient::new(channel);
-    let told = tokio::time::timeout(WITHIN, peer.heard(HeardRequest { nodes })).await;
+    let told = tokio::time::timeout(TIMEOUT, peer.heard(HeardRequest { nodes })).await;
     let late = |_| Failure::Unavailable(format!("server {} does not answer", leader.name));
     told.map_err(late)?
         .map(drop)
@@ -107,7 +107,7 @@ pub(crate) async fn take_in(agents: &Agents, nodes: Vec<String>) -> Result<(), F
     }
     // A leader that was cut off may not know yet that there is another one.
     let late = |_| Failure::Unavailable("too few servers answer".to_owned());
-    tokio::time::timeout(WITHIN, agents.replica.read(false))
+    tokio::time::timeout(TIMEOUT, agents.replica.read(false))
         .await
         .map_err(late)??;
     for node in &nodes {

@@ -10,7 +10,7 @@ use crate::{membership::Membership, replica::Replica};
 use std::sync::Arc;
 
 pub(crate) use self::heartbeats::Heard;
-pub(crate) use self::heartbeats::keep_in_touch;
+pub(crate) use self::heartbeats::report_heartbeats;
 pub(crate) use self::heartbeats::take_in;
 pub(crate) use self::heartbeats::tell_leader;
 pub(crate) use self::leases::Leases;

@@ -183,7 +183,7 @@ impl Drop for Place {
 mod tests {
     use super::*;
 
-    const PATIENCE: Duration = Duration::from_secs(12);
+    const TIMEOUT: Duration = Duration::from_secs(12);
 
     async fn passes(seconds: u64) {
         tokio::time::advance(Duration::from_secs(seconds)).await;
@@ -195,18 +195,18 @@ mod tests {
         let (down, _told) = mpsc::channel(1);
         let original = sessions.enter("a", "boot-1", down);
         assert_eq!(
-            sessions.contest("a", "boot-1", PATIENCE),
+            sessions.contest("a", "boot-1", TIMEOUT),
             Ok(()),
             "it connects again"
         );
-        assert_eq!(sessions.contest("a", "", PATIENCE), Ok(()), "nobody knows better");
-        assert_eq!(sessions.contest("a", "boot-2", PATIENCE), Err(Taken::Silent));
+        assert_eq!(sessions.contest("a", "", TIMEOUT), Ok(()), "nobody knows better");
+        assert_eq!(sessions.contest("a", "boot-2", TIMEOUT), Err(Taken::Silent));
         passes(5).await;
         original.heard.renew();
         passes(60).await;
-        assert_eq!(sessions.contest("a", "boot-2", PATIENCE), Err(Taken::Lives));
+        assert_eq!(sessions.contest("a", "boot-2", TIMEOUT), Err(Taken::Lives));
         drop(original);
-        assert_eq!(sessions.contest("a", "boot-2", PATIENCE), Ok(()));
+        assert_eq!(sessions.contest("a", "boot-2", TIMEOUT), Ok(()));
     }
 
     #[tokio::test(start_paused = true)]
@@ -214,9 +214,9 @@ mod tests {
         let sessions = Registry::default();
         let (down, _told) = mpsc::channel(1);
         let before = sessions.enter("a", "boot-1", down.clone());
-        assert_eq!(sessions.contest("a", "boot-2", PATIENCE), Err(Taken::Silent));
+        assert_eq!(sessions.contest("a", "boot-2", TIMEOUT), Err(Taken::Silent));
         passes(12).await;
-        assert_eq!(sessions.contest("a", "boot-2", PATIENCE), Ok(()));
+        assert_eq!(sessions.contest("a", "boot-2", TIMEOUT), Ok(()));
         let _after = sessions.enter("a", "boot-2", down);
         assert!(before.replaced.is_cancelled());
     }

@@ -134,8 +134,8 @@ async fn write(replica: &Replica, batch: Vec<Report>) {
     let written = written.map(|outcomes| {
         for refusal in outcomes.iter().filter_map(|outcome| outcome.as_ref().err()) {
             match refusal {
-                Refusal::Invalid(_) => tracing::warn!(%refusal, "a report was refused"),
-                _ => tracing::debug!(%refusal, "a report came too late"),
+                Refusal::Invalid(_) => tracing::warn!(%refusal, "an agent report was refused"),
+                _ => tracing::debug!(%refusal, "dropped a stale agent report"),
             }
         }
     });

@@ -24,7 +24,7 @@ pub(crate) use bearer::authenticate;
 pub(crate) use describe::restricted_description;
 pub(crate) use headers::{bearer_token, impersonated};
 pub(crate) use requests::{of_list, of_pod, of_stream, of_table};
-pub(crate) use revalidation::{Lost, Standing, watch_revocations};
+pub(crate) use revalidation::{Lost, Revalidator, watch_revocations};
 pub(crate) use reviews::review;
 pub(crate) use service::AccessService;
 pub(crate) use tokens::{session_token, token_request};

@@ -27,7 +27,7 @@ const SERVERS_LEARN_WITHIN: Duration = Duration::from_secs(30);
 
 /// Checks whether certificates are still accepted, and what has changed since a connection began.
 #[derive(Clone)]
-pub(crate) struct Standing {
+pub(crate) struct Revalidator {
     replica: Arc<Replica>,
     tls: Tls,
     credentials: TlsChanges,
@@ -48,7 +48,7 @@ pub(crate) enum Lost {
     Revoked(#[from] Revoked),
 }
 
-impl Standing {
+impl Revalidator {
     pub(crate) fn new(replica: Arc<Replica>, tls: Tls, revoked: watch::Receiver<u64>) -> Self {
         Self {
             replica,
@@ -60,10 +60,10 @@ impl Standing {
 
     /// For a new connection, before its handshake.
     pub(crate) fn begin(&self) -> Self {
-        let mut standing = self.clone();
-        standing.credentials.mark_seen();
-        standing.revoked.mark_unchanged();
-        standing
+        let mut revalidator = self.clone();
+        revalidator.credentials.mark_seen();
+        revalidator.revoked.mark_unchanged();
+        revalidator
     }
 
     /// Checks a certificate that TLS has verified. [`Self::lost`] checks whether its CA is still trusted.
@@ -122,7 +122,7 @@ fn grace(certificate: &Certificate) -> Duration {
     }
 }
 
-/// Counts revocations for [`Standing`], until the server ends.
+/// Counts revocations for [`Revalidator`], until the server ends.
 pub(crate) async fn watch_revocations(replica: &Replica, revoked: watch::Sender<u64>) {
     let mut revisions = replica.revisions();
     let mut seen = replica.view().revision();

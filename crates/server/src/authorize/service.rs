@@ -12,7 +12,7 @@ use super::{caller, check_own_node, review, tokens};
 use crate::{authorize::Authorizer, failure::Failure, join, replica::Replica};
 
 /// How long a pod's request waits for the service account of a new namespace.
-const ACCOUNT_WITHIN: Duration = Duration::from_secs(2);
+const ACCOUNT_TIMEOUT: Duration = Duration::from_secs(2);
 
 #[derive(Clone)]
 pub(crate) struct AccessService(pub Arc<Authorizer>);
@@ -74,7 +74,7 @@ async fn wait_for_account(replica: &Replica, account: &ObjectKey) {
     let exists = async {
         while replica.view().get::<ServiceAccount>(account).is_none() && revisions.changed().await.is_ok() {}
     };
-    tokio::time::timeout(ACCOUNT_WITHIN, exists)
+    tokio::time::timeout(ACCOUNT_TIMEOUT, exists)
         .await
         .unwrap_or_default();
 }

@@ -11,7 +11,7 @@ use skep_store::{Member, MemberStatus};
 use crate::membership::Membership;
 
 /// Timeout for a server's answer.
-const ANSWER_WITHIN: Duration = Duration::from_secs(2);
+const ANSWER_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The version and formats of a server's program.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -71,7 +71,7 @@ pub(crate) async fn known_to(membership: &Membership, status: &MemberStatus) -> 
     }
     let channel = membership.peers.as_ref()?.calls(&member.address).ok()?;
     let mut client = ClusterClient::new(channel);
-    let asked = tokio::time::timeout(ANSWER_WITHIN, client.info(InfoRequest {}));
+    let asked = tokio::time::timeout(ANSWER_TIMEOUT, client.info(InfoRequest {}));
     let info = asked.await.ok()?.ok()?.into_inner();
     // Another server may have taken over its address.
     (info.server_id == member.id).then(|| info.into())

@@ -52,7 +52,9 @@ impl Peer for PeerService {
 
     async fn enter(&self, request: Request<EnterRequest>) -> Result<Response<EnterResponse>, Status> {
         if self.caller(&request)? != request.get_ref().id {
-            return Err(Status::permission_denied("a server enters for itself only"));
+            return Err(Status::permission_denied(
+                "the member id does not match the client certificate",
+            ));
         }
         let voter = enter(&self.replica, request.into_inner()).await?;
         Ok(Response::new(EnterResponse { voter }))
@@ -75,9 +77,9 @@ impl Peer for PeerService {
         {
             tracing::info!(
                 server = caller,
-                "another server says that this one was removed: the others are asked"
+                "a peer reports this server as removed: asking the others"
             );
-            peers.doubts.raise();
+            peers.removal_hints.raise();
         }
         Ok(Response::new(DismissResponse {}))
     }

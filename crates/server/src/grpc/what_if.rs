@@ -22,7 +22,7 @@ use crate::{
 const DURATION_DEFAULT: Duration = Duration::from_secs(30 * 60);
 
 /// A prediction that computes for longer is cancelled.
-const COMPUTED_WITHIN: Duration = Duration::from_secs(120);
+const COMPUTED_TIMEOUT: Duration = Duration::from_secs(120);
 
 #[derive(Clone)]
 pub(crate) struct WhatIfService {
@@ -86,11 +86,11 @@ async fn predict(service: &WhatIfService, question: WhatIf) -> Result<Prediction
         let _turn = turn;
         question.predict(live, || cancel.is_cancelled())
     });
-    tokio::time::timeout(COMPUTED_WITHIN, computing)
+    tokio::time::timeout(COMPUTED_TIMEOUT, computing)
         .await
         .map_err(|_| {
             Failure::TooLarge(format!(
-                "the prediction takes longer than {COMPUTED_WITHIN:?}: simulate less time with --for"
+                "the prediction takes longer than {COMPUTED_TIMEOUT:?}: simulate less time with --for"
             ))
         })?
         .map_err(|error| Failure::Internal(error.to_string()))?

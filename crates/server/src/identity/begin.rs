@@ -16,7 +16,7 @@ use super::{
 use crate::{Begin, ClusterConfig, ServerError, clock::now, identity};
 
 /// Timeout for the answer to a join request.
-const ANSWER_WITHIN: Duration = Duration::from_secs(60);
+const ANSWER_TIMEOUT: Duration = Duration::from_secs(60);
 
 const PAUSE: Duration = Duration::from_secs(1);
 
@@ -191,7 +191,7 @@ async fn ask(
     key: &KeyPairFile,
     (name, address): (&str, &str),
 ) -> Result<Joined, ServerError> {
-    let deadline = Instant::now() + ANSWER_WITHIN;
+    let deadline = Instant::now() + ANSWER_TIMEOUT;
     let mut told = String::new();
     loop {
         match skep_trust::join(wire, servers, token, key, name, address).await {

@@ -33,7 +33,7 @@ const NEW_CA_FILE: &str = "new-ca.pem";
 
 /// A server's identity in its cluster.
 #[derive(Debug)]
-pub(crate) struct Home {
+pub(crate) struct ServerIdentity {
     folder: PathBuf,
     data_dir: PathBuf,
     record: Record,
@@ -43,7 +43,7 @@ pub(crate) struct Home {
     pub tls: Tls,
 }
 
-impl Home {
+impl ServerIdentity {
     /// Opens the home folder, or creates it. `bound` is the listening address, `data_dir` the store's folder.
     ///
     /// # Errors

@@ -10,7 +10,7 @@ use super::{credentials_in, record::Record, trust};
 use crate::{ServerError, peers::Channels};
 
 /// Timeout for the identity of the server at the known address.
-const ANSWER_WITHIN: Duration = Duration::from_secs(3);
+const ANSWER_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Checks that no other machine runs as this server. To be called before this one listens, so that any answer comes from
 /// another machine.
@@ -32,7 +32,7 @@ pub(crate) async fn check_twin(home: &Path, sealer: &Sealer, wire: &Wire) -> Res
     };
     let mut peer = PeerClient::new(channel);
     let asked = peer.certificate(CertificateRequest { id: record.id });
-    match tokio::time::timeout(ANSWER_WITHIN, asked).await {
+    match tokio::time::timeout(ANSWER_TIMEOUT, asked).await {
         Ok(Ok(_)) => Err(ServerError::Twin {
             id: record.id,
             name: record.name,

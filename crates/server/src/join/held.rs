@@ -24,7 +24,7 @@ pub(crate) const CERTIFICATE_ANNOTATION: &str = "skep.io/certificate";
 const FORMER_KEYS_MAX: usize = 8;
 
 /// Timeout for another server's report.
-const ANSWER_WITHIN: Duration = Duration::from_secs(3);
+const ANSWER_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// A node's certificate, as stored in the annotation.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -242,7 +242,7 @@ async fn ask(membership: &Membership, member: &Member) -> Result<CertificateInfo
     let peers = membership.peers.as_ref().ok_or("this server is alone")?;
     let mut peer = PeerClient::new(peers.calls(&member.address)?);
     let asked = peer.certificate(CertificateRequest { id: member.id });
-    match tokio::time::timeout(ANSWER_WITHIN, asked).await {
+    match tokio::time::timeout(ANSWER_TIMEOUT, asked).await {
         Ok(Ok(answer)) => Ok(answer.into_inner()),
         Ok(Err(status)) => Err(status.message().to_owned()),
         Err(_) => Err("it does not answer".to_owned()),

@@ -22,7 +22,7 @@ use crate::{clock::now, membership::Membership, replica::Replica};
 
 pub(crate) use authorities::{Authorities, CA_SECRET, KEY as CA_KEY, found};
 pub(crate) use held::{CERTIFICATE_ANNOTATION, check_own, expiries, own as own_certificate, shown_by_node};
-pub(crate) use own::{found_single, keep_credentials};
+pub(crate) use own::{found_single, renew_credentials};
 pub(crate) use revoked::{REVOKED_TYPE, Revoked, check as check_revoked, check_issued, revoke_identity};
 pub(crate) use service::JoinService;
 pub(crate) use tokens::arrived;

@@ -29,13 +29,13 @@ const LOOK_AGAIN: Duration = Duration::from_secs(20);
 /// Gives a single server a CA if it has none, and a certificate, which is kept in memory only.
 pub(crate) async fn found_single(membership: &Membership) -> Result<(), Failure> {
     super::found(&membership.replica, &Ca::create(now())).await?;
-    // The server starts without TLS rather than not at all; `keep_credentials` retries and warns.
+    // The server starts without TLS rather than not at all; `renew_credentials` retries and warns.
     drop(bring_up_to_date(membership, &membership.replica.state(), 0.0));
     Ok(())
 }
 
 /// Applies changes of the CA, and renews this server's certificate in time, until the server ends.
-pub(crate) async fn keep_credentials(membership: Arc<Membership>) {
+pub(crate) async fn renew_credentials(membership: Arc<Membership>) {
     let mut revisions = membership.replica.revisions();
     let random = rand::random();
     let mut tentative = None;
@@ -44,7 +44,7 @@ pub(crate) async fn keep_credentials(membership: Arc<Membership>) {
         let wait = match bring_up_to_date(&membership, &latest_state(&membership, &mut tentative), random) {
             Ok(next) => next.since(now()).clamp(PAUSE, LOOK_AGAIN),
             Err(why) => {
-                tracing::warn!(why, "the certificate of this server is not up to date");
+                tracing::warn!(why, "cannot renew the server certificate");
                 LOOK_AGAIN
             }
         };
@@ -164,7 +164,7 @@ fn renew(membership: &Membership, ca: &Ca, bundle: skep_trust::Bundle) -> Result
             .map_err(broken);
     };
     home.replace_credentials(credentials)?;
-    tracing::info!(until = %validity.not_after, ca = %CaHash::of(ca.certificate()), "has a new certificate");
+    tracing::info!(until = %validity.not_after, ca = %CaHash::of(ca.certificate()), "renewed the server certificate");
     Ok(validity)
 }
 

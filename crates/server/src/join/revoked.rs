@@ -99,7 +99,7 @@ pub(crate) async fn revoke_identity(membership: &Membership, identity: &Identity
         Ok(revoked.change(state, key_of(identity)))
     })
     .await?;
-    tracing::info!(%identity, "its certificates are revoked");
+    tracing::info!(%identity, "revoked the certificates of an identity");
     Ok(())
 }
 

@@ -31,7 +31,7 @@ impl Limits {
 
 /// The unauthenticated connections of a listener.
 #[derive(Clone, Debug)]
-pub(super) struct Guests {
+pub(super) struct AnonymousConnections {
     limits: Limits,
     list: Arc<Mutex<List>>,
 }
@@ -46,13 +46,13 @@ struct List {
 
 /// An unauthenticated connection; unregistered when dropped.
 #[derive(Debug)]
-pub(super) struct Guest {
-    guests: Guests,
+pub(super) struct AnonymousConnection {
+    guests: AnonymousConnections,
     number: u64,
     leaves: CancellationToken,
 }
 
-impl Guests {
+impl AnonymousConnections {
     pub(super) fn new(limits: Limits) -> Self {
         Self {
             limits,
@@ -61,7 +61,7 @@ impl Guests {
     }
 
     /// Registers a connection from this address. If there are too many, the oldest is closed.
-    pub(super) fn enter(&self, address: IpAddr) -> Guest {
+    pub(super) fn enter(&self, address: IpAddr) -> AnonymousConnection {
         let address = network(address);
         let leaves = CancellationToken::new();
         let mut list = self.list();
@@ -78,7 +78,7 @@ impl Guests {
         list.all.insert(number, (address, leaves.clone()));
         list.by_address.entry(address).or_default().insert(number);
         drop(list);
-        Guest {
+        AnonymousConnection {
             guests: self.clone(),
             number,
             leaves,
@@ -103,7 +103,7 @@ impl List {
     }
 }
 
-impl Guest {
+impl AnonymousConnection {
     /// Waits until the connection has to be closed: its time is up, or a newer one displaces it.
     pub(super) async fn leaves(&self) {
         let stay = tokio::time::sleep(self.guests.limits.stay);
@@ -114,7 +114,7 @@ impl Guest {
     }
 }
 
-impl Drop for Guest {
+impl Drop for AnonymousConnection {
     fn drop(&mut self) {
         self.guests.list().remove(self.number);
     }
@@ -134,15 +134,15 @@ mod tests {
 
     use super::*;
 
-    fn guests() -> Guests {
-        Guests::new(Limits {
+    fn guests() -> AnonymousConnections {
+        AnonymousConnections::new(Limits {
             in_all: 3,
             of_each_address: 2,
             stay: Duration::from_secs(10),
         })
     }
 
-    fn has_to_leave(guest: &Guest) -> bool {
+    fn has_to_leave(guest: &AnonymousConnection) -> bool {
         guest.leaves().now_or_never().is_some()
     }
 

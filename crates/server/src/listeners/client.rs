@@ -8,7 +8,7 @@ use skep_trust::{Certificate, Identity};
 
 use crate::{
     authorize::{
-        self, Authorizer, Lost, Standing,
+        self, Authorizer, Lost, Revalidator,
         rules::{self, Who},
     },
     failure::Failure,
@@ -29,7 +29,7 @@ pub(super) enum Client {
     Certified {
         certificate: Arc<Certificate>,
         caller: Caller,
-        standing: Standing,
+        revalidator: Revalidator,
     },
 }
 
@@ -39,11 +39,11 @@ pub(super) enum Proof<'a> {
     /// By the Unix socket or the server's own token, as the agent of `skep up` is.
     Local,
     Token,
-    Certificate(&'a Arc<Certificate>, &'a Standing),
+    Certificate(&'a Arc<Certificate>, &'a Revalidator),
 }
 
 impl Client {
-    pub(super) fn of(certificate: Certificate, standing: Standing) -> Self {
+    pub(super) fn of(certificate: Certificate, revalidator: Revalidator) -> Self {
         let Some(identity) = &certificate.identity else {
             return Self::Uncertified;
         };
@@ -61,7 +61,7 @@ impl Client {
         Self::Certified {
             certificate: Arc::new(certificate),
             caller,
-            standing,
+            revalidator,
         }
     }
 
@@ -77,9 +77,9 @@ impl Client {
             Self::Certified {
                 certificate,
                 caller,
-                standing,
-            } => match standing.check(certificate) {
-                Ok(()) => Ok((caller.clone(), Proof::Certificate(certificate, standing))),
+                revalidator,
+            } => match revalidator.check(certificate) {
+                Ok(()) => Ok((caller.clone(), Proof::Certificate(certificate, revalidator))),
                 // A removed machine may ask to join again.
                 Err(Lost::Revoked(_)) if rules::who(request.uri.path()) == Who::Anybody => Ok(anonymous()),
                 Err(lost) => Err(Failure::Unauthenticated(lost.to_string())),

@@ -13,7 +13,7 @@ use skep_trust::{Gathered, Io, Patient};
 use super::{CONNECTION_WINDOW_BYTES, KEEPALIVE_INTERVAL, KEEPALIVE_TIMEOUT, STREAMS_MAX, gateway::Gateway};
 
 /// Timeout for the request headers of an HTTP/1 client.
-const HEADERS_WITHIN: Duration = Duration::from_secs(10);
+const HEADERS_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Limits of clients without a certificate. They are fixed before the first request shows whether the client has a token.
 const UNCERTIFIED_STREAMS_MAX: u32 = 256;
@@ -47,7 +47,7 @@ impl Http {
         builder
             .http1()
             .timer(TokioTimer::new())
-            .header_read_timeout(HEADERS_WITHIN);
+            .header_read_timeout(HEADERS_TIMEOUT);
         let mut http2 = builder.http2();
         http2
             .timer(TokioTimer::new())

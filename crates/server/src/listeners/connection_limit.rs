@@ -42,7 +42,7 @@ pub(super) async fn accept<F>(
         if is_full && !was_full {
             tracing::warn!(
                 connections,
-                "no more connections fit: raise the limit of open files (LimitNOFILE), or have more servers"
+                "connection limit reached: raise the limit of open files (LimitNOFILE), or add servers"
             );
         }
         let next = async {
@@ -68,7 +68,7 @@ pub(super) async fn accept<F>(
 }
 
 pub(super) async fn pause_after(error: &io::Error) {
-    tracing::warn!(%error, "a connection was not accepted");
+    tracing::warn!(%error, "cannot accept a connection");
     tokio::time::sleep(ACCEPT_PAUSE).await;
 }
 

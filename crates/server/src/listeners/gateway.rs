@@ -167,11 +167,11 @@ impl Gateway {
         proof: &Proof<'_>,
     ) -> Result<(), Status> {
         let who = self.who(destination, head.uri.path());
-        if let (Proof::Certificate(_, standing), Some(Identity::Server { id, .. })) =
+        if let (Proof::Certificate(_, revalidator), Some(Identity::Server { id, .. })) =
             (proof, proof.identity())
             && who != Who::Anybody
         {
-            standing.check_member(*id)?;
+            revalidator.check_member(*id)?;
         }
         match (who, proof, proof.identity()) {
             (Who::Anybody, ..) => Ok(()),

@@ -9,7 +9,7 @@ use tokio_rustls::TlsAcceptor;
 use tonic::service::Routes;
 
 use super::{
-    anonymous::{Guest, Guests, Limits},
+    anonymous::{AnonymousConnection, AnonymousConnections, Limits},
     client::Client,
     connection::{self, Http},
     connection_limit,
@@ -17,21 +17,21 @@ use super::{
     revocable::Revocable,
 };
 use crate::{
-    authorize::{Standing, watch_revocations},
+    authorize::{Revalidator, watch_revocations},
     join,
     listeners::Handlers,
 };
 
 /// Connections that have shown neither a certificate nor a request yet. After a server has stopped, all of its agents and
 /// clients connect at once.
-const NEWCOMERS: Limits = Limits {
+const UNIDENTIFIED: Limits = Limits {
     in_all: 2048,
     of_each_address: 2048,
     stay: Duration::from_secs(10),
 };
 
 /// Connections whose requests had no valid credentials: joining machines, and health checks.
-const STRANGERS: Limits = Limits {
+const UNAUTHENTICATED: Limits = Limits {
     in_all: 256,
     of_each_address: 32,
     stay: Duration::from_secs(30),
@@ -40,13 +40,13 @@ const STRANGERS: Limits = Limits {
 /// The first byte that a TLS client sends.
 const TLS_HANDSHAKE: u8 = 0x16;
 
-struct Door {
+struct NetworkListener {
     handlers: Arc<Handlers>,
     acceptor: TlsAcceptor,
     routes: Routes,
-    newcomers: Guests,
-    strangers: Guests,
-    standing: Standing,
+    unidentified: AnonymousConnections,
+    unauthenticated: AnonymousConnections,
+    revalidator: Revalidator,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -63,27 +63,27 @@ pub(crate) async fn serve_network(
     routes: Routes,
 ) {
     let (revoked, revocations) = watch::channel(0);
-    let door = Arc::new(Door::new(&handlers, routes, revocations));
+    let listener = Arc::new(NetworkListener::new(&handlers, routes, revocations));
     let connections = GracefulShutdown::new();
     tokio::join!(
-        door.listen(tls, Encryption::Required, &connections),
-        door.listen(loopback.map(Listener::Tcp), Encryption::Optional, &connections),
-        door.accept_tunneled(&connections),
+        listener.listen(tls, Encryption::Required, &connections),
+        listener.listen(loopback.map(Listener::Tcp), Encryption::Optional, &connections),
+        listener.accept_tunneled(&connections),
         watch_revocations(&handlers.replica, revoked),
     );
     connections.shutdown().await;
 }
 
-impl Door {
+impl NetworkListener {
     fn new(handlers: &Arc<Handlers>, routes: Routes, revocations: watch::Receiver<u64>) -> Self {
         let fits = connection_limit::connections_max();
         Self {
             handlers: handlers.clone(),
             acceptor: handlers.membership.tls.server_config().into(),
             routes: routes.prepare(),
-            newcomers: Guests::new(NEWCOMERS.within(fits / 4)),
-            strangers: Guests::new(STRANGERS.within(fits / 8)),
-            standing: Standing::new(
+            unidentified: AnonymousConnections::new(UNIDENTIFIED.within(fits / 4)),
+            unauthenticated: AnonymousConnections::new(UNAUTHENTICATED.within(fits / 8)),
+            revalidator: Revalidator::new(
                 handlers.replica.clone(),
                 handlers.membership.tls.clone(),
                 revocations,
@@ -128,10 +128,10 @@ impl Door {
         encryption: Encryption,
         watcher: Watcher,
     ) {
-        let newcomer = self.newcomers.enter(peer.ip());
+        let newcomer = self.unidentified.enter(peer.ip());
         let greeted = tokio::select! {
             biased;
-            greeted = self.shake_hands(stream, encryption) => greeted,
+            greeted = self.handshake(stream, encryption) => greeted,
             () = newcomer.leaves() => Err(io::ErrorKind::TimedOut.into()),
             () = self.handlers.replica.shutdown.cancelled() => return,
         };
@@ -165,7 +165,7 @@ impl Door {
         }
     }
 
-    async fn shake_hands(&self, stream: Stream, encryption: Encryption) -> io::Result<(Box<dyn Io>, Client)> {
+    async fn handshake(&self, stream: Stream, encryption: Encryption) -> io::Result<(Box<dyn Io>, Client)> {
         if let (Stream::Tcp(tcp), Encryption::Optional) = (&stream, encryption) {
             let mut first = [0];
             tcp.peek(&mut first).await?;
@@ -173,30 +173,30 @@ impl Door {
                 return Ok((Box::new(stream), Client::Plaintext));
             }
         }
-        let standing = self.standing.begin();
+        let revalidator = self.revalidator.begin();
         let stream = self.acceptor.accept(stream).await?;
         let leaf = stream.get_ref().1.peer_certificates().and_then(<[_]>::first);
         let certificate = leaf.and_then(|leaf| Certificate::from_der(leaf.clone().into_owned()).ok());
         Ok((
             Box::new(stream),
             certificate.map_or(Client::Uncertified, |certificate| {
-                Client::of(certificate, standing)
+                Client::of(certificate, revalidator)
             }),
         ))
     }
 
     /// Waits until the connection has to end: its certificate is no longer accepted, or it shows no token in time.
-    async fn expulsion(&self, gateway: &Gateway, newcomer: Guest, peer: SocketAddr) {
-        if let Some((certificate, standing)) = accepted(&gateway.client) {
+    async fn expulsion(&self, gateway: &Gateway, newcomer: AnonymousConnection, peer: SocketAddr) {
+        if let Some((certificate, revalidator)) = accepted(&gateway.client) {
             drop(newcomer);
             self.take_note(certificate);
-            let lost = standing.clone().lost(certificate).await;
+            let lost = revalidator.clone().lost(certificate).await;
             tracing::info!(%peer, %lost, "a connection was cut");
             return;
         }
         let phase = match next_phase(gateway, Phase::Silent, newcomer).await {
             Some(Phase::Anonymous) => {
-                next_phase(gateway, Phase::Anonymous, self.strangers.enter(peer.ip())).await
+                next_phase(gateway, Phase::Anonymous, self.unauthenticated.enter(peer.ip())).await
             }
             phase => phase,
         };
@@ -229,19 +229,19 @@ impl Door {
 }
 
 /// The client's certificate, unless it is revoked: then the client is a stranger, and each call tells it why.
-fn accepted(client: &Client) -> Option<(&Arc<Certificate>, &Standing)> {
+fn accepted(client: &Client) -> Option<(&Arc<Certificate>, &Revalidator)> {
     match client {
         Client::Certified {
             certificate,
-            standing,
+            revalidator,
             ..
-        } if standing.check(certificate).is_ok() => Some((certificate, standing)),
+        } if revalidator.check(certificate).is_ok() => Some((certificate, revalidator)),
         _ => None,
     }
 }
 
 /// The connection's phase after `current`; `None` if the guest has to leave before.
-async fn next_phase(gateway: &Gateway, current: Phase, guest: Guest) -> Option<Phase> {
+async fn next_phase(gateway: &Gateway, current: Phase, guest: AnonymousConnection) -> Option<Phase> {
     let mut phase = gateway.phase.subscribe();
     tokio::select! {
         biased;

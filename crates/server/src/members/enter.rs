@@ -25,10 +25,10 @@ const CATCH_UP_WITHIN: Duration = Duration::from_secs(120);
 const LOOK_EVERY: Duration = Duration::from_millis(100);
 
 /// The longest delay between two join attempts.
-const KNOCK_PAUSE_MAX: Duration = Duration::from_secs(5);
+const ADMISSION_RETRY_MAX: Duration = Duration::from_secs(5);
 
 /// How long a server may still count as reachable after it stopped; longer than the leader's timeout.
-const SILENT_WITHIN: Duration = Duration::from_secs(5);
+const SILENT_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Adds a server to the cluster; true if it became a voter.
 ///
@@ -119,7 +119,7 @@ async fn promote(replica: &Replica, id: u64) -> Result<(), Failure> {
 /// # Errors
 /// If one of them is running, or there is no leader to tell.
 pub(crate) async fn silent_rivals(replica: &Replica, member: &Member) -> Result<Vec<u64>, Failure> {
-    let deadline = Instant::now() + SILENT_WITHIN;
+    let deadline = Instant::now() + SILENT_TIMEOUT;
     loop {
         let known = replica.store.roll_call().await.map_err(failure)?;
         let rivals: Vec<&MemberStatus> = rivals(member, &known).collect();
@@ -164,7 +164,7 @@ fn taken(member: &Member, living: &Member) -> Failure {
 ///
 /// # Errors
 /// If the cluster refuses; the reason, for people.
-pub(crate) async fn knock(
+pub(crate) async fn request_admission(
     channels: &Channels,
     servers: &[String],
     member: &Member,
@@ -180,7 +180,7 @@ pub(crate) async fn knock(
         oldest_format: here.oldest,
         newest_format: here.newest,
     };
-    let mut backoff = Backoff::new(LOOK_EVERY, KNOCK_PAUSE_MAX);
+    let mut backoff = Backoff::new(LOOK_EVERY, ADMISSION_RETRY_MAX);
     let mut told: BTreeMap<&str, String> = BTreeMap::new();
     loop {
         for server in servers {
@@ -189,7 +189,7 @@ pub(crate) async fn knock(
                 Ok(answer) => return Ok(answer.into_inner().voter),
                 Err(status) => match status.code() {
                     // The server may have been added and removed before it knew. The other servers are asked.
-                    _ if channels.doubts.note(&status) => {}
+                    _ if channels.removal_hints.note(&status) => {}
                     tonic::Code::InvalidArgument | tonic::Code::PermissionDenied => {
                         return Err(status.message().to_owned());
                     }

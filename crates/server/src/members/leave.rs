@@ -10,7 +10,7 @@ use super::failure;
 use crate::{failure::Failure, membership::Membership};
 
 /// Timeout for notifying the removed server.
-const DISMISS_WITHIN: Duration = Duration::from_secs(3);
+const DISMISS_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Removes this server from the cluster, and ends it.
 ///
@@ -60,12 +60,9 @@ pub(crate) async fn remove(membership: &Arc<Membership>, member: &Member) -> Res
             id: member.id,
             lineage: membership.replica.store.lineage().to_owned(),
         });
-        let told = tokio::time::timeout(DISMISS_WITHIN, told).await;
+        let told = tokio::time::timeout(DISMISS_TIMEOUT, told).await;
         if !matches!(told, Ok(Ok(_))) {
-            tracing::info!(
-                server = member.name,
-                "was removed from the cluster and does not answer"
-            );
+            tracing::info!(server = member.name, "cannot notify the removed server");
         }
     }
     Ok(())

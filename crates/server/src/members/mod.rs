@@ -15,9 +15,9 @@ use crate::{membership::Membership, replica::Replica};
 pub(crate) use self::clock::follow_clocks;
 pub(crate) use self::enter::VOTERS_MAX;
 pub(crate) use self::enter::enter;
-pub(crate) use self::enter::knock;
+pub(crate) use self::enter::request_admission;
 pub(crate) use self::enter::silent_rivals;
-pub(crate) use removed::keep_standing;
+pub(crate) use removed::watch_removal;
 
 use crate::{failure::Failure, format};
 

@@ -13,7 +13,7 @@ use crate::{
 };
 
 /// Timeout for another server's answer.
-const ANSWER_WITHIN: Duration = Duration::from_secs(2);
+const ANSWER_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The others may learn of a removal a moment after the removed server.
 const ATTEMPTS: u32 = 10;
@@ -23,7 +23,7 @@ const PAUSE: Duration = Duration::from_millis(500);
 const AGAIN_AFTER: Duration = Duration::from_secs(30);
 
 /// Ends this server once it has been removed. The word of a single server does not suffice: a majority has to confirm it.
-pub(crate) async fn keep_standing(membership: Arc<Membership>) {
+pub(crate) async fn watch_removal(membership: Arc<Membership>) {
     let follow = async {
         let (Some(home), Some(peers)) = (&membership.identity, &membership.peers) else {
             return std::future::pending().await;
@@ -42,16 +42,14 @@ pub(crate) async fn keep_standing(membership: Arc<Membership>) {
                 missing.await.is_ok()
             };
             tokio::select! {
-                () = peers.doubts.raised() => {}
+                () = peers.removal_hints.raised() => {}
                 true = missing => {}
             }
             if is_out(&membership.replica, peers, home.gates()).await {
                 tracing::warn!("this server was removed from the cluster");
                 return membership.departure.depart();
             }
-            tracing::warn!(
-                "another server says that this one was removed, and most of them do not: it goes on"
-            );
+            tracing::warn!("a majority does not confirm this server's removal: continuing");
             sleep(AGAIN_AFTER).await;
         }
     };
@@ -91,7 +89,7 @@ async fn says_removed(peers: &Channels, address: &str, lineage: &str) -> bool {
     };
     let mut peer = PeerClient::new(channel);
     let asked = peer.certificate(CertificateRequest::default());
-    match tokio::time::timeout(ANSWER_WITHIN, asked).await {
+    match tokio::time::timeout(ANSWER_TIMEOUT, asked).await {
         Ok(Err(status)) => is_refusal(&status, lineage),
         _ => false,
     }

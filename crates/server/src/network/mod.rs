@@ -30,7 +30,7 @@ pub(crate) use requests::requests_for;
 pub(crate) use subscription::Subscription;
 
 /// The longest wait for nodes: the servers that they are connected to tell within a few seconds.
-const REACHED_WITHIN: Duration = Duration::from_secs(5);
+const REACHED_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// What agents are told for the network. Nothing is kept while none of them wants to know.
 pub(crate) struct Network {
@@ -79,11 +79,11 @@ impl Network {
         self.progress.reach(state.revision());
     }
 
-    /// Waits until all nodes that respond have applied this revision, or [`REACHED_WITHIN`] at most.
+    /// Waits until all nodes that respond have applied this revision, or [`REACHED_TIMEOUT`] at most.
     pub(crate) async fn reached(&self, revision: u64) {
         let mut settled = self.progress.settled();
         let reached = settled.wait_for(|settled| *settled >= revision);
-        if timeout(REACHED_WITHIN, reached).await.is_err() {
+        if timeout(REACHED_TIMEOUT, reached).await.is_err() {
             tracing::info!(revision, "not all nodes are known to have applied this revision");
         }
     }
@@ -94,7 +94,7 @@ impl Network {
 }
 
 /// Keeps agents told, until the server ends.
-pub(crate) async fn keep_network(network: Arc<Network>) {
+pub(crate) async fn feed_network(network: Arc<Network>) {
     tokio::select! {
         () = follow_state(&network) => {}
         () = network.progress.settle() => {}

@@ -9,7 +9,7 @@ use skep_store::Member;
 use tokio::time::{sleep, timeout};
 use tonic::Status;
 
-use super::progress::PATIENCE;
+use super::progress::ACK_TIMEOUT;
 use crate::{membership::Membership, network::Network};
 
 /// The pause after a server has not answered.
@@ -66,7 +66,7 @@ async fn ask(membership: &Membership, member: &Member, revision: u64) -> Result<
     let peers = membership.peers.as_ref().ok_or_else(unknown)?;
     let channel = peers.calls(&member.address).map_err(Status::unavailable)?;
     let mut peer = PeerClient::new(channel);
-    let asked = timeout(PATIENCE * 2, peer.network_reached(NetworkApplied { revision })).await;
+    let asked = timeout(ACK_TIMEOUT * 2, peer.network_reached(NetworkApplied { revision })).await;
     let late = |_| Status::deadline_exceeded("it does not answer");
     Ok(asked.map_err(late)??.into_inner().revision)
 }

@@ -18,7 +18,7 @@ use tokio::{
 };
 
 /// So long a node, or another server, is waited for.
-pub(super) const PATIENCE: Duration = Duration::from_secs(2);
+pub(super) const ACK_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// What is known of the nodes.
 #[derive(Clone, Default)]
@@ -37,7 +37,7 @@ struct Shared {
 #[derive(Default)]
 struct Known {
     next: u64,
-    followers: BTreeMap<u64, Standing>,
+    followers: BTreeMap<u64, NodeProgress>,
     /// Revisions that brought news, and when agents were told, oldest first.
     published: VecDeque<(u64, Instant)>,
     /// The last of them that is so old that nobody is waited for.
@@ -52,7 +52,7 @@ enum Who {
     Server,
 }
 
-struct Standing {
+struct NodeProgress {
     who: Who,
     since: Instant,
     /// `None` before it has said anything.
@@ -84,7 +84,7 @@ impl Progress {
     }
 
     fn enter(&self, who: Who) -> Follower {
-        let standing = Standing {
+        let standing = NodeProgress {
             who,
             since: Instant::now(),
             applied: None,
@@ -134,12 +134,12 @@ impl Progress {
                 }
                 known.floor(|who| who == Who::Node)
             };
-            if floor.revision >= wanted || begun.elapsed() >= PATIENCE {
+            if floor.revision >= wanted || begun.elapsed() >= ACK_TIMEOUT {
                 return floor.revision;
             }
             let until = floor
                 .until
-                .map_or(begun + PATIENCE, |until| until.min(begun + PATIENCE));
+                .map_or(begun + ACK_TIMEOUT, |until| until.min(begun + ACK_TIMEOUT));
             tokio::select! {
                 Ok(()) = happened.changed() => {}
                 () = sleep_until(until) => {}
@@ -202,7 +202,7 @@ impl Known {
     fn floor(&mut self, counts: impl Fn(Who) -> bool) -> Floor {
         let now = Instant::now();
         while let Some((revision, at)) = self.published.front().copied()
-            && at + PATIENCE <= now
+            && at + ACK_TIMEOUT <= now
         {
             self.overdue = revision;
             self.published.pop_front();
@@ -213,14 +213,14 @@ impl Known {
         };
         for standing in self.followers.values().filter(|standing| counts(standing.who)) {
             let (revision, until) = match standing.applied {
-                None => (0, standing.since + PATIENCE),
+                None => (0, standing.since + ACK_TIMEOUT),
                 Some(applied) if applied < self.overdue => continue,
                 Some(applied) => {
                     let next = self
                         .published
                         .partition_point(|(revision, _)| *revision <= applied);
                     match self.published.get(next) {
-                        Some((revision, at)) => (revision - 1, *at + PATIENCE),
+                        Some((revision, at)) => (revision - 1, *at + ACK_TIMEOUT),
                         None => continue,
                     }
                 }
@@ -297,7 +297,7 @@ mod tests {
         b.applied(10);
         news(&progress, 20);
         a.applied(20);
-        advance(PATIENCE - Duration::from_millis(10)).await;
+        advance(ACK_TIMEOUT - Duration::from_millis(10)).await;
         assert_eq!(settled(&progress).await, 10);
         advance(Duration::from_millis(20)).await;
         assert_eq!(settled(&progress).await, 20);
@@ -325,6 +325,6 @@ mod tests {
         assert_eq!(asked.await.unwrap(), 12, "nothing of it concerns the network");
         let begun = Instant::now();
         assert_eq!(progress.reached_here(99).await, 12);
-        assert_eq!(begun.elapsed(), PATIENCE);
+        assert_eq!(begun.elapsed(), ACK_TIMEOUT);
     }
 }

@@ -18,7 +18,7 @@ use tokio::time::timeout;
 use crate::{membership::Membership, network::Network};
 
 /// How long another server may take to say what it knows.
-const ANSWER_WITHIN: Duration = Duration::from_secs(1);
+const ANSWER_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Sums by Ingress.
 #[derive(Default)]
@@ -130,7 +130,7 @@ async fn ask(membership: &Membership, member: &Member, ingress: &ObjectKey) -> O
         name: ingress.name.clone(),
     };
     let mut peer = PeerClient::new(channel);
-    let answer = timeout(ANSWER_WITHIN, peer.ingress_requests(request)).await;
+    let answer = timeout(ANSWER_TIMEOUT, peer.ingress_requests(request)).await;
     Some(answer.ok()?.ok()?.into_inner())
 }
 

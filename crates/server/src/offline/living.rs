@@ -14,7 +14,7 @@ use super::Kept;
 use crate::{Opener, ServerError, join::CA_SECRET};
 
 /// Timeout for a server's answer.
-const ANSWER_WITHIN: Duration = Duration::from_secs(3);
+const ANSWER_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// The summary of a snapshot, and the servers of its cluster that still run, as name and `host:port`: those that answer at
 /// the address in the snapshot with a certificate of the cluster's CA. Servers that listen only on a Unix socket are not
@@ -39,7 +39,7 @@ pub async fn survey(file: &Path, opener: &Opener) -> Result<(Kept, Vec<(String, 
 
 async fn lives(member: &Member, ca: CaHash) -> bool {
     let connector = Connector::new(pinned_client_config(ca));
-    let answers = timeout(ANSWER_WITHIN, connector.connect(&member.address)).await;
+    let answers = timeout(ANSWER_TIMEOUT, connector.connect(&member.address)).await;
     !member.address.is_empty() && matches!(answers, Ok(Ok(_)))
 }
 

@@ -7,10 +7,10 @@ use skep_sys::Locked;
 use skep_trust::{Connector, Tls, Wire};
 use tonic::transport::{Channel, Uri};
 
-use crate::peers::Doubts;
+use crate::peers::RemovalHints;
 
 /// Timeout for connecting, handshake included.
-const CONNECT_WITHIN: Duration = Duration::from_secs(2);
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Keep-alive: an idle connection is pinged after this time, and closed if no answer arrives within the same time. So a
 /// connection recovers soon after a network failure.
@@ -27,7 +27,7 @@ const SERVERS_MAX: usize = 64;
 /// Connections to other servers, by address.
 pub(crate) struct Channels {
     /// Signs that this server may have been removed.
-    pub doubts: Doubts,
+    pub removal_hints: RemovalHints,
     tls: Tls,
     wire: Wire,
     by_address: Mutex<HashMap<String, Lines>>,
@@ -44,7 +44,7 @@ impl Channels {
     /// Without connections. Each connection uses the credentials of its time.
     pub(crate) fn new(tls: Tls, wire: Wire) -> Self {
         Self {
-            doubts: Doubts::default(),
+            removal_hints: RemovalHints::default(),
             tls,
             wire,
             by_address: Mutex::default(),
@@ -96,7 +96,7 @@ impl Channels {
             let (tls, wire, address) = (tls.clone(), wire.clone(), address.clone());
             async move {
                 let connecting = Connector::new(tls.client_config()).over(&wire);
-                match tokio::time::timeout(CONNECT_WITHIN, connecting.connect(&address)).await {
+                match tokio::time::timeout(CONNECT_TIMEOUT, connecting.connect(&address)).await {
                     Ok(Ok(stream)) => Ok(TokioIo::new(stream)),
                     Ok(Err(error)) => Err(NotConnected(format!("{address}: {error}"))),
                     Err(_) => Err(NotConnected(format!("{address} does not answer"))),

@@ -18,7 +18,7 @@ use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Status, transport::Channel};
 
 use super::transport;
-use crate::peers::Doubts;
+use crate::peers::RemovalHints;
 
 /// The most queued calls; further ones wait.
 const CALLS_MAX: usize = 256;
@@ -50,10 +50,10 @@ struct Open {
 
 impl Conversation {
     /// Opens a stream on this connection.
-    pub(super) fn begin(channel: Channel, doubts: Doubts) -> Self {
+    pub(super) fn begin(channel: Channel, removal_hints: RemovalHints) -> Self {
         let (calls, outgoing) = mpsc::channel(CALLS_MAX);
         let waiting = Arc::new(Waiting::default());
-        tokio::spawn(converse(channel, doubts, outgoing, waiting.clone()));
+        tokio::spawn(converse(channel, removal_hints, outgoing, waiting.clone()));
         Self {
             calls,
             waiting,
@@ -82,13 +82,13 @@ impl Conversation {
 /// Transfers calls and answers until either side ends the stream.
 async fn converse(
     channel: Channel,
-    doubts: Doubts,
+    removal_hints: RemovalHints,
     outgoing: mpsc::Receiver<PeerMessage>,
     waiting: Arc<Waiting>,
 ) {
     let mut client = transport::client(channel);
     let failed = |status: &Status| {
-        doubts.note(status);
+        removal_hints.note(status);
         transport::error(status)
     };
     let over = match client.converse(ReceiverStream::new(outgoing)).await {

@@ -6,6 +6,6 @@ mod removal;
 mod transport;
 
 pub(crate) use self::removal::is_refusal;
-pub(crate) use self::removal::{Doubts, check_removed};
+pub(crate) use self::removal::{RemovalHints, check_removed};
 pub(crate) use channels::Channels;
 pub(crate) use transport::{MESSAGE_BYTES_MAX, PeerTransport};

@@ -48,9 +48,9 @@ pub(crate) fn is_refusal(status: &Status, lineage: &str) -> bool {
 
 /// Notified when another server indicates that this one may have been removed.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Doubts(Arc<Notify>);
+pub(crate) struct RemovalHints(Arc<Notify>);
 
-impl Doubts {
+impl RemovalHints {
     /// Another server says that this one was removed.
     pub(crate) fn raise(&self) {
         self.0.notify_one();

@@ -55,7 +55,7 @@ impl PeerTransport {
         let channel = self.channels.consensus(&to.address);
         let conversation = Conversation::begin(
             channel.map_err(TransportError::Unreachable)?,
-            self.channels.doubts.clone(),
+            self.channels.removal_hints.clone(),
         );
         all.insert(with, conversation.clone());
         Ok(conversation)

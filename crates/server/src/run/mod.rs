@@ -25,20 +25,20 @@ use tokio_util::sync::CancellationToken;
 use self::handles::Handles;
 use crate::{
     ServerConfig, ServerError,
-    agents::{ReportQueue, batch_reports, keep_in_touch},
+    agents::{ReportQueue, batch_reports, report_heartbeats},
     clock,
     failure::Failure,
     history::{self},
-    identity::{self, Home},
+    identity::{self, ServerIdentity},
     join,
     listeners::{self, Listeners, Local},
-    members::{follow_clocks, keep_standing, knock},
+    members::{follow_clocks, request_admission, watch_removal},
     membership::{Departure, Membership},
-    network::{keep_network, service_ranges},
+    network::{feed_network, service_ranges},
     peers::{Channels, PeerTransport},
     replica::Replica,
     seal::{self, SealService},
-    sessions::{follow_policies, keep_greeting, wake_sessions},
+    sessions::{follow_policies, refresh_greeting, wake_sessions},
     tasks::{Journal, bootstrap, upgrade},
     usage::share_usage,
 };
@@ -47,7 +47,7 @@ use crate::{
 const DRAIN: Duration = Duration::from_secs(5);
 
 /// Timeout for transferring the leadership at shutdown.
-const HAND_OVER_WITHIN: Duration = Duration::from_secs(1);
+const HANDOVER_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The addresses of a started server.
 #[derive(Clone, Debug)]
@@ -209,11 +209,11 @@ async fn open_home(
     config: &ServerConfig,
     listeners: &Listeners,
     keys: &Keys,
-) -> Result<Option<Home>, ServerError> {
+) -> Result<Option<ServerIdentity>, ServerError> {
     match (&config.cluster, listeners.address()) {
         (Some(cluster), Some(bound)) => {
             let sealer = keys.sealer();
-            Home::open(cluster, &config.data_dir, bound, &config.wire, sealer)
+            ServerIdentity::open(cluster, &config.data_dir, bound, &config.wire, sealer)
                 .await
                 .map(Some)
         }
@@ -221,7 +221,11 @@ async fn open_home(
     }
 }
 
-fn store_config(config: &ServerConfig, home: Option<&Home>, peers: Option<&Arc<Channels>>) -> StoreConfig {
+fn store_config(
+    config: &ServerConfig,
+    home: Option<&ServerIdentity>,
+    peers: Option<&Arc<Channels>>,
+) -> StoreConfig {
     let mut store = StoreConfig::new(&config.data_dir);
     store.heartbeat = config.heartbeat.unwrap_or(store.heartbeat);
     store.backups = config.backups;
@@ -237,7 +241,7 @@ fn store_config(config: &ServerConfig, home: Option<&Home>, peers: Option<&Arc<C
 struct Server<'a> {
     handles: Handles,
     config: &'a ServerConfig,
-    home: Option<&'a Home>,
+    home: Option<&'a ServerIdentity>,
     seal: SealService,
 }
 
@@ -315,16 +319,16 @@ impl Server<'_> {
         } = &self.handles;
         parts.spawn(part(
             "own-certificate",
-            join::keep_credentials(membership.clone()),
+            join::renew_credentials(membership.clone()),
         ));
         if self.home.is_some() {
-            parts.spawn(part("agent-config", keep_greeting(sessions.clone())));
-            parts.spawn(part("heartbeats", keep_in_touch(self.handles.agents.clone())));
+            parts.spawn(part("agent-config", refresh_greeting(sessions.clone())));
+            parts.spawn(part("heartbeats", report_heartbeats(self.handles.agents.clone())));
             parts.spawn(part("usage-sharing", share_usage(self.handles.usage.clone())));
-            parts.spawn(part("removal-watch", keep_standing(membership.clone())));
+            parts.spawn(part("removal-watch", watch_removal(membership.clone())));
         }
         parts.spawn(part("session-wakes", wake_sessions(sessions.clone())));
-        parts.spawn(part("network-feed", keep_network(self.handles.network.clone())));
+        parts.spawn(part("network-feed", feed_network(self.handles.network.clone())));
         parts.spawn(part("leader", self.handles.leader(self.config).run(journal)));
         parts.spawn(part("alert-policies", follow_policies(sessions.clone())));
         parts.spawn(part("history", history::record(self.handles.history.clone())));
@@ -367,7 +371,7 @@ impl Server<'_> {
                 .cluster
                 .as_ref()
                 .is_some_and(|cluster| cluster.learner);
-            let voter = knock(peers, home.gates(), &home.member(), learner).await;
+            let voter = request_admission(peers, home.gates(), &home.member(), learner).await;
             let voter = voter.map_err(ServerError::Join)?;
             self.handles.replica.store.joined().await;
             home.entered()?;
@@ -404,7 +408,7 @@ async fn hand_over(membership: &Membership) {
     if membership.peers.is_none() || alone || !replica.leads() {
         return;
     }
-    match tokio::time::timeout(HAND_OVER_WITHIN, replica.store.transfer_leader(None)).await {
+    match tokio::time::timeout(HANDOVER_TIMEOUT, replica.store.transfer_leader(None)).await {
         Ok(Ok(())) => tracing::info!("leadership transferred"),
         Ok(Err(error)) => tracing::info!("{error}"),
         Err(_) => tracing::info!("no server took over the leadership in time"),

@@ -130,10 +130,7 @@ impl Seal for SealService {
             Err(why) => Some(why),
         };
         match &still_there {
-            None => tracing::info!(
-                key = key_id,
-                "everything is encrypted with the key that is in the file now"
-            ),
+            None => tracing::info!(key = key_id, "re-encrypted everything with the current key"),
             Some(why) => tracing::warn!(key = key_id, why, "keys of before are still needed"),
         }
         Ok(Response::new(ReloadResponse {

@@ -127,7 +127,7 @@ impl Seal for Waiting {
             }
             Err(SealError::Passphrase) => {
                 let pause = gate.close();
-                tracing::warn!(wrong = gate.wrong, "a passphrase did not fit");
+                tracing::warn!(wrong = gate.wrong, "wrong passphrase");
                 Err(Status::permission_denied(format!(
                     "the passphrase does not fit; the next one is tried in {} s at the earliest",
                     pause.as_secs()

@@ -38,7 +38,7 @@ impl Greeting {
 }
 
 /// Keeps the welcome up to date until the server ends.
-pub(crate) async fn keep_greeting(sessions: Arc<Sessions>) {
+pub(crate) async fn refresh_greeting(sessions: Arc<Sessions>) {
     let mut peers = sessions.replica.store.peers();
     loop {
         peers.borrow_and_update();

@@ -25,7 +25,7 @@ use crate::{
 use std::sync::Arc;
 
 pub(crate) use self::greeting::follow_policies;
-pub(crate) use greeting::{Greeting, keep_greeting};
+pub(crate) use greeting::{Greeting, refresh_greeting};
 pub(crate) use session::converse;
 pub(crate) use wakes::{Wakes, wake_sessions};
 

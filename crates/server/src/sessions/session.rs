@@ -43,7 +43,7 @@ use crate::{
 };
 
 /// How long a new session may take to say hello.
-const HELLO_WITHIN: Duration = Duration::from_secs(10);
+const HELLO_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// A heartbeat may be so late.
 const HEARTBEAT_LATE: Duration = Duration::from_secs(2);
@@ -64,7 +64,7 @@ pub(crate) async fn converse(
     caller: Option<Arc<Certificate>>,
     mut up: Streaming<AgentMessage>,
 ) -> Result<ReceiverStream<Result<ServerMessage, Status>>, Status> {
-    let first = tokio::time::timeout(HELLO_WITHIN, up.message())
+    let first = tokio::time::timeout(HELLO_TIMEOUT, up.message())
         .await
         .map_err(|_| Status::deadline_exceeded("no hello came in time"))??;
     let Some(Up::Hello(hello)) = first.and_then(|message| message.message) else {

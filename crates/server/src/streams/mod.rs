@@ -30,7 +30,7 @@ use self::target::Target;
 use crate::{failure::Failure, streams::tunnels::Tunnel};
 
 /// Timeout for the agent to open a tunnel.
-const OPEN_WITHIN: Duration = Duration::from_secs(10);
+const OPEN_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// What agents of every release answer to a kind of tunnel that they do not know.
 const UNKNOWN_PURPOSE: &str = "the stream has no purpose";
@@ -58,13 +58,13 @@ async fn open_tunnel(streams: &Arc<Streams>, target: &Target, purpose: Purpose) 
             None
         }
     };
-    match tokio::time::timeout(OPEN_WITHIN, opening).await {
+    match tokio::time::timeout(OPEN_TIMEOUT, opening).await {
         Ok(Some(tunnel)) => Ok(tunnel),
         Ok(None) => Err(Failure::Unavailable(format!(
             "the agent of node \"{node}\" is not connected"
         ))),
         Err(_) => {
-            let secs = OPEN_WITHIN.as_secs();
+            let secs = OPEN_TIMEOUT.as_secs();
             Err(Failure::Unavailable(format!(
                 "the agent of node \"{node}\" did not answer within {secs} s"
             )))

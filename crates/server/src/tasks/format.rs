@@ -31,7 +31,7 @@ pub(crate) async fn raise_when_all_know(membership: &Membership) {
             Ok(false) => {}
             Err(failure) => {
                 let why = tonic::Status::from(failure);
-                tracing::warn!(why = why.message(), "the format was not raised");
+                tracing::warn!(why = why.message(), "cannot raise the state format");
             }
         }
         tokio::select! {
@@ -64,7 +64,10 @@ pub(crate) async fn raise(membership: &Membership) -> Result<bool, Failure> {
         }
         outcome?;
     }
-    tracing::info!(format = number, "every server knows the next format of the state");
+    tracing::info!(
+        format = number,
+        "raising the state format: every server supports it"
+    );
     Ok(true)
 }
 

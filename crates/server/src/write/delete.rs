@@ -18,7 +18,7 @@ use crate::{
 };
 
 /// The most deletions of a collection in flight.
-const AT_ONCE: usize = 64;
+const CONCURRENCY: usize = 64;
 
 /// A request's way of deleting.
 struct Deleter<'a> {
@@ -76,7 +76,7 @@ pub(crate) async fn delete_collection(
         .filter(|object| caller.sees(object) && reserved::check_delete(object).is_ok())
         .collect();
     let mut all = Vec::new();
-    for batch in selected.chunks(AT_ONCE) {
+    for batch in selected.chunks(CONCURRENCY) {
         let deletions: Vec<_> = batch
             .iter()
             .map(|object| deleter.delete(&state, object))

@@ -16,7 +16,7 @@ use tonic::{
 };
 
 /// Timeout for all waits: long enough for a slow machine.
-pub(crate) const PATIENCE: Duration = Duration::from_secs(30);
+pub(crate) const TIMEOUT: Duration = Duration::from_secs(30);
 
 pub(crate) type Client = ClusterClient<Channel>;
 
@@ -93,7 +93,7 @@ pub(crate) async fn connect(socket: PathBuf) -> Channel {
 
 /// Awaits a future with a timeout.
 pub(crate) async fn within<F: Future>(future: F) -> F::Output {
-    tokio::time::timeout(PATIENCE, future)
+    tokio::time::timeout(TIMEOUT, future)
         .await
         .expect("took too long")
 }
@@ -205,7 +205,7 @@ impl Ask for Client {
         };
         let mut events = self.clone().watch(request).await.unwrap().into_inner();
         loop {
-            let event = match tokio::time::timeout(PATIENCE, events.message()).await {
+            let event = match tokio::time::timeout(TIMEOUT, events.message()).await {
                 Ok(event) => event.unwrap().expect("the watch goes on"),
                 Err(_) => panic!("{kind} {name} never became as wanted; at last it was {last:#}"),
             };

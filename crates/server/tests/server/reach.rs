@@ -7,7 +7,7 @@ use skep_proto::CanReachRequest;
 
 use crate::{
     agent::{Agent, Behaviour, node_document, ready_status},
-    harness::{Ask, Client, PATIENCE, Server, deployment, pod, refusal},
+    harness::{Ask, Client, Server, TIMEOUT, deployment, pod, refusal},
 };
 
 /// Two pods of the Deployment `web`, and a pod `db` at port 5432; all run.
@@ -148,7 +148,7 @@ async fn it_is_told_who_reaches_whom_and_which_policy_decides() {
         "spec": { "type": "NodePort", "selector": { "app": "db" }, "ports": [{ "port": 5432, "nodePort": 30432 }] },
     });
     client.create_doc(service).await.unwrap();
-    let ready = tokio::time::timeout(PATIENCE, async {
+    let ready = tokio::time::timeout(TIMEOUT, async {
         while reaches(&client, "192.168.0.1", "service/db")
             .await
             .contains("no endpoint")

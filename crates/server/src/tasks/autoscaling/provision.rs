@@ -41,7 +41,7 @@ pub(super) async fn run(autoscaling: Arc<Autoscaling>, uid: String, provider: St
         };
         if synced.is_none_or(|at| at.elapsed() >= interval) {
             if let Err(error) = provisioner.sync().await {
-                tracing::warn!(provider = name, %error, "machines cannot be provisioned");
+                tracing::warn!(provider = name, %error, "cannot provision machines");
             }
             synced = Some(Instant::now());
         }

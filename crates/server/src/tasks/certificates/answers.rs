@@ -81,7 +81,7 @@ fn deletions<'a>(maps: impl Iterator<Item = &'a Arc<Object>>) -> Vec<Change> {
 async fn remove(replica: &Replica, deletions: Vec<Change>) {
     if let Err(failure) = record::write(replica, deletions, &[]).await {
         let why = Status::from(failure);
-        tracing::warn!(why = why.message(), "answers for an ACME server are left behind");
+        tracing::warn!(why = why.message(), "cannot delete ACME challenge responses");
     }
 }
 

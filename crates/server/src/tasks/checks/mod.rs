@@ -24,7 +24,7 @@ use crate::{
 };
 
 /// The most measurements in flight.
-const AT_ONCE: usize = 8;
+const CONCURRENCY: usize = 8;
 
 /// Debounce of changes of the state, and the pause before a write is repeated.
 const PAUSE: Duration = Duration::from_millis(200);
@@ -41,7 +41,7 @@ impl Checks {
     pub(super) fn new(streams: Arc<Streams>) -> Self {
         Self {
             streams,
-            permits: Semaphore::new(AT_ONCE),
+            permits: Semaphore::new(CONCURRENCY),
         }
     }
 }
@@ -100,7 +100,7 @@ async fn follow(streams: &Arc<Streams>, uid: &str, permits: &Semaphore) {
         // Repeated after conflicts and errors: a failure must not get lost. Once it is counted, there is no change.
         while let Some(change) = workload().and_then(|workload| due.record(&workload, &finding, now())) {
             if let Err(failure) = streams.replica.propose("", vec![change]).await {
-                tracing::warn!(workload = %asked.key(), why = tonic::Status::from(failure).message(), "a measurement was not recorded");
+                tracing::warn!(workload = %asked.key(), why = tonic::Status::from(failure).message(), "cannot record a rollout check");
             }
             sleep(PAUSE).await;
         }

@@ -44,7 +44,7 @@ impl Entries {
         let too_large = |written: &&Written| matches!(written, Err(ProposeError::TooLarge { .. }));
         self.changes_max = match written.iter().find(too_large) {
             Some(Err(error)) if self.changes_max == 1 => {
-                tracing::warn!(%error, "a change cannot be written");
+                tracing::warn!(%error, "cannot propose a change");
                 1
             }
             Some(_) => self.changes_max / 2,

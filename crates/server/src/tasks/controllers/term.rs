@@ -138,7 +138,7 @@ fn report(controller: &str, work: &Work, refusal: &Refusal) {
 }
 
 async fn pause(error: &ProposeError) {
-    tracing::warn!(%error, "the log could not be written");
+    tracing::warn!(%error, "cannot append to the Raft log");
     tokio::time::sleep(FAILURE_PAUSE).await;
 }
 
