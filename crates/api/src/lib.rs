@@ -19,6 +19,7 @@ pub mod format;
 pub mod image;
 mod index_set;
 mod int_or_string;
+mod json;
 pub mod jsonpath;
 mod key;
 mod kind;

@@ -125,7 +125,7 @@ pub(crate) fn free_name(
     owner: &ObjectMeta,
     template: &PodTemplateSpec,
 ) -> FreeName {
-    let template = serde_json::to_vec(template).expect("templates hold nothing that JSON cannot hold");
+    let template = template.to_json();
     let mut collisions: i32 = 0;
     loop {
         let salt = if collisions == 0 {

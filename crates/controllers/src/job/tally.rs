@@ -45,7 +45,7 @@ pub(super) fn count(job: &Job, ended: &[&Pod], now: Time) -> Change {
 
 /// How many of the pods fit into one transaction. They are alike, so the first one's size tells.
 fn fitting(pods: &[&Pod]) -> usize {
-    let document = pods.first().and_then(|pod| serde_json::to_vec(pod).ok());
+    let document = pods.first().map(|pod| pod.to_json());
     let bytes = document.map_or(1, |document| document.len());
     (TRANSACTION_BYTES_MAX / bytes).clamp(1, PODS_PER_PASS_MAX)
 }
