@@ -33,7 +33,7 @@ fn deployment(name: &str, replicas: u32, cpu: &str, spec: &str) -> String {
 
 #[test]
 fn the_example_runs_its_queue_on_spot_nodes_and_gives_them_back() {
-    let mut scenario = Scenario::read(include_str!("../../../../examples/sim/autoscaling.yaml")).unwrap();
+    let mut scenario = Scenario::read(include_str!("../../../../../examples/sim/autoscaling.yaml")).unwrap();
     scenario.duration.0 /= 8;
     let report = play(scenario).report();
     assert_eq!(

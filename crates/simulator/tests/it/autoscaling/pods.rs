@@ -4,7 +4,7 @@ use skep_simulator::AutoscalerReport;
 
 use super::*;
 
-const AUTOSCALER: &str = include_str!("../../../../examples/api-gateway-autoscaler.yaml");
+const AUTOSCALER: &str = include_str!("../../../../../examples/api-gateway-autoscaler.yaml");
 
 fn gateway(cpu: &str, memory: &str, steps: &str) -> Scenario {
     let fields = format!(

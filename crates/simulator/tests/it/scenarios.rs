@@ -6,11 +6,11 @@ use expect_test::{Expect, expect};
 use skep_api::Object;
 use skep_simulator::{Report, Scenario, Simulation};
 
-const REBALANCE: &str = include_str!("../../../examples/sim/rebalance.yaml");
-const NODES_500: &str = include_str!("../../../examples/sim/nodes-500.yaml");
-const NODES_5000: &str = include_str!("../../../examples/sim/nodes-5000.yaml");
-const NODES_10000: &str = include_str!("../../../examples/sim/nodes-10000.yaml");
-const EDGE: &str = include_str!("../../../examples/sim/edge.yaml");
+const REBALANCE: &str = include_str!("../../../../examples/sim/rebalance.yaml");
+const NODES_500: &str = include_str!("../../../../examples/sim/nodes-500.yaml");
+const NODES_5000: &str = include_str!("../../../../examples/sim/nodes-5000.yaml");
+const NODES_10000: &str = include_str!("../../../../examples/sim/nodes-10000.yaml");
+const EDGE: &str = include_str!("../../../../examples/sim/edge.yaml");
 
 fn played(text: &str, seed: Option<u64>) -> (Report, Vec<String>) {
     let mut simulation = Simulation::new(Scenario::read(text).unwrap(), seed).unwrap();

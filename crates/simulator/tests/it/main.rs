@@ -1,0 +1,4 @@
+//! Tests of the simulator.
+
+mod autoscaling;
+mod scenarios;
