@@ -127,6 +127,18 @@ impl Default for AgentConfig {
     }
 }
 
+impl AgentConfig {
+    /// True where the agent connects pods itself, and not the engine.
+    pub(crate) fn connects_pods(&self) -> bool {
+        self.pod_network == PodNetwork::Own
+    }
+
+    /// The folder of seccomp profiles of type Localhost.
+    pub(crate) fn seccomp_dir(&self) -> PathBuf {
+        self.data_dir.join("seccomp")
+    }
+}
+
 /// How the node's address is chosen.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub enum NodeIp {

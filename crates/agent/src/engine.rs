@@ -1,7 +1,10 @@
 //! Follows the engine: container events, regular lists, and whether it answers.
 
 use std::{
-    sync::{Arc, atomic::Ordering},
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering},
+    },
     time::Duration,
 };
 
@@ -13,11 +16,16 @@ use tokio::{
 };
 
 use crate::{
-    clock,
-    manager::leftovers,
-    runtime::{Container, ContainerEvent, EngineInfo, RuntimeError},
-    shared::Shared,
+    AgentConfig, clock,
+    home::Home,
+    manager::leftovers::{self, Leftovers},
+    node::NodeHealth,
+    outbox::Outbox,
+    roster::Roster,
+    runtime::{Container, ContainerEvent, EngineInfo, Runtime, RuntimeError},
     spec::node_labels,
+    usage::Inventory,
+    volumes::Volumes,
 };
 
 const BACKOFF_MIN: Duration = Duration::from_millis(100);
@@ -25,6 +33,20 @@ const BACKOFF_MAX: Duration = Duration::from_secs(5);
 
 /// Condition reason of a node whose engine is not the expected one.
 const OTHER_ENGINE: &str = "OtherEngine";
+
+/// Follows the container engine and its containers.
+pub(crate) struct EngineWatch {
+    pub(crate) config: Arc<AgentConfig>,
+    pub(crate) identity: Arc<Home>,
+    pub(crate) health: Arc<NodeHealth>,
+    pub(crate) outbox: Arc<Outbox>,
+    pub(crate) roster: Arc<Roster>,
+    pub(crate) runtime: Arc<dyn Runtime>,
+    pub(crate) inventory: Arc<Inventory>,
+    pub(crate) volumes: Volumes,
+    pub(crate) leftovers: Arc<Leftovers>,
+    pub(crate) has_slow_network_setup: Arc<AtomicBool>,
+}
 
 /// News from the engine.
 #[derive(Debug)]
@@ -50,7 +72,7 @@ pub(crate) struct EngineState {
 
 /// Follows the engine for ever, once the cluster's id and so the node's labels are known.
 pub(crate) async fn follow(
-    shared: Arc<Shared>,
+    engine: Arc<EngineWatch>,
     news: mpsc::Sender<EngineNews>,
     state: watch::Sender<EngineState>,
 ) {
@@ -59,11 +81,11 @@ pub(crate) async fn follow(
     let mut has_looked_around = false;
     loop {
         let begin = Instant::now();
-        let error = match follow_once(&shared, &news, &state, &mut has_looked_around).await {
+        let error = match follow_once(&engine, &news, &state, &mut has_looked_around).await {
             Ok(()) => RuntimeError::Unavailable("its stream of events has ended".to_owned()),
             Err(error) => error,
         };
-        let words = match shared.home.barred() {
+        let words = match engine.health.barred() {
             Some((OTHER_ENGINE, why)) => why,
             _ => format!("the engine is away: {error}"),
         };
@@ -89,37 +111,44 @@ pub(crate) async fn follow(
 }
 
 /// All containers of this node, including those created under a former node name.
-pub(crate) async fn containers(shared: &Shared) -> Result<Vec<Container>, RuntimeError> {
+pub(crate) async fn containers(
+    identity: &Home,
+    runtime: &dyn Runtime,
+) -> Result<Vec<Container>, RuntimeError> {
     let mut all = Vec::new();
-    for name in shared.names() {
-        let labels = node_labels(shared.cluster(), &name);
-        all.extend(shared.runtime.containers(&labels).await?);
+    for name in identity.names() {
+        let labels = node_labels(identity.cluster(), &name);
+        all.extend(runtime.containers(&labels).await?);
     }
     Ok(all)
 }
 
 /// The engine, if it is the one on which this node's pods run. Another engine counts as unavailable: pods still running on
 /// the right one would run twice.
-pub(crate) async fn find(shared: &Shared) -> Result<EngineInfo, RuntimeError> {
-    let info = shared.runtime.info().await?;
-    shared
+pub(crate) async fn find(engine: &EngineWatch) -> Result<EngineInfo, RuntimeError> {
+    let info = engine.runtime.info().await?;
+    engine
         .has_slow_network_setup
         .store(info.has_slow_network_setup, Ordering::Relaxed);
-    let accepted = shared.config.accept_engine.as_deref();
-    let mut checked = shared.home.check_engine(&info, shared.has_pods(), accepted);
-    if checked.is_err() && has_last_containers(shared).await? {
+    let accepted = engine.config.accept_engine.as_deref();
+    let mut checked = engine
+        .identity
+        .check_engine(&info, has_pods(&engine.volumes), accepted);
+    if checked.is_err() && has_last_containers(engine).await? {
         // An upgrade, or moving its folder, has changed the engine's id.
-        shared.home.take_engine(&info);
+        engine.identity.take_engine(&info);
         checked = Ok(());
     }
-    shared.bar(OTHER_ENGINE, checked.as_ref().err().map(String::as_str));
+    engine
+        .health
+        .bar(OTHER_ENGINE, checked.as_ref().err().map(String::as_str));
     checked.map(|()| info).map_err(RuntimeError::Unavailable)
 }
 
 /// True if the engine has a container in which a pod of this node ran last.
-async fn has_last_containers(shared: &Shared) -> Result<bool, RuntimeError> {
-    for id in shared.last_containers() {
-        if shared.runtime.container(&id).await?.is_some() {
+async fn has_last_containers(engine: &EngineWatch) -> Result<bool, RuntimeError> {
+    for id in last_containers(&engine.identity, &engine.outbox, &engine.roster) {
+        if engine.runtime.container(&id).await?.is_some() {
             return Ok(true);
         }
     }
@@ -127,44 +156,72 @@ async fn has_last_containers(shared: &Shared) -> Result<bool, RuntimeError> {
 }
 
 async fn follow_once(
-    shared: &Shared,
+    engine: &EngineWatch,
     news: &mpsc::Sender<EngineNews>,
     state: &watch::Sender<EngineState>,
     has_looked_around: &mut bool,
 ) -> Result<(), RuntimeError> {
-    let labels = node_labels(shared.cluster(), &shared.config.node_name);
-    let info = find(shared).await?;
-    let mut events = shared.runtime.events(&labels).await?;
-    let mut resync = tokio::time::interval(shared.config.resync.max(Duration::from_secs(1)));
+    let labels = engine.identity.labels();
+    let info = find(engine).await?;
+    let mut events = engine.runtime.events(&labels).await?;
+    let mut resync = tokio::time::interval(engine.config.resync.max(Duration::from_secs(1)));
     resync.set_missed_tick_behavior(MissedTickBehavior::Delay);
     let mut is_told = false;
     loop {
         tokio::select! {
             event = events.next() => match event {
                 Some(event) => {
-                    shared.inventory.invalidate(&event.id);
+                    engine.inventory.invalidate(&event.id);
                     drop(news.send(EngineNews::Event(event)).await);
                 }
                 None => return Ok(()),
             },
             _ = resync.tick() => {
                 let asked_at = clock::now();
-                let containers = containers(shared).await?;
-                shared.inventory.replace(&containers);
+                let containers = containers(&engine.identity, &*engine.runtime).await?;
+                engine.inventory.replace(&containers);
                 if !is_told {
                     state.send_replace(EngineState { info: Some(info.clone()), away: None });
                     let _ = news.send(EngineNews::Up).await;
                     is_told = true;
                 }
                 let _ = news.send(EngineNews::List(asked_at, containers)).await;
-                if shared.connects_pods() {
-                    leftovers::forget_former_names(shared).await?;
+                if engine.config.connects_pods() {
+                    leftovers::forget_former_names(&engine.leftovers).await?;
                 }
                 if !*has_looked_around {
-                    leftovers::tell_of_containers(shared).await?;
+                    leftovers::tell_of_containers(&engine.leftovers).await?;
                     *has_looked_around = true;
                 }
             }
         }
     }
+}
+
+/// True if the data folder contains files of pods.
+pub(crate) fn has_pods(volumes: &Volumes) -> bool {
+    match volumes.known() {
+        Ok(known) => !known.is_empty(),
+        // An unreadable folder may contain some.
+        Err(_) => true,
+    }
+}
+
+/// The last known containers of the node's pods, including those from before the agent's start.
+fn last_containers(identity: &Home, outbox: &Outbox, roster: &Roster) -> Vec<String> {
+    let pods = roster.all();
+    let told = pods.iter().map(|pod| {
+        outbox
+            .status(&pod.metadata.uid)
+            .unwrap_or_else(|| pod.status.clone())
+    });
+    let told: Vec<_> = told.collect();
+    let statuses = if told.is_empty() {
+        identity.statuses_before()
+    } else {
+        &told
+    };
+    let containers = statuses.iter().flat_map(|status| &status.container_statuses);
+    let ids = containers.filter_map(|container| container.container_id.rsplit_once("://"));
+    ids.map(|(_, id)| id.to_owned()).collect()
 }

@@ -4,24 +4,30 @@ use std::{net::SocketAddr, sync::Arc};
 
 use skep_exchange::{Cluster, Peering, Uplink};
 
-use crate::{membership::Membership, shared::Shared};
+use crate::{AgentConfig, link::Link, membership::Membership, node::Machine};
 
 /// The TCP port for blobs, at the node's address.
 const PORT: u16 = 7448;
 
 /// Connects at once; transfers end when the future is dropped.
-pub(crate) fn attach(shared: &Shared, membership: Option<&Membership>) -> impl Future<Output = ()> + use<> {
-    let upstream = shared.link.upstream();
+pub(crate) fn attach(
+    config: &AgentConfig,
+    machine: &Machine,
+    link: &Link,
+    exchange: &skep_exchange::Node,
+    membership: Option<&Membership>,
+) -> impl Future<Output = ()> + use<> {
+    let upstream = link.upstream();
     let cluster = Box::new(move || upstream.borrow().connection.clone().map(Cluster::new));
     let peering = membership.map(|membership| {
-        let facts = shared.machine.subscribe();
+        let facts = machine.subscribe();
         Peering {
             tls: membership.tls().clone(),
-            wire: shared.config.wire.clone(),
+            wire: config.wire.clone(),
             address: Arc::new(move || Some(SocketAddr::from((facts.borrow().address()?, PORT)))),
         }
     });
-    let attached = shared.exchange.attach(Uplink { cluster, peering });
+    let attached = exchange.attach(Uplink { cluster, peering });
     async move {
         let _attached = attached;
         std::future::pending::<()>().await;

@@ -3,7 +3,7 @@
 use std::{
     collections::HashMap,
     path::Path,
-    sync::{Arc, Mutex, PoisonError},
+    sync::{Arc, Mutex, PoisonError, atomic::AtomicU64},
     time::Duration,
 };
 
@@ -33,6 +33,8 @@ pub(crate) struct Images {
     pulls: Mutex<HashMap<(String, String), WeakShared<Pull>>>,
     /// The images that this agent has pulled and may remove again.
     pub(crate) pulled: Arc<Pulled>,
+    /// Incremented when the engine's list of images may have changed.
+    pub(crate) changes: AtomicU64,
     /// Without it, the engine pulls by itself.
     pub(crate) registry: Option<Arc<Registry>>,
 }
@@ -45,6 +47,7 @@ impl Images {
             seen: tokio::sync::Mutex::default(),
             pulls: Mutex::default(),
             registry: None,
+            changes: AtomicU64::new(0),
         }
     }
 

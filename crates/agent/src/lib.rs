@@ -4,7 +4,6 @@
 //! observed state of a pod and returns the next actions, which executors carry out through the trait [`runtime::Runtime`].
 //! Observed state is rebuilt from container labels, so restarting the agent does not affect containers.
 
-mod agent;
 mod alerts;
 pub mod archive;
 mod balancer;
@@ -39,9 +38,9 @@ mod probe;
 mod registry;
 pub mod reset;
 mod roster;
+mod run;
 pub mod runtime;
 mod session;
-mod shared;
 pub mod spec;
 mod storage;
 mod streams;
@@ -90,7 +89,7 @@ pub async fn run(config: AgentConfig, shutdown: CancellationToken) -> Result<(),
         .filter(|host| !host.is_empty())
         .map_or_else(Docker::default, |host| Docker::new(&host));
     let dataplane = skep_dataplane::Kernel::new();
-    agent::run(config, Arc::new(runtime), Arc::new(dataplane), shutdown).await
+    run::run(config, Arc::new(runtime), Arc::new(dataplane), shutdown).await
 }
 
 /// As [`run`], with this engine and this network.
@@ -103,5 +102,5 @@ pub async fn run_with(
     dataplane: Arc<dyn skep_dataplane::Dataplane>,
     shutdown: CancellationToken,
 ) -> Result<(), AgentError> {
-    agent::run(config, runtime, dataplane, shutdown).await
+    run::run(config, runtime, dataplane, shutdown).await
 }

@@ -1,6 +1,6 @@
 //! Finds a pod's containers and reads their logs, for requests through a server or the local socket.
 
-use std::time::Duration;
+use std::{sync::Arc, time::Duration};
 
 use bytes::Bytes;
 use futures::{StreamExt, stream::BoxStream};
@@ -8,10 +8,16 @@ use skep_proto::LogsRequest;
 
 use crate::{
     clock,
-    runtime::{Container, LogOptions, Output, RunState, RuntimeError},
-    shared::Shared,
-    spec::{ContainerLabels, label, node_labels},
+    home::Home,
+    runtime::{Container, LogOptions, Output, RunState, Runtime, RuntimeError},
+    spec::{ContainerLabels, label},
 };
+
+/// Finds the containers and logs of this node's pods.
+pub(crate) struct Streams {
+    pub(crate) identity: Arc<Home>,
+    pub(crate) runtime: Arc<dyn Runtime>,
+}
 
 /// Why a stream failed.
 #[derive(Debug, PartialEq, Eq)]
@@ -43,11 +49,11 @@ impl Refusal {
 
 /// Streams the log of a container's current or previous run.
 pub(crate) async fn log(
-    shared: &Shared,
+    streams: &Streams,
     pod_uid: &str,
     request: &LogsRequest,
 ) -> Result<BoxStream<'static, Result<Bytes, Refusal>>, Refusal> {
-    let runs = runs(shared, pod_uid, &request.container).await?;
+    let runs = runs(streams, pod_uid, &request.container).await?;
     let run = choose(&runs, request)?;
     let since = request
         .since_seconds
@@ -59,7 +65,7 @@ pub(crate) async fn log(
         since: since.map(|seconds| before(now, Duration::from_secs(seconds))),
         timestamps: request.timestamps,
     };
-    let log = shared.runtime.logs(&run.id, &options).await;
+    let log = streams.runtime.logs(&run.id, &options).await;
     let log = log.map_err(|error| Refusal::engine(&error))?;
     let text = log.map(|chunk| match chunk {
         Ok(Output::Stdout(bytes) | Output::Stderr(bytes)) => Ok(bytes),
@@ -69,21 +75,21 @@ pub(crate) async fn log(
 }
 
 /// All containers of a pod in the engine, including its holder.
-pub(crate) async fn containers(shared: &Shared, pod_uid: &str) -> Result<Vec<Container>, Refusal> {
-    let mut labels = node_labels(shared.cluster(), &shared.config.node_name);
+pub(crate) async fn containers(streams: &Streams, pod_uid: &str) -> Result<Vec<Container>, Refusal> {
+    let mut labels = streams.identity.labels();
     labels.insert(label::POD_UID.to_owned(), pod_uid.to_owned());
-    let all = shared.runtime.containers(&labels).await;
+    let all = streams.runtime.containers(&labels).await;
     all.map_err(|error| Refusal::engine(&error))
 }
 
 /// The current run of a container, which has to be running.
 pub(crate) async fn running(
-    shared: &Shared,
+    streams: &Streams,
     pod_uid: &str,
     pod: &str,
     container: &str,
 ) -> Result<Container, Refusal> {
-    let mut runs = runs(shared, pod_uid, container).await?.into_iter();
+    let mut runs = runs(streams, pod_uid, container).await?.into_iter();
     let run = runs
         .find(|run| matches!(run.state, RunState::Running { .. }))
         .ok_or_else(|| {
@@ -92,7 +98,7 @@ pub(crate) async fn running(
                 format!("container {container:?} in pod {pod:?} is not running"),
             )
         })?;
-    if shared
+    if streams
         .runtime
         .storage()
         .is_some_and(|engine| engine.is_paused(&run.id))
@@ -106,8 +112,12 @@ pub(crate) async fn running(
 }
 
 /// The runs of a container, newest first. An empty name selects the pod's only container.
-pub(crate) async fn runs(shared: &Shared, pod_uid: &str, container: &str) -> Result<Vec<Container>, Refusal> {
-    let all = containers(shared, pod_uid).await?;
+pub(crate) async fn runs(
+    streams: &Streams,
+    pod_uid: &str,
+    container: &str,
+) -> Result<Vec<Container>, Refusal> {
+    let all = containers(streams, pod_uid).await?;
     let mut runs: Vec<(u32, String, Container)> = all
         .into_iter()
         .filter_map(|found| {

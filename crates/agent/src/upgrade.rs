@@ -10,19 +10,27 @@ use skep_upgrade::{Daemon, Host};
 use tokio::sync::watch;
 use tonic::Status;
 
-use crate::{session::Connection, shared::Shared};
+use crate::{AgentConfig, link::Link, node::NodeHealth, session::Connection};
 
 /// Delay after the stream of orders has ended within a session, as it does at once with an older server.
 const RETRY_AFTER: Duration = Duration::from_secs(300);
 
+/// The handles used by the upgrade task.
+pub(crate) struct Handles {
+    pub(crate) config: Arc<AgentConfig>,
+    pub(crate) health: Arc<NodeHealth>,
+    pub(crate) link: Arc<Link>,
+    pub(crate) exchange: skep_exchange::Node,
+}
+
 /// Runs for ever. `node` is the Node as the agent reports it.
-pub(crate) async fn run(shared: Arc<Shared>, host: Host, node: watch::Receiver<Struct>) {
+pub(crate) async fn run(handles: Arc<Handles>, host: Host, node: watch::Receiver<Struct>) {
     let (orders, received) = watch::channel(UpgradeOrder::default());
-    let agent = Agent { shared, node };
+    let agent = Agent { handles, node };
     let mut reports = host.reports();
     let reporting = async {
         while reports.changed().await.is_ok() {
-            agent.shared.node_changed.notify_one();
+            agent.handles.health.changed.notify_one();
         }
     };
     tokio::select! {
@@ -33,14 +41,14 @@ pub(crate) async fn run(shared: Arc<Shared>, host: Host, node: watch::Receiver<S
 }
 
 struct Agent {
-    shared: Arc<Shared>,
+    handles: Arc<Handles>,
     node: watch::Receiver<Struct>,
 }
 
 impl Agent {
     /// Without a session the last order stands, so that a download from other nodes goes on.
     async fn keep_orders(&self, orders: &watch::Sender<UpgradeOrder>) -> Infallible {
-        let mut upstream = self.shared.link.upstream();
+        let mut upstream = self.handles.link.upstream();
         loop {
             let connection = upstream.borrow_and_update().connection.clone();
             let receiving = async {
@@ -64,7 +72,7 @@ impl Agent {
         orders: &watch::Sender<UpgradeOrder>,
     ) -> Result<(), Status> {
         let request = FollowUpgradeRequest {
-            node_name: self.shared.config.node_name.clone(),
+            node_name: self.handles.config.node_name.clone(),
         };
         let mut stream = UpgradesClient::new(connection)
             .follow(request)
@@ -81,12 +89,12 @@ impl Agent {
 
 impl Daemon for Agent {
     fn registry(&self) -> impl Source {
-        self.shared.exchange.clone()
+        self.handles.exchange.clone()
     }
 
     async fn is_ready(&self) -> bool {
         let node = convert::from_struct(self.node.borrow().clone());
-        self.shared.link.is_up() && matches!(node, Ok(Object::Node(node)) if node.is_ready())
+        self.handles.link.is_up() && matches!(node, Ok(Object::Node(node)) if node.is_ready())
     }
 
     /// Any program rebuilds the checkpoint from the servers and the engine.

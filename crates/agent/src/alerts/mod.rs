@@ -11,8 +11,25 @@ use skep_api::{AlertPolicy, Cidr, Container, Pod, convert};
 use skep_proto::{AlertReport, AlertSettings, EventReport};
 use tokio::{sync::watch, time::Instant};
 
+use crate::{
+    AgentConfig, home::Home, node::PodAddresses, outbox::Outbox, roster::Roster, runtime::Runtime,
+    usage::Inventory,
+};
+
 pub(crate) use self::sources::{take_falco, watch};
-use crate::{clock, shared::Shared};
+use crate::clock;
+
+/// Checks containers against the alert policies.
+pub(crate) struct AlertMonitor {
+    pub(crate) config: Arc<AgentConfig>,
+    pub(crate) identity: Arc<Home>,
+    pub(crate) addresses: Arc<PodAddresses>,
+    pub(crate) outbox: Arc<Outbox>,
+    pub(crate) roster: Arc<Roster>,
+    pub(crate) runtime: Arc<dyn Runtime>,
+    pub(crate) inventory: Arc<Inventory>,
+    pub(crate) alerts: Arc<Alerts>,
+}
 
 /// The alert policies, and the recent alerts.
 pub(crate) struct Alerts {
@@ -97,9 +114,9 @@ impl Subject<'_> {
 }
 
 /// Reports the finding if a policy selects it and the limiter admits it.
-fn raise(shared: &Shared, subject: Subject<'_>, finding: Finding) {
-    let (alerts, settings) = (&shared.alerts, shared.alerts.settings());
-    let (event, alert) = subject.blank_reports(&shared.config.node_name);
+fn raise(monitor: &AlertMonitor, subject: Subject<'_>, finding: Finding) {
+    let (alerts, settings) = (&monitor.alerts, monitor.alerts.settings());
+    let (event, alert) = subject.blank_reports(&monitor.config.node_name);
     let policies = settings
         .policies
         .iter()
@@ -112,7 +129,7 @@ fn raise(shared: &Shared, subject: Subject<'_>, finding: Finding) {
     let Some(message) = alerts.limiter().admit(&key, &finding, alerts.started.elapsed()) else {
         return;
     };
-    shared.outbox.event(EventReport {
+    monitor.outbox.event(EventReport {
         warning: true,
         reason: EVENT_REASON.to_owned(),
         message: match subject {

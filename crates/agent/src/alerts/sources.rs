@@ -12,33 +12,33 @@ use skep_api::{AlertRule, Cidr, Pod};
 use tokio::time::{sleep, timeout};
 use tonic::Status;
 
-use super::{Subject, procfs::ProcessTable, raise};
+use super::{AlertMonitor, Subject, procfs::ProcessTable, raise};
 use crate::{
     blocking::blocking,
+    roster::Roster,
     runtime::{Activity, ActivityKind},
-    shared::Shared,
-    spec::{ContainerLabels, node_labels},
+    spec::ContainerLabels,
 };
 
 const ENGINE_TIMEOUT: Duration = Duration::from_secs(4);
 const RECONNECT_AFTER: Duration = Duration::from_secs(2);
 
 /// Runs for ever; sleeps while there is no policy.
-pub(crate) async fn watch(shared: Arc<Shared>) {
-    let mut settings = shared.alerts.settings.subscribe();
+pub(crate) async fn watch(monitor: Arc<AlertMonitor>) {
+    let mut settings = monitor.alerts.settings.subscribe();
     while settings.wait_for(|now| !now.policies.is_empty()).await.is_ok() {
         tokio::select! {
-            () = follow_engine(&shared) => {}
-            () = scan_regularly(&shared) => {}
+            () = follow_engine(&monitor) => {}
+            () = scan_regularly(&monitor) => {}
             _ = settings.wait_for(|now| now.policies.is_empty()) => {}
         }
     }
 }
 
 /// Raises an alert for a line of Falco's output. One about a container of no pod is about the node.
-pub(crate) async fn take_falco(shared: &Shared, line: &str) -> Result<(), Status> {
+pub(crate) async fn take_falco(monitor: &AlertMonitor, line: &str) -> Result<(), Status> {
     let alert: FalcoAlert = line.parse().map_err(Status::invalid_argument)?;
-    if !shared
+    if !monitor
         .alerts
         .settings()
         .policies
@@ -49,31 +49,31 @@ pub(crate) async fn take_falco(shared: &Shared, line: &str) -> Result<(), Status
             "the agent knows no AlertPolicy with the rule Falco: create one",
         ));
     }
-    let lookup = async { shared.runtime.container(alert.container_id()?).await.ok()? };
+    let lookup = async { monitor.runtime.container(alert.container_id()?).await.ok()? };
     let found = timeout(ENGINE_TIMEOUT, lookup).await.ok().flatten();
-    let found = found.and_then(|container| identify(shared, &container.labels));
+    let found = found.and_then(|container| identify(&monitor.roster, &container.labels));
     let subject = found
         .as_ref()
         .and_then(|(pod, name)| Some(Subject::Container(pod, pod.spec.container(name)?)));
-    raise(shared, subject.unwrap_or(Subject::Node), alert.finding());
+    raise(monitor, subject.unwrap_or(Subject::Node), alert.finding());
     Ok(())
 }
 
-async fn follow_engine(shared: &Shared) {
-    let labels = node_labels(shared.cluster(), &shared.config.node_name);
+async fn follow_engine(monitor: &AlertMonitor) {
+    let labels = monitor.identity.labels();
     loop {
         // The node's condition already reports an engine that does not answer.
-        if let Ok(mut stream) = shared.runtime.activity(&labels).await {
+        if let Ok(mut stream) = monitor.runtime.activity(&labels).await {
             while let Some(activity) = stream.next().await {
-                judge(shared, &activity);
+                judge(monitor, &activity);
             }
         }
         sleep(RECONNECT_AFTER).await;
     }
 }
 
-fn judge(shared: &Shared, activity: &Activity) {
-    let Some((pod, name)) = identify(shared, &activity.labels) else {
+fn judge(monitor: &AlertMonitor, activity: &Activity) {
+    let Some((pod, name)) = identify(&monitor.roster, &activity.labels) else {
         return;
     };
     let Some(container) = pod.spec.container(&name) else {
@@ -84,39 +84,38 @@ fn judge(shared: &Shared, activity: &Activity) {
         ActivityKind::OutOfMemory => Some(rules::out_of_memory()),
     };
     if let Some(finding) = finding {
-        raise(shared, Subject::Container(&pod, container), finding);
+        raise(monitor, Subject::Container(&pod, container), finding);
     }
 }
 
 /// The pod and the name of the container with these labels.
-fn identify(shared: &Shared, labels: &BTreeMap<String, String>) -> Option<(Arc<Pod>, String)> {
+fn identify(roster: &Roster, labels: &BTreeMap<String, String>) -> Option<(Arc<Pod>, String)> {
     let labels = ContainerLabels::parse(labels)?;
-    let pod = shared
-        .roster
+    let pod = roster
         .all()
         .into_iter()
         .find(|pod| pod.metadata.uid == labels.pod_uid)?;
     Some((pod, labels.container_name))
 }
 
-async fn scan_regularly(shared: &Arc<Shared>) {
+async fn scan_regularly(monitor: &Arc<AlertMonitor>) {
     loop {
         // A simulated engine has no processes on this machine.
-        if shared.runtime.stats().is_some() {
-            timeout(ENGINE_TIMEOUT, shared.inventory.refresh(&*shared.runtime))
+        if monitor.runtime.stats().is_some() {
+            timeout(ENGINE_TIMEOUT, monitor.inventory.refresh(&*monitor.runtime))
                 .await
                 .ok();
-            let shared = Arc::clone(shared);
-            blocking(move || scan(&shared)).await;
+            let monitor = Arc::clone(monitor);
+            blocking(move || scan(&monitor)).await;
         }
-        shared.alerts.limiter().expire(shared.alerts.started.elapsed());
-        sleep(shared.config.metrics_interval).await;
+        monitor.alerts.limiter().expire(monitor.alerts.started.elapsed());
+        sleep(monitor.config.metrics_interval).await;
     }
 }
 
-fn scan(shared: &Shared) {
-    let settings = shared.alerts.settings();
-    let mut pods = shared.roster.all();
+fn scan(monitor: &AlertMonitor) {
+    let settings = monitor.alerts.settings();
+    let mut pods = monitor.roster.all();
     pods.retain(|pod| {
         settings
             .policies
@@ -127,9 +126,9 @@ fn scan(shared: &Shared) {
         return;
     }
     let mut cluster = settings.cluster.clone();
-    cluster.extend(format!("{}/32", shared.host_ip()).parse::<Cidr>());
-    let table = ProcessTable::read(&shared.config.system_root.join("proc"));
-    for run in shared.inventory.runs() {
+    cluster.extend(format!("{}/32", monitor.addresses.host_ip()).parse::<Cidr>());
+    let table = ProcessTable::read(&monitor.config.system_root.join("proc"));
+    for run in monitor.inventory.runs() {
         if let Some(pod) = pods.iter().find(|pod| pod.metadata.uid == run.pod_uid)
             && let Some(container) = run.name.as_ref().and_then(|name| pod.spec.container(name))
             && let Some((processes, sockets)) = table.observe(&run.id, run.pid, container)
@@ -142,7 +141,7 @@ fn scan(shared: &Shared) {
                 cluster: &cluster,
             };
             for finding in scan.findings() {
-                raise(shared, Subject::Container(pod, container), finding);
+                raise(monitor, Subject::Container(pod, container), finding);
             }
         }
     }

@@ -16,22 +16,18 @@ use tokio::{
 };
 
 use super::{
+    Handles,
     addresses::{Addresses, Conflict},
     change,
     heartbeats::Heartbeats,
 };
-use crate::{
-    clock,
-    link::LinkState,
-    membership::Membership,
-    shared::{Bridge, Shared},
-};
+use crate::{clock, link::LinkState, membership::Membership, node::Bridge};
 
 /// Without a server for longer than this, the node leaves addresses to others.
 const STALE_AFTER: Duration = Duration::from_secs(30);
 
 pub(super) struct Announcer {
-    shared: Arc<Shared>,
+    handles: Arc<Handles>,
     known: watch::Receiver<u64>,
     election: Election,
     addresses: Addresses,
@@ -39,15 +35,15 @@ pub(super) struct Announcer {
 }
 
 impl Announcer {
-    pub(super) fn new(shared: Arc<Shared>, membership: Option<Arc<Membership>>, own: Ipv4Addr) -> Self {
-        let mut known = shared.network.known();
+    pub(super) fn new(handles: Arc<Handles>, membership: Option<Arc<Membership>>, own: Ipv4Addr) -> Self {
+        let mut known = handles.network.known();
         known.mark_changed();
         Self {
             known,
-            election: Election::new(&shared.config.node_name),
+            election: Election::new(&handles.config.node_name),
             addresses: Addresses::new(own),
             heartbeats: Heartbeats::new(membership, own),
-            shared,
+            handles,
         }
     }
 
@@ -77,7 +73,7 @@ impl Announcer {
 
     /// Looks at who watches which address.
     fn look(&mut self) {
-        let watches = self.shared.network.look(watches);
+        let watches = self.handles.network.look(watches);
         self.election.watch(watches, Instant::now().into_std());
         self.addresses
             .watch(self.election.watched().map(|(address, _)| address));
@@ -98,13 +94,13 @@ impl Announcer {
 
     fn standing(&mut self) -> Standing {
         let is_connected = self.addresses.is_connected(self.heartbeats.peers());
-        if self.shared.bridge() != Bridge::Replaced {
+        if self.handles.addresses.bridge() != Bridge::Replaced {
             return Standing::NotReady;
         }
         if !self.heartbeats.open() || !is_connected {
             return Standing::CutOff;
         }
-        match self.shared.link.state() {
+        match self.handles.link.state() {
             LinkState::CutOff { since, .. } if clock::now().since(since) >= STALE_AFTER => Standing::Stale,
             _ => Standing::Ready,
         }
@@ -136,7 +132,7 @@ impl Announcer {
         self.heartbeats.send(&self.election, &ended, true);
         for (address, service) in &announced {
             if self.addresses.begin(*address) {
-                let node = &self.shared.config.node_name;
+                let node = &self.handles.config.node_name;
                 self.event(
                     service,
                     false,
@@ -146,7 +142,8 @@ impl Announcer {
             }
         }
         self.tell();
-        self.shared
+        self.handles
+            .addresses
             .set_announced(announced.keys().map(ToString::to_string).collect());
     }
 
@@ -167,7 +164,7 @@ impl Announcer {
 
     fn event(&self, service: &ObjectKey, warning: bool, reason: &str, message: String) {
         tracing::info!(%service, reason, "{message}");
-        self.shared.outbox.event(EventReport {
+        self.handles.outbox.event(EventReport {
             kind: "Service".to_owned(),
             namespace: service.namespace.clone(),
             name: service.name.clone(),

@@ -17,8 +17,8 @@ use tokio::{
     time::{Instant, timeout},
 };
 
-use super::change;
-use crate::shared::{Bridge, Shared};
+use super::{Handles, change};
+use crate::{network::Network, node::Bridge};
 
 /// Concurrent connections to one port; more wait.
 const CONNECTIONS_MAX: usize = 64;
@@ -33,20 +33,20 @@ const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 const RETRY_EVERY: Duration = Duration::from_secs(5);
 
 /// Serves the health check ports of all Services, as long as the agent runs.
-pub(super) async fn serve(shared: Arc<Shared>) {
-    let mut known = shared.network.known();
+pub(super) async fn serve(handles: Arc<Handles>) {
+    let mut known = handles.network.known();
     let mut ports: BTreeMap<u16, (ObjectKey, JoinSet<()>)> = BTreeMap::new();
     let mut refused: BTreeMap<u16, ObjectKey> = BTreeMap::new();
     loop {
         let looked = Instant::now();
-        let wanted = wanted(&shared);
+        let wanted = wanted(&handles.network);
         ports.retain(|port, (service, _)| wanted.get(port) == Some(service));
         refused.retain(|port, service| wanted.get(port) == Some(service));
         for (port, service) in wanted {
             if ports.contains_key(&port) {
                 continue;
             }
-            match open(&shared, port, &service).await {
+            match open(&handles, port, &service).await {
                 Ok(server) => {
                     refused.remove(&port);
                     ports.insert(port, (service, server));
@@ -69,8 +69,8 @@ pub(super) async fn serve(shared: Arc<Shared>) {
 }
 
 /// The Services that have a port for health checks.
-fn wanted(shared: &Shared) -> BTreeMap<u16, ObjectKey> {
-    shared.network.look(|facts| {
+fn wanted(network: &Network) -> BTreeMap<u16, ObjectKey> {
+    network.look(|facts| {
         let services = facts.list::<Service>(None);
         let checked = services.filter(|(_, service)| service.needs_health_check_port());
         checked
@@ -82,20 +82,20 @@ fn wanted(shared: &Shared) -> BTreeMap<u16, ObjectKey> {
     })
 }
 
-async fn open(shared: &Arc<Shared>, port: u16, service: &ObjectKey) -> io::Result<JoinSet<()>> {
+async fn open(handles: &Arc<Handles>, port: u16, service: &ObjectKey) -> io::Result<JoinSet<()>> {
     let listener = TcpListener::bind((Ipv4Addr::UNSPECIFIED, port)).await?;
     let mut server = JoinSet::new();
-    server.spawn(accept(listener, Arc::clone(shared), service.clone()));
+    server.spawn(accept(listener, Arc::clone(handles), service.clone()));
     Ok(server)
 }
 
-async fn accept(listener: TcpListener, shared: Arc<Shared>, service: ObjectKey) {
+async fn accept(listener: TcpListener, handles: Arc<Handles>, service: ObjectKey) {
     let mut connections = JoinSet::new();
     loop {
         tokio::select! {
             accepted = listener.accept(), if connections.len() < CONNECTIONS_MAX => match accepted {
                 Ok((client, _)) => {
-                    connections.spawn(answer_on(client, Arc::clone(&shared), service.clone()));
+                    connections.spawn(answer_on(client, Arc::clone(&handles), service.clone()));
                 }
                 Err(_) => tokio::time::sleep(ACCEPT_PAUSE).await,
             },
@@ -104,13 +104,13 @@ async fn accept(listener: TcpListener, shared: Arc<Shared>, service: ObjectKey) 
     }
 }
 
-async fn answer_on(client: TcpStream, shared: Arc<Shared>, service: ObjectKey) {
+async fn answer_on(client: TcpStream, handles: Arc<Handles>, service: ObjectKey) {
     let answer = service_fn(|_| {
-        let node = &shared.config.node_name;
-        let count = shared
+        let node = &handles.config.node_name;
+        let count = handles
             .network
             .look(|facts| local_endpoints(facts, &service, node));
-        let answer = answer(&service, count, shared.bridge() == Bridge::Replaced);
+        let answer = answer(&service, count, handles.addresses.bridge() == Bridge::Replaced);
         async { Ok::<_, Infallible>(answer) }
     });
     let mut server = http1::Builder::new();

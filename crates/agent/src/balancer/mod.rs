@@ -13,28 +13,48 @@ use std::{net::Ipv4Addr, sync::Arc, time::Duration};
 use tokio::{sync::watch, time::Instant};
 
 use self::announcer::Announcer;
-use crate::{membership::Membership, shared::Shared};
+use crate::{
+    AgentConfig,
+    link::Link,
+    membership::Membership,
+    network::Network,
+    node::{Machine, PodAddresses},
+    outbox::Outbox,
+};
 
 /// The interval at which changes of the network's facts are looked at.
 const LOOK_EVERY: Duration = Duration::from_millis(100);
 
+/// The handles used by the load balancer.
+pub(crate) struct Handles {
+    pub(crate) config: Arc<AgentConfig>,
+    pub(crate) machine: Arc<Machine>,
+    pub(crate) addresses: Arc<PodAddresses>,
+    pub(crate) outbox: Arc<Outbox>,
+    pub(crate) link: Arc<Link>,
+    pub(crate) network: Arc<Network>,
+}
+
 /// Runs as long as the agent.
-pub(crate) async fn run(shared: Arc<Shared>, membership: Option<Arc<Membership>>) {
-    tokio::join!(announce(&shared, membership), health::serve(Arc::clone(&shared)));
+pub(crate) async fn run(handles: Arc<Handles>, membership: Option<Arc<Membership>>) {
+    tokio::join!(
+        announce(&handles, membership),
+        health::serve(Arc::clone(&handles))
+    );
 }
 
 /// Starts over when the node's address changes: sockets are bound to it, and elections depend on it.
-async fn announce(shared: &Arc<Shared>, membership: Option<Arc<Membership>>) {
+async fn announce(handles: &Arc<Handles>, membership: Option<Arc<Membership>>) {
     loop {
-        let own = shared.machine.address();
+        let own = handles.machine.address();
         let announcer = Announcer::new(
-            Arc::clone(shared),
+            Arc::clone(handles),
             membership.clone(),
             own.unwrap_or(Ipv4Addr::UNSPECIFIED),
         );
         tokio::select! {
             biased;
-            () = shared.machine.address_differs(own) => shared.set_announced(Vec::new()),
+            () = handles.machine.address_differs(own) => handles.addresses.set_announced(Vec::new()),
             () = announcer.run() => return,
         }
     }

@@ -22,7 +22,7 @@ pub(crate) use ids::PodDevices;
 pub(crate) use keeper::Devices;
 pub(crate) use ledger::Shortage;
 pub(crate) use wants::Wants;
-pub(crate) use watch::{find_gpus, watch};
+pub(crate) use watch::{DeviceWatch, find_gpus, watch};
 
 use found::paths_there;
 

@@ -1,14 +1,22 @@
 //! Regularly checks which devices exist, and reports changes.
 
 use std::{
-    sync::{Arc, atomic::Ordering},
+    sync::{
+        Arc,
+        atomic::{AtomicUsize, Ordering},
+    },
     time::Duration,
 };
 
 use tokio::{sync::watch, time::MissedTickBehavior};
 
-use super::found;
-use crate::{engine::EngineState, runtime::EngineInfo, shared::Shared};
+use super::{Devices, found};
+use crate::{
+    AgentConfig,
+    engine::EngineState,
+    node::{Events, NodeHealth},
+    runtime::EngineInfo,
+};
 
 const EVERY: Duration = Duration::from_secs(10);
 
@@ -18,12 +26,22 @@ const GPUS_EVERY: u32 = 30;
 /// The engine's runtime for GPUs.
 const GPU_RUNTIME: &str = "nvidia";
 
-pub(crate) async fn watch(shared: Arc<Shared>, mut engine: watch::Receiver<EngineState>) {
+/// Detects devices that appear or disappear.
+pub(crate) struct DeviceWatch {
+    pub(crate) config: Arc<AgentConfig>,
+    pub(crate) health: Arc<NodeHealth>,
+    pub(crate) events: Arc<Events>,
+    pub(crate) devices: Arc<Devices>,
+    /// The number of GPUs that were reported as unusable because the engine lacks a runtime for them.
+    pub(crate) useless_gpus: AtomicUsize,
+}
+
+pub(crate) async fn watch(watch: Arc<DeviceWatch>, mut engine: watch::Receiver<EngineState>) {
     let mut tick = tokio::time::interval(EVERY);
     tick.set_missed_tick_behavior(MissedTickBehavior::Delay);
     let mut looks = 0u32;
-    for path in shared.devices.missing() {
-        say_missing(&shared, &path);
+    for path in watch.devices.missing() {
+        say_missing(&watch.events, &path);
     }
     loop {
         let engine_changed = tokio::select! {
@@ -35,59 +53,59 @@ pub(crate) async fn watch(shared: Arc<Shared>, mut engine: watch::Receiver<Engin
         };
         let is_due = looks.is_multiple_of(GPUS_EVERY);
         looks = looks.wrapping_add(1);
-        let mut is_news = look_at_files(&shared);
+        let mut is_news = look_at_files(&watch.events, &watch.devices);
         let info = engine.borrow().info.clone();
         if let Some(info) = info.filter(|_| is_due || engine_changed) {
-            is_news |= find_gpus(&shared, &info).await;
+            is_news |= find_gpus(&watch, &info).await;
         }
         if is_news {
-            shared.node_changed.notify_one();
+            watch.health.changed.notify_one();
         }
     }
 }
 
 /// Detects GPUs; true if they have changed. Without support by the engine, there are none.
-pub(crate) async fn find_gpus(shared: &Shared, engine: &EngineInfo) -> bool {
-    if !shared.devices.looks_for_gpus() {
+pub(crate) async fn find_gpus(watch: &DeviceWatch, engine: &EngineInfo) -> bool {
+    if !watch.devices.looks_for_gpus() {
         return false;
     }
-    let gpus = found::find(&shared.config.system_root).await;
+    let gpus = found::find(&watch.config.system_root).await;
     let has_runtime = engine.runtimes.iter().any(|name| name == GPU_RUNTIME);
-    if !has_runtime && !found::has_hook(&shared.config.system_root) {
-        if shared.useless_gpus.swap(gpus.len(), Ordering::Relaxed) != gpus.len() && !gpus.is_empty() {
+    if !has_runtime && !found::has_hook(&watch.config.system_root) {
+        if watch.useless_gpus.swap(gpus.len(), Ordering::Relaxed) != gpus.len() && !gpus.is_empty() {
             let message = format!(
                 "the machine has {} GPUs, but its engine cannot bring them into containers: install the NVIDIA container \
                  toolkit, run `nvidia-ctk runtime configure`, and restart the engine",
                 gpus.len()
             );
             tracing::warn!("{message}");
-            shared.node_event(true, "NoGpuRuntime", message);
+            watch.events.node(true, "NoGpuRuntime", message);
         }
         return false;
     }
-    let is_news = (!gpus.is_empty() || shared.devices.has_gpus()) && shared.devices.set_found(&gpus);
+    let is_news = (!gpus.is_empty() || watch.devices.has_gpus()) && watch.devices.set_found(&gpus);
     if is_news {
         tracing::info!(gpus = gpus.len(), "the machine's GPUs");
     }
     is_news
 }
 
-fn look_at_files(shared: &Shared) -> bool {
-    let news = shared.devices.look();
+fn look_at_files(events: &Events, devices: &Devices) -> bool {
+    let news = devices.look();
     for (path, missing) in &news {
         if *missing {
-            say_missing(shared, path);
+            say_missing(events, path);
         } else {
             let message = format!("the device {path} is there");
-            shared.node_event(false, "DeviceFound", message);
+            events.node(false, "DeviceFound", message);
         }
     }
     !news.is_empty()
 }
 
-fn say_missing(shared: &Shared, path: &str) {
+fn say_missing(events: &Events, path: &str) {
     let message =
         format!("the device {path} is not there, or is no device: no container gets it until it is");
     tracing::warn!("{message}");
-    shared.node_event(true, "DeviceMissing", message);
+    events.node(true, "DeviceMissing", message);
 }

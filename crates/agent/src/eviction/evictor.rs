@@ -14,11 +14,34 @@ use super::{
     usage::{self, OnDisk},
 };
 use crate::{
-    blocking::blocking, clock, engine::EngineState, gc, pod::Evicted, runtime::RuntimeError, shared::Shared,
+    AgentConfig,
+    blocking::blocking,
+    clock,
+    devices::Devices,
+    engine::EngineState,
+    gc,
+    home::Home,
+    node::{Events, NodeHealth},
+    pod::Evicted,
+    roster::Roster,
+    runtime::{Runtime, RuntimeError},
+    volumes::Volumes,
 };
 
 /// Current pressures with their descriptions.
 pub(crate) type Pressures = BTreeMap<Pressure, String>;
+
+/// The handles used by the evictor.
+pub(crate) struct Handles {
+    pub(crate) config: Arc<AgentConfig>,
+    pub(crate) identity: Arc<Home>,
+    pub(crate) health: Arc<NodeHealth>,
+    pub(crate) events: Arc<Events>,
+    pub(crate) roster: Arc<Roster>,
+    pub(crate) runtime: Arc<dyn Runtime>,
+    pub(crate) volumes: Volumes,
+    pub(crate) devices: Arc<Devices>,
+}
 
 /// A pod to evict.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -32,7 +55,7 @@ const GONE_WITHIN: Duration = Duration::from_secs(30);
 
 /// The eviction loop.
 pub(crate) struct Evictor {
-    shared: Arc<Shared>,
+    handles: Arc<Handles>,
     engine: watch::Receiver<EngineState>,
     keeper: Keeper,
     /// The signal of the last eviction.
@@ -42,9 +65,9 @@ pub(crate) struct Evictor {
 }
 
 impl Evictor {
-    pub(crate) fn new(shared: Arc<Shared>, engine: watch::Receiver<EngineState>) -> Self {
+    pub(crate) fn new(handles: Arc<Handles>, engine: watch::Receiver<EngineState>) -> Self {
         Self {
-            shared,
+            handles,
             engine,
             keeper: Keeper::default(),
             acted_on: None,
@@ -56,21 +79,21 @@ impl Evictor {
     pub(crate) fn look(&mut self) -> Option<Short> {
         let engine = self.engine.borrow().clone();
         let root = engine.info.as_ref().map(|info| info.root.as_path());
-        let config = &self.shared.config;
+        let config = &self.handles.config;
         let levels = levels::measure(&config.data_dir, root);
         let verdict = self.keeper.look(&config.eviction, &levels, clock::now());
-        self.shared.set_pressures(verdict.pressures);
+        self.handles.health.set_pressures(verdict.pressures);
         verdict.act
     }
 
     /// Runs for ever. Evicts nothing before the assigned pods are known.
     pub(crate) async fn run(mut self, reclaim: mpsc::Sender<gc::Reclaim>, evictions: mpsc::Sender<Eviction>) {
-        let mut tick = tokio::time::interval(self.shared.config.eviction.every);
+        let mut tick = tokio::time::interval(self.handles.config.eviction.every);
         tick.set_missed_tick_behavior(MissedTickBehavior::Delay);
         loop {
             tick.tick().await;
             let short = self.look();
-            if !self.shared.devices.is_settled() {
+            if !self.handles.devices.is_settled() {
                 continue;
             }
             let Some(short) = short else {
@@ -97,7 +120,7 @@ impl Evictor {
     ) -> Result<Option<Eviction>, RuntimeError> {
         self.say(&short);
         let root = self.engine.borrow().info.as_ref().map(|info| info.root.clone());
-        let data_dir = self.shared.config.data_dir.clone();
+        let data_dir = self.handles.config.data_dir.clone();
         let on_disk = |short: &Short| OnDisk::of(short.signal, &data_dir, root.as_deref());
         let mut short = short;
         // Images are on the same disk as containers; on another disk their removal would not help.
@@ -107,7 +130,7 @@ impl Evictor {
                 None => return Ok(None),
             }
         }
-        let running = usage::running(&self.shared).await?;
+        let running = usage::running(&self.handles.identity, &*self.handles.runtime).await?;
         if let Some((uid, since)) = self.going.clone() {
             if since.elapsed() < GONE_WITHIN && self.is_there(&uid, &running).await {
                 return Ok(None);
@@ -121,16 +144,25 @@ impl Evictor {
                 "Evicting a pod has won nothing, so no other one goes until less is left. Something else fills the disk: {short}"
             );
             tracing::warn!("{message}");
-            self.shared.node_event(true, "EvictionWonNothing", message);
+            self.handles.events.node(true, "EvictionWonNothing", message);
             return Ok(None);
         }
         let on_disk = on_disk(&short);
         let mut uses = Vec::new();
-        for pod in self.shared.roster.all() {
+        for pod in self.handles.roster.all() {
             if let Some(containers) = running.get(&pod.metadata.uid)
                 && !pod.metadata.is_deleting()
             {
-                uses.push(usage::of_pod(&self.shared, &pod, containers, on_disk).await?);
+                uses.push(
+                    usage::of_pod(
+                        &*self.handles.runtime,
+                        &self.handles.volumes,
+                        &pod,
+                        containers,
+                        on_disk,
+                    )
+                    .await?,
+                );
             }
         }
         let Some(victim) = rank::victim(&uses, short.signal) else {
@@ -151,8 +183,8 @@ impl Evictor {
 
     /// True if a pod still has processes or volume files.
     async fn is_there(&self, uid: &str, running: &usage::Running) -> bool {
-        let shared = Arc::clone(&self.shared);
-        let known = blocking(move || shared.volumes.known()).await;
+        let volumes = self.handles.volumes.clone();
+        let known = blocking(move || volumes.known()).await;
         let known = known.unwrap_or_default();
         running.contains_key(uid) || known.iter().any(|known| known == uid)
     }
@@ -162,6 +194,6 @@ impl Evictor {
             return;
         }
         let message = format!("Attempting to reclaim {}: {short}", short.signal.resource());
-        self.shared.node_event(true, "EvictionThresholdMet", message);
+        self.handles.events.node(true, "EvictionThresholdMet", message);
     }
 }

@@ -12,5 +12,5 @@ mod usage;
 pub use config::{EvictionConfig, SoftThreshold};
 pub use signal::{Amount, Signal, parse_grace_periods, parse_thresholds};
 
-pub(crate) use evictor::{Eviction, Evictor, Pressures};
+pub(crate) use evictor::{Eviction, Evictor, Handles, Pressures};
 pub(crate) use keeper::Pressure;

@@ -10,9 +10,10 @@ use super::{
 };
 use crate::{
     blocking::blocking,
-    runtime::{Container, RunState, RuntimeError},
-    shared::Shared,
-    spec::{ContainerLabels, node_labels},
+    home::Home,
+    runtime::{Container, RunState, Runtime, RuntimeError},
+    spec::ContainerLabels,
+    volumes::Volumes,
 };
 
 /// What is on the disk of a signal.
@@ -45,10 +46,10 @@ impl OnDisk {
 pub(super) type Running = BTreeMap<String, Vec<(ContainerLabels, Container)>>;
 
 /// The running containers of this node.
-pub(super) async fn running(shared: &Shared) -> Result<Running, RuntimeError> {
-    let labels = node_labels(shared.cluster(), &shared.config.node_name);
+pub(super) async fn running(identity: &Home, runtime: &dyn Runtime) -> Result<Running, RuntimeError> {
+    let labels = identity.labels();
     let mut by_pod: BTreeMap<String, Vec<_>> = BTreeMap::new();
-    for container in shared.runtime.containers(&labels).await? {
+    for container in runtime.containers(&labels).await? {
         let labels = ContainerLabels::parse(&container.labels);
         if let (Some(labels), RunState::Running { .. }) = (labels, &container.state) {
             by_pod
@@ -62,7 +63,8 @@ pub(super) async fn running(shared: &Shared) -> Result<Running, RuntimeError> {
 
 /// A pod's usage. A container that has just exited uses nothing.
 pub(super) async fn of_pod(
-    shared: &Arc<Shared>,
+    runtime: &dyn Runtime,
+    volumes: &Volumes,
     pod: &Arc<Pod>,
     containers: &[(ContainerLabels, Container)],
     on_disk: OnDisk,
@@ -76,8 +78,7 @@ pub(super) async fn of_pod(
     };
     for (labels, container) in containers {
         let name = &labels.container_name;
-        let usage = shared
-            .runtime
+        let usage = runtime
             .usage(&container.id, on_disk.containers)
             .await?
             .unwrap_or_default();
@@ -98,8 +99,8 @@ pub(super) async fn of_pod(
         });
     }
     if on_disk.volumes {
-        let (shared, pod) = (Arc::clone(shared), Arc::clone(pod));
-        let bytes = blocking(move || shared.volumes.usage(&pod)).await;
+        let (volumes, pod) = (volumes.clone(), Arc::clone(pod));
+        let bytes = blocking(move || volumes.usage(&pod)).await;
         used.volume_bytes = bytes.unwrap_or_default();
     }
     Ok(used)

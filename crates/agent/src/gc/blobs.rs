@@ -11,12 +11,11 @@ use skep_registry::{
 };
 use tokio::time::timeout;
 
-use super::policy::bytes_to_free;
+use super::{collector::Handles, policy::bytes_to_free};
 use crate::{
     blocking::blocking,
     node::disk,
-    runtime::{HOLDER_IMAGE, engine_ids},
-    shared::Shared,
+    runtime::{HOLDER_IMAGE, Runtime, engine_ids},
 };
 
 /// Pulls and evictions wait for a sweep.
@@ -35,29 +34,29 @@ impl Sweeper {
     }
 
     /// Returns the number of freed bytes. `reclaim` empties the cache.
-    pub(super) async fn run(&mut self, shared: &Shared, reclaim: bool) -> u64 {
-        let root = shared.exchange.store().root();
-        let Some(registry) = shared
+    pub(super) async fn run(&mut self, handles: &Handles, reclaim: bool) -> u64 {
+        let root = handles.exchange.store().root();
+        let Some(registry) = handles
             .images
             .registry
             .as_ref()
-            .filter(|_| shared.runtime.importer().is_some() && root.exists())
+            .filter(|_| handles.runtime.importer().is_some() && root.exists())
         else {
             return 0;
         };
         let to_free = if reclaim {
             u64::MAX
         } else {
-            disk(root).map_or(0, |disk| bytes_to_free(&disk, &shared.config.image_gc))
+            disk(root).map_or(0, |disk| bytes_to_free(&disk, &handles.config.image_gc))
         };
-        let changes = Some(shared.image_changes.load(Ordering::Relaxed));
+        let changes = Some(handles.images.changes.load(Ordering::Relaxed));
         if to_free == 0 && self.clean_at == changes {
             return 0;
         }
         let Ok(_no_pulls) = registry.blobs_in_use.try_write() else {
             return 0;
         };
-        match Box::pin(sweep(shared, to_free)).await {
+        match Box::pin(sweep(handles, to_free)).await {
             Ok(swept) => {
                 self.clean_at = changes.filter(|_| !swept.is_deferred);
                 swept.freed_bytes
@@ -70,8 +69,8 @@ impl Sweeper {
     }
 }
 
-async fn sweep(shared: &Shared, bytes_to_free: u64) -> Result<Swept> {
-    let (node, store) = (&shared.exchange, shared.exchange.store());
+async fn sweep(handles: &Handles, bytes_to_free: u64) -> Result<Swept> {
+    let (node, store) = (&handles.exchange, handles.exchange.store());
     let ask = async { Ok::<_, Error>((node.cluster()?.list().await?, node.kept().await?)) };
     let (entries, kept) = timeout(SERVER_TIMEOUT, ask)
         .await
@@ -102,12 +101,12 @@ async fn sweep(shared: &Shared, bytes_to_free: u64) -> Result<Swept> {
         kept,
         cached: store.reachable(roots).await?,
         // An offline cluster cannot refill its cache.
-        bytes_to_free: if is_offline(shared).await {
+        bytes_to_free: if is_offline(&*handles.runtime, &handles.exchange).await {
             0
         } else {
             bytes_to_free
         },
-        age_min: shared.config.image_gc.age_min,
+        age_min: handles.config.image_gc.age_min,
     };
     let mut swept = store.sweep(&sweep, SystemTime::now()).await?;
     swept.is_deferred |= unnamed.is_err();
@@ -115,16 +114,16 @@ async fn sweep(shared: &Shared, bytes_to_free: u64) -> Result<Swept> {
 }
 
 /// Refreshes the setting, which comes with the answer to any look-up.
-pub(super) async fn is_offline(shared: &Shared) -> bool {
-    if let (Some(_), Ok(any)) = (shared.runtime.importer(), HOLDER_IMAGE.parse()) {
-        drop(timeout(SERVER_TIMEOUT, Box::pin(shared.exchange.resolve(&any))).await);
+pub(super) async fn is_offline(runtime: &dyn Runtime, exchange: &skep_exchange::Node) -> bool {
+    if let (Some(_), Ok(any)) = (runtime.importer(), HOLDER_IMAGE.parse()) {
+        drop(timeout(SERVER_TIMEOUT, Box::pin(exchange.resolve(&any))).await);
     }
-    shared.exchange.is_offline()
+    exchange.is_offline()
 }
 
 /// The engine's ids of the images that the store could import again.
-pub(super) async fn importable(shared: &Shared) -> BTreeSet<String> {
-    let store = shared.exchange.store();
+pub(super) async fn importable(exchange: &skep_exchange::Node) -> BTreeSet<String> {
+    let store = exchange.store();
     let mut ids = BTreeSet::new();
     for (name, digest) in store.names().unwrap_or_default() {
         if let Ok(root) = store.read_manifest(digest).await

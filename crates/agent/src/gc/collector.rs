@@ -17,13 +17,29 @@ use super::{
     pulled::key_of,
 };
 use crate::{
-    blocking::blocking, clock, engine::EngineState, node::disk, runtime::RuntimeError, shared::Shared,
+    AgentConfig,
+    blocking::blocking,
+    clock,
+    devices::Devices,
+    engine::EngineState,
+    images::Images,
+    node::disk,
+    runtime::{Runtime, RuntimeError},
 };
 
 const EVERY: Duration = Duration::from_secs(300);
 
 /// A request to remove all unused images that were pulled here; answered with the number of freed bytes.
 pub(crate) type Reclaim = oneshot::Sender<u64>;
+
+/// The handles used by the image collector.
+pub(crate) struct Handles {
+    pub(crate) config: Arc<AgentConfig>,
+    pub(crate) runtime: Arc<dyn Runtime>,
+    pub(crate) images: Arc<Images>,
+    pub(crate) exchange: skep_exchange::Node,
+    pub(crate) devices: Arc<Devices>,
+}
 
 /// Removes all unused images that were pulled here; returns the number of freed bytes.
 pub(crate) async fn reclaim(collector: &mpsc::Sender<Reclaim>) -> u64 {
@@ -36,18 +52,18 @@ pub(crate) async fn reclaim(collector: &mpsc::Sender<Reclaim>) -> u64 {
 
 /// Runs for ever, starting when the assigned pods are known. `in_use` has their images.
 pub(crate) async fn collect(
-    shared: Arc<Shared>,
+    handles: Arc<Handles>,
     engine: watch::Receiver<EngineState>,
     in_use: watch::Receiver<BTreeSet<String>>,
     mut reclaims: mpsc::Receiver<Reclaim>,
 ) {
-    shared.devices.settled().await;
+    handles.devices.settled().await;
     let mut collector = Collector {
-        shared,
+        handles,
         uses: Uses::default(),
         in_use,
     };
-    let (mut sweeper, exchange) = (Sweeper::default(), collector.shared.exchange.clone());
+    let (mut sweeper, exchange) = (Sweeper::default(), collector.handles.exchange.clone());
     let mut tick = tokio::time::interval(EVERY);
     tick.set_missed_tick_behavior(MissedTickBehavior::Delay);
     loop {
@@ -59,14 +75,14 @@ pub(crate) async fn collect(
                 None
             }
         };
-        let swept = sweeper.run(&collector.shared, asked.is_some()).await;
+        let swept = sweeper.run(&collector.handles, asked.is_some()).await;
         let EngineState { info, away } = engine.borrow().clone();
         let Some(info) = info.filter(|_| away.is_none()) else {
             continue;
         };
         let to_free = match (&asked, disk(&info.root)) {
             (Some(_), _) => u64::MAX,
-            (None, Some(disk)) => bytes_to_free(&disk, &collector.shared.config.image_gc),
+            (None, Some(disk)) => bytes_to_free(&disk, &collector.handles.config.image_gc),
             (None, None) => continue,
         };
         let won = collector.collect(&key_of(&info), to_free).await;
@@ -79,7 +95,7 @@ pub(crate) async fn collect(
 }
 
 struct Collector {
-    shared: Arc<Shared>,
+    handles: Arc<Handles>,
     uses: Uses,
     in_use: watch::Receiver<BTreeSet<String>>,
 }
@@ -87,12 +103,12 @@ struct Collector {
 impl Collector {
     /// Removes images until `to_free` bytes are free or no candidate is left; returns the number of freed bytes.
     async fn collect(&mut self, engine: &str, to_free: u64) -> Result<u64, RuntimeError> {
-        let shared = Arc::clone(&self.shared);
-        let images = shared.runtime.images().await?;
+        let handles = Arc::clone(&self.handles);
+        let images = handles.runtime.images().await?;
         let mut used = self.in_use.borrow().clone();
         let now = clock::now();
         self.uses.see(&images, &used, now);
-        let (pulled, engine) = (Arc::clone(&shared.images.pulled), engine.to_owned());
+        let (pulled, engine) = (Arc::clone(&handles.images.pulled), engine.to_owned());
         let mut ours = blocking(move || {
             pulled.keep_only(&engine, &images);
             pulled.ours(&engine, &images)
@@ -101,17 +117,17 @@ impl Collector {
         if to_free == 0 || ours.is_empty() {
             return Ok(0);
         }
-        if is_offline(&shared).await {
-            let importable = Box::pin(importable(&shared)).await;
+        if is_offline(&*handles.runtime, &handles.exchange).await {
+            let importable = Box::pin(importable(&handles.exchange)).await;
             ours.retain(|image| importable.contains(&image.id));
         }
         // Containers of anybody, running or not.
-        let containers = shared.runtime.containers(&BTreeMap::new()).await?;
+        let containers = handles.runtime.containers(&BTreeMap::new()).await?;
         used.extend(containers.into_iter().map(|container| container.image_id));
-        let candidates = self.uses.candidates(&ours, &used, &shared.config.image_gc, now);
+        let candidates = self.uses.candidates(&ours, &used, &handles.config.image_gc, now);
         let mut won = 0;
         for id in choose(candidates, to_free) {
-            match shared.runtime.remove_image(&id).await {
+            match handles.runtime.remove_image(&id).await {
                 Ok(()) => {
                     let size = ours.iter().find(|image| image.id == id);
                     won += size.map_or(0, |image| image.size_bytes);
@@ -119,7 +135,7 @@ impl Collector {
                 }
                 Err(error) => tracing::debug!(id, %error, "an image stays"),
             }
-            shared.image_changes.fetch_add(1, Ordering::Relaxed);
+            handles.images.changes.fetch_add(1, Ordering::Relaxed);
         }
         Ok(won)
     }

@@ -6,5 +6,5 @@ mod names;
 mod policy;
 mod pulled;
 
-pub(crate) use collector::{Reclaim, collect, reclaim};
+pub(crate) use collector::{Handles, Reclaim, collect, reclaim};
 pub(crate) use pulled::{Pulled, key_of};

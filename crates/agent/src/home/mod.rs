@@ -7,22 +7,28 @@ use std::{
     collections::{BTreeMap, BTreeSet},
     io::{self, ErrorKind},
     path::{Path, PathBuf},
-    sync::{Mutex, MutexGuard, PoisonError},
+    sync::{Mutex, MutexGuard, OnceLock, PoisonError},
 };
 
 use skep_api::PodStatus;
 use skep_trust::{Credentials, Identity};
+use tokio::sync::watch;
 
 use self::record::{EngineId, Record, VERSION, path, read, write};
 use crate::{
     TlsFiles,
-    checkpoint::{Disk, Place, Saved},
+    checkpoint::{Checkpoint, Disk, Owner, Place, Saved},
     runtime::EngineInfo,
+    spec::node_labels,
 };
 
 /// The node's identity in the data folder.
 #[derive(Debug)]
 pub(crate) struct Home {
+    name: String,
+    /// The cluster's id, once a server or the checkpoint has provided it.
+    cluster: OnceLock<String>,
+    cluster_known: watch::Sender<bool>,
     path: PathBuf,
     record: Mutex<Record>,
     /// The pods' statuses at the end of the previous agent.
@@ -35,8 +41,6 @@ pub(crate) struct Home {
 struct State {
     /// True once a server has confirmed the cluster.
     has_joined: bool,
-    /// Reasons for which no pod is started although the machine is healthy, by the reason of the node's condition.
-    barred: BTreeMap<&'static str, String>,
     /// Folders of unassigned pods that are kept because foreign containers use them.
     kept_folders: BTreeSet<String>,
 }
@@ -109,6 +113,9 @@ impl Home {
         }
         let is_new = found.as_ref() != Some(&record);
         let home = Self {
+            name: node_name.to_owned(),
+            cluster: OnceLock::new(),
+            cluster_known: watch::Sender::new(false),
             path,
             record: Mutex::new(record),
             statuses_before: saved.statuses(),
@@ -120,13 +127,80 @@ impl Home {
         Ok(home)
     }
 
+    /// The cluster's id; empty until it is known, and nothing is started until then.
+    pub(crate) fn cluster(&self) -> &str {
+        self.cluster.get().map_or("", String::as_str)
+    }
+
+    /// The node's current name, and former ones under which the engine may still have containers.
+    pub(crate) fn names(&self) -> Vec<String> {
+        let mut names = vec![self.name.clone()];
+        names.extend(self.former_names());
+        names
+    }
+
+    /// Whose the network of this node's pods is in the kernel: several agents may share a machine.
+    pub(crate) fn owner(&self) -> String {
+        format!("{}/{}", self.cluster(), self.name)
+    }
+
+    /// Binds the node to the recorded cluster: the data folder contains pods of it.
+    pub(crate) fn stay_in_cluster(&self) {
+        let id = self.recorded_cluster();
+        if !id.is_empty() && self.cluster.set(id).is_ok() {
+            self.cluster_known.send_replace(true);
+        }
+    }
+
+    /// Records the node's cluster.
+    ///
+    /// # Errors
+    /// The id of another cluster that the node belongs to already.
+    pub(crate) fn join_cluster(&self, id: &str, checkpoint: &Checkpoint) -> Result<(), String> {
+        let ours = self.cluster.get_or_init(|| id.to_owned());
+        if ours != id {
+            return Err(ours.clone());
+        }
+        if self.join(id) {
+            checkpoint.own(&Owner {
+                cluster_id: id.to_owned(),
+                node_name: self.name.clone(),
+            });
+        }
+        self.cluster_known.send_replace(true);
+        Ok(())
+    }
+
+    /// Waits until the cluster's id, and with it the labels of this node's containers, is known.
+    pub(crate) async fn cluster_known(&self) {
+        let mut known = self.cluster_known.subscribe();
+        // The sender lives as long as this does.
+        drop(known.wait_for(|known| *known).await);
+    }
+
+    /// Name of the bridge of a node of this name. Several nodes and clusters may share one engine.
+    pub(crate) fn own_network(&self, node_name: &str) -> String {
+        let cluster: String = self
+            .cluster()
+            .chars()
+            .filter(char::is_ascii_alphanumeric)
+            .take(8)
+            .collect();
+        format!("skep-{node_name}-{cluster}")
+    }
+
+    /// The labels that select this node's containers.
+    pub(crate) fn labels(&self) -> BTreeMap<String, String> {
+        node_labels(self.cluster(), &self.name)
+    }
+
     /// The cluster of the folder's pods; empty before the first contact with a server.
-    pub(crate) fn cluster(&self) -> String {
+    fn recorded_cluster(&self) -> String {
         self.lock().cluster_id.clone()
     }
 
     /// Records the cluster named by a server; true if that is the first since the agent's start.
-    pub(crate) fn join(&self, cluster: &str) -> bool {
+    fn join(&self, cluster: &str) -> bool {
         self.change(|record| cluster.clone_into(&mut record.cluster_id));
         !std::mem::replace(&mut self.state().has_joined, true)
     }
@@ -134,26 +208,6 @@ impl Home {
     /// The pods' statuses at the end of the previous agent.
     pub(crate) fn statuses_before(&self) -> &Vec<PodStatus> {
         &self.statuses_before
-    }
-
-    /// Sets or clears a reason for which no pods are started; true if it has changed.
-    pub(crate) fn bar(&self, reason: &'static str, why: Option<&str>) -> bool {
-        let mut state = self.state();
-        let before = match why {
-            Some(why) => state.barred.insert(reason, why.to_owned()),
-            None => state.barred.remove(reason),
-        };
-        before.as_deref() != why
-    }
-
-    /// The reason for which no pods are started although the machine is healthy: the condition's reason, and its message.
-    pub(crate) fn barred(&self) -> Option<(&'static str, String)> {
-        let state = self.state();
-        state
-            .barred
-            .iter()
-            .next()
-            .map(|(reason, why)| (*reason, why.clone()))
     }
 
     /// Records that a pod's folder is kept because a foreign container uses it; true if that is new.
@@ -241,7 +295,6 @@ mod tests {
     use std::fs;
 
     use super::*;
-    use crate::checkpoint::Owner;
 
     fn home(dir: &tempfile::TempDir, name: &str) -> Home {
         Home::open(dir.path(), name, &Saved::default()).unwrap()
@@ -263,7 +316,7 @@ mod tests {
         assert_eq!(remembered_node_name(dir.path(), &[]).as_deref(), Some("a"));
         let renamed = home(&dir, "b");
         assert_eq!(
-            (renamed.cluster().as_str(), renamed.former_names()),
+            (renamed.recorded_cluster().as_str(), renamed.former_names()),
             ("c", vec!["a".to_owned()])
         );
         assert!(
@@ -285,7 +338,7 @@ mod tests {
         saved.owner = Some(owner);
         let home = Home::open(dir.path(), "b", &saved).unwrap();
         assert_eq!(
-            (home.cluster().as_str(), home.former_names()),
+            (home.recorded_cluster().as_str(), home.former_names()),
             ("c", vec!["a".to_owned()])
         );
     }
@@ -323,6 +376,6 @@ mod tests {
             (&"red".into(), &"c".into())
         );
         fs::write(&path, "{").unwrap();
-        assert_eq!(home(&dir, "a").cluster(), "");
+        assert_eq!(home(&dir, "a").recorded_cluster(), "");
     }
 }

@@ -8,13 +8,18 @@ use skep_proto::{EventReport, NetworkFacts};
 use tokio::time::Instant;
 
 use super::{
-    IngressConfig,
+    Ingress, IngressConfig,
     facts::Wanted,
     process::{Proxy, Said},
     socket,
     standing::Standing,
 };
-use crate::{clock, shared::Shared};
+use crate::{
+    AgentConfig, clock,
+    network::Network,
+    node::{Events, NodeHealth},
+    outbox::Outbox,
+};
 
 /// The wait before a proxy that has ended is started again; it doubles with each.
 const WAIT_MIN: Duration = Duration::from_millis(500);
@@ -23,10 +28,20 @@ const WAIT_MAX: Duration = Duration::from_secs(30);
 /// A proxy that has run for so long has not failed at its start.
 const RUNS_AFTER: Duration = Duration::from_secs(60);
 
+/// The handles used by the proxy's supervisor.
+pub(crate) struct Handles {
+    pub(crate) config: Arc<AgentConfig>,
+    pub(crate) health: Arc<NodeHealth>,
+    pub(crate) events: Arc<Events>,
+    pub(crate) outbox: Arc<Outbox>,
+    pub(crate) network: Arc<Network>,
+    pub(crate) ingress: Arc<Ingress>,
+}
+
 /// Keeps the node's proxy for Ingresses, for ever.
-pub(crate) async fn keep(shared: Arc<Shared>, config: IngressConfig) {
+pub(crate) async fn keep(handles: Arc<Handles>, config: IngressConfig) {
     let mut keeper = Keeper {
-        shared,
+        handles,
         config,
         proxy: None,
         standing: Standing::default(),
@@ -43,7 +58,7 @@ pub(crate) async fn keep(shared: Arc<Shared>, config: IngressConfig) {
         keeper.tell_applied();
         let pause = keeper.pause;
         tokio::select! {
-            () = keeper.shared.ingress.has_changed.notified() => {}
+            () = keeper.handles.ingress.has_changed.notified() => {}
             said = next(&mut keeper.proxy) => keeper.hear(said),
             () = until(pause) => keeper.pause = None,
         }
@@ -51,7 +66,7 @@ pub(crate) async fn keep(shared: Arc<Shared>, config: IngressConfig) {
 }
 
 struct Keeper {
-    shared: Arc<Shared>,
+    handles: Arc<Handles>,
     config: IngressConfig,
     proxy: Option<Proxy>,
     standing: Standing,
@@ -68,8 +83,8 @@ struct Keeper {
 
 impl Keeper {
     async fn see_to_it(&mut self) {
-        let shared = Arc::clone(&self.shared);
-        match shared.network.look(|facts| shared.ingress.wanted(facts)) {
+        let handles = Arc::clone(&self.handles);
+        match handles.network.look(|facts| handles.ingress.wanted(facts)) {
             Wanted::AsBefore => {}
             Wanted::NoProxy => self.end(),
             Wanted::Told(news) => {
@@ -82,7 +97,7 @@ impl Keeper {
 
     async fn tell(&mut self, facts: &NetworkFacts) {
         if self.proxy.is_none() && facts.snapshot {
-            match Proxy::start(&self.config, &self.shared.config.data_dir) {
+            match Proxy::start(&self.config, &self.handles.config.data_dir) {
                 Ok(proxy) => {
                     self.proxy = Some(proxy);
                     self.started = Instant::now();
@@ -113,12 +128,12 @@ impl Keeper {
                 let words = self.standing.lacks(address, &message);
                 tracing::warn!("Ingresses are not served at {words}");
                 let message = format!("Ingresses are not served at {words}");
-                self.shared.node_event(true, "IngressPortTaken", message);
+                self.handles.events.node(true, "IngressPortTaken", message);
                 self.publish(Some(self.standing.node()));
             }
             Said::Report(Report::Applied(revision)) => self.applied = revision,
-            Said::Report(Report::Notice(notice)) => self.shared.outbox.event(event(notice)),
-            Said::Report(Report::Traffic(traffic)) => self.shared.outbox.ingress_traffic(traffic),
+            Said::Report(Report::Notice(notice)) => self.handles.outbox.event(event(notice)),
+            Said::Report(Report::Traffic(traffic)) => self.handles.outbox.ingress_traffic(traffic),
             // They go to a file of their own.
             Said::Report(Report::Request(_)) => {}
             Said::Report(Report::Lost(lines)) => {
@@ -135,7 +150,7 @@ impl Keeper {
         let wait = WAIT_MIN.saturating_mul(1 << self.failures.min(6)).min(WAIT_MAX);
         self.failures += 1;
         self.pause = Some(Instant::now() + wait);
-        self.shared.ingress.begin_anew();
+        self.handles.ingress.begin_anew();
         tracing::warn!("the proxy for Ingresses {how}; trying again in {wait:?}");
         if self.failures > 1 {
             self.standing = Standing::default();
@@ -153,26 +168,26 @@ impl Keeper {
         }
         self.standing = Standing::default();
         // With it, the proxy of an agent before this one ends as well.
-        drop(std::fs::remove_file(socket(&self.shared.config.data_dir)));
+        drop(std::fs::remove_file(socket(&self.handles.config.data_dir)));
         self.publish(None);
     }
 
     fn publish(&self, standing: Option<NodeIngress>) {
-        if self.shared.ingress.set_standing(standing) {
-            self.shared.node_changed.notify_one();
+        if self.handles.ingress.set_standing(standing) {
+            self.handles.health.changed.notify_one();
         }
     }
 
     /// Tells servers which revision the node has, once the proxy has it like the rules: endpoints that were taken out get nothing
     /// more then.
     fn tell_applied(&self) {
-        let mut changes = self.shared.ingress.changes();
+        let mut changes = self.handles.ingress.changes();
         let is_behind = match self.proxy {
             Some(_) => self.applied != self.sent || changes.has_news(),
             None => self.pause.is_none() && changes.has_news(),
         };
         if !is_behind && let Some(revision) = changes.untold.take() {
-            self.shared.outbox.network_applied(revision);
+            self.handles.outbox.network_applied(revision);
         }
     }
 }

@@ -19,7 +19,7 @@ use skep_api::{Kind, NodeIngress, Object, ObjectKey};
 use tokio::sync::Notify;
 
 use self::facts::Changes;
-pub(crate) use self::keeper::keep;
+pub(crate) use self::keeper::{Handles, keep};
 use crate::AgentConfig;
 
 /// Where a node serves Ingresses.

@@ -8,14 +8,28 @@ use std::{path::Path, sync::Arc};
 use skep_grpc::local_server::LocalServer;
 use tokio_stream::wrappers::UnixListenerStream;
 
-use crate::shared::Shared;
+use crate::{
+    AgentConfig, alerts::AlertMonitor, home::Home, link::Link, outbox::Outbox, roster::Roster,
+    streams::Streams,
+};
 
 pub(crate) use socket::path;
 
+/// The handles used by the local API.
+pub(crate) struct Handles {
+    pub(crate) config: Arc<AgentConfig>,
+    pub(crate) identity: Arc<Home>,
+    pub(crate) outbox: Arc<Outbox>,
+    pub(crate) link: Arc<Link>,
+    pub(crate) roster: Arc<Roster>,
+    pub(crate) alert_monitor: Arc<AlertMonitor>,
+    pub(crate) streams: Arc<Streams>,
+}
+
 /// Serves on the socket in the data folder, for ever. If the socket cannot be created, the agent runs without it.
-pub(crate) async fn serve(shared: Arc<Shared>) {
-    let path = path(&shared.config.data_dir);
-    let error = match serve_at(&shared, &path).await {
+pub(crate) async fn serve(handles: Arc<Handles>) {
+    let path = path(&handles.config.data_dir);
+    let error = match serve_at(&handles, &path).await {
         Ok(()) => "the listener has ended".to_owned(),
         Err(error) => error.to_string(),
     };
@@ -23,9 +37,12 @@ pub(crate) async fn serve(shared: Arc<Shared>) {
     std::future::pending::<()>().await;
 }
 
-async fn serve_at(shared: &Arc<Shared>, path: &Path) -> Result<(), Box<dyn std::error::Error + Send + Sync>> {
+async fn serve_at(
+    handles: &Arc<Handles>,
+    path: &Path,
+) -> Result<(), Box<dyn std::error::Error + Send + Sync>> {
     let (listener, _file) = socket::bind(path)?;
-    let service = LocalServer::new(service::Door::new(Arc::clone(shared)));
+    let service = LocalServer::new(service::Door::new(Arc::clone(handles)));
     tonic::transport::Server::builder()
         .add_service(service)
         .serve_with_incoming(UnixListenerStream::new(listener))

@@ -8,27 +8,27 @@ use skep_grpc::local_server::Local;
 use skep_proto::{FalcoRequest, FalcoResponse, LocalPodsRequest, LocalPodsResponse, LogChunk, LogsRequest};
 use tonic::{Request, Response, Status};
 
+use super::Handles;
 use crate::{
     alerts,
     link::LinkState,
-    shared::Shared,
     streams::{self, Refusal},
 };
 
 /// Implements `skep.v1.Local`.
 pub(super) struct Door {
-    shared: Arc<Shared>,
+    handles: Arc<Handles>,
 }
 
 impl Door {
-    pub(super) fn new(shared: Arc<Shared>) -> Self {
-        Self { shared }
+    pub(super) fn new(handles: Arc<Handles>) -> Self {
+        Self { handles }
     }
 
     /// A pod with its last reported status.
     fn pod(&self, pod: &Pod) -> Object {
         let mut pod = pod.clone();
-        if let Some(status) = self.shared.outbox.status(&pod.metadata.uid) {
+        if let Some(status) = self.handles.outbox.status(&pod.metadata.uid) {
             pod.status = status;
         }
         pod.into()
@@ -40,28 +40,28 @@ impl Local for Door {
     type LogsStream = BoxStream<'static, Result<LogChunk, Status>>;
 
     async fn pods(&self, _: Request<LocalPodsRequest>) -> Result<Response<LocalPodsResponse>, Status> {
-        let shared = &self.shared;
-        let (server, since, why) = match shared.link.state() {
+        let handles = &self.handles;
+        let (server, since, why) = match handles.link.state() {
             LinkState::Up(server) => (server, 0, String::new()),
             LinkState::CutOff { since, why, .. } => (String::new(), since.as_millis(), why),
         };
-        let pods = shared.roster.all();
+        let pods = handles.roster.all();
         Ok(Response::new(LocalPodsResponse {
-            node_name: shared.config.node_name.clone(),
-            cluster_id: shared.cluster().to_owned(),
+            node_name: handles.config.node_name.clone(),
+            cluster_id: handles.identity.cluster().to_owned(),
             server,
             cut_off_since_millis: since,
             pods: pods
                 .iter()
                 .map(|pod| convert::to_struct(&self.pod(pod)))
                 .collect(),
-            from_checkpoint: shared.roster.is_from_checkpoint(),
+            from_checkpoint: handles.roster.is_from_checkpoint(),
             cut_off_why: why,
         }))
     }
 
     async fn falco(&self, request: Request<FalcoRequest>) -> Result<Response<FalcoResponse>, Status> {
-        alerts::take_falco(&self.shared, &request.get_ref().line).await?;
+        alerts::take_falco(&self.handles.alert_monitor, &request.get_ref().line).await?;
         Ok(Response::new(FalcoResponse {}))
     }
 
@@ -69,10 +69,12 @@ impl Local for Door {
         let request = request.into_inner();
         let namespace = Some(request.namespace.as_str()).filter(|name| !name.is_empty());
         let key = ObjectKey::new(namespace.unwrap_or("default"), &request.pod);
-        let Some(uid) = self.shared.roster.uid(&key) else {
+        let Some(uid) = self.handles.roster.uid(&key) else {
             return Err(Status::not_found(format!("pod {key} is not on this node")));
         };
-        let log = streams::log(&self.shared, &uid, &request).await.map_err(status)?;
+        let log = streams::log(&self.handles.streams, &uid, &request)
+            .await
+            .map_err(status)?;
         let chunks = log.map(|chunk| match chunk {
             Ok(data) => Ok(LogChunk { data: data.to_vec() }),
             Err(refusal) => Err(status(refusal)),

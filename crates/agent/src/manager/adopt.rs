@@ -46,7 +46,7 @@ impl Manager {
         self.network_retry = Retry::now();
         self.engine_away = away;
         if !away {
-            self.shared.network.prepare_again();
+            self.handles.network.prepare_again();
         }
         for inbox in self.workers.values() {
             inbox.engine(away);
@@ -81,7 +81,7 @@ impl Manager {
         };
         let mut by_pod = by_pod(containers);
         let mut on_disk: BTreeSet<String> = self
-            .shared
+            .handles
             .volumes
             .known()
             .unwrap_or_default()
@@ -94,7 +94,7 @@ impl Manager {
             {
                 labels
                     .pod_address
-                    .map(|address| self.shared.claim_address(uid, address));
+                    .map(|address| self.handles.addresses.claim_address(uid, address));
             }
         }
         self.restore_devices(&by_pod);
@@ -109,7 +109,7 @@ impl Manager {
                 && !pod.spec.host_network
                 && by_pod.contains_key(&pod.metadata.uid)
             {
-                self.shared.claim_address(&pod.metadata.uid, address);
+                self.handles.addresses.claim_address(&pod.metadata.uid, address);
             }
         }
         for pod in pods {
@@ -125,7 +125,7 @@ impl Manager {
             }
         }
         self.note_pods();
-        self.shared.devices.settle();
+        self.handles.devices.settle();
         if self.word != Word::Servers {
             self.listed = Some(by_pod.into_values().flatten().collect());
             return;
@@ -149,7 +149,7 @@ impl Manager {
                     runs == running && (runs || !is_over)
                 });
                 if let Some(label) = wanted.find_map(|container| container.labels.get(label::DEVICES)) {
-                    self.shared.devices.restore(uid, label);
+                    self.handles.devices.restore(uid, label);
                 }
             }
         }
@@ -183,14 +183,17 @@ impl Manager {
             return;
         }
         let uid = desired.pod.metadata.uid.clone();
-        let inbox = Arc::new(Inbox::new(&self.shared, Arc::clone(&desired.pod)));
+        let inbox = Arc::new(Inbox::new(
+            Arc::clone(&self.handles.events),
+            Arc::clone(&desired.pod),
+        ));
         if self.engine_away {
             inbox.engine(true);
         }
         self.workers.insert(uid.clone(), Arc::clone(&inbox));
-        let shared = Arc::clone(&self.shared);
+        let worker = Arc::clone(&self.handles.worker);
         self.tasks.spawn(async move {
-            Worker::new(shared, inbox, desired, containers, has_volumes)
+            Worker::new(worker, inbox, desired, containers, has_volumes)
                 .await
                 .run()
                 .await;

@@ -20,16 +20,17 @@ impl Manager {
         let Documents { objects, unread } = read(news.upserts);
         for object in &objects {
             if let Object::Node(node) = object {
-                self.power.follow(&self.shared, node);
+                self.power
+                    .follow(&self.handles.config, &self.handles.events, node);
             }
         }
         let mut changed_namespaces = BTreeSet::new();
-        let policy_inputs = self.shared.objects.policy_inputs();
+        let policy_inputs = self.handles.objects.policy_inputs();
         if news.snapshot {
             self.saved = None;
             self.unread.clear();
-            self.shared.objects.keep_only(&objects, &unread);
-            self.shared.checkpoint.replace(&objects, &unread);
+            self.handles.objects.keep_only(&objects, &unread);
+            self.handles.checkpoint.replace(&objects, &unread);
             changed_namespaces.extend(
                 self.pods
                     .values()
@@ -38,7 +39,7 @@ impl Manager {
         } else {
             objects
                 .iter()
-                .for_each(|object| self.shared.checkpoint.put(object));
+                .for_each(|object| self.handles.checkpoint.put(object));
         }
         self.note_unread(unread);
         // An object that was deleted and created again is in both lists.
@@ -53,15 +54,15 @@ impl Manager {
             if stored.contains(&(removal.kind.as_str(), key.clone())) {
                 continue;
             }
-            if self.shared.objects.remove(&removal.kind, &key) {
-                self.shared.checkpoint.remove(&removal.kind, &key);
+            if self.handles.objects.remove(&removal.kind, &key) {
+                self.handles.checkpoint.remove(&removal.kind, &key);
                 changed_namespaces.insert(removal.namespace);
             } else if removal.kind == "Pod" {
                 self.remove(&removal.uid, &key);
             }
         }
-        if self.shared.storage.assign(self.shared.objects.volumes())
-            || policy_inputs != self.shared.objects.policy_inputs()
+        if self.handles.storage.assign(self.handles.objects.volumes())
+            || policy_inputs != self.handles.objects.policy_inputs()
         {
             self.retry();
         }
@@ -83,7 +84,7 @@ impl Manager {
         }
         self.note_pods();
         if news.snapshot {
-            crate::storage::report_strays(&self.shared).await;
+            crate::storage::report_strays(&self.handles.storage).await;
         }
     }
 
@@ -100,7 +101,7 @@ impl Manager {
                 Object::Node(node) => self.take_node(&node).await,
                 object => {
                     let namespace = object.meta().namespace.clone();
-                    if self.shared.objects.put(object) {
+                    if self.handles.objects.put(object) {
                         changed_namespaces.insert(namespace);
                     }
                 }
@@ -138,7 +139,7 @@ impl Manager {
                 message,
                 ..Note::default()
             };
-            self.shared.event(&pod, note);
+            self.handles.events.pod(&pod, note);
         }
     }
 
@@ -189,7 +190,7 @@ impl Manager {
     /// The server does not want the pod here any more.
     pub(super) fn remove(&mut self, uid: &str, key: &ObjectKey) {
         if self.unread.remove(uid) {
-            self.shared.checkpoint.remove_pod(uid);
+            self.handles.checkpoint.remove_pod(uid);
         }
         let uid = match self.pods.get(uid) {
             Some(_) => uid.to_owned(),
@@ -205,8 +206,8 @@ impl Manager {
         let Some(assigned) = self.pods.remove(&uid) else {
             return;
         };
-        self.shared.outbox.forget(&uid);
-        self.shared.checkpoint.remove_pod(&uid);
+        self.handles.outbox.forget(&uid);
+        self.handles.checkpoint.remove_pod(&uid);
         if let Some(inbox) = self.workers.get(&uid) {
             let desired = self.desired(&assigned.pod, None);
             let grace = desired.grace();
@@ -229,9 +230,9 @@ impl Manager {
         Desired {
             pod: Arc::clone(pod),
             ending: ending.or(asked),
-            sources: self.shared.objects.sources_of(pod),
-            host_ip: self.shared.host_ip(),
-            wants: Arc::new(self.shared.devices.wants(pod)),
+            sources: self.handles.objects.sources_of(pod),
+            host_ip: self.handles.addresses.host_ip(),
+            wants: Arc::new(self.handles.devices.wants(pod)),
             hashes: Arc::new(containers.map(|c| (c.name.clone(), container_hash(c))).collect()),
         }
     }

@@ -6,34 +6,46 @@ use std::{
     collections::BTreeSet,
     net::Ipv4Addr,
     path::{Path, PathBuf},
+    sync::Arc,
 };
 
 use tokio::net::UnixStream;
 
 use crate::{
+    AgentConfig,
+    home::Home,
     ipam, local,
-    runtime::{Container, FoundNetwork, Network, RunState, RuntimeError},
-    shared::Shared,
+    node::{Events, PodAddresses},
+    runtime::{Container, FoundNetwork, Network, RunState, Runtime, RuntimeError},
     spec::{ContainerLabels, label, node_labels},
 };
 
+/// Finds networks and containers that earlier clusters or node names left in the engine.
+pub(crate) struct Leftovers {
+    pub(crate) config: Arc<AgentConfig>,
+    pub(crate) identity: Arc<Home>,
+    pub(crate) addresses: Arc<PodAddresses>,
+    pub(crate) events: Arc<Events>,
+    pub(crate) runtime: Arc<dyn Runtime>,
+}
+
 /// Makes the pods' bridge, or makes sure that it is there; true where it is new. A network of an earlier cluster that has its
 /// addresses goes, or is used in its place where containers are on it.
-pub(super) async fn ensure_network(shared: &Shared, wanted: &Network) -> Result<bool, RuntimeError> {
-    if let Some(borrowed) = shared.borrowed_network() {
-        let found = shared.runtime.networks_at(&wanted.cidr).await?;
+pub(super) async fn ensure_network(leftovers: &Leftovers, wanted: &Network) -> Result<bool, RuntimeError> {
+    if let Some(borrowed) = leftovers.addresses.borrowed_network() {
+        let found = leftovers.runtime.networks_at(&wanted.cidr).await?;
         if found.iter().any(|network| network.name == borrowed) {
             return Ok(false);
         }
-        shared.borrow_network(None, &[]);
+        leftovers.addresses.borrow_network(None, &[]);
     }
-    let refused = match shared.runtime.ensure_network(wanted).await {
+    let refused = match leftovers.runtime.ensure_network(wanted).await {
         Err(error) if !matches!(error, RuntimeError::Unavailable(_)) => error,
         done => return done,
     };
-    let found = shared.runtime.networks_at(&wanted.cidr).await?;
+    let found = leftovers.runtime.networks_at(&wanted.cidr).await?;
     for network in found.iter().filter(|network| network.name != wanted.name) {
-        match remedy(shared, network, wanted).await? {
+        match remedy(leftovers, network, wanted).await? {
             Remedy::Refuse => return Err(refused),
             Remedy::Neighbour(data_dir) => {
                 return Err(RuntimeError::Engine(format!(
@@ -44,7 +56,7 @@ pub(super) async fn ensure_network(shared: &Shared, wanted: &Network) -> Result<
                 )));
             }
             Remedy::Remove => {
-                shared.runtime.remove_network(&network.name).await?;
+                leftovers.runtime.remove_network(&network.name).await?;
                 tracing::info!(
                     network = network.name,
                     "removed the network of an earlier cluster: nothing was on it, and it had this node's addresses"
@@ -55,12 +67,14 @@ pub(super) async fn ensure_network(shared: &Shared, wanted: &Network) -> Result<
                     network = network.name,
                     "containers of an earlier cluster are on a network with this node's addresses: pods share it with them"
                 );
-                shared.borrow_network(Some(network.name.clone()), &taken);
+                leftovers
+                    .addresses
+                    .borrow_network(Some(network.name.clone()), &taken);
                 return Ok(true);
             }
         }
     }
-    shared.runtime.ensure_network(wanted).await
+    leftovers.runtime.ensure_network(wanted).await
 }
 
 /// What can be done about a network that has the node's addresses.
@@ -75,7 +89,11 @@ enum Remedy {
     Borrow(Vec<Ipv4Addr>),
 }
 
-async fn remedy(shared: &Shared, network: &FoundNetwork, wanted: &Network) -> Result<Remedy, RuntimeError> {
+async fn remedy(
+    leftovers: &Leftovers,
+    network: &FoundNetwork,
+    wanted: &Network,
+) -> Result<Remedy, RuntimeError> {
     if !network.labels.contains_key(label::CLUSTER) {
         return Ok(Remedy::Refuse);
     }
@@ -87,16 +105,16 @@ async fn remedy(shared: &Shared, network: &FoundNetwork, wanted: &Network) -> Re
         .collect();
     let mut taken = Vec::new();
     for (id, address) in &network.users {
-        let container = shared.runtime.container(id).await?;
+        let container = leftovers.runtime.container(id).await?;
         let is_ours = container
             .as_ref()
-            .is_some_and(|container| is_of_cluster(container, shared.cluster()));
+            .is_some_and(|container| is_of_cluster(container, leftovers.identity.cluster()));
         if !is_ours {
             taken.extend(*address);
         }
         data_dirs.extend(container.as_ref().and_then(data_dir));
     }
-    data_dirs.remove(&shared.config.data_dir);
+    data_dirs.remove(&leftovers.config.data_dir);
     for data_dir in data_dirs {
         if is_alive(&data_dir).await {
             return Ok(Remedy::Neighbour(data_dir));
@@ -125,9 +143,9 @@ pub(crate) struct Left {
 ///
 /// # Errors
 /// Where somebody else has the addresses, in words that say what to do.
-pub(crate) async fn make_way(shared: &Shared, block: &str) -> Result<Left, RuntimeError> {
+pub(crate) async fn make_way(leftovers: &Leftovers, block: &str) -> Result<Left, RuntimeError> {
     let mut left = Left::default();
-    for network in shared.runtime.networks_at(block).await? {
+    for network in leftovers.runtime.networks_at(block).await? {
         if !network.labels.contains_key(label::CLUSTER) {
             return Err(RuntimeError::Engine(format!(
                 "the network {name} has {addresses}, and this node's pods are to have {block}: remove it (docker network rm \
@@ -137,9 +155,9 @@ pub(crate) async fn make_way(shared: &Shared, block: &str) -> Result<Left, Runti
             )));
         }
         let data_dir = network.labels.get(label::DATA_DIR).map(PathBuf::from);
-        refuse_neighbour(shared, data_dir, block).await?;
+        refuse_neighbour(&leftovers.config, data_dir, block).await?;
         if network.users.is_empty() {
-            shared.runtime.remove_network(&network.name).await?;
+            leftovers.runtime.remove_network(&network.name).await?;
             tracing::info!(
                 network = network.name,
                 "removed a bridge that no pod is on any more"
@@ -148,11 +166,13 @@ pub(crate) async fn make_way(shared: &Shared, block: &str) -> Result<Left, Runti
             left.bridges = true;
         }
     }
-    for container in shared.runtime.labelled(label::POD_ADDRESS).await? {
+    for container in leftovers.runtime.labelled(label::POD_ADDRESS).await? {
         let address = ContainerLabels::parse(&container.labels).and_then(|labels| labels.pod_address);
         let address = address.filter(|address| ipam::contains(block, *address));
-        if let Some(address) = address.filter(|_| is_running(&container) && !is_ours(shared, &container)) {
-            refuse_neighbour(shared, data_dir(&container), block).await?;
+        if let Some(address) =
+            address.filter(|_| is_running(&container) && !is_ours(&leftovers.identity, &container))
+        {
+            refuse_neighbour(&leftovers.config, data_dir(&container), block).await?;
             left.taken.push(address);
         }
     }
@@ -161,11 +181,11 @@ pub(crate) async fn make_way(shared: &Shared, block: &str) -> Result<Left, Runti
 
 /// Refuses addresses that the agent with this data folder gives to its pods as well.
 async fn refuse_neighbour(
-    shared: &Shared,
+    config: &AgentConfig,
     data_dir: Option<PathBuf>,
     block: &str,
 ) -> Result<(), RuntimeError> {
-    match data_dir.filter(|data_dir| *data_dir != shared.config.data_dir) {
+    match data_dir.filter(|data_dir| *data_dir != config.data_dir) {
         Some(data_dir) if is_alive(&data_dir).await => Err(RuntimeError::Engine(format!(
             "another skep agent of this machine (its data is in {}) has the addresses {block}: start one of the two with another \
              --pod-cidr",
@@ -176,12 +196,15 @@ async fn refuse_neighbour(
 }
 
 /// Lets go of the node's former names that the engine has nothing more of; their networks go.
-pub(crate) async fn forget_former_names(shared: &Shared) -> Result<(), RuntimeError> {
-    for name in shared.home.former_names() {
-        let labels = node_labels(shared.cluster(), &name);
-        if shared.runtime.containers(&labels).await?.is_empty() {
-            shared.runtime.remove_network(&shared.own_network(&name)).await?;
-            shared.home.forget_name(&name);
+pub(crate) async fn forget_former_names(leftovers: &Leftovers) -> Result<(), RuntimeError> {
+    for name in leftovers.identity.former_names() {
+        let labels = node_labels(leftovers.identity.cluster(), &name);
+        if leftovers.runtime.containers(&labels).await?.is_empty() {
+            leftovers
+                .runtime
+                .remove_network(&leftovers.identity.own_network(&name))
+                .await?;
+            leftovers.identity.forget_name(&name);
         }
     }
     Ok(())
@@ -189,12 +212,12 @@ pub(crate) async fn forget_former_names(shared: &Shared) -> Result<(), RuntimeEr
 
 /// Names the containers that run on this data folder's volumes and are not this node's, such as those of a cluster that was here
 /// before.
-pub(crate) async fn tell_of_containers(shared: &Shared) -> Result<(), RuntimeError> {
-    let all = shared.runtime.labelled(label::POD_UID).await?;
+pub(crate) async fn tell_of_containers(leftovers: &Leftovers) -> Result<(), RuntimeError> {
+    let all = leftovers.runtime.labelled(label::POD_UID).await?;
     let left: Vec<&str> = all
         .iter()
-        .filter(|container| is_running(container) && !is_ours(shared, container))
-        .filter(|container| data_dir(container).as_ref() == Some(&shared.config.data_dir))
+        .filter(|container| is_running(container) && !is_ours(&leftovers.identity, container))
+        .filter(|container| data_dir(container).as_ref() == Some(&leftovers.config.data_dir))
         .map(|container| container.name.as_str())
         .collect();
     if !left.is_empty() {
@@ -205,7 +228,7 @@ pub(crate) async fn tell_of_containers(shared: &Shared) -> Result<(), RuntimeErr
             left.join(" ")
         );
         tracing::warn!("{message}");
-        shared.node_event(true, "LeftoverContainers", message);
+        leftovers.events.node(true, "LeftoverContainers", message);
     }
     Ok(())
 }
@@ -215,9 +238,9 @@ fn is_running(container: &Container) -> bool {
 }
 
 /// True for a container of this node, also under one of its former names.
-fn is_ours(shared: &Shared, container: &Container) -> bool {
+fn is_ours(identity: &Home, container: &Container) -> bool {
     let node = container.labels.get(label::NODE);
-    is_of_cluster(container, shared.cluster()) && node.is_some_and(|node| shared.names().contains(node))
+    is_of_cluster(container, identity.cluster()) && node.is_some_and(|node| identity.names().contains(node))
 }
 
 fn is_of_cluster(container: &Container, cluster: &str) -> bool {

@@ -24,16 +24,53 @@ use tokio::{
 use self::network::Retry;
 pub(crate) use self::read::Unread;
 use crate::{
+    AgentConfig,
+    checkpoint::Checkpoint,
+    devices::Devices,
+    home::Home,
+    link::Link,
+    manager::leftovers::Leftovers,
+    network::Network,
+    node::{Events, Machine, NodeHealth, PodAddresses},
+    objects::Objects,
+    outbox::Outbox,
+    roster::Roster,
+    storage::Storage,
+    volumes::Volumes,
+    worker::WorkerHandles,
+};
+use crate::{
     blocking::joined, checkpoint::Saved, engine::EngineNews, eviction::Eviction, link::Answer, node::Power,
-    runtime::Container, shared::Shared, worker::Inbox,
+    runtime::Container, worker::Inbox,
 };
 
 /// A server that is in reach may take so long to say what is to run; then the checkpoint is followed all the same.
 const ANSWER_WITHIN: Duration = Duration::from_secs(15);
 
+/// The handles used by the pod manager.
+pub(crate) struct Handles {
+    pub(crate) config: Arc<AgentConfig>,
+    pub(crate) identity: Arc<Home>,
+    pub(crate) health: Arc<NodeHealth>,
+    pub(crate) machine: Arc<Machine>,
+    pub(crate) addresses: Arc<PodAddresses>,
+    pub(crate) events: Arc<Events>,
+    pub(crate) outbox: Arc<Outbox>,
+    pub(crate) link: Arc<Link>,
+    pub(crate) roster: Arc<Roster>,
+    pub(crate) objects: Arc<Objects>,
+    pub(crate) checkpoint: Arc<Checkpoint>,
+    pub(crate) volumes: Volumes,
+    pub(crate) storage: Arc<Storage>,
+    pub(crate) devices: Arc<Devices>,
+    pub(crate) network: Arc<Network>,
+    pub(crate) leftovers: Arc<Leftovers>,
+    pub(crate) worker: Arc<WorkerHandles>,
+}
+
 /// Turns assignments and the engine's news into tasks of pods.
 pub(crate) struct Manager {
-    shared: Arc<Shared>,
+    handles: Arc<Handles>,
     pods: BTreeMap<String, Assigned>,
     /// Pods of this node that this version cannot read, by uid: what there is of them is left alone.
     unread: BTreeSet<String>,
@@ -80,7 +117,7 @@ enum NetworkState {
 impl Manager {
     /// Runs `saved` where no server says in time what is to run.
     pub(crate) fn new(
-        shared: Arc<Shared>,
+        handles: Arc<Handles>,
         saved: Saved,
         images_in_use: watch::Sender<BTreeSet<String>>,
     ) -> Self {
@@ -92,12 +129,12 @@ impl Manager {
             listed: None,
             word: Word::Nobodys,
             saved: Some(saved),
-            engine_away: shared.home.barred().is_some(),
+            engine_away: handles.health.barred().is_some(),
             images_in_use,
             network: NetworkState::Unknown,
             network_retry: Retry::now(),
             power: Power::default(),
-            shared,
+            handles,
         }
     }
 
@@ -109,9 +146,9 @@ impl Manager {
         mut evictions: mpsc::Receiver<Eviction>,
     ) {
         let begin = Instant::now();
-        let patience = tokio::time::sleep(self.shared.config.offline_after);
+        let patience = tokio::time::sleep(self.handles.config.offline_after);
         tokio::pin!(patience);
-        let mut machine = self.shared.machine.subscribe();
+        let mut machine = self.handles.machine.subscribe();
         loop {
             let wants_network = self.wants_network();
             let network_again = self.network_retry.at;
@@ -127,12 +164,12 @@ impl Manager {
                 Some(eviction) = evictions.recv() => self.evict(eviction),
                 Some(done) = self.tasks.join_next() => self.finish(done),
                 () = tokio::time::sleep_until(network_again), if wants_network => self.set_up_network().await,
-                () = self.shared.network_ready.notified() => self.retry(),
+                () = self.handles.addresses.ready.notified() => self.retry(),
                 Ok(()) = machine.changed() => self.follow_machine(),
-                () = self.shared.devices.freed() => self.retry(),
+                () = self.handles.devices.freed() => self.retry(),
                 () = &mut patience, if self.saved.is_some() => {
-                    if self.shared.link.answer() == Answer::Later && begin.elapsed() < ANSWER_WITHIN {
-                        patience.as_mut().reset(Instant::now() + self.shared.config.offline_after);
+                    if self.handles.link.answer() == Answer::Later && begin.elapsed() < ANSWER_WITHIN {
+                        patience.as_mut().reset(Instant::now() + self.handles.config.offline_after);
                     } else {
                         self.restore().await;
                     }
@@ -166,7 +203,7 @@ impl Manager {
         self.workers.remove(&uid);
         match self.pods.get_mut(&uid) {
             Some(assigned) => assigned.gone = true,
-            None => self.shared.outbox.forget(&uid),
+            None => self.handles.outbox.forget(&uid),
         }
         self.note_pods();
     }
@@ -174,7 +211,7 @@ impl Manager {
     /// Tells the collector of images and who asks on the machine what runs here.
     fn note_pods(&self) {
         let pods = self.pods.values().map(|assigned| Arc::clone(&assigned.pod));
-        self.shared.roster.set(pods, self.word == Word::Checkpoints);
+        self.handles.roster.set(pods, self.word == Word::Checkpoints);
         self.note_images();
     }
 

@@ -8,9 +8,9 @@ use tokio::time::Instant;
 use super::{Manager, NetworkState, Word, leftovers};
 use crate::{
     ipam::Ipam,
+    node::Bridge,
     runtime::{Network, RuntimeError},
-    shared::Bridge,
-    spec::{label, node_labels},
+    spec::label,
 };
 
 /// The wait after the first failure; it doubles with each.
@@ -72,9 +72,9 @@ impl Manager {
         }
         match Ipam::new(cidr) {
             Ok(ipam) => {
-                let is_new = self.shared.set_ipam(cidr, ipam);
-                if is_new && self.shared.connects_pods() {
-                    self.shared.network.begin(cidr).await;
+                let is_new = self.handles.addresses.set_ipam(cidr, ipam);
+                if is_new && self.handles.config.connects_pods() {
+                    self.handles.network.begin(cidr).await;
                 } else if is_new {
                     self.network = NetworkState::Wanted;
                     self.network_retry = Retry::now();
@@ -106,23 +106,23 @@ impl Manager {
 
     /// Makes the bridge, or makes sure that it is there.
     pub(super) async fn set_up_network(&mut self) {
-        let Some((cidr, gateway)) = self.shared.block() else {
+        let Some((cidr, gateway)) = self.handles.addresses.block() else {
             return;
         };
-        let config = &self.shared.config;
+        let config = &self.handles.config;
         let data_dir = config.data_dir.display().to_string();
         let network = Network {
-            name: self.shared.own_network(&config.node_name),
+            name: self.handles.identity.own_network(&config.node_name),
             cidr,
             gateway: Some(gateway),
-            labels: node_labels(self.shared.cluster(), &config.node_name),
+            labels: self.handles.identity.labels(),
             notes: BTreeMap::from([(label::DATA_DIR.to_owned(), data_dir)]),
         };
-        match leftovers::ensure_network(&self.shared, &network).await {
+        match leftovers::ensure_network(&self.handles.leftovers, &network).await {
             Ok(is_new) => {
                 self.have_network(&network, is_new);
                 if self.word == Word::Servers
-                    && let Err(error) = leftovers::forget_former_names(&self.shared).await
+                    && let Err(error) = leftovers::forget_former_names(&self.handles.leftovers).await
                 {
                     tracing::debug!(%error, "the network of a former name stays for now");
                 }
@@ -132,7 +132,11 @@ impl Manager {
             Err(error) => {
                 self.network = NetworkState::Wanted;
                 self.network_retry.back_off();
-                if self.shared.set_bridge(&Bridge::Failed(error.to_string())) {
+                if self
+                    .handles
+                    .addresses
+                    .set_bridge(&Bridge::Failed(error.to_string()))
+                {
                     tracing::warn!("cannot set up the pods' bridge; trying again every minute: {error}");
                 }
             }
@@ -142,9 +146,9 @@ impl Manager {
     fn have_network(&mut self, network: &Network, is_new: bool) {
         self.network_retry = Retry::seen();
         let was_there = std::mem::replace(&mut self.network, NetworkState::Ready) == NetworkState::Ready;
-        if self.shared.set_bridge(&Bridge::Ready) {
+        if self.handles.addresses.set_bridge(&Bridge::Ready) {
             tracing::info!(
-                network = self.shared.bridge_name(),
+                network = self.handles.addresses.bridge_name(),
                 cidr = network.cidr,
                 "pods have their bridge"
             );

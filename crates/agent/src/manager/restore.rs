@@ -9,12 +9,12 @@ impl Manager {
     /// No server has said in time what is to run: the checkpoint's word is taken for it.
     pub(super) async fn restore(&mut self) {
         let Some(saved) = self.saved.take() else { return };
-        if self.shared.link.answer() == Answer::Refused {
+        if self.handles.link.answer() == Answer::Refused {
             tracing::warn!("a server has refused this node: the pods that it ran before are not started");
             return;
         }
         let Some(owner) = saved.owner else { return };
-        let ours = &self.shared.config.node_name;
+        let ours = &self.handles.config.node_name;
         if owner.node_name != *ours {
             tracing::warn!(
                 theirs = owner.node_name,
@@ -22,11 +22,15 @@ impl Manager {
             );
             return;
         }
-        if let Err(ours) = self.shared.join_cluster(&owner.cluster_id) {
+        if let Err(ours) = self
+            .handles
+            .identity
+            .join_cluster(&owner.cluster_id, &self.handles.checkpoint)
+        {
             tracing::warn!(ours, "the checkpoint is another cluster's: it is not followed");
             return;
         }
-        self.shared.network.remember(saved.facts, saved.settings).await;
+        self.handles.network.remember(saved.facts, saved.settings).await;
         let pods = self.take_objects(saved.objects, &mut BTreeSet::new()).await;
         tracing::info!(
             pods = pods.len(),

@@ -12,7 +12,7 @@ use tokio::{
 };
 
 use super::Membership;
-use crate::{clock, shared::Shared};
+use crate::{clock, outbox::Outbox};
 
 /// Interval between requests for the time while the node has a session.
 const ASK_EVERY: Duration = Duration::from_secs(6 * 3600);
@@ -61,19 +61,19 @@ impl Membership {
     }
 
     /// Follows the servers' time, and reports a machine whose clock differs; runs for ever.
-    pub(crate) async fn follow_clock(&self, shared: &Shared) {
+    pub(crate) async fn follow_clock(&self, outbox: &Outbox) {
         loop {
             let delay = Duration::from_secs_f64(rand::rng().random_range(SPREAD));
             sleep(delay).await;
             if let Ok(time) = skep_trust::server_time(&self.wire, &self.servers.all(), &self.tls).await {
                 self.clock.set(time);
-                self.report_skew(shared, time);
+                self.report_skew(outbox, time);
             }
             _ = timeout(ASK_EVERY, self.clock.session_failed.notified()).await;
         }
     }
 
-    fn report_skew(&self, shared: &Shared, servers: Time) {
+    fn report_skew(&self, outbox: &Outbox, servers: Time) {
         let own = clock::now();
         if own.since(servers).max(servers.since(own)) <= SKEW_MAX {
             return;
@@ -84,7 +84,7 @@ impl Membership {
             servers.whole_secs()
         );
         tracing::warn!("{message}");
-        shared.outbox.event(EventReport {
+        outbox.event(EventReport {
             kind: "Node".to_owned(),
             name: self.node_name.clone(),
             warning: true,

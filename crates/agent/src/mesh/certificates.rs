@@ -19,8 +19,8 @@ use tokio::{
 };
 use tonic::Status;
 
-use super::{Context, lock};
-use crate::{link::Upstream, session::Connection, shared::Shared};
+use super::{Context, Handles, lock};
+use crate::{link::Upstream, session::Connection};
 
 /// By the monotonic clock: the node's date may be wrong.
 const RENEW_AFTER: Duration = Duration::from_secs(24 * 3600);
@@ -63,22 +63,22 @@ struct Stored {
 }
 
 /// Runs for ever; without certificates, it sets no timer.
-pub(super) async fn keep(shared: &Shared, context: &Context) {
-    let (certificates, mut upstream) = (&context.certificates, shared.link.upstream());
-    certificates.restore(&shared.checkpoint.take_mesh());
+pub(super) async fn keep(handles: &Handles, context: &Context) {
+    let (certificates, mut upstream) = (&context.certificates, handles.link.upstream());
+    certificates.restore(&handles.checkpoint.take_mesh());
     context.changes.send_replace(());
     let (mut retry, mut pruned) = (RETRY_MIN, Instant::now());
     loop {
         let session = upstream.borrow_and_update().clone();
-        let renewed = renew_due(context, &shared.config.node_name, session).await;
+        let renewed = renew_due(context, &handles.config.node_name, session).await;
         let mut has_changed = renewed.contains(&true);
         // Without a server, a certificate that is needed again could not be replaced.
-        if pruned.elapsed() >= CHECK_EVERY && shared.link.is_up() {
+        if pruned.elapsed() >= CHECK_EVERY && handles.link.is_up() {
             has_changed |= certificates.prune();
             pruned = Instant::now();
         }
         if has_changed {
-            shared.checkpoint.put_mesh(&certificates.stored());
+            handles.checkpoint.put_mesh(&certificates.stored());
         }
         let has_failed = renewed.contains(&false);
         let pause = if has_failed { retry } else { CHECK_EVERY };

@@ -12,11 +12,11 @@ use skep_trust::WorkloadTls;
 use tokio::sync::watch;
 
 use super::{certificates::Certificates, lock};
-use crate::{error::with_causes, network::Refusals, pod::Note, shared::Shared};
+use crate::{error::with_causes, network::Refusals, node::Events, pod::Note};
 
 /// State shared by the proxies of a node.
 pub(super) struct Context {
-    pub(super) agent: OnceLock<Weak<Shared>>,
+    pub(super) events: OnceLock<Arc<Events>>,
     pub(super) certificates: Certificates,
     /// Signals new facts and certificates.
     pub(super) changes: watch::Sender<()>,
@@ -37,7 +37,7 @@ pub(super) struct View {
 impl Context {
     pub(super) fn new(planner: Arc<RwLock<Planner>>) -> Self {
         Self {
-            agent: OnceLock::new(),
+            events: OnceLock::new(),
             certificates: Certificates::default(),
             changes: watch::Sender::default(),
             planner,
@@ -81,7 +81,7 @@ impl Context {
 
     /// Records a rate-limited event of a pod, or else of the node.
     pub(super) fn warn(&self, pod: Option<&Pod>, error: &Error) {
-        let Some(agent) = self.agent.get().and_then(Weak::upgrade) else {
+        let Some(events) = self.events.get() else {
             return;
         };
         let (uid, message) = (pod.map_or("", |pod| &pod.metadata.uid), with_causes(error));
@@ -93,7 +93,7 @@ impl Context {
             _ => "MutualTLSFailed",
         };
         match pod {
-            Some(pod) => agent.event(
+            Some(pod) => events.pod(
                 pod,
                 Note {
                     warning: true,
@@ -102,7 +102,7 @@ impl Context {
                     ..Note::default()
                 },
             ),
-            None => agent.node_event(true, reason, message),
+            None => events.node(true, reason, message),
         }
     }
 }

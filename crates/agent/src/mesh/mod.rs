@@ -17,7 +17,16 @@ use skep_network::{Planner, mesh::Policy};
 use skep_proto::Flow;
 
 use self::{certificates::Slot, context::Context, pod::PodProxy};
-use crate::shared::Shared;
+use crate::{AgentConfig, checkpoint::Checkpoint, link::Link, network::Network, node::Events};
+
+/// The handles used by certificate renewal.
+pub(crate) struct Handles {
+    pub(crate) config: Arc<AgentConfig>,
+    pub(crate) events: Arc<Events>,
+    pub(crate) link: Arc<Link>,
+    pub(crate) checkpoint: Arc<Checkpoint>,
+    pub(crate) network: Arc<Network>,
+}
 
 /// The proxies of a node.
 pub(crate) struct Mesh {
@@ -28,10 +37,10 @@ pub(crate) struct Mesh {
 }
 
 /// Obtains and renews certificates, and lets the proxies record events.
-pub(crate) async fn run(shared: Arc<Shared>) {
-    let context = &shared.network.mesh.context;
-    context.agent.get_or_init(|| Arc::downgrade(&shared));
-    certificates::keep(&shared, context).await;
+pub(crate) async fn run(handles: Arc<Handles>) {
+    let context = &handles.network.mesh.context;
+    context.events.get_or_init(|| Arc::clone(&handles.events));
+    certificates::keep(&handles, context).await;
 }
 
 impl Mesh {

@@ -48,13 +48,13 @@ pub(super) fn settings(told: Option<&NetworkSettings>, block: &str) -> Settings 
 impl Keeper {
     /// Takes in a message of a server.
     pub(super) fn learn(&mut self, message: NetworkFacts) {
-        let shared = Arc::clone(&self.shared);
-        let checkpoint = &shared.checkpoint;
+        let handles = Arc::clone(&self.handles);
+        let checkpoint = &handles.checkpoint;
         if let Some(settings) = message.settings {
             checkpoint.put_settings(&settings);
             self.set_settings(settings);
         }
-        let mut planner = shared.network.change();
+        let mut planner = handles.network.change();
         if message.snapshot {
             planner.begin_snapshot();
             checkpoint.begin_facts();
@@ -64,7 +64,7 @@ impl Keeper {
             match convert::from_struct(document) {
                 Ok(object) => {
                     planner.set(&object);
-                    shared.ingress.put(&object);
+                    handles.ingress.put(&object);
                     checkpoint.put_fact(&object);
                 }
                 Err(error) => {
@@ -82,7 +82,7 @@ impl Keeper {
             if let Some(kind) = Kind::from_name(&kind) {
                 let key = ObjectKey::new(namespace, name);
                 planner.remove(kind, &key);
-                shared.ingress.remove(kind, &key);
+                handles.ingress.remove(kind, &key);
                 checkpoint.remove_fact(kind, &key);
             }
         }
@@ -96,7 +96,7 @@ impl Keeper {
         }
         drop(planner);
         self.know(message.revision);
-        shared.ingress.know(message.revision, is_snapshot);
+        handles.ingress.know(message.revision, is_snapshot);
     }
 
     /// Goes on with what was known when the agent ended.
@@ -104,14 +104,14 @@ impl Keeper {
         if let Some(settings) = settings {
             self.set_settings(settings);
         }
-        let mut planner = self.shared.network.change();
+        let mut planner = self.handles.network.change();
         planner.begin_snapshot();
         facts.iter().for_each(|object| planner.set(object));
         planner.end_snapshot();
         drop(planner);
-        self.shared.ingress.know(0, true);
+        self.handles.ingress.know(0, true);
         // Others follow the facts by it.
-        self.shared.network.revisions.known.send_modify(|_| {});
+        self.handles.network.revisions.known.send_modify(|_| {});
     }
 
     /// Begins anew where the settings have changed: all else is told after them.
@@ -125,7 +125,7 @@ impl Keeper {
     /// No server has told anything, as those of earlier releases: there is nothing but the node's own pods.
     pub(super) fn go_without(&mut self) {
         self.replan();
-        let mut planner = self.shared.network.change();
+        let mut planner = self.handles.network.change();
         planner.begin_snapshot();
         planner.end_snapshot();
     }
@@ -133,11 +133,11 @@ impl Keeper {
     /// Begins anew with the present settings and pods.
     fn replan(&mut self) {
         let settings = settings(self.settings.as_ref(), self.block.as_deref().unwrap_or_default());
-        let mut planner = Planner::new(&self.shared.config.node_name, settings);
+        let mut planner = Planner::new(&self.handles.config.node_name, settings);
         for member in self.members.values() {
             planner.add_pod(&member.pod, member.interface.address);
         }
-        *self.shared.network.change() = planner;
+        *self.handles.network.change() = planner;
         (self.is_prepared, self.has_rules) = (false, false);
     }
 }

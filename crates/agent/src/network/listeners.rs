@@ -10,8 +10,8 @@ use skep_network::{
 use skep_proto::EventReport;
 use tokio::time::Instant;
 
-use super::alarm::Alarm;
-use crate::{clock, shared::Shared};
+use super::{Network, alarm::Alarm, keeper::Handles};
+use crate::{AgentConfig, clock, ingress::Ingress, outbox::Outbox};
 
 /// How often the listeners are read while a Service wants a port of the node.
 const LOOK_EVERY: Duration = Duration::from_secs(5);
@@ -31,13 +31,13 @@ pub(super) struct Listeners {
 
 impl Listeners {
     /// To be called before each plan, so that a new Service does not have a program's port even for a moment.
-    pub(super) async fn follow(&mut self, shared: &Shared) {
-        let wanted = shared.network.planner().wanted_ports();
+    pub(super) async fn follow(&mut self, handles: &Handles) {
+        let wanted = handles.network.planner().wanted_ports();
         let is_due = self.looked.is_none_or(|looked| looked.elapsed() >= LOOK_EVERY);
         if !wanted.is_empty() && (is_due || wanted != self.wanted) {
             self.looked = Some(Instant::now());
-            match shared.network.dataplane.listeners().await {
-                Ok(listeners) => set(shared, listeners),
+            match handles.network.dataplane.listeners().await {
+                Ok(listeners) => set(&handles.network, &handles.ingress, listeners),
                 Err(error) => tracing::warn!(%error, "cannot read the ports on which the machine listens"),
             }
         }
@@ -45,10 +45,10 @@ impl Listeners {
             self.alarm.set(LOOK_EVERY.saturating_sub(looked.elapsed()));
         }
         self.wanted = wanted;
-        self.report(shared);
+        self.report(&handles.config, &handles.outbox, &handles.network);
     }
 
-    fn report(&mut self, shared: &Shared) {
+    fn report(&mut self, config: &AgentConfig, outbox: &Outbox, network: &Network) {
         if self
             .repeated
             .is_none_or(|repeated| repeated.elapsed() >= REPORT_EVERY)
@@ -56,21 +56,21 @@ impl Listeners {
             self.repeated = Some(Instant::now());
             self.reported.clear();
         }
-        let conflicts = shared.network.planner().port_conflicts();
+        let conflicts = network.planner().port_conflicts();
         for conflict in conflicts.difference(&self.reported) {
-            shared.outbox.event(event(&shared.config.node_name, conflict));
+            outbox.event(event(&config.node_name, conflict));
         }
         self.reported = conflicts;
     }
 }
 
 /// The proxy for Ingresses is left out: servers decide between it and Services.
-fn set(shared: &Shared, mut listeners: Ports) {
-    let proxy = shared.ingress.standing().unwrap_or_default();
+fn set(network: &Network, ingress: &Ingress, mut listeners: Ports) {
+    let proxy = ingress.standing().unwrap_or_default();
     for port in [proxy.http_port, proxy.https_port] {
         listeners.remove(&(number(Protocol::Tcp), u16::try_from(port).unwrap_or_default()));
     }
-    shared.network.change().set_listeners(listeners);
+    network.change().set_listeners(listeners);
 }
 
 fn event(node: &str, conflict: &PortConflict) -> EventReport {

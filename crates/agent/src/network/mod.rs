@@ -29,7 +29,12 @@ use skep_network::{Planner, facts::Facts, links::interface_of, names::ResolvConf
 use skep_proto::{NetworkFacts, NetworkSettings};
 use tokio::sync::{Notify, mpsc, oneshot, watch};
 
-pub(crate) use self::{begun::has_begun, keeper::Keeper, refusals::Refusals, sweep::sweep_connections};
+pub(crate) use self::{
+    begun::has_begun,
+    keeper::{Handles, Keeper},
+    refusals::Refusals,
+    sweep::sweep_connections,
+};
 use self::{drain::Revisions, host_ports::HostPorts, resolver::Names};
 use crate::{AgentConfig, error::with_causes, mesh::Mesh, spec::service_links};
 

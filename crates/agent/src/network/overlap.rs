@@ -3,11 +3,12 @@
 
 use skep_dataplane::NodeNetwork;
 
-use crate::shared::Shared;
+use super::Network;
+use crate::node::Events;
 
 /// Logs each overlap, and records it as an event of the node.
-pub(super) async fn report(shared: &Shared, node: &NodeNetwork) {
-    let networks = match shared.network.dataplane.networks().await {
+pub(super) async fn report(events: &Events, network: &Network, node: &NodeNetwork) {
+    let networks = match network.dataplane.networks().await {
         Ok(networks) => networks,
         Err(error) => return tracing::warn!(%error, "overlapping networks go unnoticed"),
     };
@@ -19,7 +20,7 @@ pub(super) async fn report(shared: &Shared, node: &NodeNetwork) {
                      machines with addresses in both; renumber the network, or create the cluster with another --{kind}-cidr"
                 );
                 tracing::warn!("{message}");
-                shared.node_event(true, "NetworkOverlap", message);
+                events.node(true, "NetworkOverlap", message);
             }
         }
     }

@@ -12,14 +12,14 @@ use futures::FutureExt;
 use skep_dataplane::Stale;
 use skep_network::Planner;
 
-use crate::shared::Shared;
+use super::Network;
 
 const DEBOUNCE: Duration = Duration::from_millis(500);
 const UDP: u8 = 17;
 
 /// Runs for ever. A change during a sweep causes another.
-pub(crate) async fn sweep_connections(shared: Arc<Shared>) {
-    let network = &shared.network;
+pub(crate) async fn sweep_connections(network: Arc<Network>) {
+    let network = &network;
     loop {
         network.rules_changed.notified().await;
         tokio::time::sleep(DEBOUNCE).await;

@@ -7,7 +7,7 @@ use skep_api::{ConditionStatus, NodeCondition, NodeConditionType, Time};
 use crate::{
     engine::EngineState,
     eviction::{Pressure, Pressures},
-    shared::Bridge,
+    node::Bridge,
 };
 
 /// A shorter outage of the engine is not reported.

@@ -8,7 +8,7 @@ use std::{
 use tokio::sync::watch;
 
 use super::{MachineFacts, address::Hints, interfaces::source_for};
-use crate::{AgentConfig, shared::Shared};
+use crate::AgentConfig;
 
 /// The latest facts about the machine.
 pub(crate) struct Machine {
@@ -23,6 +23,16 @@ struct Server {
     address: Option<IpAddr>,
     /// The local address of the connection to it.
     source: Option<IpAddr>,
+}
+
+/// How the node's address and uplink differ after a refresh.
+pub(crate) struct MachineChange {
+    pub(crate) old: Option<Ipv4Addr>,
+    pub(crate) new: Option<Ipv4Addr>,
+    /// The uplink has changed.
+    pub(crate) has_moved: bool,
+    /// The old address was chosen before the first connection to a server.
+    pub(crate) was_guessed: bool,
 }
 
 impl Machine {
@@ -52,6 +62,36 @@ impl Machine {
         self.facts.borrow().address()
     }
 
+    /// Reads the facts again; `None` if they are unchanged. No address in `excluded` becomes the node's.
+    pub(crate) fn refresh(
+        &self,
+        config: &AgentConfig,
+        connection: Option<(IpAddr, IpAddr)>,
+        excluded: Vec<Ipv4Addr>,
+    ) -> Option<MachineChange> {
+        let mut server = self.server.lock().unwrap_or_else(PoisonError::into_inner);
+        let was_guessed = connection.is_some() && server.source.is_none();
+        if let Some((source, address)) = connection.filter(|(source, _)| !source.is_loopback()) {
+            (server.source, server.address) = (Some(source), Some(address));
+        }
+        let mut hints = server.hints();
+        hints.excluded = excluded;
+        let before = self.facts();
+        let facts = MachineFacts::read(config, &hints, &before);
+        if facts == *before {
+            return None;
+        }
+        let (old, new) = (before.address(), facts.address());
+        let has_moved = facts.uplink != before.uplink;
+        self.facts.send_replace(Arc::new(facts));
+        Some(MachineChange {
+            old,
+            new,
+            has_moved,
+            was_guessed,
+        })
+    }
+
     /// Waits until the node's address is another than `known`.
     pub(crate) async fn address_differs(&self, known: Option<Ipv4Addr>) {
         let mut facts = self.subscribe();
@@ -68,45 +108,4 @@ impl Server {
             excluded: Vec::new(),
         }
     }
-}
-
-/// Reads the facts again, given the local and the remote address of a new connection to a server, if there is one. True if
-/// the node's address has changed.
-pub(crate) fn refresh(shared: &Shared, connection: Option<(IpAddr, IpAddr)>) -> bool {
-    let machine = &shared.machine;
-    let mut server = machine.server.lock().unwrap_or_else(PoisonError::into_inner);
-    let was_guessed = connection.is_some() && server.source.is_none();
-    if let Some((source, address)) = connection.filter(|(source, _)| !source.is_loopback()) {
-        (server.source, server.address) = (Some(source), Some(address));
-    }
-    let mut hints = server.hints();
-    let announced = shared.announced().into_iter();
-    hints.excluded = announced.filter_map(|address| address.parse().ok()).collect();
-    hints.excluded.extend(shared.block().map(|(_, gateway)| gateway));
-    let before = machine.facts();
-    let facts = MachineFacts::read(&shared.config, &hints, &before);
-    if facts == *before {
-        return false;
-    }
-    let (old, new) = (before.address(), facts.address());
-    let has_moved = facts.uplink != before.uplink;
-    machine.facts.send_replace(Arc::new(facts));
-    shared.node_changed.notify_one();
-    if has_moved {
-        shared.network.prepare_again();
-    }
-    if old != new {
-        let text =
-            |address: Option<Ipv4Addr>| address.map_or("none".to_owned(), |address| address.to_string());
-        let message = format!(
-            "the node's address has changed from {} to {}",
-            text(old),
-            text(new)
-        );
-        tracing::info!("{message}");
-        if !was_guessed {
-            shared.node_event(new.is_none(), "NodeAddressChanged", message);
-        }
-    }
-    old != new
 }

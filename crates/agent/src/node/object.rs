@@ -1,19 +1,14 @@
 //! Builds the Node object.
 
-use skep_api::Struct;
 use skep_api::{
     ConditionStatus, ContainerImage, Node, NodeAddress, NodeAddressType, NodeCondition, NodeConditionType,
-    NodeIngress, NodeStatus, StorageDriver, Time, convert, node_label, well_known::HOSTNAME,
+    NodeIngress, NodeStatus, StorageDriver, Struct, Time, convert, node_label, well_known::HOSTNAME,
 };
 
-use super::{MachineFacts, conditions::conditions};
+use super::{MachineFacts, conditions::conditions, reporter::Handles};
 use crate::{
-    AgentConfig, clock,
-    devices::Devices,
-    engine::EngineState,
-    eviction::Pressures,
+    AgentConfig, clock, devices::Devices, engine::EngineState, eviction::Pressures, node::Bridge,
     runtime::ImageInfo,
-    shared::{Bridge, Shared},
 };
 
 /// The most reported images, largest first, as in Kubernetes.
@@ -43,25 +38,25 @@ pub(super) struct NodeView<'a> {
 }
 
 /// The Node for registration, before the images are known.
-pub(crate) fn hello(shared: &Shared, engine: &EngineState) -> Struct {
-    let (facts, pressures) = (shared.machine.facts(), shared.pressures());
+pub(crate) fn hello(handles: &Handles, engine: &EngineState) -> Struct {
+    let (facts, pressures) = (handles.machine.facts(), handles.health.pressures());
     let view = NodeView {
-        config: &shared.config,
-        devices: &shared.devices,
+        config: &handles.config,
+        devices: &handles.devices,
         facts: &facts,
-        host_ip: shared.host_ip(),
-        barred: shared.home.barred(),
+        host_ip: handles.addresses.host_ip(),
+        barred: handles.health.barred(),
         engine,
         bridge: &Bridge::Untried,
         pressures: &pressures,
         trouble: None,
         images: &[],
-        ingress: shared.ingress.standing(),
+        ingress: handles.ingress.standing(),
         announced: Vec::new(),
         before: &[],
     };
     let mut node = node(&view, clock::now());
-    if shared.connects_pods() && shared.config.ingress.is_none() {
+    if handles.config.connects_pods() && handles.config.ingress.is_none() {
         let key = skep_network::facts::NO_INGRESS.to_owned();
         node.metadata.annotations.insert(key, "true".to_owned());
     }

@@ -5,8 +5,8 @@ use std::{process::Stdio, sync::Arc};
 use skep_api::{Node, autoscaling::POWER_OFF};
 use tokio::process::Command;
 
-use super::facts::boot_id;
-use crate::shared::Shared;
+use super::{Events, facts::boot_id};
+use crate::AgentConfig;
 
 /// Runs the command once for each request.
 #[derive(Default)]
@@ -16,23 +16,23 @@ pub(crate) struct Power {
 
 impl Power {
     /// Follows the node as a server has sent it; a checkpoint's copy may hold a request that was withdrawn.
-    pub(crate) fn follow(&mut self, shared: &Arc<Shared>, node: &Node) {
+    pub(crate) fn follow(&mut self, config: &AgentConfig, events: &Arc<Events>, node: &Node) {
         let is_requested = node
             .metadata
             .annotations
             .get(POWER_OFF)
             .is_some_and(|boot| *boot == boot_id());
         let was_requested = std::mem::replace(&mut self.is_requested, is_requested);
-        if let Some(command) = &shared.config.power_off_command
+        if let Some(command) = &config.power_off_command
             && is_requested
             && !was_requested
         {
-            tokio::spawn(power_off(shared.clone(), command.clone()));
+            tokio::spawn(power_off(Arc::clone(events), command.clone()));
         }
     }
 }
 
-async fn power_off(shared: Arc<Shared>, command: String) {
+async fn power_off(events: Arc<Events>, command: String) {
     tracing::info!(command, "powering off for the node autoscaler");
     let why = match Command::new("/bin/sh")
         .args(["-c", &command])
@@ -44,7 +44,7 @@ async fn power_off(shared: Arc<Shared>, command: String) {
         Ok(status) => status.to_string(),
         Err(error) => error.to_string(),
     };
-    shared.node_event(
+    events.node(
         true,
         "PowerOffFailed",
         format!("--power-off-command has failed: {why}"),

@@ -1,26 +1,51 @@
 //! Reports the node's status: measured every few seconds, sent after a change and every five minutes.
 
-use std::{sync::Arc, sync::atomic::Ordering, time::Duration};
+use std::{
+    sync::{Arc, atomic::Ordering},
+    time::Duration,
+};
 
-use skep_api::Struct;
-use skep_api::{Node, NodeCondition, convert};
+use skep_api::{Node, NodeCondition, Struct, convert};
 use tokio::{
     sync::watch,
     time::{Instant, MissedTickBehavior},
 };
 
 use super::{
+    Machine, MachineMonitor, NodeHealth, PodAddresses,
     conditions::ENGINE_PATIENCE,
     object::{NodeView, node},
 };
-use crate::{clock, engine::EngineState, runtime::ImageInfo, shared::Shared};
+use crate::{
+    AgentConfig, clock,
+    devices::Devices,
+    engine::EngineState,
+    images::Images,
+    ingress::Ingress,
+    outbox::Outbox,
+    runtime::{ImageInfo, Runtime},
+};
 
 const MEASURED_EVERY: Duration = Duration::from_secs(10);
 const TOLD_EVERY: Duration = Duration::from_secs(300);
 const IMAGES_EVERY: Duration = Duration::from_secs(300);
 
+/// The handles used by the node's status report.
+pub(crate) struct Handles {
+    pub(crate) config: Arc<AgentConfig>,
+    pub(crate) health: Arc<NodeHealth>,
+    pub(crate) machine: Arc<Machine>,
+    pub(crate) addresses: Arc<PodAddresses>,
+    pub(crate) outbox: Arc<Outbox>,
+    pub(crate) runtime: Arc<dyn Runtime>,
+    pub(crate) images: Arc<Images>,
+    pub(crate) devices: Arc<Devices>,
+    pub(crate) ingress: Arc<Ingress>,
+    pub(crate) machine_monitor: Arc<MachineMonitor>,
+}
+
 struct Reporter {
-    shared: Arc<Shared>,
+    handles: Arc<Handles>,
     engine: watch::Receiver<EngineState>,
     hello: watch::Sender<Struct>,
     images: Vec<ImageInfo>,
@@ -31,7 +56,7 @@ struct Reporter {
 
 /// Runs for ever. `hello` has the Node for registration.
 pub(crate) async fn report(
-    shared: Arc<Shared>,
+    handles: Arc<Handles>,
     mut engine: watch::Receiver<EngineState>,
     hello: watch::Sender<Struct>,
 ) {
@@ -39,7 +64,7 @@ pub(crate) async fn report(
     tick.set_missed_tick_behavior(MissedTickBehavior::Delay);
     engine.mark_unchanged();
     let mut reporter = Reporter {
-        shared: Arc::clone(&shared),
+        handles: Arc::clone(&handles),
         engine: engine.clone(),
         hello,
         images: Vec::new(),
@@ -51,9 +76,9 @@ pub(crate) async fn report(
         let away = engine.borrow().away.is_some();
         tokio::select! {
                    _ = tick.tick() => {
-        super::refresh(&shared, None);
+        super::refresh(&handles.machine_monitor, None);
         }
-                   () = shared.node_changed.notified() => {}
+                   () = handles.health.changed.notified() => {}
                    changed = engine.changed() => if changed.is_err() { return },
                    // Reports again when the engine's outage has lasted long enough to matter.
                    () = tokio::time::sleep(ENGINE_PATIENCE), if away => {}
@@ -67,27 +92,27 @@ impl Reporter {
         if engine.away.is_none() && engine.info.is_some() {
             self.list_images().await;
         }
-        let pressures = self.shared.pressures();
-        let facts = self.shared.machine.facts();
-        let bridge = self.shared.bridge();
-        let trouble = self.shared.trouble();
+        let pressures = self.handles.health.pressures();
+        let facts = self.handles.machine.facts();
+        let bridge = self.handles.addresses.bridge();
+        let trouble = self.handles.health.trouble();
         let before: &[NodeCondition] = self
             .told
             .as_ref()
             .map_or(&[], |(_, node)| &node.status.conditions);
         let view = NodeView {
-            config: &self.shared.config,
-            devices: &self.shared.devices,
+            config: &self.handles.config,
+            devices: &self.handles.devices,
             facts: &facts,
-            host_ip: self.shared.host_ip(),
-            barred: self.shared.home.barred(),
+            host_ip: self.handles.addresses.host_ip(),
+            barred: self.handles.health.barred(),
             engine: &engine,
             bridge: &bridge,
             pressures: &pressures,
             trouble: trouble.as_deref(),
             images: &self.images,
-            ingress: self.shared.ingress.standing(),
-            announced: self.shared.announced(),
+            ingress: self.handles.ingress.standing(),
+            announced: self.handles.addresses.announced(),
             before,
         };
         let node = node(&view, clock::now());
@@ -98,21 +123,21 @@ impl Reporter {
         if is_due {
             let document = convert::to_struct(&node.clone().into());
             self.hello.send_replace(document.clone());
-            self.shared.outbox.node(document);
+            self.handles.outbox.node(document);
             self.told = Some((Instant::now(), node));
         }
     }
 
     /// Listing images is expensive: only after a change, and every five minutes.
     async fn list_images(&mut self) {
-        let changes = self.shared.image_changes.load(Ordering::Relaxed);
+        let changes = self.handles.images.changes.load(Ordering::Relaxed);
         let is_fresh = self
             .listed
             .is_some_and(|(at, known)| known == changes && at.elapsed() < IMAGES_EVERY);
         if is_fresh {
             return;
         }
-        if let Ok(images) = self.shared.runtime.images().await {
+        if let Ok(images) = self.handles.runtime.images().await {
             self.images = images;
             self.listed = Some((Instant::now(), changes));
         }

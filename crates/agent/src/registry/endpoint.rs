@@ -11,21 +11,21 @@ use skep_registry::{
 use tokio::net::TcpListener;
 
 use super::Resolver;
-use crate::shared::Shared;
+use crate::images::Images;
 
 const BIND_RETRY: Duration = Duration::from_secs(60);
 
 struct ClusterCatalog(Node);
 
 /// Runs for ever. Pods do not depend on this port.
-pub(crate) async fn serve(shared: Arc<Shared>, address: SocketAddr) {
+pub(crate) async fn serve(images: Arc<Images>, exchange: skep_exchange::Node, address: SocketAddr) {
     let listener = listen(address).await;
-    if let Some(registry) = &shared.images.registry {
+    if let Some(registry) = &images.registry {
         registry.address.get_or_init(|| address);
     }
     // Local users are anonymous: they must not borrow the machine's credentials.
-    let source = Resolver::new(shared.exchange.clone(), Auth::Anonymous);
-    let catalog = ClusterCatalog(shared.exchange.clone());
+    let source = Resolver::new(exchange.clone(), Auth::Anonymous);
+    let catalog = ClusterCatalog(exchange.clone());
     match Box::pin(Server::new(Arc::new(source), Some(Arc::new(catalog))).run(listener)).await {}
 }
 

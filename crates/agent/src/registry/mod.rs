@@ -15,7 +15,7 @@ use tokio::sync::RwLock;
 
 pub(crate) use self::endpoint::serve;
 use self::resolver::Resolver;
-use crate::{runtime::Credentials, shared::Shared};
+use crate::runtime::Credentials;
 
 /// State shared by pulls, the endpoint and the collector.
 pub(crate) struct Registry {
@@ -51,8 +51,8 @@ impl Registry {
 }
 
 /// The manifests and signatures that a pod with these credentials may read.
-pub(crate) fn source(shared: &Shared, credentials: Option<Credentials>) -> Arc<dyn Source> {
-    Arc::new(Resolver::new(shared.exchange.clone(), auth(credentials)))
+pub(crate) fn source(exchange: &skep_exchange::Node, credentials: Option<Credentials>) -> Arc<dyn Source> {
+    Arc::new(Resolver::new(exchange.clone(), auth(credentials)))
 }
 
 /// Without a pull secret, the machine's credentials count, as with the kubelet.

@@ -9,7 +9,7 @@ use crate::{
 };
 
 pub(super) async fn serve(tunnel: &mut Tunnel, start: &AttachStart) -> Result<(), Refusal> {
-    let runs = streams::runs(&tunnel.shared, &tunnel.pod_uid, &start.container).await?;
+    let runs = streams::runs(&tunnel.handles.streams, &tunnel.pod_uid, &start.container).await?;
     let run = runs
         .first()
         .ok_or_else(|| Refusal::new("BadRequest", "the container has not started"))?;
@@ -17,7 +17,7 @@ pub(super) async fn serve(tunnel: &mut Tunnel, start: &AttachStart) -> Result<()
         stdin: start.stdin,
         replay: start.replay,
     };
-    let attached = tunnel.shared.runtime.attach(&run.id, spec).await;
+    let attached = tunnel.handles.runtime.attach(&run.id, spec).await;
     let attached = attached.map_err(|error| Refusal::engine(&error))?;
     tunnel.send(Up::Opened(Opened::default())).await;
     exec::transfer(tunnel, attached).await

@@ -13,7 +13,7 @@ pub(super) async fn serve(tunnel: &mut Tunnel) -> Result<(), Refusal> {
     };
     let request = BlobRequest::decode(encoded.as_slice())
         .map_err(|error| Refusal::new("BadRequest", error.to_string()))?;
-    let reply = Box::pin(tunnel.shared.exchange.answer(request)).await;
+    let reply = Box::pin(tunnel.handles.exchange.answer(request)).await;
     tunnel.send(Up::Stdout(reply.encode_to_vec())).await;
     Ok(())
 }

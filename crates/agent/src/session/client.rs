@@ -16,12 +16,23 @@ use tokio_stream::wrappers::ReceiverStream;
 use tonic::Streaming;
 
 use super::{
+    TunnelHandles,
     connect::{DialError, Dialer, node_client},
     pace::Pace,
     tunnel::Tunnels,
 };
 use crate::{
-    AgentError, clock, error::with_causes, link::Answer, membership::Membership, node, shared::Shared,
+    AgentConfig, AgentError,
+    alerts::Alerts,
+    checkpoint::Checkpoint,
+    clock,
+    error::with_causes,
+    home::Home,
+    link::{Answer, Link},
+    membership::Membership,
+    network::Network,
+    node::{self, MachineMonitor, NodeHealth},
+    outbox::Outbox,
 };
 
 /// Changes that come this close together ride in one message.
@@ -36,9 +47,23 @@ const WELCOME_TIMEOUT: Duration = Duration::from_secs(10);
 /// How long the registration waits for a Node with the new address.
 const NODE_TIMEOUT: Duration = Duration::from_secs(2);
 
+/// The handles used by the session.
+pub(crate) struct Handles {
+    pub(crate) config: Arc<AgentConfig>,
+    pub(crate) identity: Arc<Home>,
+    pub(crate) health: Arc<NodeHealth>,
+    pub(crate) outbox: Arc<Outbox>,
+    pub(crate) link: Arc<Link>,
+    pub(crate) checkpoint: Arc<Checkpoint>,
+    pub(crate) network: Arc<Network>,
+    pub(crate) alerts: Arc<Alerts>,
+    pub(crate) machine_monitor: Arc<MachineMonitor>,
+    pub(crate) tunnel: Arc<TunnelHandles>,
+}
+
 /// Keeps a session with the server.
 pub(crate) struct Session {
-    shared: Arc<Shared>,
+    handles: Arc<Handles>,
     dialer: Dialer,
     membership: Option<Arc<Membership>>,
     assignments: mpsc::Sender<Assignments>,
@@ -88,14 +113,14 @@ impl Session {
     /// # Errors
     /// Where the server's address makes no sense.
     pub(crate) fn new(
-        shared: Arc<Shared>,
+        handles: Arc<Handles>,
         membership: Option<Arc<Membership>>,
         assignments: mpsc::Sender<Assignments>,
         node: watch::Receiver<Struct>,
     ) -> Result<Self, AgentError> {
-        let dialer = Dialer::new(&shared.config.server, membership.as_ref())?;
+        let dialer = Dialer::new(&handles.config.server, membership.as_ref())?;
         Ok(Self {
-            shared,
+            handles,
             dialer,
             membership,
             assignments,
@@ -115,7 +140,7 @@ impl Session {
             };
             pace.stood(self.stood_since.take().map(|since| since.elapsed()));
             let (server, why) = (self.dialer.target(), with_causes(&error));
-            self.shared.link.down(clock::now(), &why, answer(&error));
+            self.handles.link.down(clock::now(), &why, answer(&error));
             let pause = pace.failed(self.dialer.targets());
             let is_news = self.told.insert(server.clone(), why.clone()) != Some(why);
             if is_news || pace.is_worth_telling() {
@@ -145,7 +170,7 @@ impl Session {
         let server = self.dialer.target();
         let (connection, ends) = self.dialer.dial().await?;
         self.node.mark_unchanged();
-        if node::refresh(&self.shared, ends) {
+        if node::refresh(&self.handles.machine_monitor, ends) {
             // Otherwise other nodes would route to the wrong address for a moment.
             drop(tokio::time::timeout(NODE_TIMEOUT, self.node.changed()).await);
         }
@@ -157,20 +182,20 @@ impl Session {
         let answered = answered.map_err(|_| SessionError::NoWelcome)?;
         let mut down = answered.map_err(status)?.into_inner();
         let (heartbeat, beats) = watch::channel(self.welcome(&mut down).await?);
-        self.shared.outbox.restart();
-        self.shared.link.up(&server, connection);
+        self.handles.outbox.restart();
+        self.handles.link.up(&server, connection);
         self.stood_since = Some(Instant::now());
         tracing::info!(
-            cluster = self.shared.cluster(),
+            cluster = self.handles.identity.cluster(),
             server,
             "session with the server stands"
         );
         let mut writer = Writer {
-            shared: Arc::clone(&self.shared),
+            outbox: Arc::clone(&self.handles.outbox),
             up,
             sent: 0,
         };
-        let mut tunnels = Tunnels::new(Arc::clone(&self.shared), client);
+        let mut tunnels = Tunnels::new(Arc::clone(&self.handles.tunnel), client);
         tokio::select! {
             error = writer.run(beats) => Err(error),
             result = self.read(&mut down, &mut tunnels, &heartbeat) => result,
@@ -179,10 +204,10 @@ impl Session {
 
     fn hello(&mut self) -> AgentMessage {
         let hello = Hello {
-            node_name: self.shared.config.node_name.clone(),
+            node_name: self.handles.config.node_name.clone(),
             version: env!("CARGO_PKG_VERSION").to_owned(),
             node: Some(self.node.borrow_and_update().clone()),
-            network: self.shared.connects_pods(),
+            network: self.handles.config.connects_pods(),
             format: skep_api::format::NEWEST,
         };
         AgentMessage {
@@ -198,14 +223,17 @@ impl Session {
             return Err(SessionError::NoWelcome);
         };
         let theirs = &welcome.cluster_id;
-        let joined = self.shared.join_cluster(theirs);
+        let joined = self
+            .handles
+            .identity
+            .join_cluster(theirs, &self.handles.checkpoint);
         let joined = joined.map_err(|ours| SessionError::OtherCluster {
             ours,
             theirs: theirs.clone(),
         });
         // The server lists the node from its hello on: it is to say there why it takes no pods.
         let why = joined.as_ref().err().map(ToString::to_string);
-        self.shared.bar(OTHER_CLUSTER, why.as_deref());
+        self.handles.health.bar(OTHER_CLUSTER, why.as_deref());
         joined?;
         self.heed(&welcome);
         Ok(heartbeat_of(&welcome))
@@ -213,8 +241,8 @@ impl Session {
 
     /// Keeps what the server tells of itself and the others.
     fn heed(&self, welcome: &Welcome) {
-        self.shared.link.set_ca_bundle(&welcome.ca_bundle_pem);
-        self.shared.alerts.configure(welcome.alerts.as_ref());
+        self.handles.link.set_ca_bundle(&welcome.ca_bundle_pem);
+        self.handles.alerts.configure(welcome.alerts.as_ref());
         let Some(membership) = &self.membership else {
             return;
         };
@@ -240,21 +268,21 @@ impl Session {
             };
             match message.message {
                 Some(Down::Assignments(assignments)) => {
-                    self.shared.outbox.confirm(assignments.acknowledged);
+                    self.handles.outbox.confirm(assignments.acknowledged);
                     let taken = self.assignments.send(assignments).await;
                     if taken.is_err() {
                         return Ok(());
                     }
                 }
-                Some(Down::Ack(ack)) => self.shared.outbox.confirm(ack.messages),
+                Some(Down::Ack(ack)) => self.handles.outbox.confirm(ack.messages),
                 Some(Down::OpenTunnel(open)) => tunnels.open(open),
-                Some(Down::TellAgain(_)) => self.shared.outbox.tell_pods_again(),
+                Some(Down::TellAgain(_)) => self.handles.outbox.tell_pods_again(),
                 Some(Down::Welcome(welcome)) => {
                     self.heed(&welcome);
                     heartbeat.send_replace(heartbeat_of(&welcome));
                 }
-                Some(Down::Network(facts)) => self.shared.network.learn(facts).await,
-                Some(Down::NetworkSettled(settled)) => self.shared.network.settle(settled.revision),
+                Some(Down::Network(facts)) => self.handles.network.learn(facts).await,
+                Some(Down::NetworkSettled(settled)) => self.handles.network.settle(settled.revision),
                 None => {}
             }
         }
@@ -273,7 +301,7 @@ fn pause(heartbeat: Duration) -> Duration {
 
 /// Sends what the outbox has, and a heartbeat where it has nothing for a while.
 struct Writer {
-    shared: Arc<Shared>,
+    outbox: Arc<Outbox>,
     up: mpsc::Sender<AgentMessage>,
     /// Messages since hello.
     sent: u64,
@@ -282,13 +310,13 @@ struct Writer {
 impl Writer {
     async fn run(&mut self, heartbeat: watch::Receiver<Duration>) -> SessionError {
         loop {
-            while let Some(message) = self.shared.outbox.next(self.sent + 1) {
+            while let Some(message) = self.outbox.next(self.sent + 1) {
                 if self.send(message).await.is_err() {
                     return SessionError::Closed;
                 }
             }
             tokio::select! {
-                () = self.shared.outbox.changed() => tokio::time::sleep(COALESCE).await,
+                () = self.outbox.changed() => tokio::time::sleep(COALESCE).await,
                 () = tokio::time::sleep(pause(*heartbeat.borrow())) => {
                     let message = AgentMessage { message: Some(Up::Heartbeat(Heartbeat {})) };
                     if self.send(message).await.is_err() {

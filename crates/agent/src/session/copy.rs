@@ -10,15 +10,27 @@ use skep_proto::{CopyStart, Opened, Upload, tunnel_down::Message as Down, tunnel
 use super::tunnel::Tunnel;
 use crate::{
     archive::{self, Destination, Packed, Root},
-    runtime::Container,
-    shared::Shared,
+    roster::Roster,
+    runtime::{Container, Runtime},
     spec::{self, ContainerLabels},
     streams::{self, Refusal},
 };
 
 pub(super) async fn serve(tunnel: &mut Tunnel, start: CopyStart) -> Result<(), Refusal> {
-    let run = streams::running(&tunnel.shared, &tunnel.pod_uid, &start.pod, &start.container).await?;
-    let uid = configured_uid(&tunnel.shared, &tunnel.pod_uid, &run).await;
+    let run = streams::running(
+        &tunnel.handles.streams,
+        &tunnel.pod_uid,
+        &start.pod,
+        &start.container,
+    )
+    .await?;
+    let uid = configured_uid(
+        &tunnel.handles.roster,
+        &*tunnel.handles.runtime,
+        &tunnel.pod_uid,
+        &run,
+    )
+    .await;
     let root = Root::of_container(&run.id, run.pid, uid)
         .map_err(|error| Refusal::new("Internal", format!("cannot reach the container's files: {error}")))?;
     let path = start.path.into();
@@ -48,13 +60,18 @@ pub(super) async fn serve(tunnel: &mut Tunnel, start: CopyStart) -> Result<(), R
 }
 
 /// The uid that the container was created with; `None` if it is unknown, or a name that only the image resolves.
-async fn configured_uid(shared: &Shared, pod_uid: &str, run: &Container) -> Option<u32> {
-    let pods = shared.roster.all();
+async fn configured_uid(
+    roster: &Roster,
+    runtime: &dyn Runtime,
+    pod_uid: &str,
+    run: &Container,
+) -> Option<u32> {
+    let pods = roster.all();
     let pod = pods.iter().find(|pod| pod.metadata.uid == pod_uid)?;
     let container = pod
         .spec
         .container(&ContainerLabels::parse(&run.labels)?.container_name)?;
-    let image = shared.runtime.image(&run.image_id).await.ok()??;
+    let image = runtime.image(&run.image_id).await.ok()??;
     let stated = spec::user(pod, container, &image).ok()?;
     let user = if stated.is_empty() { &image.user } else { &stated };
     match user.split(':').next()? {

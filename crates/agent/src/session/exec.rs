@@ -14,7 +14,13 @@ pub(super) async fn serve(tunnel: &mut Tunnel, start: ExecStart) -> Result<(), R
     if start.command.is_empty() {
         return Err(Refusal::new("BadRequest", "name a command to run"));
     }
-    let run = streams::running(&tunnel.shared, &tunnel.pod_uid, &start.pod, &start.container).await?;
+    let run = streams::running(
+        &tunnel.handles.streams,
+        &tunnel.pod_uid,
+        &start.pod,
+        &start.container,
+    )
+    .await?;
     let size = u16::try_from(start.columns)
         .ok()
         .zip(u16::try_from(start.rows).ok());
@@ -26,7 +32,7 @@ pub(super) async fn serve(tunnel: &mut Tunnel, start: ExecStart) -> Result<(), R
         ..ExecSpec::default()
     };
     let exec = tunnel
-        .shared
+        .handles
         .runtime
         .exec(&run.id, &spec)
         .await

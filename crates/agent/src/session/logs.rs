@@ -7,7 +7,7 @@ use super::tunnel::Tunnel;
 use crate::streams::{self, Refusal};
 
 pub(super) async fn serve(tunnel: &mut Tunnel, request: &LogsRequest) -> Result<(), Refusal> {
-    let mut log = streams::log(&tunnel.shared, &tunnel.pod_uid, request).await?;
+    let mut log = streams::log(&tunnel.handles.streams, &tunnel.pod_uid, request).await?;
     loop {
         let chunk = tokio::select! {
             chunk = log.next() => chunk,

@@ -13,5 +13,6 @@ mod port_forward;
 mod tunnel;
 mod volume;
 
-pub(crate) use client::Session;
+pub(crate) use client::{Handles, Session};
 pub(crate) use connect::Connection;
+pub(crate) use tunnel::TunnelHandles;

@@ -16,22 +16,28 @@ use tokio::{
     time::timeout,
 };
 
-use super::{port_forward::PodNetwork, tunnel::Tunnel};
-use crate::{shared::Shared, streams::Refusal};
+use super::{
+    port_forward::PodNetwork,
+    tunnel::{Tunnel, TunnelHandles},
+};
+use crate::streams::Refusal;
 
 const TIMEOUT: Duration = Duration::from_secs(2);
 
 pub(super) async fn serve(tunnel: &mut Tunnel, task: PingTask) -> Result<(), Refusal> {
-    let (shared, uid) = (&tunnel.shared, &tunnel.pod_uid);
-    let pod = shared
+    let (handles, uid) = (&tunnel.handles, &tunnel.pod_uid);
+    let pod = handles
         .roster
         .all()
         .into_iter()
         .find(|pod| pod.metadata.uid == *uid);
-    let (Some(pod), Some(network)) = (pod, PodNetwork::find(shared, uid).await?) else {
+    let (Some(pod), Some(network)) = (
+        pod,
+        PodNetwork::find(&handles.addresses, &handles.streams, uid).await?,
+    ) else {
         return Err(Refusal::new("BadRequest", "the pod to ping from is not running"));
     };
-    let dns = timing(resolve(shared, &pod, &network, &task.dns_name)).await;
+    let dns = timing(resolve(handles, &pod, &network, &task.dns_name)).await;
     let round_trip = timing(round_trip(&network, &task)).await;
     let response = PingResponse {
         task: Some(task),
@@ -87,8 +93,13 @@ async fn echo(network: &PodNetwork, target: SocketAddr) -> io::Result<Duration> 
 }
 
 /// Asks the pod's first name server for an A record (RFC 1035).
-async fn resolve(shared: &Shared, pod: &Pod, network: &PodNetwork, name: &str) -> io::Result<Duration> {
-    if !shared.connects_pods() {
+async fn resolve(
+    handles: &TunnelHandles,
+    pod: &Pod,
+    network: &PodNetwork,
+    name: &str,
+) -> io::Result<Duration> {
+    if !handles.config.connects_pods() {
         return Err(io::Error::other(
             "the node has no cluster DNS: the engine connects its pods",
         ));
@@ -99,9 +110,9 @@ async fn resolve(shared: &Shared, pod: &Pod, network: &PodNetwork, name: &str) -
             "the pod's dnsPolicy leaves it without cluster DNS",
         ));
     }
-    let servers = shared
+    let servers = handles
         .network
-        .names(pod, &shared.machine.facts().resolv_conf)
+        .names(pod, &handles.machine.facts().resolv_conf)
         .0
         .servers();
     let server = *servers

@@ -16,10 +16,10 @@ use tokio::{
 
 use super::tunnel::{Tunnel, send};
 use crate::{
+    node::PodAddresses,
     runtime::{ContainerNetwork, RunState},
-    shared::Shared,
     spec::ContainerLabels,
-    streams::{self, Refusal},
+    streams::{self, Refusal, Streams},
 };
 
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
@@ -29,7 +29,12 @@ pub(super) async fn serve(tunnel: &mut Tunnel, start: &PortForwardStart) -> Resu
     let PortForwardStart { pod, port, .. } = start;
     let port = u16::try_from(*port)
         .map_err(|_| Refusal::new("BadRequest", format!("port: {port} is above 65535")))?;
-    let network = PodNetwork::find(&tunnel.shared, &tunnel.pod_uid).await?;
+    let network = PodNetwork::find(
+        &tunnel.handles.addresses,
+        &tunnel.handles.streams,
+        &tunnel.pod_uid,
+    )
+    .await?;
     let network = network.ok_or_else(|| Refusal::new("BadRequest", format!("pod {pod:?} is not running")))?;
     let failed = |reason, error| Refusal::new(reason, format!("port {port} of pod {pod:?}: {error}"));
     let stream = network
@@ -50,8 +55,12 @@ pub(super) struct PodNetwork {
 
 impl PodNetwork {
     /// `None` while nothing runs in it.
-    pub(super) async fn find(shared: &Shared, pod_uid: &str) -> Result<Option<Self>, Refusal> {
-        let containers = streams::containers(shared, pod_uid).await?;
+    pub(super) async fn find(
+        addresses: &PodAddresses,
+        streams: &Streams,
+        pod_uid: &str,
+    ) -> Result<Option<Self>, Refusal> {
+        let containers = streams::containers(streams, pod_uid).await?;
         let mut running = containers
             .iter()
             .filter(|one| matches!(one.state, RunState::Running { .. }));
@@ -59,7 +68,7 @@ impl PodNetwork {
             |container| match ContainerLabels::parse(&container.labels)?.pod_address {
                 None => Some(Self {
                     namespace: None,
-                    address: shared.host_ip().parse().ok(),
+                    address: addresses.host_ip().parse().ok(),
                 }),
                 Some(_) if container.network == ContainerNetwork::Shared => None,
                 Some(address) => Some(Self {

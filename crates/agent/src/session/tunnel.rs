@@ -10,30 +10,51 @@ use tokio_stream::wrappers::ReceiverStream;
 use tonic::Streaming;
 
 use super::{attach, blob, connect::Client, copy, exec, logs, ping, port_forward, volume};
-use crate::{shared::Shared, streams::Refusal};
+use crate::{
+    AgentConfig,
+    network::Network,
+    node::{Machine, PodAddresses},
+    roster::Roster,
+    runtime::Runtime,
+    storage::Storage,
+    streams::{Refusal, Streams},
+};
 
 /// Streams at the same time.
 const TUNNELS_MAX: usize = 256;
 
+/// The handles used by tunnels.
+pub(crate) struct TunnelHandles {
+    pub(crate) config: Arc<AgentConfig>,
+    pub(crate) machine: Arc<Machine>,
+    pub(crate) addresses: Arc<PodAddresses>,
+    pub(crate) roster: Arc<Roster>,
+    pub(crate) runtime: Arc<dyn Runtime>,
+    pub(crate) storage: Arc<Storage>,
+    pub(crate) exchange: skep_exchange::Node,
+    pub(crate) network: Arc<Network>,
+    pub(crate) streams: Arc<Streams>,
+}
+
 /// The streams that are open.
 pub(super) struct Tunnels {
-    shared: Arc<Shared>,
+    handles: Arc<TunnelHandles>,
     client: Client,
     tasks: JoinSet<()>,
 }
 
 /// The agent's end of a stream.
 pub(super) struct Tunnel {
-    pub(super) shared: Arc<Shared>,
+    pub(super) handles: Arc<TunnelHandles>,
     pub(super) pod_uid: String,
     pub(super) up: mpsc::Sender<TunnelUp>,
     pub(super) down: Streaming<TunnelDown>,
 }
 
 impl Tunnels {
-    pub(super) fn new(shared: Arc<Shared>, client: Client) -> Self {
+    pub(super) fn new(handles: Arc<TunnelHandles>, client: Client) -> Self {
         Self {
-            shared,
+            handles,
             client,
             tasks: JoinSet::new(),
         }
@@ -41,10 +62,10 @@ impl Tunnels {
 
     /// Opens a stream that the server asks for.
     pub(super) fn open(&mut self, open: OpenTunnel) {
-        let (shared, client) = (Arc::clone(&self.shared), self.client.clone());
+        let (handles, client) = (Arc::clone(&self.handles), self.client.clone());
         let full = self.tasks.len() >= TUNNELS_MAX;
         self.tasks.spawn(async move {
-            if let Err(error) = serve(shared, client, open, full).await {
+            if let Err(error) = serve(handles, client, open, full).await {
                 tracing::debug!(%error, "a tunnel broke");
             }
         });
@@ -59,7 +80,7 @@ impl Tunnels {
 }
 
 async fn serve(
-    shared: Arc<Shared>,
+    handles: Arc<TunnelHandles>,
     mut client: Client,
     open: OpenTunnel,
     full: bool,
@@ -71,7 +92,7 @@ async fn serve(
     let _ = up.send(accept).await;
     let down = client.tunnel(ReceiverStream::new(messages)).await?.into_inner();
     let mut tunnel = Tunnel {
-        shared,
+        handles,
         pod_uid: open.pod_uid,
         up,
         down,

@@ -33,16 +33,16 @@ pub(super) async fn serve(tunnel: &mut Tunnel, task: VolumeTask) -> Result<(), R
 }
 
 async fn usage(tunnel: &mut Tunnel, volume: &PersistentVolume) -> Result<(), StorageError> {
-    let usage = storage::usage(&tunnel.shared, volume).await?;
+    let usage = storage::usage(&tunnel.handles.storage, volume).await?;
     tunnel.send(Up::Usage(usage)).await;
     Ok(())
 }
 
 async fn back_up(tunnel: &mut Tunnel, volume: PersistentVolume) -> Result<(), StorageError> {
     let (out, mut chunks) = mpsc::channel(1);
-    let shared = Arc::clone(&tunnel.shared);
+    let volumes = Arc::clone(&tunnel.handles.storage);
     // A task of its own resumes the pods and removes its copy even if the session ends.
-    let packed = tokio::spawn(async move { storage::back_up(&shared, &volume, out).await });
+    let packed = tokio::spawn(async move { storage::back_up(&volumes, &volume, out).await });
     loop {
         let chunk = tokio::select! {
             chunk = chunks.recv() => chunk,
@@ -74,7 +74,7 @@ async fn restore(tunnel: &mut Tunnel, volume: &PersistentVolume) -> Result<(), S
             _ => Err(broken_off()),
         }
     });
-    storage::restore(&tunnel.shared, volume, archive).await
+    storage::restore(&tunnel.handles.storage, volume, archive).await
 }
 
 fn broken_off() -> StorageError {

@@ -16,7 +16,7 @@ use skep_api::{
 use tokio::sync::OwnedRwLockReadGuard;
 
 use super::{
-    Result, StorageError,
+    Result, Storage, StorageError,
     backend::Backend,
     error::At,
     fs_group, id,
@@ -27,7 +27,6 @@ use super::{
 use crate::{
     blocking::blocking,
     runtime::{ContainerSpec, EngineMount},
-    shared::Shared,
     volumes::tmpfs::mounts_below,
 };
 
@@ -42,38 +41,38 @@ pub(crate) struct Held {
 }
 
 /// Mounts the pod's persistent volumes; idempotent.
-pub(crate) async fn attach(shared: &Arc<Shared>, pod: &Arc<Pod>) -> Result<()> {
+pub(crate) async fn attach(storage: &Arc<Storage>, pod: &Arc<Pod>) -> Result<()> {
     for source in pod.spec.volumes.iter().filter(|source| source.needs_driver()) {
         // The engine would create a Docker volume anew that has been removed, so it is checked again.
-        if attached(shared, pod, source)
+        if attached(storage, pod, source)
             .await?
             .is_none_or(|(found, _)| found.is_docker)
         {
-            attach_one(shared, pod, source).await?;
+            attach_one(storage, pod, source).await?;
         }
     }
     Ok(())
 }
 
 /// To be kept while a container of the pod is created and started.
-pub(crate) async fn hold(shared: &Arc<Shared>, pod: &Arc<Pod>) -> Result<Held> {
+pub(crate) async fn hold(storage: &Arc<Storage>, pod: &Arc<Pod>) -> Result<Held> {
     let mut uses = BTreeMap::new();
     for source in pod.spec.volumes.iter().filter(|source| source.needs_driver()) {
-        let found = attached(shared, pod, source).await?;
+        let found = attached(storage, pod, source).await?;
         let unmounted = || StorageError::NotNow(format!("volume {} is no longer mounted", source.name));
         uses.insert(source.name.clone(), found.ok_or_else(unmounted)?);
     }
     let ids: BTreeSet<_> = uses.values().map(|(found, _)| found.volume_id.clone()).collect();
     let mut locks = Vec::new();
     for id in ids {
-        locks.push(shared.storage.lock_shared(&id).await);
+        locks.push(storage.lock_shared(&id).await);
     }
     Ok(Held { uses, _locks: locks })
 }
 
 /// Adapts the mounts of a new container to its persistent volumes, and fills empty ones from its image where asked.
 pub(crate) async fn complete(
-    shared: &Shared,
+    storage: &Storage,
     held: &Held,
     container: &Container,
     spec: &mut ContainerSpec,
@@ -102,26 +101,26 @@ pub(crate) async fn complete(
                 copy_from_image: found.copy_from_image,
             });
         } else if found.copy_from_image && is_whole && !found.read_only {
-            populate(shared, found, path, &spec.image, wanted).await?;
+            populate(storage, found, path, &spec.image, wanted).await?;
         }
     }
     Ok(())
 }
 
 async fn populate(
-    shared: &Shared,
+    storage: &Storage,
     found: &Use,
     path: &Path,
     image: &str,
     wanted: &VolumeMount,
 ) -> Result<()> {
-    let _alone = shared.storage.lock(&format!("{}/image", found.volume_id)).await;
+    let _alone = storage.lock(&format!("{}/image", found.volume_id)).await;
     let folder = path.to_owned();
     if blocking(move || fs::read_dir(folder).map(|mut entries| entries.next().is_none()))
         .await
         .at("list", path)?
     {
-        engine(shared)?
+        engine(storage)?
             .copy_from_image(image, &wanted.mount_path, path)
             .await?;
     }
@@ -129,12 +128,12 @@ async fn populate(
 }
 
 /// The record and the path of a volume that is in place.
-async fn attached(shared: &Arc<Shared>, pod: &Arc<Pod>, source: &Volume) -> Result<Option<(Use, PathBuf)>> {
-    let (shared, pod, source) = (Arc::clone(shared), Arc::clone(pod), source.clone());
+async fn attached(storage: &Arc<Storage>, pod: &Arc<Pod>, source: &Volume) -> Result<Option<(Use, PathBuf)>> {
+    let (storage, pod, source) = (Arc::clone(storage), Arc::clone(pod), source.clone());
     blocking(move || {
-        let path = shared.volumes.mount_point(&pod, &source)?;
+        let path = storage.volumes.mount_point(&pod, &source)?;
         let is_mounted = !mounts_below(&path)?.is_empty();
-        let found = Use::read(&shared.storage.data_dir, &pod.metadata.uid, &source.name)?;
+        let found = Use::read(&storage.data_dir, &pod.metadata.uid, &source.name)?;
         Ok(found
             .filter(|found| found.is_docker || is_mounted)
             .map(|found| (found, path)))
@@ -142,9 +141,9 @@ async fn attached(shared: &Arc<Shared>, pod: &Arc<Pod>, source: &Volume) -> Resu
     .await
 }
 
-async fn attach_one(shared: &Arc<Shared>, pod: &Arc<Pod>, source: &Volume) -> Result<()> {
+async fn attach_one(storage: &Arc<Storage>, pod: &Arc<Pod>, source: &Volume) -> Result<()> {
     let (claim, volume) = match pod.claim_of(source) {
-        Some(key) => bound(shared, &key).await?,
+        Some(key) => bound(storage, &key).await?,
         None => (Arc::default(), Arc::new(inline(pod, source))),
     };
     if source.ephemeral.is_some()
@@ -158,22 +157,22 @@ async fn attach_one(shared: &Arc<Shared>, pod: &Arc<Pod>, source: &Volume) -> Re
             claim.metadata.name
         )));
     }
-    if let Some(home) = volume.home().filter(|home| *home != shared.config.node_name) {
+    if let Some(home) = volume.home().filter(|home| *home != storage.config.node_name) {
         return Err(StorageError::NotNow(format!(
             "the data of claim {} is on node {home}",
             claim.metadata.name
         )));
     }
-    let backend = Backend::of(&shared.storage.data_dir, &volume)?;
-    let _alone = shared.storage.lock(id(&volume)).await;
+    let backend = Backend::of(&storage.data_dir, &volume)?;
+    let _alone = storage.lock(id(&volume)).await;
     if let Backend::Docker(own) = &backend {
-        check_docker(shared, &volume, own).await?;
+        check_docker(storage, &volume, own).await?;
     }
     let record = record(pod, source, &claim, &volume, &backend);
-    let (shared, pod, source) = (Arc::clone(shared), Arc::clone(pod), source.clone());
+    let (storage, pod, source) = (Arc::clone(storage), Arc::clone(pod), source.clone());
     blocking(move || {
-        check_alone(&shared, &record, &claim)?;
-        record.write(&shared.storage.data_dir, &source.name)?;
+        check_alone(&storage, &record, &claim)?;
+        record.write(&storage.data_dir, &source.name)?;
         if record.is_docker {
             return Ok(());
         }
@@ -187,7 +186,7 @@ async fn attach_one(shared: &Arc<Shared>, pod: &Arc<Pod>, source: &Volume) -> Re
             &backend,
             &pod,
             &record,
-            &shared.volumes.mount_point(&pod, &source)?,
+            &storage.volumes.mount_point(&pod, &source)?,
         )
     })
     .await
@@ -220,15 +219,15 @@ fn record(
 }
 
 /// A pod that was deleted by force may still run. Its successor of the same name waits for it, and with ReadWriteOncePod every pod.
-fn check_alone(shared: &Shared, record: &Use, claim: &PersistentVolumeClaim) -> Result<()> {
+fn check_alone(storage: &Storage, record: &Use, claim: &PersistentVolumeClaim) -> Result<()> {
     let is_exclusive = claim.spec.access_modes == [AccessMode::ReadWriteOncePod];
     let has_ended = |uid: &str| {
-        shared
+        storage
             .outbox
             .status(uid)
             .is_some_and(|status| matches!(status.phase, PodPhase::Succeeded | PodPhase::Failed))
     };
-    let mut others = users::of(&shared.storage.data_dir, &record.volume_id)?
+    let mut others = users::of(&storage.data_dir, &record.volume_id)?
         .into_iter()
         .filter(|other| other.pod_uid != record.pod_uid && !has_ended(&other.pod_uid));
     others
@@ -253,18 +252,18 @@ fn bind(backend: &Backend, pod: &Pod, record: &Use, target: &Path) -> Result<()>
 
 /// The claim and its volume, once that can be mounted.
 async fn bound(
-    shared: &Shared,
+    storage: &Storage,
     key: &ObjectKey,
 ) -> Result<(Arc<PersistentVolumeClaim>, Arc<PersistentVolume>)> {
     let find = || {
-        let claim = shared.objects.claim(key)?;
-        let volume = shared.objects.volume(&claim.spec.volume_name)?;
+        let claim = storage.objects.claim(key)?;
+        let volume = storage.objects.volume(&claim.spec.volume_name)?;
         (volume.belongs_to(&claim.metadata) && volume.is_usable()).then_some((claim, volume))
     };
-    let mut news = shared.storage.assigned.subscribe();
+    let mut news = storage.assigned.subscribe();
     let _ = tokio::time::timeout(PROVISIONED_WITHIN, news.wait_for(|_| find().is_some())).await;
     find().ok_or_else(|| {
-        let claim = shared.objects.claim(key);
+        let claim = storage.objects.claim(key);
         let why = claim.as_ref().map_or("it does not exist", |claim| {
             claim.waits_for().unwrap_or("it is not bound")
         });

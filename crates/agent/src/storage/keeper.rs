@@ -5,8 +5,8 @@ use std::{collections::BTreeMap, sync::Arc, time::Duration};
 use skep_api::{PersistentVolume, StorageDriver, VolumeData};
 use tokio::{task::JoinSet, time::Instant};
 
-use super::{manage::manage, pause, strays};
-use crate::{blocking::joined, shared::Shared};
+use super::{Storage, manage::manage, pause, strays};
+use crate::blocking::joined;
 
 pub(super) const RETRY_MIN: Duration = Duration::from_secs(1);
 const RETRY_MAX: Duration = Duration::from_secs(15);
@@ -39,12 +39,12 @@ struct Keeper {
 }
 
 /// Runs for ever.
-pub(crate) async fn keep(shared: Arc<Shared>) {
-    pause::resume_paused(&shared).await;
-    strays::remove_backups(&shared).await;
-    let (mut keeper, mut assigned) = (Keeper::default(), shared.storage.assigned.subscribe());
+pub(crate) async fn keep(storage: Arc<Storage>) {
+    pause::resume_paused(&storage).await;
+    strays::remove_backups(&storage).await;
+    let (mut keeper, mut assigned) = (Keeper::default(), storage.assigned.subscribe());
     loop {
-        keeper.start_due(&shared, &assigned.borrow_and_update());
+        keeper.start_due(&storage, &assigned.borrow_and_update());
         let due = keeper
             .attempts
             .values()
@@ -63,10 +63,10 @@ pub(crate) async fn keep(shared: Arc<Shared>) {
 }
 
 impl Keeper {
-    fn start_due(&mut self, shared: &Arc<Shared>, volumes: &[Arc<PersistentVolume>]) {
+    fn start_due(&mut self, storage: &Arc<Storage>, volumes: &[Arc<PersistentVolume>]) {
         let own = volumes
             .iter()
-            .filter(|volume| volume.manager() == Some(&shared.config.node_name));
+            .filter(|volume| volume.manager() == Some(&storage.config.node_name));
         let own: BTreeMap<_, _> = own.map(|volume| (&volume.metadata.uid, volume)).collect();
         self.attempts
             .retain(|uid, attempt| attempt.is_running || own.contains_key(uid));
@@ -97,9 +97,9 @@ impl Keeper {
                     again_at: None,
                 },
             );
-            let (shared, volume) = (Arc::clone(shared), Arc::clone(volume));
+            let (storage, volume) = (Arc::clone(storage), Arc::clone(volume));
             self.tasks
-                .spawn(async move { (volume.metadata.uid.clone(), manage(&shared, &volume).await) });
+                .spawn(async move { (volume.metadata.uid.clone(), manage(&storage, &volume).await) });
         }
     }
 

@@ -6,7 +6,7 @@ use skep_api::{PersistentVolume, PersistentVolumeStatus, Struct, VolumeData, Vol
 use skep_proto::VolumeReport;
 
 use super::{
-    Result, StorageError,
+    Result, Storage, StorageError,
     backend::Backend,
     folder::Folder,
     id, pause, size_bytes,
@@ -16,20 +16,19 @@ use super::{
 use crate::{
     blocking::blocking,
     runtime::{EngineStorage, EngineVolume},
-    shared::Shared,
 };
 
 /// The longest error that is reported.
 const ERROR_BYTES_MAX: usize = 1024;
 
 /// Does what the volume's status asks for, and reports the result. True if there is nothing left to do or to report.
-pub(super) async fn manage(shared: &Arc<Shared>, volume: &PersistentVolume) -> bool {
-    let _alone = shared.storage.lock(id(volume)).await;
+pub(super) async fn manage(storage: &Arc<Storage>, volume: &PersistentVolume) -> bool {
+    let _alone = storage.lock(id(volume)).await;
     let mut status = PersistentVolumeStatus {
         error: String::new(),
         ..volume.status.clone()
     };
-    if let Err(error) = advance(shared, volume, &mut status).await {
+    if let Err(error) = advance(storage, volume, &mut status).await {
         status.error = error.to_string();
         status
             .error
@@ -39,7 +38,7 @@ pub(super) async fn manage(shared: &Arc<Shared>, volume: &PersistentVolume) -> b
         // The report after a restore may be lost with the session.
         return status.error.is_empty() && status.data != VolumeData::Pending;
     }
-    shared.outbox.volume(VolumeReport {
+    storage.outbox.volume(VolumeReport {
         name: volume.metadata.name.clone(),
         uid: volume.metadata.uid.clone(),
         status: Struct::of(&status).ok(),
@@ -48,33 +47,33 @@ pub(super) async fn manage(shared: &Arc<Shared>, volume: &PersistentVolume) -> b
 }
 
 async fn advance(
-    shared: &Arc<Shared>,
+    storage: &Arc<Storage>,
     volume: &PersistentVolume,
     status: &mut PersistentVolumeStatus,
 ) -> Result<()> {
     let is_new = status.data == VolumeData::Pending;
-    status.limit = match (status.data, Backend::of(&shared.storage.data_dir, volume)?) {
+    status.limit = match (status.data, Backend::of(&storage.data_dir, volume)?) {
         (VolumeData::Erased, _) => return Ok(()),
         (VolumeData::Erasing, backend) => {
-            return erase(shared, volume, backend)
+            return erase(storage, volume, backend)
                 .await
                 .map(|()| status.data = VolumeData::Erased);
         }
-        (_, Backend::Docker(own)) if is_new => engine(shared)?
+        (_, Backend::Docker(own)) if is_new => engine(storage)?
             .create_volume(&own)
             .await
             .map(|()| VolumeLimit::None)?,
-        (_, Backend::Docker(own)) => check_docker(shared, volume, &own)
+        (_, Backend::Docker(own)) => check_docker(storage, volume, &own)
             .await
             .map(|()| VolumeLimit::None)?,
         (_, Backend::Folder(folder)) => {
-            if is_new && !provision(shared, volume, &folder).await? {
+            if is_new && !provision(storage, volume, &folder).await? {
                 return Ok(());
             }
             let bytes = size_bytes(volume);
             let resized = folder.clone();
             let limit = blocking(move || resized.resize(bytes)).await?;
-            tidy(shared, volume, folder).await?;
+            tidy(storage, volume, folder).await?;
             limit
         }
         _ => return Ok(()),
@@ -84,7 +83,7 @@ async fn advance(
 }
 
 /// Labels the volume's folder, and removes the copy of an interrupted backup. A full disk does not keep a volume from its pods.
-async fn tidy(shared: &Shared, volume: &PersistentVolume, folder: Folder) -> Result<()> {
+async fn tidy(storage: &Storage, volume: &PersistentVolume, folder: Folder) -> Result<()> {
     let label = Label::of(volume);
     let place = blocking(move || {
         let place = folder.place()?;
@@ -93,12 +92,12 @@ async fn tidy(shared: &Shared, volume: &PersistentVolume, folder: Folder) -> Res
         }
         Ok::<_, StorageError>(place.path.clone())
     });
-    strays::remove_backup(shared, id(volume), &place.await?).await;
+    strays::remove_backup(storage, id(volume), &place.await?).await;
     Ok(())
 }
 
 /// False while the volume waits for a backup.
-async fn provision(shared: &Arc<Shared>, volume: &PersistentVolume, folder: &Folder) -> Result<bool> {
+async fn provision(storage: &Arc<Storage>, volume: &PersistentVolume, folder: &Folder) -> Result<bool> {
     let (place, folder, bytes) = (folder.clone(), folder.clone(), size_bytes(volume));
     let exists = blocking(move || place.exists()).await?;
     if exists || volume.metadata.annotations.contains_key(well_known::FROM_BACKUP) {
@@ -106,7 +105,7 @@ async fn provision(shared: &Arc<Shared>, volume: &PersistentVolume, folder: &Fol
     }
     let draft = blocking(move || folder.draft(bytes)).await?;
     let filled = match volume.metadata.annotations.get(well_known::COPY_OF) {
-        Some(name) => copy(shared, name, &draft.data.path).await,
+        Some(name) => copy(storage, name, &draft.data.path).await,
         None => Ok(()),
     };
     blocking(move || filled.and_then(|()| draft.commit()))
@@ -114,19 +113,19 @@ async fn provision(shared: &Arc<Shared>, volume: &PersistentVolume, folder: &Fol
         .map(|()| true)
 }
 
-async fn copy(shared: &Arc<Shared>, name: &str, to: &std::path::Path) -> Result<()> {
-    let source = shared
+async fn copy(storage: &Arc<Storage>, name: &str, to: &std::path::Path) -> Result<()> {
+    let source = storage
         .objects
         .volume(name)
         .filter(|source| source.status.data != VolumeData::Pending);
     let source = source
         .ok_or_else(|| StorageError::NotNow(format!("its source, volume {name}, is not on this node")))?;
-    let backend = Backend::of(&shared.storage.data_dir, &source)?;
-    let _alone = shared.storage.lock(id(&source)).await;
+    let backend = Backend::of(&storage.data_dir, &source)?;
+    let _alone = storage.lock(id(&source)).await;
     let from = blocking(move || backend.open()).await?;
     pause::copy(
-        shared,
-        pause::writers(shared, id(&source)).await?,
+        storage,
+        pause::writers(storage, id(&source)).await?,
         &from.path,
         to,
         std::future::pending(),
@@ -134,35 +133,32 @@ async fn copy(shared: &Arc<Shared>, name: &str, to: &std::path::Path) -> Result<
     .await
 }
 
-async fn erase(shared: &Shared, volume: &PersistentVolume, backend: Backend) -> Result<()> {
+async fn erase(storage: &Storage, volume: &PersistentVolume, backend: Backend) -> Result<()> {
     let copies = |other: &&Arc<PersistentVolume>| {
         other.status.data == VolumeData::Pending
             && other.metadata.annotations.get(well_known::COPY_OF) == Some(&volume.metadata.name)
     };
-    if let Some(copy) = shared.storage.assigned.borrow().iter().find(copies) {
+    if let Some(copy) = storage.assigned.borrow().iter().find(copies) {
         return Err(StorageError::NotNow(format!(
             "it is erased once it has been copied to volume {}",
             copy.metadata.name
         )));
     }
-    let _no_backup = shared
-        .storage
-        .lock(&super::transfer::backup_lock(id(volume)))
-        .await;
-    let (data_dir, id) = (shared.storage.data_dir.clone(), id(volume).to_owned());
+    let _no_backup = storage.lock(&super::transfer::backup_lock(id(volume))).await;
+    let (data_dir, id) = (storage.data_dir.clone(), id(volume).to_owned());
     if let Some(user) = blocking(move || users::of(&data_dir, &id)).await?.pop() {
         return Err(StorageError::InUse(user.pod_name));
     }
     match backend {
         Backend::Folder(folder) => blocking(move || folder.erase()).await,
-        Backend::Docker(own) => Ok(engine(shared)?.remove_volume(&own.name).await?),
+        Backend::Docker(own) => Ok(engine(storage)?.remove_volume(&own.name).await?),
         _ => Ok(()),
     }
 }
 
 /// A Docker volume of one node has to be there; one that every node reaches is made known to this engine.
 pub(super) async fn check_docker(
-    shared: &Shared,
+    storage: &Storage,
     volume: &PersistentVolume,
     own: &EngineVolume,
 ) -> Result<()> {
@@ -170,16 +166,16 @@ pub(super) async fn check_docker(
         .driver()
         .is_some_and(|(driver, source)| !driver.is_node_local(&source.volume_attributes))
     {
-        return Ok(engine(shared)?.create_volume(own).await?);
+        return Ok(engine(storage)?.create_volume(own).await?);
     }
-    let exists = engine(shared)?.has_volume(&own.name).await?;
+    let exists = engine(storage)?.has_volume(&own.name).await?;
     exists
         .then_some(())
         .ok_or_else(|| StorageError::Missing(format!("Docker volume {}", own.name)))
 }
 
-pub(super) fn engine(shared: &Shared) -> Result<&dyn EngineStorage> {
-    shared
+pub(super) fn engine(storage: &Storage) -> Result<&dyn EngineStorage> {
+    storage
         .runtime
         .storage()
         .ok_or_else(|| StorageError::NotNow("this engine has no volumes".to_owned()))

@@ -22,12 +22,17 @@ mod users;
 
 use std::{
     collections::BTreeMap,
-    path::{Path, PathBuf},
+    path::PathBuf,
     sync::{Arc, Mutex, PoisonError, Weak},
 };
 
 use skep_api::PersistentVolume;
 use tokio::sync::{OwnedRwLockReadGuard, OwnedRwLockWriteGuard, RwLock, watch};
+
+use crate::{
+    AgentConfig, node::Events, objects::Objects, outbox::Outbox, roster::Roster, runtime::Runtime,
+    volumes::Volumes,
+};
 
 pub(crate) use self::{
     attach::{Held, attach, complete, hold},
@@ -45,20 +50,41 @@ pub(crate) const FOLDER: &str = "volumes";
 type Result<T> = std::result::Result<T, StorageError>;
 
 /// State shared by everything that works on persistent volumes.
-#[derive(Debug)]
 pub(crate) struct Storage {
     /// The volumes as a server has last sent them; the checkpoint's are never acted on.
     assigned: watch::Sender<Vec<Arc<PersistentVolume>>>,
     locks: Mutex<BTreeMap<String, Weak<RwLock<()>>>>,
     data_dir: PathBuf,
+    config: Arc<AgentConfig>,
+    events: Arc<Events>,
+    outbox: Arc<Outbox>,
+    roster: Arc<Roster>,
+    objects: Arc<Objects>,
+    runtime: Arc<dyn Runtime>,
+    volumes: Volumes,
 }
 
 impl Storage {
-    pub(crate) fn new(data_dir: &Path) -> Self {
+    pub(crate) fn new(
+        config: Arc<AgentConfig>,
+        events: Arc<Events>,
+        outbox: Arc<Outbox>,
+        roster: Arc<Roster>,
+        objects: Arc<Objects>,
+        runtime: Arc<dyn Runtime>,
+        volumes: Volumes,
+    ) -> Self {
         Self {
             assigned: watch::Sender::default(),
             locks: Mutex::default(),
-            data_dir: data_dir.to_owned(),
+            data_dir: config.data_dir.clone(),
+            config,
+            events,
+            outbox,
+            roster,
+            objects,
+            runtime,
+            volumes,
         }
     }
 

@@ -7,12 +7,11 @@ use std::{
     path::Path,
 };
 
-use super::{Result, StorageError, error::At, folder, manage::engine, users};
+use super::{Result, Storage, StorageError, error::At, folder, manage::engine, users};
 use crate::{
     blocking::blocking,
     pod::Note,
     runtime::{Container, RunState, RuntimeError},
-    shared::Shared,
     spec::label,
 };
 
@@ -20,8 +19,8 @@ use crate::{
 const RECORD: &str = "node.paused";
 
 /// The running containers of pods that have the volume.
-pub(super) async fn writers(shared: &Shared, id: &str) -> Result<Vec<Container>> {
-    let (data_dir, id) = (shared.storage.data_dir.clone(), id.to_owned());
+pub(super) async fn writers(storage: &Storage, id: &str) -> Result<Vec<Container>> {
+    let (data_dir, id) = (storage.data_dir.clone(), id.to_owned());
     let uses = blocking(move || users::of(&data_dir, &id)).await?;
     let pods: BTreeSet<String> = uses
         .into_iter()
@@ -30,7 +29,7 @@ pub(super) async fn writers(shared: &Shared, id: &str) -> Result<Vec<Container>>
         .collect();
     let mut running = Vec::new();
     for uid in pods {
-        let all = shared
+        let all = storage
             .runtime
             .containers(&BTreeMap::from([(label::POD_UID.to_owned(), uid)]))
             .await?;
@@ -44,7 +43,7 @@ pub(super) async fn writers(shared: &Shared, id: &str) -> Result<Vec<Container>>
 
 /// Copies the files of a volume whose lock the caller holds, unless `abandoned` ends first. Not to be cancelled while the agent runs.
 pub(super) async fn copy(
-    shared: &Shared,
+    storage: &Storage,
     writers: Vec<Container>,
     from: &Path,
     to: &Path,
@@ -53,19 +52,19 @@ pub(super) async fn copy(
     let (source, target) = (from.to_owned(), to.to_owned());
     blocking(move || folder::check_room(&target, folder::used_bytes(&source)?)).await?;
     // One at a time: two volumes may belong to the same pod.
-    let _alone = shared.storage.lock("/pause").await;
-    let record = shared.storage.data_dir.join(RECORD);
+    let _alone = storage.lock("/pause").await;
+    let record = storage.data_dir.join(RECORD);
     let ids: Vec<&str> = writers.iter().map(|writer| writer.id.as_str()).collect();
     fs::write(&record, ids.join("\n")).at("write", &record)?;
     record_event(
-        shared,
+        storage,
         &writers,
         "Paused",
         "the pod is paused while its volume is copied",
     );
     let copied = async {
         for id in ids {
-            engine(shared)?.pause(id).await?;
+            engine(storage)?.pause(id).await?;
         }
         tokio::select! {
             biased;
@@ -75,8 +74,8 @@ pub(super) async fn copy(
     }
     .await;
     // A container that is no longer paused has been stopped, and may have written during the copy.
-    let resumed = resume_recorded(shared).await;
-    record_event(shared, &writers, "Resumed", "the copy of its volume has ended");
+    let resumed = resume_recorded(storage).await;
+    record_event(storage, &writers, "Resumed", "the copy of its volume has ended");
     copied.and(resumed).map_err(|error| match error {
         StorageError::Engine(error) => StorageError::NotNow(format!(
             "a pod of the volume did not stay paused during the copy, as when it is deleted: try again ({error})"
@@ -86,14 +85,14 @@ pub(super) async fn copy(
 }
 
 /// Records an event for each pod of these containers.
-fn record_event(shared: &Shared, writers: &[Container], reason: &'static str, message: &str) {
-    for pod in shared.roster.all() {
+fn record_event(storage: &Storage, writers: &[Container], reason: &'static str, message: &str) {
+    for pod in storage.roster.all() {
         if writers
             .iter()
             .any(|writer| writer.labels.get(label::POD_UID) == Some(&pod.metadata.uid))
         {
             let message = message.to_owned();
-            shared.event(
+            storage.events.pod(
                 &pod,
                 Note {
                     reason,
@@ -106,21 +105,21 @@ fn record_event(shared: &Shared, writers: &[Container], reason: &'static str, me
 }
 
 /// Resumes the containers of a copy that was interrupted.
-pub(crate) async fn resume_paused(shared: &Shared) {
-    if let Err(error) = resume_recorded(shared).await {
+pub(crate) async fn resume_paused(storage: &Storage) {
+    if let Err(error) = resume_recorded(storage).await {
         tracing::debug!(%error, "a container was not paused any more");
     }
 }
 
-async fn resume_recorded(shared: &Shared) -> Result<()> {
-    let record = shared.storage.data_dir.join(RECORD);
+async fn resume_recorded(storage: &Storage) -> Result<()> {
+    let record = storage.data_dir.join(RECORD);
     let Ok(ids) = fs::read_to_string(&record) else {
         return Ok(());
     };
     let mut all = Ok(());
     for id in ids.lines() {
         loop {
-            match engine(shared)?.resume(id).await {
+            match engine(storage)?.resume(id).await {
                 Err(RuntimeError::Unavailable(_)) => tokio::time::sleep(super::keeper::RETRY_MIN).await,
                 resumed => {
                     all = all.and(resumed);

@@ -5,8 +5,8 @@ use std::{fs, path::Path, sync::Arc};
 use serde::{Deserialize, Serialize};
 use skep_api::PersistentVolume;
 
-use super::{FOLDER, Result, error::At, folder, id, transfer::backup_lock};
-use crate::{blocking::blocking, shared::Shared, volumes::walk};
+use super::{FOLDER, Result, Storage, error::At, folder, id, transfer::backup_lock};
+use crate::{blocking::blocking, volumes::walk};
 
 const LABEL: &str = "volume.json";
 
@@ -55,8 +55,8 @@ impl Label {
 }
 
 /// Records an event for each local folder whose volume the server has not sent. Nothing is erased.
-pub(crate) async fn report_strays(shared: &Shared) {
-    let (root, known) = (shared.storage.data_dir.join(FOLDER), shared.objects.volumes());
+pub(crate) async fn report_strays(storage: &Storage) {
+    let (root, known) = (storage.data_dir.join(FOLDER), storage.objects.volumes());
     let messages = blocking(move || {
         let is_stray =
             |name: &String| !name.starts_with('.') && known.iter().all(|volume| id(volume) != name);
@@ -64,7 +64,7 @@ pub(crate) async fn report_strays(shared: &Shared) {
         strays.map(|name| describe(&root.join(name))).collect::<Vec<_>>()
     });
     for message in messages.await {
-        shared.node_event(true, "UnknownVolume", message);
+        storage.events.node(true, "UnknownVolume", message);
     }
 }
 
@@ -79,24 +79,24 @@ fn describe(place: &Path) -> String {
 }
 
 /// Removes the copies of backups that the end of an agent has interrupted, in the folder of local volumes.
-pub(super) async fn remove_backups(shared: &Arc<Shared>) {
-    let root = shared.storage.data_dir.join(FOLDER);
+pub(super) async fn remove_backups(storage: &Arc<Storage>) {
+    let root = storage.data_dir.join(FOLDER);
     let listed = root.clone();
     for name in blocking(move || names(&listed)).await {
         if let Some(id) = name
             .strip_prefix('.')
             .and_then(|name| name.strip_suffix(".backup"))
         {
-            remove_backup(shared, id, &root.join(id)).await;
+            remove_backup(storage, id, &root.join(id)).await;
         }
     }
 }
 
 /// The same for the volume at this place, unless a backup of it is under way.
-pub(super) async fn remove_backup(shared: &Shared, id: &str, place: &Path) {
+pub(super) async fn remove_backup(storage: &Storage, id: &str, place: &Path) {
     let (copy, lock) = (
         folder::sibling(place, "backup"),
-        shared.storage.lock_of(&backup_lock(id)),
+        storage.lock_of(&backup_lock(id)),
     );
     blocking(move || {
         if copy.exists()

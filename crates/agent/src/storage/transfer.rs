@@ -12,7 +12,7 @@ use tokio::{
 };
 
 use super::{
-    Result, StorageError,
+    Result, Storage, StorageError,
     backend::Backend,
     error::At,
     folder::{self, Scratch},
@@ -20,14 +20,14 @@ use super::{
     manage::manage,
     pause, program, size_bytes,
 };
-use crate::{blocking::blocking, shared::Shared};
+use crate::blocking::blocking;
 
 const CHUNK_BYTES: usize = 64 << 10;
 
-pub(crate) async fn usage(shared: &Shared, volume: &PersistentVolume) -> Result<VolumeUsage> {
-    let backend = Backend::of(&shared.storage.data_dir, volume)?;
+pub(crate) async fn usage(storage: &Storage, volume: &PersistentVolume) -> Result<VolumeUsage> {
+    let backend = Backend::of(&storage.data_dir, volume)?;
     // Mounting must not coincide with another mount of a loop file, or with its expansion.
-    let alone = shared.storage.lock(id(volume)).await;
+    let alone = storage.lock(id(volume)).await;
     blocking(move || {
         let data = backend.open()?;
         drop(alone);
@@ -41,27 +41,27 @@ pub(crate) async fn usage(shared: &Shared, volume: &PersistentVolume) -> Result<
 
 /// Sends the archive. A volume in use is copied first, so that its pods are paused for the disk's time, not the network's.
 pub(crate) async fn back_up(
-    shared: &Arc<Shared>,
+    storage: &Arc<Storage>,
     volume: &PersistentVolume,
     out: mpsc::Sender<Vec<u8>>,
 ) -> Result<()> {
-    let backend = Backend::of(&shared.storage.data_dir, volume)?;
-    let alone = shared.storage.lock(id(volume)).await;
-    let backup = shared.storage.lock_of(&backup_lock(id(volume))).try_write_owned();
+    let backend = Backend::of(&storage.data_dir, volume)?;
+    let alone = storage.lock(id(volume)).await;
+    let backup = storage.lock_of(&backup_lock(id(volume))).try_write_owned();
     let _backup =
         backup.map_err(|_| StorageError::NotNow("another backup of this volume is under way".to_owned()))?;
     let place = match &backend {
         Backend::Folder(folder) if folder.is_local() => folder.place()?.path.clone(),
-        _ => shared.storage.data_dir.join(super::FOLDER).join(id(volume)),
+        _ => storage.data_dir.join(super::FOLDER).join(id(volume)),
     };
     let data = blocking(move || backend.open()).await?;
-    let writers = pause::writers(shared, id(volume)).await?;
+    let writers = pause::writers(storage, id(volume)).await?;
     if writers.is_empty() {
         return pack(&data.path, out).await;
     }
     let scratch = blocking(move || Scratch::beside(&place, "backup")).await?;
     let sent = async {
-        pause::copy(shared, writers, &data.path, &scratch.path, out.closed()).await?;
+        pause::copy(storage, writers, &data.path, &scratch.path, out.closed()).await?;
         drop((data, alone));
         pack(&scratch.path, out).await
     }
@@ -76,14 +76,14 @@ pub(super) fn backup_lock(id: &str) -> String {
 
 /// Provisions the volume from an archive: whole, or not at all.
 pub(crate) async fn restore(
-    shared: &Arc<Shared>,
+    storage: &Arc<Storage>,
     volume: &PersistentVolume,
     archive: impl Stream<Item = Result<Vec<u8>>>,
 ) -> Result<()> {
-    let Backend::Folder(folder) = Backend::of(&shared.storage.data_dir, volume)? else {
+    let Backend::Folder(folder) = Backend::of(&storage.data_dir, volume)? else {
         return Err(StorageError::NotWithDocker("a restore"));
     };
-    let alone = shared.storage.lock(id(volume)).await;
+    let alone = storage.lock(id(volume)).await;
     let (bytes, is_new) = (size_bytes(volume), volume.status.data == VolumeData::Pending);
     let draft = blocking(move || {
         if !is_new || folder.exists()? {
@@ -95,7 +95,7 @@ pub(crate) async fn restore(
     let filled = unpack(&draft.data.path, archive).await;
     blocking(move || filled.and_then(|()| draft.commit())).await?;
     drop(alone);
-    manage(shared, volume).await;
+    manage(storage, volume).await;
     Ok(())
 }
 

@@ -39,7 +39,7 @@ impl Agent {
     pub(super) fn start_on(config: AgentConfig, runtime: &Arc<FakeRuntime>, network: &Arc<Memory>) -> Self {
         let shutdown = CancellationToken::new();
         let runtime = Arc::clone(runtime) as Arc<dyn crate::runtime::Runtime>;
-        let task = tokio::spawn(crate::agent::run(
+        let task = tokio::spawn(crate::run::run(
             config,
             runtime,
             network.clone(),

@@ -12,11 +12,12 @@ use tokio::{
     time::{Instant, sleep},
 };
 
+use super::Handles;
 use crate::{
     blocking::blocking,
+    objects::Objects,
     runtime::{ContainerId, EngineStats},
-    shared::Shared,
-    storage,
+    storage::{self, Storage},
     volumes::HIDDEN_BYTES,
 };
 
@@ -36,22 +37,22 @@ pub(super) struct DiskUsage {
 }
 
 pub(super) async fn measure(
-    shared: &Arc<Shared>,
+    handles: &Arc<Handles>,
     engine: &dyn EngineStats,
     latest: &watch::Sender<DiskUsage>,
 ) {
-    let pause_min = shared.config.metrics_interval * INTERVALS_MIN;
+    let pause_min = handles.config.metrics_interval * INTERVALS_MIN;
     sleep(pause_min).await;
     loop {
         let start = Instant::now();
-        latest.send_replace(round(shared, engine).await);
+        latest.send_replace(round(handles, engine).await);
         sleep((start.elapsed() * REST_FACTOR).clamp(pause_min, pause_min * 5)).await;
     }
 }
 
-async fn round(shared: &Arc<Shared>, engine: &dyn EngineStats) -> DiskUsage {
+async fn round(handles: &Arc<Handles>, engine: &dyn EngineStats) -> DiskUsage {
     let (mut usage, mut claims) = (DiskUsage::default(), BTreeSet::new());
-    let runs = shared.inventory.runs();
+    let runs = handles.inventory.runs();
     for run in &runs {
         if run.name.is_some()
             && let Ok(bytes) = engine.disk_bytes(&run.id).await
@@ -59,29 +60,29 @@ async fn round(shared: &Arc<Shared>, engine: &dyn EngineStats) -> DiskUsage {
             usage.containers.insert(run.id.clone(), bytes);
         }
     }
-    for pod in shared.roster.all() {
-        let (uid, shared) = (pod.metadata.uid.clone(), Arc::clone(shared));
+    for pod in handles.roster.all() {
+        let (uid, handles) = (pod.metadata.uid.clone(), Arc::clone(handles));
         if pod.metadata.is_deleting() || runs.iter().all(|run| run.pod_uid != uid) {
             continue;
         }
         claims.extend(pod.claims());
-        if let Ok(bytes @ ..HIDDEN_BYTES) = blocking(move || shared.volumes.usage(&pod)).await {
+        if let Ok(bytes @ ..HIDDEN_BYTES) = blocking(move || handles.volumes.usage(&pod)).await {
             usage.volumes.insert(uid, bytes);
         }
     }
     for key in claims {
-        usage.claims.extend(claim(shared, key).await);
+        usage
+            .claims
+            .extend(claim(&handles.objects, &handles.storage, key).await);
     }
     usage
 }
 
 /// Only volumes on the node's own disks: every node would walk a shared one, over the network.
-async fn claim(shared: &Shared, key: ObjectKey) -> Option<ClaimUsage> {
-    let volume = shared
-        .objects
-        .volume(&shared.objects.claim(&key)?.spec.volume_name)?;
+async fn claim(objects: &Objects, storage: &Storage, key: ObjectKey) -> Option<ClaimUsage> {
+    let volume = objects.volume(&objects.claim(&key)?.spec.volume_name)?;
     volume.home()?;
-    let usage = storage::usage(shared, &volume).await.ok()?;
+    let usage = storage::usage(storage, &volume).await.ok()?;
     let capacity_bytes = volume.size().units().unsigned_abs();
     Some(ClaimUsage {
         namespace: key.namespace,

@@ -18,7 +18,8 @@ use tokio::{
     time::{sleep, timeout},
 };
 
-use crate::{AgentError, shared::Shared};
+use super::Handles;
+use crate::AgentError;
 
 const CONNECTIONS_MAX: usize = 16;
 const CONNECTION_TIMEOUT: Duration = Duration::from_secs(10);
@@ -34,13 +35,13 @@ pub(crate) async fn listen(address: Option<SocketAddr>) -> Result<Option<TcpList
     })
 }
 
-pub(super) async fn serve(shared: &Arc<Shared>, listener: Option<TcpListener>, latest: Latest) {
+pub(super) async fn serve(handles: &Arc<Handles>, listener: Option<TcpListener>, latest: Latest) {
     let Some(listener) = listener else { return };
     let mut connections = JoinSet::new();
     loop {
         tokio::select! {
             accepted = listener.accept(), if connections.len() < CONNECTIONS_MAX => match accepted {
-                Ok((client, _)) => drop(connections.spawn(connection(client, Arc::clone(shared), latest.clone()))),
+                Ok((client, _)) => drop(connections.spawn(connection(client, Arc::clone(handles), latest.clone()))),
                 Err(_) => sleep(ACCEPT_PAUSE).await,
             },
             Some(_) = connections.join_next() => {}
@@ -48,11 +49,11 @@ pub(super) async fn serve(shared: &Arc<Shared>, listener: Option<TcpListener>, l
     }
 }
 
-async fn connection(client: TcpStream, shared: Arc<Shared>, latest: Latest) {
+async fn connection(client: TcpStream, handles: Arc<Handles>, latest: Latest) {
     let service = service_fn(|request: Request<Incoming>| {
         let received = latest.borrow().clone();
         std::future::ready(Ok::<_, Infallible>(answer(
-            &shared,
+            &handles,
             received.as_ref(),
             request.uri().path(),
         )))
@@ -63,9 +64,9 @@ async fn connection(client: TcpStream, shared: Arc<Shared>, latest: Latest) {
     drop(timeout(CONNECTION_TIMEOUT, served).await);
 }
 
-fn answer(shared: &Shared, received: Option<&Received>, path: &str) -> Response<Full<Bytes>> {
+fn answer(handles: &Handles, received: Option<&Received>, path: &str) -> Response<Full<Bytes>> {
     let (status, body) = match path {
-        "/metrics" => (StatusCode::OK, scrape(shared, received)),
+        "/metrics" => (StatusCode::OK, scrape(handles, received)),
         _ => (StatusCode::NOT_FOUND, b"an agent serves only /metrics\n".to_vec()),
     };
     let mut response = Response::new(Full::from(body));
@@ -77,8 +78,8 @@ fn answer(shared: &Shared, received: Option<&Received>, path: &str) -> Response<
     response
 }
 
-fn scrape(shared: &Shared, received: Option<&Received>) -> Vec<u8> {
-    let (node, pods, mut body) = (&shared.config.node_name, shared.roster.all(), Vec::new());
+fn scrape(handles: &Handles, received: Option<&Received>) -> Vec<u8> {
+    let (node, pods, mut body) = (&handles.config.node_name, handles.roster.all(), Vec::new());
     let reading = received.map(|received| NodeReading::new(node, received, pods.iter().map(AsRef::as_ref)));
     let mut out = Exposition::new(&mut body);
     prometheus::cadvisor(&mut out, reading.as_slice());
@@ -86,7 +87,7 @@ fn scrape(shared: &Shared, received: Option<&Received>) -> Vec<u8> {
     prometheus::mesh(&mut out, reading.as_slice());
     out.group("skep_agent", [(Labels::new(&[("node", node)]), ())])
         .value("connected", "1 while there is a session with a server.", |()| {
-            shared.link.is_up()
+            handles.link.is_up()
         });
     out.finish().expect("writing to memory cannot fail");
     body

@@ -9,7 +9,7 @@ use tokio::{
     time::{sleep, timeout},
 };
 
-use crate::{GPU, shared::Shared};
+use crate::{AgentConfig, GPU, devices::Devices};
 
 const QUERY: [&str; 2] = [
     "--query-gpu=index,uuid,utilization.gpu,memory.used",
@@ -29,12 +29,12 @@ struct Load {
     memory_bytes: u64,
 }
 
-pub(super) async fn measure(shared: &Shared, latest: &watch::Sender<Gpus>) {
+pub(super) async fn measure(config: &AgentConfig, devices: &Devices, latest: &watch::Sender<Gpus>) {
     loop {
-        if shared.devices.amounts().0.contains_key(GPU) {
+        if devices.amounts().0.contains_key(GPU) {
             latest.send_replace(query().await.unwrap_or_default());
         }
-        sleep(shared.config.metrics_interval).await;
+        sleep(config.metrics_interval).await;
     }
 }
 

@@ -15,6 +15,7 @@ use skep_proto::{ContainerUsage, MachineUsage, NetworkUsage, PodUsage, Usage, Us
 use tokio::time::timeout;
 
 use super::{
+    Handles,
     disk::DiskUsage,
     files::{self, Buffer, Interfaces, Process},
     gpu::Gpus,
@@ -26,14 +27,13 @@ use crate::{
     clock,
     node::{self, MachineFacts},
     runtime::{ContainerId, EngineStats, Stats},
-    shared::Shared,
 };
 
 /// How long a slow engine may delay a reading, once for inspecting and once for statistics.
 const ENGINE_TIMEOUT: Duration = Duration::from_secs(4);
 
 pub(super) struct Meter<'a> {
-    shared: &'a Arc<Shared>,
+    handles: &'a Arc<Handles>,
     engine: &'a dyn EngineStats,
     readings: Readings,
 }
@@ -59,22 +59,22 @@ struct Tracked {
 struct Latest(Option<(Instant, Stats)>);
 
 impl<'a> Meter<'a> {
-    pub(super) fn new(shared: &'a Arc<Shared>, engine: &'a dyn EngineStats) -> Self {
+    pub(super) fn new(handles: &'a Arc<Handles>, engine: &'a dyn EngineStats) -> Self {
         Self {
-            shared,
+            handles,
             engine,
             readings: Readings::default(),
         }
     }
 
     pub(super) async fn read(&mut self) {
-        let (shared, mut readings) = (Arc::clone(self.shared), std::mem::take(&mut self.readings));
-        timeout(ENGINE_TIMEOUT, shared.inventory.refresh(&*shared.runtime))
+        let (handles, mut readings) = (Arc::clone(self.handles), std::mem::take(&mut self.readings));
+        timeout(ENGINE_TIMEOUT, handles.inventory.refresh(&*handles.runtime))
             .await
             .ok();
         self.readings = blocking(move || {
-            describe(&mut readings.machine, &shared.machine.facts());
-            readings.read_files(&shared.config, shared.inventory.runs());
+            describe(&mut readings.machine, &handles.machine.facts());
+            readings.read_files(&handles.config, handles.inventory.runs());
             readings
         })
         .await;
@@ -99,7 +99,7 @@ impl<'a> Meter<'a> {
         let readings = &self.readings;
         UsageReport {
             time_millis: clock::now().as_millis(),
-            interval_millis: self.shared.config.metrics_interval.as_millis() as u32,
+            interval_millis: self.handles.config.metrics_interval.as_millis() as u32,
             node: readings.node.usage().map(|usage| gpus.add_all(usage)),
             network: readings.node.network(),
             machine: Some(readings.machine.clone()),
@@ -121,7 +121,7 @@ impl<'a> Meter<'a> {
             let pod = pods.entry(&run.pod_uid).or_insert_with(|| PodUsage {
                 uid: run.pod_uid.clone(),
                 volume_bytes: disk.volumes.get(&run.pod_uid).copied().unwrap_or(0),
-                flows: self.shared.network.mesh.flows(&run.pod_uid),
+                flows: self.handles.network.mesh.flows(&run.pod_uid),
                 ..PodUsage::default()
             });
             pod.network = pod.network.or(latest.network());
@@ -131,7 +131,7 @@ impl<'a> Meter<'a> {
                 .filter(|_| incomplete.is_none())
                 .map(|usage| Usage {
                     disk_bytes: disk.containers.get(&run.id).copied(),
-                    ..gpus.add_granted(usage, || self.shared.devices.grant(&run.pod_uid, name).gpus)
+                    ..gpus.add_granted(usage, || self.handles.devices.grant(&run.pod_uid, name).gpus)
                 });
             pod.containers.push(ContainerUsage {
                 name: name.clone(),

@@ -21,28 +21,48 @@ use tokio::{
 
 use self::{disk::DiskUsage, gpu::Gpus, meter::Meter};
 pub(crate) use self::{endpoint::listen, inventory::Inventory};
-use crate::{clock, shared::Shared};
+use crate::clock;
+use crate::{
+    AgentConfig, devices::Devices, link::Link, network::Network, node::Machine, objects::Objects,
+    outbox::Outbox, roster::Roster, runtime::Runtime, storage::Storage, volumes::Volumes,
+};
 
 /// The second reading follows the first this soon, so that a node has rates right after its start.
 const FIRST_WINDOW: Duration = Duration::from_secs(1);
 
+/// The handles used by usage measurement.
+pub(crate) struct Handles {
+    pub(crate) config: Arc<AgentConfig>,
+    pub(crate) machine: Arc<Machine>,
+    pub(crate) outbox: Arc<Outbox>,
+    pub(crate) link: Arc<Link>,
+    pub(crate) roster: Arc<Roster>,
+    pub(crate) objects: Arc<Objects>,
+    pub(crate) runtime: Arc<dyn Runtime>,
+    pub(crate) inventory: Arc<Inventory>,
+    pub(crate) volumes: Volumes,
+    pub(crate) storage: Arc<Storage>,
+    pub(crate) devices: Arc<Devices>,
+    pub(crate) network: Arc<Network>,
+}
+
 /// Runs for ever. A simulated engine has no containers on this machine, and nothing is measured.
-pub(crate) async fn measure(shared: Arc<Shared>, listener: Option<TcpListener>) {
-    let Some(engine) = shared.runtime.stats() else {
+pub(crate) async fn measure(handles: Arc<Handles>, listener: Option<TcpListener>) {
+    let Some(engine) = handles.runtime.stats() else {
         return std::future::pending().await;
     };
     let disk = watch::Sender::<DiskUsage>::default();
     let gpus = watch::Sender::<Gpus>::default();
     let (latest, scraped) = watch::channel(None);
     let report = async {
-        let mut meter = Meter::new(&shared, engine);
+        let mut meter = Meter::new(&handles, engine);
         let mut ticks =
-            tokio::time::interval_at(Instant::now() + FIRST_WINDOW, shared.config.metrics_interval);
+            tokio::time::interval_at(Instant::now() + FIRST_WINDOW, handles.config.metrics_interval);
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
         loop {
             meter.read().await;
             let report = meter.report(&disk.borrow(), &gpus.borrow());
-            shared.outbox.usage(report.clone());
+            handles.outbox.usage(report.clone());
             latest.send_replace(Some(Received {
                 at: clock::now(),
                 report: Arc::new(report),
@@ -52,8 +72,8 @@ pub(crate) async fn measure(shared: Arc<Shared>, listener: Option<TcpListener>) 
     };
     tokio::join!(
         report,
-        disk::measure(&shared, engine, &disk),
-        gpu::measure(&shared, &gpus),
-        endpoint::serve(&shared, listener, scraped),
+        disk::measure(&handles, engine, &disk),
+        gpu::measure(&handles.config, &handles.devices, &gpus),
+        endpoint::serve(&handles, listener, scraped),
     );
 }

@@ -43,11 +43,11 @@ pub(super) async fn container(
         .container(name)
         .ok_or_else(|| format!("the pod has no container {name}"))?;
     let facts = Facts {
-        service_links: job.shared.network.service_links(pod),
-        ..job.shared.facts(job.address)
+        service_links: job.executor.network.service_links(pod),
+        ..job.facts()
     };
-    let env =
-        spec::env::resolve(pod, container, &job.shared.objects, &facts).map_err(|error| error.to_string())?;
+    let env = spec::env::resolve(pod, container, &*job.executor.objects, &facts)
+        .map_err(|error| error.to_string())?;
     if !env.skipped.is_empty() {
         let message = format!(
             "Keys [{}] cannot be names of variables and were skipped",
@@ -55,9 +55,9 @@ pub(super) async fn container(
         );
         job.note(name, true, "InvalidEnvironmentVariableNames", message);
     }
-    let grant = job.shared.devices.grant(&pod.metadata.uid, name);
+    let grant = job.executor.devices.grant(&pod.metadata.uid, name);
     let mut vars = with_devices(env.vars, &grant.env);
-    if job.shared.devices.has_gpus() {
+    if job.executor.devices.has_gpus() {
         confine_gpus(&mut vars, container, &grant);
     }
     let expanded = spec::expand_sub_paths(container, &vars).map_err(|error| error.to_string())?;
@@ -90,7 +90,7 @@ pub(super) async fn container(
         spec.image.clone_from(&image.id);
     }
     join_target(job, &mut spec);
-    storage::complete(&job.shared, volumes, container, &mut spec)
+    storage::complete(&job.executor.storage, volumes, container, &mut spec)
         .await
         .map_err(|error| error.to_string())?;
     spec.labels.insert(CRASHES_LABEL.to_owned(), crashes.to_string());
@@ -107,9 +107,9 @@ async fn with_name_files(
     mut spec: ContainerSpec,
     dns: ResolvConf,
 ) -> Result<ContainerSpec, String> {
-    let folder = job.shared.volumes.name_files(&job.desired.pod.metadata.uid);
+    let folder = job.executor.volumes.name_files(&job.desired.pod.metadata.uid);
     let folder = folder.map_err(|error| error.to_string())?;
-    let is_worthwhile = job.shared.has_slow_network_setup.load(Ordering::Relaxed);
+    let is_worthwhile = job.executor.has_slow_network_setup.load(Ordering::Relaxed);
     let complete = move || {
         match spec.network {
             NetworkMode::None if is_worthwhile => {
@@ -171,8 +171,8 @@ fn confine_gpus(vars: &mut Vec<(String, String)>, container: &skep_api::Containe
 }
 
 async fn mounts(job: &Job, container: skep_api::Container, attempt: u32) -> Result<Vec<Mount>, String> {
-    let (shared, pod) = (Arc::clone(&job.shared), Arc::clone(&job.desired.pod));
-    let mounts = blocking(move || shared.volumes.mounts(&pod, &container, attempt));
+    let (executor, pod) = (Arc::clone(&job.executor), Arc::clone(&job.desired.pod));
+    let mounts = blocking(move || executor.volumes.mounts(&pod, &container, attempt));
     mounts.await.map_err(|error| error.to_string())
 }
 
@@ -180,7 +180,7 @@ async fn seccomp_profile(job: &Job, container: &skep_api::Container) -> Result<O
     let Some(name) = spec::localhost_profile(&job.desired.pod, container) else {
         return Ok(None);
     };
-    let path = job.shared.seccomp_dir().join(name);
+    let path = job.executor.config.seccomp_dir().join(name);
     let read = path.clone();
     let text = blocking(move || std::fs::read_to_string(read)).await;
     text.map(Some)
@@ -198,11 +198,11 @@ struct Place {
 
 impl Place {
     fn of(job: &Job) -> Self {
-        let (shared, pod) = (&job.shared, &job.desired.pod);
-        let (own, machine) = (shared.connects_pods(), shared.machine.facts());
+        let (executor, pod) = (&job.executor, &job.desired.pod);
+        let (own, machine) = (executor.config.connects_pods(), executor.machine.facts());
         Self {
-            bridge: shared.bridge_name(),
-            own: own.then(|| shared.network.names(pod, &machine.resolv_conf)),
+            bridge: executor.addresses.bridge_name(),
+            own: own.then(|| executor.network.names(pod, &machine.resolv_conf)),
             machine,
         }
     }
@@ -223,8 +223,8 @@ fn inputs<'a>(
     seccomp_profile: Option<&'a str>,
 ) -> Inputs<'a> {
     Inputs {
-        cluster: job.shared.cluster(),
-        node: &job.shared.config.node_name,
+        cluster: job.executor.identity.cluster(),
+        node: &job.executor.config.node_name,
         kind,
         attempt,
         env,
@@ -240,12 +240,12 @@ fn inputs<'a>(
         seccomp_profile,
         dns: &place.machine.dns,
         own: place.own.as_ref().map(|(dns, domain)| OwnNetwork {
-            gate: &job.shared.gate,
+            gate: &job.executor.connector.gate,
             dns,
             domain,
         }),
         grant: Grant::default(),
         node_memory_bytes: i64::try_from(place.machine.memory_bytes).unwrap_or(i64::MAX),
-        log_bytes_max: job.shared.config.log_bytes_max,
+        log_bytes_max: job.executor.config.log_bytes_max,
     }
 }

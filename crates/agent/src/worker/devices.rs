@@ -14,7 +14,7 @@ impl Worker {
     /// True where the pod has what it asks for now.
     pub(super) fn take_devices(&mut self) -> bool {
         let uid = &self.desired.pod.metadata.uid;
-        match self.shared.devices.take(uid, &self.desired.wants) {
+        match self.handles.devices.take(uid, &self.desired.wants) {
             Ok(devices) => {
                 self.observed.devices = Some(devices);
                 self.observed.failed.remove(&Work::Devices);
@@ -45,7 +45,7 @@ impl Worker {
                 message: message.clone(),
                 ..pod::Note::default()
             };
-            self.shared.event(&self.desired.pod, note);
+            self.handles.events.pod(&self.desired.pod, note);
         }
         let failure = Failure {
             reason: WAITS,

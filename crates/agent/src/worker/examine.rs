@@ -5,13 +5,16 @@ use std::sync::Arc;
 use futures::StreamExt;
 use skep_api::{Container as PodContainer, TerminationMessagePolicy, Time};
 
-use super::{connect, outcome::Seen};
+use super::{
+    connect::{self, Connector},
+    outcome::Seen,
+};
 use crate::{
     blocking::blocking,
     pod::{Desired, HOLDER, Run},
-    runtime::{Container, LogOptions, Output, RunState, RuntimeError},
-    shared::Shared,
+    runtime::{Container, LogOptions, Output, RunState, Runtime, RuntimeError},
     spec::{ContainerLabels, gate},
+    volumes::Volumes,
 };
 
 /// Kubernetes' bounds on last words from a log.
@@ -19,24 +22,29 @@ const LOG_LINES_MAX: u64 = 80;
 const LOG_BYTES_MAX: usize = 2048;
 
 /// Asks the engine about a container.
-pub(super) async fn look(shared: &Arc<Shared>, desired: &Desired, id: &str) -> Result<Seen, RuntimeError> {
-    let Some(container) = shared.runtime.container(id).await? else {
+pub(super) async fn look(
+    connector: &Arc<Connector>,
+    desired: &Desired,
+    id: &str,
+) -> Result<Seen, RuntimeError> {
+    let Some(container) = connector.runtime.container(id).await? else {
         return Ok(Seen::Gone(id.to_owned()));
     };
     // Somebody may have restarted it, and with it its network.
-    if shared.connects_pods()
+    if connector.config.connects_pods()
         && desired.ending.is_none()
-        && let Err(error) = connect::connect(shared, &desired.pod, &container).await
+        && let Err(error) = connect::connect(connector, &desired.pod, &container).await
     {
         tracing::warn!(pod = %desired.pod.metadata.key(), %error, "a pod is cut off for now");
     }
-    let seen = examine(shared, desired, &container).await;
+    let seen = examine(&*connector.runtime, &connector.volumes, desired, &container).await;
     Ok(seen.map_or_else(|| Seen::Gone(id.to_owned()), |(name, run)| Seen::Run(name, run)))
 }
 
 /// The run that a container is; `None` where its labels are not those of a pod's.
 pub(super) async fn examine(
-    shared: &Arc<Shared>,
+    runtime: &dyn Runtime,
+    volumes: &Volumes,
     desired: &Desired,
     container: &Container,
 ) -> Option<(String, Run)> {
@@ -47,7 +55,7 @@ pub(super) async fn examine(
             .containers()
             .map(|(container, _)| container)
             .find(|container| container.name == name);
-        run.last_words = last_words(shared, &labels.pod_uid, wanted, &name, &run).await;
+        run.last_words = last_words(runtime, volumes, &labels.pod_uid, wanted, &name, &run).await;
         if let Some(words) = gate::refusal(&run.last_words) {
             run.state = not_started(words, run.ended());
             run.last_words.clear();
@@ -68,33 +76,34 @@ pub(super) fn not_started(why: &str, at: Time) -> RunState {
 }
 
 async fn last_words(
-    shared: &Arc<Shared>,
+    runtime: &dyn Runtime,
+    volumes: &Volumes,
     uid: &str,
     container: Option<&PodContainer>,
     name: &str,
     run: &Run,
 ) -> String {
-    let (owned, uid, attempt) = (Arc::clone(shared), uid.to_owned(), run.attempt);
+    let (owned, uid, attempt) = (volumes.clone(), uid.to_owned(), run.attempt);
     let file_of = name.to_owned();
-    let words = blocking(move || owned.volumes.termination_message(&uid, &file_of, attempt)).await;
+    let words = blocking(move || owned.termination_message(&uid, &file_of, attempt)).await;
     let from_log = container.is_some_and(|container| {
         container.termination_message_policy == TerminationMessagePolicy::FallbackToLogsOnError
     });
     let failed = matches!(run.state, RunState::Exited { code, .. } if code != 0);
     if words.is_empty() && from_log && failed {
-        log_tail(shared, &run.id).await
+        log_tail(runtime, &run.id).await
     } else {
         words
     }
 }
 
 /// The end of its log; empty where it cannot be had.
-async fn log_tail(shared: &Shared, id: &str) -> String {
+async fn log_tail(runtime: &dyn Runtime, id: &str) -> String {
     let options = LogOptions {
         tail_lines: Some(LOG_LINES_MAX),
         ..LogOptions::default()
     };
-    let Ok(mut log) = shared.runtime.logs(id, &options).await else {
+    let Ok(mut log) = runtime.logs(id, &options).await else {
         return String::new();
     };
     let mut text = Vec::new();

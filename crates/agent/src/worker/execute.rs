@@ -1,28 +1,66 @@
 //! Does what a step says. There are no choices left here, only I/O.
 
-use std::{collections::BTreeMap, net::Ipv4Addr, sync::Arc};
+use std::{
+    collections::BTreeMap,
+    net::Ipv4Addr,
+    sync::{Arc, atomic::AtomicBool},
+};
 
 use skep_api::Container;
+use tokio::sync::Semaphore;
 
 use super::{
-    image, in_use,
+    Connector, image, in_use,
     outcome::{Outcome, Problem, Seen},
     start, stop,
     tokens::{PodSources, Tokens},
 };
 use crate::{
+    AgentConfig,
     blocking::blocking,
-    check::{self, Network, No, Target},
+    check::{self, No, Target},
+    devices::Devices,
+    home::Home,
+    images::Images,
+    link::Link,
+    network::Network,
+    node::{Events, Machine, PodAddresses},
+    objects::Objects,
     pod::{Action, Desired, HOLDER, Hook, Namespaces, Note, VolumeState},
-    runtime::{ImageInfo, RuntimeError},
-    shared::Shared,
-    storage::{self, StorageError},
+    runtime::{ImageInfo, Runtime, RuntimeError},
+    spec::Facts,
+    storage::{self, Storage, StorageError},
+    volumes::Volumes,
 };
+
+/// The handles and node-wide limits with which a pod's actions are executed.
+pub(crate) struct Executor {
+    pub(crate) config: Arc<AgentConfig>,
+    pub(crate) identity: Arc<Home>,
+    pub(crate) machine: Arc<Machine>,
+    pub(crate) addresses: Arc<PodAddresses>,
+    pub(crate) events: Arc<Events>,
+    pub(crate) link: Arc<Link>,
+    pub(crate) objects: Arc<Objects>,
+    pub(crate) runtime: Arc<dyn Runtime>,
+    pub(crate) volumes: Volumes,
+    pub(crate) storage: Arc<Storage>,
+    pub(crate) images: Arc<Images>,
+    pub(crate) exchange: skep_exchange::Node,
+    pub(crate) devices: Arc<Devices>,
+    pub(crate) network: Arc<Network>,
+    pub(crate) connector: Arc<Connector>,
+    pub(crate) has_slow_network_setup: Arc<AtomicBool>,
+    /// Limits how many containers are created and started concurrently.
+    pub(crate) starts: Semaphore,
+    /// Set if the engine may not lower OOM scores on this machine; trying again costs a failed start each time.
+    pub(crate) oom_score_refused: AtomicBool,
+}
 
 /// What an action needs to know besides itself.
 #[derive(Clone)]
 pub(super) struct Job {
-    pub(super) shared: Arc<Shared>,
+    pub(super) executor: Arc<Executor>,
     pub(super) desired: Desired,
     pub(super) address: Option<Ipv4Addr>,
     /// The engine's id of the pod's holder.
@@ -90,18 +128,31 @@ impl Job {
             reason,
             message,
         };
-        self.shared.event(&self.desired.pod, note);
+        self.executor.events.pod(&self.desired.pod, note);
+    }
+
+    /// Facts about the node that pods can refer to.
+    pub(super) fn facts(&self) -> Facts {
+        Facts {
+            node_name: self.executor.config.node_name.clone(),
+            host_ip: self.executor.addresses.host_ip(),
+            pod_address: self.address,
+            allocatable: self.executor.machine.facts().allocatable.clone(),
+            service_links: Vec::new(),
+        }
     }
 
     /// A container to ask.
     pub(super) fn target(&self, container: &Container, id: &str) -> Target {
         let network = match self.address {
-            _ if self.desired.pod.spec.host_network => Network::Node(self.shared.machine.subscribe()),
-            Some(address) => Network::Pod(address.to_string()),
-            None => Network::Pod(self.shared.host_ip()),
+            _ if self.desired.pod.spec.host_network => {
+                check::Network::Node(self.executor.machine.subscribe())
+            }
+            Some(address) => check::Network::Pod(address.to_string()),
+            None => check::Network::Pod(self.executor.addresses.host_ip()),
         };
         Target {
-            runtime: Arc::clone(&self.shared.runtime),
+            runtime: Arc::clone(&self.executor.runtime),
             id: id.to_owned(),
             network,
             container: Arc::new(container.clone()),
@@ -109,7 +160,7 @@ impl Job {
     }
 
     async fn renew_tokens(&self) {
-        if let Err(status) = self.tokens.renew(&self.shared.link, &self.desired.pod).await {
+        if let Err(status) = self.tokens.renew(&self.executor.link, &self.desired.pod).await {
             let message = format!(
                 "No token for the service account, trying again: {}",
                 status.message()
@@ -121,22 +172,22 @@ impl Job {
     async fn set_up_volumes(&self) -> Done {
         self.renew_tokens().await;
         let tokens = Arc::clone(&self.tokens);
-        let (shared, pod) = (Arc::clone(&self.shared), Arc::clone(&self.desired.pod));
-        let (facts, refresh) = (self.shared.facts(self.address), self.volumes_ready);
+        let (executor, pod) = (Arc::clone(&self.executor), Arc::clone(&self.desired.pod));
+        let (facts, refresh) = (self.facts(), self.volumes_ready);
         let result = blocking(move || {
             let sources = PodSources {
-                objects: &shared.objects,
+                objects: &executor.objects,
                 tokens: &tokens,
             };
             if refresh {
-                shared.volumes.refresh(&pod, &sources, &facts).map(drop)
+                executor.volumes.refresh(&pod, &sources, &facts).map(drop)
             } else {
-                shared.volumes.set_up(&pod, &sources, &facts).map(drop)
+                executor.volumes.set_up(&pod, &sources, &facts).map(drop)
             }
         });
         let result = async {
             if !refresh {
-                storage::attach(&self.shared, &self.desired.pod).await?;
+                storage::attach(&self.executor.storage, &self.desired.pod).await?;
             }
             result.await.map_err(StorageError::from)
         };
@@ -161,12 +212,12 @@ impl Job {
         in_use::check(self)
             .await
             .map_err(|problem| (Vec::new(), problem))?;
-        let (shared, uid) = (Arc::clone(&self.shared), self.desired.pod.metadata.uid.clone());
+        let (executor, uid) = (Arc::clone(&self.executor), self.desired.pod.metadata.uid.clone());
         // An empty cgroup is no reason to keep the pod.
-        if let Err(error) = shared.runtime.remove_cgroup(&uid).await {
+        if let Err(error) = executor.runtime.remove_cgroup(&uid).await {
             tracing::warn!(pod = %self.desired.pod.metadata.key(), %error, "a cgroup is left behind");
         }
-        match blocking(move || shared.volumes.tear_down(&uid)).await {
+        match blocking(move || executor.volumes.tear_down(&uid)).await {
             Ok(()) => Ok(vec![Seen::Volumes(VolumeState::Absent)]),
             Err(error) => Err((Vec::new(), Problem::new("FailedUnMount", error.to_string()))),
         }
@@ -199,7 +250,7 @@ impl Job {
     }
 
     async fn remove(&self, id: String) -> Done {
-        match self.shared.runtime.remove(&id).await {
+        match self.executor.runtime.remove(&id).await {
             Ok(()) => Ok(vec![Seen::Gone(id)]),
             Err(error) => Err((Vec::new(), Problem::engine("FailedRemove", &error))),
         }

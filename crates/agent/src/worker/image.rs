@@ -49,7 +49,7 @@ pub(super) async fn ensure(job: &Job, name: &str, attempt: u32) -> Done {
 async fn remedy(job: &Job, container: &Container) -> Option<String> {
     let image = &container.image;
     let is_asked = policy(container) == ImagePullPolicy::Always;
-    let is_here = is_asked && matches!(job.shared.images.get(image).await, Ok(Some(_)));
+    let is_here = is_asked && matches!(job.executor.images.get(image).await, Ok(Some(_)));
     is_here.then(|| format!("the image {image} is on this machine: `imagePullPolicy: IfNotPresent` uses it"))
 }
 
@@ -60,11 +60,11 @@ async fn find(job: &Job, container: &Container) -> Result<ImageInfo, Problem> {
     if policy == ImagePullPolicy::Always {
         return pull(job, container).await;
     }
-    if let Some(info) = job.shared.images.get(image).await.map_err(failed)? {
-        let replacement = job.shared.images.replacement(image, &info).await;
+    if let Some(info) = job.executor.images.get(image).await.map_err(failed)? {
+        let replacement = job.executor.images.replacement(image, &info).await;
         // By digest: the engine's tag may be a local build that is about to be pushed.
         if let Some(image) = replacement.map_err(|error| Problem::image(&error))? {
-            return match job.shared.images.get(&image).await.map_err(failed)? {
+            return match job.executor.images.get(&image).await.map_err(failed)? {
                 Some(info) => Ok(present(job, container, info)),
                 None => {
                     pull(
@@ -81,7 +81,7 @@ async fn find(job: &Job, container: &Container) -> Result<ImageInfo, Problem> {
         return Ok(present(job, container, info));
     }
     // Manifests for air gaps say `Never`, and expect the images that were loaded beforehand.
-    if policy == ImagePullPolicy::Never && !job.shared.images.is_in_cluster(image).await {
+    if policy == ImagePullPolicy::Never && !job.executor.images.is_in_cluster(image).await {
         let message = format!("Container image \"{image}\" is not present with pull policy of Never");
         job.note(&container.name, true, "ErrImageNeverPull", message.clone());
         return Err(Problem::new("ErrImageNeverPull", message));
@@ -111,7 +111,7 @@ async fn pull(job: &Job, container: &Container) -> Result<ImageInfo, Problem> {
     let begin = Instant::now();
     match pull_as_any(job, image).await {
         Ok(info) => {
-            job.shared.image_changes.fetch_add(1, Ordering::Relaxed);
+            job.executor.images.changes.fetch_add(1, Ordering::Relaxed);
             let took = begin.elapsed();
             job.note(
                 name,
@@ -140,7 +140,7 @@ async fn pull(job: &Job, container: &Container) -> Result<ImageInfo, Problem> {
 /// another user.
 async fn pull_as_any(job: &Job, image: &str) -> Result<ImageInfo, RuntimeError> {
     let mut users = pull_credentials(&secrets(job), image).into_iter();
-    let mut result = job.shared.images.pull(image, users.next()).await;
+    let mut result = job.executor.images.pull(image, users.next()).await;
     for user in users {
         if !matches!(
             result,
@@ -148,7 +148,7 @@ async fn pull_as_any(job: &Job, image: &str) -> Result<ImageInfo, RuntimeError> 
         ) {
             break;
         }
-        result = job.shared.images.pull(image, Some(user)).await;
+        result = job.executor.images.pull(image, Some(user)).await;
     }
     result
 }
@@ -158,7 +158,7 @@ pub(super) fn secrets(job: &Job) -> Vec<Arc<Secret>> {
     let names = pod.spec.image_pull_secrets.iter();
     names
         .filter_map(|reference| {
-            job.shared
+            job.executor
                 .objects
                 .secret(&pod.metadata.namespace, &reference.name)
         })

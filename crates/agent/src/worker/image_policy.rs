@@ -37,7 +37,7 @@ pub(super) async fn check(job: &Job, container: &Container) -> Result<Verdict, P
         at: assigned.pod.creation_timestamp.unwrap_or_else(clock::now),
     };
     let source = FirstOf::users(pull_credentials(&secrets(job), image), |user| {
-        registry::source(&job.shared, user)
+        registry::source(&job.executor.exchange, user)
     });
     let lookup = Lookup {
         source: &source,
@@ -68,7 +68,7 @@ pub(super) fn is_pinned_here(job: &Job, container: &Container) -> bool {
 impl<'a> Assigned<'a> {
     fn of(job: &'a Job) -> Self {
         Self {
-            inputs: job.shared.objects.policy_inputs(),
+            inputs: job.executor.objects.policy_inputs(),
             pod: &job.desired.pod.metadata,
         }
     }

@@ -12,7 +12,7 @@ use crate::{runtime::RunState, spec::label};
 pub(super) async fn check(job: &Job) -> Result<(), Problem> {
     let uid = &job.desired.pod.metadata.uid;
     let labels = BTreeMap::from([(label::POD_UID.to_owned(), uid.clone())]);
-    let found = job.shared.runtime.containers(&labels).await;
+    let found = job.executor.runtime.containers(&labels).await;
     let found = found.map_err(|error| Problem::engine("FailedUnMount", &error))?;
     let in_use: Vec<&str> = found
         .iter()
@@ -26,9 +26,9 @@ pub(super) async fn check(job: &Job) -> Result<(), Problem> {
         "the folder of pod {uid} stays: containers that are not this node's use it ({}); it goes once they have ended",
         in_use.join(", ")
     );
-    if job.shared.home.keep_folder(uid) {
+    if job.executor.identity.keep_folder(uid) {
         tracing::warn!("{message}");
-        job.shared.node_event(true, "PodFolderInUse", message.clone());
+        job.executor.events.node(true, "PodFolderInUse", message.clone());
     }
     Err(Problem::new("FailedUnMount", message))
 }

@@ -2,24 +2,24 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
-    sync::{Arc, Mutex, MutexGuard, PoisonError, Weak},
+    sync::{Arc, Mutex, MutexGuard, PoisonError},
 };
 
 use skep_api::Time;
 use tokio::sync::Notify;
 
 use crate::{
+    node::Events,
     pod::{Desired, Evicted, Note, Probed},
     probe::Listener,
     runtime::{Container, ContainerId},
-    shared::Shared,
 };
 
 /// News for a pod's task.
 pub(crate) struct Inbox {
     news: Mutex<News>,
     arrived: Notify,
-    shared: Weak<Shared>,
+    events: Arc<Events>,
     pod: Mutex<Arc<skep_api::Pod>>,
 }
 
@@ -43,11 +43,11 @@ pub(crate) struct News {
 }
 
 impl Inbox {
-    pub(crate) fn new(shared: &Arc<Shared>, pod: Arc<skep_api::Pod>) -> Self {
+    pub(crate) fn new(events: Arc<Events>, pod: Arc<skep_api::Pod>) -> Self {
         Self {
             news: Mutex::default(),
             arrived: Notify::new(),
-            shared: Arc::downgrade(shared),
+            events,
             pod: Mutex::new(pod),
         }
     }
@@ -116,9 +116,7 @@ impl Listener for Inbox {
     }
 
     fn note(&self, note: Note) {
-        if let Some(shared) = self.shared.upgrade() {
-            let pod = Arc::clone(&self.pod.lock().unwrap_or_else(PoisonError::into_inner));
-            shared.event(&pod, note);
-        }
+        let pod = Arc::clone(&self.pod.lock().unwrap_or_else(PoisonError::into_inner));
+        self.events.pod(&pod, note);
     }
 }

@@ -20,5 +20,7 @@ mod task;
 mod tokens;
 mod trouble;
 
+pub(crate) use connect::Connector;
+pub(crate) use execute::Executor;
 pub(crate) use inbox::Inbox;
-pub(crate) use task::Worker;
+pub(crate) use task::{Worker, WorkerHandles};

@@ -99,15 +99,15 @@ impl Worker {
             running.map(|run| (name.clone(), run.id.clone()))
         });
         let running: Vec<_> = running.collect();
-        let shared = Arc::clone(&self.shared);
+        let handles = Arc::clone(&self.handles);
         self.tasks.spawn(async move {
             let _weighing = weighing;
-            let (owned, measured) = (Arc::clone(&shared), Arc::clone(&pod));
-            let mut exceeded = blocking(move || owned.volumes.exceeded(&measured))
+            let (owned, measured) = (handles.volumes.clone(), Arc::clone(&pod));
+            let mut exceeded = blocking(move || owned.exceeded(&measured))
                 .await
                 .map_err(|error| error.to_string());
             if storage::has_limit(&pod) && matches!(exceeded, Ok(None)) {
-                let found = storage::exceeded(&shared, &pod, &running).await;
+                let found = storage::exceeded(&*handles.runtime, &handles.volumes, &pod, &running).await;
                 exceeded = found.map_err(|error| error.to_string());
             }
             if let Err(error) = &exceeded {
@@ -125,9 +125,9 @@ impl Worker {
             return;
         }
         self.looking.insert(id.clone(), false);
-        let (shared, desired) = (Arc::clone(&self.shared), self.desired.clone());
+        let (handles, desired) = (Arc::clone(&self.handles), self.desired.clone());
         self.tasks.spawn(async move {
-            let seen = examine::look(&shared, &desired, &id).await;
+            let seen = examine::look(&handles.connector, &desired, &id).await;
             let seen = seen.map(|seen| vec![seen]);
             let done = seen.map_err(|error| (Vec::new(), Problem::engine("InspectError", &error)));
             (Some(id), Outcome::of(None, done))

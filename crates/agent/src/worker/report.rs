@@ -20,7 +20,7 @@ impl Worker {
             return false;
         }
         for note in pod::notes(&self.observed.status, &status) {
-            self.shared.event(&self.desired.pod, note);
+            self.handles.events.pod(&self.desired.pod, note);
         }
         let meta = &self.desired.pod.metadata;
         let document = serde_json::to_value(&status)
@@ -34,11 +34,11 @@ impl Worker {
             gone,
         };
         if is_new || gone {
-            self.shared.outbox.report(report);
+            self.handles.outbox.report(report);
         } else {
-            self.shared.outbox.keep(report);
+            self.handles.outbox.keep(report);
         }
-        self.shared.checkpoint.status(&meta.uid, &status);
+        self.handles.checkpoint.status(&meta.uid, &status);
         self.observed.status = status;
         self.reported = true;
         is_new
@@ -79,11 +79,11 @@ impl Worker {
                     known,
                     listener,
                 };
-                self.shared.prober.watch(watch).await;
+                self.handles.prober.watch(watch).await;
             }
         }
         for id in self.probed.difference(&wanted) {
-            self.shared.prober.forget(id.clone()).await;
+            self.handles.prober.forget(id.clone()).await;
         }
         self.probed = wanted;
     }

@@ -53,7 +53,7 @@ pub(super) async fn holder(job: &Job) -> Done {
             ));
         }
     };
-    if let Err(error) = job.shared.runtime.ensure_holder_image().await {
+    if let Err(error) = job.executor.runtime.ensure_holder_image().await {
         return Err((Vec::new(), Problem::engine("FailedCreatePodSandBox", &error)));
     }
     let run = Run {
@@ -73,18 +73,25 @@ pub(super) async fn holder(job: &Job) -> Done {
 
 /// Starts a container that was made before and never started.
 pub(super) async fn resume(job: &Job, name: &str, id: &str) -> Done {
-    let found = job.shared.runtime.container(id).await;
+    let found = job.executor.runtime.container(id).await;
     match found.map_err(|error| (Vec::new(), Problem::engine("RunContainerError", &error)))? {
         None => Ok(vec![Seen::Gone(id.to_owned())]),
         Some(container) => {
-            let Some((_, run)) = examine(&job.shared, &job.desired, &container).await else {
+            let Some((_, run)) = examine(
+                &*job.executor.runtime,
+                &job.executor.volumes,
+                &job.desired,
+                &container,
+            )
+            .await
+            else {
                 return Ok(vec![Seen::Gone(id.to_owned())]);
             };
             if run.state != RunState::Created {
                 return Ok(vec![Seen::Run(name.to_owned(), run)]);
             }
             let _volumes = hold_volumes(job).await?;
-            let _permit = job.shared.starts.acquire().await;
+            let _permit = job.executor.starts.acquire().await;
             let result = start(job, &run.id, container.network != ContainerNetwork::Shared).await;
             started(job, name, run, result).await
         }
@@ -93,7 +100,7 @@ pub(super) async fn resume(job: &Job, name: &str, id: &str) -> Done {
 
 /// A container never starts on the empty folder below a mount that has gone.
 async fn hold_volumes(job: &Job) -> Result<Held, (Vec<Seen>, Problem)> {
-    storage::hold(&job.shared, &job.desired.pod)
+    storage::hold(&job.executor.storage, &job.desired.pod)
         .await
         .map_err(|error| {
             (
@@ -104,13 +111,13 @@ async fn hold_volumes(job: &Job) -> Result<Held, (Vec<Seen>, Problem)> {
 }
 
 async fn create_and_start(job: &Job, name: &str, mut spec: ContainerSpec, mut run: Run) -> Done {
-    let _permit = job.shared.starts.acquire().await;
-    if job.shared.oom_score_refused.load(Ordering::Relaxed) {
+    let _permit = job.executor.starts.acquire().await;
+    if job.executor.oom_score_refused.load(Ordering::Relaxed) {
         spec.oom_score_adj = spec.oom_score_adj.max(0);
     }
     if let Some(cgroup) = spec::pod_cgroup(&job.desired.pod) {
         let parent = job
-            .shared
+            .executor
             .runtime
             .ensure_cgroup(&job.desired.pod.metadata.uid, cgroup)
             .await;
@@ -122,7 +129,7 @@ async fn create_and_start(job: &Job, name: &str, mut spec: ContainerSpec, mut ru
     match start(job, &run.id, connects).await {
         Err(RuntimeError::OomScore(_)) if spec.oom_score_adj < 0 => {
             refuse_oom_score(job);
-            let removed = job.shared.runtime.remove(&run.id).await;
+            let removed = job.executor.runtime.remove(&run.id).await;
             removed.map_err(|error| (Vec::new(), Problem::engine("RunContainerError", &error)))?;
             spec.oom_score_adj = 0;
             run.id = create(job, name, &spec).await?;
@@ -134,7 +141,7 @@ async fn create_and_start(job: &Job, name: &str, mut spec: ContainerSpec, mut ru
 }
 
 async fn create(job: &Job, name: &str, spec: &ContainerSpec) -> Result<String, (Vec<Seen>, Problem)> {
-    match job.shared.runtime.create(spec).await {
+    match job.executor.runtime.create(spec).await {
         Ok(id) => {
             if name != HOLDER {
                 job.note(name, false, "Created", format!("Created container: {name}"));
@@ -150,7 +157,7 @@ async fn create(job: &Job, name: &str, spec: &ContainerSpec) -> Result<String, (
             if matches!(error, RuntimeError::NotFound(_))
                 && let Some(container) = job.container(name)
             {
-                job.shared.images.forget(&container.image).await;
+                job.executor.images.forget(&container.image).await;
                 seen.push(Seen::NoImage(name.to_owned()));
             }
             Err((seen, problem))
@@ -160,11 +167,11 @@ async fn create(job: &Job, name: &str, spec: &ContainerSpec) -> Result<String, (
 
 /// Starts it; where the agent connects pods and the network namespace is this container's, `connects`, it connects the pod.
 async fn start(job: &Job, id: &str, connects: bool) -> Result<(), RuntimeError> {
-    if !job.shared.connects_pods() {
+    if !job.executor.config.connects_pods() {
         return start_with_patience(job, id).await;
     }
-    connect::serve_names(&job.shared, &job.desired.pod).await?;
-    job.shared.runtime.start(id).await?;
+    connect::serve_names(&job.executor.network, &job.executor.config, &job.desired.pod).await?;
+    job.executor.runtime.start(id).await?;
     if connects {
         connect::begin(job, id).await
     } else {
@@ -175,12 +182,12 @@ async fn start(job: &Job, id: &str, connects: bool) -> Result<(), RuntimeError> 
 /// Starts it, and waits for an address that another container of the pod is just giving back.
 async fn start_with_patience(job: &Job, id: &str) -> Result<(), RuntimeError> {
     for _ in 1..ADDRESS_TRIES {
-        match job.shared.runtime.start(id).await {
+        match job.executor.runtime.start(id).await {
             Err(RuntimeError::AddressInUse(_)) => tokio::time::sleep(ADDRESS_WAIT).await,
             result => return result,
         }
     }
-    job.shared.runtime.start(id).await
+    job.executor.runtime.start(id).await
 }
 
 /// What a start has led to. One that the container is to blame for counts as a run that ended at once; after another failure
@@ -218,7 +225,7 @@ async fn started(job: &Job, name: &str, mut run: Run, result: Result<(), Runtime
             };
             let problem = Problem::engine(reason, &error);
             let mut seen = unsure_of_volumes(&problem);
-            let removed = job.shared.runtime.remove(&run.id).await;
+            let removed = job.executor.runtime.remove(&run.id).await;
             seen.push(match removed {
                 Ok(()) => Seen::Gone(run.id),
                 Err(_) => Seen::Run(name.to_owned(), run),
@@ -235,7 +242,7 @@ fn unsure_of_volumes(problem: &Problem) -> Vec<Seen> {
 }
 
 fn refuse_oom_score(job: &Job) {
-    if !job.shared.oom_score_refused.swap(true, Ordering::Relaxed) {
+    if !job.executor.oom_score_refused.swap(true, Ordering::Relaxed) {
         let message =
             "The engine may not lower OOM scores on this node (no CAP_SYS_RESOURCE); containers run with 0";
         job.note("", true, "OOMScoreRefused", message.to_owned());

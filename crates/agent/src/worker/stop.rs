@@ -20,7 +20,7 @@ pub(super) async fn stop(job: &Job, name: &str, id: &str, grace: Duration, pre_s
     if has_hook {
         left = grace.saturating_sub(begin.elapsed()).max(AFTER_HOOK_MIN);
     }
-    let runtime = &job.shared.runtime;
+    let runtime = &job.executor.runtime;
     if let Err(error) = runtime.stop(id, left).await {
         let problem = Problem::engine("FailedKill", &error);
         if !problem.passing {
@@ -33,17 +33,17 @@ pub(super) async fn stop(job: &Job, name: &str, id: &str, grace: Duration, pre_s
         }
         return Err((Vec::new(), problem));
     }
-    let seen: Result<Seen, _> = examine::look(&job.shared, &job.desired, id).await;
+    let seen: Result<Seen, _> = examine::look(&job.executor.connector, &job.desired, id).await;
     seen.map(|seen| vec![seen])
         .map_err(|error| (Vec::new(), Problem::engine("FailedKill", &error)))
 }
 
 /// Has clients go elsewhere, where the whole pod ends. This takes nothing of the container's own time.
 async fn drain(job: &Job, grace: Duration) {
-    let ends = job.desired.ending.is_some() && !grace.is_zero() && job.shared.link.is_up();
-    let ends = ends && job.shared.connects_pods();
+    let ends = job.desired.ending.is_some() && !grace.is_zero() && job.executor.link.is_up();
+    let ends = ends && job.executor.config.connects_pods();
     if let Some(address) = job.address.filter(|_| ends) {
-        job.shared.network.drain(address).await;
+        job.executor.network.drain(address).await;
     }
 }
 

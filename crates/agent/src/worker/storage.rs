@@ -6,8 +6,8 @@ use skep_api::{Container, Pod, Quantity};
 
 use crate::{
     blocking::blocking,
-    runtime::{ContainerId, RuntimeError},
-    shared::Shared,
+    runtime::{ContainerId, Runtime, RuntimeError},
+    volumes::Volumes,
 };
 
 const STORAGE: &str = "ephemeral-storage";
@@ -34,13 +34,14 @@ pub(super) fn has_limit(pod: &Pod) -> bool {
 /// Why the pod is to be evicted, in Kubernetes' words: a container's own files and its log are over its limit, or with the pod's
 /// emptyDir volumes over all limits together. `runs` are the containers that run.
 pub(super) async fn exceeded(
-    shared: &Arc<Shared>,
+    runtime: &dyn Runtime,
+    volumes: &Volumes,
     pod: &Arc<Pod>,
     runs: &[(String, ContainerId)],
 ) -> Result<Option<String>, RuntimeError> {
     let mut used = 0u64;
     for (name, id) in runs {
-        let usage = shared.runtime.usage(id, true).await?.unwrap_or_default();
+        let usage = runtime.usage(id, true).await?.unwrap_or_default();
         let mut containers = pod.spec.init_containers.iter().chain(&pod.spec.containers);
         let limit = containers
             .find(|container| container.name == *name)
@@ -55,8 +56,8 @@ pub(super) async fn exceeded(
     let Some(all) = limit_of_all(pod) else {
         return Ok(None);
     };
-    let (owned, measured) = (Arc::clone(shared), Arc::clone(pod));
-    let volumes = blocking(move || owned.volumes.usage(&measured)).await;
+    let (owned, measured) = (volumes.clone(), Arc::clone(pod));
+    let volumes = blocking(move || owned.usage(&measured)).await;
     let used = used.saturating_add(volumes.unwrap_or_default());
     Ok((used > bytes(all))
         .then(|| format!("Pod ephemeral local storage usage exceeds the total limit of containers {all}. ")))

@@ -12,13 +12,23 @@ use tokio::{
     time::{Instant, sleep_until},
 };
 
-use super::{Inbox, connect, examine, execute::Job, outcome::Outcome, storage, tokens::Tokens};
+use super::{
+    Connector, Executor, Inbox, connect, examine, execute::Job, outcome::Outcome, storage, tokens::Tokens,
+};
 use crate::{
+    AgentConfig,
+    checkpoint::Checkpoint,
     clock,
+    devices::Devices,
+    link::Link,
+    network::Network,
+    node::{Bridge, Events, NodeHealth, PodAddresses},
+    outbox::Outbox,
     pod::{self, Action, Address, Desired, Failure, Observed, VolumeState, Work},
-    runtime::{Container, ContainerId, RunState, RuntimeError},
-    shared::{Bridge, Shared},
+    probe::Prober,
+    runtime::{Container, ContainerId, RunState, Runtime, RuntimeError},
     spec::{ContainerKind, ContainerLabels},
+    volumes::Volumes,
 };
 
 /// Another one after each start of the machine.
@@ -27,9 +37,27 @@ static BOOT_ID: LazyLock<String> = LazyLock::new(|| {
     id.unwrap_or_default().trim().to_owned()
 });
 
+/// The handles used by a pod's worker.
+pub(crate) struct WorkerHandles {
+    pub(crate) config: Arc<AgentConfig>,
+    pub(crate) health: Arc<NodeHealth>,
+    pub(crate) addresses: Arc<PodAddresses>,
+    pub(crate) events: Arc<Events>,
+    pub(crate) outbox: Arc<Outbox>,
+    pub(crate) link: Arc<Link>,
+    pub(crate) checkpoint: Arc<Checkpoint>,
+    pub(crate) runtime: Arc<dyn Runtime>,
+    pub(crate) volumes: Volumes,
+    pub(crate) devices: Arc<Devices>,
+    pub(crate) network: Arc<Network>,
+    pub(crate) prober: Arc<Prober>,
+    pub(crate) connector: Arc<Connector>,
+    pub(crate) executor: Arc<Executor>,
+}
+
 /// The task of one pod.
 pub(crate) struct Worker {
-    pub(super) shared: Arc<Shared>,
+    pub(super) handles: Arc<WorkerHandles>,
     pub(super) inbox: Arc<Inbox>,
     pub(super) desired: Desired,
     pub(super) observed: Observed,
@@ -48,7 +76,7 @@ pub(crate) struct Worker {
 impl Worker {
     /// The task of a pod that has these containers already.
     pub(crate) async fn new(
-        shared: Arc<Shared>,
+        handles: Arc<WorkerHandles>,
         inbox: Arc<Inbox>,
         desired: Desired,
         containers: Vec<Container>,
@@ -65,7 +93,9 @@ impl Worker {
         }
         let mut first_seen = BTreeMap::new();
         for container in &containers {
-            if let Some((name, run)) = examine::examine(&shared, &desired, container).await {
+            if let Some((name, run)) =
+                examine::examine(&*handles.runtime, &handles.volumes, &desired, container).await
+            {
                 first_seen.insert(run.id.clone(), clock::now());
                 observed.see(&name, run);
             }
@@ -74,22 +104,22 @@ impl Worker {
             .iter()
             .find_map(|container| ContainerLabels::parse(&container.labels)?.pod_address);
         if let Some(address) = labelled
-            && shared.claim_address(uid, address) == Some(address)
+            && handles.addresses.claim_address(uid, address) == Some(address)
         {
             observed.address = Address::Held(address);
         }
-        observed.devices = shared.devices.held(uid);
+        observed.devices = handles.devices.held(uid);
         let mut tasks = JoinSet::new();
-        let is_to_stay = desired.ending.is_none() && shared.connects_pods();
+        let is_to_stay = desired.ending.is_none() && handles.config.connects_pods();
         for container in containers.into_iter().filter(|_| is_to_stay) {
             tasks.spawn(reconnect(
-                Arc::clone(&shared),
+                Arc::clone(&handles.connector),
                 Arc::clone(&desired.pod),
                 container,
             ));
         }
         Self {
-            shared,
+            handles,
             inbox,
             desired,
             observed,
@@ -118,7 +148,7 @@ impl Worker {
                 () = self.inbox.arrived() => {}
                 Some(done) = self.tasks.join_next() => self.finish(done),
                 () = sleep(again_in) => {}
-                () = self.tokens.due(&self.shared.link), if self.can_refresh_volumes() => {
+                () = self.tokens.due(&self.handles.link), if self.can_refresh_volumes() => {
                     self.spawn(Action::SetUpVolumes);
                 }
                 () = sleep_until(weigh_at), if is_limited => {
@@ -160,19 +190,21 @@ impl Worker {
     /// Begins an action; false where it is over already, and so another step can be planned.
     fn begin(&mut self, action: Action) -> bool {
         match action {
-            Action::Say(note) => self.shared.event(&self.desired.pod, note),
+            Action::Say(note) => self.handles.events.pod(&self.desired.pod, note),
             Action::TakeAddress => return !self.take_address(),
             Action::TakeDevices => return !self.take_devices(),
             Action::FreeDevices => {
-                self.shared.devices.free(&self.desired.pod.metadata.uid);
+                self.handles.devices.free(&self.desired.pod.metadata.uid);
                 self.observed.devices = None;
                 return false;
             }
             Action::FreeAddress => {
-                if self.shared.connects_pods() {
-                    self.shared.network.leave(&self.desired.pod.metadata.uid);
+                if self.handles.config.connects_pods() {
+                    self.handles.network.leave(&self.desired.pod.metadata.uid);
                 }
-                self.shared.free_address(&self.desired.pod.metadata.uid);
+                self.handles
+                    .addresses
+                    .free_address(&self.desired.pod.metadata.uid);
                 self.observed.address = Address::None;
                 return false;
             }
@@ -212,7 +244,7 @@ impl Worker {
     pub(super) fn job(&self) -> Job {
         let images = self.observed.images.iter();
         Job {
-            shared: Arc::clone(&self.shared),
+            executor: Arc::clone(&self.handles.executor),
             desired: self.desired.clone(),
             address: match self.observed.address {
                 Address::Held(address) => Some(address),
@@ -233,7 +265,7 @@ impl Worker {
     fn take_address(&mut self) -> bool {
         let meta = &self.desired.pod.metadata;
         let wanted = self.observed.status.pod_ip.parse().ok();
-        match self.shared.take_address(&meta.uid, wanted) {
+        match self.handles.addresses.take_address(&meta.uid, wanted) {
             Ok(address) => {
                 self.observed.address = Address::Held(address);
                 self.observed.failed.remove(&Work::Address);
@@ -246,14 +278,14 @@ impl Worker {
                     .get(&Work::Address)
                     .map_or(0, |failure| failure.count)
                     + 1;
-                if count == 1 && matches!(self.shared.bridge(), Bridge::Ready | Bridge::Replaced) {
+                if count == 1 && matches!(self.handles.addresses.bridge(), Bridge::Ready | Bridge::Replaced) {
                     let note = pod::Note {
                         warning: true,
                         reason: "FailedCreatePodSandBox",
                         message: message.clone(),
                         ..pod::Note::default()
                     };
-                    self.shared.event(&self.desired.pod, note);
+                    self.handles.events.pod(&self.desired.pod, note);
                 }
                 let failure = Failure {
                     reason: "FailedCreatePodSandBox",
@@ -286,26 +318,28 @@ impl Worker {
 
     async fn leave(mut self) {
         for id in std::mem::take(&mut self.probed) {
-            self.shared.prober.forget(id).await;
+            self.handles.prober.forget(id).await;
         }
-        self.shared.set_trouble(&self.desired.pod.metadata.uid, None);
+        self.handles
+            .health
+            .set_trouble(&self.desired.pod.metadata.uid, None);
         tracing::debug!(pod = %self.desired.pod.metadata.key(), "nothing of the pod is left");
     }
 }
 
 /// Sees to it that a pod that ran before the agent's start is connected, and that the node's ports lead to it.
 async fn reconnect(
-    shared: Arc<Shared>,
+    connector: Arc<Connector>,
     pod: Arc<Pod>,
     container: Container,
 ) -> (Option<ContainerId>, Outcome) {
-    let mut connected = connect::connect(&shared, &pod, &container).await;
-    connected = connected.and(connect::serve_names(&shared, &pod).await);
+    let mut connected = connect::connect(&connector, &pod, &container).await;
+    connected = connected.and(connect::serve_names(&connector.network, &connector.config, &pod).await);
     let labels = ContainerLabels::parse(&container.labels).unwrap_or_default();
     if let (Some(address), ContainerKind::App | ContainerKind::Holder) = (labels.pod_address, labels.kind)
         && matches!(container.state, RunState::Running { .. })
     {
-        let opened = shared.network.open_ports(&pod, address).await;
+        let opened = connector.network.open_ports(&pod, address).await;
         connected = connected.and(opened.map_err(RuntimeError::Engine));
     }
     if let Err(error) = connected {

@@ -33,7 +33,7 @@ impl Worker {
             reason,
             message,
         };
-        self.shared.event(&self.desired.pod, note);
+        self.handles.events.pod(&self.desired.pod, note);
     }
 
     /// Has the node say what the engine fails to do for this pod now.
@@ -42,6 +42,8 @@ impl Worker {
             failure.engine && matches!(work, Work::Start(_) | Work::Image(_) | Work::Holder)
         });
         let words = starts.map(|(_, failure)| failure.message.clone()).next();
-        self.shared.set_trouble(&self.desired.pod.metadata.uid, words);
+        self.handles
+            .health
+            .set_trouble(&self.desired.pod.metadata.uid, words);
     }
 }

@@ -21,9 +21,17 @@ use super::{
     refusals::Refusals,
 };
 use crate::{
+    AgentConfig,
+    checkpoint::Checkpoint,
     error::with_causes,
+    home::Home,
+    ingress::Ingress,
+    link::Link,
+    manager::leftovers::Leftovers,
+    network::Network,
+    node::{Bridge, Events, Machine, PodAddresses},
+    outbox::Outbox,
     pod::Note,
-    shared::{Bridge, Shared},
 };
 
 /// How often a pod that cannot be connected is tried again.
@@ -35,9 +43,24 @@ const ENGINE_EVERY: Duration = Duration::from_secs(1);
 /// How long what the network depends on may be newer than the disk says.
 const KEEP_WITHIN: Duration = Duration::from_secs(5);
 
+/// The handles used by the network manager.
+pub(crate) struct Handles {
+    pub(crate) config: Arc<AgentConfig>,
+    pub(crate) identity: Arc<Home>,
+    pub(crate) machine: Arc<Machine>,
+    pub(crate) addresses: Arc<PodAddresses>,
+    pub(crate) events: Arc<Events>,
+    pub(crate) outbox: Arc<Outbox>,
+    pub(crate) link: Arc<Link>,
+    pub(crate) checkpoint: Arc<Checkpoint>,
+    pub(crate) network: Arc<Network>,
+    pub(crate) ingress: Arc<Ingress>,
+    pub(crate) leftovers: Arc<Leftovers>,
+}
+
 /// Applies orders and the kernel's notices to the planner, and its plans to the dataplane.
 pub(crate) struct Keeper {
-    pub(super) shared: Arc<Shared>,
+    pub(super) handles: Arc<Handles>,
     orders: mpsc::Receiver<Order>,
     notices: Option<mpsc::Receiver<Notice>>,
     /// What servers have told of the whole network.
@@ -74,9 +97,9 @@ pub(crate) struct Keeper {
 }
 
 impl Keeper {
-    pub(crate) fn new(shared: Arc<Shared>, orders: Orders) -> Self {
+    pub(crate) fn new(handles: Arc<Handles>, orders: Orders) -> Self {
         Self {
-            shared,
+            handles,
             orders: orders.0,
             notices: None,
             settings: None,
@@ -111,13 +134,13 @@ impl Keeper {
                     None => return,
                 },
                 Some(notice) = next(&mut self.notices) => self.heed(notice),
-                () = self.shared.network.is_gone.notified() => self.forget_gone(),
-                () = self.shared.network.is_touched.notified() => self.heed(Notice::NodeTouched),
+                () = self.handles.network.is_gone.notified() => self.forget_gone(),
+                () = self.handles.network.is_touched.notified() => self.heed(Notice::NodeTouched),
                 () = self.retry.alarm.rings() => {}
                 () = self.repair.rings() => {}
                 () = self.listeners.alarm.rings() => {}
                 () = self.bridges.rings() => self.has_looked = false,
-                () = self.keep.rings() => self.shared.checkpoint.keep_facts(),
+                () = self.keep.rings() => self.handles.checkpoint.keep_facts(),
                 () = self.claims.rings() => self.unclaimed.clear(),
             }
             while let Ok(order) = self.orders.try_recv() {
@@ -141,7 +164,7 @@ impl Keeper {
                 }
             }
             Order::Admit(member, reply) => {
-                let mut planner = self.shared.network.change();
+                let mut planner = self.handles.network.change();
                 planner.add_pod(&member.pod, member.interface.address);
                 drop(planner);
                 self.members.insert(member.pod.metadata.uid.clone(), member);
@@ -155,7 +178,7 @@ impl Keeper {
                 keep,
                 reply,
             } => {
-                let mut planner = self.shared.network.change();
+                let mut planner = self.handles.network.change();
                 planner.learned(&uid, &name, &addresses, keep, Instant::now().into_std());
                 drop(planner);
                 self.waiting.push(reply);
@@ -166,7 +189,7 @@ impl Keeper {
     /// The facts are complete up to this revision.
     pub(super) fn know(&mut self, revision: u64) {
         self.untold = Some(revision);
-        self.shared.network.revisions.known.send_replace(revision);
+        self.handles.network.revisions.known.send_replace(revision);
         self.keep.set(KEEP_WITHIN);
     }
 
@@ -185,7 +208,11 @@ impl Keeper {
                 from,
                 to,
             } => {
-                let refusal = self.shared.network.planner().refused(&prefix, from, to, protocol);
+                let refusal = self
+                    .handles
+                    .network
+                    .planner()
+                    .refused(&prefix, from, to, protocol);
                 // The interface is that of the pod whose policies refuse.
                 self.tell_of(refusal, prefix.rsplit(' ').next().unwrap_or_default());
             }
@@ -207,12 +234,12 @@ impl Keeper {
             message: words,
             ..Note::default()
         };
-        self.shared.event(&member.pod, note);
+        self.handles.events.pod(&member.pod, note);
     }
 
     fn forget_gone(&mut self) {
-        for uid in self.shared.network.take_gone() {
-            self.shared.network.change().remove_pod(&uid);
+        for uid in self.handles.network.take_gone() {
+            self.handles.network.change().remove_pod(&uid);
             self.unclaimed.remove(&*interface_of(&uid));
             let member = self.members.remove(&uid);
             self.leaving.extend(member.map(|member| member.interface.name));
@@ -222,7 +249,7 @@ impl Keeper {
     /// Removes the interfaces of pods that have gone. Most have gone with their containers.
     async fn disconnect(&mut self) {
         for name in std::mem::take(&mut self.leaving) {
-            if let Err(error) = self.shared.network.dataplane.detach(&name).await {
+            if let Err(error) = self.handles.network.dataplane.detach(&name).await {
                 tracing::debug!(%error, name, "the interface of a pod that has gone stays");
             }
         }
@@ -259,7 +286,7 @@ impl Keeper {
             Some(_) => self.retry.failed(),
             None => self.repair.set(ENGINE_EVERY),
         }
-        if let Some(state) = state.filter(|state| self.shared.set_bridge(state)) {
+        if let Some(state) = state.filter(|state| self.handles.addresses.set_bridge(state)) {
             match state {
                 Bridge::ReplacementFailed(why) => tracing::warn!("pods have no network, trying again: {why}"),
                 _ => tracing::info!(block, "pods have their network"),
@@ -269,8 +296,8 @@ impl Keeper {
 
     /// Nothing is planned from a part of the facts.
     fn is_complete(&self) -> bool {
-        let is_being_told = self.is_in_snapshot && self.shared.link.is_up();
-        !is_being_told && self.shared.network.planner().facts().is_complete()
+        let is_being_told = self.is_in_snapshot && self.handles.link.is_up();
+        !is_being_told && self.handles.network.planner().facts().is_complete()
     }
 
     /// True while pods that the agent before connected are to be admitted again, before the first rules are set.
@@ -283,33 +310,41 @@ impl Keeper {
 
     async fn bring_up(&mut self, block: &str) -> Result<(), Error> {
         self.follow_mesh(block).await?;
-        self.listeners.follow(&self.shared).await;
-        let dataplane = Arc::clone(&self.shared.network.dataplane);
+        self.listeners.follow(&self.handles).await;
+        let dataplane = Arc::clone(&self.handles.network.dataplane);
         let builds = std::mem::take(&mut self.has_rules);
         let plan = {
-            let mut planner = self.shared.network.change();
+            let mut planner = self.handles.network.change();
             if builds { planner.plan() } else { planner.whole() }
         };
         if !builds {
             dataplane.replace_rules(plan.changes).await?;
         } else if !plan.changes.is_empty() {
             dataplane.change_rules(plan.changes).await?;
-            self.shared.network.rules_changed.notify_one();
+            self.handles.network.rules_changed.notify_one();
         }
         if let Some(peers) = &plan.peers {
             dataplane.set_peers(peers).await?;
         }
         self.has_rules = true;
         if let Some(revision) = self.untold.take() {
-            self.shared.rules_applied(revision);
+            self.rules_applied(revision);
         }
         Ok(())
+    }
+
+    /// The node's rules are those of this revision: servers are told, by the keeper of the proxy for Ingresses where there is one.
+    fn rules_applied(&self, revision: u64) {
+        match self.handles.config.ingress {
+            Some(_) => self.handles.ingress.rules_applied(revision),
+            None => self.handles.outbox.network_applied(revision),
+        }
     }
 
     /// Connects pods again that have lost their interface.
     async fn reconnect(&mut self) {
         for member in std::mem::take(&mut self.cut_off) {
-            match self.shared.network.reconnect(&member).await {
+            match self.handles.network.reconnect(&member).await {
                 // Its containers have ended: the next one is connected when it starts.
                 Ok(()) | Err(Error::Gone(_)) => {}
                 Err(error) => {

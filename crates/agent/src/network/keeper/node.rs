@@ -8,8 +8,8 @@ use super::{Keeper, REPAIR_EVERY};
 use crate::{
     manager::leftovers,
     network::{api_proxy::ApiProxy, mesh_error, overlap},
+    node::Bridge,
     runtime::RuntimeError,
-    shared::Bridge,
 };
 
 /// How often bridges of earlier releases are looked at until they can go.
@@ -24,7 +24,7 @@ impl Keeper {
         if self.is_prepared {
             return Ok(());
         }
-        let dataplane = Arc::clone(&self.shared.network.dataplane);
+        let dataplane = Arc::clone(&self.handles.network.dataplane);
         let node = self.node(block);
         dataplane.prepare(&node).await?;
         if self.notices.is_none() {
@@ -32,23 +32,23 @@ impl Keeper {
             self.unclaimed = found.into_iter().map(|(name, _)| name).collect();
             self.claims.set(CLAIM_WITHIN);
             self.notices = Some(dataplane.notices().await?);
-            overlap::report(&self.shared, &node).await;
+            overlap::report(&self.handles.events, &self.handles.network, &node).await;
         }
         self.start_api_proxy(&node).await;
-        self.shared.network.mesh.prepare(node.pods.address);
+        self.handles.network.mesh.prepare(node.pods.address);
         self.is_prepared = true;
         Ok(())
     }
 
     /// A failure keeps pods from the API, but not from their network.
     async fn start_api_proxy(&mut self, node: &NodeNetwork) {
-        let network = &self.shared.network;
+        let network = &self.handles.network;
         if self
             .api_proxy
             .as_ref()
             .is_none_or(|proxy| proxy.address.ip() != node.pods.address)
         {
-            match ApiProxy::start(&*network.dataplane, node, self.shared.link.upstream()).await {
+            match ApiProxy::start(&*network.dataplane, node, self.handles.link.upstream()).await {
                 Ok(proxy) => self.api_proxy = proxy,
                 Err(error) => tracing::warn!(%error, "cannot listen for pods' connections to the API"),
             }
@@ -60,7 +60,7 @@ impl Keeper {
 
     /// Starts the proxies for mutual TLS that the facts call for.
     pub(super) async fn follow_mesh(&mut self, block: &str) -> Result<(), Error> {
-        let network = &self.shared.network;
+        let network = &self.handles.network;
         if !network.mesh.reconcile().await {
             self.repair.set(REPAIR_EVERY);
         }
@@ -68,7 +68,7 @@ impl Keeper {
             let gateway = self.node(block).pods.address;
             let started = network
                 .mesh
-                .start_node_proxy(&*network.dataplane, &self.shared.config.node_name);
+                .start_node_proxy(&*network.dataplane, &self.handles.config.node_name);
             if let Some(port) = started.await.map_err(mesh_error)? {
                 network.change().set_mesh_proxy(gateway, port);
             }
@@ -77,11 +77,11 @@ impl Keeper {
     }
 
     fn node(&self, block: &str) -> NodeNetwork {
-        let planner = self.shared.network.planner();
+        let planner = self.handles.network.planner();
         let settings = planner.settings();
-        let address = self.shared.machine.address();
+        let address = self.handles.machine.address();
         NodeNetwork {
-            owner: self.shared.owner(),
+            owner: self.handles.identity.owner(),
             cluster: settings.pods,
             pods: block.parse().unwrap_or(settings.pods),
             services: settings.services,
@@ -96,9 +96,9 @@ impl Keeper {
         if self.has_looked {
             return Some(Bridge::Replaced);
         }
-        match leftovers::make_way(&self.shared, block).await {
+        match leftovers::make_way(&self.handles.leftovers, block).await {
             Ok(left) => {
-                self.shared.borrow_network(None, &left.taken);
+                self.handles.addresses.borrow_network(None, &left.taken);
                 if left.bridges {
                     self.bridges.set(BRIDGES_EVERY);
                 }

@@ -2,15 +2,27 @@
 
 use std::{
     net::Ipv4Addr,
-    sync::{MutexGuard, PoisonError},
+    sync::{Arc, Mutex, MutexGuard, PoisonError},
 };
 
-use super::Shared;
-use crate::ipam::Ipam;
+use tokio::sync::Notify;
+
+use super::{Machine, NodeHealth};
+use crate::{AgentConfig, home::Home, ipam::Ipam};
 
 /// The node's addresses for pods, and their bridge.
+pub(crate) struct PodAddresses {
+    config: Arc<AgentConfig>,
+    identity: Arc<Home>,
+    machine: Arc<Machine>,
+    health: Arc<NodeHealth>,
+    net: Mutex<Net>,
+    /// Notified when the agent's own network becomes usable for pods.
+    pub(crate) ready: Notify,
+}
+
 #[derive(Debug, Default)]
-pub(super) struct Net {
+struct Net {
     block: Option<(String, Ipam)>,
     bridge: Bridge,
     /// The network of an earlier cluster that is used as the bridge, as its containers are on it.
@@ -35,11 +47,27 @@ pub(crate) enum Bridge {
     ReplacementFailed(String),
 }
 
-impl Shared {
+impl PodAddresses {
+    pub(crate) fn new(
+        config: Arc<AgentConfig>,
+        identity: Arc<Home>,
+        machine: Arc<Machine>,
+        health: Arc<NodeHealth>,
+    ) -> Self {
+        Self {
+            config,
+            identity,
+            machine,
+            health,
+            net: Mutex::default(),
+            ready: Notify::new(),
+        }
+    }
+
     /// The network in the engine that pods are put on.
     pub(crate) fn bridge_name(&self) -> String {
         let borrowed = self.borrowed_network();
-        borrowed.unwrap_or_else(|| self.own_network(&self.config.node_name))
+        borrowed.unwrap_or_else(|| self.identity.own_network(&self.config.node_name))
     }
 
     /// The network of an earlier cluster that is used as the bridge; `None` where the node has its own.
@@ -54,17 +82,6 @@ impl Shared {
         if let Some((_, ipam)) = &mut net.block {
             ipam.leave_to_others(taken);
         }
-    }
-
-    /// Name of the bridge of a node of this name. Several nodes and clusters may share one engine.
-    pub(crate) fn own_network(&self, node_name: &str) -> String {
-        let cluster: String = self
-            .cluster()
-            .chars()
-            .filter(char::is_ascii_alphanumeric)
-            .take(8)
-            .collect();
-        format!("skep-{node_name}-{cluster}")
     }
 
     /// The node's addresses, from the first podCIDR on; false where there was one already.
@@ -88,7 +105,7 @@ impl Shared {
         let address = self.machine.address().or_else(|| {
             let (cidr, gateway) = self.block()?;
             // Only the engine's bridge has the gateway; the agent's own network has the block's first address, on `lo`.
-            if self.connects_pods() {
+            if self.config.connects_pods() {
                 cidr.split('/').next()?.parse().ok()
             } else {
                 Some(gateway)
@@ -101,20 +118,12 @@ impl Shared {
     pub(crate) fn set_bridge(&self, bridge: &Bridge) -> bool {
         let is_news = std::mem::replace(&mut self.net().bridge, bridge.clone()) != *bridge;
         if is_news {
-            self.node_changed.notify_one();
+            self.health.changed.notify_one();
         }
         if is_news && *bridge == Bridge::Replaced {
-            self.network_ready.notify_one();
+            self.ready.notify_one();
         }
         is_news
-    }
-
-    /// The node's rules are those of this revision: servers are told, by the keeper of the proxy for Ingresses where there is one.
-    pub(crate) fn rules_applied(&self, revision: u64) {
-        match self.config.ingress {
-            Some(_) => self.ingress.rules_applied(revision),
-            None => self.outbox.network_applied(revision),
-        }
     }
 
     /// Whether the bridge is as wanted: pods can have addresses once it is.
@@ -130,7 +139,7 @@ impl Shared {
     /// Reports the addresses of load balancers that the node announces.
     pub(crate) fn set_announced(&self, addresses: Vec<String>) {
         self.net().announced = addresses;
-        self.node_changed.notify_one();
+        self.health.changed.notify_one();
     }
 
     /// The addresses of load balancers that the node announces.

@@ -1,0 +1,83 @@
+//! What the node's tasks contribute to its conditions: resource pressures, engine errors, reasons to start no pods.
+
+use std::{
+    collections::BTreeMap,
+    sync::{Mutex, PoisonError},
+};
+
+use tokio::sync::Notify;
+
+use crate::eviction::Pressures;
+
+/// The inputs of the node's conditions.
+#[derive(Default)]
+pub(crate) struct NodeHealth {
+    pressures: Mutex<Pressures>,
+    /// Engine errors by the uid of the waiting pod.
+    troubles: Mutex<BTreeMap<String, String>>,
+    /// Why no pod is started although the machine is healthy, by the reason of the node's condition.
+    barred: Mutex<BTreeMap<&'static str, String>>,
+    /// Notified when the node's status has to be reported.
+    pub(crate) changed: Notify,
+}
+
+impl NodeHealth {
+    /// The node's current resource pressures.
+    pub(crate) fn pressures(&self) -> Pressures {
+        let pressures = self.pressures.lock();
+        pressures.unwrap_or_else(PoisonError::into_inner).clone()
+    }
+
+    /// Sets the node's resource pressures.
+    pub(crate) fn set_pressures(&self, pressures: Pressures) {
+        let known = self.pressures.lock();
+        let mut known = known.unwrap_or_else(PoisonError::into_inner);
+        if *known != pressures {
+            *known = pressures;
+            self.changed.notify_one();
+        }
+    }
+
+    /// Sets or clears the engine error for a pod.
+    pub(crate) fn set_trouble(&self, pod_uid: &str, words: Option<String>) {
+        let mut troubles = self.troubles.lock().unwrap_or_else(PoisonError::into_inner);
+        let is_news = troubles.get(pod_uid) != words.as_ref();
+        match words {
+            Some(words) => drop(troubles.insert(pod_uid.to_owned(), words)),
+            None => drop(troubles.remove(pod_uid)),
+        }
+        drop(troubles);
+        if is_news {
+            self.changed.notify_one();
+        }
+    }
+
+    /// An engine error that affects some pod.
+    pub(crate) fn trouble(&self) -> Option<String> {
+        let troubles = self.troubles.lock().unwrap_or_else(PoisonError::into_inner);
+        troubles.values().next().cloned()
+    }
+
+    /// Sets or clears a reason for which no pods are started; the node's condition reports it.
+    pub(crate) fn bar(&self, reason: &'static str, why: Option<&str>) {
+        if self.set_barred(reason, why) {
+            self.changed.notify_one();
+        }
+    }
+
+    /// Sets or clears a reason for which no pods are started; true if it has changed.
+    fn set_barred(&self, reason: &'static str, why: Option<&str>) -> bool {
+        let mut state = self.barred.lock().unwrap_or_else(PoisonError::into_inner);
+        let before = match why {
+            Some(why) => state.insert(reason, why.to_owned()),
+            None => state.remove(reason),
+        };
+        before.as_deref() != why
+    }
+
+    /// The reason for which no pods are started although the machine is healthy: the condition's reason, and its message.
+    pub(crate) fn barred(&self) -> Option<(&'static str, String)> {
+        let state = self.barred.lock().unwrap_or_else(PoisonError::into_inner);
+        state.iter().next().map(|(reason, why)| (*reason, why.clone()))
+    }
+}

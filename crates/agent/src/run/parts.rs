@@ -1,0 +1,269 @@
+//! Builds the parts of the agent, and selects for each task the handles that it uses.
+
+use std::{
+    net::SocketAddr,
+    path::PathBuf,
+    sync::{
+        Arc,
+        atomic::{AtomicBool, AtomicUsize},
+    },
+};
+
+use skep_dataplane::{Dataplane, gate};
+use tokio::sync::Semaphore;
+
+use crate::{
+    AgentConfig, AgentError, PodNetwork,
+    alerts::{AlertMonitor, Alerts},
+    blocking::blocking,
+    checkpoint::Checkpoint,
+    clock,
+    devices::{CpuPolicy, DeviceWatch, Devices},
+    engine::EngineWatch,
+    eviction,
+    home::Home,
+    images::Images,
+    ingress::Ingress,
+    link::Link,
+    local,
+    manager::{self, leftovers::Leftovers},
+    membership::Membership,
+    network::{Network, Orders},
+    node::{self, Events, Machine, MachineMonitor, NodeHealth, PodAddresses},
+    objects::Objects,
+    outbox::Outbox,
+    probe::Prober,
+    roster::Roster,
+    runtime::Runtime,
+    session,
+    storage::Storage,
+    streams::Streams,
+    usage::{self, Inventory},
+    volumes::Volumes,
+    worker::{Connector, Executor, WorkerHandles},
+};
+
+/// `handles!(parts => Type { a, b; c: value })` is an `Arc<Type>` with clones of `parts.a` and `parts.b`, and `c` as given.
+macro_rules! handles {
+    ($parts:ident => $($name:ident)::+ { $($handle:ident),+ $(; $($field:ident: $value:expr),+ $(,)?)? }) => {
+        Arc::new($($name)::+ { $($handle: $parts.$handle.clone(),)+ $($($field: $value),+)? })
+    };
+}
+pub(super) use handles;
+
+/// The parts that several tasks use. They outlive all tasks, so no task sees one of their channels close.
+pub(super) struct Parts {
+    pub(super) config: Arc<AgentConfig>,
+    pub(super) identity: Arc<Home>,
+    pub(super) health: Arc<NodeHealth>,
+    pub(super) machine: Arc<Machine>,
+    pub(super) addresses: Arc<PodAddresses>,
+    pub(super) events: Arc<Events>,
+    pub(super) outbox: Arc<Outbox>,
+    pub(super) link: Arc<Link>,
+    pub(super) roster: Arc<Roster>,
+    pub(super) objects: Arc<Objects>,
+    pub(super) checkpoint: Arc<Checkpoint>,
+    pub(super) runtime: Arc<dyn Runtime>,
+    pub(super) inventory: Arc<Inventory>,
+    pub(super) volumes: Volumes,
+    pub(super) storage: Arc<Storage>,
+    pub(super) images: Arc<Images>,
+    pub(super) exchange: skep_exchange::Node,
+    pub(super) devices: Arc<Devices>,
+    pub(super) network: Arc<Network>,
+    pub(super) ingress: Arc<Ingress>,
+    pub(super) prober: Arc<Prober>,
+    pub(super) alerts: Arc<Alerts>,
+    /// See [`crate::runtime::EngineInfo::has_slow_network_setup`].
+    pub(super) has_slow_network_setup: Arc<AtomicBool>,
+    gate: PathBuf,
+}
+
+impl Parts {
+    /// The parts, and the queue of the network manager's commands.
+    pub(super) async fn new(
+        config: AgentConfig,
+        identity: Home,
+        runtime: Arc<dyn Runtime>,
+        dataplane: Arc<dyn Dataplane>,
+        membership: Option<&Membership>,
+        prober: Prober,
+    ) -> Result<(Self, Orders), AgentError> {
+        let (config, identity) = (Arc::new(config), Arc::new(identity));
+        let machine = Arc::new(machine(&config, membership));
+        let gate = install_gate(&config).await?;
+        let (network, orders) = Network::new(&config, dataplane);
+        let cpu_policy = CpuPolicy::of(&config).map_err(AgentError::Config)?;
+        let devices = Devices::new(&config.devices, config.gpus.clone(), cpu_policy);
+        let store = skep_registry::Store::new(config.data_dir.join("images"));
+        let exchange = skep_exchange::Node::new(&config.node_name, store);
+        let images = Images::new(runtime.clone(), &config.data_dir).with_exchange(exchange.clone());
+        let (health, outbox) = (Arc::<NodeHealth>::default(), Arc::<Outbox>::default());
+        let (roster, objects) = (Arc::<Roster>::default(), Arc::<Objects>::default());
+        let events = Arc::new(Events::new(&config.node_name, outbox.clone()));
+        let volumes = Volumes::new(&config.data_dir);
+        let addresses = PodAddresses::new(config.clone(), identity.clone(), machine.clone(), health.clone());
+        let storage = Storage::new(
+            config.clone(),
+            events.clone(),
+            outbox.clone(),
+            roster.clone(),
+            objects.clone(),
+            runtime.clone(),
+            volumes.clone(),
+        );
+        let parts = Self {
+            addresses: Arc::new(addresses),
+            link: Arc::new(Link::new(clock::now())),
+            checkpoint: Arc::default(),
+            inventory: Arc::default(),
+            storage: Arc::new(storage),
+            images: Arc::new(images),
+            devices: Arc::new(devices),
+            network: Arc::new(network),
+            ingress: Arc::new(Ingress::new(&config)),
+            prober: Arc::new(prober),
+            alerts: Arc::default(),
+            has_slow_network_setup: Arc::default(),
+            config,
+            identity,
+            health,
+            machine,
+            events,
+            outbox,
+            roster,
+            objects,
+            runtime,
+            volumes,
+            exchange,
+            gate,
+        };
+        Ok((parts, orders))
+    }
+
+    pub(super) fn leftovers(&self) -> Arc<Leftovers> {
+        handles!(self => Leftovers { config, identity, addresses, events, runtime })
+    }
+
+    fn streams(&self) -> Arc<Streams> {
+        handles!(self => Streams { identity, runtime })
+    }
+
+    fn machine_monitor(&self) -> Arc<MachineMonitor> {
+        handles!(self => MachineMonitor { config, health, machine, addresses, events, network })
+    }
+
+    pub(super) fn alert_monitor(&self) -> Arc<AlertMonitor> {
+        handles!(self => AlertMonitor {
+            config, identity, addresses, outbox, roster, runtime, inventory, alerts
+        })
+    }
+
+    pub(super) fn engine_watch(&self) -> Arc<EngineWatch> {
+        handles!(self => EngineWatch {
+            config, identity, health, outbox, roster, runtime, inventory, volumes, has_slow_network_setup;
+            leftovers: self.leftovers(),
+        })
+    }
+
+    pub(super) fn device_watch(&self) -> Arc<DeviceWatch> {
+        handles!(self => DeviceWatch {
+            config, health, events, devices;
+            useless_gpus: AtomicUsize::new(0),
+        })
+    }
+
+    pub(super) fn eviction(&self) -> Arc<eviction::Handles> {
+        handles!(self => eviction::Handles {
+            config, identity, health, events, roster, runtime, volumes, devices
+        })
+    }
+
+    pub(super) fn reporter(&self) -> Arc<node::Handles> {
+        handles!(self => node::Handles {
+            config, health, machine, addresses, outbox, runtime, images, devices, ingress;
+            machine_monitor: self.machine_monitor(),
+        })
+    }
+
+    pub(super) fn usage(&self) -> Arc<usage::Handles> {
+        handles!(self => usage::Handles {
+            config, machine, outbox, link, roster, objects, runtime, inventory, volumes, storage, devices,
+            network
+        })
+    }
+
+    pub(super) fn local(&self) -> Arc<local::Handles> {
+        handles!(self => local::Handles {
+            config, identity, outbox, link, roster;
+            alert_monitor: self.alert_monitor(),
+            streams: self.streams(),
+        })
+    }
+
+    pub(super) fn session(&self) -> Arc<session::Handles> {
+        handles!(self => session::Handles {
+            config, identity, health, outbox, link, checkpoint, network, alerts;
+            machine_monitor: self.machine_monitor(),
+            tunnel: self.tunnel(),
+        })
+    }
+
+    fn tunnel(&self) -> Arc<session::TunnelHandles> {
+        handles!(self => session::TunnelHandles {
+            config, machine, addresses, roster, runtime, storage, exchange, network;
+            streams: self.streams(),
+        })
+    }
+
+    pub(super) fn pod_manager(&self) -> Arc<manager::Handles> {
+        handles!(self => manager::Handles {
+            config, identity, health, machine, addresses, events, outbox, link, roster, objects, checkpoint,
+            volumes, storage, devices, network;
+            leftovers: self.leftovers(),
+            worker: self.worker(),
+        })
+    }
+
+    fn worker(&self) -> Arc<WorkerHandles> {
+        handles!(self => WorkerHandles {
+            config, health, addresses, events, outbox, link, checkpoint, runtime, volumes, devices, network,
+            prober;
+            connector: self.connector(),
+            executor: self.executor(),
+        })
+    }
+
+    fn executor(&self) -> Arc<Executor> {
+        handles!(self => Executor {
+            config, identity, machine, addresses, events, link, objects, runtime, volumes, storage, images,
+            exchange, devices, network, has_slow_network_setup;
+            connector: self.connector(),
+            starts: Semaphore::new(self.config.parallel_starts.max(1)),
+            oom_score_refused: AtomicBool::new(false),
+        })
+    }
+
+    fn connector(&self) -> Arc<Connector> {
+        handles!(self => Connector { config, runtime, volumes, network; gate: self.gate.clone() })
+    }
+}
+
+fn machine(config: &AgentConfig, membership: Option<&Membership>) -> Machine {
+    let server = membership.and_then(|membership| membership.servers().current());
+    let server = server.and_then(|server| server.parse::<SocketAddr>().ok());
+    Machine::new(config, server.map(|server| server.ip()))
+}
+
+async fn install_gate(config: &AgentConfig) -> Result<PathBuf, AgentError> {
+    let folder = config.data_dir.clone();
+    let gate = match config.pod_network {
+        PodNetwork::Engine => Ok(PathBuf::new()),
+        PodNetwork::Own => blocking(move || gate::install(&folder)).await,
+    };
+    gate.map_err(|source| AgentError::DataDir {
+        path: config.data_dir.clone(),
+        source,
+    })
+}

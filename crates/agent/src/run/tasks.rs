@@ -1,0 +1,206 @@
+//! Connects the agent's tasks by their channels, and spawns them.
+
+use std::{collections::BTreeSet, sync::Arc, time::Duration};
+
+use skep_dataplane::Dataplane;
+use tokio::{
+    sync::{mpsc, watch},
+    task::JoinSet,
+};
+
+use super::parts::{Parts, handles};
+use crate::{
+    AgentConfig, AgentError, alerts, balancer,
+    checkpoint::Saved,
+    clock, cpus,
+    devices::{self, find_gpus},
+    engine::{self, EngineState, EngineWatch},
+    eviction::Evictor,
+    exchange, gc,
+    home::Home,
+    ingress, local,
+    manager::Manager,
+    membership::Membership,
+    mesh,
+    network::{self, Keeper, Orders, sweep_connections},
+    node,
+    probe::Prober,
+    registry,
+    runtime::Runtime,
+    session::Session,
+    storage, upgrade, usage,
+};
+
+/// Timeout for the engine's first answer.
+const FIRST_LOOK: Duration = Duration::from_secs(2);
+
+/// The running tasks; each ends with its name.
+pub(super) type Tasks = JoinSet<&'static str>;
+
+/// Builds the parts and starts the tasks.
+pub(super) async fn start(
+    tasks: &mut Tasks,
+    config: AgentConfig,
+    identity: Home,
+    (runtime, dataplane): (Arc<dyn Runtime>, Arc<dyn Dataplane>),
+    membership: Option<Arc<Membership>>,
+    saved: Saved,
+) -> Result<Parts, AgentError> {
+    let endpoint = usage::listen(config.metrics_listen).await?;
+    let (prober, probes) = Prober::new();
+    let (parts, orders) = Parts::new(
+        config,
+        identity,
+        runtime,
+        dataplane,
+        membership.as_deref(),
+        prober,
+    )
+    .await?;
+    if saved.has_pods() || engine::has_pods(&parts.volumes) {
+        parts.identity.stay_in_cluster();
+    }
+    let (engine_watch, device_watch) = (parts.engine_watch(), parts.device_watch());
+    let first = first_look(&engine_watch).await;
+    if let Some(info) = &first.info {
+        find_gpus(&device_watch, info).await;
+    }
+    let (engine_state, engine) = watch::channel(first.clone());
+    let mut evictor = Evictor::new(parts.eviction(), engine.clone());
+    // So that the first report of the node is correct.
+    evictor.look();
+    let reporter = parts.reporter();
+    let (hello, node) = watch::channel(node::hello(&reporter, &first));
+    parts.checkpoint.begin(&saved);
+    let (images_in_use, in_use) = watch::channel(BTreeSet::new());
+    let (assign, assignments) = mpsc::channel(16);
+    let (news, engine_news) = mpsc::channel(256);
+    let (evict, evictions) = mpsc::channel(1);
+    let (reclaim, reclaims) = mpsc::channel(1);
+    let session = Session::new(parts.session(), membership.clone(), assign, node)?;
+    let manager = Manager::new(parts.pod_manager(), saved, images_in_use);
+
+    let Parts {
+        config,
+        machine,
+        link,
+        exchange,
+        ..
+    } = &parts;
+    spawn(tasks, "prober", probes);
+    let attached = exchange::attach(config, machine, link, exchange, membership.as_deref());
+    spawn(tasks, "image exchange", attached);
+    if config.connects_pods() {
+        parts.spawn_network(tasks, orders, membership.clone());
+    }
+    spawn(tasks, "session", session.run());
+    spawn(tasks, "manager", manager.run(assignments, engine_news, evictions));
+    spawn(tasks, "engine watch", follow(engine_watch, news, engine_state));
+    if let Some(host) = config.host.clone() {
+        let handles = handles!(parts => upgrade::Handles { config, health, link, exchange });
+        spawn(tasks, "upgrade", upgrade::run(handles, host, hello.subscribe()));
+    }
+    spawn(
+        tasks,
+        "node report",
+        node::report(reporter, engine.clone(), hello),
+    );
+    spawn(
+        tasks,
+        "device watch",
+        devices::watch(device_watch, engine.clone()),
+    );
+    spawn(tasks, "storage", storage::keep(parts.storage.clone()));
+    let pinned = cpus::keep(
+        parts.identity.clone(),
+        parts.runtime.clone(),
+        parts.devices.clone(),
+    );
+    spawn(tasks, "cpu keeper", pinned);
+    let handles = handles!(parts => gc::Handles { config, runtime, images, exchange, devices });
+    spawn(
+        tasks,
+        "image collector",
+        gc::collect(handles, engine, in_use, reclaims),
+    );
+    if let Some(address) = config.registry_listen {
+        let served = registry::serve(parts.images.clone(), exchange.clone(), address);
+        spawn(tasks, "registry", served);
+    }
+    spawn(tasks, "eviction", evictor.run(reclaim, evict));
+    spawn(tasks, "usage", usage::measure(parts.usage(), endpoint));
+    spawn(tasks, "alerts", alerts::watch(parts.alert_monitor()));
+    spawn(tasks, "local door", local::serve(parts.local()));
+    if let Some(membership) = membership {
+        parts.spawn_membership(tasks, membership);
+    }
+    Ok(parts)
+}
+
+impl Parts {
+    fn spawn_network(&self, tasks: &mut Tasks, orders: Orders, membership: Option<Arc<Membership>>) {
+        let handles = handles!(self => network::Handles {
+            config, identity, machine, addresses, events, outbox, link, checkpoint, network, ingress;
+            leftovers: self.leftovers(),
+        });
+        spawn(tasks, "network", Keeper::new(handles, orders).run());
+        spawn(tasks, "connection sweep", sweep_connections(self.network.clone()));
+        if let Some(config) = self.config.ingress.clone() {
+            let handles =
+                handles!(self => ingress::Handles { config, health, events, outbox, network, ingress });
+            spawn(tasks, "ingress", ingress::keep(handles, config));
+        }
+        let handles =
+            handles!(self => balancer::Handles { config, machine, addresses, outbox, link, network });
+        spawn(tasks, "load balancer", balancer::run(handles, membership));
+        let handles = handles!(self => mesh::Handles { config, events, link, checkpoint, network });
+        spawn(tasks, "mesh", mesh::run(handles));
+    }
+
+    fn spawn_membership(&self, tasks: &mut Tasks, membership: Arc<Membership>) {
+        let (follower, outbox) = (membership.clone(), self.outbox.clone());
+        spawn(tasks, "cluster clock", async move {
+            follower.follow_clock(&outbox).await;
+        });
+        spawn(
+            tasks,
+            "certificate renewal",
+            async move { membership.keep().await },
+        );
+    }
+}
+
+fn spawn(tasks: &mut Tasks, name: &'static str, task: impl Future<Output = ()> + Send + 'static) {
+    tasks.spawn(async move {
+        task.await;
+        name
+    });
+}
+
+/// Follows the engine once the cluster's id, and with it the labels of this node's containers, is known.
+async fn follow(
+    engine: Arc<EngineWatch>,
+    news: mpsc::Sender<engine::EngineNews>,
+    state: watch::Sender<EngineState>,
+) {
+    engine.identity.cluster_known().await;
+    engine::follow(engine, news, state).await;
+}
+
+/// Whether the engine answers, before anything else is known.
+async fn first_look(engine: &EngineWatch) -> EngineState {
+    match tokio::time::timeout(FIRST_LOOK, engine::find(engine)).await {
+        Ok(Ok(info)) => EngineState {
+            info: Some(info),
+            away: None,
+        },
+        Ok(Err(error)) => EngineState {
+            info: None,
+            away: Some((clock::now(), error.to_string())),
+        },
+        Err(_) => EngineState {
+            info: None,
+            away: Some((clock::now(), "it is slow to answer".to_owned())),
+        },
+    }
+}
