@@ -10,6 +10,7 @@ use std::{
 
 use futures::StreamExt;
 use skep_api::Time;
+use skep_sys::Backoff;
 use tokio::{
     sync::{mpsc, watch},
     time::{Instant, MissedTickBehavior},
@@ -76,7 +77,9 @@ pub(crate) async fn follow(
     news: mpsc::Sender<EngineNews>,
     state: watch::Sender<EngineState>,
 ) {
-    let mut wait = BACKOFF_MIN;
+    let mut backoff = Backoff::new(BACKOFF_MIN, BACKOFF_MAX);
+    // The shortest delay is reserved for a connection that has lasted.
+    backoff.next_delay();
     let mut told = None;
     let mut has_looked_around = false;
     loop {
@@ -100,13 +103,11 @@ pub(crate) async fn follow(
         if news.send(EngineNews::Away).await.is_err() {
             return;
         }
-        wait = if begin.elapsed() > BACKOFF_MAX {
+        if begin.elapsed() > BACKOFF_MAX {
             told = None;
-            BACKOFF_MIN
-        } else {
-            (wait * 2).min(BACKOFF_MAX)
-        };
-        tokio::time::sleep(wait).await;
+            backoff.reset();
+        }
+        tokio::time::sleep(backoff.next_delay()).await;
     }
 }
 

@@ -3,7 +3,7 @@
 use std::{
     collections::HashMap,
     path::Path,
-    sync::{Arc, Mutex, PoisonError, atomic::AtomicU64},
+    sync::{Arc, Mutex, atomic::AtomicU64},
     time::Duration,
 };
 
@@ -11,6 +11,7 @@ use futures::{
     FutureExt,
     future::{BoxFuture, Shared, WeakShared},
 };
+use skep_sys::Locked;
 use tokio::time::Instant;
 
 use crate::{
@@ -88,8 +89,7 @@ impl Images {
         let pull = self.join(&key, credentials);
         let result = pull.clone().await;
         self.pulls
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner)
+            .locked()
             .retain(|_, known| known.upgrade().is_some_and(|known| !known.ptr_eq(&pull)));
         result?;
         self.forget(image).await;
@@ -125,7 +125,7 @@ impl Images {
     }
 
     fn join(&self, key: &(String, String), credentials: Option<Credentials>) -> Shared<Pull> {
-        let mut pulls = self.pulls.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut pulls = self.pulls.locked();
         let (runtime, pulled) = (Arc::clone(&self.runtime), Arc::clone(&self.pulled));
         let (image, registry) = (key.0.clone(), self.registry.clone());
         let start = || {

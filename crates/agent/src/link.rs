@@ -1,8 +1,9 @@
 //! The state of the session with a server.
 
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex};
 
 use skep_api::Time;
+use skep_sys::Locked;
 use tokio::sync::watch;
 
 use crate::session::Connection;
@@ -111,11 +112,11 @@ impl Link {
     }
 
     pub(crate) fn state(&self) -> LinkState {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner).clone()
+        self.state.locked().clone()
     }
 
     fn set(&self, next: impl FnOnce(&LinkState) -> LinkState) {
-        let mut state = self.state.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut state = self.state.locked();
         *state = next(&state);
     }
 }

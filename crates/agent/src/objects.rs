@@ -3,12 +3,13 @@
 use std::{
     collections::{BTreeMap, hash_map::DefaultHasher},
     hash::{Hash, Hasher},
-    sync::{Arc, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard},
+    sync::{Arc, RwLock, RwLockReadGuard, RwLockWriteGuard},
 };
 
 use skep_api::{
     ConfigMap, Kind, Object, ObjectKey, PersistentVolume, PersistentVolumeClaim, Pod, Secret, Volume,
 };
+use skep_sys::RwLocked;
 
 use crate::{manager::Unread, spec::Sources};
 
@@ -127,11 +128,11 @@ impl Objects {
     }
 
     fn read(&self) -> RwLockReadGuard<'_, Tables> {
-        self.0.read().unwrap_or_else(PoisonError::into_inner)
+        self.0.read_locked()
     }
 
     fn write(&self) -> RwLockWriteGuard<'_, Tables> {
-        self.0.write().unwrap_or_else(PoisonError::into_inner)
+        self.0.write_locked()
     }
 }
 

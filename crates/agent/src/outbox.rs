@@ -2,7 +2,7 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet, VecDeque},
-    sync::{Mutex, MutexGuard, PoisonError},
+    sync::{Mutex, MutexGuard},
 };
 
 use skep_api::{PodStatus, Struct, convert};
@@ -11,6 +11,7 @@ use skep_proto::{
     AgentMessage, EventReport, EventReports, IngressTraffic, NetworkApplied, PodReport, PodReports,
     RouteTraffic, UsageReport, VolumeReport, agent_message::Message,
 };
+use skep_sys::Locked;
 use tokio::sync::Notify;
 
 /// The most pods or events in a message.
@@ -197,7 +198,7 @@ impl Outbox {
     }
 
     fn lock(&self) -> MutexGuard<'_, State> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+        self.state.locked()
     }
 }
 

@@ -2,10 +2,11 @@
 
 use std::{
     collections::BTreeMap,
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    sync::{Arc, Mutex, MutexGuard},
 };
 
 use skep_api::{ObjectKey, Pod};
+use skep_sys::Locked;
 
 /// The pods assigned to this node.
 #[derive(Debug, Default)]
@@ -44,6 +45,6 @@ impl Roster {
     }
 
     fn lock(&self) -> MutexGuard<'_, List> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.locked()
     }
 }

@@ -4,11 +4,12 @@
 mod procfs;
 mod sources;
 
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard};
 
 use skep_alerts::{EVENT_REASON, Finding, Limiter, selects};
 use skep_api::{AlertPolicy, Cidr, Container, Pod, convert};
 use skep_proto::{AlertReport, AlertSettings, EventReport};
+use skep_sys::Locked;
 use tokio::{sync::watch, time::Instant};
 
 use crate::{
@@ -76,7 +77,7 @@ impl Alerts {
     }
 
     fn limiter(&self) -> MutexGuard<'_, Limiter> {
-        self.limiter.lock().unwrap_or_else(PoisonError::into_inner)
+        self.limiter.locked()
     }
 }
 

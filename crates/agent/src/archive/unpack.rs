@@ -16,6 +16,7 @@ use std::{
 use bytes::Bytes;
 use futures::{Stream, StreamExt};
 use nix::fcntl::OFlag;
+use skep_sys::file::{Durability, rename};
 use tar::{Archive, Entry, EntryType, Header};
 use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
@@ -141,7 +142,7 @@ impl Destination {
             _ => Err(io::Error::other("is not a regular file, folder or symlink")),
         };
         // Renaming replaces a symlink of that name instead of following it.
-        let placed = written.and_then(|()| fs::rename(&draft, target));
+        let placed = written.and_then(|()| rename(&draft, target, Durability::Cached));
         placed
             .map(|()| None)
             .inspect_err(|_| drop(fs::remove_file(&draft)))

@@ -1,18 +1,17 @@
 //! The health checks of Services with `externalTrafficPolicy: Local`: balancers outside of the cluster ask which nodes have
 //! endpoints.
 
-use std::{collections::BTreeMap, convert::Infallible, io, net::Ipv4Addr, sync::Arc, time::Duration};
+use std::{collections::BTreeMap, future::ready, io, net::Ipv4Addr, sync::Arc, time::Duration};
 
 use bytes::Bytes;
 use http::{Response, StatusCode, header};
 use http_body_util::Full;
-use hyper::{server::conn::http1, service::service_fn};
-use hyper_util::rt::{TokioIo, TokioTimer};
 use serde_json::json;
 use skep_api::{ObjectKey, Service};
+use skep_http::Limits;
 use skep_network::balancer::local_endpoints;
 use tokio::{
-    net::{TcpListener, TcpStream},
+    net::TcpListener,
     task::JoinSet,
     time::{Instant, timeout},
 };
@@ -20,14 +19,12 @@ use tokio::{
 use super::{Handles, change};
 use crate::{network::Network, node::Bridge};
 
-/// Concurrent connections to one port; more wait.
-const CONNECTIONS_MAX: usize = 64;
-
-/// A connection is closed after this time.
-const CONNECTION_MAX: Duration = Duration::from_secs(60);
-
-/// After an error of the listener, such as too few file descriptors.
-const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
+/// For each port.
+const LIMITS: Limits = Limits {
+    connections: 64,
+    lifetime: Some(Duration::from_secs(60)),
+    keep_alive: true,
+};
 
 /// The interval at which a port that another program has is tried again.
 const RETRY_EVERY: Duration = Duration::from_secs(5);
@@ -90,34 +87,18 @@ async fn open(handles: &Arc<Handles>, port: u16, service: &ObjectKey) -> io::Res
 }
 
 async fn accept(listener: TcpListener, handles: Arc<Handles>, service: ObjectKey) {
-    let mut connections = JoinSet::new();
-    loop {
-        tokio::select! {
-            accepted = listener.accept(), if connections.len() < CONNECTIONS_MAX => match accepted {
-                Ok((client, _)) => {
-                    connections.spawn(answer_on(client, Arc::clone(&handles), service.clone()));
-                }
-                Err(_) => tokio::time::sleep(ACCEPT_PAUSE).await,
-            },
-            Some(_) = connections.join_next() => {}
-        }
-    }
-}
-
-async fn answer_on(client: TcpStream, handles: Arc<Handles>, service: ObjectKey) {
-    let answer = service_fn(|_| {
+    let served = skep_http::serve(listener, LIMITS, move |_| {
         let node = &handles.config.node_name;
         let count = handles
             .network
             .look(|facts| local_endpoints(facts, &service, node));
-        let answer = answer(&service, count, handles.addresses.bridge() == Bridge::Replaced);
-        async { Ok::<_, Infallible>(answer) }
+        ready(answer(
+            &service,
+            count,
+            handles.addresses.bridge() == Bridge::Replaced,
+        ))
     });
-    let mut server = http1::Builder::new();
-    server.timer(TokioTimer::new());
-    let connection = server.serve_connection(TokioIo::new(client), answer);
-    // A client that goes away early needs no answer.
-    drop(timeout(CONNECTION_MAX, connection).await);
+    match served.await {}
 }
 
 /// The answer in the form of kube-proxy.

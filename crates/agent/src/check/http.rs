@@ -1,13 +1,11 @@
 //! HTTP checks. Redirects to the same host are followed.
 
+use bytes::Bytes;
 use http::{HeaderName, HeaderValue, Request, StatusCode, Uri, header};
-use http_body_util::Empty;
-use hyper::{body::Bytes, client::conn::http1};
-use hyper_util::rt::TokioIo;
 use skep_api::{HttpGetAction, UriScheme};
-use tokio::io::{AsyncRead, AsyncWrite};
+use skep_http::{Connection, Trust, exchange};
 
-use super::{Target, tcp, tls};
+use super::{Target, tcp};
 
 /// The most redirects, as in Kubernetes.
 const REDIRECTS_MAX: usize = 10;
@@ -69,17 +67,26 @@ async fn ask(
     let told = |error: String| format!("Get \"{}\": {error}", place.url());
     let stream = tcp::open(target, &place.host, place.port).await.map_err(told)?;
     let request = request(place, action).map_err(told)?;
+    let mut connection: Connection = Box::new(stream);
     if place.tls {
-        let stream = tls::handshake(stream, &place.host).await.map_err(told)?;
-        exchange(stream, request).await.map_err(told)
-    } else {
-        exchange(stream, request).await.map_err(told)
+        // A probe checks whether a server answers, not its identity.
+        let secured = Trust::Any
+            .handshake(connection, place.host.trim_matches(['[', ']']))
+            .await;
+        connection = secured.map_err(|error| told(format!("tls: {error}")))?;
     }
+    let answer = exchange(connection, request, 0).await;
+    let answer = answer.map_err(|error| told(error.to_string()))?;
+    let location = answer
+        .headers()
+        .get(header::LOCATION)
+        .and_then(|value| value.to_str().ok());
+    Ok((answer.status(), location.map(str::to_owned)))
 }
 
-fn request(place: &Place, action: &HttpGetAction) -> Result<Request<Empty<Bytes>>, String> {
+fn request(place: &Place, action: &HttpGetAction) -> Result<Request<Bytes>, String> {
     let mut request = Request::get(&place.path)
-        .body(Empty::new())
+        .body(Bytes::new())
         .map_err(|error| error.to_string())?;
     let host = HeaderValue::from_str(&place.authority()).map_err(|error| error.to_string())?;
     let headers = request.headers_mut();
@@ -103,39 +110,6 @@ fn request(place: &Place, action: &HttpGetAction) -> Result<Request<Empty<Bytes>
     }
     headers.extend(own);
     Ok(request)
-}
-
-async fn exchange<S>(
-    stream: S,
-    request: Request<Empty<Bytes>>,
-) -> Result<(StatusCode, Option<String>), String>
-where
-    S: AsyncRead + AsyncWrite + Unpin + Send + 'static,
-{
-    let (mut sender, connection) = http1::handshake(TokioIo::new(stream))
-        .await
-        .map_err(|error| error.to_string())?;
-    let answered = async {
-        let answer = sender
-            .send_request(request)
-            .await
-            .map_err(|error| error.to_string())?;
-        let location = answer
-            .headers()
-            .get(header::LOCATION)
-            .and_then(|value| value.to_str().ok());
-        Ok((answer.status(), location.map(str::to_owned)))
-    };
-    tokio::pin!(connection);
-    tokio::pin!(answered);
-    tokio::select! {
-        biased;
-        answer = &mut answered => answer,
-        ended = &mut connection => match ended {
-            Ok(()) => answered.await,
-            Err(error) => Err(error.to_string()),
-        },
-    }
 }
 
 impl Place {

@@ -7,7 +7,6 @@ mod target;
 mod tcp;
 #[cfg(test)]
 mod tests;
-mod tls;
 
 pub(crate) use target::{Network, Target};
 

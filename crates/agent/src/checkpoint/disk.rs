@@ -8,6 +8,7 @@ use std::{
     time::Duration,
 };
 
+use skep_sys::file::{Durability, rename};
 use skep_trust::{KeyFile, Sealer, TrustError};
 
 use super::{
@@ -166,7 +167,10 @@ impl Place {
             "the checkpoint is set aside as {}; a new one begins",
             aside.display()
         );
-        for result in [fs::remove_dir_all(&aside), fs::rename(&store, &aside)] {
+        for result in [
+            fs::remove_dir_all(&aside),
+            rename(&store, &aside, Durability::Cached),
+        ] {
             match result {
                 Err(error) if error.kind() != ErrorKind::NotFound => {
                     return Err(CheckpointError::file(&aside)(error));

@@ -2,12 +2,13 @@
 
 use std::{
     collections::BTreeSet,
-    sync::{Mutex, MutexGuard, PoisonError},
+    sync::{Mutex, MutexGuard},
 };
 
 use prost::Message;
 use skep_api::{Kind, Object, ObjectKey, PodStatus};
 use skep_proto::NetworkSettings;
+use skep_sys::Locked;
 use tokio::sync::Notify;
 
 use super::{
@@ -202,7 +203,7 @@ impl Checkpoint {
     }
 
     fn lock(&self) -> MutexGuard<'_, State> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+        self.state.locked()
     }
 }
 

@@ -2,6 +2,7 @@
 
 use std::{sync::Arc, time::Duration};
 
+use skep_sys::Backoff;
 use tokio_util::sync::CancellationToken;
 
 use super::{Checkpoint, Disk, Place, error::CheckpointError};
@@ -20,7 +21,7 @@ pub(crate) async fn write(
     place: Place,
     stop: CancellationToken,
 ) {
-    let mut wait = BACKOFF_MIN;
+    let mut backoff = Backoff::new(BACKOFF_MIN, BACKOFF_MAX);
     loop {
         tokio::select! {
             () = checkpoint.changed() => {}
@@ -31,15 +32,14 @@ pub(crate) async fn write(
         match write_once(&checkpoint, disk.take(), place.clone()).await {
             Ok(written) => {
                 disk = Some(written);
-                wait = BACKOFF_MIN;
+                backoff.reset();
             }
             Err(error) => {
                 tracing::warn!(
                     error = &error as &dyn std::error::Error,
                     "the checkpoint cannot be written; what runs is not affected"
                 );
-                pause(wait, &stop).await;
-                wait = (wait * 2).min(BACKOFF_MAX);
+                pause(backoff.next_delay(), &stop).await;
             }
         }
         if is_last {

@@ -2,10 +2,11 @@
 
 use std::{
     collections::BTreeSet,
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    sync::{Arc, Mutex, MutexGuard},
 };
 
 use skep_api::{Quantity, ResourceList};
+use skep_sys::Locked;
 use tokio::sync::{Notify, watch};
 
 use super::{
@@ -269,6 +270,6 @@ impl Devices {
     }
 
     fn lock(&self) -> MutexGuard<'_, Ledger> {
-        self.ledger.lock().unwrap_or_else(PoisonError::into_inner)
+        self.ledger.locked()
     }
 }

@@ -3,10 +3,14 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
-    fs::{self, File},
-    io::{self, Write},
+    fs, io,
     path::{Path, PathBuf},
-    sync::{Mutex, MutexGuard, PoisonError},
+    sync::{Mutex, MutexGuard},
+};
+
+use skep_sys::{
+    Locked,
+    file::{Durability, Mode, replace},
 };
 
 use super::names::canonical;
@@ -91,7 +95,7 @@ impl Pulled {
     }
 
     fn record(&self) -> MutexGuard<'_, Option<Record>> {
-        let mut record = self.record.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut record = self.record.locked();
         if record.is_none() {
             *record = Some(read(&self.path));
         }
@@ -117,11 +121,7 @@ fn read(path: &Path) -> Record {
 
 /// Writes the record atomically.
 fn write(path: &Path, record: &Record) -> io::Result<()> {
-    let draft = path.with_extension("new");
-    let mut file = File::create(&draft)?;
-    file.write_all(&serde_json::to_vec(record)?)?;
-    file.sync_all()?;
-    fs::rename(&draft, path)
+    replace(path, serde_json::to_vec(record)?, Mode::Umask, Durability::Synced)
 }
 
 #[cfg(test)]

@@ -1,14 +1,14 @@
 //! The file with the node's identity.
 
 use std::{
-    fmt,
-    fs::{self, File},
-    io::{self, ErrorKind, Write},
+    fmt, fs,
+    io::{self, ErrorKind},
     path::{Path, PathBuf},
 };
 
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
+use skep_sys::file::{Durability, Mode, replace};
 
 use crate::runtime::EngineInfo;
 
@@ -88,11 +88,6 @@ pub(super) fn read(path: &Path) -> io::Result<Option<Record>> {
 
 /// Writes the file atomically and durably.
 pub(super) fn write(path: &Path, record: &Record) -> io::Result<()> {
-    let draft = path.with_extension("new");
-    let mut file = File::create(&draft)?;
-    serde_json::to_writer_pretty(&mut file, record)?;
-    file.write_all(b"\n")?;
-    file.sync_all()?;
-    fs::rename(&draft, path)?;
-    File::open(path.parent().unwrap_or(Path::new("/")))?.sync_all()
+    let text = serde_json::to_string_pretty(record)? + "\n";
+    replace(path, text, Mode::Umask, Durability::Synced)
 }

@@ -5,6 +5,7 @@ use std::{sync::Arc, time::Duration};
 use skep_api::NodeIngress;
 use skep_ingress::{Notice, Report};
 use skep_proto::{EventReport, NetworkFacts};
+use skep_sys::Backoff;
 use tokio::time::Instant;
 
 use super::{
@@ -48,6 +49,7 @@ pub(crate) async fn keep(handles: Arc<Handles>, config: IngressConfig) {
         sent: 0,
         applied: 0,
         failures: 0,
+        backoff: Backoff::new(WAIT_MIN, WAIT_MAX),
         started: Instant::now(),
         pause: None,
     };
@@ -76,6 +78,7 @@ struct Keeper {
     applied: u64,
     /// How often in a row it has ended soon.
     failures: u32,
+    backoff: Backoff,
     started: Instant,
     /// No proxy is started before.
     pause: Option<Instant>,
@@ -146,8 +149,9 @@ impl Keeper {
     fn failed(&mut self, how: &str) {
         if self.started.elapsed() >= RUNS_AFTER {
             self.failures = 0;
+            self.backoff.reset();
         }
-        let wait = WAIT_MIN.saturating_mul(1 << self.failures.min(6)).min(WAIT_MAX);
+        let wait = self.backoff.next_delay();
         self.failures += 1;
         self.pause = Some(Instant::now() + wait);
         self.handles.ingress.begin_anew();

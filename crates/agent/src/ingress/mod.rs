@@ -12,10 +12,11 @@ mod standing;
 use std::{
     net::{Ipv4Addr, SocketAddr},
     path::{Path, PathBuf},
-    sync::{Mutex, MutexGuard, PoisonError},
+    sync::{Mutex, MutexGuard},
 };
 
 use skep_api::{Kind, NodeIngress, Object, ObjectKey};
+use skep_sys::Locked;
 use tokio::sync::Notify;
 
 use self::facts::Changes;
@@ -109,19 +110,18 @@ impl Ingress {
 
     /// The field `status.ingress` of the node.
     pub(crate) fn standing(&self) -> Option<NodeIngress> {
-        let standing = self.standing.lock();
-        standing.unwrap_or_else(PoisonError::into_inner).clone()
+        self.standing.locked().clone()
     }
 
     /// Returns true where that is news.
     fn set_standing(&self, standing: Option<NodeIngress>) -> bool {
-        let mut known = self.standing.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut known = self.standing.locked();
         let is_news = *known != standing;
         *known = standing;
         is_news
     }
 
     fn changes(&self) -> MutexGuard<'_, Changes> {
-        self.changes.lock().unwrap_or_else(PoisonError::into_inner)
+        self.changes.locked()
     }
 }

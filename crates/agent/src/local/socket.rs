@@ -6,6 +6,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
+use skep_sys::file::{Durability, rename};
 use tokio::net::UnixListener;
 
 /// `sun_path` holds 108 bytes with the terminating zero; a few more are needed for the temporary name.
@@ -42,6 +43,6 @@ pub(super) fn bind(path: &Path) -> io::Result<(UnixListener, SocketFile)> {
     }
     let listener = UnixListener::bind(&draft)?;
     fs::set_permissions(&draft, fs::Permissions::from_mode(0o600))?;
-    fs::rename(&draft, path)?;
+    rename(&draft, path, Durability::Cached)?;
     Ok((listener, SocketFile(path.to_owned())))
 }

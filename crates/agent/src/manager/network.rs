@@ -3,6 +3,7 @@
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use skep_api::{Node, Pod};
+use skep_sys::Backoff;
 use tokio::time::Instant;
 
 use super::{Manager, NetworkState, Word, leftovers};
@@ -27,7 +28,7 @@ const SEEN_WITHIN: Duration = Duration::from_secs(1);
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Retry {
     pub(super) at: Instant,
-    wait: Duration,
+    backoff: Backoff,
 }
 
 impl Retry {
@@ -35,7 +36,7 @@ impl Retry {
     pub(super) fn now() -> Self {
         Self {
             at: Instant::now(),
-            wait: WAIT_MIN,
+            backoff: Backoff::new(WAIT_MIN, WAIT_MAX),
         }
     }
 
@@ -43,7 +44,7 @@ impl Retry {
     fn seen() -> Self {
         Self {
             at: Instant::now() + LOOK_EVERY,
-            wait: WAIT_MIN,
+            backoff: Backoff::new(WAIT_MIN, WAIT_MAX),
         }
     }
 
@@ -58,8 +59,7 @@ impl Retry {
     }
 
     fn back_off(&mut self) {
-        self.at = Instant::now() + self.wait;
-        self.wait = (self.wait * 2).min(WAIT_MAX);
+        self.at = Instant::now() + self.backoff.next_delay();
     }
 }
 

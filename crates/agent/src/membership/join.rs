@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use rand::RngExt;
+use skep_sys::Backoff;
 use skep_trust::{Credentials, EnrollError, Token};
 
 use super::Membership;
@@ -26,7 +26,7 @@ impl Membership {
                 self.files.dir.display()
             )));
         };
-        let mut wait = BACKOFF_MIN;
+        let mut backoff = Backoff::new(BACKOFF_MIN, BACKOFF_MAX);
         loop {
             match self.join_once(token).await {
                 Ok(()) => return Ok(()),
@@ -35,9 +35,7 @@ impl Membership {
                 }
                 Err(error) => return Err(error),
             }
-            let jitter: f64 = rand::rng().random_range(0.5..1.0);
-            tokio::time::sleep(wait.mul_f64(jitter)).await;
-            wait = (wait * 2).min(BACKOFF_MAX);
+            tokio::time::sleep(backoff.next_jittered()).await;
         }
     }
 

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use rand::RngExt;
+use skep_sys::Backoff;
 use skep_trust::{Bundle, Credentials, EnrollError, KeyPairFile, TrustError};
 
 use super::Membership;
@@ -19,12 +19,10 @@ impl Membership {
     pub(crate) async fn keep(&self) {
         loop {
             self.due().await;
-            let mut wait = BACKOFF_MIN;
+            let mut backoff = Backoff::new(BACKOFF_MIN, BACKOFF_MAX);
             while let Err(error) = self.renew().await {
                 tracing::warn!(error = &error as &dyn std::error::Error, "no new certificate yet");
-                let jitter: f64 = rand::rng().random_range(0.5..1.0);
-                tokio::time::sleep(wait.mul_f64(jitter)).await;
-                wait = (wait * 2).min(BACKOFF_MAX);
+                tokio::time::sleep(backoff.next_jittered()).await;
             }
         }
     }

@@ -3,10 +3,14 @@
 use std::{
     fs, io,
     path::{Path, PathBuf},
-    sync::{Mutex, MutexGuard, PoisonError},
+    sync::{Mutex, MutexGuard},
 };
 
 use rand::seq::SliceRandom;
+use skep_sys::{
+    Locked,
+    file::{Durability, Mode, replace},
+};
 
 /// The most servers that are remembered.
 const SERVERS_MAX: usize = 32;
@@ -86,7 +90,7 @@ impl Servers {
     }
 
     fn lock(&self) -> MutexGuard<'_, List> {
-        self.list.lock().unwrap_or_else(PoisonError::into_inner)
+        self.list.locked()
     }
 }
 
@@ -116,11 +120,8 @@ fn is_same(some: &[String], others: &[String]) -> bool {
 }
 
 fn keep(file: &Path, servers: &[String]) -> io::Result<()> {
-    let draft = file.with_extension("new");
     let text: String = servers.iter().map(|server| format!("{server}\n")).collect();
-    fs::write(&draft, text)?;
-    fs::File::open(&draft)?.sync_all()?;
-    fs::rename(&draft, file)
+    replace(file, text, Mode::Umask, Durability::Synced)
 }
 
 #[cfg(test)]

@@ -12,6 +12,7 @@ use serde::{Deserialize, Serialize};
 use skep_api::mtls::SpiffeId;
 use skep_grpc::mesh_client::MeshClient;
 use skep_proto::MeshCertificateRequest;
+use skep_sys::{Backoff, Locked};
 use skep_trust::{Bundle, KeyPairFile, TrustError, WorkloadTls};
 use tokio::{
     sync::Notify,
@@ -19,7 +20,7 @@ use tokio::{
 };
 use tonic::Status;
 
-use super::{Context, Handles, lock};
+use super::{Context, Handles};
 use crate::{link::Upstream, session::Connection};
 
 /// By the monotonic clock: the node's date may be wrong.
@@ -67,7 +68,7 @@ pub(super) async fn keep(handles: &Handles, context: &Context) {
     let (certificates, mut upstream) = (&context.certificates, handles.link.upstream());
     certificates.restore(&handles.checkpoint.take_mesh());
     context.changes.send_replace(());
-    let (mut retry, mut pruned) = (RETRY_MIN, Instant::now());
+    let (mut retry, mut pruned) = (Backoff::new(RETRY_MIN, RETRY_MAX), Instant::now());
     loop {
         let session = upstream.borrow_and_update().clone();
         let renewed = renew_due(context, &handles.config.node_name, session).await;
@@ -81,17 +82,17 @@ pub(super) async fn keep(handles: &Handles, context: &Context) {
             handles.checkpoint.put_mesh(&certificates.stored());
         }
         let has_failed = renewed.contains(&false);
-        let pause = if has_failed { retry } else { CHECK_EVERY };
-        retry = if has_failed {
-            RETRY_MAX.min(retry * 2)
+        let pause = if has_failed {
+            retry.next_delay()
         } else {
-            RETRY_MIN
+            retry.reset();
+            CHECK_EVERY
         };
-        let has_any = !lock(&certificates.slots).is_empty();
+        let has_any = !certificates.slots.locked().is_empty();
         tokio::select! {
             biased;
-            () = certificates.wanted.notified() => retry = RETRY_MIN,
-            Ok(()) = upstream.changed(), if has_any => retry = RETRY_MIN,
+            () = certificates.wanted.notified() => retry.reset(),
+            Ok(()) = upstream.changed(), if has_any => retry.reset(),
             () = sleep(pause), if has_any => {}
         }
     }
@@ -115,7 +116,7 @@ async fn renew_due(context: &Context, node: &str, session: Upstream) -> Vec<bool
 
 impl Certificates {
     pub(super) fn slot(&self, id: SpiffeId) -> Arc<Slot> {
-        let mut slots = lock(&self.slots);
+        let mut slots = self.slots.locked();
         let slot = slots.entry(id.clone()).or_insert_with(|| {
             Arc::new(Slot {
                 id,
@@ -127,11 +128,20 @@ impl Certificates {
     }
 
     pub(super) fn tls(&self, id: &SpiffeId) -> Option<WorkloadTls> {
-        Some(lock(&lock(&self.slots).get(id)?.current).as_ref()?.tls.clone())
+        Some(
+            self.slots
+                .locked()
+                .get(id)?
+                .current
+                .locked()
+                .as_ref()?
+                .tls
+                .clone(),
+        )
     }
 
     fn due(&self, cas: &str) -> Vec<Arc<Slot>> {
-        let slots = lock(&self.slots);
+        let slots = self.slots.locked();
         slots
             .values()
             .filter(|slot| is_used(slot) && slot.is_due(cas))
@@ -141,14 +151,18 @@ impl Certificates {
 
     /// True if any were unused.
     fn prune(&self) -> bool {
-        lock(&self.slots).extract_if(.., |_, slot| !is_used(slot)).count() > 0
+        self.slots
+            .locked()
+            .extract_if(.., |_, slot| !is_used(slot))
+            .count()
+            > 0
     }
 
     fn stored(&self) -> Vec<Stored> {
-        let slots = lock(&self.slots);
+        let slots = self.slots.locked();
         slots
             .values()
-            .filter_map(|slot| Some(lock(&slot.current).as_ref()?.stored.clone()))
+            .filter_map(|slot| Some(slot.current.locked().as_ref()?.stored.clone()))
             .collect()
     }
 
@@ -156,7 +170,7 @@ impl Certificates {
     fn restore(&self, document: &[u8]) {
         for stored in serde_json::from_slice::<Vec<Stored>>(document).unwrap_or_default() {
             if let (Some(id), Ok(tls)) = (SpiffeId::parse(&stored.id), stored.tls()) {
-                *lock(&self.slot(id).current) = Some(Current {
+                *self.slot(id).current.locked() = Some(Current {
                     tls,
                     stored,
                     issued: None,
@@ -168,7 +182,7 @@ impl Certificates {
 
 impl Slot {
     fn is_due(&self, cas: &str) -> bool {
-        let current = lock(&self.current);
+        let current = self.current.locked();
         let issued = current.as_ref().and_then(|current| current.issued.as_ref());
         issued.is_none_or(|(at, announced)| at.elapsed() >= RENEW_AFTER || **announced != *cas)
     }
@@ -193,7 +207,7 @@ impl Slot {
         let tls = stored
             .tls()
             .map_err(|error| Status::internal(error.to_string()))?;
-        *lock(&self.current) = Some(Current {
+        *self.current.locked() = Some(Current {
             tls,
             stored,
             issued: Some((Instant::now(), cas)),

@@ -2,16 +2,17 @@
 
 use std::{
     net::IpAddr,
-    sync::{Arc, Mutex, OnceLock, PoisonError, RwLock, RwLockReadGuard, Weak},
+    sync::{Arc, Mutex, OnceLock, RwLock, RwLockReadGuard, Weak},
 };
 
 use skep_api::{Pod, mtls::SpiffeId};
 use skep_mesh::{Cluster, Error, Node};
 use skep_network::{Planner, mesh::Peer};
+use skep_sys::{Locked, RwLocked};
 use skep_trust::WorkloadTls;
 use tokio::sync::watch;
 
-use super::{certificates::Certificates, lock};
+use super::certificates::Certificates;
 use crate::{error::with_causes, network::Refusals, node::Events, pod::Note};
 
 /// State shared by the proxies of a node.
@@ -48,12 +49,12 @@ impl Context {
     }
 
     pub(super) fn set_gateway(&self, gateway: IpAddr) {
-        *lock(&self.gateway) = Some(gateway);
+        *self.gateway.locked() = Some(gateway);
     }
 
     pub(super) fn node(&self) -> Result<Arc<Node>, Error> {
-        let gateway = lock(&self.gateway).ok_or(skep_dataplane::Error::Unprepared)?;
-        let mut known = lock(&self.node);
+        let gateway = self.gateway.locked().ok_or(skep_dataplane::Error::Unprepared)?;
+        let mut known = self.node.locked();
         if let Some(node) = known.upgrade().filter(|node| node.gateway == gateway) {
             return Ok(node);
         }
@@ -71,7 +72,7 @@ impl Context {
     }
 
     pub(super) fn planner(&self) -> RwLockReadGuard<'_, Planner> {
-        self.planner.read().unwrap_or_else(PoisonError::into_inner)
+        self.planner.read_locked()
     }
 
     pub(super) fn peer(&self, address: IpAddr) -> Peer {
@@ -85,7 +86,7 @@ impl Context {
             return;
         };
         let (uid, message) = (pod.map_or("", |pod| &pod.metadata.uid), with_causes(error));
-        if !lock(&self.warnings).is_news(&format!("{uid} {message}")) {
+        if !self.warnings.locked().is_news(&format!("{uid} {message}")) {
             return;
         }
         let reason = match error {

@@ -7,7 +7,7 @@ mod pod;
 use std::{
     collections::BTreeMap,
     net::{IpAddr, Ipv4Addr},
-    sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock},
+    sync::{Arc, Mutex, RwLock},
 };
 
 use skep_api::{Pod, mtls::SpiffeId};
@@ -15,6 +15,7 @@ use skep_dataplane::{Dataplane, Interface, Namespace};
 use skep_mesh::{Error, Listeners, Proxy};
 use skep_network::{Planner, mesh::Policy};
 use skep_proto::Flow;
+use skep_sys::Locked;
 
 use self::{certificates::Slot, context::Context, pod::PodProxy};
 use crate::{AgentConfig, checkpoint::Checkpoint, link::Link, network::Network, node::Events};
@@ -65,7 +66,7 @@ impl Mesh {
             namespace => namespace?,
         };
         let proxy = {
-            let (mut pods, uid) = (lock(&self.pods), &pod.metadata.uid);
+            let (mut pods, uid) = (self.pods.locked(), &pod.metadata.uid);
             if pods.get(uid).is_none_or(|known| known.pid != interface.pid) {
                 pods.insert(uid.clone(), Arc::new(PodProxy::new(pod, interface, namespace)));
             }
@@ -75,13 +76,13 @@ impl Mesh {
     }
 
     pub(crate) fn leave(&self, uid: &str) {
-        lock(&self.pods).remove(uid);
+        self.pods.locked().remove(uid);
     }
 
     /// Applies changed facts to the running pods; false if that has to be retried.
     pub(crate) async fn reconcile(&self) -> bool {
         self.context.changes.send_replace(());
-        let pods: Vec<_> = lock(&self.pods).values().cloned().collect();
+        let pods: Vec<_> = self.pods.locked().values().cloned().collect();
         let mut is_done = true;
         for proxy in pods {
             if let Err(error) = proxy.reconcile(&self.context).await {
@@ -115,17 +116,13 @@ impl Mesh {
             listeners,
             Policy::default(),
         );
-        *lock(&self.node_proxy) = Some((proxy, self.context.certificates.slot(id)));
+        *self.node_proxy.locked() = Some((proxy, self.context.certificates.slot(id)));
         Ok(Some(port))
     }
 
     /// The traffic that a pod's proxy has counted.
     pub(crate) fn flows(&self, uid: &str) -> Vec<Flow> {
-        let proxy = lock(&self.pods).get(uid).cloned();
+        let proxy = self.pods.locked().get(uid).cloned();
         proxy.map_or_else(Vec::new, |proxy| proxy.flows(&self.context))
     }
-}
-
-fn lock<T>(value: &Mutex<T>) -> MutexGuard<'_, T> {
-    value.lock().unwrap_or_else(PoisonError::into_inner)
 }

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use skep_sys::Backoff;
 use tokio::time::Instant;
 
 /// The wait after the first failure; it doubles with each.
@@ -30,18 +31,25 @@ impl Alarm {
 }
 
 /// When to try again after something failed.
-#[derive(Debug, Default)]
+#[derive(Debug)]
 pub(super) struct Retry {
     pub(super) alarm: Alarm,
-    failures: u32,
+    backoff: Backoff,
+}
+
+impl Default for Retry {
+    fn default() -> Self {
+        Self {
+            alarm: Alarm::default(),
+            backoff: Backoff::new(WAIT_MIN, WAIT_MAX),
+        }
+    }
 }
 
 impl Retry {
     /// Ever later, up to half a minute.
     pub(super) fn failed(&mut self) {
-        let wait = WAIT_MIN.saturating_mul(1 << self.failures.min(5)).min(WAIT_MAX);
-        self.failures += 1;
-        self.alarm.set(wait);
+        self.alarm.set(self.backoff.next_delay());
     }
 
     /// All is well.

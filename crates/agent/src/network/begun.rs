@@ -2,6 +2,8 @@
 
 use std::{fs, os::unix::fs::MetadataExt, path::Path, time::Duration};
 
+use skep_sys::Backoff;
+
 /// Between two looks at first; each one is twice as long.
 const PAUSE_MIN: Duration = Duration::from_millis(1);
 const PAUSE_MAX: Duration = Duration::from_millis(50);
@@ -16,13 +18,12 @@ pub(crate) async fn has_begun(program: &Path, pid: i32) -> bool {
         return true;
     };
     let runs = format!("/proc/{pid}/exe");
-    let mut pause = PAUSE_MIN;
+    let mut backoff = Backoff::new(PAUSE_MIN, PAUSE_MAX);
     loop {
         match file(Path::new(&runs)) {
-            Some(found) if found == program => tokio::time::sleep(pause).await,
+            Some(found) if found == program => tokio::time::sleep(backoff.next_delay()).await,
             found => return found.is_some(),
         }
-        pause = (pause * 2).min(PAUSE_MAX);
     }
 }
 

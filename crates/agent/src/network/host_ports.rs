@@ -7,11 +7,12 @@ use std::{
     collections::{BTreeMap, HashMap},
     io,
     net::{Ipv4Addr, SocketAddr},
-    sync::{Arc, Mutex, PoisonError},
+    sync::{Arc, Mutex},
     time::Duration,
 };
 
 use skep_api::{Pod, Protocol};
+use skep_sys::Locked;
 use tokio::{
     net::{TcpListener, TcpStream, UdpSocket},
     sync::mpsc,
@@ -73,7 +74,7 @@ impl HostPorts {
     }
 
     fn lock<T>(&self, work: impl FnOnce(&mut BTreeMap<String, JoinSet<()>>) -> T) -> T {
-        work(&mut self.0.lock().unwrap_or_else(PoisonError::into_inner))
+        work(&mut self.0.locked())
     }
 }
 

@@ -19,7 +19,7 @@ mod sweep;
 use std::{
     collections::BTreeSet,
     net::{IpAddr, Ipv4Addr},
-    sync::{Arc, Mutex, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard},
+    sync::{Arc, Mutex, RwLock, RwLockReadGuard, RwLockWriteGuard},
     time::Duration,
 };
 
@@ -27,6 +27,7 @@ use skep_api::{Object, Pod, Service};
 use skep_dataplane::{Dataplane, Interface};
 use skep_network::{Planner, facts::Facts, links::interface_of, names::ResolvConf};
 use skep_proto::{NetworkFacts, NetworkSettings};
+use skep_sys::{Locked, RwLocked};
 use tokio::sync::{Notify, mpsc, oneshot, watch};
 
 pub(crate) use self::{
@@ -239,10 +240,7 @@ impl Network {
         self.ports.close(uid);
         self.names.end(uid);
         self.mesh.leave(uid);
-        self.gone
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner)
-            .insert(uid.to_owned());
+        self.gone.locked().insert(uid.to_owned());
         self.is_gone.notify_one();
     }
 
@@ -287,15 +285,15 @@ impl Network {
     }
 
     fn planner(&self) -> RwLockReadGuard<'_, Planner> {
-        self.planner.read().unwrap_or_else(PoisonError::into_inner)
+        self.planner.read_locked()
     }
 
     fn change(&self) -> RwLockWriteGuard<'_, Planner> {
-        self.planner.write().unwrap_or_else(PoisonError::into_inner)
+        self.planner.write_locked()
     }
 
     fn take_gone(&self) -> BTreeSet<String> {
-        std::mem::take(&mut self.gone.lock().unwrap_or_else(PoisonError::into_inner))
+        std::mem::take(&mut self.gone.locked())
     }
 
     /// The keeper lives as long as the agent: at its end nobody does anything.

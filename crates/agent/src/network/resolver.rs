@@ -5,7 +5,7 @@ use std::{
     fs::File,
     net::IpAddr,
     os::fd::AsFd,
-    sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock},
+    sync::{Arc, Mutex, MutexGuard, RwLock},
     time::Duration,
 };
 
@@ -16,6 +16,7 @@ use skep_network::{
     names::{self, Answer, NotReady, RecordType, ResolvConf},
 };
 use skep_resolver::{Client, Cluster, DomainServers, Place, Resolver, Serving, Settings};
+use skep_sys::{Locked, RwLocked};
 use tokio::sync::{mpsc, oneshot};
 
 use super::{Member, Order};
@@ -142,12 +143,8 @@ impl Names {
     }
 
     fn resolver(&self) -> Resolver {
-        let planner = self.cluster.planner.read();
-        let address = planner
-            .unwrap_or_else(PoisonError::into_inner)
-            .settings()
-            .resolver();
-        let mut known = self.resolver.lock().unwrap_or_else(PoisonError::into_inner);
+        let address = self.cluster.planner.read_locked().settings().resolver();
+        let mut known = self.resolver.locked();
         match &*known {
             Some((at, resolver)) if *at == address => resolver.clone(),
             _ => {
@@ -164,7 +161,7 @@ impl Names {
     }
 
     fn serving(&self) -> MutexGuard<'_, BTreeMap<String, (u32, Serving)>> {
-        self.serving.lock().unwrap_or_else(PoisonError::into_inner)
+        self.serving.locked()
     }
 }
 
@@ -183,7 +180,7 @@ enum Listen {
 impl Known {
     /// Whether connections may depend on the names that pods look up.
     fn has_policies(&self) -> bool {
-        let planner = self.planner.read().unwrap_or_else(PoisonError::into_inner);
+        let planner = self.planner.read_locked();
         planner.facts().list::<EgressPolicy>(None).next().is_some()
     }
 }
@@ -191,7 +188,7 @@ impl Known {
 #[async_trait]
 impl Cluster for Known {
     fn lookup(&self, name: &str, wanted: RecordType) -> Result<Option<Answer>, NotReady> {
-        let planner = self.planner.read().unwrap_or_else(PoisonError::into_inner);
+        let planner = self.planner.read_locked();
         names::Names::new(planner.facts(), planner.settings()).lookup(name, wanted)
     }
 

@@ -4,13 +4,14 @@
 //! must not wait for it: a terminating pod gets SIGTERM after 2 s, whether or not it has left the rules.
 
 use std::{
-    sync::{Arc, PoisonError, RwLock},
+    sync::{Arc, RwLock},
     time::Duration,
 };
 
 use futures::FutureExt;
 use skep_dataplane::Stale;
 use skep_network::Planner;
+use skep_sys::RwLocked;
 
 use super::Network;
 
@@ -50,6 +51,6 @@ fn stale(planner: &Arc<RwLock<Planner>>) -> Vec<Stale> {
 
 /// Locks for one connection at a time, so the keeper may replace the planner in between. An empty one ends nothing.
 fn fails(planner: &RwLock<Planner>, check: impl FnOnce(&Planner) -> bool) -> bool {
-    let planner = planner.read().unwrap_or_else(PoisonError::into_inner);
+    let planner = planner.read_locked();
     planner.facts().is_complete() && !check(&planner)
 }

@@ -1,10 +1,8 @@
 //! What the node's tasks contribute to its conditions: resource pressures, engine errors, reasons to start no pods.
 
-use std::{
-    collections::BTreeMap,
-    sync::{Mutex, PoisonError},
-};
+use std::{collections::BTreeMap, sync::Mutex};
 
+use skep_sys::Locked;
 use tokio::sync::Notify;
 
 use crate::eviction::Pressures;
@@ -24,14 +22,12 @@ pub(crate) struct NodeHealth {
 impl NodeHealth {
     /// The node's current resource pressures.
     pub(crate) fn pressures(&self) -> Pressures {
-        let pressures = self.pressures.lock();
-        pressures.unwrap_or_else(PoisonError::into_inner).clone()
+        self.pressures.locked().clone()
     }
 
     /// Sets the node's resource pressures.
     pub(crate) fn set_pressures(&self, pressures: Pressures) {
-        let known = self.pressures.lock();
-        let mut known = known.unwrap_or_else(PoisonError::into_inner);
+        let mut known = self.pressures.locked();
         if *known != pressures {
             *known = pressures;
             self.changed.notify_one();
@@ -40,7 +36,7 @@ impl NodeHealth {
 
     /// Sets or clears the engine error for a pod.
     pub(crate) fn set_trouble(&self, pod_uid: &str, words: Option<String>) {
-        let mut troubles = self.troubles.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut troubles = self.troubles.locked();
         let is_news = troubles.get(pod_uid) != words.as_ref();
         match words {
             Some(words) => drop(troubles.insert(pod_uid.to_owned(), words)),
@@ -54,7 +50,7 @@ impl NodeHealth {
 
     /// An engine error that affects some pod.
     pub(crate) fn trouble(&self) -> Option<String> {
-        let troubles = self.troubles.lock().unwrap_or_else(PoisonError::into_inner);
+        let troubles = self.troubles.locked();
         troubles.values().next().cloned()
     }
 
@@ -67,7 +63,7 @@ impl NodeHealth {
 
     /// Sets or clears a reason for which no pods are started; true if it has changed.
     fn set_barred(&self, reason: &'static str, why: Option<&str>) -> bool {
-        let mut state = self.barred.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut state = self.barred.locked();
         let before = match why {
             Some(why) => state.insert(reason, why.to_owned()),
             None => state.remove(reason),
@@ -77,7 +73,7 @@ impl NodeHealth {
 
     /// The reason for which no pods are started although the machine is healthy: the condition's reason, and its message.
     pub(crate) fn barred(&self) -> Option<(&'static str, String)> {
-        let state = self.barred.lock().unwrap_or_else(PoisonError::into_inner);
+        let state = self.barred.locked();
         state.iter().next().map(|(reason, why)| (*reason, why.clone()))
     }
 }

@@ -2,9 +2,10 @@
 
 use std::{
     net::{IpAddr, Ipv4Addr},
-    sync::{Arc, Mutex, PoisonError},
+    sync::{Arc, Mutex},
 };
 
+use skep_sys::Locked;
 use tokio::sync::watch;
 
 use super::{MachineFacts, address::Hints, interfaces::source_for};
@@ -69,7 +70,7 @@ impl Machine {
         connection: Option<(IpAddr, IpAddr)>,
         excluded: Vec<Ipv4Addr>,
     ) -> Option<MachineChange> {
-        let mut server = self.server.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut server = self.server.locked();
         let was_guessed = connection.is_some() && server.source.is_none();
         if let Some((source, address)) = connection.filter(|(source, _)| !source.is_loopback()) {
             (server.source, server.address) = (Some(source), Some(address));

@@ -2,9 +2,10 @@
 
 use std::{
     net::Ipv4Addr,
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    sync::{Arc, Mutex, MutexGuard},
 };
 
+use skep_sys::Locked;
 use tokio::sync::Notify;
 
 use super::{Machine, NodeHealth};
@@ -172,6 +173,6 @@ impl PodAddresses {
     }
 
     fn net(&self) -> MutexGuard<'_, Net> {
-        self.net.lock().unwrap_or_else(PoisonError::into_inner)
+        self.net.locked()
     }
 }

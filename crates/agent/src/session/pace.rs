@@ -2,6 +2,8 @@
 
 use std::time::Duration;
 
+use skep_sys::Backoff;
+
 const WAIT_MIN: Duration = Duration::from_millis(50);
 const WAIT_MAX: Duration = Duration::from_secs(10);
 
@@ -17,7 +19,7 @@ const TOLD_EVERY: usize = 80;
 /// How soon another server is dialled.
 #[derive(Debug)]
 pub(super) struct Pace {
-    wait: Duration,
+    backoff: Backoff,
     failures: usize,
     targets: usize,
 }
@@ -25,7 +27,7 @@ pub(super) struct Pace {
 impl Default for Pace {
     fn default() -> Self {
         Self {
-            wait: WAIT_MIN,
+            backoff: Backoff::new(WAIT_MIN, WAIT_MAX),
             failures: 0,
             targets: 1,
         }
@@ -38,7 +40,7 @@ impl Pace {
         match duration {
             Some(duration) if duration >= STOOD_MIN => *self = Self::default(),
             // It may be a server that ends each session at once.
-            Some(_) => self.wait = self.wait.min(WAIT_SHORT),
+            Some(_) => self.backoff.lower_to(WAIT_SHORT),
             None => {}
         }
     }
@@ -48,12 +50,12 @@ impl Pace {
         self.targets = targets.max(1);
         self.failures = self.failures.saturating_add(1);
         if self.failures.is_multiple_of(self.targets) {
-            self.wait = (self.wait * 2).min(WAIT_MAX);
+            self.backoff.next_delay();
         }
         if self.failures < self.targets {
             WAIT_MIN
         } else {
-            self.wait
+            self.backoff.peek()
         }
     }
 

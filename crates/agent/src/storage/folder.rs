@@ -9,6 +9,7 @@ use std::{
 
 use nix::{sys::statvfs::statvfs, unistd::syncfs};
 use skep_api::{CsiVolumeSource, VolumeLimit};
+use skep_sys::file::{Durability, rename};
 
 use super::{
     Result, StorageError,
@@ -166,7 +167,7 @@ impl Draft {
             syncfs(open(data)?).at("flush", data)?;
         }
         open(data)?.sync_all().at("flush", data)?;
-        fs::rename(&self.scratch.path, target).at("create", target)?;
+        rename(&self.scratch.path, target, Durability::Cached).at("create", target)?;
         target
             .ancestors()
             .take(2)

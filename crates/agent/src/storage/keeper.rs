@@ -3,6 +3,7 @@
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use skep_api::{PersistentVolume, StorageDriver, VolumeData};
+use skep_sys::Backoff;
 use tokio::{task::JoinSet, time::Instant};
 
 use super::{Storage, manage::manage, pause, strays};
@@ -25,7 +26,7 @@ struct Attempt {
     /// The generation and state that it was for.
     goal: (i64, VolumeData),
     is_running: bool,
-    backoff: Duration,
+    backoff: Backoff,
     is_rechecked: bool,
     /// `None` if it succeeded, and is not rechecked.
     again_at: Option<Instant>,
@@ -83,8 +84,12 @@ impl Keeper {
                 Some(last) if last.goal == goal && last.again_at.is_none_or(|at| Instant::now() < at) => {
                     continue;
                 }
-                Some(last) if last.goal == goal => (last.backoff * 2).min(longest),
-                _ => RETRY_MIN,
+                Some(last) if last.goal == goal => {
+                    let mut backoff = last.backoff;
+                    backoff.next_delay();
+                    backoff
+                }
+                _ => Backoff::new(RETRY_MIN, longest),
             };
             self.attempts.insert(
                 uid.clone(),
@@ -109,7 +114,7 @@ impl Keeper {
             let wait = if is_settled {
                 attempt.is_rechecked.then_some(RECHECK_EVERY)
             } else {
-                Some(attempt.backoff)
+                Some(attempt.backoff.peek())
             };
             attempt.again_at = wait.map(|wait| Instant::now() + wait);
         }

@@ -4,6 +4,7 @@ use std::{fs, path::Path, sync::Arc};
 
 use serde::{Deserialize, Serialize};
 use skep_api::PersistentVolume;
+use skep_sys::file::{Durability, Mode, replace};
 
 use super::{FOLDER, Result, Storage, error::At, folder, id, transfer::backup_lock};
 use crate::{blocking::blocking, volumes::walk};
@@ -44,9 +45,7 @@ impl Label {
         if fs::read_to_string(&path).is_ok_and(|found| found == text) {
             return Ok(());
         }
-        let draft = path.with_extension("new");
-        fs::write(&draft, text).at("write", &draft)?;
-        fs::rename(draft, &path).at("write", &path)
+        replace(&path, text, Mode::Umask, Durability::Cached).at("write", &path)
     }
 
     fn read(place: &Path) -> Option<Self> {

@@ -2,11 +2,13 @@
 //! becomes of its object. All calls block.
 
 use std::{
-    fs, io,
+    fs,
+    io::{self, Write},
     path::{Path, PathBuf},
 };
 
 use serde::{Deserialize, Serialize};
+use skep_sys::file::{Draft, Durability, Mode};
 
 use super::{Result, error::At};
 use crate::volumes::Volumes;
@@ -32,9 +34,12 @@ impl Use {
     pub(super) fn write(&self, data_dir: &Path, name: &str) -> Result<()> {
         let folder = folder(data_dir, &self.pod_uid);
         fs::create_dir_all(&folder).at("create", &folder)?;
+        // The draft is outside the folder, whose entries are all read as records.
         let (draft, path) = (folder.with_extension("new"), folder.join(name));
-        fs::write(&draft, serde_json::to_vec(self).expect("texts and flags")).at("write", &draft)?;
-        fs::rename(draft, &path).at("write", &path)
+        let record = serde_json::to_vec(self).expect("texts and flags");
+        let mut file = Draft::at(draft.clone(), Mode::Umask).at("write", &draft)?;
+        file.write_all(&record).at("write", &draft)?;
+        file.commit(&path, Durability::Cached).at("write", &path)
     }
 }
 

@@ -15,6 +15,7 @@ use skep_grpc::join_server::Join;
 use skep_proto::{
     ClockRequest, ClockResponse, JoinRequest, JoinResponse, RejoinRequest, RenewRequest, RenewResponse,
 };
+use skep_sys::Locked;
 use skep_trust::{
     Bundle, Ca, Certificate, Credentials, Identity, KeyPairFile, Tls, Token, Validity, identity_of,
     key_of_csr, verify_proof,
@@ -64,33 +65,33 @@ impl FakeCluster {
 
     /// Sets the server addresses that nodes are sent.
     pub(crate) fn set_servers(&self, servers: &[&str]) {
-        self.state.lock().unwrap().servers = servers.iter().map(|server| (*server).to_owned()).collect();
+        self.state.locked().servers = servers.iter().map(|server| (*server).to_owned()).collect();
     }
 
     /// Issues certificates with a new CA from now on; the old one stays trusted.
     pub(crate) fn rotate_ca(&self) {
-        let mut state = self.state.lock().unwrap();
+        let mut state = self.state.locked();
         let next = state.cas[0].successor(clock::now()).unwrap();
         state.cas.insert(0, next);
     }
 
     /// Drops the answers to this many joining machines until their server is stopped.
     pub(crate) fn lose_answers(&self, count: u32) {
-        self.state.lock().unwrap().answers_lost = count;
+        self.state.locked().answers_lost = count;
     }
 
     /// The number of admitted keys.
     pub(crate) fn keys(&self) -> usize {
-        self.state.lock().unwrap().keys.len()
+        self.state.locked().keys.len()
     }
 
     /// The requests so far.
     pub(crate) fn calls(&self) -> Vec<String> {
-        self.state.lock().unwrap().calls.clone()
+        self.state.locked().calls.clone()
     }
 
     pub(crate) fn servers(&self) -> Vec<String> {
-        self.state.lock().unwrap().servers.clone()
+        self.state.locked().servers.clone()
     }
 
     pub(crate) fn bundle_pem(&self) -> String {
@@ -99,7 +100,7 @@ impl FakeCluster {
 
     /// True if the active CA has signed the certificate.
     pub(crate) fn has_signed(&self, certificate: &Certificate) -> bool {
-        certificate.is_signed_by(self.state.lock().unwrap().cas[0].certificate())
+        certificate.is_signed_by(self.state.locked().cas[0].certificate())
     }
 
     /// A node's credentials with a certificate of this validity.
@@ -121,19 +122,19 @@ impl FakeCluster {
 
     fn issue_to(&self, identity: &Identity, validity: Validity) -> Credentials {
         let key = KeyPairFile::generate();
-        let state = self.state.lock().unwrap();
+        let state = self.state.locked();
         let pem = state.cas[0].issue(&key.csr(), identity, &[], validity).unwrap();
         drop(state);
         Credentials::new(key, &pem, self.bundle()).unwrap()
     }
 
     fn bundle(&self) -> Bundle {
-        let state = self.state.lock().unwrap();
+        let state = self.state.locked();
         Bundle::new(state.cas.iter().map(|ca| ca.certificate().clone()).collect())
     }
 
     fn sign(&self, csr: &str, identity: &Identity, call: String) -> RenewResponse {
-        let mut state = self.state.lock().unwrap();
+        let mut state = self.state.locked();
         state.calls.push(call);
         let validity = Validity::from(clock::now(), LIFETIME);
         let certificate_pem = state.cas[0].issue(csr, identity, &[], validity).unwrap();
@@ -149,7 +150,7 @@ impl FakeCluster {
 impl FakeCluster {
     /// Records the key; true if its answer is to be dropped.
     fn lets_in(&self, csr: &str) -> bool {
-        let mut state = self.state.lock().unwrap();
+        let mut state = self.state.locked();
         state.keys.insert(key_of_csr(csr).unwrap());
         let is_lost = state.answers_lost > 0;
         state.answers_lost = state.answers_lost.saturating_sub(1);

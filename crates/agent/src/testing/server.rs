@@ -19,6 +19,7 @@ use skep_proto::{
     NetworkSettings, OpenTunnel, PodReport, PodTokenRequest, Removal, ServerMessage, TunnelDown, TunnelUp,
     Welcome, agent_message::Message as Up, server_message::Message as Down,
 };
+use skep_sys::Locked;
 use skep_trust::Identity;
 use tokio::{
     net::{TcpListener, UnixListener},
@@ -133,7 +134,7 @@ impl FakeServer {
             message: message.to_owned(),
             ..ErrorDetail::default()
         };
-        *self.door.refusal.lock().unwrap() = Some(skep_grpc::status::with_detail(code, detail));
+        *self.door.refusal.locked() = Some(skep_grpc::status::with_detail(code, detail));
     }
 
     /// Stops the server, which frees its port.
@@ -250,7 +251,7 @@ impl FakeServer {
     }
 
     async fn send(&self, message: Down) {
-        let down = self.door.down.lock().unwrap().clone().expect("a session");
+        let down = self.door.down.locked().clone().expect("a session");
         down.send(Ok(ServerMessage {
             message: Some(message),
         }))
@@ -262,7 +263,7 @@ impl FakeServer {
 impl Drop for FakeServer {
     fn drop(&mut self) {
         self.task.abort();
-        self.door.down.lock().unwrap().take();
+        self.door.down.locked().take();
     }
 }
 
@@ -350,7 +351,7 @@ impl Node for Door {
         if self.cluster.is_some() && identity.is_none() {
             return Err(Status::unauthenticated("show a certificate"));
         }
-        if let Some(refusal) = self.refusal.lock().unwrap().clone() {
+        if let Some(refusal) = self.refusal.locked().clone() {
             self.told.send_modify(|told| told.refused += 1);
             return Err(refusal);
         }
@@ -361,7 +362,7 @@ impl Node for Door {
             message: Some(Down::Welcome(self.welcome())),
         };
         down.send(Ok(welcome)).await.unwrap();
-        *self.down.lock().unwrap() = Some(down);
+        *self.down.locked() = Some(down);
         let door = self.clone();
         tokio::spawn(async move {
             while let Ok(Some(AgentMessage {

@@ -1,29 +1,25 @@
 //! The agent's optional Prometheus endpoint: plain HTTP, and independent of the servers.
 
-use std::{convert::Infallible, net::SocketAddr, sync::Arc, time::Duration};
+use std::{future::ready, net::SocketAddr, sync::Arc, time::Duration};
 
 use bytes::Bytes;
-use http::{HeaderValue, Request, Response, StatusCode, header};
+use http::{HeaderValue, Response, StatusCode, header};
 use http_body_util::Full;
-use hyper::{body::Incoming, server::conn::http1, service::service_fn};
-use hyper_util::rt::TokioIo;
+use skep_http::Limits;
 use skep_metrics::{
     Received,
     prometheus::{self, Exposition, Labels, NodeReading},
 };
-use tokio::{
-    net::{TcpListener, TcpStream},
-    sync::watch,
-    task::JoinSet,
-    time::{sleep, timeout},
-};
+use tokio::{net::TcpListener, sync::watch};
 
 use super::Handles;
 use crate::AgentError;
 
-const CONNECTIONS_MAX: usize = 16;
-const CONNECTION_TIMEOUT: Duration = Duration::from_secs(10);
-const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
+const LIMITS: Limits = Limits {
+    connections: 16,
+    lifetime: Some(Duration::from_secs(10)),
+    keep_alive: false,
+};
 
 type Latest = watch::Receiver<Option<Received>>;
 
@@ -37,31 +33,12 @@ pub(crate) async fn listen(address: Option<SocketAddr>) -> Result<Option<TcpList
 
 pub(super) async fn serve(handles: &Arc<Handles>, listener: Option<TcpListener>, latest: Latest) {
     let Some(listener) = listener else { return };
-    let mut connections = JoinSet::new();
-    loop {
-        tokio::select! {
-            accepted = listener.accept(), if connections.len() < CONNECTIONS_MAX => match accepted {
-                Ok((client, _)) => drop(connections.spawn(connection(client, Arc::clone(handles), latest.clone()))),
-                Err(_) => sleep(ACCEPT_PAUSE).await,
-            },
-            Some(_) = connections.join_next() => {}
-        }
-    }
-}
-
-async fn connection(client: TcpStream, handles: Arc<Handles>, latest: Latest) {
-    let service = service_fn(|request: Request<Incoming>| {
+    let handles = Arc::clone(handles);
+    let served = skep_http::serve(listener, LIMITS, move |request| {
         let received = latest.borrow().clone();
-        std::future::ready(Ok::<_, Infallible>(answer(
-            &handles,
-            received.as_ref(),
-            request.uri().path(),
-        )))
+        ready(answer(&handles, received.as_ref(), request.uri().path()))
     });
-    let served = http1::Builder::new()
-        .keep_alive(false)
-        .serve_connection(TokioIo::new(client), service);
-    drop(timeout(CONNECTION_TIMEOUT, served).await);
+    match served.await {}
 }
 
 fn answer(handles: &Handles, received: Option<&Received>, path: &str) -> Response<Full<Bytes>> {

@@ -2,10 +2,11 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    sync::{Arc, Mutex, MutexGuard},
 };
 
 use skep_api::Time;
+use skep_sys::Locked;
 
 use crate::{
     runtime::{Container, ContainerId, ContainerNetwork, RunState, Runtime},
@@ -68,7 +69,7 @@ impl Inventory {
     }
 
     fn lock(&self) -> MutexGuard<'_, Known> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.locked()
     }
 }
 

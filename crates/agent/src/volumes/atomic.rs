@@ -12,6 +12,8 @@ use std::{
     path::{Path, PathBuf},
 };
 
+use skep_sys::file::{Durability, rename};
+
 use super::{
     VolumeError, ownership,
     payload::{File, Files},
@@ -100,7 +102,7 @@ fn point_data_to(root: &Path, folder: &Path) -> Result<(), VolumeError> {
     let new = root.join(NEW_DATA);
     remove(&new)?;
     symlink(folder, &new)
-        .and_then(|()| fs::rename(&new, root.join(DATA)))
+        .and_then(|()| rename(&new, root.join(DATA), Durability::Cached))
         .map_err(|error| VolumeError::io("replace", &root.join(DATA), &error))
 }
 

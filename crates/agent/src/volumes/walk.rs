@@ -18,6 +18,7 @@ use nix::{
     fcntl::{OFlag, OpenHow, ResolveFlag, openat2},
     sys::stat::Mode,
 };
+use skep_sys::file::{Durability, rename};
 
 /// The unit of `st_blocks`.
 const BLOCK_BYTES: u64 = 512;
@@ -132,7 +133,7 @@ fn empty(folder: &OwnedFd, root: &OwnedFd, moved: &mut u64) -> io::Result<()> {
         loop {
             *moved += 1;
             let to = at(root, &OsString::from(format!("..moved-{moved}")));
-            match there(fs::rename(&from, to)) {
+            match there(rename(&from, to, Durability::Cached)) {
                 Ok(_) => break,
                 // The name is in use.
                 Err(error) if matches!(raw(&error), Errno::ENOTEMPTY | Errno::EEXIST | Errno::ENOTDIR) => {}
@@ -204,7 +205,7 @@ mod tests {
             panic!("a hundred folders can be measured")
         };
         assert!((64 * 1024..1024 * 1024).contains(&bytes), "{bytes}");
-        fs::rename(volume.join("d"), volume.join("e")).unwrap();
+        rename(volume.join("d"), volume.join("e"), Durability::Cached).unwrap();
         nest(&volume, 5000);
         assert_eq!(usage(&volume).unwrap(), Usage::Hidden);
         fs::write(volume.join("..moved-1"), "in the way").unwrap();

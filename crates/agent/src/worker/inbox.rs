@@ -2,10 +2,11 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    sync::{Arc, Mutex, MutexGuard},
 };
 
 use skep_api::Time;
+use skep_sys::Locked;
 use tokio::sync::Notify;
 
 use crate::{
@@ -54,7 +55,7 @@ impl Inbox {
 
     /// Something else is wanted.
     pub(crate) fn desire(&self, desired: Desired) {
-        *self.pod.lock().unwrap_or_else(PoisonError::into_inner) = Arc::clone(&desired.pod);
+        *self.pod.locked() = Arc::clone(&desired.pod);
         self.tell(|news| {
             news.desired = Some(desired);
             news.retry = true;
@@ -104,7 +105,7 @@ impl Inbox {
     }
 
     fn lock(&self) -> MutexGuard<'_, News> {
-        self.news.lock().unwrap_or_else(PoisonError::into_inner)
+        self.news.locked()
     }
 }
 
@@ -116,7 +117,7 @@ impl Listener for Inbox {
     }
 
     fn note(&self, note: Note) {
-        let pod = Arc::clone(&self.pod.lock().unwrap_or_else(PoisonError::into_inner));
+        let pod = Arc::clone(&self.pod.locked());
         self.events.pod(&pod, note);
     }
 }

@@ -2,13 +2,13 @@
 //! docs/decisions/0019-pods-are-connected-by-the-agent.md
 
 use std::{
-    fs::{self, File, Permissions},
+    fs,
     io::{self, Write},
-    os::unix::fs::PermissionsExt,
     path::Path,
 };
 
 use skep_network::names::ResolvConf;
+use skep_sys::file::{Draft, Durability, Mode};
 
 use crate::runtime::{ContainerSpec, Mount};
 
@@ -61,12 +61,11 @@ fn hosts(extra_hosts: &[String]) -> String {
 /// A new inode, because the previous run may have changed the old one's owner and mode. Synced, because a container that
 /// was created before a power cut is started after it.
 fn write(path: &Path, text: &str) -> io::Result<()> {
-    let draft = path.with_added_extension("new");
-    let mut file = File::create(&draft)?;
-    file.set_permissions(Permissions::from_mode(0o644))?;
-    file.write_all(text.as_bytes())?;
-    file.sync_all()?;
-    fs::rename(draft, path)
+    let mut draft = Draft::beside(path, Mode::Exact(0o644))?;
+    draft.write_all(text.as_bytes())?;
+    // The content only: syncing the folder as well would slow down every start.
+    draft.file().sync_all()?;
+    draft.commit(path, Durability::Cached)
 }
 
 #[cfg(test)]

@@ -5,13 +5,14 @@
 use std::{
     collections::{BTreeMap, BTreeSet},
     future::pending,
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    sync::{Arc, Mutex, MutexGuard},
     time::Duration,
 };
 
 use skep_api::{ConfigMap, Pod, Secret, ServiceAccountTokenProjection};
 use skep_grpc::pod_tokens_client::PodTokensClient;
 use skep_proto::{IssuedToken, PodTokenRequest};
+use skep_sys::{Backoff, Locked};
 use tokio::time::{Instant, sleep_until, timeout};
 use tonic::Status;
 
@@ -46,8 +47,8 @@ struct Cache {
     renew_at: Option<Instant>,
     /// The cluster's CAs at the last attempt: a pod gets new ones with a new token.
     ca_bundle: Arc<str>,
-    /// Zero unless the last attempt failed.
-    backoff: Duration,
+    /// `None` unless the last attempt failed.
+    backoff: Option<Backoff>,
 }
 
 impl Tokens {
@@ -88,7 +89,7 @@ impl Tokens {
     }
 
     fn cache(&self) -> MutexGuard<'_, Cache> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.locked()
     }
 }
 
@@ -102,13 +103,13 @@ impl Cache {
                     .min();
                 let age = Duration::from_secs(seconds.unwrap_or(0)).mul_f64(RENEW_AT);
                 self.renew_at = Some(Instant::now() + age.clamp(RETRY_MIN, AGE_MAX));
-                (self.issued, self.backoff) = (issued, Duration::ZERO);
+                (self.issued, self.backoff) = (issued, None);
                 Ok(())
             }
             Err(status) => {
-                let is_first = self.backoff.is_zero();
-                self.backoff = (self.backoff * 2).clamp(RETRY_MIN, RETRY_MAX);
-                self.renew_at = Some(Instant::now() + self.backoff);
+                let is_first = self.backoff.is_none();
+                let backoff = self.backoff.get_or_insert(Backoff::new(RETRY_MIN, RETRY_MAX));
+                self.renew_at = Some(Instant::now() + backoff.next_delay());
                 if is_first { Err(status) } else { Ok(()) }
             }
         }

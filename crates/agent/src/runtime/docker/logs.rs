@@ -5,8 +5,6 @@ use bytes::Bytes;
 use futures::{StreamExt, future, stream::BoxStream};
 use http::{Request, header::HOST};
 use http_body_util::{BodyExt, Empty};
-use hyper::client::conn::http1;
-use hyper_util::rt::TokioIo;
 
 use super::{error, hijack};
 use crate::runtime::{LogOptions, Output, RuntimeError};
@@ -64,17 +62,11 @@ async fn terminal(
 ) -> Result<BoxStream<'static, Result<Output, RuntimeError>>, RuntimeError> {
     let away = |failure: &dyn std::error::Error| RuntimeError::Unavailable(error::chain(failure));
     let stream = hijack::connect(host).await.map_err(|failure| away(&failure))?;
-    let (mut sender, connection) = http1::handshake(TokioIo::new(stream))
-        .await
-        .map_err(|failure| away(&failure))?;
-    // Ends with the answer, or when nobody reads it any more.
-    tokio::spawn(connection);
     let request = Request::get(path)
         .header(HOST, "docker")
         .body(Empty::<Bytes>::new())
         .expect("a container's id and numbers make a path");
-    let answer = sender
-        .send_request(request)
+    let answer = skep_http::send(Box::new(stream), request)
         .await
         .map_err(|failure| away(&failure))?;
     let status = answer.status();

@@ -1,10 +1,6 @@
 //! Docker's volumes, and pausing of containers.
 
-use std::{
-    collections::BTreeSet,
-    path::Path,
-    sync::{MutexGuard, PoisonError},
-};
+use std::{collections::BTreeSet, path::Path, sync::MutexGuard};
 
 use async_trait::async_trait;
 use bollard::{
@@ -14,6 +10,7 @@ use bollard::{
     },
     query_parameters::{CreateContainerOptions, RemoveVolumeOptions},
 };
+use skep_sys::Locked;
 
 use super::{Docker, error, lifecycle};
 use crate::runtime::{EngineMount, EngineStorage, EngineVolume, RuntimeError};
@@ -111,7 +108,7 @@ impl EngineStorage for Docker {
 
 impl Docker {
     fn paused(&self) -> MutexGuard<'_, BTreeSet<String>> {
-        self.paused.lock().unwrap_or_else(PoisonError::into_inner)
+        self.paused.locked()
     }
 }
 
