@@ -3,45 +3,37 @@
 //! A session with a server delivers assignments and takes status reports. A pure function, `step`, compares the desired and
 //! observed state of a pod and returns the next actions, which executors carry out through the trait [`runtime::Runtime`].
 //! Observed state is rebuilt from container labels, so restarting the agent does not affect containers.
+//!
+//! The modules form levels, each of which imports only those below: `run` builds the parts and supervises their tasks;
+//! `session` and `local` serve the cluster and the machine; managers such as `pods`, `network`, `images` and `storage` own one
+//! subject each; `node` holds the state that they report to; `checkpoint`, `spec` and `runtime` are leaves. A task's `Handles`
+//! list the parts that it may use.
 
 mod alerts;
 pub mod archive;
-mod balancer;
 mod blocking;
-mod check;
 mod checkpoint;
 mod clock;
 mod config;
-mod cpus;
 mod devices;
+mod documents;
 mod engine;
 mod error;
 mod eviction;
-mod exchange;
-mod gc;
-mod home;
+mod gauges;
 mod images;
-mod ingress;
-mod ipam;
-mod link;
 mod local;
 mod lock;
-mod manager;
 mod membership;
-mod mesh;
 mod network;
 mod node;
-mod objects;
-mod outbox;
-mod pod;
-mod probe;
-mod registry;
+mod pods;
 pub mod reset;
-mod roster;
 mod run;
 pub mod runtime;
 mod session;
 pub mod spec;
+mod status;
 mod storage;
 mod streams;
 #[cfg(test)]
@@ -49,18 +41,18 @@ mod testing;
 mod upgrade;
 mod usage;
 pub mod volumes;
-mod worker;
+
+pub use skep_resolver::DomainServers;
 
 pub use checkpoint::check_checkpoint;
 pub use config::{
-    AgentConfig, CpuManager, ImageGcThresholds, NodeIp, PodNetwork, ServerAddress, TlsFiles, host_name,
+    AgentConfig, Amount, CpuManager, Declared, DeviceDeclaration, EvictionConfig, GPU, GpuConfig,
+    ImageGcThresholds, IngressConfig, NodeIp, PodNetwork, ServerAddress, Signal, SoftThreshold, TlsFiles,
+    host_name, parse_grace_periods, parse_thresholds,
 };
-pub use devices::{Declared, DeviceDeclaration, GPU, Gpu, GpuConfig, parse_cpu_list};
+pub use devices::{Gpu, parse_cpu_list};
 pub use error::AgentError;
-pub use eviction::{Amount, EvictionConfig, Signal, SoftThreshold, parse_grace_periods, parse_thresholds};
-pub use home::remembered_node_name;
-pub use ingress::IngressConfig;
-pub use skep_resolver::DomainServers;
+pub use node::identity::remembered_node_name;
 
 use std::sync::Arc;
 
@@ -69,7 +61,7 @@ use tokio_util::sync::CancellationToken;
 
 /// The Unix socket (mode 0600) on which an agent with this data folder serves `skep.v1.Local`.
 pub fn local_socket(data_dir: &std::path::Path) -> std::path::PathBuf {
-    local::path(data_dir)
+    config::local_socket(data_dir)
 }
 
 /// Runs an agent until `shutdown` is cancelled. Containers keep running afterwards.

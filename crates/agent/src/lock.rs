@@ -7,7 +7,7 @@ use nix::{
     fcntl::{Flock, FlockArg},
 };
 
-use crate::AgentError;
+use crate::error::AgentError;
 
 /// The lock of a data folder; the kernel releases it however the process ends.
 #[derive(Debug)]

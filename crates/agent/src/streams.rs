@@ -8,7 +8,7 @@ use skep_proto::LogsRequest;
 
 use crate::{
     clock,
-    home::Home,
+    node::Home,
     runtime::{Container, LogOptions, Output, RunState, Runtime, RuntimeError},
     spec::{ContainerLabels, label},
 };

@@ -10,7 +10,10 @@ use skep_upgrade::{Daemon, Host};
 use tokio::sync::watch;
 use tonic::Status;
 
-use crate::{AgentConfig, link::Link, node::NodeHealth, session::Connection};
+use crate::{
+    config::AgentConfig,
+    node::{Connection, Link, NodeHealth},
+};
 
 /// Delay after the stream of orders has ended within a session, as it does at once with an older server.
 const RETRY_AFTER: Duration = Duration::from_secs(300);

@@ -12,13 +12,13 @@ use skep_proto::{AlertReport, AlertSettings, EventReport};
 use skep_sys::Locked;
 use tokio::{sync::watch, time::Instant};
 
-use crate::{
-    AgentConfig, home::Home, node::PodAddresses, outbox::Outbox, roster::Roster, runtime::Runtime,
-    usage::Inventory,
-};
-
 pub(crate) use self::sources::{take_falco, watch};
-use crate::clock;
+use crate::{
+    clock,
+    config::AgentConfig,
+    node::{Home, Inventory, Outbox, PodAddresses, Roster},
+    runtime::Runtime,
+};
 
 /// Checks containers against the alert policies.
 pub(crate) struct AlertMonitor {

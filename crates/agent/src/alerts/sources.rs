@@ -15,7 +15,7 @@ use tonic::Status;
 use super::{AlertMonitor, Subject, procfs::ProcessTable, raise};
 use crate::{
     blocking::blocking,
-    roster::Roster,
+    node::Roster,
     runtime::{Activity, ActivityKind},
     spec::ContainerLabels,
 };

@@ -85,7 +85,7 @@ impl Disk {
 
     /// Writes changes; returns once they are durable.
     pub(crate) fn write(&mut self, changes: &Changes) -> Result<(), CheckpointError> {
-        let free = crate::node::disk(&self.place.data_dir).map(|disk| disk.available_bytes);
+        let free = crate::gauges::disk(&self.place.data_dir).map(|disk| disk.available_bytes);
         if let Some(free) = free.filter(|free| *free < FREE_BYTES_MIN) {
             return Err(CheckpointError::DiskFull(free));
         }

@@ -18,7 +18,7 @@ use super::{
     },
     store::Changes,
 };
-use crate::manager::Unread;
+use crate::documents::Unread;
 
 /// The checkpoint's pending changes.
 #[derive(Debug, Default)]

@@ -27,7 +27,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(2);
 const PASSES: usize = 2;
 
 /// Reads the whole store in this folder. Meant to be all that a process does: it may abort. See
-/// [`crate::AgentConfig::checkpoint_check`].
+/// [`crate::config::AgentConfig::checkpoint_check`].
 pub fn check_checkpoint(folder: &Path) -> ExitCode {
     // A core dump of an expected abort would only fill the disk.
     setrlimit(Resource::RLIMIT_CORE, 0, 0).ok();

@@ -5,7 +5,7 @@ use std::{collections::BTreeSet, fs, path::Path};
 use skep_api::Quantity;
 
 use super::pool::Cpu;
-use crate::{AgentConfig, CpuManager};
+use crate::config::{AgentConfig, CpuManager};
 
 /// The policy for exclusive CPUs.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

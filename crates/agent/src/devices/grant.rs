@@ -1,11 +1,10 @@
 //! Converts a container's allocated devices to the engine's options.
 
 use super::{
-    GPU,
     ids::{Ids, PodDevices},
     pool::{CPU, cpu_list, whole},
 };
-use crate::spec::Grant;
+use crate::{config::GPU, spec::Grant};
 
 /// Prefix of the environment variables with a container's devices.
 const VARIABLE: &str = "SKEP_DEVICE_";

@@ -10,14 +10,15 @@ use skep_sys::Locked;
 use tokio::sync::{Notify, watch};
 
 use super::{
-    CpuPolicy, DeviceDeclaration, GPU, Gpu, GpuConfig, PodDevices, Shortage, Wants,
-    declared::shared_ids,
-    grant,
+    CpuPolicy, Gpu, PodDevices, Shortage, Wants, grant,
     ledger::Ledger,
     paths_there,
     pool::{CPU, Device, Pool, cpu_list, whole},
 };
-use crate::spec::Grant;
+use crate::{
+    config::{DeviceDeclaration, GPU, GpuConfig, shared_ids},
+    spec::Grant,
+};
 
 /// The node's devices and their allocation.
 pub(crate) struct Devices {

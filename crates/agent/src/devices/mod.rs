@@ -1,12 +1,12 @@
 //! Devices that are allocated to containers: GPUs, device files, and exclusive CPUs.
 
 mod cpus;
-mod declared;
 mod found;
 mod grant;
 mod ids;
 mod keeper;
 mod ledger;
+pub(crate) mod pinning;
 mod pool;
 #[cfg(test)]
 mod tests;
@@ -14,7 +14,6 @@ mod wants;
 mod watch;
 
 pub use cpus::parse_cpu_list;
-pub use declared::{Declared, DeviceDeclaration, GpuConfig};
 pub use found::Gpu;
 
 pub(crate) use cpus::CpuPolicy;
@@ -25,6 +24,3 @@ pub(crate) use wants::Wants;
 pub(crate) use watch::{DeviceWatch, find_gpus, watch};
 
 use found::paths_there;
-
-/// The resource name of GPUs, whole or shared, as in NVIDIA's device plug-in.
-pub const GPU: &str = "nvidia.com/gpu";

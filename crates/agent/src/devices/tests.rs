@@ -7,10 +7,11 @@ use serde_json::json;
 use skep_api::Pod;
 
 use super::{
-    CpuPolicy, DeviceDeclaration, Devices, GpuConfig, Wants,
+    CpuPolicy, Devices, Wants,
     ledger::Ledger,
     pool::{Cpu, Device, Pool, cpu_list, whole},
 };
+use crate::config::{DeviceDeclaration, GpuConfig};
 
 fn pod(containers: &serde_json::Value, inits: &serde_json::Value) -> Pod {
     let document =

@@ -12,7 +12,7 @@ use tokio::{sync::watch, time::MissedTickBehavior};
 
 use super::{Devices, found};
 use crate::{
-    AgentConfig,
+    config::AgentConfig,
     engine::EngineState,
     node::{Events, NodeHealth},
     runtime::EngineInfo,

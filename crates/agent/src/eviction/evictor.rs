@@ -1,6 +1,6 @@
 //! Measures available resources, reports pressure, and evicts pods one at a time until enough is available.
 
-use std::{collections::BTreeMap, sync::Arc, time::Duration};
+use std::{sync::Arc, time::Duration};
 
 use tokio::{
     sync::{mpsc, watch},
@@ -8,28 +8,21 @@ use tokio::{
 };
 
 use super::{
-    Pressure, Signal,
     keeper::{Keeper, Short},
     levels, rank,
     usage::{self, OnDisk},
 };
 use crate::{
-    AgentConfig,
     blocking::blocking,
     clock,
+    config::{AgentConfig, Signal},
     devices::Devices,
     engine::EngineState,
-    gc,
-    home::Home,
-    node::{Events, NodeHealth},
-    pod::Evicted,
-    roster::Roster,
+    images::gc,
+    node::{Events, Home, NodeHealth, Roster},
     runtime::{Runtime, RuntimeError},
     volumes::Volumes,
 };
-
-/// Current pressures with their descriptions.
-pub(crate) type Pressures = BTreeMap<Pressure, String>;
 
 /// The handles used by the evictor.
 pub(crate) struct Handles {
@@ -41,6 +34,15 @@ pub(crate) struct Handles {
     pub(crate) runtime: Arc<dyn Runtime>,
     pub(crate) volumes: Volumes,
     pub(crate) devices: Arc<Devices>,
+}
+
+/// Why a pod is evicted.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Evicted {
+    /// In words.
+    pub(crate) message: String,
+    /// The longest grace period for its containers, if the node needs the resources quickly; `None` for the pod's own.
+    pub(crate) grace: Option<Duration>,
 }
 
 /// A pod to evict.

@@ -2,7 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use super::{Pressure, Signal, keeper::Short};
+use super::keeper::Short;
+use crate::config::{Pressure, Signal};
 
 /// Divisor: an eviction has to free at least a tenth of what is missing; if the largest pod frees less, something else is
 /// filling the disk.

@@ -4,15 +4,8 @@ use std::{collections::BTreeMap, time::Duration};
 
 use skep_api::Time;
 
-use super::{Amount, EvictionConfig, Signal, gains::Gains, levels::Levels};
-
-/// A pressure condition of the node.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Pressure {
-    Memory,
-    Disk,
-    Pid,
-}
+use super::{gains::Gains, levels::Levels};
+use crate::config::{Amount, EvictionConfig, Pressure, Signal};
 
 /// Remembers since when thresholds are crossed, and recent pressures.
 #[derive(Clone, Debug, Default)]
@@ -134,7 +127,7 @@ fn crossed(levels: &Levels, thresholds: impl Iterator<Item = (Signal, Amount)>) 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::eviction::{SoftThreshold, levels::Level};
+    use crate::{config::SoftThreshold, eviction::levels::Level};
 
     fn levels(memory: u64, disk: u64) -> Levels {
         let level = |available| Level {

@@ -2,8 +2,10 @@
 
 use std::{collections::BTreeMap, path::Path};
 
-use super::Signal;
-use crate::node::{self, Disk};
+use crate::{
+    config::Signal,
+    gauges::{self, Disk},
+};
 
 /// The available amount of a resource.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -18,8 +20,8 @@ pub(super) type Levels = BTreeMap<Signal, Level>;
 /// Measures now. `nodefs` is the disk with the agent's volumes, `imagefs` that of the engine; `None` until the engine has
 /// reported its path.
 pub(super) fn measure(nodefs: &Path, imagefs: Option<&Path>) -> Levels {
-    let memory = node::memory();
-    let pids = node::pids();
+    let memory = gauges::memory();
+    let pids = gauges::pids();
     let mut levels = Levels::from([
         (
             Signal::MemoryAvailable,
@@ -41,7 +43,7 @@ pub(super) fn measure(nodefs: &Path, imagefs: Option<&Path>) -> Levels {
         (imagefs, Signal::ImagefsAvailable, Signal::ImagefsInodesFree),
     ];
     for (path, bytes, inodes) in disks {
-        if let Some(disk) = path.and_then(node::disk) {
+        if let Some(disk) = path.and_then(gauges::disk) {
             let [of_bytes, of_inodes] = levels_of(&disk);
             levels.insert(bytes, of_bytes);
             levels.insert(inodes, of_inodes);

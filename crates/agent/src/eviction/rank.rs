@@ -1,6 +1,7 @@
 //! Ranks pods for eviction, by the kubelet's rules. Pure.
 
-use super::{Signal, keeper::Short};
+use super::keeper::Short;
+use crate::config::Signal;
 
 /// Pods with this priority or a higher one are critical and never evicted.
 const CRITICAL: i32 = 2_000_000_000;
@@ -93,7 +94,7 @@ pub(super) fn message(pod: &PodUse, short: &Short) -> String {
             );
         }
     }
-    if signal.pressure() == super::Pressure::Disk && pod.volume_bytes > 0 {
+    if signal.pressure() == crate::config::Pressure::Disk && pod.volume_bytes > 0 {
         text += &format!(
             "Its volumes held {}. ",
             Signal::NodefsAvailable.shown(pod.volume_bytes)

@@ -4,13 +4,11 @@ use std::{collections::BTreeMap, os::unix::fs::MetadataExt, path::Path, sync::Ar
 
 use skep_api::{Pod, ResourceRequirements};
 
-use super::{
-    Pressure, Signal,
-    rank::{ContainerUse, PodUse},
-};
+use super::rank::{ContainerUse, PodUse};
 use crate::{
     blocking::blocking,
-    home::Home,
+    config::{Pressure, Signal},
+    node::Home,
     runtime::{Container, RunState, Runtime, RuntimeError},
     spec::ContainerLabels,
     volumes::Volumes,

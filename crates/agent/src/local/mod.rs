@@ -9,11 +9,11 @@ use skep_grpc::local_server::LocalServer;
 use tokio_stream::wrappers::UnixListenerStream;
 
 use crate::{
-    AgentConfig, alerts::AlertMonitor, home::Home, link::Link, outbox::Outbox, roster::Roster,
+    alerts::AlertMonitor,
+    config::{AgentConfig, local_socket},
+    node::{Home, Link, Outbox, Roster},
     streams::Streams,
 };
-
-pub(crate) use socket::path;
 
 /// The handles used by the local API.
 pub(crate) struct Handles {
@@ -28,7 +28,7 @@ pub(crate) struct Handles {
 
 /// Serves on the socket in the data folder, for ever. If the socket cannot be created, the agent runs without it.
 pub(crate) async fn serve(handles: Arc<Handles>) {
-    let path = path(&handles.config.data_dir);
+    let path = local_socket(&handles.config.data_dir);
     let error = match serve_at(&handles, &path).await {
         Ok(()) => "the listener has ended".to_owned(),
         Err(error) => error.to_string(),

@@ -11,7 +11,7 @@ use tonic::{Request, Response, Status};
 use super::Handles;
 use crate::{
     alerts,
-    link::LinkState,
+    node::link::LinkState,
     streams::{self, Refusal},
 };
 

@@ -12,11 +12,6 @@ use tokio::net::UnixListener;
 /// `sun_path` holds 108 bytes with the terminating zero; a few more are needed for the temporary name.
 const PATH_BYTES_MAX: usize = 100;
 
-/// The path of the socket for this data folder.
-pub(crate) fn path(data_dir: &Path) -> PathBuf {
-    data_dir.join("agent.sock")
-}
-
 /// The socket file; deleted when dropped.
 #[derive(Debug)]
 pub(super) struct SocketFile(PathBuf);

@@ -12,7 +12,7 @@ use tokio::{
 };
 
 use super::Membership;
-use crate::{clock, outbox::Outbox};
+use crate::{clock, node::Outbox};
 
 /// Interval between requests for the time while the node has a session.
 const ASK_EVERY: Duration = Duration::from_secs(6 * 3600);

@@ -6,7 +6,7 @@ use skep_sys::Backoff;
 use skep_trust::{Credentials, EnrollError, Token};
 
 use super::Membership;
-use crate::AgentError;
+use crate::error::AgentError;
 
 const BACKOFF_MIN: Duration = Duration::from_millis(500);
 const BACKOFF_MAX: Duration = Duration::from_secs(15);

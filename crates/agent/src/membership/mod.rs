@@ -12,7 +12,10 @@ use skep_trust::{Connector, Credentials, Identity, Tls, Token, TrustError, Wire}
 use tokio::sync::Notify;
 
 use self::cluster_clock::ClusterClock;
-use crate::{AgentConfig, AgentError, ServerAddress, TlsFiles};
+use crate::{
+    config::{AgentConfig, ServerAddress, TlsFiles},
+    error::AgentError,
+};
 
 pub(crate) use servers::Servers;
 

@@ -6,7 +6,7 @@ use skep_sys::Backoff;
 use skep_trust::{Bundle, Credentials, EnrollError, KeyPairFile, TrustError};
 
 use super::Membership;
-use crate::AgentError;
+use crate::error::AgentError;
 
 const BACKOFF_MIN: Duration = Duration::from_secs(2);
 const BACKOFF_MAX: Duration = Duration::from_secs(300);

@@ -23,7 +23,7 @@ use tokio::{
 };
 use tokio_util::{io::ReaderStream, task::AbortOnDropHandle};
 
-use crate::{link::Upstream, session::Connection};
+use crate::node::{Connection, link::Upstream};
 
 /// With all tunnels, their flow-control windows stay below that of the connection, which also carries heartbeats.
 const CONNECTIONS_MAX: usize = 240;

@@ -71,7 +71,7 @@ mod tests {
     use tokio::time::Instant;
 
     use super::*;
-    use crate::AgentConfig;
+    use crate::config::AgentConfig;
 
     const POD: Ipv4Addr = Ipv4Addr::new(10, 0, 0, 2);
 

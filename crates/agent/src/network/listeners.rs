@@ -10,8 +10,8 @@ use skep_network::{
 use skep_proto::EventReport;
 use tokio::time::Instant;
 
-use super::{Network, alarm::Alarm, keeper::Handles};
-use crate::{AgentConfig, clock, ingress::Ingress, outbox::Outbox};
+use super::{Network, alarm::Alarm, ingress::Ingress, keeper::Handles};
+use crate::{clock, config::AgentConfig, node::Outbox};
 
 /// How often the listeners are read while a Service wants a port of the node.
 const LOOK_EVERY: Duration = Duration::from_secs(5);

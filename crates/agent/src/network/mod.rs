@@ -5,12 +5,15 @@
 
 mod alarm;
 mod api_proxy;
+pub(crate) mod balancer;
 mod begun;
 mod drain;
 mod feed;
 mod host_ports;
+pub(crate) mod ingress;
 mod keeper;
 mod listeners;
+pub(crate) mod mesh;
 mod overlap;
 mod refusals;
 mod resolver;
@@ -36,8 +39,8 @@ pub(crate) use self::{
     refusals::Refusals,
     sweep::sweep_connections,
 };
-use self::{drain::Revisions, host_ports::HostPorts, resolver::Names};
-use crate::{AgentConfig, error::with_causes, mesh::Mesh, spec::service_links};
+use self::{drain::Revisions, host_ports::HostPorts, mesh::Mesh, resolver::Names};
+use crate::{config::AgentConfig, error::with_causes, spec::service_links};
 
 /// Orders that wait for the keeper; who has one more waits as well.
 const ORDERS_MAX: usize = 64;

@@ -4,7 +4,7 @@
 use std::net::{IpAddr, Ipv4Addr};
 
 use super::interfaces::{Interfaces, Local};
-use crate::NodeIp;
+use crate::config::NodeIp;
 
 /// The node's address, and the interface that has it.
 #[derive(Clone, Debug, PartialEq, Eq)]

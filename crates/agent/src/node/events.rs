@@ -5,7 +5,21 @@ use std::sync::Arc;
 use skep_api::{Container, Pod};
 use skep_proto::EventReport;
 
-use crate::{clock, outbox::Outbox, pod::Note};
+use super::Outbox;
+use crate::clock;
+
+/// An event about the pod.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Note {
+    /// The container that the event is about; empty for the pod.
+    pub(crate) container: String,
+    /// True for the type Warning.
+    pub(crate) warning: bool,
+    /// In CamelCase.
+    pub(crate) reason: &'static str,
+    /// In words.
+    pub(crate) message: String,
+}
 
 /// Queues events for the server.
 pub(crate) struct Events {

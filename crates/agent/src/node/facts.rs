@@ -11,10 +11,9 @@ use skep_network::names::ResolvConf;
 
 use super::{
     address::{self, Hints, Uplink},
-    disk,
     interfaces::Interfaces,
 };
-use crate::{AgentConfig, spec::Dns};
+use crate::{config::AgentConfig, gauges::disk, spec::Dns};
 
 /// The file with the machine's model, below the system's root.
 const PRODUCT: &str = "sys/class/dmi/id/product_name";
@@ -44,7 +43,7 @@ pub(crate) struct MachineFacts {
 impl MachineFacts {
     /// Reads the facts from the system; sizes and addresses that cannot be read stay as `before`.
     pub(super) fn read(config: &AgentConfig, hints: &Hints, before: &Self) -> Self {
-        let memory_bytes = steady(before.memory_bytes, super::gauges::memory().total_bytes);
+        let memory_bytes = steady(before.memory_bytes, crate::gauges::memory().total_bytes);
         let storage = disk(&config.data_dir).map_or(0, |disk| disk.total_bytes);
         let storage_bytes = steady(before.storage_bytes, storage);
         let bytes = |count: u64| Quantity::from_bytes(i64::try_from(count).unwrap_or(i64::MAX));
@@ -68,7 +67,7 @@ impl MachineFacts {
             allocatable: allocatable(&capacity, config),
             capacity,
             info: system_info(config, woken.and_then(|uplink| interfaces.mac(&uplink.interface))),
-            host_name: crate::host_name(),
+            host_name: crate::config::host_name(),
             instance_type: instance_type(&line(config.system_root.join(PRODUCT))),
             uplink,
             address_error: chosen.err(),

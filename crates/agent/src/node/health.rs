@@ -5,7 +5,10 @@ use std::{collections::BTreeMap, sync::Mutex};
 use skep_sys::Locked;
 use tokio::sync::Notify;
 
-use crate::eviction::Pressures;
+use crate::config::Pressure;
+
+/// Current pressures with their descriptions.
+pub(crate) type Pressures = BTreeMap<Pressure, String>;
 
 /// The inputs of the node's conditions.
 #[derive(Default)]

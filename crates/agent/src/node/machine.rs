@@ -9,7 +9,7 @@ use skep_sys::Locked;
 use tokio::sync::watch;
 
 use super::{MachineFacts, address::Hints, interfaces::source_for};
-use crate::AgentConfig;
+use crate::config::AgentConfig;
 
 /// The latest facts about the machine.
 pub(crate) struct Machine {

@@ -1,26 +1,31 @@
-//! The Node object: facts of the machine, conditions, and the loop that reports them.
+//! The node's state that its managers read and report to: identity, machine, addresses, assigned objects, and the outbox.
 
 mod address;
-mod conditions;
 mod events;
 mod facts;
-mod gauges;
 mod health;
+pub(crate) mod identity;
 mod interfaces;
+pub(crate) mod inventory;
+pub(crate) mod ipam;
+pub(crate) mod link;
 mod machine;
-mod monitor;
-mod object;
+pub(crate) mod objects;
+mod outbox;
 mod pod_addresses;
 mod power;
-mod reporter;
+mod roster;
 
-pub(crate) use events::Events;
+pub(crate) use events::{Events, Note};
 pub(crate) use facts::MachineFacts;
-pub(crate) use gauges::{Disk, disk, memory, pids};
-pub(crate) use health::NodeHealth;
-pub(crate) use machine::Machine;
-pub(crate) use monitor::{MachineMonitor, refresh};
-pub(crate) use object::hello;
+pub(crate) use health::{NodeHealth, Pressures};
+pub(crate) use identity::Home;
+pub(crate) use inventory::Inventory;
+pub(crate) use ipam::Ipam;
+pub(crate) use link::{Connection, Link};
+pub(crate) use machine::{Machine, MachineChange};
+pub(crate) use objects::Objects;
+pub(crate) use outbox::Outbox;
 pub(crate) use pod_addresses::{Bridge, PodAddresses};
 pub(crate) use power::Power;
-pub(crate) use reporter::{Handles, report};
+pub(crate) use roster::Roster;

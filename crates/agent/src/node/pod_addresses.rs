@@ -8,8 +8,8 @@ use std::{
 use skep_sys::Locked;
 use tokio::sync::Notify;
 
-use super::{Machine, NodeHealth};
-use crate::{AgentConfig, home::Home, ipam::Ipam};
+use super::{Home, Ipam, Machine, NodeHealth};
+use crate::config::AgentConfig;
 
 /// The node's addresses for pods, and their bridge.
 pub(crate) struct PodAddresses {

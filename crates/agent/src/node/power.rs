@@ -6,7 +6,7 @@ use skep_api::{Node, autoscaling::POWER_OFF};
 use tokio::process::Command;
 
 use super::{Events, facts::boot_id};
-use crate::AgentConfig;
+use crate::config::AgentConfig;
 
 /// Runs the command once for each request.
 #[derive(Default)]

@@ -8,7 +8,7 @@ use nix::{
 };
 use tokio::time::{Instant, sleep};
 
-use crate::ingress::socket;
+use crate::network::ingress::socket;
 
 /// The deadline for killed processes to disappear.
 const GONE_WITHIN: Duration = Duration::from_secs(5);

@@ -13,14 +13,14 @@ use self::{
     tasks::{Tasks, start},
 };
 use crate::{
-    AgentConfig, AgentError,
     blocking::{blocking, joined},
     checkpoint::{self, Disk, Saved},
+    config::AgentConfig,
     engine,
-    home::Home,
+    error::AgentError,
     lock::Lock,
     membership::Membership,
-    node::Bridge,
+    node::{Bridge, Home},
     runtime::Runtime,
     storage,
 };

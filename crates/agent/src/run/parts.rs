@@ -13,34 +13,32 @@ use skep_dataplane::{Dataplane, gate};
 use tokio::sync::Semaphore;
 
 use crate::{
-    AgentConfig, AgentError, PodNetwork,
     alerts::{AlertMonitor, Alerts},
     blocking::blocking,
     checkpoint::Checkpoint,
     clock,
+    config::{AgentConfig, PodNetwork},
     devices::{CpuPolicy, DeviceWatch, Devices},
-    engine::EngineWatch,
+    engine::{EngineWatch, leftovers::Leftovers},
+    error::AgentError,
     eviction,
-    home::Home,
     images::Images,
-    ingress::Ingress,
-    link::Link,
     local,
-    manager::{self, leftovers::Leftovers},
     membership::Membership,
-    network::{Network, Orders},
-    node::{self, Events, Machine, MachineMonitor, NodeHealth, PodAddresses},
-    objects::Objects,
-    outbox::Outbox,
-    probe::Prober,
-    roster::Roster,
+    network::{Network, Orders, ingress::Ingress},
+    node::{Events, Home, Inventory, Link, Machine, NodeHealth, Objects, Outbox, PodAddresses, Roster},
+    pods::{
+        manager,
+        probe::Prober,
+        worker::{Connector, Executor, WorkerHandles},
+    },
     runtime::Runtime,
     session,
+    status::{self, MachineMonitor},
     storage::Storage,
     streams::Streams,
-    usage::{self, Inventory},
+    usage,
     volumes::Volumes,
-    worker::{Connector, Executor, WorkerHandles},
 };
 
 /// `handles!(parts => Type { a, b; c: value })` is an `Arc<Type>` with clones of `parts.a` and `parts.b`, and `c` as given.
@@ -180,8 +178,8 @@ impl Parts {
         })
     }
 
-    pub(super) fn reporter(&self) -> Arc<node::Handles> {
-        handles!(self => node::Handles {
+    pub(super) fn reporter(&self) -> Arc<status::Handles> {
+        handles!(self => status::Handles {
             config, health, machine, addresses, outbox, runtime, images, devices, ingress;
             machine_monitor: self.machine_monitor(),
         })

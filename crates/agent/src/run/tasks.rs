@@ -10,25 +10,23 @@ use tokio::{
 
 use super::parts::{Parts, handles};
 use crate::{
-    AgentConfig, AgentError, alerts, balancer,
+    alerts,
     checkpoint::Saved,
-    clock, cpus,
-    devices::{self, find_gpus},
+    clock,
+    config::AgentConfig,
+    devices::{self, find_gpus, pinning},
     engine::{self, EngineState, EngineWatch},
+    error::AgentError,
     eviction::Evictor,
-    exchange, gc,
-    home::Home,
-    ingress, local,
-    manager::Manager,
+    images::{exchange, gc, registry},
+    local,
     membership::Membership,
-    mesh,
-    network::{self, Keeper, Orders, sweep_connections},
-    node,
-    probe::Prober,
-    registry,
+    network::{self, Keeper, Orders, balancer, ingress, mesh, sweep_connections},
+    node::Home,
+    pods::{manager::Manager, probe::Prober},
     runtime::Runtime,
     session::Session,
-    storage, upgrade, usage,
+    status, storage, upgrade, usage,
 };
 
 /// Timeout for the engine's first answer.
@@ -70,7 +68,7 @@ pub(super) async fn start(
     // So that the first report of the node is correct.
     evictor.look();
     let reporter = parts.reporter();
-    let (hello, node) = watch::channel(node::hello(&reporter, &first));
+    let (hello, node) = watch::channel(status::hello(&reporter, &first));
     parts.checkpoint.begin(&saved);
     let (images_in_use, in_use) = watch::channel(BTreeSet::new());
     let (assign, assignments) = mpsc::channel(16);
@@ -103,7 +101,7 @@ pub(super) async fn start(
     spawn(
         tasks,
         "node report",
-        node::report(reporter, engine.clone(), hello),
+        status::report(reporter, engine.clone(), hello),
     );
     spawn(
         tasks,
@@ -111,7 +109,7 @@ pub(super) async fn start(
         devices::watch(device_watch, engine.clone()),
     );
     spawn(tasks, "storage", storage::keep(parts.storage.clone()));
-    let pinned = cpus::keep(
+    let pinned = pinning::keep(
         parts.identity.clone(),
         parts.runtime.clone(),
         parts.devices.clone(),

@@ -22,17 +22,15 @@ use super::{
     tunnel::Tunnels,
 };
 use crate::{
-    AgentConfig, AgentError,
     alerts::Alerts,
     checkpoint::Checkpoint,
     clock,
-    error::with_causes,
-    home::Home,
-    link::{Answer, Link},
+    config::AgentConfig,
+    error::{AgentError, with_causes},
     membership::Membership,
     network::Network,
-    node::{self, MachineMonitor, NodeHealth},
-    outbox::Outbox,
+    node::{Home, Link, NodeHealth, Outbox, link::Answer},
+    status::{self, MachineMonitor},
 };
 
 /// Changes that come this close together ride in one message.
@@ -170,7 +168,7 @@ impl Session {
         let server = self.dialer.target();
         let (connection, ends) = self.dialer.dial().await?;
         self.node.mark_unchanged();
-        if node::refresh(&self.handles.machine_monitor, ends) {
+        if status::refresh(&self.handles.machine_monitor, ends) {
             // Otherwise other nodes would route to the wrong address for a moment.
             drop(tokio::time::timeout(NODE_TIMEOUT, self.node.changed()).await);
         }

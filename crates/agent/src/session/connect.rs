@@ -13,13 +13,16 @@ use skep_grpc::node_client::NodeClient;
 use skep_trust::{Connector, Stream};
 use tokio::net::{TcpStream, UnixStream};
 use tonic::{
-    Request, Status,
-    metadata::{Ascii, MetadataValue},
-    service::{Interceptor, interceptor::InterceptedService},
-    transport::{Channel, Endpoint, Uri},
+    service::interceptor::InterceptedService,
+    transport::{Endpoint, Uri},
 };
 
-use crate::{AgentError, ServerAddress, membership::Membership};
+use crate::{
+    config::ServerAddress,
+    error::AgentError,
+    membership::Membership,
+    node::{Connection, link::Bearer},
+};
 
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 
@@ -32,24 +35,8 @@ const MESSAGE_BYTES_MAX: usize = 64 << 20;
 /// Flow-control window: more than those of all tunnels together, so that pods that do not read cannot hold up assignments.
 const CONNECTION_WINDOW_BYTES: u32 = 1 << 30;
 
-/// An authenticated connection to a server.
-pub(crate) type Connection = InterceptedService<Channel, Bearer>;
-
 /// The server's side of the node service.
 pub(super) type Client = NodeClient<Connection>;
-
-/// Shows the token.
-#[derive(Clone)]
-pub(crate) struct Bearer(Option<MetadataValue<Ascii>>);
-
-impl Interceptor for Bearer {
-    fn call(&mut self, mut request: Request<()>) -> Result<Request<()>, Status> {
-        if let Some(token) = &self.0 {
-            request.metadata_mut().insert("authorization", token.clone());
-        }
-        Ok(request)
-    }
-}
 
 /// How a server is reached.
 #[derive(Clone)]

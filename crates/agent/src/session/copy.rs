@@ -10,7 +10,7 @@ use skep_proto::{CopyStart, Opened, Upload, tunnel_down::Message as Down, tunnel
 use super::tunnel::Tunnel;
 use crate::{
     archive::{self, Destination, Packed, Root},
-    roster::Roster,
+    node::Roster,
     runtime::{Container, Runtime},
     spec::{self, ContainerLabels},
     streams::{self, Refusal},

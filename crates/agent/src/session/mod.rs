@@ -14,5 +14,4 @@ mod tunnel;
 mod volume;
 
 pub(crate) use client::{Handles, Session};
-pub(crate) use connect::Connection;
 pub(crate) use tunnel::TunnelHandles;

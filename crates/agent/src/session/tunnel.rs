@@ -11,10 +11,9 @@ use tonic::Streaming;
 
 use super::{attach, blob, connect::Client, copy, exec, logs, ping, port_forward, volume};
 use crate::{
-    AgentConfig,
+    config::AgentConfig,
     network::Network,
-    node::{Machine, PodAddresses},
-    roster::Roster,
+    node::{Machine, PodAddresses, Roster},
     runtime::Runtime,
     storage::Storage,
     streams::{Refusal, Streams},

@@ -31,7 +31,9 @@ use skep_sys::Locked;
 use tokio::sync::{OwnedRwLockReadGuard, OwnedRwLockWriteGuard, RwLock, watch};
 
 use crate::{
-    AgentConfig, node::Events, objects::Objects, outbox::Outbox, roster::Roster, runtime::Runtime,
+    config::AgentConfig,
+    node::{Events, Objects, Outbox, Roster},
+    runtime::Runtime,
     volumes::Volumes,
 };
 

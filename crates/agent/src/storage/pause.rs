@@ -10,7 +10,7 @@ use std::{
 use super::{Result, Storage, StorageError, error::At, folder, manage::engine, users};
 use crate::{
     blocking::blocking,
-    pod::Note,
+    node::Note,
     runtime::{Container, RunState, RuntimeError},
     spec::label,
 };

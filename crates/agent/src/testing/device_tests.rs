@@ -10,7 +10,7 @@ use super::{
     FakeRuntime, FakeServer,
     scene::{Agent, config, is_ready, node, pod, socket, uid, until},
 };
-use crate::{AgentConfig, CpuManager, Declared, DeviceDeclaration};
+use crate::config::{AgentConfig, CpuManager, Declared, DeviceDeclaration};
 
 const DEVICE: &str = "example.com/slot";
 
@@ -212,7 +212,7 @@ async fn a_container_sees_only_the_gpus_that_it_was_granted() {
     let mut greedy = pod("greedy");
     greedy.spec.containers[0].env =
         serde_json::from_value(json!([{ "name": "NVIDIA_VISIBLE_DEVICES", "value": "all" }])).unwrap();
-    let granted = asks("granted", &json!({ crate::GPU: "1" }));
+    let granted = asks("granted", &json!({ crate::config::GPU: "1" }));
     server.until("a session stands", |told| told.sessions == 1).await;
     server
         .snapshot(&[node(), pod("plain").into(), greedy.into(), granted.into()])

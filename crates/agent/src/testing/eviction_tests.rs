@@ -10,7 +10,7 @@ use super::{
     scene::{Agent, config, is_ready, node, pod, socket, uid, until},
 };
 use crate::{
-    AgentConfig, Amount, EvictionConfig, Signal,
+    config::{AgentConfig, Amount, EvictionConfig, Signal},
     runtime::{Container, Usage},
 };
 

@@ -11,7 +11,7 @@ use super::{
     server::Told,
 };
 use crate::{
-    AgentConfig,
+    config::AgentConfig,
     runtime::{Network, Runtime},
     spec::{label, node_labels},
 };

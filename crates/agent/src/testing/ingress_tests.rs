@@ -11,7 +11,7 @@ use super::{
     scene::{self, Agent, node, socket, until},
     server::Told,
 };
-use crate::{AgentConfig, IngressConfig, PodNetwork};
+use crate::config::{AgentConfig, IngressConfig, PodNetwork};
 
 /// Has one of its ports, follows revision 7, and ends when a file says so.
 const PROXY: &str = r#"#!/bin/sh

@@ -9,7 +9,7 @@ use super::{
     FakeRuntime, FakeServer,
     scene::{Agent, config, is_ready, pod, scene, socket, uid, until},
 };
-use crate::{AgentConfig, NodeIp};
+use crate::config::{AgentConfig, NodeIp};
 
 #[tokio::test]
 async fn a_pod_with_the_largest_durations_starts_and_can_be_killed() {

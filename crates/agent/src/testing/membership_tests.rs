@@ -9,7 +9,11 @@ use super::{
     FakeCluster, FakeRuntime, FakeServer,
     scene::{self, Agent, is_ready, node, pod, uid, until},
 };
-use crate::{AgentConfig, AgentError, ServerAddress, TlsFiles, clock};
+use crate::{
+    clock,
+    config::{AgentConfig, ServerAddress, TlsFiles},
+    error::AgentError,
+};
 
 struct Machine {
     dir: TempDir,

@@ -9,7 +9,7 @@ use super::{
     scene::{self, Agent, Scene, is_ready, node, pod, scene_on, socket, uid, until},
     server::Told,
 };
-use crate::{AgentConfig, PodNetwork};
+use crate::config::{AgentConfig, PodNetwork};
 
 /// Ready pods of the server's view, by name.
 async fn ready(scene: &Scene, name: &str) {

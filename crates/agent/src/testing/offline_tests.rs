@@ -15,7 +15,7 @@ use super::{
     FakeRuntime, FakeServer,
     scene::{self, Agent, is_ready, node, pod, scene, socket, uid, until},
 };
-use crate::{AgentConfig, AgentError, local_socket};
+use crate::{config::AgentConfig, error::AgentError, local_socket};
 
 /// A node whose agent has been stopped, and whose servers are unreachable.
 pub(super) struct CutOff {

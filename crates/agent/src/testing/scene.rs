@@ -9,7 +9,10 @@ use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
 
 use super::{FakeRuntime, FakeServer};
-use crate::{AgentConfig, AgentError, PodNetwork, ServerAddress};
+use crate::{
+    config::{AgentConfig, PodNetwork, ServerAddress},
+    error::AgentError,
+};
 
 /// An agent with its engine and its server.
 pub(super) struct Scene {

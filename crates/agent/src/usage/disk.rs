@@ -15,7 +15,7 @@ use tokio::{
 use super::Handles;
 use crate::{
     blocking::blocking,
-    objects::Objects,
+    node::Objects,
     runtime::{ContainerId, EngineStats},
     storage::{self, Storage},
     volumes::HIDDEN_BYTES,

@@ -13,7 +13,7 @@ use skep_metrics::{
 use tokio::{net::TcpListener, sync::watch};
 
 use super::Handles;
-use crate::AgentError;
+use crate::error::AgentError;
 
 const LIMITS: Limits = Limits {
     connections: 16,

@@ -9,7 +9,10 @@ use tokio::{
     time::{sleep, timeout},
 };
 
-use crate::{AgentConfig, GPU, devices::Devices};
+use crate::{
+    config::{AgentConfig, GPU},
+    devices::Devices,
+};
 
 const QUERY: [&str; 2] = [
     "--query-gpu=index,uuid,utilization.gpu,memory.used",

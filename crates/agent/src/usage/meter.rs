@@ -19,13 +19,13 @@ use super::{
     disk::DiskUsage,
     files::{self, Buffer, Interfaces, Process},
     gpu::Gpus,
-    inventory::Run,
 };
 use crate::{
-    AgentConfig,
     blocking::blocking,
     clock,
-    node::{self, MachineFacts},
+    config::AgentConfig,
+    gauges,
+    node::{MachineFacts, inventory::Run},
     runtime::{ContainerId, EngineStats, Stats},
 };
 
@@ -161,7 +161,7 @@ impl Readings {
     fn read_machine(&mut self, config: &AgentConfig, interfaces: &Interfaces<'_>) {
         let read = |name| files::proc(&config.system_root, name);
         let mut usage = kernel::machine(&read("stat"), &read("meminfo"), &read("vmstat"));
-        if let (Some(usage), Some(disk)) = (&mut usage, node::disk(&config.data_dir)) {
+        if let (Some(usage), Some(disk)) = (&mut usage, gauges::disk(&config.data_dir)) {
             usage.disk_bytes = Some(disk.total_bytes.saturating_sub(disk.available_bytes));
             self.machine.disk_bytes = disk.total_bytes;
         }

@@ -7,7 +7,6 @@ mod disk;
 mod endpoint;
 mod files;
 mod gpu;
-mod inventory;
 mod meter;
 
 use std::{sync::Arc, time::Duration};
@@ -19,12 +18,17 @@ use tokio::{
     time::{Instant, MissedTickBehavior},
 };
 
+pub(crate) use self::endpoint::listen;
 use self::{disk::DiskUsage, gpu::Gpus, meter::Meter};
-pub(crate) use self::{endpoint::listen, inventory::Inventory};
-use crate::clock;
 use crate::{
-    AgentConfig, devices::Devices, link::Link, network::Network, node::Machine, objects::Objects,
-    outbox::Outbox, roster::Roster, runtime::Runtime, storage::Storage, volumes::Volumes,
+    clock,
+    config::AgentConfig,
+    devices::Devices,
+    network::Network,
+    node::{Inventory, Link, Machine, Objects, Outbox, Roster},
+    runtime::Runtime,
+    storage::Storage,
+    volumes::Volumes,
 };
 
 /// The second reading follows the first this soon, so that a node has rates right after its start.

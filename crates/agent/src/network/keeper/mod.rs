@@ -14,24 +14,19 @@ use skep_proto::NetworkSettings;
 use tokio::{sync::mpsc, time::Instant};
 
 use super::{
-    Member, Order, Orders, Reply,
+    Member, Network, Order, Orders, Reply,
     alarm::{Alarm, Retry},
     api_proxy::ApiProxy,
+    ingress::Ingress,
     listeners::Listeners,
     refusals::Refusals,
 };
 use crate::{
-    AgentConfig,
     checkpoint::Checkpoint,
+    config::AgentConfig,
+    engine::leftovers::Leftovers,
     error::with_causes,
-    home::Home,
-    ingress::Ingress,
-    link::Link,
-    manager::leftovers::Leftovers,
-    network::Network,
-    node::{Bridge, Events, Machine, PodAddresses},
-    outbox::Outbox,
-    pod::Note,
+    node::{Bridge, Events, Home, Link, Machine, Note, Outbox, PodAddresses},
 };
 
 /// How often a pod that cannot be connected is tried again.

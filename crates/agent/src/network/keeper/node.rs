@@ -6,7 +6,7 @@ use skep_dataplane::{Error, NodeNetwork};
 
 use super::{Keeper, REPAIR_EVERY};
 use crate::{
-    manager::leftovers,
+    engine::leftovers,
     network::{api_proxy::ApiProxy, mesh_error, overlap},
     node::Bridge,
     runtime::RuntimeError,

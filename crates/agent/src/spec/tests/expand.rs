@@ -3,8 +3,10 @@
 use serde_json::json;
 
 use super::{Documents, facts, first, pod_of};
-use crate::runtime::ImageInfo;
-use crate::spec::{self, Dns, Inputs, SpecError, TooLarge, env, expand::expand, expand_sub_paths};
+use crate::{
+    runtime::ImageInfo,
+    spec::{self, Dns, Inputs, SpecError, TooLarge, env, expand::expand, expand_sub_paths},
+};
 
 #[test]
 fn known_variables_are_replaced_and_all_else_stays() {

@@ -1,0 +1,72 @@
+//! Applies exclusive CPUs: when a container gets some, the others are moved off them.
+
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
+
+use tokio::time::MissedTickBehavior;
+
+use super::Devices;
+use crate::{
+    node::Home,
+    runtime::{Container, ContainerId, RunState, Runtime, RuntimeError},
+    spec::{ContainerKind, ContainerLabels, label},
+};
+
+/// Interval between checks of all containers.
+const EVERY: Duration = Duration::from_secs(10);
+
+/// Runs for ever. Without exclusive CPUs, it only releases containers that an earlier configuration had pinned.
+pub(crate) async fn keep(identity: Arc<Home>, runtime: Arc<dyn Runtime>, devices: Arc<Devices>) {
+    identity.cluster_known().await;
+    devices.settled().await;
+    let mut tick = tokio::time::interval(EVERY);
+    tick.set_missed_tick_behavior(MissedTickBehavior::Delay);
+    let mut known = BTreeMap::new();
+    loop {
+        tokio::select! {
+            _ = tick.tick() => {}
+            () = devices.cpus_changed() => {}
+        }
+        match keep_once(&identity, &*runtime, &devices, &mut known).await {
+            Ok(()) if devices.shared_cpus().is_empty() => return std::future::pending().await,
+            Ok(()) => {}
+            Err(error) => tracing::debug!(%error, "containers may run on others' CPUs; trying again"),
+        }
+    }
+}
+
+/// `known` has the CPUs that were set, by container id.
+async fn keep_once(
+    identity: &Home,
+    runtime: &dyn Runtime,
+    devices: &Devices,
+    known: &mut BTreeMap<ContainerId, String>,
+) -> Result<(), RuntimeError> {
+    let labels = identity.labels();
+    let containers = runtime.containers(&labels).await?;
+    known.retain(|id, _| containers.iter().any(|container| container.id == *id));
+    for container in &containers {
+        let Some(wanted) = wanted(devices, container) else {
+            continue;
+        };
+        if known.get(&container.id) == Some(&wanted) {
+            continue;
+        }
+        runtime.set_cpus(&container.id, &wanted).await?;
+        known.insert(container.id.clone(), wanted);
+    }
+    Ok(())
+}
+
+/// The CPUs to set for a container; `None` if they are correct.
+fn wanted(devices: &Devices, container: &Container) -> Option<String> {
+    let labels = ContainerLabels::parse(&container.labels)?;
+    if labels.kind == ContainerKind::Holder || matches!(container.state, RunState::Exited { .. }) {
+        return None;
+    }
+    let cpus = devices.grant(&labels.pod_uid, &labels.container_name).cpus;
+    if !cpus.is_empty() {
+        return Some(cpus);
+    }
+    let was_bound = container.labels.contains_key(label::CPUS);
+    was_bound.then(|| devices.all_cpus())
+}

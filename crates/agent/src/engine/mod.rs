@@ -1,0 +1,227 @@
+//! Follows the engine: container events, regular lists, and whether it answers.
+
+pub(crate) mod leftovers;
+
+use std::{
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering},
+    },
+    time::Duration,
+};
+
+use futures::StreamExt;
+use skep_api::Time;
+use skep_sys::Backoff;
+use tokio::{
+    sync::{mpsc, watch},
+    time::{Instant, MissedTickBehavior},
+};
+
+use self::leftovers::Leftovers;
+use crate::{
+    clock,
+    config::AgentConfig,
+    node::{Home, Inventory, NodeHealth, Outbox, Roster},
+    runtime::{Container, ContainerEvent, EngineInfo, Runtime, RuntimeError},
+    spec::node_labels,
+    volumes::Volumes,
+};
+
+const BACKOFF_MIN: Duration = Duration::from_millis(100);
+const BACKOFF_MAX: Duration = Duration::from_secs(5);
+
+/// Condition reason of a node whose engine is not the expected one.
+const OTHER_ENGINE: &str = "OtherEngine";
+
+/// Follows the container engine and its containers.
+pub(crate) struct EngineWatch {
+    pub(crate) config: Arc<AgentConfig>,
+    pub(crate) identity: Arc<Home>,
+    pub(crate) health: Arc<NodeHealth>,
+    pub(crate) outbox: Arc<Outbox>,
+    pub(crate) roster: Arc<Roster>,
+    pub(crate) runtime: Arc<dyn Runtime>,
+    pub(crate) inventory: Arc<Inventory>,
+    pub(crate) volumes: Volumes,
+    pub(crate) leftovers: Arc<Leftovers>,
+    pub(crate) has_slow_network_setup: Arc<AtomicBool>,
+}
+
+/// News from the engine.
+#[derive(Debug)]
+pub(crate) enum EngineNews {
+    /// The engine answers again. A list follows.
+    Up,
+    /// The engine does not answer.
+    Away,
+    /// All containers of this node, and the time of the request.
+    List(Time, Vec<Container>),
+    /// A container event.
+    Event(ContainerEvent),
+}
+
+/// The engine's availability.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct EngineState {
+    /// Its last answer.
+    pub(crate) info: Option<EngineInfo>,
+    /// Since when it has not answered, and its last error.
+    pub(crate) away: Option<(Time, String)>,
+}
+
+/// Follows the engine for ever, once the cluster's id and so the node's labels are known.
+pub(crate) async fn follow(
+    engine: Arc<EngineWatch>,
+    news: mpsc::Sender<EngineNews>,
+    state: watch::Sender<EngineState>,
+) {
+    let mut backoff = Backoff::new(BACKOFF_MIN, BACKOFF_MAX);
+    // The shortest delay is reserved for a connection that has lasted.
+    backoff.next_delay();
+    let mut told = None;
+    let mut has_looked_around = false;
+    loop {
+        let begin = Instant::now();
+        let error = match follow_once(&engine, &news, &state, &mut has_looked_around).await {
+            Ok(()) => RuntimeError::Unavailable("its stream of events has ended".to_owned()),
+            Err(error) => error,
+        };
+        let words = match engine.health.barred() {
+            Some((OTHER_ENGINE, why)) => why,
+            _ => format!("the engine is away: {error}"),
+        };
+        if told.as_ref() != Some(&words) {
+            tracing::warn!("{words}");
+            told = Some(words);
+        }
+        state.send_modify(|state| {
+            let since = state.away.as_ref().map_or_else(clock::now, |(since, _)| *since);
+            state.away = Some((since, error.to_string()));
+        });
+        if news.send(EngineNews::Away).await.is_err() {
+            return;
+        }
+        if begin.elapsed() > BACKOFF_MAX {
+            told = None;
+            backoff.reset();
+        }
+        tokio::time::sleep(backoff.next_delay()).await;
+    }
+}
+
+/// All containers of this node, including those created under a former node name.
+pub(crate) async fn containers(
+    identity: &Home,
+    runtime: &dyn Runtime,
+) -> Result<Vec<Container>, RuntimeError> {
+    let mut all = Vec::new();
+    for name in identity.names() {
+        let labels = node_labels(identity.cluster(), &name);
+        all.extend(runtime.containers(&labels).await?);
+    }
+    Ok(all)
+}
+
+/// The engine, if it is the one on which this node's pods run. Another engine counts as unavailable: pods still running on
+/// the right one would run twice.
+pub(crate) async fn find(engine: &EngineWatch) -> Result<EngineInfo, RuntimeError> {
+    let info = engine.runtime.info().await?;
+    engine
+        .has_slow_network_setup
+        .store(info.has_slow_network_setup, Ordering::Relaxed);
+    let accepted = engine.config.accept_engine.as_deref();
+    let mut checked = engine
+        .identity
+        .check_engine(&info, has_pods(&engine.volumes), accepted);
+    if checked.is_err() && has_last_containers(engine).await? {
+        // An upgrade, or moving its folder, has changed the engine's id.
+        engine.identity.take_engine(&info);
+        checked = Ok(());
+    }
+    engine
+        .health
+        .bar(OTHER_ENGINE, checked.as_ref().err().map(String::as_str));
+    checked.map(|()| info).map_err(RuntimeError::Unavailable)
+}
+
+/// True if the engine has a container in which a pod of this node ran last.
+async fn has_last_containers(engine: &EngineWatch) -> Result<bool, RuntimeError> {
+    for id in last_containers(&engine.identity, &engine.outbox, &engine.roster) {
+        if engine.runtime.container(&id).await?.is_some() {
+            return Ok(true);
+        }
+    }
+    Ok(false)
+}
+
+async fn follow_once(
+    engine: &EngineWatch,
+    news: &mpsc::Sender<EngineNews>,
+    state: &watch::Sender<EngineState>,
+    has_looked_around: &mut bool,
+) -> Result<(), RuntimeError> {
+    let labels = engine.identity.labels();
+    let info = find(engine).await?;
+    let mut events = engine.runtime.events(&labels).await?;
+    let mut resync = tokio::time::interval(engine.config.resync.max(Duration::from_secs(1)));
+    resync.set_missed_tick_behavior(MissedTickBehavior::Delay);
+    let mut is_told = false;
+    loop {
+        tokio::select! {
+            event = events.next() => match event {
+                Some(event) => {
+                    engine.inventory.invalidate(&event.id);
+                    drop(news.send(EngineNews::Event(event)).await);
+                }
+                None => return Ok(()),
+            },
+            _ = resync.tick() => {
+                let asked_at = clock::now();
+                let containers = containers(&engine.identity, &*engine.runtime).await?;
+                engine.inventory.replace(&containers);
+                if !is_told {
+                    state.send_replace(EngineState { info: Some(info.clone()), away: None });
+                    let _ = news.send(EngineNews::Up).await;
+                    is_told = true;
+                }
+                let _ = news.send(EngineNews::List(asked_at, containers)).await;
+                if engine.config.connects_pods() {
+                    leftovers::forget_former_names(&engine.leftovers).await?;
+                }
+                if !*has_looked_around {
+                    leftovers::tell_of_containers(&engine.leftovers).await?;
+                    *has_looked_around = true;
+                }
+            }
+        }
+    }
+}
+
+/// True if the data folder contains files of pods.
+pub(crate) fn has_pods(volumes: &Volumes) -> bool {
+    match volumes.known() {
+        Ok(known) => !known.is_empty(),
+        // An unreadable folder may contain some.
+        Err(_) => true,
+    }
+}
+
+/// The last known containers of the node's pods, including those from before the agent's start.
+fn last_containers(identity: &Home, outbox: &Outbox, roster: &Roster) -> Vec<String> {
+    let pods = roster.all();
+    let told = pods.iter().map(|pod| {
+        outbox
+            .status(&pod.metadata.uid)
+            .unwrap_or_else(|| pod.status.clone())
+    });
+    let told: Vec<_> = told.collect();
+    let statuses = if told.is_empty() {
+        identity.statuses_before()
+    } else {
+        &told
+    };
+    let containers = statuses.iter().flat_map(|status| &status.container_statuses);
+    let ids = containers.filter_map(|container| container.container_id.rsplit_once("://"));
+    ids.map(|(_, id)| id.to_owned()).collect()
+}

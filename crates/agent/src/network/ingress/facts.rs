@@ -1,0 +1,258 @@
+//! What the proxy has to be told.
+
+use std::collections::BTreeMap;
+
+use skep_api::{ConfigMap, IngressClass, Kind, Object, ObjectKey, convert};
+use skep_network::facts::Facts;
+use skep_proto::{NetworkFacts, Removal};
+
+use super::Ingress;
+
+/// Objects in one message.
+const OBJECTS_MAX: usize = 1000;
+
+/// What has changed since the proxy was last told.
+#[derive(Default)]
+pub(super) struct Changes {
+    /// Nothing is collected while there is no proxy.
+    has_proxy: bool,
+    objects: BTreeMap<(Kind, ObjectKey), Option<Object>>,
+    /// The proxy has to be told everything.
+    pub(super) is_anew: bool,
+    /// There may be something to serve for the first time, or nothing any more.
+    is_doubtful: bool,
+    /// The revision of the facts.
+    pub(super) revision: u64,
+    /// The revision of the rules, until servers are told of it.
+    pub(super) untold: Option<u64>,
+}
+
+/// What is to be done.
+#[derive(Debug, PartialEq)]
+pub(super) enum Wanted {
+    /// Nothing is new.
+    AsBefore,
+    /// There is nothing to serve.
+    NoProxy,
+    /// Tell the proxy.
+    Told(News),
+}
+
+/// What the proxy has to be told.
+#[derive(Debug, PartialEq)]
+pub(super) struct News {
+    /// True where this is all there is.
+    is_snapshot: bool,
+    revision: u64,
+    objects: Vec<(Kind, ObjectKey, Option<Object>)>,
+}
+
+impl Changes {
+    /// True while there is something that the proxy was not told.
+    pub(super) fn has_news(&self) -> bool {
+        self.is_anew || !self.objects.is_empty()
+    }
+
+    pub(super) fn note(&mut self, kind: Kind, key: impl FnOnce() -> ObjectKey, object: Option<&Object>) {
+        if !is_for_proxy(kind) {
+            return;
+        }
+        self.is_doubtful |= decides(kind);
+        if self.has_proxy && !self.is_anew {
+            self.objects.insert((kind, key()), object.cloned());
+        }
+    }
+}
+
+impl Ingress {
+    /// What is to be done so that the proxy knows these facts, which nobody changes meanwhile. It counts as done.
+    pub(super) fn wanted(&self, facts: &Facts) -> Wanted {
+        let mut changes = self.changes();
+        if !facts.is_complete() {
+            return Wanted::AsBefore;
+        }
+        let is_doubtful = std::mem::take(&mut changes.is_doubtful);
+        let is_to_decide = changes.is_anew || is_doubtful;
+        if is_to_decide && !has_work(facts) {
+            changes.is_anew = false;
+            changes.has_proxy = false;
+            changes.objects.clear();
+            return Wanted::NoProxy;
+        }
+        let is_anew = std::mem::take(&mut changes.is_anew) || is_to_decide && !changes.has_proxy;
+        let objects = std::mem::take(&mut changes.objects);
+        if is_anew {
+            changes.has_proxy = true;
+            let all = facts.objects().filter(|object| is_for_proxy(object.kind()));
+            return Wanted::Told(News {
+                is_snapshot: true,
+                revision: changes.revision,
+                objects: all
+                    .map(|object| (object.kind(), object.key(), Some(object)))
+                    .collect(),
+            });
+        }
+        if objects.is_empty() {
+            return Wanted::AsBefore;
+        }
+        let objects = objects
+            .into_iter()
+            .map(|((kind, key), object)| (kind, key, object));
+        Wanted::Told(News {
+            is_snapshot: false,
+            revision: changes.revision,
+            objects: objects.collect(),
+        })
+    }
+
+    /// The proxy has ended: the next one knows nothing.
+    pub(super) fn begin_anew(&self) {
+        let mut changes = self.changes();
+        changes.objects.clear();
+        changes.is_anew = true;
+    }
+}
+
+fn is_for_proxy(kind: Kind) -> bool {
+    matches!(kind, Kind::Service | Kind::EndpointSlice | Kind::Secret) || decides(kind)
+}
+
+/// True for kinds that decide whether there is something to serve.
+fn decides(kind: Kind) -> bool {
+    matches!(kind, Kind::Ingress | Kind::IngressClass | Kind::ConfigMap)
+}
+
+/// True where skep serves an Ingress, or has to answer a certificate authority: of config maps, agents hear of no others.
+fn has_work(facts: &Facts) -> bool {
+    let classes = || facts.list::<IngressClass>(None).map(|(_, class)| class);
+    let mut ingresses = facts.list::<skep_api::Ingress>(None);
+    ingresses.any(|(_, ingress)| IngressClass::serves(ingress.class(), classes()))
+        || facts.list::<ConfigMap>(None).next().is_some()
+}
+
+impl News {
+    /// Large ones come in parts.
+    pub(super) fn messages(self) -> impl Iterator<Item = NetworkFacts> {
+        let parts = self.objects.len().div_ceil(OBJECTS_MAX).max(1);
+        let mut objects = self.objects.into_iter();
+        (1..=parts).map(move |part| {
+            let mut facts = NetworkFacts {
+                snapshot: self.is_snapshot && part == 1,
+                more: part < parts,
+                revision: self.revision,
+                ..NetworkFacts::default()
+            };
+            for (kind, key, object) in objects.by_ref().take(OBJECTS_MAX) {
+                match object {
+                    Some(object) => facts.upserts.push(convert::to_struct(&object)),
+                    None => facts.removals.push(Removal {
+                        kind: kind.as_str().to_owned(),
+                        namespace: key.namespace,
+                        name: key.name,
+                        uid: String::new(),
+                    }),
+                }
+            }
+            facts
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+    use crate::config::AgentConfig;
+
+    fn object(kind: &str, version: &str, name: &str) -> Object {
+        let metadata = json!({ "name": name, "namespace": "shop" });
+        serde_json::from_value(json!({ "apiVersion": version, "kind": kind, "metadata": metadata })).unwrap()
+    }
+
+    /// What an agent hears, and its proxy after it.
+    struct Site {
+        facts: Facts,
+        ingress: Ingress,
+    }
+
+    impl Site {
+        fn put(&mut self, object: &Object) {
+            self.facts.set(object);
+            self.ingress.put(object);
+        }
+
+        fn remove(&mut self, object: &Object) {
+            self.facts.remove(object.kind(), &object.key());
+            self.ingress.remove(object.kind(), &object.key());
+        }
+
+        /// Says in one line what is to be done.
+        fn wanted(&self) -> String {
+            let news = match self.ingress.wanted(&self.facts) {
+                Wanted::Told(news) => news,
+                other => return format!("{other:?}"),
+            };
+            let first = if news.is_snapshot { "all" } else { "news" };
+            let names = news.objects.into_iter().map(|(_, key, object)| match object {
+                Some(_) => key.name,
+                None => format!("-{}", key.name),
+            });
+            let mut names: Vec<String> = names.collect();
+            names.sort();
+            format!("{first} {}", names.join(" "))
+        }
+    }
+
+    #[test]
+    fn a_proxy_is_wanted_and_told_while_there_is_something_to_serve() {
+        let (service, other) = (object("Service", "v1", "web"), object("Service", "v1", "db"));
+        let ingress = object("Ingress", "networking.k8s.io/v1", "front");
+        let mut site = Site {
+            facts: Facts::default(),
+            ingress: Ingress::new(&AgentConfig::default()),
+        };
+        site.put(&service);
+        site.put(&ingress);
+        assert_eq!(site.wanted(), "AsBefore", "the facts are not complete");
+        site.facts.begin_snapshot();
+        site.put(&service);
+        site.facts.end_snapshot();
+        site.ingress.know(3, true);
+        assert_eq!(site.wanted(), "NoProxy");
+        site.put(&other);
+        assert_eq!(site.wanted(), "AsBefore");
+        site.put(&ingress);
+        assert_eq!(site.wanted(), "all db front web");
+        site.put(&object("Namespace", "v1", "shop"));
+        assert_eq!(site.wanted(), "AsBefore");
+        site.remove(&other);
+        site.put(&service);
+        assert_eq!(site.wanted(), "news -db web");
+        site.ingress.begin_anew();
+        assert_eq!(site.wanted(), "all front web");
+        site.remove(&ingress);
+        assert_eq!(site.wanted(), "NoProxy");
+        assert_eq!(site.wanted(), "AsBefore");
+    }
+
+    #[test]
+    fn much_is_told_in_parts() {
+        let news = |count| News {
+            is_snapshot: true,
+            revision: 7,
+            objects: vec![(Kind::Service, ObjectKey::default(), None); count],
+        };
+        let told = |count| -> Vec<_> {
+            let parts = news(count).messages();
+            parts
+                .map(|part| (part.snapshot, part.removals.len(), part.more))
+                .collect()
+        };
+        assert_eq!(
+            told(2500),
+            [(true, 1000, true), (false, 1000, true), (false, 500, false)]
+        );
+        assert_eq!(told(0), [(true, 0, false)]);
+    }
+}

@@ -1,0 +1,92 @@
+//! The node's proxy for Ingresses: a process of its own, `skep ingress`. As pods do, it goes on when the agent ends; the next
+//! agent starts another one, which takes over its listening sockets.
+//!
+//! [`Ingress`] collects what the proxy has to know, from the facts that servers tell for the network. [`keep`] starts the proxy while
+//! there is something to serve, and tells it.
+
+mod facts;
+mod keeper;
+mod process;
+mod standing;
+
+use std::{
+    path::{Path, PathBuf},
+    sync::{Mutex, MutexGuard},
+};
+
+use skep_api::{Kind, NodeIngress, Object, ObjectKey};
+use skep_sys::Locked;
+use tokio::sync::Notify;
+
+use self::facts::Changes;
+pub(crate) use self::keeper::{Handles, keep};
+use crate::config::{AgentConfig, IngressConfig};
+
+/// The Unix socket by which a proxy takes over from the one before, in an agent's folder.
+pub(crate) fn socket(folder: &Path) -> PathBuf {
+    folder.join("ingress.sock")
+}
+
+/// What the agent's tasks say of Ingresses, and what is said of the proxy.
+pub(crate) struct Ingress {
+    changes: Mutex<Changes>,
+    has_changed: Notify,
+    standing: Mutex<Option<NodeIngress>>,
+}
+
+impl Ingress {
+    /// The proxy of the agent before this one goes on until there is a new one: the node's status does not change for it.
+    pub(crate) fn new(config: &AgentConfig) -> Self {
+        let config = config
+            .ingress
+            .as_ref()
+            .filter(|_| socket(&config.data_dir).exists());
+        Self {
+            changes: Mutex::default(),
+            has_changed: Notify::new(),
+            standing: Mutex::new(config.map(IngressConfig::standing)),
+        }
+    }
+
+    /// An object is there or has changed. To be called while the network's facts are locked, as [`Self::remove`].
+    pub(crate) fn put(&self, object: &Object) {
+        self.changes().note(object.kind(), || object.key(), Some(object));
+    }
+
+    /// An object is gone.
+    pub(crate) fn remove(&self, kind: Kind, key: &ObjectKey) {
+        self.changes().note(kind, || key.clone(), None);
+    }
+
+    /// The facts are complete up to this revision. After a snapshot, everything may be different.
+    pub(crate) fn know(&self, revision: u64, is_snapshot: bool) {
+        let mut changes = self.changes();
+        changes.revision = revision;
+        changes.is_anew |= is_snapshot;
+        drop(changes);
+        self.has_changed.notify_one();
+    }
+
+    /// The node's rules are those of this revision: servers are told once the proxy has it as well.
+    pub(crate) fn rules_applied(&self, revision: u64) {
+        self.changes().untold = Some(revision);
+        self.has_changed.notify_one();
+    }
+
+    /// The field `status.ingress` of the node.
+    pub(crate) fn standing(&self) -> Option<NodeIngress> {
+        self.standing.locked().clone()
+    }
+
+    /// Returns true where that is news.
+    fn set_standing(&self, standing: Option<NodeIngress>) -> bool {
+        let mut known = self.standing.locked();
+        let is_news = *known != standing;
+        *known = standing;
+        is_news
+    }
+
+    fn changes(&self) -> MutexGuard<'_, Changes> {
+        self.changes.locked()
+    }
+}

@@ -1,0 +1,106 @@
+//! The proxy's process: facts go to its standard input, reports come from its standard output.
+
+use std::{io, path::Path, process::Stdio, time::Duration};
+
+use nix::{
+    sys::signal::{Signal, kill},
+    unistd::Pid,
+};
+use prost::Message;
+use skep_ingress::Report;
+use skep_proto::NetworkFacts;
+use tokio::{
+    io::{AsyncBufReadExt, AsyncWriteExt, BufReader, Lines},
+    process::{Child, ChildStdin, ChildStdout, Command},
+    time::timeout,
+};
+
+use super::socket;
+use crate::config::IngressConfig;
+
+/// A proxy that does not read what it is told within this time hangs.
+const HANGS_AFTER: Duration = Duration::from_secs(10);
+
+/// A running proxy. It goes on when this is dropped.
+pub(super) struct Proxy {
+    process: Child,
+    facts: ChildStdin,
+    reports: Lines<BufReader<ChildStdout>>,
+}
+
+/// What comes from a proxy.
+pub(super) enum Said {
+    Report(Report),
+    /// It has ended: how.
+    Ended(String),
+}
+
+impl Proxy {
+    /// Starts one, which takes over from another that serves for the agent of this folder.
+    pub(super) fn start(config: &IngressConfig, folder: &Path) -> io::Result<Self> {
+        // `skep reset` finds it by this path.
+        let folder = folder.canonicalize()?;
+        let mut process = Command::new(&config.program)
+            .arg0("skep")
+            .args(["ingress", "--http", &config.http.to_string()])
+            .args(["--https", &config.https.to_string()])
+            .arg("--socket")
+            .arg(socket(&folder))
+            .arg("--access-log")
+            .arg(folder.join("ingress.access.log"))
+            .stdin(Stdio::piped())
+            .stdout(Stdio::piped())
+            // Ctrl-C reaches the whole group of the agent.
+            .process_group(0)
+            .spawn()?;
+        let gone = || io::Error::other("it has no standard input and output");
+        Ok(Self {
+            facts: process.stdin.take().ok_or_else(gone)?,
+            reports: BufReader::new(process.stdout.take().ok_or_else(gone)?).lines(),
+            process,
+        })
+    }
+
+    /// Tells it facts.
+    ///
+    /// # Errors
+    /// Where it has ended or does not read: it is killed then.
+    pub(super) async fn tell(&mut self, facts: &NetworkFacts) -> io::Result<()> {
+        let bytes = facts.encode_to_vec();
+        let length = u32::try_from(bytes.len()).map_err(io::Error::other)?;
+        let writing = async {
+            self.facts.write_u32(length).await?;
+            self.facts.write_all(&bytes).await
+        };
+        let written = timeout(HANGS_AFTER, writing).await;
+        let written = written.unwrap_or_else(|_| Err(io::ErrorKind::TimedOut.into()));
+        if written.is_err() {
+            // Its end is heard of like any other.
+            drop(self.process.start_kill());
+        }
+        written
+    }
+
+    /// The next thing that it says. Nothing is lost where it is not waited for to the end.
+    pub(super) async fn next(&mut self) -> Said {
+        while let Ok(Some(line)) = self.reports.next_line().await {
+            match serde_json::from_str(&line) {
+                Ok(report) => return Said::Report(report),
+                Err(error) => tracing::debug!(%error, line, "the proxy for Ingresses says something unknown"),
+            }
+        }
+        match self.process.wait().await {
+            Ok(status) => Said::Ended(status.to_string()),
+            Err(error) => Said::Ended(error.to_string()),
+        }
+    }
+
+    /// Tells it to end once it has answered all requests.
+    pub(super) fn end(self) {
+        let pid = self.process.id().and_then(|pid| i32::try_from(pid).ok());
+        if let Some(pid) = pid {
+            // It may have ended by itself.
+            let _ = kill(Pid::from_raw(pid), Signal::SIGTERM);
+        }
+    }
+}

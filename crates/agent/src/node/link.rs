@@ -1,0 +1,142 @@
+//! The state of the session with a server.
+
+use std::sync::{Arc, Mutex};
+
+use skep_api::Time;
+use skep_sys::Locked;
+use tokio::sync::watch;
+use tonic::{
+    Request, Status,
+    metadata::{Ascii, MetadataValue},
+    service::{Interceptor, interceptor::InterceptedService},
+    transport::Channel,
+};
+
+/// The state of the session with a server.
+pub(crate) struct Link {
+    state: Mutex<LinkState>,
+    upstream: watch::Sender<Upstream>,
+}
+
+/// The session's connection, for other calls to the same server.
+#[derive(Clone, Default)]
+pub(crate) struct Upstream {
+    /// `None` without a session.
+    pub(crate) connection: Option<Connection>,
+    /// The CAs that a server announced last.
+    pub(crate) ca_bundle: Arc<str>,
+}
+
+/// An authenticated connection to a server.
+pub(crate) type Connection = InterceptedService<Channel, Bearer>;
+
+/// Shows the token.
+#[derive(Clone)]
+pub(crate) struct Bearer(pub(crate) Option<MetadataValue<Ascii>>);
+
+impl Interceptor for Bearer {
+    fn call(&mut self, mut request: Request<()>) -> Result<Request<()>, Status> {
+        if let Some(token) = &self.0 {
+            request.metadata_mut().insert("authorization", token.clone());
+        }
+        Ok(request)
+    }
+}
+
+/// The state of the session with a server.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum LinkState {
+    /// Connected to this server.
+    Up(String),
+    /// Not connected.
+    CutOff {
+        /// Since when.
+        since: Time,
+        /// The last error; empty if there was none.
+        why: String,
+        /// The server's answer to the last attempt, if any.
+        answer: Answer,
+    },
+}
+
+/// A server's answer to a connection attempt.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) enum Answer {
+    /// None: the server could not be reached.
+    #[default]
+    None,
+    /// It cannot answer at the moment.
+    Later,
+    /// It does not accept this machine as the node, or no longer.
+    Refused,
+}
+
+impl Link {
+    /// Disconnected since `now`.
+    pub(crate) fn new(now: Time) -> Self {
+        let state = Mutex::new(LinkState::CutOff {
+            since: now,
+            why: String::new(),
+            answer: Answer::None,
+        });
+        Self {
+            state,
+            upstream: watch::Sender::default(),
+        }
+    }
+
+    /// Records a connection.
+    pub(crate) fn up(&self, server: &str, connection: Connection) {
+        self.upstream
+            .send_modify(|upstream| upstream.connection = Some(connection));
+        self.set(|_| LinkState::Up(server.to_owned()));
+    }
+
+    /// Records that the session ended or an attempt failed.
+    pub(crate) fn down(&self, now: Time, why: &str, answer: Answer) {
+        self.upstream
+            .send_if_modified(|upstream| upstream.connection.take().is_some());
+        self.set(|state| LinkState::CutOff {
+            since: match state {
+                LinkState::CutOff { since, .. } => *since,
+                LinkState::Up(_) => now,
+            },
+            why: why.to_owned(),
+            answer,
+        });
+    }
+
+    /// Records the CAs of a welcome; empty means unchanged.
+    pub(crate) fn set_ca_bundle(&self, pem: &str) {
+        if !pem.is_empty() {
+            self.upstream
+                .send_modify(|upstream| upstream.ca_bundle = pem.into());
+        }
+    }
+
+    pub(crate) fn upstream(&self) -> watch::Receiver<Upstream> {
+        self.upstream.subscribe()
+    }
+
+    /// The answer to the last attempt.
+    pub(crate) fn answer(&self) -> Answer {
+        match self.state() {
+            LinkState::Up(_) => Answer::None,
+            LinkState::CutOff { answer, .. } => answer,
+        }
+    }
+
+    /// True while a session stands.
+    pub(crate) fn is_up(&self) -> bool {
+        matches!(self.state(), LinkState::Up(_))
+    }
+
+    pub(crate) fn state(&self) -> LinkState {
+        self.state.locked().clone()
+    }
+
+    fn set(&self, next: impl FnOnce(&LinkState) -> LinkState) {
+        let mut state = self.state.locked();
+        *state = next(&state);
+    }
+}

@@ -1,0 +1,113 @@
+//! The actions that `step` can request for a pod.
+
+use std::time::Duration;
+
+use crate::{node::Note, runtime::ContainerId};
+
+/// An action for a pod. The executor has no choices left.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum Action {
+    /// Set up the pod's volumes, or update their contents.
+    SetUpVolumes,
+    /// Allocate an address for the pod.
+    TakeAddress,
+    /// Allocate the pod's devices and exclusive CPUs.
+    TakeDevices,
+    /// Create and start the holder.
+    StartHolder,
+    /// Pull the image for a run if necessary.
+    EnsureImage {
+        /// The container.
+        container: String,
+        /// The run.
+        attempt: u32,
+    },
+    /// Create and start a container.
+    Start {
+        /// The container.
+        container: String,
+        /// The run.
+        attempt: u32,
+        /// Consecutive crashes before this run.
+        crashes: u32,
+    },
+    /// Start a container that exists already.
+    Resume {
+        /// The container.
+        container: String,
+        /// The run.
+        id: ContainerId,
+    },
+    /// Run the postStart hook.
+    PostStart {
+        /// The container.
+        container: String,
+        /// The run.
+        id: ContainerId,
+    },
+    /// Run the preStop hook, then stop the container, and kill it after `grace` in total.
+    Stop {
+        /// The container.
+        container: String,
+        /// The run.
+        id: ContainerId,
+        /// Grace period for hook and termination.
+        grace: Duration,
+        /// True to run the hook.
+        pre_stop: bool,
+    },
+    /// Remove a container.
+    Remove {
+        /// The run.
+        id: ContainerId,
+    },
+    /// Delete the pod's volumes.
+    TearDownVolumes,
+    /// Release the address.
+    FreeAddress,
+    /// Release devices and CPUs.
+    FreeDevices,
+    /// Record an event.
+    Say(Note),
+}
+
+/// What an action works on. At most one action runs for each, and failures are counted for it.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Work {
+    /// The volumes.
+    Volumes,
+    /// The address.
+    Address,
+    /// Devices and CPUs.
+    Devices,
+    /// The holder.
+    Holder,
+    /// The image of a container.
+    Image(String),
+    /// The start of a container.
+    Start(String),
+    /// The postStart hook of a run.
+    Hook(ContainerId),
+    /// The end of a run.
+    Stop(ContainerId),
+    /// The removal of a run.
+    Remove(ContainerId),
+}
+
+impl Action {
+    /// What the action works on; `None` if it needs no executor.
+    pub(crate) fn work(&self) -> Option<Work> {
+        Some(match self {
+            Self::SetUpVolumes | Self::TearDownVolumes => Work::Volumes,
+            Self::TakeAddress | Self::FreeAddress => Work::Address,
+            Self::TakeDevices | Self::FreeDevices => Work::Devices,
+            Self::StartHolder => Work::Holder,
+            Self::EnsureImage { container, .. } => Work::Image(container.clone()),
+            Self::Start { container, .. } | Self::Resume { container, .. } => Work::Start(container.clone()),
+            Self::PostStart { id, .. } => Work::Hook(id.clone()),
+            Self::Stop { id, .. } => Work::Stop(id.clone()),
+            Self::Remove { id } => Work::Remove(id.clone()),
+            Self::Say(_) => return None,
+        })
+    }
+}

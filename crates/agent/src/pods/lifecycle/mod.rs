@@ -1,0 +1,41 @@
+//! Runs a single pod: its desired and observed state, and the pure function [`step`] that plans the next actions.
+
+mod action;
+mod backoff;
+mod conditions;
+mod container_status;
+mod desired;
+mod end;
+mod ephemeral;
+mod goal;
+mod next;
+mod notes;
+mod observed;
+mod plan;
+mod run;
+mod sandbox;
+mod start;
+mod status;
+mod step;
+
+#[cfg(test)]
+mod convergence_tests;
+#[cfg(test)]
+mod end_tests;
+#[cfg(test)]
+mod ephemeral_tests;
+#[cfg(test)]
+mod fixture;
+#[cfg(test)]
+mod sidecar_tests;
+#[cfg(test)]
+mod step_tests;
+
+pub(crate) use action::{Action, Work};
+pub(crate) use desired::{Desired, Role};
+pub(crate) use ephemeral::{Namespaces, namespaces};
+pub(crate) use notes::notes;
+pub(crate) use observed::{Address, Failure, Hook, Image, Observed, Probed, VolumeState};
+pub(crate) use run::{CRASHES_LABEL, HOLDER, Run, SANDBOX_LABEL};
+pub(crate) use sandbox::sandbox;
+pub(crate) use step::step;

@@ -1,0 +1,184 @@
+//! The observed state of a pod on this node.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    net::Ipv4Addr,
+    sync::Arc,
+};
+
+use skep_api::{PodStatus, Time};
+
+use super::{Run, Work};
+use crate::{
+    devices::PodDevices,
+    eviction::Evicted,
+    runtime::{ContainerId, ImageInfo, RunState},
+};
+
+/// The observed state of a pod. Everything but `images`, `failed`, `working` and `hooks` can be rebuilt from the engine.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub(crate) struct Observed {
+    /// True while the engine does not answer: nothing is started, stopped or declared dead.
+    pub(crate) engine_away: bool,
+    /// The machine's boot id: files in memory are lost with a reboot.
+    pub(crate) boot: String,
+    /// The pod's volumes.
+    pub(crate) volumes: VolumeState,
+    /// The pod's address.
+    pub(crate) address: Address,
+    /// The allocated devices and exclusive CPUs.
+    pub(crate) devices: Option<Arc<PodDevices>>,
+    /// The container that holds the pod's namespaces, if there is one.
+    pub(crate) holder: Option<Run>,
+    /// Runs by container name, oldest first.
+    pub(crate) runs: BTreeMap<String, Vec<Run>>,
+    /// Images by container name.
+    pub(crate) images: BTreeMap<String, Image>,
+    /// Actions in progress.
+    pub(crate) working: BTreeSet<Work>,
+    /// Containers that are being stopped, with their deadline.
+    pub(crate) stopping: BTreeMap<ContainerId, Time>,
+    /// Failed actions that have not succeeded since.
+    pub(crate) failed: BTreeMap<Work, Failure>,
+    /// Probe results of running containers.
+    pub(crate) probes: BTreeMap<ContainerId, Probed>,
+    /// Completed postStart hooks.
+    pub(crate) hooks: BTreeMap<ContainerId, Hook>,
+    /// Set if the pod is evicted.
+    pub(crate) evicted: Option<Evicted>,
+    /// Set if the node can never run the pod: the reason.
+    pub(crate) refused: Option<String>,
+    /// The last reported status.
+    pub(crate) status: PodStatus,
+}
+
+impl Observed {
+    /// The newest run of a container.
+    pub(crate) fn latest(&self, container: &str) -> Option<&Run> {
+        self.runs.get(container)?.last()
+    }
+
+    /// The runs of a container that were started, or failed to start through their own fault, oldest first. Runs that were
+    /// only created do not count: they may be removed and created again many times.
+    pub(crate) fn started(&self, container: &str) -> impl DoubleEndedIterator<Item = &Run> {
+        let runs = self.runs.get(container).into_iter().flatten();
+        runs.filter(|run| run.state != RunState::Created)
+    }
+
+    /// The newest of [`Self::started`].
+    pub(crate) fn latest_started(&self, container: &str) -> Option<&Run> {
+        self.started(container).next_back()
+    }
+
+    /// All runs, including the holder.
+    pub(crate) fn all_runs(&self) -> impl Iterator<Item = (&str, &Run)> {
+        let runs = self
+            .runs
+            .iter()
+            .flat_map(|(name, runs)| runs.iter().map(move |run| (name.as_str(), run)));
+        runs.chain(self.holder.iter().map(|run| (super::HOLDER, run)))
+    }
+
+    /// Updates a run from the engine's report.
+    pub(crate) fn see(&mut self, container: &str, run: Run) {
+        if container == super::HOLDER {
+            if self
+                .holder
+                .as_ref()
+                .is_none_or(|known| known.id == run.id || !known.is_running())
+            {
+                self.holder = Some(run);
+            }
+            return;
+        }
+        let runs = self.runs.entry(container.to_owned()).or_default();
+        match runs.iter_mut().find(|known| known.id == run.id) {
+            Some(known) => known.merge(run),
+            None => {
+                runs.push(run);
+                runs.sort_by_key(|run| run.attempt);
+            }
+        }
+    }
+
+    /// Removes a run that the engine no longer has.
+    pub(crate) fn forget(&mut self, id: &str) {
+        self.holder.take_if(|run| run.id == id);
+        self.runs.retain(|_, runs| {
+            runs.retain(|run| run.id != id);
+            !runs.is_empty()
+        });
+        self.probes.remove(id);
+        self.hooks.remove(id);
+        self.stopping.remove(id);
+    }
+}
+
+/// A pod's volumes.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(crate) enum VolumeState {
+    /// Nothing exists on disk.
+    #[default]
+    Absent,
+    /// Some may exist, from before the agent's start or an interrupted action.
+    Unknown,
+    /// They are set up, with the contents of these sources.
+    Ready {
+        /// [`super::Desired::sources`] at the time of setup.
+        sources: u64,
+    },
+}
+
+/// A pod's address.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(crate) enum Address {
+    /// None is allocated.
+    #[default]
+    None,
+    /// This one is allocated.
+    Held(Ipv4Addr),
+}
+
+/// The image for the next run of a container.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Image {
+    /// The run for which it was checked.
+    pub(crate) attempt: u32,
+    /// The image.
+    pub(crate) info: ImageInfo,
+}
+
+/// Why an action failed.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Failure {
+    /// The reason in a container's waiting state, such as `ErrImagePull`.
+    pub(crate) reason: &'static str,
+    /// In words.
+    pub(crate) message: String,
+    /// Time of the last failure.
+    pub(crate) at: Time,
+    /// Consecutive failures; 0 if the engine was unavailable, which says nothing about the pod.
+    pub(crate) count: u32,
+    /// True if the engine itself failed: retries are frequent.
+    pub(crate) engine: bool,
+}
+
+/// Probe results of a running container.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Probed {
+    /// True once the startup probe has succeeded; `None` if unknown.
+    pub(crate) started: Option<bool>,
+    /// The readiness probe's result; `None` if unknown.
+    pub(crate) ready: Option<bool>,
+    /// Set if the startup or liveness probe has failed: `startup` or `liveness`.
+    pub(crate) failed: Option<&'static str>,
+}
+
+/// The result of a postStart hook.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum Hook {
+    /// It succeeded.
+    Done,
+    /// It failed with this error.
+    Failed(String),
+}

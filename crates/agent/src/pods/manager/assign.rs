@@ -1,0 +1,247 @@
+//! What the server wants of this node, and what has changed about it.
+
+use std::{collections::BTreeSet, sync::Arc, time::Duration};
+
+use skep_api::{Object, ObjectKey, Pod};
+use skep_proto::Assignments;
+
+use super::{Assigned, Manager, Word};
+use crate::{
+    clock::seconds,
+    documents::{Documents, Unread, read},
+    node::Note,
+    pods::lifecycle::Desired,
+    spec::container_hash,
+};
+
+impl Manager {
+    pub(super) async fn assign(&mut self, news: Assignments) {
+        let Documents { objects, unread } = read(news.upserts);
+        for object in &objects {
+            if let Object::Node(node) = object {
+                self.power
+                    .follow(&self.handles.config, &self.handles.events, node);
+            }
+        }
+        let mut changed_namespaces = BTreeSet::new();
+        let policy_inputs = self.handles.objects.policy_inputs();
+        if news.snapshot {
+            self.saved = None;
+            self.unread.clear();
+            self.handles.objects.keep_only(&objects, &unread);
+            self.handles.checkpoint.replace(&objects, &unread);
+            changed_namespaces.extend(
+                self.pods
+                    .values()
+                    .map(|assigned| assigned.pod.metadata.namespace.clone()),
+            );
+        } else {
+            objects
+                .iter()
+                .for_each(|object| self.handles.checkpoint.put(object));
+        }
+        self.note_unread(unread);
+        // An object that was deleted and created again is in both lists.
+        let stored: BTreeSet<_> = objects
+            .iter()
+            .filter(|object| !matches!(object, Object::Pod(_)))
+            .map(|object| (object.kind().as_str(), object.key()))
+            .collect();
+        let pods = self.take_objects(objects, &mut changed_namespaces).await;
+        for removal in news.removals {
+            let key = ObjectKey::new(&removal.namespace, &removal.name);
+            if stored.contains(&(removal.kind.as_str(), key.clone())) {
+                continue;
+            }
+            if self.handles.objects.remove(&removal.kind, &key) {
+                self.handles.checkpoint.remove(&removal.kind, &key);
+                changed_namespaces.insert(removal.namespace);
+            } else if removal.kind == "Pod" {
+                self.remove(&removal.uid, &key);
+            }
+        }
+        if self.handles.storage.assign(self.handles.objects.volumes())
+            || policy_inputs != self.handles.objects.policy_inputs()
+        {
+            self.retry();
+        }
+        self.set_up_network_for(&pods).await;
+        let before = self.word;
+        if news.snapshot {
+            self.keep_only(&pods);
+            self.word = Word::Servers;
+        }
+        let adopts = self.word != before;
+        let desired: BTreeSet<String> = pods
+            .iter()
+            .filter(|pod| self.upsert(pod, adopts))
+            .map(|pod| pod.metadata.uid.clone())
+            .collect();
+        self.desire_again(&changed_namespaces, &desired);
+        if adopts {
+            self.adopt(before);
+        }
+        self.note_pods();
+        if news.snapshot {
+            crate::storage::report_strays(&self.handles.storage).await;
+        }
+    }
+
+    /// Takes in what is no pod, and gives the pods.
+    pub(super) async fn take_objects(
+        &mut self,
+        objects: Vec<Object>,
+        changed_namespaces: &mut BTreeSet<String>,
+    ) -> Vec<Arc<Pod>> {
+        let mut pods = Vec::new();
+        for object in objects {
+            match object {
+                Object::Pod(pod) => pods.push(Arc::from(pod)),
+                Object::Node(node) => self.take_node(&node).await,
+                object => {
+                    let namespace = object.meta().namespace.clone();
+                    if self.handles.objects.put(object) {
+                        changed_namespaces.insert(namespace);
+                    }
+                }
+            }
+        }
+        pods
+    }
+
+    /// Config maps and secrets have changed: pods of their namespaces look again.
+    pub(super) fn desire_again(&self, namespaces: &BTreeSet<String>, but: &BTreeSet<String>) {
+        for (uid, assigned) in &self.pods {
+            if namespaces.contains(&assigned.pod.metadata.namespace)
+                && !but.contains(uid)
+                && let Some(inbox) = self.workers.get(uid)
+            {
+                inbox.desire(self.desired(&assigned.pod, None));
+            }
+        }
+    }
+
+    /// Pods that cannot be read are told of, and what there is of them stays.
+    fn note_unread(&mut self, unread: Vec<Unread>) {
+        for Unread { kind, key, uid, why } in unread {
+            if kind != "Pod" || !self.unread.insert(uid.clone()) {
+                continue;
+            }
+            let mut pod = Pod::default();
+            (pod.metadata.namespace, pod.metadata.name, pod.metadata.uid) = (key.namespace, key.name, uid);
+            let message = format!(
+                "this node's agent cannot read the pod: {why}; its version may be older than the server's"
+            );
+            let note = Note {
+                warning: true,
+                reason: "FailedDecode",
+                message,
+                ..Note::default()
+            };
+            self.handles.events.pod(&pod, note);
+        }
+    }
+
+    pub(super) fn keep_only(&mut self, pods: &[Arc<Pod>]) {
+        let named = pods.iter().map(|pod| &pod.metadata.uid);
+        let named: BTreeSet<&str> = named.chain(&self.unread).map(String::as_str).collect();
+        let lost: Vec<(String, ObjectKey)> = self
+            .pods
+            .iter()
+            .filter(|(uid, _)| !named.contains(uid.as_str()))
+            .map(|(uid, assigned)| (uid.clone(), assigned.pod.metadata.key()))
+            .collect();
+        for (uid, key) in lost {
+            self.remove(&uid, &key);
+        }
+    }
+
+    /// Takes in a pod; true where its task was told. A pod without a task waits for its containers where all are `adopted`
+    /// next.
+    pub(super) fn upsert(&mut self, pod: &Arc<Pod>, adopted: bool) -> bool {
+        let uid = pod.metadata.uid.clone();
+        self.unread.remove(&uid);
+        if let Some(assigned) = self.pods.get_mut(&uid) {
+            // The status is this agent's own word coming back.
+            let is_same = assigned.pod.spec == pod.spec && same_metadata(&assigned.pod, pod);
+            assigned.pod = Arc::clone(pod);
+            if is_same || assigned.gone {
+                return false;
+            }
+        } else {
+            self.pods.insert(
+                uid.clone(),
+                Assigned {
+                    pod: Arc::clone(pod),
+                    gone: false,
+                },
+            );
+        }
+        let desired = self.desired(pod, None);
+        match self.workers.get(&uid) {
+            Some(inbox) => inbox.desire(desired),
+            None if adopted || self.word == Word::Nobodys => return false,
+            None => self.spawn(desired, Vec::new(), false),
+        }
+        true
+    }
+
+    /// The server does not want the pod here any more.
+    pub(super) fn remove(&mut self, uid: &str, key: &ObjectKey) {
+        if self.unread.remove(uid) {
+            self.handles.checkpoint.remove_pod(uid);
+        }
+        let uid = match self.pods.get(uid) {
+            Some(_) => uid.to_owned(),
+            None => {
+                let found = self
+                    .pods
+                    .iter()
+                    .find(|(_, a)| uid.is_empty() && a.pod.metadata.key() == *key);
+                let Some((uid, _)) = found else { return };
+                uid.clone()
+            }
+        };
+        let Some(assigned) = self.pods.remove(&uid) else {
+            return;
+        };
+        self.handles.outbox.forget(&uid);
+        self.handles.checkpoint.remove_pod(&uid);
+        if let Some(inbox) = self.workers.get(&uid) {
+            let desired = self.desired(&assigned.pod, None);
+            let grace = desired.grace();
+            inbox.desire(Desired {
+                ending: Some(grace),
+                ..desired
+            });
+        }
+    }
+
+    pub(super) fn desired(&self, pod: &Arc<Pod>, ending: Option<Duration>) -> Desired {
+        let meta = &pod.metadata;
+        let asked = meta.is_deleting().then(|| {
+            seconds(
+                meta.deletion_grace_period_seconds
+                    .unwrap_or(pod.spec.termination_grace_period_seconds),
+            )
+        });
+        let containers = pod.spec.init_containers.iter().chain(&pod.spec.containers);
+        Desired {
+            pod: Arc::clone(pod),
+            ending: ending.or(asked),
+            sources: self.handles.objects.sources_of(pod),
+            host_ip: self.handles.addresses.host_ip(),
+            wants: Arc::new(self.handles.devices.wants(pod)),
+            hashes: Arc::new(containers.map(|c| (c.name.clone(), container_hash(c))).collect()),
+        }
+    }
+}
+
+/// Whether nothing has changed that is of interest to the pod's task.
+fn same_metadata(old: &Pod, new: &Pod) -> bool {
+    let (old, new) = (&old.metadata, &new.metadata);
+    old.labels == new.labels
+        && old.annotations == new.annotations
+        && old.deletion_timestamp == new.deletion_timestamp
+        && old.deletion_grace_period_seconds == new.deletion_grace_period_seconds
+}

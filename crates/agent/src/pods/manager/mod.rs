@@ -1,0 +1,229 @@
+//! Who runs here: turns assignments and the engine's news into tasks of pods, and finds those that nobody wants any more.
+
+mod adopt;
+mod assign;
+mod network;
+mod restore;
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+    time::Duration,
+};
+
+use skep_api::Pod;
+use skep_proto::Assignments;
+use tokio::{
+    sync::{mpsc, watch},
+    task::JoinSet,
+    time::Instant,
+};
+
+use self::network::Retry;
+use super::worker::{Inbox, WorkerHandles};
+use crate::{
+    blocking::joined,
+    checkpoint::{Checkpoint, Saved},
+    config::AgentConfig,
+    devices::Devices,
+    engine::{EngineNews, leftovers::Leftovers},
+    eviction::Eviction,
+    network::Network,
+    node::{
+        Events, Home, Link, Machine, NodeHealth, Objects, Outbox, PodAddresses, Power, Roster, link::Answer,
+    },
+    runtime::Container,
+    storage::Storage,
+    volumes::Volumes,
+};
+
+/// A server that is in reach may take so long to say what is to run; then the checkpoint is followed all the same.
+const ANSWER_WITHIN: Duration = Duration::from_secs(15);
+
+/// The handles used by the pod manager.
+pub(crate) struct Handles {
+    pub(crate) config: Arc<AgentConfig>,
+    pub(crate) identity: Arc<Home>,
+    pub(crate) health: Arc<NodeHealth>,
+    pub(crate) machine: Arc<Machine>,
+    pub(crate) addresses: Arc<PodAddresses>,
+    pub(crate) events: Arc<Events>,
+    pub(crate) outbox: Arc<Outbox>,
+    pub(crate) link: Arc<Link>,
+    pub(crate) roster: Arc<Roster>,
+    pub(crate) objects: Arc<Objects>,
+    pub(crate) checkpoint: Arc<Checkpoint>,
+    pub(crate) volumes: Volumes,
+    pub(crate) storage: Arc<Storage>,
+    pub(crate) devices: Arc<Devices>,
+    pub(crate) network: Arc<Network>,
+    pub(crate) leftovers: Arc<Leftovers>,
+    pub(crate) worker: Arc<WorkerHandles>,
+}
+
+/// Turns assignments and the engine's news into tasks of pods.
+pub(crate) struct Manager {
+    handles: Arc<Handles>,
+    pods: BTreeMap<String, Assigned>,
+    /// Pods of this node that this version cannot read, by uid: what there is of them is left alone.
+    unread: BTreeSet<String>,
+    workers: BTreeMap<String, Arc<Inbox>>,
+    tasks: JoinSet<String>,
+    /// Containers of the engine's last list that are no known pod's; `None` before its first one. They are nobody's only once a
+    /// server has said what is to run.
+    listed: Option<Vec<Container>>,
+    word: Word,
+    /// What was to run when the agent ended, until a server says what is.
+    saved: Option<Saved>,
+    engine_away: bool,
+    /// Images of assigned pods, which are never removed.
+    images_in_use: watch::Sender<BTreeSet<String>>,
+    network: NetworkState,
+    network_retry: Retry,
+    power: Power,
+}
+
+struct Assigned {
+    pod: Arc<Pod>,
+    /// Nothing of it is left here; the server knows or will.
+    gone: bool,
+}
+
+/// On whose word pods run.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum Word {
+    /// Nobody has said yet what is to run.
+    Nobodys,
+    /// The checkpoint's: what it does not name may be wanted all the same.
+    Checkpoints,
+    /// A server's: what it does not name goes.
+    Servers,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum NetworkState {
+    Unknown,
+    Wanted,
+    Ready,
+}
+
+impl Manager {
+    /// Runs `saved` where no server says in time what is to run.
+    pub(crate) fn new(
+        handles: Arc<Handles>,
+        saved: Saved,
+        images_in_use: watch::Sender<BTreeSet<String>>,
+    ) -> Self {
+        Self {
+            pods: BTreeMap::new(),
+            unread: BTreeSet::new(),
+            workers: BTreeMap::new(),
+            tasks: JoinSet::new(),
+            listed: None,
+            word: Word::Nobodys,
+            saved: Some(saved),
+            engine_away: handles.health.barred().is_some(),
+            images_in_use,
+            network: NetworkState::Unknown,
+            network_retry: Retry::now(),
+            power: Power::default(),
+            handles,
+        }
+    }
+
+    /// Runs until one of the sources of news ends.
+    pub(crate) async fn run(
+        mut self,
+        mut assignments: mpsc::Receiver<Assignments>,
+        mut engine: mpsc::Receiver<EngineNews>,
+        mut evictions: mpsc::Receiver<Eviction>,
+    ) {
+        let begin = Instant::now();
+        let patience = tokio::time::sleep(self.handles.config.offline_after);
+        tokio::pin!(patience);
+        let mut machine = self.handles.machine.subscribe();
+        loop {
+            let wants_network = self.wants_network();
+            let network_again = self.network_retry.at;
+            tokio::select! {
+                news = assignments.recv() => match news {
+                    Some(news) => self.assign(news).await,
+                    None => return,
+                },
+                news = engine.recv() => match news {
+                    Some(news) => self.engine(news),
+                    None => return,
+                },
+                Some(eviction) = evictions.recv() => self.evict(eviction),
+                Some(done) = self.tasks.join_next() => self.finish(done),
+                () = tokio::time::sleep_until(network_again), if wants_network => self.set_up_network().await,
+                () = self.handles.addresses.ready.notified() => self.retry(),
+                Ok(()) = machine.changed() => self.follow_machine(),
+                () = self.handles.devices.freed() => self.retry(),
+                () = &mut patience, if self.saved.is_some() => {
+                    if self.handles.link.answer() == Answer::Later && begin.elapsed() < ANSWER_WITHIN {
+                        patience.as_mut().reset(Instant::now() + self.handles.config.offline_after);
+                    } else {
+                        self.restore().await;
+                    }
+                }
+            }
+        }
+    }
+
+    /// What pods have waited for is there.
+    fn retry(&self) {
+        self.workers.values().for_each(|inbox| inbox.retry());
+    }
+
+    /// The status and the downward API of pods contain facts of the machine.
+    fn follow_machine(&self) {
+        let namespaces = self
+            .pods
+            .values()
+            .map(|assigned| assigned.pod.metadata.namespace.clone());
+        self.desire_again(&namespaces.collect(), &BTreeSet::new());
+    }
+
+    fn evict(&self, eviction: Eviction) {
+        if let Some(inbox) = self.workers.get(&eviction.uid) {
+            inbox.evict(eviction.why);
+        }
+    }
+
+    fn finish(&mut self, done: Result<String, tokio::task::JoinError>) {
+        let Some(uid) = joined(done) else { return };
+        self.workers.remove(&uid);
+        match self.pods.get_mut(&uid) {
+            Some(assigned) => assigned.gone = true,
+            None => self.handles.outbox.forget(&uid),
+        }
+        self.note_pods();
+    }
+
+    /// Tells the collector of images and who asks on the machine what runs here.
+    fn note_pods(&self) {
+        let pods = self.pods.values().map(|assigned| Arc::clone(&assigned.pod));
+        self.handles.roster.set(pods, self.word == Word::Checkpoints);
+        self.note_images();
+    }
+
+    fn note_images(&self) {
+        let containers = |pod: &Pod| {
+            pod.spec
+                .containers_with_ephemeral()
+                .map(|c| c.image.clone())
+                .collect::<Vec<_>>()
+        };
+        let images = self
+            .pods
+            .values()
+            .flat_map(|assigned| containers(&assigned.pod))
+            .collect();
+        self.images_in_use.send_if_modified(|known| {
+            let is_new = *known != images;
+            *known = images;
+            is_new
+        });
+    }
+}

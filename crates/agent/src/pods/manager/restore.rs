@@ -1,0 +1,47 @@
+//! A start without a server: what was to run when the agent ended goes on.
+
+use std::collections::BTreeSet;
+
+use super::{Manager, Word};
+use crate::node::link::Answer;
+
+impl Manager {
+    /// No server has said in time what is to run: the checkpoint's word is taken for it.
+    pub(super) async fn restore(&mut self) {
+        let Some(saved) = self.saved.take() else { return };
+        if self.handles.link.answer() == Answer::Refused {
+            tracing::warn!("a server has refused this node: the pods that it ran before are not started");
+            return;
+        }
+        let Some(owner) = saved.owner else { return };
+        let ours = &self.handles.config.node_name;
+        if owner.node_name != *ours {
+            tracing::warn!(
+                theirs = owner.node_name,
+                "the checkpoint is another node's: it is not followed"
+            );
+            return;
+        }
+        if let Err(ours) = self
+            .handles
+            .identity
+            .join_cluster(&owner.cluster_id, &self.handles.checkpoint)
+        {
+            tracing::warn!(ours, "the checkpoint is another cluster's: it is not followed");
+            return;
+        }
+        self.handles.network.remember(saved.facts, saved.settings).await;
+        let pods = self.take_objects(saved.objects, &mut BTreeSet::new()).await;
+        tracing::info!(
+            pods = pods.len(),
+            "no server in reach: the pods of the checkpoint run"
+        );
+        self.set_up_network_for(&pods).await;
+        let before = std::mem::replace(&mut self.word, Word::Checkpoints);
+        for pod in &pods {
+            self.upsert(pod, true);
+        }
+        self.adopt(before);
+        self.note_pods();
+    }
+}

@@ -1,0 +1,224 @@
+//! A loop that runs the due probes of all containers, and reports changes to their pods.
+
+use std::{collections::HashMap, sync::Arc};
+
+use skep_api::{Probe, Time};
+use tokio::{
+    sync::{Semaphore, mpsc},
+    task::JoinSet,
+};
+use tokio_util::sync::CancellationToken;
+
+use super::schedule::{ProbeKind, Schedule};
+use crate::{
+    clock,
+    node::Note,
+    pods::{
+        check::{self, No, Target},
+        lifecycle::Probed,
+    },
+    runtime::ContainerId,
+};
+
+/// The most concurrent checks.
+const ASKED_MAX: usize = 64;
+
+/// How long a repeated failure is not reported again.
+const TOLD_EVERY_SECS: u64 = 60;
+
+/// Receives the probe results of a pod's container.
+pub(crate) trait Listener: Send + Sync {
+    /// The container's results have changed.
+    fn probed(&self, id: &str, probed: &Probed);
+
+    /// An event to record.
+    fn note(&self, note: Note);
+}
+
+/// A container to probe.
+pub(crate) struct Watch {
+    pub(crate) target: Target,
+    /// When the container started.
+    pub(crate) started_at: Time,
+    /// Earlier results of this run.
+    pub(crate) known: Probed,
+    /// Receives the results.
+    pub(crate) listener: Arc<dyn Listener>,
+}
+
+enum Command {
+    Watch(Box<Watch>),
+    Forget(ContainerId),
+}
+
+/// A handle to the loop.
+#[derive(Clone)]
+pub(crate) struct Prober {
+    commands: mpsc::Sender<Command>,
+}
+
+impl Prober {
+    /// Returns the handle, and the loop to run.
+    pub(crate) fn new() -> (Self, impl Future<Output = ()> + Send) {
+        let (commands, receiver) = mpsc::channel(256);
+        (Self { commands }, Loop::default().run(receiver))
+    }
+
+    /// Starts probing a container.
+    pub(crate) async fn watch(&self, watch: Watch) {
+        // The loop ends only with the agent.
+        let _ = self.commands.send(Command::Watch(Box::new(watch))).await;
+    }
+
+    /// Stops probing a container.
+    pub(crate) async fn forget(&self, id: ContainerId) {
+        let _ = self.commands.send(Command::Forget(id)).await;
+    }
+}
+
+struct Watched {
+    watch: Watch,
+    schedule: Schedule,
+    told: HashMap<&'static str, (String, Time)>,
+    stop: CancellationToken,
+}
+
+struct Answer {
+    id: ContainerId,
+    kind: ProbeKind,
+    asked_at: Time,
+    result: Result<(), No>,
+}
+
+#[derive(Default)]
+struct Loop {
+    watched: HashMap<ContainerId, Watched>,
+    asked: JoinSet<Option<Answer>>,
+}
+
+impl Loop {
+    async fn run(mut self, mut commands: mpsc::Receiver<Command>) {
+        let permits = Arc::new(Semaphore::new(ASKED_MAX));
+        loop {
+            let due = self.ask_due(&permits);
+            tokio::select! {
+                command = commands.recv() => match command {
+                    Some(command) => self.command(command),
+                    None => return,
+                },
+                Some(answer) = self.asked.join_next() => {
+                    if let Ok(Some(answer)) = answer {
+                        self.answer(&answer);
+                    }
+                }
+                () = clock::sleep_until(due) => {}
+            }
+        }
+    }
+
+    fn command(&mut self, command: Command) {
+        match command {
+            Command::Watch(watch) => {
+                let container = Arc::clone(&watch.target.container);
+                let schedule = Schedule::new(
+                    &container,
+                    clock::steady_at(watch.started_at),
+                    watch.known.clone(),
+                    clock::steady(),
+                );
+                watch.listener.probed(&watch.target.id, schedule.probed());
+                let watched = Watched {
+                    watch: *watch,
+                    schedule,
+                    told: HashMap::new(),
+                    stop: CancellationToken::new(),
+                };
+                self.watched.insert(watched.watch.target.id.clone(), watched);
+            }
+            Command::Forget(id) => {
+                if let Some(watched) = self.watched.remove(&id) {
+                    watched.stop.cancel();
+                }
+            }
+        }
+    }
+
+    /// Starts the due checks; returns when the next is due.
+    fn ask_due(&mut self, permits: &Arc<Semaphore>) -> Option<Time> {
+        let now = clock::steady();
+        for watched in self.watched.values_mut() {
+            for (kind, probe) in watched.schedule.take_due(now) {
+                let (target, permits) = (watched.watch.target.clone(), Arc::clone(permits));
+                let stop = watched.stop.clone();
+                self.asked.spawn(async move {
+                    stop.run_until_cancelled_owned(ask(target, kind, probe, permits))
+                        .await
+                });
+            }
+        }
+        self.watched
+            .values()
+            .filter_map(|watched| watched.schedule.next_due())
+            .min()
+    }
+
+    fn answer(&mut self, answer: &Answer) {
+        let Some(watched) = self.watched.get_mut(&answer.id) else {
+            return;
+        };
+        if let Err(no) = &answer.result {
+            watched.tell(answer.kind, no);
+        }
+        let said = match &answer.result {
+            Ok(()) => Some(true),
+            Err(No::Answered(_)) => Some(false),
+            Err(No::Unasked(_)) => None,
+        };
+        if watched
+            .schedule
+            .answer(answer.kind, said, answer.asked_at, clock::steady())
+        {
+            watched
+                .watch
+                .listener
+                .probed(&answer.id, watched.schedule.probed());
+        }
+    }
+}
+
+impl Watched {
+    fn tell(&mut self, kind: ProbeKind, no: &No) {
+        let how = match no {
+            No::Answered(_) => "failed",
+            No::Unasked(_) => "errored",
+        };
+        let message = format!("{} probe {how}: {no}", kind.title());
+        let now = clock::steady();
+        let is_told = self
+            .told
+            .get(kind.as_str())
+            .is_some_and(|(text, at)| *text == message && now.since(*at).as_secs() < TOLD_EVERY_SECS);
+        if is_told {
+            return;
+        }
+        self.told.insert(kind.as_str(), (message.clone(), now));
+        self.watch.listener.note(Note {
+            container: self.watch.target.container.name.clone(),
+            warning: true,
+            reason: "Unhealthy",
+            message,
+        });
+    }
+}
+
+async fn ask(target: Target, kind: ProbeKind, probe: Probe, permits: Arc<Semaphore>) -> Answer {
+    let _permit = permits.acquire_owned().await;
+    let asked_at = clock::steady();
+    let result = check::probe(&target, &probe).await;
+    Answer {
+        id: target.id,
+        kind,
+        asked_at,
+        result,
+    }
+}

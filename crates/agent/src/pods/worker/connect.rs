@@ -1,0 +1,103 @@
+//! Connects a pod. Until then the gate holds the process back that its network namespace was made for.
+
+use std::{path::PathBuf, sync::Arc, time::Duration};
+
+use skep_api::{DnsPolicy, Pod};
+
+use super::execute::Job;
+use crate::{
+    blocking::blocking,
+    config::AgentConfig,
+    network::{Network, has_begun},
+    runtime::{Container, ContainerNetwork, RunState, Runtime, RuntimeError},
+    spec::{ContainerKind, ContainerLabels, gate},
+    volumes::Volumes,
+};
+
+/// How long the gate may take once the pod is connected.
+const BEGIN_WITHIN: Duration = Duration::from_secs(30);
+
+/// Connects running containers to the pods' network.
+pub(crate) struct Connector {
+    pub(crate) config: Arc<AgentConfig>,
+    pub(crate) runtime: Arc<dyn Runtime>,
+    pub(crate) volumes: Volumes,
+    pub(crate) network: Arc<Network>,
+    /// The program that containers begin with where the agent connects pods itself; see [`crate::spec::gate`].
+    pub(crate) gate: PathBuf,
+}
+
+/// Connects the pod of a container that was just started, and returns once it runs its command.
+///
+/// # Errors
+/// [`RuntimeError::Invalid`] where the command cannot be executed.
+pub(super) async fn begin(job: &Job, id: &str) -> Result<(), RuntimeError> {
+    let (connector, pod) = (&job.executor.connector, &job.desired.pod);
+    let found = connector.runtime.container(id).await?;
+    let container =
+        found.ok_or_else(|| RuntimeError::Engine(format!("container {id} is gone right after its start")))?;
+    let labels = ContainerLabels::parse(&container.labels).unwrap_or_default();
+    if let (Some(address), true) = (job.address, labels.kind != ContainerKind::Init) {
+        let opened = connector.network.open_ports(pod, address).await;
+        opened.map_err(RuntimeError::Engine)?;
+    }
+    connect(connector, pod, &container).await?;
+    let begun = tokio::time::timeout(BEGIN_WITHIN, has_begun(&connector.gate, container.pid)).await;
+    match begun {
+        Ok(true) => Ok(()),
+        // It has ended: for want of its command, or by itself, which the engine tells of.
+        Ok(false) => refusal(connector, labels).await.map_or(Ok(()), |words| Err(RuntimeError::Invalid(words))),
+        Err(_) => Err(RuntimeError::Engine(
+            "the container does not begin although its pod is connected; does its seccomp profile allow netlink sockets?".to_owned(),
+        )),
+    }
+}
+
+/// Has the names of the cluster's services answered on the node's own network, where the pod looks there.
+pub(super) async fn serve_names(
+    network: &Network,
+    config: &AgentConfig,
+    pod: &Pod,
+) -> Result<(), RuntimeError> {
+    if !pod.spec.host_network || pod.spec.dns_policy != DnsPolicy::ClusterFirstWithHostNet {
+        return Ok(());
+    }
+    let served = network.serve_node(&config.node_name).await;
+    served.map_err(RuntimeError::Engine)
+}
+
+/// Connects the pod of a container that runs, where that has the pod's network namespace. Repeated, it changes nothing.
+///
+/// One of an earlier release is on a bridge of the engine: it leaves that, and keeps its address.
+pub(super) async fn connect(
+    connector: &Connector,
+    pod: &Arc<Pod>,
+    container: &Container,
+) -> Result<(), RuntimeError> {
+    let labels = ContainerLabels::parse(&container.labels);
+    let address = labels.and_then(|labels| labels.pod_address);
+    let is_running = matches!(container.state, RunState::Running { .. });
+    let Some(address) = address.filter(|_| is_running && container.network != ContainerNetwork::Shared)
+    else {
+        return Ok(());
+    };
+    let admitted = connector.network.admit(pod, address, container.pid).await;
+    let member = admitted.map_err(RuntimeError::Engine)?;
+    if let ContainerNetwork::Engine(bridge) = &container.network {
+        connector.runtime.leave_network(bridge, &container.id).await?;
+    }
+    connector
+        .network
+        .connect(&member)
+        .await
+        .map_err(RuntimeError::Engine)
+}
+
+/// Why the gate could not execute the command.
+async fn refusal(connector: &Arc<Connector>, labels: ContainerLabels) -> Option<String> {
+    let volumes = connector.volumes.clone();
+    let words = blocking(move || {
+        volumes.termination_message(&labels.pod_uid, &labels.container_name, labels.attempt)
+    });
+    gate::refusal(&words.await).map(str::to_owned)
+}

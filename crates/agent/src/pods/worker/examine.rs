@@ -1,0 +1,116 @@
+//! Looks at a container: what it is doing, and its last words where it has ended.
+
+use std::sync::Arc;
+
+use futures::StreamExt;
+use skep_api::{Container as PodContainer, TerminationMessagePolicy, Time};
+
+use super::{
+    connect::{self, Connector},
+    outcome::Seen,
+};
+use crate::{
+    blocking::blocking,
+    pods::lifecycle::{Desired, HOLDER, Run},
+    runtime::{Container, LogOptions, Output, RunState, Runtime, RuntimeError},
+    spec::{ContainerLabels, gate},
+    volumes::Volumes,
+};
+
+/// Kubernetes' bounds on last words from a log.
+const LOG_LINES_MAX: u64 = 80;
+const LOG_BYTES_MAX: usize = 2048;
+
+/// Asks the engine about a container.
+pub(super) async fn look(
+    connector: &Arc<Connector>,
+    desired: &Desired,
+    id: &str,
+) -> Result<Seen, RuntimeError> {
+    let Some(container) = connector.runtime.container(id).await? else {
+        return Ok(Seen::Gone(id.to_owned()));
+    };
+    // Somebody may have restarted it, and with it its network.
+    if connector.config.connects_pods()
+        && desired.ending.is_none()
+        && let Err(error) = connect::connect(connector, &desired.pod, &container).await
+    {
+        tracing::warn!(pod = %desired.pod.metadata.key(), %error, "a pod is cut off for now");
+    }
+    let seen = examine(&*connector.runtime, &connector.volumes, desired, &container).await;
+    Ok(seen.map_or_else(|| Seen::Gone(id.to_owned()), |(name, run)| Seen::Run(name, run)))
+}
+
+/// The run that a container is; `None` where its labels are not those of a pod's.
+pub(super) async fn examine(
+    runtime: &dyn Runtime,
+    volumes: &Volumes,
+    desired: &Desired,
+    container: &Container,
+) -> Option<(String, Run)> {
+    let labels = ContainerLabels::parse(&container.labels)?;
+    let (name, mut run) = Run::of(container, &labels);
+    if run.is_over() && name != HOLDER {
+        let wanted = desired
+            .containers()
+            .map(|(container, _)| container)
+            .find(|container| container.name == name);
+        run.last_words = last_words(runtime, volumes, &labels.pod_uid, wanted, &name, &run).await;
+        if let Some(words) = gate::refusal(&run.last_words) {
+            run.state = not_started(words, run.ended());
+            run.last_words.clear();
+        }
+    }
+    Some((name, run))
+}
+
+/// The state of a container whose command cannot be executed.
+pub(super) fn not_started(why: &str, at: Time) -> RunState {
+    RunState::Exited {
+        code: 128,
+        oom_killed: false,
+        message: why.to_owned(),
+        started: None,
+        finished: at,
+    }
+}
+
+async fn last_words(
+    runtime: &dyn Runtime,
+    volumes: &Volumes,
+    uid: &str,
+    container: Option<&PodContainer>,
+    name: &str,
+    run: &Run,
+) -> String {
+    let (owned, uid, attempt) = (volumes.clone(), uid.to_owned(), run.attempt);
+    let file_of = name.to_owned();
+    let words = blocking(move || owned.termination_message(&uid, &file_of, attempt)).await;
+    let from_log = container.is_some_and(|container| {
+        container.termination_message_policy == TerminationMessagePolicy::FallbackToLogsOnError
+    });
+    let failed = matches!(run.state, RunState::Exited { code, .. } if code != 0);
+    if words.is_empty() && from_log && failed {
+        log_tail(runtime, &run.id).await
+    } else {
+        words
+    }
+}
+
+/// The end of its log; empty where it cannot be had.
+async fn log_tail(runtime: &dyn Runtime, id: &str) -> String {
+    let options = LogOptions {
+        tail_lines: Some(LOG_LINES_MAX),
+        ..LogOptions::default()
+    };
+    let Ok(mut log) = runtime.logs(id, &options).await else {
+        return String::new();
+    };
+    let mut text = Vec::new();
+    while let Some(Ok(Output::Stdout(bytes) | Output::Stderr(bytes))) = log.next().await {
+        text.extend_from_slice(&bytes);
+        let excess = text.len().saturating_sub(LOG_BYTES_MAX);
+        text.drain(..excess);
+    }
+    String::from_utf8_lossy(&text).into_owned()
+}

@@ -1,0 +1,257 @@
+//! Does what a step says. There are no choices left here, only I/O.
+
+use std::{
+    collections::BTreeMap,
+    net::Ipv4Addr,
+    sync::{Arc, atomic::AtomicBool},
+};
+
+use skep_api::Container;
+use tokio::sync::Semaphore;
+
+use super::{
+    Connector, image, in_use,
+    outcome::{Outcome, Problem, Seen},
+    start, stop,
+    tokens::{PodSources, Tokens},
+};
+use crate::{
+    blocking::blocking,
+    config::AgentConfig,
+    devices::Devices,
+    images::Images,
+    network::Network,
+    node::{Events, Home, Link, Machine, Note, Objects, PodAddresses},
+    pods::{
+        check::{self, No, Target},
+        lifecycle::{Action, Desired, HOLDER, Hook, Namespaces, VolumeState},
+    },
+    runtime::{ImageInfo, Runtime, RuntimeError},
+    spec::Facts,
+    storage::{self, Storage, StorageError},
+    volumes::Volumes,
+};
+
+/// The handles and node-wide limits with which a pod's actions are executed.
+pub(crate) struct Executor {
+    pub(crate) config: Arc<AgentConfig>,
+    pub(crate) identity: Arc<Home>,
+    pub(crate) machine: Arc<Machine>,
+    pub(crate) addresses: Arc<PodAddresses>,
+    pub(crate) events: Arc<Events>,
+    pub(crate) link: Arc<Link>,
+    pub(crate) objects: Arc<Objects>,
+    pub(crate) runtime: Arc<dyn Runtime>,
+    pub(crate) volumes: Volumes,
+    pub(crate) storage: Arc<Storage>,
+    pub(crate) images: Arc<Images>,
+    pub(crate) exchange: skep_exchange::Node,
+    pub(crate) devices: Arc<Devices>,
+    pub(crate) network: Arc<Network>,
+    pub(crate) connector: Arc<Connector>,
+    pub(crate) has_slow_network_setup: Arc<AtomicBool>,
+    /// Limits how many containers are created and started concurrently.
+    pub(crate) starts: Semaphore,
+    /// Set if the engine may not lower OOM scores on this machine; trying again costs a failed start each time.
+    pub(crate) oom_score_refused: AtomicBool,
+}
+
+/// What an action needs to know besides itself.
+#[derive(Clone)]
+pub(super) struct Job {
+    pub(super) executor: Arc<Executor>,
+    pub(super) desired: Desired,
+    pub(super) address: Option<Ipv4Addr>,
+    /// The engine's id of the pod's holder.
+    pub(super) holder: Option<String>,
+    /// For the start of an ephemeral container: the namespaces that it joins.
+    pub(super) joins: Option<Namespaces>,
+    /// The sandbox of containers that are started now.
+    pub(super) sandbox: String,
+    /// Images that are there, by container.
+    pub(super) images: BTreeMap<String, ImageInfo>,
+    /// Volumes are there already and only need new contents.
+    pub(super) volumes_ready: bool,
+    pub(super) tokens: Arc<Tokens>,
+}
+
+/// What is seen; or what is seen nevertheless, and what failed.
+pub(super) type Done = Result<Vec<Seen>, (Vec<Seen>, Problem)>;
+
+impl Job {
+    /// Does the action to its end.
+    pub(super) async fn execute(self, action: Action) -> Outcome {
+        let work = action.work();
+        let done = match action {
+            Action::SetUpVolumes => self.set_up_volumes().await,
+            Action::TearDownVolumes => self.tear_down_volumes().await,
+            Action::EnsureImage { container, attempt } => image::ensure(&self, &container, attempt).await,
+            Action::StartHolder => start::holder(&self).await,
+            Action::Start {
+                container,
+                attempt,
+                crashes,
+            } => start::container(&self, &container, attempt, crashes).await,
+            Action::Resume { container, id } => start::resume(&self, &container, &id).await,
+            Action::PostStart { container, id } => self.post_start(&container, &id).await,
+            Action::Stop {
+                container,
+                id,
+                grace,
+                pre_stop,
+            } => stop::stop(&self, &container, &id, grace, pre_stop).await,
+            Action::Remove { id } => self.remove(id).await,
+            Action::TakeAddress
+            | Action::FreeAddress
+            | Action::TakeDevices
+            | Action::FreeDevices
+            | Action::Say(_) => Ok(Vec::new()),
+        };
+        Outcome::of(work, done)
+    }
+
+    /// The container of the pod by name.
+    pub(super) fn container(&self, name: &str) -> Option<&Container> {
+        self.desired
+            .containers()
+            .map(|(container, _)| container)
+            .find(|container| container.name == name)
+    }
+
+    /// Tells of something that happened to the pod.
+    pub(super) fn note(&self, container: &str, warning: bool, reason: &'static str, message: String) {
+        let container = if container == HOLDER { "" } else { container };
+        let note = Note {
+            container: container.to_owned(),
+            warning,
+            reason,
+            message,
+        };
+        self.executor.events.pod(&self.desired.pod, note);
+    }
+
+    /// Facts about the node that pods can refer to.
+    pub(super) fn facts(&self) -> Facts {
+        Facts {
+            node_name: self.executor.config.node_name.clone(),
+            host_ip: self.executor.addresses.host_ip(),
+            pod_address: self.address,
+            allocatable: self.executor.machine.facts().allocatable.clone(),
+            service_links: Vec::new(),
+        }
+    }
+
+    /// A container to ask.
+    pub(super) fn target(&self, container: &Container, id: &str) -> Target {
+        let network = match self.address {
+            _ if self.desired.pod.spec.host_network => {
+                check::Network::Node(self.executor.machine.subscribe())
+            }
+            Some(address) => check::Network::Pod(address.to_string()),
+            None => check::Network::Pod(self.executor.addresses.host_ip()),
+        };
+        Target {
+            runtime: Arc::clone(&self.executor.runtime),
+            id: id.to_owned(),
+            network,
+            container: Arc::new(container.clone()),
+        }
+    }
+
+    async fn renew_tokens(&self) {
+        if let Err(status) = self.tokens.renew(&self.executor.link, &self.desired.pod).await {
+            let message = format!(
+                "No token for the service account, trying again: {}",
+                status.message()
+            );
+            self.note("", true, "FailedToken", message);
+        }
+    }
+
+    async fn set_up_volumes(&self) -> Done {
+        self.renew_tokens().await;
+        let tokens = Arc::clone(&self.tokens);
+        let (executor, pod) = (Arc::clone(&self.executor), Arc::clone(&self.desired.pod));
+        let (facts, refresh) = (self.facts(), self.volumes_ready);
+        let result = blocking(move || {
+            let sources = PodSources {
+                objects: &executor.objects,
+                tokens: &tokens,
+            };
+            if refresh {
+                executor.volumes.refresh(&pod, &sources, &facts).map(drop)
+            } else {
+                executor.volumes.set_up(&pod, &sources, &facts).map(drop)
+            }
+        });
+        let result = async {
+            if !refresh {
+                storage::attach(&self.executor.storage, &self.desired.pod).await?;
+            }
+            result.await.map_err(StorageError::from)
+        };
+        match result.await {
+            Ok(()) => Ok(vec![Seen::Volumes(VolumeState::Ready {
+                sources: self.desired.sources,
+            })]),
+            Err(error) => {
+                let message = format!("MountVolume.SetUp failed: {error}");
+                self.note("", true, "FailedMount", message.clone());
+                let state = if self.volumes_ready {
+                    Vec::new()
+                } else {
+                    vec![Seen::Volumes(VolumeState::Unknown)]
+                };
+                Err((state, Problem::new("FailedMount", message)))
+            }
+        }
+    }
+
+    async fn tear_down_volumes(&self) -> Done {
+        in_use::check(self)
+            .await
+            .map_err(|problem| (Vec::new(), problem))?;
+        let (executor, uid) = (Arc::clone(&self.executor), self.desired.pod.metadata.uid.clone());
+        // An empty cgroup is no reason to keep the pod.
+        if let Err(error) = executor.runtime.remove_cgroup(&uid).await {
+            tracing::warn!(pod = %self.desired.pod.metadata.key(), %error, "a cgroup is left behind");
+        }
+        match blocking(move || executor.volumes.tear_down(&uid)).await {
+            Ok(()) => Ok(vec![Seen::Volumes(VolumeState::Absent)]),
+            Err(error) => Err((Vec::new(), Problem::new("FailedUnMount", error.to_string()))),
+        }
+    }
+
+    async fn post_start(&self, name: &str, id: &str) -> Done {
+        let container = self.container(name);
+        let handler = container.and_then(|container| container.lifecycle.as_ref()?.post_start.as_ref());
+        let hook = match (container, handler) {
+            (Some(container), Some(handler)) => check::hook(&self.target(container, id), handler).await,
+            _ => Ok(()),
+        };
+        let hook = match hook {
+            Ok(()) => Hook::Done,
+            Err(No::Unasked(words)) => {
+                let error = RuntimeError::Unavailable(words);
+                return Err((Vec::new(), Problem::engine("FailedPostStartHook", &error)));
+            }
+            Err(No::Answered(error)) => {
+                self.note(
+                    name,
+                    true,
+                    "FailedPostStartHook",
+                    format!("PostStartHook failed: {error}"),
+                );
+                Hook::Failed(error)
+            }
+        };
+        Ok(vec![Seen::Hook(id.to_owned(), hook)])
+    }
+
+    async fn remove(&self, id: String) -> Done {
+        match self.executor.runtime.remove(&id).await {
+            Ok(()) => Ok(vec![Seen::Gone(id)]),
+            Err(error) => Err((Vec::new(), Problem::engine("FailedRemove", &error))),
+        }
+    }
+}

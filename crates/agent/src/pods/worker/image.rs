@@ -1,0 +1,180 @@
+//! Sees to it that a container's image is there, by its pull policy. With any policy, a name in the cluster's registry wins
+//! over the engine's.
+
+use std::{
+    sync::{Arc, atomic::Ordering},
+    time::Instant,
+};
+
+use skep_api::{Container, ImagePullPolicy, Secret, image::Reference};
+
+use super::{
+    execute::{Done, Job},
+    image_policy,
+    outcome::{Problem, Seen},
+};
+use crate::{
+    pods::lifecycle::Image,
+    runtime::{ImageInfo, RuntimeError},
+    spec::{Sources, pull_credentials},
+};
+
+pub(super) async fn ensure(job: &Job, name: &str, attempt: u32) -> Done {
+    let Some(container) = job.container(name) else {
+        return Ok(Vec::new());
+    };
+    let verdict = image_policy::check(job, container)
+        .await
+        .map_err(|problem| (Vec::new(), problem))?;
+    let container = &Container {
+        image: verdict.pinned(&container.image),
+        ..container.clone()
+    };
+    match find(job, container).await {
+        Ok(info) => Ok(vec![Seen::Image(name.to_owned(), Image { attempt, info })]),
+        Err(mut problem) => {
+            if !problem.passing {
+                job.note(name, true, "Failed", format!("Error: {}", problem.reason));
+                if let Some(remedy) = remedy(job, container).await {
+                    problem.message = format!("{}; {remedy}", problem.message);
+                    job.note(name, true, "Failed", remedy);
+                }
+            }
+            Err((Vec::new(), problem))
+        }
+    }
+}
+
+/// What to do where a registry has no image that the machine has: it was built or loaded here.
+async fn remedy(job: &Job, container: &Container) -> Option<String> {
+    let image = &container.image;
+    let is_asked = policy(container) == ImagePullPolicy::Always;
+    let is_here = is_asked && matches!(job.executor.images.get(image).await, Ok(Some(_)));
+    is_here.then(|| format!("the image {image} is on this machine: `imagePullPolicy: IfNotPresent` uses it"))
+}
+
+async fn find(job: &Job, container: &Container) -> Result<ImageInfo, Problem> {
+    let image = &container.image;
+    let failed = |error: RuntimeError| Problem::engine("ImageInspectError", &error);
+    let policy = policy(container);
+    if policy == ImagePullPolicy::Always {
+        return pull(job, container).await;
+    }
+    if let Some(info) = job.executor.images.get(image).await.map_err(failed)? {
+        let replacement = job.executor.images.replacement(image, &info).await;
+        // By digest: the engine's tag may be a local build that is about to be pushed.
+        if let Some(image) = replacement.map_err(|error| Problem::image(&error))? {
+            return match job.executor.images.get(&image).await.map_err(failed)? {
+                Some(info) => Ok(present(job, container, info)),
+                None => {
+                    pull(
+                        job,
+                        &Container {
+                            image,
+                            ..container.clone()
+                        },
+                    )
+                    .await
+                }
+            };
+        }
+        return Ok(present(job, container, info));
+    }
+    // Manifests for air gaps say `Never`, and expect the images that were loaded beforehand.
+    if policy == ImagePullPolicy::Never && !job.executor.images.is_in_cluster(image).await {
+        let message = format!("Container image \"{image}\" is not present with pull policy of Never");
+        job.note(&container.name, true, "ErrImageNeverPull", message.clone());
+        return Err(Problem::new("ErrImageNeverPull", message));
+    }
+    pull(job, container).await
+}
+
+fn present(job: &Job, container: &Container, info: ImageInfo) -> ImageInfo {
+    let message = format!(
+        "Container image \"{}\" already present on machine",
+        container.image
+    );
+    job.note(&container.name, false, "Pulled", message);
+    info
+}
+
+/// True if the engine knows the image under other names than this tag, which then stands for other content.
+pub(super) fn lacks_tag(info: &ImageInfo, image: &str) -> bool {
+    let parse = |name: &str| name.parse::<Reference>().ok();
+    let tag = parse(image).filter(|tag| tag.digest().is_none() && !info.names.is_empty());
+    tag.is_some_and(|tag| info.names.iter().all(|name| parse(name).as_ref() != Some(&tag)))
+}
+
+async fn pull(job: &Job, container: &Container) -> Result<ImageInfo, Problem> {
+    let (name, image) = (&container.name, &container.image);
+    job.note(name, false, "Pulling", format!("Pulling image \"{image}\""));
+    let begin = Instant::now();
+    match pull_as_any(job, image).await {
+        Ok(info) => {
+            job.executor.images.changes.fetch_add(1, Ordering::Relaxed);
+            let took = begin.elapsed();
+            job.note(
+                name,
+                false,
+                "Pulled",
+                format!("Successfully pulled image \"{image}\" in {took:?}"),
+            );
+            Ok(info)
+        }
+        Err(error) => {
+            let problem = Problem::image(&error);
+            if !problem.passing {
+                job.note(
+                    name,
+                    true,
+                    "Failed",
+                    format!("Failed to pull image \"{image}\": {error}"),
+                );
+            }
+            Err(problem)
+        }
+    }
+}
+
+/// Tries one user after the other while the registry does not let them have the image: it says that there is none, or asks for
+/// another user.
+async fn pull_as_any(job: &Job, image: &str) -> Result<ImageInfo, RuntimeError> {
+    let mut users = pull_credentials(&secrets(job), image).into_iter();
+    let mut result = job.executor.images.pull(image, users.next()).await;
+    for user in users {
+        if !matches!(
+            result,
+            Err(RuntimeError::Unauthorized(_) | RuntimeError::NotFound(_))
+        ) {
+            break;
+        }
+        result = job.executor.images.pull(image, Some(user)).await;
+    }
+    result
+}
+
+pub(super) fn secrets(job: &Job) -> Vec<Arc<Secret>> {
+    let pod = &job.desired.pod;
+    let names = pod.spec.image_pull_secrets.iter();
+    names
+        .filter_map(|reference| {
+            job.executor
+                .objects
+                .secret(&pod.metadata.namespace, &reference.name)
+        })
+        .collect()
+}
+
+/// The stated policy; Always for `:latest` and no tag, else IfNotPresent.
+fn policy(container: &Container) -> ImagePullPolicy {
+    container.image_pull_policy.unwrap_or_else(|| {
+        let image = container.image.as_str();
+        let last = image.rsplit('/').next().unwrap_or(image);
+        let is_moving = !image.contains('@') && (!last.contains(':') || last.ends_with(":latest"));
+        if is_moving {
+            ImagePullPolicy::Always
+        } else {
+            ImagePullPolicy::IfNotPresent
+        }
+    })
+}

@@ -1,0 +1,26 @@
+//! One task for each pod: it gathers what is seen, asks [`crate::pods::lifecycle::step`] and has the actions done.
+
+mod build;
+mod connect;
+mod devices;
+mod examine;
+mod execute;
+mod image;
+mod image_policy;
+mod in_use;
+mod inbox;
+mod name_files;
+mod news;
+mod outcome;
+mod report;
+mod start;
+mod stop;
+mod storage;
+mod task;
+mod tokens;
+mod trouble;
+
+pub(crate) use connect::Connector;
+pub(crate) use execute::Executor;
+pub(crate) use inbox::Inbox;
+pub(crate) use task::{Worker, WorkerHandles};

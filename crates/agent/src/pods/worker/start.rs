@@ -1,0 +1,254 @@
+//! Makes and starts containers.
+
+use std::{sync::atomic::Ordering, time::Duration};
+
+use super::{
+    build, connect,
+    examine::{examine, not_started},
+    execute::{Done, Job},
+    outcome::{Problem, Seen},
+};
+use crate::{
+    clock,
+    pods::lifecycle::{HOLDER, Run, VolumeState},
+    runtime::{ContainerNetwork, ContainerSpec, NetworkMode, RunState, RuntimeError},
+    spec::{self, label},
+    storage::{self, Held},
+};
+
+/// Tries while another container that is ending still has the pod's address, and the wait between them.
+const ADDRESS_TRIES: u32 = 50;
+const ADDRESS_WAIT: Duration = Duration::from_millis(100);
+
+/// Makes and starts a run of a container.
+pub(super) async fn container(job: &Job, name: &str, attempt: u32, crashes: u32) -> Done {
+    let volumes = hold_volumes(job).await?;
+    let spec = match build::container(job, &volumes, name, attempt, crashes).await {
+        Ok(spec) => spec,
+        Err(message) => {
+            job.note(name, true, "Failed", format!("Error: {message}"));
+            return Err((Vec::new(), Problem::new("CreateContainerConfigError", message)));
+        }
+    };
+    let run = Run {
+        attempt,
+        crashes,
+        sandbox: job.sandbox.clone(),
+        joined: matches!(spec.network, NetworkMode::Host | NetworkMode::Container(_)),
+        hash: hash(&spec),
+        image: spec.image.clone(),
+        ..Run::default()
+    };
+    create_and_start(job, name, spec, run).await
+}
+
+/// Makes and starts the holder.
+pub(super) async fn holder(job: &Job) -> Done {
+    let spec = match build::holder(job) {
+        Ok(spec) => spec,
+        Err(error) => {
+            return Err((
+                Vec::new(),
+                Problem::new("FailedCreatePodSandBox", error.to_string()),
+            ));
+        }
+    };
+    if let Err(error) = job.executor.runtime.ensure_holder_image().await {
+        return Err((Vec::new(), Problem::engine("FailedCreatePodSandBox", &error)));
+    }
+    let run = Run {
+        image: spec.image.clone(),
+        ..Run::default()
+    };
+    let done = create_and_start(job, HOLDER, spec, run).await;
+    if let Err((_, problem)) = &done
+        && !problem.passing
+        && !problem.engine
+    {
+        let message = format!("Failed to create pod sandbox: {}", problem.message);
+        job.note("", true, "FailedCreatePodSandBox", message);
+    }
+    done
+}
+
+/// Starts a container that was made before and never started.
+pub(super) async fn resume(job: &Job, name: &str, id: &str) -> Done {
+    let found = job.executor.runtime.container(id).await;
+    match found.map_err(|error| (Vec::new(), Problem::engine("RunContainerError", &error)))? {
+        None => Ok(vec![Seen::Gone(id.to_owned())]),
+        Some(container) => {
+            let Some((_, run)) = examine(
+                &*job.executor.runtime,
+                &job.executor.volumes,
+                &job.desired,
+                &container,
+            )
+            .await
+            else {
+                return Ok(vec![Seen::Gone(id.to_owned())]);
+            };
+            if run.state != RunState::Created {
+                return Ok(vec![Seen::Run(name.to_owned(), run)]);
+            }
+            let _volumes = hold_volumes(job).await?;
+            let _permit = job.executor.starts.acquire().await;
+            let result = start(job, &run.id, container.network != ContainerNetwork::Shared).await;
+            started(job, name, run, result).await
+        }
+    }
+}
+
+/// A container never starts on the empty folder below a mount that has gone.
+async fn hold_volumes(job: &Job) -> Result<Held, (Vec<Seen>, Problem)> {
+    storage::hold(&job.executor.storage, &job.desired.pod)
+        .await
+        .map_err(|error| {
+            (
+                vec![Seen::Volumes(VolumeState::Unknown)],
+                Problem::new("FailedMount", error.to_string()),
+            )
+        })
+}
+
+async fn create_and_start(job: &Job, name: &str, mut spec: ContainerSpec, mut run: Run) -> Done {
+    let _permit = job.executor.starts.acquire().await;
+    if job.executor.oom_score_refused.load(Ordering::Relaxed) {
+        spec.oom_score_adj = spec.oom_score_adj.max(0);
+    }
+    if let Some(cgroup) = spec::pod_cgroup(&job.desired.pod) {
+        let parent = job
+            .executor
+            .runtime
+            .ensure_cgroup(&job.desired.pod.metadata.uid, cgroup)
+            .await;
+        spec.cgroup_parent =
+            parent.map_err(|error| (Vec::new(), Problem::engine("CreateContainerError", &error)))?;
+    }
+    let connects = spec.network == NetworkMode::None;
+    run.id = create(job, name, &spec).await?;
+    match start(job, &run.id, connects).await {
+        Err(RuntimeError::OomScore(_)) if spec.oom_score_adj < 0 => {
+            refuse_oom_score(job);
+            let removed = job.executor.runtime.remove(&run.id).await;
+            removed.map_err(|error| (Vec::new(), Problem::engine("RunContainerError", &error)))?;
+            spec.oom_score_adj = 0;
+            run.id = create(job, name, &spec).await?;
+            let result = start(job, &run.id, connects).await;
+            started(job, name, run, result).await
+        }
+        result => started(job, name, run, result).await,
+    }
+}
+
+async fn create(job: &Job, name: &str, spec: &ContainerSpec) -> Result<String, (Vec<Seen>, Problem)> {
+    match job.executor.runtime.create(spec).await {
+        Ok(id) => {
+            if name != HOLDER {
+                job.note(name, false, "Created", format!("Created container: {name}"));
+            }
+            Ok(id)
+        }
+        Err(error) => {
+            let problem = Problem::engine("CreateContainerError", &error);
+            if !problem.passing && !problem.engine {
+                job.note(name, true, "Failed", format!("Error: {error}"));
+            }
+            let mut seen = unsure_of_volumes(&problem);
+            if matches!(error, RuntimeError::NotFound(_))
+                && let Some(container) = job.container(name)
+            {
+                job.executor.images.forget(&container.image).await;
+                seen.push(Seen::NoImage(name.to_owned()));
+            }
+            Err((seen, problem))
+        }
+    }
+}
+
+/// Starts it; where the agent connects pods and the network namespace is this container's, `connects`, it connects the pod.
+async fn start(job: &Job, id: &str, connects: bool) -> Result<(), RuntimeError> {
+    if !job.executor.config.connects_pods() {
+        return start_with_patience(job, id).await;
+    }
+    connect::serve_names(&job.executor.network, &job.executor.config, &job.desired.pod).await?;
+    job.executor.runtime.start(id).await?;
+    if connects {
+        connect::begin(job, id).await
+    } else {
+        Ok(())
+    }
+}
+
+/// Starts it, and waits for an address that another container of the pod is just giving back.
+async fn start_with_patience(job: &Job, id: &str) -> Result<(), RuntimeError> {
+    for _ in 1..ADDRESS_TRIES {
+        match job.executor.runtime.start(id).await {
+            Err(RuntimeError::AddressInUse(_)) => tokio::time::sleep(ADDRESS_WAIT).await,
+            result => return result,
+        }
+    }
+    job.executor.runtime.start(id).await
+}
+
+/// What a start has led to. One that the container is to blame for counts as a run that ended at once; after another failure
+/// the container is made anew, since what it was made for (a network, a holder) may be another one by then.
+async fn started(job: &Job, name: &str, mut run: Run, result: Result<(), RuntimeError>) -> Done {
+    let now = clock::now();
+    run.image_id = job
+        .images
+        .get(name)
+        .map(|info| info.id.clone())
+        .unwrap_or_default();
+    match result {
+        Ok(()) => {
+            if name != HOLDER {
+                job.note(name, false, "Started", format!("Started container {name}"));
+            }
+            run.state = RunState::Running { started: now };
+            Ok(vec![Seen::Run(name.to_owned(), run)])
+        }
+        Err(RuntimeError::Unavailable(words)) => {
+            // Whether it runs shows when the engine is back.
+            let error = RuntimeError::Unavailable(words);
+            Err((Vec::new(), Problem::engine("RunContainerError", &error)))
+        }
+        Err(error @ RuntimeError::Invalid(_)) if name != HOLDER => {
+            job.note(name, true, "Failed", format!("Error: {error}"));
+            run.state = not_started(&error.to_string(), now);
+            Ok(vec![Seen::Run(name.to_owned(), run)])
+        }
+        Err(error) => {
+            let reason = if name == HOLDER {
+                "FailedCreatePodSandBox"
+            } else {
+                "RunContainerError"
+            };
+            let problem = Problem::engine(reason, &error);
+            let mut seen = unsure_of_volumes(&problem);
+            let removed = job.executor.runtime.remove(&run.id).await;
+            seen.push(match removed {
+                Ok(()) => Seen::Gone(run.id),
+                Err(_) => Seen::Run(name.to_owned(), run),
+            });
+            Err((seen, problem))
+        }
+    }
+}
+
+/// What the engine fails at may be a mount whose place is gone: the volumes are set up again before the next try.
+fn unsure_of_volumes(problem: &Problem) -> Vec<Seen> {
+    let unknown = problem.engine.then_some(Seen::Volumes(VolumeState::Unknown));
+    unknown.into_iter().collect()
+}
+
+fn refuse_oom_score(job: &Job) {
+    if !job.executor.oom_score_refused.swap(true, Ordering::Relaxed) {
+        let message =
+            "The engine may not lower OOM scores on this node (no CAP_SYS_RESOURCE); containers run with 0";
+        job.note("", true, "OOMScoreRefused", message.to_owned());
+    }
+}
+
+fn hash(spec: &ContainerSpec) -> String {
+    spec.labels.get(label::SPEC_HASH).cloned().unwrap_or_default()
+}

@@ -1,0 +1,361 @@
+//! The task of one pod.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::{Arc, LazyLock},
+    time::Duration,
+};
+
+use skep_api::{Pod, PodPhase, Time};
+use tokio::{
+    task::JoinSet,
+    time::{Instant, sleep_until},
+};
+
+use super::{
+    Connector, Executor, Inbox, connect, examine, execute::Job, outcome::Outcome, storage, tokens::Tokens,
+};
+use crate::{
+    checkpoint::Checkpoint,
+    clock,
+    config::AgentConfig,
+    devices::Devices,
+    network::Network,
+    node::{Bridge, Events, Link, NodeHealth, Note, Outbox, PodAddresses},
+    pods::{
+        lifecycle::{self, Action, Address, Desired, Failure, Observed, VolumeState, Work},
+        probe::Prober,
+    },
+    runtime::{Container, ContainerId, RunState, Runtime, RuntimeError},
+    spec::{ContainerKind, ContainerLabels},
+    volumes::Volumes,
+};
+
+/// Another one after each start of the machine.
+static BOOT_ID: LazyLock<String> = LazyLock::new(|| {
+    let id = std::fs::read_to_string("/proc/sys/kernel/random/boot_id");
+    id.unwrap_or_default().trim().to_owned()
+});
+
+/// The handles used by a pod's worker.
+pub(crate) struct WorkerHandles {
+    pub(crate) config: Arc<AgentConfig>,
+    pub(crate) health: Arc<NodeHealth>,
+    pub(crate) addresses: Arc<PodAddresses>,
+    pub(crate) events: Arc<Events>,
+    pub(crate) outbox: Arc<Outbox>,
+    pub(crate) link: Arc<Link>,
+    pub(crate) checkpoint: Arc<Checkpoint>,
+    pub(crate) runtime: Arc<dyn Runtime>,
+    pub(crate) volumes: Volumes,
+    pub(crate) devices: Arc<Devices>,
+    pub(crate) network: Arc<Network>,
+    pub(crate) prober: Arc<Prober>,
+    pub(crate) connector: Arc<Connector>,
+    pub(crate) executor: Arc<Executor>,
+}
+
+/// The task of one pod.
+pub(crate) struct Worker {
+    pub(super) handles: Arc<WorkerHandles>,
+    pub(super) inbox: Arc<Inbox>,
+    pub(super) desired: Desired,
+    pub(super) observed: Observed,
+    /// When each run was first seen: a list that the engine gave before says nothing of it.
+    pub(super) first_seen: BTreeMap<ContainerId, Time>,
+    pub(super) probed: BTreeSet<ContainerId>,
+    /// Looks at containers that are going on, and those that are due again after them.
+    pub(super) looking: BTreeMap<ContainerId, bool>,
+    pub(super) tasks: JoinSet<(Option<ContainerId>, Outcome)>,
+    pub(super) reported: bool,
+    /// Locked while the pod's disk usage is measured.
+    pub(super) weighing: Arc<tokio::sync::Mutex<()>>,
+    tokens: Arc<Tokens>,
+}
+
+impl Worker {
+    /// The task of a pod that has these containers already.
+    pub(crate) async fn new(
+        handles: Arc<WorkerHandles>,
+        inbox: Arc<Inbox>,
+        desired: Desired,
+        containers: Vec<Container>,
+        has_volumes: bool,
+    ) -> Self {
+        let uid = &desired.pod.metadata.uid;
+        let mut observed = Observed {
+            status: desired.pod.status.clone(),
+            boot: BOOT_ID.clone(),
+            ..Observed::default()
+        };
+        if has_volumes || !containers.is_empty() {
+            observed.volumes = VolumeState::Unknown;
+        }
+        let mut first_seen = BTreeMap::new();
+        for container in &containers {
+            if let Some((name, run)) =
+                examine::examine(&*handles.runtime, &handles.volumes, &desired, container).await
+            {
+                first_seen.insert(run.id.clone(), clock::now());
+                observed.see(&name, run);
+            }
+        }
+        let labelled = containers
+            .iter()
+            .find_map(|container| ContainerLabels::parse(&container.labels)?.pod_address);
+        if let Some(address) = labelled
+            && handles.addresses.claim_address(uid, address) == Some(address)
+        {
+            observed.address = Address::Held(address);
+        }
+        observed.devices = handles.devices.held(uid);
+        let mut tasks = JoinSet::new();
+        let is_to_stay = desired.ending.is_none() && handles.config.connects_pods();
+        for container in containers.into_iter().filter(|_| is_to_stay) {
+            tasks.spawn(reconnect(
+                Arc::clone(&handles.connector),
+                Arc::clone(&desired.pod),
+                container,
+            ));
+        }
+        Self {
+            handles,
+            inbox,
+            desired,
+            observed,
+            first_seen,
+            probed: BTreeSet::new(),
+            looking: BTreeMap::new(),
+            tasks,
+            reported: false,
+            weighing: Arc::default(),
+            tokens: Arc::default(),
+        }
+    }
+
+    /// Moves the pod until nothing of it is left.
+    pub(crate) async fn run(mut self) {
+        let mut weigh_at = Instant::now() + storage::MEASURE_EVERY;
+        let is_limited = storage::is_limited(&self.desired.pod);
+        loop {
+            let news = self.inbox.take();
+            self.take_in(news);
+            let again_in = match self.advance().await {
+                Advance::Gone => return self.leave().await,
+                Advance::Wait(again_in) => again_in,
+            };
+            tokio::select! {
+                () = self.inbox.arrived() => {}
+                Some(done) = self.tasks.join_next() => self.finish(done),
+                () = sleep(again_in) => {}
+                () = self.tokens.due(&self.handles.link), if self.can_refresh_volumes() => {
+                    self.spawn(Action::SetUpVolumes);
+                }
+                () = sleep_until(weigh_at), if is_limited => {
+                    weigh_at = Instant::now() + storage::MEASURE_EVERY;
+                    self.weigh();
+                }
+            }
+        }
+    }
+
+    fn can_refresh_volumes(&self) -> bool {
+        matches!(self.observed.volumes, VolumeState::Ready { .. })
+            && !self.observed.working.contains(&Work::Volumes)
+            && !matches!(self.observed.status.phase, PodPhase::Succeeded | PodPhase::Failed)
+    }
+
+    /// Plans and begins what is to be done now, and reports how the pod is doing.
+    async fn advance(&mut self) -> Advance {
+        loop {
+            while let Some(done) = self.tasks.try_join_next() {
+                self.finish(done);
+            }
+            let step = lifecycle::step(&self.desired, &self.observed, clock::now());
+            // Another status may be another goal, such as for a pod that is over now.
+            let mut settled = !self.publish(step.status, step.gone);
+            if step.gone {
+                return Advance::Gone;
+            }
+            for action in step.actions {
+                settled &= self.begin(action);
+            }
+            if settled {
+                self.watch_probes().await;
+                return Advance::Wait(step.again_in);
+            }
+        }
+    }
+
+    /// Begins an action; false where it is over already, and so another step can be planned.
+    fn begin(&mut self, action: Action) -> bool {
+        match action {
+            Action::Say(note) => self.handles.events.pod(&self.desired.pod, note),
+            Action::TakeAddress => return !self.take_address(),
+            Action::TakeDevices => return !self.take_devices(),
+            Action::FreeDevices => {
+                self.handles.devices.free(&self.desired.pod.metadata.uid);
+                self.observed.devices = None;
+                return false;
+            }
+            Action::FreeAddress => {
+                if self.handles.config.connects_pods() {
+                    self.handles.network.leave(&self.desired.pod.metadata.uid);
+                }
+                self.handles
+                    .addresses
+                    .free_address(&self.desired.pod.metadata.uid);
+                self.observed.address = Address::None;
+                return false;
+            }
+            action => self.spawn(action),
+        }
+        true
+    }
+
+    fn spawn(&mut self, action: Action) {
+        if let Action::Stop { id, grace, .. } = &action {
+            self.observed
+                .stopping
+                .insert(id.clone(), clock::now().plus(*grace));
+        }
+        self.observed.working.extend(action.work());
+        let job = Job {
+            joins: self.joined_by(&action),
+            ..self.job()
+        };
+        self.tasks.spawn(async move { (None, job.execute(action).await) });
+    }
+
+    /// The namespaces to join, if the action starts an ephemeral container.
+    fn joined_by(&self, action: &Action) -> Option<lifecycle::Namespaces> {
+        let Action::Start { container, .. } = action else {
+            return None;
+        };
+        let mut ephemeral = self.desired.pod.spec.ephemeral_containers.iter();
+        lifecycle::namespaces(
+            &self.desired,
+            &self.observed,
+            ephemeral.find(|one| one.name == *container)?,
+        )
+        .ok()
+    }
+
+    pub(super) fn job(&self) -> Job {
+        let images = self.observed.images.iter();
+        Job {
+            executor: Arc::clone(&self.handles.executor),
+            desired: self.desired.clone(),
+            address: match self.observed.address {
+                Address::Held(address) => Some(address),
+                Address::None => None,
+            },
+            holder: self.observed.holder.as_ref().map(|run| run.id.clone()),
+            joins: None,
+            sandbox: lifecycle::sandbox(&self.desired, &self.observed).to_owned(),
+            images: images
+                .map(|(name, image)| (name.clone(), image.info.clone()))
+                .collect(),
+            volumes_ready: matches!(self.observed.volumes, VolumeState::Ready { .. }),
+            tokens: Arc::clone(&self.tokens),
+        }
+    }
+
+    /// True where the pod has an address now.
+    fn take_address(&mut self) -> bool {
+        let meta = &self.desired.pod.metadata;
+        let wanted = self.observed.status.pod_ip.parse().ok();
+        match self.handles.addresses.take_address(&meta.uid, wanted) {
+            Ok(address) => {
+                self.observed.address = Address::Held(address);
+                self.observed.failed.remove(&Work::Address);
+                true
+            }
+            Err(message) => {
+                let count = self
+                    .observed
+                    .failed
+                    .get(&Work::Address)
+                    .map_or(0, |failure| failure.count)
+                    + 1;
+                if count == 1 && matches!(self.handles.addresses.bridge(), Bridge::Ready | Bridge::Replaced) {
+                    let note = Note {
+                        warning: true,
+                        reason: "FailedCreatePodSandBox",
+                        message: message.clone(),
+                        ..Note::default()
+                    };
+                    self.handles.events.pod(&self.desired.pod, note);
+                }
+                let failure = Failure {
+                    reason: "FailedCreatePodSandBox",
+                    message,
+                    at: clock::now(),
+                    count,
+                    engine: false,
+                };
+                self.observed.failed.insert(Work::Address, failure);
+                false
+            }
+        }
+    }
+
+    fn finish(&mut self, done: Result<(Option<ContainerId>, Outcome), tokio::task::JoinError>) {
+        let Some((looked_at, outcome)) = crate::blocking::joined(done) else {
+            return;
+        };
+        let was_away = outcome.failure.as_ref().is_some_and(|problem| problem.passing);
+        self.tell_of_engine(&outcome);
+        outcome.apply(&mut self.observed, clock::now());
+        self.note_trouble();
+        self.note_first_seen();
+        if let Some(id) = looked_at
+            && (self.looking.remove(&id) == Some(true) && !was_away)
+        {
+            self.look(id);
+        }
+    }
+
+    async fn leave(mut self) {
+        for id in std::mem::take(&mut self.probed) {
+            self.handles.prober.forget(id).await;
+        }
+        self.handles
+            .health
+            .set_trouble(&self.desired.pod.metadata.uid, None);
+        tracing::debug!(pod = %self.desired.pod.metadata.key(), "nothing of the pod is left");
+    }
+}
+
+/// Sees to it that a pod that ran before the agent's start is connected, and that the node's ports lead to it.
+async fn reconnect(
+    connector: Arc<Connector>,
+    pod: Arc<Pod>,
+    container: Container,
+) -> (Option<ContainerId>, Outcome) {
+    let mut connected = connect::connect(&connector, &pod, &container).await;
+    connected = connected.and(connect::serve_names(&connector.network, &connector.config, &pod).await);
+    let labels = ContainerLabels::parse(&container.labels).unwrap_or_default();
+    if let (Some(address), ContainerKind::App | ContainerKind::Holder) = (labels.pod_address, labels.kind)
+        && matches!(container.state, RunState::Running { .. })
+    {
+        let opened = connector.network.open_ports(&pod, address).await;
+        connected = connected.and(opened.map_err(RuntimeError::Engine));
+    }
+    if let Err(error) = connected {
+        tracing::warn!(pod = %pod.metadata.key(), %error, "a pod that runs is not reached as it should be");
+    }
+    (None, Outcome::of(None, Ok(Vec::new())))
+}
+
+enum Advance {
+    Gone,
+    Wait(Option<Duration>),
+}
+
+async fn sleep(duration: Option<Duration>) {
+    match duration {
+        Some(duration) => tokio::time::sleep(duration.max(Duration::from_millis(1))).await,
+        None => std::future::pending().await,
+    }
+}

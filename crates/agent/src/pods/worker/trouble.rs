@@ -1,0 +1,49 @@
+//! What the engine fails to do for a pod: an event when it begins, and a word of the node's condition while it lasts.
+
+use super::{
+    outcome::{Outcome, is_same},
+    task::Worker,
+};
+use crate::{node::Note, pods::lifecycle::Work};
+
+impl Worker {
+    /// Tells of a failure of the engine once: tries go on every few seconds, and most end in the same words.
+    pub(super) fn tell_of_engine(&self, outcome: &Outcome) {
+        let (Some(work), Some(problem)) = (&outcome.work, &outcome.failure) else {
+            return;
+        };
+        let known = self.observed.failed.get(work);
+        let is_known = known.is_some_and(|known| known.engine && is_same(&known.message, &problem.message));
+        if !problem.engine || is_known {
+            return;
+        }
+        let (container, reason, message) = match work {
+            Work::Start(name) | Work::Image(name) => {
+                (name.clone(), "Failed", format!("Error: {}", problem.message))
+            }
+            Work::Holder => {
+                let message = format!("Failed to create pod sandbox: {}", problem.message);
+                (String::new(), problem.reason, message)
+            }
+            _ => return,
+        };
+        let note = Note {
+            container,
+            warning: true,
+            reason,
+            message,
+        };
+        self.handles.events.pod(&self.desired.pod, note);
+    }
+
+    /// Has the node say what the engine fails to do for this pod now.
+    pub(super) fn note_trouble(&self) {
+        let starts = self.observed.failed.iter().filter(|(work, failure)| {
+            failure.engine && matches!(work, Work::Start(_) | Work::Image(_) | Work::Holder)
+        });
+        let words = starts.map(|(_, failure)| failure.message.clone()).next();
+        self.handles
+            .health
+            .set_trouble(&self.desired.pod.metadata.uid, words);
+    }
+}

@@ -1,0 +1,10 @@
+//! The Node object: its conditions, and the loop that reports it.
+
+mod conditions;
+mod monitor;
+mod object;
+mod reporter;
+
+pub(crate) use monitor::{MachineMonitor, refresh};
+pub(crate) use object::hello;
+pub(crate) use reporter::{Handles, report};

@@ -1,0 +1,178 @@
+//! Builds the Node object.
+
+use skep_api::{
+    ConditionStatus, ContainerImage, Node, NodeAddress, NodeAddressType, NodeCondition, NodeConditionType,
+    NodeIngress, NodeStatus, StorageDriver, Struct, Time, convert, node_label, well_known::HOSTNAME,
+};
+
+use super::{conditions::conditions, reporter::Handles};
+use crate::{
+    clock,
+    config::AgentConfig,
+    devices::Devices,
+    engine::EngineState,
+    node::{Bridge, MachineFacts, Pressures},
+    runtime::ImageInfo,
+};
+
+/// The most reported images, largest first, as in Kubernetes.
+const IMAGES_MAX: usize = 50;
+
+/// The most reported names of an image.
+const IMAGE_NAMES_MAX: usize = 5;
+
+/// The inputs for a Node object.
+pub(super) struct NodeView<'a> {
+    pub(super) config: &'a AgentConfig,
+    pub(super) devices: &'a Devices,
+    pub(super) facts: &'a MachineFacts,
+    /// See [`Shared::host_ip`]. Without one, a machine without an uplink could publish no load balancer or Ingress.
+    pub(super) host_ip: String,
+    /// The reason for which no pods are started although machine and engine are healthy.
+    pub(super) barred: Option<(&'static str, String)>,
+    pub(super) engine: &'a EngineState,
+    pub(super) bridge: &'a Bridge,
+    pub(super) pressures: &'a Pressures,
+    pub(super) trouble: Option<&'a str>,
+    pub(super) images: &'a [ImageInfo],
+    pub(super) ingress: Option<NodeIngress>,
+    /// Addresses of load balancers that the node announces.
+    pub(super) announced: Vec<String>,
+    pub(super) before: &'a [NodeCondition],
+}
+
+/// The Node for registration, before the images are known.
+pub(crate) fn hello(handles: &Handles, engine: &EngineState) -> Struct {
+    let (facts, pressures) = (handles.machine.facts(), handles.health.pressures());
+    let view = NodeView {
+        config: &handles.config,
+        devices: &handles.devices,
+        facts: &facts,
+        host_ip: handles.addresses.host_ip(),
+        barred: handles.health.barred(),
+        engine,
+        bridge: &Bridge::Untried,
+        pressures: &pressures,
+        trouble: None,
+        images: &[],
+        ingress: handles.ingress.standing(),
+        announced: Vec::new(),
+        before: &[],
+    };
+    let mut node = node(&view, clock::now());
+    if handles.config.connects_pods() && handles.config.ingress.is_none() {
+        let key = skep_network::facts::NO_INGRESS.to_owned();
+        node.metadata.annotations.insert(key, "true".to_owned());
+    }
+    convert::to_struct(&node.into())
+}
+
+/// The Node with its current status.
+pub(super) fn node(view: &NodeView<'_>, now: Time) -> Node {
+    let NodeView {
+        config,
+        facts,
+        engine,
+        ..
+    } = view;
+    let mut node = Node::default();
+    node.metadata.name.clone_from(&config.node_name);
+    node.metadata.labels.clone_from(&config.labels);
+    for (key, value) in [
+        (HOSTNAME, &config.node_name),
+        (node_label::OS, &facts.info.operating_system),
+        (node_label::ARCH, &facts.info.architecture),
+        (node_label::INSTANCE_TYPE, &facts.instance_type),
+    ] {
+        if !value.is_empty() {
+            node.metadata
+                .labels
+                .entry(key.to_owned())
+                .or_insert_with(|| value.clone());
+        }
+    }
+    for (key, value) in view.devices.gpu_labels() {
+        node.metadata.labels.entry(key.to_owned()).or_insert(value);
+    }
+    node.spec.taints.clone_from(&config.taints);
+    let mut info = facts.info.clone();
+    if let Some(engine) = &engine.info {
+        info.container_runtime_version = format!("docker://{}", engine.version);
+    }
+    let (all, there) = view.devices.amounts();
+    let mut capacity = facts.capacity.clone();
+    let mut allocatable = facts.allocatable.clone();
+    capacity.extend(all);
+    allocatable.extend(there);
+    node.status = NodeStatus {
+        capacity,
+        allocatable,
+        conditions: dated(view, now),
+        addresses: addresses(view),
+        node_info: info,
+        images: images(view.images),
+        ingress: view.ingress.clone(),
+        upgrade: view.config.host.as_ref().and_then(skep_upgrade::Host::report),
+        load_balancer_ips: view.announced.clone(),
+        storage_drivers: StorageDriver::ALL.map(|driver| driver.name().to_owned()).into(),
+    };
+    node
+}
+
+fn dated(view: &NodeView<'_>, now: Time) -> Vec<NodeCondition> {
+    let mut found = conditions(view.pressures, view.engine, view.bridge, view.trouble, now);
+    let no_address = view.facts.address_error.clone();
+    let barred = view
+        .barred
+        .clone()
+        .or(no_address.map(|why| ("NodeAddressMissing", why)));
+    for condition in &mut found {
+        let before = view
+            .before
+            .iter()
+            .find(|before| before.r#type == condition.r#type);
+        if let Some((reason, why)) = &barred
+            && condition.r#type == NodeConditionType::Ready
+        {
+            condition.status = ConditionStatus::False;
+            (condition.reason, condition.message) = ((*reason).to_owned(), why.clone());
+        }
+        let since = before.filter(|before| before.status == condition.status);
+        condition.last_transition_time = since
+            .and_then(|before| before.last_transition_time)
+            .or(Some(now.whole_secs()));
+        condition.last_heartbeat_time = Some(now.whole_secs());
+    }
+    found
+}
+
+fn addresses(NodeView { facts, host_ip, .. }: &NodeView<'_>) -> Vec<NodeAddress> {
+    let address = facts
+        .address_error
+        .as_ref()
+        .map_or_else(|| host_ip.clone(), |_| String::new());
+    let all = [
+        (NodeAddressType::InternalIP, &address),
+        (NodeAddressType::Hostname, &facts.host_name),
+    ];
+    let told = all.into_iter().filter(|(_, address)| !address.is_empty());
+    told.map(|(r#type, address)| NodeAddress {
+        r#type,
+        address: address.clone(),
+    })
+    .collect()
+}
+
+fn images(images: &[ImageInfo]) -> Vec<ContainerImage> {
+    let mut images: Vec<&ImageInfo> = images.iter().filter(|image| !image.names.is_empty()).collect();
+    images.sort_by(|a, b| {
+        b.size_bytes
+            .cmp(&a.size_bytes)
+            .then_with(|| a.names.cmp(&b.names))
+    });
+    let told = images.into_iter().take(IMAGES_MAX).map(|image| ContainerImage {
+        names: image.names.iter().take(IMAGE_NAMES_MAX).cloned().collect(),
+        size_bytes: i64::try_from(image.size_bytes).unwrap_or(i64::MAX),
+    });
+    told.collect()
+}

@@ -1,0 +1,158 @@
+//! Reports the node's status: measured every few seconds, sent after a change and every five minutes.
+
+use std::{
+    sync::{Arc, atomic::Ordering},
+    time::Duration,
+};
+
+use skep_api::{Node, NodeCondition, Struct, convert};
+use tokio::{
+    sync::watch,
+    time::{Instant, MissedTickBehavior},
+};
+
+use super::{
+    MachineMonitor,
+    conditions::ENGINE_PATIENCE,
+    object::{NodeView, node},
+};
+use crate::{
+    clock,
+    config::AgentConfig,
+    devices::Devices,
+    engine::EngineState,
+    images::Images,
+    network::ingress::Ingress,
+    node::{Machine, NodeHealth, Outbox, PodAddresses},
+    runtime::{ImageInfo, Runtime},
+};
+
+const MEASURED_EVERY: Duration = Duration::from_secs(10);
+const TOLD_EVERY: Duration = Duration::from_secs(300);
+const IMAGES_EVERY: Duration = Duration::from_secs(300);
+
+/// The handles used by the node's status report.
+pub(crate) struct Handles {
+    pub(crate) config: Arc<AgentConfig>,
+    pub(crate) health: Arc<NodeHealth>,
+    pub(crate) machine: Arc<Machine>,
+    pub(crate) addresses: Arc<PodAddresses>,
+    pub(crate) outbox: Arc<Outbox>,
+    pub(crate) runtime: Arc<dyn Runtime>,
+    pub(crate) images: Arc<Images>,
+    pub(crate) devices: Arc<Devices>,
+    pub(crate) ingress: Arc<Ingress>,
+    pub(crate) machine_monitor: Arc<MachineMonitor>,
+}
+
+struct Reporter {
+    handles: Arc<Handles>,
+    engine: watch::Receiver<EngineState>,
+    hello: watch::Sender<Struct>,
+    images: Vec<ImageInfo>,
+    /// The time of the last list of images, and the change counter at that time.
+    listed: Option<(Instant, u64)>,
+    told: Option<(Instant, Node)>,
+}
+
+/// Runs for ever. `hello` has the Node for registration.
+pub(crate) async fn report(
+    handles: Arc<Handles>,
+    mut engine: watch::Receiver<EngineState>,
+    hello: watch::Sender<Struct>,
+) {
+    let mut tick = tokio::time::interval(MEASURED_EVERY);
+    tick.set_missed_tick_behavior(MissedTickBehavior::Delay);
+    engine.mark_unchanged();
+    let mut reporter = Reporter {
+        handles: Arc::clone(&handles),
+        engine: engine.clone(),
+        hello,
+        images: Vec::new(),
+        listed: None,
+        told: None,
+    };
+    loop {
+        reporter.tell().await;
+        let away = engine.borrow().away.is_some();
+        tokio::select! {
+                   _ = tick.tick() => {
+        super::refresh(&handles.machine_monitor, None);
+        }
+                   () = handles.health.changed.notified() => {}
+                   changed = engine.changed() => if changed.is_err() { return },
+                   // Reports again when the engine's outage has lasted long enough to matter.
+                   () = tokio::time::sleep(ENGINE_PATIENCE), if away => {}
+               }
+    }
+}
+
+impl Reporter {
+    async fn tell(&mut self) {
+        let engine = self.engine.borrow().clone();
+        if engine.away.is_none() && engine.info.is_some() {
+            self.list_images().await;
+        }
+        let pressures = self.handles.health.pressures();
+        let facts = self.handles.machine.facts();
+        let bridge = self.handles.addresses.bridge();
+        let trouble = self.handles.health.trouble();
+        let before: &[NodeCondition] = self
+            .told
+            .as_ref()
+            .map_or(&[], |(_, node)| &node.status.conditions);
+        let view = NodeView {
+            config: &self.handles.config,
+            devices: &self.handles.devices,
+            facts: &facts,
+            host_ip: self.handles.addresses.host_ip(),
+            barred: self.handles.health.barred(),
+            engine: &engine,
+            bridge: &bridge,
+            pressures: &pressures,
+            trouble: trouble.as_deref(),
+            images: &self.images,
+            ingress: self.handles.ingress.standing(),
+            announced: self.handles.addresses.announced(),
+            before,
+        };
+        let node = node(&view, clock::now());
+        let is_due = self
+            .told
+            .as_ref()
+            .is_none_or(|(at, told)| at.elapsed() >= TOLD_EVERY || differs(told, &node));
+        if is_due {
+            let document = convert::to_struct(&node.clone().into());
+            self.hello.send_replace(document.clone());
+            self.handles.outbox.node(document);
+            self.told = Some((Instant::now(), node));
+        }
+    }
+
+    /// Listing images is expensive: only after a change, and every five minutes.
+    async fn list_images(&mut self) {
+        let changes = self.handles.images.changes.load(Ordering::Relaxed);
+        let is_fresh = self
+            .listed
+            .is_some_and(|(at, known)| known == changes && at.elapsed() < IMAGES_EVERY);
+        if is_fresh {
+            return;
+        }
+        if let Ok(images) = self.handles.runtime.images().await {
+            self.images = images;
+            self.listed = Some((Instant::now(), changes));
+        }
+    }
+}
+
+/// True if two Nodes differ in more than timestamps.
+fn differs(old: &Node, new: &Node) -> bool {
+    let undated = |node: &Node| {
+        let mut node = node.clone();
+        for condition in &mut node.status.conditions {
+            condition.last_heartbeat_time = None;
+        }
+        node
+    };
+    undated(old) != undated(new)
+}
