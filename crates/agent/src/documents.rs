@@ -35,7 +35,7 @@ pub(crate) fn read(documents: Vec<Struct>) -> Documents {
                     kind = unread.kind,
                     object = %unread.key,
                     %error,
-                    "this agent cannot read what the server sends: what it has of it stays; is the server newer?"
+                    "cannot decode an assigned object; keeping its previous version; is the server newer?"
                 );
                 unread.why = error.to_string();
                 all.unread.push(unread);

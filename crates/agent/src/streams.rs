@@ -8,14 +8,14 @@ use skep_proto::LogsRequest;
 
 use crate::{
     clock,
-    node::Home,
+    node::NodeIdentity,
     runtime::{Container, LogOptions, Output, RunState, Runtime, RuntimeError},
     spec::{ContainerLabels, label},
 };
 
 /// Finds the containers and logs of this node's pods.
 pub(crate) struct Streams {
-    pub(crate) identity: Arc<Home>,
+    pub(crate) identity: Arc<NodeIdentity>,
     pub(crate) runtime: Arc<dyn Runtime>,
 }
 

@@ -16,14 +16,14 @@ pub(crate) use self::sources::{take_falco, watch};
 use crate::{
     clock,
     config::AgentConfig,
-    node::{Home, Inventory, Outbox, PodAddresses, Roster},
+    node::{Inventory, NodeIdentity, Outbox, PodAddresses, Roster},
     runtime::Runtime,
 };
 
 /// Checks containers against the alert policies.
 pub(crate) struct AlertMonitor {
     pub(crate) config: Arc<AgentConfig>,
-    pub(crate) identity: Arc<Home>,
+    pub(crate) identity: Arc<NodeIdentity>,
     pub(crate) addresses: Arc<PodAddresses>,
     pub(crate) outbox: Arc<Outbox>,
     pub(crate) roster: Arc<Roster>,

@@ -23,7 +23,7 @@ const SOCKETS_PER_TABLE_MAX: usize = 16 << 10;
 const TICK_MILLIS: u64 = 10;
 
 /// How long the engine's runtime may take to enter a container.
-const ENTERS_WITHIN: Duration = Duration::from_secs(30);
+const ENTER_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// The node's processes, without kernel threads.
 pub(super) struct ProcessTable {
@@ -105,7 +105,7 @@ impl ProcessTable {
         let line = head(&entry.folder.join("cmdline")).unwrap_or_default();
         let program = line.split('\0').next().unwrap_or_default();
         let is_runtime = program.is_empty() || program.ends_with("runc") || program.ends_with("crun");
-        let threshold = clock::now().as_millis() - ENTERS_WITHIN.as_millis() as i64;
+        let threshold = clock::now().as_millis() - ENTER_TIMEOUT.as_millis() as i64;
         is_runtime && self.start_millis(entry).is_none_or(|start| start > threshold)
     }
 

@@ -32,7 +32,7 @@ impl Default for IngressConfig {
 
 impl IngressConfig {
     /// As if everything went well.
-    pub(crate) fn standing(&self) -> NodeIngress {
+    pub(crate) fn status(&self) -> NodeIngress {
         NodeIngress {
             http_port: self.http.port().into(),
             https_port: self.https.port().into(),

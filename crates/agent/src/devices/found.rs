@@ -11,7 +11,7 @@ const DRIVER_GPUS: &str = "proc/driver/nvidia/gpus";
 const TOOL: &str = "nvidia-smi";
 
 /// Timeout for the tool, which may hang with a broken GPU.
-const TOOL_PATIENCE: Duration = Duration::from_secs(10);
+const TOOL_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// A GPU of the machine.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
@@ -85,7 +85,7 @@ fn field(text: &str, name: &str) -> Option<String> {
 async fn ask_tool(tool: &str) -> Option<String> {
     let mut command = Command::new(tool);
     command.arg("-L").stdin(Stdio::null()).kill_on_drop(true);
-    let asked = tokio::time::timeout(TOOL_PATIENCE, command.output());
+    let asked = tokio::time::timeout(TOOL_TIMEOUT, command.output());
     let answer = asked.await.ok()?.ok()?;
     answer
         .status

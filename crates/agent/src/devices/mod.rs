@@ -1,10 +1,10 @@
 //! Devices that are allocated to containers: GPUs, device files, and exclusive CPUs.
 
+mod allocator;
 mod cpus;
 mod found;
 mod grant;
 mod ids;
-mod keeper;
 mod ledger;
 pub(crate) mod pinning;
 mod pool;
@@ -16,9 +16,9 @@ mod watch;
 pub use cpus::parse_cpu_list;
 pub use found::Gpu;
 
+pub(crate) use allocator::Devices;
 pub(crate) use cpus::CpuPolicy;
 pub(crate) use ids::PodDevices;
-pub(crate) use keeper::Devices;
 pub(crate) use ledger::Shortage;
 pub(crate) use wants::Wants;
 pub(crate) use watch::{DeviceWatch, find_gpus, watch};

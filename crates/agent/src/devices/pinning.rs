@@ -6,7 +6,7 @@ use tokio::time::MissedTickBehavior;
 
 use super::Devices;
 use crate::{
-    node::Home,
+    node::NodeIdentity,
     runtime::{Container, ContainerId, RunState, Runtime, RuntimeError},
     spec::{ContainerKind, ContainerLabels, label},
 };
@@ -15,7 +15,7 @@ use crate::{
 const EVERY: Duration = Duration::from_secs(10);
 
 /// Runs for ever. Without exclusive CPUs, it only releases containers that an earlier configuration had pinned.
-pub(crate) async fn keep(identity: Arc<Home>, runtime: Arc<dyn Runtime>, devices: Arc<Devices>) {
+pub(crate) async fn run(identity: Arc<NodeIdentity>, runtime: Arc<dyn Runtime>, devices: Arc<Devices>) {
     identity.cluster_known().await;
     devices.settled().await;
     let mut tick = tokio::time::interval(EVERY);
@@ -26,17 +26,17 @@ pub(crate) async fn keep(identity: Arc<Home>, runtime: Arc<dyn Runtime>, devices
             _ = tick.tick() => {}
             () = devices.cpus_changed() => {}
         }
-        match keep_once(&identity, &*runtime, &devices, &mut known).await {
+        match reconcile(&identity, &*runtime, &devices, &mut known).await {
             Ok(()) if devices.shared_cpus().is_empty() => return std::future::pending().await,
             Ok(()) => {}
-            Err(error) => tracing::debug!(%error, "containers may run on others' CPUs; trying again"),
+            Err(error) => tracing::debug!(%error, "cannot update the CPU sets of containers; retrying"),
         }
     }
 }
 
 /// `known` has the CPUs that were set, by container id.
-async fn keep_once(
-    identity: &Home,
+async fn reconcile(
+    identity: &NodeIdentity,
     runtime: &dyn Runtime,
     devices: &Devices,
     known: &mut BTreeMap<ContainerId, String>,

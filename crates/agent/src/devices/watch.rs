@@ -85,7 +85,7 @@ pub(crate) async fn find_gpus(watch: &DeviceWatch, engine: &EngineInfo) -> bool 
     }
     let is_news = (!gpus.is_empty() || watch.devices.has_gpus()) && watch.devices.set_found(&gpus);
     if is_news {
-        tracing::info!(gpus = gpus.len(), "the machine's GPUs");
+        tracing::info!(gpus = gpus.len(), "found GPUs");
     }
     is_news
 }

@@ -13,7 +13,7 @@ use tokio::net::UnixStream;
 
 use crate::{
     config::{AgentConfig, local_socket},
-    node::{Events, Home, PodAddresses, ipam},
+    node::{Events, NodeIdentity, PodAddresses, ipam},
     runtime::{Container, FoundNetwork, Network, RunState, Runtime, RuntimeError},
     spec::{ContainerLabels, label, node_labels},
 };
@@ -21,7 +21,7 @@ use crate::{
 /// Finds networks and containers that earlier clusters or node names left in the engine.
 pub(crate) struct Leftovers {
     pub(crate) config: Arc<AgentConfig>,
-    pub(crate) identity: Arc<Home>,
+    pub(crate) identity: Arc<NodeIdentity>,
     pub(crate) addresses: Arc<PodAddresses>,
     pub(crate) events: Arc<Events>,
     pub(crate) runtime: Arc<dyn Runtime>,
@@ -210,7 +210,7 @@ pub(crate) async fn forget_former_names(leftovers: &Leftovers) -> Result<(), Run
 
 /// Names the containers that run on this data folder's volumes and are not this node's, such as those of a cluster that was here
 /// before.
-pub(crate) async fn tell_of_containers(leftovers: &Leftovers) -> Result<(), RuntimeError> {
+pub(crate) async fn report_containers(leftovers: &Leftovers) -> Result<(), RuntimeError> {
     let all = leftovers.runtime.labelled(label::POD_UID).await?;
     let left: Vec<&str> = all
         .iter()
@@ -236,7 +236,7 @@ fn is_running(container: &Container) -> bool {
 }
 
 /// True for a container of this node, also under one of its former names.
-fn is_ours(identity: &Home, container: &Container) -> bool {
+fn is_ours(identity: &NodeIdentity, container: &Container) -> bool {
     let node = container.labels.get(label::NODE);
     is_of_cluster(container, identity.cluster()) && node.is_some_and(|node| identity.names().contains(node))
 }

@@ -22,7 +22,7 @@ use self::leftovers::Leftovers;
 use crate::{
     clock,
     config::AgentConfig,
-    node::{Home, Inventory, NodeHealth, Outbox, Roster},
+    node::{Inventory, NodeHealth, NodeIdentity, Outbox, Roster},
     runtime::{Container, ContainerEvent, EngineInfo, Runtime, RuntimeError},
     spec::node_labels,
     volumes::Volumes,
@@ -37,7 +37,7 @@ const OTHER_ENGINE: &str = "OtherEngine";
 /// Follows the container engine and its containers.
 pub(crate) struct EngineWatch {
     pub(crate) config: Arc<AgentConfig>,
-    pub(crate) identity: Arc<Home>,
+    pub(crate) identity: Arc<NodeIdentity>,
     pub(crate) health: Arc<NodeHealth>,
     pub(crate) outbox: Arc<Outbox>,
     pub(crate) roster: Arc<Roster>,
@@ -50,7 +50,7 @@ pub(crate) struct EngineWatch {
 
 /// News from the engine.
 #[derive(Debug)]
-pub(crate) enum EngineNews {
+pub(crate) enum EngineUpdate {
     /// The engine answers again. A list follows.
     Up,
     /// The engine does not answer.
@@ -73,17 +73,17 @@ pub(crate) struct EngineState {
 /// Follows the engine for ever, once the cluster's id and so the node's labels are known.
 pub(crate) async fn follow(
     engine: Arc<EngineWatch>,
-    news: mpsc::Sender<EngineNews>,
+    news: mpsc::Sender<EngineUpdate>,
     state: watch::Sender<EngineState>,
 ) {
     let mut backoff = Backoff::new(BACKOFF_MIN, BACKOFF_MAX);
     // The shortest delay is reserved for a connection that has lasted.
     backoff.next_delay();
     let mut told = None;
-    let mut has_looked_around = false;
+    let mut has_reported_leftovers = false;
     loop {
         let begin = Instant::now();
-        let error = match follow_once(&engine, &news, &state, &mut has_looked_around).await {
+        let error = match follow_once(&engine, &news, &state, &mut has_reported_leftovers).await {
             Ok(()) => RuntimeError::Unavailable("its stream of events has ended".to_owned()),
             Err(error) => error,
         };
@@ -99,7 +99,7 @@ pub(crate) async fn follow(
             let since = state.away.as_ref().map_or_else(clock::now, |(since, _)| *since);
             state.away = Some((since, error.to_string()));
         });
-        if news.send(EngineNews::Away).await.is_err() {
+        if news.send(EngineUpdate::Away).await.is_err() {
             return;
         }
         if begin.elapsed() > BACKOFF_MAX {
@@ -112,7 +112,7 @@ pub(crate) async fn follow(
 
 /// All containers of this node, including those created under a former node name.
 pub(crate) async fn containers(
-    identity: &Home,
+    identity: &NodeIdentity,
     runtime: &dyn Runtime,
 ) -> Result<Vec<Container>, RuntimeError> {
     let mut all = Vec::new();
@@ -157,9 +157,9 @@ async fn has_last_containers(engine: &EngineWatch) -> Result<bool, RuntimeError>
 
 async fn follow_once(
     engine: &EngineWatch,
-    news: &mpsc::Sender<EngineNews>,
+    news: &mpsc::Sender<EngineUpdate>,
     state: &watch::Sender<EngineState>,
-    has_looked_around: &mut bool,
+    has_reported_leftovers: &mut bool,
 ) -> Result<(), RuntimeError> {
     let labels = engine.identity.labels();
     let info = find(engine).await?;
@@ -172,7 +172,7 @@ async fn follow_once(
             event = events.next() => match event {
                 Some(event) => {
                     engine.inventory.invalidate(&event.id);
-                    drop(news.send(EngineNews::Event(event)).await);
+                    drop(news.send(EngineUpdate::Event(event)).await);
                 }
                 None => return Ok(()),
             },
@@ -182,16 +182,16 @@ async fn follow_once(
                 engine.inventory.replace(&containers);
                 if !is_told {
                     state.send_replace(EngineState { info: Some(info.clone()), away: None });
-                    let _ = news.send(EngineNews::Up).await;
+                    let _ = news.send(EngineUpdate::Up).await;
                     is_told = true;
                 }
-                let _ = news.send(EngineNews::List(asked_at, containers)).await;
+                let _ = news.send(EngineUpdate::List(asked_at, containers)).await;
                 if engine.config.connects_pods() {
                     leftovers::forget_former_names(&engine.leftovers).await?;
                 }
-                if !*has_looked_around {
-                    leftovers::tell_of_containers(&engine.leftovers).await?;
-                    *has_looked_around = true;
+                if !*has_reported_leftovers {
+                    leftovers::report_containers(&engine.leftovers).await?;
+                    *has_reported_leftovers = true;
                 }
             }
         }
@@ -208,7 +208,7 @@ pub(crate) fn has_pods(volumes: &Volumes) -> bool {
 }
 
 /// The last known containers of the node's pods, including those from before the agent's start.
-fn last_containers(identity: &Home, outbox: &Outbox, roster: &Roster) -> Vec<String> {
+fn last_containers(identity: &NodeIdentity, outbox: &Outbox, roster: &Roster) -> Vec<String> {
     let pods = roster.all();
     let told = pods.iter().map(|pod| {
         outbox

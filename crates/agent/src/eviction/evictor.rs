@@ -8,8 +8,8 @@ use tokio::{
 };
 
 use super::{
-    keeper::{Keeper, Short},
     levels, rank,
+    thresholds::{Shortage, Thresholds},
     usage::{self, OnDisk},
 };
 use crate::{
@@ -19,7 +19,7 @@ use crate::{
     devices::Devices,
     engine::EngineState,
     images::gc,
-    node::{Events, Home, NodeHealth, Roster},
+    node::{Events, NodeHealth, NodeIdentity, Roster},
     runtime::{Runtime, RuntimeError},
     volumes::Volumes,
 };
@@ -27,7 +27,7 @@ use crate::{
 /// The handles used by the evictor.
 pub(crate) struct Handles {
     pub(crate) config: Arc<AgentConfig>,
-    pub(crate) identity: Arc<Home>,
+    pub(crate) identity: Arc<NodeIdentity>,
     pub(crate) health: Arc<NodeHealth>,
     pub(crate) events: Arc<Events>,
     pub(crate) roster: Arc<Roster>,
@@ -53,13 +53,13 @@ pub(crate) struct Eviction {
 }
 
 /// How long to wait for an evicted pod to terminate before another is evicted.
-const GONE_WITHIN: Duration = Duration::from_secs(30);
+const TERMINATION_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// The eviction loop.
 pub(crate) struct Evictor {
     handles: Arc<Handles>,
     engine: watch::Receiver<EngineState>,
-    keeper: Keeper,
+    thresholds: Thresholds,
     /// The signal of the last eviction.
     acted_on: Option<Signal>,
     /// The last evicted pod, until it has terminated.
@@ -71,19 +71,19 @@ impl Evictor {
         Self {
             handles,
             engine,
-            keeper: Keeper::default(),
+            thresholds: Thresholds::default(),
             acted_on: None,
             going: None,
         }
     }
 
     /// Measures now; returns the threshold for which a pod has to be evicted, if any.
-    pub(crate) fn look(&mut self) -> Option<Short> {
+    pub(crate) fn look(&mut self) -> Option<Shortage> {
         let engine = self.engine.borrow().clone();
         let root = engine.info.as_ref().map(|info| info.root.as_path());
         let config = &self.handles.config;
         let levels = levels::measure(&config.data_dir, root);
-        let verdict = self.keeper.look(&config.eviction, &levels, clock::now());
+        let verdict = self.thresholds.look(&config.eviction, &levels, clock::now());
         self.handles.health.set_pressures(verdict.pressures);
         verdict.act
     }
@@ -109,7 +109,7 @@ impl Evictor {
                     }
                 }
                 Ok(None) => {}
-                Err(error) => tracing::warn!(%error, "cannot find out what pods use"),
+                Err(error) => tracing::warn!(%error, "cannot measure the pods' resource usage"),
             }
         }
     }
@@ -117,13 +117,13 @@ impl Evictor {
     /// Removes unused images; if that does not suffice, returns the pod to evict.
     async fn act(
         &mut self,
-        short: Short,
+        short: Shortage,
         reclaim: &mpsc::Sender<gc::Reclaim>,
     ) -> Result<Option<Eviction>, RuntimeError> {
         self.say(&short);
         let root = self.engine.borrow().info.as_ref().map(|info| info.root.clone());
         let data_dir = self.handles.config.data_dir.clone();
-        let on_disk = |short: &Short| OnDisk::of(short.signal, &data_dir, root.as_deref());
+        let on_disk = |short: &Shortage| OnDisk::of(short.signal, &data_dir, root.as_deref());
         let mut short = short;
         // Images are on the same disk as containers; on another disk their removal would not help.
         if on_disk(&short).containers && gc::reclaim(reclaim).await > 0 {
@@ -134,14 +134,14 @@ impl Evictor {
         }
         let running = usage::running(&self.handles.identity, &*self.handles.runtime).await?;
         if let Some((uid, since)) = self.going.clone() {
-            if since.elapsed() < GONE_WITHIN && self.is_there(&uid, &running).await {
+            if since.elapsed() < TERMINATION_TIMEOUT && self.is_there(&uid, &running).await {
                 return Ok(None);
             }
             // The released resources may not be visible yet: the next measurement tells.
             self.going = None;
             return Ok(None);
         }
-        if self.keeper.gains.end(&short) {
+        if self.thresholds.gains.end(&short) {
             let message = format!(
                 "Evicting a pod has won nothing, so no other one goes until less is left. Something else fills the disk: {short}"
             );
@@ -172,7 +172,7 @@ impl Evictor {
         };
         let message = rank::message(victim, &short);
         tracing::warn!(pod = victim.key, message, "evicting a pod");
-        self.keeper.gains.begin(&short);
+        self.thresholds.gains.begin(&short);
         self.going = Some((victim.uid.clone(), Instant::now()));
         Ok(Some(Eviction {
             uid: victim.uid.clone(),
@@ -191,7 +191,7 @@ impl Evictor {
         running.contains_key(uid) || known.iter().any(|known| known == uid)
     }
 
-    fn say(&mut self, short: &Short) {
+    fn say(&mut self, short: &Shortage) {
         if self.acted_on.replace(short.signal) == Some(short.signal) {
             return;
         }

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use super::keeper::Short;
+use super::thresholds::Shortage;
 use crate::config::{Pressure, Signal};
 
 /// Divisor: an eviction has to free at least a tenth of what is missing; if the largest pod frees less, something else is
@@ -23,13 +23,13 @@ pub(super) struct Gains {
 
 impl Gains {
     /// Records an eviction.
-    pub(super) fn begin(&mut self, short: &Short) {
+    pub(super) fn begin(&mut self, short: &Shortage) {
         self.last = (short.signal.pressure() == Pressure::Disk).then_some((short.signal, short.available));
         self.futile.remove(&short.signal);
     }
 
     /// Records that the evicted pod has terminated; true if that has freed nothing.
-    pub(super) fn end(&mut self, short: &Short) -> bool {
+    pub(super) fn end(&mut self, short: &Shortage) -> bool {
         let Some((signal, before)) = self.last.take() else {
             return false;
         };
@@ -45,14 +45,14 @@ impl Gains {
     }
 
     /// Forgets signals above their threshold.
-    pub(super) fn look(&mut self, short: &[&Short]) {
+    pub(super) fn look(&mut self, short: &[&Shortage]) {
         let is_short = |signal: Signal| short.iter().any(|short| short.signal == signal);
         self.futile.retain(|signal, _| is_short(*signal));
         self.last.take_if(|(signal, _)| !is_short(*signal));
     }
 
     /// False if another eviction would be futile, too.
-    pub(super) fn allow(&self, short: &Short) -> bool {
+    pub(super) fn allow(&self, short: &Shortage) -> bool {
         let left = self.futile.get(&short.signal);
         left.is_none_or(|left| short.available.saturating_add(short.threshold / LOSS_MIN) < *left)
     }
@@ -64,8 +64,8 @@ mod tests {
 
     use super::*;
 
-    fn short(signal: Signal, available: u64) -> Short {
-        Short {
+    fn short(signal: Signal, available: u64) -> Shortage {
+        Shortage {
             signal,
             threshold: 1000,
             available,

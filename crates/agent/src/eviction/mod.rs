@@ -2,9 +2,9 @@
 
 mod evictor;
 mod gains;
-mod keeper;
 mod levels;
 mod rank;
+mod thresholds;
 mod usage;
 
 pub(crate) use evictor::{Evicted, Eviction, Evictor, Handles};

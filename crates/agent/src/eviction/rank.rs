@@ -1,6 +1,6 @@
 //! Ranks pods for eviction, by the kubelet's rules. Pure.
 
-use super::keeper::Short;
+use super::thresholds::Shortage;
 use crate::config::Signal;
 
 /// Pods with this priority or a higher one are critical and never evicted.
@@ -65,7 +65,7 @@ fn order(pod: &PodUse, signal: Signal) -> (bool, i32, std::cmp::Reverse<i128>, &
 }
 
 /// The message of an eviction, in the kubelet's words.
-pub(super) fn message(pod: &PodUse, short: &Short) -> String {
+pub(super) fn message(pod: &PodUse, short: &Shortage) -> String {
     let signal = short.signal;
     let mut text = format!(
         "The node was low on resource: {}. Threshold quantity: {}, available: {}. ",
@@ -177,7 +177,7 @@ mod tests {
             ),
             "heavy light"
         );
-        let short = Short {
+        let short = Shortage {
             signal: Signal::NodefsAvailable,
             threshold: 10 << 30,
             available: 9 << 30,
@@ -188,7 +188,7 @@ mod tests {
 
     #[test]
     fn the_message_says_what_was_short_and_who_used_more_than_asked() {
-        let short = Short {
+        let short = Shortage {
             signal: Signal::MemoryAvailable,
             threshold: 100 * MIB,
             available: 90 * MIB,

@@ -8,7 +8,7 @@ use super::rank::{ContainerUse, PodUse};
 use crate::{
     blocking::blocking,
     config::{Pressure, Signal},
-    node::Home,
+    node::NodeIdentity,
     runtime::{Container, RunState, Runtime, RuntimeError},
     spec::ContainerLabels,
     volumes::Volumes,
@@ -44,7 +44,7 @@ impl OnDisk {
 pub(super) type Running = BTreeMap<String, Vec<(ContainerLabels, Container)>>;
 
 /// The running containers of this node.
-pub(super) async fn running(identity: &Home, runtime: &dyn Runtime) -> Result<Running, RuntimeError> {
+pub(super) async fn running(identity: &NodeIdentity, runtime: &dyn Runtime) -> Result<Running, RuntimeError> {
     let labels = identity.labels();
     let mut by_pod: BTreeMap<String, Vec<_>> = BTreeMap::new();
     for container in runtime.containers(&labels).await? {

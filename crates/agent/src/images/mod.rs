@@ -28,7 +28,7 @@ use crate::{
 };
 
 /// How long a look-up is cached.
-const SEEN_FOR: Duration = Duration::from_secs(10);
+const CACHE_TTL: Duration = Duration::from_secs(10);
 
 type Pull = BoxFuture<'static, Result<(), RuntimeError>>;
 
@@ -70,12 +70,12 @@ impl Images {
     pub(crate) async fn get(&self, image: &str) -> Result<Option<ImageInfo>, RuntimeError> {
         let mut seen = self.seen.lock().await;
         if let Some((info, at)) = seen.get(image)
-            && at.elapsed() < SEEN_FOR
+            && at.elapsed() < CACHE_TTL
         {
             return Ok(Some(info.clone()));
         }
         let info = self.runtime.image(image).await?;
-        seen.retain(|_, (_, at)| at.elapsed() < SEEN_FOR);
+        seen.retain(|_, (_, at)| at.elapsed() < CACHE_TTL);
         if let Some(info) = &info {
             seen.insert(image.to_owned(), (info.clone(), Instant::now()));
         }

@@ -11,14 +11,14 @@ use tokio_stream::wrappers::UnixListenerStream;
 use crate::{
     alerts::AlertMonitor,
     config::{AgentConfig, local_socket},
-    node::{Home, Link, Outbox, Roster},
+    node::{Link, NodeIdentity, Outbox, Roster},
     streams::Streams,
 };
 
 /// The handles used by the local API.
 pub(crate) struct Handles {
     pub(crate) config: Arc<AgentConfig>,
-    pub(crate) identity: Arc<Home>,
+    pub(crate) identity: Arc<NodeIdentity>,
     pub(crate) outbox: Arc<Outbox>,
     pub(crate) link: Arc<Link>,
     pub(crate) roster: Arc<Roster>,
@@ -42,7 +42,7 @@ async fn serve_at(
     path: &Path,
 ) -> Result<(), Box<dyn std::error::Error + Send + Sync>> {
     let (listener, _file) = socket::bind(path)?;
-    let service = LocalServer::new(service::Door::new(Arc::clone(handles)));
+    let service = LocalServer::new(service::LocalService::new(Arc::clone(handles)));
     tonic::transport::Server::builder()
         .add_service(service)
         .serve_with_incoming(UnixListenerStream::new(listener))

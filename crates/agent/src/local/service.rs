@@ -16,11 +16,11 @@ use crate::{
 };
 
 /// Implements `skep.v1.Local`.
-pub(super) struct Door {
+pub(super) struct LocalService {
     handles: Arc<Handles>,
 }
 
-impl Door {
+impl LocalService {
     pub(super) fn new(handles: Arc<Handles>) -> Self {
         Self { handles }
     }
@@ -36,7 +36,7 @@ impl Door {
 }
 
 #[tonic::async_trait]
-impl Local for Door {
+impl Local for LocalService {
     type LogsStream = BoxStream<'static, Result<LogChunk, Status>>;
 
     async fn pods(&self, _: Request<LocalPodsRequest>) -> Result<Response<LocalPodsResponse>, Status> {

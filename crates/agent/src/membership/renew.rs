@@ -12,7 +12,7 @@ const BACKOFF_MIN: Duration = Duration::from_secs(2);
 const BACKOFF_MAX: Duration = Duration::from_secs(300);
 
 /// Spreads requests for certificates of a new CA over this time.
-const NEW_CA_WITHIN: Duration = Duration::from_secs(10);
+const NEW_CA_JITTER: Duration = Duration::from_secs(10);
 
 impl Membership {
     /// Renews the certificate in time; runs for ever.
@@ -21,7 +21,10 @@ impl Membership {
             self.due().await;
             let mut backoff = Backoff::new(BACKOFF_MIN, BACKOFF_MAX);
             while let Err(error) = self.renew().await {
-                tracing::warn!(error = &error as &dyn std::error::Error, "no new certificate yet");
+                tracing::warn!(
+                    error = &error as &dyn std::error::Error,
+                    "cannot renew the certificate"
+                );
                 tokio::time::sleep(backoff.next_jittered()).await;
             }
         }
@@ -61,7 +64,7 @@ impl Membership {
             () = self.clock.sleep_until(at) => {}
             () = self.renew.notified() => {
                 let part: f64 = rand::random();
-                tokio::time::sleep(NEW_CA_WITHIN.mul_f64(part)).await;
+                tokio::time::sleep(NEW_CA_JITTER.mul_f64(part)).await;
             }
         }
     }

@@ -12,7 +12,7 @@ use skep_network::{
 };
 use skep_proto::{NetworkFacts, NetworkSettings, Removal};
 
-use super::Keeper;
+use super::NetworkManager;
 
 /// The addresses of services where no server has said which.
 const SERVICES: Block = Block {
@@ -45,7 +45,7 @@ pub(super) fn settings(told: Option<&NetworkSettings>, block: &str) -> Settings 
     }
 }
 
-impl Keeper {
+impl NetworkManager {
     /// Takes in a message of a server.
     pub(super) fn learn(&mut self, message: NetworkFacts) {
         let handles = Arc::clone(&self.handles);
@@ -68,7 +68,7 @@ impl Keeper {
                     checkpoint.put_fact(&object);
                 }
                 Err(error) => {
-                    tracing::warn!(%error, "this agent cannot read what the network depends on; is the server newer?");
+                    tracing::warn!(%error, "cannot decode a network object; is the server newer?");
                 }
             }
         }
@@ -123,7 +123,7 @@ impl Keeper {
     }
 
     /// No server has told anything, as those of earlier releases: there is nothing but the node's own pods.
-    pub(super) fn go_without(&mut self) {
+    pub(super) fn use_default_settings(&mut self) {
         self.replan();
         let mut planner = self.handles.network.change();
         planner.begin_snapshot();

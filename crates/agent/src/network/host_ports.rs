@@ -26,7 +26,7 @@ const CONNECTIONS_MAX: usize = 1024;
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 
 /// A client that has sent nothing for so long has gone.
-const DATAGRAMS_WITHIN: Duration = Duration::from_secs(90);
+const UDP_IDLE_TIMEOUT: Duration = Duration::from_secs(90);
 const DATAGRAM_BYTES_MAX: usize = 64 * 1024;
 const DATAGRAMS_QUEUED: usize = 64;
 
@@ -178,7 +178,7 @@ async fn converse(
             answer = pod.recv(&mut buffer) => if let Ok(length) = answer {
                 drop(socket.send_to(&buffer[..length], client).await);
             },
-            () = tokio::time::sleep(DATAGRAMS_WITHIN) => return,
+            () = tokio::time::sleep(UDP_IDLE_TIMEOUT) => return,
         }
     }
 }

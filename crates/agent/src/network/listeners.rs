@@ -10,7 +10,7 @@ use skep_network::{
 use skep_proto::EventReport;
 use tokio::time::Instant;
 
-use super::{Network, alarm::Alarm, ingress::Ingress, keeper::Handles};
+use super::{Network, ingress::Ingress, manager::Handles, timer::Timer};
 use crate::{clock, config::AgentConfig, node::Outbox};
 
 /// How often the listeners are read while a Service wants a port of the node.
@@ -22,7 +22,7 @@ const REPORT_EVERY: Duration = Duration::from_secs(30 * 60);
 /// The last look at the machine's listeners.
 #[derive(Debug, Default)]
 pub(super) struct Listeners {
-    pub(super) alarm: Alarm,
+    pub(super) timer: Timer,
     wanted: Ports,
     looked: Option<Instant>,
     reported: BTreeSet<PortConflict>,
@@ -42,7 +42,7 @@ impl Listeners {
             }
         }
         if let Some(looked) = self.looked.filter(|_| !wanted.is_empty()) {
-            self.alarm.set(LOOK_EVERY.saturating_sub(looked.elapsed()));
+            self.timer.set(LOOK_EVERY.saturating_sub(looked.elapsed()));
         }
         self.wanted = wanted;
         self.report(&handles.config, &handles.outbox, &handles.network);
@@ -66,7 +66,7 @@ impl Listeners {
 
 /// The proxy for Ingresses is left out: servers decide between it and Services.
 fn set(network: &Network, ingress: &Ingress, mut listeners: Ports) {
-    let proxy = ingress.standing().unwrap_or_default();
+    let proxy = ingress.status().unwrap_or_default();
     for port in [proxy.http_port, proxy.https_port] {
         listeners.remove(&(number(Protocol::Tcp), u16::try_from(port).unwrap_or_default()));
     }

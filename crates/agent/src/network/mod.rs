@@ -1,9 +1,8 @@
 //! The pods' network: rules that follow the cluster's facts, and an interface for each pod.
 //!
-//! [`Keeper`] makes all changes of rules and routes, one after the other. Workers ask it to let a pod in, and connect the pod once
+//! [`NetworkManager`] makes all changes of rules and routes, one after the other. Workers ask it to let a pod in, and connect the pod once
 //! its rules stand; the gate, a program that containers begin with, holds their commands back until then.
 
-mod alarm;
 mod api_proxy;
 pub(crate) mod balancer;
 mod begun;
@@ -11,13 +10,14 @@ mod drain;
 mod feed;
 mod host_ports;
 pub(crate) mod ingress;
-mod keeper;
 mod listeners;
+mod manager;
 pub(crate) mod mesh;
 mod overlap;
 mod refusals;
 mod resolver;
 mod sweep;
+mod timer;
 
 use std::{
     collections::BTreeSet,
@@ -35,15 +35,15 @@ use tokio::sync::{Notify, mpsc, oneshot, watch};
 
 pub(crate) use self::{
     begun::has_begun,
-    keeper::{Handles, Keeper},
+    manager::{Handles, NetworkManager},
     refusals::Refusals,
     sweep::sweep_connections,
 };
 use self::{drain::Revisions, host_ports::HostPorts, mesh::Mesh, resolver::Names};
 use crate::{config::AgentConfig, error::with_causes, spec::service_links};
 
-/// Orders that wait for the keeper; who has one more waits as well.
-const ORDERS_MAX: usize = 64;
+/// The capacity of the manager's queue; senders wait while it is full.
+const COMMANDS_MAX: usize = 64;
 
 const DNS_PORT: i32 = 53;
 
@@ -56,7 +56,7 @@ pub(crate) struct Network {
     ports: HostPorts,
     names: Names,
     pub(crate) mesh: Mesh,
-    orders: mpsc::Sender<Order>,
+    commands: mpsc::Sender<Command>,
     /// Uids of pods that have gone and whose rules are to go.
     gone: Mutex<BTreeSet<String>>,
     is_gone: Notify,
@@ -76,8 +76,8 @@ pub(crate) struct Member {
 /// Whoever waits for the rules to be as they should.
 type Reply = oneshot::Sender<Result<(), String>>;
 
-/// What the keeper is to do.
-enum Order {
+/// What the manager is to do.
+enum Command {
     /// Heed what a server says.
     Learn(NetworkFacts),
     /// Go on with what was known when the agent ended.
@@ -98,34 +98,34 @@ enum Order {
     },
 }
 
-/// The keeper's end of the orders.
-pub(crate) struct Orders(mpsc::Receiver<Order>);
+/// The manager's end of the orders.
+pub(crate) struct Commands(mpsc::Receiver<Command>);
 
 impl Network {
-    /// The network, and the orders for its [`Keeper`].
-    pub(crate) fn new(config: &AgentConfig, dataplane: Arc<dyn Dataplane>) -> (Self, Orders) {
-        let (orders, receiver) = mpsc::channel(ORDERS_MAX);
+    /// The network, and the commands for its [`NetworkManager`].
+    pub(crate) fn new(config: &AgentConfig, dataplane: Arc<dyn Dataplane>) -> (Self, Commands) {
+        let (commands, receiver) = mpsc::channel(COMMANDS_MAX);
         let planner = Planner::new(&config.node_name, feed::settings(None, ""));
         let planner = Arc::new(RwLock::new(planner));
         let network = Self {
-            names: Names::new(&planner, orders.clone(), config.domain_servers.clone()),
+            names: Names::new(&planner, commands.clone(), config.domain_servers.clone()),
             mesh: Mesh::new(Arc::clone(&planner)),
             dataplane,
             planner,
             revisions: Revisions::default(),
             ports: HostPorts::default(),
-            orders,
+            commands,
             gone: Mutex::default(),
             is_gone: Notify::new(),
             is_touched: Notify::new(),
             rules_changed: Notify::new(),
         };
-        (network, Orders(receiver))
+        (network, Commands(receiver))
     }
 
-    /// Heeds what a server says. Waits while the keeper has much to do.
+    /// Heeds what a server says. Waits while the manager has much to do.
     pub(crate) async fn learn(&self, facts: NetworkFacts) {
-        self.order(Order::Learn(facts)).await;
+        self.command(Command::Learn(facts)).await;
     }
 
     /// All nodes that answer have the rules of this revision.
@@ -135,12 +135,12 @@ impl Network {
 
     /// Goes on with what was known when the agent ended.
     pub(crate) async fn remember(&self, facts: Vec<Object>, settings: Option<NetworkSettings>) {
-        self.order(Order::Remember(facts, settings)).await;
+        self.command(Command::Remember(facts, settings)).await;
     }
 
     /// Pods have addresses of this block from now on.
     pub(crate) async fn begin(&self, block: &str) {
-        self.order(Order::Begin(block.to_owned())).await;
+        self.command(Command::Begin(block.to_owned())).await;
     }
 
     /// Lets a pod with this address in, whose network namespace is that of this process: returns once its rules stand.
@@ -165,7 +165,7 @@ impl Network {
             pod: Arc::clone(pod),
         };
         let (reply, answer) = oneshot::channel();
-        self.order(Order::Admit(member.clone(), reply)).await;
+        self.command(Command::Admit(member.clone(), reply)).await;
         let admitted = answer.await;
         admitted.unwrap_or_else(|_| Err("the agent is ending".to_owned()))?;
         Ok(member)
@@ -174,7 +174,7 @@ impl Network {
     /// Connects a pod that was let in. Repeated, it changes nothing.
     ///
     /// # Errors
-    /// What the kernel says. The keeper tries again while the pod is there.
+    /// What the kernel says. The manager tries again while the pod is there.
     pub(crate) async fn connect(&self, member: &Member) -> Result<(), String> {
         self.names
             .end_before(&member.pod.metadata.uid, member.interface.pid);
@@ -189,7 +189,7 @@ impl Network {
             // Whoever waits for the process hears of its end from the engine.
             Err(skep_dataplane::Error::Gone(_)) => Ok(()),
             Err(error) => {
-                self.order(Order::Repair(member.clone())).await;
+                self.command(Command::Repair(member.clone())).await;
                 Err(format!("cannot connect the pod: {}", with_causes(&error)))
             }
         }
@@ -211,7 +211,7 @@ impl Network {
             // Its questions came in by the interface that is gone.
             self.names.end(&member.pod.metadata.uid);
             if let Err(error) = self.names.serve(member).await {
-                tracing::warn!(error, pod = %member.pod.metadata.key(), "a pod cannot look up names");
+                tracing::warn!(error, pod = %member.pod.metadata.key(), "cannot serve DNS for the pod");
             }
         }
         Ok(())
@@ -299,9 +299,9 @@ impl Network {
         std::mem::take(&mut self.gone.locked())
     }
 
-    /// The keeper lives as long as the agent: at its end nobody does anything.
-    async fn order(&self, order: Order) {
-        drop(self.orders.send(order).await);
+    /// The manager lives as long as the agent: at its end nobody does anything.
+    async fn command(&self, command: Command) {
+        drop(self.commands.send(command).await);
     }
 }
 

@@ -10,7 +10,7 @@ use crate::node::Events;
 pub(super) async fn report(events: &Events, network: &Network, node: &NodeNetwork) {
     let networks = match network.dataplane.networks().await {
         Ok(networks) => networks,
-        Err(error) => return tracing::warn!(%error, "overlapping networks go unnoticed"),
+        Err(error) => return tracing::warn!(%error, "cannot check for overlapping networks"),
     };
     for (interface, network) in networks {
         for (kind, range) in [("pod", node.cluster), ("service", node.services)] {

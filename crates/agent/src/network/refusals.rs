@@ -5,7 +5,7 @@ use std::{collections::BTreeMap, time::Duration};
 use tokio::time::Instant;
 
 /// The same is told again after this long, while it goes on.
-const AGAIN_AFTER: Duration = Duration::from_secs(60);
+const REPEAT_AFTER: Duration = Duration::from_secs(60);
 
 /// Different ones that are told within that time; a port scan has thousands.
 const TOLD_MAX: usize = 20;
@@ -17,7 +17,7 @@ pub(crate) struct Refusals(BTreeMap<String, Instant>);
 impl Refusals {
     /// True where this is to be told.
     pub(crate) fn is_news(&mut self, words: &str) -> bool {
-        self.0.retain(|_, told| told.elapsed() < AGAIN_AFTER);
+        self.0.retain(|_, told| told.elapsed() < REPEAT_AFTER);
         if self.0.len() >= TOLD_MAX || self.0.contains_key(words) {
             return false;
         }
@@ -36,7 +36,7 @@ mod tests {
         assert!(refusals.is_news("a to b") && !refusals.is_news("a to b"));
         let told = (0..100).filter(|port| refusals.is_news(&format!("a to b:{port}")));
         assert_eq!(told.count(), TOLD_MAX - 1);
-        tokio::time::sleep(AGAIN_AFTER).await;
+        tokio::time::sleep(REPEAT_AFTER).await;
         assert!(refusals.is_news("a to b"));
     }
 }

@@ -19,7 +19,7 @@ use skep_resolver::{Client, Cluster, DomainServers, Place, Resolver, Serving, Se
 use skep_sys::{Locked, RwLocked};
 use tokio::sync::{mpsc, oneshot};
 
-use super::{Member, Order};
+use super::{Command, Member};
 use crate::{blocking::blocking, error::with_causes};
 
 /// The interface of programs on the node's own network.
@@ -41,19 +41,19 @@ pub(super) struct Names {
 /// What the cluster answers.
 struct Known {
     planner: Arc<RwLock<Planner>>,
-    orders: mpsc::Sender<Order>,
+    commands: mpsc::Sender<Command>,
 }
 
 impl Names {
     pub(super) fn new(
         planner: &Arc<RwLock<Planner>>,
-        orders: mpsc::Sender<Order>,
+        commands: mpsc::Sender<Command>,
         domains: Vec<DomainServers>,
     ) -> Self {
         Self {
             cluster: Arc::new(Known {
                 planner: Arc::clone(planner),
-                orders,
+                commands,
             }),
             domains,
             resolver: Mutex::default(),
@@ -197,14 +197,14 @@ impl Cluster for Known {
             return;
         }
         let (reply, done) = oneshot::channel();
-        let learned = Order::Resolved {
+        let learned = Command::Resolved {
             uid: client.uid.clone(),
             name: name.to_owned(),
             addresses: addresses.to_vec(),
             keep,
             reply,
         };
-        if self.orders.send(learned).await.is_ok() {
+        if self.commands.send(learned).await.is_ok() {
             // Where the rules cannot be changed, the connection is refused, and the node says why.
             drop(done.await);
         }

@@ -32,7 +32,7 @@ pub(crate) async fn sweep_connections(network: Arc<Network>) {
             .await
         {
             let error = &error as &dyn std::error::Error;
-            tracing::warn!(error, "connections that should end may go on");
+            tracing::warn!(error, "cannot delete stale conntrack entries");
         }
     }
 }
@@ -49,7 +49,7 @@ fn stale(planner: &Arc<RwLock<Planner>>) -> Vec<Stale> {
     ]
 }
 
-/// Locks for one connection at a time, so the keeper may replace the planner in between. An empty one ends nothing.
+/// Locks for one connection at a time, so the manager may replace the planner in between. An empty one ends nothing.
 fn fails(planner: &RwLock<Planner>, check: impl FnOnce(&Planner) -> bool) -> bool {
     let planner = planner.read_locked();
     planner.facts().is_complete() && !check(&planner)

@@ -19,7 +19,7 @@ mod roster;
 pub(crate) use events::{Events, Note};
 pub(crate) use facts::MachineFacts;
 pub(crate) use health::{NodeHealth, Pressures};
-pub(crate) use identity::Home;
+pub(crate) use identity::NodeIdentity;
 pub(crate) use inventory::Inventory;
 pub(crate) use ipam::Ipam;
 pub(crate) use link::{Connection, Link};

@@ -8,13 +8,13 @@ use std::{
 use skep_sys::Locked;
 use tokio::sync::Notify;
 
-use super::{Home, Ipam, Machine, NodeHealth};
+use super::{Ipam, Machine, NodeHealth, NodeIdentity};
 use crate::config::AgentConfig;
 
 /// The node's addresses for pods, and their bridge.
 pub(crate) struct PodAddresses {
     config: Arc<AgentConfig>,
-    identity: Arc<Home>,
+    identity: Arc<NodeIdentity>,
     machine: Arc<Machine>,
     health: Arc<NodeHealth>,
     net: Mutex<Net>,
@@ -51,7 +51,7 @@ pub(crate) enum Bridge {
 impl PodAddresses {
     pub(crate) fn new(
         config: Arc<AgentConfig>,
-        identity: Arc<Home>,
+        identity: Arc<NodeIdentity>,
         machine: Arc<Machine>,
         health: Arc<NodeHealth>,
     ) -> Self {

@@ -167,7 +167,7 @@ fn node_of(labels: &BTreeMap<String, String>) -> (String, String) {
     )
 }
 
-/// Whose network the pods of a data folder have in the kernel; see [`crate::node::Home::owner`].
+/// Whose network the pods of a data folder have in the kernel; see [`crate::node::NodeIdentity::owner`].
 pub(super) fn owners(data_dir: &Path, containers: &[Container]) -> BTreeSet<String> {
     let records = [data_dir.join("node.json"), data_dir.join("agent/node.json")];
     let recorded = records.iter().flat_map(|record| nodes(record));

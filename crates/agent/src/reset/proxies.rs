@@ -11,7 +11,7 @@ use tokio::time::{Instant, sleep};
 use crate::network::ingress::socket;
 
 /// The deadline for killed processes to disappear.
-const GONE_WITHIN: Duration = Duration::from_secs(5);
+const EXIT_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The ids of the processes, also of those that another one has replaced and that have connections still.
 pub(super) fn running(data_dir: &Path) -> Vec<i32> {
@@ -43,7 +43,7 @@ pub(super) async fn end(data_dir: &Path) -> Result<(), Vec<String>> {
         if left.is_empty() {
             return Ok(());
         }
-        if begin.elapsed() > GONE_WITHIN {
+        if begin.elapsed() > EXIT_TIMEOUT {
             let left = left
                 .iter()
                 .map(|id| format!("the proxy for Ingresses is left: process {id}"));

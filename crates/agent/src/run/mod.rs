@@ -20,16 +20,16 @@ use crate::{
     error::AgentError,
     lock::Lock,
     membership::Membership,
-    node::{Bridge, Home},
+    node::{Bridge, NodeIdentity},
     runtime::Runtime,
     storage,
 };
 
 /// Timeout for the tasks to end; containers do not depend on it.
-const END_WITHIN: Duration = Duration::from_secs(5);
+const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Timeout for the final cleanup.
-const LAST_WORDS: Duration = Duration::from_secs(5);
+const CLEANUP_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Runs an agent on an engine until `shutdown` is cancelled.
 pub(crate) async fn run(
@@ -49,11 +49,12 @@ pub(crate) async fn run(
     }
     let place = checkpoint::Place::new(&config.data_dir, &config.checkpoint_check);
     let (disk, saved) = open_checkpoint(place.clone()).await;
-    let identity =
-        Home::open(&config.data_dir, &config.node_name, &saved).map_err(|source| AgentError::DataDir {
+    let identity = NodeIdentity::open(&config.data_dir, &config.node_name, &saved).map_err(|source| {
+        AgentError::DataDir {
             path: config.data_dir.clone(),
             source,
-        })?;
+        }
+    })?;
     let stop_writing = CancellationToken::new();
     let mut tasks = Tasks::new();
     let outside = (runtime, dataplane);
@@ -76,8 +77,8 @@ pub(crate) async fn run(
         while tasks.join_next().await.is_some() {}
         storage::resume_paused(&parts.storage).await;
     };
-    if tokio::time::timeout(END_WITHIN, ends).await.is_err() {
-        tracing::warn!("the agent's parts take long to end");
+    if tokio::time::timeout(SHUTDOWN_TIMEOUT, ends).await.is_err() {
+        tracing::warn!("timed out waiting for the agent's tasks to end");
     }
     match ended {
         Ok(()) => {
@@ -106,7 +107,7 @@ async fn remove_unused_network(parts: &Parts) {
         Bridge::Untried | Bridge::Failed(_) => false,
         Bridge::Ready => parts.addresses.borrowed_network().is_none(),
         // The proxy for Ingresses goes on, and reaches the pods of other nodes.
-        Bridge::Replaced | Bridge::ReplacementFailed(_) => parts.ingress.standing().is_none(),
+        Bridge::Replaced | Bridge::ReplacementFailed(_) => parts.ingress.status().is_none(),
     };
     if !is_there {
         return;
@@ -124,7 +125,7 @@ async fn remove_unused_network(parts: &Parts) {
         let removed = parts.runtime.remove_network(&parts.addresses.bridge_name()).await;
         removed.map_err(|error| error.to_string())
     };
-    if let Ok(Err(error)) = tokio::time::timeout(LAST_WORDS, remove).await {
+    if let Ok(Err(error)) = tokio::time::timeout(CLEANUP_TIMEOUT, remove).await {
         tracing::warn!(error, "cannot remove the pods' network, which no pod uses");
     }
 }

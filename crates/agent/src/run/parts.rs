@@ -25,8 +25,10 @@ use crate::{
     images::Images,
     local,
     membership::Membership,
-    network::{Network, Orders, ingress::Ingress},
-    node::{Events, Home, Inventory, Link, Machine, NodeHealth, Objects, Outbox, PodAddresses, Roster},
+    network::{Commands, Network, ingress::Ingress},
+    node::{
+        Events, Inventory, Link, Machine, NodeHealth, NodeIdentity, Objects, Outbox, PodAddresses, Roster,
+    },
     pods::{
         manager,
         probe::Prober,
@@ -52,7 +54,7 @@ pub(super) use handles;
 /// The parts that several tasks use. They outlive all tasks, so no task sees one of their channels close.
 pub(super) struct Parts {
     pub(super) config: Arc<AgentConfig>,
-    pub(super) identity: Arc<Home>,
+    pub(super) identity: Arc<NodeIdentity>,
     pub(super) health: Arc<NodeHealth>,
     pub(super) machine: Arc<Machine>,
     pub(super) addresses: Arc<PodAddresses>,
@@ -82,16 +84,16 @@ impl Parts {
     /// The parts, and the queue of the network manager's commands.
     pub(super) async fn new(
         config: AgentConfig,
-        identity: Home,
+        identity: NodeIdentity,
         runtime: Arc<dyn Runtime>,
         dataplane: Arc<dyn Dataplane>,
         membership: Option<&Membership>,
         prober: Prober,
-    ) -> Result<(Self, Orders), AgentError> {
+    ) -> Result<(Self, Commands), AgentError> {
         let (config, identity) = (Arc::new(config), Arc::new(identity));
         let machine = Arc::new(machine(&config, membership));
         let gate = install_gate(&config).await?;
-        let (network, orders) = Network::new(&config, dataplane);
+        let (network, commands) = Network::new(&config, dataplane);
         let cpu_policy = CpuPolicy::of(&config).map_err(AgentError::Config)?;
         let devices = Devices::new(&config.devices, config.gpus.clone(), cpu_policy);
         let store = skep_registry::Store::new(config.data_dir.join("images"));
@@ -137,7 +139,7 @@ impl Parts {
             exchange,
             gate,
         };
-        Ok((parts, orders))
+        Ok((parts, commands))
     }
 
     pub(super) fn leftovers(&self) -> Arc<Leftovers> {

@@ -21,8 +21,8 @@ use crate::{
     images::{exchange, gc, registry},
     local,
     membership::Membership,
-    network::{self, Keeper, Orders, balancer, ingress, mesh, sweep_connections},
-    node::Home,
+    network::{self, Commands, NetworkManager, balancer, ingress, mesh, sweep_connections},
+    node::NodeIdentity,
     pods::{manager::Manager, probe::Prober},
     runtime::Runtime,
     session::Session,
@@ -30,7 +30,7 @@ use crate::{
 };
 
 /// Timeout for the engine's first answer.
-const FIRST_LOOK: Duration = Duration::from_secs(2);
+const ENGINE_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The running tasks; each ends with its name.
 pub(super) type Tasks = JoinSet<&'static str>;
@@ -39,14 +39,14 @@ pub(super) type Tasks = JoinSet<&'static str>;
 pub(super) async fn start(
     tasks: &mut Tasks,
     config: AgentConfig,
-    identity: Home,
+    identity: NodeIdentity,
     (runtime, dataplane): (Arc<dyn Runtime>, Arc<dyn Dataplane>),
     membership: Option<Arc<Membership>>,
     saved: Saved,
 ) -> Result<Parts, AgentError> {
     let endpoint = usage::listen(config.metrics_listen).await?;
     let (prober, probes) = Prober::new();
-    let (parts, orders) = Parts::new(
+    let (parts, commands) = Parts::new(
         config,
         identity,
         runtime,
@@ -59,7 +59,7 @@ pub(super) async fn start(
         parts.identity.stay_in_cluster();
     }
     let (engine_watch, device_watch) = (parts.engine_watch(), parts.device_watch());
-    let first = first_look(&engine_watch).await;
+    let first = initial_engine_state(&engine_watch).await;
     if let Some(info) = &first.info {
         find_gpus(&device_watch, info).await;
     }
@@ -89,7 +89,7 @@ pub(super) async fn start(
     let attached = exchange::attach(config, machine, link, exchange, membership.as_deref());
     spawn(tasks, "image exchange", attached);
     if config.connects_pods() {
-        parts.spawn_network(tasks, orders, membership.clone());
+        parts.spawn_network(tasks, commands, membership.clone());
     }
     spawn(tasks, "session", session.run());
     spawn(tasks, "manager", manager.run(assignments, engine_news, evictions));
@@ -108,8 +108,8 @@ pub(super) async fn start(
         "device watch",
         devices::watch(device_watch, engine.clone()),
     );
-    spawn(tasks, "storage", storage::keep(parts.storage.clone()));
-    let pinned = pinning::keep(
+    spawn(tasks, "storage", storage::reconcile(parts.storage.clone()));
+    let pinned = pinning::run(
         parts.identity.clone(),
         parts.runtime.clone(),
         parts.devices.clone(),
@@ -136,17 +136,17 @@ pub(super) async fn start(
 }
 
 impl Parts {
-    fn spawn_network(&self, tasks: &mut Tasks, orders: Orders, membership: Option<Arc<Membership>>) {
+    fn spawn_network(&self, tasks: &mut Tasks, commands: Commands, membership: Option<Arc<Membership>>) {
         let handles = handles!(self => network::Handles {
             config, identity, machine, addresses, events, outbox, link, checkpoint, network, ingress;
             leftovers: self.leftovers(),
         });
-        spawn(tasks, "network", Keeper::new(handles, orders).run());
+        spawn(tasks, "network", NetworkManager::new(handles, commands).run());
         spawn(tasks, "connection sweep", sweep_connections(self.network.clone()));
         if let Some(config) = self.config.ingress.clone() {
             let handles =
                 handles!(self => ingress::Handles { config, health, events, outbox, network, ingress });
-            spawn(tasks, "ingress", ingress::keep(handles, config));
+            spawn(tasks, "ingress", ingress::supervise(handles, config));
         }
         let handles =
             handles!(self => balancer::Handles { config, machine, addresses, outbox, link, network });
@@ -178,7 +178,7 @@ fn spawn(tasks: &mut Tasks, name: &'static str, task: impl Future<Output = ()> +
 /// Follows the engine once the cluster's id, and with it the labels of this node's containers, is known.
 async fn follow(
     engine: Arc<EngineWatch>,
-    news: mpsc::Sender<engine::EngineNews>,
+    news: mpsc::Sender<engine::EngineUpdate>,
     state: watch::Sender<EngineState>,
 ) {
     engine.identity.cluster_known().await;
@@ -186,8 +186,8 @@ async fn follow(
 }
 
 /// Whether the engine answers, before anything else is known.
-async fn first_look(engine: &EngineWatch) -> EngineState {
-    match tokio::time::timeout(FIRST_LOOK, engine::find(engine)).await {
+async fn initial_engine_state(engine: &EngineWatch) -> EngineState {
+    match tokio::time::timeout(ENGINE_TIMEOUT, engine::find(engine)).await {
         Ok(Ok(info)) => EngineState {
             info: Some(info),
             away: None,

@@ -18,7 +18,7 @@ use tonic::Streaming;
 use super::{
     TunnelHandles,
     connect::{DialError, Dialer, node_client},
-    pace::Pace,
+    reconnect::Reconnect,
     tunnel::Tunnels,
 };
 use crate::{
@@ -29,7 +29,7 @@ use crate::{
     error::{AgentError, with_causes},
     membership::Membership,
     network::Network,
-    node::{Home, Link, NodeHealth, Outbox, link::Answer},
+    node::{Link, NodeHealth, NodeIdentity, Outbox, link::Answer},
     status::{self, MachineMonitor},
 };
 
@@ -48,7 +48,7 @@ const NODE_TIMEOUT: Duration = Duration::from_secs(2);
 /// The handles used by the session.
 pub(crate) struct Handles {
     pub(crate) config: Arc<AgentConfig>,
-    pub(crate) identity: Arc<Home>,
+    pub(crate) identity: Arc<NodeIdentity>,
     pub(crate) health: Arc<NodeHealth>,
     pub(crate) outbox: Arc<Outbox>,
     pub(crate) link: Arc<Link>,
@@ -68,7 +68,7 @@ pub(crate) struct Session {
     /// The Node as the agent would register it.
     node: watch::Receiver<Struct>,
     /// Since when the present session stands.
-    stood_since: Option<Instant>,
+    connected_since: Option<Instant>,
     /// Why each server did not do, as it was told of last.
     told: BTreeMap<String, String>,
 }
@@ -123,25 +123,25 @@ impl Session {
             membership,
             assignments,
             node,
-            stood_since: None,
+            connected_since: None,
             told: BTreeMap::new(),
         })
     }
 
     /// Runs for ever.
     pub(crate) async fn run(mut self) {
-        let mut pace = Pace::default();
+        let mut reconnect = Reconnect::default();
         loop {
             let error = match self.once().await {
                 Ok(()) => return,
                 Err(error) => error,
             };
-            pace.stood(self.stood_since.take().map(|since| since.elapsed()));
+            reconnect.ended(self.connected_since.take().map(|since| since.elapsed()));
             let (server, why) = (self.dialer.target(), with_causes(&error));
             self.handles.link.down(clock::now(), &why, answer(&error));
-            let pause = pace.failed(self.dialer.targets());
+            let pause = reconnect.failed(self.dialer.targets());
             let is_news = self.told.insert(server.clone(), why.clone()) != Some(why);
-            if is_news || pace.is_worth_telling() {
+            if is_news || reconnect.should_log() {
                 tracing::warn!(
                     error = &error as &dyn std::error::Error,
                     server,
@@ -182,11 +182,11 @@ impl Session {
         let (heartbeat, beats) = watch::channel(self.welcome(&mut down).await?);
         self.handles.outbox.restart();
         self.handles.link.up(&server, connection);
-        self.stood_since = Some(Instant::now());
+        self.connected_since = Some(Instant::now());
         tracing::info!(
             cluster = self.handles.identity.cluster(),
             server,
-            "session with the server stands"
+            "session with the server established"
         );
         let mut writer = Writer {
             outbox: Arc::clone(&self.handles.outbox),
@@ -233,12 +233,12 @@ impl Session {
         let why = joined.as_ref().err().map(ToString::to_string);
         self.handles.health.bar(OTHER_CLUSTER, why.as_deref());
         joined?;
-        self.heed(&welcome);
+        self.apply_welcome(&welcome);
         Ok(heartbeat_of(&welcome))
     }
 
     /// Keeps what the server tells of itself and the others.
-    fn heed(&self, welcome: &Welcome) {
+    fn apply_welcome(&self, welcome: &Welcome) {
         self.handles.link.set_ca_bundle(&welcome.ca_bundle_pem);
         self.handles.alerts.configure(welcome.alerts.as_ref());
         let Some(membership) = &self.membership else {
@@ -276,7 +276,7 @@ impl Session {
                 Some(Down::OpenTunnel(open)) => tunnels.open(open),
                 Some(Down::TellAgain(_)) => self.handles.outbox.tell_pods_again(),
                 Some(Down::Welcome(welcome)) => {
-                    self.heed(&welcome);
+                    self.apply_welcome(&welcome);
                     heartbeat.send_replace(heartbeat_of(&welcome));
                 }
                 Some(Down::Network(facts)) => self.handles.network.learn(facts).await,

@@ -28,7 +28,7 @@ const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// A server whose machine is gone is noticed after these two, and another one dialled.
 const PING_EVERY: Duration = Duration::from_secs(10);
-const PONG_WITHIN: Duration = Duration::from_secs(5);
+const PING_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// A snapshot of a full node with large config maps is far from this.
 const MESSAGE_BYTES_MAX: usize = 64 << 20;
@@ -171,7 +171,7 @@ impl Dialer {
                 let endpoint = endpoint
                     .initial_connection_window_size(CONNECTION_WINDOW_BYTES)
                     .http2_keep_alive_interval(PING_EVERY)
-                    .keep_alive_timeout(PONG_WITHIN);
+                    .keep_alive_timeout(PING_TIMEOUT);
                 let connector = connector.clone();
                 let connector =
                     tower::service_fn(move |uri| recorder.clone().connect_tls(connector.clone(), uri));
@@ -196,7 +196,7 @@ fn endpoint(uri: &str) -> Result<Endpoint, AgentError> {
         .connect_timeout(CONNECT_TIMEOUT)
         .initial_connection_window_size(CONNECTION_WINDOW_BYTES)
         .http2_keep_alive_interval(PING_EVERY)
-        .keep_alive_timeout(PONG_WITHIN))
+        .keep_alive_timeout(PING_TIMEOUT))
 }
 
 fn bearer(token: &str) -> Result<Bearer, AgentError> {

@@ -7,9 +7,9 @@ mod connect;
 mod copy;
 mod exec;
 mod logs;
-mod pace;
 mod ping;
 mod port_forward;
+mod reconnect;
 mod tunnel;
 mod volume;
 

@@ -11,7 +11,7 @@ use crate::{
 };
 
 /// A shorter outage of the engine is not reported.
-pub(super) const ENGINE_PATIENCE: Duration = Duration::from_secs(3);
+pub(super) const ENGINE_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// The conditions in Kubernetes' order; the caller sets the transition times.
 pub(super) fn conditions(
@@ -72,7 +72,7 @@ fn readiness(
     now: Time,
 ) -> (bool, &'static str, String) {
     match (&engine.away, &engine.info) {
-        (Some((since, why)), known) if known.is_none() || now.since(*since) >= ENGINE_PATIENCE => (
+        (Some((since, why)), known) if known.is_none() || now.since(*since) >= ENGINE_TIMEOUT => (
             false,
             "EngineUnavailable",
             format!("the container engine does not answer: {why}"),

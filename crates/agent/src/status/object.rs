@@ -26,7 +26,7 @@ pub(super) struct NodeView<'a> {
     pub(super) config: &'a AgentConfig,
     pub(super) devices: &'a Devices,
     pub(super) facts: &'a MachineFacts,
-    /// See [`Shared::host_ip`]. Without one, a machine without an uplink could publish no load balancer or Ingress.
+    /// See [`crate::node::PodAddresses::host_ip`]. Without one, a machine without an uplink could publish no load balancer or Ingress.
     pub(super) host_ip: String,
     /// The reason for which no pods are started although machine and engine are healthy.
     pub(super) barred: Option<(&'static str, String)>,
@@ -55,7 +55,7 @@ pub(crate) fn hello(handles: &Handles, engine: &EngineState) -> Struct {
         pressures: &pressures,
         trouble: None,
         images: &[],
-        ingress: handles.ingress.standing(),
+        ingress: handles.ingress.status(),
         announced: Vec::new(),
         before: &[],
     };
@@ -155,12 +155,13 @@ fn addresses(NodeView { facts, host_ip, .. }: &NodeView<'_>) -> Vec<NodeAddress>
         (NodeAddressType::InternalIP, &address),
         (NodeAddressType::Hostname, &facts.host_name),
     ];
-    let told = all.into_iter().filter(|(_, address)| !address.is_empty());
-    told.map(|(r#type, address)| NodeAddress {
-        r#type,
-        address: address.clone(),
-    })
-    .collect()
+    let reported = all.into_iter().filter(|(_, address)| !address.is_empty());
+    reported
+        .map(|(r#type, address)| NodeAddress {
+            r#type,
+            address: address.clone(),
+        })
+        .collect()
 }
 
 fn images(images: &[ImageInfo]) -> Vec<ContainerImage> {
@@ -170,9 +171,9 @@ fn images(images: &[ImageInfo]) -> Vec<ContainerImage> {
             .cmp(&a.size_bytes)
             .then_with(|| a.names.cmp(&b.names))
     });
-    let told = images.into_iter().take(IMAGES_MAX).map(|image| ContainerImage {
+    let reported = images.into_iter().take(IMAGES_MAX).map(|image| ContainerImage {
         names: image.names.iter().take(IMAGE_NAMES_MAX).cloned().collect(),
         size_bytes: i64::try_from(image.size_bytes).unwrap_or(i64::MAX),
     });
-    told.collect()
+    reported.collect()
 }

@@ -13,7 +13,7 @@ use tokio::{
 
 use super::{
     MachineMonitor,
-    conditions::ENGINE_PATIENCE,
+    conditions::ENGINE_TIMEOUT,
     object::{NodeView, node},
 };
 use crate::{
@@ -28,7 +28,7 @@ use crate::{
 };
 
 const MEASURED_EVERY: Duration = Duration::from_secs(10);
-const TOLD_EVERY: Duration = Duration::from_secs(300);
+const REPORT_EVERY: Duration = Duration::from_secs(300);
 const IMAGES_EVERY: Duration = Duration::from_secs(300);
 
 /// The handles used by the node's status report.
@@ -52,7 +52,7 @@ struct Reporter {
     images: Vec<ImageInfo>,
     /// The time of the last list of images, and the change counter at that time.
     listed: Option<(Instant, u64)>,
-    told: Option<(Instant, Node)>,
+    reported: Option<(Instant, Node)>,
 }
 
 /// Runs for ever. `hello` has the Node for registration.
@@ -70,10 +70,10 @@ pub(crate) async fn report(
         hello,
         images: Vec::new(),
         listed: None,
-        told: None,
+        reported: None,
     };
     loop {
-        reporter.tell().await;
+        reporter.report().await;
         let away = engine.borrow().away.is_some();
         tokio::select! {
                    _ = tick.tick() => {
@@ -82,13 +82,13 @@ pub(crate) async fn report(
                    () = handles.health.changed.notified() => {}
                    changed = engine.changed() => if changed.is_err() { return },
                    // Reports again when the engine's outage has lasted long enough to matter.
-                   () = tokio::time::sleep(ENGINE_PATIENCE), if away => {}
+                   () = tokio::time::sleep(ENGINE_TIMEOUT), if away => {}
                }
     }
 }
 
 impl Reporter {
-    async fn tell(&mut self) {
+    async fn report(&mut self) {
         let engine = self.engine.borrow().clone();
         if engine.away.is_none() && engine.info.is_some() {
             self.list_images().await;
@@ -98,7 +98,7 @@ impl Reporter {
         let bridge = self.handles.addresses.bridge();
         let trouble = self.handles.health.trouble();
         let before: &[NodeCondition] = self
-            .told
+            .reported
             .as_ref()
             .map_or(&[], |(_, node)| &node.status.conditions);
         let view = NodeView {
@@ -112,20 +112,20 @@ impl Reporter {
             pressures: &pressures,
             trouble: trouble.as_deref(),
             images: &self.images,
-            ingress: self.handles.ingress.standing(),
+            ingress: self.handles.ingress.status(),
             announced: self.handles.addresses.announced(),
             before,
         };
         let node = node(&view, clock::now());
         let is_due = self
-            .told
+            .reported
             .as_ref()
-            .is_none_or(|(at, told)| at.elapsed() >= TOLD_EVERY || differs(told, &node));
+            .is_none_or(|(at, reported)| at.elapsed() >= REPORT_EVERY || differs(reported, &node));
         if is_due {
             let document = convert::to_struct(&node.clone().into());
             self.hello.send_replace(document.clone());
             self.handles.outbox.node(document);
-            self.told = Some((Instant::now(), node));
+            self.reported = Some((Instant::now(), node));
         }
     }
 

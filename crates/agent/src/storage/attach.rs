@@ -31,7 +31,7 @@ use crate::{
 };
 
 /// Provisioning is a pod's ordinary wait, and no failure until it has taken this long.
-const PROVISIONED_WITHIN: Duration = Duration::from_secs(10);
+const PROVISION_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The persistent volumes of a pod by name. None is copied while this lives.
 #[derive(Debug, Default)]
@@ -179,7 +179,7 @@ async fn attach_one(storage: &Arc<Storage>, pod: &Arc<Pod>, source: &Volume) -> 
         if let Backend::Folder(folder) = &backend
             && volume.provided_size() < volume.size()
         {
-            // The moment for a file system that cannot grow while mounted; the keeper reports failures.
+            // The moment for a file system that cannot grow while mounted; the reconciler reports failures.
             drop(folder.resize(size_bytes(&volume)));
         }
         bind(
@@ -261,7 +261,7 @@ async fn bound(
         (volume.belongs_to(&claim.metadata) && volume.is_usable()).then_some((claim, volume))
     };
     let mut news = storage.assigned.subscribe();
-    let _ = tokio::time::timeout(PROVISIONED_WITHIN, news.wait_for(|_| find().is_some())).await;
+    let _ = tokio::time::timeout(PROVISION_TIMEOUT, news.wait_for(|_| find().is_some())).await;
     find().ok_or_else(|| {
         let claim = storage.objects.claim(key);
         let why = claim.as_ref().map_or("it does not exist", |claim| {

@@ -9,13 +9,13 @@ mod backend;
 mod error;
 mod folder;
 mod fs_group;
-mod keeper;
 mod loop_file;
 mod manage;
 mod mounts;
 mod pause;
 mod program;
 mod quota;
+mod reconciler;
 mod strays;
 mod transfer;
 mod users;
@@ -40,9 +40,9 @@ use crate::{
 pub(crate) use self::{
     attach::{Held, attach, complete, hold},
     error::StorageError,
-    keeper::keep,
     mounts::clear as clear_mounts,
     pause::resume_paused,
+    reconciler::reconcile,
     strays::report_strays,
     transfer::{back_up, restore, usage},
 };
@@ -52,7 +52,7 @@ pub(crate) const FOLDER: &str = "volumes";
 
 type Result<T> = std::result::Result<T, StorageError>;
 
-/// State shared by everything that works on persistent volumes.
+/// The node's persistent volumes: their assignments and locks, and the handles used to manage them.
 pub(crate) struct Storage {
     /// The volumes as a server has last sent them; the checkpoint's are never acted on.
     assigned: watch::Sender<Vec<Arc<PersistentVolume>>>,

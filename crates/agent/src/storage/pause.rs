@@ -107,7 +107,7 @@ fn record_event(storage: &Storage, writers: &[Container], reason: &'static str, 
 /// Resumes the containers of a copy that was interrupted.
 pub(crate) async fn resume_paused(storage: &Storage) {
     if let Err(error) = resume_recorded(storage).await {
-        tracing::debug!(%error, "a container was not paused any more");
+        tracing::debug!(%error, "cannot resume a paused container");
     }
 }
 
@@ -120,7 +120,7 @@ async fn resume_recorded(storage: &Storage) -> Result<()> {
     for id in ids.lines() {
         loop {
             match engine(storage)?.resume(id).await {
-                Err(RuntimeError::Unavailable(_)) => tokio::time::sleep(super::keeper::RETRY_MIN).await,
+                Err(RuntimeError::Unavailable(_)) => tokio::time::sleep(super::reconciler::RETRY_MIN).await,
                 resumed => {
                     all = all.and(resumed);
                     break;

@@ -4,7 +4,7 @@ mod agent_tests;
 mod cluster;
 mod device_tests;
 mod eviction_tests;
-mod home_tests;
+mod identity_tests;
 mod ingress_tests;
 mod limit_tests;
 mod membership_tests;

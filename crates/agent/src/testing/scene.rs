@@ -58,7 +58,7 @@ impl Agent {
 
     /// The error with which it ended by itself.
     pub(super) async fn error(self) -> AgentError {
-        let ended = tokio::time::timeout(super::server::PATIENCE, self.task).await;
+        let ended = tokio::time::timeout(super::server::WAIT_TIMEOUT, self.task).await;
         ended.expect("the agent ends").unwrap().unwrap_err()
     }
 }
@@ -137,7 +137,7 @@ pub(super) async fn until(what: &str, holds: impl Fn() -> bool) {
             tokio::time::sleep(Duration::from_millis(5)).await;
         }
     };
-    tokio::time::timeout(super::server::PATIENCE, waited)
+    tokio::time::timeout(super::server::WAIT_TIMEOUT, waited)
         .await
         .unwrap_or_else(|_| panic!("it never came that {what}"));
 }

@@ -32,7 +32,7 @@ use tonic::{Request, Response, Status, Streaming, service::Routes};
 use super::FakeCluster;
 
 /// Timeout for every condition.
-pub(crate) const PATIENCE: Duration = Duration::from_secs(20);
+pub(crate) const WAIT_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// The default cluster id.
 const CLUSTER: &str = "test-cluster";
@@ -161,7 +161,7 @@ impl FakeServer {
     /// Waits until the reports satisfy a condition.
     pub(crate) async fn until(&self, what: &str, wanted: impl Fn(&Told) -> bool) -> Told {
         let mut told = self.door.told.subscribe();
-        let found = tokio::time::timeout(PATIENCE, told.wait_for(|told| wanted(told))).await;
+        let found = tokio::time::timeout(WAIT_TIMEOUT, told.wait_for(|told| wanted(told))).await;
         match found {
             Ok(found) => found.unwrap().clone(),
             Err(_) => panic!("it never came that {what}: {:#?}", self.door.told.borrow()),
@@ -221,7 +221,7 @@ impl FakeServer {
     pub(crate) async fn tunnel(&self, open: OpenTunnel) -> Ends {
         self.send(Down::OpenTunnel(open)).await;
         let mut opened = self.door.opened.lock().await;
-        tokio::time::timeout(PATIENCE, opened.recv())
+        tokio::time::timeout(WAIT_TIMEOUT, opened.recv())
             .await
             .expect("a tunnel")
             .unwrap()

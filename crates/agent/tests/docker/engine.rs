@@ -16,7 +16,7 @@ use skep_agent::runtime::{
 };
 
 const LABEL: &str = "skep.io/agent-test";
-const PATIENCE: Duration = Duration::from_secs(30);
+const WAIT_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// A Docker engine, and everything that this test creates on it.
 pub(crate) struct Engine {
@@ -218,7 +218,7 @@ impl Drop for Engine {
             for id in networks.split_whitespace() {
                 docker(&["network", "rm", id]);
             }
-            if (containers.is_empty() && networks.is_empty()) || begin.elapsed() > PATIENCE {
+            if (containers.is_empty() && networks.is_empty()) || begin.elapsed() > WAIT_TIMEOUT {
                 break;
             }
         }
@@ -245,7 +245,7 @@ pub(crate) async fn until<T, F: Future<Output = Option<T>>>(
             tokio::time::sleep(Duration::from_millis(20)).await;
         }
     };
-    tokio::time::timeout(PATIENCE, holds)
+    tokio::time::timeout(WAIT_TIMEOUT, holds)
         .await
         .unwrap_or_else(|_| panic!("waited too long until {what}"))
 }

@@ -24,7 +24,7 @@ const SERVER_TIMEOUT: Duration = Duration::from_secs(15);
 /// Sweeps only if something may have become garbage, or the disk is full.
 #[derive(Default)]
 pub(super) struct Sweeper {
-    /// `Shared::image_changes` at the last sweep that left no garbage.
+    /// `Images::changes` at the last sweep that left no garbage.
     clean_at: Option<u64>,
 }
 

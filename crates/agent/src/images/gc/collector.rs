@@ -131,9 +131,9 @@ impl Collector {
                 Ok(()) => {
                     let size = ours.iter().find(|image| image.id == id);
                     won += size.map_or(0, |image| image.size_bytes);
-                    tracing::info!(id, "removed an image that nobody used");
+                    tracing::info!(id, "removed an unused image");
                 }
-                Err(error) => tracing::debug!(id, %error, "an image stays"),
+                Err(error) => tracing::debug!(id, %error, "cannot remove an image"),
             }
             handles.images.changes.fetch_add(1, Ordering::Relaxed);
         }

@@ -18,13 +18,13 @@ pub(super) struct Changes {
     has_proxy: bool,
     objects: BTreeMap<(Kind, ObjectKey), Option<Object>>,
     /// The proxy has to be told everything.
-    pub(super) is_anew: bool,
+    pub(super) needs_resync: bool,
     /// There may be something to serve for the first time, or nothing any more.
     is_doubtful: bool,
     /// The revision of the facts.
     pub(super) revision: u64,
     /// The revision of the rules, until servers are told of it.
-    pub(super) untold: Option<u64>,
+    pub(super) unreported: Option<u64>,
 }
 
 /// What is to be done.
@@ -50,7 +50,7 @@ pub(super) struct News {
 impl Changes {
     /// True while there is something that the proxy was not told.
     pub(super) fn has_news(&self) -> bool {
-        self.is_anew || !self.objects.is_empty()
+        self.needs_resync || !self.objects.is_empty()
     }
 
     pub(super) fn note(&mut self, kind: Kind, key: impl FnOnce() -> ObjectKey, object: Option<&Object>) {
@@ -58,7 +58,7 @@ impl Changes {
             return;
         }
         self.is_doubtful |= decides(kind);
-        if self.has_proxy && !self.is_anew {
+        if self.has_proxy && !self.needs_resync {
             self.objects.insert((kind, key()), object.cloned());
         }
     }
@@ -72,16 +72,16 @@ impl Ingress {
             return Wanted::AsBefore;
         }
         let is_doubtful = std::mem::take(&mut changes.is_doubtful);
-        let is_to_decide = changes.is_anew || is_doubtful;
+        let is_to_decide = changes.needs_resync || is_doubtful;
         if is_to_decide && !has_work(facts) {
-            changes.is_anew = false;
+            changes.needs_resync = false;
             changes.has_proxy = false;
             changes.objects.clear();
             return Wanted::NoProxy;
         }
-        let is_anew = std::mem::take(&mut changes.is_anew) || is_to_decide && !changes.has_proxy;
+        let needs_resync = std::mem::take(&mut changes.needs_resync) || is_to_decide && !changes.has_proxy;
         let objects = std::mem::take(&mut changes.objects);
-        if is_anew {
+        if needs_resync {
             changes.has_proxy = true;
             let all = facts.objects().filter(|object| is_for_proxy(object.kind()));
             return Wanted::Told(News {
@@ -106,10 +106,10 @@ impl Ingress {
     }
 
     /// The proxy has ended: the next one knows nothing.
-    pub(super) fn begin_anew(&self) {
+    pub(super) fn resync(&self) {
         let mut changes = self.changes();
         changes.objects.clear();
-        changes.is_anew = true;
+        changes.needs_resync = true;
     }
 }
 
@@ -229,7 +229,7 @@ mod tests {
         site.remove(&other);
         site.put(&service);
         assert_eq!(site.wanted(), "news -db web");
-        site.ingress.begin_anew();
+        site.ingress.resync();
         assert_eq!(site.wanted(), "all front web");
         site.remove(&ingress);
         assert_eq!(site.wanted(), "NoProxy");

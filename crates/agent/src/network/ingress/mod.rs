@@ -1,13 +1,13 @@
 //! The node's proxy for Ingresses: a process of its own, `skep ingress`. As pods do, it goes on when the agent ends; the next
 //! agent starts another one, which takes over its listening sockets.
 //!
-//! [`Ingress`] collects what the proxy has to know, from the facts that servers tell for the network. [`keep`] starts the proxy while
+//! [`Ingress`] collects what the proxy has to know, from the facts that servers tell for the network. [`supervise`] starts the proxy while
 //! there is something to serve, and tells it.
 
 mod facts;
-mod keeper;
 mod process;
-mod standing;
+mod status;
+mod supervisor;
 
 use std::{
     path::{Path, PathBuf},
@@ -19,7 +19,7 @@ use skep_sys::Locked;
 use tokio::sync::Notify;
 
 use self::facts::Changes;
-pub(crate) use self::keeper::{Handles, keep};
+pub(crate) use self::supervisor::{Handles, supervise};
 use crate::config::{AgentConfig, IngressConfig};
 
 /// The Unix socket by which a proxy takes over from the one before, in an agent's folder.
@@ -31,7 +31,7 @@ pub(crate) fn socket(folder: &Path) -> PathBuf {
 pub(crate) struct Ingress {
     changes: Mutex<Changes>,
     has_changed: Notify,
-    standing: Mutex<Option<NodeIngress>>,
+    status: Mutex<Option<NodeIngress>>,
 }
 
 impl Ingress {
@@ -44,7 +44,7 @@ impl Ingress {
         Self {
             changes: Mutex::default(),
             has_changed: Notify::new(),
-            standing: Mutex::new(config.map(IngressConfig::standing)),
+            status: Mutex::new(config.map(IngressConfig::status)),
         }
     }
 
@@ -62,27 +62,27 @@ impl Ingress {
     pub(crate) fn know(&self, revision: u64, is_snapshot: bool) {
         let mut changes = self.changes();
         changes.revision = revision;
-        changes.is_anew |= is_snapshot;
+        changes.needs_resync |= is_snapshot;
         drop(changes);
         self.has_changed.notify_one();
     }
 
     /// The node's rules are those of this revision: servers are told once the proxy has it as well.
     pub(crate) fn rules_applied(&self, revision: u64) {
-        self.changes().untold = Some(revision);
+        self.changes().unreported = Some(revision);
         self.has_changed.notify_one();
     }
 
     /// The field `status.ingress` of the node.
-    pub(crate) fn standing(&self) -> Option<NodeIngress> {
-        self.standing.locked().clone()
+    pub(crate) fn status(&self) -> Option<NodeIngress> {
+        self.status.locked().clone()
     }
 
     /// Returns true where that is news.
-    fn set_standing(&self, standing: Option<NodeIngress>) -> bool {
-        let mut known = self.standing.locked();
-        let is_news = *known != standing;
-        *known = standing;
+    fn set_status(&self, status: Option<NodeIngress>) -> bool {
+        let mut known = self.status.locked();
+        let is_news = *known != status;
+        *known = status;
         is_news
     }
 

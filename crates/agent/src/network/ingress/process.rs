@@ -19,7 +19,7 @@ use super::socket;
 use crate::config::IngressConfig;
 
 /// A proxy that does not read what it is told within this time hangs.
-const HANGS_AFTER: Duration = Duration::from_secs(10);
+const WRITE_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// A running proxy. It goes on when this is dropped.
 pub(super) struct Proxy {
@@ -29,7 +29,7 @@ pub(super) struct Proxy {
 }
 
 /// What comes from a proxy.
-pub(super) enum Said {
+pub(super) enum ProxyEvent {
     Report(Report),
     /// It has ended: how.
     Ended(String),
@@ -72,7 +72,7 @@ impl Proxy {
             self.facts.write_u32(length).await?;
             self.facts.write_all(&bytes).await
         };
-        let written = timeout(HANGS_AFTER, writing).await;
+        let written = timeout(WRITE_TIMEOUT, writing).await;
         let written = written.unwrap_or_else(|_| Err(io::ErrorKind::TimedOut.into()));
         if written.is_err() {
             // Its end is heard of like any other.
@@ -82,16 +82,16 @@ impl Proxy {
     }
 
     /// The next thing that it says. Nothing is lost where it is not waited for to the end.
-    pub(super) async fn next(&mut self) -> Said {
+    pub(super) async fn next(&mut self) -> ProxyEvent {
         while let Ok(Some(line)) = self.reports.next_line().await {
             match serde_json::from_str(&line) {
-                Ok(report) => return Said::Report(report),
-                Err(error) => tracing::debug!(%error, line, "the proxy for Ingresses says something unknown"),
+                Ok(report) => return ProxyEvent::Report(report),
+                Err(error) => tracing::debug!(%error, line, "cannot decode a report of the ingress proxy"),
             }
         }
         match self.process.wait().await {
-            Ok(status) => Said::Ended(status.to_string()),
-            Err(error) => Said::Ended(error.to_string()),
+            Ok(status) => ProxyEvent::Ended(status.to_string()),
+            Err(error) => ProxyEvent::Ended(error.to_string()),
         }
     }
 

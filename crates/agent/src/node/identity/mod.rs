@@ -25,7 +25,7 @@ use crate::{
 
 /// The node's identity in the data folder.
 #[derive(Debug)]
-pub(crate) struct Home {
+pub(crate) struct NodeIdentity {
     name: String,
     /// The cluster's id, once a server or the checkpoint has provided it.
     cluster: OnceLock<String>,
@@ -74,13 +74,13 @@ fn checkpointed_name(data_dir: &Path, check: &[String]) -> Option<String> {
         Ok((_, saved)) => saved.owner.map(|owner| owner.node_name),
         Err(error) => {
             let error = &error as &dyn std::error::Error;
-            tracing::warn!(error, "the checkpoint does not say what this node is called");
+            tracing::warn!(error, "cannot read the node name from the checkpoint");
             None
         }
     }
 }
 
-impl Home {
+impl NodeIdentity {
     /// Opens the folder's record, or creates one from the owner of the checkpoint.
     ///
     /// # Errors
@@ -113,7 +113,7 @@ impl Home {
             record.former_names.push(before);
         }
         let is_new = found.as_ref() != Some(&record);
-        let home = Self {
+        let identity = Self {
             name: node_name.to_owned(),
             cluster: OnceLock::new(),
             cluster_known: watch::Sender::new(false),
@@ -123,9 +123,9 @@ impl Home {
             state: Mutex::default(),
         };
         if is_new {
-            home.save(&home.lock());
+            identity.save(&identity.lock());
         }
-        Ok(home)
+        Ok(identity)
     }
 
     /// The cluster's id; empty until it is known, and nothing is started until then.
@@ -297,8 +297,8 @@ mod tests {
 
     use super::*;
 
-    fn home(dir: &tempfile::TempDir, name: &str) -> Home {
-        Home::open(dir.path(), name, &Saved::default()).unwrap()
+    fn identity(dir: &tempfile::TempDir, name: &str) -> NodeIdentity {
+        NodeIdentity::open(dir.path(), name, &Saved::default()).unwrap()
     }
 
     fn engine(id: &str, root: &str) -> EngineInfo {
@@ -313,19 +313,19 @@ mod tests {
     fn the_folder_knows_the_names_that_its_node_had() {
         let dir = tempfile::tempdir().unwrap();
         assert_eq!(remembered_node_name(dir.path(), &[]), None);
-        home(&dir, "a").join("c");
+        identity(&dir, "a").join("c");
         assert_eq!(remembered_node_name(dir.path(), &[]).as_deref(), Some("a"));
-        let renamed = home(&dir, "b");
+        let renamed = identity(&dir, "b");
         assert_eq!(
             (renamed.recorded_cluster().as_str(), renamed.former_names()),
             ("c", vec!["a".to_owned()])
         );
         assert!(
-            home(&dir, "a").former_names() == ["b"],
+            identity(&dir, "a").former_names() == ["b"],
             "it has its first name again"
         );
-        home(&dir, "a").forget_name("b");
-        assert!(home(&dir, "a").former_names().is_empty());
+        identity(&dir, "a").forget_name("b");
+        assert!(identity(&dir, "a").former_names().is_empty());
     }
 
     #[test]
@@ -337,9 +337,9 @@ mod tests {
         };
         let mut saved = Saved::default();
         saved.owner = Some(owner);
-        let home = Home::open(dir.path(), "b", &saved).unwrap();
+        let identity = NodeIdentity::open(dir.path(), "b", &saved).unwrap();
         assert_eq!(
-            (home.recorded_cluster().as_str(), home.former_names()),
+            (identity.recorded_cluster().as_str(), identity.former_names()),
             ("c", vec!["a".to_owned()])
         );
     }
@@ -347,21 +347,21 @@ mod tests {
     #[test]
     fn another_engine_is_only_taken_without_pods_or_by_its_code() {
         let dir = tempfile::tempdir().unwrap();
-        let home = home(&dir, "a");
+        let identity = identity(&dir, "a");
         let (one, two) = (engine("e", "/one"), engine("e", "/two"));
-        home.check_engine(&one, true, None).unwrap();
-        let refusal = home.check_engine(&two, true, None).unwrap_err();
+        identity.check_engine(&one, true, None).unwrap();
+        let refusal = identity.check_engine(&two, true, None).unwrap_err();
         assert!(
             refusal.contains("/one") && refusal.contains("--docker-host"),
             "{refusal}"
         );
-        home.check_engine(&one, true, None).unwrap();
-        home.check_engine(&EngineInfo::default(), true, None).unwrap();
-        home.check_engine(&two, false, None).unwrap();
-        let refusal = home.check_engine(&one, true, Some("another")).unwrap_err();
+        identity.check_engine(&one, true, None).unwrap();
+        identity.check_engine(&EngineInfo::default(), true, None).unwrap();
+        identity.check_engine(&two, false, None).unwrap();
+        let refusal = identity.check_engine(&one, true, Some("another")).unwrap_err();
         let code = refusal.rsplit(' ').next().unwrap();
-        home.check_engine(&one, true, Some(code)).unwrap();
-        let again = Home::open(dir.path(), "a", &Saved::default()).unwrap();
+        identity.check_engine(&one, true, Some(code)).unwrap();
+        let again = NodeIdentity::open(dir.path(), "a", &Saved::default()).unwrap();
         again.check_engine(&one, true, None).unwrap();
     }
 
@@ -370,13 +370,13 @@ mod tests {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("node.json");
         fs::write(&path, r#"{"version": 1, "nodeName": "a", "colour": "red"}"#).unwrap();
-        home(&dir, "a").join("c");
+        identity(&dir, "a").join("c");
         let kept: serde_json::Value = serde_json::from_slice(&fs::read(&path).unwrap()).unwrap();
         assert_eq!(
             (&kept["colour"], &kept["clusterId"]),
             (&"red".into(), &"c".into())
         );
         fs::write(&path, "{").unwrap();
-        assert_eq!(home(&dir, "a").recorded_cluster(), "");
+        assert_eq!(identity(&dir, "a").recorded_cluster(), "");
     }
 }

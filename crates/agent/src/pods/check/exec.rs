@@ -5,42 +5,46 @@ use std::time::Duration;
 use futures::StreamExt;
 use tokio::time::{Instant, timeout, timeout_at};
 
-use super::{No, Target, late};
+use super::{CheckError, Target, late};
 use crate::runtime::{Exec, ExecSpec, Output, RuntimeError};
 
 /// The most bytes of output kept for the message.
 const OUTPUT_MAX: usize = 4096;
 
 /// Timeout for any answer from the engine, if it has not started the command in time.
-const ENGINE_ANSWERS_WITHIN: Duration = Duration::from_secs(2);
+const ENGINE_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Runs the command without a timeout.
-pub(super) async fn run(target: &Target, command: &[String]) -> Result<(), No> {
+pub(super) async fn run(target: &Target, command: &[String]) -> Result<(), CheckError> {
     end(start(target, command).await?).await
 }
 
 /// Runs the command with a timeout, after which it is killed.
-pub(super) async fn run_within(target: &Target, command: &[String], limit: Duration) -> Result<(), No> {
+pub(super) async fn run_within(
+    target: &Target,
+    command: &[String],
+    limit: Duration,
+) -> Result<(), CheckError> {
     let deadline = Instant::now() + limit;
     match timeout_at(deadline, start(target, command)).await {
         Ok(exec) => timeout_at(deadline, end(exec?))
             .await
-            .unwrap_or_else(|_| Err(No::Answered(late(limit)))),
+            .unwrap_or_else(|_| Err(CheckError::Failed(late(limit)))),
         Err(_) => Err(unstarted(target, limit).await),
     }
 }
 
 /// Tells an unresponsive engine from a slow command: an engine that is being restarted accepts connections without
 /// answering.
-async fn unstarted(target: &Target, limit: Duration) -> No {
-    match timeout(ENGINE_ANSWERS_WITHIN, target.runtime.container(&target.id)).await {
-        Ok(Ok(_)) => No::Answered(late(limit)),
-        Ok(Err(error)) => No::Unasked(error.to_string()),
-        Err(_) => No::Unasked("the engine does not answer".to_owned()),
+async fn unstarted(target: &Target, limit: Duration) -> CheckError {
+    match timeout(ENGINE_TIMEOUT, target.runtime.container(&target.id)).await {
+        Ok(Ok(_)) => CheckError::Failed(late(limit)),
+        Ok(Err(error)) => CheckError::NotRun(error.to_string()),
+        Err(_) => CheckError::NotRun("the engine does not answer".to_owned()),
     }
 }
 
-async fn start(target: &Target, command: &[String]) -> Result<Exec, No> {
+async fn start(target: &Target, command: &[String]) -> Result<Exec, CheckError> {
     let spec = ExecSpec {
         command: command.to_vec(),
         ends_with_caller: true,
@@ -48,12 +52,12 @@ async fn start(target: &Target, command: &[String]) -> Result<Exec, No> {
     };
     let started = target.runtime.exec(&target.id, &spec).await;
     started.map_err(|error| match error {
-        RuntimeError::Invalid(words) => No::Answered(words),
+        RuntimeError::Invalid(words) => CheckError::Failed(words),
         other => unasked(&other),
     })
 }
 
-async fn end(exec: Exec) -> Result<(), No> {
+async fn end(exec: Exec) -> Result<(), CheckError> {
     let Exec {
         input,
         output: mut chunks,
@@ -68,20 +72,20 @@ async fn end(exec: Exec) -> Result<(), No> {
     }
     let code = exit_code
         .await
-        .map_err(|_| No::Unasked("the engine did not say how the command ended".to_owned()))?;
+        .map_err(|_| CheckError::NotRun("the engine did not say how the command ended".to_owned()))?;
     match code.map_err(|error| unasked(&error))? {
         0 => Ok(()),
         code => {
             let text = String::from_utf8_lossy(&output);
             let text = text.trim_end();
             let separator = if text.is_empty() { "" } else { ": " };
-            Err(No::Answered(format!(
+            Err(CheckError::Failed(format!(
                 "command exited with {code}{separator}{text}"
             )))
         }
     }
 }
 
-fn unasked(error: &RuntimeError) -> No {
-    No::Unasked(error.to_string())
+fn unasked(error: &RuntimeError) -> CheckError {
+    CheckError::NotRun(error.to_string())
 }

@@ -16,22 +16,22 @@ use skep_api::{LifecycleHandler, Probe};
 
 /// Why a check did not succeed, for people.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum No {
+pub(crate) enum CheckError {
     /// The container failed the check, or did not answer in time.
-    Answered(String),
+    Failed(String),
     /// The check could not be carried out, which says nothing about the container.
-    Unasked(String),
+    NotRun(String),
 }
 
-impl std::fmt::Display for No {
+impl std::fmt::Display for CheckError {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        let (Self::Answered(words) | Self::Unasked(words)) = self;
+        let (Self::Failed(words) | Self::NotRun(words)) = self;
         f.write_str(words)
     }
 }
 
 /// Runs a probe's check once.
-pub(crate) async fn probe(target: &Target, probe: &Probe) -> Result<(), No> {
+pub(crate) async fn probe(target: &Target, probe: &Probe) -> Result<(), CheckError> {
     let is_paused = || {
         target
             .runtime
@@ -40,14 +40,14 @@ pub(crate) async fn probe(target: &Target, probe: &Probe) -> Result<(), No> {
     };
     let was_paused = is_paused();
     match ask(target, probe).await {
-        Err(_) if was_paused || is_paused() => Err(No::Unasked(
+        Err(_) if was_paused || is_paused() => Err(CheckError::NotRun(
             "the container is paused while its volume is copied".to_owned(),
         )),
         answer => answer,
     }
 }
 
-async fn ask(target: &Target, probe: &Probe) -> Result<(), No> {
+async fn ask(target: &Target, probe: &Probe) -> Result<(), CheckError> {
     let limit = Duration::from_secs(u64::try_from(probe.timeout_seconds).unwrap_or(1).max(1));
     if let Some(action) = &probe.exec {
         return exec::run_within(target, &action.command, limit).await;
@@ -64,17 +64,19 @@ async fn ask(target: &Target, probe: &Probe) -> Result<(), No> {
         }
     };
     let answer = tokio::time::timeout(limit, asked).await;
-    answer.unwrap_or_else(|_| Err(late(limit))).map_err(No::Answered)
+    answer
+        .unwrap_or_else(|_| Err(late(limit)))
+        .map_err(CheckError::Failed)
 }
 
 /// Runs a lifecycle hook.
-pub(crate) async fn hook(target: &Target, handler: &LifecycleHandler) -> Result<(), No> {
+pub(crate) async fn hook(target: &Target, handler: &LifecycleHandler) -> Result<(), CheckError> {
     if let Some(action) = &handler.exec {
         exec::run(target, &action.command).await
     } else if let Some(action) = &handler.http_get {
-        http::call(target, action).await.map_err(No::Answered)
+        http::call(target, action).await.map_err(CheckError::Failed)
     } else if let Some(action) = &handler.tcp_socket {
-        tcp::connect(target, action).await.map_err(No::Answered)
+        tcp::connect(target, action).await.map_err(CheckError::Failed)
     } else if let Some(action) = &handler.sleep {
         tokio::time::sleep(crate::clock::seconds(action.seconds)).await;
         Ok(())

@@ -7,15 +7,15 @@ use skep_api::Time;
 use super::{Failure, Work};
 
 /// A run of this length resets the crash counter.
-pub(super) const FORGIVEN_AFTER: Duration = Duration::from_secs(600);
+pub(super) const RESET_AFTER: Duration = Duration::from_secs(600);
 
 /// How long a new failure is reported as such before its backoff is reported instead.
 pub(super) const FRESH: Duration = Duration::from_secs(2);
 
-const LONGEST: Duration = Duration::from_secs(300);
+const BACKOFF_MAX: Duration = Duration::from_secs(300);
 
 /// The longest backoff for failures of the engine.
-const ENGINE_LONGEST: Duration = Duration::from_secs(5);
+const ENGINE_BACKOFF_MAX: Duration = Duration::from_secs(5);
 
 /// A time that lies further in the future than this stems from before the clock was set back.
 const SKEW_MAX: Duration = Duration::from_secs(1);
@@ -42,7 +42,7 @@ pub(super) fn restart(crashes: u32) -> Duration {
 pub(super) fn retry(work: &Work, failure: &Failure) -> Duration {
     let failures = failure.count;
     if failure.engine {
-        return doubled(Duration::from_secs(1), failures.saturating_sub(1)).min(ENGINE_LONGEST);
+        return doubled(Duration::from_secs(1), failures.saturating_sub(1)).min(ENGINE_BACKOFF_MAX);
     }
     let first = match work {
         Work::Image(_) | Work::Start(_) | Work::Holder => Duration::from_secs(10),
@@ -60,7 +60,7 @@ pub(super) fn retry(work: &Work, failure: &Failure) -> Duration {
 fn doubled(first: Duration, times: u32) -> Duration {
     first
         .saturating_mul(1u32.checked_shl(times.min(16)).unwrap_or(u32::MAX))
-        .min(LONGEST)
+        .min(BACKOFF_MAX)
 }
 
 #[cfg(test)]
@@ -71,7 +71,7 @@ mod tests {
     fn restarts_wait_ten_seconds_doubling_to_five_minutes() {
         let seconds: Vec<u64> = (0..9).map(|crashes| restart(crashes).as_secs()).collect();
         assert_eq!(seconds, [0, 0, 10, 20, 40, 80, 160, 300, 300]);
-        assert_eq!(restart(u32::MAX), LONGEST);
+        assert_eq!(restart(u32::MAX), BACKOFF_MAX);
     }
 
     #[test]

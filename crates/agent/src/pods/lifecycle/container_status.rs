@@ -350,10 +350,10 @@ fn terminated(run: &Run, now: Time) -> ContainerState {
         0 => "Completed",
         _ => "Error",
     };
-    let words = if run.last_words.is_empty() {
+    let words = if run.termination_message.is_empty() {
         message
     } else {
-        &run.last_words
+        &run.termination_message
     };
     let finished = (*finished).min(now);
     ContainerState {

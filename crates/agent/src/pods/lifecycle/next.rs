@@ -76,7 +76,7 @@ pub(super) fn next<'a>(
         return Next::Over { well };
     }
     let lasted = started.map_or(std::time::Duration::ZERO, |started| finished.since(started));
-    let crashes = if lasted >= backoff::FORGIVEN_AFTER {
+    let crashes = if lasted >= backoff::RESET_AFTER {
         0
     } else {
         run.crashes.saturating_add(1)

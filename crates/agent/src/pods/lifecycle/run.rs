@@ -36,7 +36,7 @@ pub(crate) struct Run {
     pub(crate) image_id: String,
     pub(crate) state: RunState,
     /// Its termination message.
-    pub(crate) last_words: String,
+    pub(crate) termination_message: String,
 }
 
 impl Run {
@@ -56,7 +56,7 @@ impl Run {
             image: container.image.clone(),
             image_id: container.image_id.clone(),
             state: container.state.clone(),
-            last_words: String::new(),
+            termination_message: String::new(),
         };
         let name = if labels.kind == ContainerKind::Holder {
             HOLDER
@@ -95,14 +95,14 @@ impl Run {
     /// Merges a newer report of the engine. An exit is final, so it wins over reports that arrive late.
     pub(crate) fn merge(&mut self, newer: Self) {
         if !self.is_over() || newer.is_over() {
-            let words = std::mem::take(&mut self.last_words);
+            let words = std::mem::take(&mut self.termination_message);
             let started = self.started();
             *self = newer;
             if let (RunState::Running { started: theirs }, Some(ours)) = (&mut self.state, started) {
                 *theirs = ours;
             }
-            if self.last_words.is_empty() {
-                self.last_words = words;
+            if self.termination_message.is_empty() {
+                self.termination_message = words;
             }
         }
     }

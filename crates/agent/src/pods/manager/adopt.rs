@@ -7,9 +7,9 @@ use std::{
 
 use skep_api::{Pod, PodPhase, Time};
 
-use super::{Manager, NetworkState, Word, network::Retry};
+use super::{Manager, NetworkState, Source, network::Retry};
 use crate::{
-    engine::EngineNews,
+    engine::EngineUpdate,
     pods::{
         lifecycle::Desired,
         worker::{Inbox, Worker},
@@ -19,24 +19,24 @@ use crate::{
 };
 
 impl Manager {
-    pub(super) fn engine(&mut self, news: EngineNews) {
+    pub(super) fn engine(&mut self, news: EngineUpdate) {
         match news {
-            EngineNews::Up => self.set_engine_away(false),
-            EngineNews::Away => self.set_engine_away(true),
+            EngineUpdate::Up => self.set_engine_away(false),
+            EngineUpdate::Away => self.set_engine_away(true),
             // Who starts a container hears so from the engine's answer.
-            EngineNews::Event(event) if event.kind == ContainerEventKind::Started => {}
-            EngineNews::Event(event) => {
+            EngineUpdate::Event(event) if event.kind == ContainerEventKind::Started => {}
+            EngineUpdate::Event(event) => {
                 let uid = ContainerLabels::parse(&event.labels).map(|labels| labels.pod_uid);
                 if let Some(inbox) = uid.and_then(|uid| self.workers.get(&uid)) {
                     inbox.touch(event.id);
                 }
             }
-            EngineNews::List(asked_at, containers) if self.listed.is_some() => {
+            EngineUpdate::List(asked_at, containers) if self.listed.is_some() => {
                 self.list(asked_at, containers);
             }
-            EngineNews::List(_, containers) => {
+            EngineUpdate::List(_, containers) => {
                 self.listed = Some(containers);
-                self.adopt(Word::Nobodys);
+                self.adopt(Source::None);
             }
         }
     }
@@ -60,7 +60,7 @@ impl Manager {
         for (uid, inbox) in &self.workers {
             inbox.list(asked_at, by_pod.remove(uid).unwrap_or_default());
         }
-        if self.word != Word::Servers {
+        if self.source != Source::Server {
             self.listed = Some(by_pod.into_values().flatten().collect());
             return;
         }
@@ -73,8 +73,8 @@ impl Manager {
     /// nobody's and goes, once it is a server that has said so.
     ///
     /// `before` is on whose word pods have run so far.
-    pub(super) fn adopt(&mut self, before: Word) {
-        if self.word == Word::Nobodys {
+    pub(super) fn adopt(&mut self, before: Source) {
+        if self.source == Source::None {
             return;
         }
         let Some(containers) = self.listed.replace(Vec::new()) else {
@@ -122,13 +122,13 @@ impl Manager {
             let listed: Vec<ContainerId> = containers.iter().map(|found| found.id.clone()).collect();
             let desired = self.desired(&pod, None);
             self.spawn(desired, containers, has_volumes);
-            if let Some(inbox) = self.workers.get(uid).filter(|_| before == Word::Checkpoints) {
+            if let Some(inbox) = self.workers.get(uid).filter(|_| before == Source::Checkpoint) {
                 listed.into_iter().for_each(|id| inbox.touch(id));
             }
         }
         self.note_pods();
         self.handles.devices.settle();
-        if self.word != Word::Servers {
+        if self.source != Source::Server {
             self.listed = Some(by_pod.into_values().flatten().collect());
             return;
         }

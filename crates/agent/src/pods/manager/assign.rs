@@ -5,7 +5,7 @@ use std::{collections::BTreeSet, sync::Arc, time::Duration};
 use skep_api::{Object, ObjectKey, Pod};
 use skep_proto::Assignments;
 
-use super::{Assigned, Manager, Word};
+use super::{Assigned, Manager, Source};
 use crate::{
     clock::seconds,
     documents::{Documents, Unread, read},
@@ -66,12 +66,12 @@ impl Manager {
             self.retry();
         }
         self.set_up_network_for(&pods).await;
-        let before = self.word;
+        let before = self.source;
         if news.snapshot {
             self.keep_only(&pods);
-            self.word = Word::Servers;
+            self.source = Source::Server;
         }
-        let adopts = self.word != before;
+        let adopts = self.source != before;
         let desired: BTreeSet<String> = pods
             .iter()
             .filter(|pod| self.upsert(pod, adopts))
@@ -180,7 +180,7 @@ impl Manager {
         let desired = self.desired(pod, None);
         match self.workers.get(&uid) {
             Some(inbox) => inbox.desire(desired),
-            None if adopted || self.word == Word::Nobodys => return false,
+            None if adopted || self.source == Source::None => return false,
             None => self.spawn(desired, Vec::new(), false),
         }
         true

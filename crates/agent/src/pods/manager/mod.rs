@@ -26,11 +26,12 @@ use crate::{
     checkpoint::{Checkpoint, Saved},
     config::AgentConfig,
     devices::Devices,
-    engine::{EngineNews, leftovers::Leftovers},
+    engine::{EngineUpdate, leftovers::Leftovers},
     eviction::Eviction,
     network::Network,
     node::{
-        Events, Home, Link, Machine, NodeHealth, Objects, Outbox, PodAddresses, Power, Roster, link::Answer,
+        Events, Link, Machine, NodeHealth, NodeIdentity, Objects, Outbox, PodAddresses, Power, Roster,
+        link::Answer,
     },
     runtime::Container,
     storage::Storage,
@@ -38,12 +39,12 @@ use crate::{
 };
 
 /// A server that is in reach may take so long to say what is to run; then the checkpoint is followed all the same.
-const ANSWER_WITHIN: Duration = Duration::from_secs(15);
+const ASSIGNMENTS_TIMEOUT: Duration = Duration::from_secs(15);
 
 /// The handles used by the pod manager.
 pub(crate) struct Handles {
     pub(crate) config: Arc<AgentConfig>,
-    pub(crate) identity: Arc<Home>,
+    pub(crate) identity: Arc<NodeIdentity>,
     pub(crate) health: Arc<NodeHealth>,
     pub(crate) machine: Arc<Machine>,
     pub(crate) addresses: Arc<PodAddresses>,
@@ -72,7 +73,7 @@ pub(crate) struct Manager {
     /// Containers of the engine's last list that are no known pod's; `None` before its first one. They are nobody's only once a
     /// server has said what is to run.
     listed: Option<Vec<Container>>,
-    word: Word,
+    source: Source,
     /// What was to run when the agent ended, until a server says what is.
     saved: Option<Saved>,
     engine_away: bool,
@@ -91,13 +92,13 @@ struct Assigned {
 
 /// On whose word pods run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-enum Word {
-    /// Nobody has said yet what is to run.
-    Nobodys,
-    /// The checkpoint's: what it does not name may be wanted all the same.
-    Checkpoints,
-    /// A server's: what it does not name goes.
-    Servers,
+enum Source {
+    /// No assignments are known yet.
+    None,
+    /// Pods that are missing from it may still be assigned.
+    Checkpoint,
+    /// Pods that are missing from its assignments are removed.
+    Server,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -120,7 +121,7 @@ impl Manager {
             workers: BTreeMap::new(),
             tasks: JoinSet::new(),
             listed: None,
-            word: Word::Nobodys,
+            source: Source::None,
             saved: Some(saved),
             engine_away: handles.health.barred().is_some(),
             images_in_use,
@@ -135,12 +136,12 @@ impl Manager {
     pub(crate) async fn run(
         mut self,
         mut assignments: mpsc::Receiver<Assignments>,
-        mut engine: mpsc::Receiver<EngineNews>,
+        mut engine: mpsc::Receiver<EngineUpdate>,
         mut evictions: mpsc::Receiver<Eviction>,
     ) {
         let begin = Instant::now();
-        let patience = tokio::time::sleep(self.handles.config.offline_after);
-        tokio::pin!(patience);
+        let offline_timer = tokio::time::sleep(self.handles.config.offline_after);
+        tokio::pin!(offline_timer);
         let mut machine = self.handles.machine.subscribe();
         loop {
             let wants_network = self.wants_network();
@@ -160,9 +161,9 @@ impl Manager {
                 () = self.handles.addresses.ready.notified() => self.retry(),
                 Ok(()) = machine.changed() => self.follow_machine(),
                 () = self.handles.devices.freed() => self.retry(),
-                () = &mut patience, if self.saved.is_some() => {
-                    if self.handles.link.answer() == Answer::Later && begin.elapsed() < ANSWER_WITHIN {
-                        patience.as_mut().reset(Instant::now() + self.handles.config.offline_after);
+                () = &mut offline_timer, if self.saved.is_some() => {
+                    if self.handles.link.answer() == Answer::Later && begin.elapsed() < ASSIGNMENTS_TIMEOUT {
+                        offline_timer.as_mut().reset(Instant::now() + self.handles.config.offline_after);
                     } else {
                         self.restore().await;
                     }
@@ -204,7 +205,7 @@ impl Manager {
     /// Tells the collector of images and who asks on the machine what runs here.
     fn note_pods(&self) {
         let pods = self.pods.values().map(|assigned| Arc::clone(&assigned.pod));
-        self.handles.roster.set(pods, self.word == Word::Checkpoints);
+        self.handles.roster.set(pods, self.source == Source::Checkpoint);
         self.note_images();
     }
 

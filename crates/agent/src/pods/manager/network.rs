@@ -6,7 +6,7 @@ use skep_api::{Node, Pod};
 use skep_sys::Backoff;
 use tokio::time::Instant;
 
-use super::{Manager, NetworkState, Word};
+use super::{Manager, NetworkState, Source};
 use crate::{
     engine::leftovers,
     node::{Bridge, Ipam},
@@ -80,7 +80,7 @@ impl Manager {
                     self.network_retry = Retry::now();
                 }
             }
-            Err(error) => tracing::error!(%error, "pods cannot have addresses"),
+            Err(error) => tracing::error!(%error, "cannot use the node's podCIDR"),
         }
     }
 
@@ -121,10 +121,10 @@ impl Manager {
         match leftovers::ensure_network(&self.handles.leftovers, &network).await {
             Ok(is_new) => {
                 self.have_network(&network, is_new);
-                if self.word == Word::Servers
+                if self.source == Source::Server
                     && let Err(error) = leftovers::forget_former_names(&self.handles.leftovers).await
                 {
-                    tracing::debug!(%error, "the network of a former name stays for now");
+                    tracing::debug!(%error, "cannot remove the network of a former node name");
                 }
             }
             // Of an engine that is away, the node tells anyway.
@@ -150,12 +150,12 @@ impl Manager {
             tracing::info!(
                 network = self.handles.addresses.bridge_name(),
                 cidr = network.cidr,
-                "pods have their bridge"
+                "the pod bridge is ready"
             );
         } else if was_there && is_new {
             tracing::warn!(
                 network = network.name,
-                "somebody has removed the pods' bridge; it is there again"
+                "recreated the pod bridge, which was removed"
             );
         }
         if is_new || !was_there {

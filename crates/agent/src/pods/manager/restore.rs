@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use super::{Manager, Word};
+use super::{Manager, Source};
 use crate::node::link::Answer;
 
 impl Manager {
@@ -18,7 +18,7 @@ impl Manager {
         if owner.node_name != *ours {
             tracing::warn!(
                 theirs = owner.node_name,
-                "the checkpoint is another node's: it is not followed"
+                "ignoring the checkpoint of another node"
             );
             return;
         }
@@ -27,17 +27,17 @@ impl Manager {
             .identity
             .join_cluster(&owner.cluster_id, &self.handles.checkpoint)
         {
-            tracing::warn!(ours, "the checkpoint is another cluster's: it is not followed");
+            tracing::warn!(ours, "ignoring the checkpoint of another cluster");
             return;
         }
         self.handles.network.remember(saved.facts, saved.settings).await;
         let pods = self.take_objects(saved.objects, &mut BTreeSet::new()).await;
         tracing::info!(
             pods = pods.len(),
-            "no server in reach: the pods of the checkpoint run"
+            "no server is reachable: starting pods from the checkpoint"
         );
         self.set_up_network_for(&pods).await;
-        let before = std::mem::replace(&mut self.word, Word::Checkpoints);
+        let before = std::mem::replace(&mut self.source, Source::Checkpoint);
         for pod in &pods {
             self.upsert(pod, true);
         }

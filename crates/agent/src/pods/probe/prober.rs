@@ -14,7 +14,7 @@ use crate::{
     clock,
     node::Note,
     pods::{
-        check::{self, No, Target},
+        check::{self, CheckError, Target},
         lifecycle::Probed,
     },
     runtime::ContainerId,
@@ -87,7 +87,7 @@ struct Answer {
     id: ContainerId,
     kind: ProbeKind,
     asked_at: Time,
-    result: Result<(), No>,
+    result: Result<(), CheckError>,
 }
 
 #[derive(Default)]
@@ -171,8 +171,8 @@ impl Loop {
         }
         let said = match &answer.result {
             Ok(()) => Some(true),
-            Err(No::Answered(_)) => Some(false),
-            Err(No::Unasked(_)) => None,
+            Err(CheckError::Failed(_)) => Some(false),
+            Err(CheckError::NotRun(_)) => None,
         };
         if watched
             .schedule
@@ -187,10 +187,10 @@ impl Loop {
 }
 
 impl Watched {
-    fn tell(&mut self, kind: ProbeKind, no: &No) {
+    fn tell(&mut self, kind: ProbeKind, no: &CheckError) {
         let how = match no {
-            No::Answered(_) => "failed",
-            No::Unasked(_) => "errored",
+            CheckError::Failed(_) => "failed",
+            CheckError::NotRun(_) => "errored",
         };
         let message = format!("{} probe {how}: {no}", kind.title());
         let now = clock::steady();

@@ -15,7 +15,7 @@ use crate::{
 };
 
 /// How long the gate may take once the pod is connected.
-const BEGIN_WITHIN: Duration = Duration::from_secs(30);
+const GATE_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Connects running containers to the pods' network.
 pub(crate) struct Connector {
@@ -42,7 +42,7 @@ pub(super) async fn begin(job: &Job, id: &str) -> Result<(), RuntimeError> {
         opened.map_err(RuntimeError::Engine)?;
     }
     connect(connector, pod, &container).await?;
-    let begun = tokio::time::timeout(BEGIN_WITHIN, has_begun(&connector.gate, container.pid)).await;
+    let begun = tokio::time::timeout(GATE_TIMEOUT, has_begun(&connector.gate, container.pid)).await;
     match begun {
         Ok(true) => Ok(()),
         // It has ended: for want of its command, or by itself, which the engine tells of.

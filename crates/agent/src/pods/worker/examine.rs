@@ -35,7 +35,7 @@ pub(super) async fn look(
         && desired.ending.is_none()
         && let Err(error) = connect::connect(connector, &desired.pod, &container).await
     {
-        tracing::warn!(pod = %desired.pod.metadata.key(), %error, "a pod is cut off for now");
+        tracing::warn!(pod = %desired.pod.metadata.key(), %error, "cannot connect the pod to the network");
     }
     let seen = examine(&*connector.runtime, &connector.volumes, desired, &container).await;
     Ok(seen.map_or_else(|| Seen::Gone(id.to_owned()), |(name, run)| Seen::Run(name, run)))
@@ -55,10 +55,11 @@ pub(super) async fn examine(
             .containers()
             .map(|(container, _)| container)
             .find(|container| container.name == name);
-        run.last_words = last_words(runtime, volumes, &labels.pod_uid, wanted, &name, &run).await;
-        if let Some(words) = gate::refusal(&run.last_words) {
+        run.termination_message =
+            termination_message(runtime, volumes, &labels.pod_uid, wanted, &name, &run).await;
+        if let Some(words) = gate::refusal(&run.termination_message) {
             run.state = not_started(words, run.ended());
-            run.last_words.clear();
+            run.termination_message.clear();
         }
     }
     Some((name, run))
@@ -75,7 +76,7 @@ pub(super) fn not_started(why: &str, at: Time) -> RunState {
     }
 }
 
-async fn last_words(
+async fn termination_message(
     runtime: &dyn Runtime,
     volumes: &Volumes,
     uid: &str,

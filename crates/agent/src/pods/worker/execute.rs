@@ -21,9 +21,9 @@ use crate::{
     devices::Devices,
     images::Images,
     network::Network,
-    node::{Events, Home, Link, Machine, Note, Objects, PodAddresses},
+    node::{Events, Link, Machine, NodeIdentity, Note, Objects, PodAddresses},
     pods::{
-        check::{self, No, Target},
+        check::{self, CheckError, Target},
         lifecycle::{Action, Desired, HOLDER, Hook, Namespaces, VolumeState},
     },
     runtime::{ImageInfo, Runtime, RuntimeError},
@@ -35,7 +35,7 @@ use crate::{
 /// The handles and node-wide limits with which a pod's actions are executed.
 pub(crate) struct Executor {
     pub(crate) config: Arc<AgentConfig>,
-    pub(crate) identity: Arc<Home>,
+    pub(crate) identity: Arc<NodeIdentity>,
     pub(crate) machine: Arc<Machine>,
     pub(crate) addresses: Arc<PodAddresses>,
     pub(crate) events: Arc<Events>,
@@ -214,7 +214,7 @@ impl Job {
         let (executor, uid) = (Arc::clone(&self.executor), self.desired.pod.metadata.uid.clone());
         // An empty cgroup is no reason to keep the pod.
         if let Err(error) = executor.runtime.remove_cgroup(&uid).await {
-            tracing::warn!(pod = %self.desired.pod.metadata.key(), %error, "a cgroup is left behind");
+            tracing::warn!(pod = %self.desired.pod.metadata.key(), %error, "cannot remove the pod's cgroup");
         }
         match blocking(move || executor.volumes.tear_down(&uid)).await {
             Ok(()) => Ok(vec![Seen::Volumes(VolumeState::Absent)]),
@@ -231,11 +231,11 @@ impl Job {
         };
         let hook = match hook {
             Ok(()) => Hook::Done,
-            Err(No::Unasked(words)) => {
+            Err(CheckError::NotRun(words)) => {
                 let error = RuntimeError::Unavailable(words);
                 return Err((Vec::new(), Problem::engine("FailedPostStartHook", &error)));
             }
-            Err(No::Answered(error)) => {
+            Err(CheckError::Failed(error)) => {
                 self.note(
                     name,
                     true,

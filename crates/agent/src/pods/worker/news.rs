@@ -47,7 +47,7 @@ impl Worker {
         }
         if let Some((asked_at, containers)) = news.listed {
             self.compare(asked_at, &containers);
-            self.weigh();
+            self.measure_storage();
         }
         for id in news.touched {
             self.look(id);
@@ -86,13 +86,13 @@ impl Worker {
     }
 
     /// Looks whether the pod's emptyDir volumes and containers hold more than they may.
-    pub(super) fn weigh(&mut self) {
+    pub(super) fn measure_storage(&mut self) {
         let pod = Arc::clone(&self.desired.pod);
         let has_ended = matches!(self.observed.status.phase, PodPhase::Succeeded | PodPhase::Failed);
         if has_ended || self.observed.evicted.is_some() || !storage::is_limited(&pod) {
             return;
         }
-        let Ok(weighing) = Arc::clone(&self.weighing).try_lock_owned() else {
+        let Ok(measuring) = Arc::clone(&self.measuring).try_lock_owned() else {
             return;
         };
         let running = self.observed.runs.iter().flat_map(|(name, runs)| {
@@ -102,7 +102,7 @@ impl Worker {
         let running: Vec<_> = running.collect();
         let handles = Arc::clone(&self.handles);
         self.tasks.spawn(async move {
-            let _weighing = weighing;
+            let _weighing = measuring;
             let (owned, measured) = (handles.volumes.clone(), Arc::clone(&pod));
             let mut exceeded = blocking(move || owned.exceeded(&measured))
                 .await

@@ -168,7 +168,7 @@ async fn create(job: &Job, name: &str, spec: &ContainerSpec) -> Result<String, (
 /// Starts it; where the agent connects pods and the network namespace is this container's, `connects`, it connects the pod.
 async fn start(job: &Job, id: &str, connects: bool) -> Result<(), RuntimeError> {
     if !job.executor.config.connects_pods() {
-        return start_with_patience(job, id).await;
+        return start_with_retries(job, id).await;
     }
     connect::serve_names(&job.executor.network, &job.executor.config, &job.desired.pod).await?;
     job.executor.runtime.start(id).await?;
@@ -180,7 +180,7 @@ async fn start(job: &Job, id: &str, connects: bool) -> Result<(), RuntimeError> 
 }
 
 /// Starts it, and waits for an address that another container of the pod is just giving back.
-async fn start_with_patience(job: &Job, id: &str) -> Result<(), RuntimeError> {
+async fn start_with_retries(job: &Job, id: &str) -> Result<(), RuntimeError> {
     for _ in 1..ADDRESS_TRIES {
         match job.executor.runtime.start(id).await {
             Err(RuntimeError::AddressInUse(_)) => tokio::time::sleep(ADDRESS_WAIT).await,

@@ -69,7 +69,7 @@ pub(crate) struct Worker {
     pub(super) tasks: JoinSet<(Option<ContainerId>, Outcome)>,
     pub(super) reported: bool,
     /// Locked while the pod's disk usage is measured.
-    pub(super) weighing: Arc<tokio::sync::Mutex<()>>,
+    pub(super) measuring: Arc<tokio::sync::Mutex<()>>,
     tokens: Arc<Tokens>,
 }
 
@@ -128,14 +128,14 @@ impl Worker {
             looking: BTreeMap::new(),
             tasks,
             reported: false,
-            weighing: Arc::default(),
+            measuring: Arc::default(),
             tokens: Arc::default(),
         }
     }
 
     /// Moves the pod until nothing of it is left.
     pub(crate) async fn run(mut self) {
-        let mut weigh_at = Instant::now() + storage::MEASURE_EVERY;
+        let mut measure_at = Instant::now() + storage::MEASURE_EVERY;
         let is_limited = storage::is_limited(&self.desired.pod);
         loop {
             let news = self.inbox.take();
@@ -151,9 +151,9 @@ impl Worker {
                 () = self.tokens.due(&self.handles.link), if self.can_refresh_volumes() => {
                     self.spawn(Action::SetUpVolumes);
                 }
-                () = sleep_until(weigh_at), if is_limited => {
-                    weigh_at = Instant::now() + storage::MEASURE_EVERY;
-                    self.weigh();
+                () = sleep_until(measure_at), if is_limited => {
+                    measure_at = Instant::now() + storage::MEASURE_EVERY;
+                    self.measure_storage();
                 }
             }
         }
@@ -305,7 +305,7 @@ impl Worker {
             return;
         };
         let was_away = outcome.failure.as_ref().is_some_and(|problem| problem.passing);
-        self.tell_of_engine(&outcome);
+        self.report_engine_error(&outcome);
         outcome.apply(&mut self.observed, clock::now());
         self.note_trouble();
         self.note_first_seen();
@@ -343,7 +343,7 @@ async fn reconnect(
         connected = connected.and(opened.map_err(RuntimeError::Engine));
     }
     if let Err(error) = connected {
-        tracing::warn!(pod = %pod.metadata.key(), %error, "a pod that runs is not reached as it should be");
+        tracing::warn!(pod = %pod.metadata.key(), %error, "cannot restore the pod's network");
     }
     (None, Outcome::of(None, Ok(Vec::new())))
 }

@@ -8,7 +8,7 @@ use crate::{node::Note, pods::lifecycle::Work};
 
 impl Worker {
     /// Tells of a failure of the engine once: tries go on every few seconds, and most end in the same words.
-    pub(super) fn tell_of_engine(&self, outcome: &Outcome) {
+    pub(super) fn report_engine_error(&self, outcome: &Outcome) {
         let (Some(work), Some(problem)) = (&outcome.work, &outcome.failure) else {
             return;
         };

@@ -58,7 +58,7 @@ fn kill(pid: Pid, container: &str) {
     };
     let cgroups = fs::read_to_string(format!("/proc/{number}/cgroup")).unwrap_or_default();
     if container.is_empty() || !cgroups.contains(container) {
-        tracing::debug!(%number, container, "a command runs on: its process is not in reach");
+        tracing::debug!(%number, container, "cannot kill an exec command: its process is not visible");
         return;
     }
     let children = fs::read_to_string(format!("/proc/{number}/task/{number}/children")).unwrap_or_default();

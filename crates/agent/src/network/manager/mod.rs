@@ -14,19 +14,19 @@ use skep_proto::NetworkSettings;
 use tokio::{sync::mpsc, time::Instant};
 
 use super::{
-    Member, Network, Order, Orders, Reply,
-    alarm::{Alarm, Retry},
+    Command, Commands, Member, Network, Reply,
     api_proxy::ApiProxy,
     ingress::Ingress,
     listeners::Listeners,
     refusals::Refusals,
+    timer::{Retry, Timer},
 };
 use crate::{
     checkpoint::Checkpoint,
     config::AgentConfig,
     engine::leftovers::Leftovers,
     error::with_causes,
-    node::{Bridge, Events, Home, Link, Machine, Note, Outbox, PodAddresses},
+    node::{Bridge, Events, Link, Machine, NodeIdentity, Note, Outbox, PodAddresses},
 };
 
 /// How often a pod that cannot be connected is tried again.
@@ -36,12 +36,12 @@ const REPAIR_EVERY: Duration = Duration::from_secs(5);
 const ENGINE_EVERY: Duration = Duration::from_secs(1);
 
 /// How long what the network depends on may be newer than the disk says.
-const KEEP_WITHIN: Duration = Duration::from_secs(5);
+const CHECKPOINT_DELAY: Duration = Duration::from_secs(5);
 
 /// The handles used by the network manager.
 pub(crate) struct Handles {
     pub(crate) config: Arc<AgentConfig>,
-    pub(crate) identity: Arc<Home>,
+    pub(crate) identity: Arc<NodeIdentity>,
     pub(crate) machine: Arc<Machine>,
     pub(crate) addresses: Arc<PodAddresses>,
     pub(crate) events: Arc<Events>,
@@ -54,9 +54,9 @@ pub(crate) struct Handles {
 }
 
 /// Applies orders and the kernel's notices to the planner, and its plans to the dataplane.
-pub(crate) struct Keeper {
+pub(crate) struct NetworkManager {
     pub(super) handles: Arc<Handles>,
-    orders: mpsc::Receiver<Order>,
+    commands: mpsc::Receiver<Command>,
     notices: Option<mpsc::Receiver<Notice>>,
     /// What servers have told of the whole network.
     pub(super) settings: Option<NetworkSettings>,
@@ -78,24 +78,24 @@ pub(crate) struct Keeper {
     /// The kernel has the rules on which the planner's next difference builds.
     pub(super) has_rules: bool,
     /// Who else has addresses of the block is known.
-    has_looked: bool,
+    has_checked_leftovers: bool,
     /// The revision of the facts, until the server hears that the rules are of it.
-    untold: Option<u64>,
+    unreported: Option<u64>,
     refusals: Refusals,
     listeners: Listeners,
     api_proxy: Option<ApiProxy>,
     retry: Retry,
-    repair: Alarm,
-    bridges: Alarm,
-    keep: Alarm,
-    claims: Alarm,
+    repair: Timer,
+    bridges: Timer,
+    keep: Timer,
+    claims: Timer,
 }
 
-impl Keeper {
-    pub(crate) fn new(handles: Arc<Handles>, orders: Orders) -> Self {
+impl NetworkManager {
+    pub(crate) fn new(handles: Arc<Handles>, commands: Commands) -> Self {
         Self {
             handles,
-            orders: orders.0,
+            commands: commands.0,
             notices: None,
             settings: None,
             block: None,
@@ -107,16 +107,16 @@ impl Keeper {
             is_in_snapshot: false,
             is_prepared: false,
             has_rules: false,
-            has_looked: false,
-            untold: None,
+            has_checked_leftovers: false,
+            unreported: None,
             refusals: Refusals::default(),
             listeners: Listeners::default(),
             api_proxy: None,
             retry: Retry::default(),
-            repair: Alarm::default(),
-            bridges: Alarm::default(),
-            keep: Alarm::default(),
-            claims: Alarm::default(),
+            repair: Timer::default(),
+            bridges: Timer::default(),
+            keep: Timer::default(),
+            claims: Timer::default(),
         }
     }
 
@@ -124,49 +124,49 @@ impl Keeper {
     pub(crate) async fn run(mut self) {
         loop {
             tokio::select! {
-                order = self.orders.recv() => match order {
-                    Some(order) => self.take(order),
+                command = self.commands.recv() => match command {
+                    Some(command) => self.take(command),
                     None => return,
                 },
-                Some(notice) = next(&mut self.notices) => self.heed(notice),
+                Some(notice) = next(&mut self.notices) => self.handle_notice(notice),
                 () = self.handles.network.is_gone.notified() => self.forget_gone(),
-                () = self.handles.network.is_touched.notified() => self.heed(Notice::NodeTouched),
-                () = self.retry.alarm.rings() => {}
-                () = self.repair.rings() => {}
-                () = self.listeners.alarm.rings() => {}
-                () = self.bridges.rings() => self.has_looked = false,
-                () = self.keep.rings() => self.handles.checkpoint.keep_facts(),
-                () = self.claims.rings() => self.unclaimed.clear(),
+                () = self.handles.network.is_touched.notified() => self.handle_notice(Notice::NodeTouched),
+                () = self.retry.timer.expired() => {}
+                () = self.repair.expired() => {}
+                () = self.listeners.timer.expired() => {}
+                () = self.bridges.expired() => self.has_checked_leftovers = false,
+                () = self.keep.expired() => self.handles.checkpoint.keep_facts(),
+                () = self.claims.expired() => self.unclaimed.clear(),
             }
-            while let Ok(order) = self.orders.try_recv() {
-                self.take(order);
+            while let Ok(command) = self.commands.try_recv() {
+                self.take(command);
             }
-            self.see_to_it().await;
+            self.reconcile().await;
             self.disconnect().await;
         }
     }
 
-    fn take(&mut self, order: Order) {
+    fn take(&mut self, command: Command) {
         // A pod that is let in may have the address of one that has gone.
         self.forget_gone();
-        match order {
-            Order::Learn(message) => self.learn(message),
-            Order::Remember(facts, settings) => self.remember(&facts, settings),
-            Order::Begin(block) => {
+        match command {
+            Command::Learn(message) => self.learn(message),
+            Command::Remember(facts, settings) => self.remember(&facts, settings),
+            Command::Begin(block) => {
                 self.block = Some(block);
                 if self.settings.is_none() {
-                    self.go_without();
+                    self.use_default_settings();
                 }
             }
-            Order::Admit(member, reply) => {
+            Command::Admit(member, reply) => {
                 let mut planner = self.handles.network.change();
                 planner.add_pod(&member.pod, member.interface.address);
                 drop(planner);
                 self.members.insert(member.pod.metadata.uid.clone(), member);
                 self.waiting.push(reply);
             }
-            Order::Repair(member) => self.cut_off.push(member),
-            Order::Resolved {
+            Command::Repair(member) => self.cut_off.push(member),
+            Command::Resolved {
                 uid,
                 name,
                 addresses,
@@ -183,12 +183,12 @@ impl Keeper {
 
     /// The facts are complete up to this revision.
     pub(super) fn know(&mut self, revision: u64) {
-        self.untold = Some(revision);
+        self.unreported = Some(revision);
         self.handles.network.revisions.known.send_replace(revision);
-        self.keep.set(KEEP_WITHIN);
+        self.keep.set(CHECKPOINT_DELAY);
     }
 
-    fn heed(&mut self, notice: Notice) {
+    fn handle_notice(&mut self, notice: Notice) {
         match notice {
             Notice::RulesTouched => self.has_rules = false,
             Notice::NodeTouched => (self.is_prepared, self.has_rules) = (false, false),
@@ -209,13 +209,13 @@ impl Keeper {
                     .planner()
                     .refused(&prefix, from, to, protocol);
                 // The interface is that of the pod whose policies refuse.
-                self.tell_of(refusal, prefix.rsplit(' ').next().unwrap_or_default());
+                self.report_refusal(refusal, prefix.rsplit(' ').next().unwrap_or_default());
             }
         }
     }
 
     /// Tells of a connection that a pod's policies have refused, as an event of that pod.
-    fn tell_of(&mut self, refusal: Option<String>, interface: &str) {
+    fn report_refusal(&mut self, refusal: Option<String>, interface: &str) {
         let Some(words) = refusal.filter(|words| self.refusals.is_news(words)) else {
             return;
         };
@@ -245,13 +245,13 @@ impl Keeper {
     async fn disconnect(&mut self) {
         for name in std::mem::take(&mut self.leaving) {
             if let Err(error) = self.handles.network.dataplane.detach(&name).await {
-                tracing::debug!(%error, name, "the interface of a pod that has gone stays");
+                tracing::debug!(%error, name, "cannot remove a deleted pod's interface");
             }
         }
     }
 
     /// Brings the network to what it should be, and answers those who wait for it.
-    async fn see_to_it(&mut self) {
+    async fn reconcile(&mut self) {
         let Some(block) = self.block.clone().filter(|_| self.is_complete()) else {
             // The server may fall silent in the middle of what it tells.
             return self.repair.set(REPAIR_EVERY);
@@ -272,7 +272,7 @@ impl Keeper {
         let state = match done {
             Ok(()) => {
                 self.reconnect().await;
-                self.look_around(&block).await
+                self.check_leftovers(&block).await
             }
             Err(words) => Some(Bridge::ReplacementFailed(words)),
         };
@@ -322,13 +322,13 @@ impl Keeper {
             dataplane.set_peers(peers).await?;
         }
         self.has_rules = true;
-        if let Some(revision) = self.untold.take() {
+        if let Some(revision) = self.unreported.take() {
             self.rules_applied(revision);
         }
         Ok(())
     }
 
-    /// The node's rules are those of this revision: servers are told, by the keeper of the proxy for Ingresses where there is one.
+    /// Reports that the rules of this revision are applied; with Ingresses, the proxy's supervisor does once the proxy has it too.
     fn rules_applied(&self, revision: u64) {
         match self.handles.config.ingress {
             Some(_) => self.handles.ingress.rules_applied(revision),
@@ -344,7 +344,7 @@ impl Keeper {
                 Ok(()) | Err(Error::Gone(_)) => {}
                 Err(error) => {
                     let error = &error as &dyn std::error::Error;
-                    tracing::warn!(error, pod = %member.pod.metadata.key(), "a pod is cut off, trying again");
+                    tracing::warn!(error, pod = %member.pod.metadata.key(), "cannot reconnect the pod; retrying");
                     self.cut_off.push(member);
                     self.repair.set(REPAIR_EVERY);
                 }

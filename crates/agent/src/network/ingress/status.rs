@@ -6,13 +6,13 @@ use skep_api::NodeIngress;
 
 /// The ports that are served, and why others are not.
 #[derive(Debug, Default)]
-pub(super) struct Standing {
+pub(super) struct ProxyStatus {
     http: Option<SocketAddr>,
     https: Option<SocketAddr>,
     troubles: BTreeMap<SocketAddr, String>,
 }
 
-impl Standing {
+impl ProxyStatus {
     pub(super) fn listens(&mut self, http: Option<SocketAddr>, https: Option<SocketAddr>) {
         (self.http, self.https) = (http, https);
         let served = [http, https];
@@ -45,14 +45,14 @@ mod tests {
     #[test]
     fn a_port_that_another_program_has_is_named_until_it_is_free() {
         let [http, https]: [SocketAddr; 2] = ["0.0.0.0:80", "0.0.0.0:443"].map(|text| text.parse().unwrap());
-        let mut standing = Standing::default();
-        assert_eq!(standing.lacks(http, "it is taken"), "port 80: it is taken");
-        standing.listens(None, Some(https));
-        let node = standing.node();
+        let mut status = ProxyStatus::default();
+        assert_eq!(status.lacks(http, "it is taken"), "port 80: it is taken");
+        status.listens(None, Some(https));
+        let node = status.node();
         assert_eq!((node.http_port, node.https_port), (0, 443));
         assert_eq!(node.message, "port 80: it is taken");
-        standing.listens(Some(http), Some(https));
-        let node = standing.node();
+        status.listens(Some(http), Some(https));
+        let node = status.node();
         assert_eq!((node.http_port, node.message.as_str()), (80, ""));
     }
 }

@@ -8,23 +8,23 @@ const WAIT_MIN: Duration = Duration::from_millis(50);
 const WAIT_MAX: Duration = Duration::from_secs(10);
 
 /// A session that stood for less does not count as one that went well.
-const STOOD_MIN: Duration = Duration::from_secs(1);
+const STABLE_AFTER: Duration = Duration::from_secs(1);
 
 /// After a session that was too short.
 const WAIT_SHORT: Duration = Duration::from_secs(1);
 
 /// Failures between two that are told of, once all servers have failed: some ten minutes.
-const TOLD_EVERY: usize = 80;
+const LOG_EVERY: usize = 80;
 
 /// How soon another server is dialled.
 #[derive(Debug)]
-pub(super) struct Pace {
+pub(super) struct Reconnect {
     backoff: Backoff,
     failures: usize,
     targets: usize,
 }
 
-impl Default for Pace {
+impl Default for Reconnect {
     fn default() -> Self {
         Self {
             backoff: Backoff::new(WAIT_MIN, WAIT_MAX),
@@ -34,11 +34,11 @@ impl Default for Pace {
     }
 }
 
-impl Pace {
+impl Reconnect {
     /// A session has stood for so long; `None` where there was none.
-    pub(super) fn stood(&mut self, duration: Option<Duration>) {
+    pub(super) fn ended(&mut self, duration: Option<Duration>) {
         match duration {
-            Some(duration) if duration >= STOOD_MIN => *self = Self::default(),
+            Some(duration) if duration >= STABLE_AFTER => *self = Self::default(),
             // It may be a server that ends each session at once.
             Some(_) => self.backoff.lower_to(WAIT_SHORT),
             None => {}
@@ -60,8 +60,8 @@ impl Pace {
     }
 
     /// True for the first failure of each server, and now and then after that: a node may be cut off for weeks.
-    pub(super) fn is_worth_telling(&self) -> bool {
-        self.failures <= self.targets || self.failures.is_multiple_of(TOLD_EVERY)
+    pub(super) fn should_log(&self) -> bool {
+        self.failures <= self.targets || self.failures.is_multiple_of(LOG_EVERY)
     }
 }
 
@@ -69,43 +69,45 @@ impl Pace {
 mod tests {
     use super::*;
 
-    fn waits(pace: &mut Pace, targets: usize, count: usize) -> Vec<u128> {
-        (0..count).map(|_| pace.failed(targets).as_millis()).collect()
+    fn waits(reconnect: &mut Reconnect, targets: usize, count: usize) -> Vec<u128> {
+        (0..count)
+            .map(|_| reconnect.failed(targets).as_millis())
+            .collect()
     }
 
     #[test]
     fn each_server_has_its_turn_before_the_wait_grows() {
-        let mut pace = Pace::default();
-        assert_eq!(waits(&mut pace, 3, 7), [50, 50, 100, 100, 100, 200, 200]);
-        assert_eq!(waits(&mut pace, 3, 60).last(), Some(&10_000));
+        let mut reconnect = Reconnect::default();
+        assert_eq!(waits(&mut reconnect, 3, 7), [50, 50, 100, 100, 100, 200, 200]);
+        assert_eq!(waits(&mut reconnect, 3, 60).last(), Some(&10_000));
     }
 
     #[test]
     fn after_a_session_that_went_well_the_next_server_is_dialled_at_once() {
-        let mut pace = Pace::default();
-        waits(&mut pace, 3, 60);
-        pace.stood(Some(Duration::from_secs(5)));
-        assert_eq!(waits(&mut pace, 3, 2), [50, 50]);
+        let mut reconnect = Reconnect::default();
+        waits(&mut reconnect, 3, 60);
+        reconnect.ended(Some(Duration::from_secs(5)));
+        assert_eq!(waits(&mut reconnect, 3, 2), [50, 50]);
     }
 
     #[test]
     fn a_server_that_ends_every_session_is_not_dialled_in_a_frenzy() {
-        let mut pace = Pace::default();
+        let mut reconnect = Reconnect::default();
         let mut last = 0;
         for _ in 0..20 {
-            pace.stood(Some(Duration::ZERO));
-            last = pace.failed(1).as_millis();
+            reconnect.ended(Some(Duration::ZERO));
+            last = reconnect.failed(1).as_millis();
         }
         assert!(last >= 1000, "{last} ms");
     }
 
     #[test]
     fn a_long_absence_is_told_once_a_server_and_then_rarely() {
-        let mut pace = Pace::default();
+        let mut reconnect = Reconnect::default();
         let told = (0..1000).filter(|_| {
-            pace.failed(3);
-            pace.is_worth_telling()
+            reconnect.failed(3);
+            reconnect.should_log()
         });
-        assert_eq!(told.count(), 3 + 1000 / TOLD_EVERY);
+        assert_eq!(told.count(), 3 + 1000 / LOG_EVERY);
     }
 }

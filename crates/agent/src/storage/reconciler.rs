@@ -33,29 +33,29 @@ struct Attempt {
 }
 
 #[derive(Default)]
-struct Keeper {
+struct Reconciler {
     /// By uid.
     attempts: BTreeMap<String, Attempt>,
     tasks: JoinSet<(String, bool)>,
 }
 
 /// Runs for ever.
-pub(crate) async fn keep(storage: Arc<Storage>) {
+pub(crate) async fn reconcile(storage: Arc<Storage>) {
     pause::resume_paused(&storage).await;
     strays::remove_backups(&storage).await;
-    let (mut keeper, mut assigned) = (Keeper::default(), storage.assigned.subscribe());
+    let (mut reconciler, mut assigned) = (Reconciler::default(), storage.assigned.subscribe());
     loop {
-        keeper.start_due(&storage, &assigned.borrow_and_update());
-        let due = keeper
+        reconciler.start_due(&storage, &assigned.borrow_and_update());
+        let due = reconciler
             .attempts
             .values()
             .filter_map(|attempt| attempt.again_at)
             .min();
-        let due = due.filter(|_| keeper.tasks.len() < PARALLEL);
+        let due = due.filter(|_| reconciler.tasks.len() < PARALLEL);
         tokio::select! {
             biased;
-            Some(done) = keeper.tasks.join_next() => if let Some((uid, is_settled)) = joined(done) {
-                keeper.finish(&uid, is_settled);
+            Some(done) = reconciler.tasks.join_next() => if let Some((uid, is_settled)) = joined(done) {
+                reconciler.finish(&uid, is_settled);
             },
             _ = assigned.changed() => {}
             () = tokio::time::sleep_until(due.unwrap_or_else(Instant::now)), if due.is_some() => {}
@@ -63,7 +63,7 @@ pub(crate) async fn keep(storage: Arc<Storage>) {
     }
 }
 
-impl Keeper {
+impl Reconciler {
     fn start_due(&mut self, storage: &Arc<Storage>, volumes: &[Arc<PersistentVolume>]) {
         let own = volumes
             .iter()

@@ -11,9 +11,9 @@ use tokio::time::Instant;
 use super::{
     Ingress,
     facts::Wanted,
-    process::{Proxy, Said},
+    process::{Proxy, ProxyEvent},
     socket,
-    standing::Standing,
+    status::ProxyStatus,
 };
 use crate::{
     clock,
@@ -27,7 +27,7 @@ const WAIT_MIN: Duration = Duration::from_millis(500);
 const WAIT_MAX: Duration = Duration::from_secs(30);
 
 /// A proxy that has run for so long has not failed at its start.
-const RUNS_AFTER: Duration = Duration::from_secs(60);
+const STABLE_AFTER: Duration = Duration::from_secs(60);
 
 /// The handles used by the proxy's supervisor.
 pub(crate) struct Handles {
@@ -40,12 +40,12 @@ pub(crate) struct Handles {
 }
 
 /// Keeps the node's proxy for Ingresses, for ever.
-pub(crate) async fn keep(handles: Arc<Handles>, config: IngressConfig) {
-    let mut keeper = Keeper {
+pub(crate) async fn supervise(handles: Arc<Handles>, config: IngressConfig) {
+    let mut supervisor = Supervisor {
         handles,
         config,
         proxy: None,
-        standing: Standing::default(),
+        status: ProxyStatus::default(),
         sent: 0,
         applied: 0,
         failures: 0,
@@ -54,24 +54,24 @@ pub(crate) async fn keep(handles: Arc<Handles>, config: IngressConfig) {
         pause: None,
     };
     loop {
-        if keeper.pause.is_none() {
-            keeper.see_to_it().await;
+        if supervisor.pause.is_none() {
+            supervisor.reconcile().await;
         }
-        keeper.tell_applied();
-        let pause = keeper.pause;
+        supervisor.report_applied();
+        let pause = supervisor.pause;
         tokio::select! {
-            () = keeper.handles.ingress.has_changed.notified() => {}
-            said = next(&mut keeper.proxy) => keeper.hear(said),
-            () = until(pause) => keeper.pause = None,
+            () = supervisor.handles.ingress.has_changed.notified() => {}
+            output = next(&mut supervisor.proxy) => supervisor.handle(output),
+            () = until(pause) => supervisor.pause = None,
         }
     }
 }
 
-struct Keeper {
+struct Supervisor {
     handles: Arc<Handles>,
     config: IngressConfig,
     proxy: Option<Proxy>,
-    standing: Standing,
+    status: ProxyStatus,
     /// The revision that the proxy was last told.
     sent: u64,
     /// The last one of those that it follows.
@@ -84,8 +84,8 @@ struct Keeper {
     pause: Option<Instant>,
 }
 
-impl Keeper {
-    async fn see_to_it(&mut self) {
+impl Supervisor {
+    async fn reconcile(&mut self) {
         let handles = Arc::clone(&self.handles);
         match handles.network.look(|facts| handles.ingress.wanted(facts)) {
             Wanted::AsBefore => {}
@@ -112,52 +112,52 @@ impl Keeper {
         if let Some(proxy) = &mut self.proxy {
             self.sent = facts.revision;
             if let Err(error) = proxy.tell(facts).await {
-                tracing::debug!(%error, "the proxy for Ingresses does not listen");
+                tracing::debug!(%error, "cannot write to the ingress proxy");
             }
         }
     }
 
-    fn hear(&mut self, said: Said) {
-        match said {
-            Said::Ended(how) => {
+    fn handle(&mut self, output: ProxyEvent) {
+        match output {
+            ProxyEvent::Ended(how) => {
                 self.proxy = None;
                 self.failed(&format!("has ended: {how}"));
             }
-            Said::Report(Report::Listening { http, https }) => {
-                self.standing.listens(http, https);
-                self.publish(Some(self.standing.node()));
+            ProxyEvent::Report(Report::Listening { http, https }) => {
+                self.status.listens(http, https);
+                self.publish(Some(self.status.node()));
             }
-            Said::Report(Report::Unavailable { address, message }) => {
-                let words = self.standing.lacks(address, &message);
+            ProxyEvent::Report(Report::Unavailable { address, message }) => {
+                let words = self.status.lacks(address, &message);
                 tracing::warn!("Ingresses are not served at {words}");
                 let message = format!("Ingresses are not served at {words}");
                 self.handles.events.node(true, "IngressPortTaken", message);
-                self.publish(Some(self.standing.node()));
+                self.publish(Some(self.status.node()));
             }
-            Said::Report(Report::Applied(revision)) => self.applied = revision,
-            Said::Report(Report::Notice(notice)) => self.handles.outbox.event(event(notice)),
-            Said::Report(Report::Traffic(traffic)) => self.handles.outbox.ingress_traffic(traffic),
+            ProxyEvent::Report(Report::Applied(revision)) => self.applied = revision,
+            ProxyEvent::Report(Report::Notice(notice)) => self.handles.outbox.event(event(notice)),
+            ProxyEvent::Report(Report::Traffic(traffic)) => self.handles.outbox.ingress_traffic(traffic),
             // They go to a file of their own.
-            Said::Report(Report::Request(_)) => {}
-            Said::Report(Report::Lost(lines)) => {
-                tracing::warn!(lines, "the proxy for Ingresses had more to say than was read");
+            ProxyEvent::Report(Report::Request(_)) => {}
+            ProxyEvent::Report(Report::Lost(lines)) => {
+                tracing::warn!(lines, "ingress proxy reports dropped");
             }
         }
     }
 
     /// Tries again, ever later.
     fn failed(&mut self, how: &str) {
-        if self.started.elapsed() >= RUNS_AFTER {
+        if self.started.elapsed() >= STABLE_AFTER {
             self.failures = 0;
             self.backoff.reset();
         }
         let wait = self.backoff.next_delay();
         self.failures += 1;
         self.pause = Some(Instant::now() + wait);
-        self.handles.ingress.begin_anew();
+        self.handles.ingress.resync();
         tracing::warn!("the proxy for Ingresses {how}; trying again in {wait:?}");
         if self.failures > 1 {
-            self.standing = Standing::default();
+            self.status = ProxyStatus::default();
             self.publish(Some(NodeIngress {
                 message: format!("the proxy {how}"),
                 ..NodeIngress::default()
@@ -170,27 +170,27 @@ impl Keeper {
         if let Some(proxy) = self.proxy.take() {
             proxy.end();
         }
-        self.standing = Standing::default();
+        self.status = ProxyStatus::default();
         // With it, the proxy of an agent before this one ends as well.
         drop(std::fs::remove_file(socket(&self.handles.config.data_dir)));
         self.publish(None);
     }
 
-    fn publish(&self, standing: Option<NodeIngress>) {
-        if self.handles.ingress.set_standing(standing) {
+    fn publish(&self, status: Option<NodeIngress>) {
+        if self.handles.ingress.set_status(status) {
             self.handles.health.changed.notify_one();
         }
     }
 
     /// Tells servers which revision the node has, once the proxy has it like the rules: endpoints that were taken out get nothing
     /// more then.
-    fn tell_applied(&self) {
+    fn report_applied(&self) {
         let mut changes = self.handles.ingress.changes();
         let is_behind = match self.proxy {
             Some(_) => self.applied != self.sent || changes.has_news(),
             None => self.pause.is_none() && changes.has_news(),
         };
-        if !is_behind && let Some(revision) = changes.untold.take() {
+        if !is_behind && let Some(revision) = changes.unreported.take() {
             self.handles.outbox.network_applied(revision);
         }
     }
@@ -211,7 +211,7 @@ fn event(notice: Notice) -> EventReport {
 }
 
 /// What a proxy says next; for ever where there is none.
-async fn next(proxy: &mut Option<Proxy>) -> Said {
+async fn next(proxy: &mut Option<Proxy>) -> ProxyEvent {
     match proxy {
         Some(proxy) => proxy.next().await,
         None => std::future::pending().await,

@@ -96,7 +96,7 @@ impl Devices {
         };
         let mut ledger = self.lock();
         if ledger.held(uid).is_none() && !ledger.restore(uid, devices) {
-            tracing::debug!(uid, "what the pod had is another pod's by now");
+            tracing::debug!(uid, "cannot restore the pod's devices: another pod has them");
         }
     }
 

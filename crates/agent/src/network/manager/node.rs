@@ -1,10 +1,10 @@
-//! The keeper's work on the node itself: its devices and settings, its proxies, and the bridges of earlier releases.
+//! The manager's work on the node itself: its devices and settings, its proxies, and the bridges of earlier releases.
 
 use std::{net::Ipv4Addr, sync::Arc, time::Duration};
 
 use skep_dataplane::{Error, NodeNetwork};
 
-use super::{Keeper, REPAIR_EVERY};
+use super::{NetworkManager, REPAIR_EVERY};
 use crate::{
     engine::leftovers,
     network::{api_proxy::ApiProxy, mesh_error, overlap},
@@ -16,9 +16,9 @@ use crate::{
 const BRIDGES_EVERY: Duration = Duration::from_secs(5);
 
 /// How long the rules of the agent before stay in force if pods that it connected are not admitted again.
-const CLAIM_WITHIN: Duration = Duration::from_secs(5);
+const CLAIM_TIMEOUT: Duration = Duration::from_secs(5);
 
-impl Keeper {
+impl NetworkManager {
     /// Prepares the node, unless it is prepared.
     pub(super) async fn prepare(&mut self, block: &str) -> Result<(), Error> {
         if self.is_prepared {
@@ -30,7 +30,7 @@ impl Keeper {
         if self.notices.is_none() {
             let found = dataplane.interfaces().await?;
             self.unclaimed = found.into_iter().map(|(name, _)| name).collect();
-            self.claims.set(CLAIM_WITHIN);
+            self.claims.set(CLAIM_TIMEOUT);
             self.notices = Some(dataplane.notices().await?);
             overlap::report(&self.handles.events, &self.handles.network, &node).await;
         }
@@ -92,8 +92,8 @@ impl Keeper {
     }
 
     /// Looks who else has addresses of the block; `None` where the engine does not say.
-    pub(super) async fn look_around(&mut self, block: &str) -> Option<Bridge> {
-        if self.has_looked {
+    pub(super) async fn check_leftovers(&mut self, block: &str) -> Option<Bridge> {
+        if self.has_checked_leftovers {
             return Some(Bridge::Replaced);
         }
         match leftovers::make_way(&self.handles.leftovers, block).await {
@@ -102,7 +102,7 @@ impl Keeper {
                 if left.bridges {
                     self.bridges.set(BRIDGES_EVERY);
                 }
-                self.has_looked = true;
+                self.has_checked_leftovers = true;
                 Some(Bridge::Replaced)
             }
             // Of an engine that is away, the node tells anyway.

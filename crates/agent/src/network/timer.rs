@@ -1,4 +1,4 @@
-//! Times at which the keeper looks at something again.
+//! Times at which the manager looks at something again.
 
 use std::time::Duration;
 
@@ -11,9 +11,9 @@ const WAIT_MAX: Duration = Duration::from_secs(30);
 
 /// A time at which to look again; none is for ever.
 #[derive(Debug, Default)]
-pub(super) struct Alarm(Option<Instant>);
+pub(super) struct Timer(Option<Instant>);
 
-impl Alarm {
+impl Timer {
     /// Rings after this long, unless it does so before.
     pub(super) fn set(&mut self, after: Duration) {
         let at = Instant::now() + after;
@@ -21,7 +21,7 @@ impl Alarm {
     }
 
     /// Waits until it rings, which it does once.
-    pub(super) async fn rings(&mut self) {
+    pub(super) async fn expired(&mut self) {
         match self.0 {
             Some(at) => tokio::time::sleep_until(at).await,
             None => std::future::pending().await,
@@ -33,14 +33,14 @@ impl Alarm {
 /// When to try again after something failed.
 #[derive(Debug)]
 pub(super) struct Retry {
-    pub(super) alarm: Alarm,
+    pub(super) timer: Timer,
     backoff: Backoff,
 }
 
 impl Default for Retry {
     fn default() -> Self {
         Self {
-            alarm: Alarm::default(),
+            timer: Timer::default(),
             backoff: Backoff::new(WAIT_MIN, WAIT_MAX),
         }
     }
@@ -49,7 +49,7 @@ impl Default for Retry {
 impl Retry {
     /// Ever later, up to half a minute.
     pub(super) fn failed(&mut self) {
-        self.alarm.set(self.backoff.next_delay());
+        self.timer.set(self.backoff.next_delay());
     }
 
     /// All is well.
@@ -69,7 +69,7 @@ mod tests {
         for _ in 0..7 {
             retry.failed();
             let begin = Instant::now();
-            retry.alarm.rings().await;
+            retry.timer.expired().await;
             waits.push(begin.elapsed().as_secs());
         }
         assert_eq!(waits, [1, 2, 4, 8, 16, 30, 30]);

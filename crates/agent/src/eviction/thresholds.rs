@@ -9,7 +9,7 @@ use crate::config::{Amount, EvictionConfig, Pressure, Signal};
 
 /// Remembers since when thresholds are crossed, and recent pressures.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Keeper {
+pub(super) struct Thresholds {
     /// Soft thresholds that are crossed without interruption, and since when.
     soft_since: BTreeMap<Signal, Time>,
     /// The last time of each pressure, with its description.
@@ -23,12 +23,12 @@ pub(super) struct Verdict {
     /// Current and recent pressures with their descriptions.
     pub(super) pressures: BTreeMap<Pressure, String>,
     /// The most urgent threshold for which a pod has to be evicted now.
-    pub(super) act: Option<Short>,
+    pub(super) act: Option<Shortage>,
 }
 
 /// A crossed threshold.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Short {
+pub(crate) struct Shortage {
     pub(super) signal: Signal,
     /// The required amount.
     pub(super) threshold: u64,
@@ -39,9 +39,9 @@ pub(crate) struct Short {
 }
 
 /// Termination grace period of an immediate eviction: enough for a signal.
-const AT_ONCE: Duration = Duration::from_secs(1);
+const IMMEDIATE_GRACE: Duration = Duration::from_secs(1);
 
-impl Keeper {
+impl Thresholds {
     /// Evaluates a measurement.
     pub(super) fn look(&mut self, config: &EvictionConfig, levels: &Levels, now: Time) -> Verdict {
         let hard = crossed(
@@ -75,7 +75,7 @@ impl Keeper {
                 .zip(grace)
                 .is_some_and(|(since, grace)| now.since(*since) >= grace)
         });
-        let due = due.map(|short| Short {
+        let due = due.map(|short| Shortage {
             grace: config.pod_grace_max,
             ..short
         });
@@ -96,7 +96,7 @@ impl Keeper {
     }
 }
 
-impl std::fmt::Display for Short {
+impl std::fmt::Display for Shortage {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         let shown = |amount| self.signal.shown(amount);
         write!(
@@ -110,15 +110,15 @@ impl std::fmt::Display for Short {
 }
 
 /// A signal that cannot be measured is not crossed.
-fn crossed(levels: &Levels, thresholds: impl Iterator<Item = (Signal, Amount)>) -> Vec<Short> {
+fn crossed(levels: &Levels, thresholds: impl Iterator<Item = (Signal, Amount)>) -> Vec<Shortage> {
     let short = thresholds.filter_map(|(signal, amount)| {
         let level = levels.get(&signal).filter(|level| level.capacity > 0)?;
         let threshold = amount.of(level.capacity);
-        (level.available < threshold).then_some(Short {
+        (level.available < threshold).then_some(Shortage {
             signal,
             threshold,
             available: level.available,
-            grace: AT_ONCE,
+            grace: IMMEDIATE_GRACE,
         })
     });
     short.collect()
@@ -164,14 +164,17 @@ mod tests {
 
     #[test]
     fn a_hard_threshold_acts_at_once_and_memory_comes_first() {
-        let mut keeper = Keeper::default();
+        let mut thresholds = Thresholds::default();
         assert_eq!(
-            keeper.look(&config(), &levels(900, 100), at(0)),
+            thresholds.look(&config(), &levels(900, 100), at(0)),
             Verdict::default()
         );
-        let verdict = keeper.look(&config(), &levels(99, 99), at(10));
+        let verdict = thresholds.look(&config(), &levels(99, 99), at(10));
         let short = verdict.act.unwrap();
-        assert_eq!((short.signal, short.grace), (Signal::MemoryAvailable, AT_ONCE));
+        assert_eq!(
+            (short.signal, short.grace),
+            (Signal::MemoryAvailable, IMMEDIATE_GRACE)
+        );
         assert_eq!(verdict.pressures.len(), 2);
         assert_eq!(
             verdict.pressures[&Pressure::Memory],
@@ -181,8 +184,8 @@ mod tests {
 
     #[test]
     fn a_soft_threshold_acts_when_it_was_crossed_for_long_enough_without_a_break() {
-        let mut keeper = Keeper::default();
-        let mut act = |memory, secs| keeper.look(&config(), &levels(memory, 900), at(secs)).act;
+        let mut thresholds = Thresholds::default();
+        let mut act = |memory, secs| thresholds.look(&config(), &levels(memory, 900), at(secs)).act;
         assert_eq!(act(400, 0), None);
         assert_eq!(act(400, 59), None);
         assert_eq!(act(600, 60), None, "a break");
@@ -191,16 +194,16 @@ mod tests {
         assert_eq!(act(400, 121).unwrap().grace, Duration::from_secs(20));
         assert_eq!(
             act(50, 122).unwrap().grace,
-            AT_ONCE,
+            IMMEDIATE_GRACE,
             "and below the hard one at once"
         );
     }
 
     #[test]
     fn the_node_says_for_a_while_that_it_was_short() {
-        let mut keeper = Keeper::default();
+        let mut thresholds = Thresholds::default();
         let mut is_pressed = |memory, secs| {
-            let verdict = keeper.look(&config(), &levels(memory, 900), at(secs));
+            let verdict = thresholds.look(&config(), &levels(memory, 900), at(secs));
             (
                 verdict.pressures.contains_key(&Pressure::Memory),
                 verdict.act.is_some(),
@@ -218,10 +221,13 @@ mod tests {
 
     #[test]
     fn what_cannot_be_measured_is_not_short() {
-        let mut keeper = Keeper::default();
-        assert_eq!(keeper.look(&config(), &Levels::new(), at(0)), Verdict::default());
+        let mut thresholds = Thresholds::default();
+        assert_eq!(
+            thresholds.look(&config(), &Levels::new(), at(0)),
+            Verdict::default()
+        );
         let none = Level::default();
         let unknown = [(Signal::MemoryAvailable, none)].into();
-        assert_eq!(keeper.look(&config(), &unknown, at(0)), Verdict::default());
+        assert_eq!(thresholds.look(&config(), &unknown, at(0)), Verdict::default());
     }
 }
