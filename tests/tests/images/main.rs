@@ -1,6 +1,5 @@
-//! The node's registry with real engines, `docker`, `skopeo` and `docker-registry`.
-#![cfg(test)]
+//! Images without internet: the node's registry, transfers between nodes, and bundles.
 
-mod cache;
-mod offline;
-mod scene;
+mod bundle;
+mod node_registry;
+mod transfer;

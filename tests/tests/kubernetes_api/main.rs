@@ -1,7 +1,10 @@
-//! The Kubernetes API of the real binary: three versions of kubectl, plain HTTP, and a thousand watchers.
+//! The Kubernetes API of the real binary: kubectl, Helm, client libraries, plain HTTP, custom resources and the write path.
 
+mod clients;
+mod custom;
 mod transcript;
 mod watchers;
+mod writes;
 
 use skep_tests::{Cluster, ControlPlane, kubernetes::KUBECTLS};
 

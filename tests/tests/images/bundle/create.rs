@@ -1,0 +1,122 @@
+//! `skep bundle create`, `inspect` and `verify`, which need no cluster.
+
+use skep_registry::Store;
+use skep_tests::{
+    Engine, manifest,
+    registry::{Registry, multi_platform_image},
+};
+
+use super::Desk;
+
+#[tokio::test]
+async fn skopeo_docker_and_cosign_read_a_bundle() {
+    let (desk, registry, engine) = (Desk::new(), Registry::start(), Engine::empty("bundle", 30));
+    let (store, name) = (Store::new(desk.path("store")), "registry.internal/shop:1");
+    let digest = multi_platform_image(&store, name, b"goods").await.digest;
+    let image = registry.push(&store, &name.parse().unwrap()).await;
+    let pod = manifest::pod("shop", &format!("{{name: main, image: '{image}'}}"), "");
+    desk.write("pod.yaml", format!("\u{feff}{}", pod.replace('\n', "\r\n")));
+    let create = format!(
+        "skep bundle create --no-programs -f pod.yaml --image {}",
+        image.with_digest(digest)
+    );
+
+    let summary = desk.ok(&format!("{create} -o shop.bundle"));
+    assert!(
+        summary.contains(&image.at(digest).to_string()) && !summary.contains("s390x"),
+        "{summary}"
+    );
+    let other = format!("{create} --platform linux/s390x,linux/riscv64 -o other.bundle");
+    desk.prints(&other, &["linux/s390x", "is not built for linux/riscv64"]);
+    drop(registry);
+
+    desk.prints("skep bundle verify shop.bundle", &["signature is valid"]);
+    desk.prints("skep bundle inspect shop.bundle -o json", &[&digest.to_string()]);
+    desk.ok(&format!(
+        "skopeo --insecure-policy copy oci-archive:shop.bundle:{image} dir:copy"
+    ));
+    let docker = format!("docker -H {}", engine.host());
+    desk.prints(
+        &format!("{docker} load -i shop.bundle; {docker} run --rm --network none {image} cat /payload"),
+        &["goods"],
+    );
+    let cosign = "tar xf shop.bundle SHA256SUMS SHA256SUMS.sig; unshare --net repository/target/cosign/bin/cosign \
+        verify-blob --insecure-ignore-tlog --key bundle.pub --signature SHA256SUMS.sig SHA256SUMS";
+    desk.prints(cosign, &["Verified OK"]);
+    desk.ok(&format!("{create} --archive shop.bundle -o again.bundle"));
+}
+
+#[test]
+fn mistakes_show_before_anything_is_written() {
+    let (desk, registry) = (Desk::new(), Registry::start());
+    let missing = format!("{}/missing:1", registry.address());
+    desk.write(
+        "missing.yaml",
+        manifest::pod("a", &format!("{{name: main, image: '{missing}'}}"), ""),
+    );
+    desk.write(
+        "typo.yaml",
+        manifest::pod(
+            "a",
+            &format!("{{name: main, image: '{missing}', comand: [a]}}"),
+            "",
+        ),
+    );
+    desk.write("broken.yaml", "a: [");
+    desk.ok("ln -s repository/examples/charts/shop shop");
+    for (flags, reason) in [
+        ("-f missing.yaml", &*format!("image {missing}:")),
+        ("-f typo.yaml", "comand"),
+        ("--chart nowhere", "helm pull"),
+        ("--chart Shop=shop", "the release name"),
+        ("--chart shop --chart shop", "two releases are called shop"),
+        ("--chart a=shop --chart b=shop --set discount=1", "a or b"),
+        ("--chart shop --values broken.yaml", "broken.yaml"),
+        ("--program typo.yaml", "not a Linux program"),
+        ("--since typo.yaml", "not a bundle"),
+        ("--key typo.yaml", "openssl genpkey"),
+    ] {
+        desk.refuses(&format!("skep bundle create -o a.bundle {flags}"), reason);
+        assert!(!desk.ok("ls").contains("a.bundle"), "{flags}");
+    }
+    desk.ok(&format!(
+        "skep bundle create --no-programs -o a.bundle -f missing.yaml --exclude-image {missing}"
+    ));
+    desk.refuses(
+        "skep bundle create --since a.bundle -o ./a.bundle",
+        "would replace its base",
+    );
+}
+
+#[test]
+fn only_the_signers_key_verifies() {
+    let desk = Desk::new();
+    desk.ok("skep bundle create --no-programs -o a.bundle --config other/config");
+    assert_eq!(desk.ok("stat -c %a other/bundle.key"), "600\n");
+    desk.refuses("skep bundle verify a.bundle", "pass --key");
+    desk.ok("skep bundle create --no-programs -o b.bundle");
+    desk.refuses("skep bundle install a.bundle", "signed with another key");
+    desk.ok("skep bundle verify a.bundle --key bundle.pub --key other/bundle.pub");
+    desk.prints(
+        "skep bundle verify a.bundle --skip-signature",
+        &["was not checked"],
+    );
+}
+
+#[test]
+fn a_bundle_states_the_release_of_its_programs() {
+    let desk = Desk::new();
+    desk.write("next", "code\0skep release 9.1.0 format 41\0code");
+    desk.ok("skep bundle create --program arm64=next -o a.bundle");
+    desk.prints(
+        "tar xOf a.bundle bundle.json",
+        &[r#""skepVersion": "9.1.0""#, r#""skepFormat": 41"#],
+    );
+    desk.refuses(
+        "skep bundle create --program arm64=next --program amd64=bin/skep -o b.bundle",
+        &format!(
+            "next is skep 9.1.0 (format 41), but bin/skep is skep {}",
+            env!("CARGO_PKG_VERSION")
+        ),
+    );
+}

@@ -1,0 +1,144 @@
+//! The checks of `skep bundle install`, and those of the cluster.
+
+use serde_json::json;
+use skep_api::Kind;
+use skep_registry::Store;
+use skep_tests::{
+    Cluster, ControlPlane, Disk, Engine, Lan, Loopback,
+    registry::{Registry, multi_platform_image, small_image},
+};
+
+use super::{Desk, noise};
+
+#[test]
+fn one_refused_manifest_keeps_all_from_being_applied() {
+    let cluster = ControlPlane::on_loopback(1);
+    let desk = Desk::with_config(&cluster.config());
+    let map = |name, value| {
+        format!(
+            "---\n{{apiVersion: v1, kind: ConfigMap, metadata: {{name: {name}}}, immutable: true, data: {{key: {value}}}}}\n"
+        )
+    };
+    cluster.apply(&map("second", "old"));
+    desk.write("maps.yaml", map("first", "new") + &map("second", "new"));
+    desk.ok("skep bundle create --no-programs -f maps.yaml -o a.bundle");
+
+    desk.refuses("skep bundle install a.bundle", "no manifest was applied");
+    assert!(cluster.object("configmap/first").is_null());
+    desk.prints(
+        "skep bundle install a.bundle -n other",
+        &["namespace/other created", "configmap/second created"],
+    );
+}
+
+#[tokio::test]
+async fn disk_without_room_is_named_before_the_upload() {
+    let (lan, registry) = (Lan::new(), Registry::start());
+    let machine = lan.empty_machine(0);
+    let mut cluster = ControlPlane::in_lan(&lan);
+    cluster.add_server(&machine, &[]);
+    let _disk = Disk::new(&cluster.data_dir_of_next_agent().join("images"), 16);
+    cluster.add_agent(&machine, &machine.engine.host(), &[]);
+    let desk = Desk::with_config(&cluster.config());
+    let (store, name) = (Store::new(desk.path("store")), "registry.internal/large:1");
+    small_image(&store, name, &noise(1, 17 << 20)).await;
+    let image = registry.push(&store, &name.parse().unwrap()).await;
+    desk.ok(&format!(
+        "skep bundle create --no-programs --image {image} -o a.bundle"
+    ));
+
+    let install = format!("{} skep bundle install a.bundle", lan.enter().join(" "));
+    desk.refuses(
+        &install,
+        &format!("no room for the images on {}", cluster.agents[0].name),
+    );
+    desk.refuses(&format!("{install} --node nowhere"), "nowhere");
+    assert!(!cluster.ok(&["image", "ls"]).contains("large"));
+}
+
+#[tokio::test]
+async fn signatures_travel_along_and_satisfy_an_image_policy() {
+    let cluster = Cluster::start_on(Engine::with_containerd_store("bundle", 30));
+    let (desk, registry) = (Desk::with_config(&cluster.path("config")), Registry::start());
+    let (store, name) = (Store::new(desk.path("store")), "registry.internal/shop:1");
+    let digest = multi_platform_image(&store, name, b"goods").await.digest;
+    let image = registry.push(&store, &name.parse().unwrap()).await;
+    let containers = [
+        ("tag", image.clone()),
+        ("digest", image.at(digest)),
+        ("both", image.with_digest(digest)),
+    ];
+    let containers =
+        containers.map(|(name, image)| json!({"name": name, "image": image, "command": ["cat", "/payload"]}));
+    let spec = json!({"template": {"spec": {"restartPolicy": "Never", "containers": containers}}});
+    desk.write(
+        "job.json",
+        json!({"apiVersion": "batch/v1", "kind": "Job", "metadata": {"name": "shop"}, "spec": spec})
+            .to_string(),
+    );
+    // The mirror keeps cosign from asking Sigstore's servers for their trust root.
+    let cosign = |line: &str| {
+        desk.ok(&format!(
+            "COSIGN_PASSWORD= TUF_MIRROR=http://{} repository/target/cosign/bin/cosign {line}",
+            registry.address()
+        ))
+    };
+    desk.ok("skep bundle create --no-programs -f job.json -o unsigned.bundle");
+    cosign("generate-key-pair");
+    cosign(&format!(
+        "sign --yes --key cosign.key --use-signing-config=false --tlog-upload=false {}",
+        image.at(digest)
+    ));
+    desk.ok("skep bundle create --no-programs -f job.json -o signed.bundle");
+    drop(registry);
+    let spec = json!({"mode": "Enforce", "signatures": {"publicKeys": [desk.ok("cat cosign.pub")]}});
+    cluster.apply(&json!({"apiVersion": Kind::ImagePolicy.api_version(), "kind": "ImagePolicy", "metadata": {"name": "signed"}, "spec": spec}).to_string());
+    desk.ok("skep image settings --offline");
+
+    desk.refuses(
+        "skep bundle install unsigned.bundle --quiet --timeout 3m",
+        "signature",
+    );
+    desk.ok("skep bundle install signed.bundle --timeout 3m");
+    desk.prints("skep logs job/shop -c both", &["goods"]);
+    desk.prints(
+        "skep bundle install signed.bundle --timeout 3m",
+        &["job.batch/shop unchanged"],
+    );
+}
+
+#[tokio::test]
+async fn images_go_to_a_named_node_and_a_moved_tag_to_the_whole_fleet() {
+    let (mut cluster, registry) = (ControlPlane::on_loopback(1), Registry::start());
+    for _ in 0..2 {
+        cluster.add_agent(&Loopback, &Engine::shared().host(), &[]);
+    }
+    let desk = Desk::with_config(&cluster.config());
+    let (store, name) = (Store::new(desk.path("store")), "registry.internal/shop:1");
+    let mut versions = Vec::new();
+    for file in ["old", "new"] {
+        versions.push(small_image(&store, name, file.as_bytes()).await);
+        let image = registry.push(&store, &name.parse().unwrap()).await;
+        desk.ok(&format!(
+            "skep bundle create --no-programs --image {image} -o {file}"
+        ));
+    }
+    let has = |agent: usize, version: usize| {
+        Store::new(cluster.agents[agent].data_dir().join("images")).has_blobs(&versions[version])
+    };
+
+    let report = desk.ok(&format!(
+        "skep bundle install old --node {}",
+        cluster.agents[1].name
+    ));
+    assert!(
+        has(1, 0) && report.matches("has all images").count() == 1,
+        "{report}"
+    );
+    desk.refuses(
+        "skep fleet diff --bundle new",
+        &format!("is {}, not {}", versions[0].digest, versions[1].digest),
+    );
+    desk.ok("skep fleet apply --bundle new --all; skep fleet diff --bundle new");
+    assert!(has(0, 1) && has(1, 1));
+}

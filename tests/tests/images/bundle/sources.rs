@@ -1,0 +1,171 @@
+//! The ways by which images reach `skep bundle create`: a proxy, a slow registry, the engine, a running cluster.
+
+use std::{fs, process::Child};
+
+use nix::sched::{CloneFlags, unshare};
+use skep_registry::{Descriptor, Reference, Store};
+use skep_tests::{
+    ControlPlane, Engine, WEB_V1, WEB_V2, eventually, manifest,
+    registry::{Registry, small_image},
+};
+
+use super::{Desk, WITHIN, noise};
+
+const CREATE: &str = "skep bundle create --no-programs";
+const ADDRESS: [u8; 4] = [192, 0, 2, 1];
+
+/// Only the proxy, which connects from the registry's own address, passes.
+const FIREWALL: &str = "
+table ip office {
+  chain input {
+    type filter hook input priority 0
+    ip saddr 192.0.2.2 ip daddr 192.0.2.1 reject with tcp reset
+  }
+}
+";
+
+/// Killed when dropped.
+struct Background(Child);
+
+impl Drop for Background {
+    fn drop(&mut self) {
+        let _ = self.0.kill();
+        let _ = self.0.wait();
+    }
+}
+
+/// Moves this thread, and the processes that it starts, into a network of their own. They reach [`ADDRESS`] from 192.0.2.2.
+fn isolated_desk() -> Desk {
+    unshare(CloneFlags::CLONE_NEWNET).unwrap();
+    let desk = Desk::new();
+    desk.ok("ip link set lo up mtu 1500; ip address add 192.0.2.2 dev lo; ip route add local 192.0.2.1 dev lo src 192.0.2.2");
+    desk
+}
+
+/// Returns the image, and the layer with the payload.
+async fn publish(desk: &Desk, registry: &Registry, payload: &[u8]) -> (Reference, Descriptor) {
+    let (store, name) = (Store::new(desk.path("store")), "registry.internal/shop:1");
+    let layer = small_image(&store, name, payload).await.layers[1].clone();
+    (registry.push(&store, &name.parse().unwrap()).await, layer)
+}
+
+#[tokio::test]
+async fn a_registry_is_reached_through_the_proxy() {
+    let (desk, plain) = (isolated_desk(), Registry::start());
+    publish(&desk, &plain, b"goods").await;
+    desk.ok(
+        "openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -keyout tls.key -out tls.crt \
+        -subj /CN=registry -addext subjectAltName=IP:192.0.2.1 -addext basicConstraints=CA:false",
+    );
+    let registry = plain.with_tls(ADDRESS, &desk.path(""));
+    desk.write(
+        "proxy.conf",
+        "Listen 127.0.0.1\nPort 3128\nBind 192.0.2.1\nBasicAuth builder secret\n",
+    );
+    let _proxy = Background(
+        desk.command("exec tinyproxy -d -c proxy.conf >proxy.log")
+            .spawn()
+            .unwrap(),
+    );
+    eventually("the proxy listens", WITHIN, || {
+        std::net::TcpStream::connect("127.0.0.1:3128").ok()
+    });
+    let create = |user: &str, excepted: &str| {
+        format!(
+            "SSL_CERT_FILE=tls.crt HTTPS_PROXY=http://{user}127.0.0.1:3128 NO_PROXY={excepted} \
+             {CREATE} --pull --image {}/shop:1 -o a.bundle",
+            registry.address()
+        )
+    };
+
+    // The proxy refuses, and the direct way is open.
+    desk.ok(&create("", ""));
+    desk.write("firewall.nft", FIREWALL);
+    desk.ok("nft -f firewall.nft");
+    desk.ok(&create("builder:secret@", ""));
+    desk.refuses(&create("", ""), "through the proxy http://127.0.0.1:3128/: 407");
+    desk.refuses(&create("builder:secret@", "192.0.2.0/24"), "refused");
+    assert!(!desk.run(&create("builder:mistyped@", ""), 1).contains("mistyped"));
+}
+
+#[tokio::test]
+async fn a_killed_download_from_a_registry_without_tls_resumes() {
+    let (desk, registry) = (isolated_desk(), Registry::start_on(ADDRESS));
+    let (image, layer) = publish(&desk, &registry, &noise(1, 8 << 20)).await;
+    let create = format!("{CREATE} --pull --image {image} -o a.bundle");
+    desk.refuses(&create, "TLS failed");
+
+    desk.ok("tc qdisc add dev lo root tbf rate 1mbit burst 64kb latency 200ms");
+    let first = Background(
+        desk.command(&format!("exec {create} --insecure"))
+            .spawn()
+            .unwrap(),
+    );
+    let partial = Store::new(desk.path("a.bundle.parts")).partial_path(layer.digest);
+    eventually("a part of the layer has arrived", WITHIN, || {
+        fs::metadata(&partial).ok().filter(|file| file.len() > 0)
+    });
+    drop(first);
+    let rest = layer.size - fs::metadata(&partial).unwrap().len();
+    desk.ok(&format!(
+        "tc qdisc del dev lo root; {create} --insecure; skep bundle verify a.bundle"
+    ));
+
+    assert!(
+        registry
+            .log()
+            .contains(&format!("{} HTTP/1.1\" 206 {rest} ", layer.digest))
+    );
+    assert!(!desk.path("a.bundle.parts").exists());
+}
+
+#[test]
+fn a_delta_exports_only_the_images_that_have_changed() {
+    let (desk, engine) = (Desk::new(), Engine::own("exports", 30));
+    let on_engine = |script: String| format!("export DOCKER_HOST={}; {script}", engine.host());
+    let create = format!("{CREATE} --image shop:1,till:1");
+    let images = |file: &str| {
+        let contents = desk.ok(&format!("tar xOf {file} bundle.json"));
+        serde_json::from_str::<serde_json::Value>(&contents).unwrap()["images"].clone()
+    };
+
+    desk.prints(
+        &on_engine(format!(
+            "docker tag {WEB_V1} shop:1; docker tag {WEB_V1} till:1; {create} -o first"
+        )),
+        &["Exporting 2 of"],
+    );
+    desk.prints(
+        &on_engine(format!(
+            "docker tag {WEB_V2} shop:1; {create} --since first -o second"
+        )),
+        &["Exporting 1 of"],
+    );
+    assert!(
+        !desk
+            .ok(&on_engine(format!("{create} --since second -o third")))
+            .contains("Exporting")
+    );
+    desk.ok(&on_engine(format!("{create} -o whole")));
+    assert_ne!(images("first"), images("whole"));
+    assert_eq!(
+        [images("second"), images("third")],
+        [images("whole"), images("whole")]
+    );
+}
+
+#[tokio::test]
+async fn images_of_a_namespace_are_added() {
+    let (cluster, registry) = (ControlPlane::on_loopback(1), Registry::start());
+    let desk = Desk::with_config(&cluster.config());
+    let (image, _) = publish(&desk, &registry, b"goods").await;
+    let create = format!("{CREATE} --pull --images-of default -o a.bundle");
+
+    desk.refuses(&create, "the namespace has no pods");
+    cluster.apply(&manifest::pod(
+        "operated",
+        &format!("{{name: main, image: '{image}'}}"),
+        "",
+    ));
+    desk.prints(&create, &[&image.to_string()]);
+}

@@ -1,0 +1,6 @@
+//! The node's registry with real engines, `docker`, `skopeo` and `docker-registry`.
+#![cfg(test)]
+
+mod cache;
+mod offline;
+mod scene;

@@ -1,0 +1,208 @@
+//! An offline node in a network namespace without routes, on each of Docker's image stores.
+
+use std::fs::File;
+
+use skep_registry::{Digest, digest_of};
+use skep_tests::{
+    Cluster, Engine, manifest,
+    registry::{Registry, multi_platform_image, small_image},
+};
+
+use super::scene::{Scene, fail, succeed};
+
+const NODE: &str = "127.0.0.1:7450";
+
+#[tokio::test]
+async fn images_reach_the_classic_store() {
+    story(Engine::own("classic", 29)).await;
+}
+
+#[tokio::test]
+async fn images_reach_the_containerd_store() {
+    let engine = Engine::with_containerd_store("containerd", 29);
+    assert!(
+        engine
+            .docker_lines(&["info"])
+            .concat()
+            .contains("io.containerd.snapshotter")
+    );
+    story(engine).await;
+}
+
+async fn story(engine: Engine) {
+    let scene = Scene::new(Cluster::start_on(engine));
+    scene.ok("image settings --offline=true");
+    let index = pods_run_by_tag_digest_and_both(&scene).await;
+    pull_policy_never_takes_a_pushed_image(&scene).await;
+    let token = token_of_deployer(&scene);
+    skopeo_copies_all_platforms(&scene, index, &token);
+    docker_pulls_and_pushes(&scene, &token);
+    images_come_from_the_engine(&scene);
+    a_replaced_tag_reaches_new_containers(&scene).await;
+    only_unused_images_are_removed(&scene);
+}
+
+/// Returns the digest of `multi:1`.
+async fn pods_run_by_tag_digest_and_both(scene: &Scene) -> Digest {
+    let registry = Registry::start();
+    let single = small_image(&scene.store, "single:1", b"single\n").await.digest;
+    let multi = multi_platform_image(&scene.store, "multi:1", b"multi\n")
+        .await
+        .digest;
+    for (name, digest) in [("single", single), ("multi", multi)] {
+        let there = registry
+            .push(&scene.store, &format!("{name}:1").parse().unwrap())
+            .await;
+        let forms = [
+            ("tag", format!("{name}:1")),
+            ("digest", format!("registry.internal:5000/{name}@{digest}")),
+            ("both", format!("shop/{name}:2@{digest}")),
+        ];
+        for (form, image) in &forms {
+            scene.ok(&format!("image push {there} --name {image}"));
+            scene.start(&format!("{name}-{form}"), image, "");
+        }
+        for (form, _) in forms {
+            scene.prints(&format!("{name}-{form}"), name);
+        }
+    }
+    assert!(!succeed(&mut scene.tool("docker", "images --digests")).contains("skep-import"));
+    scene.start("missing", "missing:1", "");
+    scene.start("alias", &format!("shop/multi:skep-sha256-{}", multi.hex()), "");
+    scene.cannot_pull("missing", "the cluster is offline and has no image missing:1");
+    scene.cannot_pull("alias", "reserved");
+    multi
+}
+
+async fn pull_policy_never_takes_a_pushed_image(scene: &Scene) {
+    let registry = Registry::start();
+    small_image(&scene.store, "loaded:1", b"loaded\n").await;
+    let there = registry.push(&scene.store, &"loaded:1".parse().unwrap()).await;
+    scene.ok(&format!("image push {there} --name loaded:1"));
+    let container = "{name: main, image: 'loaded:1', imagePullPolicy: Never}";
+    scene.cluster.apply(&manifest::pod("never", container, ""));
+    scene.prints("never", "loaded");
+}
+
+async fn a_replaced_tag_reaches_new_containers(scene: &Scene) {
+    let registry = Registry::start();
+    let push = async |payload: &str| {
+        let source = format!("{payload}:1");
+        small_image(&scene.store, &source, format!("{payload}\n").as_bytes()).await;
+        let there = registry.push(&scene.store, &source.parse().unwrap()).await;
+        let pushed = scene
+            .cluster
+            .skep(&["image", "push", &there.to_string(), "--name", "moved:1"]);
+        pushed.stderr
+    };
+    let start = |pod: &str, policy: &str, payload: &str| {
+        let container = format!("{{name: main, image: 'moved:1', imagePullPolicy: {policy}}}");
+        scene.cluster.apply(&manifest::pod(pod, &container, ""));
+        scene.prints(pod, payload);
+    };
+    assert_eq!(push("old").await, "");
+    start("before", "IfNotPresent", "old");
+    scene.ok("wait pod/before --for condition=Ready");
+    let warning = push("new").await;
+    assert!(
+        warning.contains("old image of moved:1 (default/before)"),
+        "{warning}"
+    );
+    start("after", "IfNotPresent", "new");
+    start("after-never", "Never", "new");
+    let listed = scene.ok("image ls");
+    let former = listed.lines().find(|line| line.starts_with("moved@"));
+    assert!(former.is_some_and(|line| line.contains(" yes ")), "{listed}");
+    assert!(scene.ok("describe pod before").contains("ImageReplaced"));
+}
+
+fn token_of_deployer(scene: &Scene) -> String {
+    scene.ok("create serviceaccount deployer");
+    let token = scene.ok("create token deployer");
+    fail(
+        &mut scene.tool("docker", &format!("login {NODE} -u deployer -p {token}")),
+        "deployer",
+    );
+    scene.ok("create clusterrole pusher --verb create --resource images.skep.io");
+    scene.ok("create clusterrolebinding pusher --clusterrole pusher --serviceaccount default:deployer");
+    token
+}
+
+fn skopeo_copies_all_platforms(scene: &Scene, index: Digest, token: &str) {
+    let skopeo = |line: String| succeed(&mut scene.tool("skopeo", &format!("--insecure-policy {line}")));
+    skopeo(format!(
+        "copy --all --src-tls-verify=false docker://{NODE}/multi:1 oci-archive:multi.tar"
+    ));
+    scene.refused("image load multi.tar", "--name");
+    scene.ok("image load multi.tar --name copy:loaded");
+    skopeo(format!(
+        "copy --all --dest-tls-verify=false --dest-creds deployer:{token} oci-archive:multi.tar docker://{NODE}/copy:pushed"
+    ));
+    for tag in ["loaded", "pushed"] {
+        let served = skopeo(format!(
+            "inspect --raw --tls-verify=false docker://{NODE}/copy:{tag}"
+        ));
+        assert_eq!(digest_of(served.as_bytes()), index);
+    }
+    assert!(skopeo(format!("list-tags --tls-verify=false docker://{NODE}/copy")).contains("loaded"));
+}
+
+fn docker_pulls_and_pushes(scene: &Scene, token: &str) {
+    let docker = |line: String| scene.tool("docker", &line);
+    succeed(&mut docker(format!("pull {NODE}/multi:1")));
+    succeed(
+        docker(format!("run --name build --network none {NODE}/multi:1 sh -c")).arg("echo built >/payload"),
+    );
+    succeed(scene.tool("docker", "commit -c").args([
+        "CMD trap exit TERM; cat /payload; sleep 3600 & wait",
+        "build",
+        &format!("{NODE}/built:1"),
+    ]));
+    assert!(
+        !docker(format!("push {NODE}/built:1"))
+            .output()
+            .unwrap()
+            .status
+            .success()
+    );
+    succeed(&mut docker(format!("login {NODE} -u deployer -p {token}")));
+    succeed(&mut docker(format!("push {NODE}/built:1")));
+    succeed(&mut docker(format!("rmi {NODE}/built:1")));
+    for (pod, image) in [("built", "built:1"), ("prefixed", &format!("{NODE}/built:1"))] {
+        scene.start(pod, image, "");
+        scene.prints(pod, "built");
+    }
+}
+
+fn images_come_from_the_engine(scene: &Scene) {
+    scene.ok("image push built:1 --from engine --name exported:1");
+    succeed(&mut scene.tool("docker", "save single:1 -o saved.tar"));
+    succeed(
+        scene
+            .skep("image load - --name saved:1")
+            .stdin(File::open(scene.cluster.path("saved.tar")).unwrap()),
+    );
+    succeed(&mut scene.tool("docker", "tag single:1 local"));
+    for (pod, image, payload) in [
+        ("exported", "exported:1", "built"),
+        ("saved", "saved:1", "single"),
+        ("local", "local", "single"),
+    ] {
+        scene.start(pod, image, "");
+        scene.prints(pod, payload);
+    }
+}
+
+fn only_unused_images_are_removed(scene: &Scene) {
+    scene.refused("image rm single:1", "--force");
+    assert_eq!(scene.ok("image prune"), "");
+    scene.ok("image pin copy:loaded");
+    assert!(scene.ok("image prune --all").contains("copy:pushed removed"));
+    let left = scene.ok("image ls");
+    assert!(
+        left.contains("load multi.tar") && left.contains("single:1"),
+        "{left}"
+    );
+    scene.ok("image unpin copy:loaded");
+    assert_eq!(scene.ok("image rm copy:loaded"), "copy:loaded removed");
+}

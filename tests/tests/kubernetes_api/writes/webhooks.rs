@@ -1,0 +1,357 @@
+//! Admission webhooks at a URL and in a pod; the program is `src/bin/webhook.rs`.
+
+use std::{
+    io::{BufRead, BufReader},
+    path::Path,
+    process::{Child, Command, Stdio},
+};
+
+use base64::{Engine as _, engine::general_purpose::STANDARD};
+use rcgen::{BasicConstraints, CertificateParams, IsCa, KeyPair};
+use serde_json::{Value, json};
+use skep_api::merge::merge_patch;
+use skep_tests::{Cluster, SLEEPER, eventually, manifest::sleepers};
+
+use super::{SOON, WIDGETS, config_map, ok, refused, says, widget};
+
+const PROGRAM: &str = env!("CARGO_BIN_EXE_webhook");
+
+const SERVICE: &str = "
+apiVersion: v1
+kind: Service
+metadata: {name: hook}
+spec: {selector: {app: hook}, ports: [{port: 443, targetPort: 8443}]}
+---
+{apiVersion: cert-manager.io/v1, kind: Issuer, metadata: {name: hook}, spec: {selfSigned: {}}}
+---
+apiVersion: cert-manager.io/v1
+kind: Certificate
+metadata: {name: hook}
+spec: {secretName: hook, dnsNames: [hook.default.svc], issuerRef: {name: hook}, privateKey: {algorithm: ECDSA}}
+";
+
+/// The webhook as a process, with a certificate that is its own CA.
+struct Local {
+    process: Child,
+    address: String,
+    ca: String,
+}
+
+impl Local {
+    fn start(params: &CertificateParams) -> Self {
+        let key = KeyPair::generate().unwrap();
+        let ca = params.self_signed(&key).unwrap().pem();
+        let variables = [
+            ("ADDRESS", "127.0.0.1:0"),
+            ("CERTIFICATE", &ca),
+            ("KEY", &key.serialize_pem()),
+        ];
+        let mut process = Command::new(PROGRAM)
+            .envs(variables)
+            .stdout(Stdio::piped())
+            .spawn()
+            .unwrap();
+        let address = BufReader::new(process.stdout.take().unwrap())
+            .lines()
+            .next()
+            .unwrap()
+            .unwrap();
+        Self { process, address, ca }
+    }
+
+    fn hook(&self, path: &str, resources: &str) -> Value {
+        let client = json!({ "url": format!("https://{}/{path}", self.address), "caBundle": STANDARD.encode(&self.ca) });
+        hook(path, &client, "*", resources)
+    }
+}
+
+impl Drop for Local {
+    fn drop(&mut self) {
+        drop(self.process.kill().and_then(|()| self.process.wait()));
+    }
+}
+
+fn authority(name: &str) -> CertificateParams {
+    let mut params = CertificateParams::new([name.to_owned()]).unwrap();
+    params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
+    params
+}
+
+fn hook(name: &str, client: &Value, operation: &str, resources: &str) -> Value {
+    json!({
+        "name": format!("{name}.example.com"), "clientConfig": client,
+        "sideEffects": "None", "admissionReviewVersions": ["v1"], "timeoutSeconds": 30,
+        "rules": [{ "operations": [operation], "apiGroups": ["*"], "apiVersions": ["*"], "resources": [resources] }],
+    })
+}
+
+fn configuration(sort: &str, hooks: &[Value]) -> String {
+    let kind = format!("{sort}WebhookConfiguration");
+    json!({
+        "apiVersion": "admissionregistration.k8s.io/v1", "kind": kind, "webhooks": hooks,
+        "metadata": { "name": "test", "annotations": { "cert-manager.io/inject-ca-from": "default/hook" } },
+    })
+    .to_string()
+}
+
+fn configure(cluster: &Cluster, sort: &str, hooks: &[Value]) {
+    cluster.apply(&configuration(sort, hooks));
+}
+
+#[test]
+fn webhooks_at_a_url_review_the_writes_of_both_doors() {
+    let (cluster, local) = (
+        Cluster::start_listening(&[]),
+        Local::start(&authority("127.0.0.1")),
+    );
+    mutations_are_stored(&cluster, &local);
+    every_operation_is_reviewed(&cluster, &local);
+    failures_follow_the_policy(&cluster, &local);
+    a_silent_webhook_holds_up_only_its_pods(&cluster, &local);
+}
+
+fn mutations_are_stored(cluster: &Cluster, local: &Local) {
+    let copy = merge_patch(
+        &local.hook("copy", "configmaps"),
+        &json!({ "reinvocationPolicy": "IfNeeded" }),
+    );
+    configure(
+        cluster,
+        "Mutating",
+        &[
+            copy,
+            local.hook("stamp", "configmaps"),
+            local.hook("size", "widgets"),
+            local.hook("move", "secrets"),
+        ],
+    );
+    let manifest = config_map("a", &json!({ "stamp": "none" }));
+    ok(cluster, "skep apply --server-side -f -", &manifest);
+    assert_eq!(
+        cluster.object("cm/a")["data"],
+        json!({ "stamp": "stamped", "copy": "stamped" })
+    );
+    cluster.apply(WIDGETS);
+    says(
+        cluster,
+        "kubectl create -f - -o jsonpath=size={.spec.size}",
+        &widget("spec: {}"),
+        "size=3",
+    );
+    says(cluster, "skep apply --server-side -f -", &manifest, "unchanged");
+    refused(
+        cluster,
+        "kubectl create secret generic a",
+        "",
+        "metadata.namespace: may not be changed",
+    );
+    configure(cluster, "Mutating", &[]);
+}
+
+fn every_operation_is_reviewed(cluster: &Cluster, local: &Local) {
+    cluster.apply(&sleepers("idle", 0));
+    configure(cluster, "Validating", &[local.hook("warn", "configmaps")]);
+    says(
+        cluster,
+        "kubectl label cm a x=y",
+        "",
+        "Warning: UPDATE ConfigMap configmaps/ a",
+    );
+    configure(cluster, "Validating", &[local.hook("deny", "*/*")]);
+    for (command, seen) in [
+        (
+            "create configmap b --dry-run=server",
+            "CREATE ConfigMap configmaps/ b old=false dry=true",
+        ),
+        (
+            "scale deploy/idle --replicas 1",
+            "UPDATE Scale deployments/scale idle old=true dry=false",
+        ),
+        ("delete cm a", "DELETE ConfigMap configmaps/ a old=true dry=false"),
+    ] {
+        for client in ["skep", "kubectl"] {
+            refused(
+                cluster,
+                &format!("{client} {command}"),
+                "",
+                &format!("\"deny.example.com\" denied the request: {seen}"),
+            );
+        }
+    }
+    let elsewhere =
+        json!({ "namespaceSelector": { "matchLabels": { "kubernetes.io/metadata.name": "kube-system" } } });
+    configure(
+        cluster,
+        "Validating",
+        &[merge_patch(&local.hook("deny", "*"), &elsewhere)],
+    );
+    ok(cluster, "skep create configmap b", "");
+    refused(cluster, "skep create configmap b -n kube-system", "", "denied");
+}
+
+fn failures_follow_the_policy(cluster: &Cluster, local: &Local) {
+    let mut old = authority("127.0.0.1");
+    old.not_after = rcgen::date_time_ymd(2001, 1, 1);
+    let (expired, misnamed) = (Local::start(&old), Local::start(&authority("other.example.com")));
+    let other_ca = json!({ "clientConfig": { "caBundle": STANDARD.encode(&misnamed.ca) } });
+    let create = "skep create configmap c --dry-run=server";
+    for (hook, why) in [
+        (
+            merge_patch(&local.hook("hang", "*"), &json!({ "timeoutSeconds": 1 })),
+            "no answer within 1s",
+        ),
+        (local.hook("no-uid", "*"), "must repeat `request.uid`"),
+        (merge_patch(&local.hook("warn", "*"), &other_ca), "TLS failed"),
+        (expired.hook("warn", "*"), "expired"),
+        (misnamed.hook("warn", "*"), "not valid for name"),
+    ] {
+        configure(
+            cluster,
+            "Validating",
+            &[merge_patch(&hook, &json!({ "failurePolicy": "Ignore" }))],
+        );
+        says(cluster, create, "", why);
+        configure(cluster, "Validating", &[hook]);
+        refused(cluster, create, "", why);
+    }
+    ok(cluster, "kubectl delete validatingwebhookconfiguration/test", "");
+    let plain = hook(
+        "plain",
+        &json!({ "url": format!("http://{}", local.address) }),
+        "*",
+        "*",
+    );
+    refused(
+        cluster,
+        "skep apply -f -",
+        &configuration("Validating", &[plain]),
+        "webhooks[0].clientConfig.url",
+    );
+}
+
+fn a_silent_webhook_holds_up_only_its_pods(cluster: &Cluster, local: &Local) {
+    let held = json!({ "objectSelector": { "matchLabels": { "app": "held" } } });
+    configure(
+        cluster,
+        "Mutating",
+        &[merge_patch(&local.hook("hang", "pods"), &held)],
+    );
+    cluster.apply(&sleepers("held", 1));
+    cluster.apply(&sleepers("free", 1));
+    eventually("the other pod exists", SOON, || {
+        (containers(cluster, "free").len() == 1).then_some(())
+    });
+    assert!(containers(cluster, "held").is_empty());
+    assert!(
+        !cluster.ok(&["get", "events"]).contains("FailedCreate"),
+        "the call is still under way"
+    );
+}
+
+#[test]
+fn a_webhook_in_a_pod_reviews_the_pods_of_controllers_and_survives_its_own_outage() {
+    let cluster = Cluster::start_listening(&[]);
+    deploy(&cluster);
+    let client = |path| json!({ "service": { "namespace": "default", "name": "hook", "path": path } });
+    configure(
+        &cluster,
+        "Mutating",
+        &[hook("sidecar", &client("/sidecar"), "CREATE", "pods")],
+    );
+    cluster.apply(&sleepers("web", 2));
+    eventually("the failure is an event", SOON, || {
+        cluster
+            .ok(&["get", "events"])
+            .contains("service default/hook has no ready pod")
+            .then_some(())
+    });
+    assert!(containers(&cluster, "web").is_empty());
+    says(
+        &cluster,
+        "skep describe mutatingwebhookconfiguration test",
+        "",
+        "default/hook:443/sidecar (0 ready)",
+    );
+
+    configure(
+        &cluster,
+        "Validating",
+        &[hook("deny", &client("/deny"), "UPDATE", "*/*")],
+    );
+    refused(
+        &cluster,
+        "kubectl scale deploy/web --replicas 1",
+        "",
+        "failed calling webhook",
+    );
+    says(
+        &cluster,
+        "kubectl scale deploy/hook --replicas 1",
+        "",
+        "it depends on this object",
+    );
+    ok(&cluster, "skep rollout status deploy/web --timeout 120s", "");
+    assert_eq!(containers(&cluster, "web"), [2, 2]);
+    refused(&cluster, "kubectl scale deploy/hook --replicas 2", "", "denied");
+
+    configure(
+        &cluster,
+        "Validating",
+        &[hook("deny", &client("/deny"), "*", "pods/*")],
+    );
+    for client in ["skep", "kubectl"] {
+        refused(
+            &cluster,
+            &format!("{client} exec deploy/hook -- true"),
+            "",
+            "CONNECT PodExecOptions pods/exec",
+        );
+    }
+    refused(
+        &cluster,
+        &format!("kubectl drain {}", cluster.node()),
+        "",
+        "CREATE Eviction pods/eviction",
+    );
+}
+
+/// Creates the Service `hook`, its certificate, and its Deployment without replicas.
+fn deploy(cluster: &Cluster) {
+    cluster.apply(SERVICE);
+    let secret =
+        |name, key| json!({ "name": name, "valueFrom": { "secretKeyRef": { "name": "hook", "key": key } } });
+    let env = [
+        json!({ "name": "ADDRESS", "value": "0.0.0.0:8443" }),
+        secret("CERTIFICATE", "tls.crt"),
+        secret("KEY", "tls.key"),
+    ];
+    // The program runs with this machine's C library.
+    let (mounts, volumes): (Vec<_>, Vec<_>) = [("webhook", PROGRAM), ("lib", "/lib"), ("lib64", "/lib64")]
+        .into_iter()
+        .filter(|(_, path)| Path::new(path).exists())
+        .map(|(name, path)| {
+            (
+                json!({ "name": name, "mountPath": format!("/{name}"), "readOnly": true }),
+                json!({ "name": name, "hostPath": { "path": path } }),
+            )
+        })
+        .unzip();
+    let container = json!({
+        "name": "hook", "image": SLEEPER, "command": ["/webhook"], "env": env, "volumeMounts": mounts,
+        "readinessProbe": { "tcpSocket": { "port": 8443 }, "periodSeconds": 1, "timeoutSeconds": 10 },
+    });
+    let deployment = skep_tests::manifest::deployment("hook", 0, &container.to_string(), "");
+    cluster.apply(&format!("{deployment}      volumes: {}", json!(volumes)));
+}
+
+/// The number of containers in each pod of an application.
+fn containers(cluster: &Cluster, app: &str) -> Vec<usize> {
+    let pods = cluster.object("pods");
+    let pods = pods["items"]
+        .as_array()
+        .unwrap()
+        .iter()
+        .filter(|pod| pod["metadata"]["labels"]["app"] == app);
+    pods.map(|pod| pod["spec"]["containers"].as_array().unwrap().len())
+        .collect()
+}

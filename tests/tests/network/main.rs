@@ -1,0 +1,10 @@
+//! The network on real kernels: pods, Services, policies, Ingresses, certificates and mutual TLS.
+
+mod certificates;
+mod gateway;
+mod ingress;
+mod load_balancer;
+mod mesh;
+mod multi_node;
+mod policy;
+mod single_node;

@@ -1,0 +1,122 @@
+//! The dashboard in Chromium (the scripts of `tests/dashboard`), and the history behind `--at` and `skep changes`.
+
+use std::{fs::File, process::Command, time::SystemTime};
+
+use nix::sched::{CloneFlags, setns};
+use skep_api::Time;
+use skep_tests::{Cluster, Engine, kubernetes::in_repository};
+
+fn assert_passes(node: &mut Command, script: &str) {
+    let status = node.arg(in_repository("tests/dashboard").join(script)).status();
+    assert!(status.expect("node is installed: run ./dev test").success());
+}
+
+fn ok(cluster: &Cluster, line: &str) -> String {
+    cluster.ok(&line.split(' ').collect::<Vec<_>>())
+}
+
+#[track_caller]
+fn assert_refused(cluster: &Cluster, line: &str, reason: &str) {
+    let outcome = cluster.skep(&line.split(' ').collect::<Vec<_>>());
+    assert!(
+        outcome.code != 0 && outcome.stderr.contains(reason),
+        "{}",
+        outcome.stderr
+    );
+}
+
+#[track_caller]
+fn assert_contains(text: &str, part: &str) {
+    assert!(text.contains(part), "no {part:?} in {text}");
+}
+
+fn now() -> Time {
+    Time::default().plus(SystemTime::UNIX_EPOCH.elapsed().expect("a clock after 1970"))
+}
+
+#[test]
+fn the_terminal_interprets_control_sequences() {
+    assert_passes(&mut Command::new("node"), "screen.test.js");
+}
+
+#[test]
+fn every_view_works_in_a_browser() {
+    // A network namespace of its own: Chromium aborts requests when an interface changes, as with other tests' pods.
+    let mut cluster = Cluster::prepare(Engine::own("dashboard", 57));
+    let name = cluster.engine.namespace().unwrap();
+    let namespace = File::open(format!("/run/netns/{name}")).unwrap();
+    setns(namespace, CloneFlags::CLONE_NEWNET).unwrap();
+    cluster.listen();
+    cluster.up();
+    cluster.wait_for_node();
+    cluster.apply(include_str!("../../dashboard/cluster.yaml"));
+    ok(&cluster, "rollout status deployment/web --timeout=120s");
+    assert_refused(&cluster, "dashboard --duration 13h", "from 1m to 12h");
+    let mut node = Command::new("node");
+    node.env("SKEP", cluster.command(&[]).get_program())
+        .env("SKEP_CONFIG", cluster.path("config"));
+    assert_passes(&mut node, "views.test.js");
+}
+
+#[test]
+fn the_past_survives_new_keys_and_a_crash() {
+    let mut cluster = Cluster::start();
+    ok(&cluster, "create configmap settings --from-literal=mode=old");
+    let then = now();
+    ok(&cluster, r#"patch configmap settings -p {"data":{"mode":"new"}}"#);
+    ok(&cluster, "delete configmap settings");
+    let rotate = format!(
+        "server lock --rotate --data-dir {}",
+        cluster.path("data").display()
+    );
+    ok(&cluster, &rotate);
+    cluster.kill();
+    ok(&cluster, &rotate);
+    cluster.up();
+    cluster.wait_for_node();
+
+    assert_contains(&ok(&cluster, &format!("get configmaps --at {then}")), "settings");
+    for read in [
+        "get configmaps -o yaml",
+        "get cm/settings -o yaml",
+        "describe configmap sett",
+    ] {
+        assert_contains(&ok(&cluster, &format!("{read} --at {then}")), "old\n");
+    }
+    let changes = ok(&cluster, "changes cm/settings");
+    assert_contains(&changes, "(skep)\n  data.mode: \"old\" -> \"new\"\n");
+    assert_contains(&changes, "configmap/settings deleted by ");
+    assert_refused(&cluster, "get pods --at 1d", "history begins at");
+    assert_refused(&cluster, "dashboard", "--listen");
+}
+
+#[test]
+fn the_past_obeys_roles_and_has_no_secret_values() {
+    let cluster = Cluster::start();
+    ok(
+        &cluster,
+        "create rolebinding reader --clusterrole view --user reader",
+    );
+    ok(
+        &cluster,
+        "create secret generic database --from-literal=password=swordfish",
+    );
+    ok(&cluster, "create configmap settings");
+    assert_contains(&ok(&cluster, "get secret database -o yaml --at 0s"), "(not kept)");
+    assert_contains(&ok(&cluster, "describe secret database --at 0s"), "(not kept)");
+    assert_contains(&ok(&cluster, "changes"), "secret/database created");
+
+    let seen = ok(&cluster, "changes --as reader");
+    assert!(
+        seen.contains("configmap/settings") && !seen.contains("database"),
+        "{seen}"
+    );
+    for line in [
+        "get secrets --at 0s",
+        "describe secret database --at 0s",
+        "changes secrets",
+        "changes -A",
+    ] {
+        assert_refused(&cluster, &format!("{line} --as reader"), "forbidden");
+    }
+}

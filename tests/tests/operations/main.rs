@@ -1,0 +1,15 @@
+//! Running a cluster: one machine and several, their failures and recovery, and monitoring.
+
+mod crash_recovery;
+mod dashboard;
+mod failover;
+mod fleet;
+mod idle;
+mod monitoring;
+mod node_identity;
+mod outages;
+mod partitions;
+mod reset;
+mod server_identity;
+mod single_machine;
+mod slow_disk;

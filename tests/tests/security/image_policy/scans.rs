@@ -1,0 +1,44 @@
+//! Scan reports, from the upload to the refusal.
+
+use serde_json::json;
+use skep_tests::registry::Registry;
+
+use super::{Site, fails, passes, publisher::Publisher};
+
+#[test]
+fn an_image_needs_a_recent_scan_without_severe_findings() {
+    let (site, publisher) = (Site::start(), Publisher::new(Registry::start()));
+    let (image, other) = (publisher.push("1", "scanned"), publisher.push("2", "other"));
+    let upload = |severity, days_ago| site.with_file("image report", &image.scan(severity, days_ago));
+    let verify = || site.skep(&format!("image verify {}", image.name));
+    passes(site.policy(&json!({"scan": {"maxAge": "7d"}})));
+    fails(&site.try_image(&image.name), "has no scan report");
+    passes(upload("HIGH", 10));
+    fails(
+        &site.try_image(&image.name),
+        "was scanned 10d ago, and maxAge is 7d",
+    );
+    passes(upload("CRITICAL", 2));
+    fails(
+        &site.try_image(&image.name),
+        "above High: TEST-1 (Critical, busybox, no fix)",
+    );
+    fails(&verify(), "above High: TEST-1");
+    fails(&upload("LOW", 3), "is of a later scan");
+    fails(&upload("LOW", -3), "is in the future");
+    passes(upload("HIGH", 1));
+    passes(site.try_image(&image.name));
+    assert_eq!(
+        passes(verify()),
+        format!("{} is allowed in namespace default\n", image.pinned())
+    );
+    assert!(site.ok("describe scanreports").contains("TEST-1"));
+
+    let mut unpushed = other.scan("LOW", 0);
+    unpushed["Metadata"] = json!({"ImageID": other.digest});
+    fails(&site.with_file("image report", &unpushed), "name it with --image");
+    let upload_as = |name| site.with_file(&format!("image report --print --image {name}"), &unpushed);
+    fails(&upload_as(&image.name), "is not the image that was scanned");
+    site.0.apply(&passes(upload_as(&other.name)));
+    passes(site.try_image(&other.name));
+}

@@ -1,0 +1,199 @@
+//! Refusals, hardening, modes, exemptions, `skep audit`, and profiles.
+
+use std::fs;
+
+use skep_tests::{SLEEPER, WEB_V1, kubernetes::in_repository, make_gateway, manifest};
+
+use super::{assert_says, audited, pod, run, shows, start, try_apply, words};
+
+const FOUR_FIELDS: [&str; 4] = [
+    "allowPrivilegeEscalation=false",
+    "capabilities.drop",
+    "runAsNonRoot=true",
+    "seccompProfile.type",
+];
+
+fn configuration(name: &str, spec: &str) -> String {
+    format!(
+        "apiVersion: skep.io/v1\nkind: PodSecurityConfiguration\nmetadata: {{name: {name}}}\nspec: {{{spec}}}"
+    )
+}
+
+#[test]
+fn the_gateway_is_refused_for_four_fields_and_runs_once_hardened() {
+    let cluster = &start();
+    make_gateway(&cluster.engine);
+    run(cluster, "create namespace production");
+    run(
+        cluster,
+        "label namespace production pod-security.kubernetes.io/enforce=restricted",
+    );
+    let gateway = fs::read_to_string(in_repository("examples/api-gateway.yaml")).unwrap();
+    for text in [
+        try_apply(cluster, &gateway).stderr,
+        shows(
+            cluster,
+            "describe deployment/api-gateway -n production",
+            "PodSecurity",
+        ),
+        shows(
+            cluster,
+            "rollout status deployment/api-gateway -n production --timeout=2s",
+            "PodSecurity",
+        ),
+    ] {
+        assert!(FOUR_FIELDS.iter().all(|field| text.contains(field)), "{text}");
+    }
+    assert!(cluster.running_containers().is_empty());
+
+    run(cluster, "label namespace production skep.io/harden=true");
+    run(
+        cluster,
+        "rollout status deployment/api-gateway -n production --timeout=120s",
+    );
+    let name = run(
+        cluster,
+        "get pods -n production -o jsonpath={.items[0].metadata.name}",
+    );
+    let name = name.trim();
+    run(
+        cluster,
+        &format!("debug {name} -n production -c look --image={SLEEPER} --profile=baseline"),
+    );
+    for container in ["api-gateway", "look"] {
+        let status = shows(
+            cluster,
+            &format!("exec {name} -n production -c {container} -- cat /proc/1/status"),
+            "Uid:",
+        );
+        for line in [
+            "Uid:\t65532",
+            "CapBnd:\t0000000000000000",
+            "NoNewPrivs:\t1",
+            "Seccomp:\t2",
+        ] {
+            assert!(status.contains(line), "{status}");
+        }
+    }
+    assert!(run(cluster, "audit --check").contains("0 of 3"));
+    assert!(
+        run(cluster, "status").contains("Pod security: Restricted profile enforced in 1 of 3 namespaces\n")
+    );
+}
+
+#[test]
+fn defaults_apply_in_three_modes_to_all_but_the_exempt() {
+    let cluster = &start();
+    let kubectl = cluster.tool("kubectl-newest");
+    let create = |manifest: &str| kubectl.run_with_input(&words("create -f -"), manifest);
+    let raw = pod("raw", "securityContext: {capabilities: {add: [NET_RAW]}}");
+    cluster.apply(&configuration(
+        "default",
+        "enforce: baseline, warn: restricted, audit: restricted, auditVersion: v1.20",
+    ));
+    assert_says(&create(&raw), 1, "must not include NET_RAW");
+    assert_says(
+        &create(&manifest::sleepers("idle", 0)),
+        0,
+        "would violate PodSecurity \"restricted:latest\"",
+    );
+    audited(
+        cluster,
+        r#"audit-violations":"would violate PodSecurity \"restricted:v1.20\": allowPrivilege"#,
+    );
+
+    cluster.apply(&configuration(
+        "default",
+        "enforce: restricted, exemptions: {usernames: [admin]}",
+    ));
+    assert_eq!(create(&raw).code, 0);
+    audited(cluster, r#"pod-security.kubernetes.io/exempt":"user""#);
+    cluster.apply(&manifest::sleepers("idle", 1));
+    shows(cluster, "describe deployment/idle", "violates PodSecurity");
+
+    assert_says(
+        &try_apply(cluster, &configuration("default", "enforce: baseline")),
+        0,
+        "skep audit -n default): raw",
+    );
+    kubectl.ok(&words("label pod raw still=allowed"));
+    assert_says(
+        &kubectl.run(&words(&format!("set image pod/raw main={WEB_V1}"))),
+        1,
+        "NET_RAW",
+    );
+    assert!(run(cluster, "status").contains("Baseline profile enforced; violated by 1 pod"));
+
+    let bad = try_apply(
+        cluster,
+        &configuration(
+            "other",
+            "warnVersion: '1.3', exemptions: {usernames: ['system:controller-manager']}",
+        ),
+    );
+    for text in ["must be `default`", "spec.warnVersion", "would exempt everybody"] {
+        assert_says(&bad, 1, text);
+    }
+}
+
+#[test]
+fn the_command_that_an_audit_prints_fixes_the_workload() {
+    let cluster = &start();
+    cluster.apply(&manifest::web("web", 1, ""));
+    let report = shows(
+        cluster,
+        "audit",
+        "deployment/web in default (1 pod) fails restricted",
+    );
+    assert_eq!(cluster.skep(&words("audit --check")).code, 1);
+    let fix = report
+        .lines()
+        .find_map(|line| line.strip_prefix("  Fix: skep "))
+        .unwrap();
+    run(cluster, &fix.replace('\'', ""));
+    run(cluster, "rollout status deployment/web --timeout=120s");
+    shows(cluster, "audit -n default", "0 of 1");
+    assert_says(&cluster.skep(&words("audit -n typo")), 1, "not found");
+    assert_says(&cluster.skep(&words("audit --level strict")), 1, "is not a level");
+    assert_says(&cluster.skep(&words("audit --as reader")), 1, "cannot list");
+}
+
+#[test]
+fn a_profile_is_honoured_or_the_container_does_not_start() {
+    let cluster = &start();
+    let profiles = cluster.path("data/agent/seccomp");
+    let profile = r#"{"defaultAction": "SCMP_ACT_ALLOW", "syscalls": [{"names": ["mkdir", "mkdirat"], "action": "SCMP_ACT_ERRNO"}]}"#;
+    fs::create_dir(&profiles).unwrap();
+    fs::write(profiles.join("a.json"), format!("\u{feff}{profile}\r\n")).unwrap();
+    let apply = |name, context| try_apply(cluster, &pod(name, &format!("securityContext: {{{context}}}")));
+    apply(
+        "seccomp",
+        "seccompProfile: {type: Localhost, localhostProfile: a.json}, seLinuxOptions: {}, appArmorProfile: {type: RuntimeDefault}",
+    );
+    apply(
+        "profile",
+        "appArmorProfile: {type: Localhost, localhostProfile: not-loaded}",
+    );
+    apply("label", "seLinuxOptions: {type: undefined_t}");
+    shows(
+        cluster,
+        "exec seccomp -- busybox mkdir /tmp/a",
+        "Operation not permitted",
+    );
+    shows(cluster, "events --for pod/profile", "Failed");
+    shows(cluster, "events --for pod/label", "Failed");
+    assert_eq!(cluster.running_containers().len(), 1);
+    assert_says(
+        &apply(
+            "a",
+            "appArmorProfile: {type: Localhost, localhostProfile: unconfined}",
+        ),
+        1,
+        "use the type Unconfined",
+    );
+    assert_says(
+        &apply("a", "seLinuxOptions: {type: 'a:b'}"),
+        1,
+        "seLinuxOptions.type",
+    );
+}

@@ -1,0 +1,5 @@
+//! From one release to the next: released data and clients, servers of mixed versions, and `skep upgrade`.
+
+mod compatibility;
+mod mixed_versions;
+mod self_upgrade;

@@ -1,0 +1,171 @@
+//! Readiness gates, deadlines, mounts, and limits of whole pods.
+
+use std::{fs, path::Path};
+
+use nix::mount::{MsFlags, mount};
+use skep_tests::{Cluster, SLEEPER, eventually};
+
+use super::{SOON, apply, assert_refused, shell, status_with, wait_for, words};
+
+#[test]
+fn a_gated_pod_is_ready_while_a_client_says_so() {
+    let cluster = Cluster::start();
+    apply(
+        &cluster,
+        "web",
+        "",
+        "readinessGates: [{conditionType: example.com/warm}]",
+    );
+    let patch = |status: &str| {
+        cluster.skep(&[
+            "patch",
+            "pod",
+            "web",
+            "--subresource=status",
+            "-p",
+            &format!("status: {status}"),
+        ])
+    };
+    let set =
+        |name: &str, status: &str| patch(&format!("{{conditions: [{{type: {name}, status: '{status}'}}]}}"));
+    status_with(&cluster, "web", "ReadinessGatesNotReady");
+    assert!(
+        cluster
+            .ok(&words("describe pod web"))
+            .contains("to set the condition \"example.com/warm\"")
+    );
+    assert_refused(&set("Ready", "True"), "not among the pod's readiness gates");
+    assert_refused(&patch("{phase: Failed}"), "the only field");
+
+    assert_eq!(set("example.com/warm", "True").stderr, "");
+    // The agent's next report keeps the condition.
+    cluster.ok(&words(&format!("debug web --image={SLEEPER} -- true")));
+    status_with(&cluster, "web", "Completed");
+    wait_for(&cluster, "web", "Ready");
+    assert!(cluster.ok(&words("get pod web -o wide")).ends_with("1/1\n"));
+    assert_eq!(set("example.com/warm", "False").stderr, "");
+    status_with(&cluster, "web", "ReadinessGatesNotReady");
+}
+
+#[test]
+fn pods_over_their_deadline_or_their_storage_limit_fail() {
+    let cluster = Cluster::start();
+    let limit =
+        "resources: {limits: {ephemeral-storage: 2Mi}}, volumeMounts: [{name: data, mountPath: /data}]";
+    for (pod, file) in [
+        ("layer", "/tmp/file"),
+        ("volume", "/data/file"),
+        ("modest", "/dev/null"),
+    ] {
+        let fields =
+            format!("{limit}, command: [sh, -c, 'dd if=/dev/zero of={file} bs=1M count=4; exec /start']");
+        apply(&cluster, pod, &fields, "volumes: [{name: data, emptyDir: {}}]");
+    }
+    status_with(&cluster, "layer", "exceeded its local ephemeral storage limit");
+    status_with(&cluster, "volume", "exceeds the total limit of containers 2Mi");
+    wait_for(&cluster, "modest", "Ready");
+    cluster.ok(&["patch", "pod", "modest", "-p", "spec: {activeDeadlineSeconds: 1}"]);
+    assert_eq!(
+        status_with(&cluster, "modest", "DeadlineExceeded")["phase"],
+        "Failed"
+    );
+    eventually("their containers are stopped", SOON, || {
+        cluster.running_containers().is_empty().then_some(())
+    });
+}
+
+#[test]
+fn a_sub_path_is_made_of_variables_and_stays_within_its_volume() {
+    let cluster = Cluster::start();
+    let mounts = "volumeMounts: [{name: data, mountPath: /all}, {name: data, mountPath: /own, subPathExpr: 'logs/$(POD)'}]";
+    for (pod, value) in [
+        ("web", "valueFrom: {fieldRef: {fieldPath: metadata.name}}"),
+        ("empty", "value: ''"),
+        ("up", "value: ../.."),
+    ] {
+        let fields = format!("{mounts}, securityContext: {{runAsUser: 1000}}, env: [{{name: POD, {value}}}]");
+        apply(&cluster, pod, &fields, "volumes: [{name: data, emptyDir: {}}]");
+    }
+    wait_for(&cluster, "web", "Ready");
+    assert_eq!(
+        shell(&cluster, "web", "touch /own/file; ls /all/logs/web"),
+        "file\n"
+    );
+    status_with(&cluster, "empty", "the variable POD is unset or empty");
+    status_with(&cluster, "up", "stay within its volume");
+}
+
+/// Bidirectional needs a privileged container: `tests/machine/pod-limits.sh` has it.
+#[test]
+fn a_later_mount_of_the_node_appears_only_with_host_to_container() {
+    let cluster = Cluster::start();
+    let (shared, none) = (cluster.path("shared"), None::<&str>);
+    fs::create_dir(&shared).unwrap();
+    mount(Some("tmpfs"), &shared, Some("tmpfs"), MsFlags::empty(), none).unwrap();
+    mount(none, &shared, none, MsFlags::MS_SHARED, none).unwrap();
+    let mounts = ["None", "HostToContainer"]
+        .map(|mode| format!("{{name: host, mountPath: /{mode}, mountPropagation: {mode}}}"));
+    let fields = format!("volumeMounts: [{}]", mounts.join(", "));
+    apply(
+        &cluster,
+        "box",
+        &fields,
+        &format!(
+            "volumes: [{{name: host, hostPath: {{path: {}}}}}]",
+            shared.display()
+        ),
+    );
+    wait_for(&cluster, "box", "Ready");
+    let later = shared.join("later");
+    fs::create_dir(&later).unwrap();
+    mount(Some("tmpfs"), &later, Some("tmpfs"), MsFlags::empty(), none).unwrap();
+    fs::write(later.join("file"), "").unwrap();
+    assert_eq!(
+        shell(&cluster, "box", "ls /*/later/file"),
+        "/HostToContainer/later/file\n"
+    );
+}
+
+#[test]
+fn containers_without_limits_share_those_of_their_pod() {
+    let cluster = Cluster::start();
+    let spec = format!(
+        "resources: {{limits: {{memory: 100Mi, cpu: 500m}}, requests: {{cpu: 10m}}}}\ninitContainers: [{{name: side, image: '{SLEEPER}', restartPolicy: Always}}]"
+    );
+    apply(&cluster, "pair", "", &spec);
+    wait_for(&cluster, "pair", "Ready");
+    let allocate = words("exec pair -c side -- dd if=/dev/zero of=/dev/null bs=60M count=1");
+    cluster.ok(&allocate);
+    shell(
+        &cluster,
+        "pair",
+        "dd if=/dev/zero of=/dev/shm/held bs=1M count=60",
+    );
+    assert_eq!(cluster.skep(&allocate).code, 137);
+
+    let uid = cluster
+        .ok(&words("get pod pair -o jsonpath={.metadata.uid}"))
+        .trim()
+        .replace('-', "");
+    let quotas = [
+        format!("docker/skep_{uid}"),
+        format!("system.slice/system-skep_{uid}.slice"),
+    ]
+    .map(|cgroup| {
+        [
+            format!("cpu/{cgroup}/cpu.cfs_quota_us"),
+            format!("{cgroup}/cpu.max"),
+        ]
+    });
+    let mut quotas = quotas
+        .iter()
+        .flatten()
+        .map(|file| Path::new("/sys/fs/cgroup").join(file));
+    let quota = quotas.find(|file| file.exists()).expect("the pod has a cgroup");
+    assert_eq!(
+        fs::read_to_string(&quota).unwrap().split_whitespace().next(),
+        Some("50000")
+    );
+    cluster.ok(&words("delete pod pair"));
+    assert!(!quota.exists());
+}
