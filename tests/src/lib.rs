@@ -1,4 +1,4 @@
-//! Helpers for whole-cluster tests and benchmarks: engines, images, running clusters, simulated agents.
+//! Helpers for whole-cluster tests and benchmarks: engines, images, machines and running clusters.
 
 mod block;
 mod client;
@@ -16,7 +16,6 @@ pub mod manifest;
 pub mod registry;
 pub mod released;
 pub mod rest;
-mod sim_agents;
 pub mod stand_in;
 mod uplink;
 mod wait;
@@ -31,5 +30,4 @@ pub use engine::Engine;
 pub use image::{SLEEPER, WEB_V1, WEB_V2, make_gateway};
 pub use lan::{Lan, Machine};
 pub use load::{Load, Record};
-pub use sim_agents::{SimAgents, SimError, SimOptions, SimStats};
 pub use wait::eventually;

@@ -18,6 +18,7 @@ mod rest;
 mod rounds;
 mod scale;
 mod scheduler;
+mod sim_agents;
 mod standing;
 mod state;
 mod store;

@@ -10,21 +10,21 @@ const IMAGES: usize = 10;
 
 /// Options of simulated agents.
 #[derive(Clone, Debug)]
-pub struct SimOptions {
+pub(crate) struct SimOptions {
     /// Prefix of the nodes' names, followed by a hyphen and a number from 0.
-    pub prefix: String,
+    pub(crate) prefix: String,
     /// Time from a pod's assignment until it is reported as running.
-    pub start_takes: Duration,
+    pub(crate) start_takes: Duration,
     /// Time from a pod's deletion until it is reported as gone.
-    pub stop_takes: Duration,
+    pub(crate) stop_takes: Duration,
     /// The most machines that join, and sessions that start, concurrently.
-    pub at_once: usize,
+    pub(crate) at_once: usize,
     /// CPUs of a node.
-    pub cpu: String,
+    pub(crate) cpu: String,
     /// Memory of a node.
-    pub memory: String,
+    pub(crate) memory: String,
     /// The most pods on a node.
-    pub pods_max: u32,
+    pub(crate) pods_max: u32,
 }
 
 impl Default for SimOptions {

@@ -9,21 +9,21 @@ use tokio::sync::watch;
 
 /// Statistics of all simulated agents.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct SimStats {
+pub(crate) struct SimStats {
     /// Number of sessions with their first assignments.
-    pub sessions: usize,
+    pub(crate) sessions: usize,
     /// Number of sessions so far.
-    pub sessions_begun: u64,
+    pub(crate) sessions_begun: u64,
     /// Messages to servers.
-    pub messages_up: u64,
+    pub(crate) messages_up: u64,
     /// Messages from servers.
-    pub messages_down: u64,
+    pub(crate) messages_down: u64,
     /// Number of running pods, as reported.
-    pub pods_running: usize,
+    pub(crate) pods_running: usize,
     /// Number of pods ever reported as running.
-    pub pods_started: u64,
+    pub(crate) pods_started: u64,
     /// Number of pods ever reported as gone.
-    pub pods_gone: u64,
+    pub(crate) pods_gone: u64,
 }
 
 /// Counters of all agents.

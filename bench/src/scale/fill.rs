@@ -5,7 +5,6 @@ use std::time::{Duration, Instant};
 use futures::{StreamExt, TryStreamExt, stream};
 use skep_api::convert;
 use skep_proto::{CreateRequest, ListRequest, WriteOptions};
-use skep_tests::{SimAgents, SimOptions};
 use tokio::runtime::Runtime;
 use tonic::{Code, Status};
 
@@ -14,7 +13,10 @@ use super::{
     peer::PAGE,
     servers::{Cluster, Servers},
 };
-use crate::store::SERVERS;
+use crate::{
+    sim_agents::{SimAgents, SimOptions},
+    store::SERVERS,
+};
 
 /// Concurrent writes.
 const AT_ONCE: usize = 256;

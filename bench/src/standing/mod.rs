@@ -5,13 +5,14 @@ mod traffic;
 use std::time::{Duration, Instant};
 
 use skep_proto::InfoRequest;
-use skep_tests::{SimAgents, SimOptions, eventually};
+use skep_tests::eventually;
 use tokio::runtime::Runtime;
 
 use crate::{
     process::{cpu_seconds, resident_mib},
     report::{Report, Row},
     scale::Servers,
+    sim_agents::{SimAgents, SimOptions},
     store::runtime,
 };
 use traffic::Traffic;

@@ -6,12 +6,12 @@ mod workload;
 
 use std::time::{Duration, Instant};
 
-use skep_tests::{SimAgents, SimOptions};
 use tokio::runtime::Runtime;
 
 use crate::{
     process::{cpu_seconds, resident_mib},
     report::{Report, Row},
+    sim_agents::{SimAgents, SimOptions},
     store::runtime,
 };
 use delays::{Delays, quantile};

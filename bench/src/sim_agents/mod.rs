@@ -16,8 +16,8 @@ use tokio::{
 };
 use tokio_util::sync::CancellationToken;
 
-pub use options::SimOptions;
-pub use stats::SimStats;
+pub(crate) use options::SimOptions;
+pub(crate) use stats::SimStats;
 
 use agent::SimAgent;
 use stats::Counters;
@@ -26,7 +26,7 @@ use stats::Counters;
 ///
 /// They run on the tokio runtime on which [`SimAgents::start`] was called.
 #[derive(Debug)]
-pub struct SimAgents {
+pub(crate) struct SimAgents {
     names: Vec<String>,
     counters: Arc<Counters>,
     stop: CancellationToken,
@@ -35,7 +35,7 @@ pub struct SimAgents {
 
 /// Why the simulated agents could not be started.
 #[derive(Debug, thiserror::Error)]
-pub enum SimError {
+pub(crate) enum SimError {
     /// The token is invalid.
     #[error("the join token cannot be used")]
     Token(#[source] TrustError),
@@ -67,7 +67,7 @@ impl SimAgents {
     ///
     /// # Errors
     /// See [`SimError`].
-    pub async fn start(
+    pub(crate) async fn start(
         servers: &[String],
         token: &str,
         count: usize,
@@ -97,18 +97,13 @@ impl SimAgents {
         Ok(agents)
     }
 
-    /// The names of the nodes.
-    pub fn names(&self) -> &[String] {
-        &self.names
-    }
-
     /// The current statistics.
-    pub fn stats(&self) -> SimStats {
+    pub(crate) fn stats(&self) -> SimStats {
         self.counters.stats()
     }
 
     /// Waits until the statistics satisfy `fits`; false after the timeout.
-    pub async fn wait_until(&self, within: Duration, mut fits: impl FnMut(&SimStats) -> bool) -> bool {
+    pub(crate) async fn wait_until(&self, within: Duration, mut fits: impl FnMut(&SimStats) -> bool) -> bool {
         let mut changes: watch::Receiver<()> = self.counters.changes();
         let waited = tokio::time::timeout(within, async {
             loop {
@@ -126,7 +121,7 @@ impl SimAgents {
     }
 
     /// Ends all sessions and waits for their end.
-    pub async fn stop(mut self) {
+    pub(crate) async fn stop(mut self) {
         self.stop.cancel();
         while self.tasks.join_next().await.is_some() {}
     }
