@@ -6,6 +6,8 @@ use std::{
     process::Command,
 };
 
+use skep_sys::file::{self, Durability};
+
 use crate::Host;
 
 /// This machine with a wall clock of its own for the processes started on it. Their monotonic clock is the real one.
@@ -36,7 +38,7 @@ impl Clock {
     pub fn set(&self, seconds: i64) {
         let draft = self.file.with_extension("draft");
         fs::write(&draft, format!("{seconds:+}\n")).expect("a file");
-        fs::rename(draft, &self.file).expect("a file");
+        file::rename(draft, &self.file, Durability::Cached).expect("a file");
     }
 }
 

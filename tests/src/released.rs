@@ -1,10 +1,12 @@
 //! Programs and data folders of earlier releases, by format; stored in `tests/released`.
 
 use std::{
-    fs::{self, File},
+    fs::File,
     path::{Path, PathBuf},
     process::{Command, Stdio},
 };
+
+use skep_sys::file::{self, Durability};
 
 use crate::cluster::skep_binary;
 
@@ -45,6 +47,6 @@ pub fn program(format: u32) -> PathBuf {
     assert!(unpacked.expect("xz is installed: run ./dev setup").success());
     // A file that is open for writing cannot be executed.
     let path = draft.into_temp_path();
-    fs::rename(&path, &program).expect("a new name");
+    file::rename(&path, &program, Durability::Cached).expect("a new name");
     program
 }

@@ -8,6 +8,7 @@ use std::{
 };
 
 use serde_json::Value;
+use skep_sys::file::{self, Durability};
 use skep_tests::{ControlPlane, Engine, Loopback, WEB_V2, eventually, manifest};
 
 const SOON: Duration = Duration::from_secs(120);
@@ -278,7 +279,7 @@ fn a_server_without_its_log_says_how_to_go_on_and_loses_nothing() {
     }
     let log = cluster.servers[0].data_dir().join("server/log");
     let aside = log.with_file_name("aside");
-    fs::rename(&log, &aside).expect("its log");
+    file::rename(&log, &aside, Durability::Cached).expect("its log");
     for _ in 0..2 {
         cluster.start_server(0, &Loopback);
         assert_ne!(cluster.servers[0].wait(), Some(0));
@@ -288,7 +289,7 @@ fn a_server_without_its_log_says_how_to_go_on_and_loses_nothing() {
         told.contains("is gone") && told.contains("skep server recover"),
         "{told}"
     );
-    fs::rename(&aside, &log).expect("its log");
+    file::rename(&aside, &log, Durability::Cached).expect("its log");
     for index in 0..3 {
         cluster.start_server(index, &Loopback);
     }

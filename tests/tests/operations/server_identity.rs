@@ -8,6 +8,7 @@ use std::{
     time::Duration,
 };
 
+use skep_sys::file::{self, Durability};
 use skep_tests::{Cluster, ControlPlane, Engine, Loopback, eventually};
 
 const SOON: Duration = Duration::from_secs(60);
@@ -61,7 +62,7 @@ fn a_server_without_its_data_begins_no_new_cluster_and_goes_on_with_a_copy_of_th
     assert_eq!(cluster.servers[0].stop(), Some(0));
     let home = cluster.servers[0].data_dir();
     let (data, unmounted) = (home.join("server"), home.join("unmounted"));
-    fs::rename(&data, &unmounted).expect("its data");
+    file::rename(&data, &unmounted, Durability::Cached).expect("its data");
 
     cluster.start_server(0, &Loopback);
     assert_eq!(cluster.servers[0].wait(), Some(1));
@@ -69,7 +70,7 @@ fn a_server_without_its_data_begins_no_new_cluster_and_goes_on_with_a_copy_of_th
     assert!(told.contains("where that is a mount, mount it"), "{told}");
     assert!(!data.exists(), "nothing is made in its place");
 
-    fs::rename(&unmounted, &data).expect("its data");
+    file::rename(&unmounted, &data, Durability::Cached).expect("its data");
     cluster.start_server(0, &Loopback);
     cluster.wait_for_voters(1);
     cluster.ok(&["get", "configmap", "kept"]);
@@ -92,7 +93,7 @@ fn a_machine_of_its_own_begins_no_new_cluster_where_its_state_is_missing() {
     cluster.ok(&["create", "configmap", "kept", "--from-literal=a=b"]);
     cluster.kill();
     let (data, unmounted) = (cluster.path("data/server"), cluster.path("unmounted"));
-    fs::rename(&data, &unmounted).expect("its data");
+    file::rename(&data, &unmounted, Durability::Cached).expect("its data");
     cluster.up();
     eventually("it says what is missing", SOON, || {
         cluster
@@ -102,7 +103,7 @@ fn a_machine_of_its_own_begins_no_new_cluster_where_its_state_is_missing() {
     });
     cluster.kill();
     assert!(!data.exists(), "nothing is made in its place");
-    fs::rename(&unmounted, &data).expect("its data");
+    file::rename(&unmounted, &data, Durability::Cached).expect("its data");
     cluster.up();
     cluster.wait_for_node();
     cluster.ok(&["get", "configmap", "kept"]);

@@ -8,6 +8,7 @@ use std::{
 };
 
 use skep_server::{Begin, ClusterConfig, Ready, ServerConfig, ServerError};
+use skep_sys::file::{self, Durability};
 use skep_trust::Wire;
 use tokio::{sync::oneshot, task::JoinHandle, time::timeout};
 use tokio_util::sync::CancellationToken;
@@ -114,12 +115,12 @@ impl Servers {
         note!("server {name} starts without its {part}");
         let folder = self.folder(name);
         let (lost, aside) = (folder.join(part), folder.join("elsewhere"));
-        fs::rename(&lost, &aside).unwrap();
+        file::rename(&lost, &aside, Durability::Cached).unwrap();
         let server = &self.servers[name];
         self.refuse(name, name, &address(server.number, server.moves), &folder)
             .await;
         fs::remove_dir_all(&lost).ok();
-        fs::rename(aside, lost).unwrap();
+        file::rename(aside, lost, Durability::Cached).unwrap();
     }
 
     /// Starts a copy of a running server's disk on another machine.

@@ -2,6 +2,7 @@
 
 use std::{fs, process::Command};
 
+use skep_sys::file::{self, Durability};
 use skep_tests::{Cluster, eventually, manifest, released};
 
 use super::{
@@ -83,7 +84,7 @@ fn a_restored_backup_does_not_start_the_upgrade_again() {
         let aside = cluster.path("aside");
         fs::create_dir(&aside).unwrap();
         for folder in ["server", "programs"] {
-            fs::rename(data.join(folder), aside.join(folder)).unwrap();
+            file::rename(data.join(folder), aside.join(folder), Durability::Cached).unwrap();
         }
         cluster.ok(&[
             "snapshot",

@@ -5,6 +5,7 @@ mod database;
 
 use std::{fs, path::PathBuf, time::Duration};
 
+use skep_sys::file::{self, Durability};
 use skep_tests::{Cluster, Engine, Outcome, SLEEPER, eventually, manifest};
 
 const SOON: Duration = Duration::from_secs(180);
@@ -198,10 +199,10 @@ fn missing_data_stops_a_pod_and_neither_force_nor_reset_erases_any() {
     sh(&cluster, "writer", "echo kept >/data/word");
     cluster.ok(&["delete", "pod", "writer"]);
     let (folder, aside) = (folder_of(&cluster, "data"), cluster.path("aside"));
-    fs::rename(&folder, &aside).unwrap();
+    file::rename(&folder, &aside, Durability::Cached).unwrap();
     cluster.apply(&user("writer", &["data"]));
     shows(&cluster, &["describe", "pod", "writer"], "the data is missing");
-    fs::rename(&aside, &folder).unwrap();
+    file::rename(&aside, &folder, Durability::Cached).unwrap();
     assert_eq!(sh(&cluster, "writer", "cat /data/word").stdout, "kept\n");
 
     cluster.ok(&["delete", "pvc", "data", "--wait=false"]);

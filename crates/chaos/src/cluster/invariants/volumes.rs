@@ -83,6 +83,8 @@ impl Volumes {
 
 #[cfg(test)]
 mod tests {
+    use skep_sys::file::{self, Durability};
+
     use tempfile::TempDir;
 
     use super::*;
@@ -121,7 +123,7 @@ mod tests {
     #[should_panic(expected = "c1 runs, and")]
     fn an_empty_volume_in_place_of_the_old_one_is_noticed() {
         let (volumes, folder, data) = running();
-        fs::rename(&data, folder.path().join("aside")).unwrap();
+        file::rename(&data, folder.path().join("aside"), Durability::Cached).unwrap();
         fs::create_dir(data).unwrap();
         volumes.look();
     }
