@@ -1,11 +1,11 @@
 //! Runs the fuzz targets over their seeds and mutations of them.
 
-use std::{
-    fs,
-    path::Path,
-    time::{Duration, Instant},
-};
+use std::{fs, path::Path, time::Duration};
 
+use nix::sys::{
+    resource::{UsageWho, getrusage},
+    time::TimeValLike,
+};
 use skep_tests::Dice;
 
 #[path = "../../../fuzz/src/lib.rs"]
@@ -15,8 +15,15 @@ mod targets;
 /// Number of mutated seeds for each target.
 const MUTATIONS: usize = 1200;
 
-/// Timeout for an input of a few KiB on a slow machine.
-const EACH_WITHIN: Duration = Duration::from_secs(5);
+/// Processor time for an input of a few KiB on a slow machine.
+const CPU_TIME_MAX: Duration = Duration::from_secs(5);
+
+/// Of the whole process, because snapshots are decoded on threads of their own. nextest gives each test its own process.
+fn cpu_time() -> Duration {
+    let usage = getrusage(UsageWho::RUSAGE_SELF).expect("the usage of this process");
+    let micros = (usage.user_time() + usage.system_time()).num_microseconds();
+    Duration::from_micros(micros.unsigned_abs())
+}
 
 fn seeds(target: &str) -> Vec<Vec<u8>> {
     let folder = Path::new(env!("CARGO_MANIFEST_DIR"))
@@ -74,14 +81,14 @@ fn whatever_comes_is_taken_or_refused() {
         let seeds = seeds(name);
         let mutations: Vec<_> = (0..MUTATIONS).map(|_| mutated(&mut dice, &seeds)).collect();
         for bytes in seeds.iter().chain(&mutations) {
-            let begin = Instant::now();
+            let begin = cpu_time();
             let ended = std::panic::catch_unwind(|| target(bytes));
+            let used = cpu_time() - begin;
             let shown = String::from_utf8_lossy(bytes);
             assert!(ended.is_ok(), "{name} panicked over {shown:?}");
             assert!(
-                begin.elapsed() < EACH_WITHIN,
-                "{name} took {:?} over {shown:?}",
-                begin.elapsed()
+                used < CPU_TIME_MAX,
+                "{name} took {used:?} of processor time over {shown:?}"
             );
         }
     }
