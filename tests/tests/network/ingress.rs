@@ -14,7 +14,7 @@ use std::{
 
 use nix::sched::{CloneFlags, setns};
 use rustls::{ClientConfig, ClientConnection, RootCertStore, StreamOwned, pki_types::CertificateDer};
-use skep_tests::{Cluster, ControlPlane, Daemon, Host, Lan, Machine, WEB_V1, WEB_V2, eventually};
+use skep_tests::{Cluster, Daemon, Host, Lan, LanCluster, WEB_V1, WEB_V2, eventually};
 
 const SOON: Duration = Duration::from_secs(60);
 
@@ -298,50 +298,26 @@ fn has_taken_over(agent: &Daemon) -> bool {
     parents.len() == 1 && parents[0].contains(&own)
 }
 
-/// Two machines with an agent each. The machines are declared last: their engines end after the processes that use them.
-struct Site {
-    cluster: ControlPlane,
-    machines: Vec<Machine>,
-    lan: Lan,
-}
-
-impl Site {
-    fn new() -> Self {
-        let lan = Lan::new();
-        let machines: Vec<Machine> = (0..2).map(|index| lan.machine(index)).collect();
-        let mut cluster = ControlPlane::in_lan(&lan);
-        cluster.add_server(&machines[0], &[]);
-        for machine in &machines {
-            cluster.add_agent(machine, &machine.engine.host(), &["--pod-network", "skep"]);
-        }
-        Self {
-            cluster,
-            machines,
-            lan,
-        }
-    }
-
-    fn apply(&self, replicas: u32, image: &str) {
-        let script = serde_json::Value::from(SERVE);
-        let container = format!(
-            "{{name: main, image: '{image}', imagePullPolicy: Never, command: [/bin/sh, -c, {script}], \
-             readinessProbe: {{httpGet: {{path: /ready, port: 8080}}, periodSeconds: 1}}}}"
-        );
-        self.cluster.apply(&skep_tests::manifest::deployment(
-            "web",
-            replicas,
-            &container,
-            "strategy: {rollingUpdate: {maxUnavailable: 0, maxSurge: 1}}",
-        ));
-        self.cluster
-            .ok(&["rollout", "status", "deployment/web", "--timeout=120s"]);
-    }
+fn deploy_web(site: &LanCluster, replicas: u32, image: &str) {
+    let script = serde_json::Value::from(SERVE);
+    let container = format!(
+        "{{name: main, image: '{image}', imagePullPolicy: Never, command: [/bin/sh, -c, {script}], \
+         readinessProbe: {{httpGet: {{path: /ready, port: 8080}}, periodSeconds: 1}}}}"
+    );
+    site.cluster.apply(&skep_tests::manifest::deployment(
+        "web",
+        replicas,
+        &container,
+        "strategy: {rollingUpdate: {maxUnavailable: 0, maxSurge: 1}}",
+    ));
+    site.cluster
+        .ok(&["rollout", "status", "deployment/web", "--timeout=120s"]);
 }
 
 #[test]
 fn no_request_is_lost_while_pods_nodes_and_agents_come_and_go() {
-    let mut site = Site::new();
-    site.apply(3, WEB_V1);
+    let mut site = LanCluster::start(2, 1, &[], &["--pod-network", "skep"]);
+    deploy_web(&site, 3, WEB_V1);
     let routes = ROUTES.replace("tls: [{hosts: [safe.test], secretName: safe}]", "");
     site.cluster.apply(&routes);
     let service = site.cluster.object("service/web");
@@ -373,13 +349,13 @@ fn no_request_is_lost_while_pods_nodes_and_agents_come_and_go() {
         ("the first node", Asking::start(&from, first, "shop.test", 125)),
         ("the second node", Asking::start(&from, second, "shop.test", 125)),
     ];
-    site.apply(3, WEB_V2);
-    site.apply(2, WEB_V2);
+    deploy_web(&site, 3, WEB_V2);
+    deploy_web(&site, 2, WEB_V2);
     let node = site.cluster.agents[1].name.clone();
     site.cluster.ok(&["drain", &node, "--timeout=120s"]);
     for index in 0..2 {
         site.cluster.agents[index].stop();
-        let Site {
+        let LanCluster {
             cluster, machines, ..
         } = &mut site;
         cluster.start_agent(index, &machines[index]);

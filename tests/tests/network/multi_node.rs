@@ -6,7 +6,7 @@ use std::{
 };
 
 use serde_json::Value;
-use skep_tests::{ControlPlane, Lan, Machine, SLEEPER, eventually, manifest};
+use skep_tests::{ControlPlane, LanCluster, SLEEPER, eventually, manifest};
 
 const SOON: Duration = Duration::from_secs(120);
 
@@ -42,186 +42,166 @@ done
 [ $asked -gt 10 ] || echo "only $asked connections"
 "#;
 
-/// A server and three nodes. The machines are declared last, so that their engines are stopped after the processes that use them.
-struct Site {
-    cluster: ControlPlane,
-    machines: Vec<Machine>,
-    _lan: Lan,
+/// A server with these flags and three nodes, with a web server, its Service and a client on each machine.
+fn start(flags: &[&str]) -> LanCluster {
+    let site = LanCluster::start(3, 1, flags, &[]);
+    site.cluster.apply(&CLIENTS.replace("SLEEPER", SLEEPER));
+    site.cluster.apply(&manifest::web("web", 6, ""));
+    for name in ["client", "web"] {
+        let deployment = format!("deployment/{name}");
+        site.cluster
+            .ok(&["rollout", "status", &deployment, "--timeout=120s"]);
+    }
+    site
 }
 
-impl Site {
-    /// With a web server, its Service and a client on each machine.
-    fn new(flags: &[&str]) -> Self {
-        let lan = Lan::new();
-        let machines: Vec<Machine> = (0..3).map(|index| lan.machine(index)).collect();
-        let mut cluster = ControlPlane::in_lan(&lan);
-        cluster.add_server(&machines[0], flags);
-        for machine in &machines {
-            cluster.add_agent(machine, &machine.engine.host(), &[]);
-        }
-        cluster.apply(&CLIENTS.replace("SLEEPER", SLEEPER));
-        cluster.apply(&manifest::web("web", 6, ""));
-        for name in ["client", "web"] {
-            let deployment = format!("deployment/{name}");
-            cluster.ok(&["rollout", "status", &deployment, "--timeout=120s"]);
-        }
-        Self {
-            cluster,
-            machines,
-            _lan: lan,
-        }
-    }
+/// A command in the client of a machine; `None` while it has none.
+fn client(site: &LanCluster, machine: usize, command: &[&str]) -> Option<Command> {
+    let engine = &site.machines[machine].engine;
+    let containers = engine.docker_lines(&["ps", "-q", "--filter", "name=_client-"]);
+    let mut docker = Command::new("docker");
+    docker
+        .args(["-H", &engine.host(), "exec", containers.first()?])
+        .args(command)
+        .stdin(Stdio::null());
+    Some(docker)
+}
 
-    /// A command in the client of a machine; `None` while it has none.
-    fn client(&self, machine: usize, command: &[&str]) -> Option<Command> {
-        let engine = &self.machines[machine].engine;
-        let containers = engine.docker_lines(&["ps", "-q", "--filter", "name=_client-"]);
-        let mut docker = Command::new("docker");
-        docker
-            .args(["-H", &engine.host(), "exec", containers.first()?])
-            .args(command)
-            .stdin(Stdio::null());
-        Some(docker)
-    }
+fn reads(site: &LanCluster, machine: usize, url: &str) -> bool {
+    let wget = ["busybox", "timeout", "2", "wget", "-qO-", url];
+    let output = client(site, machine, &wget).and_then(|mut wget| wget.output().ok());
+    output.is_some_and(|output| output.stdout == b"v1")
+}
 
-    fn reads(&self, machine: usize, url: &str) -> bool {
-        let wget = ["busybox", "timeout", "2", "wget", "-qO-", url];
-        let output = self
-            .client(machine, &wget)
-            .and_then(|mut wget| wget.output().ok());
-        output.is_some_and(|output| output.stdout == b"v1")
-    }
+/// The addresses of the web server's pods, on one machine or on all.
+fn addresses(site: &LanCluster, machine: Option<usize>) -> Vec<String> {
+    let node = machine.map(|machine| site.cluster.agents[machine].name.as_str());
+    let pods = site.cluster.pods("app=web");
+    let there = pods
+        .iter()
+        .filter(|pod| node.is_none_or(|node| pod["spec"]["nodeName"] == node));
+    there
+        .filter_map(|pod| pod["status"]["podIP"].as_str())
+        .map(str::to_owned)
+        .collect()
+}
 
-    /// The addresses of the web server's pods, on one machine or on all.
-    fn addresses(&self, machine: Option<usize>) -> Vec<String> {
-        let node = machine.map(|machine| self.cluster.agents[machine].name.as_str());
-        let pods = self.cluster.pods("app=web");
-        let there = pods
+fn all_reach_all(site: &LanCluster) {
+    let pods = addresses(site, None);
+    assert_eq!(pods.len(), 6);
+    for machine in 0..3 {
+        for host in pods
             .iter()
-            .filter(|pod| node.is_none_or(|node| pod["spec"]["nodeName"] == node));
-        there
-            .filter_map(|pod| pod["status"]["podIP"].as_str())
-            .map(str::to_owned)
-            .collect()
-    }
-
-    fn all_reach_all(&self) {
-        let pods = self.addresses(None);
-        assert_eq!(pods.len(), 6);
-        for machine in 0..3 {
-            for host in pods
-                .iter()
-                .map(|pod| format!("{pod}:8080"))
-                .chain(["web".to_owned()])
-            {
-                let url = format!("http://{host}/version");
-                eventually(
-                    &format!("the client of machine {machine} reads {url}"),
-                    SOON,
-                    || self.reads(machine, &url).then_some(()),
-                );
-            }
+            .map(|pod| format!("{pod}:8080"))
+            .chain(["web".to_owned()])
+        {
+            let url = format!("http://{host}/version");
+            eventually(
+                &format!("the client of machine {machine} reads {url}"),
+                SOON,
+                || reads(site, machine, &url).then_some(()),
+            );
         }
     }
+}
 
-    /// Lets the clients connect to the Service at this host meanwhile; what they complain about.
-    fn complaints(&mut self, host: &str, meanwhile: impl FnOnce(&mut Self)) -> Vec<String> {
-        self.all_clients(&["rm", "-f", "/tmp/done"]);
-        let ask = |machine| -> Child {
-            let client = self.client(machine, &["sh", "-c", ASK_ON, host]);
-            let mut client = client.expect("the machine has a client");
-            client
-                .stdout(Stdio::piped())
-                .spawn()
-                .expect("docker is installed")
+/// Lets the clients connect to the Service at this host meanwhile; what they complain about.
+fn complaints(site: &mut LanCluster, host: &str, meanwhile: impl FnOnce(&mut LanCluster)) -> Vec<String> {
+    all_clients(site, &["rm", "-f", "/tmp/done"]);
+    let ask = |machine| -> Child {
+        let client = client(site, machine, &["sh", "-c", ASK_ON, host]);
+        let mut client = client.expect("the machine has a client");
+        client
+            .stdout(Stdio::piped())
+            .spawn()
+            .expect("docker is installed")
+    };
+    let clients: Vec<Child> = (0..3).map(ask).collect();
+    meanwhile(site);
+    all_clients(site, &["touch", "/tmp/done"]);
+    let outputs = clients
+        .into_iter()
+        .map(|client| client.wait_with_output().expect("its end"));
+    outputs
+        .map(|output| String::from_utf8_lossy(&output.stdout).into_owned())
+        .collect()
+}
+
+fn all_clients(site: &LanCluster, command: &[&str]) {
+    for machine in 0..3 {
+        let done = client(site, machine, command);
+        assert!(done.is_some_and(|mut done| done.status().is_ok_and(|status| status.success())));
+    }
+}
+
+/// Gives the last machine a new lease, and a second card with the default route.
+fn move_machine(site: &LanCluster) {
+    let script = "ip link add wan0 type veth peer name modem; ip addr add 192.168.8.100/24 dev wan0
+        ip link set modem up; ip link set wan0 up; ip route replace default via 192.168.8.1
+        ip addr del 192.168.99.3/24 dev eth0; ip addr add 192.168.99.103/24 dev eth0";
+    let moved = site.machines[2]
+        .engine
+        .command("sh")
+        .args(["-ec", script])
+        .status();
+    assert!(moved.expect("iproute2 is installed").success());
+    eventually("the node has its new address", SOON, || {
+        let node = site
+            .cluster
+            .ok(&["get", "node", &site.cluster.agents[2].name, "-o", "wide"]);
+        node.contains(" 192.168.99.103 ").then_some(())
+    });
+}
+
+/// Replaces all pods of the web server.
+fn roll_out(site: &mut LanCluster) {
+    site.cluster.ok(&["rollout", "restart", "deployment/web"]);
+    site.cluster
+        .ok(&["rollout", "status", "deployment/web", "--timeout=120s"]);
+    eventually("the old pods are gone", SOON, || {
+        let listed = site.cluster.ok(&["get", "pods", "-l", "app=web", "-o", "name"]);
+        (listed.lines().count() == 6).then_some(())
+    });
+}
+
+/// Restarts the agents one after the other.
+fn restart_agents(site: &mut LanCluster) {
+    for (index, machine) in site.machines.iter().enumerate() {
+        let starts = |cluster: &ControlPlane| {
+            let log = cluster.agents[index].log();
+            log.matches("pods have their network").count()
         };
-        let clients: Vec<Child> = (0..3).map(ask).collect();
-        meanwhile(self);
-        self.all_clients(&["touch", "/tmp/done"]);
-        let outputs = clients
-            .into_iter()
-            .map(|client| client.wait_with_output().expect("its end"));
-        outputs
-            .map(|output| String::from_utf8_lossy(&output.stdout).into_owned())
-            .collect()
-    }
-
-    fn all_clients(&self, command: &[&str]) {
-        for machine in 0..3 {
-            let done = self.client(machine, command);
-            assert!(done.is_some_and(|mut done| done.status().is_ok_and(|status| status.success())));
-        }
-    }
-
-    /// Gives the last machine a new lease, and a second card with the default route.
-    fn move_machine(&self) {
-        let script = "ip link add wan0 type veth peer name modem; ip addr add 192.168.8.100/24 dev wan0
-            ip link set modem up; ip link set wan0 up; ip route replace default via 192.168.8.1
-            ip addr del 192.168.99.3/24 dev eth0; ip addr add 192.168.99.103/24 dev eth0";
-        let moved = self.machines[2]
-            .engine
-            .command("sh")
-            .args(["-ec", script])
-            .status();
-        assert!(moved.expect("iproute2 is installed").success());
-        eventually("the node has its new address", SOON, || {
-            let node = self
-                .cluster
-                .ok(&["get", "node", &self.cluster.agents[2].name, "-o", "wide"]);
-            node.contains(" 192.168.99.103 ").then_some(())
+        let before = starts(&site.cluster);
+        site.cluster.agents[index].stop();
+        site.cluster.start_agent(index, machine);
+        eventually("the new agent has set up the network", SOON, || {
+            (starts(&site.cluster) > before).then_some(())
         });
-    }
-
-    /// Replaces all pods of the web server.
-    fn roll_out(&mut self) {
-        self.cluster.ok(&["rollout", "restart", "deployment/web"]);
-        self.cluster
-            .ok(&["rollout", "status", "deployment/web", "--timeout=120s"]);
-        eventually("the old pods are gone", SOON, || {
-            let listed = self.cluster.ok(&["get", "pods", "-l", "app=web", "-o", "name"]);
-            (listed.lines().count() == 6).then_some(())
-        });
-    }
-
-    /// Restarts the agents one after the other.
-    fn restart_agents(&mut self) {
-        for (index, machine) in self.machines.iter().enumerate() {
-            let starts = |cluster: &ControlPlane| {
-                let log = cluster.agents[index].log();
-                log.matches("pods have their network").count()
-            };
-            let before = starts(&self.cluster);
-            self.cluster.agents[index].stop();
-            self.cluster.start_agent(index, machine);
-            eventually("the new agent has set up the network", SOON, || {
-                (starts(&self.cluster) > before).then_some(())
-            });
-        }
     }
 }
 
 #[test]
 fn pods_of_all_machines_are_reached_through_rollouts_and_the_loss_of_a_machine() {
-    let mut site = Site::new(&[]);
-    site.all_reach_all();
-    assert_eq!(site.complaints("web", Site::roll_out), ["", "", ""]);
+    let mut site = start(&[]);
+    all_reach_all(&site);
+    assert_eq!(complaints(&mut site, "web", roll_out), ["", "", ""]);
     let service = site.cluster.object("service/web");
     let address = service["spec"]["clusterIP"].as_str().expect("an address");
-    assert_eq!(site.complaints(address, Site::restart_agents), ["", "", ""]);
+    assert_eq!(complaints(&mut site, address, restart_agents), ["", "", ""]);
 
     let cut = 2;
-    let there = site.addresses(Some(cut));
+    let there = addresses(&site, Some(cut));
     site.machines[cut].cut();
     let neighbour = format!(
         "http://{}:8080/version",
         there.first().expect("the pods are spread")
     );
     eventually("pods of the machine reach each other", SOON, || {
-        site.reads(cut, &neighbour).then_some(())
+        reads(&site, cut, &neighbour).then_some(())
     });
     site.cluster.wait_for_node(cut, "Unknown");
     eventually("the Service leads to the other machines only", SOON, || {
-        let reads = |_| site.reads(0, "http://web/version") && site.reads(1, "http://web/version");
+        let reads = |_| reads(&site, 0, "http://web/version") && reads(&site, 1, "http://web/version");
         (0..10).all(reads).then_some(())
     });
 
@@ -232,15 +212,15 @@ fn pods_of_all_machines_are_reached_through_rollouts_and_the_loss_of_a_machine()
         let pods = site.cluster.pods("app=web");
         (pods.len() == 6 && pods.iter().all(is_ready)).then_some(())
     });
-    site.all_reach_all();
+    all_reach_all(&site);
 }
 
 #[test]
 fn machines_on_one_link_reach_each_other_without_vxlan_also_at_a_new_address() {
-    let site = Site::new(&["--direct-routes"]);
-    site.all_reach_all();
-    site.move_machine();
-    site.all_reach_all();
+    let site = start(&["--direct-routes"]);
+    all_reach_all(&site);
+    move_machine(&site);
+    all_reach_all(&site);
     for machine in &site.machines {
         let devices = machine
             .engine
