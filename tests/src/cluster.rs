@@ -16,7 +16,7 @@ use nix::{
 use serde_json::Value;
 use tempfile::TempDir;
 
-use crate::{Clock, Engine, Host, block, control_plane::free_port, eventually, kubernetes::Tool};
+use crate::{Clock, Engine, Host, control_plane::free_port, eventually, kubernetes::Tool, pod_cidr};
 
 /// A running `skep up`. Dropping it stops the process and removes its containers, network and data.
 pub struct Cluster {
@@ -72,7 +72,7 @@ impl Cluster {
             engine,
             dir,
             node: format!("n{number}-{process}"),
-            pod_cidr: block::reserve(),
+            pod_cidr: pod_cidr::reserve(),
             listen: "none".to_owned(),
             process: None,
             skep: skep_binary(),

@@ -19,10 +19,10 @@ use serde_json::Value;
 use tempfile::TempDir;
 
 use crate::{
-    Lan, Outcome, block,
+    Lan, Outcome,
     cluster::{end_proxies, outcome, reset, skep_binary, unmount_below},
     engine::remove_node,
-    eventually,
+    eventually, pod_cidr,
 };
 
 /// Timeout for all waits: long enough for a slow machine.
@@ -158,7 +158,7 @@ impl ControlPlane {
             skep: skep_binary(),
             program: skep_binary(),
             client: Vec::new(),
-            pod_cidr: block::reserve(),
+            pod_cidr: pod_cidr::reserve(),
             tag: format!("h{number}-{process}"),
             servers: Vec::new(),
             addresses: Vec::new(),

@@ -1,11 +1,9 @@
 //! Helpers for whole-cluster tests and benchmarks: engines, images, machines and running clusters.
 
-mod block;
 mod client;
 mod clock;
 mod cluster;
 mod control_plane;
-mod dice;
 mod disk;
 mod engine;
 mod image;
@@ -14,9 +12,11 @@ mod lan;
 mod lan_cluster;
 mod load;
 pub mod manifest;
+mod pod_cidr;
 pub mod registry;
 pub mod released;
 pub mod rest;
+mod rng;
 pub mod stand_in;
 mod uplink;
 mod wait;
@@ -25,11 +25,11 @@ pub use client::Client;
 pub use clock::Clock;
 pub use cluster::{Cluster, Outcome, skep_binary};
 pub use control_plane::{Commands, ControlPlane, Daemon, Host, Loopback, Written, free_port};
-pub use dice::Dice;
 pub use disk::Disk;
 pub use engine::Engine;
 pub use image::{SLEEPER, WEB_V1, WEB_V2, make_gateway};
 pub use lan::{Lan, Machine};
 pub use lan_cluster::LanCluster;
 pub use load::{Load, Record};
+pub use rng::SeededRng;
 pub use wait::eventually;

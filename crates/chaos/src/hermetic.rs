@@ -44,7 +44,7 @@ static LAGGED: AtomicU64 = AtomicU64::new(0);
 
 thread_local! {
     /// State of the thread's random number generator; `None` for the machine's randomness.
-    static LUCK: Cell<Option<u64>> = const { Cell::new(None) };
+    static RNG_STATE: Cell<Option<u64>> = const { Cell::new(None) };
     /// The beginning of simulated time; `None` for the machine's clock.
     static BEGAN: Cell<Option<Instant>> = const { Cell::new(None) };
     /// How far the wall clock is ahead.
@@ -57,7 +57,7 @@ thread_local! {
 
 /// Derives this thread's randomness from `seed`. To be called before anything random is used.
 pub(crate) fn seal_luck(seed: u64) {
-    LUCK.set(Some(seed));
+    RNG_STATE.set(Some(seed));
 }
 
 /// Replaces this thread's clock by that of its runtime.
@@ -82,16 +82,16 @@ pub(crate) fn lag() {
 
 /// Delays the current thread, if it is outside of simulations and delays are enabled.
 fn hold_up() {
-    if !LAGS.load(Relaxed) || LUCK.get().is_some() {
+    if !LAGS.load(Relaxed) || RNG_STATE.get().is_some() {
         return;
     }
-    let luck = next(LAGGED.fetch_add(1, Relaxed));
-    if !luck.is_multiple_of(LAG_ONE_OF) {
+    let random = next(LAGGED.fetch_add(1, Relaxed));
+    if !random.is_multiple_of(LAG_ONE_OF) {
         return;
     }
     let long = timespec {
         tv_sec: 0,
-        tv_nsec: c_long::try_from(luck / LAG_ONE_OF % LAG_NANOS).unwrap_or(0),
+        tv_nsec: c_long::try_from(random / LAG_ONE_OF % LAG_NANOS).unwrap_or(0),
     };
     // SAFETY: the time to wait can be read, and what is left of it is not asked for.
     unsafe { libc::nanosleep(&raw const long, ptr::null_mut()) };
@@ -122,9 +122,12 @@ pub(crate) fn check() {
         &|| assert!(rand::rngs::SysRng.try_next_u64().is_ok()),
     ];
     for (number, draw) in draws.iter().enumerate() {
-        let before = LUCK.get();
+        let before = RNG_STATE.get();
         draw();
-        assert!(LUCK.get() != before, "the randomness is the machine's: {number}");
+        assert!(
+            RNG_STATE.get() != before,
+            "the randomness is the machine's: {number}"
+        );
     }
 }
 
@@ -155,7 +158,7 @@ fn fill(buffer: &mut [u8], mut seed: u64) -> u64 {
 /// Simulated time, if this thread has it. It stands still until the thread's runtime exists, whose clock starts at the time
 /// of its creation.
 fn simulated() -> Option<Duration> {
-    LUCK.get()?;
+    RNG_STATE.get()?;
     let Some(began) = BEGAN.get() else {
         return Some(Duration::ZERO);
     };
@@ -235,10 +238,10 @@ fn time_of(duration: Duration) -> timespec {
 /// # Safety
 /// `buffer` has `length` bytes.
 unsafe fn draw(buffer: *mut u8, length: usize) -> Option<()> {
-    let seed = LUCK.get()?;
+    let seed = RNG_STATE.get()?;
     if length > 0 {
         // SAFETY: the caller names the buffer's length.
-        LUCK.set(Some(fill(
+        RNG_STATE.set(Some(fill(
             unsafe { std::slice::from_raw_parts_mut(buffer, length) },
             seed,
         )));
@@ -306,7 +309,7 @@ pub(crate) unsafe extern "C" fn syscall(
 pub(crate) unsafe extern "C" fn statvfs(path: *const c_char, told: *mut libc::statvfs) -> c_int {
     type Statvfs = unsafe extern "C" fn(*const c_char, *mut libc::statvfs) -> c_int;
     static FOUND: AtomicPtr<c_void> = AtomicPtr::new(ptr::null_mut());
-    if LUCK.get().is_none() {
+    if RNG_STATE.get().is_none() {
         // SAFETY: this is what the C library calls by that name; the arguments are passed on as they are.
         return unsafe { transmute::<*mut c_void, Statvfs>(real(c"statvfs", &FOUND))(path, told) };
     }
@@ -389,7 +392,7 @@ mod tests {
 
     #[test]
     fn threads_that_are_not_cut_off_see_the_machine() {
-        assert!(cut_off(|| thread::spawn(|| LUCK.get()).join().unwrap()).is_none());
+        assert!(cut_off(|| thread::spawn(|| RNG_STATE.get()).join().unwrap()).is_none());
         assert_ne!(space(), None);
         let since = SystemTime::now().duration_since(UNIX_EPOCH).unwrap();
         assert_ne!(since, EPOCH);

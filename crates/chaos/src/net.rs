@@ -16,7 +16,7 @@ use futures::future::{BoxFuture, FutureExt};
 use skep_store::{Lane, Member, Store, Transport, TransportError};
 use tokio::time::{sleep, timeout};
 
-use crate::{luck, trace::note};
+use crate::{random, trace::note};
 
 /// Properties of the network.
 #[derive(Clone, Debug, Default)]
@@ -126,8 +126,8 @@ impl Net {
     /// Transmits a message in one direction; fails if it is lost.
     async fn travel(&self, number: u64, from: u64, to: u64, what: &Bytes) -> Result<(), TransportError> {
         let Weather { delay, lost, .. } = self.with(|shared| shared.weather.clone());
-        let delay = if delay.is_empty() { 0 } else { luck::range(delay) };
-        let lost = luck::permille(lost);
+        let delay = if delay.is_empty() { 0 } else { random::range(delay) };
+        let lost = random::permille(lost);
         let sum = crc32fast::hash(what);
         note!(
             "{number} {from}->{to} {} bytes {sum:08x} in {delay} us{}",
@@ -160,7 +160,7 @@ impl Net {
             return Err(TransportError::Unreachable("nobody listens any more".to_owned()));
         }
         let doubled = self.with(|shared| shared.weather.doubled);
-        if luck::permille(doubled) {
+        if random::permille(doubled) {
             let (net, door, request) = (self.clone(), door.clone(), request.clone());
             tokio::spawn(async move {
                 if net.travel(number, from, door.id, &request).await.is_ok() && door.alive.is() {

@@ -9,7 +9,7 @@ use tokio::time::{Instant, sleep};
 use crate::hermetic;
 
 /// The longest time for any operation once the failures have ended.
-const PATIENCE: Duration = Duration::from_secs(120);
+const TIMEOUT: Duration = Duration::from_secs(120);
 
 pub(crate) fn entry(request_id: &str, changes: impl IntoIterator<Item = Change>) -> Entry {
     Entry {
@@ -35,7 +35,7 @@ pub(crate) fn has(state: &State, name: &str) -> bool {
 
 /// Waits until a condition holds; panics with its name if it never does.
 pub(crate) async fn until(what: &str, mut holds: impl AsyncFnMut() -> bool) {
-    let deadline = Instant::now() + PATIENCE;
+    let deadline = Instant::now() + TIMEOUT;
     while !holds().await {
         assert!(Instant::now() < deadline, "it never came to this: {what}");
         sleep(Duration::from_millis(5)).await;

@@ -17,8 +17,8 @@ use skep_tests::{
 use tempfile::TempDir;
 
 /// How long a command is repeated; shorter once an earlier one has failed.
-const PATIENCE: Duration = Duration::from_secs(90);
-const PATIENCE_AFTER_FAILURE: Duration = Duration::from_secs(15);
+const TIMEOUT: Duration = Duration::from_secs(90);
+const TIMEOUT_AFTER_FAILURE: Duration = Duration::from_secs(15);
 
 pub(crate) struct Shell {
     bash: Tool,
@@ -50,9 +50,9 @@ impl Shell {
         for step in parse(&text) {
             let deadline = Instant::now()
                 + if failures == 0 {
-                    PATIENCE
+                    TIMEOUT
                 } else {
-                    PATIENCE_AFTER_FAILURE
+                    TIMEOUT_AFTER_FAILURE
                 };
             let output = eventually(step.command, Duration::MAX, || {
                 let output = self.run(step.command);

@@ -6,7 +6,7 @@ use nix::sys::{
     resource::{UsageWho, getrusage},
     time::TimeValLike,
 };
-use skep_tests::Dice;
+use skep_tests::SeededRng;
 
 #[path = "../../../fuzz/src/lib.rs"]
 #[expect(unreachable_pub, reason = "a crate of its own to the fuzzers")]
@@ -36,22 +36,22 @@ fn seeds(target: &str) -> Vec<Vec<u8>> {
 }
 
 /// Changes, removes, repeats or copies bytes.
-fn mutated(dice: &mut Dice, seeds: &[Vec<u8>]) -> Vec<u8> {
-    let mut bytes = seeds[dice.index(seeds.len())].clone();
-    for _ in 0..dice.between(1, 6) {
-        let at = dice.index(bytes.len() + 1);
-        let len = dice.index(16).min(bytes.len() - at);
-        match dice.between(0, 5) {
-            0 if at < bytes.len() => bytes[at] ^= 1 << dice.between(0, 8),
+fn mutated(rng: &mut SeededRng, seeds: &[Vec<u8>]) -> Vec<u8> {
+    let mut bytes = seeds[rng.index(seeds.len())].clone();
+    for _ in 0..rng.between(1, 6) {
+        let at = rng.index(bytes.len() + 1);
+        let len = rng.index(16).min(bytes.len() - at);
+        match rng.between(0, 5) {
+            0 if at < bytes.len() => bytes[at] ^= 1 << rng.between(0, 8),
             1 => drop(bytes.drain(at..at + len)),
             2 => {
                 let part = bytes[at..at + len].to_vec();
-                bytes.splice(at..at, part.repeat(dice.index(8)));
+                bytes.splice(at..at, part.repeat(rng.index(8)));
             }
             3 => {
-                let other = &seeds[dice.index(seeds.len())];
-                let from = dice.index(other.len() + 1);
-                let to = (from + dice.index(32)).min(other.len());
+                let other = &seeds[rng.index(seeds.len())];
+                let from = rng.index(other.len() + 1);
+                let to = (from + rng.index(32)).min(other.len());
                 bytes.splice(at..at + len, other[from..to].iter().copied());
             }
             _ => {
@@ -66,7 +66,7 @@ fn mutated(dice: &mut Dice, seeds: &[Vec<u8>]) -> Vec<u8> {
                     b"\xff",
                     b"&a",
                     b"*a",
-                ][dice.index(10)];
+                ][rng.index(10)];
                 bytes.splice(at..at, token.iter().copied());
             }
         }
@@ -77,9 +77,9 @@ fn mutated(dice: &mut Dice, seeds: &[Vec<u8>]) -> Vec<u8> {
 #[test]
 fn whatever_comes_is_taken_or_refused() {
     for (name, target) in targets::TARGETS {
-        let mut dice = Dice::new(name, 20_264);
+        let mut rng = SeededRng::new(name, 20_264);
         let seeds = seeds(name);
-        let mutations: Vec<_> = (0..MUTATIONS).map(|_| mutated(&mut dice, &seeds)).collect();
+        let mutations: Vec<_> = (0..MUTATIONS).map(|_| mutated(&mut rng, &seeds)).collect();
         for bytes in seeds.iter().chain(&mutations) {
             let begin = cpu_time();
             let ended = std::panic::catch_unwind(|| target(bytes));

@@ -5,7 +5,7 @@ use std::{collections::BTreeMap, time::Duration};
 use tokio::time::{Instant, sleep};
 
 use super::{Cluster, outages};
-use crate::{luck, trace::note};
+use crate::{random, trace::note};
 
 /// The current failures, and statistics.
 #[derive(Default)]
@@ -28,17 +28,17 @@ impl Chaos {
             *self.did.entry(what).or_default() += 1;
             cluster.look().await;
             // Some failures overlap; others leave enough time for a node to be declared lost.
-            let pause = match luck::range(0..6) {
+            let pause = match random::range(0..6) {
                 0..3 => 200..2000,
                 3..5 => 2000..8000,
                 _ => 20_000..80_000,
             };
-            sleep(Duration::from_millis(luck::range(pause))).await;
+            sleep(Duration::from_millis(random::range(pause))).await;
         }
     }
 
     async fn strike(&mut self, cluster: &mut Cluster) -> &'static str {
-        match luck::range(0..100) {
+        match random::range(0..100) {
             0..10 => self.crash_server(cluster),
             10..14 => self.stop_server(cluster).await,
             14..30 => self.start_server(cluster),
@@ -85,7 +85,7 @@ impl Chaos {
         let Some(victim) = self.a_server_to_miss(cluster) else {
             return "nothing";
         };
-        let silently = luck::permille(500);
+        let silently = random::permille(500);
         cluster.servers.crash(&victim, silently);
         self.servers_down.push(victim);
         if silently {
@@ -107,13 +107,13 @@ impl Chaos {
     /// A running server that may fail. Mostly, a majority stays up.
     fn a_server_to_miss(&self, cluster: &Cluster) -> Option<String> {
         let bearable = cluster.servers.all().len().div_ceil(2) - 1;
-        let allowed = if luck::permille(100) {
+        let allowed = if random::permille(100) {
             bearable + 1
         } else {
             bearable
         };
         (self.servers_down.len() < allowed)
-            .then(|| luck::choose(&cluster.servers.up()))
+            .then(|| random::choose(&cluster.servers.up()))
             .flatten()
     }
 
@@ -121,7 +121,7 @@ impl Chaos {
         let Some(name) = self.servers_down.pop() else {
             return "nothing";
         };
-        if !self.moved && luck::permille(150) {
+        if !self.moved && random::permille(150) {
             self.moved = true;
             cluster.servers.relocate(&name);
             cluster.servers.start(&name);
@@ -133,7 +133,7 @@ impl Chaos {
 
     /// Starts a server or agent whose data folder is missing, completely or in part; at its next start the data is back.
     async fn start_without_data(&mut self, cluster: &mut Cluster) -> &'static str {
-        let part = luck::choose(&["server", "server/log"]).unwrap_or("server");
+        let part = random::choose(&["server", "server/log"]).unwrap_or("server");
         if let Some(name) = self.servers_down.last() {
             cluster.servers.start_without(name, part).await;
             "start server without data"
@@ -146,10 +146,10 @@ impl Chaos {
     }
 
     fn crash_agent(&mut self, cluster: &mut Cluster) -> &'static str {
-        let Some(victim) = luck::choose(&cluster.agents.up()) else {
+        let Some(victim) = random::choose(&cluster.agents.up()) else {
             return "nothing";
         };
-        let power = luck::permille(400);
+        let power = random::permille(400);
         cluster.agents.crash(&victim, power);
         self.agents_down.push(victim);
         if power {
@@ -163,7 +163,7 @@ impl Chaos {
         let Some(name) = self.agents_down.pop() else {
             return "nothing";
         };
-        let renamed = luck::permille(200);
+        let renamed = random::permille(200);
         if renamed {
             cluster.agents.rename(&name);
         }
@@ -178,12 +178,12 @@ impl Chaos {
 
 fn cut_servers(cluster: &Cluster) -> &'static str {
     let all = cluster.servers.all();
-    let Some(one) = luck::choose(&all) else {
+    let Some(one) = random::choose(&all) else {
         return "nothing";
     };
     let others: Vec<String> = all.into_iter().filter(|name| *name != one).collect();
-    let cut = match luck::choose(&others) {
-        Some(other) if luck::permille(400) => vec![other],
+    let cut = match random::choose(&others) {
+        Some(other) if random::permille(400) => vec![other],
         _ => others,
     };
     note!("{one} is cut off from {cut:?}");
@@ -193,12 +193,12 @@ fn cut_servers(cluster: &Cluster) -> &'static str {
 
 /// Cuts a node off from one server, or from all.
 fn cut_agent(cluster: &Cluster) -> &'static str {
-    let Some(node) = luck::choose(&cluster.agents.all()) else {
+    let Some(node) = random::choose(&cluster.agents.all()) else {
         return "nothing";
     };
     let servers = cluster.servers.all();
-    let cut = match luck::choose(&servers) {
-        Some(server) if luck::permille(300) => vec![server],
+    let cut = match random::choose(&servers) {
+        Some(server) if random::permille(300) => vec![server],
         _ => servers,
     };
     note!("{node} is cut off from {cut:?}");
@@ -208,7 +208,7 @@ fn cut_agent(cluster: &Cluster) -> &'static str {
 
 /// Starts a copy of a server's disk.
 async fn copy_server(cluster: &mut Cluster) -> &'static str {
-    let Some(name) = luck::choose(&cluster.servers.up()) else {
+    let Some(name) = random::choose(&cluster.servers.up()) else {
         return "nothing";
     };
     cluster.servers.start_copy(&name).await;
@@ -230,13 +230,13 @@ fn heal(cluster: &Cluster) -> &'static str {
 }
 
 fn slow_down(cluster: &Cluster) -> &'static str {
-    let delay = luck::choose(&[100..500, 100..500, 1000..8000, 5000..60_000]).unwrap_or(100..500);
+    let delay = random::choose(&[100..500, 100..500, 1000..8000, 5000..60_000]).unwrap_or(100..500);
     cluster.wires.set_delay(delay);
     "other delays"
 }
 
 async fn transfer(cluster: &Cluster) -> &'static str {
-    if let Some(to) = luck::choose(&cluster.servers.all())
+    if let Some(to) = random::choose(&cluster.servers.all())
         && let Err(status) = cluster.user.transfer(&cluster.sockets(), &to).await
     {
         note!("no transfer: {}", status.message());

@@ -24,7 +24,7 @@ use tokio::{
 use tokio_stream::wrappers::BroadcastStream;
 
 use super::invariants::{copies::Copies, volumes::Volumes};
-use crate::{luck, net::Alive, trace::note, world::now};
+use crate::{net::Alive, random, trace::note, world::now};
 
 /// Begins the names of images that do not exist.
 pub(super) const BROKEN: &str = "broken:";
@@ -108,7 +108,7 @@ impl Engine {
         if let Some(there) = containers.values().find(|there| there.name == spec.name) {
             return there.id.clone();
         }
-        let id = format!("{:016x}", luck::range(0..u64::MAX));
+        let id = format!("{:016x}", random::range(0..u64::MAX));
         note!("{} makes {}", self.node, spec.name);
         let container = Container {
             id: id.clone(),
@@ -201,7 +201,7 @@ impl Door {
     /// fails before the answer arrives.
     async fn ask<T>(&self, longest: Duration, work: impl FnOnce(&Engine) -> T) -> Result<T, RuntimeError> {
         self.check()?;
-        let half = Duration::from_micros(luck::range(
+        let half = Duration::from_micros(random::range(
             100..u64::try_from(longest.as_micros()).unwrap_or(1000) / 2,
         ));
         sleep(half).await;
@@ -284,7 +284,7 @@ impl Runtime for Door {
 
     async fn stop(&self, id: &str, grace: Duration) -> Result<(), RuntimeError> {
         // Now and then a process ignores the signal and is killed at the deadline.
-        let longest = if luck::permille(100) { grace } else { SLOW };
+        let longest = if random::permille(100) { grace } else { SLOW };
         self.ask(longest.max(QUICK), |engine| engine.stop(id)).await
     }
 

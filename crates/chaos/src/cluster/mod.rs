@@ -24,7 +24,7 @@ use tokio::{
     time::{Instant, sleep, timeout},
 };
 
-use crate::{hermetic, luck, trace::note, world::now};
+use crate::{hermetic, random, trace::note, world::now};
 use agents::Agents;
 use chaos::Chaos;
 use invariants::{
@@ -42,7 +42,7 @@ const STORM: Duration = Duration::from_secs(240);
 const CONVERGES_WITHIN: Duration = Duration::from_secs(240);
 
 /// How long the user waits for an operation before continuing.
-const USER_PATIENCE: Duration = Duration::from_secs(30);
+const USER_TIMEOUT: Duration = Duration::from_secs(30);
 
 const SERVERS: u8 = 3;
 
@@ -112,7 +112,7 @@ impl Cluster {
         // They get their numbers together, and join in any order.
         let others: Vec<String> = (1..SERVERS).map(|_| servers.add(join.clone())).collect();
         servers.run(&others).await;
-        let nodes = luck::range(2..5);
+        let nodes = random::range(2..5);
         let mut tokens = Vec::new();
         for _ in 0..nodes + LATE_NODES {
             // Tokens with a single use: a lost answer must not use them up.
@@ -139,7 +139,7 @@ impl Cluster {
             is_restored: false,
         };
         for name in DEPLOYMENTS {
-            let wish = cluster.user.wish(name, luck::range(1..4), false);
+            let wish = cluster.user.wish(name, random::range(1..4), false);
             cluster.user.apply(&cluster.sockets(), wish).await;
         }
         for name in SINGLES {
@@ -164,13 +164,13 @@ impl Cluster {
         self.evictions.note(self.can_take_pods(), now());
         let sockets = self.sockets();
         self.published.send_replace(sockets.clone());
-        if let Ok(Ok(pods)) = timeout(USER_PATIENCE, self.user.list::<Pod>(&sockets, true)).await {
+        if let Ok(Ok(pods)) = timeout(USER_TIMEOUT, self.user.list::<Pod>(&sockets, true)).await {
             self.bindings.see(&pods);
         }
-        if let Ok(Ok(events)) = timeout(USER_PATIENCE, self.user.list::<Event>(&sockets, true)).await {
+        if let Ok(Ok(events)) = timeout(USER_TIMEOUT, self.user.list::<Event>(&sockets, true)).await {
             self.evictions.see(&events, now());
         }
-        if let Ok(Ok(notes)) = timeout(USER_PATIENCE, self.user.list::<ConfigMap>(&sockets, false)).await {
+        if let Ok(Ok(notes)) = timeout(USER_TIMEOUT, self.user.list::<ConfigMap>(&sockets, false)).await {
             self.notes.see(&notes);
         }
     }
@@ -196,11 +196,11 @@ impl Cluster {
 
     /// The user scales or updates a deployment.
     async fn change_deployment(&mut self) -> &'static str {
-        let Some(name) = luck::choose(&DEPLOYMENTS) else {
+        let Some(name) = random::choose(&DEPLOYMENTS) else {
             return "nothing";
         };
-        let roll = luck::permille(500);
-        let wish = self.user.wish(name, luck::range(0..6), roll);
+        let roll = random::permille(500);
+        let wish = self.user.wish(name, random::range(0..6), roll);
         let sockets = self.sockets();
         self.insist(async |user| user.apply(&sockets, wish).await).await;
         if roll { "rollout" } else { "scale" }
@@ -208,7 +208,7 @@ impl Cluster {
 
     /// The user deletes a bare pod, or creates it again.
     async fn change_single(&mut self) -> &'static str {
-        let Some(name) = luck::choose(&SINGLES) else {
+        let Some(name) = random::choose(&SINGLES) else {
             return "nothing";
         };
         let sockets = self.sockets();
@@ -226,9 +226,9 @@ impl Cluster {
     /// Sends a request of the user; if no server accepts it in time, it is repeated after the failures. True if it was
     /// accepted.
     async fn insist(&mut self, ask: impl AsyncFnOnce(&mut User)) -> bool {
-        let taken = timeout(USER_PATIENCE, ask(&mut self.user)).await.is_ok();
+        let taken = timeout(USER_TIMEOUT, ask(&mut self.user)).await.is_ok();
         if !taken {
-            note!("the user has lost patience");
+            note!("the user has timed out");
         }
         taken
     }

@@ -5,11 +5,11 @@ use std::time::Duration;
 use tokio::time::sleep;
 
 use super::Cluster;
-use crate::{hermetic, luck, trace::note};
+use crate::{hermetic, random, trace::note};
 
 /// Makes a node's engine unavailable; its containers keep running.
 pub(super) fn engine_leaves(cluster: &Cluster) -> &'static str {
-    let Some(node) = luck::choose(&cluster.agents.all()) else {
+    let Some(node) = random::choose(&cluster.agents.all()) else {
         return "nothing";
     };
     cluster.agents.engine(&node).set_away(true);
@@ -31,7 +31,7 @@ pub(super) fn engines_return(cluster: &Cluster) {
 /// Sets the wall clocks of all machines ahead, or corrects them.
 pub(super) fn clocks_jump() -> &'static str {
     if hermetic::ahead().is_zero() {
-        let ahead = Duration::from_secs(luck::range(60..20_000));
+        let ahead = Duration::from_secs(random::range(60..20_000));
         note!("clocks are {ahead:?} ahead");
         hermetic::set_ahead(ahead);
         "clocks ahead"
@@ -50,7 +50,7 @@ pub(super) fn clocks_right() {
 /// Cuts all nodes off from all servers, for longer than a node's lease; sometimes also the servers from each other.
 pub(super) async fn blackout(cluster: &mut Cluster) -> &'static str {
     let (nodes, servers) = (cluster.agents.all(), cluster.servers.all());
-    let among_servers = luck::permille(300);
+    let among_servers = random::permille(300);
     note!("all nodes are cut off, and the servers from each other: {among_servers}");
     for (index, server) in servers.iter().enumerate() {
         nodes.iter().for_each(|node| cluster.wires.cut(node, server));
@@ -58,7 +58,7 @@ pub(super) async fn blackout(cluster: &mut Cluster) -> &'static str {
         others.for_each(|other| cluster.wires.cut(server, other));
     }
     cluster.look().await;
-    sleep(Duration::from_secs(luck::range(30..200))).await;
+    sleep(Duration::from_secs(random::range(30..200))).await;
     cluster.look().await;
     cluster.wires.heal();
     "blackout"

@@ -21,10 +21,10 @@ use tonic::{
     transport::{Channel, Endpoint, Uri},
 };
 
-use crate::{luck, trace::note};
+use crate::{random, trace::note};
 
 /// Timeout of a request.
-const PATIENCE: Duration = Duration::from_secs(10);
+const TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Sockets of the running servers.
 pub(super) type Sockets<'a> = &'a [String];
@@ -67,8 +67,8 @@ impl User {
             }
         });
         let endpoint = Endpoint::from_static("http://localhost")
-            .connect_timeout(PATIENCE)
-            .timeout(PATIENCE);
+            .connect_timeout(TIMEOUT)
+            .timeout(TIMEOUT);
         endpoint
             .connect_with_connector(connector)
             .await
@@ -269,7 +269,7 @@ impl User {
     }
 
     async fn any(&self, sockets: Sockets<'_>) -> Result<Channel, Status> {
-        let socket = luck::choose(sockets).ok_or_else(|| Status::unavailable("no server is up"))?;
+        let socket = random::choose(sockets).ok_or_else(|| Status::unavailable("no server is up"))?;
         self.channel(&socket).await
     }
 
@@ -285,7 +285,7 @@ impl User {
             Code::Aborted,
         ];
         assert!(retryable.contains(&status.code()), "a server says no: {status:?}");
-        sleep(Duration::from_millis(luck::range(100..1000))).await;
+        sleep(Duration::from_millis(random::range(100..1000))).await;
     }
 }
 

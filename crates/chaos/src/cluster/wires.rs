@@ -17,7 +17,7 @@ use tokio::{
     time::sleep,
 };
 
-use crate::{luck, trace::note};
+use crate::{random, trace::note};
 
 /// The most bytes in flight in a stream.
 const WINDOW_BYTES: usize = 256 * 1024;
@@ -204,7 +204,7 @@ impl Wires {
 
     async fn travel(&self) {
         let delay = self.with(|shared| shared.delay.clone());
-        sleep(Duration::from_micros(luck::range(delay))).await;
+        sleep(Duration::from_micros(random::range(delay))).await;
     }
 
     fn life(&self, host: &str) -> u32 {

@@ -14,12 +14,12 @@ use tokio::{
 };
 
 use super::{
-    Chaos, Cluster, Copies, USER_PATIENCE, User,
+    Chaos, Cluster, Copies, USER_TIMEOUT, User,
     engine::{BROKEN, WORK},
     history,
     invariants::{availability::Availability, completions, forbid},
 };
-use crate::{luck, trace::note};
+use crate::{random, trace::note};
 
 /// Duration of the phase with failures: half that of the layer `cluster`, as each second has more to simulate.
 const STORM: Duration = Duration::from_secs(120);
@@ -108,22 +108,22 @@ impl Operator {
 
     async fn keep_rolling(&mut self) -> Infallible {
         loop {
-            let (kind, name, _) = luck::choose(&ROLLED).unwrap();
+            let (kind, name, _) = random::choose(&ROLLED).unwrap();
             self.versions += 1;
             let image = format!(
                 "{}{}",
-                if luck::permille(300) { BROKEN } else { "web:v" },
+                if random::permille(300) { BROKEN } else { "web:v" },
                 self.versions
             );
             let sockets = self.sockets();
             // Whether a server has taken this version does not matter: the next one follows.
             timeout(
-                USER_PATIENCE,
+                USER_TIMEOUT,
                 self.user.apply(&sockets, workload(kind, name, &image)),
             )
             .await
             .ok();
-            sleep(Duration::from_secs(luck::range(2..30))).await;
+            sleep(Duration::from_secs(random::range(2..30))).await;
         }
     }
 

@@ -6,7 +6,7 @@ use skep_store::{MembershipError, Store};
 use tokio::time::{Instant, sleep, timeout};
 
 use super::{Shared, servers::member};
-use crate::{luck, net::Weather, trace::note};
+use crate::{net::Weather, random, trace::note};
 
 /// Timeout of a membership change, which may wait for a quorum that does not exist.
 const CHANGE_LIMIT: Duration = Duration::from_secs(2);
@@ -42,7 +42,7 @@ impl Chaos {
     pub(super) async fn rage(&mut self, duration: Duration) {
         let end = Instant::now() + duration;
         while Instant::now() < end {
-            let what = match luck::range(0..100) {
+            let what = match random::range(0..100) {
                 0..15 => self.crash().await,
                 15..20 => self.stop().await,
                 20..40 => self.restart().await,
@@ -54,7 +54,7 @@ impl Chaos {
             };
             note!("chaos: {what}");
             *self.did.entry(what).or_default() += 1;
-            sleep(Duration::from_millis(luck::range(20..400))).await;
+            sleep(Duration::from_millis(random::range(20..400))).await;
         }
     }
 
@@ -80,7 +80,7 @@ impl Chaos {
             return "nothing";
         }
         let mut servers = self.servers.write().await;
-        let victim = luck::choose(&servers.up());
+        let victim = random::choose(&servers.up());
         if let Some(victim) = victim {
             servers.crash(victim);
             self.down.push(victim);
@@ -93,7 +93,7 @@ impl Chaos {
             return "nothing";
         }
         let mut servers = self.servers.write().await;
-        let victim = luck::choose(&servers.up());
+        let victim = random::choose(&servers.up());
         if let Some(victim) = victim {
             servers.stop(victim).await;
             self.down.push(victim);
@@ -112,13 +112,13 @@ impl Chaos {
     async fn cut(&mut self) -> &'static str {
         let servers = self.servers.read().await;
         let up = servers.up();
-        let Some(one) = luck::choose(&up) else {
+        let Some(one) = random::choose(&up) else {
             return "nothing";
         };
         let others: Vec<u64> = up.into_iter().filter(|id| *id != one).collect();
         // Cut off from all other servers, or from a single one.
-        match luck::choose(&others) {
-            Some(other) if luck::permille(500) => servers.net.cut(&[one], &[other]),
+        match random::choose(&others) {
+            Some(other) if random::permille(500) => servers.net.cut(&[one], &[other]),
             _ => servers.net.cut(&[one], &others),
         }
         "cut"
@@ -130,10 +130,10 @@ impl Chaos {
     }
 
     async fn change_weather(&mut self) -> &'static str {
-        let slow = luck::choose(&[300, 300, 3000, 15_000, 60_000]).unwrap_or(300);
+        let slow = random::choose(&[300, 300, 3000, 15_000, 60_000]).unwrap_or(300);
         let weather = Weather {
-            lost: luck::choose(&[0, 0, 20, 150]).unwrap_or(0),
-            doubled: luck::choose(&[0, 50, 200]).unwrap_or(0),
+            lost: random::choose(&[0, 0, 20, 150]).unwrap_or(0),
+            doubled: random::choose(&[0, 50, 200]).unwrap_or(0),
             delay: 100..slow,
         };
         self.servers.read().await.net.set_weather(weather);
@@ -180,12 +180,12 @@ impl Chaos {
 
     /// A number reserved for this server; others may have reserved earlier ones and join later.
     fn new_id(&mut self) -> u64 {
-        if luck::permille(400)
+        if random::permille(400)
             && let Some(late) = self.late.pop()
         {
             return late;
         }
-        if luck::permille(400) {
+        if random::permille(400) {
             self.late.push(self.next_id);
             self.next_id += 1;
         }
@@ -195,6 +195,6 @@ impl Chaos {
 
     async fn any(&mut self) -> Option<Store> {
         let stores = self.servers.read().await.stores();
-        luck::choose(&stores)
+        random::choose(&stores)
     }
 }

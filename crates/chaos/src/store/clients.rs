@@ -23,8 +23,8 @@ use super::{
     servers::Running,
 };
 use crate::{
-    luck,
     mutant::Mutant,
+    random,
     trace::note,
     world::{entry, key},
 };
@@ -33,7 +33,7 @@ pub(super) const REGISTERS: usize = 3;
 const CLIENTS: u64 = 6;
 
 /// Timeout of a request, which may still take effect later.
-const PATIENCE: Duration = Duration::from_secs(3);
+const TIMEOUT: Duration = Duration::from_secs(3);
 
 /// The most retries of a request with an unknown result.
 const TRIES_MORE: usize = 2;
@@ -77,21 +77,21 @@ impl Client {
     async fn run(mut self, stop: Arc<AtomicBool>) -> Vec<Call> {
         while !stop.load(Relaxed) {
             let running = self.servers.read().await.running();
-            if let Some(server) = luck::choose(&running) {
+            if let Some(server) = random::choose(&running) {
                 drop(running);
                 let call = self.call(server).await;
                 self.calls.extend(call);
             }
-            sleep(Duration::from_millis(luck::range(1..25))).await;
+            sleep(Duration::from_millis(random::range(1..25))).await;
         }
         self.calls
     }
 
     /// `None` for a failed read, which proves nothing.
     async fn call(&mut self, Running { store, alive }: Running) -> Option<Call> {
-        let register = luck::range(0..REGISTERS);
+        let register = random::range(0..REGISTERS);
         let began = Instant::now();
-        let (what, came) = match luck::range(0..10) {
+        let (what, came) = match random::range(0..10) {
             0..4 => self.get(&store, register).await?,
             4..7 => self.set(&store, register).await,
             _ => self.create(&store).await,
@@ -115,7 +115,7 @@ impl Client {
         let state = if Mutant::StaleReads.is_here() {
             store.state()
         } else {
-            timeout(PATIENCE, store.read()).await.ok()?.ok()?
+            timeout(TIMEOUT, store.read()).await.ok()?.ok()?
         };
         let map: &ConfigMap = state.get(&key(&format!("r{register}")))?;
         let value = map.data.get("v")?.parse().ok()?;
@@ -151,7 +151,7 @@ impl Client {
                 break;
             }
             let running = self.servers.read().await.running();
-            let Some(Running { store, alive }) = luck::choose(&running) else {
+            let Some(Running { store, alive }) = random::choose(&running) else {
                 break;
             };
             drop(running);
@@ -169,10 +169,10 @@ async fn propose(store: &Store, request_id: &str, change: Change) -> Came {
     let proposed = entry(request_id, [change]);
     if Mutant::EarlyAnswers.is_here() {
         let store = store.clone();
-        tokio::spawn(async move { timeout(PATIENCE, store.propose(proposed)).await });
+        tokio::spawn(async move { timeout(TIMEOUT, store.propose(proposed)).await });
         return Came::Done;
     }
-    match timeout(PATIENCE, store.propose(proposed)).await {
+    match timeout(TIMEOUT, store.propose(proposed)).await {
         Ok(Ok(outcomes)) => {
             assert!(
                 outcomes[0].is_ok(),

@@ -21,7 +21,7 @@ use skep_store::Store;
 use skep_testkit::config_map;
 use tokio::sync::RwLock;
 
-use crate::{hermetic, luck, world::entry};
+use crate::{hermetic, random, world::entry};
 use chaos::Chaos;
 use clients::{Clients, REGISTERS};
 use invariants::{linearizable, no_write_lost, one_leader_a_term, watch_order};
@@ -35,7 +35,7 @@ type Shared = Arc<RwLock<Servers>>;
 
 /// Runs a seed; returns its statistics.
 pub(crate) async fn run(root: &Path) -> String {
-    let count = if luck::permille(250) { 5 } else { 3 };
+    let count = if random::permille(250) { 5 } else { 3 };
     let servers = Servers::start(count, root).await;
     prepare(&servers.store(1)).await;
     let from = servers.store(1).state().revision();

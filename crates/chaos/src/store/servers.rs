@@ -14,8 +14,8 @@ use skep_testkit::namespace;
 
 use crate::{
     files::copy,
-    luck,
     net::{Alive, Net},
+    random,
     trace::note,
     world::{entry, until},
 };
@@ -206,8 +206,8 @@ fn settings(config: StoreConfig) -> StoreConfig {
         snapshot_entries: 150,
         heartbeat: Duration::from_millis(60),
         disk_delay: Some(Arc::new(|| {
-            let micros = if luck::permille(20) { 0..200_000 } else { 0..2000 };
-            Duration::from_micros(luck::range(micros))
+            let micros = if random::permille(20) { 0..200_000 } else { 0..2000 };
+            Duration::from_micros(random::range(micros))
         })),
         ..config
     }

@@ -3,7 +3,7 @@
 
 use std::{fs, process::Child, time::Duration};
 
-use skep_tests::{ControlPlane, Dice, Engine, Lan, Machine, WEB_V1, eventually, stand_in};
+use skep_tests::{ControlPlane, Engine, Lan, Machine, SeededRng, WEB_V1, eventually, stand_in};
 
 use super::{Desk, WITHIN, assert_has, noise};
 
@@ -175,9 +175,9 @@ impl Site {
     /// The client is killed, then loses its connections, then any link drops packets.
     fn upgrade_over_failing_links(&self) {
         self.machines[1].limit_uplink("2mbit");
-        let mut dice = Dice::new("cuts", 1);
+        let mut rng = SeededRng::new("cuts", 1);
         let mut killed = self.start_upgrade("killed.log");
-        pause(dice.between(500, 1500));
+        pause(rng.between(500, 1500));
         killed.kill().unwrap();
         killed.wait().unwrap();
 
@@ -188,10 +188,10 @@ impl Site {
         self.on(&self.machines[1], "nft delete table inet broken");
         self.machines[1].limit_uplink("20mbit");
         for _ in 0..5 {
-            pause(dice.between(100, 1000));
-            let machine = &self.machines[dice.index(3)];
+            pause(rng.between(100, 1000));
+            let machine = &self.machines[rng.index(3)];
             machine.cut();
-            pause(dice.between(200, 1500));
+            pause(rng.between(200, 1500));
             machine.mend();
         }
         let (status, log) = (upgrade.wait().unwrap(), self.desk.ok("cat upgrade.log"));

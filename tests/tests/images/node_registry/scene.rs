@@ -5,7 +5,7 @@ use std::{process::Command, time::Duration};
 use skep_registry::Store;
 use skep_tests::{Cluster, eventually, manifest};
 
-const PATIENCE: Duration = Duration::from_secs(120);
+const TIMEOUT: Duration = Duration::from_secs(120);
 
 pub(crate) struct Scene {
     pub(crate) cluster: Cluster,
@@ -45,7 +45,7 @@ impl Scene {
     }
 
     pub(crate) fn prints(&self, pod: &str, payload: &str) {
-        let log = eventually(&format!("{pod} prints"), PATIENCE, || {
+        let log = eventually(&format!("{pod} prints"), TIMEOUT, || {
             assert_eq!(self.pull_error(pod), None, "{pod}");
             Some(self.cluster.skep(&["logs", pod]).stdout).filter(|log| !log.is_empty())
         });
@@ -53,7 +53,7 @@ impl Scene {
     }
 
     pub(crate) fn cannot_pull(&self, pod: &str, reason: &str) {
-        let error = eventually(&format!("the pull of {pod} fails"), PATIENCE, || {
+        let error = eventually(&format!("the pull of {pod} fails"), TIMEOUT, || {
             self.pull_error(pod)
         });
         assert!(error.contains(reason), "{error}");

@@ -16,7 +16,7 @@ use skep_dataplane::Namespace;
 /// The greeting of a server: its client's address, padded.
 const GREETING_BYTES: usize = 15;
 
-const PATIENCE: Duration = Duration::from_secs(30);
+const TIMEOUT: Duration = Duration::from_secs(30);
 
 /// A pod or a machine.
 pub(crate) struct End {
@@ -54,7 +54,7 @@ impl End {
     }
 
     pub(crate) fn echo(&self, server: SocketAddr) -> io::Result<Echo> {
-        self.echo_within(server, PATIENCE)
+        self.echo_within(server, TIMEOUT)
     }
 
     pub(crate) fn echo_within(&self, server: SocketAddr, limit: Duration) -> io::Result<Echo> {
@@ -72,7 +72,7 @@ impl End {
 
     /// The whole response to an HTTP request.
     pub(crate) fn get(&self, server: SocketAddr, path: &str) -> io::Result<String> {
-        let mut stream = self.connect(server, PATIENCE)?;
+        let mut stream = self.connect(server, TIMEOUT)?;
         stream.write_all(
             format!("GET {path} HTTP/1.1\r\nHost: shop.test\r\nConnection: close\r\n\r\n").as_bytes(),
         )?;

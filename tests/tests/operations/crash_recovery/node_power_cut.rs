@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeMap, time::Duration};
 
-use skep_tests::{ControlPlane, Dice, Disk, Engine, Loopback, SLEEPER, eventually, manifest};
+use skep_tests::{ControlPlane, Disk, Engine, Loopback, SLEEPER, SeededRng, eventually, manifest};
 
 const SOON: Duration = Duration::from_secs(120);
 const CUTS: usize = 3;
@@ -88,7 +88,7 @@ impl Site {
 
 #[test]
 fn a_node_without_power_and_without_a_server_starts_its_pods_and_leaves_alone_what_runs() {
-    let mut dice = Dice::new("a node without power", 20_264);
+    let mut rng = SeededRng::new("a node without power", 20_264);
     let mut site = Site::new();
     site.apply_pods();
     // An agent that was stopped gracefully has written everything.
@@ -100,7 +100,7 @@ fn a_node_without_power_and_without_a_server_starts_its_pods_and_leaves_alone_wh
         for replicas in [3, 1, 2 + cut] {
             let replicas = u32::try_from(replicas).expect("a few");
             site.cluster.apply(&manifest::sleepers("web", replicas));
-            let count = usize::try_from(dice.between(0, u64::from(replicas))).expect("a few");
+            let count = usize::try_from(rng.between(0, u64::from(replicas))).expect("a few");
             eventually("some of it has happened", SOON, || {
                 let web = site.running().into_keys().filter(|pod| pod.starts_with("web-"));
                 (web.count() >= count).then_some(())

@@ -1,20 +1,20 @@
 //! Power cuts under load: unsynced data is lost, acknowledged writes are not.
 
-use skep_tests::{ControlPlane, Dice, Disk, Load, Loopback};
+use skep_tests::{ControlPlane, Disk, Load, Loopback, SeededRng};
 
 const CUTS: usize = 5;
 const DISK_MIB: u64 = 256;
 
 /// Cuts a server's power repeatedly, at random times.
-fn cut_again_and_again(cluster: &mut ControlPlane, disk: &Disk, mut dice: Dice) {
+fn cut_again_and_again(cluster: &mut ControlPlane, disk: &Disk, mut rng: SeededRng) {
     let victim = 0;
     let load = Load::start(cluster, 3);
     for _ in 0..CUTS {
-        load.wait_for(dice.between(10, 150));
+        load.wait_for(rng.between(10, 150));
         disk.cut();
         // The process outlives its disk by a moment, in which it must not acknowledge anything.
-        if dice.one_in(2) {
-            for _ in 0..dice.between(1, 20) {
+        if rng.one_in(2) {
+            for _ in 0..rng.between(1, 20) {
                 cluster.member("s0");
             }
         }
@@ -33,7 +33,7 @@ fn a_lone_server_without_power_loses_nothing_that_was_acknowledged() {
     let disk = Disk::new(&cluster.path("s0/data"), DISK_MIB);
     cluster.add_server(&Loopback, &[]);
     cluster.wait_for_voters(1);
-    cut_again_and_again(&mut cluster, &disk, Dice::new("one without power", 20_262));
+    cut_again_and_again(&mut cluster, &disk, SeededRng::new("one without power", 20_262));
 }
 
 #[test]
@@ -47,6 +47,6 @@ fn one_of_three_servers_without_power_loses_nothing_that_was_acknowledged() {
     cut_again_and_again(
         &mut cluster,
         &disk,
-        Dice::new("one of three without power", 20_263),
+        SeededRng::new("one of three without power", 20_263),
     );
 }

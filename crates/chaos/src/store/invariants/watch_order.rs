@@ -16,8 +16,8 @@ use tokio::{
 };
 
 use crate::{
-    luck,
     mutant::Mutant,
+    random,
     store::{
         Shared,
         servers::{Running, Servers},
@@ -95,12 +95,12 @@ async fn watch(number: u64, servers: Shared, from: u64, stop: Arc<AtomicBool>) -
     };
     while !stop.load(Relaxed) {
         let running = servers.read().await.running();
-        let Some(server) = luck::choose(&running) else {
+        let Some(server) = random::choose(&running) else {
             sleep(Duration::from_millis(5)).await;
             continue;
         };
         drop(running);
-        let a_while = Duration::from_millis(luck::range(20..600));
+        let a_while = Duration::from_millis(random::range(20..600));
         timeout(a_while, seen.follow(&server)).await.ok();
         note!(
             "watcher {number} at {} has seen {}",
@@ -128,7 +128,7 @@ impl Seen {
                 return;
             }
             for event in events {
-                if Mutant::LostEvents.is_here() && luck::permille(5) {
+                if Mutant::LostEvents.is_here() && random::permille(5) {
                     continue;
                 }
                 self.see(event.revision, event.key.to_string());

@@ -1,9 +1,9 @@
 //! Reproducible random numbers: the same seed gives the same sequence.
 
 /// A pseudo-random number generator.
-pub struct Dice(u64);
+pub struct SeededRng(u64);
 
-impl Dice {
+impl SeededRng {
     /// With the seed in `SKEP_SEED`, or else this one; prints it, so that a failure can be reproduced.
     pub fn new(what: &str, seed: u64) -> Self {
         let given = std::env::var("SKEP_SEED").ok();
