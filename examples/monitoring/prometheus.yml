@@ -1,5 +1,5 @@
 # Scrapes a skep cluster through a server. The jobs have the names that Kubernetes' boards and alerts select.
-# Needs the files `token` and `ca.crt` beside it: see docs/monitoring.md.
+# Needs the files `token` and `ca.crt` beside it: see docs/operate/monitoring.md.
 global:
   scrape_interval: 15s
   evaluation_interval: 15s

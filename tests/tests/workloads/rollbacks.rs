@@ -1,4 +1,4 @@
-//! Supervised rollouts on a real engine: bad versions are rolled back without a person, and the examples of `docs/rollouts.md` do
+//! Supervised rollouts on a real engine: bad versions are rolled back without a person, and the examples of `docs/workloads/rollouts.md` do
 //! what they show.
 
 use std::{fs, net::TcpListener, thread, time::Duration};
@@ -6,7 +6,7 @@ use std::{fs, net::TcpListener, thread, time::Duration};
 use serde_json::{Value, json};
 use skep_tests::{Cluster, WEB_V1, eventually, manifest};
 
-const MANUAL: &str = include_str!("../../../docs/rollouts.md");
+const MANUAL: &str = include_str!("../../../docs/workloads/rollouts.md");
 
 /// An image in a registry of the test's own, which hangs up on every client.
 fn missing_image() -> String {

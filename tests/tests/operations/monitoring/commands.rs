@@ -15,7 +15,7 @@ fn a_running_workload_is_measured_pinged_and_advised() {
     usage_is_shown(&cluster, &pod);
     bad_requests_are_refused(&cluster);
     pings_obey_policies(&cluster, &pod);
-    let page = include_str!("../../../../docs/troubleshooting.md")
+    let page = include_str!("../../../../docs/operate/troubleshooting.md")
         .replace('\'', "")
         .replace("POD", &pod)
         .replace("NODE", cluster.node());

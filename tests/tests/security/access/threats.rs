@@ -1,4 +1,4 @@
-//! The table of docs/security.md: what credentials, a disk or the network give to somebody who should not have them.
+//! The table of docs/security/overview.md: what credentials, a disk or the network give to somebody who should not have them.
 
 use std::{
     fs,

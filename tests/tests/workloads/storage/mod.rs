@@ -12,7 +12,7 @@ const SOON: Duration = Duration::from_secs(180);
 
 /// The YAML block of the manual that contains this text.
 fn example(with: &str) -> String {
-    let mut blocks = include_str!("../../../../docs/storage.md")
+    let mut blocks = include_str!("../../../../docs/storage/volumes.md")
         .split("```")
         .filter_map(|block| block.strip_prefix("yaml"));
     blocks
