@@ -1,0 +1,103 @@
+//! Checks that the relative links of the manual lead to existing files and headings.
+
+use std::{
+    collections::BTreeSet,
+    fs,
+    path::{Path, PathBuf},
+};
+
+/// The Markdown files in a folder.
+fn pages_in(folder: &Path, recursive: bool) -> Vec<PathBuf> {
+    let mut pages = Vec::new();
+    for entry in fs::read_dir(folder).expect("a readable folder") {
+        let path = entry.expect("an entry").path();
+        if recursive && path.is_dir() {
+            pages.extend(pages_in(&path, true));
+        } else if path.extension().is_some_and(|extension| extension == "md") {
+            pages.push(path);
+        }
+    }
+    pages
+}
+
+/// The lines outside of fenced code blocks.
+fn prose(page: &str) -> impl Iterator<Item = &str> {
+    let mut fenced = false;
+    page.lines().filter(move |line| {
+        let fence = line.trim_start().starts_with("```");
+        fenced ^= fence;
+        !fenced && !fence
+    })
+}
+
+/// The targets of the inline links and images, without those in code spans.
+fn targets(page: &str) -> impl Iterator<Item = &str> {
+    prose(page)
+        .flat_map(|line| line.split('`').step_by(2))
+        .flat_map(|text| text.split("](").skip(1))
+        .filter_map(|rest| Some(rest.split_once(')')?.0))
+}
+
+/// The anchors of the headings, by GitHub's rules: lower case, no punctuation, and a number for a repeated one.
+fn anchors(page: &str) -> BTreeSet<String> {
+    let mut anchors = BTreeSet::new();
+    for heading in prose(page).filter(|line| line.starts_with('#')) {
+        let title = heading.trim_start_matches('#').trim().to_lowercase();
+        let mut slug = title.replace(' ', "-");
+        slug.retain(|letter| letter.is_alphanumeric() || matches!(letter, '-' | '_'));
+        let (mut anchor, mut repeats) = (slug.clone(), 0);
+        while !anchors.insert(anchor) {
+            repeats += 1;
+            anchor = format!("{slug}-{repeats}");
+        }
+    }
+    anchors
+}
+
+fn resolves(page: &Path, target: &str) -> bool {
+    let (file, anchor) = target.split_once('#').unwrap_or((target, ""));
+    let path = if file.is_empty() {
+        page.to_owned()
+    } else {
+        page.with_file_name(file)
+    };
+    if anchor.is_empty() {
+        return path.exists();
+    }
+    fs::read_to_string(path).is_ok_and(|text| anchors(&text).contains(anchor))
+}
+
+fn root() -> PathBuf {
+    Path::new(env!("CARGO_MANIFEST_DIR")).join("..")
+}
+
+#[test]
+fn every_relative_link_resolves() {
+    let (mut checked, mut broken) = (0, Vec::new());
+    for page in [pages_in(&root(), false), pages_in(&root().join("docs"), true)].concat() {
+        let text = fs::read_to_string(&page).expect("a readable page");
+        for target in targets(&text).filter(|target| !target.contains("://")) {
+            checked += 1;
+            if !resolves(&page, target) {
+                broken.push(format!("{}: {target}", page.display()));
+            }
+        }
+    }
+    assert!(checked > 100, "only {checked} links were found");
+    assert!(broken.is_empty(), "broken links: {broken:#?}");
+}
+
+#[test]
+fn missing_files_and_headings_do_not_resolve() {
+    let readme = root().join("README.md");
+    assert!(resolves(&readme, "#skep"));
+    assert!(!resolves(&readme, "#no-such-heading"));
+    assert!(!resolves(&readme, "docs/no-such-page.md"));
+}
+
+#[test]
+fn code_has_neither_links_nor_headings() {
+    let page = "# `skep up`, now\n[`a`](a.md) `[b](b.md)`\n```\n# comment\n[c](c.md)\n```\n## skep up now\n";
+    assert_eq!(targets(page).collect::<Vec<_>>(), ["a.md"]);
+    assert_eq!(Vec::from_iter(anchors(page)), ["skep-up-now", "skep-up-now-1"]);
+}
