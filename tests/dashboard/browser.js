@@ -1,4 +1,4 @@
-// Drives Chromium and `skep` against the cluster of SKEP_CONFIG. docs/operate/dashboard.md lists the other variables.
+// Drives Chromium and `skep` against the cluster of SKEP_CONFIG. docs/develop/dashboard.md lists the other variables.
 
 /** @import { Page } from "playwright-core" */
 import assert from "node:assert/strict";

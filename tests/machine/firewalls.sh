@@ -1,5 +1,5 @@
 # shellcheck shell=bash disable=SC1091
-# A node with ufw, then with firewalld, set up as docs/network/overview.md says, and a second node in a network namespace. Pods reach each other,
+# A node with ufw, then with firewalld, set up as docs/network/pod-network.md says, and a second node in a network namespace. Pods reach each other,
 # Services and the outside, also after the firewall is reloaded or restarted, and the machine's other ports stay closed.
 . /story/lib.sh
 trap describe_all ERR
