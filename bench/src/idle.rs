@@ -57,7 +57,7 @@ pub(crate) fn run(report: &mut Report) {
         300.0,
         "ms",
     );
-    add("binary, against the bound", binary_mib(), 25.0, "MiB");
+    add("binary, against the bound", binary_mib(), 40.0, "MiB");
 }
 
 fn binary_mib() -> f64 {

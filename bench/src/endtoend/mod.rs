@@ -22,12 +22,8 @@ use workload::Workload;
 const NODES: usize = 5_000;
 const PODS: usize = 100_000;
 
-/// Pods per second: the aim, and published or measured figures of other programs.
+/// Pods per second.
 const AIM: f64 = 10_000.0;
-const PEERS: [(&str, f64); 2] = [
-    ("Nomad on large servers, as published", 1_500.0),
-    ("Kubernetes 1.20 on two processors, as seen", 200.0),
-];
 
 const PROGRESS_EVERY: Duration = Duration::from_secs(5);
 const LOOK_EVERY: Duration = Duration::from_millis(100);
@@ -158,9 +154,6 @@ fn add_rows(report: &mut Report, size: Size, seen: &Seen) {
     };
     let rate = seen.pods / seen.seconds;
     report.add_at_least(row("running, against the aim", rate, AIM, "/s"));
-    for (peer, figure) in PEERS {
-        report.add_at_least(row(&format!("running, against {peer}"), rate, figure, "/s"));
-    }
     for (name, times) in [
         ("created to bound", &seen.delays.bound),
         ("created to running", &seen.delays.running),
