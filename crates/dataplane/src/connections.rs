@@ -3,10 +3,11 @@
 
 use std::{
     net::{IpAddr, SocketAddr, SocketAddrV4},
-    sync::{Mutex, PoisonError},
+    sync::Mutex,
 };
 
 use nix::sys::socket::SockProtocol;
+use skep_sys::Locked;
 
 use crate::{
     Error, Stale,
@@ -67,7 +68,7 @@ impl Conntrack {
                 });
             })
         };
-        let mut socket = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut socket = self.0.locked();
         let replies = socket.ask(question, |body| ends(find(body.get(4..)?, REPLY)?));
         let reply = replies.doing("look up a connection")?.pop();
         let (_, server, client) = reply.ok_or_else(|| Error::Gone(format!("the connection to {server}")))?;

@@ -3,18 +3,23 @@
 use std::{
     io,
     net::{IpAddr, SocketAddr},
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    sync::{Arc, Mutex},
 };
 
 use async_trait::async_trait;
 use skep_network::{Ports, links::Peer, rules::Change, settings::Block};
+use skep_sys::Locked;
 use tokio::{net::TcpListener, sync::mpsc};
 
 use crate::{
     Dataplane, Error, Interface, NodeNetwork, Notice, Stale, connections, events,
     filter::Filter,
     firewalld, iptables,
-    links::{self, networks, peers, peers::Peers, pods},
+    links::{
+        self, networks,
+        peers::{self, Peers},
+        pods,
+    },
     node::{Node, Tag},
 };
 
@@ -65,7 +70,7 @@ impl Dataplane for Kernel {
         let pod = pod.clone();
         self.wait(move |shared| {
             let node = shared.node()?;
-            let _alone = lock(&shared.interfaces);
+            let _alone = shared.interfaces.locked();
             pods::attach(&node, &pod)
         })
         .await
@@ -94,7 +99,7 @@ impl Dataplane for Kernel {
 
     async fn set_peers(&self, peers: &[Peer]) -> Result<(), Error> {
         let peers = peers.to_vec();
-        self.wait(move |shared| lock(&shared.peers).set(&*shared.node()?, &peers))
+        self.wait(move |shared| shared.peers.locked().set(&*shared.node()?, &peers))
             .await
     }
 
@@ -125,7 +130,7 @@ impl Dataplane for Kernel {
 impl Shared {
     fn prepare(&self, network: &NodeNetwork) -> Result<(), Error> {
         let node = Node::prepare(network)?;
-        let mut filter = lock(&self.filter);
+        let mut filter = self.filter.locked();
         let mut open = match filter.take() {
             Some(filter) if filter.name() == node.tag.name => filter,
             _ => Filter::open(&node.tag.name, node.tag.log_group())?,
@@ -135,8 +140,8 @@ impl Shared {
         *filter = Some(open);
         drop(filter);
         firewalld::trust();
-        lock(&self.peers).forget();
-        *lock(&self.node) = Some(Arc::new(node));
+        self.peers.locked().forget();
+        *self.node.locked() = Some(Arc::new(node));
         Ok(())
     }
 
@@ -150,18 +155,18 @@ impl Shared {
         if !links::has_owners()? {
             firewalld::withdraw();
         }
-        if lock(&self.node).take_if(|node| node.tag == *tag).is_some() {
-            lock(&self.peers).forget();
+        if self.node.locked().take_if(|node| node.tag == *tag).is_some() {
+            self.peers.locked().forget();
         }
         Ok(())
     }
 
     pub(crate) fn node(&self) -> Result<Arc<Node>, Error> {
-        lock(&self.node).clone().ok_or(Error::Unprepared)
+        self.node.locked().clone().ok_or(Error::Unprepared)
     }
 
     fn filter<T>(&self, work: impl FnOnce(&mut Filter) -> Result<T, Error>) -> Result<T, Error> {
-        work(lock(&self.filter).as_mut().ok_or(Error::Unprepared)?)
+        work(self.filter.locked().as_mut().ok_or(Error::Unprepared)?)
     }
 
     /// The netlink port of the socket that changes rules.
@@ -179,8 +184,4 @@ impl Shared {
     pub(crate) fn has_peer(&self, pods: Block) -> bool {
         self.peers.try_lock().is_ok_and(|peers| peers.has(pods))
     }
-}
-
-fn lock<T>(value: &Mutex<T>) -> MutexGuard<'_, T> {
-    value.lock().unwrap_or_else(PoisonError::into_inner)
 }

@@ -4,11 +4,12 @@ use std::{
     collections::BTreeMap,
     io,
     net::{IpAddr, SocketAddr},
-    sync::{Mutex, MutexGuard, PoisonError},
+    sync::{Mutex, MutexGuard},
 };
 
 use async_trait::async_trait;
 use skep_network::{Ports, links::Peer, rules::Change, settings::Block};
+use skep_sys::Locked;
 use tokio::{
     net::TcpListener,
     sync::{mpsc, oneshot},
@@ -81,7 +82,7 @@ impl Memory {
     }
 
     fn lock(&self) -> MutexGuard<'_, State> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.locked()
     }
 
     fn prepared(&self) -> Result<MutexGuard<'_, State>, Error> {

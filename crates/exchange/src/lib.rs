@@ -10,12 +10,6 @@ mod node;
 mod pace;
 mod status;
 
-use std::sync::{Mutex, MutexGuard, PoisonError};
-
 pub use cluster::{Cluster, Resolved};
 pub use hub::{Access, Backend, Hub, Member, Settings, Tracker, object_name};
 pub use node::{Node, Peering, Uplink, free_bytes};
-
-fn locked<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
-}

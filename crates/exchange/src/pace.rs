@@ -5,9 +5,8 @@ use std::{
     time::Duration,
 };
 
+use skep_sys::Locked;
 use tokio::time::Instant;
-
-use crate::locked;
 
 const PIECE_BYTES_MIN: u64 = 2 << 10;
 const PIECE_BYTES_FIRST: u64 = 4 << 10;
@@ -38,11 +37,11 @@ impl Pace {
     }
 
     pub(crate) fn limit(&self, bytes_per_second: u64) {
-        locked(&self.0).bytes_per_second = bytes_per_second;
+        self.0.locked().bytes_per_second = bytes_per_second;
     }
 
     pub(crate) fn piece_bytes(&self) -> u64 {
-        let state = locked(&self.0);
+        let state = self.0.locked();
         match state.bytes_per_second {
             0 => state.piece_bytes,
             rate => (rate / 8).clamp(PIECE_BYTES_MIN, state.piece_bytes),
@@ -52,14 +51,14 @@ impl Pace {
     /// Records how long a piece took.
     pub(crate) fn measure(&self, bytes: u64, took: Duration) {
         let factor = (PIECE_TIME.as_secs_f64() / took.as_secs_f64()).min(4.0);
-        locked(&self.0).piece_bytes =
+        self.0.locked().piece_bytes =
             ((bytes as f64 * factor) as u64).clamp(PIECE_BYTES_MIN, PIECE_BYTES_MAX);
     }
 
     /// Waits until the limit allows for these bytes.
     pub(crate) async fn admit(&self, bytes: u64) {
         let start = {
-            let mut state = locked(&self.0);
+            let mut state = self.0.locked();
             if state.bytes_per_second == 0 {
                 return;
             }

@@ -7,12 +7,13 @@ use std::{
     os::unix::fs::MetadataExt,
     path::{Path, PathBuf},
     sync::{
-        Arc, Mutex, PoisonError,
+        Arc, Mutex,
         atomic::{AtomicBool, AtomicU16, Ordering::Relaxed},
     },
     time::Duration,
 };
 
+use skep_sys::Locked;
 use tokio::{
     io::AsyncRead,
     time::{MissedTickBehavior, interval},
@@ -209,7 +210,7 @@ impl House {
 
     /// Closes the listening sockets once the queued connections are accepted. A successor has its own copies.
     fn close(&self) {
-        *self.doors.lock().unwrap_or_else(PoisonError::into_inner) = Doors::default();
+        *self.doors.locked() = Doors::default();
     }
 
     /// Opens missing sockets, and reports those that cannot be opened.
@@ -228,11 +229,7 @@ impl House {
     }
 
     fn tell_unavailable(&self, address: SocketAddr, error: &io::Error) {
-        let is_new = self
-            .unavailable
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner)
-            .insert(address);
+        let is_new = self.unavailable.locked().insert(address);
         if is_new {
             let message = match error.kind() {
                 io::ErrorKind::AddrInUse => {
@@ -252,7 +249,7 @@ impl House {
         }
         self.threads.open(&door).await;
         let doors = {
-            let mut doors = self.doors.lock().unwrap_or_else(PoisonError::into_inner);
+            let mut doors = self.doors.locked();
             doors.add(door);
             doors.clone()
         };
@@ -264,7 +261,7 @@ impl House {
     }
 
     fn doors(&self) -> Doors {
-        self.doors.lock().unwrap_or_else(PoisonError::into_inner).clone()
+        self.doors.locked().clone()
     }
 
     fn tell(&self, news: News) {

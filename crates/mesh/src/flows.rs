@@ -2,13 +2,14 @@
 
 use std::{
     collections::BTreeMap,
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    sync::{Arc, Mutex},
     time::{Duration, Instant},
 };
 
 use skep_api::mtls::FLOWS_MAX;
 use skep_network::mesh::Peer;
 use skep_proto::{Flow, FlowCounters};
+use skep_sys::Locked;
 
 use crate::exchange::{Exchanges, Sender};
 
@@ -73,14 +74,14 @@ impl Flows {
             Peer::Node(name) => name.clear(),
             Peer::Service(_) | Peer::External | Peer::Unknown => {}
         }
-        let entries = &mut lock(&self.0).entries;
+        let entries = &mut self.0.locked().entries;
         let named = || entries.keys().filter(|key| key.port != 0).count();
         if !entries.contains_key(&key) && named() >= FLOWS_MAX - OVERFLOWS {
             (key.peer, key.port) = (Peer::Unknown, 0);
         }
         let entry = entries.entry(key).or_default();
         entry.idle_periods = 0;
-        let mut total = lock(&entry.total);
+        let mut total = entry.total.locked();
         total.connections += 1;
         total.failed_connections += u64::from(!is_established);
         Meter {
@@ -90,7 +91,7 @@ impl Flows {
     }
 
     pub(crate) fn report(&self, own: &Peer, now: Instant) -> Vec<Flow> {
-        let mut table = lock(&self.0);
+        let mut table = self.0.locked();
         if now - table.starts[1] >= PERIOD {
             table.starts = [table.starts[1], now];
             table.entries.retain(|_, entry| entry.start_period());
@@ -106,12 +107,12 @@ impl Flows {
 
 impl Meter {
     pub(crate) fn observe(&self, sender: Sender, bytes: &[u8], now: Instant) {
-        let mut counters = lock(&self.counters);
+        let mut counters = self.counters.locked();
         match sender {
             Sender::Client => counters.request_bytes += bytes.len() as u64,
             Sender::Server => counters.response_bytes += bytes.len() as u64,
         }
-        lock(&self.exchanges).observe(sender, bytes, now, &mut counters);
+        self.exchanges.locked().observe(sender, bytes, now, &mut counters);
     }
 }
 
@@ -122,7 +123,10 @@ impl Entry {
 
     /// False if the flow has been idle for too long.
     fn start_period(&mut self) -> bool {
-        self.at_starts = [std::mem::take(&mut self.at_starts[1]), lock(&self.total).clone()];
+        self.at_starts = [
+            std::mem::take(&mut self.at_starts[1]),
+            self.total.locked().clone(),
+        ];
         self.idle_periods = if self.open() == 0 {
             self.idle_periods + 1
         } else {
@@ -136,7 +140,7 @@ impl Entry {
             Direction::Inbound => (&key.peer, own),
             Direction::Outbound => (own, &key.peer),
         };
-        let total = lock(&self.total).clone();
+        let total = self.total.locked().clone();
         let mut recent = total.clone();
         recent.combine(&self.at_starts[0], u64::saturating_sub);
         Flow {
@@ -151,10 +155,6 @@ impl Entry {
             recent_millis: period.as_millis().try_into().unwrap_or(u32::MAX),
         }
     }
-}
-
-fn lock<T>(value: &Mutex<T>) -> MutexGuard<'_, T> {
-    value.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 #[cfg(test)]

@@ -11,6 +11,7 @@ use base64::{Engine as _, engine::general_purpose::STANDARD};
 use skep_access::is_cluster_key;
 use skep_api::{ExternalSecret, ObjectKey, Secret, SecretSource, VaultSource, validate::CONFIG_BYTES_MAX};
 use skep_state::State;
+use skep_sys::Locked;
 use tokio::{
     task::spawn_blocking,
     time::{Instant, timeout_at},
@@ -147,7 +148,7 @@ impl Sources {
     /// A changed source gets a new client, so that a token only goes to the server that issued it.
     fn vault(&self, state: &State, source: &SecretSource, spec: &VaultSource) -> Result<Arc<Vault>, String> {
         let credential = credential(state, source)?;
-        let mut vaults = self.vaults.lock().expect("no holder panics");
+        let mut vaults = self.vaults.locked();
         let known = vaults.get(&source.metadata.uid);
         if let Some(vault) = known.filter(|vault| vault.source == *spec && vault.credential == credential) {
             return Ok(vault.clone());

@@ -2,10 +2,11 @@
 
 use std::{
     collections::HashMap,
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    sync::{Arc, Mutex, MutexGuard},
 };
 
 use skep_state::{Entry, Outcome, State};
+use skep_sys::Locked;
 use tokio::sync::oneshot;
 
 /// Forwarded proposals whose outcomes are awaited until this server has applied them.
@@ -69,7 +70,7 @@ impl Awaited {
     }
 
     fn lock(&self) -> MutexGuard<'_, HashMap<u64, Listener>> {
-        self.by_number.lock().unwrap_or_else(PoisonError::into_inner)
+        self.by_number.locked()
     }
 }
 

@@ -2,13 +2,14 @@
 
 use std::{
     collections::BTreeMap,
-    sync::{Arc, Mutex, PoisonError, Weak},
+    sync::{Arc, Mutex, Weak},
     time::Duration,
 };
 
 use bytes::Bytes;
 use futures::{StreamExt, stream::FuturesUnordered};
 use skep_state::{Entry, Outcome};
+use skep_sys::Locked;
 use tokio::{
     sync::{mpsc, oneshot},
     task::yield_now,
@@ -83,7 +84,7 @@ pub(crate) async fn write_own(inner: Weak<Inner>, line: OwnLine) {
 impl Inner {
     /// The queue for another server.
     pub(crate) fn line_to(self: &Arc<Self>, id: u64) -> mpsc::Sender<Parcel> {
-        let mut others = self.lines.others.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut others = self.lines.others.locked();
         let line = others.entry(id).or_insert_with(|| {
             let (sender, line) = mpsc::channel(WAITING_MAX);
             let inner = Arc::downgrade(self);

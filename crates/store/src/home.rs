@@ -1,7 +1,8 @@
 //! The cluster that this server belongs to: known from the start, or learned from the first leader that contacts it.
 
-use std::sync::{Mutex, OnceLock, PoisonError};
+use std::sync::{Mutex, OnceLock};
 
+use skep_sys::Locked;
 use tokio::sync::watch;
 
 use crate::{
@@ -64,7 +65,7 @@ impl Home {
 
     /// Makes this server a member of the cluster, for good. Blocks.
     pub(crate) fn adopt(&self, origin: &Origin) -> Result<(), OpenError> {
-        let mut folder = self.folder.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut folder = self.folder.locked();
         if let (Some(folder), None) = (folder.as_mut(), self.origin.get()) {
             folder.set_identity(folder.identity.clone().of_cluster(origin.clone()))?;
             self.origin.get_or_init(|| origin.clone());
@@ -74,7 +75,7 @@ impl Home {
 
     /// Records that the cluster exists: from now on the folder's data matters.
     pub(crate) fn set_ready(&self) -> Result<(), OpenError> {
-        let mut folder = self.folder.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut folder = self.folder.locked();
         match folder.as_mut() {
             Some(folder) if !folder.identity.ready => folder.set_ready(),
             _ => Ok(()),
@@ -83,7 +84,7 @@ impl Home {
 
     /// Records the label of the key that everything is encrypted with. Blocks.
     pub(crate) fn set_seal(&self, label: Option<String>) -> Result<(), OpenError> {
-        let mut folder = self.folder.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut folder = self.folder.locked();
         match folder.as_mut() {
             Some(folder) => folder.set_identity(folder.identity.clone().sealed(label)),
             None => Ok(()),
@@ -92,6 +93,6 @@ impl Home {
 
     /// Unlocks the folder.
     pub(crate) fn close(&self) {
-        self.folder.lock().unwrap_or_else(PoisonError::into_inner).take();
+        self.folder.locked().take();
     }
 }

@@ -2,7 +2,7 @@
 
 use std::{
     io,
-    sync::{Arc, Mutex, PoisonError, RwLock},
+    sync::{Arc, Mutex, RwLock},
 };
 
 use futures::{Stream, TryStreamExt};
@@ -13,6 +13,7 @@ use openraft::{
     type_config::alias::SnapshotOf,
 };
 use skep_state::{Outcome, State};
+use skep_sys::{Locked, RwLocked};
 use tokio::sync::watch;
 
 use crate::{
@@ -56,7 +57,7 @@ impl Shared {
     }
 
     fn with_roll<T>(&self, work: impl FnOnce(&mut Roll) -> T) -> T {
-        work(&mut self.roll.lock().unwrap_or_else(PoisonError::into_inner))
+        work(&mut self.roll.locked())
     }
 
     pub(crate) fn state(&self) -> State {
@@ -65,7 +66,7 @@ impl Shared {
 
     /// The current state without a copy.
     pub(crate) fn view(&self) -> Arc<State> {
-        self.state.read().unwrap_or_else(PoisonError::into_inner).clone()
+        self.state.read_locked().clone()
     }
 
     /// The forwarded proposals that await their outcomes.
@@ -80,7 +81,7 @@ impl Shared {
     fn replace(&self, state: State) {
         let revision = state.revision();
         let before = {
-            let mut present = self.state.write().unwrap_or_else(PoisonError::into_inner);
+            let mut present = self.state.write_locked();
             std::mem::replace(&mut *present, Arc::new(state))
         };
         // The old state is freed outside the lock.

@@ -2,12 +2,13 @@
 
 use std::{
     fmt,
-    sync::{Arc, Mutex, PoisonError},
+    sync::{Arc, Mutex},
 };
 
 use openraft::{impls::leader_id_std::LeaderId, type_config::alias};
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
 use skep_state::{Entry, Outcome, TooNew};
+use skep_sys::Locked;
 
 use crate::member::Place;
 
@@ -58,7 +59,7 @@ impl Command {
 
     /// The entries; they are moved out by the first call and decoded by later ones.
     pub(crate) fn take_entries(&self) -> Result<Vec<Entry>, Unfit> {
-        let taken = self.entries.lock().unwrap_or_else(PoisonError::into_inner).take();
+        let taken = self.entries.locked().take();
         let entries = match taken {
             Some(entries) => entries,
             None if self.json.first() == Some(&b'[') => serde_json::from_slice(&self.json)?,

@@ -2,10 +2,11 @@
 
 use std::{
     collections::BTreeSet,
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    sync::{Arc, Mutex, MutexGuard},
 };
 
 use skep_state::{SENT_MAX, Sent};
+use skep_sys::Locked;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 /// This store as a sender of forwarded proposals.
@@ -62,7 +63,7 @@ impl Sending {
     }
 
     fn lock(&self) -> MutexGuard<'_, Numbers> {
-        self.numbers.lock().unwrap_or_else(PoisonError::into_inner)
+        self.numbers.locked()
     }
 }
 

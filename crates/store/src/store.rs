@@ -4,7 +4,7 @@ use std::{
     any::Any,
     collections::BTreeMap,
     path::Path,
-    sync::{Arc, Mutex, PoisonError, Weak, atomic::Ordering::Relaxed},
+    sync::{Arc, Mutex, Weak, atomic::Ordering::Relaxed},
     thread,
     time::Duration,
 };
@@ -13,6 +13,7 @@ use bytes::Bytes;
 use futures::future::BoxFuture;
 use openraft::{ReadPolicy, ServerState, async_runtime::watch::WatchReceiver, errors::Fatal};
 use skep_state::{Compacted, State};
+use skep_sys::Locked;
 use tokio::{
     sync::{Notify, mpsc, watch},
     task::JoinSet,
@@ -257,7 +258,7 @@ impl Store {
                 .ok();
         }
         inner.raft.shutdown().await.ok();
-        let mut tasks = std::mem::take(&mut *inner.tasks.lock().unwrap_or_else(PoisonError::into_inner));
+        let mut tasks = std::mem::take(&mut *inner.tasks.locked());
         let (log, snapshots) = (inner.log.clone(), inner.snapshots.clone());
         let closing = blocking(move || {
             log.close();
@@ -340,7 +341,7 @@ impl Store {
         if let Some(backups) = Backups::of(&inner) {
             tasks.spawn(backups.run());
         }
-        *inner.tasks.lock().unwrap_or_else(PoisonError::into_inner) = tasks;
+        *inner.tasks.locked() = tasks;
         Self {
             inner: Arc::new(inner),
         }
@@ -356,10 +357,7 @@ impl Store {
 impl Inner {
     /// Spawns a task that runs until the store is shut down.
     pub(crate) fn spawn(&self, task: impl Future<Output = ()> + Send + 'static) {
-        self.tasks
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner)
-            .spawn(task);
+        self.tasks.locked().spawn(task);
     }
 
     /// Starts a search for the leader with this timeout.

@@ -2,10 +2,11 @@
 
 use std::{
     io,
-    sync::{Arc, Mutex, PoisonError},
+    sync::{Arc, Mutex},
 };
 
 use skep_api::{MachineUpgrade, UpgradeStep};
+use skep_sys::Locked;
 use tokio::sync::{Notify, watch};
 
 use crate::{
@@ -94,12 +95,7 @@ impl Host {
 
     /// Empty before the first upgrade.
     pub(crate) fn record(&self) -> Record {
-        self.shared
-            .record
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner)
-            .clone()
-            .unwrap_or_default()
+        self.shared.record.locked().clone().unwrap_or_default()
     }
 
     /// Changes the record durably. Must not be cancelled, or called concurrently.
@@ -115,7 +111,7 @@ impl Host {
         if let Some(report) = record.report.as_ref().filter(|_| record.report != reported) {
             self.publish(&report.uid, report.step, &report.message);
         }
-        *self.shared.record.lock().unwrap_or_else(PoisonError::into_inner) = Some(record);
+        *self.shared.record.locked() = Some(record);
         Ok(())
     }
 

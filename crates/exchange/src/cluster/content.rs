@@ -8,10 +8,11 @@ use skep_registry::{
     BlobState, ByteStream, Descriptor, Digest, Error, MANIFEST_BYTES_MAX, Manifest, Reference, Result, Sink,
     Source, verified,
 };
+use skep_sys::Locked;
 use tokio::time::Instant;
 
 use super::Cluster;
-use crate::{link::Link, locked, pace::Pace, status::parse};
+use crate::{link::Link, pace::Pace, status::parse};
 
 const HOLDERS_TRIED_MAX: usize = 8;
 
@@ -61,12 +62,12 @@ impl Cluster {
 
     /// The same node until it fails, so that an image ends up in one place.
     async fn upload_link(&self, digest: Digest) -> Result<Link> {
-        let known = locked(&self.upload_node).clone();
+        let known = self.upload_node.locked().clone();
         let node = match known {
             Some(node) => node,
             None => self.locate(LocateBlobRequest::default()).await?.node,
         };
-        Ok(self.link(locked(&self.upload_node).get_or_insert(node), digest))
+        Ok(self.link(self.upload_node.locked().get_or_insert(node), digest))
     }
 }
 
@@ -100,7 +101,7 @@ impl Source for Cluster {
 impl Sink for Cluster {
     async fn blob_state(&self, _: &Reference, blob: &Descriptor) -> Result<BlobState> {
         let stat = self.upload_link(blob.digest).await?.stat().await;
-        let stat = stat.inspect_err(|_| *locked(&self.upload_node) = None)?;
+        let stat = stat.inspect_err(|_| *self.upload_node.locked() = None)?;
         if stat.complete || Error::optional(self.holder(blob.digest, &mut Vec::new()).await)?.is_some() {
             return Ok(BlobState::Complete);
         }

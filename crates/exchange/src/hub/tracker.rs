@@ -8,6 +8,7 @@ use std::{
 
 use skep_proto::{BlobFetchEnd, BlobRoute, ImagesDone, LocateBlobRequest, blob_request::Operation};
 use skep_registry::Digest;
+use skep_sys::Locked;
 use tokio::time::Instant;
 use tonic::Status;
 
@@ -15,10 +16,7 @@ use super::{
     Hub, Member,
     swarm::{LEASE, Sites, Swarm},
 };
-use crate::{
-    locked,
-    status::{parse, to_status},
-};
+use crate::status::{parse, to_status};
 
 const BLOBS_MAX: usize = 10_000;
 
@@ -36,7 +34,7 @@ struct Tracked {
 impl Tracker {
     /// False if there is no room for this blob.
     fn expire(&self, wanted: Digest) -> bool {
-        let (mut blobs, now) = (locked(&self.0), Instant::now());
+        let (mut blobs, now) = (self.0.locked(), Instant::now());
         blobs.retain(|_, tracked| {
             tracked.swarm.expire(now);
             now - tracked.used < LEASE
@@ -45,7 +43,7 @@ impl Tracker {
     }
 
     fn with<T>(&self, digest: Digest, access: impl FnOnce(&mut Tracked) -> T) -> T {
-        let (mut blobs, used) = (locked(&self.0), Instant::now());
+        let (mut blobs, used) = (self.0.locked(), Instant::now());
         let tracked = blobs.entry(digest).or_insert_with(|| Tracked {
             swarm: Swarm::default(),
             searched: Arc::default(),
@@ -90,7 +88,9 @@ impl Hub {
         } else {
             self.0.settings().limit(site)
         };
-        let inbound: u64 = locked(&tracker.0)
+        let inbound: u64 = tracker
+            .0
+            .locked()
             .values()
             .map(|tracked| tracked.swarm.inbound(site, &sites))
             .sum();

@@ -10,10 +10,11 @@ use std::{
 use futures::{StreamExt, TryStreamExt};
 use skep_proto::{BlobFetchEnd, BlobRoute, LocateBlobRequest};
 use skep_registry::{BlobState, Descriptor, Digest, Error, Reference, Result, Source};
+use skep_sys::Locked;
 use tokio::{sync::OwnedMutexGuard, time::sleep};
 
 use super::{Node, disk};
-use crate::{Cluster, hub::RENEW_INTERVAL, locked, pace::Pace};
+use crate::{Cluster, hub::RENEW_INTERVAL, pace::Pace};
 
 /// Attempts in a row without a further byte, after which a fetch fails.
 const STALLED_ATTEMPTS_MAX: u32 = 6;
@@ -36,7 +37,7 @@ struct Fetch<'a> {
 impl Fetches {
     pub(super) async fn lock(&self, digest: Digest) -> OwnedMutexGuard<()> {
         let lock = {
-            let mut locks = locked(&self.0);
+            let mut locks = self.0.locked();
             locks.retain(|_, lock| lock.strong_count() > 0);
             let lock = locks.get(&digest).and_then(Weak::upgrade).unwrap_or_default();
             locks.insert(digest, Arc::downgrade(&lock));
@@ -46,7 +47,8 @@ impl Fetches {
     }
 
     pub(super) fn is_running(&self, digest: Digest) -> bool {
-        locked(&self.0)
+        self.0
+            .locked()
             .get(&digest)
             .is_some_and(|lock| lock.strong_count() > 0)
     }

@@ -9,13 +9,14 @@ use std::{
 
 use skep_proto::{BlobReply, ReadBlob};
 use skep_registry::{Digest, Error, Result, digest_of};
+use skep_sys::Locked;
 use tokio::{
     sync::{Notify, SetOnce},
     time::timeout,
 };
 
 use super::{Node, disk, serve::LONG_POLL};
-use crate::{locked, status::parse};
+use crate::status::parse;
 
 const PATCHES_MAX: usize = 64;
 const KEPT_UNUSED_FOR: Duration = Duration::from_secs(120);
@@ -37,7 +38,7 @@ struct Patch {
 impl Node {
     pub(super) fn start_patch(&self, blob: Digest, signature: Vec<u8>) -> Result<()> {
         let key = (blob, digest_of(&signature));
-        let mut known = locked(&self.0.patches.known);
+        let mut known = self.0.patches.known.locked();
         if known.contains_key(&key) {
             return Ok(());
         }
@@ -48,13 +49,17 @@ impl Node {
         self.spawn(async move {
             drop(patch.file.set(node.compute_patch(blob, signature).await));
             while timeout(KEPT_UNUSED_FOR, patch.used.notified()).await.is_ok() {}
-            locked(&node.0.patches.known).remove(&key);
+            node.0.patches.known.locked().remove(&key);
         });
         Ok(())
     }
 
     pub(super) async fn read_patch(&self, blob: Digest, read: &ReadBlob) -> Result<BlobReply> {
-        let patch = locked(&self.0.patches.known)
+        let patch = self
+            .0
+            .patches
+            .known
+            .locked()
             .get(&(blob, parse(&read.patch)?))
             .cloned();
         let patch = patch.ok_or_else(|| Error::NotFound(format!("no such patch of {blob}")))?;

@@ -21,6 +21,7 @@ use ring::{hmac, rand::SystemRandom};
 use skep_grpc::blobs_server::{Blobs, BlobsServer};
 use skep_proto::{BlobReply, BlobRequest, ImagesDone, blob_request::Operation};
 use skep_registry::{Descriptor, Digest, Error, Result};
+use skep_sys::Locked;
 use skep_trust::{Connector, Identity, Listener, Stream, Tls, Wire, identity_of};
 use tokio::{
     sync::Semaphore,
@@ -34,7 +35,6 @@ use super::Node;
 use crate::{
     Access,
     link::{Link, Way},
-    locked,
 };
 
 /// Smaller blobs are not worth a handshake.
@@ -81,8 +81,10 @@ impl Node {
     pub(super) async fn link(&self, peer: &str, blob: &Descriptor) -> Result<Link> {
         let relayed = self.cluster()?.link(peer, blob.digest);
         let unreachable = &self.0.peers.unreachable;
-        locked(unreachable).retain(|_, since| since.elapsed() < UNREACHABLE_FOR);
-        let is_worth_trying = blob.size >= DIRECT_BYTES_MIN && !locked(unreachable).contains_key(peer);
+        unreachable
+            .locked()
+            .retain(|_, since| since.elapsed() < UNREACHABLE_FOR);
+        let is_worth_trying = blob.size >= DIRECT_BYTES_MIN && !unreachable.locked().contains_key(peer);
         let Some(peering) = self.peering().filter(|_| is_worth_trying) else {
             return Ok(relayed);
         };
@@ -94,7 +96,7 @@ impl Node {
             .await
             .unwrap_or_else(|error| {
                 tracing::info!(peer, %error, "no direct connection: blobs pass through the server");
-                locked(unreachable).insert(peer.to_owned(), Instant::now());
+                unreachable.locked().insert(peer.to_owned(), Instant::now());
                 relayed
             }))
     }

@@ -3,9 +3,11 @@
 use std::{
     collections::HashMap,
     net::IpAddr,
-    sync::{Mutex, PoisonError},
+    sync::Mutex,
     time::{Duration, Instant},
 };
+
+use skep_sys::Locked;
 
 /// The maximum number of tracked clients (5 MiB); further clients are not limited.
 const CLIENTS_MAX: usize = 65_536;
@@ -31,7 +33,7 @@ impl Limiter {
 
     /// Counts a request, and returns true if it is within the limit.
     pub(crate) fn admits(&self, client: IpAddr, now: Instant) -> bool {
-        let mut clients = self.clients.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut clients = self.clients.locked();
         let free = clients.get(&client).map_or(now, |free| now.max(*free));
         if free - now > self.burst {
             return false;

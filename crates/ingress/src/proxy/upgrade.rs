@@ -5,7 +5,7 @@ use std::{
     future::poll_fn,
     io,
     pin::{Pin, pin},
-    sync::{Arc, Mutex, PoisonError},
+    sync::{Arc, Mutex},
     task::{Context, Poll},
     time::Duration,
 };
@@ -17,6 +17,7 @@ use hyper::{
     upgrade::{OnUpgrade, Upgraded},
 };
 use hyper_util::rt::TokioIo;
+use skep_sys::Locked;
 use tokio::{
     io::{AsyncRead, AsyncWrite, ReadBuf, copy_bidirectional},
     time::{Instant, sleep_until, timeout},
@@ -86,7 +87,7 @@ async fn tunnel(client: OnUpgrade, endpoint: OnUpgrade, quiet_max: Duration) -> 
     let mut endpoint = TokioIo::new(endpoint);
     let mut copying = pin!(copy_bidirectional(&mut client, &mut endpoint));
     loop {
-        let until = *heard.lock().unwrap_or_else(PoisonError::into_inner) + quiet_max;
+        let until = *heard.locked() + quiet_max;
         if until <= Instant::now() {
             return Ok(());
         }
@@ -110,7 +111,7 @@ struct Heard {
 impl Heard {
     fn note<T>(&self, result: Poll<T>) -> Poll<T> {
         if result.is_ready() {
-            *self.last.lock().unwrap_or_else(PoisonError::into_inner) = Instant::now();
+            *self.last.locked() = Instant::now();
         }
         result
     }

@@ -9,7 +9,7 @@ mod traffic;
 
 use std::{
     collections::HashMap,
-    sync::{Arc, PoisonError, RwLock},
+    sync::{Arc, RwLock},
 };
 
 use regex_lite::Regex;
@@ -18,6 +18,7 @@ use rustls::{
     sign::CertifiedKey,
 };
 use skep_api::ObjectKey;
+use skep_sys::RwLocked;
 
 pub(crate) use host::{Host, Location};
 pub(crate) use name::bare;
@@ -113,7 +114,7 @@ impl Router {
 
     /// Replaces hosts atomically; `None` removes one.
     pub(crate) fn replace(&self, hosts: Vec<(String, Option<Host>)>, general: Option<General>) {
-        let mut state = self.0.write().unwrap_or_else(PoisonError::into_inner);
+        let mut state = self.0.write_locked();
         for (name, host) in hosts {
             match host {
                 Some(host) => state.hosts.insert(key(&name).into(), Arc::new(host)),
@@ -131,7 +132,7 @@ impl Router {
     }
 
     fn read(&self) -> std::sync::RwLockReadGuard<'_, State> {
-        self.0.read().unwrap_or_else(PoisonError::into_inner)
+        self.0.read_locked()
     }
 }
 

@@ -8,7 +8,7 @@ use std::{
         unix::fs::PermissionsExt,
     },
     path::Path,
-    sync::{Arc, Mutex, PoisonError},
+    sync::{Arc, Mutex},
     time::Duration,
 };
 
@@ -16,6 +16,7 @@ use rustix::net::{
     RecvAncillaryBuffer, RecvAncillaryMessage, RecvFlags, SendAncillaryBuffer, SendAncillaryMessage,
     SendFlags, recvmsg, sendmsg,
 };
+use skep_sys::Locked;
 use tokio::{
     io::Interest,
     net::{UnixListener, UnixStream},
@@ -50,7 +51,7 @@ impl Successor {
         loop {
             let sent = async {
                 let (stream, _) = self.0.accept().await?;
-                let doors = doors.lock().unwrap_or_else(PoisonError::into_inner).clone();
+                let doors = doors.locked().clone();
                 stream
                     .async_io(Interest::WRITABLE, || send(&stream, &doors))
                     .await

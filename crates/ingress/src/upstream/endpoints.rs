@@ -4,13 +4,14 @@ use std::{
     hash::{DefaultHasher, Hash, Hasher},
     net::{IpAddr, SocketAddr},
     sync::{
-        Arc, LazyLock, PoisonError, RwLock,
+        Arc, LazyLock, RwLock,
         atomic::{AtomicU64, AtomicUsize, Ordering::Relaxed},
     },
     time::{Duration, Instant},
 };
 
 use skep_api::ServiceBackendPort;
+use skep_sys::RwLocked;
 
 use crate::annotations::Protocol;
 
@@ -70,11 +71,11 @@ impl Upstream {
 
     /// The present endpoints.
     pub(crate) fn endpoints(&self) -> Arc<Endpoints> {
-        Arc::clone(&self.endpoints.read().unwrap_or_else(PoisonError::into_inner))
+        Arc::clone(&self.endpoints.read_locked())
     }
 
     pub(crate) fn replace(&self, endpoints: Endpoints) {
-        *self.endpoints.write().unwrap_or_else(PoisonError::into_inner) = Arc::new(endpoints);
+        *self.endpoints.write_locked() = Arc::new(endpoints);
     }
 
     /// Selects an endpoint other than those tried already.

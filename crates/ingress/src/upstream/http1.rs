@@ -5,7 +5,7 @@ use std::{
     future::poll_fn,
     io,
     pin::{Pin, pin},
-    sync::{Mutex, MutexGuard, PoisonError},
+    sync::{Mutex, MutexGuard},
     task::{Context, Poll, Waker},
     time::{Duration, Instant},
 };
@@ -13,6 +13,7 @@ use std::{
 use http::Request;
 use hyper::client::conn::http1::{Builder, Connection, SendRequest};
 use hyper_util::rt::TokioIo;
+use skep_sys::Locked;
 use tokio::{sync::Notify, task::coop::unconstrained, time::sleep};
 
 use super::{Answer, Cause, Failure, Limits, Patience, Source, Target, Upload, connect, upload::Watched};
@@ -181,6 +182,6 @@ impl Idle {
     }
 
     fn wires(&self) -> MutexGuard<'_, Kept> {
-        self.wires.lock().unwrap_or_else(PoisonError::into_inner)
+        self.wires.locked()
     }
 }

@@ -5,7 +5,7 @@ use std::{
     future::poll_fn,
     io,
     pin::pin,
-    sync::{Arc, Mutex, PoisonError},
+    sync::{Arc, Mutex},
     task::Poll,
     time::{Duration, Instant},
 };
@@ -13,6 +13,7 @@ use std::{
 use http::Request;
 use hyper::client::conn::http2::{Builder, SendRequest};
 use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
+use skep_sys::Locked;
 use tokio::{
     sync::{Mutex as AsyncMutex, Notify},
     time::{sleep, timeout},
@@ -113,7 +114,7 @@ impl Lanes {
     }
 
     fn lane(&self, target: Target) -> Lane {
-        let mut lanes = self.lanes.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut lanes = self.lanes.locked();
         if lanes.is_empty() {
             self.first.notify_one();
         }
@@ -131,7 +132,7 @@ impl Lanes {
 
     /// Closes unused connections; returns false if none are left.
     fn close_idle(&self) -> bool {
-        let mut lanes = self.lanes.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut lanes = self.lanes.locked();
         lanes.retain(|_, lane| {
             let Ok(mut connections) = lane.try_lock() else {
                 return true;

@@ -1,9 +1,8 @@
 //! The blobs of recently served manifests. Only these are served: the store also holds layers of private images.
 
-use std::{
-    collections::BTreeMap,
-    sync::{Mutex, PoisonError},
-};
+use std::{collections::BTreeMap, sync::Mutex};
+
+use skep_sys::Locked;
 
 use crate::{Descriptor, Digest, Manifest, media_type};
 
@@ -15,7 +14,7 @@ pub(super) struct Offers(Mutex<[BTreeMap<Digest, u64>; 2]>);
 
 impl Offers {
     pub(super) fn add(&self, manifest: &Manifest) {
-        let [newer, older] = &mut *self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let [newer, older] = &mut *self.0.locked();
         if newer.len() >= GENERATION_MAX {
             *older = std::mem::take(newer);
         }
@@ -23,7 +22,7 @@ impl Offers {
     }
 
     pub(super) fn get(&self, digest: Digest) -> Option<Descriptor> {
-        let generations = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let generations = self.0.locked();
         let size = generations.iter().find_map(|sizes| sizes.get(&digest))?;
         Some(Descriptor::new(media_type::OCTETS, digest, *size))
     }

@@ -1,6 +1,8 @@
 //! The store's table of names. Its methods block on disk I/O.
 
-use std::{collections::BTreeMap, fs, sync::PoisonError};
+use std::{collections::BTreeMap, fs};
+
+use skep_sys::Locked;
 
 use super::{
     Store, if_exists,
@@ -22,7 +24,7 @@ impl Store {
 
     /// Changes the names atomically; writes only if they differ.
     pub fn update_names(&self, change: impl FnOnce(&mut BTreeMap<Reference, Digest>)) -> Result<()> {
-        let _only_writer = self.naming.lock().unwrap_or_else(PoisonError::into_inner);
+        let _only_writer = self.naming.locked();
         let before = self.names()?;
         let mut names = before.clone();
         change(&mut names);

@@ -5,11 +5,12 @@ use std::{
     io,
     os::unix::fs::{DirBuilderExt, FileExt},
     path::Path,
-    sync::{Arc, PoisonError, Weak},
+    sync::{Arc, Weak},
 };
 
 use bytes::Bytes;
 use futures::TryStreamExt;
+use skep_sys::Locked;
 use tokio::sync::OwnedMutexGuard;
 
 use super::Store;
@@ -83,7 +84,7 @@ impl Store {
 
     async fn lock(&self, digest: Digest) -> OwnedMutexGuard<()> {
         let lock = {
-            let mut writers = self.writers.lock().unwrap_or_else(PoisonError::into_inner);
+            let mut writers = self.writers.locked();
             writers.retain(|_, lock| lock.strong_count() > 0);
             let lock = writers.get(&digest).and_then(Weak::upgrade).unwrap_or_default();
             writers.insert(digest, Arc::downgrade(&lock));

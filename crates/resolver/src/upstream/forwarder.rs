@@ -2,11 +2,12 @@
 
 use std::{
     net::SocketAddr,
-    sync::{Arc, Mutex, PoisonError},
+    sync::{Arc, Mutex},
     time::Duration,
 };
 
 use futures::{StreamExt, stream::FuturesUnordered};
+use skep_sys::Locked;
 use tokio::{
     sync::Semaphore,
     time::{Instant, timeout},
@@ -127,13 +128,13 @@ impl Forwarder {
     }
 
     fn cache(&self) -> std::sync::MutexGuard<'_, Cache> {
-        self.cache.lock().unwrap_or_else(PoisonError::into_inner)
+        self.cache.locked()
     }
 
     /// The current name servers. If they have changed, for example because the machine has moved to another network, the cache is
     /// cleared.
     fn routes(&self) -> Arc<Routes> {
-        let mut known = self.known.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut known = self.known.locked();
         let now = Instant::now();
         if now - known.machine_read < MACHINE_FOR {
             return known.routes.clone();

@@ -1,11 +1,9 @@
 //! Group commit: appends that arrive while the disk is busy share the next fsync.
 
-use std::{
-    io,
-    sync::{Mutex, PoisonError},
-};
+use std::{io, sync::Mutex};
 
 use openraft::storage::IOFlushed;
+use skep_sys::Locked;
 use tokio::sync::Notify;
 
 use super::Log;
@@ -26,7 +24,7 @@ impl Appends {
     }
 
     fn lock(&self) -> std::sync::MutexGuard<'_, Vec<IOFlushed<Types>>> {
-        self.waiting.lock().unwrap_or_else(PoisonError::into_inner)
+        self.waiting.locked()
     }
 }
 

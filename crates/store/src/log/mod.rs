@@ -8,7 +8,7 @@ use std::{
     ops::{Bound, RangeBounds},
     path::{Path, PathBuf},
     sync::{
-        Arc, Mutex, PoisonError,
+        Arc, Mutex,
         atomic::{AtomicU64, Ordering::Relaxed},
     },
     time::Duration,
@@ -22,6 +22,7 @@ use openraft::{
     vote::RaftLeaderId,
 };
 use raft_log::{Callback, RaftLog, api::raft_log_writer::RaftLogWriter};
+use skep_sys::Locked;
 use tokio::sync::{Notify, oneshot};
 
 use crate::{
@@ -139,7 +140,7 @@ impl Log {
 
     /// Flushes and closes the files; every later use fails.
     pub(crate) fn close(&self) {
-        let file = self.file.lock().unwrap_or_else(PoisonError::into_inner).take();
+        let file = self.file.locked().take();
         drop(file);
     }
 
@@ -168,7 +169,7 @@ impl Log {
     }
 
     fn with<T>(&self, work: impl FnOnce(&mut RaftLog<LogTypes>) -> io::Result<T>) -> io::Result<T> {
-        let mut file = self.file.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut file = self.file.locked();
         work(
             file.as_mut()
                 .ok_or_else(|| io::Error::other("the log is closed"))?,

@@ -8,9 +8,11 @@ mod serve;
 
 use std::{
     collections::BTreeMap,
-    sync::{Arc, Mutex, PoisonError, RwLock},
+    sync::{Arc, Mutex, RwLock},
     time::Duration,
 };
+
+use skep_sys::{Locked, RwLocked};
 
 use crate::{Lane, Member, Transport, TransportError, home::Home};
 pub(crate) use incoming::Incoming;
@@ -60,12 +62,12 @@ impl Peers {
 
     pub(crate) fn learn(&self, members: &[Member]) {
         let known = members.iter().map(|member| (member.id, member.clone())).collect();
-        *self.known.write().unwrap_or_else(PoisonError::into_inner) = known;
+        *self.known.write_locked() = known;
     }
 
     /// The known member with this number.
     pub(crate) fn member(&self, id: u64) -> Option<Member> {
-        let known = self.known.read().unwrap_or_else(PoisonError::into_inner);
+        let known = self.known.read_locked();
         known.get(&id).cloned()
     }
 
@@ -110,7 +112,7 @@ impl Peers {
     /// A server that returns with an empty folder has lost the entries that it acknowledged and the votes that it cast. It
     /// must not take part under its old number.
     fn check_mark(&self, id: u64, mark: u64) -> Result<(), AskError> {
-        let mut marks = self.marks.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut marks = self.marks.locked();
         if *marks.entry(id).or_insert(mark) == mark {
             return Ok(());
         }

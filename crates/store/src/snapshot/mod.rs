@@ -11,10 +11,11 @@ mod sealed;
 use std::{
     fs, io,
     path::{Path, PathBuf},
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    sync::{Arc, Mutex, MutexGuard},
 };
 
 use skep_state::{RestoreError, State};
+use skep_sys::Locked;
 use tokio::sync::watch;
 
 use crate::{
@@ -171,12 +172,12 @@ impl Snapshots {
     }
 
     fn lock(&self) -> MutexGuard<'_, ()> {
-        self.busy.lock().unwrap_or_else(PoisonError::into_inner)
+        self.busy.locked()
     }
 
     /// The newest snapshot.
     pub(crate) fn newest(&self) -> Option<(SnapshotMeta, SnapshotInfo)> {
-        self.newest.lock().unwrap_or_else(PoisonError::into_inner).clone()
+        self.newest.locked().clone()
     }
 
     /// The last entry in the oldest retained snapshot. Earlier log entries are not needed, even if the newest snapshot is
@@ -191,7 +192,7 @@ impl Snapshots {
     }
 
     fn set_newest(&self, meta: &SnapshotMeta, info: SnapshotInfo) {
-        *self.newest.lock().unwrap_or_else(PoisonError::into_inner) = Some((meta.clone(), info));
+        *self.newest.locked() = Some((meta.clone(), info));
         if let Err(error) = self.prune() {
             tracing::warn!(%error, "old snapshots could not be removed");
         }

@@ -7,7 +7,7 @@
 use std::{
     collections::VecDeque,
     fmt,
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    sync::{Arc, Mutex},
     time::{SystemTime, UNIX_EPOCH},
 };
 
@@ -15,6 +15,7 @@ use ring::{
     aead::{AES_256_GCM, Aad, LessSafeKey, Nonce, UnboundKey},
     hkdf::{HKDF_SHA256, Prk, Salt},
 };
+use skep_sys::Locked;
 
 use super::{Key, SealError};
 use crate::random;
@@ -156,7 +157,7 @@ impl Shared {
     /// while running does not reuse nonces.
     fn next_nonce(&self) -> (SessionSalt, Arc<LessSafeKey>, [u8; NONCE_BYTES]) {
         let time = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
-        let mut session = lock(&self.session);
+        let mut session = self.session.locked();
         if session.seals == SESSION_SEALS_MAX {
             *session = self.keys[0].session();
         }
@@ -168,7 +169,7 @@ impl Shared {
     }
 
     fn key_of(&self, id: [u8; ID_BYTES], salt: SessionSalt) -> Result<Arc<LessSafeKey>, SealError> {
-        let mut opened = lock(&self.opened);
+        let mut opened = self.opened.locked();
         if let Some(known) = opened.iter().find(|known| known.id == id && known.salt == salt) {
             return Ok(known.key.clone());
         }
@@ -231,8 +232,4 @@ fn nanoseconds(time: std::time::Duration) -> u64 {
 
 fn hex(id: [u8; ID_BYTES]) -> String {
     format!("{:08x}", u32::from_be_bytes(id))
-}
-
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }

@@ -2,11 +2,12 @@
 
 use std::{
     io,
-    sync::{Mutex, Once, PoisonError},
+    sync::{Mutex, Once},
 };
 
 use nix::sys::termios::{self, SetArg, Termios};
 use skep_proto::TerminalSize;
+use skep_sys::Locked;
 
 /// The previous mode. Global, because the panic hook needs it: no destructor runs if a panic aborts.
 static SAVED: Mutex<Option<Termios>> = Mutex::new(None);
@@ -46,7 +47,7 @@ impl Drop for RawTerminal {
 }
 
 fn saved() -> std::sync::MutexGuard<'static, Option<Termios>> {
-    SAVED.lock().unwrap_or_else(PoisonError::into_inner)
+    SAVED.locked()
 }
 
 fn restore() {
