@@ -8,8 +8,8 @@
 //! It is statically linked, and needs neither privileges nor a writable file.
 
 use std::{
-    fs, io,
-    os::unix::fs::PermissionsExt,
+    fs,
+    io::{self, Write},
     path::{Path, PathBuf},
 };
 
@@ -18,6 +18,7 @@ use nix::{
     sys::statvfs::{FsFlags, statvfs},
 };
 use sha2::{Digest, Sha256};
+use skep_sys::file::{Draft, Durability, Mode};
 
 /// The executable, for the target of this crate.
 pub const PROGRAM: &[u8] = include_bytes!(concat!(env!("OUT_DIR"), "/gate"));
@@ -34,10 +35,12 @@ pub fn install(folder: &Path) -> io::Result<PathBuf> {
     ));
     if !fs::read(&file).is_ok_and(|there| there == PROGRAM) {
         fs::create_dir_all(folder)?;
-        let new = file.with_extension(std::process::id().to_string());
-        fs::write(&new, PROGRAM)?;
-        fs::set_permissions(&new, fs::Permissions::from_mode(0o755))?;
-        fs::rename(new, &file)?;
+        let mut draft = Draft::at(
+            file.with_extension(std::process::id().to_string()),
+            Mode::Exact(0o755),
+        )?;
+        draft.file().write_all(PROGRAM)?;
+        draft.commit(&file, Durability::Cached)?;
     }
     if !is_executable(&file)? {
         make_executable(&file)?;

@@ -5,12 +5,12 @@
 use std::{
     fs::{self, File, OpenOptions},
     io::{self, BufRead, BufReader, Read, Write},
-    os::unix::fs::OpenOptionsExt,
     path::{Path, PathBuf},
     sync::Arc,
 };
 
 use skep_store::{LABEL_BYTES_MAX, Vault};
+use skep_sys::file::{Draft, Durability, Mode};
 
 const MAGIC: &str = "skep history 1, ";
 const SUFFIX: &str = ".segment";
@@ -121,15 +121,10 @@ impl Folder {
         number: u64,
         fill: impl FnOnce(&mut Writer) -> Result<(), E>,
     ) -> Result<Position, E> {
-        let draft = self.path.join(DRAFT);
+        let mut draft = Draft::at(self.path.join(DRAFT), Mode::PRIVATE)?;
         let header = format!("{MAGIC}{}\n", self.vault.label());
         let mut writer = Writer {
-            file: OpenOptions::new()
-                .write(true)
-                .create(true)
-                .truncate(true)
-                .mode(0o600)
-                .open(&draft)?,
+            file: draft.file().try_clone()?,
             vault: self.vault.clone(),
             position: Position {
                 number,
@@ -138,13 +133,8 @@ impl Folder {
             },
         };
         writer.file.write_all(header.as_bytes())?;
-        if let Err(error) = fill(&mut writer) {
-            fs::remove_file(&draft)?;
-            return Err(error);
-        }
-        writer.file.sync_all()?;
-        fs::rename(&draft, self.file(number))?;
-        File::open(&self.path)?.sync_all()?;
+        fill(&mut writer)?;
+        draft.commit(&self.file(number), Durability::Synced)?;
         Ok(writer.position)
     }
 

@@ -7,6 +7,7 @@ use std::{
 };
 
 use serde::{Deserialize, Serialize};
+use skep_sys::file::{Draft, Durability, Mode, sync_dir};
 
 use crate::{OpenError, Start, StoreConfig};
 
@@ -257,21 +258,9 @@ impl Folder {
 
 /// Writes a file atomically: a crash leaves either the old or the new content.
 pub(crate) fn write_file(path: &Path, write: impl FnOnce(&mut File) -> io::Result<()>) -> io::Result<()> {
-    let temporary = path.with_extension("tmp");
-    let written = File::create(&temporary).and_then(|mut file| {
-        write(&mut file)?;
-        file.sync_all()
-    });
-    if let Err(error) = written {
-        fs::remove_file(&temporary).ok();
-        return Err(error);
-    }
-    fs::rename(&temporary, path)?;
-    sync_dir(path.parent().unwrap_or(Path::new(".")))
-}
-
-pub(crate) fn sync_dir(dir: &Path) -> io::Result<()> {
-    File::open(dir)?.sync_all()
+    let mut draft = Draft::at(path.with_extension("tmp"), Mode::Umask)?;
+    write(draft.file())?;
+    draft.commit(path, Durability::Synced)
 }
 
 /// Adds the path to an I/O error.

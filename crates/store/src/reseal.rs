@@ -6,9 +6,11 @@ use std::{
     path::{Path, PathBuf},
 };
 
+use skep_sys::file::{Durability, rename, sync_dir};
+
 use crate::{
     OpenError, backups,
-    folder::{self, Folder, io_at, sync_dir},
+    folder::{self, Folder, io_at},
     log::{Log, open_log},
     snapshot::{self, SealedWriter},
     vault::Seal,
@@ -106,7 +108,7 @@ fn reseal_log(folder: &Folder, seal: &Seal) -> Result<(), OpenError> {
     let copied = copy().map_err(io_at(&new));
     old_log.close();
     copied?;
-    fs::rename(&dir, exchange.join("old")).map_err(io_at(&dir))?;
+    rename(&dir, exchange.join("old"), Durability::Cached).map_err(io_at(&dir))?;
     finish_exchange(folder)
 }
 
@@ -118,8 +120,7 @@ pub(crate) fn finish_exchange(folder: &Folder) -> Result<(), OpenError> {
     let finish = || {
         for (new, old) in [(exchange.join("new"), exchange.join("old")), of_before] {
             if !dir.exists() && new.exists() && old.exists() {
-                fs::rename(&new, &dir)?;
-                sync_dir(&folder.dir)?;
+                rename(&new, &dir, Durability::Synced)?;
                 fs::remove_dir_all(&old)?;
             }
         }

@@ -1,41 +1,17 @@
 //! Files with secrets: mode 0600, replaced atomically.
 
-use std::{
-    fs::{self, File, OpenOptions},
-    io::{self, Write},
-    os::unix::fs::OpenOptionsExt,
-    path::Path,
-};
+use std::{fs, io, path::Path};
+
+use skep_sys::file::{Durability, Mode, replace};
 
 use crate::TrustError;
 
 /// Replaces a file atomically, with mode 0600: after a power cut it has either the old or the new content.
 pub(crate) fn write_private(path: &Path, bytes: &[u8]) -> Result<(), TrustError> {
-    let failed = |source| TrustError::File {
+    replace(path, bytes, Mode::PRIVATE, Durability::Synced).map_err(|source| TrustError::File {
         path: path.to_owned(),
         source,
-    };
-    let mut draft = path.as_os_str().to_owned();
-    draft.push(".new");
-    let draft = Path::new(&draft);
-    write_synced(draft, bytes).map_err(failed)?;
-    fs::rename(draft, path).map_err(failed)?;
-    let folder = path.parent().filter(|folder| !folder.as_os_str().is_empty());
-    File::open(folder.unwrap_or(Path::new(".")))
-        .and_then(|folder| folder.sync_all())
-        .map_err(failed)
-}
-
-fn write_synced(draft: &Path, bytes: &[u8]) -> io::Result<()> {
-    // A leftover temporary file may have another mode.
-    gone(fs::remove_file(draft))?;
-    let mut file = OpenOptions::new()
-        .write(true)
-        .create_new(true)
-        .mode(0o600)
-        .open(draft)?;
-    file.write_all(bytes)?;
-    file.sync_all()
+    })
 }
 
 /// Removes a file if it exists.

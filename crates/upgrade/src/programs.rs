@@ -2,15 +2,15 @@
 //! and `download/`. Every change is an atomic rename of synced content.
 
 use std::{
-    fs::{self, DirBuilder, File, Permissions},
+    fs::{self, DirBuilder, File},
     io::{self, Read, Write},
-    os::unix::fs::{DirBuilderExt, MetadataExt, PermissionsExt, symlink},
+    os::unix::fs::{DirBuilderExt, MetadataExt, symlink},
     path::{Path, PathBuf},
 };
 
 use serde::{Deserialize, Serialize};
 use skep_registry::{Digest, Hasher};
-use tempfile::NamedTempFile;
+use skep_sys::file::{Draft, Durability, Mode, rename};
 
 use crate::record::Record;
 
@@ -43,9 +43,9 @@ impl Programs {
 
     /// Also removes the programs that the record no longer names.
     pub(crate) fn save(&self, record: &Record) -> io::Result<()> {
-        let mut file = NamedTempFile::new_in(self.downloads()?)?;
+        let mut file = Draft::unique(&self.downloads()?.join(RECORD), Mode::PRIVATE)?;
         file.write_all(&serde_json::to_vec_pretty(record)?)?;
-        persist(file, &self.folder, RECORD)?;
+        file.commit(&self.folder.join(RECORD), Durability::Synced)?;
         if let Err(error) = self.tidy(record) {
             tracing::warn!(%error, folder = %self.folder.display(), "cannot remove unused programs");
         }
@@ -55,7 +55,7 @@ impl Programs {
     fn tidy(&self, record: &Record) -> io::Result<()> {
         let link = self.downloads()?.join(PROGRAM);
         let linked = symlink(self.path(record, &record.current), &link)
-            .and_then(|()| fs::rename(&link, self.folder.join(PROGRAM)));
+            .and_then(|()| rename(&link, self.folder.join(PROGRAM), Durability::Cached));
         fs::remove_dir_all(self.downloads()?)?;
         for entry in fs::read_dir(&self.folder)? {
             let name = entry?.file_name();
@@ -79,18 +79,17 @@ impl Programs {
 
     /// Stores a program and returns its digest.
     pub(crate) fn add(&self, content: impl Read) -> io::Result<String> {
-        let mut file = NamedTempFile::new_in(self.downloads()?)?;
+        let mut file = Draft::unique(&self.downloads()?.join(PROGRAM), Mode::Exact(0o700))?;
         if io::copy(&mut content.take(BYTES_MAX + 1), &mut file)? > BYTES_MAX {
             return Err(io::Error::new(
                 io::ErrorKind::InvalidData,
                 "it is larger than 1 GiB",
             ));
         }
-        file.as_file().set_permissions(Permissions::from_mode(0o700))?;
         let program = digest(file.path())?;
         let folder = self.folder.join(&program);
         fs::create_dir_all(&folder)?;
-        persist(file, &folder, PROGRAM)?;
+        file.commit(&folder.join(PROGRAM), Durability::Synced)?;
         Ok(program)
     }
 
@@ -116,12 +115,6 @@ impl Programs {
     }
 }
 
-fn persist(file: NamedTempFile, folder: &Path, name: &str) -> io::Result<()> {
-    file.as_file().sync_all()?;
-    file.persist(folder.join(name))?;
-    File::open(folder)?.sync_all()
-}
-
 /// The digest of this process's program, also if its file was replaced.
 pub(crate) fn own_digest() -> io::Result<String> {
     digest(Path::new("/proc/self/exe"))
@@ -139,6 +132,8 @@ pub(crate) fn digest(path: &Path) -> io::Result<String> {
 
 #[cfg(test)]
 mod tests {
+    use std::{fs::Permissions, os::unix::fs::PermissionsExt};
+
     use super::*;
 
     fn with_current(folder: &Path) -> (Programs, Record) {

@@ -8,6 +8,7 @@ use std::{
 
 use serde_json::{Value, json};
 use skep_registry::{Descriptor, Error, Manifest, Plan, Platform, Result, digest_of};
+use skep_sys::file::{Durability, rename, sync_dir};
 
 use super::Builder;
 use crate::{
@@ -73,9 +74,9 @@ impl Builder {
             tar.append(&header(name, 0, Some(digest))?, io::empty())?;
         }
         tar.into_inner()?.into_inner()?.sync_all()?;
-        fs::rename(self.staging.scratch(), &self.output)?;
+        rename(self.staging.scratch(), &self.output, Durability::Cached)?;
         // The stick may be pulled as soon as the command has ended.
-        File::open(self.staging.store.root().join(".."))?.sync_all()
+        sync_dir(&self.staging.store.root().join(".."))
     }
 }
 

@@ -8,6 +8,7 @@ use std::{
 };
 
 use skep_registry::{Descriptor, Digest, Error, Result, Store, media_type};
+use skep_sys::file::{Durability, rename};
 
 use crate::{blocking, gzip, hashing::Hashing};
 
@@ -87,7 +88,7 @@ impl Staging {
         })
         .await?;
         let path = self.computed().join(blob.digest.hex());
-        fs::rename(self.scratch(), &path).map_err(Error::disk(&path))?;
+        rename(self.scratch(), &path, Durability::Cached).map_err(Error::disk(&path))?;
         Ok((blob, result))
     }
 

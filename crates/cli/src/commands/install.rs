@@ -3,16 +3,14 @@
 mod unit;
 
 use std::{
-    env,
-    fs::{self, OpenOptions},
-    io::Write,
-    os::unix::fs::OpenOptionsExt,
+    env, fs,
     path::Path,
     process::{Command, ExitCode},
 };
 
 use anyhow::{Context as _, bail, ensure};
 use clap::Args;
+use skep_sys::file::{Durability, Mode, replace};
 
 use self::unit::{Role, Unit};
 use crate::output;
@@ -95,20 +93,10 @@ fn check_machine(role: Role, force: bool) -> anyhow::Result<()> {
 
 /// Replaces a file atomically.
 fn write(path: &Path, text: &str, mode: u32) -> anyhow::Result<()> {
-    let replace = || {
-        path.parent().map_or(Ok(()), fs::create_dir_all)?;
-        let draft = path.with_extension("new");
-        let mut file = OpenOptions::new()
-            .write(true)
-            .create(true)
-            .truncate(true)
-            .mode(mode)
-            .open(&draft)?;
-        file.write_all(text.as_bytes())?;
-        file.sync_all()?;
-        fs::rename(draft, path)
-    };
-    replace().with_context(|| format!("cannot write {}", path.display()))
+    path.parent()
+        .map_or(Ok(()), fs::create_dir_all)
+        .and_then(|()| replace(path, text, Mode::Exact(mode), Durability::Synced))
+        .with_context(|| format!("cannot write {}", path.display()))
 }
 
 fn systemctl(args: &[&str]) -> anyhow::Result<()> {

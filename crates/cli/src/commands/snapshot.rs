@@ -13,6 +13,7 @@ use clap::{Args, Subcommand};
 use skep_grpc::members_client::MembersClient;
 use skep_proto::SaveSnapshotRequest;
 use skep_server::{Kept, Opener};
+use skep_sys::file::{Draft, Durability, Mode};
 use skep_trust::{KeyFile, PassphraseKey};
 
 use crate::{
@@ -108,20 +109,20 @@ pub(crate) async fn run(args: SnapshotArgs, ctx: &Context) -> anyhow::Result<Exi
 async fn save(file: &Path, opener: Opener, ctx: &Context) -> anyhow::Result<Kept> {
     let mut client = MembersClient::new(ctx.connection().await?);
     let cannot_write = || format!("cannot write {}", file.display());
-    let folder = file.parent().filter(|folder| !folder.as_os_str().is_empty());
-    let draft =
-        tempfile::NamedTempFile::new_in(folder.unwrap_or(Path::new("."))).with_context(cannot_write)?;
+    let draft = Draft::unique(file, Mode::PRIVATE).with_context(cannot_write)?;
     let mut chunks = client.save_snapshot(SaveSnapshotRequest {}).await?.into_inner();
     let mut out = opener.sealing(draft).with_context(cannot_write)?;
     while let Some(chunk) = chunks.message().await? {
         out.write_all(&chunk.data).with_context(cannot_write)?;
     }
-    let (draft, _) = out.finish().with_context(cannot_write)?;
-    draft.as_file().sync_all().with_context(cannot_write)?;
+    let (mut draft, _) = out.finish().with_context(cannot_write)?;
+    draft.file().sync_all().with_context(cannot_write)?;
     let path = draft.path().to_owned();
     let kept = tokio::task::spawn_blocking(move || skep_server::inspect(&path, &opener)).await?;
     let kept = kept.context("the snapshot did not arrive whole")?;
-    draft.persist(file).with_context(cannot_write)?;
+    draft
+        .commit(file, Durability::Cached)
+        .with_context(cannot_write)?;
     Ok(kept)
 }
 

@@ -3,11 +3,12 @@
 use std::{
     fs,
     io::{self, Write},
-    os::unix::fs::{DirBuilderExt, MetadataExt, PermissionsExt, fchown},
+    os::unix::fs::{DirBuilderExt, MetadataExt, fchown},
     path::{Path, PathBuf},
 };
 
 use anyhow::Context as _;
+use skep_sys::file::{Draft, Durability, Mode};
 
 use super::{Config, edit};
 use crate::manifests;
@@ -60,16 +61,14 @@ impl Config {
         fs::DirBuilder::new().recursive(true).mode(0o700).create(folder)?;
         let before = manifests::read_text(&path).unwrap_or_default();
         let text = edit::updated(&before, &serde_json::to_value(self)?);
-        let mut file = tempfile::NamedTempFile::new_in(folder)?;
-        file.as_file()
-            .set_permissions(fs::Permissions::from_mode(0o600))?;
+        let mut draft = Draft::unique(&path, Mode::PRIVATE)?;
         if let Ok(there) = fs::metadata(&path) {
             // If root writes another user's file, its owner stays the same.
-            fchown(file.as_file(), Some(there.uid()), Some(there.gid()))?;
+            fchown(draft.file(), Some(there.uid()), Some(there.gid()))?;
         }
-        file.write_all(text.as_bytes())?;
-        file.as_file().sync_all()?;
-        file.persist(&path)?;
+        draft.write_all(text.as_bytes())?;
+        draft.file().sync_all()?;
+        draft.commit(&path, Durability::Cached)?;
         Ok(())
     }
 }
@@ -89,6 +88,8 @@ fn followed(path: &Path) -> io::Result<PathBuf> {
 
 #[cfg(test)]
 mod tests {
+    use std::os::unix::fs::PermissionsExt;
+
     use super::*;
 
     fn local() -> Config {

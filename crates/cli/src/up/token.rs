@@ -1,8 +1,9 @@
 //! The bearer token for clients on TCP: generated once, and stored in a file that only its owner can read.
 
-use std::{fs, io, io::Write, os::unix::fs::PermissionsExt, path::Path};
+use std::{fs, io, path::Path};
 
 use anyhow::{Context, bail};
+use skep_sys::file::{Durability, Mode, replace};
 
 /// The token in the file, or a new one of 256 random bits.
 ///
@@ -34,17 +35,13 @@ fn make() -> String {
 
 /// Writes the file atomically.
 fn write(path: &Path, token: &str) -> io::Result<()> {
-    let mut file = tempfile::NamedTempFile::new_in(path.parent().unwrap_or(Path::new(".")))?;
-    file.as_file()
-        .set_permissions(fs::Permissions::from_mode(0o600))?;
-    writeln!(file, "{token}")?;
-    file.as_file().sync_all()?;
-    file.persist(path)?;
-    Ok(())
+    replace(path, format!("{token}\n"), Mode::PRIVATE, Durability::Synced)
 }
 
 #[cfg(test)]
 mod tests {
+    use std::os::unix::fs::PermissionsExt;
+
     use super::*;
 
     #[test]

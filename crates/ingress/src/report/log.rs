@@ -1,11 +1,13 @@
 //! The file of the access log.
 
 use std::{
-    fs::{File, OpenOptions, rename},
+    fs::{File, OpenOptions},
     io::{self, Write},
     os::unix::fs::OpenOptionsExt,
     path::PathBuf,
 };
+
+use skep_sys::file::{Durability, rename};
 
 /// A longer file is set aside.
 const BYTES_MAX: u64 = 64 << 20;
@@ -36,7 +38,7 @@ impl LogFile {
             self.open = None;
             let mut old = self.path.clone().into_os_string();
             old.push(".1");
-            rename(&self.path, old)?;
+            rename(&self.path, old, Durability::Cached)?;
         }
         if self.open.is_none() {
             // Readable by the owner only: it contains client addresses.

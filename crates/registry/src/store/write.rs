@@ -10,7 +10,10 @@ use std::{
 
 use bytes::Bytes;
 use futures::TryStreamExt;
-use skep_sys::Locked;
+use skep_sys::{
+    Locked,
+    file::{Durability, rename},
+};
 use tokio::sync::OwnedMutexGuard;
 
 use super::Store;
@@ -149,6 +152,5 @@ pub(super) fn create_parent(path: &Path) -> io::Result<()> {
 pub(super) fn install(from: &Path, to: &Path) -> io::Result<()> {
     File::open(from)?.sync_all()?;
     create_parent(to)?;
-    fs::rename(from, to)?;
-    File::open(to.parent().unwrap_or(to))?.sync_all()
+    rename(from, to, Durability::Synced)
 }

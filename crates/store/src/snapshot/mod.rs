@@ -15,12 +15,15 @@ use std::{
 };
 
 use skep_state::{RestoreError, State};
-use skep_sys::Locked;
+use skep_sys::{
+    Locked,
+    file::{Durability, rename},
+};
 use tokio::sync::watch;
 
 use crate::{
     OpenError, SnapshotError,
-    folder::{io_at, sync_dir},
+    folder::io_at,
     raft::{LogId, SnapshotMeta},
     vault::{Seal, VaultError},
 };
@@ -132,8 +135,7 @@ impl Snapshots {
         let path = self.path_of(&head.meta);
         if path != received.path {
             fs::File::open(&received.path)?.sync_all()?;
-            fs::rename(&received.path, &path)?;
-            sync_dir(&self.dir)?;
+            rename(&received.path, &path, Durability::Synced)?;
         }
         let info = SnapshotInfo {
             bytes: fs::metadata(&path)?.len(),

@@ -8,6 +8,7 @@ use std::{
 };
 
 use skep_store::{OpenError, Store, StoreConfig, recover};
+use skep_sys::file::{Durability, rename};
 use tempfile::TempDir;
 
 use super::{folder, has, open, write};
@@ -133,7 +134,7 @@ async fn a_damaged_snapshot_is_named_and_without_it_the_one_before_serves() {
         "{error}"
     );
 
-    fs::rename(newest, dir.path().join("set-aside")).unwrap();
+    rename(newest, dir.path().join("set-aside"), Durability::Cached).unwrap();
     assert_complete(dir.path()).await;
 }
 
@@ -199,10 +200,10 @@ async fn missing_snapshots_are_noticed() {
 async fn a_folder_without_its_identity_is_not_taken_for_an_empty_one() {
     let dir = used_folder().await;
     let identity = dir.path().join("identity.json");
-    fs::rename(&identity, dir.path().join("set-aside")).unwrap();
+    rename(&identity, dir.path().join("set-aside"), Durability::Cached).unwrap();
     let error = Store::open(StoreConfig::new(dir.path())).await.unwrap_err();
     assert!(matches!(error, OpenError::Foreign { .. }), "{error}");
-    fs::rename(dir.path().join("set-aside"), &identity).unwrap();
+    rename(dir.path().join("set-aside"), &identity, Durability::Cached).unwrap();
     assert_complete(dir.path()).await;
 }
 

@@ -17,6 +17,7 @@ use skep_store::{
     BackupConfig, Member, OpenError, Store, StoreConfig, Successor, Vault, VaultError, inspect,
     is_sealed_with, label_of, recover, restore,
 };
+use skep_sys::file::{Durability, rename};
 use skep_trust::{SealError, Sealer};
 use tempfile::TempDir;
 
@@ -271,7 +272,7 @@ async fn a_change_of_keys_that_was_interrupted_is_finished() {
     // The old log had been moved away, but the new one was not in place yet; with the current and the former folder names.
     for (key, new, old) in [(2, "log.reseal/new", "log.reseal/old"), (3, "log.new", "log.old")] {
         fs::create_dir_all(path(old)).unwrap();
-        fs::rename(path("log"), path(new)).unwrap();
+        rename(path("log"), path(new), Durability::Cached).unwrap();
         assert_complete(sealed(dir.path(), &[key, key - 1])).await;
         assert!(!path(old).exists() && !path(new).exists());
         assert_complete(sealed(dir.path(), &[key])).await;

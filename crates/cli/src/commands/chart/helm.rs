@@ -1,9 +1,7 @@
 //! Finds Helm, and runs it against the cluster of skep's context.
 
 use std::{
-    env,
-    fs::{self, Permissions},
-    os::unix::fs::PermissionsExt,
+    env, fs,
     path::{Path, PathBuf},
     process::Stdio,
     time::Duration,
@@ -11,7 +9,7 @@ use std::{
 
 use anyhow::{Context as _, ensure};
 use skep_bundle::{Bundle, Tool};
-use tempfile::NamedTempFile;
+use skep_sys::file::{Draft, Durability, Mode};
 use tokio::{net::TcpStream, process::Command, time::timeout};
 
 use crate::context::Context;
@@ -139,10 +137,9 @@ pub(crate) async fn capture(command: &mut Command) -> anyhow::Result<String> {
 fn unpack(bundle: &Bundle, path: &Path) -> anyhow::Result<()> {
     let folder = path.parent().context("the config has no folder")?;
     fs::create_dir_all(folder)?;
-    let mut file = NamedTempFile::new_in(folder)?;
-    bundle.unpack(Tool::Helm, &mut file)?;
-    file.as_file().set_permissions(Permissions::from_mode(0o755))?;
-    file.persist(path)?;
+    let mut draft = Draft::unique(path, Mode::Exact(0o755))?;
+    bundle.unpack(Tool::Helm, &mut draft)?;
+    draft.commit(path, Durability::Cached)?;
     Ok(())
 }
 

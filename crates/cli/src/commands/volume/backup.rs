@@ -1,6 +1,7 @@
 //! `skep volume backup`: saves a volume to a file.
 
 use std::{
+    fs::File,
     io::{self, IsTerminal, Write},
     path::{Path, PathBuf},
 };
@@ -10,7 +11,7 @@ use clap::Args;
 use indicatif::{ProgressBar, ProgressStyle};
 use skep_api::PersistentVolumeClaim;
 use skep_proto::{VolumeOperation, exec_output::Output};
-use tempfile::NamedTempFile;
+use skep_sys::file::{Draft, Durability, Mode};
 
 use super::{claim_id, file, open};
 use crate::{
@@ -42,10 +43,9 @@ async fn save(args: &BackupArgs, ctx: &Context) -> anyhow::Result<()> {
             !io::stdout().is_terminal(),
             "a backup is not written to a terminal: name a file, or redirect the output"
         );
-        NamedTempFile::new()
+        Draft::unique(&std::env::temp_dir().join("backup"), Mode::PRIVATE)
     } else {
-        let folder = path.parent().filter(|folder| !folder.as_os_str().is_empty());
-        NamedTempFile::new_in(folder.unwrap_or(Path::new(".")))
+        Draft::unique(path, Mode::PRIVATE)
     };
     let mut draft = draft.with_context(cannot_write)?;
     draft
@@ -62,15 +62,17 @@ async fn save(args: &BackupArgs, ctx: &Context) -> anyhow::Result<()> {
             .with_context(cannot_write)?;
     }
     bar.finish_and_clear();
-    draft.as_file().sync_all().with_context(cannot_write)?;
+    draft.file().sync_all().with_context(cannot_write)?;
     let content = file::verify(draft.path()).await?;
     if is_piped {
         // Not an `io::Error`: a reader that has gone has no backup, which must not pass for success.
         let mut stdout = io::stdout().lock();
-        let written = io::copy(&mut draft.reopen()?, &mut stdout).and_then(|_| stdout.flush());
+        let written = io::copy(&mut File::open(draft.path())?, &mut stdout).and_then(|_| stdout.flush());
         return written.map_err(|error| anyhow!("cannot write the backup to standard output: {error}"));
     }
-    draft.persist(path).with_context(cannot_write)?;
+    draft
+        .commit(path, Durability::Cached)
+        .with_context(cannot_write)?;
     output::write(&format!(
         "claim {} saved to {} and verified: {} files, {} in {}\n",
         id.name,
