@@ -3,13 +3,13 @@
 use skep_proto::{WatchEvent, WatchRequest, watch_event::Type};
 use tonic::{Code, Status};
 
-use crate::{context::Context, reads::Listing, retry::Backoff};
+use crate::{context::Context, reads::Listing, retry::Retries};
 
 /// A watch that reconnects when necessary.
 pub(crate) struct Changes {
     request: WatchRequest,
     stream: Option<tonic::Streaming<WatchEvent>>,
-    backoff: Backoff,
+    retries: Retries,
 }
 
 impl Changes {
@@ -24,7 +24,7 @@ impl Changes {
         Self {
             request,
             stream: None,
-            backoff: Backoff::default(),
+            retries: Retries::FRESH,
         }
     }
 
@@ -36,7 +36,7 @@ impl Changes {
         loop {
             match self.try_next(ctx).await {
                 Ok(Some(event)) => {
-                    self.backoff.reset();
+                    self.retries.reset();
                     self.request.resource_version.clone_from(&event.resource_version);
                     if event.r#type() != Type::Bookmark {
                         return Ok(event);
@@ -70,7 +70,7 @@ impl Changes {
             Code::Unavailable | Code::Unknown | Code::Cancelled => {}
             _ => return Err(status.into()),
         }
-        if self.backoff.wait().await {
+        if self.retries.wait().await {
             Ok(())
         } else {
             Err(status.into())

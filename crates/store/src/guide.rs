@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use skep_sys::Backoff;
 use tokio::{
     sync::watch,
     time::{Instant, timeout},
@@ -9,15 +10,14 @@ use tokio::{
 
 use crate::{Member, leadership::View};
 
-const PAUSE_LEAST: Duration = Duration::from_millis(10);
-const PAUSE_MOST: Duration = Duration::from_millis(200);
+const BACKOFF: Backoff = Backoff::new(Duration::from_millis(10), Duration::from_millis(200));
 
 /// A search for the leader.
 pub(crate) struct Guide {
     me: u64,
     view: watch::Receiver<View>,
     deadline: Instant,
-    pause: Duration,
+    backoff: Backoff,
     /// The leader according to another server.
     hint: Option<u64>,
     /// The next server to ask if the leader is unknown.
@@ -37,7 +37,7 @@ impl Guide {
             me,
             view,
             deadline: Instant::now() + limit,
-            pause: PAUSE_LEAST,
+            backoff: BACKOFF,
             hint: None,
             next: 0,
         }
@@ -82,8 +82,7 @@ impl Guide {
             return false;
         }
         // A hint justifies an immediate retry, but two servers may point at each other.
-        let pause = self.pause.min(left);
-        self.pause = (self.pause * 2).min(PAUSE_MOST);
+        let pause = self.backoff.next_delay().min(left);
         !matches!(timeout(pause, self.view.changed()).await, Ok(Err(_)))
     }
 }

@@ -10,7 +10,7 @@ use std::{
 use futures::{StreamExt, TryStreamExt};
 use skep_proto::{BlobFetchEnd, BlobRoute, LocateBlobRequest};
 use skep_registry::{BlobState, Descriptor, Digest, Error, Reference, Result, Source};
-use skep_sys::Locked;
+use skep_sys::{Backoff, Locked};
 use tokio::{sync::OwnedMutexGuard, time::sleep};
 
 use super::{Node, disk};
@@ -18,7 +18,7 @@ use crate::{Cluster, hub::RENEW_INTERVAL, pace::Pace};
 
 /// Attempts in a row without a further byte, after which a fetch fails.
 const STALLED_ATTEMPTS_MAX: u32 = 6;
-const RETRY_DELAY: Duration = Duration::from_millis(100);
+const BACKOFF: Backoff = Backoff::new(Duration::from_millis(100), Duration::MAX);
 
 /// One lock for each blob that is being written.
 #[derive(Default)]
@@ -93,15 +93,19 @@ impl Node {
 
 impl Fetch<'_> {
     async fn run(&mut self) -> Result<()> {
-        let (mut furthest, mut stalled) = (self.offset(), 0);
+        let (mut furthest, mut stalled, mut backoff) = (self.offset(), 0, BACKOFF);
         loop {
             let (began_at, failed_peers) = (self.offset(), self.avoid.len());
             let Err(error) = self.attempt().await else {
                 return Ok(());
             };
             tracing::debug!(%error, blob = %self.blob.digest, "a transfer failed");
-            stalled = if self.offset() > furthest { 0 } else { stalled + 1 };
-            furthest = furthest.max(self.offset());
+            if self.offset() > furthest {
+                (furthest, stalled, backoff) = (self.offset(), 0, BACKOFF);
+            } else {
+                stalled += 1;
+                backoff.next_delay();
+            }
             // After a resumption, the damage may be in the older part, which the store has now dropped.
             let is_transient = matches!(
                 (&error, began_at),
@@ -110,7 +114,7 @@ impl Fetch<'_> {
             if stalled == STALLED_ATTEMPTS_MAX || !(is_transient || self.avoid.len() != failed_peers) {
                 return Err(error);
             }
-            sleep(RETRY_DELAY * (1 << stalled)).await;
+            sleep(backoff.peek()).await;
         }
     }
 

@@ -11,6 +11,7 @@ use std::{
 };
 
 use futures::{StreamExt, TryStreamExt, stream};
+use skep_sys::Backoff;
 
 pub use self::plan::Plan;
 use crate::{BlobState, Descriptor, Error, Platform, Reference, Result, Sink, Source};
@@ -19,7 +20,7 @@ const PARALLEL_BLOBS: usize = 3;
 
 /// Attempts in a row that leave no further byte in the sink, after which a blob fails.
 const STALLED_ATTEMPTS_MAX: u32 = 5;
-const RETRY_DELAY: Duration = Duration::from_millis(200);
+const BACKOFF: Backoff = Backoff::new(Duration::from_millis(200), Duration::MAX);
 
 /// The parts of an image to copy.
 #[derive(Clone, Debug, Default)]
@@ -130,15 +131,19 @@ struct Transfer<'a> {
 impl Transfer<'_> {
     async fn blob(&self, blob: &Descriptor) -> Result<()> {
         let reached = Arc::default();
-        let (mut furthest, mut stalled) = (0, 0);
+        let (mut furthest, mut stalled, mut backoff) = (0, 0, BACKOFF);
         loop {
             let mut offset = 0;
             let Err(error) = self.attempt(blob, &mut offset, &reached).await else {
                 self.progress.advance(&reached, blob.size);
                 return Ok(());
             };
-            stalled = if offset > furthest { 0 } else { stalled + 1 };
-            furthest = furthest.max(offset);
+            if offset > furthest {
+                (furthest, stalled, backoff) = (offset, 0, BACKOFF);
+            } else {
+                stalled += 1;
+                backoff.next_delay();
+            }
             // After a resumption, the damage may be in the older part, which the sink has now dropped.
             let is_transient = matches!(
                 (&error, offset),
@@ -147,7 +152,7 @@ impl Transfer<'_> {
             if !is_transient || stalled == STALLED_ATTEMPTS_MAX {
                 return Err(error);
             }
-            tokio::time::sleep(RETRY_DELAY * (1 << stalled)).await;
+            tokio::time::sleep(backoff.peek()).await;
         }
     }
 
