@@ -1,18 +1,20 @@
 //! CIDR blocks, in lists of allowed clients and trusted proxies.
 
-use std::{net::IpAddr, str::FromStr};
+use std::{
+    net::{IpAddr, Ipv6Addr},
+    str::FromStr,
+};
+
+use ipnet::Ipv6Net;
 
 /// A CIDR block; IPv4 addresses are stored as IPv4-mapped IPv6 addresses.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Block {
-    first: u128,
-    last: u128,
-}
+pub(crate) struct Block(Ipv6Net);
 
 impl Block {
     /// True if the address is in the block.
     pub(crate) fn contains(self, address: IpAddr) -> bool {
-        (self.first..=self.last).contains(&number(address))
+        self.0.contains(&mapped(address))
     }
 
     /// Reads a list such as `10.0.0.0/8, 192.168.1.7`.
@@ -37,22 +39,17 @@ impl FromStr for Block {
             .split_once('/')
             .map_or((text, None), |(address, prefix)| (address, Some(prefix)));
         let address: IpAddr = address.parse().map_err(|_| wrong())?;
-        let bits: u32 = if address.is_ipv4() { 32 } else { 128 };
+        let bits: u8 = if address.is_ipv4() { 32 } else { 128 };
         let prefix = prefix.map_or(Ok(bits), str::parse).map_err(|_| wrong())?;
-        let free = bits.checked_sub(prefix).ok_or_else(wrong)?;
-        let others = 1_u128.checked_shl(free).map_or(u128::MAX, |size| size - 1);
-        let first = number(address) & !others;
-        Ok(Self {
-            first,
-            last: first | others,
-        })
+        let block = Ipv6Net::new(mapped(address), prefix.saturating_add(128 - bits));
+        Ok(Self(block.map_err(|_| wrong())?.trunc()))
     }
 }
 
-fn number(address: IpAddr) -> u128 {
+fn mapped(address: IpAddr) -> Ipv6Addr {
     match address {
-        IpAddr::V4(address) => address.to_ipv6_mapped().to_bits(),
-        IpAddr::V6(address) => address.to_bits(),
+        IpAddr::V4(address) => address.to_ipv6_mapped(),
+        IpAddr::V6(address) => address,
     }
 }
 

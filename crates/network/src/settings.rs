@@ -6,6 +6,8 @@ use std::{
     str::FromStr,
 };
 
+use ipnet::IpNet;
+
 /// Cluster-wide network settings, equal on all nodes.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Settings {
@@ -77,18 +79,7 @@ impl fmt::Display for Block {
 
 /// The network address for a prefix length; `None` if the prefix is longer than the address.
 fn first(address: IpAddr, prefix: u8) -> Option<IpAddr> {
-    match address {
-        IpAddr::V4(address) => {
-            let rest = 32_u32.checked_sub(prefix.into())?;
-            let mask = u32::MAX.checked_shl(rest).unwrap_or(0);
-            Some(IpAddr::V4((address.to_bits() & mask).into()))
-        }
-        IpAddr::V6(address) => {
-            let rest = 128_u32.checked_sub(prefix.into())?;
-            let mask = u128::MAX.checked_shl(rest).unwrap_or(0);
-            Some(IpAddr::V6((address.to_bits() & mask).into()))
-        }
-    }
+    Some(IpNet::new(address, prefix).ok()?.network())
 }
 
 #[cfg(test)]
