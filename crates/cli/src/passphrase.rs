@@ -71,7 +71,7 @@ fn line() -> anyhow::Result<String> {
 fn typed(prompt: &str) -> anyhow::Result<String> {
     eprint!("{prompt}");
     io::stderr().flush()?;
-    let silence = Silence::begin()?;
+    let silence = EchoGuard::begin()?;
     let typed = line();
     drop(silence);
     eprintln!();
@@ -79,9 +79,9 @@ fn typed(prompt: &str) -> anyhow::Result<String> {
 }
 
 /// Disables the terminal's echo until dropped.
-struct Silence(Termios);
+struct EchoGuard(Termios);
 
-impl Silence {
+impl EchoGuard {
     fn begin() -> anyhow::Result<Self> {
         let before = termios::tcgetattr(io::stdin())?;
         let mut silent = before.clone();
@@ -91,7 +91,7 @@ impl Silence {
     }
 }
 
-impl Drop for Silence {
+impl Drop for EchoGuard {
     fn drop(&mut self) {
         // A terminal that has gone away needs no restoring.
         let _ = termios::tcsetattr(io::stdin(), SetArg::TCSADRAIN, &self.0);

@@ -25,7 +25,7 @@ use crate::{
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Timeout for connecting to one of several servers.
-const ONE_WITHIN: Duration = Duration::from_secs(3);
+const DIAL_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Flow-control window: forwarded connections that nobody reads must not hold up the others.
 const CONNECTION_WINDOW_BYTES: u32 = 1 << 30;
@@ -157,7 +157,7 @@ impl Target {
                     let any = any.clone();
                     async move { any.dial().await.map(TokioIo::new) }
                 };
-                let within = ONE_WITHIN * u32::try_from(addresses.len()).unwrap_or(1) + ONE_WITHIN;
+                let within = DIAL_TIMEOUT * u32::try_from(addresses.len()).unwrap_or(1) + DIAL_TIMEOUT;
                 let endpoint = endpoint.connect_timeout(within.max(CONNECT_TIMEOUT));
                 endpoint.connect_with_connector(tower::service_fn(dial)).await
             }
@@ -205,7 +205,7 @@ impl Any {
         let mut failures = Vec::new();
         for index in (first..first + count).map(|index| index % count.max(1)) {
             let address = &self.addresses[index];
-            match tokio::time::timeout(ONE_WITHIN, connector.connect(address)).await {
+            match tokio::time::timeout(DIAL_TIMEOUT, connector.connect(address)).await {
                 Ok(Ok(stream)) => {
                     self.last_good.store(index, Relaxed);
                     return Ok(stream);

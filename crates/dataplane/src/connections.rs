@@ -11,7 +11,7 @@ use skep_sys::Locked;
 
 use crate::{
     Error, Stale,
-    error::Doing,
+    error::OperationContext,
     links::gone_is_fine,
     netlink::{DUMP, Messages, Refusal, Socket, filter_header, filter_kind, find},
 };

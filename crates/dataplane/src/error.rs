@@ -33,11 +33,11 @@ pub enum Error {
 }
 
 /// Adds the attempted operation to an error.
-pub(crate) trait Doing<T> {
+pub(crate) trait OperationContext<T> {
     fn doing(self, what: impl Display) -> Result<T, Error>;
 }
 
-impl<T, E: Into<io::Error>> Doing<T> for Result<T, E> {
+impl<T, E: Into<io::Error>> OperationContext<T> for Result<T, E> {
     fn doing(self, what: impl Display) -> Result<T, Error> {
         self.map_err(|error| Error::Kernel {
             doing: what.to_string(),

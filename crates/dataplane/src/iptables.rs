@@ -7,7 +7,7 @@ use std::{fs, io, process::Command};
 use nix::sys::socket::SockProtocol;
 use skep_network::settings::Block;
 
-use crate::{Error, error::Doing, filter::has_chain, netlink::Socket};
+use crate::{Error, error::OperationContext, filter::has_chain, netlink::Socket};
 
 pub(crate) const TABLE: &str = "filter";
 pub(crate) const DOCKER_USER: &str = "DOCKER-USER";

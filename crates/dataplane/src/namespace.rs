@@ -13,7 +13,7 @@ use std::{
 use nix::sched::{CloneFlags, setns};
 use skep_network::rules::Change;
 
-use crate::{Error, error::Doing, filter::Filter};
+use crate::{Error, error::OperationContext, filter::Filter};
 
 /// The nftables table in a pod's namespace.
 const TABLE: &str = "skep";

@@ -4,7 +4,7 @@ use sha2::{Digest, Sha256};
 
 use crate::{
     Error, NodeNetwork, connections,
-    error::Doing,
+    error::OperationContext,
     links::{self, Kind, LOOPBACK, Route, Uplink, set_address, set_route},
     netlink::Messages,
     settings,

@@ -2,7 +2,7 @@
 
 use std::{fs, io, num::NonZero, path::Path, thread};
 
-use crate::{Error, error::Doing};
+use crate::{Error, error::OperationContext};
 
 const HOUR_SECONDS: usize = 3600;
 

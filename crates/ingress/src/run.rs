@@ -24,7 +24,7 @@ use crate::{
     proxy::Proxy,
     report::{LogFile, Report, Reporter},
     routes::Router,
-    server::{Door, Doors, Leaving, Notice, Successor, Threads, take_over},
+    server::{Listener, Listeners, Notice, Shutdown, Successor, Threads, take_over},
 };
 
 /// The interval at which counters are written, and occupied addresses are retried.
@@ -95,8 +95,8 @@ pub async fn run(
         () = &mut end => None,
     };
     let Some(news) = first else { return Ok(()) };
-    let leaving = Leaving::default();
-    let house = House::open(options, router, reporter, &leaving).await?;
+    let leaving = Shutdown::default();
+    let house = RunningProxy::open(options, router, reporter, &leaving).await?;
     house.tell(news);
     let is_replaced = house.serve(facts, &mut end).await?;
     house.close();
@@ -115,22 +115,22 @@ pub async fn run(
 }
 
 /// A running proxy.
-struct House {
+struct RunningProxy {
     options: Options,
     proxy: Arc<Proxy>,
     threads: Threads,
-    doors: Arc<Mutex<Doors>>,
+    doors: Arc<Mutex<Listeners>>,
     /// Occupied addresses that were reported.
     unavailable: Mutex<HashSet<SocketAddr>>,
 }
 
-impl House {
+impl RunningProxy {
     /// Takes over the sockets of a predecessor, or opens new ones.
     async fn open(
         options: Options,
         router: Arc<Router>,
         reporter: Reporter,
-        leaving: &Leaving,
+        leaving: &Shutdown,
     ) -> Result<Self, Error> {
         let access_log = options.access_log.clone();
         let access_log = access_log.map(|path| Reporter::start(LogFile::new(path)));
@@ -145,9 +145,9 @@ impl House {
         let taken = match &options.socket {
             Some(path) => take_over(path).await.unwrap_or_else(|error| {
                 tracing::warn!("the proxy before this one does not let go of its sockets: {error}");
-                Doors::default()
+                Listeners::default()
             }),
-            None => Doors::default(),
+            None => Listeners::default(),
         };
         let house = Self {
             options,
@@ -210,7 +210,7 @@ impl House {
 
     /// Closes the listening sockets once the queued connections are accepted. A successor has its own copies.
     fn close(&self) {
-        *self.doors.locked() = Doors::default();
+        *self.doors.locked() = Listeners::default();
     }
 
     /// Opens missing sockets, and reports those that cannot be opened.
@@ -221,7 +221,7 @@ impl House {
             (doors.https, self.options.https, true),
         ];
         for (_, address, is_https) in wanted.into_iter().filter(|(door, _, _)| door.is_none()) {
-            match Door::open(address, is_https) {
+            match Listener::open(address, is_https) {
                 Ok(door) => self.add(door).await,
                 Err(error) => self.tell_unavailable(address, &error),
             }
@@ -243,7 +243,7 @@ impl House {
         }
     }
 
-    async fn add(&self, door: Door) {
+    async fn add(&self, door: Listener) {
         if door.is_https {
             self.proxy.https_port.store(door.address.port(), Relaxed);
         }
@@ -253,14 +253,14 @@ impl House {
             doors.add(door);
             doors.clone()
         };
-        let address = |door: Option<Door>| door.map(|door| door.address);
+        let address = |door: Option<Listener>| door.map(|door| door.address);
         self.proxy.reporter.tell(&Report::Listening {
             http: address(doors.http),
             https: address(doors.https),
         });
     }
 
-    fn doors(&self) -> Doors {
+    fn doors(&self) -> Listeners {
         self.doors.locked().clone()
     }
 

@@ -10,7 +10,7 @@ use crate::{Cluster, ProviderError, config::Provider, grpc, hook, wake};
 const ATTEMPTS: usize = 16;
 
 /// A deletion that has failed, or had no effect, is repeated after this time.
-const DELETE_AGAIN: Duration = Duration::from_secs(60);
+const DELETE_RETRY_DELAY: Duration = Duration::from_secs(60);
 
 /// Carries out the orders of one pool. Nothing in it has to outlive a leader's term.
 pub struct Provisioner<'a> {
@@ -147,7 +147,7 @@ impl<'a> Provisioner<'a> {
                 self.deletions.remove(&machine.name);
                 return Ok(());
             }
-            Some((at, answer)) if self.cluster.now().since(*at) < DELETE_AGAIN => match answer {
+            Some((at, answer)) if self.cluster.now().since(*at) < DELETE_RETRY_DELAY => match answer {
                 Err(error) => error.to_string(),
                 Ok(()) if is_listed => "the provider still lists it".to_owned(),
                 Ok(()) => "waiting for its node to fall silent".to_owned(),

@@ -21,7 +21,7 @@ pub(crate) struct Core {
 }
 
 /// Answers the queries of one client.
-pub(crate) struct Desk {
+pub(crate) struct Responder {
     pub(crate) core: Arc<Core>,
     pub(crate) client: Client,
     /// Limits concurrently forwarded queries.
@@ -69,7 +69,7 @@ impl Core {
     }
 }
 
-impl Desk {
+impl Responder {
     /// Answers a query if that needs no waiting; `out` is overwritten.
     pub(crate) fn answer(&self, message: &[u8], transport: Transport, out: &mut Vec<u8>) -> Step {
         let query = match Query::parse(message) {

@@ -14,7 +14,7 @@ use tokio_util::task::AbortOnDropHandle;
 
 use crate::{
     Client, Cluster, DomainServers, Place,
-    answering::{Core, Desk},
+    answering::{Core, Responder},
     place::Sockets,
     tcp, udp,
     upstream::{Forwarder, MachineServers},
@@ -98,7 +98,7 @@ impl Resolver {
         let sockets = Sockets::open(place, self.address).map_err(failed)?;
         let udp = UdpSocket::from_std(sockets.udp).map_err(failed)?;
         let tcp = TcpListener::from_std(sockets.tcp).map_err(failed)?;
-        let desk = Arc::new(Desk {
+        let desk = Arc::new(Responder {
             core: self.core.clone(),
             client,
             slots: Arc::new(Semaphore::new(FORWARDED_MAX)),

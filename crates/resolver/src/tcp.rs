@@ -9,7 +9,7 @@ use tokio::{
     time::{sleep, timeout},
 };
 
-use crate::answering::{Desk, Step, Transport};
+use crate::answering::{Responder, Step, Transport};
 
 /// Connections of one client.
 const CONNECTIONS_MAX: usize = 16;
@@ -21,7 +21,7 @@ const IDLE: Duration = Duration::from_secs(10);
 const AFTER_FAILURE: Duration = Duration::from_millis(100);
 
 /// Answers for ever.
-pub(crate) async fn serve(desk: Arc<Desk>, listener: TcpListener) {
+pub(crate) async fn serve(desk: Arc<Responder>, listener: TcpListener) {
     let mut connections = JoinSet::new();
     loop {
         while connections.try_join_next().is_some() {}
@@ -37,7 +37,7 @@ pub(crate) async fn serve(desk: Arc<Desk>, listener: TcpListener) {
     }
 }
 
-async fn converse(desk: Arc<Desk>, mut stream: TcpStream) {
+async fn converse(desk: Arc<Responder>, mut stream: TcpStream) {
     let mut answer = Vec::new();
     while let Ok(Ok(question)) = timeout(IDLE, read(&mut stream)).await {
         match desk.answer(&question, Transport::Tcp, &mut answer) {

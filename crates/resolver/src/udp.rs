@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use tokio::net::UdpSocket;
 
-use crate::answering::{Desk, Step, Transport};
+use crate::answering::{Responder, Step, Transport};
 
 /// The maximum length of a query. Longer ones are truncated, and refused as malformed.
 const QUESTION_MAX: usize = 1232;
@@ -20,7 +20,7 @@ enum Waiting {
 }
 
 /// Answers for ever.
-pub(crate) async fn serve(desk: Arc<Desk>, socket: UdpSocket) {
+pub(crate) async fn serve(desk: Arc<Responder>, socket: UdpSocket) {
     let socket = Arc::new(socket);
     while socket.readable().await.is_ok() {
         if answer_waiting(&desk, &socket) == Waiting::Perhaps {
@@ -30,7 +30,7 @@ pub(crate) async fn serve(desk: Arc<Desk>, socket: UdpSocket) {
 }
 
 /// Allocates buffers only while there are queries, so that idle clients need little memory.
-fn answer_waiting(desk: &Arc<Desk>, socket: &Arc<UdpSocket>) -> Waiting {
+fn answer_waiting(desk: &Arc<Responder>, socket: &Arc<UdpSocket>) -> Waiting {
     let mut question = [0; QUESTION_MAX];
     let mut answer = Vec::with_capacity(512);
     for _ in 0..BATCH {

@@ -17,7 +17,7 @@ use crate::{
     Member, OpenError, ReadError, Store, StoreConfig, Vault,
     folder::{Folder, Identity, Origin, io_at},
     log::{Log, open_log, unreadable},
-    raft::{LogEntry, LogId, Members, Membership, SnapshotMeta, Unfit, log_id},
+    raft::{ApplyError, LogEntry, LogId, Members, Membership, SnapshotMeta, log_id},
     reseal::reseal,
     snapshot::{self, Head},
     vault::Seal,
@@ -190,7 +190,7 @@ pub fn recover(config: &StoreConfig) -> Result<Summary, OpenError> {
     check_gap(dir, &log, &head)?;
     for entry in entries {
         replay(entry, &mut head, &mut state).map_err(|error| match error {
-            Unfit::TooNew(why) => OpenError::Foreign {
+            ApplyError::TooNew(why) => OpenError::Foreign {
                 path: dir.to_owned(),
                 why: why.to_string(),
             },
@@ -235,14 +235,14 @@ fn begin_with(
         },
     };
     let path = folder.snapshot_dir().join(snapshot::file_name(Some(end)));
-    snapshot::write(&path, &head, state, seal, &snapshot::Care::new(0)).map_err(io_at(&path))?;
+    snapshot::write(&path, &head, state, seal, &snapshot::WriteLimits::new(0)).map_err(io_at(&path))?;
     let term = end.committed_leader_id().term;
     log.vote_at_least(term, member.id)
         .map_err(io_at(&folder.log_dir()))?;
     Ok(path)
 }
 
-fn replay(entry: LogEntry, head: &mut Head, state: &mut State) -> Result<(), Unfit> {
+fn replay(entry: LogEntry, head: &mut Head, state: &mut State) -> Result<(), ApplyError> {
     let id = entry.log_id;
     head.meta.last_log_id = Some(id);
     match entry.payload {

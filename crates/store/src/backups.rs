@@ -145,7 +145,7 @@ impl Inner {
                 last_membership: metrics.committed_membership_config.as_ref().clone(),
             },
             cluster_id: self
-                .home
+                .identity
                 .origin()
                 .map_or_else(String::new, |origin| origin.cluster_id.clone()),
             numbers: self.shared.numbers(),

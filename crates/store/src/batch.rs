@@ -47,7 +47,7 @@ pub(crate) struct Proposal {
 }
 
 /// An entry queued for forwarding to a leader.
-pub(crate) struct Parcel {
+pub(crate) struct QueuedEntry {
     pub(crate) to: Member,
     /// The entry as JSON.
     pub(crate) json: Bytes,
@@ -56,15 +56,15 @@ pub(crate) struct Parcel {
 
 /// The queues of proposals: one for the own log and one for each server to forward to, so that an unreachable server delays
 /// nobody else.
-pub(crate) struct Lines {
+pub(crate) struct ProposalQueues {
     own: mpsc::Sender<Proposal>,
-    others: Mutex<BTreeMap<u64, mpsc::Sender<Parcel>>>,
+    others: Mutex<BTreeMap<u64, mpsc::Sender<QueuedEntry>>>,
 }
 
 /// The queue for this server's own log.
 pub(crate) type OwnLine = mpsc::Receiver<Proposal>;
 
-impl Lines {
+impl ProposalQueues {
     pub(crate) fn new() -> (Self, OwnLine) {
         let (own, line) = mpsc::channel(WAITING_MAX);
         let others = Mutex::default();
@@ -83,7 +83,7 @@ pub(crate) async fn write_own(inner: Weak<Inner>, line: OwnLine) {
 
 impl Inner {
     /// The queue for another server.
-    pub(crate) fn line_to(self: &Arc<Self>, id: u64) -> mpsc::Sender<Parcel> {
+    pub(crate) fn line_to(self: &Arc<Self>, id: u64) -> mpsc::Sender<QueuedEntry> {
         let mut others = self.lines.others.locked();
         let line = others.entry(id).or_insert_with(|| {
             let (sender, line) = mpsc::channel(WAITING_MAX);
@@ -112,7 +112,7 @@ impl Waits for Proposal {
     }
 }
 
-impl Waits for Parcel {
+impl Waits for QueuedEntry {
     fn bytes(&self) -> usize {
         self.json.len()
     }
@@ -177,7 +177,7 @@ async fn write(inner: Weak<Inner>, batch: Vec<Proposal>) {
 }
 
 /// Forwards a batch to another server.
-async fn forward(inner: Weak<Inner>, batch: Vec<Parcel>) {
+async fn forward(inner: Weak<Inner>, batch: Vec<QueuedEntry>) {
     let Some(inner) = inner.upgrade() else { return };
     let to = batch[0].to.clone();
     let json = list(batch.iter().map(|parcel| &parcel.json));

@@ -41,7 +41,7 @@ pub(crate) async fn aside<T: Send + 'static>(work: impl FnOnce() -> T + Send + '
     thread::Builder::new()
         .name("skep-aside".to_owned())
         .spawn(move || {
-            give_way();
+            lower_priority();
             // The receiver is gone if the store has stopped.
             done.send(work()).ok();
         })?;
@@ -51,7 +51,7 @@ pub(crate) async fn aside<T: Send + 'static>(work: impl FnOnce() -> T + Send + '
 }
 
 /// On Linux, the niceness applies to the calling thread only.
-fn give_way() {
+fn lower_priority() {
     if let Err(error) = rustix::process::setpriority_process(None, NICE) {
         tracing::debug!(%error, "work aside goes on like any other");
     }

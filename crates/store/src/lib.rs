@@ -3,17 +3,19 @@
 //! [`Store`] is the entry point. The consensus library is an implementation detail: none of its types are public.
 
 mod archive;
-mod awaited;
 mod backups;
 mod batch;
 mod blocking;
+mod compaction;
 mod config;
+mod disk_pressure;
+mod duplicates;
 mod error;
+mod find_leader;
 mod folder;
 #[doc(hidden)]
 pub mod fuzzing;
-mod guide;
-mod home;
+mod identity;
 mod leadership;
 mod log;
 mod machine;
@@ -21,21 +23,19 @@ mod member;
 mod membership;
 mod numbers;
 mod peers;
+mod pending;
 mod propose;
 mod raft;
 mod reads;
 mod rekey;
-mod relief;
 mod reseal;
-mod sending;
+mod sequence;
 mod snapshot;
 mod space;
 mod store;
 mod transport;
-mod upkeep;
 mod vault;
 mod watch;
-mod whereabouts;
 
 pub use archive::{ExportError, Successor, Summary, inspect, label_of, load, recover, restore};
 pub use config::{BackupConfig, DiskDelay, Start, StoreConfig};

@@ -17,10 +17,10 @@ use skep_sys::{Locked, RwLocked};
 use tokio::sync::watch;
 
 use crate::{
-    awaited::Awaited,
     blocking::{aside, blocking},
-    home::Home,
+    identity::StoreIdentity,
     numbers::{Numbers, Roll},
+    pending::PendingProposals,
     raft::{Command, LogId, Membership, SnapshotMeta, Types},
     snapshot::{Head, SnapshotFile, Snapshots},
 };
@@ -31,7 +31,7 @@ pub(crate) struct Shared {
     state: RwLock<Arc<State>>,
     revision: watch::Sender<u64>,
     roll: Mutex<Roll>,
-    awaited: Arc<Awaited>,
+    awaited: Arc<PendingProposals>,
 }
 
 impl Shared {
@@ -42,7 +42,7 @@ impl Shared {
             state: RwLock::new(Arc::new(state)),
             revision,
             roll: Mutex::new(Roll::new(numbers)),
-            awaited: Arc::new(Awaited::new(sender)),
+            awaited: Arc::new(PendingProposals::new(sender)),
         }
     }
 
@@ -70,7 +70,7 @@ impl Shared {
     }
 
     /// The forwarded proposals that await their outcomes.
-    pub(crate) fn awaited(&self) -> &Arc<Awaited> {
+    pub(crate) fn awaited(&self) -> &Arc<PendingProposals> {
         &self.awaited
     }
 
@@ -97,7 +97,7 @@ fn ids_of(membership: &Membership) -> impl Iterator<Item = u64> {
 
 /// Applies entries in order; the only writer of [`Shared`].
 pub(crate) struct Machine {
-    home: Arc<Home>,
+    identity: Arc<StoreIdentity>,
     shared: Arc<Shared>,
     snapshots: Arc<Snapshots>,
     applied: Option<LogId>,
@@ -107,14 +107,14 @@ pub(crate) struct Machine {
 impl Machine {
     /// `meta` describes what `shared` contains already.
     pub(crate) fn new(
-        home: Arc<Home>,
+        identity: Arc<StoreIdentity>,
         shared: Arc<Shared>,
         snapshots: Arc<Snapshots>,
         meta: SnapshotMeta,
     ) -> Self {
         shared.with_roll(|roll| roll.call(ids_of(&meta.last_membership)));
         Self {
-            home,
+            identity,
             shared,
             snapshots,
             applied: meta.last_log_id,
@@ -178,7 +178,7 @@ impl RaftStateMachine<Types> for Machine {
     }
 
     async fn get_snapshot_builder(&mut self) -> Builder {
-        let origin = self.home.origin();
+        let origin = self.identity.origin();
         let head = Head {
             meta: SnapshotMeta {
                 last_log_id: self.applied,

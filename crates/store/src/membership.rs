@@ -18,7 +18,7 @@ use tokio::{
 
 use crate::{
     Member, MemberStatus, MembershipError, Role, Store,
-    guide::Target,
+    find_leader::Target,
     member::Place,
     peers::{AskError, Manage, Reply, Request},
     raft::Types,
@@ -44,7 +44,7 @@ const SILENCE_MAX: Duration = Duration::from_secs(3);
 const TRANSFER_LIMIT: Duration = Duration::from_secs(3);
 
 /// Polling interval for changes without a notification.
-const LOOK_AGAIN: Duration = Duration::from_millis(20);
+const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 type Members = Result<Vec<MemberStatus>, MembershipError>;
 type Changes = ChangeMembers<u64, Place>;
@@ -114,7 +114,10 @@ impl Store {
     /// The lineage of the cluster. It changes when the cluster is recovered without some of its servers, which excludes
     /// them. Empty until this server has heard from its cluster.
     pub fn lineage(&self) -> &str {
-        self.inner().home.origin().map_or("", |origin| &origin.lineage)
+        self.inner()
+            .identity
+            .origin()
+            .map_or("", |origin| &origin.lineage)
     }
 
     /// Adds a server as a learner, which need not be running yet. Idempotent.
@@ -163,14 +166,14 @@ impl Store {
 impl Inner {
     /// Runs a change on the leader, wherever that is.
     pub(crate) async fn manage(&self, manage: Manage, limit: Duration) -> Members {
-        let mut guide = self.guide(limit);
+        let mut search = self.find_leader(limit);
         let mut lost = false;
         let request = Request::Manage(manage.clone());
         loop {
-            let attempt = match guide.target() {
+            let attempt = match search.target() {
                 Target::Here => self.manage_here(manage.clone()).await,
                 Target::There(member) => {
-                    let limit = guide.left().min(ATTEMPT_LIMIT);
+                    let limit = search.left().min(ATTEMPT_LIMIT);
                     match self.peers.ask(&member, &request, limit).await {
                         Ok(Reply::Manage(answer)) => answer,
                         Ok(_) | Err(AskError::Lost(_) | AskError::TimedOut) => {
@@ -195,7 +198,7 @@ impl Inner {
                     "the old leader was lost on the way".to_owned(),
                 ));
             }
-            if !guide.again().await {
+            if !search.again().await {
                 return attempt;
             }
         }
@@ -341,7 +344,7 @@ impl Inner {
             if !self.view.borrow().leads {
                 return Err(MembershipError::NoLeader);
             }
-            sleep(LOOK_AGAIN).await;
+            sleep(POLL_INTERVAL).await;
         }
     }
 
@@ -386,7 +389,7 @@ impl Inner {
             if logged >= Some(index) && self.view.borrow().members == members {
                 return;
             }
-            sleep(LOOK_AGAIN).await;
+            sleep(POLL_INTERVAL).await;
         }
     }
 

@@ -11,10 +11,10 @@ use tokio::{sync::oneshot, time::timeout};
 
 use crate::{
     Member, ProposeError, Store,
-    batch::{Parcel, Proposal, Written},
-    guide::{Guide, Target},
+    batch::{Proposal, QueuedEntry, Written},
+    find_leader::{LeaderSearch, Target},
     raft::{Command, Types},
-    sending::Ticket,
+    sequence::Ticket,
     space,
     store::Inner,
 };
@@ -63,48 +63,48 @@ impl Store {
 
 impl Inner {
     async fn propose_anywhere(self: &Arc<Self>, mut entry: Entry) -> Result<Vec<Outcome>, ProposeError> {
-        let mut guide = self.guide(LIMIT);
+        let mut search = self.find_leader(LIMIT);
         let mut ticket = None;
         if !self.view.borrow().leads {
-            ticket = Some(self.number(&mut entry, &guide).await?);
+            ticket = Some(self.number(&mut entry, &search).await?);
         }
         let named = !entry.request_id.is_empty();
         let mut json = written(&entry);
         let mut entry = Some(entry);
         let mut uncertain = false;
         loop {
-            let target = guide.target();
+            let target = search.target();
             if ticket.is_none() && matches!(target, Target::There(_)) {
                 let mut unnumbered = entry.take().unwrap_or_else(|| read_back(&json));
-                let taken = self.number(&mut unnumbered, &guide).await;
+                let taken = self.number(&mut unnumbered, &search).await;
                 ticket =
                     Some(taken.map_err(|error| if uncertain { ProposeError::Uncertain } else { error })?);
                 json = written(&unnumbered);
             }
             let attempt = match (target, &ticket) {
                 (Target::Here, _) => {
-                    let limit = guide.left().min(ATTEMPT_LIMIT);
+                    let limit = search.left().min(ATTEMPT_LIMIT);
                     let entry = entry.take().unwrap_or_else(|| read_back(&json));
                     let write = timeout(limit, self.write_here(vec![entry], json.clone()));
                     let written = write.await.unwrap_or(Err(ProposeError::Uncertain));
                     written.and_then(only)
                 }
                 (Target::There(member), Some(ticket)) => {
-                    self.forward(member, json.clone(), ticket, &guide).await
+                    self.forward(member, json.clone(), ticket, &search).await
                 }
                 (Target::There(_) | Target::Nobody, _) => Err(ProposeError::NotLeader { leader: None }),
             };
             match attempt {
-                Err(ProposeError::NotLeader { leader }) => guide.hint(leader),
+                Err(ProposeError::NotLeader { leader }) => search.hint(leader),
                 Err(ProposeError::Uncertain) if named || ticket.is_some() => uncertain = true,
                 other => return other,
             }
-            if !guide.again().await {
+            if !search.again().await {
                 return Err(match self.stopped_why() {
                     Some(stopped) => stopped,
                     None if uncertain => ProposeError::Uncertain,
                     None => ProposeError::NotLeader {
-                        leader: guide.leader(),
+                        leader: search.leader(),
                     },
                 });
             }
@@ -112,10 +112,10 @@ impl Inner {
     }
 
     /// Numbers an entry for forwarding: messages may be lost or duplicated.
-    async fn number(&self, entry: &mut Entry, guide: &Guide) -> Result<Ticket, ProposeError> {
-        let ticket = timeout(guide.left(), self.sending.ticket()).await;
+    async fn number(&self, entry: &mut Entry, search: &LeaderSearch) -> Result<Ticket, ProposeError> {
+        let ticket = timeout(search.left(), self.sending.ticket()).await;
         let ticket = ticket.map_err(|_| ProposeError::NotLeader {
-            leader: guide.leader(),
+            leader: search.leader(),
         })?;
         entry.sent = Some(ticket.sent());
         Ok(ticket)
@@ -128,13 +128,13 @@ impl Inner {
         to: Member,
         json: Bytes,
         ticket: &Ticket,
-        guide: &Guide,
+        search: &LeaderSearch,
     ) -> Result<Vec<Outcome>, ProposeError> {
         self.check_size(json.len())?;
         let mut wait = self.shared.awaited().wait_for(ticket.number());
         let (answer, taken) = oneshot::channel();
         let line = self.line_to(to.id);
-        let parcel = Parcel { to, json, answer };
+        let parcel = QueuedEntry { to, json, answer };
         let sent = async {
             line.send(parcel).await.map_err(|_| ProposeError::Stopped)?;
             let refused = async {
@@ -150,7 +150,7 @@ impl Inner {
                 why = refused => Err(why),
             }
         };
-        let limit = guide.left().min(ATTEMPT_LIMIT);
+        let limit = search.left().min(ATTEMPT_LIMIT);
         timeout(limit, sent).await.unwrap_or(Err(ProposeError::Uncertain))
     }
 

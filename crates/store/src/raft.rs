@@ -58,7 +58,7 @@ impl Command {
     }
 
     /// The entries; they are moved out by the first call and decoded by later ones.
-    pub(crate) fn take_entries(&self) -> Result<Vec<Entry>, Unfit> {
+    pub(crate) fn take_entries(&self) -> Result<Vec<Entry>, ApplyError> {
         let taken = self.entries.locked().take();
         let entries = match taken {
             Some(entries) => entries,
@@ -72,7 +72,7 @@ impl Command {
 
 /// Why this program cannot apply an entry of the log. It has to stop: its state would diverge from the cluster's.
 #[derive(Debug, thiserror::Error)]
-pub(crate) enum Unfit {
+pub(crate) enum ApplyError {
     #[error("an entry of the log cannot be read: {0}")]
     Unreadable(#[from] serde_json::Error),
     #[error(transparent)]

@@ -16,7 +16,7 @@ use tokio::{
 
 use crate::{
     ReadError, Store,
-    guide::Target,
+    find_leader::Target,
     peers::{Reply, Request},
     store::Inner,
 };
@@ -79,14 +79,14 @@ impl Store {
 impl Inner {
     /// Waits until this server's state includes every write acknowledged before.
     async fn confirm_anywhere(&self) -> Result<(), ReadError> {
-        let mut guide = self.guide(LIMIT);
+        let mut search = self.find_leader(LIMIT);
         loop {
-            let attempt = match guide.target() {
+            let attempt = match search.target() {
                 Target::Here => self.confirm_here().await,
                 Target::There(member) => {
-                    let limit = guide.left().min(ATTEMPT_LIMIT);
+                    let limit = search.left().min(ATTEMPT_LIMIT);
                     match self.peers.ask(&member, &Request::ReadIndex, limit).await {
-                        Ok(Reply::ReadIndex(Ok(index))) => self.reach(index, guide.left()).await,
+                        Ok(Reply::ReadIndex(Ok(index))) => self.reach(index, search.left()).await,
                         Ok(Reply::ReadIndex(Err(ReadError::NotLeader { leader }))) => {
                             Err(ReadError::NotLeader { leader })
                         }
@@ -100,9 +100,9 @@ impl Inner {
                 other => return other,
             };
             if let ReadError::NotLeader { leader } = error {
-                guide.hint(leader);
+                search.hint(leader);
             }
-            if !guide.again().await {
+            if !search.again().await {
                 return Err(error);
             }
         }

@@ -27,8 +27,8 @@ use crate::{
 /// Timeout for concurrent operations, such as receiving a snapshot.
 const WITHIN: Duration = Duration::from_secs(120);
 
-const LOOK_EVERY: Duration = Duration::from_millis(100);
-const ASK_AGAIN: Duration = Duration::from_secs(1);
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
+const REQUEST_INTERVAL: Duration = Duration::from_secs(1);
 
 impl Store {
     /// Encrypts everything in the folder with the vault's current key. The vault has to keep decrypting with earlier keys
@@ -60,10 +60,10 @@ impl Store {
                         "a file that was begun with it is still being written",
                     ));
                 }
-                sleep(LOOK_EVERY).await;
+                sleep(POLL_INTERVAL).await;
             }
-            let (home, label) = (inner.home.clone(), inner.snapshots.seal().label());
-            let named = aside(move || home.set_seal(label)).await;
+            let (identity, label) = (inner.identity.clone(), inner.snapshots.seal().label());
+            let named = aside(move || identity.set_seal(label)).await;
             Ok(named.map_err(io_at(&inner.config.dir))??)
         })
     }
@@ -78,12 +78,12 @@ async fn let_go(inner: &Inner, last: LogId) -> Result<(), ResealError> {
         if covered.is_some_and(|covered| covered.index >= last.index) {
             let trigger = inner.raft.trigger();
             trigger.purge_log(last.index).await.map_err(stopped)?;
-        } else if asked.is_none_or(|asked| asked.elapsed() >= ASK_AGAIN) {
+        } else if asked.is_none_or(|asked| asked.elapsed() >= REQUEST_INTERVAL) {
             // The consensus library silently ignores requests at the wrong moment.
             inner.raft.trigger().snapshot().await.map_err(stopped)?;
             asked = Some(Instant::now());
         }
-        sleep(LOOK_EVERY).await;
+        sleep(POLL_INTERVAL).await;
     }
     Ok(())
 }

@@ -23,22 +23,22 @@ use tokio::{
 use crate::{
     Member, MembershipError, OpenError, SnapshotError, SnapshotInfo, StoreConfig, Watch,
     backups::Backups,
-    batch::{self, Lines},
+    batch::{self, ProposalQueues},
     blocking::blocking,
+    compaction::Compactor,
+    disk_pressure,
+    find_leader::LeaderSearch,
     folder::Folder,
-    guide::Guide,
-    home::Home,
+    identity::StoreIdentity,
     leadership::{Leadership, View, describe, view_of},
     log::{Log, open_log, unreadable},
     machine::{Machine, Shared},
     peers::{Incoming, Manage, Network, Peers},
     raft::{Raft, SnapshotMeta, Types},
     reads::{self, Waiting},
-    relief,
     reseal::{finish_exchange, reseal},
-    sending::Sending,
+    sequence::Sequencer,
     snapshot::{Head, Snapshots},
-    upkeep::Upkeep,
     vault::Seal,
 };
 
@@ -49,7 +49,7 @@ const OPEN_PAUSE: Duration = Duration::from_millis(100);
 const START_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Interval for requesting a snapshot again if none has begun.
-const SNAPSHOT_AGAIN: Duration = Duration::from_millis(500);
+const SNAPSHOT_RETRY_DELAY: Duration = Duration::from_millis(500);
 
 /// Timeout for transferring the leadership at shutdown.
 const FAREWELL: Duration = Duration::from_secs(1);
@@ -71,7 +71,7 @@ pub struct Store {
 
 pub(crate) struct Inner {
     pub(crate) config: StoreConfig,
-    pub(crate) home: Arc<Home>,
+    pub(crate) identity: Arc<StoreIdentity>,
     pub(crate) raft: Raft,
     pub(crate) log: Log,
     pub(crate) shared: Arc<Shared>,
@@ -83,8 +83,8 @@ pub(crate) struct Inner {
     pub(crate) members: watch::Receiver<Vec<Member>>,
     pub(crate) failure: watch::Receiver<Option<String>>,
     pub(crate) reads: mpsc::Sender<Waiting>,
-    pub(crate) lines: Lines,
-    pub(crate) sending: Arc<Sending>,
+    pub(crate) lines: ProposalQueues,
+    pub(crate) sending: Arc<Sequencer>,
     /// Notified when a write was refused for lack of disk space.
     pub(crate) short_of_space: Arc<Notify>,
     /// Background tasks; emptied by shutdown.
@@ -101,11 +101,11 @@ struct Opened {
 }
 
 /// The components of a running store.
-struct Kept {
+struct Components {
     log: Log,
     shared: Arc<Shared>,
     snapshots: Arc<Snapshots>,
-    sending: Arc<Sending>,
+    sending: Arc<Sequencer>,
 }
 
 impl Store {
@@ -123,12 +123,12 @@ impl Store {
             head,
             state,
         } = open_patiently(&config).await?;
-        let home = Arc::new(Home::new(folder));
-        let sending = Arc::new(Sending::new());
+        let identity = Arc::new(StoreIdentity::new(folder));
+        let sending = Arc::new(Sequencer::new());
         let shared = Arc::new(Shared::new(state, head.numbers, sending.by()));
         let snapshots = Arc::new(snapshots);
-        let peers = Arc::new(Peers::new(home.clone(), config.transport.clone()));
-        let machine = Machine::new(home.clone(), shared.clone(), snapshots.clone(), head.meta);
+        let peers = Arc::new(Peers::new(identity.clone(), config.transport.clone()));
+        let machine = Machine::new(identity.clone(), shared.clone(), snapshots.clone(), head.meta);
         let network = Network {
             me: config.member.id,
             peers: peers.clone(),
@@ -145,14 +145,14 @@ impl Store {
         )
         .await
         .map_err(|fatal| OpenError::Start(describe(&fatal)))?;
-        start(&raft, &config, &home).await?;
-        let kept = Kept {
+        start(&raft, &config, &identity).await?;
+        let kept = Components {
             log,
             shared,
             snapshots,
             sending,
         };
-        Ok(Self::assemble(config, home, peers, raft, kept, tasks))
+        Ok(Self::assemble(config, identity, peers, raft, kept, tasks))
     }
 
     /// Answers a message delivered by another server's [`crate::Transport`]. `from` is the server number in its
@@ -186,7 +186,10 @@ impl Store {
 
     /// The cluster's id, which never changes. Empty until this server has heard from its cluster.
     pub fn cluster_id(&self) -> &str {
-        self.inner().home.origin().map_or("", |origin| &origin.cluster_id)
+        self.inner()
+            .identity
+            .origin()
+            .map_or("", |origin| &origin.cluster_id)
     }
 
     /// This server's number in the cluster.
@@ -236,7 +239,7 @@ impl Store {
                 tokio::select! {
                     changed = attempts.changed() => changed.map_err(|_| SnapshotError::Stopped)?,
                     // The consensus library may have ignored the request because the last attempt had not ended yet.
-                    () = sleep(SNAPSHOT_AGAIN) => continue,
+                    () = sleep(SNAPSHOT_RETRY_DELAY) => continue,
                     () = self.stopped() => return Err(SnapshotError::Stopped),
                 }
                 // The result may be that of an earlier attempt; the next one covers what is needed.
@@ -266,7 +269,7 @@ impl Store {
         });
         closing.await.ok();
         tasks.shutdown().await;
-        inner.home.close();
+        inner.identity.close();
     }
 
     pub(crate) fn inner(&self) -> &Arc<Inner> {
@@ -275,13 +278,13 @@ impl Store {
 
     fn assemble(
         config: StoreConfig,
-        home: Arc<Home>,
+        identity: Arc<StoreIdentity>,
         peers: Arc<Peers>,
         raft: Raft,
-        kept: Kept,
+        kept: Components,
         mut tasks: JoinSet<()>,
     ) -> Self {
-        let Kept {
+        let Components {
             log,
             shared,
             snapshots,
@@ -293,7 +296,7 @@ impl Store {
         let (view_sender, view) = watch::channel(view);
         let (failure_sender, failure) = watch::channel(None);
         let (reads, line) = reads::line();
-        let (lines, own_line) = Lines::new();
+        let (lines, own_line) = ProposalQueues::new();
         let leadership = Leadership {
             peers: peers.clone(),
             view: view_sender,
@@ -302,17 +305,17 @@ impl Store {
             failure: failure_sender,
         };
         tasks.spawn(leadership.follow(raft.clone()));
-        let upkeep = Upkeep {
+        let compactor = Compactor {
             raft: raft.clone(),
             log: log.clone(),
             snapshots: snapshots.clone(),
             entries_max: config.snapshot_entries,
             bytes_max: config.snapshot_bytes,
         };
-        tasks.spawn(upkeep.run());
+        tasks.spawn(compactor.run());
         let inner = Arc::new(Inner {
             config,
-            home,
+            identity,
             raft,
             log,
             shared,
@@ -333,7 +336,7 @@ impl Store {
         if inner.peers.any() {
             tasks.spawn(reads::answer_reads(Arc::downgrade(&inner), line));
             tasks.spawn(announce(Arc::downgrade(&inner)));
-            tasks.spawn(relief::give_way(
+            tasks.spawn(disk_pressure::transfer_leadership_when_full(
                 Arc::downgrade(&inner),
                 inner.short_of_space.clone(),
             ));
@@ -361,8 +364,8 @@ impl Inner {
     }
 
     /// Starts a search for the leader with this timeout.
-    pub(crate) fn guide(&self, limit: Duration) -> Guide {
-        Guide::new(self.config.member.id, self.view.clone(), limit)
+    pub(crate) fn find_leader(&self, limit: Duration) -> LeaderSearch {
+        LeaderSearch::new(self.config.member.id, self.view.clone(), limit)
     }
 
     /// Why the store failed; `None` if it was shut down.
@@ -460,7 +463,7 @@ fn raft_config(config: &StoreConfig) -> Arc<openraft::Config> {
         election_timeout_min: heartbeat * 5 / 2,
         election_timeout_max: heartbeat * 4,
         max_payload_entries: ENTRIES_AT_ONCE,
-        // `upkeep` decides when to take snapshots and purge the log.
+        // `compaction` decides when to take snapshots and purge the log.
         snapshot_policy: openraft::SnapshotPolicy::Never,
         max_in_snapshot_log_to_keep: u64::MAX,
         enable_pre_vote: Some(true),
@@ -476,7 +479,7 @@ fn raft_config(config: &StoreConfig) -> Arc<openraft::Config> {
 
 /// Initializes the first server, or re-elects the only voter, and returns once its log is applied. A server in a larger
 /// cluster continues in the background.
-async fn start(raft: &Raft, config: &StoreConfig, home: &Home) -> Result<(), OpenError> {
+async fn start(raft: &Raft, config: &StoreConfig, identity: &StoreIdentity) -> Result<(), OpenError> {
     let failed = |error: &dyn std::fmt::Display| OpenError::Start(error.to_string());
     let me = config.member.id;
     let initialized = raft
@@ -492,7 +495,7 @@ async fn start(raft: &Raft, config: &StoreConfig, home: &Home) -> Result<(), Ope
             .elect(false)
             .await
             .map_err(|fatal| failed(&describe(&fatal)))?;
-    } else if home.joins() {
+    } else if identity.joins() {
         return check_way(config, 1);
     } else {
         let members = BTreeMap::from([(me, config.member.place())]);
@@ -505,7 +508,7 @@ async fn start(raft: &Raft, config: &StoreConfig, home: &Home) -> Result<(), Ope
     raft.ensure_linearizable(ReadPolicy::ReadIndex)
         .await
         .map_err(|error| failed(&error))?;
-    home.set_ready()
+    identity.set_ready()
 }
 
 /// Several servers need a transport.
@@ -530,7 +533,7 @@ async fn announce(inner: Weak<Inner>) {
         if differs && let Err(error) = inner.manage(Manage::Update(member), ANNOUNCE_LIMIT).await {
             tracing::debug!(%error, "the others do not know this server's address yet");
             if let MembershipError::Lives(living) = error {
-                inner.home.displace(living);
+                inner.identity.displace(living);
             }
         }
         drop(inner);

@@ -15,7 +15,7 @@ use rustls::{ClientConfig, pki_types::ServerName};
 use tokio_rustls::{TlsConnector, client::TlsStream};
 use tonic::transport::Endpoint;
 
-use crate::{Gathered, Stream, Wire, patient::PatientTasks};
+use crate::{Gathered, Stream, Wire, yielding::PatientTasks};
 
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 const KEEPALIVE_INTERVAL: Duration = Duration::from_secs(20);

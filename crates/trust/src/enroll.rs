@@ -13,7 +13,7 @@ use tonic::{Code, Response, Status, transport::Channel};
 use crate::{Bundle, Connector, Credentials, KeyPairFile, Tls, Token, TrustError, Wire, channel, pin, proof};
 
 /// Timeout for a server's answer.
-const ANSWER_WITHIN: Duration = Duration::from_secs(15);
+const ANSWER_TIMEOUT: Duration = Duration::from_secs(15);
 
 /// The result of joining a cluster.
 #[derive(Debug)]
@@ -191,7 +191,7 @@ async fn ask<T>(
 ) -> Result<T, EnrollError> {
     let (mut tried, mut strangers) = (Vec::new(), Vec::new());
     for server in servers {
-        let asked = tokio::time::timeout(ANSWER_WITHIN, async {
+        let asked = tokio::time::timeout(ANSWER_TIMEOUT, async {
             let channel = match connect(wire, server, config).await {
                 Ok(channel) => channel,
                 Err(Unconnected::Stranger) => return Ok(None),

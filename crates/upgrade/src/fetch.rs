@@ -25,12 +25,12 @@ use crate::programs::{BYTES_MAX, Programs, digest};
 const ARCHITECTURE: &str = "skep.io/architecture";
 
 /// Each report is a write to the cluster's log.
-const PROGRESS_EVERY: Duration = Duration::from_secs(30);
+const PROGRESS_INTERVAL: Duration = Duration::from_secs(30);
 
 /// An upper estimate of how much a program grows when it is unpacked.
 const UNPACKED_FACTOR: u64 = 5;
 
-const VERSION_WITHIN: Duration = Duration::from_secs(60);
+const VERSION_TIMEOUT: Duration = Duration::from_secs(60);
 
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum FetchError {
@@ -97,7 +97,7 @@ async fn download(
         file.write_all(&chunk).await?;
         file.flush().await?;
         bytes += chunk.len() as u64;
-        if reported.elapsed() >= PROGRESS_EVERY {
+        if reported.elapsed() >= PROGRESS_INTERVAL {
             progress(&format!("{}%", bytes * 100 / layer.size));
             reported = Instant::now();
         }
@@ -144,7 +144,7 @@ async fn check_runs(program: &Path) -> Result<(), FetchError> {
         .stdin(Stdio::null())
         .stdout(Stdio::null())
         .kill_on_drop(true);
-    let why = match timeout(VERSION_WITHIN, command.status()).await {
+    let why = match timeout(VERSION_TIMEOUT, command.status()).await {
         Ok(Ok(status)) if status.success() => return Ok(()),
         // A concurrent fork has briefly inherited the descriptor that the file was written with.
         Ok(Err(error)) if error.kind() == ErrorKind::ExecutableFileBusy => return Err(error.into()),

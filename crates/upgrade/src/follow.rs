@@ -16,7 +16,7 @@ use crate::{
     record::{Record, Staged},
 };
 
-const PROBE_EVERY: Duration = Duration::from_millis(250);
+const PROBE_INTERVAL: Duration = Duration::from_millis(250);
 const RETRY_FIRST: Duration = Duration::from_secs(1);
 const RETRY_MAX: Duration = Duration::from_secs(30);
 
@@ -67,7 +67,7 @@ pub async fn follow(
 async fn pass_trial(host: &Host, daemon: &impl Daemon) {
     let mut ready_since = None;
     while let Some(trial) = host.record().trial {
-        sleep(PROBE_EVERY).await;
+        sleep(PROBE_INTERVAL).await;
         ready_since = daemon
             .is_ready()
             .await

@@ -16,7 +16,7 @@ use crate::{
     Host,
     programs::{Programs, own_digest},
     record::{Record, Trial},
-    supervise::{Ending, supervise},
+    supervise::{Termination, supervise},
 };
 
 /// The environment variable with the [`Handover`] as JSON.
@@ -136,12 +136,12 @@ impl Launcher<'_> {
             *self.record = record;
         }
         self.change(|record| match ending {
-            Ok(Ending::Stopped(RESTART)) => process::exit(0),
-            Ok(Ending::Stopped(code)) => process::exit(code),
-            Ok(Ending::Exited(RESTART)) => {}
-            Ok(Ending::Exited(code)) if has_passed() => process::exit(code),
-            Ok(Ending::Exited(code)) => record.note_exit(&format!("the last exit code was {code}")),
-            Ok(Ending::TimedOut) => {
+            Ok(Termination::Stopped(RESTART)) => process::exit(0),
+            Ok(Termination::Stopped(code)) => process::exit(code),
+            Ok(Termination::Exited(RESTART)) => {}
+            Ok(Termination::Exited(code)) if has_passed() => process::exit(code),
+            Ok(Termination::Exited(code)) => record.note_exit(&format!("the last exit code was {code}")),
+            Ok(Termination::TimedOut) => {
                 record.fail_trial(&format!("was not ready within {} s", trial.timeout_seconds));
             }
             Err(error) => record.fail_trial(&format!("cannot start: {error}")),

@@ -13,7 +13,7 @@ use nix::{
 use tokio::signal::unix::{SignalKind, signal};
 
 /// Exit codes are those of a shell: 128 + N after signal N.
-pub(crate) enum Ending {
+pub(crate) enum Termination {
     /// The child ended by itself.
     Exited(i32),
     /// The supervisor was told to stop.
@@ -27,7 +27,7 @@ pub(crate) async fn supervise(
     command: Command,
     timeout: Duration,
     has_passed: impl Fn() -> bool,
-) -> io::Result<Ending> {
+) -> io::Result<Termination> {
     let mut children = signal(SignalKind::child())?;
     let mut interrupt = signal(SignalKind::interrupt())?;
     let mut terminate = signal(SignalKind::terminate())?;
@@ -50,9 +50,9 @@ pub(crate) async fn supervise(
         }
     };
     Ok(match (stopping, passed) {
-        (true, _) => Ending::Stopped(code),
-        (false, Some(false)) => Ending::TimedOut,
-        (false, _) => Ending::Exited(code),
+        (true, _) => Termination::Stopped(code),
+        (false, Some(false)) => Termination::TimedOut,
+        (false, _) => Termination::Exited(code),
     })
 }
 

@@ -10,7 +10,7 @@ use instant_acme::{
 use super::{AcmeError, Server, told};
 
 /// How long the server may take to look at the hosts, and to sign.
-const PATIENCE: Duration = Duration::from_secs(120);
+const ORDER_TIMEOUT: Duration = Duration::from_secs(120);
 
 /// What `http://HOST/.well-known/acme-challenge/TOKEN` has to answer.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -63,7 +63,7 @@ fn patience() -> RetryPolicy {
     RetryPolicy::new()
         .initial_delay(Duration::from_millis(500))
         .backoff(1.5)
-        .timeout(PATIENCE)
+        .timeout(ORDER_TIMEOUT)
 }
 
 /// The answers for the hosts that the server has not confirmed lately.

@@ -29,7 +29,7 @@ use crate::{
 use pods::{Choice, choose};
 
 /// Interval between attempts to evict blocked pods.
-const ASK_AGAIN: Duration = Duration::from_secs(1);
+const EVICTION_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The timeout that `--timeout 0` stands for: a week.
 const WAIT_MAX: Duration = Duration::from_secs(7 * 24 * 3600);
@@ -173,7 +173,7 @@ async fn drain(ctx: &Context, node: &ResourceId, args: &DrainArgs, deadline: Ins
         if Instant::now() >= deadline {
             bail!("{node} is not drained in time; left are\n{}", work.left());
         }
-        tokio::time::sleep_until((Instant::now() + ASK_AGAIN).min(deadline)).await;
+        tokio::time::sleep_until((Instant::now() + EVICTION_INTERVAL).min(deadline)).await;
     }
     output::write(&format!("{node} drained\n"))
 }

@@ -81,7 +81,7 @@ async fn edit(id: &ResourceId, format: Format, ctx: &Context) -> anyhow::Result<
     let mut body = format.text(&live)?;
     let mut problem = String::new();
     loop {
-        let sheet = Sheet::new(&body, &problem, format)?;
+        let sheet = EditFile::new(&body, &problem, format)?;
         sheet.open()?;
         let Some(edited) = sheet.read()?.filter(|edited| *edited != body) else {
             return given_up(&problem, &sheet, &body);
@@ -101,7 +101,7 @@ async fn edit(id: &ResourceId, format: Format, ctx: &Context) -> anyhow::Result<
     }
 }
 
-fn given_up(problem: &str, sheet: &Sheet, body: &str) -> anyhow::Result<()> {
+fn given_up(problem: &str, sheet: &EditFile, body: &str) -> anyhow::Result<()> {
     if problem.is_empty() {
         eprintln!("Edit cancelled, no changes made.");
         return Ok(());
@@ -129,12 +129,12 @@ async fn save(id: &ResourceId, live: &Value, edited: &str, ctx: &Context) -> any
 }
 
 /// The temporary file for the editor.
-struct Sheet {
+struct EditFile {
     file: tempfile::NamedTempFile,
     format: Format,
 }
 
-impl Sheet {
+impl EditFile {
     fn new(body: &str, problem: &str, format: Format) -> anyhow::Result<Self> {
         let mut builder = tempfile::Builder::new();
         builder.prefix("skep-edit-").suffix(format.extension());
@@ -221,7 +221,7 @@ mod tests {
     #[test]
     fn a_sheet_that_is_not_touched_gives_back_its_body() {
         for problem in ["", "it is wrong\nin two ways"] {
-            let sheet = Sheet::new("a: 1\n", problem, Format::Yaml).unwrap();
+            let sheet = EditFile::new("a: 1\n", problem, Format::Yaml).unwrap();
             assert_eq!(sheet.read().unwrap().as_deref(), Some("a: 1\n"));
         }
     }

@@ -23,7 +23,7 @@ use crate::{
 /// The most retries after concurrent changes.
 const CONFLICTS_MAX: usize = 5;
 /// Interval for reading a watched object again: a watch that restarts does not report deletions.
-const LOOK_AGAIN: Duration = Duration::from_secs(15);
+const RESYNC_INTERVAL: Duration = Duration::from_secs(15);
 
 /// Reads an object as its type.
 ///
@@ -136,7 +136,7 @@ pub(crate) async fn follow<T>(
             .as_ref()
             .and_then(|document| document["metadata"]["resourceVersion"].as_str());
         let mut changes = Changes::new(&Listing::one(id), false, revision.unwrap_or_default().to_owned());
-        while let Ok(event) = tokio::time::timeout(LOOK_AGAIN, changes.next(ctx)).await {
+        while let Ok(event) = tokio::time::timeout(RESYNC_INTERVAL, changes.next(ctx)).await {
             let event = event?;
             let gone = event.r#type() == Type::Deleted;
             let Some(object) = event.object else { continue };

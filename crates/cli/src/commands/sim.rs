@@ -138,7 +138,7 @@ fn text(file: &str) -> anyhow::Result<String> {
 }
 
 /// Interval between progress messages without a terminal.
-const LINE_EVERY: Duration = Duration::from_secs(10);
+const LINE_INTERVAL: Duration = Duration::from_secs(10);
 
 /// Reports the progress: on a terminal in one changing line, otherwise with a message now and then.
 struct Progress {
@@ -161,7 +161,7 @@ impl Progress {
     fn show(&mut self, now: Duration) {
         let percent = now.as_millis() * 100 / self.end.as_millis().max(1);
         let is_news = self.shown != Some(percent);
-        if !is_news || !self.terminal && self.told_at.elapsed() < LINE_EVERY {
+        if !is_news || !self.terminal && self.told_at.elapsed() < LINE_INTERVAL {
             return;
         }
         self.shown = Some(percent);

@@ -17,7 +17,7 @@ use crate::{
 const INCIDENTS: [&str; 3] = ["lose", "drain", "scale"];
 
 /// Interval between signs of life during a long prediction.
-const PROGRESS_EVERY: Duration = Duration::from_secs(5);
+const PROGRESS_INTERVAL: Duration = Duration::from_secs(5);
 
 /// Arguments of `skep what-if`.
 #[derive(Args, Debug)]
@@ -55,7 +55,7 @@ pub(crate) async fn run(args: WhatIfArgs, ctx: &Context) -> anyhow::Result<ExitC
     let mut client = WhatIfClient::new(ctx.connection().await?).max_decoding_message_size(usize::MAX);
     let mut call = std::pin::pin!(client.predict(request));
     let response = loop {
-        match tokio::time::timeout(PROGRESS_EVERY, &mut call).await {
+        match tokio::time::timeout(PROGRESS_INTERVAL, &mut call).await {
             Ok(response) => break response?.into_inner(),
             Err(_) => eprintln!("Still simulating; Ctrl-C cancels"),
         }

@@ -15,7 +15,7 @@ use tonic::Streaming;
 use crate::target::Target;
 
 /// A node is not ready at first; that is only logged if it lasts this long.
-const PATIENCE: Duration = Duration::from_secs(8);
+const WARNING_DELAY: Duration = Duration::from_secs(8);
 
 /// Delay before asking the server again.
 const PAUSE: Duration = Duration::from_secs(2);
@@ -30,7 +30,7 @@ enum State {
 
 /// Logs changes between ready and not ready, for ever.
 pub(super) async fn tell(socket: PathBuf, node: String) {
-    let mut teller = Teller::new(node);
+    let mut teller = ReadinessLog::new(node);
     loop {
         if let Ok(stream) = watch(&socket, &teller.node).await {
             teller.follow(stream).await;
@@ -51,7 +51,7 @@ async fn watch(socket: &Path, node: &str) -> anyhow::Result<Streaming<WatchEvent
 }
 
 /// Remembers what was logged.
-struct Teller {
+struct ReadinessLog {
     node: String,
     now: State,
     told: Option<State>,
@@ -59,13 +59,13 @@ struct Teller {
     due: Instant,
 }
 
-impl Teller {
+impl ReadinessLog {
     fn new(node: String) -> Self {
         Self {
             now: State::NotReady("it has not registered with the server: its agent says why".to_owned()),
             node,
             told: None,
-            due: Instant::now() + PATIENCE,
+            due: Instant::now() + WARNING_DELAY,
         }
     }
 
@@ -97,7 +97,7 @@ impl Teller {
         if state == State::Ready {
             self.due = Instant::now();
         } else if self.now == State::Ready {
-            self.due = Instant::now() + PATIENCE;
+            self.due = Instant::now() + WARNING_DELAY;
         }
         self.now = state;
     }
@@ -178,21 +178,21 @@ mod tests {
             object: struct_from_value(node),
             ..WatchEvent::default()
         };
-        let mut teller = Teller::new("a".to_owned());
-        let wait = |teller: &Teller| teller.due.saturating_duration_since(Instant::now());
-        assert_eq!(wait(&teller), PATIENCE);
+        let mut teller = ReadinessLog::new("a".to_owned());
+        let wait = |teller: &ReadinessLog| teller.due.saturating_duration_since(Instant::now());
+        assert_eq!(wait(&teller), WARNING_DELAY);
         sleep(Duration::from_secs(3)).await;
         teller.hear(event(node(&[("Ready", "False", "starting")])));
         assert_eq!(
             wait(&teller),
-            PATIENCE - Duration::from_secs(3),
+            WARNING_DELAY - Duration::from_secs(3),
             "the time goes on"
         );
         teller.hear(event(node(&[("Ready", "True", "")])));
         assert_eq!(wait(&teller), Duration::ZERO);
         teller.say();
         teller.hear(event(node(&[("Ready", "False", "the engine is away")])));
-        assert_eq!(wait(&teller), PATIENCE);
+        assert_eq!(wait(&teller), WARNING_DELAY);
         assert_ne!(teller.told.as_ref(), Some(&teller.now));
     }
 }

@@ -14,7 +14,7 @@ use tokio::{runtime::Runtime, sync::oneshot};
 use tokio_util::sync::CancellationToken;
 
 /// Timeout of a command.
-const PATIENCE: Duration = Duration::from_secs(30);
+const TIMEOUT: Duration = Duration::from_secs(30);
 const TOKEN: &str = "test-token";
 
 /// A server with a temporary folder; stopped when dropped.
@@ -51,7 +51,7 @@ impl Cluster {
         let shutdown = CancellationToken::new();
         let (sender, receiver) = oneshot::channel();
         runtime.spawn(skep_server::run(config, sender, shutdown.clone()));
-        let ready = runtime.block_on(async { tokio::time::timeout(PATIENCE, receiver).await });
+        let ready = runtime.block_on(async { tokio::time::timeout(TIMEOUT, receiver).await });
         let ready = ready
             .expect("the server answers in time")
             .expect("the server starts");
@@ -178,7 +178,7 @@ impl Drop for Cluster {
     fn drop(&mut self) {
         self.shutdown.cancel();
         if let Some(runtime) = self.runtime.take() {
-            runtime.shutdown_timeout(PATIENCE);
+            runtime.shutdown_timeout(TIMEOUT);
         }
     }
 }

@@ -13,7 +13,7 @@ use tempfile::TempDir;
 use crate::harness::Outcome;
 
 /// Timeout for all waits, also on a busy machine.
-const PATIENCE: Duration = Duration::from_secs(120);
+const TIMEOUT: Duration = Duration::from_secs(120);
 
 const WORD: &str = "the-secret-word-of-this-test";
 
@@ -150,7 +150,7 @@ impl Server {
                 return;
             }
             assert!(
-                begun.elapsed() < PATIENCE,
+                begun.elapsed() < TIMEOUT,
                 "no `{what}` in {outcome:?}\n{}",
                 self.log()
             );
@@ -218,7 +218,7 @@ fn a_locked_server_waits_for_its_passphrase_and_its_disk_tells_nothing() {
         .code
         != 0
     {
-        assert!(begun.elapsed() < PATIENCE, "{}", server.log());
+        assert!(begun.elapsed() < TIMEOUT, "{}", server.log());
     }
     server.ok(
         &[
@@ -275,7 +275,7 @@ fn a_locked_server_waits_for_its_passphrase_and_its_disk_tells_nothing() {
     assert_ne!(key(&server), first);
     let backups = server.data().join("server/backups");
     while whole(&backups).is_none() {
-        assert!(begun.elapsed() < PATIENCE, "{}", server.log());
+        assert!(begun.elapsed() < TIMEOUT, "{}", server.log());
         std::thread::yield_now();
     }
     server.stop();
@@ -302,7 +302,7 @@ fn a_locked_server_waits_for_its_passphrase_and_its_disk_tells_nothing() {
         .code
         != 0
     {
-        assert!(begun.elapsed() < PATIENCE, "{}", server.log());
+        assert!(begun.elapsed() < TIMEOUT, "{}", server.log());
     }
     server.wait_for("guarded by a passphrase");
     let begun = Instant::now();
@@ -311,7 +311,7 @@ fn a_locked_server_waits_for_its_passphrase_and_its_disk_tells_nothing() {
         .out
         .contains("Opaque")
     {
-        assert!(begun.elapsed() < PATIENCE, "{}", server.log());
+        assert!(begun.elapsed() < TIMEOUT, "{}", server.log());
     }
     assert_eq!(server.telling(), Vec::<PathBuf>::new());
     server.stop();

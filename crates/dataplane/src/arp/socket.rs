@@ -7,7 +7,7 @@ use socket2::{Domain, Protocol, Socket, Type};
 use tokio::net::UdpSocket;
 
 use super::{Ethernet, Packet};
-use crate::{Error, error::Doing};
+use crate::{Error, error::OperationContext};
 
 /// Longer than any ARP frame.
 const FRAME: usize = 128;

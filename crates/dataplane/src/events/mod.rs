@@ -10,7 +10,7 @@ use std::sync::Arc;
 use nix::sys::socket::SockProtocol::{NetlinkNetFilter, NetlinkRoute};
 use tokio::sync::mpsc::{self, Sender, error::TrySendError};
 
-use crate::{Error, Notice, error::Doing, kernel::Shared, netlink::Answer, node::Node};
+use crate::{Error, Notice, error::OperationContext, kernel::Shared, netlink::Answer, node::Node};
 use links::LinkEvents;
 use rules::RuleEvents;
 use socket::Events;

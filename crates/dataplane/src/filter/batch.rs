@@ -7,8 +7,8 @@ use skep_network::rules::{
 };
 
 use super::{
+    affinity::Remembered,
     expression::{Expressions, put_verdict},
-    remembered::Remembered,
     table::Generation,
     values::{key_bytes, key_length, key_type, target_bytes},
 };

@@ -1,9 +1,9 @@
 //! nftables rules, changed in atomic transactions.
 
+mod affinity;
 mod batch;
 mod expression;
 mod features;
-mod remembered;
 mod table;
 mod values;
 
@@ -14,7 +14,7 @@ use skep_network::rules::{Change, Name, SetKind};
 
 use crate::{
     Error,
-    error::Doing,
+    error::OperationContext,
     netlink::{Refusal, Socket},
 };
 use batch::Batch;
@@ -137,7 +137,7 @@ impl Filter {
                 },
             ) = change
             {
-                let clients = remembered::read(&mut self.socket, &self.name, set)?;
+                let clients = affinity::read(&mut self.socket, &self.name, set)?;
                 batch.remember(set, &clients, *timeout);
             }
         }

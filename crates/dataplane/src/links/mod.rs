@@ -24,7 +24,7 @@ pub(crate) use uplink::Uplink;
 
 use crate::{
     Error,
-    error::Doing,
+    error::OperationContext,
     netlink::{Refusal, Socket},
 };
 

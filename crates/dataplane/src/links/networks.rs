@@ -5,7 +5,7 @@ use std::net::Ipv4Addr;
 use nix::ifaddrs::{InterfaceAddress, getifaddrs};
 use skep_network::{links::INTERFACE_PREFIX, settings::Block};
 
-use crate::{Error, error::Doing};
+use crate::{Error, error::OperationContext};
 
 /// Name prefixes of the interfaces of clusters and engines.
 const VIRTUAL: [&str; 3] = [INTERFACE_PREFIX, "docker", "br-"];

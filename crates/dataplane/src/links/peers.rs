@@ -20,7 +20,7 @@ use super::{
 };
 use crate::{
     Error,
-    error::Doing,
+    error::OperationContext,
     netlink::{Messages, Refusal, Socket},
     node::{Node, Tag},
 };
@@ -56,7 +56,7 @@ impl Peers {
         let mut socket = socket()?;
         let known = self.known.take();
         let doing = "set the routes to other nodes";
-        let ways = Ways::open(&mut socket, node, &wanted)?;
+        let ways = PeerInterfaces::open(&mut socket, node, &wanted)?;
         match &known {
             Some(known) => {
                 for peer in known.values().filter(|peer| wanted.get(&peer.pods) != Some(peer)) {
@@ -109,14 +109,14 @@ pub(crate) fn remove_all(tag: &Tag) -> Result<(), Error> {
 }
 
 /// The interfaces that lead to other nodes.
-struct Ways {
+struct PeerInterfaces {
     vxlan: Option<u32>,
     uplink: Option<u32>,
     metric: u32,
     source: IpAddr,
 }
 
-impl Ways {
+impl PeerInterfaces {
     /// Creates the VXLAN device if a peer needs it.
     fn open(socket: &mut Socket, node: &Node, wanted: &BTreeMap<Block, Peer>) -> Result<Self, Error> {
         let needed = wanted.values().any(|peer| matches!(peer.way, Way::Vxlan(_)));

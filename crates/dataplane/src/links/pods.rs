@@ -16,7 +16,7 @@ use super::{
 };
 use crate::{
     Error, Interface, Namespace,
-    error::Doing,
+    error::OperationContext,
     netlink::{Messages, Socket},
     node::Node,
     settings,

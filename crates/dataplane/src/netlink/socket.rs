@@ -21,7 +21,7 @@ const BUFFER: usize = 32 << 10;
 /// What a socket sends at once without being told to take more.
 const SMALL: usize = 64 << 10;
 /// The receive timeout, for the case of a lost answer.
-const PATIENCE_SECONDS: i64 = 10;
+const RECEIVE_TIMEOUT_SECONDS: i64 = 10;
 /// How often an inconsistent dump is repeated.
 const ATTEMPTS: usize = 10;
 
@@ -58,7 +58,7 @@ impl Socket {
         bind(file.as_raw_fd(), &NetlinkAddr::new(0, 0))?;
         setsockopt(&file, options::Words, &true)?;
         setsockopt(&file, options::Short, &true)?;
-        setsockopt(&file, ReceiveTimeout, &TimeVal::seconds(PATIENCE_SECONDS))?;
+        setsockopt(&file, ReceiveTimeout, &TimeVal::seconds(RECEIVE_TIMEOUT_SECONDS))?;
         Ok(Self { file, next: 1 })
     }
 

@@ -17,7 +17,7 @@ use tokio::{sync::mpsc::Receiver, time::timeout};
 use crate::support::{Container, block, isolated, node, run};
 
 /// For what has to happen at once.
-const PATIENCE: Option<Duration> = Some(Duration::from_secs(10));
+const TIMEOUT: Option<Duration> = Some(Duration::from_secs(10));
 const TCP: u8 = 6;
 const UDP: u8 = 17;
 const SERVICE: [u8; 4] = [10, 96, 0, 50];
@@ -413,7 +413,7 @@ fn a_denied_pod_is_cut_off_and_logged() {
         let server = b.inside(|| TcpListener::bind("10.64.1.3:8080").unwrap());
         let mut client = a.inside(|| TcpStream::connect("10.64.1.3:8080").unwrap());
         let (mut connection, from) = server.accept().unwrap();
-        connection.set_read_timeout(PATIENCE).unwrap();
+        connection.set_read_timeout(TIMEOUT).unwrap();
 
         kernel.change_rules(policy("ska")).await.unwrap();
         client.write_all(b"1").unwrap();
@@ -449,8 +449,8 @@ fn udp_leaves_an_endpoint_that_no_longer_serves() {
             .unwrap();
         let old = b.inside(|| UdpSocket::bind("10.64.1.3:8080").unwrap());
         let new = UdpSocket::bind("10.64.1.0:8080").unwrap();
-        old.set_read_timeout(PATIENCE).unwrap();
-        new.set_read_timeout(PATIENCE).unwrap();
+        old.set_read_timeout(TIMEOUT).unwrap();
+        new.set_read_timeout(TIMEOUT).unwrap();
         let client = a.inside(|| UdpSocket::bind("0.0.0.0:0").unwrap());
         let send = || client.send_to(b"?", (IpAddr::from(SERVICE), 53)).unwrap();
         send();

@@ -4,7 +4,7 @@ use std::fmt::Write;
 
 use http::{HeaderMap, HeaderValue, header::COOKIE};
 
-use super::{Wrong, values};
+use super::{AnnotationError, values};
 
 /// The cookie that names a client's endpoint.
 #[derive(Debug)]
@@ -31,10 +31,10 @@ impl Default for Affinity {
 }
 
 impl Affinity {
-    pub(super) fn set(&mut self, name: &str, value: &str) -> Result<(), Wrong> {
+    pub(super) fn set(&mut self, name: &str, value: &str) -> Result<(), AnnotationError> {
         match name {
             "affinity" if value == "cookie" => self.enabled = true,
-            "affinity" => return Err(Wrong::Value("write cookie".to_owned())),
+            "affinity" => return Err(AnnotationError::Value("write cookie".to_owned())),
             "session-cookie-name" => self.name = text(value)?,
             "session-cookie-path" => self.path = text(value)?,
             "session-cookie-max-age" | "session-cookie-expires" => {
@@ -42,7 +42,7 @@ impl Affinity {
             }
             "session-cookie-samesite" => self.same_site = Some(text(value)?),
             "session-cookie-secure" => self.secure = values::flag(value)?,
-            _ => return Err(Wrong::Name),
+            _ => return Err(AnnotationError::Name),
         }
         Ok(())
     }
@@ -69,11 +69,13 @@ impl Affinity {
 }
 
 /// A word within a cookie.
-fn text(value: &str) -> Result<String, Wrong> {
+fn text(value: &str) -> Result<String, AnnotationError> {
     if !value.is_empty() && value.bytes().all(|byte| byte.is_ascii_graphic() && byte != b';') {
         return Ok(value.to_owned());
     }
-    Err(Wrong::Value("write one word without a semicolon".to_owned()))
+    Err(AnnotationError::Value(
+        "write one word without a semicolon".to_owned(),
+    ))
 }
 
 /// The value of a cookie of a request.

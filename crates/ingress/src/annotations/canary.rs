@@ -2,7 +2,7 @@
 
 use http::{HeaderMap, HeaderName};
 
-use super::{Wrong, affinity, values};
+use super::{AnnotationError, affinity, values};
 
 /// The rules that select requests: by header, then by cookie, then by weight.
 #[derive(Debug)]
@@ -29,19 +29,20 @@ impl Default for Canary {
 }
 
 impl Canary {
-    pub(super) fn set(&mut self, name: &str, value: &str) -> Result<(), Wrong> {
+    pub(super) fn set(&mut self, name: &str, value: &str) -> Result<(), AnnotationError> {
         match name {
             "canary" => self.enabled = values::flag(value)?,
             "canary-by-header" => {
                 let header = value.parse::<HeaderName>();
-                self.header =
-                    Some(header.map_err(|_| Wrong::Value("write the name of a header".to_owned()))?);
+                self.header = Some(
+                    header.map_err(|_| AnnotationError::Value("write the name of a header".to_owned()))?,
+                );
             }
             "canary-by-header-value" => self.header_value = Some(value.to_owned()),
             "canary-by-cookie" => self.cookie = Some(value.to_owned()),
             "canary-weight" => self.weight = values::number(value)?,
             "canary-weight-total" => self.total = values::number(value)?,
-            _ => return Err(Wrong::Name),
+            _ => return Err(AnnotationError::Name),
         }
         Ok(())
     }

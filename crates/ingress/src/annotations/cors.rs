@@ -8,7 +8,7 @@ use http::{
     },
 };
 
-use super::{Wrong, values};
+use super::{AnnotationError, values};
 
 /// CORS settings.
 #[derive(Debug)]
@@ -40,7 +40,7 @@ impl Default for Cors {
 }
 
 impl Cors {
-    pub(super) fn set(&mut self, name: &str, value: &str) -> Result<(), Wrong> {
+    pub(super) fn set(&mut self, name: &str, value: &str) -> Result<(), AnnotationError> {
         match name {
             "enable-cors" => self.enabled = values::flag(value)?,
             "cors-allow-origin" => {
@@ -56,7 +56,7 @@ impl Cors {
             "cors-expose-headers" => self.exposed = Some(values::header(value)?),
             "cors-allow-credentials" => self.credentials = values::flag(value)?,
             "cors-max-age" => self.max_age = values::number(value)?,
-            _ => return Err(Wrong::Name),
+            _ => return Err(AnnotationError::Name),
         }
         Ok(())
     }

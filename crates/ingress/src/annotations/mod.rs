@@ -83,14 +83,14 @@ pub(crate) enum Protocol {
 
 /// An annotation that has no effect.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct Complaint {
+pub(crate) struct IgnoredAnnotation {
     /// See [`crate::Notice::reason`].
     pub(crate) reason: &'static str,
     pub(crate) message: String,
 }
 
 /// Why an annotation was rejected.
-enum Wrong {
+enum AnnotationError {
     /// Its value is invalid; describes valid ones.
     Value(String),
     /// It is unknown.
@@ -129,7 +129,7 @@ impl Default for Options {
 
 impl Options {
     /// Parses the annotations of an Ingress, and returns those that have no effect.
-    pub(crate) fn read(ingress: &Ingress) -> (Self, Vec<Complaint>) {
+    pub(crate) fn read(ingress: &Ingress) -> (Self, Vec<IgnoredAnnotation>) {
         let annotations = &ingress.metadata.annotations;
         let unknown_guards: BTreeSet<&str> = ingress.unknown_guards().collect();
         let (mut options, mut complaints) = (Self::default(), Vec::new());
@@ -141,9 +141,11 @@ impl Options {
                 None => continue,
                 Some(name) => match options.set(name, value.trim()) {
                     Ok(()) => continue,
-                    Err(Wrong::Value(right)) => (known::is_guard(name), format!("`{value}`: {right}")),
-                    Err(Wrong::Name) if known::is_harmless(name, value) => continue,
-                    Err(Wrong::Name) => (false, unknown()),
+                    Err(AnnotationError::Value(right)) => {
+                        (known::is_guard(name), format!("`{value}`: {right}"))
+                    }
+                    Err(AnnotationError::Name) if known::is_harmless(name, value) => continue,
+                    Err(AnnotationError::Name) => (false, unknown()),
                 },
             };
             let (reason, effect) = if is_guard {
@@ -155,7 +157,7 @@ impl Options {
             if is_guard {
                 options.refused.get_or_insert_with(|| message.clone());
             }
-            complaints.push(Complaint { reason, message });
+            complaints.push(IgnoredAnnotation { reason, message });
         }
         (options, complaints)
     }
@@ -177,7 +179,7 @@ impl Options {
     }
 
     /// Applies an annotation. They are sorted by name, so `limit-burst-multiplier` precedes the limits.
-    fn set(&mut self, name: &str, value: &str) -> Result<(), Wrong> {
+    fn set(&mut self, name: &str, value: &str) -> Result<(), AnnotationError> {
         match name {
             "rewrite-target" => self.rewrite = (!value.is_empty()).then(|| value.to_owned()),
             "use-regex" => self.regex = values::flag(value)?,
@@ -189,9 +191,9 @@ impl Options {
             "proxy-read-timeout" => self.read_timeout = values::seconds(value)?,
             "backend-protocol" => self.protocol = Some(Protocol::read(value)?),
             "whitelist-source-range" | "allowlist-source-range" => {
-                self.allowed = Block::list(value).map_err(Wrong::Value)?;
+                self.allowed = Block::list(value).map_err(AnnotationError::Value)?;
             }
-            "denylist-source-range" => self.denied = Block::list(value).map_err(Wrong::Value)?,
+            "denylist-source-range" => self.denied = Block::list(value).map_err(AnnotationError::Value)?,
             "app-root" => self.app_root = Some(values::header(value)?),
             "permanent-redirect" => self.redirect = Some(values::header(value)?),
             "permanent-redirect-code" => self.redirect_status = values::redirect(value)?,
@@ -209,7 +211,7 @@ impl Options {
                 self.affinity.set(name, value)?;
             }
             _ if name.starts_with("canary") => self.canary.set(name, value)?,
-            _ => return Err(Wrong::Name),
+            _ => return Err(AnnotationError::Name),
         }
         Ok(())
     }
@@ -225,13 +227,15 @@ impl Options {
 }
 
 impl Protocol {
-    fn read(text: &str) -> Result<Self, Wrong> {
+    fn read(text: &str) -> Result<Self, AnnotationError> {
         match text.to_ascii_uppercase().as_str() {
             "HTTP" | "AUTO_HTTP" => Ok(Self::Http),
             "HTTPS" => Ok(Self::Https),
             "GRPC" => Ok(Self::Http2),
             "GRPCS" => Ok(Self::Http2Tls),
-            _ => Err(Wrong::Value("write HTTP, HTTPS, GRPC or GRPCS".to_owned())),
+            _ => Err(AnnotationError::Value(
+                "write HTTP, HTTPS, GRPC or GRPCS".to_owned(),
+            )),
         }
     }
 

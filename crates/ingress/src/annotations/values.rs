@@ -5,35 +5,35 @@ use std::time::Duration;
 use http::{HeaderValue, StatusCode};
 use skep_api::duration;
 
-use super::Wrong;
+use super::AnnotationError;
 
 /// The longest timeout: ten years stand for "never", and can be added to any instant.
 const TIMEOUT_MAX: Duration = Duration::from_secs(10 * 365 * 24 * 3600);
 
-pub(super) fn flag(value: &str) -> Result<bool, Wrong> {
+pub(super) fn flag(value: &str) -> Result<bool, AnnotationError> {
     match value.to_ascii_lowercase().as_str() {
         "true" | "on" | "1" => Ok(true),
         "false" | "off" | "0" | "" => Ok(false),
-        _ => Err(Wrong::Value("write true or false".to_owned())),
+        _ => Err(AnnotationError::Value("write true or false".to_owned())),
     }
 }
 
-pub(super) fn number(value: &str) -> Result<u32, Wrong> {
+pub(super) fn number(value: &str) -> Result<u32, AnnotationError> {
     value
         .parse()
-        .map_err(|_| Wrong::Value("write a whole number".to_owned()))
+        .map_err(|_| AnnotationError::Value("write a whole number".to_owned()))
 }
 
 /// Seconds, or a duration with its unit.
-pub(super) fn seconds(value: &str) -> Result<Duration, Wrong> {
+pub(super) fn seconds(value: &str) -> Result<Duration, AnnotationError> {
     match duration::parse(value) {
         Ok(duration) if !duration.is_zero() => Ok(duration.min(TIMEOUT_MAX)),
-        _ => Err(Wrong::Value("write seconds, such as 60".to_owned())),
+        _ => Err(AnnotationError::Value("write seconds, such as 60".to_owned())),
     }
 }
 
 /// Bytes, with `k`, `m` or `g` for the powers of 1024; `None` for 0, which means any size.
-pub(super) fn size(value: &str) -> Result<Option<u64>, Wrong> {
+pub(super) fn size(value: &str) -> Result<Option<u64>, AnnotationError> {
     let (digits, shift) = match value.to_ascii_lowercase().strip_suffix(['k', 'm', 'g']) {
         None => (value.to_owned(), 0),
         Some(digits) => {
@@ -45,22 +45,22 @@ pub(super) fn size(value: &str) -> Result<Option<u64>, Wrong> {
             (digits.to_owned(), shift)
         }
     };
-    let wrong = || Wrong::Value("write a size such as 8m".to_owned());
+    let wrong = || AnnotationError::Value("write a size such as 8m".to_owned());
     let count: u64 = digits.parse().map_err(|_| wrong())?;
     let bytes = count.checked_mul(1 << shift).ok_or_else(wrong)?;
     Ok((bytes > 0).then_some(bytes))
 }
 
-pub(super) fn header(value: &str) -> Result<HeaderValue, Wrong> {
-    HeaderValue::from_str(value).map_err(|_| Wrong::Value("it is no value of a header".to_owned()))
+pub(super) fn header(value: &str) -> Result<HeaderValue, AnnotationError> {
+    HeaderValue::from_str(value).map_err(|_| AnnotationError::Value("it is no value of a header".to_owned()))
 }
 
-pub(super) fn redirect(value: &str) -> Result<StatusCode, Wrong> {
+pub(super) fn redirect(value: &str) -> Result<StatusCode, AnnotationError> {
     value
         .parse::<StatusCode>()
         .ok()
         .filter(StatusCode::is_redirection)
-        .ok_or_else(|| Wrong::Value("write a status of a redirect, such as 308".to_owned()))
+        .ok_or_else(|| AnnotationError::Value("write a status of a redirect, such as 308".to_owned()))
 }
 
 #[cfg(test)]

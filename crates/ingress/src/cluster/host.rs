@@ -15,17 +15,17 @@ use super::{
     services::Services,
 };
 use crate::{
-    annotations::{Complaint, Options},
+    annotations::{IgnoredAnnotation, Options},
     certificates,
     routes::{Counters, Host, Location, Route},
     upstream::Upstream,
 };
 
 /// Problems by Ingress.
-pub(super) type Complaints = Vec<(ObjectKey, Complaint)>;
+pub(super) type Complaints = Vec<(ObjectKey, IgnoredAnnotation)>;
 
 /// A host under construction.
-pub(super) struct Maker<'a> {
+pub(super) struct HostBuilder<'a> {
     name: &'a str,
     services: &'a mut Services,
     secrets: &'a Secrets,
@@ -46,7 +46,7 @@ struct Canary {
     is_used: bool,
 }
 
-impl<'a> Maker<'a> {
+impl<'a> HostBuilder<'a> {
     pub(super) fn new(
         name: &'a str,
         services: &'a mut Services,
@@ -233,8 +233,8 @@ impl<'a> Maker<'a> {
     }
 }
 
-pub(super) fn complaint(reason: &'static str, message: String) -> Complaint {
-    Complaint { reason, message }
+pub(super) fn complaint(reason: &'static str, message: String) -> IgnoredAnnotation {
+    IgnoredAnnotation { reason, message }
 }
 
 /// The paths of an Ingress for a host. A rule without paths uses the default backend.

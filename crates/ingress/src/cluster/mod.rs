@@ -20,13 +20,13 @@ use skep_api::{ConfigMap, Ingress, Kind, Object, ObjectKey};
 
 use self::{
     classes::Classes,
-    host::{Complaints, Maker, complaint},
-    rules::{Need, Rules},
+    host::{Complaints, HostBuilder, complaint},
+    rules::{Dependency, Rules},
     secrets::Secrets,
     services::Services,
 };
 use crate::{
-    annotations::Complaint,
+    annotations::IgnoredAnnotation,
     report::Notice,
     routes::{General, Host, Router},
 };
@@ -46,9 +46,9 @@ pub(crate) struct Cluster {
     secrets: Secrets,
     challenges: HashMap<ObjectKey, (String, String)>,
     /// The Ingresses that depend on a host, service or secret.
-    users: HashMap<Need, BTreeSet<ObjectKey>>,
+    users: HashMap<Dependency, BTreeSet<ObjectKey>>,
     /// The changed dependencies since routes were last built.
-    touched: HashSet<Need>,
+    touched: HashSet<Dependency>,
     general_touched: bool,
     default_certificate: Option<ObjectKey>,
     /// Conflicts between Ingresses, by host.
@@ -98,14 +98,14 @@ impl Cluster {
             }
             Object::Service(service) => {
                 self.services.put(&service);
-                self.touched.insert(Need::Service(service.metadata.key()));
+                self.touched.insert(Dependency::Service(service.metadata.key()));
             }
             Object::EndpointSlice(slice) => {
                 let services = self.services.put_slice(&slice);
-                self.touched.extend(services.into_iter().map(Need::Service));
+                self.touched.extend(services.into_iter().map(Dependency::Service));
             }
             Object::Secret(secret) if secret.data.contains_key("tls.crt") => {
-                self.touched.insert(Need::Secret(secret.metadata.key()));
+                self.touched.insert(Dependency::Secret(secret.metadata.key()));
                 self.secrets.put(*secret);
             }
             Object::ConfigMap(map) => self.put_challenge(&map),
@@ -123,15 +123,15 @@ impl Cluster {
             }
             Kind::Service => {
                 self.services.remove(key);
-                self.touched.insert(Need::Service(key.clone()));
+                self.touched.insert(Dependency::Service(key.clone()));
             }
             Kind::EndpointSlice => {
                 let service = self.services.remove_slice(key);
-                self.touched.extend(service.map(Need::Service));
+                self.touched.extend(service.map(Dependency::Service));
             }
             Kind::Secret => {
                 self.secrets.remove(key);
-                self.touched.insert(Need::Secret(key.clone()));
+                self.touched.insert(Dependency::Secret(key.clone()));
             }
             Kind::ConfigMap => self.general_touched |= self.challenges.remove(key).is_some(),
             _ => {}
@@ -147,11 +147,11 @@ impl Cluster {
             let users = self.users.get(need);
             affected.extend(users.into_iter().flatten().cloned());
             match need {
-                Need::Host(name) => {
+                Dependency::Host(name) => {
                     hosts.insert(name.clone());
                 }
-                Need::Service(_) => {}
-                Need::Secret(_) => {
+                Dependency::Service(_) => {}
+                Dependency::Secret(_) => {
                     let rules = users
                         .into_iter()
                         .flatten()
@@ -165,7 +165,7 @@ impl Cluster {
         self.router.replace(made, general);
         // After the replacement, so that old routes have released their services.
         for need in &touched {
-            if let Need::Service(service) = need {
+            if let Dependency::Service(service) = need {
                 self.services.refresh(service);
             }
         }
@@ -217,7 +217,7 @@ impl Cluster {
     }
 
     fn make(&mut self, name: String) -> (String, Option<Host>) {
-        let users = self.users.get(&Need::Host(name.clone()));
+        let users = self.users.get(&Dependency::Host(name.clone()));
         let mut rules: Vec<_> = users
             .into_iter()
             .flatten()
@@ -231,16 +231,16 @@ impl Cluster {
         }
         rules.sort_by(|a, b| a.age.cmp(&b.age));
         let old = self.router.host(&name);
-        let maker = Maker::new(&name, &mut self.services, &self.secrets, old.as_deref());
+        let maker = HostBuilder::new(&name, &mut self.services, &self.secrets, old.as_deref());
         let (host, complaints) = maker.make(&rules);
         self.conflicts.insert(name.clone(), complaints);
         (name, Some(host))
     }
 
-    fn general(&mut self, touched: &HashSet<Need>) -> Option<General> {
+    fn general(&mut self, touched: &HashSet<Dependency>) -> Option<General> {
         let is_renewed = || {
             let secret = self.default_certificate.clone();
-            secret.is_some_and(|secret| touched.contains(&Need::Secret(secret)))
+            secret.is_some_and(|secret| touched.contains(&Dependency::Secret(secret)))
         };
         if !self.general_touched && !is_renewed() {
             return None;
@@ -286,7 +286,7 @@ impl Cluster {
         notices.difference(&told).cloned().collect()
     }
 
-    fn complaints(&self, rules: &Rules) -> Vec<Complaint> {
+    fn complaints(&self, rules: &Rules) -> Vec<IgnoredAnnotation> {
         if !self.classes.serves(rules) {
             let missing = self.classes.missing(rules);
             let message =

@@ -4,7 +4,7 @@ use std::{collections::BTreeSet, sync::Arc};
 
 use skep_api::{Ingress, IngressBackend, IngressSpec, ObjectKey, PathCompiler, Time};
 
-use crate::annotations::{Complaint, Options};
+use crate::annotations::{IgnoredAnnotation, Options};
 
 /// An Ingress.
 pub(super) struct Rules {
@@ -16,12 +16,12 @@ pub(super) struct Rules {
     pub(super) spec: IngressSpec,
     pub(super) compiler: PathCompiler,
     pub(super) options: Arc<Options>,
-    pub(super) complaints: Vec<Complaint>,
+    pub(super) complaints: Vec<IgnoredAnnotation>,
 }
 
 /// A dependency of routes.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub(super) enum Need {
+pub(super) enum Dependency {
     /// The host of a rule; empty for all hosts.
     Host(String),
     Service(ObjectKey),
@@ -53,16 +53,16 @@ impl Rules {
     }
 
     /// Its dependencies.
-    pub(super) fn needs(&self) -> BTreeSet<Need> {
+    pub(super) fn needs(&self) -> BTreeSet<Dependency> {
         let paths = self.spec.rules.iter().filter_map(|rule| rule.http.as_ref());
         let backends = paths
             .flat_map(|http| &http.paths)
             .map(|path| &path.backend)
             .chain(&self.spec.default_backend);
-        let services = backends.filter_map(|backend| Some(Need::Service(self.service(backend)?)));
+        let services = backends.filter_map(|backend| Some(Dependency::Service(self.service(backend)?)));
         let secrets = self.spec.tls.iter().filter(|tls| !tls.secret_name.is_empty());
-        let secrets = secrets.map(|tls| Need::Secret(self.sibling(&tls.secret_name)));
-        let hosts = self.hosts().into_iter().map(Need::Host);
+        let secrets = secrets.map(|tls| Dependency::Secret(self.sibling(&tls.secret_name)));
+        let hosts = self.hosts().into_iter().map(Dependency::Host);
         hosts.chain(services).chain(secrets).collect()
     }
 

@@ -7,7 +7,7 @@ use std::{
 
 use http::{HeaderMap, StatusCode, header::USER_AGENT};
 
-use super::{Asked, Proxy, forwarded::Origin};
+use super::{Proxy, RouteQuery, forwarded::Origin};
 use crate::{
     report::{Access, Report, cut},
     routes::Route,
@@ -42,7 +42,7 @@ impl Entry {
     }
 
     /// Prepares the entry of the access log.
-    pub(super) fn log(&mut self, asked: &Asked<'_>, origin: &Origin) {
+    pub(super) fn log(&mut self, asked: &RouteQuery<'_>, origin: &Origin) {
         let since_epoch = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
         let path = asked.uri.path_and_query().map_or("/", |path| path.as_str());
         self.access = Some(Box::new(Access {

@@ -4,7 +4,7 @@ use std::time::Instant;
 
 use http::{HeaderValue, Method, StatusCode, Uri, header::ACCESS_CONTROL_REQUEST_METHOD};
 
-use super::{Asked, CHALLENGES, forwarded::Origin};
+use super::{CHALLENGES, RouteQuery, forwarded::Origin};
 use crate::{annotations::Options, routes::Route};
 
 /// A response without an endpoint.
@@ -23,7 +23,12 @@ impl Direct {
 }
 
 /// The proxy's own response for this route; `None` if the request goes to an endpoint.
-pub(super) fn check(route: &Route, asked: &Asked<'_>, origin: &Origin, https_port: u16) -> Option<Direct> {
+pub(super) fn check(
+    route: &Route,
+    asked: &RouteQuery<'_>,
+    origin: &Origin,
+    https_port: u16,
+) -> Option<Direct> {
     let options = &*route.options;
     if options.refused.is_some() {
         let why = "This Ingress has a guard that skep does not understand; its events name it.";
@@ -62,7 +67,7 @@ fn admits(options: &Options, origin: &Origin) -> bool {
     (options.allowed.is_empty() || is_in(&options.allowed)) && !is_in(&options.denied)
 }
 
-fn to_https(asked: &Asked<'_>, port: u16) -> Direct {
+fn to_https(asked: &RouteQuery<'_>, port: u16) -> Direct {
     let port = match port {
         443 => String::new(),
         port => format!(":{port}"),

@@ -63,7 +63,7 @@ pub(crate) struct Worker {
 }
 
 /// The parts of a request that select a route.
-struct Asked<'a> {
+struct RouteQuery<'a> {
     method: &'a Method,
     uri: &'a Uri,
     headers: &'a HeaderMap,
@@ -100,7 +100,7 @@ pub(crate) async fn answer(
     }
     let general = worker.proxy.router.general();
     let origin = Origin::of(request.headers(), &client, &general.trusted);
-    let asked = Asked {
+    let asked = RouteQuery {
         method: request.method(),
         uri: &uri,
         headers: request.headers(),

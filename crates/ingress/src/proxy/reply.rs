@@ -11,7 +11,7 @@ use bytes::Bytes;
 use hyper::body::{Body, Frame, Incoming, SizeHint};
 
 use super::{Worker, entry::Entry};
-use crate::upstream::{Patience, Slot, Source, Wire};
+use crate::upstream::{Slot, Source, StepTimeout, Wire};
 
 /// A response body.
 pub(crate) struct Reply {
@@ -31,7 +31,7 @@ enum Content {
     Http2 {
         body: Incoming,
         _slot: Slot,
-        patience: Patience,
+        patience: StepTimeout,
         limit: Duration,
     },
     /// Of a connection with a task of its own.

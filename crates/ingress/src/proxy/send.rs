@@ -14,7 +14,7 @@ use crate::{
     annotations::Protocol,
     routes::{Route, rewritten},
     server::Client,
-    upstream::{Answer, Cause, Endpoint, Failure, Limits, Upload, Upstream, Wish},
+    upstream::{Answer, Cause, Endpoint, EndpointChoice, Failure, Limits, Upload, Upstream},
 };
 
 const PREFIX: HeaderName = HeaderName::from_static("x-forwarded-prefix");
@@ -57,9 +57,9 @@ impl Exchange<'_> {
             .enabled
             .then(|| options.affinity.endpoint(request.headers()));
         let wish = match cookie {
-            Some(Some(id)) => Wish::Id(id),
-            _ if endpoints.by_client => Wish::Client(self.origin.client),
-            _ => Wish::Any,
+            Some(Some(id)) => EndpointChoice::Id(id),
+            _ if endpoints.by_client => EndpointChoice::Client(self.origin.client),
+            _ => EndpointChoice::Any,
         };
         let upgrade = upgrade::wanted(request.version(), request.headers())
             .filter(|_| !protocol.is_http2())
@@ -160,11 +160,11 @@ impl Exchange<'_> {
     async fn try_endpoints(
         &self,
         upstream: &Upstream,
-        wish: Wish,
+        wish: EndpointChoice,
         protocol: Protocol,
         upgrade: Option<Upgrade>,
         mut request: Request<Upload>,
-    ) -> (Option<Arc<Endpoint>>, Result<Passed, Direct>) {
+    ) -> (Option<Arc<Endpoint>>, Result<UpstreamResponse, Direct>) {
         let mut tried = Vec::new();
         let mut problem = None;
         while tried.len() < TRIES_MAX {
@@ -181,7 +181,7 @@ impl Exchange<'_> {
                     .pool
                     .send(&endpoint, protocol, request, limits)
                     .await
-                    .map(Passed::Answer),
+                    .map(UpstreamResponse::Answer),
                 Some(wanted) => Box::pin(self.upgrade(wanted, &endpoint, protocol, request, limits)).await,
             };
             match sent {
@@ -214,13 +214,13 @@ impl Exchange<'_> {
         protocol: Protocol,
         mut request: Request<Upload>,
         limits: Limits,
-    ) -> Result<Passed, Failure> {
+    ) -> Result<UpstreamResponse, Failure> {
         let headers = request.headers_mut();
         headers.insert(CONNECTION, HeaderValue::from_static("upgrade"));
         headers.insert(UPGRADE, wanted.protocol.clone());
         let client = wanted.client.clone();
         let response = upgrade::send(self.worker, client, endpoint, protocol, request, limits).await?;
-        Ok(Passed::Upgrade(response))
+        Ok(UpstreamResponse::Upgrade(response))
     }
 
     /// The error response for a failure.
@@ -253,16 +253,16 @@ impl Exchange<'_> {
         Direct::refuse(status, why)
     }
 
-    fn pass(&self, answer: Passed, mut entry: Entry) -> Response<Reply> {
+    fn pass(&self, answer: UpstreamResponse, mut entry: Entry) -> Response<Reply> {
         let limit = self.route.options.read_timeout;
         match answer {
-            Passed::Answer(Answer { mut response, source }) => {
+            UpstreamResponse::Answer(Answer { mut response, source }) => {
                 entry.status = response.status();
                 hop::strip_answer(response.headers_mut());
                 *response.version_mut() = Version::HTTP_11;
                 response.map(|body| Reply::endpoint(body, source, limit, self.worker, entry))
             }
-            Passed::Upgrade(mut response) => {
+            UpstreamResponse::Upgrade(mut response) => {
                 entry.status = response.status();
                 if response.status() != StatusCode::SWITCHING_PROTOCOLS {
                     hop::strip_answer(response.headers_mut());
@@ -274,7 +274,7 @@ impl Exchange<'_> {
 }
 
 /// An endpoint's response.
-enum Passed {
+enum UpstreamResponse {
     Answer(Answer),
     Upgrade(Response<Incoming>),
 }

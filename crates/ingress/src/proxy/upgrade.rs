@@ -80,7 +80,7 @@ pub(super) async fn send(
 async fn tunnel(client: OnUpgrade, endpoint: OnUpgrade, quiet_max: Duration) -> io::Result<()> {
     let (client, endpoint) = tokio::try_join!(client, endpoint).map_err(io::Error::other)?;
     let heard = Arc::new(Mutex::new(Instant::now()));
-    let mut client = Heard {
+    let mut client = ActivityTracked {
         io: TokioIo::new(client),
         last: Arc::clone(&heard),
     };
@@ -103,12 +103,12 @@ async fn tunnel(client: OnUpgrade, endpoint: OnUpgrade, quiet_max: Duration) -> 
 }
 
 /// A connection that records the time of its last activity.
-struct Heard {
+struct ActivityTracked {
     io: TokioIo<Upgraded>,
     last: Arc<Mutex<Instant>>,
 }
 
-impl Heard {
+impl ActivityTracked {
     fn note<T>(&self, result: Poll<T>) -> Poll<T> {
         if result.is_ready() {
             *self.last.locked() = Instant::now();
@@ -117,7 +117,7 @@ impl Heard {
     }
 }
 
-impl AsyncRead for Heard {
+impl AsyncRead for ActivityTracked {
     fn poll_read(
         mut self: Pin<&mut Self>,
         cx: &mut Context<'_>,
@@ -128,7 +128,7 @@ impl AsyncRead for Heard {
     }
 }
 
-impl AsyncWrite for Heard {
+impl AsyncWrite for ActivityTracked {
     fn poll_write(mut self: Pin<&mut Self>, cx: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
         let result = Pin::new(&mut self.io).poll_write(cx, bytes);
         self.note(result)

@@ -16,7 +16,7 @@ use rustls::{ServerConfig, crypto::ring};
 use tokio::{net::TcpStream, time::timeout};
 use tokio_rustls::{TlsAcceptor, TlsStream};
 
-use super::{Client, Leaving};
+use super::{Client, Shutdown};
 use crate::{
     proxy::{Worker, answer},
     routes::Router,
@@ -49,7 +49,7 @@ pub(super) fn tls(router: Arc<Router>) -> TlsAcceptor {
 /// Serves a connection until it ends.
 pub(super) async fn serve(
     worker: Arc<Worker>,
-    leaving: Leaving,
+    leaving: Shutdown,
     stream: TcpStream,
     client: Client,
     tls: Option<TlsAcceptor>,
@@ -72,7 +72,7 @@ pub(super) async fn serve(
     }
 }
 
-async fn serve_http1(worker: Arc<Worker>, leaving: Leaving, socket: Socket, client: Arc<Client>) {
+async fn serve_http1(worker: Arc<Worker>, leaving: Shutdown, socket: Socket, client: Arc<Client>) {
     let (for_requests, about) = (Arc::clone(&worker), Arc::clone(&client));
     let service = service_fn(move |request| {
         let (worker, client) = (Arc::clone(&for_requests), Arc::clone(&about));
@@ -110,7 +110,7 @@ async fn serve_http1(worker: Arc<Worker>, leaving: Leaving, socket: Socket, clie
     tracing::debug!("{}: {error}", client.address);
 }
 
-async fn serve_http2(worker: Arc<Worker>, leaving: Leaving, socket: Socket, client: Arc<Client>) {
+async fn serve_http2(worker: Arc<Worker>, leaving: Shutdown, socket: Socket, client: Arc<Client>) {
     let about = Arc::clone(&client);
     let service = service_fn(move |request| {
         let (worker, client) = (Arc::clone(&worker), Arc::clone(&about));
@@ -139,7 +139,7 @@ async fn serve_http2(worker: Arc<Worker>, leaving: Leaving, socket: Socket, clie
 }
 
 /// Returns once an HTTP/2 connection should end.
-async fn is_over(leaving: &Leaving, client: &Client) {
+async fn is_over(leaving: &Shutdown, client: &Client) {
     tokio::select! {
         () = leaving.started.cancelled() => {}
         () = client.quiet(IDLE_MAX) => {}

@@ -23,10 +23,10 @@ use tokio::{
     time::timeout,
 };
 
-use super::{Door, Doors};
+use super::{Listener, Listeners};
 
 /// The timeout for an answer of the predecessor.
-const PATIENCE: Duration = Duration::from_secs(2);
+const HANDOVER_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Waits for a successor.
 pub(crate) struct Successor(UnixListener);
@@ -47,7 +47,7 @@ impl Successor {
     }
 
     /// Resolves after a successor has received the sockets.
-    pub(crate) async fn served(self, doors: Arc<Mutex<Doors>>) {
+    pub(crate) async fn served(self, doors: Arc<Mutex<Listeners>>) {
         loop {
             let sent = async {
                 let (stream, _) = self.0.accept().await?;
@@ -70,17 +70,17 @@ impl Successor {
 ///
 /// # Errors
 /// Where it does not answer.
-pub(crate) async fn take_over(path: &Path) -> io::Result<Doors> {
+pub(crate) async fn take_over(path: &Path) -> io::Result<Listeners> {
     use io::ErrorKind::{ConnectionRefused, NotFound};
     let receiving = async {
         let stream = UnixStream::connect(path).await?;
         stream.async_io(Interest::READABLE, || receive(&stream)).await
     };
-    let received = timeout(PATIENCE, receiving)
+    let received = timeout(HANDOVER_TIMEOUT, receiving)
         .await
         .unwrap_or_else(|_| Err(io::Error::new(io::ErrorKind::TimedOut, "it does not answer")));
     match received {
-        Err(error) if [ConnectionRefused, NotFound].contains(&error.kind()) => Ok(Doors::default()),
+        Err(error) if [ConnectionRefused, NotFound].contains(&error.kind()) => Ok(Listeners::default()),
         other => other,
     }
 }
@@ -94,7 +94,7 @@ pub async fn dismiss(path: &Path) -> io::Result<()> {
 }
 
 /// Encodes the kind of each socket in one byte.
-fn send(stream: &UnixStream, doors: &Doors) -> io::Result<()> {
+fn send(stream: &UnixStream, doors: &Listeners) -> io::Result<()> {
     let kinds: Vec<u8> = doors.iter().map(|door| u8::from(door.is_https)).collect();
     let sockets: Vec<_> = doors.iter().map(|door| door.socket.as_fd()).collect();
     let mut space = [MaybeUninit::uninit(); rustix::cmsg_space!(ScmRights(2))];
@@ -108,7 +108,7 @@ fn send(stream: &UnixStream, doors: &Doors) -> io::Result<()> {
     Ok(())
 }
 
-fn receive(stream: &UnixStream) -> io::Result<Doors> {
+fn receive(stream: &UnixStream) -> io::Result<Listeners> {
     let mut text = [0; 3];
     let mut space = [MaybeUninit::uninit(); rustix::cmsg_space!(ScmRights(2))];
     let mut control = RecvAncillaryBuffer::new(&mut space);
@@ -129,9 +129,9 @@ fn receive(stream: &UnixStream) -> io::Result<Doors> {
     if received.bytes != sockets.len() + 1 {
         return Err(io::Error::new(io::ErrorKind::InvalidData, "it sent no sockets"));
     }
-    let mut doors = Doors::default();
+    let mut doors = Listeners::default();
     for (socket, kind) in sockets.into_iter().zip(text) {
-        doors.add(Door::new(socket.into(), kind == 1)?);
+        doors.add(Listener::new(socket.into(), kind == 1)?);
     }
     Ok(doors)
 }
@@ -147,9 +147,9 @@ mod tests {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("ingress.sock");
         assert_eq!(take_over(&path).await.unwrap().iter().count(), 0);
-        let mut doors = Doors::default();
+        let mut doors = Listeners::default();
         for is_https in [false, true] {
-            doors.add(Door::open((Ipv4Addr::LOCALHOST, 0).into(), is_https).unwrap());
+            doors.add(Listener::open((Ipv4Addr::LOCALHOST, 0).into(), is_https).unwrap());
         }
         let successor = Successor::listen(&path).unwrap();
         let waiting = TcpStream::connect(doors.https.as_ref().unwrap().address).unwrap();

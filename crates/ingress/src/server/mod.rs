@@ -3,14 +3,14 @@
 
 mod client;
 mod connection;
-mod doors;
 mod handover;
-mod leaving;
+mod listeners;
+mod shutdown;
 mod thread;
 
 pub(crate) use client::Client;
-pub(crate) use doors::{Door, Doors};
 pub use handover::dismiss;
 pub(crate) use handover::{Successor, take_over};
-pub(crate) use leaving::{Leaving, Notice};
+pub(crate) use listeners::{Listener, Listeners};
+pub(crate) use shutdown::{Notice, Shutdown};
 pub(crate) use thread::Threads;

@@ -23,7 +23,7 @@ use tokio::{
 use tokio_rustls::TlsAcceptor;
 use tokio_util::task::TaskTracker;
 
-use super::{Client, Door, Leaving, connection, doors::BACKLOG};
+use super::{Client, Listener, Shutdown, connection, listeners::BACKLOG};
 use crate::{
     proxy::{Proxy, Worker},
     upstream::Pool,
@@ -50,8 +50,8 @@ struct Inbox {
 }
 
 enum Gift {
-    Door(Door),
-    Connection(std::net::TcpStream, SocketAddr, Door),
+    Listener(Listener),
+    Connection(std::net::TcpStream, SocketAddr, Listener),
 }
 
 /// One thread.
@@ -59,7 +59,7 @@ struct Server {
     index: usize,
     inboxes: Arc<[Inbox]>,
     worker: Arc<Worker>,
-    leaving: Leaving,
+    leaving: Shutdown,
     tls: TlsAcceptor,
 }
 
@@ -71,7 +71,7 @@ impl Threads {
     ///
     /// # Errors
     /// If threads cannot be started.
-    pub(crate) fn start(count: usize, proxy: &Arc<Proxy>, leaving: &Leaving) -> io::Result<Self> {
+    pub(crate) fn start(count: usize, proxy: &Arc<Proxy>, leaving: &Shutdown) -> io::Result<Self> {
         let tasks = TaskTracker::new();
         let tls = connection::tls(Arc::clone(&proxy.router));
         let (inboxes, gifts): (Vec<_>, Vec<_>) = (0..count)
@@ -104,10 +104,10 @@ impl Threads {
     }
 
     /// Makes all threads accept connections from a socket.
-    pub(crate) async fn open(&self, door: &Door) {
+    pub(crate) async fn open(&self, door: &Listener) {
         for inbox in &*self.inboxes {
             // An error says that the thread has ended, and with it the process.
-            let _ = inbox.gifts.send(Gift::Door(door.clone())).await;
+            let _ = inbox.gifts.send(Gift::Listener(door.clone())).await;
         }
     }
 }
@@ -123,7 +123,7 @@ impl Server {
             };
             let Some(gift) = gift else { return };
             match gift {
-                Gift::Door(door) => {
+                Gift::Listener(door) => {
                     let server = Arc::clone(&self);
                     self.worker.tasks.spawn(async move {
                         if let Err(error) = server.accept(door).await {
@@ -140,7 +140,7 @@ impl Server {
     }
 
     /// Accepts connections until shutdown, including those that are queued by then.
-    async fn accept(self: Arc<Self>, door: Door) -> io::Result<()> {
+    async fn accept(self: Arc<Self>, door: Listener) -> io::Result<()> {
         let listener = TcpListener::from_std(door.socket.try_clone()?)?;
         loop {
             let accepted = tokio::select! {
@@ -168,7 +168,7 @@ impl Server {
     }
 
     /// Serves a connection, or passes it on to the thread with the fewest.
-    fn place(self: &Arc<Self>, stream: TcpStream, peer: SocketAddr, door: &Door) {
+    fn place(self: &Arc<Self>, stream: TcpStream, peer: SocketAddr, door: &Listener) {
         let load = |inbox: &Inbox| inbox.connections.load(Relaxed);
         let idlest = self.inboxes.iter().min_by_key(|inbox| load(inbox));
         let better = idlest.filter(|idlest| load(idlest) + SLACK < load(&self.inboxes[self.index]));
@@ -181,7 +181,7 @@ impl Server {
         }
     }
 
-    fn serve(self: &Arc<Self>, stream: TcpStream, peer: SocketAddr, door: &Door) {
+    fn serve(self: &Arc<Self>, stream: TcpStream, peer: SocketAddr, door: &Listener) {
         let counted = Counted::new(Arc::clone(&self.inboxes), self.index);
         let client = Client::new(peer.ip(), door.address.port(), door.is_https);
         let tls = door.is_https.then(|| self.tls.clone());

@@ -51,7 +51,7 @@ pub(crate) struct Endpoint {
 
 /// The selection of an endpoint.
 #[derive(Clone, Copy, Debug)]
-pub(crate) enum Wish {
+pub(crate) enum EndpointChoice {
     /// The next one (round robin).
     Any,
     /// The endpoint with this id, or any if it is gone.
@@ -79,17 +79,17 @@ impl Upstream {
     }
 
     /// Selects an endpoint other than those tried already.
-    pub(crate) fn choose(&self, wish: Wish, tried: &[Arc<Endpoint>]) -> Option<Arc<Endpoint>> {
+    pub(crate) fn choose(&self, wish: EndpointChoice, tried: &[Arc<Endpoint>]) -> Option<Arc<Endpoint>> {
         let endpoints = self.endpoints();
         let list = &endpoints.list;
         let is_left = |endpoint: &&Arc<Endpoint>| !tried.iter().any(|tried| tried.id == endpoint.id);
         let chosen = match wish {
-            Wish::Id(id) => list.iter().filter(is_left).find(|endpoint| endpoint.id == id),
-            Wish::Client(client) => list
+            EndpointChoice::Id(id) => list.iter().filter(is_left).find(|endpoint| endpoint.id == id),
+            EndpointChoice::Client(client) => list
                 .iter()
                 .filter(is_left)
                 .max_by_key(|endpoint| (!endpoint.is_avoided(), hash(&(client, endpoint.id)))),
-            Wish::Any => None,
+            EndpointChoice::Any => None,
         };
         let by_turn = || {
             let start = self.turn.fetch_add(1, Relaxed) % list.len().max(1);
@@ -153,7 +153,7 @@ mod tests {
         upstream
     }
 
-    fn ports(upstream: &Upstream, wish: Wish, count: usize) -> Vec<u16> {
+    fn ports(upstream: &Upstream, wish: EndpointChoice, count: usize) -> Vec<u16> {
         let choose = || upstream.choose(wish, &[]).unwrap().address.port();
         (0..count).map(|_| choose()).collect()
     }
@@ -161,23 +161,23 @@ mod tests {
     #[test]
     fn endpoints_take_turns() {
         let upstream = upstream(&[1, 2, 3]);
-        assert_eq!(ports(&upstream, Wish::Any, 6), [1, 2, 3, 1, 2, 3]);
+        assert_eq!(ports(&upstream, EndpointChoice::Any, 6), [1, 2, 3, 1, 2, 3]);
     }
 
     #[test]
     fn an_endpoint_that_was_not_reached_is_avoided_while_there_are_others() {
         let upstream = upstream(&[1, 2]);
-        upstream.choose(Wish::Any, &[]).unwrap().avoid();
-        assert_eq!(ports(&upstream, Wish::Any, 4), [2; 4]);
-        upstream.choose(Wish::Any, &[]).unwrap().avoid();
-        assert_eq!(ports(&upstream, Wish::Any, 4).len(), 4);
+        upstream.choose(EndpointChoice::Any, &[]).unwrap().avoid();
+        assert_eq!(ports(&upstream, EndpointChoice::Any, 4), [2; 4]);
+        upstream.choose(EndpointChoice::Any, &[]).unwrap().avoid();
+        assert_eq!(ports(&upstream, EndpointChoice::Any, 4).len(), 4);
     }
 
     #[test]
     fn tried_endpoints_are_not_chosen_again() {
         let upstream = upstream(&[1, 2]);
         let mut tried = Vec::new();
-        while let Some(endpoint) = upstream.choose(Wish::Any, &tried) {
+        while let Some(endpoint) = upstream.choose(EndpointChoice::Any, &tried) {
             tried.push(endpoint);
         }
         assert_eq!(tried.len(), 2);
@@ -187,7 +187,7 @@ mod tests {
     fn a_client_keeps_its_endpoint_when_others_go() {
         let before = upstream(&[1, 2, 3, 4]);
         for last in 0..50 {
-            let client = Wish::Client([192, 168, 0, last].into());
+            let client = EndpointChoice::Client([192, 168, 0, last].into());
             let port = ports(&before, client, 1)[0];
             let rest: Vec<u16> = [1, 2, 3, 4]
                 .into_iter()
@@ -201,7 +201,7 @@ mod tests {
     fn a_cookie_of_an_endpoint_that_is_gone_counts_for_nothing() {
         let upstream = upstream(&[1, 2]);
         let second = upstream.endpoints().list[1].id;
-        assert_eq!(ports(&upstream, Wish::Id(second), 3), [2; 3]);
-        assert_eq!(ports(&upstream, Wish::Id(7), 2), [1, 2]);
+        assert_eq!(ports(&upstream, EndpointChoice::Id(second), 3), [2; 3]);
+        assert_eq!(ports(&upstream, EndpointChoice::Id(7), 2), [1, 2]);
     }
 }

@@ -16,7 +16,7 @@ use hyper_util::rt::TokioIo;
 use skep_sys::Locked;
 use tokio::{sync::Notify, task::coop::unconstrained, time::sleep};
 
-use super::{Answer, Cause, Failure, Limits, Patience, Source, Target, Upload, connect, upload::Watched};
+use super::{Answer, Cause, Failure, Limits, Source, StepTimeout, Target, Upload, connect, upload::Watched};
 use crate::socket::Socket;
 
 /// The maximum idle time. Some servers close idle connections after 2 s, and a request sent at that moment would be lost.
@@ -31,7 +31,7 @@ pub(crate) struct Wire {
     sender: SendRequest<Upload>,
     /// `None` once it has ended.
     connection: Option<Connection<TokioIo<Socket>, Upload>>,
-    patience: Patience,
+    patience: StepTimeout,
     idle_since: Instant,
 }
 
@@ -60,7 +60,7 @@ impl Wire {
             target,
             sender,
             connection: Some(connection),
-            patience: Patience::new(limits.read),
+            patience: StepTimeout::new(limits.read),
             idle_since: Instant::now(),
         }))
     }

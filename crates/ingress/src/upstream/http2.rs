@@ -19,7 +19,7 @@ use tokio::{
     time::{sleep, timeout},
 };
 
-use super::{Answer, Cause, Failure, Limits, Patience, Source, Target, Upload, connect, upload::Watched};
+use super::{Answer, Cause, Failure, Limits, Source, StepTimeout, Target, Upload, connect, upload::Watched};
 
 /// Concurrent requests on a connection. Many servers accept 100, and delay further ones.
 const REQUESTS_MAX: usize = 100;
@@ -60,7 +60,7 @@ impl Lanes {
             Err(error) => return Err(Failure::Unsent(Box::new(request), Cause::Connect(error))),
         };
         let mut upload = Watched::new(&request, limits);
-        let mut patience = Patience::new(upload.limit());
+        let mut patience = StepTimeout::new(upload.limit());
         let mut answer = pin!(sender.try_send_request(request));
         let answered = poll_fn(|cx| {
             if let Poll::Ready(answer) = answer.as_mut().poll(cx) {

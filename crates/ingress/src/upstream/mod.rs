@@ -4,7 +4,7 @@ mod connect;
 mod endpoints;
 mod http1;
 mod http2;
-mod patience;
+mod step_timeout;
 mod upload;
 
 use std::{net::SocketAddr, time::Duration};
@@ -13,10 +13,10 @@ use http::Request;
 use hyper::body::Incoming;
 
 pub(crate) use connect::connect;
-pub(crate) use endpoints::{Endpoint, Endpoints, Upstream, Wish};
+pub(crate) use endpoints::{Endpoint, EndpointChoice, Endpoints, Upstream};
 pub(crate) use http1::{Idle, Wire};
 pub(crate) use http2::{Lanes, Slot};
-pub(crate) use patience::Patience;
+pub(crate) use step_timeout::StepTimeout;
 pub(crate) use upload::Upload;
 
 use crate::annotations::{Options, Protocol};
@@ -69,7 +69,7 @@ pub(crate) struct Answer {
 /// The connection, held until the body is complete.
 pub(crate) enum Source {
     Http1(Box<Wire>),
-    Http2(Slot, Patience),
+    Http2(Slot, StepTimeout),
 }
 
 /// The connections of one thread.

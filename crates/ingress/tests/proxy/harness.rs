@@ -21,7 +21,7 @@ use tokio::{
 };
 use tokio_util::sync::CancellationToken;
 
-const PATIENCE: Duration = Duration::from_secs(30);
+const TIMEOUT: Duration = Duration::from_secs(30);
 
 /// A proxy that runs until it is dropped.
 pub(crate) struct Proxy {
@@ -131,7 +131,7 @@ impl Proxy {
                 }
             }
         };
-        timeout(PATIENCE, next).await.expect("a report in time")
+        timeout(TIMEOUT, next).await.expect("a report in time")
     }
 
     /// The answer to a request over plain HTTP, with its head.
@@ -185,7 +185,7 @@ pub(crate) async fn ask_on(mut stream: impl AsyncRead + AsyncWrite + Unpin, requ
         let _ = stream.read_to_end(&mut answer).await;
         String::from_utf8(answer).unwrap()
     };
-    timeout(PATIENCE, asking).await.expect("an answer in time")
+    timeout(TIMEOUT, asking).await.expect("an answer in time")
 }
 
 /// A service that answers with its name and the head of each request, and keeps connections open.

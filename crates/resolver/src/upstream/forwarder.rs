@@ -28,10 +28,10 @@ pub type MachineServers = Box<dyn Fn() -> Vec<SocketAddr> + Send + Sync>;
 const ASKED_MAX: usize = 512;
 
 /// Shorter than the usual client timeout of 5 s.
-const ANSWER_WITHIN: Duration = Duration::from_millis(4500);
+const ANSWER_TIMEOUT: Duration = Duration::from_millis(4500);
 
 /// How long a client waits if all name servers are silent. The query goes on without it, so that their return is noticed.
-const SILENT_WITHIN: Duration = Duration::from_millis(250);
+const SILENT_TIMEOUT: Duration = Duration::from_millis(250);
 
 /// The minimum number of attempts, also with a single name server, as packets get lost.
 const TRIES_MIN: usize = 3;
@@ -99,11 +99,11 @@ impl Forwarder {
             let (slot, question) = (self.slots.clone().try_acquire_owned().ok()?, question.clone());
             let asked = tokio::spawn(async move {
                 let _slot = slot;
-                timeout(ANSWER_WITHIN, ask_in_turn(&servers, &question))
+                timeout(ANSWER_TIMEOUT, ask_in_turn(&servers, &question))
                     .await
                     .ok()?
             });
-            timeout(SILENT_WITHIN, asked).await.ok()?.ok()?
+            timeout(SILENT_TIMEOUT, asked).await.ok()?.ok()?
         } else {
             self.ask_patiently(&servers, &question).await
         };
@@ -114,7 +114,7 @@ impl Forwarder {
 
     async fn ask_patiently(&self, servers: &[Arc<Server>], question: &Question) -> Option<Relayed> {
         let before: Vec<u64> = servers.iter().map(|server| server.exchanges()).collect();
-        let asked = timeout(ANSWER_WITHIN, async {
+        let asked = timeout(ANSWER_TIMEOUT, async {
             let _slot = self.slots.acquire().await.ok()?;
             ask_in_turn(servers, question).await
         });
@@ -168,7 +168,7 @@ impl Forwarder {
             );
             if let Some(question) = question {
                 let server = server.clone();
-                tokio::spawn(async move { drop(timeout(ANSWER_WITHIN, server.ask(&question)).await) });
+                tokio::spawn(async move { drop(timeout(ANSWER_TIMEOUT, server.ask(&question)).await) });
             }
         }
     }
@@ -216,7 +216,7 @@ async fn ask_in_turn(servers: &[Arc<Server>], question: &Question) -> Option<Rel
         if let Some(server) = last {
             asked.push(server.ask(question));
         }
-        let patience = last.map_or(ANSWER_WITHIN, |server| server.patience());
+        let patience = last.map_or(ANSWER_TIMEOUT, |server| server.patience());
         match timeout(patience, asked.next()).await {
             Ok(Some(Ok(answer))) => return Some(answer),
             Ok(Some(Err(_))) => failed += 1,

@@ -11,10 +11,10 @@ use super::{Question, exchange};
 use crate::wire::Relayed;
 
 /// The time after which the next name server is asked as well.
-const PATIENCE: Duration = Duration::from_secs(1);
+const HEDGE_DELAY: Duration = Duration::from_secs(1);
 
 /// The same for a server that has recently exceeded it. It is still asked first, as it may know names that others do not.
-const PATIENCE_ONCE_SLOW: Duration = Duration::from_millis(200);
+const HEDGE_DELAY_ONCE_SLOW: Duration = Duration::from_millis(200);
 
 /// A name server outside the cluster.
 pub(super) struct Server {
@@ -50,9 +50,9 @@ impl Server {
 
     pub(super) fn patience(&self) -> Duration {
         if self.slow.load(Relaxed) {
-            PATIENCE_ONCE_SLOW
+            HEDGE_DELAY_ONCE_SLOW
         } else {
-            PATIENCE
+            HEDGE_DELAY
         }
     }
 

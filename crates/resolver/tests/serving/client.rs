@@ -14,7 +14,7 @@ const CNAME: u16 = 5;
 const RESOLVER: &str = "10.96.0.10:53";
 
 /// Longer than the resolver waits for others.
-const PATIENCE: Duration = Duration::from_secs(10);
+const TIMEOUT: Duration = Duration::from_secs(10);
 
 /// What an answer says: the data of all its records.
 #[derive(Debug, PartialEq, Eq)]
@@ -50,7 +50,7 @@ pub(crate) fn ask_with_edns(name: &str, record_type: u8) -> Reply {
 pub(crate) fn ask_over_tcp(name: &str, record_type: u8) -> Reply {
     let question = question(name, record_type);
     let mut stream = TcpStream::connect(RESOLVER).unwrap();
-    stream.set_read_timeout(Some(PATIENCE)).unwrap();
+    stream.set_read_timeout(Some(TIMEOUT)).unwrap();
     let length = u16::try_from(question.len()).unwrap().to_be_bytes();
     stream.write_all(&[&length[..], &question].concat()).unwrap();
     let mut length = [0; 2];
@@ -64,7 +64,7 @@ pub(crate) fn ask_over_tcp(name: &str, record_type: u8) -> Reply {
 pub(crate) fn exchange(message: &[u8]) -> Vec<u8> {
     let socket = UdpSocket::bind("0.0.0.0:0").unwrap();
     socket.connect(RESOLVER).unwrap();
-    socket.set_read_timeout(Some(PATIENCE)).unwrap();
+    socket.set_read_timeout(Some(TIMEOUT)).unwrap();
     socket.send(message).unwrap();
     let mut answer = vec![0; 4096];
     let length = socket.recv(&mut answer).expect("the resolver answers");

@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize, de::DeserializeOwned};
 use crate::{
     Member, MemberStatus, MembershipError, ProposeError, ReadError,
     folder::Origin,
-    home::Home,
+    identity::StoreIdentity,
     raft::{Types, Vote},
 };
 
@@ -100,12 +100,12 @@ pub(crate) struct Envelope {
 }
 
 impl Envelope {
-    pub(crate) fn new(home: &Home, to: u64) -> Self {
+    pub(crate) fn new(identity: &StoreIdentity, to: u64) -> Self {
         Self {
             version: VERSION,
-            origin: home.origin().cloned(),
+            origin: identity.origin().cloned(),
             to,
-            mark: home.mark(),
+            mark: identity.mark(),
         }
     }
 }

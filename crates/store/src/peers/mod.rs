@@ -3,8 +3,8 @@
 mod incoming;
 pub(crate) mod message;
 mod network;
-mod patient;
 mod serve;
+mod yielding;
 
 use std::{
     collections::BTreeMap,
@@ -14,14 +14,14 @@ use std::{
 
 use skep_sys::{Locked, RwLocked};
 
-use crate::{Lane, Member, Transport, TransportError, home::Home};
+use crate::{Lane, Member, Transport, TransportError, identity::StoreIdentity};
 pub(crate) use incoming::Incoming;
 pub(crate) use message::{Envelope, Manage, Reply, Request};
 pub(crate) use network::Network;
 
 /// Sends requests to the other servers, by their numbers.
 pub(crate) struct Peers {
-    home: Arc<Home>,
+    identity: Arc<StoreIdentity>,
     transport: Option<Arc<dyn Transport>>,
     /// The last known members; a server may have moved since a connection to it was opened.
     known: RwLock<BTreeMap<u64, Member>>,
@@ -46,9 +46,9 @@ pub(crate) enum AskError {
 }
 
 impl Peers {
-    pub(crate) fn new(home: Arc<Home>, transport: Option<Arc<dyn Transport>>) -> Self {
+    pub(crate) fn new(identity: Arc<StoreIdentity>, transport: Option<Arc<dyn Transport>>) -> Self {
         Self {
-            home,
+            identity,
             transport,
             known: RwLock::default(),
             marks: Mutex::default(),
@@ -95,7 +95,7 @@ impl Peers {
                 to.id
             )));
         };
-        let request = message::encode(&Envelope::new(&self.home, to.id), request);
+        let request = message::encode(&Envelope::new(&self.identity, to.id), request);
         let answer = match tokio::time::timeout(limit, transport.call(to, lane, request, limit)).await {
             Ok(Ok(answer)) => answer,
             Ok(Err(TransportError::Unreachable(why))) => return Err(AskError::Unreachable(why)),

@@ -29,7 +29,7 @@ impl Inner {
             tracing::debug!(from, why, "a message was refused");
             Reply::Refused(format!("server {} refuses: {why}", self.config.member.id))
         });
-        message::encode(&Envelope::new(&self.home, from), &reply)
+        message::encode(&Envelope::new(&self.identity, from), &reply)
     }
 
     async fn answer_request(
@@ -94,17 +94,17 @@ impl Inner {
         joins: bool,
     ) -> Result<(), String> {
         let theirs = origin.ok_or_else(|| format!("server {from} has not joined yet"))?;
-        if self.home.origin().is_none() && !joins {
+        if self.identity.origin().is_none() && !joins {
             return Err("it has not joined yet".to_owned());
         }
-        if self.home.origin().is_none() {
-            let (home, theirs) = (self.home.clone(), theirs.clone());
-            let adopted = blocking(move || home.adopt(&theirs)).await;
+        if self.identity.origin().is_none() {
+            let (identity, theirs) = (self.identity.clone(), theirs.clone());
+            let adopted = blocking(move || identity.adopt(&theirs)).await;
             adopted
                 .map_err(|error| error.to_string())?
                 .map_err(|error| error.to_string())?;
         }
-        match self.home.origin() {
+        match self.identity.origin() {
             Some(ours) if *ours == theirs => Ok(()),
             Some(ours) if ours.cluster_id == theirs.cluster_id => Err(format!(
                 "the cluster was recovered without one of us: empty the folder of the server that was left behind, {} or {from}, and join again",

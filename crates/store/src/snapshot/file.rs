@@ -12,8 +12,8 @@ use super::{
     Head,
     decode::for_each_record,
     frames::{FrameReader, FrameWriter, damaged},
-    gentle::{Care, Gentle},
     sealed::{SealedReader, SealedWriter},
+    throttle::{ThrottledWriter, WriteLimits},
 };
 use crate::{folder, vault::Seal};
 
@@ -48,10 +48,16 @@ impl SnapshotFile {
 /// Writes a snapshot atomically; returns its size in bytes.
 ///
 /// Fails with `StorageFull` if less than the reserve stays free: the log needs the space more.
-pub(crate) fn write(path: &Path, head: &Head, state: &State, seal: &Seal, care: &Care) -> io::Result<u64> {
+pub(crate) fn write(
+    path: &Path,
+    head: &Head,
+    state: &State,
+    seal: &Seal,
+    care: &WriteLimits,
+) -> io::Result<u64> {
     let mut bytes = 0;
     folder::write_file(path, |file| {
-        let out = Gentle::new(file, path.parent().unwrap_or(Path::new(".")), care);
+        let out = ThrottledWriter::new(file, path.parent().unwrap_or(Path::new(".")), care);
         bytes = encode(out, head, state, seal)?;
         Ok(())
     })?;

@@ -4,9 +4,9 @@ mod decode;
 mod file;
 mod framed;
 mod frames;
-mod gentle;
 mod head;
 mod sealed;
+mod throttle;
 
 use std::{
     fs, io,
@@ -29,9 +29,9 @@ use crate::{
 };
 pub(crate) use file::{ClearFile, SnapshotFile, encode, open, write};
 pub(crate) use framed::framed;
-pub(crate) use gentle::Care;
 pub(crate) use head::Head;
 pub use sealed::SealedWriter;
+pub(crate) use throttle::WriteLimits;
 
 const KEPT: usize = 2;
 const EXTENSION: &str = "snapshot";
@@ -59,7 +59,7 @@ pub(crate) struct Attempt {
 pub(crate) struct Snapshots {
     dir: PathBuf,
     seal: Seal,
-    care: Arc<Care>,
+    care: Arc<WriteLimits>,
     newest: Mutex<Option<(SnapshotMeta, SnapshotInfo)>>,
     /// Held while the folder changes.
     busy: Mutex<()>,
@@ -79,7 +79,7 @@ impl Snapshots {
         let snapshots = Self {
             dir,
             seal,
-            care: Arc::new(Care::new(reserve)),
+            care: Arc::new(WriteLimits::new(reserve)),
             newest: Mutex::default(),
             busy: Mutex::default(),
             attempts: watch::Sender::default(),
@@ -163,7 +163,7 @@ impl Snapshots {
     }
 
     /// Limits for writing large files.
-    pub(crate) fn care(&self) -> &Arc<Care> {
+    pub(crate) fn care(&self) -> &Arc<WriteLimits> {
         &self.care
     }
 

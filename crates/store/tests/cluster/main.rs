@@ -19,7 +19,7 @@ use skep_testkit::{config_map, noise, start};
 use tokio::time::{Instant, sleep};
 
 /// Timeout for all waits, also on a busy machine.
-const PATIENCE: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_secs(60);
 
 fn entry(request_id: &str, changes: impl IntoIterator<Item = Change>) -> Entry {
     Entry {
@@ -46,7 +46,7 @@ async fn write(store: &Store, name: &str, bytes: usize) -> Result<Vec<Outcome>, 
 
 /// Waits until a condition holds; panics with its name if it never does.
 async fn until(what: &str, mut holds: impl AsyncFnMut() -> bool) {
-    let deadline = Instant::now() + PATIENCE;
+    let deadline = Instant::now() + TIMEOUT;
     while !holds().await {
         assert!(Instant::now() < deadline, "it never came to this: {what}");
         sleep(Duration::from_millis(5)).await;

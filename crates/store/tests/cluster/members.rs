@@ -11,7 +11,7 @@ use std::{
 use skep_store::{Member, MembershipError, Role, StoreConfig};
 
 use super::{
-    PATIENCE, has,
+    TIMEOUT, has,
     net::Net,
     servers::{Servers, fast_folder, member},
     until, write,
@@ -278,7 +278,7 @@ async fn a_copy_of_a_server_takes_no_place_while_the_other_lives() {
     servers
         .net
         .listen("elsewhere:7443", &copy, tokio::runtime::Handle::current());
-    let living = tokio::time::timeout(PATIENCE, copy.displaced()).await;
+    let living = tokio::time::timeout(TIMEOUT, copy.displaced()).await;
     assert_eq!(living, Ok(member(original)), "the copy is told who lives");
     servers.net.hang_up("elsewhere:7443");
     copy.shutdown().await;

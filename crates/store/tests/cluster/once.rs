@@ -12,7 +12,7 @@ use tokio::time::sleep;
 use super::{entry, has, key, net::Net, servers::Servers, until};
 
 /// Longer than the time after which a server retransmits a proposal.
-const SENT_AGAIN: Duration = Duration::from_secs(6);
+const PAST_RETRANSMISSION: Duration = Duration::from_secs(6);
 
 async fn delete(store: &Store, name: &str) {
     let state = store.read().await.unwrap();
@@ -44,7 +44,7 @@ async fn a_write_through_a_server_that_lags_behind_is_carried_out_once_whatever_
     delete(&leader, "once").await;
     much_else(&leader).await;
     // The proposal has been retransmitted by now, as no answer arrived.
-    sleep(SENT_AGAIN).await;
+    sleep(PAST_RETRANSMISSION).await;
     assert!(!has(&leader.state(), "once"), "it was carried out twice");
     servers.net.heal();
     match written.await.unwrap() {

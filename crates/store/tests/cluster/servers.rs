@@ -8,7 +8,7 @@ use skep_testkit::namespace;
 use tempfile::TempDir;
 use tokio::{runtime::Runtime, time::sleep};
 
-use super::{PATIENCE, entry, net::Net, until};
+use super::{TIMEOUT, entry, net::Net, until};
 
 /// The servers of a cluster, by their numbers.
 pub(crate) struct Servers {
@@ -118,7 +118,7 @@ impl Servers {
             .build()
             .unwrap();
         let opened = runtime.spawn(open_when_free(config));
-        let store = tokio::time::timeout(PATIENCE, opened)
+        let store = tokio::time::timeout(TIMEOUT, opened)
             .await
             .expect("it opens in time")
             .unwrap();

@@ -33,7 +33,7 @@ pub(super) const KINDS: [Kind; 12] = [
 ];
 
 /// Timeout for the old object and its pods to go.
-const GONE_WITHIN: Duration = Duration::from_secs(600);
+const DELETION_TIMEOUT: Duration = Duration::from_secs(600);
 
 /// True if the server has refused a document for changes of immutable fields, and for nothing else.
 pub(crate) fn is_needed(error: &anyhow::Error) -> bool {
@@ -80,7 +80,7 @@ pub(crate) async fn make_way(
     };
     ctx.client().await?.delete(request).await?;
     eprintln!("Waiting for {id} to be deleted; if this is interrupted, apply again to create it");
-    old.wait(ctx, Instant::now() + GONE_WITHIN).await
+    old.wait(ctx, Instant::now() + DELETION_TIMEOUT).await
 }
 
 async fn check_admission(ctx: &Context, document: &Document, options: WriteOptions) -> anyhow::Result<()> {

@@ -11,7 +11,7 @@ use skep_registry::Progress;
 use crate::output::{progress, size};
 
 const REDRAW: Duration = Duration::from_millis(200);
-const LINE_EVERY: Duration = Duration::from_secs(10);
+const LINE_INTERVAL: Duration = Duration::from_secs(10);
 
 /// Dropping it clears the bar.
 pub(super) struct Meter {
@@ -32,7 +32,7 @@ impl Meter {
     pub(super) fn show(&mut self, done: u64, total: u64) {
         self.bar.set_length(total);
         self.bar.set_position(done);
-        if self.bar.is_hidden() && total > 0 && self.last_line.elapsed() >= LINE_EVERY {
+        if self.bar.is_hidden() && total > 0 && self.last_line.elapsed() >= LINE_INTERVAL {
             self.last_line = Instant::now();
             eprintln!("{}: {} of {}", self.label, size(done), size(total));
         }

@@ -16,7 +16,7 @@ use crate::context::Context;
 
 /// Beside the client's config: the Helm of the last bundle, kept for deltas and rollbacks.
 const KEPT: &str = "bundled-helm";
-const CONNECT_WITHIN: Duration = Duration::from_secs(3);
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// The path of a Helm program, version 3.13 or later.
 pub(crate) struct Helm(pub(crate) PathBuf);
@@ -148,7 +148,7 @@ async fn first_reachable<'a>(servers: &[&'a String]) -> Option<&'a String> {
     let (last, others) = servers.split_last()?;
     for server in others {
         let connecting = TcpStream::connect(server.trim_start_matches("https://"));
-        if let Ok(Ok(_)) = timeout(CONNECT_WITHIN, connecting).await {
+        if let Ok(Ok(_)) = timeout(CONNECT_TIMEOUT, connecting).await {
             return Some(server);
         }
     }

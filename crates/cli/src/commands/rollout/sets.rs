@@ -3,11 +3,11 @@
 use anyhow::bail;
 use skep_api::{DaemonSet, DaemonSetUpdateStrategyType, StatefulSet, StatefulSetUpdateStrategyType};
 
-use super::status::Seen;
+use super::status::Stage;
 
 const BY_HAND: &str = "rollout status is only available for RollingUpdate strategy type";
 
-pub(super) fn stateful_set(set: &StatefulSet) -> anyhow::Result<Seen> {
+pub(super) fn stateful_set(set: &StatefulSet) -> anyhow::Result<Stage> {
     let (spec, status) = (&set.spec, &set.status);
     if spec.update_strategy.r#type == StatefulSetUpdateStrategyType::OnDelete {
         bail!(BY_HAND);
@@ -16,33 +16,33 @@ pub(super) fn stateful_set(set: &StatefulSet) -> anyhow::Result<Seen> {
     let partition = partition.map_or(0, |update| update.partition.min(spec.replicas));
     let (size, updated) = (spec.replicas, status.updated_replicas);
     Ok(if status.observed_generation < set.metadata.generation {
-        Seen::Waiting("Waiting for statefulset spec update to be observed...".to_owned())
+        Stage::Waiting("Waiting for statefulset spec update to be observed...".to_owned())
     } else if status.available_replicas < size {
         let missing = size - status.available_replicas;
-        Seen::Waiting(format!("Waiting for {missing} pods to be ready..."))
+        Stage::Waiting(format!("Waiting for {missing} pods to be ready..."))
     } else if partition > 0 && updated < size - partition {
-        Seen::Waiting(format!(
+        Stage::Waiting(format!(
             "Waiting for partitioned roll out to finish: {updated} out of {} new pods have been updated...",
             size - partition
         ))
     } else if partition > 0 {
-        Seen::Finished(format!(
+        Stage::Finished(format!(
             "partitioned roll out complete: {updated} new pods have been updated..."
         ))
     } else if status.current_revision != status.update_revision {
-        Seen::Waiting(format!(
+        Stage::Waiting(format!(
             "waiting for statefulset rolling update to complete {updated} pods at revision {}...",
             status.update_revision
         ))
     } else {
-        Seen::Finished(format!(
+        Stage::Finished(format!(
             "statefulset rolling update complete {updated} pods at revision {}...",
             status.current_revision
         ))
     })
 }
 
-pub(super) fn daemon_set(set: &DaemonSet) -> anyhow::Result<Seen> {
+pub(super) fn daemon_set(set: &DaemonSet) -> anyhow::Result<Stage> {
     let (name, status) = (&set.metadata.name, &set.status);
     if set.spec.update_strategy.r#type == DaemonSetUpdateStrategyType::OnDelete {
         bail!(BY_HAND);
@@ -53,7 +53,7 @@ pub(super) fn daemon_set(set: &DaemonSet) -> anyhow::Result<Seen> {
         status.number_available,
     );
     let rest = if status.observed_generation < set.metadata.generation {
-        return Ok(Seen::Waiting(
+        return Ok(Stage::Waiting(
             "Waiting for daemon set spec update to be observed...".to_owned(),
         ));
     } else if updated < desired {
@@ -61,11 +61,11 @@ pub(super) fn daemon_set(set: &DaemonSet) -> anyhow::Result<Seen> {
     } else if available < desired {
         format!("{available} of {desired} updated pods are available...")
     } else {
-        return Ok(Seen::Finished(format!(
+        return Ok(Stage::Finished(format!(
             "daemon set \"{name}\" successfully rolled out"
         )));
     };
-    Ok(Seen::Waiting(format!(
+    Ok(Stage::Waiting(format!(
         "Waiting for daemon set \"{name}\" rollout to finish: {rest}"
     )))
 }
@@ -77,10 +77,10 @@ mod tests {
 
     use super::*;
 
-    fn told(seen: anyhow::Result<Seen>) -> String {
+    fn told(seen: anyhow::Result<Stage>) -> String {
         match seen {
-            Ok(Seen::Waiting(text)) => format!("… {text}"),
-            Ok(Seen::Finished(text)) => format!("✓ {text}"),
+            Ok(Stage::Waiting(text)) => format!("… {text}"),
+            Ok(Stage::Finished(text)) => format!("✓ {text}"),
             Err(error) => format!("✗ {error}"),
         }
     }

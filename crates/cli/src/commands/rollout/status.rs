@@ -68,7 +68,7 @@ pub(crate) async fn until_complete(ctx: &Context, id: &ResourceId) -> anyhow::Re
     live::follow(ctx, id, async |document: Option<&Value>| {
         let document = document.ok_or_else(|| anyhow!("{id} was deleted"))?;
         let is_over = document["spec"]["updateStrategy"]["type"] == "OnDelete"
-            || matches!(look(&Workload::of(document.clone())?)?, Seen::Finished(_));
+            || matches!(look(&Workload::of(document.clone())?)?, Stage::Finished(_));
         Ok(is_over.then_some(()))
     })
     .await
@@ -103,9 +103,9 @@ async fn follow(
             check_revision(revisions::current(workload.meta(), &revisions), args.revision)?;
         }
         match look(&workload)? {
-            Seen::Finished(text) => progress.finished(&text).map(Some),
-            Seen::Waiting(text) if !args.watch => progress.finished(&text).map(Some),
-            Seen::Waiting(text) => {
+            Stage::Finished(text) => progress.finished(&text).map(Some),
+            Stage::Waiting(text) if !args.watch => progress.finished(&text).map(Some),
+            Stage::Waiting(text) => {
                 if text != shown {
                     progress.waiting(&text)?;
                 }
@@ -126,12 +126,12 @@ fn check_revision(running: i64, wanted: i64) -> anyhow::Result<()> {
 
 /// The progress of a rollout.
 #[derive(Debug, PartialEq)]
-pub(super) enum Seen {
+pub(super) enum Stage {
     Finished(String),
     Waiting(String),
 }
 
-fn look(workload: &Workload) -> anyhow::Result<Seen> {
+fn look(workload: &Workload) -> anyhow::Result<Stage> {
     if let Some(seen) = supervised(workload) {
         return seen;
     }
@@ -144,7 +144,7 @@ fn look(workload: &Workload) -> anyhow::Result<Seen> {
 }
 
 /// The stage of a rollout with steps or a rollback; `None` where the counts of pods say it all.
-fn supervised(workload: &Workload) -> Option<anyhow::Result<Seen>> {
+fn supervised(workload: &Workload) -> Option<anyhow::Result<Stage>> {
     let status = workload.object.rollout().filter(|_| workload.is_observed())?;
     let name = format!("{} \"{}\"", workload.kind().singular(), workload.meta().name);
     let rolled_back = workload
@@ -156,23 +156,23 @@ fn supervised(workload: &Workload) -> Option<anyhow::Result<Seen>> {
     Some(match (status.phase, rolled_back) {
         (RolloutPhase::Failed, _) => Err(anyhow!("the rollout of {name} has failed: {message}")),
         (RolloutPhase::Progressing, Some(why)) if policy.supervised => {
-            Ok(Seen::Waiting(format!("Rolling back {name} {why}")))
+            Ok(Stage::Waiting(format!("Rolling back {name} {why}")))
         }
         (_, Some(why)) => Err(anyhow!("{name} was rolled back {why}")),
         (RolloutPhase::Complete, _) => return None,
         // By a partition or `spec.paused`.
         (RolloutPhase::Paused, _) if policy.step(status).is_none() => return None,
         _ if !policy.supervised => return None,
-        _ => Ok(Seen::Waiting(format!(
+        _ => Ok(Stage::Waiting(format!(
             "Waiting for {name} rollout to finish: {message}"
         ))),
     })
 }
 
-fn of_deployment(deployment: &Deployment) -> anyhow::Result<Seen> {
+fn of_deployment(deployment: &Deployment) -> anyhow::Result<Stage> {
     let (name, status) = (&deployment.metadata.name, &deployment.status);
     if status.observed_generation < deployment.metadata.generation {
-        return Ok(Seen::Waiting(
+        return Ok(Stage::Waiting(
             "Waiting for deployment spec update to be observed...".to_owned(),
         ));
     }
@@ -195,11 +195,11 @@ fn of_deployment(deployment: &Deployment) -> anyhow::Result<Seen> {
     } else if available < updated {
         format!("{available} of {updated} updated replicas are available...")
     } else {
-        return Ok(Seen::Finished(format!(
+        return Ok(Stage::Finished(format!(
             "deployment \"{name}\" successfully rolled out"
         )));
     };
-    Ok(Seen::Waiting(format!(
+    Ok(Stage::Waiting(format!(
         "Waiting for deployment \"{name}\" rollout to finish: {rest}"
     )))
 }
@@ -231,7 +231,7 @@ mod tests {
 
     use super::*;
 
-    fn seen(updated: i32, total: i32, available: i32) -> Seen {
+    fn seen(updated: i32, total: i32, available: i32) -> Stage {
         let mut web = deployment("web", 3).build();
         web.status.observed_generation = 1;
         (
@@ -242,8 +242,8 @@ mod tests {
         of_deployment(&web).unwrap()
     }
 
-    fn waiting(rest: &str) -> Seen {
-        Seen::Waiting(format!(
+    fn waiting(rest: &str) -> Stage {
+        Stage::Waiting(format!(
             "Waiting for deployment \"web\" rollout to finish: {rest}"
         ))
     }
@@ -261,7 +261,7 @@ mod tests {
         assert_eq!(seen(3, 3, 2), waiting("2 of 3 updated replicas are available..."));
         assert_eq!(
             seen(3, 3, 3),
-            Seen::Finished("deployment \"web\" successfully rolled out".to_owned())
+            Stage::Finished("deployment \"web\" successfully rolled out".to_owned())
         );
     }
 
@@ -270,7 +270,7 @@ mod tests {
         let unseen = deployment("web", 0).build();
         assert_eq!(
             of_deployment(&unseen).unwrap(),
-            Seen::Waiting("Waiting for deployment spec update to be observed...".to_owned())
+            Stage::Waiting("Waiting for deployment spec update to be observed...".to_owned())
         );
     }
 

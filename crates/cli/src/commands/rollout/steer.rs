@@ -17,7 +17,7 @@ use crate::{
 };
 
 /// Timeout for the controller to react.
-const PATIENCE: Duration = Duration::from_secs(60);
+const CONTROLLER_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Arguments of `skep rollout promote`.
 #[derive(Args, Debug)]
@@ -96,8 +96,10 @@ async fn until(
     let late = |_| {
         anyhow!(
             "the controller of {id} has not reacted within {} s",
-            PATIENCE.as_secs()
+            CONTROLLER_TIMEOUT.as_secs()
         )
     };
-    tokio::time::timeout(PATIENCE, found).await.map_err(late)?
+    tokio::time::timeout(CONTROLLER_TIMEOUT, found)
+        .await
+        .map_err(late)?
 }

@@ -28,7 +28,7 @@ pub(super) const STORAGE: [Kind; 3] = [
 /// The interval of checks whether a deleted object is gone.
 const POLL: Duration = Duration::from_millis(100);
 /// After this time, a wait for a deletion is announced.
-const PATIENCE: Duration = Duration::from_secs(3);
+const NOTICE_DELAY: Duration = Duration::from_secs(3);
 
 /// An object with its id.
 #[derive(Clone, Debug)]
@@ -91,7 +91,7 @@ impl Item {
         let is_same = |object: Value| object["metadata"]["uid"] == self.object["metadata"]["uid"];
         let mut waited = Duration::ZERO;
         while reads::find(ctx, &self.id).await?.is_some_and(is_same) {
-            if waited == PATIENCE {
+            if waited == NOTICE_DELAY {
                 eprintln!("waiting for {} to end", self.id);
             }
             tokio::time::sleep(POLL).await;

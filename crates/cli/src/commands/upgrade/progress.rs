@@ -15,10 +15,10 @@ use crate::{
     reads::list,
 };
 
-const POLL_EVERY: Duration = Duration::from_millis(500);
+const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
 /// A single server is away for a failed trial, and then needs this long at most to return.
-const RETURN_WITHIN: Duration = Duration::from_secs(120);
+const RETURN_TIMEOUT: Duration = Duration::from_secs(120);
 
 /// Prints each step until all reachable machines are done, then the report.
 pub(super) async fn wait(ctx: &Context) -> anyhow::Result<ExitCode> {
@@ -51,9 +51,9 @@ pub(super) async fn wait(ctx: &Context) -> anyhow::Result<ExitCode> {
 
 async fn poll(ctx: &Context, last: &Upgrade) -> anyhow::Result<Upgrade> {
     let trial = Duration::from_secs(last.spec.ready_timeout_seconds.unsigned_abs().into());
-    let deadline = Instant::now() + trial + RETURN_WITHIN;
+    let deadline = Instant::now() + trial + RETURN_TIMEOUT;
     loop {
-        sleep(POLL_EVERY).await;
+        sleep(POLL_INTERVAL).await;
         match get(ctx).await {
             Err(error) if is_connection_lost(&error) && Instant::now() < deadline => {}
             result => return result,

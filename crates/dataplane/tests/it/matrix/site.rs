@@ -19,7 +19,7 @@ const PODS: [&str; 3] = ["a", "b", "c"];
 pub(super) const PORTS: [u16; 2] = [80, 81];
 
 /// For connections that have to come.
-const PATIENCE: Duration = Duration::from_secs(20);
+const TIMEOUT: Duration = Duration::from_secs(20);
 /// For those that must not, after all others have come: packets are on their way for microseconds.
 const GRACE: Duration = Duration::from_millis(30);
 
@@ -205,7 +205,7 @@ impl Site {
         let mut seen = BTreeSet::new();
         loop {
             let is_complete = expected.is_subset(&seen);
-            let wait = if is_complete { GRACE } else { PATIENCE };
+            let wait = if is_complete { GRACE } else { TIMEOUT };
             let Ok(Some((from, to, protocol, port))) = timeout(wait, self.arrived.recv()).await else {
                 // Packets that are sent again would meet the next policies.
                 attempts.shutdown().await;

@@ -13,7 +13,7 @@ use crate::{peers::Manage, store::Inner};
 const PAUSE: Duration = Duration::from_secs(10);
 
 /// Transfers the leadership whenever this server has refused a write for lack of space.
-pub(crate) async fn give_way(inner: Weak<Inner>, short_of_space: Arc<Notify>) {
+pub(crate) async fn transfer_leadership_when_full(inner: Weak<Inner>, short_of_space: Arc<Notify>) {
     loop {
         short_of_space.notified().await;
         let Some(inner) = inner.upgrade() else { return };

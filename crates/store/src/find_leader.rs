@@ -13,7 +13,7 @@ use crate::{Member, leadership::View};
 const BACKOFF: Backoff = Backoff::new(Duration::from_millis(10), Duration::from_millis(200));
 
 /// A search for the leader.
-pub(crate) struct Guide {
+pub(crate) struct LeaderSearch {
     me: u64,
     view: watch::Receiver<View>,
     deadline: Instant,
@@ -31,7 +31,7 @@ pub(crate) enum Target {
     Nobody,
 }
 
-impl Guide {
+impl LeaderSearch {
     pub(crate) fn new(me: u64, view: watch::Receiver<View>, limit: Duration) -> Self {
         Self {
             me,

@@ -10,12 +10,12 @@ use tokio::time::{Instant, Sleep, sleep_until};
 
 /// The timeout of the current step.
 #[derive(Debug)]
-pub(crate) struct Patience {
+pub(crate) struct StepTimeout {
     until: Instant,
     timer: Pin<Box<Sleep>>,
 }
 
-impl Patience {
+impl StepTimeout {
     pub(crate) fn new(limit: Duration) -> Self {
         let until = Instant::now() + limit;
         Self {
@@ -53,7 +53,7 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn the_last_step_counts() {
         let start = Instant::now();
-        let mut patience = Patience::new(Duration::from_secs(10));
+        let mut patience = StepTimeout::new(Duration::from_secs(10));
         tokio::time::advance(Duration::from_secs(5)).await;
         patience.renew(Duration::from_secs(10));
         poll_fn(|cx| patience.poll_over(cx)).await;

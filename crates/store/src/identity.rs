@@ -12,7 +12,7 @@ use crate::{
 
 /// The store's folder while it is open, and its cluster.
 #[derive(Debug)]
-pub(crate) struct Home {
+pub(crate) struct StoreIdentity {
     folder: Mutex<Option<Folder>>,
     origin: OnceLock<Origin>,
     mark: u64,
@@ -21,7 +21,7 @@ pub(crate) struct Home {
     displaced: watch::Sender<Option<Member>>,
 }
 
-impl Home {
+impl StoreIdentity {
     pub(crate) fn new(folder: Folder) -> Self {
         let origin = folder.identity.origin().map(OnceLock::from).unwrap_or_default();
         Self {

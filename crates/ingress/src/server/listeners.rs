@@ -13,7 +13,7 @@ const STUCK_MILLIS: u32 = 60_000;
 
 /// A listening socket.
 #[derive(Clone, Debug)]
-pub(crate) struct Door {
+pub(crate) struct Listener {
     pub(crate) socket: Arc<std::net::TcpListener>,
     pub(crate) address: SocketAddr,
     pub(crate) is_https: bool,
@@ -21,12 +21,12 @@ pub(crate) struct Door {
 
 /// The open sockets.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Doors {
-    pub(crate) http: Option<Door>,
-    pub(crate) https: Option<Door>,
+pub(crate) struct Listeners {
+    pub(crate) http: Option<Listener>,
+    pub(crate) https: Option<Listener>,
 }
 
-impl Door {
+impl Listener {
     /// Listens on an address.
     ///
     /// # Errors
@@ -60,12 +60,12 @@ impl Door {
     }
 }
 
-impl Doors {
-    pub(crate) fn iter(&self) -> impl Iterator<Item = &Door> {
+impl Listeners {
+    pub(crate) fn iter(&self) -> impl Iterator<Item = &Listener> {
         self.http.iter().chain(&self.https)
     }
 
-    pub(crate) fn add(&mut self, door: Door) {
+    pub(crate) fn add(&mut self, door: Listener) {
         let place = if door.is_https {
             &mut self.https
         } else {
@@ -83,7 +83,7 @@ mod tests {
 
     #[tokio::test]
     async fn accepted_connections_have_the_options_of_their_door() {
-        let door = Door::open((Ipv4Addr::LOCALHOST, 0).into(), false).unwrap();
+        let door = Listener::open((Ipv4Addr::LOCALHOST, 0).into(), false).unwrap();
         door.socket.set_nonblocking(false).unwrap();
         let _client = TcpStream::connect(door.address).unwrap();
         let (accepted, _) = door.socket.accept().unwrap();

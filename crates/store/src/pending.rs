@@ -11,7 +11,7 @@ use tokio::sync::oneshot;
 
 /// Forwarded proposals whose outcomes are awaited until this server has applied them.
 #[derive(Debug)]
-pub(crate) struct Awaited {
+pub(crate) struct PendingProposals {
     /// This store's sender id.
     by: u64,
     by_number: Mutex<HashMap<u64, Listener>>,
@@ -23,12 +23,12 @@ pub(crate) type Listener = oneshot::Sender<Vec<Outcome>>;
 /// The wait for one proposal. Dropping it cancels the wait.
 #[derive(Debug)]
 pub(crate) struct Wait {
-    awaited: Arc<Awaited>,
+    awaited: Arc<PendingProposals>,
     number: u64,
     outcomes: oneshot::Receiver<Vec<Outcome>>,
 }
 
-impl Awaited {
+impl PendingProposals {
     pub(crate) fn new(by: u64) -> Self {
         Self {
             by,
@@ -117,7 +117,7 @@ mod tests {
 
     #[tokio::test]
     async fn who_waits_for_a_proposal_of_this_store_is_told() {
-        let awaited = Arc::new(Awaited::new(7));
+        let awaited = Arc::new(PendingProposals::new(7));
         let (mut one, gone) = (awaited.wait_for(1), awaited.wait_for(2));
         drop(gone);
         let among = awaited.among(&[entry(8, 1), entry(7, 2), entry(7, 1)]);
@@ -132,7 +132,7 @@ mod tests {
 
     #[tokio::test]
     async fn a_second_try_waits_on_when_the_first_gives_up() {
-        let awaited = Arc::new(Awaited::new(7));
+        let awaited = Arc::new(PendingProposals::new(7));
         let first = awaited.wait_for(1);
         let _second = awaited.wait_for(1);
         drop(first);
@@ -141,7 +141,7 @@ mod tests {
 
     #[tokio::test]
     async fn a_state_from_elsewhere_may_hold_the_answer() {
-        let awaited = Arc::new(Awaited::new(7));
+        let awaited = Arc::new(PendingProposals::new(7));
         let (mut known, unknown) = (awaited.wait_for(1), awaited.wait_for(2));
         let mut state = State::default();
         state.apply(&entry(7, 1));

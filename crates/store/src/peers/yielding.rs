@@ -12,18 +12,18 @@ const TURNS: u8 = 4;
 
 /// Delays the stream that is sent to a follower by a few turns of the scheduler, not by time: the new commit index then
 /// travels together with the entries proposed in response to it, instead of in a message of its own.
-pub(super) struct Patient<S> {
+pub(super) struct Yielding<S> {
     stream: S,
     turns: u8,
 }
 
-impl<S> Patient<S> {
+impl<S> Yielding<S> {
     pub(super) fn new(stream: S) -> Self {
         Self { stream, turns: 0 }
     }
 }
 
-impl<S: Stream + Unpin> Stream for Patient<S> {
+impl<S: Stream + Unpin> Stream for Yielding<S> {
     type Item = S::Item;
 
     fn poll_next(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<S::Item>> {
@@ -72,7 +72,7 @@ mod tests {
 
     #[tokio::test]
     async fn what_comes_of_a_change_is_told_with_it() {
-        assert_eq!(seen(|news| Patient::new(news).boxed()).await, Some(1));
+        assert_eq!(seen(|news| Yielding::new(news).boxed()).await, Some(1));
     }
 
     #[tokio::test]

@@ -21,13 +21,13 @@ const PAUSE_MAX: Duration = Duration::from_millis(250);
 
 /// Limits for writing large files.
 #[derive(Debug)]
-pub(crate) struct Care {
+pub(crate) struct WriteLimits {
     /// Bytes of disk space that have to stay free.
     pub(crate) reserve: u64,
     closing: AtomicBool,
 }
 
-impl Care {
+impl WriteLimits {
     pub(crate) fn new(reserve: u64) -> Self {
         Self {
             reserve,
@@ -42,17 +42,17 @@ impl Care {
 }
 
 /// Writes to a file in slices while enough disk space stays free.
-pub(super) struct Gentle<'a> {
+pub(super) struct ThrottledWriter<'a> {
     file: &'a mut File,
     dir: &'a Path,
-    care: &'a Care,
+    care: &'a WriteLimits,
     /// Bytes written since the last sync.
     waiting: usize,
 }
 
-impl<'a> Gentle<'a> {
+impl<'a> ThrottledWriter<'a> {
     /// `dir` is the folder of the file.
-    pub(super) fn new(file: &'a mut File, dir: &'a Path, care: &'a Care) -> Self {
+    pub(super) fn new(file: &'a mut File, dir: &'a Path, care: &'a WriteLimits) -> Self {
         Self {
             file,
             dir,
@@ -88,7 +88,7 @@ impl<'a> Gentle<'a> {
     }
 }
 
-impl Write for Gentle<'_> {
+impl Write for ThrottledWriter<'_> {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
         self.check(bytes.len())?;
         let written = self.file.write(bytes)?;

@@ -9,7 +9,7 @@ use crate::proxy::Proxy;
 
 /// The stages of the shutdown.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Leaving {
+pub(crate) struct Shutdown {
     /// No new connections; the next response on each connection closes it.
     pub(crate) started: CancellationToken,
     /// Idle connections are closed.
@@ -28,7 +28,7 @@ pub(crate) struct Notice {
     pub(crate) longest: Duration,
 }
 
-impl Leaving {
+impl Shutdown {
     /// For one thread: it watches without disturbing others.
     pub(super) fn child(&self) -> Self {
         Self {

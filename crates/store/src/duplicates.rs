@@ -23,7 +23,7 @@ impl Store {
     /// Waits until the other servers refuse this one because it is a copy of a running server, and returns that server.
     /// Waits for ever if that does not happen.
     pub fn displaced(&self) -> BoxFuture<'_, Member> {
-        Box::pin(async move { self.inner().home.displaced().await })
+        Box::pin(async move { self.inner().identity.displaced().await })
     }
 }
 

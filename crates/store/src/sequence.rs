@@ -11,7 +11,7 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 /// This store as a sender of forwarded proposals.
 #[derive(Debug)]
-pub(crate) struct Sending {
+pub(crate) struct Sequencer {
     by: u64,
     numbers: Mutex<Numbers>,
     room: Arc<Semaphore>,
@@ -26,12 +26,12 @@ struct Numbers {
 /// The number of a proposal whose outcome is awaited. Dropping it gives up.
 #[derive(Debug)]
 pub(crate) struct Ticket {
-    sending: Arc<Sending>,
+    sending: Arc<Sequencer>,
     number: u64,
     _room: OwnedSemaphorePermit,
 }
 
-impl Sending {
+impl Sequencer {
     /// A new random sender id, for each opening of a store.
     pub(crate) fn new() -> Self {
         Self {
@@ -95,18 +95,18 @@ mod tests {
 
     #[tokio::test]
     async fn what_nobody_waits_for_any_more_is_settled() {
-        let sending = Arc::new(Sending::new());
+        let sending = Arc::new(Sequencer::new());
         let (first, second) = (sending.ticket().await, sending.ticket().await);
         assert_eq!((second.sent().number, second.sent().settled), (1, 0));
         drop(first);
         let third = sending.ticket().await;
         assert_eq!((third.sent().number, third.sent().settled), (2, 1));
-        assert_ne!(sending.by(), Sending::new().by());
+        assert_ne!(sending.by(), Sequencer::new().by());
     }
 
     #[tokio::test]
     async fn so_many_are_waited_for_that_receivers_remember_them_all() {
-        let sending = Arc::new(Sending::new());
+        let sending = Arc::new(Sequencer::new());
         let mut tickets = Vec::new();
         for _ in 0..SENT_MAX / 2 {
             tickets.push(sending.ticket().await);

@@ -24,7 +24,7 @@ const SNAPSHOT_TIMES: u64 = 3;
 const SHARE_MAX: u64 = 4;
 
 /// The task that takes snapshots and purges the log.
-pub(crate) struct Upkeep {
+pub(crate) struct Compactor {
     pub(crate) raft: Raft,
     pub(crate) log: Log,
     pub(crate) snapshots: Arc<Snapshots>,
@@ -32,11 +32,11 @@ pub(crate) struct Upkeep {
     pub(crate) bytes_max: u64,
 }
 
-impl Upkeep {
+impl Compactor {
     /// Runs until the consensus library stops.
     pub(crate) async fn run(self) {
         let mut attempts = self.snapshots.attempts();
-        let mut calendar = Calendar::new();
+        let mut calendar = SnapshotSchedule::new();
         let mut covered = None;
         loop {
             if self.wanted(calendar).is_some_and(|when| Instant::now() >= when) {
@@ -88,7 +88,7 @@ impl Upkeep {
     }
 
     /// When the next snapshot is due, if any.
-    fn wanted(&self, calendar: Calendar) -> Option<Instant> {
+    fn wanted(&self, calendar: SnapshotSchedule) -> Option<Instant> {
         if self.has_grown(SHARE_MAX) {
             Some(calendar.not_before)
         } else {
@@ -117,14 +117,14 @@ impl Upkeep {
 
 /// The earliest times for the next snapshot.
 #[derive(Clone, Copy, Debug)]
-struct Calendar {
+struct SnapshotSchedule {
     /// If the log has become too long.
     not_before: Instant,
     /// If the log has merely grown.
     at_leisure: Instant,
 }
 
-impl Calendar {
+impl SnapshotSchedule {
     fn new() -> Self {
         let now = Instant::now();
         Self {
