@@ -1,8 +1,9 @@
-//! A single store on a real file system, through its public interface.
+//! The store through its public interface: a single one on a real file system, and several in `cluster`.
 
 #![expect(clippy::unwrap_used, reason = "a test that fails says where")]
 
 mod basics;
+mod cluster;
 mod compaction;
 mod crash;
 mod damage;

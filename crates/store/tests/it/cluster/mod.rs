@@ -1,22 +1,22 @@
 //! Several stores on a simulated network, which delays, loses, duplicates and reorders messages, and can be partitioned.
 
-#![expect(clippy::unwrap_used, reason = "a test that fails says where")]
-
 mod archive;
 mod failover;
 mod following;
+mod idempotence;
 mod members;
 mod net;
-mod once;
 mod servers;
 
 use std::time::Duration;
 
-use skep_api::{ConfigMap, Object, ObjectKey};
-use skep_state::{Change, Entry, Outcome, State};
+use skep_api::Object;
+use skep_state::{Change, Entry, Outcome};
 use skep_store::{ProposeError, Store};
 use skep_testkit::{config_map, noise, start};
 use tokio::time::{Instant, sleep};
+
+use super::{has, key};
 
 /// Timeout for all waits, also on a busy machine.
 const TIMEOUT: Duration = Duration::from_secs(60);
@@ -28,14 +28,6 @@ fn entry(request_id: &str, changes: impl IntoIterator<Item = Change>) -> Entry {
         now: start(),
         changes: changes.into_iter().collect(),
     }
-}
-
-fn key(name: &str) -> ObjectKey {
-    ObjectKey::new("default", name)
-}
-
-fn has(state: &State, name: &str) -> bool {
-    state.get::<ConfigMap>(&key(name)).is_some()
 }
 
 /// Creates a config map with a text of this length.
