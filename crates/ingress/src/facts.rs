@@ -48,7 +48,7 @@ impl<R: AsyncRead + Unpin> Facts<R> {
             let message = match self.messages.next().await? {
                 Ok(message) => message,
                 Err(error) => {
-                    tracing::error!("standard input cannot be read any further: {error}");
+                    tracing::error!("cannot read standard input: {error}");
                     return None;
                 }
             };
@@ -73,7 +73,7 @@ impl<R: AsyncRead + Unpin> Facts<R> {
         for document in facts.upserts {
             match convert::from_struct(document) {
                 Ok(object) => cluster.put(object),
-                Err(error) => tracing::warn!("an object is not understood: {error}"),
+                Err(error) => tracing::warn!("cannot decode an object: {error}"),
             }
         }
         for removal in facts.removals {

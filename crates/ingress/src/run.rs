@@ -144,7 +144,7 @@ impl RunningProxy {
         let threads = Threads::start(options.threads.max(1), &proxy, leaving).map_err(Error::Threads)?;
         let taken = match &options.socket {
             Some(path) => take_over(path).await.unwrap_or_else(|error| {
-                tracing::warn!("the proxy before this one does not let go of its sockets: {error}");
+                tracing::warn!("the previous proxy did not hand over its sockets: {error}");
                 Listeners::default()
             }),
             None => Listeners::default(),

@@ -57,7 +57,7 @@ impl Backups {
             let wait = match self.take(&inner).await {
                 Ok(()) => self.config.interval,
                 Err(error) => {
-                    tracing::warn!(%error, "no backup was taken");
+                    tracing::warn!(%error, "cannot take a backup");
                     self.config.interval.min(RETRY_AFTER)
                 }
             };

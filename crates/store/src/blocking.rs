@@ -53,6 +53,6 @@ pub(crate) async fn aside<T: Send + 'static>(work: impl FnOnce() -> T + Send + '
 /// On Linux, the niceness applies to the calling thread only.
 fn lower_priority() {
     if let Err(error) = rustix::process::setpriority_process(None, NICE) {
-        tracing::debug!(%error, "work aside goes on like any other");
+        tracing::debug!(%error, "cannot lower a background thread's priority");
     }
 }

@@ -102,7 +102,7 @@ impl Leadership {
                 term = view.term,
                 leads = view.leads,
                 leader = view.leader,
-                "the view has changed"
+                "the leader or the members have changed"
             );
         }
     }

@@ -258,7 +258,7 @@ impl Inner {
                 old = other.id,
                 new = id,
                 name = other.name,
-                "a server takes its old place"
+                "a server rejoins as the same member"
             );
             steps.push(removal(other.id, *role));
         }
@@ -286,7 +286,7 @@ impl Inner {
             name = member.name,
             old = known.address,
             new = member.address,
-            "a server has moved"
+            "a server's address has changed"
         );
         self.change(ChangeMembers::SetNodes(one(&member)), true).await
     }

@@ -113,7 +113,7 @@ fn reseal_files(snapshots: &Snapshots, backup_dir: &Path, seal: &Seal) -> Result
             match reseal_file(path, seal) {
                 // A backup is only a copy, and this one cannot be decrypted anyway.
                 Err(error @ (OpenError::Sealed { .. } | OpenError::Snapshot { .. })) => {
-                    tracing::warn!(%error, "a backup is left as it is");
+                    tracing::warn!(%error, "skipping a backup");
                 }
                 // The file was deleted in the regular course.
                 Err(_) if !path.exists() => {}

@@ -45,7 +45,7 @@ pub(crate) fn reseal(folder: &mut Folder, seal: &Seal) -> Result<(), OpenError> 
             Err(error @ (OpenError::Sealed { .. } | OpenError::Snapshot { .. }))
                 if path.starts_with(&backups) =>
             {
-                tracing::warn!(%error, "a backup is left as it is");
+                tracing::warn!(%error, "skipping a backup");
             }
             Err(error) if path.starts_with(&backups) => {
                 let cause = std::error::Error::source(&error).map(ToString::to_string);

@@ -531,7 +531,7 @@ async fn announce(inner: Weak<Inner>) {
         let known = view.borrow_and_update().member(member.id).cloned();
         let differs = known.is_some_and(|known| known != member);
         if differs && let Err(error) = inner.manage(Manage::Update(member), ANNOUNCE_LIMIT).await {
-            tracing::debug!(%error, "the others do not know this server's address yet");
+            tracing::debug!(%error, "cannot announce this server's address yet");
             if let MembershipError::Lives(living) = error {
                 inner.identity.displace(living);
             }

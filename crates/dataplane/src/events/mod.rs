@@ -53,7 +53,7 @@ async fn read(
             read = read => read,
         };
         if let Err(error) = read {
-            tracing::error!("changes of the network go unnoticed from now on: {error}");
+            tracing::error!("cannot watch network changes any longer: {error}");
             return;
         }
         for notice in found {

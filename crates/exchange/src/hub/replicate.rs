@@ -51,11 +51,7 @@ impl Hub {
             )
             .await;
         if let Some(failed) = held.images.iter().find(|image| !image.error.is_empty()) {
-            tracing::warn!(
-                node,
-                error = failed.error,
-                "cannot make a further copy of an image"
-            );
+            tracing::warn!(node, error = failed.error, "cannot replicate an image");
         }
     }
 }

@@ -61,7 +61,7 @@ pub(super) async fn serve(
     let stream = match timeout(HANDSHAKE_MAX, tls.accept(stream)).await {
         Ok(Ok(stream)) => stream,
         Ok(Err(error)) => return tracing::debug!("{}: TLS: {error}", client.address),
-        Err(_) => return tracing::debug!("{}: TLS: the client paused too long", client.address),
+        Err(_) => return tracing::debug!("{}: TLS handshake timed out", client.address),
     };
     let is_http2 = stream.get_ref().1.alpn_protocol() == Some(b"h2");
     let socket = TlsStream::from(stream).into();

@@ -59,7 +59,7 @@ impl Successor {
             match sent.await {
                 Ok(()) => return,
                 Err(error) => {
-                    tracing::warn!("another process asked for the sockets and did not get them: {error}");
+                    tracing::warn!("cannot hand over the sockets: {error}");
                 }
             }
         }

@@ -51,7 +51,7 @@ impl Shutdown {
             }
         };
         if timeout(notice.longest, ending).await.is_err() {
-            tracing::warn!("{} connections are cut off: their time is over", tasks.len());
+            tracing::warn!("{} connections closed at the drain deadline", tasks.len());
         }
         self.over.cancel();
     }

@@ -127,7 +127,7 @@ impl Server {
                     let server = Arc::clone(&self);
                     self.worker.tasks.spawn(async move {
                         if let Err(error) = server.accept(door).await {
-                            tracing::error!("connections are not accepted: {error}");
+                            tracing::error!("cannot accept connections: {error}");
                         }
                     });
                 }
@@ -152,7 +152,7 @@ impl Server {
                 Ok((stream, peer)) => self.place(stream, peer, &door),
                 Err(error) if is_about_connection(&error) => {}
                 Err(error) => {
-                    tracing::warn!("a connection waits: {error}");
+                    tracing::warn!("cannot accept a connection: {error}");
                     sleep(EXHAUSTED).await;
                 }
             }

@@ -116,7 +116,7 @@ impl Snapshots {
                 self.set_newest(&head.meta, info.clone());
                 tracing::info!(path = %info.path.display(), revision = info.revision, bytes = info.bytes, "snapshot taken");
             }
-            Err(error) => tracing::warn!(%error, "no snapshot was taken; the log keeps everything"),
+            Err(error) => tracing::warn!(%error, "cannot take a snapshot; the log is not compacted"),
         }
         self.attempts.send_modify(|attempt| {
             attempt.number += 1;
@@ -196,7 +196,7 @@ impl Snapshots {
     fn set_newest(&self, meta: &SnapshotMeta, info: SnapshotInfo) {
         *self.newest.locked() = Some((meta.clone(), info));
         if let Err(error) = self.prune() {
-            tracing::warn!(%error, "old snapshots could not be removed");
+            tracing::warn!(%error, "cannot remove old snapshots");
         }
     }
 
