@@ -1,10 +1,11 @@
 //! Fuzz targets for all external input. Each accepts arbitrary bytes, and must neither panic, hang, nor accept input that
 //! it cannot reproduce. Run by fuzzers (`./dev fuzz`), and by the tests over the seeds.
 
-// Parts of programs, and of no library.
+// Included by path, so that the fuzzers build neither the program nor the client.
 #[path = "../../crates/cli/src/output/columns.rs"]
 mod columns;
-#[path = "../../crates/cli/src/output/table.rs"]
+#[expect(unreachable_pub, reason = "it is public in its own crate")]
+#[path = "../../crates/client/src/format/table.rs"]
 mod table;
 
 use std::{collections::BTreeMap, sync::LazyLock};

@@ -3,10 +3,11 @@
 use std::path::{Path, PathBuf};
 
 use clap::{Args, value_parser};
+use skep_client::text::read_text;
 use skep_server::{AccessConfig, AuditConfig, AuditPolicy, OidcConfig, ServerConfig};
 use skep_trust::Bundle;
 
-use crate::{manifests::read_text, secret_args::SecretSourceArgs};
+use crate::secret_args::SecretSourceArgs;
 
 const HEADING: &str = "Access";
 

@@ -1,14 +1,11 @@
 //! Resource arguments in kubectl's syntax: `TYPE NAME...`, `TYPE/NAME...`, `TYPE1,TYPE2`, `all`, by file, by selector.
 
-use std::fmt;
-
 use anyhow::{anyhow, bail};
 use clap::Args;
-use serde_json::Value;
 use skep_api::Kind;
-use skep_proto::ObjectRef;
+use skep_client::{Context, ResourceId, discovery, reads::Listing};
 
-use crate::{context::Context, discovery, errors::Failures, manifests::FileArgs, reads::Listing};
+use crate::{failures::Failures, manifests::FileArgs};
 
 /// Selects objects on the command line; to be flattened into a command's arguments.
 #[derive(Args, Clone, Debug, Default)]
@@ -34,68 +31,6 @@ pub(crate) struct Query {
     pub(crate) kind: Kind,
     /// Names in the order given; empty for all.
     pub(crate) names: Vec<String>,
-}
-
-/// Identifies an object; displayed as `deployment.apps/web`.
-#[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub(crate) struct ResourceId {
-    /// Its kind.
-    pub(crate) kind: Kind,
-    /// Its namespace; empty for cluster-scoped kinds.
-    pub(crate) namespace: String,
-    /// Its name.
-    pub(crate) name: String,
-}
-
-impl ResourceId {
-    /// The object with this kind and name, in this namespace if the kind is namespaced.
-    pub(crate) fn new(kind: Kind, namespace: &str, name: impl Into<String>) -> Self {
-        let namespace = if kind.namespaced() {
-            namespace.to_owned()
-        } else {
-            String::new()
-        };
-        Self {
-            kind,
-            namespace,
-            name: name.into(),
-        }
-    }
-
-    /// Converts to the reference used in requests.
-    pub(crate) fn to_ref(&self) -> ObjectRef {
-        ObjectRef {
-            kind: self.kind.alias(),
-            namespace: self.namespace.clone(),
-            name: self.name.clone(),
-        }
-    }
-
-    /// The object that a document describes; `None` if its kind is unknown.
-    pub(crate) fn of_document(document: &Value) -> Option<Self> {
-        let text = |field: &str| document["metadata"][field].as_str().unwrap_or_default();
-        let (api_version, name) = (
-            document["apiVersion"].as_str().unwrap_or_default(),
-            document["kind"].as_str()?,
-        );
-        let custom = Kind::provisional(api_version, name, !text("namespace").is_empty());
-        let kind = custom.or_else(|| Kind::from_name(name))?;
-        Some(Self::new(kind, text("namespace"), text("name")))
-    }
-}
-
-impl fmt::Display for ResourceId {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}/{}", qualified_singular(self.kind), self.name)
-    }
-}
-
-/// `deployment.apps`, or the singular alone in the core group.
-pub(crate) fn qualified_singular(kind: Kind) -> String {
-    match kind.group() {
-        "" => kind.singular().to_owned(),
-        group => format!("{}.{group}", kind.singular()),
-    }
 }
 
 impl Selection {

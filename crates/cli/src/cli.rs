@@ -334,6 +334,20 @@ impl Cli {
     }
 }
 
+impl From<Globals> for skep_client::Options {
+    fn from(globals: Globals) -> Self {
+        Self {
+            config: globals.config,
+            context: globals.context,
+            namespace: globals.namespace,
+            server: globals.server,
+            as_user: globals.as_user,
+            as_group: globals.as_group,
+            request_timeout: globals.request_timeout,
+        }
+    }
+}
+
 impl Globals {
     /// Logs to standard error, as far as `-v` requests.
     pub(crate) fn log_to_stderr(&self) {

@@ -8,11 +8,8 @@ mod access_args;
 mod args;
 mod cli;
 mod commands;
-mod config;
-mod context;
 mod daemon;
-mod discovery;
-mod errors;
+mod failures;
 mod flags;
 mod history_args;
 mod manifests;
@@ -23,20 +20,17 @@ mod output;
 mod passphrase;
 mod past;
 mod policy_args;
-mod reads;
 mod recovery_args;
-mod retry;
 mod secret_args;
-mod target;
 mod up;
-mod watch;
-mod writes;
+mod write_args;
 
-use std::{pin::Pin, process::ExitCode};
+use std::{pin::Pin, process::ExitCode, sync::Arc};
+
+use skep_api::duration;
 
 use cli::{Cli, Command};
-use context::Context;
-use skep_api::duration;
+use skep_client::Context;
 
 /// Servers allocate thousands of small objects: the C library's allocator takes a quarter of their processor time.
 #[cfg(feature = "jemalloc")]
@@ -64,7 +58,7 @@ fn main() -> ExitCode {
             runtime.shutdown_background();
             outcome
         });
-    outcome.unwrap_or_else(|error| errors::exit_code(&error))
+    outcome.unwrap_or_else(|error| failures::exit_code(&error))
 }
 
 /// Where transparent huge pages are `always` on, as in Debian, they round each sparsely used part of the heap up to 2 MiB.
@@ -103,7 +97,10 @@ async fn run(cli: Cli) -> anyhow::Result<ExitCode> {
     if !cli.command.is_daemon() {
         cli.globals.log_to_stderr();
     }
-    let ctx = Context::new(cli.globals)?;
+    if cli.globals.no_color {
+        output::refuse_color();
+    }
+    let ctx = Context::new(cli.globals.into(), Arc::new(output::Terminal))?;
     commands::run(cli.command, &ctx).await
 }
 

@@ -1,8 +1,5 @@
 //! Reads manifests for `-f` from files, folders and standard input, and builds those of `-k`.
 
-mod foreign;
-mod kinds;
-
 use std::{
     fs,
     io::{self, Read},
@@ -11,11 +8,15 @@ use std::{
 
 use anyhow::{Context as _, anyhow, bail};
 use clap::Args;
-use serde_json::{Map, Value};
-use skep_api::{Kind, yaml};
+use serde_json::Value;
+use skep_api::yaml;
+use skep_client::{
+    Context,
+    documents::{self, Document},
+    text::{self, read_text},
+};
 
-use self::kinds::Kinds;
-use crate::{args::ResourceId, context::Context, errors::Failures};
+use crate::failures::Failures;
 
 const EXTENSIONS: [&str; 3] = ["json", "yaml", "yml"];
 
@@ -33,17 +34,6 @@ pub(crate) struct FileArgs {
     pub(crate) kustomize: Option<PathBuf>,
 }
 
-/// A document of a known kind, with its namespace.
-#[derive(Clone, Debug, PartialEq)]
-pub(crate) struct Document {
-    /// The file that it comes from.
-    pub(crate) origin: String,
-    /// The object it describes.
-    pub(crate) id: ResourceId,
-    /// The document itself.
-    pub(crate) value: Value,
-}
-
 impl FileArgs {
     /// True if no file is given.
     pub(crate) fn is_empty(&self) -> bool {
@@ -53,8 +43,9 @@ impl FileArgs {
     /// The documents of all files in the order of creation: dependencies first. Unreadable ones are reported as failures
     /// and skipped.
     pub(crate) async fn load(&self, ctx: &Context, failures: &mut Failures) -> Vec<Document> {
-        let files = self.read(failures);
-        documents(ctx, files, failures).await
+        let (documents, errors) = documents::resolve(ctx, self.read(failures)).await;
+        errors.iter().for_each(|error| failures.add(error));
+        documents
     }
 
     /// The origin and the documents of each file.
@@ -75,99 +66,6 @@ impl FileArgs {
         }
         files
     }
-}
-
-/// As [`FileArgs::load`], for documents that have been read, with their origins.
-pub(crate) async fn documents(
-    ctx: &Context,
-    files: Vec<(String, Vec<Value>)>,
-    failures: &mut Failures,
-) -> Vec<Document> {
-    let all: Vec<&Value> = files.iter().flat_map(|(_, values)| values).collect();
-    let Some(kinds) = failures.keep(Kinds::for_documents(ctx, &all).await) else {
-        return Vec::new();
-    };
-    let mut documents = Vec::new();
-    for (origin, values) in files {
-        let mut unknown = Vec::new();
-        for value in values {
-            match kinds.of(&value) {
-                Some(kind) => documents.extend(failures.keep(Document::new(&origin, kind, value, ctx))),
-                None => unknown.push(value),
-            }
-        }
-        for error in foreign::errors(&origin, &unknown) {
-            failures.add(&error);
-        }
-    }
-    documents.sort_by_key(|document| document.id.kind);
-    documents
-}
-
-/// Explains a document whose kind is unknown, or that belongs to another program.
-pub(crate) fn explain_foreign(origin: &str, document: &Value) -> Option<anyhow::Error> {
-    foreign::errors(origin, std::slice::from_ref(document)).pop()
-}
-
-impl Document {
-    fn new(origin: &str, kind: Kind, value: Value, ctx: &Context) -> anyhow::Result<Self> {
-        let asked = ctx.namespace_is_given().then(|| ctx.namespace());
-        Self::in_namespace(origin, kind, value, ctx.namespace(), asked)
-    }
-
-    /// Determines the name, and sets the default namespace.
-    fn in_namespace(
-        origin: &str,
-        kind: Kind,
-        mut value: Value,
-        default: &str,
-        asked: Option<&str>,
-    ) -> anyhow::Result<Self> {
-        if kind.namespaced() {
-            fill_namespace(&mut value, default, asked).with_context(|| origin.to_owned())?;
-        } else if kind.is_custom()
-            && let Some(Value::Object(metadata)) = value.get_mut("metadata")
-        {
-            // A kustomization cannot know the scope of a custom kind, and gives every such object its namespace.
-            metadata.remove("namespace");
-        }
-        let text = |field: &str| value["metadata"][field].as_str().unwrap_or_default();
-        let id = ResourceId::new(kind, text("namespace"), text("name"));
-        if id.name.is_empty() && text("generateName").is_empty() {
-            bail!("{origin}: a {kind} lacks metadata.name");
-        }
-        Ok(Self {
-            origin: origin.to_owned(),
-            id,
-            value,
-        })
-    }
-}
-
-fn fill_namespace(value: &mut Value, default: &str, asked: Option<&str>) -> anyhow::Result<()> {
-    let fields = value.as_object_mut().expect("only a mapping has a kind");
-    let metadata = fields
-        .entry("metadata")
-        .or_insert_with(|| Value::Object(Map::new()));
-    // The server refuses other types, with the field's path.
-    let Some(metadata) = metadata.as_object_mut() else {
-        return Ok(());
-    };
-    let given = metadata
-        .get("namespace")
-        .and_then(Value::as_str)
-        .unwrap_or_default();
-    match asked {
-        Some(asked) if !given.is_empty() && given != asked => bail!(
-            "the namespace from the provided object \"{given}\" does not match the namespace \"{asked}\": \
-             pass --namespace={given} to perform this operation"
-        ),
-        _ if given.is_empty() => {
-            metadata.insert("namespace".to_owned(), default.into());
-        }
-        _ => {}
-    }
-    Ok(())
 }
 
 /// A text that may contain several documents.
@@ -265,16 +163,6 @@ fn files_under(folder: &Path, recursive: bool, paths: &mut Vec<PathBuf>) -> anyh
     Ok(())
 }
 
-/// Reads a text file in any common encoding.
-///
-/// # Errors
-/// If it cannot be read, or is not text.
-pub(crate) fn read_text(path: &Path) -> anyhow::Result<String> {
-    let origin = path.display().to_string();
-    let bytes = fs::read(path).with_context(|| format!("cannot read {origin}"))?;
-    decoded(&origin, &bytes)
-}
-
 /// Reads standard input in any common encoding.
 ///
 /// # Errors
@@ -284,27 +172,7 @@ pub(crate) fn read_stdin() -> anyhow::Result<String> {
     io::stdin()
         .read_to_end(&mut bytes)
         .context("cannot read standard input")?;
-    decoded("standard input", &bytes)
-}
-
-fn decoded(origin: &str, bytes: &[u8]) -> anyhow::Result<String> {
-    let text = yaml::decode(bytes).map_err(|problem| anyhow!("{origin}: {problem}"))?;
-    Ok(text.into_owned())
-}
-
-/// Parses a single document in YAML or JSON, such as a patch.
-///
-/// # Errors
-/// If it is invalid, with line and column.
-pub(crate) fn parse_one(origin: &str, text: &str) -> anyhow::Result<Value> {
-    let documents = yaml::manifests(text).map_err(|error| anyhow!("{origin}: {error}"))?;
-    match <[Value; 1]>::try_from(documents) {
-        Ok([document]) => Ok(document),
-        Err(documents) => Err(anyhow!(
-            "{origin}: one document is wanted, {} found",
-            documents.len()
-        )),
-    }
+    text::decoded("standard input", &bytes)
 }
 
 /// Sorts documents for deletion: dependencies last.
@@ -319,46 +187,12 @@ mod tests {
 
     use super::*;
 
-    fn pod(namespace: &str) -> Value {
-        json!({ "apiVersion": "v1", "kind": "Pod", "metadata": { "name": "a", "namespace": namespace } })
-    }
-
-    fn namespace_of(value: Value, asked: Option<&str>) -> Result<String, String> {
-        let kind = skep_api::Object::kind_of(&value).unwrap();
-        let document = Document::in_namespace("a.yaml", kind, value, asked.unwrap_or("shop"), asked);
-        document
-            .map(|document| document.id.namespace)
-            .map_err(|error| format!("{error:#}"))
-    }
-
     fn values(text: &str) -> Result<Vec<Value>, String> {
         let source = Source {
             origin: "a.yaml".into(),
             text: text.into(),
         };
         source.values().map_err(|error| error.to_string())
-    }
-
-    #[test]
-    fn a_document_without_namespace_goes_to_the_one_worked_in() {
-        assert_eq!(namespace_of(pod(""), None), Ok("shop".into()));
-        assert_eq!(namespace_of(pod("other"), None), Ok("other".into()));
-        assert_eq!(namespace_of(pod(""), Some("asked")), Ok("asked".into()));
-    }
-
-    #[test]
-    fn a_namespace_that_was_asked_for_must_match() {
-        let error = namespace_of(pod("other"), Some("asked")).unwrap_err();
-        assert!(
-            error.contains("\"other\" does not match the namespace \"asked\""),
-            "{error}"
-        );
-    }
-
-    #[test]
-    fn kinds_of_the_cluster_as_a_whole_get_no_namespace() {
-        let namespace = json!({ "apiVersion": "v1", "kind": "Namespace", "metadata": { "name": "shop" } });
-        assert_eq!(namespace_of(namespace, Some("asked")), Ok(String::new()));
     }
 
     #[test]

@@ -8,9 +8,8 @@ use std::{
 use anyhow::{Context as _, bail};
 use clap::Args;
 use nix::sys::termios::{self, LocalFlags, SetArg, Termios};
+use skep_client::text::read_text;
 use skep_trust::{KeyFile, Keys};
-
-use crate::manifests;
 
 /// The source of a passphrase.
 #[derive(Args, Clone, Debug, Default)]
@@ -49,7 +48,7 @@ impl PassphraseArgs {
 /// If there is none.
 pub(crate) fn read(file: Option<&Path>, prompt: &str) -> anyhow::Result<String> {
     let text = match file {
-        Some(path) if path != Path::new("-") => manifests::read_text(path)?,
+        Some(path) if path != Path::new("-") => read_text(path)?,
         None if io::stdin().is_terminal() => typed(prompt)?,
         _ => line()?,
     };

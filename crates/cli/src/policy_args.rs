@@ -46,7 +46,7 @@ impl PolicyArgs {
 }
 
 fn autoscaling_config(file: &str) -> Result<AutoscalingConfig, String> {
-    let text = crate::manifests::read_text(file.as_ref()).map_err(|error| format!("{error:#}"))?;
+    let text = skep_client::text::read_text(file.as_ref()).map_err(|error| format!("{error:#}"))?;
     AutoscalingConfig::parse(&text)
 }
 

@@ -5,13 +5,11 @@ use std::{process::ExitCode, time::Duration};
 use anyhow::ensure;
 use clap::Args;
 use skep_api::{ResourceList, convert, duration::human};
+use skep_client::Context;
 use skep_metrics::advice::{Advice, ContainerAdvice};
 use skep_proto::AdviseRequest;
 
-use crate::{
-    context::Context,
-    output::{self, Table},
-};
+use crate::output::{self, Table};
 
 const DAY_SECONDS: u64 = 24 * 3600;
 

@@ -8,10 +8,10 @@ use std::{path::PathBuf, process::ExitCode};
 
 use clap::{Args, Subcommand};
 use skep_agent::TlsFiles;
+use skep_client::Context;
 
 use crate::{
     commands::server::server_address,
-    context::Context,
     daemon::{self, DaemonArgs},
     node_args::NodeArgs,
 };

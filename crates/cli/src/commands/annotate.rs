@@ -2,8 +2,9 @@
 
 use std::process::ExitCode;
 
+use skep_client::Context;
+
 use super::label::{self, Field, LabelArgs};
-use crate::context::Context;
 
 /// Adds, changes and removes annotations.
 ///

@@ -3,12 +3,10 @@
 use std::process::ExitCode;
 
 use clap::Args;
+use skep_client::Context;
 use skep_proto::{ApiResource, ApiResourcesRequest};
 
-use crate::{
-    context::Context,
-    output::{self, Table},
-};
+use crate::output::{self, Table};
 
 /// Arguments of `skep api-resources`.
 #[derive(Args, Debug)]

@@ -7,14 +7,19 @@ use std::process::ExitCode;
 use anyhow::bail;
 use clap::Args;
 use skep_api::convert::struct_from_value;
+use skep_client::{
+    Context,
+    documents::Document,
+    errors,
+    writes::{FIELD_MANAGER, Written, write_options},
+};
 use skep_proto::{ApplyPlanRequest, ApplyRequest, WriteOptions, WriteResult};
 
 use crate::{
-    context::Context,
-    errors::Failures,
-    manifests::{Document, FileArgs},
+    failures::Failures,
+    manifests::FileArgs,
     output::{self, OutputArgs},
-    writes::{DryRun, DryRunArgs, FIELD_MANAGER, RecordArgs, Validate, ValidateArgs, Written, write_options},
+    write_args::{DryRun, DryRunArgs, RecordArgs, Validate, ValidateArgs},
 };
 
 /// Arguments of `skep apply`.
@@ -184,7 +189,11 @@ async fn apply_plan(
         revision: revision.to_owned(),
     };
     let response = ctx.client().await?.apply_plan(request).await?.into_inner();
-    Ok(response.written.into_iter().map(Written::from_response).collect())
+    Ok(response
+        .written
+        .into_iter()
+        .map(|written| Written::from_response(ctx, written))
+        .collect())
 }
 
 /// Adds `created`, `configured` or `unchanged`.
@@ -214,6 +223,6 @@ pub(super) async fn apply_strictly(
 
 async fn send(ctx: &Context, document: &Document, request: ApplyRequest) -> anyhow::Result<Written> {
     let response = ctx.client().await?.apply(request).await;
-    let response = response.map_err(|status| super::about(&document.origin, status))?;
-    Ok(Written::from_response(response.into_inner()))
+    let response = response.map_err(|status| errors::about(&document.origin, status))?;
+    Ok(Written::from_response(ctx, response.into_inner()))
 }

@@ -5,16 +5,14 @@ use std::{io::IsTerminal, process::ExitCode, time::Duration};
 use anyhow::{Context as _, anyhow, bail};
 use clap::Args;
 use skep_api::{Kind, Pod, duration};
+use skep_client::{Context, ResourceId, live};
 use skep_proto::{AttachStart, exec_input::Input};
 
 use super::{
     exec::{self, Console, stream::PodStream},
-    live, targets,
+    targets,
 };
-use crate::{
-    args::{self, ResourceId},
-    context::Context,
-};
+use crate::args;
 
 /// Reasons of a waiting container that waiting a little longer does not mend.
 const STUCK: [&str; 6] = [

@@ -4,13 +4,11 @@ use std::process::ExitCode;
 
 use clap::Args;
 use skep_api::convert::value_from_struct;
+use skep_client::Context;
 use skep_grpc::pod_security_client::PodSecurityClient;
 use skep_proto::PodAuditRequest;
 
-use crate::{
-    context::Context,
-    output::{self, OutputArgs},
-};
+use crate::output::{self, OutputArgs};
 
 /// Arguments of `skep audit`.
 #[derive(Args, Debug)]
@@ -38,7 +36,7 @@ pub(crate) struct AuditArgs {
 /// If the level or the namespace is unknown, or the user may not list the pods.
 pub(crate) async fn run(args: AuditArgs, ctx: &Context) -> anyhow::Result<ExitCode> {
     let request = PodAuditRequest {
-        namespace: ctx.globals().namespace.clone().unwrap_or_default(),
+        namespace: ctx.options().namespace.clone().unwrap_or_default(),
         standard: args.level,
     };
     let mut client = PodSecurityClient::new(ctx.connection().await?).max_decoding_message_size(usize::MAX);

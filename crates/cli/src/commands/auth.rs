@@ -9,12 +9,12 @@ use skep_api::{
     Kind, PolicyRule,
     convert::{struct_from_value, value_from_struct},
 };
+use skep_client::Context;
 use skep_grpc::access_client::AccessClient;
 use skep_proto::AccessReview;
 
 use crate::{
     args::queries,
-    context::Context,
     output::{self, Table},
 };
 

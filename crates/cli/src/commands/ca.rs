@@ -6,6 +6,7 @@ use anyhow::Context as _;
 use base64::{Engine, prelude::BASE64_STANDARD};
 use clap::{Args, Subcommand};
 use skep_api::{Kind, Time};
+use skep_client::{Context, ResourceId, reads};
 use skep_grpc::trust_client::TrustClient;
 use skep_proto::{
     AuthorityInfo, CertStatusRequest, CertStatusResponse, MachineCertificate, MachineKind,
@@ -13,12 +14,9 @@ use skep_proto::{
 };
 
 use crate::{
-    args::ResourceId,
     commands::config::renew::renew,
-    context::Context,
     duration,
     output::{self, Table},
-    reads,
 };
 
 /// Namespace and name of the secret with the CA of services.

@@ -3,9 +3,10 @@
 use std::process::ExitCode;
 
 use clap::Args;
+use skep_client::Context;
 use skep_proto::{CanReachRequest, CanReachResponse};
 
-use crate::{context::Context, output};
+use crate::output;
 
 /// What `skep can-reach` takes.
 #[derive(Args, Debug)]

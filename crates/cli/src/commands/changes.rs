@@ -6,9 +6,10 @@ use anyhow::bail;
 use clap::{Args, ValueEnum};
 use jiff::{Timestamp, tz::TimeZone};
 use skep_api::{Time, duration};
+use skep_client::{Context, reads};
 use skep_proto::{ChangesRequest, ChangesResponse, ObjectRef, RecordedChange};
 
-use crate::{context::Context, output, past, reads};
+use crate::{output, past};
 
 /// Arguments of `skep changes`.
 #[derive(Args, Debug)]

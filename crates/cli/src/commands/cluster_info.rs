@@ -3,10 +3,11 @@
 use std::{process::ExitCode, time::Duration};
 
 use clap::Args;
+use skep_client::Context;
 use skep_proto::InfoResponse;
 
 use super::version::info;
-use crate::{context::Context, duration, output};
+use crate::{duration, output};
 
 /// Arguments of `skep cluster-info`.
 #[derive(Args, Debug)]

@@ -4,8 +4,9 @@ use std::process::ExitCode;
 
 use clap::Args;
 use clap_complete::Shell;
+use skep_client::Context;
 
-use crate::{cli::Cli, context::Context, output};
+use crate::{cli::Cli, output};
 
 /// Arguments of `skep completion`.
 #[derive(Args, Debug)]

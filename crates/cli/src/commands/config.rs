@@ -8,12 +8,12 @@ use std::process::ExitCode;
 use anyhow::bail;
 use clap::{Args, Subcommand};
 use serde_json::Value;
-
-use crate::{
+use skep_client::{
+    Context,
     config::{Config, Others},
-    context::Context,
-    output::{self, Table},
 };
+
+use crate::output::{self, Table};
 
 /// Arguments of `skep config`.
 #[derive(Args, Debug)]
@@ -229,7 +229,7 @@ fn set_context(mut config: Config, change: SetContext, ctx: &Context) -> anyhow:
     let given = [
         (&mut context.cluster, change.cluster),
         (&mut context.user, change.user),
-        (&mut context.namespace, ctx.globals().namespace.clone()),
+        (&mut context.namespace, ctx.options().namespace.clone()),
     ];
     for (field, value) in given {
         if let Some(value) = value {

@@ -4,10 +4,11 @@ use std::{path::PathBuf, process::ExitCode};
 
 use clap::Args;
 use serde_json::json;
+use skep_client::Context;
 use skep_compose::Options;
 
 use super::stack::ProjectArgs;
-use crate::{context::Context, output};
+use crate::output;
 
 /// Arguments of `skep convert`.
 #[derive(Args, Debug)]
@@ -37,7 +38,7 @@ pub(crate) struct ConvertArgs {
 /// If the files cannot be read or converted.
 pub(crate) async fn run(args: ConvertArgs, ctx: &Context) -> anyhow::Result<ExitCode> {
     let loaded = args.project.load(&args.files)?;
-    let name = args.stack.or_else(|| ctx.globals().namespace.clone());
+    let name = args.stack.or_else(|| ctx.options().namespace.clone());
     let options = Options {
         name: name.unwrap_or_else(|| loaded.default_name()),
         ..Options::default()

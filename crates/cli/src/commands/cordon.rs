@@ -6,15 +6,9 @@ use anyhow::bail;
 use clap::Args;
 use serde_json::json;
 use skep_api::Kind;
+use skep_client::{Context, ResourceId, live, reads::Listing};
 
-use super::live;
-use crate::{
-    args::{self, ResourceId},
-    context::Context,
-    errors::Failures,
-    output,
-    reads::Listing,
-};
+use crate::{args, failures::Failures, output};
 
 /// Arguments of `skep cordon` and `skep uncordon`.
 #[derive(Args, Debug)]

@@ -12,14 +12,16 @@ use anyhow::bail;
 use clap::{Args, Subcommand};
 use serde_json::Value;
 use skep_api::Kind;
+use skep_client::{
+    Context, ResourceId, errors,
+    writes::{self, write_options},
+};
 
 use crate::{
-    args::ResourceId,
-    context::Context,
-    errors::Failures,
+    failures::Failures,
     manifests::FileArgs,
     output::{self, OutputArgs},
-    writes::{self, DryRun, DryRunArgs, Validate, ValidateArgs, write_options},
+    write_args::{DryRun, DryRunArgs, Validate, ValidateArgs},
 };
 use access::{BindingArgs, RoleArgs, TokenArgs};
 use data::DataArgs;
@@ -208,7 +210,7 @@ async fn of_files(files: &FileArgs, common: &Common, ctx: &Context) -> anyhow::R
     for document in documents {
         let created = create(&document.id, document.value, common, ctx, "created").await;
         let created = created.map_err(|error| match error.downcast() {
-            Ok(status) => super::about(&document.origin, status),
+            Ok(status) => errors::about(&document.origin, status),
             Err(error) => error,
         });
         shown.extend(failures.keep(created).flatten());

@@ -4,10 +4,11 @@ use std::{process::ExitCode, time::Duration};
 
 use clap::Args;
 use skep_api::duration;
+use skep_client::Context;
 use skep_grpc::dashboard_client::DashboardClient;
 use skep_proto::CreateLinkRequest;
 
-use crate::{context::Context, output};
+use crate::output;
 
 /// Arguments of `skep dashboard`.
 #[derive(Args, Debug)]

@@ -6,14 +6,17 @@ use anyhow::bail;
 use clap::{Args, ValueEnum};
 use serde_json::{Value, json};
 use skep_api::{Kind, Pod, convert::proto_from_value, merge::merge_patch};
+use skep_client::{
+    Context, ResourceId,
+    text::{parse_one, read_text},
+    writes::{Written, write_options},
+};
 use skep_proto::PatchRequest;
 
 use super::{new_container::NewContainerArgs, targets};
 use crate::{
-    args::{self, ResourceId},
-    context::Context,
-    manifests, output,
-    writes::{DryRun, Validate, Written, write_options},
+    args, output,
+    write_args::{DryRun, Validate},
 };
 
 /// Arguments of `skep debug`.
@@ -98,7 +101,7 @@ pub(crate) async fn run(mut args: DebugArgs, ctx: &Context) -> anyhow::Result<Ex
 /// The container's document; flags win over the file of `--custom`.
 fn container(args: &DebugArgs, name: &str) -> anyhow::Result<Value> {
     let custom = match &args.custom {
-        Some(file) => manifests::parse_one(&file.display().to_string(), &manifests::read_text(file)?)?,
+        Some(file) => parse_one(&file.display().to_string(), &read_text(file)?)?,
         None => json!({}),
     };
     if !custom.is_object() {
@@ -125,7 +128,7 @@ async fn add(ctx: &Context, pod: &Pod, container: &Value) -> anyhow::Result<()> 
         options: Some(write_options(Validate::Strict, DryRun::None)),
         ..PatchRequest::default()
     };
-    Written::from_response(ctx.client().await?.patch(request).await?.into_inner());
+    Written::from_response(ctx, ctx.client().await?.patch(request).await?.into_inner());
     Ok(())
 }
 

@@ -2,23 +2,23 @@
 
 use std::{collections::HashSet, process::ExitCode, time::Duration};
 
-use anyhow::{anyhow, bail};
+use anyhow::bail;
 use clap::{Args, ValueEnum};
 use serde_json::Value;
 use skep_api::{Kind, convert::value_from_struct};
-use skep_proto::{DeleteRequest, Propagation, watch_event::Type};
-use tokio::time::{Instant, timeout_at};
+use skep_client::{
+    Context, ResourceId, errors, live::Deletion, qualified_singular, reads, writes::request_id,
+};
+use skep_proto::{DeleteRequest, Propagation};
+use tokio::time::Instant;
 
 use crate::{
-    args::{ResourceId, Selection, qualified_singular},
-    context::Context,
+    args::Selection,
     duration,
-    errors::{self, Failures},
+    failures::Failures,
     manifests::in_order_of_deletion,
     output,
-    reads::{self, Listing},
-    watch::Changes,
-    writes::{DryRun, DryRunArgs, request_id},
+    write_args::{DryRun, DryRunArgs},
 };
 
 /// The timeout that `--timeout 0` stands for: a week.
@@ -168,7 +168,7 @@ async fn targets(
 }
 
 /// Requests the deletion of an object; returns what to wait for, if anything.
-async fn delete(args: &DeleteArgs, id: &ResourceId, ctx: &Context) -> anyhow::Result<Option<Ending>> {
+async fn delete(args: &DeleteArgs, id: &ResourceId, ctx: &Context) -> anyhow::Result<Option<Deletion>> {
     if args.dry_run.dry_run == DryRun::Client {
         reads::get(ctx, id).await?;
         tell(args, id)?;
@@ -184,7 +184,7 @@ async fn delete(args: &DeleteArgs, id: &ResourceId, ctx: &Context) -> anyhow::Re
             id.name
         );
     }
-    Ok((!answer.gone).then(|| Ending::of(id, &object)))
+    Ok((!answer.gone).then(|| Deletion::of(id, &object)))
 }
 
 fn tell(args: &DeleteArgs, id: &ResourceId) -> anyhow::Result<()> {
@@ -210,62 +210,4 @@ fn is_ready(node: &Value) -> bool {
         .into_iter()
         .flatten()
         .any(|condition| condition["type"] == "Ready" && condition["status"] == "True")
-}
-
-fn uid(object: &Value) -> String {
-    object["metadata"]["uid"].as_str().unwrap_or_default().to_owned()
-}
-
-/// An object that is being deleted.
-pub(super) struct Ending {
-    id: ResourceId,
-    pub(super) uid: String,
-}
-
-impl Ending {
-    pub(super) fn of(id: &ResourceId, object: &Value) -> Self {
-        Self {
-            id: id.clone(),
-            uid: uid(object),
-        }
-    }
-
-    /// Waits until the object is gone, or has been replaced by one with another uid.
-    pub(super) async fn wait(&self, ctx: &Context, deadline: Instant) -> anyhow::Result<()> {
-        let gone = timeout_at(deadline, self.gone(ctx)).await;
-        let late = || {
-            anyhow!(
-                "timed out waiting for the condition on {}/{}",
-                self.id.kind.plural(),
-                self.id.name
-            )
-        };
-        gone.map_err(|_| late())?
-    }
-
-    async fn gone(&self, ctx: &Context) -> anyhow::Result<()> {
-        let Some(object) = reads::find(ctx, &self.id)
-            .await?
-            .filter(|object| uid(object) == self.uid)
-        else {
-            return Ok(());
-        };
-        let revision = object["metadata"]["resourceVersion"]
-            .as_str()
-            .unwrap_or_default()
-            .to_owned();
-        let mut changes = Changes::new(&Listing::one(&self.id), false, revision);
-        loop {
-            let event = match changes.next(ctx).await {
-                // The definition of a custom kind goes only after its objects.
-                Err(error) if errors::is_not_found(&error) => return Ok(()),
-                event => event?,
-            };
-            let changed = event.object.clone().map(value_from_struct).unwrap_or_default();
-            // After a gap in the watch, a new object with the same name shows that the old one is gone.
-            if event.r#type() == Type::Deleted || uid(&changed) != self.uid {
-                return Ok(());
-            }
-        }
-    }
 }

@@ -5,14 +5,16 @@ use std::process::ExitCode;
 use anyhow::bail;
 use clap::Args;
 use skep_api::Time;
+use skep_client::{
+    Context, ResourceId, errors,
+    reads::{self, Listing},
+};
 use skep_proto::{GetRequest, PastGetRequest};
 
 use crate::{
-    args::{self, Query, ResourceId},
-    context::Context,
-    errors::{self, Failures},
+    args::{self, Query},
+    failures::Failures,
     output, past,
-    reads::{self, Listing},
 };
 
 /// Arguments of `skep describe`.

@@ -7,16 +7,20 @@ use clap::Args;
 use serde_json::{Map, Value};
 use similar::TextDiff;
 use skep_api::{Kind, Secret};
+use skep_client::{
+    Context, ResourceId,
+    documents::Document,
+    errors, reads,
+    writes::{Written, write_options},
+};
 use skep_proto::WriteResult;
 
 use super::apply::MergeArgs;
 use crate::{
-    args::ResourceId,
-    context::Context,
-    errors::{Failures, report},
-    manifests::{Document, FileArgs},
-    output, reads,
-    writes::{DryRun, ValidateArgs, Written, write_options},
+    failures::{Failures, report},
+    manifests::FileArgs,
+    output,
+    write_args::{DryRun, ValidateArgs},
 };
 
 /// The exit code for errors; 0 and 1 mean equal and different.
@@ -76,14 +80,15 @@ async fn difference(document: &Document, args: &DiffArgs, ctx: &Context) -> anyh
         .request(document, write_options(args.validate.validate, DryRun::Server));
     let response = ctx.client().await?.apply(request).await;
     let written = Written::from_response(
+        ctx,
         response
-            .map_err(|status| super::about(&document.origin, status))?
+            .map_err(|status| errors::about(&document.origin, status))?
             .into_inner(),
     );
     if written.result == WriteResult::Unchanged {
         return Ok(String::new());
     }
-    compare(&document.id, live, written.object, ctx.color())
+    compare(&document.id, live, written.object, output::color())
 }
 
 /// The unified diff of two versions of an object; empty if they are equal.

@@ -12,19 +12,16 @@ use anyhow::bail;
 use clap::Args;
 use serde_json::json;
 use skep_api::{Kind, Pod};
+use skep_client::{Context, ResourceId, errors, live, reads::Listing, writes::request_id};
 use skep_grpc::status;
 use skep_proto::{DeleteRequest, EvictRequest};
 use tokio::time::Instant;
 
-use super::live;
 use crate::{
-    args::{self, ResourceId},
-    context::Context,
-    duration,
-    errors::{self, Failures},
+    args, duration,
+    failures::Failures,
     output,
-    reads::Listing,
-    writes::{DryRun, DryRunArgs, request_id},
+    write_args::{DryRun, DryRunArgs},
 };
 use pods::{Choice, choose};
 
@@ -131,7 +128,7 @@ async fn nodes(args: &DrainArgs, ctx: &Context) -> anyhow::Result<Vec<ResourceId
 
 async fn cordon(ctx: &Context, node: &ResourceId, args: &DrainArgs) -> anyhow::Result<()> {
     if args.dry_run.dry_run != DryRun::None {
-        crate::reads::get(ctx, node).await?;
+        skep_client::reads::get(ctx, node).await?;
         return output::write(&format!("{node} cordoned{}\n", args.dry_run.dry_run));
     }
     let patch = json!({ "spec": { "unschedulable": true } });

@@ -11,15 +11,14 @@ use std::{
 use anyhow::{Context as _, bail};
 use clap::{Args, ValueEnum};
 use serde_json::Value;
+use skep_client::{
+    Context, ResourceId, errors, reads,
+    text::{parse_one, read_text},
+    writes::patch,
+};
 use skep_proto::patch_request;
 
-use crate::{
-    args::{ResourceId, Selection},
-    context::Context,
-    errors::{self, Failures},
-    manifests, output, reads,
-    writes::{DryRun, patch},
-};
+use crate::{args::Selection, failures::Failures, output, write_args::DryRun};
 use merge::merge_patch;
 
 const HEADER: &str = "\
@@ -115,7 +114,7 @@ fn given_up(problem: &str, sheet: &EditFile, body: &str) -> anyhow::Result<()> {
 
 /// Sends the changes; returns the word for the message.
 async fn save(id: &ResourceId, live: &Value, edited: &str, ctx: &Context) -> anyhow::Result<&'static str> {
-    let edited = manifests::parse_one("the edited object", edited)?;
+    let edited = parse_one("the edited object", edited)?;
     if ResourceId::of_document(&edited).as_ref() != Some(id) || edited["apiVersion"] != live["apiVersion"] {
         bail!("apiVersion, kind, name and namespace cannot be changed");
     }
@@ -167,7 +166,7 @@ impl EditFile {
     /// The content without the remarks at the top; `None` if it is empty.
     fn read(&self) -> anyhow::Result<Option<String>> {
         // Many editors replace the file, so it is opened again by its path.
-        let text = manifests::read_text(self.file.path())?;
+        let text = read_text(self.file.path())?;
         Ok(without_remarks(&text))
     }
 

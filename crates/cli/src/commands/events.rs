@@ -6,16 +6,16 @@ use anyhow::bail;
 use clap::Args;
 use serde_json::Value;
 use skep_api::{Condition, ConditionStatus, Event, EventType, Kind, Pod, Time, convert::value_from_struct};
-use skep_proto::watch_event::Type;
-
-use super::live;
-use crate::{
-    args::{self, ResourceId},
-    context::Context,
-    duration,
-    output::{self, OutputArgs, Table},
+use skep_client::{
+    Context, ResourceId, live,
     reads::{self, Listing},
     watch::Changes,
+};
+use skep_proto::watch_event::Type;
+
+use crate::{
+    args, duration,
+    output::{self, OutputArgs, Table},
 };
 
 /// The reason of the event for a binding.

@@ -3,9 +3,10 @@
 use std::process::ExitCode;
 
 use clap::Args;
+use skep_client::Context;
 use skep_proto::ExplainRequest;
 
-use crate::{args::queries, context::Context, output};
+use crate::{args::queries, output};
 
 /// Arguments of `skep explain`.
 #[derive(Args, Debug)]

@@ -6,15 +6,10 @@ use anyhow::{anyhow, bail};
 use clap::Args;
 use serde_json::{Value, json};
 use skep_api::{Kind, labels, well_known};
+use skep_client::{Context, ResourceId, reads};
 
 use super::create::{self, Common};
-use crate::{
-    args::{ResourceId, Selection},
-    context::Context,
-    errors::Failures,
-    manifests::FileArgs,
-    reads,
-};
+use crate::{args::Selection, failures::Failures, manifests::FileArgs};
 
 /// What `skep expose` takes.
 #[derive(Args, Debug, Default)]

@@ -11,13 +11,13 @@ use anyhow::bail;
 use clap::Args;
 use serde_json::Value;
 use skep_api::Time;
+use skep_client::{Context, errors, reads};
 
 use crate::{
-    context::Context,
-    errors::{self, Failures},
+    failures::Failures,
     manifests::FileArgs,
     output::{self, JsonPath, OutputArgs, OutputFormat},
-    past, reads,
+    past,
 };
 use plan::{Part, plan};
 use sort::SortKey;

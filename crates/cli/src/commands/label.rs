@@ -6,15 +6,14 @@ use anyhow::{anyhow, bail};
 use clap::Args;
 use serde_json::{Map, Value, json};
 use skep_api::names;
+use skep_client::{Context, ResourceId, reads, writes::patch};
 use skep_proto::patch_request;
 
 use crate::{
-    args::{ResourceId, Selection},
-    context::Context,
-    errors::Failures,
+    args::Selection,
+    failures::Failures,
     output::{self, OutputArgs},
-    reads,
-    writes::{DryRun, DryRunArgs, patch},
+    write_args::{DryRun, DryRunArgs},
 };
 
 /// Arguments of `skep label` and `skep annotate`.

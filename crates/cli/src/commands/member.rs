@@ -3,13 +3,11 @@
 use std::process::ExitCode;
 
 use clap::{Args, Subcommand};
+use skep_client::{Connection, Context};
 use skep_grpc::members_client::MembersClient;
 use skep_proto::{ListMembersRequest, ListMembersResponse, MemberInfo, MemberRequest};
 
-use crate::{
-    context::{Connection, Context},
-    output::{self, Table},
-};
+use crate::output::{self, Table};
 
 /// Advice after the removal of a server.
 const ROTATE: &str = "\

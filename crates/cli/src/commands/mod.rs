@@ -38,7 +38,6 @@ pub(crate) mod image;
 pub(crate) mod ingress;
 pub(crate) mod install;
 pub(crate) mod label;
-mod live;
 pub(crate) mod logs;
 pub(crate) mod member;
 mod new_container;
@@ -78,19 +77,17 @@ pub(crate) mod what_if;
 use std::process::ExitCode;
 
 use serde_json::Value;
-use tonic::Status;
+use skep_client::Context;
 
 use crate::{
     cli::Command,
-    context::Context,
-    errors::InFile,
     output::{self, OutputFormat},
 };
 
 /// Runs the command.
 ///
 /// # Errors
-/// The error that ended it; `errors::exit_code` prints it.
+/// The error that ended it; `exit_code` prints it.
 pub(crate) async fn run(command: Command, ctx: &Context) -> anyhow::Result<ExitCode> {
     match command {
         Command::Advise(args) => advise::run(args, ctx).await,
@@ -178,13 +175,4 @@ fn show_written(format: Option<&OutputFormat>, mut objects: Vec<Value>) -> anyho
         _ => format.documents(objects, true)?,
     };
     output::write_data(&text)
-}
-
-/// Adds the file's name to a server's error.
-fn about(origin: &str, status: Status) -> anyhow::Error {
-    InFile {
-        origin: origin.to_owned(),
-        status,
-    }
-    .into()
 }

@@ -5,12 +5,12 @@ use std::{io::IsTerminal, process::ExitCode, time::Duration};
 use clap::Args;
 use serde_json::{Value, json};
 use skep_api::{Pod, duration};
+use skep_client::Context;
 
 use super::{
     attach,
     exec::{Console, NO_TERMINAL},
 };
-use crate::context::Context;
 
 /// To be flattened into a command's arguments, after its other positional ones.
 #[derive(Args, Debug)]

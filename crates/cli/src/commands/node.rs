@@ -5,11 +5,12 @@ mod lost;
 use std::process::ExitCode;
 
 use clap::{Args, Subcommand};
+use skep_client::Context;
 use skep_grpc::nodes_client::NodesClient;
 use skep_proto::{RemoveNodeRequest, RemoveNodeResponse};
 
 use self::lost::LostArgs;
-use crate::{context::Context, errors::Failures, output};
+use crate::{failures::Failures, output};
 
 /// Arguments of `skep node`.
 #[derive(Args, Debug)]

@@ -6,15 +6,18 @@ use anyhow::bail;
 use clap::{Args, ValueEnum};
 use serde_json::Value;
 use skep_api::convert::proto_from_value;
+use skep_client::{
+    Context, ResourceId,
+    text::{parse_one, read_text},
+    writes::{Written, write_options},
+};
 use skep_proto::{PatchRequest, WriteResult, patch_request};
 
 use crate::{
-    args::{ResourceId, Selection},
-    context::Context,
-    errors::Failures,
-    manifests,
+    args::Selection,
+    failures::Failures,
     output::{self, OutputArgs},
-    writes::{DryRun, DryRunArgs, Validate, Written, write_options},
+    write_args::{DryRun, DryRunArgs, Validate},
 };
 
 /// Arguments of `skep patch`.
@@ -114,16 +117,17 @@ async fn patch_one(
         options: Some(write_options(Validate::Strict, args.dry_run.dry_run)),
     };
     Ok(Written::from_response(
+        ctx,
         ctx.client().await?.patch(request).await?.into_inner(),
     ))
 }
 
 fn read(args: &PatchArgs) -> anyhow::Result<Value> {
     let patch = match (&args.patch, &args.patch_file) {
-        (Some(text), _) => manifests::parse_one("the patch", text)?,
+        (Some(text), _) => parse_one("the patch", text)?,
         (None, Some(file)) => {
-            let text = manifests::read_text(file)?;
-            manifests::parse_one(&file.display().to_string(), &text)?
+            let text = read_text(file)?;
+            parse_one(&file.display().to_string(), &text)?
         }
         (None, None) => bail!("must specify -p to patch"),
     };

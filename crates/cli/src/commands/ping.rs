@@ -5,9 +5,10 @@ use std::{num::NonZeroU16, process::ExitCode, time::Duration};
 use anyhow::ensure;
 use clap::Args;
 use skep_api::Kind;
+use skep_client::Context;
 use skep_proto::{PingRequest, PingTask, Timing};
 
-use crate::{context::Context, output};
+use crate::output;
 
 const PAUSE: Duration = Duration::from_millis(200);
 

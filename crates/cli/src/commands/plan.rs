@@ -7,14 +7,12 @@ use std::{fmt::Write as _, process::ExitCode};
 use anyhow::bail;
 use clap::Args;
 use skep_api::{Kind, convert::struct_from_value};
+use skep_client::{Context, qualified_singular};
 use skep_proto::{
     ObjectRef, PlanRequest, PlanResponse, PlannedObject, PlannedPlacement, Validation, WriteResult,
 };
 
-use crate::{
-    args::qualified_singular, context::Context, errors::Failures, manifests::FileArgs, output,
-    writes::ValidateArgs,
-};
+use crate::{failures::Failures, manifests::FileArgs, output, write_args::ValidateArgs};
 
 /// Longer values are cut in the output.
 const VALUE_CHARS_MAX: usize = 200;

@@ -6,19 +6,24 @@ use anyhow::bail;
 use clap::Args;
 use serde_json::Value;
 use skep_api::convert::struct_from_value;
+use skep_client::{
+    Context,
+    documents::Document,
+    errors::about,
+    reads,
+    writes::{self, Written, write_options},
+};
 use skep_proto::UpdateRequest;
 
 use super::{
-    about,
     apply::recreate,
     create::{self, Common},
 };
 use crate::{
-    context::Context,
-    errors::Failures,
-    manifests::{Document, FileArgs},
-    output, reads,
-    writes::{self, DryRun, RecordArgs, Written, write_options},
+    failures::Failures,
+    manifests::FileArgs,
+    output,
+    write_args::{DryRun, RecordArgs},
 };
 
 /// Arguments of `skep replace`.
@@ -84,7 +89,7 @@ async fn replace(args: &ReplaceArgs, mut document: Document, ctx: &Context) -> a
             .update(request)
             .await
             .map_err(|status| about(&document.origin, status))?;
-        return Ok(Written::from_response(response.into_inner()).object);
+        return Ok(Written::from_response(ctx, response.into_inner()).object);
     }
     // The document may be an export of the object that it replaces.
     if let Some(metadata) = document.value["metadata"].as_object_mut() {

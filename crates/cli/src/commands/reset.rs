@@ -15,12 +15,10 @@ use skep_agent::{
     reset::{Elsewhere, Found, Reset},
     runtime::{Docker, Runtime},
 };
+use skep_client::Context;
 
 use super::server::DATA_DIR;
-use crate::{
-    context::Context,
-    output::{self, Table, size},
-};
+use crate::output::{self, Table, size};
 
 /// Arguments of `skep reset`.
 #[derive(Args, Clone, Debug)]

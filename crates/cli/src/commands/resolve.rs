@@ -5,11 +5,11 @@ use std::process::ExitCode;
 use anyhow::bail;
 use clap::Args;
 use skep_api::Kind;
+use skep_client::Context;
 use skep_proto::{ResolveRequest, ResolvedName};
 
 use crate::{
     args::parse_target,
-    context::Context,
     output::{self, Table},
 };
 

@@ -6,19 +6,18 @@ use anyhow::bail;
 use clap::Args;
 use serde_json::{Value, json};
 use skep_api::{Kind, Pod, merge::merge_patch};
+use skep_client::{
+    Context, ResourceId, live,
+    text::parse_one,
+    writes::{self, delete_if_present, request_id, write_options},
+};
 use skep_proto::DeleteRequest;
 
 use super::{
     create::{self, Common},
-    live,
     new_container::{NewContainerArgs, assignment},
 };
-use crate::{
-    args::ResourceId,
-    context::Context,
-    manifests,
-    writes::{self, DryRun, delete_if_present, request_id, write_options},
-};
+use crate::write_args::DryRun;
 
 /// The exit code of a command that Ctrl-C has ended.
 const INTERRUPTED: u8 = 130;
@@ -145,7 +144,7 @@ impl RunArgs {
         let Some(overrides) = &self.overrides else {
             return Ok(pod);
         };
-        let pod = merge_patch(&pod, &manifests::parse_one("--overrides", overrides)?);
+        let pod = merge_patch(&pod, &parse_one("--overrides", overrides)?);
         if pod["kind"] != "Pod" || pod["metadata"]["name"] != self.name {
             bail!(
                 r#"--overrides: must be a mapping that keeps kind and name, such as {{"spec":{{"nodeName":"n1"}}}}"#

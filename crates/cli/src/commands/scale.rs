@@ -6,14 +6,9 @@ use anyhow::bail;
 use clap::Args;
 use serde_json::{Value, json};
 use skep_api::{CustomResourceDefinition, Kind};
+use skep_client::{Context, ResourceId, live, reads};
 
-use super::live;
-use crate::{
-    args::{ResourceId, Selection},
-    context::Context,
-    errors::Failures,
-    output, reads,
-};
+use crate::{args::Selection, failures::Failures, output};
 
 /// Arguments of `skep scale`.
 #[derive(Args, Debug)]

@@ -11,15 +11,11 @@ use skep_api::{
     merge::LAST_APPLIED,
     validate,
 };
+use skep_client::{Context, documents::Document, text::read_text};
 use skep_secrets::PublicKey;
 
 use super::{create::data::DataArgs, sealing_key};
-use crate::{
-    context::Context,
-    errors::Failures,
-    manifests::{self, Document, FileArgs},
-    output,
-};
+use crate::{failures::Failures, manifests::FileArgs, output};
 
 /// Arguments of `skep seal`.
 #[derive(Args, Debug)]
@@ -56,9 +52,7 @@ pub(crate) async fn run(args: SealArgs, ctx: &Context) -> anyhow::Result<ExitCod
         None => from_files(args.files, ctx).await?,
     };
     let key = match &args.public_key {
-        Some(file) => {
-            PublicKey::from_pem(&manifests::read_text(file)?).with_context(|| file.display().to_string())?
-        }
+        Some(file) => PublicKey::from_pem(&read_text(file)?).with_context(|| file.display().to_string())?,
         None => sealing_key::current(ctx).await?,
     };
     let mut texts = Vec::new();

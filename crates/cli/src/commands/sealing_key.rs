@@ -8,6 +8,7 @@ use std::{
 
 use anyhow::{Context as _, ensure};
 use clap::{Args, Subcommand};
+use skep_client::{Connection, Context, text::read_text};
 use skep_grpc::sealing_keys_client::SealingKeysClient;
 use skep_proto::{
     CurrentSealingKeyRequest, ExportSealingKeysRequest, PrivateSealingKeys, PublicSealingKey,
@@ -16,10 +17,7 @@ use skep_proto::{
 use skep_secrets::PublicKey;
 use tempfile::NamedTempFile;
 
-use crate::{
-    context::{Connection, Context},
-    manifests, output,
-};
+use crate::output;
 
 /// Arguments of `skep sealing-key`.
 #[derive(Args, Debug)]
@@ -80,7 +78,7 @@ pub(crate) async fn run(args: SealingKeyArgs, ctx: &Context) -> anyhow::Result<E
             )
         }
         Action::Import { file } => {
-            let pem = manifests::read_text(&file)?;
+            let pem = read_text(&file)?;
             let key = received(
                 client(ctx)
                     .await?

@@ -10,12 +10,10 @@ mod unlock;
 use std::{net::SocketAddr, path::PathBuf, process::ExitCode, time::Duration};
 
 use clap::{ArgGroup, Args, Subcommand};
-
-use run::{PORT, with_port};
+use skep_client::Context;
 
 use crate::{
     access_args::AccessArgs,
-    context::Context,
     daemon::{self, DaemonArgs},
     duration,
     history_args::HistoryArgs,
@@ -23,6 +21,7 @@ use crate::{
     policy_args::PolicyArgs,
     recovery_args::RecoveryArgs,
 };
+use run::{PORT, with_port};
 
 /// The default data folder of a server.
 pub(crate) const DATA_DIR: &str = "/var/lib/skep";

@@ -10,6 +10,7 @@ use std::{
 use anyhow::{Context as _, anyhow};
 use clap::Args;
 use skep_api::duration;
+use skep_client::text::read_text;
 use skep_simulator::{Scenario, Simulation, Span};
 
 use crate::{
@@ -101,7 +102,7 @@ pub(crate) fn run(args: &SimArgs) -> anyhow::Result<ExitCode> {
     for load in &mut scenario.load {
         let Some(file) = &load.file else { continue };
         let path = Path::new(first).with_file_name(file);
-        load.read_recording(&manifests::read_text(&path)?)
+        load.read_recording(&read_text(&path)?)
             .map_err(|why| anyhow!("{}: {why}", path.display()))?;
     }
     if let Some(length) = args.length {
@@ -134,7 +135,7 @@ fn text(file: &str) -> anyhow::Result<String> {
     if file == "-" {
         return manifests::read_stdin();
     }
-    manifests::read_text(Path::new(file))
+    read_text(Path::new(file))
 }
 
 /// Interval between progress messages without a terminal.

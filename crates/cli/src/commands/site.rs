@@ -12,15 +12,12 @@ use skep_api::{
     ConditionStatus, Node, NodeCondition, NodeConditionType, Pod, PodPhase, Time, Upgrade, UpgradePhase,
     UpgradeStep, duration, well_known,
 };
+use skep_client::{Context, reads::list};
 use skep_upgrade::Machine;
 use tonic::{Code, Status};
 
 use super::{ca::now, upgrade};
-use crate::{
-    context::Context,
-    output::{self, Table},
-    reads::list,
-};
+use crate::output::{self, Table};
 
 /// The site of nodes without a zone.
 const NO_SITE: &str = "<none>";

@@ -10,6 +10,7 @@ use std::{
 
 use anyhow::Context as _;
 use clap::{Args, Subcommand};
+use skep_client::Context;
 use skep_grpc::members_client::MembersClient;
 use skep_proto::SaveSnapshotRequest;
 use skep_server::{Kept, Opener};
@@ -17,7 +18,6 @@ use skep_sys::file::{Draft, Durability, Mode};
 use skep_trust::{KeyFile, PassphraseKey};
 
 use crate::{
-    context::Context,
     output,
     passphrase::{self, PassphraseArgs},
 };

@@ -4,11 +4,12 @@ use std::{io::IsTerminal, process::ExitCode, time::Duration};
 
 use clap::Args;
 use skep_api::convert;
+use skep_client::Context;
 use skep_metrics::Summary;
 use skep_proto::SummaryRequest;
 use tonic::{Code, Status};
 
-use crate::{context::Context, output};
+use crate::output;
 
 const REFRESH: Duration = Duration::from_secs(2);
 const CLEAR_SCREEN: &str = "\x1b[H\x1b[2J";
@@ -76,13 +77,13 @@ async fn fetch(ctx: &Context, format: Option<&str>) -> anyhow::Result<String> {
 }
 
 fn title(ctx: &Context) -> String {
-    let globals = ctx.globals();
-    match globals
+    let options = ctx.options();
+    match options
         .context
         .clone()
         .unwrap_or_else(|| ctx.config().current_context)
     {
-        name if name.is_empty() || globals.server.is_some() => "CLUSTER STATUS".to_owned(),
+        name if name.is_empty() || options.server.is_some() => "CLUSTER STATUS".to_owned(),
         name => format!("CLUSTER STATUS — {name}"),
     }
 }

@@ -6,9 +6,10 @@ use anyhow::{anyhow, bail};
 use clap::Args;
 use serde_json::{Value, json};
 use skep_api::{Taint, TaintEffect};
+use skep_client::{Context, live};
 
-use super::{cordon, live};
-use crate::{context::Context, errors::Failures, node_args, output};
+use super::cordon;
+use crate::{failures::Failures, node_args, output};
 
 /// Arguments of `skep taint`.
 #[derive(Args, Debug)]

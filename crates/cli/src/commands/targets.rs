@@ -6,9 +6,7 @@ use anyhow::{anyhow, bail};
 use skep_api::{
     Condition, ConditionStatus, DaemonSet, Deployment, Job, Kind, Pod, PodPhase, ReplicaSet, StatefulSet,
 };
-
-use super::live;
-use crate::{args::ResourceId, context::Context};
+use skep_client::{Context, ResourceId, live};
 
 /// Pod annotation: the default container.
 const DEFAULT_CONTAINER: &str = "kubectl.kubernetes.io/default-container";

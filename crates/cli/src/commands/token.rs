@@ -5,11 +5,11 @@ use std::{process::ExitCode, time::Duration};
 use anyhow::bail;
 use clap::{Args, Subcommand, ValueEnum};
 use skep_api::Time;
+use skep_client::Context;
 use skep_grpc::trust_client::TrustClient;
 use skep_proto::{CreateTokenRequest, JoinRole, ListTokensRequest, RevokeTokenRequest, TokenInfo};
 
 use crate::{
-    context::Context,
     duration,
     output::{self, Table},
 };

@@ -6,14 +6,12 @@ use std::{cmp::Reverse, process::ExitCode};
 
 use anyhow::bail;
 use clap::{Args, Subcommand, ValueEnum};
+use skep_client::{Connection, Context};
 use skep_grpc::metrics_client::MetricsClient;
 use skep_metrics::top::amounts;
 use skep_proto::{NetworkCounters, TopRow, UsageQuery};
 
-use crate::{
-    context::{Connection, Context},
-    output::{self, Table, size},
-};
+use crate::output::{self, Table, size};
 
 const ANSWER_BYTES_MAX: usize = 256 << 20;
 const UNKNOWN: &str = "<unknown>";

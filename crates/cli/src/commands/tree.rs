@@ -7,13 +7,14 @@ use std::{collections::BTreeMap, process::ExitCode};
 
 use clap::Args;
 use skep_api::{Event, Kind, Object};
+use skep_client::{
+    Context, live,
+    reads::{self, Listing},
+};
 
-use super::live;
 use crate::{
     args::Selection,
-    context::Context,
     output::{self, Table},
-    reads::{self, Listing},
 };
 
 pub(super) use state::of_pod as pod_state;

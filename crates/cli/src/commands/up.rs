@@ -3,10 +3,11 @@
 use std::{net::SocketAddr, path::PathBuf, process::ExitCode};
 
 use clap::Args;
+use skep_client::Context;
 
 use crate::{
-    access_args::AccessArgs, context::Context, daemon::DaemonArgs, history_args::HistoryArgs,
-    network_args::NetworkArgs, node_args::NodeArgs, policy_args::PolicyArgs, recovery_args::RecoveryArgs, up,
+    access_args::AccessArgs, daemon::DaemonArgs, history_args::HistoryArgs, network_args::NetworkArgs,
+    node_args::NodeArgs, policy_args::PolicyArgs, recovery_args::RecoveryArgs, up,
 };
 
 /// Arguments of `skep up`.

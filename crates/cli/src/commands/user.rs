@@ -6,6 +6,12 @@ use anyhow::{Context as _, bail, ensure};
 use clap::{Args, Subcommand};
 use serde_json::json;
 use skep_api::{Kind, RoleBinding, Subject, convert::struct_from_value};
+use skep_client::{
+    Context, ResourceId,
+    config::{Config, entries},
+    reads::{self, Listing},
+    writes::{delete_if_present, write_options},
+};
 use skep_grpc::trust_client::TrustClient;
 use skep_proto::{
     ApplyRequest, DeleteRequest, IssueUserRequest, RevokeCertificateRequest,
@@ -14,13 +20,9 @@ use skep_proto::{
 use skep_trust::{Certificate, KeyPairFile};
 
 use crate::{
-    args::ResourceId,
-    config::{Config, entries},
-    context::Context,
     duration,
     output::{self, Table},
-    reads::{self, Listing},
-    writes::{DryRun, Validate, delete_if_present, write_options},
+    write_args::{DryRun, Validate},
 };
 
 /// Begins the names of the bindings that `add` creates.

@@ -4,11 +4,11 @@ use std::process::ExitCode;
 
 use clap::Args;
 use serde_json::{Value, json};
+use skep_client::Context;
 use skep_proto::{InfoRequest, InfoResponse};
 
 use crate::{
-    context::Context,
-    errors,
+    failures::report,
     output::{self, json as to_json, yaml},
 };
 
@@ -37,7 +37,7 @@ pub(crate) async fn run(args: VersionArgs, ctx: &Context) -> anyhow::Result<Exit
     output::write(&shown(&document, args.output.as_deref())?)?;
     match server {
         Some(Err(error)) => {
-            errors::report(&error);
+            report(&error);
             Ok(ExitCode::FAILURE)
         }
         _ => Ok(ExitCode::SUCCESS),

@@ -5,14 +5,13 @@ use std::{process::ExitCode, str::FromStr, time::Duration};
 use anyhow::{anyhow, bail};
 use clap::Args;
 use serde_json::Value;
+use skep_client::{Context, ResourceId, live};
 use tokio::time::Instant;
 
-use super::live;
 use crate::{
-    args::{ResourceId, Selection},
-    context::Context,
+    args::Selection,
     duration,
-    errors::Failures,
+    failures::Failures,
     output::{self, JsonPath},
 };
 

@@ -5,12 +5,12 @@ use std::{process::ExitCode, time::Duration};
 use anyhow::{Context as _, bail};
 use clap::Args;
 use skep_api::{Kind, convert::value_from_struct, duration};
+use skep_client::{Context, ResourceId};
 use skep_grpc::what_if_client::WhatIfClient;
 use skep_proto::{PredictRequest, Resize};
 
 use crate::{
-    args::{self, ResourceId},
-    context::Context,
+    args,
     output::{self, OutputArgs},
 };
 

@@ -4,9 +4,9 @@ use std::{path::Path, str::FromStr};
 
 use clap::Args;
 use serde_json::{Value, json};
+use skep_client::{ResourceId, text::read_text};
 
 use super::{CustomColumns, JsonPath, yaml};
-use crate::{args::ResourceId, manifests};
 
 /// `-o`; to be flattened into a command's arguments.
 #[derive(Args, Clone, Debug, Default)]
@@ -101,7 +101,7 @@ fn jsonpath(template: &str) -> Result<OutputFormat, String> {
 }
 
 fn read(file: &str) -> Result<String, String> {
-    manifests::read_text(Path::new(file)).map_err(|error| format!("{error:#}"))
+    read_text(Path::new(file)).map_err(|error| format!("{error:#}"))
 }
 
 fn table(columns: &CustomColumns, documents: &[Value], headings: bool) -> anyhow::Result<String> {

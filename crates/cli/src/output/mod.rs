@@ -4,23 +4,58 @@ mod bytes;
 mod columns;
 mod format;
 mod json;
-
+mod meter;
 mod spinner;
-mod table;
 mod yaml;
 
-pub(crate) use bytes::{progress, size};
+pub(crate) use bytes::progress;
 pub(crate) use columns::CustomColumns;
 pub(crate) use format::{OutputArgs, OutputFormat};
 pub(crate) use json::json;
 pub(crate) use skep_api::jsonpath::{self, JsonPath};
+pub(crate) use skep_client::format::{Table, size};
 pub(crate) use spinner::waiting;
-pub(crate) use table::Table;
 pub(crate) use yaml::yaml;
 
-use std::io::{IsTerminal, Write};
+use std::{
+    io::{IsTerminal, Write},
+    sync::atomic::{AtomicBool, Ordering::Relaxed},
+};
 
 use skep_api::terminal;
+use skep_client::{Meter, Reporter};
+
+static IS_COLOR_REFUSED: AtomicBool = AtomicBool::new(false);
+
+/// Reports results on standard output, and progress and warnings on standard error.
+#[derive(Debug)]
+pub(crate) struct Terminal;
+
+impl Reporter for Terminal {
+    fn print(&self, text: &str) -> anyhow::Result<()> {
+        write(text)
+    }
+
+    fn note(&self, line: &str) {
+        eprintln!("{line}");
+    }
+
+    fn meter(&self, label: &str) -> Meter {
+        meter::start(label)
+    }
+}
+
+/// Applies `--no-color`.
+pub(crate) fn refuse_color() {
+    IS_COLOR_REFUSED.store(true, Relaxed);
+}
+
+/// True if the output should be coloured: a terminal, and no `NO_COLOR`, `--no-color` or `TERM=dumb`.
+pub(crate) fn color() -> bool {
+    let refused = |name| std::env::var_os(name).is_some_and(|value: std::ffi::OsString| !value.is_empty());
+    let dumb = std::env::var_os("TERM").is_some_and(|term| term == "dumb");
+    !IS_COLOR_REFUSED.load(Relaxed) && !refused("NO_COLOR") && !dumb && std::io::stdout().is_terminal()
+}
 
 /// Writes text for people to standard output, with control characters escaped, and flushes it.
 ///

@@ -2,14 +2,13 @@
 
 use std::{path::Path, time::Duration};
 
-use skep_grpc::trust_client::TrustClient;
-use skep_server::Ready;
-use skep_trust::KeyPairFile;
-
-use crate::{
+use skep_client::{
     config::{ClusterEntry, Config, UserEntry, admin_request, entries, may_go},
     target::Target,
 };
+use skep_grpc::trust_client::TrustClient;
+use skep_server::Ready;
+use skep_trust::KeyPairFile;
 
 /// Name of cluster, user and context.
 const NAME: &str = "skep";

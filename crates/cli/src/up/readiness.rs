@@ -7,12 +7,11 @@ use std::{
 
 use serde_json::Value;
 use skep_api::{Kind, convert::value_from_struct};
+use skep_client::target::Target;
 use skep_grpc::cluster_client::ClusterClient;
 use skep_proto::{WatchEvent, WatchRequest, watch_event::Type};
 use tokio::time::{Instant, sleep, timeout_at};
 use tonic::Streaming;
-
-use crate::target::Target;
 
 /// A node is not ready at first; that is only logged if it lasts this long.
 const WARNING_DELAY: Duration = Duration::from_secs(8);

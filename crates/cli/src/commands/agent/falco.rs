@@ -3,11 +3,11 @@
 use std::process::ExitCode;
 
 use anyhow::{anyhow, ensure};
+use skep_client::Context;
 use skep_proto::FalcoRequest;
 use tokio::io::{self, AsyncBufReadExt, AsyncReadExt, BufReader};
 
 use super::{HereArgs, local};
-use crate::context::Context;
 
 const LINE_BYTES_MAX: usize = 256 << 10;
 

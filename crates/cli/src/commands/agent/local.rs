@@ -6,16 +6,15 @@ use anyhow::Context as _;
 use clap::Args;
 use serde_json::Value;
 use skep_api::{Time, convert};
+use skep_client::{Context, target::Target};
 use skep_grpc::local_client::LocalClient;
 use skep_proto::{LocalPodsRequest, LocalPodsResponse, LogsRequest};
 use tonic::transport::Channel;
 
 use super::{DATA_DIR, HereArgs};
 use crate::{
-    context::Context,
     duration,
     output::{self, Table},
-    target::Target,
 };
 
 #[derive(Args, Clone, Debug)]
@@ -82,7 +81,7 @@ pub(super) async fn client(
     ctx: &Context,
 ) -> anyhow::Result<LocalClient<Channel>> {
     let target = Target::socket(data_dir.join("agent.sock"));
-    let channel = target.channel(ctx.globals().request_timeout).await;
+    let channel = target.channel(ctx.options().request_timeout).await;
     let channel =
         channel.context("no agent runs on this machine, or it keeps its data elsewhere (--data-dir)")?;
     Ok(LocalClient::new(channel).max_decoding_message_size(usize::MAX))

@@ -4,17 +4,16 @@ use std::time::Duration;
 
 use anyhow::bail;
 use skep_api::{Kind, Reason, convert::struct_from_value};
-use skep_proto::{CreateRequest, DeleteRequest, Propagation, WriteOptions};
-use tokio::time::Instant;
-
-use crate::{
-    commands::{about, delete::Ending},
-    context::Context,
-    errors::{self, InFile},
-    manifests::Document,
+use skep_client::{
+    Context,
+    documents::Document,
+    errors::{self, InFile, about},
+    live::Deletion,
     reads,
     writes::request_id,
 };
+use skep_proto::{CreateRequest, DeleteRequest, Propagation, WriteOptions};
+use tokio::time::Instant;
 
 /// The kinds that a manifest describes completely. Others hold data, other objects or a machine's identity.
 pub(super) const KINDS: [Kind; 12] = [
@@ -70,7 +69,7 @@ pub(crate) async fn make_way(
     if dry_run {
         return Ok(());
     }
-    let old = Ending::of(id, &live);
+    let old = Deletion::of(id, &live);
     let request = DeleteRequest {
         r#ref: Some(id.to_ref()),
         uid: old.uid.clone(),

@@ -5,12 +5,10 @@ use std::path::PathBuf;
 use clap::Args;
 use serde_json::{Value, json};
 use skep_bundle::{Bundle, Chart, Image, MANIFESTS, Trust};
+use skep_client::Context;
 
-use super::{TrustArgs, meter::Meter};
-use crate::{
-    context::Context,
-    output::{self, Table, size},
-};
+use super::TrustArgs;
+use crate::output::{self, Table, size};
 
 #[derive(Args, Debug)]
 pub(super) struct InspectArgs {
@@ -42,8 +40,7 @@ pub(super) fn inspect(args: &InspectArgs) -> anyhow::Result<()> {
 
 pub(super) async fn verify(args: &VerifyArgs, ctx: &Context) -> anyhow::Result<()> {
     let bundle = args.trust.open(ctx, &args.bundle)?;
-    let mut meter = Meter::new("verified");
-    bundle.verify(move |done, total| meter.show(done, total)).await?;
+    bundle.verify(ctx.meter("verified")).await?;
     let signature = if args.trust.skip_signature {
         "was not checked"
     } else {

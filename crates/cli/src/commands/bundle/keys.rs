@@ -9,10 +9,9 @@ use std::{
 use anyhow::{Context as _, ensure};
 use clap::Args;
 use skep_bundle::{Bundle, SigningKey, Trust};
+use skep_client::{Context, text::read_text};
 use skep_provenance::PublicKey;
 use tempfile::NamedTempFile;
-
-use crate::{context::Context, manifests::read_text};
 
 const PRIVATE: &str = "bundle.key";
 const PUBLIC: &str = "bundle.pub";

@@ -4,7 +4,6 @@ mod create;
 mod inspect;
 mod install;
 mod keys;
-mod meter;
 
 use std::process::ExitCode;
 
@@ -15,7 +14,7 @@ pub(crate) use self::{
     install::{InstallOptions, deferred_documents, documents, install, outdated_parts, upload_images},
     keys::TrustArgs,
 };
-use crate::context::Context;
+use skep_client::Context;
 
 /// Arguments of `skep bundle`.
 #[derive(Args, Debug)]

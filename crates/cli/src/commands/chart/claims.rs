@@ -3,9 +3,9 @@
 use anyhow::ensure;
 use serde_json::Value;
 use skep_api::{Kind, yaml};
+use skep_client::{Context, ResourceId, reads};
 
 use super::helm::{Helm, capture};
-use crate::{args::ResourceId, context::Context, reads};
 
 /// The objects of a release whose deletion erases the data of volumes.
 pub(crate) struct DataHolders {

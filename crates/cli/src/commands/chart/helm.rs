@@ -9,10 +9,9 @@ use std::{
 
 use anyhow::{Context as _, ensure};
 use skep_bundle::{Bundle, Tool};
+use skep_client::Context;
 use skep_sys::file::{Draft, Durability, Mode};
 use tokio::{net::TcpStream, process::Command, time::timeout};
-
-use crate::context::Context;
 
 /// Beside the client's config: the Helm of the last bundle, kept for deltas and rollbacks.
 const KEPT: &str = "bundled-helm";
@@ -62,8 +61,8 @@ impl Helm {
 
     /// A command with the context's cluster and user.
     pub(crate) async fn connected(&self, ctx: &Context, namespace: &str) -> anyhow::Result<Command> {
-        let (config, globals) = (ctx.config(), ctx.globals());
-        let name = globals.context.as_ref().unwrap_or(&config.current_context);
+        let (config, options) = (ctx.config(), ctx.options());
+        let name = options.context.as_ref().unwrap_or(&config.current_context);
         let cluster = config
             .context(name)
             .and_then(|context| config.cluster(&context.cluster));
@@ -74,7 +73,7 @@ impl Helm {
             .chain(&cluster.other_servers)
             .collect();
         servers.retain(|server| {
-            server.starts_with("https://") && globals.server.as_ref().is_none_or(|given| given == *server)
+            server.starts_with("https://") && options.server.as_ref().is_none_or(|given| given == *server)
         });
         let server = first_reachable(&servers).await.with_context(|| {
             format!("Helm needs an https address from context \"{name}\": start `skep up` with --listen 127.0.0.1:7443, and leave out --server")
@@ -90,13 +89,13 @@ impl Helm {
             namespace,
         ]);
         command.args(
-            globals
+            options
                 .as_user
                 .iter()
                 .map(|user| format!("--kube-as-user={user}")),
         );
         command.args(
-            globals
+            options
                 .as_group
                 .iter()
                 .map(|group| format!("--kube-as-group={group}")),

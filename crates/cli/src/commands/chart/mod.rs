@@ -10,6 +10,7 @@ use anyhow::{Context as _, bail, ensure};
 use clap::{Args, Subcommand};
 use serde_json::Value;
 use skep_api::{Kind, names, yaml};
+use skep_client::{Context, reads::Listing, text::read_text};
 use tempfile::TempDir;
 use tokio::process::Command;
 
@@ -19,7 +20,6 @@ use self::{
     unpacked::Unpacked,
 };
 use super::bundle::{TrustArgs, upload_images};
-use crate::{context::Context, manifests::read_text, reads::Listing};
 
 /// Helm's limit.
 const RELEASE_CHARS_MAX: usize = 53;

@@ -4,13 +4,13 @@ use std::{env, path::PathBuf};
 
 use anyhow::{Context as _, ensure};
 use clap::Args;
-
-use crate::{
+use skep_client::{
+    Context,
     config::{ClusterEntry, Config, UserEntry},
-    context::Context,
-    output,
     target::{authorities, credentials},
 };
+
+use crate::output;
 
 #[derive(Args, Debug)]
 pub(super) struct KubectlArgs {
@@ -22,7 +22,7 @@ pub(super) struct KubectlArgs {
 /// Adds the context. Entries of other clusters and users stay, as does kubectl's current context.
 pub(super) fn run(args: KubectlArgs, ctx: &Context) -> anyhow::Result<()> {
     let own = ctx.config();
-    let base = ctx.globals().context.as_ref().unwrap_or(&own.current_context);
+    let base = ctx.options().context.as_ref().unwrap_or(&own.current_context);
     let context = own
         .context(base)
         .context("no context is chosen: run `skep up` first, or name one with --context")?;

@@ -2,16 +2,16 @@
 
 use anyhow::{Context as _, bail};
 use base64::{Engine as _, engine::general_purpose::STANDARD};
+use skep_client::{
+    Context,
+    config::{Config, ContextEntry},
+    target::credentials,
+};
 use skep_grpc::trust_client::TrustClient;
 use skep_proto::{IssueUserRequest, RenewResponse};
 use skep_trust::{Bundle, Certificate, Identity, KeyPairFile};
 
-use crate::{
-    config::{Config, ContextEntry},
-    context::Context,
-    duration, output,
-    target::credentials,
-};
+use crate::{duration, output};
 
 /// Requests a certificate with a new key for the context's user, and updates certificate and CAs in the config.
 ///
@@ -56,7 +56,7 @@ pub(crate) async fn renew(ctx: &Context) -> anyhow::Result<Option<String>> {
         .await?
         .into_inner();
     // Without --server, the answer came from the config's own cluster.
-    if ctx.globals().server.is_some() && !descends(&issued, present.bundle())? {
+    if ctx.options().server.is_some() && !descends(&issued, present.bundle())? {
         bail!("the server that was asked is of another cluster than the context: choose one with --context");
     }
     let (mut cluster, mut user) = (cluster.clone(), user.clone());
@@ -91,7 +91,7 @@ fn descends(issued: &RenewResponse, trusted: &Bundle) -> anyhow::Result<bool> {
 }
 
 fn chosen(config: &Config, ctx: &Context) -> Option<ContextEntry> {
-    let name = ctx.globals().context.as_ref().unwrap_or(&config.current_context);
+    let name = ctx.options().context.as_ref().unwrap_or(&config.current_context);
     config.context(name).cloned()
 }
 

@@ -8,10 +8,10 @@ use anyhow::bail;
 use clap::Args;
 use skep_agent::archive::{Destination, Root};
 use skep_api::Kind;
+use skep_client::{Context, ResourceId, errors};
 use skep_proto::{CopyStart, Upload};
 
 use super::targets;
-use crate::{args::ResourceId, context::Context, errors};
 
 const RETRY_PAUSE: Duration = Duration::from_secs(1);
 

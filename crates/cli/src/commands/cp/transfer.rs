@@ -5,13 +5,13 @@ use std::path::PathBuf;
 use anyhow::bail;
 use indicatif::ProgressBar;
 use skep_agent::archive::{self, Destination, Packed, Root};
+use skep_client::Context;
 use skep_proto::{CopyStart, exec_input::Input, exec_output::Output};
 use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
 
 use crate::{
     commands::exec::stream::{PodStream, input, next},
-    context::Context,
     output::progress,
 };
 

@@ -6,11 +6,12 @@ use anyhow::Context as _;
 use clap::Args;
 use serde_json::{Value, json};
 use skep_api::{Kind, PolicyRule, RBAC_GROUP, Subject};
+use skep_client::Context;
 use skep_grpc::access_client::AccessClient;
 use skep_proto::IssueTokenRequest;
 
 use super::Common;
-use crate::{commands::auth::ResourceName, context::Context, duration, output};
+use crate::{commands::auth::ResourceName, duration, output};
 
 #[derive(Args, Debug)]
 pub(super) struct RoleArgs {

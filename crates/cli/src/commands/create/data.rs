@@ -7,8 +7,7 @@ use base64::{Engine, engine::general_purpose::STANDARD};
 use clap::Args;
 use serde_json::{Map, Value, json};
 use skep_api::names;
-
-use crate::manifests;
+use skep_client::text::read_text;
 
 /// Name and data; to be flattened into a command's arguments.
 #[derive(Args, Clone, Debug, Default)]
@@ -72,7 +71,7 @@ impl DataArgs {
             add_variable(&mut data, source)?;
         }
         for file in &self.from_env_file {
-            let text = manifests::read_text(Path::new(file))?;
+            let text = read_text(Path::new(file))?;
             add_env(&mut data, file, &text)?;
         }
         Ok(data)

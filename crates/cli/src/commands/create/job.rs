@@ -4,9 +4,9 @@ use anyhow::bail;
 use clap::{Args, ValueEnum};
 use serde_json::{Value, json};
 use skep_api::{CronJob, Kind, OwnerReference};
+use skep_client::{Context, ResourceId, live};
 
 use super::deployment::container_name;
-use crate::{args::ResourceId, commands::live, context::Context};
 
 /// Job annotation: the job was started by hand.
 const INSTANTIATE: &str = "cronjob.kubernetes.io/instantiate";

@@ -8,13 +8,11 @@ use std::{io::IsTerminal, process::ExitCode};
 
 use clap::Args;
 use skep_api::Kind;
+use skep_client::{Context, ResourceId};
 use skep_proto::{ExecStart, exec_input::Input};
 
 use super::targets;
-use crate::{
-    args::{self, ResourceId},
-    context::Context,
-};
+use crate::args;
 use session::Ended;
 use stream::PodStream;
 use terminal::RawTerminal;

@@ -1,12 +1,11 @@
 //! A bidirectional stream to a pod, for `exec`, `attach`, `cp` and `port-forward`.
 
 use anyhow::bail;
+use skep_client::Context;
 use skep_proto::{ExecInput, ExecOutput, Opened, exec_input::Input, exec_output::Output};
 use tokio::sync::mpsc;
 use tokio_stream::{StreamExt, wrappers::ReceiverStream};
 use tonic::{Status, Streaming};
-
-use crate::context::Context;
 
 /// The most queued messages to the server.
 const QUEUE_MAX: usize = 16;

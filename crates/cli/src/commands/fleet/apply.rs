@@ -4,13 +4,14 @@ use std::{process::ExitCode, time::Duration};
 
 use anyhow::ensure;
 use clap::Args;
+use skep_client::Context;
 
 use super::{
     members::{Member, MemberArgs, one_line, positive_duration},
     release::{Release, ReleaseArgs},
     waves::{self, WaveSize},
 };
-use crate::{context::Context, output};
+use crate::output;
 
 #[derive(Args, Debug)]
 pub(super) struct ApplyArgs {

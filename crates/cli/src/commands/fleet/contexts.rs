@@ -5,11 +5,13 @@ use std::{collections::BTreeMap, path::Path};
 use anyhow::{Context as _, bail, ensure};
 use serde_json::{Value, json};
 use skep_api::names;
+use skep_client::{
+    Context,
+    config::{Config, ContextEntry},
+};
 
 use crate::{
     commands::label::{Field, split},
-    config::{Config, ContextEntry},
-    context::Context,
     output,
 };
 

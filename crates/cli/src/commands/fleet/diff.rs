@@ -4,6 +4,7 @@ use std::{collections::BTreeMap, process::ExitCode, time::Duration};
 
 use clap::Args;
 use serde_json::Value;
+use skep_client::{Context, discovery, documents::Document, reads};
 use skep_proto::WriteResult;
 
 use super::{
@@ -16,11 +17,9 @@ use crate::{
         bundle,
         diff::{TROUBLE, compare},
     },
-    context::Context,
-    discovery, errors,
-    manifests::Document,
-    output, reads,
-    writes::DryRun,
+    failures,
+    output,
+    write_args::DryRun,
 };
 
 /// For one object in one cluster.
@@ -47,7 +46,7 @@ enum Finding {
 pub(super) async fn run(args: &DiffArgs, ctx: &Context) -> ExitCode {
     report(args, ctx)
         .await
-        .inspect_err(errors::report)
+        .inspect_err(failures::report)
         .unwrap_or(TROUBLE)
         .into()
 }
@@ -127,7 +126,7 @@ async fn difference(ctx: &Context, document: &Document) -> anyhow::Result<String
         id,
         Some(comparable(live)),
         comparable(written.object),
-        ctx.color(),
+        output::color(),
     )
 }
 

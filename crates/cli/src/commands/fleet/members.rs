@@ -6,10 +6,10 @@ use anyhow::{anyhow, ensure};
 use clap::{Args, value_parser};
 use futures::{StreamExt, stream};
 use skep_api::{duration, labels};
+use skep_client::{Context, errors};
 use skep_proto::{InfoRequest, InfoResponse};
 
 use super::contexts::{Labels, labels_of};
-use crate::{context::Context, errors};
 
 #[derive(Args, Debug)]
 pub(super) struct MemberArgs {
@@ -34,14 +34,14 @@ pub(super) struct Member {
 impl MemberArgs {
     /// False also for an empty selector, as an unset variable in a script leaves it.
     pub(super) fn narrows(&self, ctx: &Context) -> bool {
-        ctx.globals().context.is_some() || self.selector.as_ref().is_some_and(|text| !text.trim().is_empty())
+        ctx.options().context.is_some() || self.selector.as_ref().is_some_and(|text| !text.trim().is_empty())
     }
 
     /// The selected clusters by name; at least one.
     pub(super) fn select(&self, ctx: &Context) -> anyhow::Result<Vec<Member>> {
-        let globals = ctx.globals();
+        let options = ctx.options();
         ensure!(
-            globals.server.is_none(),
+            options.server.is_none(),
             "--server names a single server: select clusters with -l or --context"
         );
         let selector = labels::parse(self.selector.as_deref().unwrap_or_default())?;
@@ -53,7 +53,7 @@ impl MemberArgs {
         let mut members = Vec::new();
         for named in contexts {
             let (labels, name) = (labels_of(&named.context), named.name);
-            if selector.matches(&labels) && globals.context.as_ref().is_none_or(|only| *only == name) {
+            if selector.matches(&labels) && options.context.as_ref().is_none_or(|only| *only == name) {
                 let ctx = ctx.with_context(&name)?;
                 members.push(Member { name, labels, ctx });
             }

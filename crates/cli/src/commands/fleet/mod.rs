@@ -12,8 +12,7 @@ mod waves;
 use std::{path::PathBuf, process::ExitCode};
 
 use clap::{Args, Subcommand};
-
-use crate::context::Context;
+use skep_client::Context;
 
 /// Arguments of `skep fleet`.
 #[derive(Args, Debug)]

@@ -7,6 +7,11 @@ use clap::Args;
 use serde_json::Value;
 use skep_api::{duration, rollout::KINDS};
 use skep_bundle::Bundle;
+use skep_client::{
+    Context,
+    documents::{self, Document},
+    errors,
+};
 use skep_proto::WriteResult;
 use tokio::time::{Instant, timeout_at};
 
@@ -16,10 +21,9 @@ use crate::{
         bundle::{self, InstallOptions, TrustArgs},
         rollout,
     },
-    context::Context,
-    errors::Failures,
-    manifests::{self, Document, FileArgs},
-    writes::DryRun,
+    failures::Failures,
+    manifests::FileArgs,
+    write_args::DryRun,
 };
 
 #[derive(Args, Debug)]
@@ -65,9 +69,9 @@ impl Release {
         match self {
             Self::Bundle(bundle) => bundle::documents(ctx, bundle).await,
             Self::Manifests(files) => {
-                let mut failures = Failures::default();
-                let documents = manifests::documents(ctx, files.clone(), &mut failures).await;
-                ensure!(!failures.any(), "not all manifests fit this cluster");
+                let (documents, errors) = documents::resolve(ctx, files.clone()).await;
+                errors.iter().for_each(|error| ctx.note(errors::describe(error)));
+                ensure!(errors.is_empty(), "not all manifests fit this cluster");
                 Ok(documents)
             }
         }

@@ -5,6 +5,7 @@ use std::process::ExitCode;
 use clap::Args;
 use serde::{Deserialize, Serialize};
 use skep_api::convert::value_from_struct;
+use skep_client::Context;
 use skep_metrics::summary::{Health, StoreHealth};
 use skep_proto::SummaryRequest;
 
@@ -14,7 +15,6 @@ use super::{
 };
 use crate::{
     commands::top,
-    context::Context,
     output::{self, Table},
 };
 

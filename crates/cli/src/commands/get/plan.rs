@@ -1,13 +1,12 @@
 //! Plans the requests of `skep get`.
 
 use anyhow::bail;
+use skep_client::{Context, ResourceId, reads::Listing};
 
 use super::GetArgs;
 use crate::{
-    args::{Query, ResourceId, queries},
-    context::Context,
-    errors::Failures,
-    reads::Listing,
+    args::{Query, queries},
+    failures::Failures,
 };
 
 /// Objects of one kind in one namespace: named ones, or all that the listing selects.

@@ -4,15 +4,13 @@ use std::{collections::HashMap, process::ExitCode};
 
 use serde_json::Value;
 use skep_api::convert::value_from_struct;
+use skep_client::{Context, errors::NotFound, qualified_singular, reads::Listing};
 use skep_proto::{TableColumn, TableResponse, TableRow};
 
 use super::{GetArgs, plan::Part};
 use crate::{
-    args::qualified_singular,
-    context::Context,
-    errors::{Failures, NotFound},
+    failures::Failures,
     output::{self, OutputFormat, Table},
-    reads::Listing,
 };
 
 /// Prints a table for each part.
@@ -37,7 +35,7 @@ pub(super) async fn run(args: &GetArgs, parts: &[Part], ctx: &Context) -> anyhow
         }
         shown += 1;
         let layout = Layout::new(args, part, parts.len() > 1, &answer.table.columns);
-        let mut table = layout.table(ctx);
+        let mut table = layout.table();
         table.show_headers = !args.no_headers;
         answer
             .table
@@ -160,7 +158,7 @@ impl<'a> Layout<'a> {
     }
 
     /// An empty table with the headings.
-    pub(super) fn table(&self, ctx: &Context) -> Table {
+    pub(super) fn table(&self) -> Table {
         let mut headings: Vec<String> = Vec::new();
         headings.extend(self.args.output_watch_events.then(|| "EVENT".to_owned()));
         headings.extend(self.show_namespace.then(|| "NAMESPACE".to_owned()));
@@ -169,7 +167,7 @@ impl<'a> Layout<'a> {
         headings.extend(self.args.label_columns.iter().map(short));
         headings.extend(self.args.show_labels.then(|| "LABELS".to_owned()));
         let mut table = Table::new(headings);
-        table.color = ctx.color();
+        table.color = output::color();
         table
     }
 

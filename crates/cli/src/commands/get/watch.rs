@@ -4,6 +4,11 @@ use std::process::ExitCode;
 
 use serde_json::{Value, json};
 use skep_api::convert::value_from_struct;
+use skep_client::{
+    Context,
+    reads::{self, Listing},
+    watch::Changes,
+};
 use skep_proto::watch_event::Type;
 
 use super::{
@@ -11,12 +16,7 @@ use super::{
     plan::Part,
     tables::{Layout, fetch},
 };
-use crate::{
-    context::Context,
-    output::{self, OutputFormat, Table},
-    reads::{self, Listing},
-    watch::Changes,
-};
+use crate::output::{self, OutputFormat, Table};
 
 /// Prints the existing objects (unless `--watch-only`), then each change, until interrupted or `--request-timeout` is over.
 ///
@@ -59,9 +59,9 @@ async fn rows(args: &GetArgs, part: &Part, listing: &Listing, ctx: &Context) -> 
         return Err(missing.into());
     }
     let layout = Layout::new(args, part, false, &answer.table.columns);
-    let mut widths = layout.table(ctx).widths(&[]);
+    let mut widths = layout.table().widths(&[]);
     let mut print = |rows: Vec<Vec<String>>, headers: bool| {
-        let mut table: Table = layout.table(ctx);
+        let mut table: Table = layout.table();
         table.show_headers = headers;
         rows.into_iter().for_each(|row| table.push(row));
         // Columns only grow, so that lines stay aligned.

@@ -2,13 +2,13 @@
 
 use clap::Args;
 use skep_api::Time;
+use skep_client::Context;
 use skep_exchange::Cluster;
 use skep_proto::{ImageEntry, RemoveImagesRequest};
 use skep_registry::{Digest, Reference, attached_to};
 
 use super::running::Running;
 use crate::{
-    context::Context,
     duration,
     output::{self, Table},
 };

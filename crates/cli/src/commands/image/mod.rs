@@ -11,9 +11,8 @@ mod verify;
 use std::process::ExitCode;
 
 use clap::{Args, Subcommand};
+use skep_client::Context;
 use skep_exchange::Cluster;
-
-use crate::context::Context;
 
 /// Arguments of `skep image`.
 #[derive(Args, Debug)]

@@ -1,15 +1,13 @@
 //! `skep image prefetch`.
 
 use clap::Args;
+use skep_client::Context;
 use skep_exchange::Cluster;
 use skep_proto::NodeImages;
 use skep_registry::Reference;
 
 use super::running::warn_of_outdated;
-use crate::{
-    context::Context,
-    output::{self, Table},
-};
+use crate::output::{self, Table};
 
 #[derive(Args, Debug)]
 pub(super) struct Prefetch {

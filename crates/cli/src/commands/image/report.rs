@@ -10,16 +10,14 @@ use std::{
 
 use anyhow::{Context as _, anyhow, bail, ensure};
 use skep_api::{Kind, Resource as _, ScanReport, VulnerabilitySeverity, yaml};
+use skep_client::{Context, ResourceId, live, reads, writes};
 use skep_provenance::scan::Scan;
 use skep_registry::{Digest, Manifest, Reference, fetch_manifest};
 
 use super::verify::source_of;
 use crate::{
-    args::ResourceId,
-    commands::live,
-    context::Context,
-    output, reads,
-    writes::{self, DryRun, Validate},
+    output,
+    write_args::{DryRun, Validate},
 };
 
 const FILE_BYTES_MAX: u64 = 256 << 20;

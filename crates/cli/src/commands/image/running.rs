@@ -3,11 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use skep_api::Pod;
+use skep_client::{Context, errors, reads};
 use skep_exchange::Cluster;
 use skep_proto::ImageEntry;
 use skep_registry::{Reference, fetch_manifest};
-
-use crate::{context::Context, errors, reads};
 
 /// The most pods that a line names.
 const NAMED_MAX: usize = 5;

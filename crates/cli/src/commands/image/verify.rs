@@ -8,12 +8,13 @@ use std::{
 
 use anyhow::{anyhow, ensure};
 use skep_api::{ImagePolicy, Kind, Namespace, PublicKey, ScanReport};
+use skep_client::{Context, ResourceId, live, reads, text::read_text};
 use skep_exchange::Cluster;
 use skep_provenance::{Checker, Evidence, Lookup, Signature, applies_to};
 use skep_registry::{Auth, Digest, Reference, Remote, Source, fetch_manifest};
 use tokio::time::Instant;
 
-use crate::{args::ResourceId, commands::live, context::Context, manifests::read_text, output, reads};
+use crate::output;
 
 const LOOKUP_TIMEOUT: Duration = Duration::from_secs(60);
 

@@ -9,8 +9,9 @@ use std::{process::ExitCode, time::Duration};
 use anyhow::bail;
 use clap::Args;
 use skep_api::Time;
+use skep_client::Context;
 
-use crate::{context::Context, duration};
+use crate::duration;
 
 /// Arguments of `skep logs`.
 #[derive(Args, Debug)]

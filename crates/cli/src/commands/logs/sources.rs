@@ -2,13 +2,10 @@
 
 use anyhow::bail;
 use skep_api::{CronJob, Job, Kind, Pod};
+use skep_client::{Context, ResourceId, live};
 
 use super::LogsArgs;
-use crate::{
-    args::{self, ResourceId},
-    commands::{live, targets},
-    context::Context,
-};
+use crate::{args, commands::targets};
 
 /// The log of a container.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -4,11 +4,12 @@ use std::process::ExitCode;
 
 use futures::{StreamExt, stream};
 use skep_api::Time;
+use skep_client::Context;
 use skep_proto::{LogChunk, LogsRequest};
 use tonic::Streaming;
 
 use super::{LogsArgs, lines::Lines, sources::Source};
-use crate::{context::Context, errors::Failures, output};
+use crate::{failures::Failures, output};
 
 /// Prints logs: one after the other, or concurrently if they are followed.
 pub(super) async fn print(args: &LogsArgs, ctx: &Context, sources: Vec<Source>) -> anyhow::Result<ExitCode> {

@@ -3,16 +3,14 @@
 use anyhow::bail;
 use clap::Args;
 use skep_api::{ConditionStatus, Kind, Node, NodeCondition, NodeConditionType, Pod};
-use skep_proto::DeleteRequest;
-
-use crate::{
-    args::ResourceId,
-    commands::live,
-    context::Context,
-    output,
+use skep_client::{
+    Context, ResourceId, live,
     reads::Listing,
     writes::{delete_if_present, request_id},
 };
+use skep_proto::DeleteRequest;
+
+use crate::output;
 
 #[derive(Args, Debug)]
 pub(super) struct LostArgs {

@@ -2,13 +2,11 @@
 
 use std::process::ExitCode;
 
+use skep_client::Context;
 use skep_proto::{HeldMove, PlanRebalanceRequest, PlanRebalanceResponse, PlannedMove};
 
 use super::name;
-use crate::{
-    context::Context,
-    output::{self, Table},
-};
+use crate::output::{self, Table};
 
 /// Requests the plan and prints it.
 pub(super) async fn run(ctx: &Context) -> anyhow::Result<ExitCode> {

@@ -2,12 +2,9 @@
 
 use anyhow::{Context as _, bail};
 use skep_api::{IntOrString, Kind, Pod, PodPhase, Protocol, Service, ServicePort};
+use skep_client::{Context, ResourceId, live};
 
-use crate::{
-    args::ResourceId,
-    commands::{live, targets},
-    context::Context,
-};
+use crate::commands::targets;
 
 /// A running pod, and the Service through which it was found.
 pub(super) struct Backend {

@@ -4,6 +4,7 @@ use std::{cell::RefCell, rc::Rc, time::Duration};
 
 use anyhow::bail;
 use skep_api::IntOrString;
+use skep_client::{Context, ResourceId};
 use skep_proto::{PortForwardStart, exec_input::Input, exec_output::Output};
 use tokio::{
     io::AsyncWriteExt,
@@ -14,13 +15,11 @@ use tonic::{Code, Status};
 
 use super::backend::Backend;
 use crate::{
-    args::ResourceId,
     commands::exec::{
         session::pass_stdin,
         stream::{PodStream, next},
     },
-    context::Context,
-    errors,
+    failures::report,
 };
 
 const RETRY_PAUSE: Duration = Duration::from_millis(500);
@@ -64,7 +63,7 @@ impl<'a> Forwarder<'a> {
         let forwarded = async { transfer(socket, self.connect(remote).await?).await };
         match forwarded.await {
             Err(error) if is_fatal(&error) => return Err(error),
-            Err(error) => errors::report(&error),
+            Err(error) => report(&error),
             Ok(()) => {}
         }
         Ok(())

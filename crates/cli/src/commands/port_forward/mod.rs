@@ -15,14 +15,11 @@ use anyhow::Context as _;
 use clap::Args;
 use futures::{StreamExt, TryStreamExt, stream};
 use skep_api::{Kind, duration};
+use skep_client::{Context, ResourceId};
 use tokio::net::TcpListener;
 use tokio_stream::wrappers::TcpListenerStream;
 
-use crate::{
-    args::{self, ResourceId},
-    context::Context,
-    output,
-};
+use crate::{args, output};
 use forwarder::Forwarder;
 use mapping::Mapping;
 

@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use crate::config::Config;
+use skep_client::config::Config;
 
 /// The config without these contexts, and their names; `None` if there are none. Contexts of `skep server` are kept, as
 /// they may work with other servers of the cluster.

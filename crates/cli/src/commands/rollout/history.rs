@@ -4,18 +4,13 @@ use std::{fmt::Write, process::ExitCode};
 
 use anyhow::anyhow;
 use clap::Args;
+use skep_client::{Context, ResourceId};
 
 use super::{
     revisions::{self, Revision},
     workload::{Workload, workloads},
 };
-use crate::{
-    args::{ResourceId, Selection},
-    commands::describe,
-    context::Context,
-    errors::Failures,
-    output,
-};
+use crate::{args::Selection, commands::describe, failures::Failures, output};
 
 /// The heading of a template in a description.
 const TEMPLATE: &str = "Pod Template:";

@@ -16,12 +16,9 @@ use std::process::ExitCode;
 use anyhow::bail;
 use clap::{Args, Subcommand};
 use skep_api::{Kind, rollout::Request};
+use skep_client::{Context, ResourceId};
 
-use crate::{
-    args::{ResourceId, Selection},
-    context::Context,
-    errors::Failures,
-};
+use crate::{args::Selection, failures::Failures};
 pub(crate) use status::{explain, until_complete, within};
 use workload::workloads;
 

@@ -2,8 +2,9 @@
 
 use anyhow::bail;
 use serde_json::json;
+use skep_client::{Context, ResourceId, live};
 
-use crate::{args::ResourceId, commands::live, context::Context, output};
+use crate::output;
 
 pub(super) async fn pause(ctx: &Context, id: &ResourceId) -> anyhow::Result<()> {
     if !live::merge(ctx, id, "", json!({ "spec": { "paused": true } })).await? {

@@ -4,14 +4,10 @@ use std::{convert::Infallible, io::IsTerminal, time::Duration};
 
 use indicatif::{ProgressBar, ProgressStyle};
 use skep_api::Pod;
+use skep_client::{Context, ResourceId, live, reads};
 
 use super::workload::Workload;
-use crate::{
-    args::ResourceId,
-    commands::{live, tree},
-    context::Context,
-    output, reads,
-};
+use crate::{commands::tree, output};
 
 /// The most pods that are shown; those that are not ready come first.
 const PODS_MAX: usize = 20;

@@ -2,9 +2,10 @@
 
 use anyhow::bail;
 use skep_api::Time;
+use skep_client::{Context, ResourceId, live};
 
 use super::workload::Workload;
-use crate::{args::ResourceId, commands::live, context::Context, output};
+use crate::output;
 
 /// Template annotation: a new value changes the template, and so starts a rollout.
 const RESTARTED_AT: &str = "kubectl.kubernetes.io/restartedAt";

@@ -3,8 +3,8 @@
 use skep_api::{ControllerRevision, Kind, ObjectMeta, PodTemplateSpec, ReplicaSet, Resource};
 
 use super::workload::Workload;
-pub(super) use crate::writes::CHANGE_CAUSE;
-use crate::{commands::live, context::Context};
+pub(super) use crate::write_args::CHANGE_CAUSE;
+use skep_client::{Context, live};
 
 /// Annotation of deployments and replica sets: the revision's number.
 const REVISION: &str = "deployment.kubernetes.io/revision";

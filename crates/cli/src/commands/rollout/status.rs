@@ -9,19 +9,14 @@ use skep_api::{
     Condition, Deployment, Object,
     rollout::{Policy, ROLLED_BACK, RolloutPhase},
 };
+use skep_client::{Context, ResourceId, live};
 
 use super::{
     progress::Progress,
     revisions, sets,
     workload::{Workload, workloads},
 };
-use crate::{
-    args::{ResourceId, Selection},
-    commands::{describe, live},
-    context::Context,
-    duration,
-    errors::Failures,
-};
+use crate::{args::Selection, commands::describe, duration, failures::Failures};
 
 /// Arguments of `skep rollout status`.
 #[derive(Args, Debug)]

@@ -6,15 +6,10 @@ use anyhow::{anyhow, bail};
 use clap::Args;
 use serde_json::{Value, json};
 use skep_api::rollout::{self, Policy, Request, RolloutPhase, RolloutStatus};
+use skep_client::{Context, ResourceId, errors::NotFound, live};
 
 use super::workload::Workload;
-use crate::{
-    args::{ResourceId, Selection},
-    commands::live,
-    context::Context,
-    errors::NotFound,
-    output,
-};
+use crate::{args::Selection, output};
 
 /// Timeout for the controller to react.
 const CONTROLLER_TIMEOUT: Duration = Duration::from_secs(60);

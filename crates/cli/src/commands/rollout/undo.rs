@@ -5,18 +5,13 @@ use std::process::ExitCode;
 use anyhow::{anyhow, bail};
 use clap::Args;
 use serde_json::Value;
+use skep_client::{Context, ResourceId, live};
 
 use super::{
     revisions::{self, CHANGE_CAUSE, Revision},
     workload::{Workload, workloads},
 };
-use crate::{
-    args::{ResourceId, Selection},
-    commands::live,
-    context::Context,
-    errors::Failures,
-    output,
-};
+use crate::{args::Selection, failures::Failures, output};
 
 /// Arguments of `skep rollout undo`.
 #[derive(Args, Debug)]

@@ -3,12 +3,9 @@
 use anyhow::bail;
 use serde_json::Value;
 use skep_api::{Kind, LabelSelector, Object, ObjectMeta, PodTemplateSpec, rollout};
+use skep_client::{Context, ResourceId, reads};
 
-use crate::{
-    args::{ResourceId, Selection},
-    context::Context,
-    reads,
-};
+use crate::args::Selection;
 
 /// A deployment, stateful set or daemon set.
 #[derive(Clone, Debug)]

@@ -3,11 +3,12 @@
 use std::{path::PathBuf, process::ExitCode, time::Duration};
 
 use anyhow::Context as _;
+use skep_client::target::Target;
 use skep_grpc::members_client::MembersClient;
 use skep_proto::LeaveRequest;
 
 use super::HereArgs;
-use crate::{output, target::Target};
+use crate::output;
 
 /// Timeout: enough for transferring the leadership and two membership changes.
 const WITHIN: Duration = Duration::from_secs(60);

@@ -8,12 +8,13 @@ use std::{
 
 use anyhow::{Context as _, bail};
 use clap::Args;
+use skep_client::target::Target;
 use skep_grpc::seal_client::SealClient;
 use skep_proto::{ReloadRequest, ReloadResponse, SealStatusRequest};
 use skep_trust::{KeyFile, Keys};
 
 use super::HereArgs;
-use crate::{output, passphrase::PassphraseArgs, target::Target};
+use crate::{output, passphrase::PassphraseArgs};
 
 /// Timeout: a server may have to wait for others before the old key is no longer needed.
 const WITHIN: Duration = Duration::from_secs(180);

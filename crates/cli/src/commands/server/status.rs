@@ -2,11 +2,12 @@
 
 use std::{process::ExitCode, time::Duration};
 
+use skep_client::target::Target;
 use skep_grpc::seal_client::SealClient;
 use skep_proto::{SealStatus, SealStatusRequest};
 
 use super::HereArgs;
-use crate::{output, target::Target};
+use crate::output;
 
 const WITHIN: Duration = Duration::from_secs(10);
 

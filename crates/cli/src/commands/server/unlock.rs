@@ -4,11 +4,12 @@ use std::{process::ExitCode, time::Duration};
 
 use anyhow::Context as _;
 use clap::Args;
+use skep_client::target::Target;
 use skep_grpc::seal_client::SealClient;
 use skep_proto::{SealStatusRequest, UnlockRequest};
 
 use super::HereArgs;
-use crate::{output, passphrase::PassphraseArgs, target::Target};
+use crate::{output, passphrase::PassphraseArgs};
 
 /// Timeout: deriving the key takes a second or so on a slow machine.
 const WITHIN: Duration = Duration::from_secs(60);

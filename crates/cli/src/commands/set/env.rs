@@ -6,13 +6,10 @@ use anyhow::bail;
 use clap::Args;
 use serde_json::{Value, json};
 use skep_api::Kind;
+use skep_client::{Context, ResourceId, reads};
 
 use super::{Targets, containers, edit_pod_specs, pod_spec};
-use crate::{
-    args::{self, ResourceId},
-    context::Context,
-    output, reads,
-};
+use crate::{args, output};
 
 /// Arguments of `skep set env`.
 #[derive(Args, Debug)]

@@ -5,9 +5,9 @@ use std::process::ExitCode;
 use anyhow::bail;
 use clap::Args;
 use serde_json::Value;
+use skep_client::Context;
 
 use super::{Targets, containers, edit_pod_specs};
-use crate::context::Context;
 
 /// Arguments of `skep set image`.
 #[derive(Args, Debug)]

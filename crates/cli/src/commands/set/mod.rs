@@ -10,15 +10,9 @@ use anyhow::bail;
 use clap::{Args, Subcommand};
 use serde_json::Value;
 use skep_api::Kind;
+use skep_client::{Context, ResourceId, live};
 
-use crate::{
-    args::{ResourceId, Selection},
-    commands::live,
-    context::Context,
-    errors::Failures,
-    output,
-    writes::RecordArgs,
-};
+use crate::{args::Selection, failures::Failures, output, write_args::RecordArgs};
 
 /// Arguments of `skep set`.
 #[derive(Args, Debug)]

@@ -6,9 +6,9 @@ use anyhow::{Context as _, bail};
 use clap::Args;
 use serde_json::{Map, Value};
 use skep_api::Quantity;
+use skep_client::Context;
 
 use super::{Targets, containers, edit_pod_specs};
-use crate::context::Context;
 
 /// Arguments of `skep set resources`.
 #[derive(Args, Debug)]

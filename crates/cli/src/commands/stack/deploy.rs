@@ -7,6 +7,11 @@ use clap::{ArgAction, Args};
 use futures::{StreamExt, TryStreamExt, stream};
 use serde_json::Value;
 use skep_api::{Kind, convert::struct_from_value};
+use skep_client::{
+    Context,
+    errors::about,
+    writes::{Written, write_options},
+};
 use skep_compose::{Options, Report, Requirement};
 use skep_proto::{ApplyRequest, WriteResponse, WriteResult};
 
@@ -17,10 +22,8 @@ use super::{
     registry_auth, stack_name, wait,
 };
 use crate::{
-    commands::about,
-    context::Context,
     duration, output,
-    writes::{DryRun, Validate, Written, write_options},
+    write_args::{DryRun, Validate},
 };
 
 /// The most requests in flight.
@@ -154,7 +157,7 @@ impl Deploy<'_> {
             }
         }
         Ok(
-            match Written::from_response(self.apply(item, DryRun::None).await?).result {
+            match Written::from_response(ctx, self.apply(item, DryRun::None).await?).result {
                 _ if matches!(step, Step::Replace(_)) => "replaced",
                 WriteResult::Created => "created",
                 WriteResult::Unchanged => "unchanged",

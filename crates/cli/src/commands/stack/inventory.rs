@@ -6,14 +6,12 @@ use anyhow::Context as _;
 use futures::future::try_join_all;
 use serde_json::Value;
 use skep_api::{Kind, stack::STACK};
-use skep_proto::{DeleteRequest, Propagation};
-
-use crate::{
-    args::ResourceId,
-    context::Context,
+use skep_client::{
+    Context, ResourceId,
     reads::{self, Listing},
     writes::{delete_if_present, request_id},
 };
+use skep_proto::{DeleteRequest, Propagation};
 
 pub(super) const WORKLOADS: [Kind; 4] = [Kind::Deployment, Kind::StatefulSet, Kind::DaemonSet, Kind::Job];
 pub(super) const NETWORK: [Kind; 2] = [Kind::Service, Kind::NetworkPolicy];

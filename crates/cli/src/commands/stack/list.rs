@@ -5,13 +5,13 @@ use std::collections::BTreeMap;
 use clap::Args;
 use serde_json::Value;
 use skep_api::{Kind, Time, stack::STACK};
+use skep_client::Context;
 
 use super::{
     inventory::{self, Item, WORKLOADS, text},
     stack_name, status,
 };
 use crate::{
-    context::Context,
     duration,
     output::{self, Table},
 };
@@ -55,7 +55,7 @@ pub(super) async fn stacks(args: &FormatArgs, ctx: &Context) -> anyhow::Result<(
     let rows = stacks
         .into_iter()
         .map(|(name, (services, volumes))| [name, services.to_string(), volumes.to_string()]);
-    args.print(ctx, ["name", "services", "volumes"], rows)
+    args.print(["name", "services", "volumes"], rows)
 }
 
 pub(super) async fn services(args: &ListArgs, ctx: &Context) -> anyhow::Result<()> {
@@ -71,7 +71,7 @@ pub(super) async fn services(args: &ListArgs, ctx: &Context) -> anyhow::Result<(
         ]
     });
     args.format
-        .print(ctx, ["name", "kind", "replicas", "image", "ports", "state"], rows)
+        .print(["name", "kind", "replicas", "image", "ports", "state"], rows)
 }
 
 pub(super) async fn pods(args: &ListArgs, ctx: &Context) -> anyhow::Result<()> {
@@ -80,7 +80,6 @@ pub(super) async fn pods(args: &ListArgs, ctx: &Context) -> anyhow::Result<()> {
         .iter()
         .flat_map(|service| service.pods.iter().map(|pod| pod_row(service.name(), pod)));
     args.format.print(
-        ctx,
         ["name", "service", "image", "node", "restarts", "age", "state"],
         rows,
     )
@@ -114,7 +113,6 @@ fn pod_row(service: &str, pod: &Item) -> [String; 7] {
 impl FormatArgs {
     fn print<const N: usize>(
         &self,
-        ctx: &Context,
         columns: [&str; N],
         rows: impl Iterator<Item = [String; N]>,
     ) -> anyhow::Result<()> {
@@ -133,7 +131,7 @@ impl FormatArgs {
             });
         }
         let mut table = Table::new(columns.map(str::to_uppercase));
-        table.color = ctx.color();
+        table.color = output::color();
         rows.for_each(|row| table.push(row));
         output::write_styled(&table.render())
     }

@@ -1,13 +1,14 @@
 //! `skep stack logs`: `skep logs` for the pods of a stack's services.
 
-use std::process::ExitCode;
+use std::{process::ExitCode, sync::Arc};
 
 use anyhow::bail;
 use clap::{Args, FromArgMatches};
 use skep_api::stack::{SERVICE, object_name};
+use skep_client::{Context, Options};
 
 use super::{inventory, stack_name, status};
-use crate::{cli::Globals, commands::logs, context::Context};
+use crate::{commands::logs, output::Terminal};
 
 /// The most logs that are followed at once.
 const STREAMS_MAX: usize = 100;
@@ -56,10 +57,13 @@ pub(super) async fn run(args: LogsArgs, ctx: &Context) -> anyhow::Result<ExitCod
     );
     let command = logs::LogsArgs::augment_args(clap::Command::new("logs").no_binary_name(true));
     let logs = logs::LogsArgs::from_arg_matches(&command.get_matches_from(words))?;
-    let ctx = Context::new(Globals {
-        namespace: Some(args.stack),
-        ..ctx.globals().clone()
-    })?;
+    let ctx = Context::new(
+        Options {
+            namespace: Some(args.stack),
+            ..ctx.options().clone()
+        },
+        Arc::new(Terminal),
+    )?;
     logs::run(logs, &ctx).await
 }
 

@@ -18,7 +18,9 @@ use clap::{Args, Subcommand};
 use skep_api::{names, stack::object_name};
 
 pub(super) use self::project::ProjectArgs;
-use crate::{context::Context, output};
+use skep_client::Context;
+
+use crate::output;
 
 /// Arguments of `skep stack`.
 #[derive(Args, Debug)]
@@ -75,7 +77,7 @@ struct FileArgs {
 /// # Errors
 /// If the files are invalid, the stack does not exist, or the server refuses or cannot be reached.
 pub(crate) async fn run(args: StackArgs, ctx: &Context) -> anyhow::Result<ExitCode> {
-    if ctx.globals().namespace.is_some() {
+    if ctx.options().namespace.is_some() {
         bail!("a stack is in the namespace of its own name: leave out --namespace");
     }
     match args.command {

@@ -5,12 +5,13 @@ use std::process::ExitCode;
 use clap::Args;
 use futures::future::try_join_all;
 use skep_api::Kind;
+use skep_client::{Context, discovery};
 
 use super::{
     inventory::{self, CONTENT, Item, NETWORK, STORAGE, WORKLOADS},
     stack_name,
 };
-use crate::{context::Context, discovery, errors::Failures, output};
+use crate::{failures::Failures, output};
 
 /// Arguments of `skep stack rm`.
 #[derive(Args, Debug)]

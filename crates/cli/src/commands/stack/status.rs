@@ -6,10 +6,10 @@ use skep_api::{
     rollout::ROLLED_BACK,
     stack::{SERVICE, StartCondition},
 };
+use skep_client::Context;
 use skep_compose::RUNS_ONCE;
 
 use super::inventory::{self, Item, WORKLOADS, items, text};
-use crate::context::Context;
 
 /// The services of a stack, by name.
 pub(super) async fn read(ctx: &Context, stack: &str) -> anyhow::Result<Vec<Service>> {

@@ -3,13 +3,14 @@
 use std::{collections::BTreeMap, time::Duration};
 
 use anyhow::{Context as _, bail};
+use skep_client::Context;
 use tokio::time::{Instant, sleep};
 
 use super::{
     inventory::{Item, WORKLOADS},
     status::{self, Phase, Service},
 };
-use crate::{context::Context, duration, output};
+use crate::{duration, output};
 
 /// The interval between two looks grows with the time waited, within these bounds.
 const POLL_MIN: Duration = Duration::from_millis(50);

@@ -3,16 +3,14 @@
 use anyhow::bail;
 use clap::{Args, ValueEnum};
 use skep_api::mtls::LABEL;
+use skep_client::Context;
 use skep_grpc::mesh_client::MeshClient;
 use skep_metrics::flows::{latency, names};
 use skep_proto::{ConnectionsQuery, Flow, FlowCounters};
 use tonic::Code;
 
 use super::ANSWER_BYTES_MAX;
-use crate::{
-    context::Context,
-    output::{self, Table, size},
-};
+use crate::output::{self, Table, size};
 
 const BASIC: [&str; 11] = [
     "CLIENT", "SERVER", "PORT", "MTLS", "OPEN", "TOTAL", "FAILED", "REQ/S", "5XX", "P50", "P99",

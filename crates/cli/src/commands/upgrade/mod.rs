@@ -9,16 +9,15 @@ use anyhow::{Context as _, bail};
 use clap::{Args, Subcommand};
 use serde_json::{Value, json};
 use skep_api::{Kind, Upgrade};
+use skep_client::{
+    Context, ResourceId,
+    reads::{self, list},
+    writes,
+};
 use skep_proto::patch_request;
 
 use super::version::info;
-use crate::{
-    args::ResourceId,
-    context::Context,
-    output,
-    reads::{self, list},
-    writes::{self, DryRun},
-};
+use crate::{output, write_args::DryRun};
 
 /// Arguments of `skep upgrade`.
 #[derive(Args, Debug)]

@@ -3,16 +3,14 @@
 use std::{process::ExitCode, time::Duration};
 
 use skep_api::{Node, Upgrade, UpgradePhase, UpgradeStep};
+use skep_client::{Context, errors::is_connection_lost, reads::list};
 use skep_upgrade::Machine;
 use tokio::time::{Instant, sleep};
 
 use super::get;
 use crate::{
     commands::ca::now,
-    context::Context,
-    errors::is_connection_lost,
     output::{self, Table},
-    reads::list,
 };
 
 const POLL_INTERVAL: Duration = Duration::from_millis(500);

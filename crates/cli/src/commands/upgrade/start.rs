@@ -6,6 +6,11 @@ use anyhow::{Context as _, bail, ensure};
 use clap::Args;
 use skep_api::{Kind, Node, Object, Upgrade, UpgradePhase, UpgradeSpec, UpgradeStep, duration, well_known};
 use skep_bundle::Bundle;
+use skep_client::{
+    Context,
+    reads::list,
+    writes::{self, write_options},
+};
 use skep_grpc::members_client::MembersClient;
 use skep_proto::{DeleteRequest, ListMembersRequest};
 use skep_registry::{CopyOptions, Plan, Progress};
@@ -14,10 +19,8 @@ use skep_upgrade::MANUAL_INSTALL;
 use super::{find, id, progress};
 use crate::{
     commands::{bundle::TrustArgs, version::info},
-    context::Context,
     output,
-    reads::list,
-    writes::{self, DryRun, Validate, write_options},
+    write_args::{DryRun, Validate},
 };
 
 #[derive(Args, Debug)]

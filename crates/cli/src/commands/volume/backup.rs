@@ -10,13 +10,13 @@ use anyhow::{Context as _, anyhow, ensure};
 use clap::Args;
 use indicatif::{ProgressBar, ProgressStyle};
 use skep_api::PersistentVolumeClaim;
+use skep_client::{Context, live};
 use skep_proto::{VolumeOperation, exec_output::Output};
 use skep_sys::file::{Draft, Durability, Mode};
 
 use super::{claim_id, file, open};
 use crate::{
-    commands::{cp::transfer::unless_interrupted, exec::stream::next, live},
-    context::Context,
+    commands::{cp::transfer::unless_interrupted, exec::stream::next},
     output,
 };
 

@@ -9,14 +9,13 @@ use skep_api::{
     ClaimPhase, Kind, ObjectKey, PersistentVolume, PersistentVolumeClaim, Pod, Quantity, Resource, STORAGE,
     StorageDriver, VolumePhase,
 };
+use skep_client::{Context, ResourceId, errors::if_permitted, live};
 use skep_proto::{VolumeOperation, VolumeUsage, exec_output::Output};
 
 use super::{claim_id, open};
 use crate::{
-    args::ResourceId,
-    commands::{exec::stream::next, live},
-    context::Context,
-    errors::{Failures, if_permitted},
+    commands::exec::stream::next,
+    failures::Failures,
     output::{self, Table},
 };
 
@@ -62,7 +61,7 @@ pub(super) async fn list(args: &ListArgs, ctx: &Context) -> anyhow::Result<()> {
     let mut table = Table::new([
         "CLAIM", "STATUS", "CLASS", "SIZE", "LIMIT", "NODE", "USED BY", "NOTE",
     ]);
-    table.color = ctx.color();
+    table.color = output::color();
     for claim in args.claims(ctx).await? {
         let [size, limit, node] = volumes
             .get(&claim.spec.volume_name)

@@ -8,16 +8,18 @@ use skep_api::{
     PersistentVolumeClaim, Pod, Resource, convert,
     well_known::{ABANDONED_VOLUME, COPY_OF, FROM_BACKUP, VOLUME_NODE},
 };
+use skep_client::{
+    Context, ResourceId,
+    errors::if_permitted,
+    live,
+    writes::{delete_if_present, request_id, write_options},
+};
 use skep_proto::{DeleteRequest, UpdateRequest};
 
 use super::{check_node, claim_id, find};
 use crate::{
-    args::ResourceId,
-    commands::live,
-    context::Context,
-    errors::if_permitted,
     output,
-    writes::{DryRun, Validate, delete_if_present, request_id, write_options},
+    write_args::{DryRun, Validate},
 };
 
 #[derive(Args, Debug)]

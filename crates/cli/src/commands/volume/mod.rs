@@ -11,10 +11,10 @@ use std::process::ExitCode;
 use anyhow::ensure;
 use clap::{Args, Subcommand};
 use skep_api::{Kind, Node, Resource};
+use skep_client::{Context, ResourceId, errors::if_permitted, live, reads};
 use skep_proto::{VolumeOperation, VolumeStart, exec_input::Input};
 
-use super::{exec::stream::PodStream, live};
-use crate::{args::ResourceId, context::Context, errors::if_permitted, reads};
+use super::exec::stream::PodStream;
 
 /// Arguments of `skep volume`.
 #[derive(Args, Debug)]

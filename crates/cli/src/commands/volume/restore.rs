@@ -9,6 +9,7 @@ use skep_api::{
     AccessMode, ClaimPhase, PersistentVolumeClaim, Quantity, STORAGE, StorageClass, StorageDriver, convert,
     well_known::{FROM_BACKUP, SELECTED_NODE},
 };
+use skep_client::{Context, ResourceId, errors::if_permitted, live, writes::write_options};
 use skep_proto::{CreateRequest, VolumeOperation, exec_input::Input};
 use tokio::io::AsyncReadExt;
 
@@ -18,15 +19,9 @@ use super::{
     find, lost, open,
 };
 use crate::{
-    args::ResourceId,
-    commands::{
-        exec::stream::{PodStream, input, next},
-        live,
-    },
-    context::Context,
-    errors::if_permitted,
+    commands::exec::stream::{PodStream, input, next},
     output,
-    writes::{DryRun, Validate, write_options},
+    write_args::{DryRun, Validate},
 };
 
 const CHUNK_BYTES: usize = 64 << 10;

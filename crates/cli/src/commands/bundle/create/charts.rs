@@ -11,18 +11,15 @@ use clap::Args;
 use serde_json::Value;
 use skep_api::{Kind, names, yaml};
 use skep_bundle::{Builder, Chart};
+use skep_client::{Context, text::parse_one};
 
-use crate::{
-    commands::{
-        bundle::by_release,
-        chart::{
-            helm::{Helm, capture},
-            private_folder, read_values,
-            unpacked::Unpacked,
-        },
+use crate::commands::{
+    bundle::by_release,
+    chart::{
+        helm::{Helm, capture},
+        private_folder, read_values,
+        unpacked::Unpacked,
     },
-    context::Context,
-    manifests::parse_one,
 };
 
 /// The version of Kubernetes that servers report.
@@ -103,7 +100,7 @@ impl Release {
             release: release.unwrap_or(text("name")).to_owned(),
             namespace: namespace
                 .map(str::to_owned)
-                .or_else(|| ctx.globals().namespace.clone()),
+                .or_else(|| ctx.options().namespace.clone()),
             chart: format!("{}-{}", text("name"), text("version")),
             values: 0,
             set: Vec::new(),

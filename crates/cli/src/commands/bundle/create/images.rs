@@ -8,10 +8,11 @@ use futures::{StreamExt, stream};
 use serde_json::Value;
 use skep_api::Kind;
 use skep_bundle::{Builder, Bundle, Layers, NamedImages, ToolFile};
+use skep_client::{Context, Reporter, metered, reads::Listing};
 use skep_registry::{Archive, Auth, CopyOptions, Platform, Progress, Reference, Remote};
 
 use super::origins::{Found, Origin, find, of_engine};
-use crate::{commands::bundle::meter::Meter, context::Context, errors::Failures, reads::Listing};
+use crate::{failures::Failures, output::Terminal};
 
 const PARALLEL_LOOKUPS: usize = 8;
 
@@ -176,7 +177,12 @@ pub(super) async fn add(images: Vec<Found>, builder: &mut Builder) -> anyhow::Re
             );
         }
         let adding = builder.add_image(&*origin.source, plan, &origin.name, origin.layers, &progress);
-        let added = Meter::new(&name).follow(&progress, adding).await;
+        let added = metered(
+            Terminal.meter(&name),
+            || (progress.done(), progress.total()),
+            adding,
+        )
+        .await;
         added.with_context(|| format!("cannot add {name} (the same command resumes)"))?;
     }
     Ok(())

@@ -6,13 +6,9 @@ use skep_api::{
     Kind, Object,
     admit::{self, Validation},
 };
+use skep_client::{Context, documents::explain_foreign};
 
-use crate::{
-    commands::bundle::inspect::object_name,
-    context::Context,
-    errors::Failures,
-    manifests::{FileArgs, explain_foreign},
-};
+use crate::{commands::bundle::inspect::object_name, failures::Failures, manifests::FileArgs};
 
 /// The documents of all files. With `--namespace`, those without a namespace get it.
 pub(super) fn read(files: &FileArgs, ctx: &Context) -> anyhow::Result<Vec<Value>> {

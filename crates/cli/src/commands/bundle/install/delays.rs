@@ -4,8 +4,7 @@ use std::{collections::BTreeSet, convert::Infallible, time::Duration};
 
 use serde_json::Value;
 use skep_api::Kind;
-
-use crate::{context::Context, reads::Listing};
+use skep_client::{Context, reads::Listing};
 
 const INTERVAL: Duration = Duration::from_secs(15);
 const PODS_MAX: usize = 10;

@@ -9,15 +9,13 @@ use std::{
 
 use anyhow::{Context as _, ensure};
 use skep_bundle::{Image, Overlay};
+use skep_client::metered;
 use skep_proto::NodeImages;
 use skep_registry::{BlobState, Descriptor, Error, Plan, Progress, Reference, Sink};
 
 use super::session::Session;
 use crate::{
-    commands::{
-        bundle::{inspect::section, meter::Meter},
-        image::running::Running,
-    },
+    commands::{bundle::inspect::section, image::running::Running},
     output::size,
 };
 
@@ -95,7 +93,12 @@ impl Images {
             let attempt = async || {
                 let progress = Progress::default();
                 let copying = plan.copy(&source, &session.cluster, &plan.image, &progress);
-                let copied = Meter::new(&name).follow(&progress, copying).await;
+                let copied = metered(
+                    session.ctx.meter(&name),
+                    || (progress.done(), progress.total()),
+                    copying,
+                )
+                .await;
                 position.set(progress.done());
                 copied
                     .map_err(holder_may_return)
@@ -177,7 +180,7 @@ async fn prefetch(
     names: &[Reference],
     nodes: &[String],
 ) -> anyhow::Result<Vec<NodeImages>> {
-    let (mut meter, mut failed) = (Meter::new("on the nodes"), BTreeSet::new());
+    let (mut meter, mut failed) = (session.ctx.meter("on the nodes"), BTreeSet::new());
     loop {
         let survey = session
             .retry(async || Ok(session.cluster.prefetch(names, nodes).await?))
@@ -197,7 +200,7 @@ async fn prefetch(
         if is_over {
             return Ok(survey);
         }
-        meter.show(done, total);
+        meter(done, total);
         tokio::time::sleep(POLL).await;
     }
 }

@@ -18,9 +18,11 @@ use clap::Args;
 use skep_bundle::Bundle;
 
 pub(crate) use self::objects::{deferred_documents, documents};
+use skep_client::Context;
+
 use self::{images::Images, objects::Objects, releases::Release, room::Room, session::Session};
 use super::TrustArgs;
-use crate::{commands::image::running::warn_of_outdated, context::Context, duration};
+use crate::{commands::image::running::warn_of_outdated, duration};
 
 #[derive(Args, Debug)]
 pub(super) struct InstallArgs {

@@ -6,6 +6,12 @@ use anyhow::{Context as _, bail, ensure};
 use serde_json::{Value, json};
 use skep_api::{Kind, convert::struct_from_value};
 use skep_bundle::{Bundle, MANIFESTS};
+use skep_client::{
+    Context, ResourceId,
+    documents::{self, Document},
+    errors, live,
+    writes::write_options,
+};
 use skep_proto::{PlanRequest, PlanResponse, Validation};
 
 use super::{
@@ -14,16 +20,12 @@ use super::{
     session::{Session, is_transient, lacks_namespace},
 };
 use crate::{
-    args::ResourceId,
     commands::{
         apply::{apply_strictly, recreate, with_word},
         bundle::inspect::object_name,
-        live, plan, rollout,
+        plan, rollout,
     },
-    context::Context,
-    errors::Failures,
-    manifests::{self, Document},
-    writes::{DryRun, Validate, write_options},
+    write_args::{DryRun, Validate},
 };
 
 pub(super) struct Objects {
@@ -176,9 +178,9 @@ fn partition(bundle: &Bundle) -> anyhow::Result<(Vec<Value>, Vec<Value>)> {
 }
 
 async fn typed(ctx: &Context, objects: Vec<Value>) -> anyhow::Result<Vec<Document>> {
-    let mut failures = Failures::default();
-    let documents = manifests::documents(ctx, vec![("the bundle".to_owned(), objects)], &mut failures).await;
-    ensure!(!failures.any(), "the bundle's manifests cannot be applied");
+    let (documents, errors) = documents::resolve(ctx, vec![("the bundle".to_owned(), objects)]).await;
+    errors.iter().for_each(|error| ctx.note(errors::describe(error)));
+    ensure!(errors.is_empty(), "the bundle's manifests cannot be applied");
     Ok(documents)
 }
 

@@ -6,6 +6,10 @@ use anyhow::Context as _;
 use serde_json::Value;
 use skep_api::yaml;
 use skep_bundle::{Bundle, Chart};
+use skep_client::{
+    ResourceId,
+    writes::{delete_if_present, request_id},
+};
 use skep_proto::DeleteRequest;
 use tokio::process::Command;
 
@@ -13,18 +17,14 @@ use super::{
     delays,
     session::{Session, is_transient, lacks_namespace},
 };
-use crate::{
-    args::ResourceId,
-    commands::{
-        bundle::{by_release, inspect::object_name},
-        chart::{
-            claims::DataHolders,
-            helm::{Helm, capture},
-            read_values, records,
-            unpacked::Unpacked,
-        },
+use crate::commands::{
+    bundle::{by_release, inspect::object_name},
+    chart::{
+        claims::DataHolders,
+        helm::{Helm, capture},
+        read_values, records,
+        unpacked::Unpacked,
     },
-    writes::{delete_if_present, request_id},
 };
 
 /// On Helm's record of a revision: `FINGERPRINT-REVISION`. Helm copies labels to later revisions, which the number tells apart.

@@ -7,18 +7,17 @@ use std::{
 
 use skep_api::Kind;
 use skep_bundle::Bundle;
+use skep_client::{
+    Context, ResourceId,
+    errors::{self, InFile},
+    reads,
+};
 use skep_exchange::Cluster;
 use skep_registry::Error;
 use tonic::Code;
 
 use super::InstallOptions;
-use crate::{
-    args::ResourceId,
-    commands::chart::helm::HelmError,
-    context::Context,
-    errors::{self, InFile},
-    output, reads,
-};
+use crate::{commands::chart::helm::HelmError, output};
 
 const RETRY_DELAY: Duration = Duration::from_secs(2);
 

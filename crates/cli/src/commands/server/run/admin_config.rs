@@ -2,13 +2,12 @@
 
 use std::{path::Path, time::Duration};
 
-use skep_grpc::trust_client::TrustClient;
-use skep_trust::KeyPairFile;
-
-use crate::{
+use skep_client::{
     config::{ClusterEntry, Config, admin_request, entries, may_go},
     target::{Target, authorities, credentials},
 };
+use skep_grpc::trust_client::TrustClient;
+use skep_trust::KeyPairFile;
 
 /// Name of cluster, user and context.
 const NAME: &str = "skep";

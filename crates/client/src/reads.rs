@@ -8,8 +8,8 @@ use skep_proto::{
 };
 
 use crate::{
-    args::ResourceId,
-    context::{Connection, Context, MESSAGE_BYTES_MAX},
+    Context, ResourceId,
+    context::{Connection, MESSAGE_BYTES_MAX},
 };
 
 /// Page size: keeps messages small, however large the cluster is.
@@ -17,22 +17,22 @@ const PAGE_OBJECTS_MAX: u32 = 500;
 
 /// Selects objects of one kind. Empty texts match everything.
 #[derive(Clone, Debug)]
-pub(crate) struct Listing {
+pub struct Listing {
     /// The kind.
-    pub(crate) kind: Kind,
+    pub kind: Kind,
     /// The namespace; empty for all.
-    pub(crate) namespace: String,
+    pub namespace: String,
     /// Such as `app=web`.
-    pub(crate) label_selector: String,
+    pub label_selector: String,
     /// Such as `metadata.name=web`.
-    pub(crate) field_selector: String,
+    pub field_selector: String,
     /// A past time; `None` for the present.
-    pub(crate) at: Option<Time>,
+    pub at: Option<Time>,
 }
 
 impl Listing {
     /// All objects of a kind in a namespace (empty: all namespaces).
-    pub(crate) fn new(kind: Kind, namespace: &str) -> Self {
+    pub fn new(kind: Kind, namespace: &str) -> Self {
         let namespace = if kind.namespaced() {
             namespace.to_owned()
         } else {
@@ -48,7 +48,7 @@ impl Listing {
     }
 
     /// Only this object, if it exists.
-    pub(crate) fn one(id: &ResourceId) -> Self {
+    pub fn one(id: &ResourceId) -> Self {
         Self {
             field_selector: format!("metadata.name={}", id.name),
             ..Self::new(id.kind, &id.namespace)
@@ -91,7 +91,7 @@ impl Listing {
     }
 
     /// The request for a watch that begins with the existing objects.
-    pub(crate) fn watch_request(&self) -> WatchRequest {
+    pub fn watch_request(&self) -> WatchRequest {
         WatchRequest {
             kind: self.kind.alias(),
             namespace: self.namespace.clone(),
@@ -105,7 +105,7 @@ impl Listing {
     ///
     /// # Errors
     /// As [`Self::objects`].
-    pub(crate) async fn revision(&self, ctx: &Context) -> anyhow::Result<String> {
+    pub async fn revision(&self, ctx: &Context) -> anyhow::Result<String> {
         let request = ListRequest {
             limit: 1,
             ..self.request(String::new())
@@ -123,7 +123,7 @@ impl Listing {
     ///
     /// # Errors
     /// If the server cannot be reached or refuses a selector.
-    pub(crate) async fn objects(&self, ctx: &Context) -> anyhow::Result<Vec<Value>> {
+    pub async fn objects(&self, ctx: &Context) -> anyhow::Result<Vec<Value>> {
         let (mut objects, mut next) = (Vec::new(), String::new());
         loop {
             let page = self.object_page(ctx, next).await?;
@@ -139,7 +139,7 @@ impl Listing {
     ///
     /// # Errors
     /// As [`Self::objects`].
-    pub(crate) async fn table(&self, ctx: &Context) -> anyhow::Result<TableResponse> {
+    pub async fn table(&self, ctx: &Context) -> anyhow::Result<TableResponse> {
         let mut table = self.table_page(ctx, String::new()).await?;
         while !table.r#continue.is_empty() {
             let next = std::mem::take(&mut table.r#continue);
@@ -155,7 +155,7 @@ impl Listing {
 ///
 /// # Errors
 /// As [`Listing::objects`].
-pub(crate) async fn list<R: Resource>(ctx: &Context) -> anyhow::Result<Vec<R>> {
+pub async fn list<R: Resource>(ctx: &Context) -> anyhow::Result<Vec<R>> {
     let objects = Listing::new(R::KIND, "").objects(ctx).await?;
     Ok(objects
         .into_iter()
@@ -167,7 +167,7 @@ pub(crate) async fn list<R: Resource>(ctx: &Context) -> anyhow::Result<Vec<R>> {
 ///
 /// # Errors
 /// `NotFound` if it does not exist, and other errors of the server.
-pub(crate) async fn get(ctx: &Context, id: &ResourceId) -> anyhow::Result<Value> {
+pub async fn get(ctx: &Context, id: &ResourceId) -> anyhow::Result<Value> {
     let request = GetRequest {
         r#ref: Some(id.to_ref()),
         stale_ok: false,
@@ -181,7 +181,7 @@ pub(crate) async fn get(ctx: &Context, id: &ResourceId) -> anyhow::Result<Value>
 ///
 /// # Errors
 /// As [`get`], and if the history does not cover the time.
-pub(crate) async fn get_at(ctx: &Context, id: &ResourceId, at: Option<Time>) -> anyhow::Result<Value> {
+pub async fn get_at(ctx: &Context, id: &ResourceId, at: Option<Time>) -> anyhow::Result<Value> {
     let Some(at) = at else { return get(ctx, id).await };
     let request = PastGetRequest {
         at_millis: at.as_millis(),
@@ -195,7 +195,7 @@ pub(crate) async fn get_at(ctx: &Context, id: &ResourceId, at: Option<Time>) -> 
 ///
 /// # Errors
 /// If the server cannot be reached.
-pub(crate) async fn history(ctx: &Context) -> anyhow::Result<HistoryClient<Connection>> {
+pub async fn history(ctx: &Context) -> anyhow::Result<HistoryClient<Connection>> {
     Ok(HistoryClient::new(ctx.connection().await?).max_decoding_message_size(MESSAGE_BYTES_MAX))
 }
 
@@ -203,7 +203,7 @@ pub(crate) async fn history(ctx: &Context) -> anyhow::Result<HistoryClient<Conne
 ///
 /// # Errors
 /// Other errors of the server.
-pub(crate) async fn find(ctx: &Context, id: &ResourceId) -> anyhow::Result<Option<Value>> {
+pub async fn find(ctx: &Context, id: &ResourceId) -> anyhow::Result<Option<Value>> {
     match get(ctx, id).await {
         Ok(object) => Ok(Some(object)),
         Err(error) if crate::errors::is_not_found(&error) => Ok(None),
@@ -215,7 +215,7 @@ pub(crate) async fn find(ctx: &Context, id: &ResourceId) -> anyhow::Result<Optio
 ///
 /// # Errors
 /// As [`get`].
-pub(crate) async fn with_managed_fields(ctx: &Context, kind: Kind, object: &Value) -> anyhow::Result<Value> {
+pub async fn with_managed_fields(ctx: &Context, kind: Kind, object: &Value) -> anyhow::Result<Value> {
     let text = |field: &str| object["metadata"][field].as_str().unwrap_or_default();
     let request = GetRequest {
         r#ref: Some(ResourceId::new(kind, text("namespace"), text("name")).to_ref()),

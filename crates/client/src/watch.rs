@@ -3,10 +3,10 @@
 use skep_proto::{WatchEvent, WatchRequest, watch_event::Type};
 use tonic::{Code, Status};
 
-use crate::{context::Context, reads::Listing, retry::Retries};
+use crate::{Context, reads::Listing, retry::Retries};
 
 /// A watch that reconnects when necessary.
-pub(crate) struct Changes {
+pub struct Changes {
     request: WatchRequest,
     stream: Option<tonic::Streaming<WatchEvent>>,
     retries: Retries,
@@ -14,7 +14,7 @@ pub(crate) struct Changes {
 
 impl Changes {
     /// Changes after this revision; if it is empty, starts with the existing objects.
-    pub(crate) fn new(listing: &Listing, table: bool, revision: String) -> Self {
+    pub fn new(listing: &Listing, table: bool, revision: String) -> Self {
         let request = WatchRequest {
             resource_version: revision,
             bookmarks: true,
@@ -32,7 +32,7 @@ impl Changes {
     ///
     /// # Errors
     /// If the server refuses, or cannot be reached any more.
-    pub(crate) async fn next(&mut self, ctx: &Context) -> anyhow::Result<WatchEvent> {
+    pub async fn next(&mut self, ctx: &Context) -> anyhow::Result<WatchEvent> {
         loop {
             match self.try_next(ctx).await {
                 Ok(Some(event)) => {

@@ -33,9 +33,9 @@ const HOW_TO_WRITE: &str = "write unix:///PATH, http://HOST:PORT or https://HOST
 
 /// Server addresses and credentials.
 #[derive(Debug)]
-pub(crate) struct Target {
+pub struct Target {
     /// The bearer token; empty for none.
-    pub(crate) token: String,
+    pub token: String,
     servers: Servers,
     /// Set for a daemon on this machine, for which the command prints its own advice.
     on_the_spot: bool,
@@ -64,7 +64,7 @@ impl Target {
     ///
     /// # Errors
     /// If an address is invalid, or the credentials for TLS are missing or unreadable.
-    pub(crate) fn new(servers: &[String], cluster: &ClusterEntry, user: &UserEntry) -> anyhow::Result<Self> {
+    pub fn new(servers: &[String], cluster: &ClusterEntry, user: &UserEntry) -> anyhow::Result<Self> {
         let first = servers.first().map(String::as_str).unwrap_or_default();
         let servers = if let Some(path) = first.strip_prefix("unix://") {
             Servers::Unix(path.into())
@@ -88,7 +88,7 @@ impl Target {
     }
 
     /// A server on this machine, by its Unix socket.
-    pub(crate) fn socket(path: impl Into<PathBuf>) -> Self {
+    pub fn socket(path: impl Into<PathBuf>) -> Self {
         Self {
             token: String::new(),
             servers: Servers::Unix(path.into()),
@@ -102,7 +102,7 @@ impl Target {
     ///
     /// # Errors
     /// If no server answers.
-    pub(crate) async fn channel(&self, timeout: Duration) -> anyhow::Result<Channel> {
+    pub async fn channel(&self, timeout: Duration) -> anyhow::Result<Channel> {
         let connected = self.connect(timeout).await;
         // TLS fails while the clock is outside the CA's validity, which must not lock the administrator out.
         if connected.is_err()
@@ -239,7 +239,7 @@ fn tls(server: &str, cluster: &ClusterEntry, user: &UserEntry) -> anyhow::Result
 ///
 /// # Errors
 /// If something is missing or unreadable.
-pub(crate) fn credentials(cluster: &ClusterEntry, user: &UserEntry) -> anyhow::Result<Credentials> {
+pub fn credentials(cluster: &ClusterEntry, user: &UserEntry) -> anyhow::Result<Credentials> {
     let key = KeyPairFile::from_pem(&decoded("client-key-data", &user.client_key_data)?)?;
     let certificate = decoded("client-certificate-data", &user.client_certificate_data)?;
     Ok(Credentials::new(key, &certificate, authorities(cluster)?)?)
@@ -249,7 +249,7 @@ pub(crate) fn credentials(cluster: &ClusterEntry, user: &UserEntry) -> anyhow::R
 ///
 /// # Errors
 /// If they are missing or unreadable.
-pub(crate) fn authorities(cluster: &ClusterEntry) -> anyhow::Result<Bundle> {
+pub fn authorities(cluster: &ClusterEntry) -> anyhow::Result<Bundle> {
     let bundle = decoded("certificate-authority-data", &cluster.certificate_authority_data)?;
     Ok(Bundle::from_pem(&bundle)?)
 }

@@ -3,7 +3,7 @@
 use serde_json::Value;
 use skep_api::{Kind, KindDescription, Object};
 
-use crate::{context::Context, discovery};
+use crate::{Context, discovery};
 
 /// The custom kinds that a set of documents may use.
 pub(super) struct Kinds(Vec<Kind>);

@@ -13,7 +13,7 @@ use super::{ClusterEntry, UserEntry};
 const EXTENSION: &str = "skep.io/up";
 
 /// Asks for the certificate of the user `admin`.
-pub(crate) fn admin_request(key: &KeyPairFile) -> IssueUserRequest {
+pub fn admin_request(key: &KeyPairFile) -> IssueUserRequest {
     IssueUserRequest {
         csr_pem: key.csr(),
         name: "admin".to_owned(),
@@ -22,7 +22,8 @@ pub(crate) fn admin_request(key: &KeyPairFile) -> IssueUserRequest {
     }
 }
 
-pub(crate) fn entries(issued: &RenewResponse, key: &KeyPairFile) -> (ClusterEntry, UserEntry) {
+/// The entries of cluster and user for an issued certificate and its key.
+pub fn entries(issued: &RenewResponse, key: &KeyPairFile) -> (ClusterEntry, UserEntry) {
     let mut servers = issued.servers.iter().map(|server| format!("https://{server}"));
     let cluster = ClusterEntry {
         server: servers.next().unwrap_or_default(),
@@ -41,7 +42,7 @@ pub(crate) fn entries(issued: &RenewResponse, key: &KeyPairFile) -> (ClusterEntr
 
 impl ClusterEntry {
     /// The socket of the server on this machine that the entry was written for.
-    pub(crate) fn socket(&self) -> Option<&Path> {
+    pub fn socket(&self) -> Option<&Path> {
         let marked = || {
             let extensions = self.others.get("extensions")?.as_array()?;
             extensions.iter().find(|one| one["name"] == EXTENSION)?["extension"]["socket"].as_str()
@@ -50,7 +51,7 @@ impl ClusterEntry {
     }
 
     /// Marks the entry as that of a `skep up` cluster, or removes the mark.
-    pub(crate) fn set_socket(&mut self, socket: Option<&Path>) {
+    pub fn set_socket(&mut self, socket: Option<&Path>) {
         let mut extensions = match self.others.remove("extensions") {
             Some(Value::Array(extensions)) => extensions,
             _ => Vec::new(),

@@ -2,18 +2,18 @@
 
 /// A table.
 #[derive(Clone, Debug)]
-pub(crate) struct Table {
+pub struct Table {
     /// False omits the headings.
-    pub(crate) show_headers: bool,
+    pub show_headers: bool,
     /// True colours words that describe an object's state.
-    pub(crate) color: bool,
+    pub color: bool,
     headers: Vec<String>,
     rows: Vec<Vec<String>>,
 }
 
 impl Table {
     /// An empty table.
-    pub(crate) fn new<H: Into<String>>(headers: impl IntoIterator<Item = H>) -> Self {
+    pub fn new<H: Into<String>>(headers: impl IntoIterator<Item = H>) -> Self {
         let headers = headers
             .into_iter()
             .map(|header| one_line(header.into()))
@@ -27,12 +27,12 @@ impl Table {
     }
 
     /// Adds a row, one cell for each heading.
-    pub(crate) fn push(&mut self, row: impl Into<Vec<String>>) {
+    pub fn push(&mut self, row: impl Into<Vec<String>>) {
         self.rows.push(row.into().into_iter().map(one_line).collect());
     }
 
     /// The width of each column, not less than `at_least`.
-    pub(crate) fn widths(&self, at_least: &[usize]) -> Vec<usize> {
+    pub fn widths(&self, at_least: &[usize]) -> Vec<usize> {
         let mut widths: Vec<usize> = at_least.to_vec();
         widths.resize(self.headers.len().max(widths.len()), 0);
         let shown = self.show_headers.then_some(&self.headers);
@@ -45,12 +45,12 @@ impl Table {
     }
 
     /// Formats the table.
-    pub(crate) fn render(&self) -> String {
+    pub fn render(&self) -> String {
         self.render_with(&self.widths(&[]))
     }
 
     /// Formats the table with these column widths.
-    pub(crate) fn render_with(&self, widths: &[usize]) -> String {
+    pub fn render_with(&self, widths: &[usize]) -> String {
         let mut text = String::new();
         if self.show_headers && !self.headers.is_empty() {
             line(&mut text, &self.headers, widths, |_| None);

@@ -3,13 +3,13 @@
 use skep_api::Kind;
 use skep_proto::ApiResourcesRequest;
 
-use crate::context::Context;
+use crate::Context;
 
 /// The kinds that the server serves, built-in ones first.
 ///
 /// # Errors
 /// If the server cannot be reached.
-pub(crate) async fn kinds(ctx: &Context) -> anyhow::Result<Vec<Kind>> {
+pub async fn kinds(ctx: &Context) -> anyhow::Result<Vec<Kind>> {
     let answer = ctx.client().await?.api_resources(ApiResourcesRequest {}).await?;
     let mut kinds: Vec<_> = answer
         .into_inner()

@@ -1,82 +1,39 @@
-//! Error messages in kubectl's style, and exit codes.
+//! Classifies the errors of calls, and describes them in kubectl's style.
 
-use std::{error::Error as _, io, process::ExitCode};
+use std::error::Error as _;
 
 use skep_proto::FieldError;
 use tonic::{Code, Status};
 
-use crate::args::ResourceId;
+use crate::ResourceId;
 
 /// An object that is missing in a list; reported as if it had been requested by name.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("Error from server (NotFound): {} \"{}\" not found", .0.kind.qualified(), .0.name)]
-pub(crate) struct NotFound(pub(crate) ResourceId);
+pub struct NotFound(pub ResourceId);
 
 /// A server's error about a document of a file.
 #[derive(Debug, thiserror::Error)]
 #[error("{}", describe_status(.status).replacen(": ", &format!(": {origin}: "), 1))]
-pub(crate) struct InFile {
+pub struct InFile {
     /// The file.
-    pub(crate) origin: String,
+    pub origin: String,
     /// The server's error.
     #[source]
-    pub(crate) status: Status,
+    pub status: Status,
 }
 
-/// Collects the failures of a command that continues with the remaining objects; each is printed at once.
-#[derive(Debug, Default)]
-pub(crate) struct Failures {
-    count: usize,
-}
-
-impl Failures {
-    /// Prints and counts a failure.
-    pub(crate) fn add(&mut self, error: &anyhow::Error) {
-        self.count += 1;
-        report(error);
+/// Adds the file's name to a server's error.
+pub fn about(origin: &str, status: Status) -> anyhow::Error {
+    InFile {
+        origin: origin.to_owned(),
+        status,
     }
-
-    /// Records the error of a result, or returns its value.
-    pub(crate) fn keep<T>(&mut self, result: anyhow::Result<T>) -> Option<T> {
-        result.inspect_err(|error| self.add(error)).ok()
-    }
-
-    /// True if there were failures.
-    pub(crate) fn any(&self) -> bool {
-        self.count > 0
-    }
-
-    /// 0 without failures, else 1.
-    pub(crate) fn exit_code(&self) -> ExitCode {
-        if self.count == 0 {
-            ExitCode::SUCCESS
-        } else {
-            ExitCode::FAILURE
-        }
-    }
-}
-
-/// Prints the error of a command and returns the exit code. A closed standard output is no error.
-pub(crate) fn exit_code(error: &anyhow::Error) -> ExitCode {
-    let broken_pipe = error.chain().any(|cause| {
-        cause
-            .downcast_ref::<io::Error>()
-            .is_some_and(|io| io.kind() == io::ErrorKind::BrokenPipe)
-    });
-    if broken_pipe {
-        return ExitCode::SUCCESS;
-    }
-    report(error);
-    ExitCode::FAILURE
-}
-
-/// Prints an error in kubectl's style.
-pub(crate) fn report(error: &anyhow::Error) {
-    eprintln!("{}", describe(error));
+    .into()
 }
 
 /// `Error from server (NotFound): …` for errors of the server, else `error: …`.
-pub(crate) fn describe(error: &anyhow::Error) -> String {
+pub fn describe(error: &anyhow::Error) -> String {
     if let Some(status) = error.downcast_ref::<Status>() {
         return describe_status(status);
     }
@@ -87,7 +44,7 @@ pub(crate) fn describe(error: &anyhow::Error) -> String {
 }
 
 /// The reason of a failed call in Kubernetes' terms, such as `NotFound`.
-pub(crate) fn reason(status: &Status) -> String {
+pub fn reason(status: &Status) -> String {
     if let Some(detail) = skep_grpc::status::detail(status).filter(|detail| !detail.reason.is_empty()) {
         return detail.reason;
     }
@@ -110,7 +67,7 @@ pub(crate) fn reason(status: &Status) -> String {
 }
 
 /// True if the requested object does not exist.
-pub(crate) fn is_not_found(error: &anyhow::Error) -> bool {
+pub fn is_not_found(error: &anyhow::Error) -> bool {
     error
         .downcast_ref::<Status>()
         .is_some_and(|status| reason(status) == "NotFound")
@@ -120,7 +77,7 @@ pub(crate) fn is_not_found(error: &anyhow::Error) -> bool {
 ///
 /// # Errors
 /// Any other error of the result.
-pub(crate) fn if_permitted<T>(result: anyhow::Result<T>) -> anyhow::Result<Option<T>> {
+pub fn if_permitted<T>(result: anyhow::Result<T>) -> anyhow::Result<Option<T>> {
     match result {
         Err(error)
             if error
@@ -134,7 +91,7 @@ pub(crate) fn if_permitted<T>(result: anyhow::Result<T>) -> anyhow::Result<Optio
 }
 
 /// True if the connection broke or was refused.
-pub(crate) fn is_connection_lost(error: &anyhow::Error) -> bool {
+pub fn is_connection_lost(error: &anyhow::Error) -> bool {
     error
         .downcast_ref::<Status>()
         .is_some_and(|status| status.code() == Code::Unavailable || status.source().is_some())
@@ -183,7 +140,7 @@ fn whole_lines(message: &str) -> &str {
 }
 
 /// The root cause of an error.
-pub(crate) fn innermost<'a>(
+pub fn innermost<'a>(
     mut error: &'a (dyn std::error::Error + 'static),
 ) -> &'a (dyn std::error::Error + 'static) {
     while let Some(cause) = error.source() {

@@ -1,9 +1,10 @@
-//! [`Context`]: what every command needs: the connection, the namespace, and the global flags.
+//! [`Context`]: what every operation needs: the connection, the namespace, and a [`Reporter`].
 
 use std::{
-    io::IsTerminal,
+    fmt::Display,
     path::{Path, PathBuf},
     sync::Arc,
+    time::Duration,
 };
 
 use anyhow::{anyhow, bail};
@@ -19,28 +20,48 @@ use tonic::{
 };
 
 use crate::{
-    cli::Globals,
+    Meter, Reporter,
     config::{ClusterEntry, Config, UserEntry},
     target::Target,
 };
 
 /// The largest response that is accepted, in bytes.
-pub(crate) const MESSAGE_BYTES_MAX: usize = 256 << 20;
+pub const MESSAGE_BYTES_MAX: usize = 256 << 20;
 
 /// A connection to a server; cheap to clone.
-pub(crate) type Connection = InterceptedService<Channel, Authorization>;
+pub type Connection = InterceptedService<Channel, Authorization>;
 
 /// A client of the service `Cluster`; cheap to clone.
-pub(crate) type Client = ClusterClient<Connection>;
+pub type Client = ClusterClient<Connection>;
 
-/// The environment of a command. Connects when the client is first used.
+/// Overrides of the config file.
+#[derive(Clone, Debug, Default)]
+pub struct Options {
+    /// The config file, instead of [`Config::default_path`].
+    pub config: Option<PathBuf>,
+    /// The context, instead of the current one.
+    pub context: Option<String>,
+    /// The namespace, instead of the context's.
+    pub namespace: Option<String>,
+    /// The only server to connect to.
+    pub server: Option<String>,
+    /// The user to impersonate.
+    pub as_user: Option<String>,
+    /// The groups of the impersonated user.
+    pub as_group: Vec<String>,
+    /// Zero for none.
+    pub request_timeout: Duration,
+}
+
+/// The environment of an operation. Connects when the client is first used.
 #[derive(Debug)]
-pub(crate) struct Context {
-    globals: Globals,
+pub struct Context {
+    options: Options,
     config_path: PathBuf,
     config: Option<Arc<Config>>,
     namespace: String,
     connection: OnceCell<Connection>,
+    reporter: Arc<dyn Reporter>,
 }
 
 impl Context {
@@ -48,46 +69,57 @@ impl Context {
     ///
     /// # Errors
     /// If it cannot be read, or does not have the context of `--context`.
-    pub(crate) fn new(globals: Globals) -> anyhow::Result<Self> {
-        let config_path = globals.config.clone().unwrap_or_else(Config::default_path);
+    pub fn new(options: Options, reporter: Arc<dyn Reporter>) -> anyhow::Result<Self> {
+        let config_path = options.config.clone().unwrap_or_else(Config::default_path);
         let config = Config::load(&config_path)?.map(Arc::new);
-        Self::of(globals, config_path, config)
+        Self::of(options, config_path, config, reporter)
     }
 
     /// The same flags and config, with another `--context`.
     ///
     /// # Errors
     /// If the config has no such context.
-    pub(crate) fn with_context(&self, name: &str) -> anyhow::Result<Self> {
-        let globals = Globals {
+    pub fn with_context(&self, name: &str) -> anyhow::Result<Self> {
+        let options = Options {
             context: Some(name.to_owned()),
-            ..self.globals.clone()
+            ..self.options.clone()
         };
-        Self::of(globals, self.config_path.clone(), self.config.clone())
+        Self::of(
+            options,
+            self.config_path.clone(),
+            self.config.clone(),
+            self.reporter.clone(),
+        )
     }
 
-    fn of(globals: Globals, config_path: PathBuf, config: Option<Arc<Config>>) -> anyhow::Result<Self> {
+    fn of(
+        options: Options,
+        config_path: PathBuf,
+        config: Option<Arc<Config>>,
+        reporter: Arc<dyn Reporter>,
+    ) -> anyhow::Result<Self> {
         let mut context = Self {
-            globals,
+            options,
             config_path,
             config,
             namespace: String::new(),
             connection: OnceCell::new(),
+            reporter,
         };
         context.namespace = context.choose_namespace()?;
         Ok(context)
     }
 
     /// The timeout of a request; `None` for none.
-    pub(crate) fn request_timeout(&self) -> Option<std::time::Duration> {
-        Some(self.globals.request_timeout).filter(|timeout| !timeout.is_zero())
+    pub fn request_timeout(&self) -> Option<Duration> {
+        Some(self.options.request_timeout).filter(|timeout| !timeout.is_zero())
     }
 
     /// The connected client.
     ///
     /// # Errors
     /// If no cluster is configured, or the server cannot be reached.
-    pub(crate) async fn client(&self) -> anyhow::Result<Client> {
+    pub async fn client(&self) -> anyhow::Result<Client> {
         let client = ClusterClient::new(self.connection().await?);
         Ok(client.max_decoding_message_size(MESSAGE_BYTES_MAX))
     }
@@ -96,40 +128,56 @@ impl Context {
     ///
     /// # Errors
     /// As for [`Self::client`].
-    pub(crate) async fn connection(&self) -> anyhow::Result<Connection> {
+    pub async fn connection(&self) -> anyhow::Result<Connection> {
         self.connection.get_or_try_init(|| self.connect()).await.cloned()
     }
 
     /// The namespace: `--namespace`, else the context's, else `default`.
-    pub(crate) fn namespace(&self) -> &str {
+    pub fn namespace(&self) -> &str {
         &self.namespace
     }
 
     /// True if `--namespace` was given.
-    pub(crate) fn namespace_is_given(&self) -> bool {
-        self.globals.namespace.is_some()
+    pub fn namespace_is_given(&self) -> bool {
+        self.options.namespace.is_some()
     }
 
-    pub(crate) fn globals(&self) -> &Globals {
-        &self.globals
+    /// The overrides of the config file.
+    pub fn options(&self) -> &Options {
+        &self.options
     }
 
     /// Path of the config file, which need not exist.
-    pub(crate) fn config_path(&self) -> &Path {
+    pub fn config_path(&self) -> &Path {
         &self.config_path
     }
 
     /// The config; empty if the file does not exist.
-    pub(crate) fn config(&self) -> Config {
+    pub fn config(&self) -> Config {
         self.config.as_deref().cloned().unwrap_or_default()
     }
 
-    /// True if the output should be coloured: a terminal, and no `NO_COLOR`, `--no-color` or `TERM=dumb`.
-    pub(crate) fn color(&self) -> bool {
-        let refused =
-            |name| std::env::var_os(name).is_some_and(|value: std::ffi::OsString| !value.is_empty());
-        let dumb = std::env::var_os("TERM").is_some_and(|term| term == "dumb");
-        !self.globals.no_color && !refused("NO_COLOR") && !dumb && std::io::stdout().is_terminal()
+    /// Reports a result: whole lines.
+    ///
+    /// # Errors
+    /// If nobody reads them any more.
+    pub fn print(&self, text: &str) -> anyhow::Result<()> {
+        self.reporter.print(text)
+    }
+
+    /// Reports progress or advice: a line without its end.
+    pub fn note(&self, line: impl Display) {
+        self.reporter.note(&line.to_string());
+    }
+
+    /// Reports a warning.
+    pub fn warn(&self, line: impl Display) {
+        self.note(format_args!("Warning: {line}"));
+    }
+
+    /// Starts to report the progress of a transfer.
+    pub fn meter(&self, label: &str) -> Meter {
+        self.reporter.meter(label)
     }
 
     /// Updates the cluster's server addresses in the config, if it is reached with TLS and they have changed. The first one
@@ -137,10 +185,10 @@ impl Context {
     ///
     /// # Errors
     /// If the config cannot be written.
-    pub(crate) fn remember_servers(&self, servers: Vec<String>) -> anyhow::Result<()> {
+    pub fn remember_servers(&self, servers: Vec<String>) -> anyhow::Result<()> {
         let mut config = self.config();
         let name = self
-            .globals
+            .options
             .context
             .clone()
             .unwrap_or_else(|| config.current_context.clone());
@@ -148,7 +196,7 @@ impl Context {
             .context(&name)
             .map(|context| context.cluster.clone())
             .unwrap_or_default();
-        let given = self.globals.server.is_some();
+        let given = self.options.server.is_some();
         let Some(cluster) = config
             .cluster_mut(&cluster_name)
             .filter(|cluster| cluster.server.starts_with("https://"))
@@ -162,11 +210,11 @@ impl Context {
     }
 
     fn choose_namespace(&self) -> anyhow::Result<String> {
-        if let Some(namespace) = &self.globals.namespace {
+        if let Some(namespace) = &self.options.namespace {
             return Ok(namespace.clone());
         }
         let config = self.config.as_ref();
-        let namespace = match (&self.globals.context, config) {
+        let namespace = match (&self.options.context, config) {
             (Some(name), _) => self.named_context(name)?.namespace,
             (None, Some(config)) => {
                 config
@@ -201,11 +249,11 @@ impl Context {
     /// The servers to connect to, and the credentials.
     fn target(&self) -> anyhow::Result<Target> {
         let config = self.config();
-        let name = self.globals.context.as_ref().unwrap_or(&config.current_context);
+        let name = self.options.context.as_ref().unwrap_or(&config.current_context);
         let context = config.context(name).cloned().unwrap_or_default();
         let user = config.user(&context.user).cloned().unwrap_or_default();
         let cluster = config.cluster(&context.cluster).cloned().unwrap_or_default();
-        if let Some(server) = &self.globals.server {
+        if let Some(server) = &self.options.server {
             // Credentials are only sent to the servers for which they are configured.
             let known = cluster.server == *server || cluster.other_servers.contains(server);
             return if known {
@@ -245,10 +293,10 @@ impl Context {
 
     async fn connect(&self) -> anyhow::Result<Connection> {
         let target = self.target()?;
-        let authorization = Authorization::new(&target.token, &self.globals)?;
-        let channel = target.channel(self.globals.request_timeout).await?;
+        let authorization = Authorization::new(&target.token, &self.options)?;
+        let channel = target.channel(self.options.request_timeout).await?;
         let connection = InterceptedService::new(channel, authorization);
-        if self.globals.as_user.is_some() {
+        if self.options.as_user.is_some() {
             // An older server would ignore the header, and act with the caller's own permissions.
             let needed = Kind::Role.since();
             if ClusterClient::new(connection.clone())
@@ -267,18 +315,18 @@ impl Context {
 
 /// Adds the bearer token and the headers of impersonation to every call.
 #[derive(Clone, Debug)]
-pub(crate) struct Authorization(Vec<(&'static str, MetadataValue<Ascii>)>);
+pub struct Authorization(Vec<(&'static str, MetadataValue<Ascii>)>);
 
 impl Authorization {
-    fn new(token: &str, globals: &Globals) -> anyhow::Result<Self> {
-        if globals.as_user.is_none() && !globals.as_group.is_empty() {
+    fn new(token: &str, options: &Options) -> anyhow::Result<Self> {
+        if options.as_user.is_none() && !options.as_group.is_empty() {
             bail!("--as-group needs a user: add --as NAME");
         }
         let bearer = (!token.is_empty()).then(|| format!("Bearer {token}"));
         let sources = [
             ("authorization", "the config's token", bearer.as_slice()),
-            ("impersonate-user", "--as", globals.as_user.as_slice()),
-            ("impersonate-group", "--as-group", globals.as_group.as_slice()),
+            ("impersonate-user", "--as", options.as_user.as_slice()),
+            ("impersonate-group", "--as-group", options.as_group.as_slice()),
         ];
         let mut headers = Vec::new();
         for (name, origin, texts) in sources {

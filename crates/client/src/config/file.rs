@@ -11,14 +11,14 @@ use anyhow::Context as _;
 use skep_sys::file::{Draft, Durability, Mode};
 
 use super::{Config, edit};
-use crate::manifests;
+use crate::text::{parse_one, read_text};
 
 /// The most symlinks that are followed, as in the kernel.
 const LINKS_MAX: usize = 40;
 
 impl Config {
     /// The default file: `~/.skep/config`.
-    pub(crate) fn default_path() -> PathBuf {
+    pub fn default_path() -> PathBuf {
         let home = std::env::var_os("HOME").filter(|home| !home.is_empty());
         home.map_or_else(|| PathBuf::from("/root"), PathBuf::from)
             .join(".skep/config")
@@ -28,15 +28,15 @@ impl Config {
     ///
     /// # Errors
     /// If it cannot be read or is invalid.
-    pub(crate) fn load(path: &Path) -> anyhow::Result<Option<Self>> {
+    pub fn load(path: &Path) -> anyhow::Result<Option<Self>> {
         if matches!(fs::metadata(path), Err(error) if error.kind() == io::ErrorKind::NotFound) {
             return Ok(None);
         }
-        let text = manifests::read_text(path)?;
+        let text = read_text(path)?;
         if text.trim().is_empty() {
             return Ok(None);
         }
-        let document = manifests::parse_one(&path.display().to_string(), &text)?;
+        let document = parse_one(&path.display().to_string(), &text)?;
         let config: Self = serde_json::from_value(document)
             .with_context(|| format!("{} is not a config file; move it away or mend it", path.display()))?;
         Ok(Some(config))
@@ -47,7 +47,7 @@ impl Config {
     ///
     /// # Errors
     /// If the folder or the file cannot be written.
-    pub(crate) fn save(&self, path: &Path) -> anyhow::Result<()> {
+    pub fn save(&self, path: &Path) -> anyhow::Result<()> {
         self.write(path)
             .with_context(|| format!("cannot write {}", path.display()))
     }
@@ -59,7 +59,7 @@ impl Config {
             .filter(|folder| !folder.as_os_str().is_empty())
             .unwrap_or(Path::new("."));
         fs::DirBuilder::new().recursive(true).mode(0o700).create(folder)?;
-        let before = manifests::read_text(&path).unwrap_or_default();
+        let before = read_text(&path).unwrap_or_default();
         let text = edit::updated(&before, &serde_json::to_value(self)?);
         let mut draft = Draft::unique(&path, Mode::PRIVATE)?;
         if let Ok(there) = fs::metadata(&path) {

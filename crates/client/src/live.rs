@@ -8,16 +8,17 @@ use skep_api::{
     Object, Resource,
     convert::{proto_from_value, struct_from_value, value_from_struct},
 };
-use skep_proto::{PatchRequest, UpdateRequest, WriteResponse, WriteResult, patch_request, watch_event::Type};
+use skep_proto::{
+    PatchRequest, UpdateRequest, Validation, WriteResponse, WriteResult, patch_request, watch_event::Type,
+};
+use tokio::time::{Instant, timeout_at};
 use tonic::Status;
 
 use crate::{
-    args::ResourceId,
-    context::Context,
-    errors,
+    Context, ResourceId, errors,
     reads::{self, Listing},
     watch::Changes,
-    writes::{DryRun, Validate, Written, write_options},
+    writes::{Written, write_options},
 };
 
 /// The most retries after concurrent changes.
@@ -29,7 +30,7 @@ const RESYNC_INTERVAL: Duration = Duration::from_secs(15);
 ///
 /// # Errors
 /// If the object does not exist, or the server cannot be reached.
-pub(crate) async fn get_as<K: Resource>(ctx: &Context, id: &ResourceId) -> anyhow::Result<K> {
+pub async fn get_as<K: Resource>(ctx: &Context, id: &ResourceId) -> anyhow::Result<K> {
     typed(reads::get(ctx, id).await?)
 }
 
@@ -37,11 +38,7 @@ pub(crate) async fn get_as<K: Resource>(ctx: &Context, id: &ResourceId) -> anyho
 ///
 /// # Errors
 /// If the server cannot be reached or refuses the selector.
-pub(crate) async fn list_as<K: Resource>(
-    ctx: &Context,
-    namespace: &str,
-    labels: &str,
-) -> anyhow::Result<Vec<K>> {
+pub async fn list_as<K: Resource>(ctx: &Context, namespace: &str, labels: &str) -> anyhow::Result<Vec<K>> {
     let listing = Listing {
         label_selector: labels.to_owned(),
         ..Listing::new(K::KIND, namespace)
@@ -53,7 +50,7 @@ pub(crate) async fn list_as<K: Resource>(
 ///
 /// # Errors
 /// If it is of another kind, or the server's version has incompatible fields.
-pub(crate) fn typed<K: Resource>(document: Value) -> anyhow::Result<K> {
+pub fn typed<K: Resource>(document: Value) -> anyhow::Result<K> {
     let object = Object::from_value(document)?;
     K::from_object(&object)
         .cloned()
@@ -64,27 +61,25 @@ pub(crate) fn typed<K: Resource>(document: Value) -> anyhow::Result<K> {
 ///
 /// # Errors
 /// If the object does not exist, the change is refused, or the server cannot be reached.
-pub(crate) async fn merge(
-    ctx: &Context,
-    id: &ResourceId,
-    subresource: &str,
-    patch: Value,
-) -> anyhow::Result<bool> {
+pub async fn merge(ctx: &Context, id: &ResourceId, subresource: &str, patch: Value) -> anyhow::Result<bool> {
     let request = PatchRequest {
         r#ref: Some(id.to_ref()),
         r#type: patch_request::Type::Merge.into(),
         patch: Some(proto_from_value(patch)),
         subresource: subresource.to_owned(),
-        options: Some(write_options(Validate::Strict, DryRun::None)),
+        options: Some(write_options(Validation::Strict, false)),
     };
-    Ok(is_changed(ctx.client().await?.patch(request).await?.into_inner()))
+    Ok(is_changed(
+        ctx,
+        ctx.client().await?.patch(request).await?.into_inner(),
+    ))
 }
 
 /// Reads, modifies and writes an object, with retries after concurrent changes; true if something changed.
 ///
 /// # Errors
 /// The errors of `change`, and those of [`merge`].
-pub(crate) async fn edit(
+pub async fn edit(
     ctx: &Context,
     id: &ResourceId,
     mut change: impl FnMut(&mut Value) -> anyhow::Result<()>,
@@ -97,21 +92,21 @@ pub(crate) async fn edit(
         if after == before {
             return Ok(false);
         }
-        let options = Some(write_options(Validate::Strict, DryRun::None));
+        let options = Some(write_options(Validation::Strict, false));
         let request = UpdateRequest {
             object: struct_from_value(after),
             options,
         };
         match ctx.client().await?.update(request).await {
-            Ok(answer) => return Ok(is_changed(answer.into_inner())),
+            Ok(answer) => return Ok(is_changed(ctx, answer.into_inner())),
             Err(status) if is_conflict(&status) && tries < CONFLICTS_MAX => tries += 1,
             Err(status) => return Err(status.into()),
         }
     }
 }
 
-fn is_changed(answer: WriteResponse) -> bool {
-    Written::from_response(answer).result != WriteResult::Unchanged
+fn is_changed(ctx: &Context, answer: WriteResponse) -> bool {
+    Written::from_response(ctx, answer).result != WriteResult::Unchanged
 }
 
 fn is_conflict(status: &Status) -> bool {
@@ -122,7 +117,7 @@ fn is_conflict(status: &Status) -> bool {
 ///
 /// # Errors
 /// The errors of `look`, or if the server cannot be reached any more.
-pub(crate) async fn follow<T>(
+pub async fn follow<T>(
     ctx: &Context,
     id: &ResourceId,
     mut look: impl AsyncFnMut(Option<&Value>) -> anyhow::Result<Option<T>>,
@@ -146,4 +141,64 @@ pub(crate) async fn follow<T>(
             }
         }
     }
+}
+
+/// An object that is being deleted.
+pub struct Deletion {
+    id: ResourceId,
+    /// The uid of the object that is deleted.
+    pub uid: String,
+}
+
+impl Deletion {
+    /// The deletion of this object.
+    pub fn of(id: &ResourceId, object: &Value) -> Self {
+        Self {
+            id: id.clone(),
+            uid: uid(object),
+        }
+    }
+
+    /// Waits until the object is gone, or has been replaced by one with another uid.
+    pub async fn wait(&self, ctx: &Context, deadline: Instant) -> anyhow::Result<()> {
+        let gone = timeout_at(deadline, self.gone(ctx)).await;
+        let late = || {
+            anyhow!(
+                "timed out waiting for the condition on {}/{}",
+                self.id.kind.plural(),
+                self.id.name
+            )
+        };
+        gone.map_err(|_| late())?
+    }
+
+    async fn gone(&self, ctx: &Context) -> anyhow::Result<()> {
+        let Some(object) = reads::find(ctx, &self.id)
+            .await?
+            .filter(|object| uid(object) == self.uid)
+        else {
+            return Ok(());
+        };
+        let revision = object["metadata"]["resourceVersion"]
+            .as_str()
+            .unwrap_or_default()
+            .to_owned();
+        let mut changes = Changes::new(&Listing::one(&self.id), false, revision);
+        loop {
+            let event = match changes.next(ctx).await {
+                // The definition of a custom kind goes only after its objects.
+                Err(error) if errors::is_not_found(&error) => return Ok(()),
+                event => event?,
+            };
+            let changed = event.object.clone().map(value_from_struct).unwrap_or_default();
+            // After a gap in the watch, a new object with the same name shows that the old one is gone.
+            if event.r#type() == Type::Deleted || uid(&changed) != self.uid {
+                return Ok(());
+            }
+        }
+    }
+}
+
+fn uid(object: &Value) -> String {
+    object["metadata"]["uid"].as_str().unwrap_or_default().to_owned()
 }

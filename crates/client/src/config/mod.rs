@@ -8,34 +8,34 @@ mod issued;
 use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::{Map, Value};
 
-pub(crate) use issued::{admin_request, entries};
+pub use issued::{admin_request, entries};
 
 /// Fields of other programs, such as `exec` and `extensions`.
-pub(crate) type Others = Map<String, Value>;
+pub type Others = Map<String, Value>;
 
 /// The whole file.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case", default)]
-pub(crate) struct Config {
+pub struct Config {
     /// `v1`.
     #[serde(rename = "apiVersion")]
-    pub(crate) api_version: String,
+    pub api_version: String,
     /// `Config`.
-    pub(crate) kind: String,
+    pub kind: String,
     /// Addresses and CAs of clusters.
     #[serde(deserialize_with = "or_default")]
-    pub(crate) clusters: Vec<NamedCluster>,
+    pub clusters: Vec<NamedCluster>,
     /// Credentials of users.
     #[serde(deserialize_with = "or_default")]
-    pub(crate) users: Vec<NamedUser>,
+    pub users: Vec<NamedUser>,
     /// Combinations of cluster, user and namespace.
     #[serde(deserialize_with = "or_default")]
-    pub(crate) contexts: Vec<NamedContext>,
+    pub contexts: Vec<NamedContext>,
     /// Name of the default context; may be empty.
-    pub(crate) current_context: String,
+    pub current_context: String,
     /// Unknown fields.
     #[serde(flatten)]
-    pub(crate) others: Others,
+    pub others: Others,
 }
 
 impl Default for Config {
@@ -54,94 +54,94 @@ impl Default for Config {
 
 /// A cluster by name.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
-pub(crate) struct NamedCluster {
+pub struct NamedCluster {
     /// Name of the entry.
-    pub(crate) name: String,
+    pub name: String,
     /// Address and CA.
     #[serde(default)]
-    pub(crate) cluster: ClusterEntry,
+    pub cluster: ClusterEntry,
     /// Unknown fields.
     #[serde(flatten)]
-    pub(crate) others: Others,
+    pub others: Others,
 }
 
 /// Address and CA of a cluster.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub(crate) struct ClusterEntry {
+pub struct ClusterEntry {
     /// `unix:///PATH`, `http://HOST:PORT` or `https://HOST:PORT`.
     #[serde(default)]
-    pub(crate) server: String,
+    pub server: String,
     /// Further servers of the cluster, `https://HOST:PORT`, for failover.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub(crate) other_servers: Vec<String>,
+    pub other_servers: Vec<String>,
     /// The trusted CAs, as PEM in base64.
     #[serde(default, skip_serializing_if = "String::is_empty")]
-    pub(crate) certificate_authority_data: String,
+    pub certificate_authority_data: String,
     /// Unknown fields.
     #[serde(flatten)]
-    pub(crate) others: Others,
+    pub others: Others,
 }
 
 /// A user by name.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
-pub(crate) struct NamedUser {
+pub struct NamedUser {
     /// Name of the entry.
-    pub(crate) name: String,
+    pub name: String,
     /// The credentials.
     #[serde(default)]
-    pub(crate) user: UserEntry,
+    pub user: UserEntry,
     /// Unknown fields.
     #[serde(flatten)]
-    pub(crate) others: Others,
+    pub others: Others,
 }
 
 /// Credentials of a user.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub(crate) struct UserEntry {
+pub struct UserEntry {
     /// Bearer token; empty for none.
     #[serde(default, skip_serializing_if = "String::is_empty")]
-    pub(crate) token: String,
+    pub token: String,
     /// Client certificate, as PEM in base64.
     #[serde(default, skip_serializing_if = "String::is_empty")]
-    pub(crate) client_certificate_data: String,
+    pub client_certificate_data: String,
     /// Private key, as PEM in base64.
     #[serde(default, skip_serializing_if = "String::is_empty")]
-    pub(crate) client_key_data: String,
+    pub client_key_data: String,
     /// Unknown fields.
     #[serde(flatten)]
-    pub(crate) others: Others,
+    pub others: Others,
 }
 
 /// A context by name.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
-pub(crate) struct NamedContext {
+pub struct NamedContext {
     /// Name of the entry, for `--context`.
-    pub(crate) name: String,
+    pub name: String,
     /// The context.
     #[serde(default)]
-    pub(crate) context: ContextEntry,
+    pub context: ContextEntry,
     /// Unknown fields.
     #[serde(flatten)]
-    pub(crate) others: Others,
+    pub others: Others,
 }
 
 /// A cluster, a user and a namespace.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
-pub(crate) struct ContextEntry {
+pub struct ContextEntry {
     /// Name of a cluster.
     #[serde(default)]
-    pub(crate) cluster: String,
+    pub cluster: String,
     /// Name of a user; may be empty.
     #[serde(default, skip_serializing_if = "String::is_empty")]
-    pub(crate) user: String,
+    pub user: String,
     /// Default namespace; empty for `default`.
     #[serde(default, skip_serializing_if = "String::is_empty")]
-    pub(crate) namespace: String,
+    pub namespace: String,
     /// Unknown fields.
     #[serde(flatten)]
-    pub(crate) others: Others,
+    pub others: Others,
 }
 
 /// kubectl writes an empty list as `null`.
@@ -153,7 +153,7 @@ fn or_default<'de, T: Deserialize<'de> + Default, D: Deserializer<'de>>(
 
 impl ClusterEntry {
     /// Replaces the server addresses; the first one stays first while it is valid. False if nothing changes.
-    pub(crate) fn set_servers(&mut self, mut servers: Vec<String>) -> bool {
+    pub fn set_servers(&mut self, mut servers: Vec<String>) -> bool {
         servers.sort_by_key(|server| *server != self.server);
         let before = (self.server.clone(), self.other_servers.clone());
         let mut servers = servers.into_iter();
@@ -167,7 +167,7 @@ impl ClusterEntry {
 
 /// True if these entries can be replaced without a loss: they lead to this machine only, and have no credentials but
 /// those that `skep up` writes at every start.
-pub(crate) fn may_go(cluster: &ClusterEntry, user: &UserEntry) -> bool {
+pub fn may_go(cluster: &ClusterEntry, user: &UserEntry) -> bool {
     let is_local = cluster.server.is_empty() || cluster.socket().is_some();
     let is_rewritten = user.client_certificate_data.is_empty()
         || (cluster.server.starts_with("https://") && !user.token.is_empty());
@@ -175,21 +175,24 @@ pub(crate) fn may_go(cluster: &ClusterEntry, user: &UserEntry) -> bool {
 }
 
 impl Config {
-    pub(crate) fn context(&self, name: &str) -> Option<&ContextEntry> {
+    /// The context of this name.
+    pub fn context(&self, name: &str) -> Option<&ContextEntry> {
         self.contexts
             .iter()
             .find(|named| named.name == name)
             .map(|named| &named.context)
     }
 
-    pub(crate) fn cluster_mut(&mut self, name: &str) -> Option<&mut ClusterEntry> {
+    /// The cluster of this name, to change it.
+    pub fn cluster_mut(&mut self, name: &str) -> Option<&mut ClusterEntry> {
         let mut clusters = self.clusters.iter_mut();
         clusters
             .find(|named| named.name == name)
             .map(|named| &mut named.cluster)
     }
 
-    pub(crate) fn cluster(&self, name: &str) -> Option<&ClusterEntry> {
+    /// The cluster of this name.
+    pub fn cluster(&self, name: &str) -> Option<&ClusterEntry> {
         self.clusters
             .iter()
             .find(|named| named.name == name)
@@ -197,21 +200,22 @@ impl Config {
     }
 
     /// Replaces the entry of a cluster.
-    pub(crate) fn replace_cluster(&mut self, name: &str, entry: ClusterEntry) {
+    pub fn replace_cluster(&mut self, name: &str, entry: ClusterEntry) {
         if let Some(cluster) = self.cluster_mut(name) {
             *cluster = entry;
         }
     }
 
     /// Replaces the entry of a user.
-    pub(crate) fn replace_user(&mut self, name: &str, entry: UserEntry) {
+    pub fn replace_user(&mut self, name: &str, entry: UserEntry) {
         let mut users = self.users.iter_mut();
         if let Some(named) = users.find(|named| named.name == name) {
             named.user = entry;
         }
     }
 
-    pub(crate) fn user(&self, name: &str) -> Option<&UserEntry> {
+    /// The user of this name.
+    pub fn user(&self, name: &str) -> Option<&UserEntry> {
         self.users
             .iter()
             .find(|named| named.name == name)
@@ -220,11 +224,7 @@ impl Config {
 
     /// An available name for the entries of a cluster: `base`, or `base-2` and so on if that is taken. `may_replace`
     /// decides whether existing entries can be replaced.
-    pub(crate) fn name_for(
-        &self,
-        base: &str,
-        may_replace: impl Fn(&ClusterEntry, &UserEntry) -> bool,
-    ) -> String {
+    pub fn name_for(&self, base: &str, may_replace: impl Fn(&ClusterEntry, &UserEntry) -> bool) -> String {
         let free = |name: &String| {
             let (cluster, user) = (self.cluster(name), self.user(name));
             let known = cluster.is_some() || user.is_some() || self.context(name).is_some();
@@ -242,8 +242,7 @@ impl Config {
     }
 
     /// As [`Self::set_entries`], for an address and a token.
-    #[cfg(test)]
-    pub(crate) fn set_cluster(&mut self, name: &str, server: &str, token: &str) {
+    pub fn set_cluster(&mut self, name: &str, server: &str, token: &str) {
         let cluster = ClusterEntry {
             server: server.to_owned(),
             ..ClusterEntry::default()
@@ -257,7 +256,7 @@ impl Config {
 
     /// Adds or replaces cluster, user and context of this name; unknown fields are preserved. The context becomes the current
     /// one if there is none.
-    pub(crate) fn set_entries(&mut self, name: &str, cluster: ClusterEntry, user: UserEntry) {
+    pub fn set_entries(&mut self, name: &str, cluster: ClusterEntry, user: UserEntry) {
         match self.clusters.iter_mut().find(|named| named.name == name) {
             Some(named) => {
                 let others = std::mem::take(&mut named.cluster.others);
@@ -296,7 +295,7 @@ impl Config {
     }
 
     /// The context of this name, created if it does not exist.
-    pub(crate) fn context_mut(&mut self, name: &str) -> &mut ContextEntry {
+    pub fn context_mut(&mut self, name: &str) -> &mut ContextEntry {
         let index = self
             .contexts
             .iter()
@@ -318,7 +317,6 @@ mod tests {
     use expect_test::expect;
 
     use super::*;
-    use crate::output;
 
     fn local() -> Config {
         let mut config = Config::default();
@@ -365,7 +363,9 @@ mod tests {
               user:
                 token: s3cret
         "#]]
-        .assert_eq(&output::yaml(&local()).unwrap());
+        .assert_eq(&skep_api::yaml::to_string(
+            &serde_json::to_value(local()).unwrap(),
+        ));
     }
 
     #[test]

@@ -1,0 +1,154 @@
+//! Resolves the kind and the namespace of the documents in manifests.
+
+mod foreign;
+mod kinds;
+
+use anyhow::{Context as _, bail};
+use serde_json::{Map, Value};
+use skep_api::Kind;
+
+use self::kinds::Kinds;
+use crate::{Context, ResourceId};
+
+/// A document of a known kind, with its namespace.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Document {
+    /// The file that it comes from.
+    pub origin: String,
+    /// The object it describes.
+    pub id: ResourceId,
+    /// The document itself.
+    pub value: Value,
+}
+
+/// The documents of files with their origins, in the order of creation, and an error for those that are left out.
+pub async fn resolve(ctx: &Context, files: Vec<(String, Vec<Value>)>) -> (Vec<Document>, Vec<anyhow::Error>) {
+    let all: Vec<&Value> = files.iter().flat_map(|(_, values)| values).collect();
+    let kinds = match Kinds::for_documents(ctx, &all).await {
+        Ok(kinds) => kinds,
+        Err(error) => return (Vec::new(), vec![error]),
+    };
+    let (mut documents, mut errors) = (Vec::new(), Vec::new());
+    for (origin, values) in files {
+        let mut unknown = Vec::new();
+        for value in values {
+            match kinds.of(&value) {
+                Some(kind) => match Document::new(&origin, kind, value, ctx) {
+                    Ok(document) => documents.push(document),
+                    Err(error) => errors.push(error),
+                },
+                None => unknown.push(value),
+            }
+        }
+        errors.extend(foreign::errors(&origin, &unknown));
+    }
+    documents.sort_by_key(|document| document.id.kind);
+    (documents, errors)
+}
+
+/// Explains a document whose kind is unknown, or that belongs to another program.
+pub fn explain_foreign(origin: &str, document: &Value) -> Option<anyhow::Error> {
+    foreign::errors(origin, std::slice::from_ref(document)).pop()
+}
+
+impl Document {
+    fn new(origin: &str, kind: Kind, value: Value, ctx: &Context) -> anyhow::Result<Self> {
+        let asked = ctx.namespace_is_given().then(|| ctx.namespace());
+        Self::in_namespace(origin, kind, value, ctx.namespace(), asked)
+    }
+
+    /// Determines the name, and sets the default namespace.
+    fn in_namespace(
+        origin: &str,
+        kind: Kind,
+        mut value: Value,
+        default: &str,
+        asked: Option<&str>,
+    ) -> anyhow::Result<Self> {
+        if kind.namespaced() {
+            fill_namespace(&mut value, default, asked).with_context(|| origin.to_owned())?;
+        } else if kind.is_custom()
+            && let Some(Value::Object(metadata)) = value.get_mut("metadata")
+        {
+            // A kustomization cannot know the scope of a custom kind, and gives every such object its namespace.
+            metadata.remove("namespace");
+        }
+        let text = |field: &str| value["metadata"][field].as_str().unwrap_or_default();
+        let id = ResourceId::new(kind, text("namespace"), text("name"));
+        if id.name.is_empty() && text("generateName").is_empty() {
+            bail!("{origin}: a {kind} lacks metadata.name");
+        }
+        Ok(Self {
+            origin: origin.to_owned(),
+            id,
+            value,
+        })
+    }
+}
+
+fn fill_namespace(value: &mut Value, default: &str, asked: Option<&str>) -> anyhow::Result<()> {
+    let fields = value.as_object_mut().expect("only a mapping has a kind");
+    let metadata = fields
+        .entry("metadata")
+        .or_insert_with(|| Value::Object(Map::new()));
+    // The server refuses other types, with the field's path.
+    let Some(metadata) = metadata.as_object_mut() else {
+        return Ok(());
+    };
+    let given = metadata
+        .get("namespace")
+        .and_then(Value::as_str)
+        .unwrap_or_default();
+    match asked {
+        Some(asked) if !given.is_empty() && given != asked => bail!(
+            "the namespace from the provided object \"{given}\" does not match the namespace \"{asked}\": \
+             pass --namespace={given} to perform this operation"
+        ),
+        _ if given.is_empty() => {
+            metadata.insert("namespace".to_owned(), default.into());
+        }
+        _ => {}
+    }
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    fn pod(namespace: &str) -> Value {
+        json!({ "apiVersion": "v1", "kind": "Pod", "metadata": { "name": "a", "namespace": namespace } })
+    }
+
+    fn namespace_of(value: Value, asked: Option<&str>) -> Result<String, String> {
+        let kind = skep_api::Object::kind_of(&value).unwrap();
+        let document = Document::in_namespace("a.yaml", kind, value, asked.unwrap_or("shop"), asked);
+        document
+            .map(|document| document.id.namespace)
+            .map_err(|error| format!("{error:#}"))
+    }
+
+    #[test]
+    fn a_document_without_namespace_goes_to_the_one_worked_in() {
+        assert_eq!(namespace_of(pod(""), None), Ok("shop".into()));
+        assert_eq!(namespace_of(pod("other"), None), Ok("other".into()));
+        assert_eq!(namespace_of(pod(""), Some("asked")), Ok("asked".into()));
+    }
+
+    #[test]
+    fn a_namespace_that_was_asked_for_must_match() {
+        let error = namespace_of(pod("other"), Some("asked")).unwrap_err();
+        assert!(
+            error.contains("\"other\" does not match the namespace \"asked\""),
+            "{error}"
+        );
+    }
+
+    #[test]
+    fn kinds_of_the_cluster_as_a_whole_get_no_namespace() {
+        let namespace = json!({ "apiVersion": "v1", "kind": "Namespace", "metadata": { "name": "shop" } });
+        assert_eq!(namespace_of(namespace, Some("asked")), Ok(String::new()));
+    }
+}

@@ -1,0 +1,23 @@
+//! A client of a cluster's gRPC API: the config file, connections with failover, and typed reads, writes and watches.
+//!
+//! [`Context`] is the entry point. Nothing here prints: results and warnings go to a [`Reporter`].
+
+pub mod config;
+mod context;
+pub mod discovery;
+pub mod documents;
+pub mod errors;
+pub mod format;
+mod id;
+pub mod live;
+pub mod reads;
+mod reporter;
+mod retry;
+pub mod target;
+pub mod text;
+pub mod watch;
+pub mod writes;
+
+pub use context::{Authorization, Client, Connection, Context, MESSAGE_BYTES_MAX, Options};
+pub use id::{ResourceId, qualified_singular};
+pub use reporter::{Meter, Reporter, metered};

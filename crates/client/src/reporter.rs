@@ -1,0 +1,39 @@
+//! [`Reporter`]: where results, progress and warnings go.
+
+use std::{fmt::Debug, pin::pin, time::Duration};
+
+const METER_INTERVAL: Duration = Duration::from_millis(200);
+
+/// Receives what operations have to say: a terminal, or a log. Texts quote objects, and may contain control characters.
+pub trait Reporter: Debug + Send + Sync {
+    /// A result: whole lines.
+    ///
+    /// # Errors
+    /// If nobody reads them any more; that ends most operations.
+    fn print(&self, text: &str) -> anyhow::Result<()>;
+
+    /// A line of progress, advice or warning, without its end.
+    fn note(&self, line: &str);
+
+    /// The start of a transfer.
+    fn meter(&self, label: &str) -> Meter;
+}
+
+/// Takes the transferred and the total bytes of a transfer; dropped at its end.
+pub type Meter = Box<dyn FnMut(u64, u64) + Send + Sync>;
+
+/// Feeds a meter with the transferred and the total bytes until the work has ended.
+pub async fn metered<T>(
+    mut meter: Meter,
+    bytes: impl Fn() -> (u64, u64),
+    work: impl Future<Output = T>,
+) -> T {
+    let mut work = pin!(work);
+    loop {
+        if let Ok(result) = tokio::time::timeout(METER_INTERVAL, &mut work).await {
+            return result;
+        }
+        let (done, total) = bytes();
+        meter(done, total);
+    }
+}
