@@ -225,3 +225,16 @@ pub async fn with_managed_fields(ctx: &Context, kind: Kind, object: &Value) -> a
     let answer = ctx.client().await?.get(request).await?.into_inner();
     Ok(value_from_struct(answer.object.unwrap_or_default()))
 }
+
+/// The server's description of an object.
+///
+/// # Errors
+/// If the object does not exist, or the server cannot be reached.
+pub async fn describe(ctx: &Context, id: &ResourceId) -> anyhow::Result<String> {
+    let request = GetRequest {
+        r#ref: Some(id.to_ref()),
+        stale_ok: false,
+        managed_fields: false,
+    };
+    Ok(ctx.client().await?.describe(request).await?.into_inner().text)
+}

@@ -1,7 +1,5 @@
 //! `skep apply`: creates and updates objects from manifests.
 
-pub(super) mod recreate;
-
 use std::process::ExitCode;
 
 use anyhow::bail;
@@ -10,8 +8,11 @@ use skep_api::convert::struct_from_value;
 use skep_client::{
     Context,
     documents::Document,
-    errors,
     writes::{FIELD_MANAGER, Written, write_options},
+};
+use skep_deploy::{
+    apply::{send, with_word},
+    recreate,
 };
 use skep_proto::{ApplyPlanRequest, ApplyRequest, WriteOptions, WriteResult};
 
@@ -19,7 +20,7 @@ use crate::{
     failures::Failures,
     manifests::FileArgs,
     output::{self, OutputArgs},
-    write_args::{DryRun, DryRunArgs, RecordArgs, Validate, ValidateArgs},
+    write_args::{DryRun, DryRunArgs, RecordArgs, ValidateArgs},
 };
 
 /// Arguments of `skep apply`.
@@ -194,35 +195,4 @@ async fn apply_plan(
         .into_iter()
         .map(|written| Written::from_response(ctx, written))
         .collect())
-}
-
-/// Adds `created`, `configured` or `unchanged`.
-pub(super) fn with_word(written: Written) -> (Written, &'static str) {
-    let word = match written.result {
-        WriteResult::Created => "created",
-        WriteResult::Configured => "configured",
-        WriteResult::Unchanged => "unchanged",
-        WriteResult::Unspecified => "applied",
-    };
-    (written, word)
-}
-
-/// Applies one document with strict validation and the default field manager.
-pub(super) async fn apply_strictly(
-    ctx: &Context,
-    document: &Document,
-    dry_run: DryRun,
-) -> anyhow::Result<Written> {
-    let request = ApplyRequest {
-        object: struct_from_value(document.value.clone()),
-        options: Some(write_options(Validate::Strict, dry_run)),
-        ..ApplyRequest::default()
-    };
-    send(ctx, document, request).await
-}
-
-async fn send(ctx: &Context, document: &Document, request: ApplyRequest) -> anyhow::Result<Written> {
-    let response = ctx.client().await?.apply(request).await;
-    let response = response.map_err(|status| errors::about(&document.origin, status))?;
-    Ok(Written::from_response(ctx, response.into_inner()))
 }

@@ -9,7 +9,7 @@ use skep_client::{
     Context, ResourceId, errors,
     reads::{self, Listing},
 };
-use skep_proto::{GetRequest, PastGetRequest};
+use skep_proto::PastGetRequest;
 
 use crate::{
     args::{self, Query},
@@ -60,21 +60,10 @@ pub(crate) async fn run(args: DescribeArgs, ctx: &Context) -> anyhow::Result<Exi
     Ok(failures.exit_code())
 }
 
-/// The server's description of an object.
-///
-/// # Errors
-/// If the object does not exist, or the server cannot be reached.
-pub(crate) async fn text(ctx: &Context, id: &ResourceId) -> anyhow::Result<String> {
-    let request = GetRequest {
-        r#ref: Some(id.to_ref()),
-        stale_ok: false,
-        managed_fields: false,
-    };
-    Ok(ctx.client().await?.describe(request).await?.into_inner().text)
-}
-
 async fn text_at(ctx: &Context, id: &ResourceId, at: Option<Time>) -> anyhow::Result<String> {
-    let Some(at) = at else { return text(ctx, id).await };
+    let Some(at) = at else {
+        return reads::describe(ctx, id).await;
+    };
     let request = PastGetRequest {
         at_millis: at.as_millis(),
         r#ref: Some(id.to_ref()),

@@ -13,12 +13,10 @@ use skep_client::{
     reads,
     writes::{self, Written, write_options},
 };
+use skep_deploy::recreate;
 use skep_proto::UpdateRequest;
 
-use super::{
-    apply::recreate,
-    create::{self, Common},
-};
+use super::create::{self, Common};
 use crate::{
     failures::Failures,
     manifests::FileArgs,

@@ -2,6 +2,8 @@
 
 mod table;
 
+use serde_json::Value;
+
 pub use table::Table;
 
 /// Formats bytes for people.
@@ -14,4 +16,32 @@ pub fn size(bytes: u64) -> String {
         unit += 1;
     }
     format!("{size:.1} {}", units[unit])
+}
+
+/// As `deployment/web`, with the namespace if the document states one.
+pub fn object_name(object: &Value) -> String {
+    let text = |pointer| {
+        object
+            .pointer(pointer)
+            .and_then(Value::as_str)
+            .unwrap_or_default()
+    };
+    let name = format!("{}/{}", text("/kind").to_lowercase(), text("/metadata/name"));
+    match text("/metadata/namespace") {
+        "" => name,
+        namespace => format!("{name} in {namespace}"),
+    }
+}
+
+/// A table after a blank line; nothing if there are no rows.
+pub fn section<const N: usize>(
+    headers: [&str; N],
+    rows: impl ExactSizeIterator<Item = [String; N]>,
+) -> String {
+    if rows.len() == 0 {
+        return String::new();
+    }
+    let mut table = Table::new(headers);
+    rows.for_each(|row| table.push(row));
+    format!("\n{}", table.render())
 }

@@ -5,10 +5,13 @@ use std::path::PathBuf;
 use clap::Args;
 use serde_json::{Value, json};
 use skep_bundle::{Bundle, Chart, Image, MANIFESTS, Trust};
-use skep_client::Context;
+use skep_client::{
+    Context,
+    format::{object_name, section},
+};
 
 use super::TrustArgs;
-use crate::output::{self, Table, size};
+use crate::output::{self, size};
 
 #[derive(Args, Debug)]
 pub(super) struct InspectArgs {
@@ -88,34 +91,6 @@ pub(super) fn summary(bundle: &Bundle) -> anyhow::Result<String> {
     text += &section(["FILE", "SIZE"], contents.tools.keys().map(tool));
     // The text of a bundle that nobody has vouched for must not steer the terminal.
     Ok(text.replace(|c: char| c.is_control() && c != '\n', "?"))
-}
-
-/// As `deployment/web`, with the namespace if the document states one.
-pub(super) fn object_name(object: &Value) -> String {
-    let text = |pointer| {
-        object
-            .pointer(pointer)
-            .and_then(Value::as_str)
-            .unwrap_or_default()
-    };
-    let name = format!("{}/{}", text("/kind").to_lowercase(), text("/metadata/name"));
-    match text("/metadata/namespace") {
-        "" => name,
-        namespace => format!("{name} in {namespace}"),
-    }
-}
-
-/// A table after a blank line; nothing if there are no rows.
-pub(super) fn section<const N: usize>(
-    headers: [&str; N],
-    rows: impl ExactSizeIterator<Item = [String; N]>,
-) -> String {
-    if rows.len() == 0 {
-        return String::new();
-    }
-    let mut table = Table::new(headers);
-    rows.for_each(|row| table.push(row));
-    format!("\n{}", table.render())
 }
 
 fn image_row(image: &Image) -> [String; 6] {

@@ -7,14 +7,11 @@ mod keys;
 
 use std::process::ExitCode;
 
-use anyhow::bail;
 use clap::{Args, Subcommand};
 
-pub(crate) use self::{
-    install::{InstallOptions, deferred_documents, documents, install, outdated_parts, upload_images},
-    keys::TrustArgs,
-};
 use skep_client::Context;
+
+pub(crate) use self::keys::TrustArgs;
 
 /// Arguments of `skep bundle`.
 #[derive(Args, Debug)]
@@ -52,34 +49,7 @@ pub(crate) async fn run(args: BundleArgs, ctx: &Context) -> anyhow::Result<ExitC
         Action::Create(args) => create::run(&args, ctx).await?,
         Action::Inspect(args) => inspect::inspect(&args)?,
         Action::Verify(args) => inspect::verify(&args, ctx).await?,
-        Action::Install(args) => install::run(&args, ctx).await?,
+        Action::Install(args) => install::run(args, ctx).await?,
     }
     Ok(ExitCode::SUCCESS)
-}
-
-/// Sorts arguments `[RELEASE:]TEXT` by release. The prefix is optional if there is only one.
-fn by_release<'a>(
-    flag: &str,
-    arguments: &'a [String],
-    releases: &[&str],
-) -> anyhow::Result<Vec<Vec<&'a str>>> {
-    let mut sorted = vec![Vec::new(); releases.len()];
-    for argument in arguments {
-        let position = |name| releases.iter().position(|release| *release == name);
-        match (
-            argument
-                .split_once(':')
-                .and_then(|(name, text)| Some((position(name)?, text))),
-            releases,
-        ) {
-            (Some((index, text)), _) => sorted[index].push(text),
-            (None, [_]) => sorted[0].push(argument),
-            (None, []) => bail!("{flag} is for charts, and there is none"),
-            (None, _) => bail!(
-                "with several charts, {flag} must begin with the release and a colon: {}",
-                releases.join(" or ")
-            ),
-        }
-    }
-    Ok(sorted)
 }

@@ -5,11 +5,11 @@ use std::{process::ExitCode, time::Duration};
 use anyhow::ensure;
 use clap::Args;
 use skep_client::Context;
+use skep_deploy::fleet::{self, Member, Tally, WaveSize, one_line};
 
 use super::{
-    members::{Member, MemberArgs, one_line, positive_duration},
-    release::{Release, ReleaseArgs},
-    waves::{self, WaveSize},
+    members::{MemberArgs, positive_duration},
+    release::ReleaseArgs,
 };
 use crate::output;
 
@@ -44,12 +44,6 @@ pub(super) struct ApplyArgs {
     dry_run: bool,
 }
 
-#[derive(Default)]
-struct Tally {
-    ready: usize,
-    failed: usize,
-}
-
 pub(super) async fn run(args: &ApplyArgs, ctx: &Context) -> anyhow::Result<ExitCode> {
     ensure!(
         args.all || args.members.narrows(ctx),
@@ -58,7 +52,15 @@ pub(super) async fn run(args: &ApplyArgs, ctx: &Context) -> anyhow::Result<ExitC
     let members = args.members.select(ctx)?;
     let release = args.release.read(ctx)?;
     let reachable = reachable(&args.members, &members).await;
-    let Tally { ready, failed } = roll_out(args, &release, &reachable).await;
+    let options = fleet::Options {
+        waves: args.waves.clone(),
+        max_failures: args.max_failures,
+        parallel: args.members.parallel.into(),
+        timeout: args.timeout,
+        delete_claims: args.delete_claims,
+        dry_run: args.dry_run,
+    };
+    let Tally { ready, failed } = fleet::roll_out(&options, &release, &reachable, say).await;
     if args.dry_run {
         return Ok(ExitCode::SUCCESS);
     }
@@ -84,40 +86,6 @@ async fn reachable<'a>(args: &MemberArgs, members: &'a [Member]) -> Vec<&'a Memb
         }
     }
     reachable
-}
-
-async fn roll_out(args: &ApplyArgs, release: &Release, members: &[&Member]) -> Tally {
-    let waves = waves::split(members, &args.waves);
-    let mut tally = Tally::default();
-    for (index, wave) in waves.iter().enumerate() {
-        let names: Vec<_> = wave.iter().map(|member| member.name.as_str()).collect();
-        let title = format!("Wave {} of {}: {}", index + 1, waves.len(), names.join(", "));
-        if args.dry_run || tally.failed > args.max_failures {
-            say(&format!("{title} (not started)"));
-            continue;
-        }
-        say(&title);
-        let tasks = wave.iter().map(|member| deploy(release, member, args));
-        let ready = args
-            .members
-            .join(tasks)
-            .await
-            .into_iter()
-            .filter(|is_ready| *is_ready)
-            .count();
-        tally.ready += ready;
-        tally.failed += wave.len() - ready;
-    }
-    tally
-}
-
-async fn deploy(release: &Release, member: &Member, args: &ApplyArgs) -> bool {
-    let result = Box::pin(release.deploy(&member.ctx, args.timeout, args.delete_claims)).await;
-    say(&match &result {
-        Ok(changes) => format!("  {}: ready, {changes}", member.name),
-        Err(error) => format!("  {}: failed: {}", member.name, one_line(error)),
-    });
-    result.is_ok()
 }
 
 /// A closed output must not end a rollout halfway.

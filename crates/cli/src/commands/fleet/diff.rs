@@ -5,21 +5,21 @@ use std::{collections::BTreeMap, process::ExitCode, time::Duration};
 use clap::Args;
 use serde_json::Value;
 use skep_client::{Context, discovery, documents::Document, reads};
+use skep_deploy::{
+    apply::apply_strictly,
+    bundle,
+    fleet::{Member, Release, one_line},
+    recreate,
+};
 use skep_proto::WriteResult;
 
 use super::{
-    members::{Member, MemberArgs, one_line, within},
-    release::{Release, ReleaseArgs},
+    members::{MemberArgs, within},
+    release::ReleaseArgs,
 };
 use crate::{
-    commands::{
-        apply::{apply_strictly, recreate},
-        bundle,
-        diff::{TROUBLE, compare},
-    },
-    failures,
-    output,
-    write_args::DryRun,
+    commands::diff::{TROUBLE, compare},
+    failures, output,
 };
 
 /// For one object in one cluster.
@@ -113,7 +113,7 @@ async fn difference(ctx: &Context, document: &Document) -> anyhow::Result<String
         };
         return Ok(format!("missing: {id}{place}{}\n", id.namespace));
     };
-    let written = match apply_strictly(ctx, document, DryRun::Server).await {
+    let written = match apply_strictly(ctx, document, true).await {
         Err(error) if recreate::is_needed(&error) => {
             return Ok(format!("differs in an immutable field: {id}\n"));
         }

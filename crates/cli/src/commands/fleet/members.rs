@@ -4,12 +4,12 @@ use std::time::Duration;
 
 use anyhow::{anyhow, ensure};
 use clap::{Args, value_parser};
-use futures::{StreamExt, stream};
 use skep_api::{duration, labels};
-use skep_client::{Context, errors};
+use skep_client::Context;
+use skep_deploy::fleet::{self, Member};
 use skep_proto::{InfoRequest, InfoResponse};
 
-use super::contexts::{Labels, labels_of};
+use super::contexts::labels_of;
 
 #[derive(Args, Debug)]
 pub(super) struct MemberArgs {
@@ -18,17 +18,10 @@ pub(super) struct MemberArgs {
     selector: Option<String>,
     /// Work on at most this many clusters at once
     #[arg(long, value_name = "COUNT", default_value_t = 16, value_parser = value_parser!(u16).range(1..=256))]
-    parallel: u16,
+    pub(super) parallel: u16,
     /// A cluster that does not answer within this time counts as unreachable
     #[arg(long, value_name = "DURATION", default_value = "10s", value_parser = positive_duration)]
     pub(super) connect_timeout: Duration,
-}
-
-/// A cluster of the fleet.
-pub(super) struct Member {
-    pub(super) name: String,
-    pub(super) labels: Labels,
-    pub(super) ctx: Context,
 }
 
 impl MemberArgs {
@@ -66,17 +59,8 @@ impl MemberArgs {
         Ok(members)
     }
 
-    /// The results in the order of the tasks. A slow task does not hold up the start of others.
     pub(super) async fn join<T>(&self, tasks: impl Iterator<Item = impl Future<Output = T>>) -> Vec<T> {
-        let numbered = tasks
-            .enumerate()
-            .map(|(index, task)| async move { (index, task.await) });
-        let mut results: Vec<_> = stream::iter(numbered)
-            .buffer_unordered(self.parallel.into())
-            .collect()
-            .await;
-        results.sort_by_key(|(index, _)| *index);
-        results.into_iter().map(|(_, result)| result).collect()
+        fleet::join(self.parallel.into(), tasks).await
     }
 
     pub(super) async fn reach(&self, member: &Member) -> anyhow::Result<InfoResponse> {
@@ -99,15 +83,6 @@ pub(super) async fn within<T>(
 ) -> anyhow::Result<T> {
     let result = tokio::time::timeout(limit, work).await;
     result.map_err(|_| anyhow!("no answer within {}", duration::human(limit)))?
-}
-
-/// An error as part of a line about its cluster.
-pub(super) fn one_line(error: &anyhow::Error) -> String {
-    let text = errors::describe(error);
-    text.trim_start_matches("error: ")
-        .split_whitespace()
-        .collect::<Vec<_>>()
-        .join(" ")
 }
 
 pub(super) fn positive_duration(text: &str) -> Result<Duration, String> {

@@ -7,7 +7,6 @@ mod diff;
 mod members;
 mod release;
 mod status;
-mod waves;
 
 use std::{path::PathBuf, process::ExitCode};
 

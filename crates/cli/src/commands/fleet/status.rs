@@ -6,12 +6,13 @@ use clap::Args;
 use serde::{Deserialize, Serialize};
 use skep_api::convert::value_from_struct;
 use skep_client::Context;
+use skep_deploy::fleet::{Member, one_line};
 use skep_metrics::summary::{Health, StoreHealth};
 use skep_proto::SummaryRequest;
 
 use super::{
     contexts::Labels,
-    members::{Member, MemberArgs, one_line, within},
+    members::{MemberArgs, within},
 };
 use crate::{
     commands::top,

@@ -3,11 +3,11 @@
 use clap::Args;
 use skep_api::Time;
 use skep_client::Context;
+use skep_deploy::running::Running;
 use skep_exchange::Cluster;
 use skep_proto::{ImageEntry, RemoveImagesRequest};
 use skep_registry::{Digest, Reference, attached_to};
 
-use super::running::Running;
 use crate::{
     duration,
     output::{self, Table},

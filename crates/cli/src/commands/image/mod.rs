@@ -4,7 +4,6 @@ mod catalog;
 mod prefetch;
 mod push;
 mod report;
-pub(crate) mod running;
 mod settings;
 mod verify;
 

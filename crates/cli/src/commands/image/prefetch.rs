@@ -2,11 +2,11 @@
 
 use clap::Args;
 use skep_client::Context;
+use skep_deploy::running::warn_of_outdated;
 use skep_exchange::Cluster;
 use skep_proto::NodeImages;
 use skep_registry::Reference;
 
-use super::running::warn_of_outdated;
 use crate::output::{self, Table};
 
 #[derive(Args, Debug)]

@@ -10,12 +10,12 @@ use std::{
 use anyhow::{Context as _, bail, ensure};
 use clap::{Args, ValueEnum};
 use skep_client::Context;
+use skep_deploy::running::warn_of_outdated;
 use skep_exchange::Cluster;
 use skep_registry::{
     Archive, Auth, CopyOptions, Engine, Plan, Platform, Progress, Reference, Remote, Source, attached_to,
 };
 
-use super::running::warn_of_outdated;
 use crate::output::{self, waiting};
 
 const REDRAW: Duration = Duration::from_millis(100);

@@ -3,9 +3,9 @@
 use std::process::ExitCode;
 
 use skep_client::Context;
+use skep_deploy::plan::name;
 use skep_proto::{HeldMove, PlanRebalanceRequest, PlanRebalanceResponse, PlannedMove};
 
-use super::name;
 use crate::output::{self, Table};
 
 /// Requests the plan and prints it.

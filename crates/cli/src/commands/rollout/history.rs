@@ -4,13 +4,14 @@ use std::{fmt::Write, process::ExitCode};
 
 use anyhow::anyhow;
 use clap::Args;
-use skep_client::{Context, ResourceId};
+use skep_client::{Context, ResourceId, reads};
+use skep_deploy::rollout::Workload;
 
 use super::{
     revisions::{self, Revision},
-    workload::{Workload, workloads},
+    workloads,
 };
-use crate::{args::Selection, commands::describe, failures::Failures, output};
+use crate::{args::Selection, failures::Failures, output};
 
 /// The heading of a template in a description.
 const TEMPLATE: &str = "Pod Template:";
@@ -44,7 +45,7 @@ async fn history(ctx: &Context, id: &ResourceId, number: i64) -> anyhow::Result<
     let revision =
         revision.ok_or_else(|| anyhow!("unable to find the specified revision {number} of {id}"))?;
     let stored = ResourceId::new(revisions::stored_as(id.kind), &id.namespace, &revision.name);
-    let page = describe::text(ctx, &stored).await?;
+    let page = reads::describe(ctx, &stored).await?;
     Ok(format!("{id} with revision #{number}\n{}", template(&page)))
 }
 

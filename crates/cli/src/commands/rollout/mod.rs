@@ -5,22 +5,21 @@ mod pause;
 mod progress;
 mod restart;
 mod revisions;
-mod sets;
 mod status;
 mod steer;
 mod undo;
-mod workload;
 
 use std::process::ExitCode;
 
 use anyhow::bail;
 use clap::{Args, Subcommand};
-use skep_api::{Kind, rollout::Request};
+use skep_api::{
+    Kind,
+    rollout::{KINDS, Request},
+};
 use skep_client::{Context, ResourceId};
 
 use crate::{args::Selection, failures::Failures};
-pub(crate) use status::{explain, until_complete, within};
-use workload::workloads;
 
 /// Arguments of `skep rollout`.
 #[derive(Args, Debug)]
@@ -98,6 +97,18 @@ async fn deployments(selection: &Selection, ctx: &Context) -> anyhow::Result<Vec
     let ids = selection.resolve(ctx).await?;
     match ids.iter().find(|id| id.kind != Kind::Deployment) {
         Some(id) => bail!("{id} cannot be paused, only deployments can"),
+        None => Ok(ids),
+    }
+}
+
+/// The selected workloads.
+///
+/// # Errors
+/// If an object of another kind is selected, or the server cannot be reached.
+async fn workloads(selection: &Selection, ctx: &Context) -> anyhow::Result<Vec<ResourceId>> {
+    let ids = selection.resolve(ctx).await?;
+    match ids.iter().find(|id| !KINDS.contains(&id.kind)) {
+        Some(id) => bail!("{id} has no rollouts, only deployments, stateful sets and daemon sets have"),
         None => Ok(ids),
     }
 }

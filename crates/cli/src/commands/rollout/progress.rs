@@ -5,8 +5,8 @@ use std::{convert::Infallible, io::IsTerminal, time::Duration};
 use indicatif::{ProgressBar, ProgressStyle};
 use skep_api::Pod;
 use skep_client::{Context, ResourceId, live, reads};
+use skep_deploy::rollout::Workload;
 
-use super::workload::Workload;
 use crate::{commands::tree, output};
 
 /// The most pods that are shown; those that are not ready come first.

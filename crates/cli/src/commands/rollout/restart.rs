@@ -3,8 +3,8 @@
 use anyhow::bail;
 use skep_api::Time;
 use skep_client::{Context, ResourceId, live};
+use skep_deploy::rollout::Workload;
 
-use super::workload::Workload;
 use crate::output;
 
 /// Template annotation: a new value changes the template, and so starts a rollout.

@@ -7,8 +7,8 @@ use clap::Args;
 use serde_json::{Value, json};
 use skep_api::rollout::{self, Policy, Request, RolloutPhase, RolloutStatus};
 use skep_client::{Context, ResourceId, errors::NotFound, live};
+use skep_deploy::rollout::Workload;
 
-use super::workload::Workload;
 use crate::{args::Selection, output};
 
 /// Timeout for the controller to react.

@@ -6,10 +6,11 @@ use anyhow::{anyhow, bail};
 use clap::Args;
 use serde_json::Value;
 use skep_client::{Context, ResourceId, live};
+use skep_deploy::rollout::Workload;
 
 use super::{
     revisions::{self, CHANGE_CAUSE, Revision},
-    workload::{Workload, workloads},
+    workloads,
 };
 use crate::{args::Selection, failures::Failures, output};
 

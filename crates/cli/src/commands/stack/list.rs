@@ -6,11 +6,12 @@ use clap::Args;
 use serde_json::Value;
 use skep_api::{Kind, Time, stack::STACK};
 use skep_client::Context;
-
-use super::{
+use skep_deploy::stack::{
     inventory::{self, Item, WORKLOADS, text},
-    stack_name, status,
+    status,
 };
+
+use super::stack_name;
 use crate::{
     duration,
     output::{self, Table},

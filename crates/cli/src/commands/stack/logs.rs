@@ -6,8 +6,9 @@ use anyhow::bail;
 use clap::{Args, FromArgMatches};
 use skep_api::stack::{SERVICE, object_name};
 use skep_client::{Context, Options};
+use skep_deploy::stack::{inventory, status};
 
-use super::{inventory, stack_name, status};
+use super::stack_name;
 use crate::{commands::logs, output::Terminal};
 
 /// The most logs that are followed at once.

@@ -1,15 +1,11 @@
 //! `skep stack`: deploys Compose files. A stack is the objects with its label, in the namespace of its name.
 
 mod deploy;
-mod inventory;
 mod list;
 mod logs;
-mod plan;
 mod project;
 mod registry_auth;
 mod remove;
-mod status;
-mod wait;
 
 use std::{path::PathBuf, process::ExitCode};
 
@@ -17,9 +13,9 @@ use anyhow::bail;
 use clap::{Args, Subcommand};
 use skep_api::{names, stack::object_name};
 
-pub(super) use self::project::ProjectArgs;
 use skep_client::Context;
 
+pub(super) use self::project::ProjectArgs;
 use crate::output;
 
 /// Arguments of `skep stack`.

@@ -12,14 +12,11 @@ use serde_json::Value;
 use skep_api::{Kind, names, yaml};
 use skep_bundle::{Builder, Chart};
 use skep_client::{Context, text::parse_one};
-
-use crate::commands::{
-    bundle::by_release,
-    chart::{
-        helm::{Helm, capture},
-        private_folder, read_values,
-        unpacked::Unpacked,
-    },
+use skep_deploy::chart::{
+    by_release,
+    helm::{Helm, capture},
+    private_folder, read_values,
+    unpacked::Unpacked,
 };
 
 /// The version of Kubernetes that servers report.

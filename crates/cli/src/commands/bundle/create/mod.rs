@@ -14,11 +14,12 @@ use serde_json::Value;
 use skep_api::Time;
 use skep_bundle::{Builder, Bundle, MANIFESTS, Release, Tool, ToolFile, Trust};
 use skep_client::Context;
+use skep_deploy::chart::helm::Helm;
 use skep_registry::Platform;
 
 use self::{charts::ChartsArgs, images::ImagesArgs};
 use super::{inspect, keys};
-use crate::{commands::chart::helm::Helm, manifests::FileArgs, output};
+use crate::{manifests::FileArgs, output};
 
 #[derive(Args, Debug)]
 pub(super) struct CreateArgs {

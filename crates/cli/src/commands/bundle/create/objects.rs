@@ -6,9 +6,9 @@ use skep_api::{
     Kind, Object,
     admit::{self, Validation},
 };
-use skep_client::{Context, documents::explain_foreign};
+use skep_client::{Context, documents::explain_foreign, format::object_name};
 
-use crate::{commands::bundle::inspect::object_name, failures::Failures, manifests::FileArgs};
+use crate::{failures::Failures, manifests::FileArgs};
 
 /// The documents of all files. With `--namespace`, those without a namespace get it.
 pub(super) fn read(files: &FileArgs, ctx: &Context) -> anyhow::Result<Vec<Value>> {

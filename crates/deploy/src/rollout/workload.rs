@@ -2,17 +2,18 @@
 
 use anyhow::bail;
 use serde_json::Value;
-use skep_api::{Kind, LabelSelector, Object, ObjectMeta, PodTemplateSpec, rollout};
+use skep_api::{Kind, LabelSelector, Object, ObjectMeta, PodTemplateSpec};
 use skep_client::{Context, ResourceId, reads};
-
-use crate::args::Selection;
 
 /// A deployment, stateful set or daemon set.
 #[derive(Clone, Debug)]
-pub(super) struct Workload {
-    pub(super) object: Object,
-    pub(super) template: PodTemplateSpec,
-    pub(super) selector: LabelSelector,
+pub struct Workload {
+    /// The whole object.
+    pub object: Object,
+    /// The template of its pods.
+    pub template: PodTemplateSpec,
+    /// The selector of its pods.
+    pub selector: LabelSelector,
     observed_generation: i64,
 }
 
@@ -21,7 +22,7 @@ impl Workload {
     ///
     /// # Errors
     /// If it does not exist, or the server cannot be reached.
-    pub(super) async fn get(ctx: &Context, id: &ResourceId) -> anyhow::Result<Self> {
+    pub async fn get(ctx: &Context, id: &ResourceId) -> anyhow::Result<Self> {
         Self::of(reads::get(ctx, id).await?)
     }
 
@@ -29,7 +30,7 @@ impl Workload {
     ///
     /// # Errors
     /// If the document is something else.
-    pub(super) fn of(document: Value) -> anyhow::Result<Self> {
+    pub fn of(document: Value) -> anyhow::Result<Self> {
         let observed_generation = document["status"]["observedGeneration"].as_i64().unwrap_or(0);
         let object = Object::from_value(document)?;
         let (Some((template, _)), Some(selector)) = (object.pod_template(), object.pod_selector()) else {
@@ -44,33 +45,23 @@ impl Workload {
         })
     }
 
-    pub(super) fn kind(&self) -> Kind {
+    /// The kind of workload.
+    pub fn kind(&self) -> Kind {
         self.object.kind()
     }
 
-    pub(super) fn meta(&self) -> &ObjectMeta {
+    /// Its metadata.
+    pub fn meta(&self) -> &ObjectMeta {
         self.object.meta()
     }
 
     /// True if the status describes the current spec.
-    pub(super) fn is_observed(&self) -> bool {
+    pub fn is_observed(&self) -> bool {
         self.observed_generation >= self.meta().generation
     }
 
     /// True for a deployment whose rollouts are paused.
-    pub(super) fn is_paused(&self) -> bool {
+    pub fn is_paused(&self) -> bool {
         matches!(&self.object, Object::Deployment(deployment) if deployment.spec.paused)
-    }
-}
-
-/// The selected workloads.
-///
-/// # Errors
-/// If an object of another kind is selected, or the server cannot be reached.
-pub(super) async fn workloads(selection: &Selection, ctx: &Context) -> anyhow::Result<Vec<ResourceId>> {
-    let ids = selection.resolve(ctx).await?;
-    match ids.iter().find(|id| !rollout::KINDS.contains(&id.kind)) {
-        Some(id) => bail!("{id} has no rollouts, only deployments, stateful sets and daemon sets have"),
-        None => Ok(ids),
     }
 }

@@ -1,8 +1,9 @@
-//! `--detach=false`: reports the progress of a stack's services until all are up.
+//! Reports the progress of a stack's services until all are up.
 
 use std::{collections::BTreeMap, time::Duration};
 
 use anyhow::{Context as _, bail};
+use skep_api::duration;
 use skep_client::Context;
 use tokio::time::{Instant, sleep};
 
@@ -10,13 +11,12 @@ use super::{
     inventory::{Item, WORKLOADS},
     status::{self, Phase, Service},
 };
-use crate::{duration, output};
 
 /// The interval between two looks grows with the time waited, within these bounds.
 const POLL_MIN: Duration = Duration::from_millis(50);
 const POLL_MAX: Duration = Duration::from_secs(1);
 
-/// Waits for the workloads among `wanted`, and prints a line whenever the state of one changes. A `timeout` of 0 is none.
+/// Waits for the workloads among `wanted`, and reports a line whenever the state of one changes. A `timeout` of 0 is none.
 pub(super) async fn until_up(
     ctx: &Context,
     stack: &str,
@@ -36,14 +36,14 @@ pub(super) async fn until_up(
                 Phase::Failed => bail!("{line}\n  see `skep stack logs {stack} {}`", id.name),
             }
             if !quiet && shown.insert(&id.name, line.clone()).as_ref() != Some(&line) {
-                output::write(&format!("{line}\n"))?;
+                ctx.print(&format!("{line}\n"))?;
             }
         }
         if waiting.is_empty() {
             return if quiet {
                 Ok(())
             } else {
-                output::write(&format!("stack {stack} is up\n"))
+                ctx.print(&format!("stack {stack} is up\n"))
             };
         }
         if !timeout.is_zero() && start.elapsed() >= timeout {

@@ -9,15 +9,15 @@ use std::{
 
 use anyhow::{Context as _, ensure};
 use skep_bundle::{Image, Overlay};
-use skep_client::metered;
+use skep_client::{
+    format::{section, size},
+    metered,
+};
 use skep_proto::NodeImages;
 use skep_registry::{BlobState, Descriptor, Error, Plan, Progress, Reference, Sink};
 
 use super::session::Session;
-use crate::{
-    commands::{bundle::inspect::section, image::running::Running},
-    output::size,
-};
+use crate::running::Running;
 
 const POLL: Duration = Duration::from_millis(100);
 
@@ -124,7 +124,9 @@ impl Images {
         } in prefetch(session, &names, nodes).await?
         {
             if !unavailable.is_empty() {
-                eprintln!("Warning: node {node} will fetch images when its pods need them: {unavailable}");
+                session.ctx.warn(format_args!(
+                    "node {node} will fetch images when its pods need them: {unavailable}"
+                ));
             } else if images.iter().all(|image| image.complete) {
                 session.say(&format!("node {node} has all images"))?;
             }
@@ -190,7 +192,11 @@ async fn prefetch(
             for (name, image) in names.iter().zip(images) {
                 let key = (node.clone(), name);
                 if !image.error.is_empty() && failed.insert(key.clone()) {
-                    eprintln!("Warning: node {node} lacks {}: {}", name.familiar(), image.error);
+                    session.ctx.warn(format_args!(
+                        "node {node} lacks {}: {}",
+                        name.familiar(),
+                        image.error
+                    ));
                 }
                 is_over &= image.complete || failed.contains(&key);
                 done += image.done_bytes;

@@ -3,7 +3,7 @@
 use anyhow::bail;
 use skep_api::{DaemonSet, DaemonSetUpdateStrategyType, StatefulSet, StatefulSetUpdateStrategyType};
 
-use super::status::Stage;
+use super::Stage;
 
 const BY_HAND: &str = "rollout status is only available for RollingUpdate strategy type";
 

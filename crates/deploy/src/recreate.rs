@@ -1,4 +1,4 @@
-//! `skep apply --recreate`: deletes an object whose immutable fields the manifest changes, so that it can be created anew.
+//! Deletes an object whose immutable fields a manifest changes, so that it can be created anew.
 
 use std::time::Duration;
 
@@ -16,7 +16,7 @@ use skep_proto::{CreateRequest, DeleteRequest, Propagation, WriteOptions};
 use tokio::time::Instant;
 
 /// The kinds that a manifest describes completely. Others hold data, other objects or a machine's identity.
-pub(super) const KINDS: [Kind; 12] = [
+pub const KINDS: [Kind; 12] = [
     Kind::ConfigMap,
     Kind::DaemonSet,
     Kind::Deployment,
@@ -35,7 +35,7 @@ pub(super) const KINDS: [Kind; 12] = [
 const DELETION_TIMEOUT: Duration = Duration::from_secs(600);
 
 /// True if the server has refused a document for changes of immutable fields, and for nothing else.
-pub(crate) fn is_needed(error: &anyhow::Error) -> bool {
+pub fn is_needed(error: &anyhow::Error) -> bool {
     let detail = error
         .downcast_ref::<InFile>()
         .and_then(|error| skep_grpc::status::detail(&error.status));
@@ -47,11 +47,7 @@ pub(crate) fn is_needed(error: &anyhow::Error) -> bool {
 }
 
 /// Deletes the live object with its dependents, once the server has admitted the new one in a dry run.
-pub(crate) async fn make_way(
-    ctx: &Context,
-    document: &Document,
-    options: WriteOptions,
-) -> anyhow::Result<()> {
+pub async fn make_way(ctx: &Context, document: &Document, options: WriteOptions) -> anyhow::Result<()> {
     let (id, dry_run) = (&document.id, options.dry_run);
     if !KINDS.contains(&id.kind) {
         bail!(
@@ -78,7 +74,9 @@ pub(crate) async fn make_way(
         ..DeleteRequest::default()
     };
     ctx.client().await?.delete(request).await?;
-    eprintln!("Waiting for {id} to be deleted; if this is interrupted, apply again to create it");
+    ctx.note(format_args!(
+        "Waiting for {id} to be deleted; if this is interrupted, apply again to create it"
+    ));
     old.wait(ctx, Instant::now() + DELETION_TIMEOUT).await
 }
 

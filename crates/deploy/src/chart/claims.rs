@@ -8,7 +8,7 @@ use skep_client::{Context, ResourceId, reads};
 use super::helm::{Helm, capture};
 
 /// The objects of a release whose deletion erases the data of volumes.
-pub(crate) struct DataHolders {
+pub struct DataHolders {
     release: String,
     namespace: String,
     objects: Vec<ResourceId>,
@@ -16,12 +16,7 @@ pub(crate) struct DataHolders {
 
 impl DataHolders {
     /// Those of the revision that Helm upgrades from: the last deployed one, else the last one.
-    pub(crate) async fn of(
-        ctx: &Context,
-        helm: &Helm,
-        namespace: &str,
-        release: &str,
-    ) -> anyhow::Result<Self> {
+    pub async fn of(ctx: &Context, helm: &Helm, namespace: &str, release: &str) -> anyhow::Result<Self> {
         let mut holders = Self {
             release: release.to_owned(),
             namespace: namespace.to_owned(),
@@ -53,7 +48,8 @@ impl DataHolders {
         Ok(holders)
     }
 
-    pub(crate) fn is_empty(&self) -> bool {
+    /// True if the release has no such object.
+    pub fn is_empty(&self) -> bool {
         self.objects.is_empty()
     }
 
@@ -61,7 +57,7 @@ impl DataHolders {
     ///
     /// # Errors
     /// If they lack one that holds data.
-    pub(crate) fn check(&self, next: &[Value]) -> anyhow::Result<()> {
+    pub fn check(&self, next: &[Value]) -> anyhow::Result<()> {
         let kept: Vec<ResourceId> = next.iter().filter_map(|document| self.id(document)).collect();
         let dropped = self.objects.iter().filter(|id| !kept.contains(id));
         let dropped: Vec<String> = dropped.map(ToString::to_string).collect();

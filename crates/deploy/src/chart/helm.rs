@@ -18,7 +18,7 @@ const KEPT: &str = "bundled-helm";
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// The path of a Helm program, version 3.13 or later.
-pub(crate) struct Helm(pub(crate) PathBuf);
+pub struct Helm(pub PathBuf);
 
 /// The standard error of a Helm that has failed.
 #[derive(Debug, thiserror::Error)]
@@ -27,7 +27,7 @@ pub(crate) struct HelmError(String);
 
 impl Helm {
     /// The bundle's Helm, else that on `PATH`, else that of an earlier bundle.
-    pub(crate) fn find(ctx: &Context, bundle: Option<&Bundle>) -> anyhow::Result<Self> {
+    pub fn find(ctx: &Context, bundle: Option<&Bundle>) -> anyhow::Result<Self> {
         let kept = std::path::absolute(ctx.config_path().with_file_name(KEPT))?;
         if bundle.is_some_and(|bundle| bundle.is_unpacked(Tool::Helm, &kept)) {
             return Ok(Self(kept));
@@ -49,7 +49,7 @@ impl Helm {
     }
 
     /// A command without the variables that would lead Helm to another cluster or another store of releases.
-    pub(crate) fn command(&self) -> Command {
+    pub fn command(&self) -> Command {
         let mut command = Command::new(&self.0);
         for (name, _) in env::vars_os().filter(|(name, _)| name.as_encoded_bytes().starts_with(b"HELM_KUBE"))
         {
@@ -60,7 +60,7 @@ impl Helm {
     }
 
     /// A command with the context's cluster and user.
-    pub(crate) async fn connected(&self, ctx: &Context, namespace: &str) -> anyhow::Result<Command> {
+    pub async fn connected(&self, ctx: &Context, namespace: &str) -> anyhow::Result<Command> {
         let (config, options) = (ctx.config(), ctx.options());
         let name = options.context.as_ref().unwrap_or(&config.current_context);
         let cluster = config
@@ -119,7 +119,7 @@ impl HelmError {
 }
 
 /// Runs Helm to its end; returns its standard output.
-pub(crate) async fn capture(command: &mut Command) -> anyhow::Result<String> {
+pub async fn capture(command: &mut Command) -> anyhow::Result<String> {
     let output = command
         .stdin(Stdio::null())
         .output()

@@ -8,16 +8,16 @@ use skep_registry::{Digest, Hasher, digest_of};
 use tempfile::TempDir;
 
 /// Dropping it removes the files.
-pub(crate) struct Unpacked {
+pub struct Unpacked {
     /// For `helm install`, `upgrade` and `template`: the release, the chart and the values.
-    pub(crate) args: Vec<OsString>,
+    pub args: Vec<OsString>,
     hasher: Hasher,
     folder: TempDir,
 }
 
 impl Unpacked {
     /// `read` returns a file by its name in the bundle.
-    pub(crate) fn new(chart: &Chart, read: impl Fn(&str) -> anyhow::Result<Vec<u8>>) -> anyhow::Result<Self> {
+    pub fn new(chart: &Chart, read: impl Fn(&str) -> anyhow::Result<Vec<u8>>) -> anyhow::Result<Self> {
         super::check_release(&chart.release)?;
         let mut unpacked = Self {
             args: vec![chart.release.clone().into()],
@@ -35,18 +35,19 @@ impl Unpacked {
         Ok(unpacked)
     }
 
-    pub(crate) fn from_bundle(bundle: &Bundle, chart: &Chart) -> anyhow::Result<Self> {
+    /// A chart of a bundle, with its values there.
+    pub fn from_bundle(bundle: &Bundle, chart: &Chart) -> anyhow::Result<Self> {
         Self::new(chart, |name| Ok(bundle.file(name)?))
     }
 
     /// Adds a values file that overrides the earlier ones.
-    pub(crate) fn add_values(&mut self, content: &[u8]) -> anyhow::Result<()> {
+    pub fn add_values(&mut self, content: &[u8]) -> anyhow::Result<()> {
         self.args.push("--values".into());
         self.add_file("yaml", content)
     }
 
     /// Covers the chart and all values.
-    pub(crate) fn fingerprint(&self) -> Digest {
+    pub fn fingerprint(&self) -> Digest {
         self.hasher.finish()
     }
 

@@ -4,7 +4,8 @@ use std::str::FromStr;
 
 /// The size of one wave.
 #[derive(Clone, Copy, Debug)]
-pub(super) enum WaveSize {
+pub enum WaveSize {
+    /// A number of clusters.
     Clusters(usize),
     /// Of all clusters, rounded up.
     Percent(usize),

@@ -13,11 +13,11 @@ const NAMED_MAX: usize = 5;
 
 /// For each tag, the running containers that name it: the engine's id of their image, and their pod.
 #[derive(Default)]
-pub(crate) struct Running(BTreeMap<Reference, Vec<(String, String)>>);
+pub struct Running(BTreeMap<Reference, Vec<(String, String)>>);
 
 impl Running {
     /// Empty for a user who may not list the pods of all namespaces.
-    pub(crate) async fn read(ctx: &Context) -> anyhow::Result<Self> {
+    pub async fn read(ctx: &Context) -> anyhow::Result<Self> {
         let pods = errors::if_permitted(reads::list::<Pod>(ctx).await)?.unwrap_or_default();
         let mut running = Self::default();
         for pod in pods.iter().filter(|pod| !pod.metadata.is_deleting()) {
@@ -41,11 +41,7 @@ impl Running {
     }
 
     /// A line for each of these tags under which pods run another image than the cluster's.
-    pub(crate) async fn outdated(
-        &self,
-        cluster: &Cluster,
-        tags: &[Reference],
-    ) -> anyhow::Result<Vec<String>> {
+    pub async fn outdated(&self, cluster: &Cluster, tags: &[Reference]) -> anyhow::Result<Vec<String>> {
         let mut lines = Vec::new();
         for (tag, containers) in self.0.iter().filter(|(tag, _)| tags.contains(tag)) {
             let Some(entry) = cluster.resolve(tag).await?.entry else {
@@ -69,7 +65,7 @@ impl Running {
     }
 
     /// True if a container runs this image under a tag that has moved since.
-    pub(super) async fn has_former(&self, cluster: &Cluster, entry: &ImageEntry) -> anyhow::Result<bool> {
+    pub async fn has_former(&self, cluster: &Cluster, entry: &ImageEntry) -> anyhow::Result<bool> {
         let image: Reference = entry.reference.parse()?;
         let of_repository = |(tag, _): &(&Reference, _)| tag.repository() == image.repository();
         let containers: Vec<_> = self
@@ -87,16 +83,16 @@ impl Running {
 }
 
 /// Warns of pods that run an old image under one of these tags. A failure of the check is a warning too: the images are stored.
-pub(crate) async fn warn_of_outdated(ctx: &Context, cluster: &Cluster, tags: &[Reference]) {
+pub async fn warn_of_outdated(ctx: &Context, cluster: &Cluster, tags: &[Reference]) {
     if tags.is_empty() {
         return;
     }
     match async { Running::read(ctx).await?.outdated(cluster, tags).await }.await {
-        Ok(lines) => lines.iter().for_each(|line| eprintln!("Warning: {line}")),
-        Err(error) => eprintln!(
-            "Warning: cannot tell whether pods run old images: {}",
+        Ok(lines) => lines.iter().for_each(|line| ctx.warn(line)),
+        Err(error) => ctx.warn(format_args!(
+            "cannot tell whether pods run old images: {}",
             errors::describe(&error)
-        ),
+        )),
     }
 }
 

@@ -2,7 +2,7 @@
 
 use skep_api::Pod;
 
-use super::DrainArgs;
+use super::Options;
 
 /// The decision about a node's pods.
 #[derive(Debug, Default)]
@@ -16,7 +16,7 @@ pub(super) struct Choice {
 }
 
 /// Classifies the pods of a node as kubectl does.
-pub(super) fn choose(pods: Vec<Pod>, args: &DrainArgs) -> Choice {
+pub(super) fn choose(pods: Vec<Pod>, options: &Options) -> Choice {
     let mut choice = Choice::default();
     let (mut daemons, mut alone, mut data) = (Vec::new(), Vec::new(), Vec::new());
     for pod in pods {
@@ -43,14 +43,14 @@ pub(super) fn choose(pods: Vec<Pod>, args: &DrainArgs) -> Choice {
             daemons,
             "pods of daemon sets, which would come back",
             "--ignore-daemonsets",
-            args.ignore_daemonsets,
+            options.ignore_daemonsets,
         ),
-        (alone, "pods that nobody makes again", "--force", args.force),
+        (alone, "pods that nobody makes again", "--force", options.force),
         (
             data,
             "pods whose emptyDir data would be lost",
             "--delete-emptydir-data",
-            args.delete_emptydir_data,
+            options.delete_emptydir_data,
         ),
     ] {
         if names.is_empty() {
@@ -75,17 +75,10 @@ pub(super) fn choose(pods: Vec<Pod>, args: &DrainArgs) -> Choice {
 
 #[cfg(test)]
 mod tests {
-    use clap::Parser;
     use expect_test::expect;
     use skep_api::OwnerReference;
 
     use super::*;
-
-    #[derive(Parser)]
-    struct Line {
-        #[command(flatten)]
-        args: DrainArgs,
-    }
 
     fn pod(name: &str, owner: Option<&str>, empty_dir: bool) -> Pod {
         let mut pod = Pod::default();
@@ -105,16 +98,14 @@ mod tests {
         pod
     }
 
-    fn told(flags: &[&str]) -> String {
-        let line = ["drain", "n1"].iter().chain(flags);
-        let args = Line::parse_from(line).args;
+    fn told(options: &Options) -> String {
         let pods = vec![
             pod("web", Some("ReplicaSet"), false),
             pod("cache", Some("ReplicaSet"), true),
             pod("log", Some("DaemonSet"), false),
             pod("own", None, false),
         ];
-        let choice = choose(pods, &args);
+        let choice = choose(pods, options);
         let names: Vec<_> = choice.pods.iter().map(|pod| pod.metadata.name.as_str()).collect();
         format!(
             "{}\n{}\n{}",
@@ -132,17 +123,18 @@ mod tests {
             there are pods that nobody makes again (use --force to go on): default/own
             there are pods whose emptyDir data would be lost (use --delete-emptydir-data to go on): default/cache
         "#]]
-        .assert_eq(&told(&[]));
+        .assert_eq(&told(&Options::default()));
         expect![[r#"
             web cache own
 
             ignoring pods of daemon sets, which would come back: default/log
             evicting pods that nobody makes again: default/own
             evicting pods whose emptyDir data would be lost: default/cache"#]]
-        .assert_eq(&told(&[
-            "--force",
-            "--ignore-daemonsets",
-            "--delete-emptydir-data",
-        ]));
+        .assert_eq(&told(&Options {
+            force: true,
+            ignore_daemonsets: true,
+            delete_emptydir_data: true,
+            ..Options::default()
+        }));
     }
 }

@@ -17,7 +17,7 @@ use skep_registry::Error;
 use tonic::Code;
 
 use super::InstallOptions;
-use crate::{commands::chart::helm::HelmError, output};
+use crate::chart::helm::HelmError;
 
 const RETRY_DELAY: Duration = Duration::from_secs(2);
 
@@ -49,7 +49,7 @@ impl<'a> Session<'a> {
         if self.options.quiet {
             return Ok(());
         }
-        output::write(&format!("{}\n", text.trim_start()))
+        self.ctx.print(&format!("{}\n", text.trim_start()))
     }
 
     /// Repeats an idempotent step while the cluster is unavailable, up to the timeout.
@@ -71,13 +71,14 @@ impl<'a> Session<'a> {
             };
             if Some(position()) > furthest {
                 (furthest, stalled_since) = (Some(position()), Instant::now());
-                eprintln!(
-                    "Warning: trying again after: {}",
+                self.ctx.warn(format_args!(
+                    "trying again after: {}",
                     errors::describe(&error).trim_start_matches("error: ")
-                );
+                ));
             }
             if !self.options.timeout.is_zero() && stalled_since.elapsed() >= self.options.timeout {
-                eprintln!("The installation is incomplete; the same command resumes it.");
+                self.ctx
+                    .note("The installation is incomplete; the same command resumes it.");
                 return Err(error);
             }
             tokio::time::sleep(RETRY_DELAY).await;

@@ -8,6 +8,7 @@ use skep_api::yaml;
 use skep_bundle::{Bundle, Chart};
 use skep_client::{
     ResourceId,
+    format::object_name,
     writes::{delete_if_present, request_id},
 };
 use skep_proto::DeleteRequest;
@@ -17,14 +18,12 @@ use super::{
     delays,
     session::{Session, is_transient, lacks_namespace},
 };
-use crate::commands::{
-    bundle::{by_release, inspect::object_name},
-    chart::{
-        claims::DataHolders,
-        helm::{Helm, capture},
-        read_values, records,
-        unpacked::Unpacked,
-    },
+use crate::chart::{
+    by_release,
+    claims::DataHolders,
+    helm::{Helm, capture},
+    read_values, records,
+    unpacked::Unpacked,
 };
 
 /// On Helm's record of a revision: `FINGERPRINT-REVISION`. Helm copies labels to later revisions, which the number tells apart.

@@ -1,11 +1,11 @@
 //! Estimates whether the nodes' disks have room for a bundle's images.
 
 use anyhow::ensure;
+use skep_client::format::{section, size};
 use skep_proto::{ImageProgress, NodeImages};
 use skep_registry::Plan;
 
 use super::{images::Images, session::Session};
-use crate::{commands::bundle::inspect::section, output::size};
 
 /// A node keeps the compressed layers, and its engine unpacks them to about three times their size.
 const UNPACKED_FACTOR: u64 = 4;

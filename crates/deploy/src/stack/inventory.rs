@@ -13,7 +13,8 @@ use skep_client::{
 };
 use skep_proto::{DeleteRequest, Propagation};
 
-pub(super) const WORKLOADS: [Kind; 4] = [Kind::Deployment, Kind::StatefulSet, Kind::DaemonSet, Kind::Job];
+/// The kinds that run the services of a stack.
+pub const WORKLOADS: [Kind; 4] = [Kind::Deployment, Kind::StatefulSet, Kind::DaemonSet, Kind::Job];
 pub(super) const NETWORK: [Kind; 2] = [Kind::Service, Kind::NetworkPolicy];
 pub(super) const CONTENT: [Kind; 2] = [Kind::Secret, Kind::ConfigMap];
 /// In their order of deletion.
@@ -30,9 +31,11 @@ const NOTICE_DELAY: Duration = Duration::from_secs(3);
 
 /// An object with its id.
 #[derive(Clone, Debug)]
-pub(super) struct Item {
-    pub(super) id: ResourceId,
-    pub(super) object: Value,
+pub struct Item {
+    /// Its kind, namespace and name.
+    pub id: ResourceId,
+    /// The whole document.
+    pub object: Value,
 }
 
 impl Item {
@@ -41,16 +44,18 @@ impl Item {
         Ok(Self { id, object })
     }
 
-    pub(super) fn label(&self, key: &str) -> Option<&str> {
+    /// The value of a label.
+    pub fn label(&self, key: &str) -> Option<&str> {
         self.object["metadata"]["labels"][key].as_str()
     }
 
-    pub(super) fn annotation(&self, key: &str) -> Option<&str> {
+    /// The value of an annotation.
+    pub fn annotation(&self, key: &str) -> Option<&str> {
         self.object["metadata"]["annotations"][key].as_str()
     }
 
     /// The condition of this type, if it has this status.
-    pub(super) fn condition(&self, name: &str, status: &str) -> Option<&Value> {
+    pub fn condition(&self, name: &str, status: &str) -> Option<&Value> {
         items(&self.object["status"]["conditions"])
             .find(|condition| condition["type"] == name && condition["status"] == status)
     }
@@ -59,11 +64,13 @@ impl Item {
         self.label(STACK) == Some(stack)
     }
 
-    pub(super) fn is_any(&self, kinds: &[Kind]) -> bool {
+    /// True if it is of one of these kinds.
+    pub fn is_any(&self, kinds: &[Kind]) -> bool {
         kinds.contains(&self.id.kind)
     }
 
-    pub(super) fn is_deleting(&self) -> bool {
+    /// True once its deletion has begun.
+    pub fn is_deleting(&self) -> bool {
         self.object["metadata"]["deletionTimestamp"].is_string()
     }
 
@@ -90,7 +97,7 @@ impl Item {
         let mut waited = Duration::ZERO;
         while reads::find(ctx, &self.id).await?.is_some_and(is_same) {
             if waited == NOTICE_DELAY {
-                eprintln!("waiting for {} to end", self.id);
+                ctx.note(format_args!("waiting for {} to end", self.id));
             }
             tokio::time::sleep(POLL).await;
             waited += POLL;
@@ -100,7 +107,7 @@ impl Item {
 }
 
 /// The objects of these kinds in a namespace (empty: all) that match a label selector, in the order of the kinds.
-pub(super) async fn list(
+pub async fn list(
     ctx: &Context,
     kinds: &[Kind],
     namespace: &str,
@@ -122,7 +129,8 @@ pub(super) async fn of_stack(ctx: &Context, kinds: &[Kind], stack: &str) -> anyh
     list(ctx, kinds, stack, &selector(stack)).await
 }
 
-pub(super) fn selector(stack: &str) -> String {
+/// The label selector of a stack's objects.
+pub fn selector(stack: &str) -> String {
     format!("{STACK}={stack}")
 }
 
@@ -131,11 +139,11 @@ pub(super) fn no_such_stack(stack: &str) -> anyhow::Error {
 }
 
 /// The items of a list; none for other values.
-pub(super) fn items(value: &Value) -> impl Iterator<Item = &Value> {
+pub fn items(value: &Value) -> impl Iterator<Item = &Value> {
     value.as_array().into_iter().flatten()
 }
 
 /// A text; empty for other values.
-pub(super) fn text(value: &Value) -> &str {
+pub fn text(value: &Value) -> &str {
     value.as_str().unwrap_or_default()
 }

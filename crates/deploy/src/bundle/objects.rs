@@ -9,7 +9,9 @@ use skep_bundle::{Bundle, MANIFESTS};
 use skep_client::{
     Context, ResourceId,
     documents::{self, Document},
-    errors, live,
+    errors,
+    format::object_name,
+    live,
     writes::write_options,
 };
 use skep_proto::{PlanRequest, PlanResponse, Validation};
@@ -20,12 +22,8 @@ use super::{
     session::{Session, is_transient, lacks_namespace},
 };
 use crate::{
-    commands::{
-        apply::{apply_strictly, recreate, with_word},
-        bundle::inspect::object_name,
-        plan, rollout,
-    },
-    write_args::{DryRun, Validate},
+    apply::{apply_strictly, with_word},
+    plan, recreate, rollout,
 };
 
 pub(super) struct Objects {
@@ -41,7 +39,7 @@ pub(super) struct Objects {
 ///
 /// # Errors
 /// If the cluster lacks a kind, or a namespace contradicts `--namespace`.
-pub(crate) async fn documents(ctx: &Context, bundle: &Bundle) -> anyhow::Result<Vec<Document>> {
+pub async fn documents(ctx: &Context, bundle: &Bundle) -> anyhow::Result<Vec<Document>> {
     typed(ctx, partition(bundle)?.0).await
 }
 
@@ -49,7 +47,7 @@ pub(crate) async fn documents(ctx: &Context, bundle: &Bundle) -> anyhow::Result<
 ///
 /// # Errors
 /// If the charts are not installed.
-pub(crate) async fn deferred_documents(ctx: &Context, bundle: &Bundle) -> anyhow::Result<Vec<Document>> {
+pub async fn deferred_documents(ctx: &Context, bundle: &Bundle) -> anyhow::Result<Vec<Document>> {
     typed(ctx, partition(bundle)?.1).await
 }
 
@@ -204,14 +202,9 @@ async fn apply_all(session: &Session<'_>, documents: &[Document]) -> anyhow::Res
     for document in documents {
         let attempt = async || {
             if needs_replacement(session.ctx, document).await? {
-                recreate::make_way(
-                    session.ctx,
-                    document,
-                    write_options(Validate::Strict, DryRun::None),
-                )
-                .await?;
+                recreate::make_way(session.ctx, document, write_options(Validation::Strict, false)).await?;
             }
-            apply_strictly(session.ctx, document, DryRun::None).await
+            apply_strictly(session.ctx, document, false).await
         };
         let (_, word) = with_word(session.retry(attempt).await?);
         session.say(&format!("{} {word}", document.id))?;
@@ -223,7 +216,7 @@ async fn needs_replacement(ctx: &Context, document: &Document) -> anyhow::Result
     if document.id.kind != Kind::Job {
         return Ok(false);
     }
-    match apply_strictly(ctx, document, DryRun::Server).await {
+    match apply_strictly(ctx, document, true).await {
         Err(error) if is_transient(&error) => Err(error),
         tried => Ok(tried.is_err_and(|error| recreate::is_needed(&error))),
     }

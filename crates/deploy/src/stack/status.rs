@@ -12,7 +12,7 @@ use skep_compose::RUNS_ONCE;
 use super::inventory::{self, Item, WORKLOADS, items, text};
 
 /// The services of a stack, by name.
-pub(super) async fn read(ctx: &Context, stack: &str) -> anyhow::Result<Vec<Service>> {
+pub async fn read(ctx: &Context, stack: &str) -> anyhow::Result<Vec<Service>> {
     let kinds = [&WORKLOADS[..], &[Kind::Pod, Kind::Service]].concat();
     let all = inventory::of_stack(ctx, &kinds, stack).await?;
     let service = |workload: &Item| {
@@ -41,28 +41,34 @@ pub(super) async fn read(ctx: &Context, stack: &str) -> anyhow::Result<Vec<Servi
 }
 
 /// A service of a stack.
-pub(super) struct Service {
-    pub(super) workload: Item,
-    pub(super) pods: Vec<Item>,
+pub struct Service {
+    /// The workload that runs it.
+    pub workload: Item,
+    /// The pods of the workload.
+    pub pods: Vec<Item>,
     /// The Services of its published ports.
     published: Vec<Item>,
 }
 
 /// Whether a service has converged.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Phase {
+pub enum Phase {
+    /// It runs or has completed.
     Up,
+    /// It may still come up.
     Waiting,
     /// It will not come up by itself.
     Failed,
 }
 
 impl Service {
-    pub(super) fn name(&self) -> &str {
+    /// The name in the Compose file.
+    pub fn name(&self) -> &str {
         &self.workload.id.name
     }
 
-    pub(super) fn container(&self) -> &Value {
+    /// The container in the template of its pods.
+    pub fn container(&self) -> &Value {
         &self.workload.object["spec"]["template"]["spec"]["containers"][0]
     }
 
@@ -71,7 +77,7 @@ impl Service {
     }
 
     /// The replicas that are available or have completed, and the wanted ones.
-    pub(super) fn replicas(&self) -> (u64, u64) {
+    pub fn replicas(&self) -> (u64, u64) {
         let status = |field| self.count("status", field);
         match self.workload.id.kind {
             Kind::DaemonSet => (status("numberAvailable"), status("desiredNumberScheduled")),
@@ -84,7 +90,7 @@ impl Service {
     }
 
     /// The phase, and a description of it.
-    pub(super) fn state(&self) -> (Phase, String) {
+    pub fn state(&self) -> (Phase, String) {
         if let Some(failure) = self.failure() {
             return (Phase::Failed, failure);
         }
@@ -159,7 +165,7 @@ impl Service {
     }
 
     /// The published ports, such as `192.168.1.5:8080->80/tcp`; `*` stands for the nodes' addresses.
-    pub(super) fn ports(&self) -> String {
+    pub fn ports(&self) -> String {
         let show = |host: Option<&str>, from: &Value, to: &Value, port: &Value| {
             let protocol = port["protocol"].as_str().unwrap_or("tcp").to_ascii_lowercase();
             format!("{}:{from}->{to}/{protocol}", host.unwrap_or("*"))
@@ -195,7 +201,7 @@ fn message(condition: &Value) -> String {
 }
 
 /// Why a pod is not ready, if there is more to say than that it is starting.
-pub(super) fn obstacle(pod: &Item) -> Option<String> {
+pub fn obstacle(pod: &Item) -> Option<String> {
     let gates = items(&pod.object["spec"]["schedulingGates"])
         .filter_map(|gate| StartCondition::of_gate(text(&gate["name"])));
     let awaited: Vec<String> = gates

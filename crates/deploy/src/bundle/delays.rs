@@ -9,7 +9,7 @@ use skep_client::{Context, reads::Listing};
 const INTERVAL: Duration = Duration::from_secs(15);
 const PODS_MAX: usize = 10;
 
-/// Prints a line whenever a pod of the namespace has a new reason not to be ready.
+/// Reports a line whenever a pod of the namespace has a new reason not to be ready.
 pub(super) async fn report(ctx: &Context, namespace: &str) -> Infallible {
     let mut shown = BTreeSet::new();
     loop {
@@ -19,7 +19,9 @@ pub(super) async fn report(ctx: &Context, namespace: &str) -> Infallible {
             .await
             .unwrap_or_default();
         let lines: BTreeSet<String> = pods.iter().filter_map(delay).take(PODS_MAX).collect();
-        lines.difference(&shown).for_each(|line| eprintln!("  {line}"));
+        lines
+            .difference(&shown)
+            .for_each(|line| ctx.note(format_args!("  {line}")));
         shown = lines;
     }
 }

@@ -1,28 +1,23 @@
 //! `skep chart`: Helm with skep's context, on charts from files and bundles.
 
-pub(super) mod claims;
-pub(super) mod helm;
-pub(super) mod unpacked;
+use std::{ffi::OsString, path::PathBuf, process::ExitCode};
 
-use std::{ffi::OsString, fs::Permissions, os::unix::fs::PermissionsExt, path::PathBuf, process::ExitCode};
-
-use anyhow::{Context as _, bail, ensure};
+use anyhow::{Context as _, ensure};
 use clap::{Args, Subcommand};
 use serde_json::Value;
-use skep_api::{Kind, names, yaml};
-use skep_client::{Context, reads::Listing, text::read_text};
-use tempfile::TempDir;
+use skep_api::yaml;
+use skep_client::Context;
+use skep_deploy::{
+    bundle::upload_images,
+    chart::{
+        claims::DataHolders,
+        helm::{Helm, capture},
+        unpacked::Unpacked,
+    },
+};
 use tokio::process::Command;
 
-use self::{
-    claims::DataHolders,
-    helm::{Helm, capture},
-    unpacked::Unpacked,
-};
-use super::bundle::{TrustArgs, upload_images};
-
-/// Helm's limit.
-const RELEASE_CHARS_MAX: usize = 53;
+use super::bundle::TrustArgs;
 
 /// Arguments of `skep chart`.
 #[derive(Args, Debug)]
@@ -221,15 +216,6 @@ impl HelmArgs {
     }
 }
 
-/// The Secrets in which Helm records the revisions of a release.
-pub(super) async fn records(ctx: &Context, namespace: &str, release: &str) -> anyhow::Result<Vec<Value>> {
-    let listing = Listing {
-        label_selector: format!("owner=helm,name={release}"),
-        ..Listing::new(Kind::Secret, namespace)
-    };
-    listing.objects(ctx).await
-}
-
 async fn exit_code(command: &mut Command) -> anyhow::Result<ExitCode> {
     let status = command.status().await.context("cannot run Helm")?;
     Ok(if status.success() {
@@ -237,31 +223,4 @@ async fn exit_code(command: &mut Command) -> anyhow::Result<ExitCode> {
     } else {
         ExitCode::FAILURE
     })
-}
-
-/// The name goes into file names, selectors and Helm's arguments.
-pub(super) fn check_release(name: &str) -> anyhow::Result<()> {
-    if let Some(problem) = names::dns_subdomain(name) {
-        bail!("the release name {name:?}: {problem}");
-    }
-    ensure!(
-        name.len() <= RELEASE_CHARS_MAX,
-        "the release name {name:?} has more than {RELEASE_CHARS_MAX} characters"
-    );
-    Ok(())
-}
-
-/// Values often hold passwords.
-pub(super) fn private_folder() -> anyhow::Result<TempDir> {
-    let folder = tempfile::Builder::new()
-        .permissions(Permissions::from_mode(0o700))
-        .tempdir();
-    folder.context("cannot create a temporary folder")
-}
-
-/// A values file in UTF-8. Its syntax is checked here, because Helm's error would name a temporary copy.
-pub(super) fn read_values(file: &str) -> anyhow::Result<Vec<u8>> {
-    let text = read_text(file.as_ref())?;
-    yaml::documents(&text).with_context(|| file.to_owned())?;
-    Ok(text.into())
 }

@@ -1,0 +1,14 @@
+//! Brings applications to a cluster and pods off its nodes, as a client: bundles, charts, stacks, waves over a fleet, drain.
+//!
+//! Nothing here parses arguments or prints: progress and warnings go to the [`skep_client::Reporter`] of the context.
+
+pub mod apply;
+pub mod bundle;
+pub mod chart;
+pub mod drain;
+pub mod fleet;
+pub mod plan;
+pub mod recreate;
+pub mod rollout;
+pub mod running;
+pub mod stack;

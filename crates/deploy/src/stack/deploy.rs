@@ -1,0 +1,258 @@
+//! Applies a stack's objects, and prunes those that it no longer has.
+
+use std::time::Duration;
+
+use anyhow::bail;
+use futures::{StreamExt, TryStreamExt, stream};
+use serde_json::Value;
+use skep_api::{Kind, convert::struct_from_value};
+use skep_client::{
+    Context,
+    errors::about,
+    writes::{Written, write_options},
+};
+use skep_compose::{Report, Requirement, Stack};
+use skep_proto::{ApplyRequest, Validation, WriteResponse, WriteResult};
+
+use super::{
+    inventory::{self, CONTENT, Item, NETWORK, STORAGE, WORKLOADS},
+    plan::{self, Step},
+    wait,
+};
+
+/// The most requests in flight.
+const CONCURRENCY: usize = 16;
+
+/// How [`deploy`] works.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct DeployOptions {
+    /// Removes the services that the stack no longer has.
+    pub prune: bool,
+    /// Reports only warnings.
+    pub quiet: bool,
+    /// How long to wait until all services are healthy; zero for no limit, `None` for not at all.
+    pub wait: Option<Duration>,
+}
+
+/// Creates or updates a stack.
+///
+/// # Errors
+/// If the server refuses an object, foreign objects are in the way, or the services do not come up.
+pub async fn deploy(
+    ctx: &Context,
+    stack: &str,
+    converted: Stack,
+    options: DeployOptions,
+) -> anyhow::Result<()> {
+    let wanted: Vec<Item> = converted
+        .objects
+        .into_iter()
+        .map(Item::new)
+        .collect::<Result<_, _>>()?;
+    let deploy = Deploy { options, ctx, stack };
+    let live = deploy.live().await?;
+    check_requirements(ctx, stack, &converted.requirements, &live)?;
+    deploy.apply_all(&wanted, &live).await?;
+    deploy.prune(&wanted, &live).await?;
+    deploy.collect_content(&wanted, &live).await?;
+    if let Some(timeout) = options.wait {
+        wait::until_up(ctx, stack, &wanted, timeout, options.quiet).await?;
+    }
+    Ok(())
+}
+
+struct Deploy<'a> {
+    options: DeployOptions,
+    ctx: &'a Context,
+    stack: &'a str,
+}
+
+impl Deploy<'_> {
+    /// All objects that the stack may meet, once an earlier removal of it is complete.
+    async fn live(&self) -> anyhow::Result<Vec<Item>> {
+        let kinds = [&[Kind::Namespace][..], &WORKLOADS, &NETWORK, &CONTENT, &STORAGE].concat();
+        loop {
+            let live = inventory::list(self.ctx, &kinds, self.stack, "").await?;
+            let namespace = live
+                .iter()
+                .find(|item| item.id.kind == Kind::Namespace && item.id.name == self.stack);
+            match namespace.filter(|namespace| namespace.is_deleting()) {
+                Some(namespace) => namespace.gone(self.ctx).await?,
+                None => return Ok(live),
+            }
+        }
+    }
+
+    /// Apart from the namespace, nothing is written until the server has accepted a dry run. Replacements cannot be tried
+    /// while the old objects exist.
+    async fn apply_all(&self, wanted: &[Item], live: &[Item]) -> anyhow::Result<()> {
+        let steps = wanted
+            .iter()
+            .map(|item| Ok((item, plan::step(self.stack, item, live)?)));
+        let steps: Vec<_> = steps.collect::<anyhow::Result<_>>()?;
+        let (namespace, steps) = steps.split_at(1);
+        self.execute_all(namespace, 1).await?;
+        let applied = steps.iter().filter(|(_, step)| matches!(step, Step::Apply));
+        let trials = stream::iter(applied).map(|(item, _)| self.apply(item, true));
+        trials
+            .buffered(CONCURRENCY)
+            .map_ok(drop)
+            .try_collect::<()>()
+            .await?;
+        // Policies are in place before pods exist, and a Job is replaced before its dependents look at it.
+        let (others, workloads) = steps.split_at(steps.partition_point(|(item, _)| !item.is_any(&WORKLOADS)));
+        let (cluster_wide, others) =
+            others.split_at(others.partition_point(|(item, _)| !item.id.kind.namespaced()));
+        self.execute_all(cluster_wide, CONCURRENCY).await?;
+        self.execute_all(others, CONCURRENCY).await?;
+        self.execute_all(workloads, 1).await
+    }
+
+    async fn execute_all(&self, steps: &[(&Item, Step<'_>)], concurrency: usize) -> anyhow::Result<()> {
+        let mut results = stream::iter(steps)
+            .map(|(item, step)| async move { (item, self.execute(item, step).await) })
+            .buffered(concurrency);
+        while let Some((item, result)) = results.next().await {
+            self.report(item, result?)?;
+        }
+        Ok(())
+    }
+
+    async fn execute(&self, item: &Item, step: &Step<'_>) -> anyhow::Result<&'static str> {
+        match step {
+            Step::Apply => {}
+            Step::Keep => return Ok("unchanged"),
+            Step::Replace(old) => {
+                old.delete(self.ctx).await?;
+                old.gone(self.ctx).await?;
+            }
+        }
+        Ok(
+            match Written::from_response(self.ctx, self.apply(item, false).await?).result {
+                _ if matches!(step, Step::Replace(_)) => "replaced",
+                WriteResult::Created => "created",
+                WriteResult::Unchanged => "unchanged",
+                WriteResult::Configured | WriteResult::Unspecified => "configured",
+            },
+        )
+    }
+
+    async fn apply(&self, item: &Item, dry_run: bool) -> anyhow::Result<WriteResponse> {
+        let request = ApplyRequest {
+            object: struct_from_value(item.object.clone()),
+            options: Some(write_options(Validation::Strict, dry_run)),
+            ..Default::default()
+        };
+        let response = self.ctx.client().await?.apply(request).await;
+        Ok(response
+            .map_err(|status| about(&item.id.to_string(), status))?
+            .into_inner())
+    }
+
+    async fn prune(&self, wanted: &[Item], live: &[Item]) -> anyhow::Result<()> {
+        let orphans = plan::orphans(self.stack, wanted, live);
+        let (pruned, kept): (Vec<&Item>, Vec<&Item>) = orphans
+            .into_iter()
+            .partition(|orphan| self.options.prune || orphan.is_deleting());
+        for orphan in &kept {
+            self.ctx.warn(format_args!(
+                "service {} is not in the files, and keeps running: --prune removes it",
+                orphan.id.name
+            ));
+        }
+        for orphan in &pruned {
+            self.delete(orphan).await?;
+        }
+        // Pods keep their policies until they have ended.
+        for orphan in &pruned {
+            orphan.gone(self.ctx).await?;
+        }
+        for item in plan::unused_network(self.stack, wanted, live, &kept) {
+            self.delete(item).await?;
+        }
+        Ok(())
+    }
+
+    /// Deletes the old secrets and configs that no pod, workload or stored revision names any more.
+    async fn collect_content(&self, wanted: &[Item], live: &[Item]) -> anyhow::Result<()> {
+        let old: Vec<&Item> = plan::unwanted(self.stack, wanted, live)
+            .filter(|item| item.is_any(&CONTENT))
+            .collect();
+        if old.is_empty() {
+            return Ok(());
+        }
+        let kinds = [
+            WORKLOADS,
+            [
+                Kind::Pod,
+                Kind::ReplicaSet,
+                Kind::ControllerRevision,
+                Kind::CronJob,
+            ],
+        ]
+        .concat();
+        let users = inventory::list(self.ctx, &kinds, self.stack, "").await?;
+        for item in old {
+            if !users.iter().any(|user| mentions(&user.object, &item.id.name)) {
+                self.delete(item).await?;
+            }
+        }
+        Ok(())
+    }
+
+    async fn delete(&self, item: &Item) -> anyhow::Result<()> {
+        item.delete(self.ctx).await?;
+        self.report(item, "deleted")
+    }
+
+    fn report(&self, item: &Item, word: &str) -> anyhow::Result<()> {
+        if self.options.quiet {
+            Ok(())
+        } else {
+            self.ctx.print(&format!("{} {word}\n", item.id))
+        }
+    }
+}
+
+fn mentions(value: &Value, name: &str) -> bool {
+    match value {
+        Value::Array(items) => items.iter().any(|item| mentions(item, name)),
+        Value::Object(fields) => fields.values().any(|field| mentions(field, name)),
+        other => other == name,
+    }
+}
+
+fn check_requirements(
+    ctx: &Context,
+    stack: &str,
+    requirements: &[Requirement],
+    live: &[Item],
+) -> anyhow::Result<()> {
+    let find = |kind, name: &str| {
+        live.iter()
+            .find(|item| item.id.kind == kind && item.id.name == name)
+    };
+    let prepare = find(Kind::Namespace, stack)
+        .map_or_else(|| format!("skep create namespace {stack}; "), |_| String::new());
+    let mut report = Report::default();
+    for Requirement { kind, name, key, at } in requirements {
+        let has_key = |item: &Item| {
+            ["data", "binaryData"]
+                .iter()
+                .any(|field| item.object[field][key].is_string())
+        };
+        if !find(*kind, name).is_some_and(has_key) {
+            let what = if *kind == Kind::Secret {
+                "secret generic"
+            } else {
+                "configmap"
+            };
+            report.error(at, format!("there is no {kind} {name} with the key {key}: `{prepare}skep create {what} {name} -n {stack} --from-file={key}=FILE`"));
+        }
+    }
+    if report.failed() {
+        ctx.note(report.to_string().trim_end_matches('\n'));
+        bail!("external objects are missing: nothing was deployed");
+    }
+    Ok(())
+}
