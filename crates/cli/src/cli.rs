@@ -1,5 +1,8 @@
 //! The command line: global flags, commands, and help grouped like kubectl's.
 
+#[cfg(test)]
+mod reference;
+
 use std::{fmt::Write, path::PathBuf, time::Duration};
 
 use clap::{Args, CommandFactory, FromArgMatches, Parser, Subcommand};
