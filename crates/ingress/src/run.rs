@@ -95,12 +95,12 @@ pub async fn run(
         () = &mut end => None,
     };
     let Some(news) = first else { return Ok(()) };
-    let leaving = Shutdown::default();
-    let house = RunningProxy::open(options, router, reporter, &leaving).await?;
-    house.tell(news);
-    let is_replaced = house.serve(facts, &mut end).await?;
-    house.close();
-    let leave = |notice| leaving.leave(&house.proxy, &house.threads.tasks, notice);
+    let shutdown = Shutdown::default();
+    let running = RunningProxy::open(options, router, reporter, &shutdown).await?;
+    running.tell(news);
+    let is_replaced = running.serve(facts, &mut end).await?;
+    running.close();
+    let leave = |notice| shutdown.leave(&running.proxy, &running.threads.tasks, notice);
     if is_replaced {
         tokio::select! {
             () = leave(REPLACED) => {}
@@ -109,8 +109,8 @@ pub async fn run(
     } else {
         leave(ENDING).await;
     }
-    house.tell_traffic();
-    house.proxy.reporter.flush(Duration::from_secs(1));
+    running.tell_traffic();
+    running.proxy.reporter.flush(Duration::from_secs(1));
     Ok(())
 }
 
@@ -119,7 +119,7 @@ struct RunningProxy {
     options: Options,
     proxy: Arc<Proxy>,
     threads: Threads,
-    doors: Arc<Mutex<Listeners>>,
+    listeners: Arc<Mutex<Listeners>>,
     /// Occupied addresses that were reported.
     unavailable: Mutex<HashSet<SocketAddr>>,
 }
@@ -130,7 +130,7 @@ impl RunningProxy {
         options: Options,
         router: Arc<Router>,
         reporter: Reporter,
-        leaving: &Shutdown,
+        shutdown: &Shutdown,
     ) -> Result<Self, Error> {
         let access_log = options.access_log.clone();
         let access_log = access_log.map(|path| Reporter::start(LogFile::new(path)));
@@ -141,7 +141,7 @@ impl RunningProxy {
             https_port: AtomicU16::new(options.https.port()),
             is_leaving: AtomicBool::new(false),
         });
-        let threads = Threads::start(options.threads.max(1), &proxy, leaving).map_err(Error::Threads)?;
+        let threads = Threads::start(options.threads.max(1), &proxy, shutdown).map_err(Error::Threads)?;
         let taken = match &options.socket {
             Some(path) => take_over(path).await.unwrap_or_else(|error| {
                 tracing::warn!("the previous proxy did not hand over its sockets: {error}");
@@ -149,21 +149,23 @@ impl RunningProxy {
             }),
             None => Listeners::default(),
         };
-        let house = Self {
+        let running = Self {
             options,
             proxy,
             threads,
-            doors: Arc::default(),
+            listeners: Arc::default(),
             unavailable: Mutex::default(),
         };
         let (http, https) = (taken.http, taken.https);
-        for (door, wanted) in [(http, house.options.http), (https, house.options.https)] {
-            if let Some(door) = door.filter(|door| wanted.port() == 0 || door.address == wanted) {
-                house.add(door).await;
+        for (listener, wanted) in [(http, running.options.http), (https, running.options.https)] {
+            if let Some(listener) =
+                listener.filter(|listener| wanted.port() == 0 || listener.address == wanted)
+            {
+                running.add(listener).await;
             }
         }
-        house.open_missing().await;
-        Ok(house)
+        running.open_missing().await;
+        Ok(running)
     }
 
     /// Serves until a successor takes over (true) or `end` resolves (false).
@@ -178,11 +180,11 @@ impl RunningProxy {
                 source,
             })
         });
-        let door = self.options.socket.as_deref();
-        let own = door.and_then(file_id);
+        let listener = self.options.socket.as_deref();
+        let own = listener.and_then(file_id);
         let mut replaced = successor
             .transpose()?
-            .map(|successor| tokio::spawn(successor.served(Arc::clone(&self.doors))));
+            .map(|successor| tokio::spawn(successor.served(Arc::clone(&self.listeners))));
         let mut tick = interval(TICK);
         tick.set_missed_tick_behavior(MissedTickBehavior::Delay);
         let mut has_input = true;
@@ -196,7 +198,7 @@ impl RunningProxy {
                 },
                 _ = tick.tick() => {
                     // Without its socket, no successor can take over: mostly the agent's data folder was removed.
-                    if !has_input && door.and_then(file_id) != own {
+                    if !has_input && listener.and_then(file_id) != own {
                         return Ok(false);
                     }
                     self.open_missing().await;
@@ -210,19 +212,19 @@ impl RunningProxy {
 
     /// Closes the listening sockets once the queued connections are accepted. A successor has its own copies.
     fn close(&self) {
-        *self.doors.locked() = Listeners::default();
+        *self.listeners.locked() = Listeners::default();
     }
 
     /// Opens missing sockets, and reports those that cannot be opened.
     async fn open_missing(&self) {
-        let doors = self.doors();
+        let listeners = self.listeners();
         let wanted = [
-            (doors.http, self.options.http, false),
-            (doors.https, self.options.https, true),
+            (listeners.http, self.options.http, false),
+            (listeners.https, self.options.https, true),
         ];
-        for (_, address, is_https) in wanted.into_iter().filter(|(door, _, _)| door.is_none()) {
+        for (_, address, is_https) in wanted.into_iter().filter(|(listener, _, _)| listener.is_none()) {
             match Listener::open(address, is_https) {
-                Ok(door) => self.add(door).await,
+                Ok(listener) => self.add(listener).await,
                 Err(error) => self.tell_unavailable(address, &error),
             }
         }
@@ -243,25 +245,25 @@ impl RunningProxy {
         }
     }
 
-    async fn add(&self, door: Listener) {
-        if door.is_https {
-            self.proxy.https_port.store(door.address.port(), Relaxed);
+    async fn add(&self, listener: Listener) {
+        if listener.is_https {
+            self.proxy.https_port.store(listener.address.port(), Relaxed);
         }
-        self.threads.open(&door).await;
-        let doors = {
-            let mut doors = self.doors.locked();
-            doors.add(door);
-            doors.clone()
+        self.threads.open(&listener).await;
+        let listeners = {
+            let mut listeners = self.listeners.locked();
+            listeners.add(listener);
+            listeners.clone()
         };
-        let address = |door: Option<Listener>| door.map(|door| door.address);
+        let address = |listener: Option<Listener>| listener.map(|listener| listener.address);
         self.proxy.reporter.tell(&Report::Listening {
-            http: address(doors.http),
-            https: address(doors.https),
+            http: address(listeners.http),
+            https: address(listeners.https),
         });
     }
 
-    fn doors(&self) -> Listeners {
-        self.doors.locked().clone()
+    fn listeners(&self) -> Listeners {
+        self.listeners.locked().clone()
     }
 
     fn tell(&self, news: News) {

@@ -83,7 +83,7 @@ pub(crate) enum Protocol {
 
 /// An annotation that has no effect.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct IgnoredAnnotation {
+pub(crate) struct Warning {
     /// See [`crate::Notice::reason`].
     pub(crate) reason: &'static str,
     pub(crate) message: String,
@@ -129,10 +129,10 @@ impl Default for Options {
 
 impl Options {
     /// Parses the annotations of an Ingress, and returns those that have no effect.
-    pub(crate) fn read(ingress: &Ingress) -> (Self, Vec<IgnoredAnnotation>) {
+    pub(crate) fn read(ingress: &Ingress) -> (Self, Vec<Warning>) {
         let annotations = &ingress.metadata.annotations;
         let unknown_guards: BTreeSet<&str> = ingress.unknown_guards().collect();
-        let (mut options, mut complaints) = (Self::default(), Vec::new());
+        let (mut options, mut warnings) = (Self::default(), Vec::new());
         options.access_log = annotations.get(ACCESS_LOG).is_some_and(|value| value == "true");
         for (full, value) in annotations {
             let unknown = || "skep does not know it".to_owned();
@@ -157,9 +157,9 @@ impl Options {
             if is_guard {
                 options.refused.get_or_insert_with(|| message.clone());
             }
-            complaints.push(IgnoredAnnotation { reason, message });
+            warnings.push(Warning { reason, message });
         }
-        (options, complaints)
+        (options, warnings)
     }
 
     /// The options of a route that is not served, for this reason.
@@ -269,17 +269,17 @@ mod tests {
             .iter()
             .map(|(name, value)| (format!("{PREFIX}{name}"), (*value).to_owned()))
             .collect();
-        let (options, complaints) = Options::read(&ingress);
-        let complaints = complaints
+        let (options, warnings) = Options::read(&ingress);
+        let warnings = warnings
             .into_iter()
-            .map(|complaint| format!("{}: {}", complaint.reason, complaint.message.replace(PREFIX, "")))
+            .map(|warning| format!("{}: {}", warning.reason, warning.message.replace(PREFIX, "")))
             .collect();
-        (options, complaints)
+        (options, warnings)
     }
 
     #[test]
     fn options_are_read_as_ingress_nginx_reads_them() {
-        let (options, complaints) = read(&[
+        let (options, warnings) = read(&[
             ("backend-protocol", "grpc"),
             ("limit-burst-multiplier", "2"),
             ("limit-rps", "10"),
@@ -291,7 +291,7 @@ mod tests {
             ("ssl-redirect", "false"),
             ("whitelist-source-range", "10.0.0.0/8,192.168.0.0/16"),
         ]);
-        assert_eq!(complaints, [""; 0]);
+        assert_eq!(warnings, [""; 0]);
         assert_eq!(options.protocol, Some(Protocol::Http2));
         assert_eq!(options.redirect_status, 308);
         assert_eq!(options.body_max, Some(8 << 20));
@@ -302,7 +302,7 @@ mod tests {
 
     #[test]
     fn unknown_guards_close_the_routes_and_other_annotations_do_not() {
-        let (options, complaints) = read(&[
+        let (options, warnings) = read(&[
             ("auth-url", "http://auth/check"),
             ("custom-http-errors", "404"),
             ("enable-modsecurity", "false"),
@@ -311,7 +311,7 @@ mod tests {
         assert!(options.refused.unwrap().contains("auth-url"));
         assert_eq!(options.body_max, Some(1 << 20));
         assert_eq!(
-            complaints,
+            warnings,
             [
                 "Refused: annotation auth-url: skep does not know it: its routes are not served, as it guards them",
                 "Ignored: annotation custom-http-errors: skep does not know it: it has no effect",
@@ -328,9 +328,9 @@ mod tests {
             ("force-ssl-redirect", "yes please"),
             ("cors-allow-origin", "a\nb"),
         ] {
-            let (options, complaints) = read(&[(name, value)]);
+            let (options, warnings) = read(&[(name, value)]);
             assert!(options.refused.is_some(), "{name}");
-            assert_eq!(complaints.len(), 1, "{name}");
+            assert_eq!(warnings.len(), 1, "{name}");
         }
     }
 }

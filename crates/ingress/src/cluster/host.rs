@@ -15,14 +15,14 @@ use super::{
     services::Services,
 };
 use crate::{
-    annotations::{IgnoredAnnotation, Options},
+    annotations::{Options, Warning},
     certificates,
     routes::{Counters, Host, Location, Route},
     upstream::Upstream,
 };
 
 /// Problems by Ingress.
-pub(super) type Complaints = Vec<(ObjectKey, IgnoredAnnotation)>;
+pub(super) type Warnings = Vec<(ObjectKey, Warning)>;
 
 /// A host under construction.
 pub(super) struct HostBuilder<'a> {
@@ -36,7 +36,7 @@ pub(super) struct HostBuilder<'a> {
     /// See [`Locations::further`].
     further: Vec<(Location, Arc<Route>)>,
     host: Host,
-    complaints: Complaints,
+    warnings: Warnings,
 }
 
 struct Canary {
@@ -65,12 +65,12 @@ impl<'a> HostBuilder<'a> {
             canaries: BTreeMap::new(),
             further: Vec::new(),
             host: Host::default(),
-            complaints: Vec::new(),
+            warnings: Vec::new(),
         }
     }
 
     /// Builds the host from these Ingresses, the oldest first.
-    pub(super) fn make(mut self, ingresses: &[Arc<Rules>]) -> (Host, Complaints) {
+    pub(super) fn make(mut self, ingresses: &[Arc<Rules>]) -> (Host, Warnings) {
         let (canaries, others): (Vec<_>, Vec<_>) =
             ingresses.iter().partition(|rules| rules.options.canary.enabled);
         for rules in canaries
@@ -96,11 +96,11 @@ impl<'a> HostBuilder<'a> {
                     "no other Ingress of its namespace has path {path} of host `{}`: this canary gets no requests for it",
                     self.name
                 );
-                self.complaints
-                    .push((canary.ingress.clone(), complaint("Conflict", message)));
+                self.warnings
+                    .push((canary.ingress.clone(), warning("Conflict", message)));
             }
         }
-        (self.host, self.complaints)
+        (self.host, self.warnings)
     }
 
     fn add_canary(&mut self, rules: &Rules) {
@@ -139,8 +139,8 @@ impl<'a> HostBuilder<'a> {
                 self.name
             ),
         };
-        self.complaints
-            .push((rules.key.clone(), complaint("Certificate", message)));
+        self.warnings
+            .push((rules.key.clone(), warning("Certificate", message)));
     }
 
     fn add_routes(&mut self, rules: &Rules, is_regex_host: bool) {
@@ -179,14 +179,14 @@ impl<'a> HostBuilder<'a> {
             "path {} of host `{}` belongs to Ingress {} already, which is older: this one gets no requests for it",
             route.path, self.name, taken.ingress
         );
-        self.complaints
-            .push((route.ingress.clone(), complaint("Conflict", message)));
+        self.warnings
+            .push((route.ingress.clone(), warning("Conflict", message)));
     }
 
     /// A path that cannot be matched is left out, unless its requests would then pass a guard.
     fn add_unreadable(&mut self, rules: &Rules, mut route: Route, error: &str) {
         let path = &route.path;
-        let mut problem = complaint(
+        let mut problem = warning(
             "Ignored",
             format!("path {path} is no regular expression that skep knows: {error}"),
         );
@@ -196,7 +196,7 @@ impl<'a> HostBuilder<'a> {
             route.options = Arc::new(Options::closed(&problem.message));
             self.further.push((location, Arc::new(route)));
         }
-        self.complaints.push((rules.key.clone(), problem));
+        self.warnings.push((rules.key.clone(), problem));
     }
 
     fn route(
@@ -233,8 +233,8 @@ impl<'a> HostBuilder<'a> {
     }
 }
 
-pub(super) fn complaint(reason: &'static str, message: String) -> IgnoredAnnotation {
-    IgnoredAnnotation { reason, message }
+pub(super) fn warning(reason: &'static str, message: String) -> Warning {
+    Warning { reason, message }
 }
 
 /// The paths of an Ingress for a host. A rule without paths uses the default backend.

@@ -20,13 +20,13 @@ use skep_api::{ConfigMap, Ingress, Kind, Object, ObjectKey};
 
 use self::{
     classes::Classes,
-    host::{Complaints, HostBuilder, complaint},
+    host::{HostBuilder, Warnings, warning},
     rules::{Dependency, Rules},
     secrets::Secrets,
     services::Services,
 };
 use crate::{
-    annotations::IgnoredAnnotation,
+    annotations::Warning,
     report::Notice,
     routes::{General, Host, Router},
 };
@@ -52,7 +52,7 @@ pub(crate) struct Cluster {
     general_touched: bool,
     default_certificate: Option<ObjectKey>,
     /// Conflicts between Ingresses, by host.
-    conflicts: HashMap<String, Complaints>,
+    conflicts: HashMap<String, Warnings>,
     told: BTreeMap<ObjectKey, BTreeSet<Notice>>,
     /// The fallback certificate.
     self_signed: Arc<CertifiedKey>,
@@ -231,9 +231,9 @@ impl Cluster {
         }
         rules.sort_by(|a, b| a.age.cmp(&b.age));
         let old = self.router.host(&name);
-        let maker = HostBuilder::new(&name, &mut self.services, &self.secrets, old.as_deref());
-        let (host, complaints) = maker.make(&rules);
-        self.conflicts.insert(name.clone(), complaints);
+        let builder = HostBuilder::new(&name, &mut self.services, &self.secrets, old.as_deref());
+        let (host, warnings) = builder.make(&rules);
+        self.conflicts.insert(name.clone(), warnings);
         (name, Some(host))
     }
 
@@ -272,44 +272,44 @@ impl Cluster {
             return Vec::new();
         };
         let notices: BTreeSet<Notice> = self
-            .complaints(&rules)
+            .warnings(&rules)
             .into_iter()
-            .map(|complaint| Notice {
+            .map(|warning| Notice {
                 namespace: key.namespace.clone(),
                 name: key.name.clone(),
                 uid: rules.uid.clone(),
-                reason: complaint.reason.to_owned(),
-                message: complaint.message,
+                reason: warning.reason.to_owned(),
+                message: warning.message,
             })
             .collect();
         let told = self.told.insert(key.clone(), notices.clone()).unwrap_or_default();
         notices.difference(&told).cloned().collect()
     }
 
-    fn complaints(&self, rules: &Rules) -> Vec<IgnoredAnnotation> {
+    fn warnings(&self, rules: &Rules) -> Vec<Warning> {
         if !self.classes.serves(rules) {
             let missing = self.classes.missing(rules);
             let message =
                 |class: &str| format!("there is no IngressClass `{class}`: nobody serves this Ingress");
             return missing
-                .map(|class| complaint("Class", message(class)))
+                .map(|class| warning("Class", message(class)))
                 .into_iter()
                 .collect();
         }
-        let mut complaints = rules.complaints.clone();
+        let mut warnings = rules.warnings.clone();
         for host in rules.hosts() {
             let conflicts = self.conflicts.get(&host).into_iter().flatten();
             let own = conflicts.filter(|(ingress, _)| *ingress == rules.key);
-            complaints.extend(own.map(|(_, complaint)| complaint.clone()));
+            warnings.extend(own.map(|(_, warning)| warning.clone()));
         }
         let paths = rules.spec.rules.iter().filter_map(|rule| rule.http.as_ref());
         let backends = paths.flat_map(|http| &http.paths).map(|path| &path.backend);
         for backend in backends.chain(&rules.spec.default_backend) {
             if let (Some(service), Some(named)) = (rules.service(backend), &backend.service) {
                 let problem = self.services.problem(&service, &named.port);
-                complaints.extend(problem.map(|problem| complaint("Backend", problem)));
+                warnings.extend(problem.map(|problem| warning("Backend", problem)));
             }
         }
-        complaints
+        warnings
     }
 }

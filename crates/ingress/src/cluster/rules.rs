@@ -4,7 +4,7 @@ use std::{collections::BTreeSet, sync::Arc};
 
 use skep_api::{Ingress, IngressBackend, IngressSpec, ObjectKey, PathCompiler, Time};
 
-use crate::annotations::{IgnoredAnnotation, Options};
+use crate::annotations::{Options, Warning};
 
 /// An Ingress.
 pub(super) struct Rules {
@@ -16,7 +16,7 @@ pub(super) struct Rules {
     pub(super) spec: IngressSpec,
     pub(super) compiler: PathCompiler,
     pub(super) options: Arc<Options>,
-    pub(super) complaints: Vec<IgnoredAnnotation>,
+    pub(super) warnings: Vec<Warning>,
 }
 
 /// A dependency of routes.
@@ -31,7 +31,7 @@ pub(super) enum Dependency {
 impl Rules {
     pub(super) fn read(ingress: Ingress) -> Self {
         let key = ingress.metadata.key();
-        let (options, complaints) = Options::read(&ingress);
+        let (options, warnings) = Options::read(&ingress);
         let class = ingress.class().map(str::to_owned);
         let mut spec = ingress.spec;
         for rule in &mut spec.rules {
@@ -48,7 +48,7 @@ impl Rules {
             key,
             spec,
             options: Arc::new(options),
-            complaints,
+            warnings,
         }
     }
 

@@ -31,7 +31,7 @@ enum Content {
     Http2 {
         body: Incoming,
         _slot: Slot,
-        patience: StepTimeout,
+        step_timeout: StepTimeout,
         limit: Duration,
     },
     /// Of a connection with a task of its own.
@@ -83,10 +83,10 @@ impl Reply {
                     limit,
                 }
             }
-            Source::Http2(slot, patience) => Content::Http2 {
+            Source::Http2(slot, step_timeout) => Content::Http2 {
                 body,
                 _slot: slot,
-                patience,
+                step_timeout,
                 limit,
             },
         };
@@ -119,15 +119,15 @@ impl Content {
             }
             Self::Http2 {
                 body,
-                patience,
+                step_timeout,
                 limit,
                 ..
             } => match Pin::new(body).poll_frame(cx) {
                 Poll::Ready(frame) => {
-                    patience.renew(*limit);
+                    step_timeout.renew(*limit);
                     Poll::Ready(frame.map(|frame| frame.map_err(ReplyError::from)))
                 }
-                Poll::Pending => patience.poll_over(cx).map(|()| Some(Err(ReplyError::Silent))),
+                Poll::Pending => step_timeout.poll_over(cx).map(|()| Some(Err(ReplyError::Silent))),
             },
             Self::Other(body) => Pin::new(body).poll_frame(cx).map_err(ReplyError::from),
         }

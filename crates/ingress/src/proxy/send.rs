@@ -56,7 +56,7 @@ impl Exchange<'_> {
             .affinity
             .enabled
             .then(|| options.affinity.endpoint(request.headers()));
-        let wish = match cookie {
+        let choice = match cookie {
             Some(Some(id)) => EndpointChoice::Id(id),
             _ if endpoints.by_client => EndpointChoice::Client(self.origin.client),
             _ => EndpointChoice::Any,
@@ -79,7 +79,7 @@ impl Exchange<'_> {
         }
         let request = request.map(|body| Upload::new(body, options.body_max));
         let (endpoint, answer) = self
-            .try_endpoints(upstream, wish, protocol, upgrade, request)
+            .try_endpoints(upstream, choice, protocol, upgrade, request)
             .await;
         if let (Some(access), Some(endpoint)) = (&mut entry.access, &endpoint) {
             access.endpoint = endpoint.address.to_string();
@@ -160,7 +160,7 @@ impl Exchange<'_> {
     async fn try_endpoints(
         &self,
         upstream: &Upstream,
-        wish: EndpointChoice,
+        choice: EndpointChoice,
         protocol: Protocol,
         upgrade: Option<Upgrade>,
         mut request: Request<Upload>,
@@ -168,7 +168,7 @@ impl Exchange<'_> {
         let mut tried = Vec::new();
         let mut problem = None;
         while tried.len() < TRIES_MAX {
-            let Some(endpoint) = upstream.choose(wish, &tried) else {
+            let Some(endpoint) = upstream.choose(choice, &tried) else {
                 break;
             };
             let mut limits = Limits::of(&self.route.options);

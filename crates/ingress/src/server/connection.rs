@@ -49,14 +49,14 @@ pub(super) fn tls(router: Arc<Router>) -> TlsAcceptor {
 /// Serves a connection until it ends.
 pub(super) async fn serve(
     worker: Arc<Worker>,
-    leaving: Shutdown,
+    shutdown: Shutdown,
     stream: TcpStream,
     client: Client,
     tls: Option<TlsAcceptor>,
 ) {
     let client = Arc::new(client);
     let Some(tls) = tls else {
-        return serve_http1(worker, leaving, stream.into(), client).await;
+        return serve_http1(worker, shutdown, stream.into(), client).await;
     };
     let stream = match timeout(HANDSHAKE_MAX, tls.accept(stream)).await {
         Ok(Ok(stream)) => stream,
@@ -66,13 +66,13 @@ pub(super) async fn serve(
     let is_http2 = stream.get_ref().1.alpn_protocol() == Some(b"h2");
     let socket = TlsStream::from(stream).into();
     if is_http2 {
-        serve_http2(worker, leaving, socket, client).await;
+        serve_http2(worker, shutdown, socket, client).await;
     } else {
-        serve_http1(worker, leaving, socket, client).await;
+        serve_http1(worker, shutdown, socket, client).await;
     }
 }
 
-async fn serve_http1(worker: Arc<Worker>, leaving: Shutdown, socket: Socket, client: Arc<Client>) {
+async fn serve_http1(worker: Arc<Worker>, shutdown: Shutdown, socket: Socket, client: Arc<Client>) {
     let (for_requests, about) = (Arc::clone(&worker), Arc::clone(&client));
     let service = service_fn(move |request| {
         let (worker, client) = (Arc::clone(&for_requests), Arc::clone(&about));
@@ -88,7 +88,7 @@ async fn serve_http1(worker: Arc<Worker>, leaving: Shutdown, socket: Socket, cli
     let ended = tokio::select! {
         biased;
         ended = &mut connection => ended,
-        () = leaving.idle.cancelled() => {
+        () = shutdown.idle.cancelled() => {
             pin::Pin::new(&mut connection).graceful_shutdown();
             (&mut connection).await
         }
@@ -101,7 +101,7 @@ async fn serve_http1(worker: Arc<Worker>, leaving: Shutdown, socket: Socket, cli
         let socket: Socket = parts.io.into_inner();
         return Box::pin(serve_http2(
             worker,
-            leaving,
+            shutdown,
             socket.with_early(parts.read_buf),
             client,
         ))
@@ -110,7 +110,7 @@ async fn serve_http1(worker: Arc<Worker>, leaving: Shutdown, socket: Socket, cli
     tracing::debug!("{}: {error}", client.address);
 }
 
-async fn serve_http2(worker: Arc<Worker>, leaving: Shutdown, socket: Socket, client: Arc<Client>) {
+async fn serve_http2(worker: Arc<Worker>, shutdown: Shutdown, socket: Socket, client: Arc<Client>) {
     let about = Arc::clone(&client);
     let service = service_fn(move |request| {
         let (worker, client) = (Arc::clone(&worker), Arc::clone(&about));
@@ -128,7 +128,7 @@ async fn serve_http2(worker: Arc<Worker>, leaving: Shutdown, socket: Socket, cli
         biased;
         ended = connection.as_mut() => ended,
         // Requests that are on their way are answered: HTTP/2 says to the client which ones are.
-        () = is_over(&leaving, &client) => {
+        () = is_over(&shutdown, &client) => {
             connection.as_mut().graceful_shutdown();
             connection.await
         }
@@ -139,9 +139,9 @@ async fn serve_http2(worker: Arc<Worker>, leaving: Shutdown, socket: Socket, cli
 }
 
 /// Returns once an HTTP/2 connection should end.
-async fn is_over(leaving: &Shutdown, client: &Client) {
+async fn is_over(shutdown: &Shutdown, client: &Client) {
     tokio::select! {
-        () = leaving.started.cancelled() => {}
+        () = shutdown.started.cancelled() => {}
         () = client.quiet(IDLE_MAX) => {}
     }
 }

@@ -47,13 +47,13 @@ impl Successor {
     }
 
     /// Resolves after a successor has received the sockets.
-    pub(crate) async fn served(self, doors: Arc<Mutex<Listeners>>) {
+    pub(crate) async fn served(self, listeners: Arc<Mutex<Listeners>>) {
         loop {
             let sent = async {
                 let (stream, _) = self.0.accept().await?;
-                let doors = doors.locked().clone();
+                let listeners = listeners.locked().clone();
                 stream
-                    .async_io(Interest::WRITABLE, || send(&stream, &doors))
+                    .async_io(Interest::WRITABLE, || send(&stream, &listeners))
                     .await
             };
             match sent.await {
@@ -94,9 +94,12 @@ pub async fn dismiss(path: &Path) -> io::Result<()> {
 }
 
 /// Encodes the kind of each socket in one byte.
-fn send(stream: &UnixStream, doors: &Listeners) -> io::Result<()> {
-    let kinds: Vec<u8> = doors.iter().map(|door| u8::from(door.is_https)).collect();
-    let sockets: Vec<_> = doors.iter().map(|door| door.socket.as_fd()).collect();
+fn send(stream: &UnixStream, listeners: &Listeners) -> io::Result<()> {
+    let kinds: Vec<u8> = listeners
+        .iter()
+        .map(|listener| u8::from(listener.is_https))
+        .collect();
+    let sockets: Vec<_> = listeners.iter().map(|listener| listener.socket.as_fd()).collect();
     let mut space = [MaybeUninit::uninit(); rustix::cmsg_space!(ScmRights(2))];
     let mut control = SendAncillaryBuffer::new(&mut space);
     if !sockets.is_empty() && !control.push(SendAncillaryMessage::ScmRights(&sockets)) {
@@ -129,11 +132,11 @@ fn receive(stream: &UnixStream) -> io::Result<Listeners> {
     if received.bytes != sockets.len() + 1 {
         return Err(io::Error::new(io::ErrorKind::InvalidData, "it sent no sockets"));
     }
-    let mut doors = Listeners::default();
+    let mut listeners = Listeners::default();
     for (socket, kind) in sockets.into_iter().zip(text) {
-        doors.add(Listener::new(socket.into(), kind == 1)?);
+        listeners.add(Listener::new(socket.into(), kind == 1)?);
     }
-    Ok(doors)
+    Ok(listeners)
 }
 
 #[cfg(test)]
@@ -147,13 +150,16 @@ mod tests {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("ingress.sock");
         assert_eq!(take_over(&path).await.unwrap().iter().count(), 0);
-        let mut doors = Listeners::default();
+        let mut listeners = Listeners::default();
         for is_https in [false, true] {
-            doors.add(Listener::open((Ipv4Addr::LOCALHOST, 0).into(), is_https).unwrap());
+            listeners.add(Listener::open((Ipv4Addr::LOCALHOST, 0).into(), is_https).unwrap());
         }
         let successor = Successor::listen(&path).unwrap();
-        let waiting = TcpStream::connect(doors.https.as_ref().unwrap().address).unwrap();
-        let (taken, ()) = tokio::join!(take_over(&path), successor.served(Arc::new(Mutex::new(doors))));
+        let waiting = TcpStream::connect(listeners.https.as_ref().unwrap().address).unwrap();
+        let (taken, ()) = tokio::join!(
+            take_over(&path),
+            successor.served(Arc::new(Mutex::new(listeners)))
+        );
         let https = taken.unwrap().https.unwrap();
         let (_, peer) = https.socket.accept().unwrap();
         assert_eq!(peer, waiting.local_addr().unwrap());

@@ -65,13 +65,13 @@ impl Listeners {
         self.http.iter().chain(&self.https)
     }
 
-    pub(crate) fn add(&mut self, door: Listener) {
-        let place = if door.is_https {
+    pub(crate) fn add(&mut self, listener: Listener) {
+        let place = if listener.is_https {
             &mut self.https
         } else {
             &mut self.http
         };
-        *place = Some(door);
+        *place = Some(listener);
     }
 }
 
@@ -83,10 +83,10 @@ mod tests {
 
     #[tokio::test]
     async fn accepted_connections_have_the_options_of_their_door() {
-        let door = Listener::open((Ipv4Addr::LOCALHOST, 0).into(), false).unwrap();
-        door.socket.set_nonblocking(false).unwrap();
-        let _client = TcpStream::connect(door.address).unwrap();
-        let (accepted, _) = door.socket.accept().unwrap();
+        let listener = Listener::open((Ipv4Addr::LOCALHOST, 0).into(), false).unwrap();
+        listener.socket.set_nonblocking(false).unwrap();
+        let _client = TcpStream::connect(listener.address).unwrap();
+        let (accepted, _) = listener.socket.accept().unwrap();
         assert!(accepted.nodelay().unwrap() && sockopt::socket_keepalive(&accepted).unwrap());
         assert_eq!(sockopt::tcp_user_timeout(&accepted).unwrap(), STUCK_MILLIS);
     }

@@ -45,11 +45,11 @@ pub(crate) struct Threads {
 
 /// The channel to a thread, and its number of connections.
 struct Inbox {
-    gifts: mpsc::Sender<Gift>,
+    assignments: mpsc::Sender<Assignment>,
     connections: AtomicUsize,
 }
 
-enum Gift {
+enum Assignment {
     Listener(Listener),
     Connection(std::net::TcpStream, SocketAddr, Listener),
 }
@@ -59,7 +59,7 @@ struct Server {
     index: usize,
     inboxes: Arc<[Inbox]>,
     worker: Arc<Worker>,
-    leaving: Shutdown,
+    shutdown: Shutdown,
     tls: TlsAcceptor,
 }
 
@@ -71,18 +71,24 @@ impl Threads {
     ///
     /// # Errors
     /// If threads cannot be started.
-    pub(crate) fn start(count: usize, proxy: &Arc<Proxy>, leaving: &Shutdown) -> io::Result<Self> {
+    pub(crate) fn start(count: usize, proxy: &Arc<Proxy>, shutdown: &Shutdown) -> io::Result<Self> {
         let tasks = TaskTracker::new();
         let tls = connection::tls(Arc::clone(&proxy.router));
-        let (inboxes, gifts): (Vec<_>, Vec<_>) = (0..count)
+        let (inboxes, assignments): (Vec<_>, Vec<_>) = (0..count)
             .map(|_| {
-                let (gifts, given) = mpsc::channel(1024);
+                let (assignments, given) = mpsc::channel(1024);
                 let connections = AtomicUsize::new(0);
-                (Inbox { gifts, connections }, given)
+                (
+                    Inbox {
+                        assignments,
+                        connections,
+                    },
+                    given,
+                )
             })
             .unzip();
         let inboxes: Arc<[Inbox]> = inboxes.into();
-        for (index, given) in gifts.into_iter().enumerate() {
+        for (index, given) in assignments.into_iter().enumerate() {
             let server = Arc::new(Server {
                 index,
                 inboxes: Arc::clone(&inboxes),
@@ -91,7 +97,7 @@ impl Threads {
                     pool: Pool::default(),
                     tasks: tasks.clone(),
                 }),
-                leaving: leaving.child(),
+                shutdown: shutdown.child(),
                 tls: tls.clone(),
             });
             let runtime = Builder::new_current_thread().enable_all().build()?;
@@ -104,35 +110,38 @@ impl Threads {
     }
 
     /// Makes all threads accept connections from a socket.
-    pub(crate) async fn open(&self, door: &Listener) {
+    pub(crate) async fn open(&self, listener: &Listener) {
         for inbox in &*self.inboxes {
             // An error says that the thread has ended, and with it the process.
-            let _ = inbox.gifts.send(Gift::Listener(door.clone())).await;
+            let _ = inbox
+                .assignments
+                .send(Assignment::Listener(listener.clone()))
+                .await;
         }
     }
 }
 
 impl Server {
-    async fn run(self: Arc<Self>, mut given: mpsc::Receiver<Gift>) {
+    async fn run(self: Arc<Self>, mut given: mpsc::Receiver<Assignment>) {
         let worker = Arc::clone(&self.worker);
         tokio::spawn(async move { worker.pool.tidy().await });
         loop {
-            let gift = tokio::select! {
-                gift = given.recv() => gift,
-                () = self.leaving.over.cancelled() => None,
+            let assignment = tokio::select! {
+                assignment = given.recv() => assignment,
+                () = self.shutdown.over.cancelled() => None,
             };
-            let Some(gift) = gift else { return };
-            match gift {
-                Gift::Listener(door) => {
+            let Some(assignment) = assignment else { return };
+            match assignment {
+                Assignment::Listener(listener) => {
                     let server = Arc::clone(&self);
                     self.worker.tasks.spawn(async move {
-                        if let Err(error) = server.accept(door).await {
+                        if let Err(error) = server.accept(listener).await {
                             tracing::error!("cannot accept connections: {error}");
                         }
                     });
                 }
-                Gift::Connection(stream, peer, door) => match TcpStream::from_std(stream) {
-                    Ok(stream) => self.serve(stream, peer, &door),
+                Assignment::Connection(stream, peer, listener) => match TcpStream::from_std(stream) {
+                    Ok(stream) => self.serve(stream, peer, &listener),
                     Err(error) => tracing::warn!("{peer}: {error}"),
                 },
             }
@@ -140,16 +149,16 @@ impl Server {
     }
 
     /// Accepts connections until shutdown, including those that are queued by then.
-    async fn accept(self: Arc<Self>, door: Listener) -> io::Result<()> {
-        let listener = TcpListener::from_std(door.socket.try_clone()?)?;
+    async fn accept(self: Arc<Self>, listener: Listener) -> io::Result<()> {
+        let socket = TcpListener::from_std(listener.socket.try_clone()?)?;
         loop {
             let accepted = tokio::select! {
                 biased;
-                () = self.leaving.started.cancelled() => break,
-                accepted = listener.accept() => accepted,
+                () = self.shutdown.started.cancelled() => break,
+                accepted = socket.accept() => accepted,
             };
             match accepted {
-                Ok((stream, peer)) => self.place(stream, peer, &door),
+                Ok((stream, peer)) => self.place(stream, peer, &listener),
                 Err(error) if is_about_connection(&error) => {}
                 Err(error) => {
                     tracing::warn!("cannot accept a connection: {error}");
@@ -158,36 +167,36 @@ impl Server {
             }
         }
         for _ in 0..BACKLOG {
-            let waiting = poll_fn(|cx| Poll::Ready(listener.poll_accept(cx)));
+            let waiting = poll_fn(|cx| Poll::Ready(socket.poll_accept(cx)));
             let Poll::Ready(Ok((stream, peer))) = waiting.await else {
                 break;
             };
-            self.serve(stream, peer, &door);
+            self.serve(stream, peer, &listener);
         }
         Ok(())
     }
 
     /// Serves a connection, or passes it on to the thread with the fewest.
-    fn place(self: &Arc<Self>, stream: TcpStream, peer: SocketAddr, door: &Listener) {
+    fn place(self: &Arc<Self>, stream: TcpStream, peer: SocketAddr, listener: &Listener) {
         let load = |inbox: &Inbox| inbox.connections.load(Relaxed);
         let idlest = self.inboxes.iter().min_by_key(|inbox| load(inbox));
         let better = idlest.filter(|idlest| load(idlest) + SLACK < load(&self.inboxes[self.index]));
-        let Some(place) = better.and_then(|better| better.gifts.try_reserve().ok()) else {
-            return self.serve(stream, peer, door);
+        let Some(place) = better.and_then(|better| better.assignments.try_reserve().ok()) else {
+            return self.serve(stream, peer, listener);
         };
         match stream.into_std() {
-            Ok(stream) => place.send(Gift::Connection(stream, peer, door.clone())),
+            Ok(stream) => place.send(Assignment::Connection(stream, peer, listener.clone())),
             Err(error) => tracing::warn!("{peer}: {error}"),
         }
     }
 
-    fn serve(self: &Arc<Self>, stream: TcpStream, peer: SocketAddr, door: &Listener) {
+    fn serve(self: &Arc<Self>, stream: TcpStream, peer: SocketAddr, listener: &Listener) {
         let counted = Counted::new(Arc::clone(&self.inboxes), self.index);
-        let client = Client::new(peer.ip(), door.address.port(), door.is_https);
-        let tls = door.is_https.then(|| self.tls.clone());
+        let client = Client::new(peer.ip(), listener.address.port(), listener.is_https);
+        let tls = listener.is_https.then(|| self.tls.clone());
         let serving = connection::serve(
             Arc::clone(&self.worker),
-            self.leaving.clone(),
+            self.shutdown.clone(),
             stream,
             client,
             tls,

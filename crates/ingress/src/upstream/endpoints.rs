@@ -79,11 +79,11 @@ impl Upstream {
     }
 
     /// Selects an endpoint other than those tried already.
-    pub(crate) fn choose(&self, wish: EndpointChoice, tried: &[Arc<Endpoint>]) -> Option<Arc<Endpoint>> {
+    pub(crate) fn choose(&self, choice: EndpointChoice, tried: &[Arc<Endpoint>]) -> Option<Arc<Endpoint>> {
         let endpoints = self.endpoints();
         let list = &endpoints.list;
         let is_left = |endpoint: &&Arc<Endpoint>| !tried.iter().any(|tried| tried.id == endpoint.id);
-        let chosen = match wish {
+        let chosen = match choice {
             EndpointChoice::Id(id) => list.iter().filter(is_left).find(|endpoint| endpoint.id == id),
             EndpointChoice::Client(client) => list
                 .iter()
@@ -153,8 +153,8 @@ mod tests {
         upstream
     }
 
-    fn ports(upstream: &Upstream, wish: EndpointChoice, count: usize) -> Vec<u16> {
-        let choose = || upstream.choose(wish, &[]).unwrap().address.port();
+    fn ports(upstream: &Upstream, choice: EndpointChoice, count: usize) -> Vec<u16> {
+        let choose = || upstream.choose(choice, &[]).unwrap().address.port();
         (0..count).map(|_| choose()).collect()
     }
 

@@ -31,7 +31,7 @@ pub(crate) struct Wire {
     sender: SendRequest<Upload>,
     /// `None` once it has ended.
     connection: Option<Connection<TokioIo<Socket>, Upload>>,
-    patience: StepTimeout,
+    step_timeout: StepTimeout,
     idle_since: Instant,
 }
 
@@ -60,7 +60,7 @@ impl Wire {
             target,
             sender,
             connection: Some(connection),
-            patience: StepTimeout::new(limits.read),
+            step_timeout: StepTimeout::new(limits.read),
             idle_since: Instant::now(),
         }))
     }
@@ -72,7 +72,7 @@ impl Wire {
         limits: Limits,
     ) -> Result<Answer, Failure> {
         let mut upload = Watched::new(&request, limits);
-        self.patience.renew(upload.limit());
+        self.step_timeout.renew(upload.limit());
         // The answer comes while the connection is driven, which the task does itself: it needs no waking for it.
         let mut answer = pin!(unconstrained(self.sender.try_send_request(request)));
         let answered = poll_fn(|cx| {
@@ -80,17 +80,17 @@ impl Wire {
             if let Poll::Ready(answer) = answer.as_mut().poll(&mut Context::from_waker(Waker::noop())) {
                 return Poll::Ready(Ok(answer));
             }
-            while self.patience.poll_over(cx).is_ready() {
+            while self.step_timeout.poll_over(cx).is_ready() {
                 if !upload.has_moved() {
                     return Poll::Ready(Err(upload.silence()));
                 }
-                self.patience.renew(upload.limit());
+                self.step_timeout.renew(upload.limit());
             }
             Poll::Pending
         });
         match answered.await {
             Ok(Ok(response)) => {
-                self.patience.renew(limits.read);
+                self.step_timeout.renew(limits.read);
                 let source = Source::Http1(self);
                 Ok(Answer { response, source })
             }
@@ -108,12 +108,12 @@ impl Wire {
     /// Polls the connection and its timeout.
     pub(crate) fn poll_over(&mut self, cx: &mut Context<'_>) -> Poll<()> {
         drive(&mut self.connection, cx);
-        self.patience.poll_over(cx)
+        self.step_timeout.poll_over(cx)
     }
 
     /// Something has come: the time for the next step begins.
     pub(crate) fn renew(&mut self, limit: Duration) {
-        self.patience.renew(limit);
+        self.step_timeout.renew(limit);
     }
 
     /// True if the connection is reusable. Polls it once more, to notice that the server has closed it.

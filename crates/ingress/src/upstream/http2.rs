@@ -60,24 +60,24 @@ impl Lanes {
             Err(error) => return Err(Failure::Unsent(Box::new(request), Cause::Connect(error))),
         };
         let mut upload = Watched::new(&request, limits);
-        let mut patience = StepTimeout::new(upload.limit());
+        let mut step_timeout = StepTimeout::new(upload.limit());
         let mut answer = pin!(sender.try_send_request(request));
         let answered = poll_fn(|cx| {
             if let Poll::Ready(answer) = answer.as_mut().poll(cx) {
                 return Poll::Ready(Ok(answer));
             }
-            while patience.poll_over(cx).is_ready() {
+            while step_timeout.poll_over(cx).is_ready() {
                 if !upload.has_moved() {
                     return Poll::Ready(Err(upload.silence()));
                 }
-                patience.renew(upload.limit());
+                step_timeout.renew(upload.limit());
             }
             Poll::Pending
         });
         match answered.await {
             Ok(Ok(response)) => {
-                patience.renew(limits.read);
-                let source = Source::Http2(slot, patience);
+                step_timeout.renew(limits.read);
+                let source = Source::Http2(slot, step_timeout);
                 Ok(Answer { response, source })
             }
             Ok(Err(mut error)) => match error.take_message() {

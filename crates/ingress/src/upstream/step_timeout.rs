@@ -53,14 +53,14 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn the_last_step_counts() {
         let start = Instant::now();
-        let mut patience = StepTimeout::new(Duration::from_secs(10));
+        let mut step_timeout = StepTimeout::new(Duration::from_secs(10));
         tokio::time::advance(Duration::from_secs(5)).await;
-        patience.renew(Duration::from_secs(10));
-        poll_fn(|cx| patience.poll_over(cx)).await;
+        step_timeout.renew(Duration::from_secs(10));
+        poll_fn(|cx| step_timeout.poll_over(cx)).await;
         assert_eq!(start.elapsed().as_secs(), 15);
-        patience.renew(Duration::from_secs(60));
-        patience.renew(Duration::from_secs(1));
-        poll_fn(|cx| patience.poll_over(cx)).await;
+        step_timeout.renew(Duration::from_secs(60));
+        step_timeout.renew(Duration::from_secs(1));
+        poll_fn(|cx| step_timeout.poll_over(cx)).await;
         assert_eq!(start.elapsed().as_secs(), 16);
     }
 }
