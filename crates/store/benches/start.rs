@@ -13,7 +13,7 @@ use skep_store::{Store, StoreConfig, Vault, VaultError};
 use skep_testkit::{namespace, start};
 use skep_trust::Sealer;
 
-#[path = "../../../tests/src/bin/bench/scale/objects.rs"]
+#[path = "../../../bench/src/scale/objects.rs"]
 #[expect(dead_code, reason = "the benchmark of whole servers uses more of it")]
 mod objects;
 

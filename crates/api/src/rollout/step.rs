@@ -32,7 +32,7 @@ pub struct Check {
     pub failure_limit: u16,
 }
 
-/// What a check measures. The target is always a pod, never an address: see `docs/rollouts.md`.
+/// What a check measures. The target is always a pod, never an address: see `docs/workloads/rollouts.md`.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Measurement {
     /// A request to the new pods.
