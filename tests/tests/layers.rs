@@ -1,4 +1,5 @@
-//! Checks the dependencies between crates, and that pure crates use no clocks, async code or randomness.
+//! Checks the dependencies between crates and between the modules of the daemons, and that
+//! pure crates use no clocks, async code or randomness.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -9,124 +10,101 @@ use std::{
 
 use serde_json::Value;
 
-/// The dependencies that each crate may have in this workspace.
-const MAY_USE: [(&str, &[&str]); 33] = [
-    ("base2histogram", &[]),
-    ("skep-api", &[]),
-    ("skep-state", &["skep-api"]),
-    ("skep-trust", &["skep-api"]),
-    ("skep-network", &["skep-api"]),
-    ("skep-compose", &["skep-api"]),
-    ("skep-dataplane", &["skep-network"]),
-    ("skep-ingress", &["skep-api"]),
-    ("skep-resolver", &["skep-network"]),
-    ("skep-store", &["skep-api", "skep-state"]),
-    ("skep-scheduler", &["skep-api"]),
-    ("skep-access", &["skep-api", "skep-state"]),
-    ("skep-rest", &["skep-access", "skep-api", "skep-state"]),
+/// The crates of this workspace that each crate may depend on, without the prefix `skep-`.
+const MAY_USE: &[(&str, &str)] = &[
+    ("access", "api state"),
     (
-        "skep-metrics",
-        &["skep-alerts", "skep-api", "skep-standards", "skep-state"],
+        "agent",
+        "alerts api dataplane exchange grpc http ingress mesh metrics network proto provenance \
+registry resolver sys trust upgrade",
     ),
+    ("alerts", "api"),
+    ("api", ""),
+    ("bundle", "delta provenance registry sys"),
+    ("certificates", "api controllers http"),
     (
-        "skep-history",
-        &["skep-access", "skep-api", "skep-state", "skep-store"],
+        "cli",
+        "agent api bundle client compose deploy exchange grpc ingress kustomize metrics proto \
+provenance registry secrets server simulator sys trust upgrade",
     ),
-    ("skep-providers", &["skep-api"]),
-    ("skep-kustomize", &["skep-api"]),
+    ("client", "api grpc proto sys trust"),
+    ("compose", "api"),
+    ("controllers", "api scheduler standards state"),
+    ("dataplane", "network sys"),
+    ("delta", ""),
     (
-        "skep-controllers",
-        &["skep-api", "skep-scheduler", "skep-standards", "skep-state"],
+        "deploy",
+        "api bundle client compose exchange grpc proto registry sys",
     ),
-    ("skep-certificates", &["skep-api", "skep-controllers"]),
+    ("exchange", "api delta grpc proto registry sys trust"),
+    ("grpc", "api proto"),
+    ("history", "access api proto state store sys"),
+    ("http", ""),
+    ("ingress", "api http proto sys"),
+    ("kustomize", "api"),
+    ("mesh", "api dataplane network proto sys trust"),
+    ("metrics", "alerts api proto standards state"),
+    ("network", "api proto"),
+    ("policy", "api proto provenance registry state"),
+    ("proto", "api"),
+    ("provenance", "api registry"),
+    ("providers", "api"),
+    ("registry", "api http sys"),
     (
-        "skep-server",
-        &[
-            "skep-access",
-            "skep-alerts",
-            "skep-api",
-            "skep-certificates",
-            "skep-controllers",
-            "skep-exchange",
-            "skep-history",
-            "skep-metrics",
-            "skep-network",
-            "skep-provenance",
-            "skep-providers",
-            "skep-registry",
-            "skep-rest",
-            "skep-scheduler",
-            "skep-secrets",
-            "skep-simulator",
-            "skep-standards",
-            "skep-state",
-            "skep-store",
-            "skep-trust",
-            "skep-upgrade",
-        ],
+        "render",
+        "alerts api controllers history metrics policy proto standards state trust",
     ),
+    ("resolver", "network sys"),
+    ("rest", "access api grpc proto state sys"),
+    ("scheduler", "api"),
+    ("secrets", "access api state sys"),
     (
-        "skep-simulator",
-        &["skep-api", "skep-state", "skep-scheduler", "skep-controllers"],
+        "server",
+        "access alerts api certificates controllers exchange grpc history http metrics network \
+policy proto provenance providers registry render rest secrets simulator standards state \
+store sys trust upgrade",
     ),
-    (
-        "skep-agent",
-        &[
-            "skep-alerts",
-            "skep-api",
-            "skep-dataplane",
-            "skep-exchange",
-            "skep-ingress",
-            "skep-mesh",
-            "skep-metrics",
-            "skep-network",
-            "skep-provenance",
-            "skep-registry",
-            "skep-resolver",
-            "skep-trust",
-            "skep-upgrade",
-        ],
-    ),
-    (
-        "skep-cli",
-        &[
-            "skep-agent",
-            "skep-api",
-            "skep-bundle",
-            "skep-compose",
-            "skep-exchange",
-            "skep-ingress",
-            "skep-kustomize",
-            "skep-metrics",
-            "skep-provenance",
-            "skep-registry",
-            "skep-secrets",
-            "skep-server",
-            "skep-simulator",
-            "skep-trust",
-            "skep-upgrade",
-        ],
-    ),
-    ("skep-alerts", &["skep-api"]),
-    ("skep-bundle", &["skep-delta", "skep-provenance", "skep-registry"]),
-    ("skep-delta", &[]),
-    (
-        "skep-exchange",
-        &["skep-api", "skep-delta", "skep-registry", "skep-trust"],
-    ),
-    (
-        "skep-mesh",
-        &["skep-api", "skep-dataplane", "skep-network", "skep-trust"],
-    ),
-    ("skep-provenance", &["skep-api", "skep-registry"]),
-    ("skep-registry", &["skep-api"]),
-    ("skep-secrets", &["skep-access", "skep-api", "skep-state"]),
-    ("skep-standards", &["skep-api", "skep-state"]),
-    ("skep-upgrade", &["skep-api", "skep-registry"]),
+    ("simulator", "api controllers state"),
+    ("standards", "api state"),
+    ("state", "api"),
+    ("store", "api state sys"),
+    ("sys", ""),
+    ("trust", "api grpc proto sys"),
+    ("upgrade", "api proto registry sys"),
+];
+
+/// Not part of the program, or a replacement for another project's crate.
+const UNCONSTRAINED: [&str; 6] = [
+    "base2histogram",
+    "skep-bench",
+    "skep-chaos",
+    "skep-test-operator",
+    "skep-testkit",
+    "skep-tests",
+];
+
+/// The server's modules by level, from the top. A module imports only those after it.
+const SERVER: &[&str] = &[
+    "run offline seal",
+    "listeners dashboard rest grpc metrics",
+    "tasks",
+    "sessions alerts write webhooks image_policy pod_security images outbound streams agents network usage history read",
+    "authorize join members format membership identity peers",
+    "replica config audit clock stamp blocking failure error",
+];
+
+/// The same for the agent.
+const AGENT: &[&str] = &[
+    "run",
+    "reset session local upgrade",
+    "pods status eviction usage alerts streams images storage network devices engine membership",
+    "node",
+    "checkpoint documents volumes spec archive lock gauges config error runtime blocking clock",
 ];
 
 /// Crates without side effects: the same input gives the same output.
-const PURE: [&str; 10] = [
+const PURE: [&str; 11] = [
+    "proto",
     "access",
     "alerts",
     "standards",
@@ -211,45 +189,151 @@ fn sources(dir: &Path, found: &mut Vec<PathBuf>) {
     }
 }
 
+/// A file's code, without comments and without the tests at its end.
+fn code(file: &Path) -> String {
+    let text = fs::read_to_string(file).expect("a readable source");
+    let code = text.split("#[cfg(test)]\nmod tests {").next().unwrap_or_default();
+    code.lines()
+        .filter(|line| !line.trim_start().starts_with("//"))
+        .collect::<Vec<_>>()
+        .join("\n")
+}
+
+fn identifier(text: &str) -> &str {
+    let text = text.trim_start();
+    text.split(|c: char| !c.is_alphanumeric() && c != '_')
+        .next()
+        .unwrap_or_default()
+}
+
+/// The first segments of the paths after each `prefix`: `a` and `b` for `crate::{a::{x, y}, b}`.
+fn first_segments<'a>(code: &'a str, prefix: &str) -> Vec<&'a str> {
+    let mut found = Vec::new();
+    for rest in code.split(prefix).skip(1) {
+        found.push(identifier(rest));
+        let mut depth = 0;
+        for (at, c) in rest.char_indices().take_while(|_| rest.starts_with('{')) {
+            depth += i32::from(c == '{') - i32::from(c == '}');
+            match (c, depth) {
+                (_, 0) => break,
+                ('{' | ',', 1) => found.push(identifier(&rest[at + 1..])),
+                _ => {}
+            }
+        }
+    }
+    found.retain(|name| !name.is_empty());
+    found
+}
+
+/// The imports between the top-level modules of a crate that do not follow the order, and the modules that it lacks.
+fn against_the_order(name: &str, levels: &[&str]) -> BTreeSet<String> {
+    let order: Vec<_> = levels.iter().flat_map(|level| level.split(' ')).collect();
+    let place = |module: &str| order.iter().position(|listed| *listed == module);
+    let folder = root().join("crates").join(name).join("src");
+    let lib = code(&folder.join("lib.rs"));
+    // `crate::Item` stands for the module that `lib.rs` exports it from.
+    let exporter = |item: &str| {
+        let mut exports = lib
+            .split("pub use ")
+            .skip(1)
+            .filter_map(|rest| rest.split(';').next());
+        let names_it = |export: &&str| {
+            export
+                .split([' ', '\n', ':', ',', '{', '}'])
+                .any(|word| word == item)
+        };
+        exports.find(names_it).map(identifier)
+    };
+    let (mut files, mut wrong) = (Vec::new(), BTreeSet::new());
+    sources(&folder, &mut files);
+    for file in files {
+        let path = file
+            .strip_prefix(&folder)
+            .expect("it is in the folder")
+            .with_extension("");
+        let path = path.to_str().expect("an ASCII path");
+        let modules: Vec<_> = path.split('/').filter(|part| *part != "mod").collect();
+        if matches!(modules[0], "lib" | "testing") || modules.iter().any(|module| module.ends_with("tests")) {
+            continue;
+        }
+        let Some(own) = place(modules[0]) else {
+            wrong.insert(format!("{} has no place in the order", modules[0]));
+            continue;
+        };
+        let code = code(&file).replace(&"super::".repeat(modules.len()), "crate::");
+        for used in first_segments(&code, "crate::") {
+            let module = place(used).or_else(|| place(exporter(used)?));
+            if module.is_some_and(|module| module < own) {
+                wrong.insert(format!("{path} imports {used}"));
+            }
+        }
+    }
+    wrong
+}
+
 #[test]
-fn crates_use_only_what_the_table_of_rooms_allows() {
-    let found = dependencies();
+fn crates_depend_only_on_what_the_table_allows() {
     let mut wrong = Vec::new();
-    for (name, may_use) in MAY_USE {
-        let uses = found
-            .get(name)
-            .unwrap_or_else(|| panic!("{name} is not in the workspace"));
-        let ours = uses.iter().filter(|used| used.starts_with("skep-"));
-        wrong.extend(
-            ours.filter(|used| !may_use.contains(&used.as_str()))
-                .map(|used| format!("{name} uses {used}")),
-        );
-    }
-    assert!(wrong.is_empty(), "against the table of rooms: {wrong:?}");
-}
-
-#[test]
-fn every_crate_stands_in_the_table_of_rooms() {
-    let free = ["skep-sim", "skep-test-operator", "skep-testkit", "skep-tests"];
-    let table: BTreeSet<&str> = MAY_USE.iter().map(|(name, _)| *name).chain(free).collect();
-    let found = dependencies();
-    assert_eq!(found.keys().map(String::as_str).collect::<BTreeSet<_>>(), table);
-}
-
-#[test]
-fn pure_crates_depend_on_nothing_impure() {
-    let found = dependencies();
-    for name in PURE {
-        let uses = &found[&format!("skep-{name}")];
-        let impure: Vec<_> = IMPURE_DEPENDENCIES
+    for (name, uses) in dependencies()
+        .iter()
+        .filter(|(name, _)| !UNCONSTRAINED.contains(&name.as_str()))
+    {
+        let row = MAY_USE
             .iter()
-            .filter(|word| uses.contains(**word))
-            .collect();
-        assert!(
-            impure.is_empty(),
-            "skep-{name} is pure, but depends on {impure:?}"
-        );
+            .find(|(listed, _)| name.strip_prefix("skep-") == Some(listed));
+        let (_, may_use) = row.unwrap_or_else(|| panic!("{name} has no row in MAY_USE"));
+        let ours = uses.iter().filter_map(|used| used.strip_prefix("skep-"));
+        let forbidden = ours.filter(|used| !may_use.split_whitespace().any(|allowed| allowed == *used));
+        wrong.extend(forbidden.map(|used| format!("{name} uses {used}")));
     }
+    assert!(wrong.is_empty(), "{wrong:#?}");
+}
+
+#[test]
+fn the_modules_of_the_daemons_import_only_downwards() {
+    assert_eq!(against_the_order("server", SERVER), BTreeSet::new());
+    assert_eq!(against_the_order("agent", AGENT), BTreeSet::new());
+}
+
+#[test]
+fn an_import_upwards_is_found() {
+    let mut levels = SERVER.to_vec();
+    levels.swap(0, 2);
+    let wrong = against_the_order("server", &levels);
+    assert!(wrong.contains("run/handles imports tasks"), "{wrong:#?}");
+}
+
+#[test]
+fn pure_crates_depend_on_nothing_impure_however_indirectly() {
+    let output = Command::new(env!("CARGO"))
+        .args([
+            "tree",
+            "--offline",
+            "--edges",
+            "normal,no-proc-macro",
+            "--prefix",
+            "none",
+        ])
+        .args(PURE.map(|name| format!("--package=skep-{name}")))
+        .current_dir(root())
+        .output()
+        .expect("cargo runs");
+    assert!(
+        output.status.success(),
+        "{}",
+        String::from_utf8_lossy(&output.stderr)
+    );
+    let tree = String::from_utf8_lossy(&output.stdout);
+    let used: BTreeSet<_> = tree.lines().filter_map(|line| line.split(' ').next()).collect();
+    assert!(used.contains("serde"), "{tree}");
+    let impure: Vec<_> = IMPURE_DEPENDENCIES
+        .iter()
+        .filter(|name| used.contains(*name))
+        .collect();
+    assert!(
+        impure.is_empty(),
+        "`cargo tree --invert NAME` shows who brings in {impure:?}"
+    );
 }
 
 #[test]
