@@ -1,5 +1,7 @@
 //! One HTTP/1.1 request on an open connection.
 
+#![expect(clippy::disallowed_methods, reason = "this is the shared client")]
+
 use std::error::Error;
 
 use bytes::Bytes;

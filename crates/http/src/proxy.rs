@@ -1,5 +1,7 @@
 //! Tunnels through the proxy in `HTTPS_PROXY`, with `CONNECT` (RFC 9110, 9.3.6). TLS stays end to end.
 
+#![expect(clippy::disallowed_methods, reason = "this is the shared client")]
+
 use std::{io, sync::LazyLock};
 
 use bytes::Bytes;

@@ -52,6 +52,7 @@ pub fn replace(path: &Path, content: impl AsRef<[u8]>, mode: Mode, durability: D
 ///
 /// # Errors
 /// As `rename(2)` and `fsync(2)`.
+#[expect(clippy::disallowed_methods, reason = "the one place that renames")]
 pub fn rename(from: impl AsRef<Path>, to: impl AsRef<Path>, durability: Durability) -> io::Result<()> {
     fs::rename(from, &to)?;
     match durability {
