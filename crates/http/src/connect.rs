@@ -66,8 +66,18 @@ pub async fn connect(
     proxy_limit: Duration,
     direct_limit: Duration,
 ) -> Result<Connection, ConnectError> {
+    connect_by(Proxy::for_url(url), url, trust, proxy_limit, direct_limit).await
+}
+
+pub(crate) async fn connect_by(
+    proxy: Option<Proxy>,
+    url: &Uri,
+    trust: &Trust,
+    proxy_limit: Duration,
+    direct_limit: Duration,
+) -> Result<Connection, ConnectError> {
     let direct = || Box::pin(within(direct_limit, secure(url, dial(url), trust)));
-    let Some(proxy) = Proxy::for_url(url) else {
+    let Some(proxy) = proxy else {
         return direct().await;
     };
     match Box::pin(within(proxy_limit, secure(url, proxy.tunnel(url), trust))).await {

@@ -9,6 +9,8 @@ mod connect;
 mod exchange;
 mod proxy;
 mod server;
+#[cfg(test)]
+mod tests;
 mod tls;
 pub mod url;
 

@@ -24,7 +24,11 @@ impl Proxy {
     /// `None` for plain HTTP, loopback and the hosts in `NO_PROXY`.
     pub(crate) fn for_url(url: &Uri) -> Option<Self> {
         static RULES: LazyLock<Matcher> = LazyLock::new(Matcher::from_env);
-        RULES
+        Self::by(&RULES, url)
+    }
+
+    pub(crate) fn by(rules: &Matcher, url: &Uri) -> Option<Self> {
+        rules
             .intercept(url)
             .filter(|_| is_tls(url) && !is_loopback(url))
             .map(Self)
