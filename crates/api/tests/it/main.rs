@@ -15,5 +15,6 @@ mod rollouts;
 mod scheduling;
 mod sets;
 mod storage;
+mod stored;
 mod update;
 mod yaml;

@@ -56,6 +56,7 @@ fn prometheus_scrapes_a_server_and_answers_the_boards() {
     let whole = kubectl.ok(&words("get --raw /metrics"));
     for family in [
         "skep_store_has_quorum 1",
+        r#"skep_task_last_run_failed{task="pod-api"} 0"#,
         "kube_pod_info{",
         "machine_cpu_cores{",
         "kubelet_running_pods{",
