@@ -1,4 +1,4 @@
-//! Kustomizations that cannot be built. `tests/tests/custom` compares the others with `kubectl kustomize`.
+//! Kustomizations that cannot be built. `tests/tests/kubernetes_api/custom` compares the others with `kubectl kustomize`.
 
 #![expect(clippy::unwrap_used, reason = "tests")]
 

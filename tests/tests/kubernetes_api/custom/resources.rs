@@ -5,7 +5,7 @@ use std::{fs, time::Duration};
 use serde_json::{Value, json};
 use skep_tests::{ControlPlane, Loopback, eventually, kubernetes::Tool};
 
-const DEFINITION: &str = include_str!("../../../../crates/api/tests/custom/widgets.yaml");
+const DEFINITION: &str = include_str!("../../../../crates/api/tests/it/custom/widgets.yaml");
 const SOON: Duration = Duration::from_secs(60);
 
 fn widget(metadata: &str, spec: &str) -> String {
