@@ -1,4 +1,4 @@
-//! Benchmark of the scheduler, beside the figures of other schedulers: `cargo bench -p skep-scheduler --bench scheduler`.
+//! Benchmark of the scheduler, against bounds that catch a regression: `cargo bench -p skep-scheduler --bench scheduler`.
 //!
 //! `--json` prints one JSON object a row; `--curve` prints the time of each workload for 1,000 to 10,000 nodes instead;
 //! `--only WORDS` runs the rows whose name contains these words.
@@ -9,30 +9,27 @@ mod workload;
 use measure::{Measured, measure, peak_memory};
 use workload::Workload;
 
-/// A workload, and the figure of another scheduler for it.
+/// A workload, and the most seconds that it may take.
 struct Row {
     name: String,
     nodes: usize,
     pods: usize,
     workload: Workload,
-    /// Seconds, and whose figure it is.
-    peer: Option<(f64, &'static str)>,
-    /// Upper limit for `ours / peer`.
-    aim: f64,
+    bound: Option<f64>,
 }
 
-/// swarmkit's own scheduler benchmark: seconds for this many tasks on 1,000 nodes.
-const SWARMKIT: [(usize, f64); 3] = [(1_000, 0.10), (10_000, 1.25), (100_000, 16.6)];
+/// Seconds for this many pods on 1,000 nodes.
+const BY_PODS: [(usize, f64); 3] = [(1_000, 0.002), (10_000, 0.025), (100_000, 0.166)];
 
-/// The thresholds of Kubernetes' own scheduler benchmark on 5,000 nodes, in pods a second.
-const KUBERNETES: [(Workload, f64); 7] = [
-    (Workload::Plain, 680.0),
-    (Workload::NodeAffinity, 220.0),
-    (Workload::AntiAffinity, 60.0),
-    (Workload::PreferredAffinity, 90.0),
-    (Workload::TopologySpread, 460.0),
-    (Workload::Preemption, 570.0),
-    (Workload::Unschedulable, 590.0),
+/// Seconds for 10,000 pods on 5,000 nodes.
+const BY_WORKLOAD: [(Workload, f64); 7] = [
+    (Workload::Plain, 0.15),
+    (Workload::NodeAffinity, 0.45),
+    (Workload::AntiAffinity, 1.7),
+    (Workload::PreferredAffinity, 1.1),
+    (Workload::TopologySpread, 0.22),
+    (Workload::Preemption, 0.18),
+    (Workload::Unschedulable, 0.17),
 ];
 
 /// The most that a million pods on 10,000 nodes may take.
@@ -51,8 +48,8 @@ fn main() {
     }
     if !json {
         println!(
-            "{:58} {:>9} {:>9} {:>11} {:>9}  {:13} {:>7}",
-            "row", "seconds", "elapsed", "pods/s", "peer s", "peer", "ratio"
+            "{:58} {:>9} {:>9} {:>11} {:>9}",
+            "row", "seconds", "elapsed", "pods/s", "bound s"
         );
     }
     let wanted = |name: &str| only.is_none_or(|words| name.contains(words.as_str()));
@@ -69,17 +66,9 @@ fn main() {
 fn rows() -> Vec<Row> {
     let mut rows = Vec::new();
     for workload in [Workload::Plain, Workload::NodeAffinity] {
-        for (pods, secs) in SWARMKIT {
-            let mut row = row(workload, 1_000, pods, Some((secs, "swarmkit")));
-            // With fewer pods, the first use of the tables weighs more.
-            row.aim = if pods < 100_000 { 0.02 } else { 0.01 };
-            rows.push(row);
-        }
+        rows.extend(BY_PODS.map(|(pods, secs)| row(workload, 1_000, pods, Some(secs))));
     }
-    for (workload, per_second) in KUBERNETES {
-        let secs = 10_000.0 / per_second;
-        rows.push(row(workload, 5_000, 10_000, Some((secs, "Kubernetes"))));
-    }
+    rows.extend(BY_WORKLOAD.map(|(workload, secs)| row(workload, 5_000, 10_000, Some(secs))));
     let ours = [
         Workload::Deployments,
         Workload::Strangers,
@@ -92,7 +81,7 @@ fn rows() -> Vec<Row> {
     rows
 }
 
-fn row(workload: Workload, nodes: usize, pods: usize, peer: Option<(f64, &'static str)>) -> Row {
+fn row(workload: Workload, nodes: usize, pods: usize, bound: Option<f64>) -> Row {
     Row {
         name: format!(
             "{}: {} pods, {} nodes",
@@ -103,8 +92,7 @@ fn row(workload: Workload, nodes: usize, pods: usize, peer: Option<(f64, &'stati
         nodes,
         pods,
         workload,
-        peer,
-        aim: 0.01,
+        bound,
     }
 }
 
@@ -124,8 +112,7 @@ fn million(json: bool) {
         nodes: 10_000,
         pods: 1_000_000,
         workload: Workload::Plain,
-        peer: Some((MILLION_SECS, "bound")),
-        aim: 1.0,
+        bound: Some(MILLION_SECS),
     };
     print(&bound, &measured, json);
     let mib = peak_memory();
@@ -144,20 +131,17 @@ fn print(row: &Row, measured: &Measured, json: bool) {
     let secs = measured.secs;
     let per_second = row.pods as f64 / secs;
     if json {
-        let Some((peer, whose)) = row.peer else { return };
-        let name = format!("{}, against {whose}", row.name);
+        let Some(bound) = row.bound else { return };
+        let name = format!("{}, against its bound", row.name);
         println!(
             "{}",
-            serde_json::json!({ "row": name, "ours": secs, "peer": peer, "unit": "s", "aim": row.aim })
+            serde_json::json!({ "row": name, "ours": secs, "peer": bound, "unit": "s", "aim": 1.0 })
         );
         return;
     }
-    let (peer, whose, ratio) = match row.peer {
-        Some((peer, whose)) => (format!("{peer:.2}"), whose, format!("{:.4}", secs / peer)),
-        None => (String::new(), "", String::new()),
-    };
+    let bound = row.bound.map(|bound| format!("{bound:.3}")).unwrap_or_default();
     println!(
-        "{:58} {secs:>9.4} {:>9.4} {per_second:>11.0} {peer:>9}  {whose:13} {ratio:>7}",
+        "{:58} {secs:>9.4} {:>9.4} {per_second:>11.0} {bound:>9}",
         row.name, measured.elapsed
     );
 }
@@ -168,7 +152,7 @@ fn curve() {
     print!("{:58}", "seconds for 10,000 pods, by nodes");
     NODES.iter().for_each(|nodes| print!(" {:>9}", thousands(*nodes)));
     println!();
-    let measured = KUBERNETES.iter().map(|(workload, _)| *workload);
+    let measured = BY_WORKLOAD.iter().map(|(workload, _)| *workload);
     for workload in measured.chain([Workload::PreemptionNear, Workload::Deployments]) {
         print!("{:58}", workload.words());
         for nodes in NODES {
