@@ -16,6 +16,7 @@ const AGENT: &[&str] = &[
     "pods",
     "seccomp",
     "images",
+    "pulled-images.",
     "programs",
     "gate",
     "ingress.",
