@@ -12,9 +12,15 @@ use std::{collections::BTreeMap, sync::LazyLock};
 
 use prost::Message as _;
 use serde_json::{Value, json};
-use skep_api::{jsonpath::{self, JsonPath}, FieldSelector, Kind, Object, Quantity, Time, admit::{self, Validation}, convert, explain as explained, labels, merge as merging, yaml};
-use skep_proto::CreateRequest;
+use skep_api::{
+    FieldSelector, Kind, Object, Quantity, Time,
+    admit::{self, Validation},
+    convert, explain as explained,
+    jsonpath::{self, JsonPath},
+    labels, merge as merging, yaml,
+};
 use skep_compose::{Input, Options, Report, Source};
+use skep_proto::CreateRequest;
 use skep_rest::{protobuf as kubernetes_protobuf, streams::spdy::Decoder};
 use skep_trust::{Bundle, Ca, Certificate, Identity, KeyPairFile, Token, Validity};
 

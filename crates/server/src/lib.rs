@@ -1,7 +1,8 @@
 //! The control-plane server: API, admission, agent sessions, and the leader's controllers and scheduler.
 //!
-//! [`run`] starts it. `read` and `write` implement the API for clients, `sessions` and `streams` the communication with
-//! agents; `leader` runs the controllers and the scheduler on the leading server. `Core` is their shared state.
+//! [`run`] starts it, and gives each part the handles that it uses. The modules stand in levels, and import only downwards:
+//! protocols (`listeners`, `grpc`, `rest`, `dashboard`), the leader's `tasks`, services (`sessions`, `write`, `read`, …),
+//! identity, and the `replica` of the state. `tests/tests/layers.rs` has the order.
 
 mod agents;
 mod alerts;

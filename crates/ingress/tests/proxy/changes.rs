@@ -1,6 +1,9 @@
 //! Changes while clients ask: of routes, of endpoints, and of the proxy itself.
 
-#![expect(clippy::disallowed_methods, reason = "the test keeps one connection for many requests")]
+#![expect(
+    clippy::disallowed_methods,
+    reason = "the test keeps one connection for many requests"
+)]
 
 use std::sync::{
     Arc,

@@ -192,7 +192,7 @@ async fn page(
         token: &list.r#continue,
         revision: None,
     };
-    // Not `service.reader.pages`: a state without the values of Secrets must not continue a list of the present.
+    // Not the pages of `Reader`: a state without the values of Secrets must not continue a list of the present.
     let page = read::page(&Pages::default(), &state, &filter, paging)?;
     Ok(Past {
         at,

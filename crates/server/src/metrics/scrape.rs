@@ -160,12 +160,12 @@ fn write(monitor: &Monitor, page: Page, sink: &mut dyn Write) -> io::Result<()> 
     }
     if has(Page::Cadvisor) {
         with_readings(&monitor.usage, &state, |nodes| {
-            prometheus::cadvisor(&mut out, nodes)
+            prometheus::cadvisor(&mut out, nodes);
         });
     }
     if has(Page::Kubelet) {
         with_readings(&monitor.usage, &state, |nodes| {
-            prometheus::kubelet(&mut out, nodes)
+            prometheus::kubelet(&mut out, nodes);
         });
     }
     if has(Page::Mesh) {

@@ -166,7 +166,7 @@ mod tests {
             now: now(),
             changes: vec![Change::create(object)],
         };
-        state.apply(entry).pop().unwrap().unwrap();
+        state.apply(&entry).pop().unwrap().unwrap();
     }
 
     fn meta(namespace: &str, name: &str) -> ObjectMeta {

@@ -18,8 +18,8 @@ use crate::{clock::now, tasks::autoscaling::Autoscaling};
 /// Attempts of a decision whose write conflicts, as with the status updates of a busy workload.
 const ATTEMPTS: usize = 8;
 
-/// Runs until the autoscaler is deleted; returns its uid.
-pub(super) async fn run(autoscaling: Arc<Autoscaling>, uid: String) -> String {
+/// Runs until the autoscaler is deleted.
+pub(super) async fn run(autoscaling: Arc<Autoscaling>, uid: String) {
     let (began, mut history) = (Instant::now(), History::default());
     let load = || {
         autoscaling
@@ -50,7 +50,6 @@ pub(super) async fn run(autoscaling: Arc<Autoscaling>, uid: String) -> String {
         }
         sleep_until(tick + autoscaler::interval(&asked)).await;
     }
-    uid
 }
 
 fn evaluate(

@@ -25,8 +25,8 @@ struct PoolCluster {
     provider: String,
 }
 
-/// Runs while the pool has this provider; returns the pool's uid.
-pub(super) async fn run(autoscaling: Arc<Autoscaling>, uid: String, provider: String) -> String {
+/// Runs while the pool has this provider.
+pub(super) async fn run(autoscaling: Arc<Autoscaling>, uid: String, provider: String) {
     let cluster = PoolCluster {
         autoscaling,
         uid,
@@ -37,7 +37,7 @@ pub(super) async fn run(autoscaling: Arc<Autoscaling>, uid: String, provider: St
     let mut synced: Option<Instant> = None;
     loop {
         let Some(interval) = cluster.find(&autoscaling.replica.view()).map(interval) else {
-            return cluster.uid.clone();
+            return;
         };
         if synced.is_none_or(|at| at.elapsed() >= interval) {
             if let Err(error) = provisioner.sync().await {
