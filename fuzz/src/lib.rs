@@ -10,6 +10,7 @@ mod table;
 
 use std::{collections::BTreeMap, sync::LazyLock};
 
+use columns::CustomColumns;
 use prost::Message as _;
 use serde_json::{Value, json};
 use skep_api::{
@@ -23,8 +24,6 @@ use skep_compose::{Input, Options, Report, Source};
 use skep_proto::CreateRequest;
 use skep_rest::{protobuf as kubernetes_protobuf, streams::spdy::Decoder};
 use skep_trust::{Bundle, Ca, Certificate, Identity, KeyPairFile, Token, Validity};
-
-use columns::CustomColumns;
 use table::Table;
 
 /// A target, and the name of its seeds' folder.

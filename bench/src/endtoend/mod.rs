@@ -6,7 +6,10 @@ mod workload;
 
 use std::time::{Duration, Instant};
 
+use delays::{Delays, quantile};
+pub(crate) use server::Server;
 use tokio::runtime::Runtime;
+use workload::Workload;
 
 use crate::{
     process::{cpu_seconds, resident_mib},
@@ -14,9 +17,6 @@ use crate::{
     sim_agents::{SimAgents, SimOptions},
     store::runtime,
 };
-use delays::{Delays, quantile};
-pub(crate) use server::Server;
-use workload::Workload;
 
 /// Default numbers.
 const NODES: usize = 5_000;

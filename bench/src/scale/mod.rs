@@ -8,6 +8,8 @@ mod snapshots;
 
 use std::time::{Duration, Instant};
 
+use peer::Peer;
+pub(crate) use servers::{Cluster, POD_CIDR, Servers, bytes_below, client};
 use skep_tests::Loopback;
 use tokio::runtime::Runtime;
 
@@ -16,8 +18,6 @@ use crate::{
     report::{Report, Row},
     store::{SERVERS, runtime},
 };
-use peer::Peer;
-pub(crate) use servers::{Cluster, POD_CIDR, Servers, bytes_below, client};
 
 /// Default number.
 const OBJECTS: usize = 100_000;

@@ -8,19 +8,17 @@ mod stats;
 
 use std::{sync::Arc, time::Duration};
 
+use agent::SimAgent;
 use futures::{StreamExt, TryStreamExt, stream};
+pub(crate) use options::SimOptions;
 use skep_trust::{EnrollError, KeyPairFile, Tls, Token, TrustError, Wire};
+use stats::Counters;
+pub(crate) use stats::SimStats;
 use tokio::{
     sync::{Semaphore, watch},
     task::JoinSet,
 };
 use tokio_util::sync::CancellationToken;
-
-pub(crate) use options::SimOptions;
-pub(crate) use stats::SimStats;
-
-use agent::SimAgent;
-use stats::Counters;
 
 /// Simulated agents with a session each. Dropping them ends the sessions abruptly.
 ///

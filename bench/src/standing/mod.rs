@@ -7,6 +7,7 @@ use std::time::{Duration, Instant};
 use skep_proto::InfoRequest;
 use skep_tests::eventually;
 use tokio::runtime::Runtime;
+use traffic::Traffic;
 
 use crate::{
     process::{cpu_seconds, resident_mib},
@@ -15,7 +16,6 @@ use crate::{
     sim_agents::{SimAgents, SimOptions},
     store::runtime,
 };
-use traffic::Traffic;
 
 /// Default number.
 const AGENTS: usize = 1000;

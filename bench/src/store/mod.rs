@@ -10,6 +10,10 @@ pub(crate) mod wire;
 
 use std::time::Duration;
 
+pub(crate) use client::Client;
+pub(crate) use cluster::{Cluster, SERVERS, admin};
+pub(crate) use etcd::Etcd;
+use load::{Spread, Work};
 use tokio::runtime::{Builder, Runtime};
 
 use crate::{
@@ -17,10 +21,6 @@ use crate::{
     report::{Report, Row},
     rounds::median,
 };
-pub(crate) use client::Client;
-pub(crate) use cluster::{Cluster, SERVERS, admin};
-pub(crate) use etcd::Etcd;
-use load::{Spread, Work};
 
 const CLIENTS: [(usize, f64); 3] = [(1, 1.3), (64, 3.0), (512, 3.0)];
 const TIME: Duration = Duration::from_secs(4);

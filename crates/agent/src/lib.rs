@@ -42,7 +42,7 @@ mod upgrade;
 mod usage;
 pub mod volumes;
 
-pub use skep_resolver::DomainServers;
+use std::sync::Arc;
 
 pub use checkpoint::check_checkpoint;
 pub use config::{
@@ -53,10 +53,8 @@ pub use config::{
 pub use devices::{Gpu, parse_cpu_list};
 pub use error::AgentError;
 pub use node::identity::remembered_node_name;
-
-use std::sync::Arc;
-
 use runtime::Docker;
+pub use skep_resolver::DomainServers;
 use tokio_util::sync::CancellationToken;
 
 /// The Unix socket (mode 0600) on which an agent with this data folder serves `skep.v1.Local`.

@@ -17,7 +17,6 @@ mod world;
 use std::{path::PathBuf, process::ExitCode};
 
 use clap::{Parser, ValueEnum};
-
 use mutant::Mutant;
 
 /// Simulates clusters with random failures. The result depends only on the seed.

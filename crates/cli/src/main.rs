@@ -27,9 +27,8 @@ mod write_args;
 
 use std::{pin::Pin, process::ExitCode, sync::Arc};
 
-use skep_api::duration;
-
 use cli::{Cli, Command};
+use skep_api::duration;
 use skep_client::Context;
 
 /// Servers allocate thousands of small objects: the C library's allocator takes a quarter of their processor time.

@@ -3,9 +3,9 @@
 use std::sync::Arc;
 
 use serde_json::Value;
+use skep_api::{Kind, Object, ObjectKey, admit::Validation};
 
 pub use crate::{Propagation, WriteResult};
-use skep_api::{Kind, Object, ObjectKey, admit::Validation};
 
 /// Creates an object.
 #[derive(Clone, Debug)]

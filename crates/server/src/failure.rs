@@ -244,8 +244,9 @@ impl From<Refusal> for Failure {
 
 #[cfg(test)]
 mod tests {
-    use super::*;
     use expect_test::expect;
+
+    use super::*;
 
     #[test]
     fn a_missing_object_is_named_as_kubectl_does() {

@@ -47,7 +47,7 @@ pub use audit::AuditConfig;
 pub use config::{AccessConfig, Begin, ClusterConfig, NetworkConfig, ServerConfig};
 pub use error::ServerError;
 pub use network::{MachineNetwork, check_ranges};
-pub use offline::{Kept, Recovered, check_home, holds_cluster, inspect, recover, restore, seal_home};
+pub use offline::{Kept, Recovered, check_home, holds_cluster, inspect, recover, restore, seal_home, survey};
 pub use run::{Ready, Running, run};
 pub use seal::{Opener, key_file, label_of};
 pub use skep_access::{audit::Policy as AuditPolicy, oidc::OidcConfig};
@@ -55,5 +55,3 @@ pub use skep_controllers::{Rebalancing, Scoring};
 pub use skep_history::Retention;
 pub use skep_providers::config::AutoscalingConfig;
 pub use skep_store::{BackupConfig, Successor};
-
-pub use offline::survey;

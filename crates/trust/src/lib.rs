@@ -41,10 +41,8 @@ pub use pin::{CaHash, anonymous_client_config, pinned_client_config};
 pub use proof::{prove, verify_proof};
 pub use renew::renew_at;
 pub use seal::{KeyFile, Keys, LockedKey, PassphraseKey, SealError, Sealer};
-pub use tls::{Tls, install_crypto};
+pub use tls::{Tls, TlsChanges, install_crypto};
 pub use token::{JoinRole, Token};
 pub use wire::{Connecting, Io, Listener, Network, Stream, Wire};
 pub use workload::{WorkloadTls, spiffe_id_of};
 pub use yielding::Patient;
-
-pub use tls::TlsChanges;

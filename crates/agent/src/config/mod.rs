@@ -5,14 +5,6 @@ mod eviction;
 mod ingress;
 mod signal;
 
-pub(crate) use self::{devices::shared_ids, signal::Pressure};
-pub use self::{
-    devices::{Declared, DeviceDeclaration, GPU, GpuConfig},
-    eviction::{EvictionConfig, SoftThreshold},
-    ingress::IngressConfig,
-    signal::{Amount, Signal, parse_grace_periods, parse_thresholds},
-};
-
 use std::{
     collections::{BTreeMap, BTreeSet},
     net::{Ipv4Addr, SocketAddr},
@@ -23,6 +15,14 @@ use std::{
 use skep_api::{ResourceList, Taint};
 use skep_resolver::DomainServers;
 use skep_trust::Wire;
+
+pub(crate) use self::{devices::shared_ids, signal::Pressure};
+pub use self::{
+    devices::{Declared, DeviceDeclaration, GPU, GpuConfig},
+    eviction::{EvictionConfig, SoftThreshold},
+    ingress::IngressConfig,
+    signal::{Amount, Signal, parse_grace_periods, parse_thresholds},
+};
 
 /// Configuration of an agent. Start from [`AgentConfig::default`].
 #[derive(Clone, Debug, PartialEq)]

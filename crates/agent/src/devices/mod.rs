@@ -13,14 +13,12 @@ mod tests;
 mod wants;
 mod watch;
 
-pub use cpus::parse_cpu_list;
-pub use found::Gpu;
-
 pub(crate) use allocator::Devices;
 pub(crate) use cpus::CpuPolicy;
+pub use cpus::parse_cpu_list;
+pub use found::Gpu;
+use found::paths_there;
 pub(crate) use ids::PodDevices;
 pub(crate) use ledger::Shortage;
 pub(crate) use wants::Wants;
 pub(crate) use watch::{DeviceWatch, find_gpus, watch};
-
-use found::paths_there;

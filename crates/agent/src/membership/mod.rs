@@ -8,6 +8,7 @@ mod servers;
 
 use std::sync::Arc;
 
+pub(crate) use servers::Servers;
 use skep_trust::{Connector, Credentials, Identity, Tls, Token, TrustError, Wire};
 use tokio::sync::Notify;
 
@@ -16,8 +17,6 @@ use crate::{
     config::{AgentConfig, ServerAddress, TlsFiles},
     error::AgentError,
 };
-
-pub(crate) use servers::Servers;
 
 /// The node's membership in a cluster.
 pub(crate) struct Membership {

@@ -30,13 +30,6 @@ use skep_api::PersistentVolume;
 use skep_sys::Locked;
 use tokio::sync::{OwnedRwLockReadGuard, OwnedRwLockWriteGuard, RwLock, watch};
 
-use crate::{
-    config::AgentConfig,
-    node::{Events, Objects, Outbox, Roster},
-    runtime::Runtime,
-    volumes::Volumes,
-};
-
 pub(crate) use self::{
     attach::{Held, attach, complete, hold},
     error::StorageError,
@@ -45,6 +38,12 @@ pub(crate) use self::{
     reconciler::reconcile,
     strays::report_strays,
     transfer::{back_up, restore, usage},
+};
+use crate::{
+    config::AgentConfig,
+    node::{Events, Objects, Outbox, Roster},
+    runtime::Runtime,
+    volumes::Volumes,
 };
 
 /// The folder of local volumes in the agent's data folder.

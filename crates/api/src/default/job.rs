@@ -2,9 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use crate::{CronJob, Job, JobSpec, LabelSelector, path::Path, well_known};
-
 use super::workload;
+use crate::{CronJob, Job, JobSpec, LabelSelector, path::Path, well_known};
 
 /// Failures after which a job fails.
 const BACKOFF_LIMIT: i32 = 6;

@@ -14,9 +14,9 @@ pub(crate) mod service;
 pub(crate) mod storage;
 pub(crate) mod workload;
 
-use crate::{Object, ObjectMeta, PodSpec, well_known};
-
 pub(crate) use quota::is_absent;
+
+use crate::{Object, ObjectMeta, PodSpec, well_known};
 
 /// The namespace of objects that do not name one.
 pub const NAMESPACE: &str = "default";

@@ -1,12 +1,11 @@
 //! Defaults of the kinds that run pods from a template.
 
+use super::{pod, storage};
 use crate::{
     DaemonSet, DaemonSetUpdateStrategyType, Deployment, DeploymentStrategyType, IntOrString, LabelSelector,
     PodTemplateSpec, ReplicaSet, RollingUpdateDeployment, RollingUpdateStatefulSetStrategy, StatefulSet,
     StatefulSetUpdateStrategyType, path::Path,
 };
-
-use super::{pod, storage};
 
 pub(crate) fn replica_set(replica_set: &mut ReplicaSet, warnings: &mut Vec<String>) {
     template(

@@ -1,8 +1,7 @@
 //! Address pools.
 
-use crate::{AddressPool, AddressRange, Reason, errors::Errors, names, path::Path};
-
 use super::selector;
+use crate::{AddressPool, AddressRange, Reason, errors::Errors, names, path::Path};
 
 /// A pool has at most as many addresses as a block /16.
 const ADDRESSES_MAX: u128 = 1 << 16;

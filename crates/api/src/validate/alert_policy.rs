@@ -2,9 +2,8 @@
 
 use http::Uri;
 
-use crate::{AlertException, AlertPolicy, AlertWebhook, errors::Errors, names, path::Path};
-
 use super::meta;
+use crate::{AlertException, AlertPolicy, AlertWebhook, errors::Errors, names, path::Path};
 
 /// Every agent receives every policy.
 const SPEC_BYTES_MAX: usize = 64 << 10;

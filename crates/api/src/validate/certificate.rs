@@ -2,12 +2,11 @@
 
 use std::time::Duration;
 
+use super::meta;
 use crate::{
     Certificate, CertificatePrivateKey, CertificateSpec, IssuerReference, PrivateKeyAlgorithm, Reason,
     duration, errors::Errors, names, path::Path,
 };
-
-use super::meta;
 
 const COMMON_NAME_MAX: usize = 64;
 const HOUR: Duration = Duration::from_secs(3600);

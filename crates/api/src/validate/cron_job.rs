@@ -1,8 +1,7 @@
 //! Validates cron jobs.
 
-use crate::{CronJob, ParseScheduleError, Reason, errors::Errors, path::Path};
-
 use super::{job, meta};
+use crate::{CronJob, ParseScheduleError, Reason, errors::Errors, path::Path};
 
 /// The longest name: jobs append 11 characters to it.
 const NAME_MAX: usize = 52;

@@ -1,8 +1,7 @@
 //! Validates daemon sets.
 
-use crate::{DaemonSet, DaemonSetUpdateStrategy, DaemonSetUpdateStrategyType, errors::Errors, path::Path};
-
 use super::{meta, workload};
+use crate::{DaemonSet, DaemonSetUpdateStrategy, DaemonSetUpdateStrategyType, errors::Errors, path::Path};
 
 /// Checks a daemon set, whose spec is found at `path`.
 pub(crate) fn check(set: &DaemonSet, path: &Path<'_>, errors: &mut Errors) {

@@ -2,12 +2,11 @@
 
 use std::collections::BTreeSet;
 
+use super::meta;
 use crate::{
     AddressType, Endpoint, EndpointAddress, EndpointPort, EndpointSlice, EndpointSubset, Endpoints, Reason,
     errors::Errors, names, path::Path,
 };
-
-use super::meta;
 
 const ENDPOINTS_MAX: usize = 1000;
 const PORTS_MAX: usize = 100;

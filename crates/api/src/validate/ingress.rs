@@ -1,11 +1,10 @@
 //! Ingresses and their classes.
 
+use super::meta;
 use crate::{
     HttpIngressPath, Ingress, IngressBackend, IngressClass, IngressRule, IngressTls, PathCompiler, PathType,
     errors::Errors, names, path::Path,
 };
-
-use super::meta;
 
 /// Parts that are removed from paths before they are matched.
 const NORMALIZED: [&str; 5] = ["//", "/./", "/../", "%2f", "%2F"];

@@ -2,9 +2,8 @@
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 
-use crate::{AcmeIssuer, AcmeSolver, IssuerSpec, errors::Errors, path::Path};
-
 use super::{certificate, meta};
+use crate::{AcmeIssuer, AcmeSolver, IssuerSpec, errors::Errors, path::Path};
 
 /// Checks the spec of an issuer of either kind, which is found at `path`.
 pub(crate) fn check(spec: &IssuerSpec, path: &Path<'_>, errors: &mut Errors) {

@@ -1,11 +1,10 @@
 //! Validates jobs, and which of their fields may change.
 
+use super::{failure_policy, meta, pod, selector, update::same};
 use crate::{
     IndexSet, Job, JobSpec, PodReplacementPolicy, PodTemplateSpec, Reason, RestartPolicy, SuccessPolicy,
     SuccessPolicyRule, errors::Errors, names, path::Path,
 };
-
-use super::{failure_policy, meta, pod, selector, update::same};
 
 /// The longest name of a job, which is a label of its pods.
 const NAME_MAX: usize = 63;

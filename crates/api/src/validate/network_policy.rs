@@ -1,11 +1,10 @@
 //! Network policies and egress policies.
 
+use super::{meta, selector};
 use crate::{
     Cidr, EgressPolicy, IntOrString, IpBlock, NetworkPolicy, NetworkPolicyPeer, NetworkPolicyPort,
     errors::Errors, names, path::Path,
 };
-
-use super::{meta, selector};
 
 /// Checks a network policy, whose spec is found at `path`.
 pub(crate) fn network(policy: &NetworkPolicy, path: &Path<'_>, errors: &mut Errors) {

@@ -2,9 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use crate::{Node, Taint, errors::Errors, names, path::Path};
-
 use super::{meta, resources};
+use crate::{Node, Taint, errors::Errors, names, path::Path};
 
 pub(crate) fn check(node: &Node, path: &Path<'_>, errors: &mut Errors) {
     let spec = path.field("spec");

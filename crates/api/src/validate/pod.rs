@@ -2,12 +2,11 @@
 
 use std::collections::BTreeSet;
 
+use super::{affinity, container, meta, resources, scheduling, security, volume};
 use crate::{
     DnsPolicy, HostAlias, Pod, PodSpec, PodTemplateSpec, Reason, RestartPolicy, TaintEffect, Toleration,
     TolerationOperator, errors::Errors, names, path::Path,
 };
-
-use super::{affinity, container, meta, resources, scheduling, security, volume};
 
 const SCHEDULER: &str = "default-scheduler";
 

@@ -1,8 +1,7 @@
 //! Validates the cluster's configuration of the Pod Security Standards.
 
-use crate::{PodSecurityConfiguration, SecurityVersion, errors::Errors, names, path::Path};
-
 use super::meta;
+use crate::{PodSecurityConfiguration, SecurityVersion, errors::Errors, names, path::Path};
 
 /// The user under whose name controllers create pods.
 const CONTROLLERS: &str = "system:controller-manager";

@@ -1,11 +1,10 @@
 //! Validates disruption budgets, tiers, pools and priority classes.
 
+use super::{meta, node, selector, workload};
 use crate::{
     IntOrString, NodePool, NodePoolSpec, PodDisruptionBudget, PoolAutoscaling, PriorityClass, Reason,
     WorkloadTier, errors::Errors, names, path::Path,
 };
-
-use super::{meta, node, selector, workload};
 
 /// Checks a disruption budget, whose spec is found at `path`.
 pub(crate) fn budget(budget: &PodDisruptionBudget, path: &Path<'_>, errors: &mut Errors) {

@@ -2,12 +2,11 @@
 
 use std::collections::BTreeSet;
 
+use super::resources;
 use crate::{
     Kind, LimitRange, LimitRangeItem, LimitType, Quantity, ResourceList, ResourceQuota, ResourceQuotaScope,
     ScopeSelectorOperator, default, errors::Errors, names, path::Path,
 };
-
-use super::resources;
 
 /// Compute resources that quotas limit, also written with `requests.` or `limits.`.
 const COMPUTE: [&str; 3] = ["cpu", "memory", "ephemeral-storage"];

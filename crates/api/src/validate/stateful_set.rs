@@ -1,10 +1,9 @@
 //! Validates stateful sets.
 
+use super::{claim, meta, workload};
 use crate::{
     StatefulSet, StatefulSetUpdateStrategy, StatefulSetUpdateStrategyType, errors::Errors, names, path::Path,
 };
-
-use super::{claim, meta, workload};
 
 /// The longest name: pods are called after it and their number, and their revision by it and a hash, both in labels and host
 /// names of at most 63 characters.

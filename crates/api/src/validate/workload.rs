@@ -1,11 +1,10 @@
 //! Validates replica sets and deployments.
 
+use super::{meta, pod, selector};
 use crate::{
     Deployment, DeploymentStrategy, DeploymentStrategyType, IntOrString, LabelSelector, PodTemplateSpec,
     ReplicaSet, errors::Errors, path::Path,
 };
-
-use super::{meta, pod, selector};
 
 /// Checks a replica set, whose spec is found at `path`.
 pub(crate) fn replica_set(replica_set: &ReplicaSet, path: &Path<'_>, errors: &mut Errors) {

@@ -16,15 +16,6 @@ pub(crate) mod workloads;
 
 use std::{path::Path, time::Duration};
 
-use skep_api::{ConfigMap, Deployment, Event, Node, Pod};
-use skep_proto::JoinRole;
-use skep_server::Begin;
-use tokio::{
-    sync::watch,
-    time::{Instant, sleep, timeout},
-};
-
-use crate::{hermetic, random, trace::note, world::now};
 use agents::Agents;
 use chaos::Chaos;
 use invariants::{
@@ -32,8 +23,17 @@ use invariants::{
     volumes::Volumes,
 };
 use servers::{Servers, address};
+use skep_api::{ConfigMap, Deployment, Event, Node, Pod};
+use skep_proto::JoinRole;
+use skep_server::Begin;
+use tokio::{
+    sync::watch,
+    time::{Instant, sleep, timeout},
+};
 use user::User;
 use wires::Wires;
+
+use crate::{hermetic, random, trace::note, world::now};
 
 /// Duration of the phase with failures.
 const STORM: Duration = Duration::from_secs(240);

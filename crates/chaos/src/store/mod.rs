@@ -16,16 +16,16 @@ use std::{
     time::Duration,
 };
 
+use chaos::Chaos;
+use clients::{Clients, REGISTERS};
+use invariants::{linearizable, no_write_lost, one_leader_a_term, watch_order};
+use servers::Servers;
 use skep_state::Change;
 use skep_store::Store;
 use skep_testkit::config_map;
 use tokio::sync::RwLock;
 
 use crate::{hermetic, random, world::entry};
-use chaos::Chaos;
-use clients::{Clients, REGISTERS};
-use invariants::{linearizable, no_write_lost, one_leader_a_term, watch_order};
-use servers::Servers;
 
 /// Duration of the phase with failures.
 const STORM: Duration = Duration::from_secs(20);

@@ -8,8 +8,13 @@ mod secret;
 
 use std::process::ExitCode;
 
+use access::{BindingArgs, RoleArgs, TokenArgs};
 use anyhow::bail;
 use clap::{Args, Subcommand};
+use data::DataArgs;
+use deployment::DeploymentArgs;
+use job::{CronJobArgs, JobArgs};
+use secret::SecretArgs;
 use serde_json::Value;
 use skep_api::Kind;
 use skep_client::{
@@ -23,11 +28,6 @@ use crate::{
     output::{self, OutputArgs},
     write_args::{DryRun, DryRunArgs, Validate, ValidateArgs},
 };
-use access::{BindingArgs, RoleArgs, TokenArgs};
-use data::DataArgs;
-use deployment::DeploymentArgs;
-use job::{CronJobArgs, JobArgs};
-use secret::SecretArgs;
 
 /// Arguments of `skep create`.
 #[derive(Args, Debug)]

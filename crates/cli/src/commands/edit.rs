@@ -10,6 +10,7 @@ use std::{
 
 use anyhow::{Context as _, bail};
 use clap::{Args, ValueEnum};
+use merge::merge_patch;
 use serde_json::Value;
 use skep_client::{
     Context, ResourceId, errors, reads,
@@ -19,7 +20,6 @@ use skep_client::{
 use skep_proto::patch_request;
 
 use crate::{args::Selection, failures::Failures, output, write_args::DryRun};
-use merge::merge_patch;
 
 const HEADER: &str = "\
 # Please edit the object below. Lines beginning with a '#' will be ignored,

@@ -9,9 +9,11 @@ use std::process::ExitCode;
 
 use anyhow::bail;
 use clap::Args;
+use plan::{Part, plan};
 use serde_json::Value;
 use skep_api::Time;
 use skep_client::{Context, errors, reads};
+use sort::SortKey;
 
 use crate::{
     failures::Failures,
@@ -19,8 +21,6 @@ use crate::{
     output::{self, JsonPath, OutputArgs, OutputFormat},
     past,
 };
-use plan::{Part, plan};
-use sort::SortKey;
 
 /// Arguments of `skep get`.
 #[derive(Args, Debug)]

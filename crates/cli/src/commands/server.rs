@@ -10,6 +10,7 @@ mod unlock;
 use std::{net::SocketAddr, path::PathBuf, process::ExitCode, time::Duration};
 
 use clap::{ArgGroup, Args, Subcommand};
+use run::{PORT, with_port};
 use skep_client::Context;
 
 use crate::{
@@ -21,7 +22,6 @@ use crate::{
     policy_args::PolicyArgs,
     recovery_args::RecoveryArgs,
 };
-use run::{PORT, with_port};
 
 /// The default data folder of a server.
 pub(crate) const DATA_DIR: &str = "/var/lib/skep";

@@ -10,6 +10,7 @@ use std::{
 
 use anyhow::Context as _;
 use clap::{Args, Subcommand};
+use restore::RestoreArgs;
 use skep_client::Context;
 use skep_grpc::members_client::MembersClient;
 use skep_proto::SaveSnapshotRequest;
@@ -21,7 +22,6 @@ use crate::{
     output,
     passphrase::{self, PassphraseArgs},
 };
-use restore::RestoreArgs;
 
 /// Arguments of `skep snapshot`.
 #[derive(Args, Debug)]

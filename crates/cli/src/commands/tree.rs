@@ -11,13 +11,12 @@ use skep_client::{
     Context, live,
     reads::{self, Listing},
 };
+pub(super) use state::of_pod as pod_state;
 
 use crate::{
     args::Selection,
     output::{self, Table},
 };
-
-pub(super) use state::of_pod as pod_state;
 
 /// Arguments of `skep tree`.
 #[derive(Args, Debug)]

@@ -8,22 +8,21 @@ mod meter;
 mod spinner;
 mod yaml;
 
-pub(crate) use bytes::progress;
-pub(crate) use columns::CustomColumns;
-pub(crate) use format::{OutputArgs, OutputFormat};
-pub(crate) use json::json;
-pub(crate) use skep_api::jsonpath::{self, JsonPath};
-pub(crate) use skep_client::format::{Table, size};
-pub(crate) use spinner::waiting;
-pub(crate) use yaml::yaml;
-
 use std::{
     io::{IsTerminal, Write},
     sync::atomic::{AtomicBool, Ordering::Relaxed},
 };
 
+pub(crate) use bytes::progress;
+pub(crate) use columns::CustomColumns;
+pub(crate) use format::{OutputArgs, OutputFormat};
+pub(crate) use json::json;
+pub(crate) use skep_api::jsonpath::{self, JsonPath};
 use skep_api::terminal;
+pub(crate) use skep_client::format::{Table, size};
 use skep_client::{Meter, Reporter};
+pub(crate) use spinner::waiting;
+pub(crate) use yaml::yaml;
 
 static IS_COLOR_REFUSED: AtomicBool = AtomicBool::new(false);
 

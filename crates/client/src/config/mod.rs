@@ -5,10 +5,9 @@ mod edit;
 mod file;
 mod issued;
 
+pub use issued::{admin_request, entries};
 use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::{Map, Value};
-
-pub use issued::{admin_request, entries};
 
 /// Fields of other programs, such as `exec` and `extensions`.
 pub type Others = Map<String, Value>;

@@ -3,7 +3,6 @@
 mod table;
 
 use serde_json::Value;
-
 pub use table::Table;
 
 /// Formats bytes for people.

@@ -13,13 +13,12 @@ mod uplink;
 
 use std::net::IpAddr;
 
-use nix::sys::socket::SockProtocol;
-use skep_network::{links::Mac, settings::Block};
-
 pub(crate) use kinds::Kind;
 pub(crate) use link::Link;
+use nix::sys::socket::SockProtocol;
 pub(crate) use requests::set_address;
 pub(crate) use routes::{Route, set_route};
+use skep_network::{links::Mac, settings::Block};
 pub(crate) use uplink::Uplink;
 
 use crate::{

@@ -12,10 +12,9 @@ use std::time::Duration;
 use skep_bundle::Bundle;
 use skep_client::Context;
 
+pub use self::objects::{deferred_documents, documents};
 use self::{images::Images, objects::Objects, releases::Release, room::Room, session::Session};
 use crate::running::warn_of_outdated;
-
-pub use self::objects::{deferred_documents, documents};
 
 /// How [`install`] works.
 #[derive(Clone, Debug, Default)]

@@ -8,13 +8,12 @@ use std::{
 };
 
 use anyhow::bail;
+use pods::{Choice, choose};
 use skep_api::{Kind, Pod};
 use skep_client::{Context, ResourceId, errors, live, reads::Listing, writes::request_id};
 use skep_grpc::status;
 use skep_proto::{DeleteRequest, EvictRequest};
 use tokio::time::Instant;
-
-use pods::{Choice, choose};
 
 /// Interval between attempts to evict blocked pods.
 const EVICTION_INTERVAL: Duration = Duration::from_secs(1);

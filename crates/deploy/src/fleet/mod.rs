@@ -3,12 +3,12 @@
 mod release;
 mod waves;
 
-pub use self::{release::Release, waves::WaveSize};
-
 use std::{collections::BTreeMap, time::Duration};
 
 use futures::{StreamExt, stream};
 use skep_client::{Context, errors};
+
+pub use self::{release::Release, waves::WaveSize};
 
 /// A cluster of the fleet.
 pub struct Member {

@@ -3,8 +3,6 @@
 mod sets;
 mod workload;
 
-pub use workload::Workload;
-
 use std::time::Duration;
 
 use anyhow::{anyhow, bail};
@@ -14,6 +12,7 @@ use skep_api::{
     rollout::{Policy, ROLLED_BACK, RolloutPhase},
 };
 use skep_client::{Context, ResourceId, live, reads};
+pub use workload::Workload;
 
 /// Waits silently for the end of a workload's rollout.
 ///

@@ -10,13 +10,12 @@ mod values;
 
 use std::{collections::BTreeSet, time::Duration};
 
-use http::{HeaderValue, StatusCode};
-use skep_api::Ingress;
-
 pub(crate) use affinity::Affinity;
 pub(crate) use canary::Canary;
 pub(crate) use cors::Cors;
+use http::{HeaderValue, StatusCode};
 pub(crate) use limits::Limiter;
+use skep_api::Ingress;
 
 use crate::block::Block;
 

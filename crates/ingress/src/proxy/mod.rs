@@ -16,15 +16,14 @@ use std::{
     time::Duration,
 };
 
+pub(crate) use forwarded::value_of;
 use http::{
     HeaderMap, HeaderValue, Method, Request, Response, StatusCode, Uri, Version,
     header::{CONNECTION, CONTENT_TYPE, EXPECT, HOST, LOCATION, ORIGIN},
 };
 use hyper::body::{Body, Incoming};
-use tokio_util::task::TaskTracker;
-
-pub(crate) use forwarded::value_of;
 pub(crate) use reply::Reply;
+use tokio_util::task::TaskTracker;
 
 use self::{entry::Entry, forwarded::Origin, gate::Direct};
 use crate::{

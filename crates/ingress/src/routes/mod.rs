@@ -12,17 +12,16 @@ use std::{
     sync::{Arc, RwLock},
 };
 
+pub(crate) use host::{Host, Location};
+pub(crate) use name::bare;
 use regex_lite::Regex;
+pub(crate) use rewrite::rewritten;
 use rustls::{
     server::{ClientHello, ResolvesServerCert},
     sign::CertifiedKey,
 };
 use skep_api::ObjectKey;
 use skep_sys::RwLocked;
-
-pub(crate) use host::{Host, Location};
-pub(crate) use name::bare;
-pub(crate) use rewrite::rewritten;
 pub(crate) use traffic::Counters;
 
 use crate::{annotations::Options, block::Block, certificates, upstream::Upstream};

@@ -9,13 +9,12 @@ mod upload;
 
 use std::{net::SocketAddr, time::Duration};
 
-use http::Request;
-use hyper::body::Incoming;
-
 pub(crate) use connect::connect;
 pub(crate) use endpoints::{Endpoint, EndpointChoice, Endpoints, Upstream};
+use http::Request;
 pub(crate) use http1::{Idle, Wire};
 pub(crate) use http2::{Lanes, Slot};
+use hyper::body::Incoming;
 pub(crate) use step_timeout::StepTimeout;
 pub(crate) use upload::Upload;
 

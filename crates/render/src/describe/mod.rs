@@ -32,13 +32,13 @@ mod workload;
 
 use std::collections::BTreeMap;
 
+use page::Page;
 use skep_api::{Kind, Object, ObjectMeta, Time};
 use skep_controllers::{Evictions, Settings};
 use skep_proto::{RouteTraffic, TopRow};
 use skep_state::State;
 
 use super::cells::NONE;
-use page::Page;
 
 /// The last applied document is as long as the object itself, so it is not shown among the annotations.
 const LAST_APPLIED: &str = "kubectl.kubernetes.io/last-applied-configuration";

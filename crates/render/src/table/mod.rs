@@ -27,10 +27,9 @@ pub(crate) use network::outside_addresses;
 pub(crate) use node::roles;
 pub(crate) use pod::status as pod_status;
 pub(crate) use policy::{tier_budget, tier_spread};
-pub(crate) use storage::storage_phase;
-
 use skep_api::{ConfigMap, Kind, Namespace, NamespacePhase, Object, ObjectMeta, Time};
 use skep_proto::TableColumn;
+pub(crate) use storage::storage_phase;
 
 use super::age::age;
 

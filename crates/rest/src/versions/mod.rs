@@ -3,10 +3,9 @@
 mod autoscaler;
 mod event;
 
+pub(crate) use event::field_selector as event_field_selector;
 use skep_api::Kind;
 use skep_proto::request::Conversion;
-
-pub(crate) use event::field_selector as event_field_selector;
 
 /// Another API version of a built-in kind.
 #[derive(Clone, Copy, Debug)]

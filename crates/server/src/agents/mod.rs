@@ -6,19 +6,16 @@ pub(crate) mod registry;
 mod remove;
 mod reports;
 
-use crate::{membership::Membership, replica::Replica};
 use std::sync::Arc;
 
-pub(crate) use self::heartbeats::Heard;
-pub(crate) use self::heartbeats::report_heartbeats;
-pub(crate) use self::heartbeats::take_in;
-pub(crate) use self::heartbeats::tell_leader;
-pub(crate) use self::leases::Leases;
-pub(crate) use self::registry::Registry;
-pub(crate) use self::remove::remove as remove_node;
-pub(crate) use self::reports::ReportQueue;
-pub(crate) use self::reports::Reports;
-pub(crate) use self::reports::batch_reports;
+pub(crate) use self::{
+    heartbeats::{Heard, report_heartbeats, take_in, tell_leader},
+    leases::Leases,
+    registry::Registry,
+    remove::remove as remove_node,
+    reports::{ReportQueue, Reports, batch_reports},
+};
+use crate::{membership::Membership, replica::Replica};
 
 /// Names, on a node, the server that its agent talks to; written when that changes.
 pub(crate) const SERVER_ANNOTATION: &str = "skep.io/server";

@@ -9,10 +9,8 @@ use skep_api::{AlertPolicy, AlertPolicySpec, Kind, Object, ObjectKey, ObjectMeta
 use skep_proto::{AlertReport, AlertSettings, EventReport};
 use skep_state::State;
 
-use crate::{agents::Reports, authorize::Authorizer, replica::Replica, streams::Streams};
-
 pub(crate) use self::webhook::Queues;
-use crate::clock::now;
+use crate::{agents::Reports, authorize::Authorizer, clock::now, replica::Replica, streams::Streams};
 
 /// The most bytes of a text that an agent chooses.
 const TEXT_BYTES_MAX: usize = 1024;

@@ -14,11 +14,6 @@ mod service;
 mod token_file;
 mod tokens;
 
-use skep_access::{Attributes, Caller, User};
-use skep_trust::Identity;
-use tonic::Status;
-
-pub(crate) use self::secret_reads::{audit_delivery, audit_reads};
 pub(crate) use authorizer::Authorizer;
 pub(crate) use bearer::authenticate;
 pub(crate) use describe::restricted_description;
@@ -27,8 +22,12 @@ pub(crate) use requests::{of_list, of_pod, of_stream, of_table};
 pub(crate) use revalidation::{Lost, Revalidator, watch_revocations};
 pub(crate) use reviews::review;
 pub(crate) use service::AccessService;
+use skep_access::{Attributes, Caller, User};
+use skep_trust::Identity;
 pub(crate) use tokens::{session_token, token_request};
+use tonic::Status;
 
+pub(crate) use self::secret_reads::{audit_delivery, audit_reads};
 use crate::failure::Failure;
 
 impl Authorizer {

@@ -13,6 +13,7 @@ use bytes::Bytes;
 use http::{HeaderName, HeaderValue, Method, StatusCode, header, request::Parts};
 use http_body_util::Full;
 use hyper::body::Incoming;
+pub(crate) use sign_in::{DashboardService, Links};
 use skep_rest::ApiError;
 use tonic::body::Body;
 
@@ -23,8 +24,6 @@ use crate::{
     replica::Replica,
     usage::Usage,
 };
-
-pub(crate) use sign_in::{DashboardService, Links};
 
 type Response = http::Response<Body>;
 

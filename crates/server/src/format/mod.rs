@@ -6,7 +6,7 @@
 mod known;
 mod wait;
 
-pub(crate) use self::known::known_to;
-pub(crate) use self::wait::check_newcomer;
 pub(crate) use known::{Known, known_to_all};
 pub(crate) use wait::check_change;
+
+pub(crate) use self::{known::known_to, wait::check_newcomer};

@@ -16,28 +16,25 @@ mod sealing_keys;
 mod upgrades;
 mod what_if;
 
-pub(crate) use self::cluster::ClusterService;
-pub(crate) use self::history::HistoryService;
-pub(crate) use self::history::changes;
-pub(crate) use self::image_peer::ImagePeerService;
-pub(crate) use self::members::MembersService;
-pub(crate) use self::mesh::MeshService;
-pub(crate) use self::metrics::MetricsService;
-pub(crate) use self::metrics::read_usage;
-pub(crate) use self::node::NodeService;
-pub(crate) use self::nodes::NodesService;
-pub(crate) use self::peer::PeerService;
-pub(crate) use self::pod_connections::Chunks;
-pub(crate) use self::pod_connections::Tunneled;
-pub(crate) use self::pod_connections::connection;
-pub(crate) use self::pod_security::PodSecurityService;
-pub(crate) use self::raft::RaftService;
-pub(crate) use self::sealing_keys::SealingKeysService;
-pub(crate) use self::upgrades::UpgradesService;
-pub(crate) use self::what_if::WhatIfService;
-
 use tonic::{Response, Status};
 
+pub(crate) use self::{
+    cluster::ClusterService,
+    history::{HistoryService, changes},
+    image_peer::ImagePeerService,
+    members::MembersService,
+    mesh::MeshService,
+    metrics::{MetricsService, read_usage},
+    node::NodeService,
+    nodes::NodesService,
+    peer::PeerService,
+    pod_connections::{Chunks, Tunneled, connection},
+    pod_security::PodSecurityService,
+    raft::RaftService,
+    sealing_keys::SealingKeysService,
+    upgrades::UpgradesService,
+    what_if::WhatIfService,
+};
 use crate::failure::Failure;
 
 type Answer<T> = Result<Response<T>, Status>;

@@ -17,9 +17,8 @@ use skep_store::{Member, Start};
 use skep_sys::Locked;
 use skep_trust::{Ca, Credentials, SealError, SealedFolder, Sealer, Tls, Wire};
 
-pub(crate) use self::names::server_names;
 use self::record::Record;
-pub(crate) use self::{folder::check_data, twin::check_twin};
+pub(crate) use self::{folder::check_data, names::server_names, twin::check_twin};
 use crate::{Begin, ClusterConfig, ServerError};
 
 /// Certificates of servers and nodes; renewed after 50 % to 80 % of this time.

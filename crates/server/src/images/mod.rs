@@ -4,8 +4,6 @@ mod backend;
 mod objects;
 mod replaced;
 
-pub(crate) use self::objects::entries;
-
 use std::sync::Arc;
 
 use skep_access::{Caller, User};
@@ -14,6 +12,7 @@ use skep_grpc::images_server::ImagesServer;
 use tonic::body::Body;
 use tower::util::MapRequest;
 
+pub(crate) use self::objects::entries;
 use crate::{agents::Reports, authorize::Authorizer, replica::Replica, streams::Streams};
 
 /// The cluster's registry, as this server reaches it.

@@ -13,23 +13,20 @@ mod tokens;
 mod trust;
 mod users;
 
-use skep_api::{Secret, Time};
-use skep_grpc::status;
-use skep_proto::{CreateTokenRequest, ErrorDetail};
-use tonic::{Code, Status};
-
-use crate::{clock::now, membership::Membership, replica::Replica};
-
 pub(crate) use authorities::{Authorities, CA_SECRET, KEY as CA_KEY, found};
 pub(crate) use held::{CERTIFICATE_ANNOTATION, check_own, expiries, own as own_certificate, shown_by_node};
 pub(crate) use own::{found_single, renew_credentials};
 pub(crate) use revoked::{REVOKED_TYPE, Revoked, check as check_revoked, check_issued, revoke_identity};
 pub(crate) use service::JoinService;
+use skep_api::{Secret, Time};
+use skep_grpc::status;
+use skep_proto::{CreateTokenRequest, ErrorDetail};
 pub(crate) use tokens::arrived;
+use tonic::{Code, Status};
 pub(crate) use trust::TrustService;
 pub(crate) use users::sign_request;
 
-use crate::failure::Failure;
+use crate::{clock::now, failure::Failure, membership::Membership, replica::Replica};
 
 /// The most attempts of a write that conflicts with others.
 const ATTEMPTS: u32 = 16;

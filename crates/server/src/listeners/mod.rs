@@ -13,19 +13,17 @@ mod sockets;
 use std::{io, sync::Arc, time::Duration};
 
 use hyper_util::server::graceful::GracefulShutdown;
+pub(crate) use network::serve_network;
 use skep_trust::Stream;
+pub(crate) use socket::{Socket, SocketError};
+pub(crate) use sockets::{Listeners, Local};
 use tonic::{service::Routes, transport::Server};
 
+use self::{client::Client, connection::Http, gateway::Gateway};
 use crate::{
     authorize::Authorizer, dashboard::Dashboard, grpc::Tunneled, membership::Membership, metrics::Monitor,
     replica::Replica, rest::Rest,
 };
-
-pub(crate) use network::serve_network;
-pub(crate) use socket::{Socket, SocketError};
-pub(crate) use sockets::{Listeners, Local};
-
-use self::{client::Client, connection::Http, gateway::Gateway};
 
 const KEEPALIVE_INTERVAL: Duration = Duration::from_secs(60);
 const KEEPALIVE_TIMEOUT: Duration = Duration::from_secs(20);

@@ -7,19 +7,15 @@ pub(crate) mod leave;
 mod removed;
 
 use futures::future::join_all;
+pub(crate) use removed::watch_removal;
 use skep_proto::{ListMembersResponse, MemberInfo};
 use skep_store::{MemberStatus, MembershipError, Role};
 
-use crate::{membership::Membership, replica::Replica};
-
-pub(crate) use self::clock::follow_clocks;
-pub(crate) use self::enter::VOTERS_MAX;
-pub(crate) use self::enter::enter;
-pub(crate) use self::enter::request_admission;
-pub(crate) use self::enter::silent_rivals;
-pub(crate) use removed::watch_removal;
-
-use crate::{failure::Failure, format};
+pub(crate) use self::{
+    clock::follow_clocks,
+    enter::{VOTERS_MAX, enter, request_admission, silent_rivals},
+};
+use crate::{failure::Failure, format, membership::Membership, replica::Replica};
 
 pub(crate) async fn list(membership: &Membership) -> ListMembersResponse {
     let info = |status: MemberStatus| async move {

@@ -8,14 +8,14 @@ use std::sync::{Arc, OnceLock};
 
 use skep_metrics::prometheus::Requests;
 
+pub(crate) use self::{
+    scrape::{Slots, serve},
+    summary::summary,
+};
 use crate::{
     authorize::Authorizer, membership::Membership, network::Network, replica::Replica, tasks::Runner,
     usage::Usage,
 };
-
-pub(crate) use self::scrape::Slots;
-pub(crate) use self::scrape::serve;
-pub(crate) use self::summary::summary;
 
 /// The sources of metrics.
 pub(crate) struct Monitor {

@@ -13,21 +13,20 @@ use std::{
     time::Duration,
 };
 
+pub(crate) use progress::Follower;
+pub(crate) use ranges::service_ranges;
+pub use ranges::{MachineNetwork, check_ranges};
+pub(crate) use requests::requests_for;
 use skep_api::convert;
 use skep_network::facts::NO_INGRESS;
 use skep_proto::{Hello, NetworkSettings};
 use skep_state::State;
 use skep_sys::Locked;
+pub(crate) use subscription::Subscription;
 use tokio::{sync::watch, time::timeout};
 
 use self::{feed::Feed, progress::Progress, requests::Requests};
 use crate::{blocking::long, config::CLUSTER_DOMAIN, membership::Membership, replica::Replica};
-
-pub(crate) use progress::Follower;
-pub(crate) use ranges::service_ranges;
-pub use ranges::{MachineNetwork, check_ranges};
-pub(crate) use requests::requests_for;
-pub(crate) use subscription::Subscription;
 
 /// The longest wait for nodes: the servers that they are connected to tell within a few seconds.
 const REACHED_TIMEOUT: Duration = Duration::from_secs(5);

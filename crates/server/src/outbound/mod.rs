@@ -10,9 +10,8 @@ use http::{Request, Response};
 use skep_api::ObjectKey;
 use skep_http::{FetchError, Options};
 
-use crate::streams::Streams;
-
 pub(crate) use self::tunnel::to_pod;
+use crate::streams::Streams;
 
 /// Where the connection goes. The URL's host is always the name that the certificate must have.
 #[derive(Clone, Debug)]

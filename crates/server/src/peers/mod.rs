@@ -5,7 +5,7 @@ mod conversation;
 mod removal;
 mod transport;
 
-pub(crate) use self::removal::is_refusal;
-pub(crate) use self::removal::{RemovalHints, check_removed};
 pub(crate) use channels::Channels;
 pub(crate) use transport::{MESSAGE_BYTES_MAX, PeerTransport};
+
+pub(crate) use self::removal::{RemovalHints, check_removed, is_refusal};

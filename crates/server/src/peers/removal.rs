@@ -1,9 +1,10 @@
 //! Refuses servers that were removed from the cluster, and recognizes that refusal.
 
+use std::sync::Arc;
+
 use skep_grpc::status;
 use skep_proto::ErrorDetail;
 use skep_store::Store;
-use std::sync::Arc;
 use tokio::sync::Notify;
 use tonic::{Code, Status};
 

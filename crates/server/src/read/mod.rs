@@ -13,11 +13,6 @@ mod watcher;
 
 use std::sync::Arc;
 
-use skep_api::{Kind, ObjectKey, default};
-use skep_state::State;
-
-use crate::{authorize::Authorizer, failure::Failure, replica::Replica};
-
 pub(crate) use documents::Documents;
 pub(crate) use filter::Filter;
 pub(crate) use info::info;
@@ -26,8 +21,12 @@ pub(crate) use names::resolve_name;
 pub(crate) use pages::Pages;
 pub(crate) use reach::{can_reach, facts_of};
 pub(crate) use resources::api_resources;
+use skep_api::{Kind, ObjectKey, default};
+use skep_state::State;
 pub(crate) use watch::watch;
 pub(crate) use watcher::Watcher;
+
+use crate::{authorize::Authorizer, failure::Failure, replica::Replica};
 
 /// Lists and watches, with their caches.
 pub(crate) struct Reader {

@@ -9,13 +9,12 @@ use std::{
     sync::{Arc, RwLock},
 };
 
+pub use opener::{Opener, label_of};
+pub(crate) use service::SealService;
 use skep_store::{Vault, VaultError};
 use skep_sys::RwLocked;
 use skep_trust::{KeyFile, Keys, SealError, Sealer};
 use tokio_util::sync::CancellationToken;
-
-pub use opener::{Opener, label_of};
-pub(crate) use service::SealService;
 
 use crate::{ServerConfig, ServerError, history, listeners::Local};
 

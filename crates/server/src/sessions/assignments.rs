@@ -223,8 +223,7 @@ pub(super) fn differs(before: &Object, after: &Object) -> bool {
 mod tests {
     use proptest::prelude::*;
     use serde_json::json;
-    use skep_api::convert;
-    use skep_api::{Secret, Time};
+    use skep_api::{Secret, Time, convert};
     use skep_state::{Change, Entry, Verb};
     use skep_testkit::{config_map, namespace, node, pod, secret};
 

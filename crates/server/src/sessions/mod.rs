@@ -13,6 +13,13 @@ mod session;
 mod volumes;
 mod wakes;
 
+use std::sync::Arc;
+
+pub(crate) use greeting::{Greeting, refresh_greeting};
+pub(crate) use session::converse;
+pub(crate) use wakes::{Wakes, wake_sessions};
+
+pub(crate) use self::greeting::follow_policies;
 use crate::{
     agents::{Agents, Reports},
     alerts::Alerts,
@@ -22,12 +29,6 @@ use crate::{
     replica::Replica,
     usage::Usage,
 };
-use std::sync::Arc;
-
-pub(crate) use self::greeting::follow_policies;
-pub(crate) use greeting::{Greeting, refresh_greeting};
-pub(crate) use session::converse;
-pub(crate) use wakes::{Wakes, wake_sessions};
 
 /// What the conversations with agents send from, and report to.
 pub(crate) struct Sessions {

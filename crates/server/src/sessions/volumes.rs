@@ -62,8 +62,9 @@ fn merged(
 
 #[cfg(test)]
 mod tests {
-    use super::*;
     use VolumeData::{Erased, Erasing, Pending, Provisioned};
+
+    use super::*;
 
     #[test]
     fn an_agent_moves_a_volume_only_where_it_was_asked_to() {

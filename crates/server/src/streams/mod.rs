@@ -11,23 +11,16 @@ mod volume;
 
 use std::{sync::Arc, time::Duration};
 
-use skep_proto::{OpenTunnel, TunnelError, open_tunnel::Purpose};
-use tonic::{Code, Status};
-
-use self::tunnels::Tunnels;
-use crate::{agents::Agents, replica::Replica};
-
-pub(crate) use self::forward::exec_elsewhere;
-pub(crate) use self::forward::logs_elsewhere;
-pub(crate) use self::forward::ping_elsewhere;
-pub(crate) use self::forward::session_holder;
 pub(crate) use blob::blob_here;
 pub(crate) use exec::{Inputs, exec, exec_here};
 pub(crate) use logs::{logs, logs_here};
 pub(crate) use ping::{ping, ping_ends, ping_here};
+use skep_proto::{OpenTunnel, TunnelError, open_tunnel::Purpose};
+use tonic::{Code, Status};
 
-use self::target::Target;
-use crate::{failure::Failure, streams::tunnels::Tunnel};
+pub(crate) use self::forward::{exec_elsewhere, logs_elsewhere, ping_elsewhere, session_holder};
+use self::{target::Target, tunnels::Tunnels};
+use crate::{agents::Agents, failure::Failure, replica::Replica, streams::tunnels::Tunnel};
 
 /// Timeout for the agent to open a tunnel.
 const OPEN_TIMEOUT: Duration = Duration::from_secs(10);

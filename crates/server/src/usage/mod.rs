@@ -11,12 +11,11 @@ use skep_metrics::Window;
 use skep_proto::UsageReport;
 use skep_sys::RwLocked;
 
+pub(crate) use self::{
+    queries::{resource_metrics, usage_of},
+    share::{share_usage, take_shared},
+};
 use crate::{clock::now, membership::Membership, replica::Replica};
-
-pub(crate) use self::queries::resource_metrics;
-pub(crate) use self::queries::usage_of;
-pub(crate) use self::share::share_usage;
-pub(crate) use self::share::take_shared;
 
 /// The recent usage of all nodes and pods, in memory only.
 pub(crate) struct Usage {

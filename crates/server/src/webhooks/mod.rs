@@ -12,11 +12,9 @@ use skep_access::User;
 use skep_api::{Kind, ObjectKey, OperationType, ReinvocationPolicy, WebhookFailurePolicy};
 use skep_state::State;
 
-use crate::streams::Streams;
-
 pub(crate) use self::connect::connect;
 use self::{matching::Hook, review::Verdict};
-use crate::failure::Failure;
+use crate::{failure::Failure, streams::Streams};
 
 /// A request, as the rules of webhooks see it.
 #[derive(Clone, Copy)]

@@ -12,14 +12,12 @@ use skep_proto::{
     request::{Delete, DeleteOptions, Evict, PatchType, Subresource, Target, WriteOptions, Written},
 };
 
-use crate::{replica::Replica, write::Writer};
-
 pub(crate) use super::plan::{apply_plan, plan};
 use super::{
     edit::Edit,
     editor::{Editor, target_of},
 };
-use crate::{failure::Failure, read};
+use crate::{failure::Failure, read, replica::Replica, write::Writer};
 
 pub(crate) async fn apply(
     writer: &Arc<Writer>,

@@ -28,9 +28,6 @@ mod scale;
 mod strategy;
 mod view;
 
-use crate::{
-    authorize::Authorizer, images::Images, membership::Membership, replica::Replica, streams::Streams,
-};
 use std::sync::Arc;
 
 pub(crate) use admission::NAMESPACE_LABEL;
@@ -41,6 +38,10 @@ pub(crate) use evict::evict;
 pub(crate) use rebalance::plan_rebalance;
 pub(crate) use reserved::SYSTEM_NAMESPACES;
 pub(crate) use scale::scale_of;
+
+use crate::{
+    authorize::Authorizer, images::Images, membership::Membership, replica::Replica, streams::Streams,
+};
 
 /// The most attempts of a write that conflicts with others.
 const ATTEMPTS: u32 = 6;

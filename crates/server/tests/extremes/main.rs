@@ -14,13 +14,12 @@ mod watchdog;
 
 use std::{fs, ops::Range, time::Duration};
 
-use serde_json::{Value, json};
-use skep_api::{Kind, Object, yaml};
-use skep_controllers::Settings;
-
 use cluster::Cluster;
 use mutate::{Mood, Mutator};
 use proxy::Proxy;
+use serde_json::{Value, json};
+use skep_api::{Kind, Object, yaml};
+use skep_controllers::Settings;
 use watchdog::Watchdog;
 
 /// The documents of each story; a story's file name is its subject.

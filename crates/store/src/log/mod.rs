@@ -14,6 +14,8 @@ use std::{
     time::Duration,
 };
 
+use appends::Appends;
+use codec::{LogIdRecord, PayloadRecord, VoteRecord};
 use futures::{Stream, stream};
 use openraft::{
     LogState, OptionalSend, RaftLogReader,
@@ -33,8 +35,6 @@ use crate::{
     raft::{LogEntry, LogId, Types, Vote},
     vault::{Seal, VaultError},
 };
-use appends::Appends;
-use codec::{LogIdRecord, PayloadRecord, VoteRecord};
 
 /// Size at which a log file is closed. The entries of the open file are cached in memory.
 const FILE_BYTES_MAX: usize = 2 * 1024 * 1024;

@@ -12,12 +12,12 @@ use std::{
     time::Duration,
 };
 
-use skep_sys::{Locked, RwLocked};
-
-use crate::{Lane, Member, Transport, TransportError, identity::StoreIdentity};
 pub(crate) use incoming::Incoming;
 pub(crate) use message::{Envelope, Manage, Reply, Request};
 pub(crate) use network::Network;
+use skep_sys::{Locked, RwLocked};
+
+use crate::{Lane, Member, Transport, TransportError, identity::StoreIdentity};
 
 /// Sends requests to the other servers, by their numbers.
 pub(crate) struct Peers {

@@ -14,11 +14,16 @@ use std::{
     sync::{Arc, Mutex, MutexGuard},
 };
 
+pub(crate) use file::{ClearFile, SnapshotFile, encode, open, write};
+pub(crate) use framed::framed;
+pub(crate) use head::Head;
+pub use sealed::SealedWriter;
 use skep_state::{RestoreError, State};
 use skep_sys::{
     Locked,
     file::{Durability, rename},
 };
+pub(crate) use throttle::WriteLimits;
 use tokio::sync::watch;
 
 use crate::{
@@ -27,11 +32,6 @@ use crate::{
     raft::{LogId, SnapshotMeta},
     vault::{Seal, VaultError},
 };
-pub(crate) use file::{ClearFile, SnapshotFile, encode, open, write};
-pub(crate) use framed::framed;
-pub(crate) use head::Head;
-pub use sealed::SealedWriter;
-pub(crate) use throttle::WriteLimits;
 
 const KEPT: usize = 2;
 const EXTENSION: &str = "snapshot";

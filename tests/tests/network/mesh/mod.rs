@@ -8,9 +8,8 @@ mod sockets;
 
 use std::time::Duration;
 
-use skep_tests::{Cluster, SLEEPER, manifest};
-
 use site::{ECHO, METRICS, NODE_PORT, PERMISSIVE, Site, pod, ready, until};
+use skep_tests::{Cluster, SLEEPER, manifest};
 
 /// One cluster serves all steps, as its start takes longer than most of them.
 #[test]

@@ -13,14 +13,15 @@ use std::{
     time::{Duration, Instant},
 };
 
+use definition::World;
 use futures::future::join_all;
+use policies::SPECS;
 use serde_json::{from_value, json};
 use skep_api::{Namespace, NetworkPolicy, Object, Pod, Protocol, Resource, yaml};
 use skep_tests::{ControlPlane, Engine, Lan, SLEEPER};
 use tokio::{net::TcpSocket, task::coop::unconstrained, time::timeout};
 
 use super::SOON;
-use {definition::World, policies::SPECS};
 
 const NAMESPACES: [&str; 3] = ["x", "y", "z"];
 const PODS: [&str; 3] = ["a", "b", "c"];

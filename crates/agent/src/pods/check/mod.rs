@@ -8,11 +8,10 @@ mod tcp;
 #[cfg(test)]
 mod tests;
 
-pub(crate) use target::{Network, Target};
-
 use std::time::Duration;
 
 use skep_api::{LifecycleHandler, Probe};
+pub(crate) use target::{Network, Target};
 
 /// Why a check did not succeed, for people.
 #[derive(Clone, Debug, PartialEq, Eq)]

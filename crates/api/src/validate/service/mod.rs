@@ -3,9 +3,8 @@
 mod addresses;
 mod ports;
 
-use crate::{Service, ServiceSpec, ServiceType, errors::Errors, names, path::Path};
-
 use super::meta;
+use crate::{Service, ServiceSpec, ServiceType, errors::Errors, names, path::Path};
 
 /// The maximum timeout of session affinity: a day.
 const AFFINITY_SECONDS_MAX: i64 = 86_400;

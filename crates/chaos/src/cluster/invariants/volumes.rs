@@ -84,7 +84,6 @@ impl Volumes {
 #[cfg(test)]
 mod tests {
     use skep_sys::file::{self, Durability};
-
     use tempfile::TempDir;
 
     use super::*;

@@ -8,7 +8,6 @@ mod keys;
 use std::process::ExitCode;
 
 use clap::{Args, Subcommand};
-
 use skep_client::Context;
 
 pub(crate) use self::keys::TrustArgs;

@@ -7,15 +7,15 @@ mod terminal;
 use std::{io::IsTerminal, process::ExitCode};
 
 use clap::Args;
+use session::Ended;
 use skep_api::Kind;
 use skep_client::{Context, ResourceId};
 use skep_proto::{ExecStart, exec_input::Input};
+use stream::PodStream;
+use terminal::RawTerminal;
 
 use super::targets;
 use crate::args;
-use session::Ended;
-use stream::PodStream;
-use terminal::RawTerminal;
 
 /// The note for `-t` without a terminal, as kubectl prints it.
 pub(super) const NO_TERMINAL: &str =

@@ -13,15 +13,15 @@ use std::{
 
 use anyhow::Context as _;
 use clap::Args;
+use forwarder::Forwarder;
 use futures::{StreamExt, TryStreamExt, stream};
+use mapping::Mapping;
 use skep_api::{Kind, duration};
 use skep_client::{Context, ResourceId};
 use tokio::net::TcpListener;
 use tokio_stream::wrappers::TcpListenerStream;
 
 use crate::{args, output};
-use forwarder::Forwarder;
-use mapping::Mapping;
 
 /// The most concurrent connections; further ones wait. Half of the streams that a node serves.
 const CONNECTIONS_MAX: usize = 128;

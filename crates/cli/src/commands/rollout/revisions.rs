@@ -1,9 +1,10 @@
 //! The revisions of a workload: a deployment stores them as replica sets, others as controller revisions.
 
-pub(super) use crate::write_args::CHANGE_CAUSE;
 use skep_api::{ControllerRevision, Kind, ObjectMeta, PodTemplateSpec, ReplicaSet, Resource};
 use skep_client::{Context, live};
 use skep_deploy::rollout::Workload;
+
+pub(super) use crate::write_args::CHANGE_CAUSE;
 
 /// Annotation of deployments and replica sets: the revision's number.
 const REVISION: &str = "deployment.kubernetes.io/revision";

@@ -12,7 +12,6 @@ use std::{path::PathBuf, process::ExitCode};
 use anyhow::bail;
 use clap::{Args, Subcommand};
 use skep_api::{names, stack::object_name};
-
 use skep_client::Context;
 
 pub(super) use self::project::ProjectArgs;

@@ -11,11 +11,9 @@ use std::sync::Arc;
 
 use skep_controllers::incidents::Cause;
 
-use crate::{agents::Agents, replica::Replica, write::Writer};
-
-pub(crate) use self::journal::Journal;
-pub(crate) use self::pod_admission::PodAdmission;
 pub(super) use self::term::run;
+pub(crate) use self::{journal::Journal, pod_admission::PodAdmission};
+use crate::{agents::Agents, replica::Replica, write::Writer};
 
 /// What the controllers' loop needs: the leases of nodes, and admission for the pods that it creates.
 pub(crate) struct Controllers {
