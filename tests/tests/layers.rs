@@ -93,7 +93,7 @@ const SERVER: &[&str] = &[
     "replica config audit clock stamp blocking failure error",
 ];
 
-/// The same for the agent.
+/// The agent's modules by level, from the top.
 const AGENT: &[&str] = &[
     "run",
     "reset session local upgrade",

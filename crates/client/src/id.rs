@@ -9,9 +9,9 @@ use skep_proto::ObjectRef;
 /// Identifies an object; displayed as `deployment.apps/web`.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct ResourceId {
-    /// Its kind.
+    /// Built-in or custom.
     pub kind: Kind,
-    /// Its namespace; empty for cluster-scoped kinds.
+    /// Empty for cluster-scoped kinds.
     pub namespace: String,
     /// Its name.
     pub name: String,

@@ -35,7 +35,7 @@ use crate::{
 
 type Result<T> = std::result::Result<T, ApiError>;
 
-/// What the Kubernetes API is served from.
+/// The Kubernetes API's handles, frame cache and request metrics.
 pub(crate) struct Rest {
     pub replica: Arc<Replica>,
     pub authorizer: Arc<Authorizer>,

@@ -123,7 +123,7 @@ impl Draft {
         &mut self.file
     }
 
-    /// Where the draft is.
+    /// The path of the temporary file.
     pub fn path(&self) -> &Path {
         &self.path
     }

@@ -98,7 +98,7 @@ macro_rules! typed {
         }
 
         impl Object {
-            /// Its kind.
+            /// The object's kind.
             pub fn kind(&self) -> Kind {
                 match self {
                     $(Self::$kind(_) => Kind::$kind,)*

@@ -235,7 +235,7 @@ kinds! {
     Service: Service { status } = row("services", "service").short(&["svc"]).in_all().since(3);
     /// Where a service's traffic goes, for clients that do not know EndpointSlices.
     Endpoints: Endpoints = row("endpoints", "endpoints").short(&["ep"]).since(3);
-    /// Where a service's traffic goes.
+    /// The addresses and ports of a Service's backends.
     EndpointSlice: EndpointSlice = row("endpointslices", "endpointslice").api("discovery.k8s.io/v1").since(3);
     /// Containers that run together on one node.
     Pod: Pod { status } = row("pods", "pod").short(&["po"]).in_all();

@@ -18,7 +18,7 @@ use tokio::time::Instant;
 /// Interval between attempts to evict blocked pods.
 const EVICTION_INTERVAL: Duration = Duration::from_secs(1);
 
-/// Which pods are evicted, and how.
+/// Pod selection and eviction settings of a drain.
 #[derive(Clone, Debug, Default)]
 pub struct Options {
     /// Only pods with these labels; empty for all.

@@ -16,7 +16,7 @@ pub struct Member {
     pub name: String,
     /// The labels of its context.
     pub labels: BTreeMap<String, String>,
-    /// Its connection.
+    /// The client for the member's cluster.
     pub ctx: Context,
 }
 

@@ -34,7 +34,7 @@ const CONTENT_SECURITY_POLICY: &str = "default-src 'none'; script-src 'self'; st
     connect-src 'self'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'; \
     require-trusted-types-for 'script'; trusted-types 'none'";
 
-/// What the dashboard is served from.
+/// The dashboard's handles and sign-in links.
 pub(crate) struct Dashboard {
     pub replica: Arc<Replica>,
     pub membership: Arc<Membership>,

@@ -35,7 +35,7 @@ const STREAMS_MAX: u32 = 4096;
 /// agent's heartbeats share the connection.
 const CONNECTION_WINDOW_BYTES: u32 = 1 << 29;
 
-/// Where the listeners send the requests that are not gRPC, and how they authenticate all.
+/// The handles of the listeners: authentication, and the handlers of REST, metrics and the dashboard.
 pub(crate) struct Handlers {
     pub replica: Arc<Replica>,
     pub membership: Arc<Membership>,

@@ -30,7 +30,7 @@ use crate::{
     usage::Usage,
 };
 
-/// What the conversations with agents send from, and report to.
+/// Handles and shared state of the agent sessions.
 pub(crate) struct Sessions {
     pub replica: Arc<Replica>,
     pub membership: Arc<Membership>,

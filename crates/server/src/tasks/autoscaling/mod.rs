@@ -28,7 +28,7 @@ use crate::{
 
 const DEBOUNCE: Duration = Duration::from_millis(500);
 
-/// What the autoscalers measure with and act on.
+/// Handles and configuration of the autoscalers.
 pub(crate) struct Autoscaling {
     pub replica: Arc<Replica>,
     pub streams: Arc<Streams>,

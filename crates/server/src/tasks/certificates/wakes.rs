@@ -1,4 +1,4 @@
-//! Which certificates and issuers a change concerns.
+//! The wake filter of the certificate task: maps state events to certificates and issuers.
 
 use std::{
     collections::{BTreeMap, BTreeSet},

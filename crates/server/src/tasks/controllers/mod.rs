@@ -15,7 +15,7 @@ pub(super) use self::term::run;
 pub(crate) use self::{journal::Journal, pod_admission::PodAdmission};
 use crate::{agents::Agents, replica::Replica, write::Writer};
 
-/// What the controllers' loop needs: the leases of nodes, and admission for the pods that it creates.
+/// The handles of the controllers' loop: the leases of nodes, and admission for the pods that it creates.
 pub(crate) struct Controllers {
     pub replica: Arc<Replica>,
     pub agents: Arc<Agents>,
