@@ -17,5 +17,5 @@ pub mod url;
 pub use client::{FetchError, Options, fetch, fetch_over};
 pub use connect::{ConnectError, Connection, Stream, connect};
 pub use exchange::{exchange, send};
-pub use server::{Limits, accept_loop, serve};
+pub use server::{Limits, serve};
 pub use tls::{Trust, TrustError};

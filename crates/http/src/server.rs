@@ -62,7 +62,7 @@ where
 }
 
 /// Runs `handle` as a task for each client, at most `connections_max` at a time, until the future is dropped.
-pub async fn accept_loop<C, F>(
+async fn accept_loop<C, F>(
     clients: impl Stream<Item = io::Result<C>>,
     connections_max: usize,
     mut handle: impl FnMut(C) -> F,
