@@ -3,7 +3,7 @@
 use std::fmt;
 
 use serde::{
-    Deserialize, Deserializer, Serialize,
+    Deserialize, Deserializer, Serialize, Serializer,
     de::{self, DeserializeOwned, MapAccess, Visitor},
 };
 use serde_json::{Map, Value};
@@ -66,12 +66,25 @@ pub enum DecodeError {
 
 /// An object's body behind its `apiVersion` and `kind`.
 #[derive(Serialize)]
-pub(crate) struct Document<'a, T> {
+struct Document<'a> {
     #[serde(rename = "apiVersion")]
-    pub(crate) api_version: &'static str,
-    pub(crate) kind: &'static str,
+    api_version: &'static str,
+    kind: &'static str,
     #[serde(flatten)]
-    pub(crate) body: &'a T,
+    body: &'a dyn erased_serde::Serialize,
+}
+
+/// The body is type-erased, so that a format does not compile an encoder for every type of every kind:
+/// docs/decisions/0028-one-encoder-for-objects.md
+impl Serialize for Object {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        let document = Document {
+            api_version: self.kind().api_version(),
+            kind: self.kind().as_str(),
+            body: self.body(),
+        };
+        document.serialize(serializer)
+    }
 }
 
 impl Object {

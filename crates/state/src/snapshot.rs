@@ -13,6 +13,7 @@ use skep_api::Object;
 use crate::{
     Format, Outcome, State, TooNew,
     history::History,
+    msgpack::{self, DecodeError},
     requests::{Fact, Memory},
     senders::Known,
     weight::outcome_weight,
@@ -27,7 +28,7 @@ pub enum RestoreError {
         /// Number of the record, from 0.
         index: u64,
         /// The decoder's error.
-        source: rmp_serde::decode::Error,
+        source: DecodeError,
     },
     /// The first record is not a head, or a later one is.
     #[error("record {index} of the snapshot is out of order")]
@@ -176,12 +177,12 @@ pub struct Restore {
 
 /// A decoded record that has not been added to a state yet. Decoding is the slow part, and can be done on any thread.
 #[derive(Debug)]
-pub struct Record(Result<Read, rmp_serde::decode::Error>);
+pub struct Record(Result<Read, DecodeError>);
 
 impl Record {
     /// Decodes a record; [`Restore::take`] reports errors.
     pub fn read(record: &[u8]) -> Self {
-        Self(rmp_serde::from_slice(record))
+        Self(msgpack::from_slice(record))
     }
 }
 

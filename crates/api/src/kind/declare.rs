@@ -56,10 +56,10 @@ macro_rules! kinds {
         }
 
         const _: () = {
-            use serde::{Deserialize, Serialize, Serializer, de::{MapAccess, value::MapAccessDeserializer}};
+            use serde::{Deserialize, de::{MapAccess, value::MapAccessDeserializer}};
             use serde_json::Value;
 
-            use crate::{CustomObject, ObjectMeta, Resource, errors::Errors, kind::Rules, object::Document, path::Path};
+            use crate::{CustomObject, ObjectMeta, Resource, errors::Errors, kind::Rules, path::Path};
 
             crate::kind::typed!($($($type $({ $status })?,)?)*);
         };
@@ -216,16 +216,13 @@ macro_rules! typed {
                     Self::Custom(object) => serde_json::to_value(object),
                 }
             }
-        }
 
-        impl Serialize for Object {
-            // As for `body_from_map`.
+            /// The fields besides `apiVersion` and `kind`, behind one encoder for all formats.
             #[inline(never)]
-            fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-                let (api_version, kind) = (self.kind().api_version(), self.kind().as_str());
+            pub(crate) fn body(&self) -> &dyn erased_serde::Serialize {
                 match self {
-                    $(Self::$kind(body) => Document { api_version, kind, body }.serialize(serializer),)*
-                    Self::Custom(body) => Document { api_version, kind, body }.serialize(serializer),
+                    $(Self::$kind(object) => &**object,)*
+                    Self::Custom(object) => &**object,
                 }
             }
         }
