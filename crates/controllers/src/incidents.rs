@@ -105,6 +105,11 @@ pub(crate) fn prune(state: &State, now: Time) -> Option<Change> {
     (incidents.len() < count).then(|| store(state, &incidents))?
 }
 
+/// True if the step is to be skipped.
+pub fn is_set_aside(state: &State, step: Step<'_>) -> bool {
+    set_aside(state).iter().any(|incident| incident.is_of(step))
+}
+
 /// The incidents whose steps are skipped.
 pub(crate) fn set_aside(state: &State) -> Vec<Incident> {
     let mut incidents = stored(state);

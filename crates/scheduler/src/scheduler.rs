@@ -90,23 +90,28 @@ impl Scheduler {
     /// the victims as terminating. A decision that is not carried out has to be reverted with [`Scheduler::pod`] (for the
     /// pod, and for victims that stay) or [`Scheduler::remove_pod`].
     pub fn schedule(&mut self, pending: &[&Pod]) -> Vec<Decision> {
+        self.schedule_observed(pending, &mut |_| {})
+    }
+
+    /// As [`Scheduler::schedule`]; `begin` is called before the work on each pod.
+    pub fn schedule_observed(&mut self, pending: &[&Pod], begin: &mut dyn FnMut(&Pod)) -> Vec<Decision> {
         for pod in pending {
             self.tables.remove_pod(&pod.metadata.uid);
         }
         let priority = |pod: &&Pod| Reverse(pod.spec.effective_priority());
         let mut batch = Batch::new(&mut self.tables);
+        let mut decide = |pod| {
+            begin(pod);
+            decision(pod, batch.place(pod, &mut self.tables))
+        };
         let decisions = if pending.is_sorted_by_key(priority) {
-            let decide = pending.iter().copied();
-            decide
-                .map(|pod| decision(pod, batch.place(pod, &mut self.tables)))
-                .collect()
+            pending.iter().copied().map(decide).collect()
         } else {
             let mut order: Vec<usize> = (0..pending.len()).collect();
             order.sort_by_key(|index| priority(&pending[*index]));
             let mut placed = BTreeMap::new();
             for index in order {
-                let pod = pending[index];
-                placed.insert(index, decision(pod, batch.place(pod, &mut self.tables)));
+                placed.insert(index, decide(pending[index]));
             }
             placed.into_values().collect()
         };

@@ -130,6 +130,7 @@ impl Manager {
         self.seen = self.seen.max(state.revision());
         if is_released {
             self.wake_all(state);
+            self.placing.retry(at);
         }
     }
 
@@ -150,7 +151,7 @@ impl Manager {
         self.reconcile(moment, &mut draft, gate);
         self.steps.begin(Step::whole(placing::COMPONENT));
         self.placing.fill(moment.settings.scoring);
-        let placed = self.placing.place(moment.state, moment.wall, moment.at);
+        let placed = self.placing.place(moment, &self.steps);
         for placement in placed.placements {
             draft.add_placement(placement);
         }

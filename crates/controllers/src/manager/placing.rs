@@ -6,7 +6,7 @@ use skep_api::{Condition, ConditionStatus, Kind, Node, NodeCondition, Object, Ob
 use skep_scheduler::{Decision, Explanation, Outcome, Scheduler, Scoring, Victim};
 use skep_state::{Change, DeleteOptions, Precondition, State, StateEvent, Verb};
 
-use super::{policies::Policies, told, waiting::Waiting};
+use super::{Moment, Step, policies::Policies, steps::Steps, told, waiting::Waiting};
 use crate::{EventNote, pods::disrupted, storage::Restriction};
 
 /// The scheduler's name in pods and events.
@@ -97,7 +97,14 @@ impl Placing {
                 false
             }
         };
-        if helps && !self.unschedulable.is_empty() && self.retry_at.is_none() {
+        if helps {
+            self.retry(now);
+        }
+    }
+
+    /// Has the unschedulable pods tried again soon.
+    pub(super) fn retry(&mut self, now: Duration) {
+        if !self.unschedulable.is_empty() && self.retry_at.is_none() {
             let earliest = self.retried_at.map_or(now, |last| last + RETRY_INTERVAL);
             self.retry_at = Some(earliest.max(now));
         }
@@ -166,7 +173,8 @@ impl Placing {
     }
 
     /// Places pending pods.
-    pub(super) fn place(&mut self, state: &State, wall: Time, now: Duration) -> Placed {
+    pub(super) fn place(&mut self, moment: &Moment<'_>, steps: &Steps) -> Placed {
+        let (state, wall, now) = (moment.state, moment.wall, moment.at);
         if self.retry_at.is_some_and(|at| at <= now) {
             self.retry_at = None;
             self.retried_at = Some(now);
@@ -179,9 +187,24 @@ impl Placing {
             .take(BATCH_MAX)
             .collect();
         let pods = keys.iter().filter_map(|key| state.get::<Pod>(key));
-        let (batch, mut placements) = self.restrict(state, pods.filter(|pod| wants_node(pod)), wall);
+        let (set_aside, pods): (Vec<_>, Vec<_>) = pods
+            .filter(|pod| wants_node(pod))
+            .partition(|pod| steps.skips(COMPONENT, author(state, pod)));
+        for pod in set_aside {
+            self.unschedulable
+                .insert(pod.metadata.key(), pod.spec.effective_priority());
+        }
+        let (batch, mut placements) = self.restrict(state, pods.into_iter(), wall);
         let pods: Vec<&Pod> = batch.iter().map(|restricted| &*restricted.pod).collect();
-        let decisions = self.scheduler.schedule(&pods);
+        let mut announced = ObjectKey::default();
+        let decisions = self.scheduler.schedule_observed(&pods, &mut |pod| {
+            let author = author(state, pod);
+            if announced.name != author {
+                announced = ObjectKey::cluster(author);
+                steps.begin(Step::of_uid(COMPONENT, &announced));
+            }
+        });
+        steps.begin(Step::whole(COMPONENT));
         let bound = pods
             .iter()
             .zip(&decisions)
@@ -282,6 +305,16 @@ impl Placing {
         self.unschedulable.remove(&key);
         self.waiting.insert(key, i32::MAX);
     }
+}
+
+/// The uid that answers for a pod: its controller's, since all replicas of a template would stop the scheduler alike.
+fn author<'a>(state: &State, pod: &'a Pod) -> &'a str {
+    let is_beside = |uid: &&str| {
+        let owner = state.by_uid(uid);
+        owner.is_some_and(|owner| owner.meta().namespace == pod.metadata.namespace)
+    };
+    let controller = pod.metadata.controller().map(|owner| owner.uid.as_str());
+    controller.filter(is_beside).unwrap_or(&pod.metadata.uid)
 }
 
 fn pod_in(object: &Object) -> Option<&Pod> {

@@ -40,6 +40,14 @@ impl<'a> Step<'a> {
             key: None,
         }
     }
+
+    /// A task's work on the object whose uid is the name of this key.
+    pub fn of_uid(task: &'a str, uid: &'a ObjectKey) -> Self {
+        Self {
+            key: Some(uid),
+            ..Self::whole(task)
+        }
+    }
 }
 
 impl Steps {
@@ -54,6 +62,13 @@ impl Steps {
     pub(super) fn refresh(&mut self, state: &State) -> bool {
         let before = std::mem::replace(&mut self.set_aside, incidents::set_aside(state));
         before.iter().any(|incident| !self.set_aside.contains(incident))
+    }
+
+    /// True if the task's work on this object is set aside.
+    pub(super) fn skips(&self, task: &str, uid: &str) -> bool {
+        self.set_aside
+            .iter()
+            .any(|incident| incident.is_of(Step::of_uid(task, &ObjectKey::cluster(uid))))
     }
 
     /// Announces a step; false if it is set aside.

@@ -10,6 +10,7 @@ mod checks;
 mod controllers;
 mod format;
 mod images;
+mod journal;
 mod pod_api;
 mod queue;
 mod runner;
@@ -25,7 +26,8 @@ use skep_secrets::LocalSources;
 pub(crate) use self::{
     autoscaling::Autoscaling,
     bootstrap::bootstrap,
-    controllers::{Controllers, Journal},
+    controllers::Controllers,
+    journal::Journal,
     runner::{Results, Runner},
 };
 use self::{
@@ -78,6 +80,7 @@ impl Leader {
         let Some(journal) = journal else {
             return pending().await;
         };
+        self.runner.keep_journal(journal);
         loop {
             tokio::select! {
                 ended = controllers::run(&self.controllers, journal) => if ended.is_some() { return },

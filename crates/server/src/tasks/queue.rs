@@ -2,7 +2,6 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
-    fmt::Debug,
     time::Duration,
 };
 
@@ -11,7 +10,7 @@ use skep_state::{State, StateEvent};
 use skep_sys::Backoff;
 use tokio::time::Instant;
 
-use super::runner::Queue;
+use super::runner::{Queue, TaskKey};
 use crate::clock::now;
 
 /// The longest sleep until a time of the wall clock, which may be set meanwhile.
@@ -22,7 +21,7 @@ const BACKOFF: Backoff = Backoff::new(Duration::from_secs(1), Duration::from_sec
 
 /// Decides which keys a change concerns.
 pub(super) trait WakeFilter: Send {
-    type Key: Clone + Debug + Ord + Send + Sync + 'static;
+    type Key: TaskKey;
 
     /// The keys to run at the start, and when changes were missed.
     fn all(&self, state: &State) -> Vec<Self::Key>;

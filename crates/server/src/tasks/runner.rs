@@ -6,11 +6,13 @@ use std::{
     fmt::Debug,
     future::pending,
     pin::pin,
-    sync::{Arc, Mutex},
+    sync::{Arc, Mutex, OnceLock},
     time::Duration,
 };
 
 use futures::future::BoxFuture;
+use skep_api::{Kind, ObjectKey};
+use skep_controllers::{Step, incidents};
 use skep_state::State;
 use skep_sys::Locked;
 use tokio::{
@@ -18,6 +20,7 @@ use tokio::{
     time::{Instant, sleep, timeout},
 };
 
+use super::journal::Journal;
 use crate::{failure::Failure, replica::Replica};
 
 /// Background work of the leader, one key at a time.
@@ -46,7 +49,7 @@ pub(super) type Outcome<T> = <<T as Task>::Queue as Queue>::Outcome;
 
 /// The keys of a task that are due. A key is handed out once at a time.
 pub(super) trait Queue: Send {
-    type Key: Clone + Debug + Send + Sync + 'static;
+    type Key: TaskKey;
     type Outcome: Send + 'static;
 
     /// Takes in the changes since the last call; everything at the first.
@@ -62,9 +65,34 @@ pub(super) trait Queue: Send {
     fn done(&mut self, key: Self::Key, outcome: Option<Self::Outcome>);
 }
 
+/// The key of a run: nothing, a uid, or a kind and a name.
+pub(super) trait TaskKey: Clone + Debug + Ord + Send + Sync + 'static {
+    /// The object that is set aside if runs panic, as the kind and key of a [`Step`].
+    fn subject(&self) -> (Option<Kind>, Option<ObjectKey>);
+}
+
+impl TaskKey for () {
+    fn subject(&self) -> (Option<Kind>, Option<ObjectKey>) {
+        (None, None)
+    }
+}
+
+impl TaskKey for String {
+    fn subject(&self) -> (Option<Kind>, Option<ObjectKey>) {
+        (None, Some(ObjectKey::cluster(self)))
+    }
+}
+
+impl TaskKey for (Kind, ObjectKey) {
+    fn subject(&self) -> (Option<Kind>, Option<ObjectKey>) {
+        (Some(self.0), Some(self.1.clone()))
+    }
+}
+
 /// Runs tasks, and keeps their results for `/metrics`.
 pub(crate) struct Runner {
     replica: Arc<Replica>,
+    journal: OnceLock<Arc<Journal>>,
     results: Mutex<BTreeMap<&'static str, Results>>,
 }
 
@@ -82,8 +110,14 @@ impl Runner {
     pub(crate) fn new(replica: Arc<Replica>) -> Self {
         Self {
             replica,
+            journal: OnceLock::new(),
             results: Mutex::default(),
         }
+    }
+
+    /// Has the panics of later runs recorded.
+    pub(super) fn keep_journal(&self, journal: &Arc<Journal>) {
+        self.journal.get_or_init(|| journal.clone());
     }
 
     /// By the task's name; only tasks that have run.
@@ -126,8 +160,24 @@ impl Runner {
     }
 
     async fn reconcile<T: Task>(self: Arc<Self>, task: Arc<T>, key: Key<T>) -> (Key<T>, Option<Outcome<T>>) {
+        let (kind, subject) = key.subject();
+        let step = Step {
+            task: T::NAME,
+            kind,
+            key: subject.as_ref(),
+        };
+        // Backs off like a failure, and so runs soon after it is released.
+        if incidents::is_set_aside(&self.replica.view(), step) {
+            return (key, None);
+        }
         let began = Instant::now();
-        let mut run = pin!(task.reconcile(key.clone()));
+        let run = Box::pin(task.reconcile(key.clone()));
+        let mut run = pin!(async {
+            match self.journal.get() {
+                Some(journal) => journal.attribute(step, run).await,
+                None => run.await,
+            }
+        });
         let result = match timeout(T::BUDGET.unwrap_or(Duration::MAX), &mut run).await {
             Ok(result) => result,
             Err(_) => {

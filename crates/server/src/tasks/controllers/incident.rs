@@ -7,8 +7,7 @@ use skep_controllers::{
     incidents::{self, Cause},
 };
 
-use super::journal::Line;
-use crate::{clock::now, replica::Replica, stamp::stamp_new};
+use crate::{clock::now, replica::Replica, stamp::stamp_new, tasks::journal::Line};
 
 const RETRY_AFTER: Duration = Duration::from_millis(500);
 

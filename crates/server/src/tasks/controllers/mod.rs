@@ -2,7 +2,6 @@
 
 mod entry;
 mod incident;
-mod journal;
 mod pod_admission;
 mod term;
 mod watchdog;
@@ -11,8 +10,9 @@ use std::sync::Arc;
 
 use skep_controllers::incidents::Cause;
 
+pub(crate) use self::pod_admission::PodAdmission;
 pub(super) use self::term::run;
-pub(crate) use self::{journal::Journal, pod_admission::PodAdmission};
+use super::journal::{Journal, Line};
 use crate::{agents::Agents, replica::Replica, write::Writer};
 
 /// The handles of the controllers' loop: the leases of nodes, and admission for the pods that it creates.
@@ -26,7 +26,7 @@ impl Controllers {
     /// Sets the object aside that ended the process, if there is one. Without a journal, records that no controllers run.
     pub(super) async fn report_start(&self, journal: Option<&Arc<Journal>>) {
         let Some(journal) = journal else {
-            return incident::record_surely(&self.replica, journal::Line::default(), Cause::Disabled).await;
+            return incident::record_surely(&self.replica, Line::default(), Cause::Disabled).await;
         };
         if let Some(step) = journal.culprit() {
             incident::record_surely(&self.replica, step, Cause::Crashed).await;

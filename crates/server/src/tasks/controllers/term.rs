@@ -7,11 +7,14 @@ use skep_state::{Refusal, State, StateEvent};
 use skep_store::ProposeError;
 use tokio::time::Instant;
 
-use super::{entry::Entries, incident, journal::Journal, watchdog::Watchdog};
+use super::{entry::Entries, incident, watchdog::Watchdog};
 use crate::{
     clock::now,
     stamp::stamp_new,
-    tasks::controllers::{Controllers, PodAdmission},
+    tasks::{
+        controllers::{Controllers, PodAdmission},
+        journal::Journal,
+    },
 };
 
 /// Delay after the log could not be written.

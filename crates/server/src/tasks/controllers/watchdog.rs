@@ -11,8 +11,10 @@ use std::{
 
 use skep_controllers::{Observer, Step, incidents::Cause};
 
-use super::journal::{Journal, Line};
-use crate::blocking::offload;
+use crate::{
+    blocking::offload,
+    tasks::journal::{Journal, Line},
+};
 
 /// Time is counted in ticks, so that a stopped process or a suspended machine blames no step.
 const TICK: Duration = Duration::from_secs(1);

@@ -1,14 +1,15 @@
 //! The step that the controllers are at, in memory for the watchdog and in a file for the next start.
 //!
 //! A stack overflow or the OOM killer leaves no time to record anything, so the file is written before each step. It is never
-//! synced: the page cache outlives the process.
+//! synced: the page cache outlives the process. The leader's other tasks run side by side, so only a panic can be attributed
+//! to one of them; it is written when it happens.
 
 use std::{
     fs::{self, File, OpenOptions},
     io,
     os::unix::fs::FileExt,
     path::Path,
-    sync::{Mutex, MutexGuard},
+    sync::{Arc, Mutex, MutexGuard, Once},
 };
 
 use skep_api::{Kind, ObjectKey};
@@ -21,6 +22,11 @@ const SUSPECT_AT: usize = 2048;
 
 /// One crash may be a power cut or an administrator's `kill`.
 const CRASHES_MAX: u32 = 2;
+
+tokio::task_local! {
+    /// The step of a task that is being polled, for the panic hook.
+    static POLLED: (Arc<Journal>, Line);
+}
 
 /// The journal of a server's process.
 pub(crate) struct Journal(Mutex<Inner>);
@@ -35,6 +41,8 @@ struct Inner {
     pass: u64,
     /// False during a pass that is kept off the disk.
     is_durable: bool,
+    /// True once a panic is recorded: the controllers must not overwrite it before the process has ended.
+    is_final: bool,
     /// Counts the steps.
     steps: u64,
     running: Line,
@@ -66,6 +74,7 @@ impl Journal {
             file,
             pass: 0,
             is_durable: false,
+            is_final: false,
             steps: 0,
             running: Line::default(),
             suspect,
@@ -117,6 +126,28 @@ impl Journal {
         }
     }
 
+    /// Runs a step of a task beside the controllers, and records it as the running one if it panics.
+    pub(super) async fn attribute<T>(self: &Arc<Self>, step: Step<'_>, work: impl Future<Output = T>) -> T {
+        static HOOK: Once = Once::new();
+        HOOK.call_once(|| {
+            let next = std::panic::take_hook();
+            std::panic::set_hook(Box::new(move |panic| {
+                POLLED
+                    .try_with(|(journal, line)| journal.lock().record_panic(line))
+                    .ok();
+                next(panic);
+            }));
+        });
+        let mut line = Line::default();
+        line.set(step);
+        let result = POLLED.scope((self.clone(), line.clone()), work).await;
+        let mut inner = self.lock();
+        if inner.suspects(&line) {
+            inner.forget_crashes();
+        }
+        result
+    }
+
     /// The number of the running step, and the step.
     pub(super) fn running(&self) -> (u64, Line) {
         let inner = self.lock();
@@ -130,13 +161,18 @@ impl Journal {
 
 impl Inner {
     fn finish_step(&mut self) {
-        if self
-            .suspect
-            .as_ref()
-            .is_some_and(|(_, step)| *step == self.running)
-        {
+        if self.suspects(&self.running) {
             self.forget_crashes();
         }
+    }
+
+    fn suspects(&self, line: &Line) -> bool {
+        self.suspect.as_ref().is_some_and(|(_, step)| step == line)
+    }
+
+    fn record_panic(&mut self, line: &Line) {
+        self.write(0, &line.0);
+        self.is_final = true;
     }
 
     fn forget_crashes(&mut self) {
@@ -160,7 +196,9 @@ impl Inner {
 
     /// A full disk must not stop the controllers.
     fn write(&self, offset: usize, line: &str) {
-        self.file.write_all_at(line.as_bytes(), offset as u64).ok();
+        if !self.is_final {
+            self.file.write_all_at(line.as_bytes(), offset as u64).ok();
+        }
     }
 }
 
@@ -245,6 +283,33 @@ mod tests {
         for _ in 0..4 {
             assert_eq!(process(folder.path(), &["web", "db", "web"], false), None);
         }
+    }
+
+    /// A process whose task runs one step; the controllers go on until it ends.
+    async fn process_with_task(folder: &Path, panics: bool) {
+        let journal = Arc::new(Journal::open(folder).unwrap());
+        let own = journal.clone();
+        let task = tokio::spawn(async move {
+            let uid = ObjectKey::cluster("uid");
+            let work = async { assert!(!panics, "a defect") };
+            own.attribute(Step::of_uid("pod-autoscaler", &uid), work).await;
+        });
+        assert_eq!(task.await.is_err(), panics);
+        let pass = journal.begin_pass(true);
+        journal.begin_step(pass, Step::whole("innocent"));
+        journal.end_pass(pass);
+    }
+
+    #[tokio::test]
+    async fn a_task_that_panicked_twice_without_finishing_in_between_is_the_culprit() {
+        let folder = tempfile::tempdir().unwrap();
+        let culprit = || Journal::open(folder.path()).unwrap().culprit();
+        for panics in [true, false, true] {
+            process_with_task(folder.path(), panics).await;
+            assert_eq!(culprit(), None);
+        }
+        process_with_task(folder.path(), true).await;
+        assert_eq!(culprit(), Some(Line::of_text("pod-autoscaler\t\t\tuid")));
     }
 
     #[test]
