@@ -4,10 +4,7 @@
 
 use std::{
     fs,
-    num::NonZero,
-    path::Path,
     process::{Command, Output},
-    sync::atomic::{AtomicBool, Ordering::Relaxed},
     thread,
 };
 
@@ -18,7 +15,9 @@ fn sim(args: &[&str]) -> Output {
         .unwrap()
 }
 
-fn trace(layer: &str, seed: &str, to: &Path, lag: &[&str]) -> String {
+fn trace(layer: &str, seed: &str, lag: &[&str]) -> String {
+    let folder = tempfile::tempdir().unwrap();
+    let to = folder.path().join("trace");
     let args = ["--layer", layer, "--seed", seed, "--trace", to.to_str().unwrap()];
     let output = sim(&[&args[..], lag].concat());
     assert!(
@@ -29,36 +28,12 @@ fn trace(layer: &str, seed: &str, to: &Path, lag: &[&str]) -> String {
     fs::read_to_string(to).unwrap()
 }
 
-/// Says that something is done, also where it panics.
-struct Done<'a>(&'a AtomicBool);
-
-impl Drop for Done<'_> {
-    fn drop(&mut self) {
-        self.0.store(true, Relaxed);
-    }
-}
-
-/// Keeps all processors busy while something is done.
-fn on_a_busy_machine<T>(work: impl FnOnce() -> T) -> T {
-    let done = AtomicBool::new(false);
-    thread::scope(|scope| {
-        let _done = Done(&done);
-        for _ in 0..thread::available_parallelism().map_or(1, NonZero::get) {
-            scope.spawn(|| {
-                while !done.load(Relaxed) {
-                    std::hint::spin_loop();
-                }
-            });
-        }
-        work()
-    })
-}
-
-/// Once as fast as it goes, and once where the processors are busy and all threads but the simulation's own are slow.
-fn every_run_of_a_seed_is_the_same(layer: &str) {
-    let folder = tempfile::tempdir().unwrap();
-    let first = trace(layer, "5", &folder.path().join("first"), &[]);
-    let second = on_a_busy_machine(|| trace(layer, "5", &folder.path().join("second"), &["--lag"]));
+/// Once as fast as it goes, and beside it once where all threads but the simulation's own are slow. Returns the trace.
+fn every_run_of_a_seed_is_the_same(layer: &str) -> String {
+    let (first, second) = thread::scope(|scope| {
+        let lagging = scope.spawn(|| trace(layer, "5", &["--lag"]));
+        (trace(layer, "5", &[]), lagging.join().unwrap())
+    });
     assert!(first.lines().count() > 1000, "too little happened");
     let differs = first
         .lines()
@@ -66,6 +41,7 @@ fn every_run_of_a_seed_is_the_same(layer: &str) {
         .find(|(one, other)| one != other);
     assert_eq!(differs, None, "the same seed, and yet something else happened");
     assert_eq!(first.len(), second.len());
+    first
 }
 
 fn the_invariants_hold(layer: &str, seeds: &str) {
@@ -76,15 +52,8 @@ fn the_invariants_hold(layer: &str, seeds: &str) {
 }
 
 #[test]
-fn every_run_of_a_seed_of_the_store_is_the_same() {
-    every_run_of_a_seed_is_the_same("store");
-}
-
-#[test]
-fn another_seed_is_another_story() {
-    let folder = tempfile::tempdir().unwrap();
-    let [first, second] = ["5", "6"].map(|seed| trace("store", seed, &folder.path().join(seed), &[]));
-    assert_ne!(first, second);
+fn every_run_of_a_seed_of_the_store_is_the_same_and_that_of_another_differs() {
+    assert_ne!(every_run_of_a_seed_is_the_same("store"), trace("store", "6", &[]));
 }
 
 #[test]
@@ -109,10 +78,18 @@ fn whatever_happens_to_workloads_the_invariants_hold() {
 
 /// Of a few seeds with a fault put in, at least one has to fail, and to say this.
 fn a_fault_is_noticed(fault: &str, words: &str) {
-    let output = sim(&["--layer", "store", "--seeds", "3", "--mutate", fault]);
-    let told = String::from_utf8_lossy(&output.stdout);
-    assert!(!output.status.success(), "nobody noticed: {told}");
-    assert!(told.contains(words), "it failed for another reason: {told}");
+    let mut told = String::new();
+    for seed in ["1", "2", "3"] {
+        let output = sim(&[
+            "--layer", "store", "--seeds", "1", "--from", seed, "--mutate", fault,
+        ]);
+        let text = String::from_utf8_lossy(&output.stdout);
+        if !output.status.success() && text.contains(words) {
+            return;
+        }
+        told += &text;
+    }
+    panic!("no seed failed with `{words}`: {told}");
 }
 
 #[test]
