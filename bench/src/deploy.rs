@@ -2,7 +2,7 @@
 
 use std::{process::Command, time::Duration};
 
-use skep_tests::{Cluster, Engine, SLEEPER, eventually, manifest};
+use skep_tests::{Cluster, Engine, SLEEPER, as_soon_as, manifest};
 
 use crate::{
     report::{Report, Row},
@@ -55,7 +55,7 @@ pub(crate) fn shell(cluster: &Cluster, script: &str) {
 /// Waits until `docker ps` lists this many containers with these options.
 pub(crate) fn wait_for_containers(cluster: &Cluster, options: &str, count: usize) {
     let list = format!("ps -q {options}");
-    eventually(
+    as_soon_as(
         &format!("`docker {list}` lists {count} containers"),
         LIMIT,
         || {

@@ -5,7 +5,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use skep_tests::{Cluster, Engine, eventually, skep_binary};
+use skep_tests::{Cluster, Engine, as_soon_as, skep_binary};
 
 use crate::{
     process::{cpu_seconds, resident_mib},
@@ -22,7 +22,7 @@ pub(crate) fn run(report: &mut Report) {
     cluster.listen();
     let start = Instant::now();
     cluster.up();
-    eventually("the server serves", Duration::from_secs(30), || {
+    as_soon_as("the server serves", Duration::from_secs(30), || {
         (cluster.path("config").exists() && cluster.skep(&["get", "namespaces"]).code == 0).then_some(())
     });
     let ready_ms = start.elapsed().as_secs_f64() * 1000.0;

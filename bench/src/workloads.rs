@@ -3,7 +3,7 @@
 use std::fs;
 
 use serde_json::{Map, Value, json};
-use skep_tests::{Cluster, SLEEPER, WEB_V1, WEB_V2, eventually, manifest};
+use skep_tests::{Cluster, SLEEPER, WEB_V1, WEB_V2, as_soon_as, manifest};
 
 use crate::{
     deploy::{LIMIT, PARALLEL, beside_swarm, docker, shell, wait_for_containers, wait_until_empty},
@@ -128,7 +128,7 @@ fn swarm_stack(cluster: &Cluster, services: usize) -> f64 {
         wait_for_containers(cluster, "--filter health=healthy", services);
     });
     docker(cluster, "stack rm bench");
-    eventually("the stack's network is gone", LIMIT, || {
+    as_soon_as("the stack's network is gone", LIMIT, || {
         docker(cluster, "network ls -q --filter name=bench_")
             .is_empty()
             .then_some(())

@@ -19,7 +19,7 @@ use serde_json::Value;
 use tempfile::TempDir;
 
 use crate::{
-    Lan, Outcome,
+    Lan, Outcome, as_soon_as,
     cluster::{end_proxies, outcome, reset, skep_binary, unmount_below},
     engine::remove_node,
     eventually, pod_cidr,
@@ -219,7 +219,8 @@ impl ControlPlane {
         self.addresses.push(address);
         let config = self.config();
         self.servers[index].start(host, &self.program, &begin, &config);
-        eventually("the server is one of the cluster", SOON, || {
+        // A benchmark times this wait and `wait_for_voters`.
+        as_soon_as("the server is one of the cluster", SOON, || {
             let listed = self.member(&name);
             (config.exists() && !listed.is_empty()).then_some(())
         });
@@ -296,7 +297,7 @@ impl ControlPlane {
 
     /// Waits until this many voters are reachable.
     pub fn wait_for_voters(&self, count: usize) {
-        eventually(&format!("{count} servers vote"), SOON, || {
+        as_soon_as(&format!("{count} servers vote"), SOON, || {
             let listed = self.skep(&["member", "list"]).stdout;
             let voters = listed.lines().filter(|line| line.contains("Ready"));
             let voters = voters.filter(|line| line.contains("leader") || line.contains("voter"));

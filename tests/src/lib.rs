@@ -32,4 +32,4 @@ pub use lan::{Lan, Machine};
 pub use lan_cluster::LanCluster;
 pub use load::{Load, Record};
 pub use rng::SeededRng;
-pub use wait::eventually;
+pub use wait::{as_soon_as, eventually};

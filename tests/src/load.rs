@@ -19,7 +19,7 @@ use record::Refusals;
 use watcher::{Seen, Watcher};
 use writer::{Writer, Written};
 
-use crate::{Client, ControlPlane, eventually};
+use crate::{Client, ControlPlane, as_soon_as};
 
 const SOON: Duration = Duration::from_secs(90);
 
@@ -81,7 +81,7 @@ impl Load {
     /// Waits until this many more writes have been acknowledged.
     pub fn wait_for(&self, more: u64) {
         let goal = self.acknowledged() + usize::try_from(more).expect("a count");
-        eventually(&format!("{more} more writes are acknowledged"), SOON, || {
+        as_soon_as(&format!("{more} more writes are acknowledged"), SOON, || {
             self.tasks_are_well();
             (self.acknowledged() >= goal).then_some(())
         });

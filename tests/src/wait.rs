@@ -2,27 +2,31 @@
 
 use std::time::{Duration, Instant};
 
-const POLL: Duration = Duration::from_millis(50);
+const PAUSE_MIN: Duration = Duration::from_millis(50);
+const PAUSE_MAX: Duration = Duration::from_millis(500);
 
-/// Polls until `ask` returns a value.
+/// Polls until `ask` returns a value. The pause grows from 50 to 500 ms, as most polls start a process.
 ///
 /// # Panics
 /// If it does not within `limit`; `what` names the condition.
-pub fn eventually<T>(what: &str, limit: Duration, mut ask: impl FnMut() -> Option<T>) -> T {
-    let start = Instant::now();
+pub fn eventually<T>(what: &str, limit: Duration, ask: impl FnMut() -> Option<T>) -> T {
+    poll(what, limit, PAUSE_MAX, ask)
+}
+
+/// As [`eventually`], with a constant pause of 50 ms: for measuring a latency, or catching a short-lived state.
+pub fn as_soon_as<T>(what: &str, limit: Duration, ask: impl FnMut() -> Option<T>) -> T {
+    poll(what, limit, PAUSE_MIN, ask)
+}
+
+#[expect(clippy::disallowed_methods, reason = "the pause between two polls")]
+fn poll<T>(what: &str, limit: Duration, pause_max: Duration, mut ask: impl FnMut() -> Option<T>) -> T {
+    let (start, mut pause) = (Instant::now(), PAUSE_MIN);
     loop {
         if let Some(answer) = ask() {
             return answer;
         }
         assert!(start.elapsed() < limit, "not within {limit:?}: {what}");
-        pause();
+        std::thread::sleep(pause);
+        pause = pause_max.min(pause * 3 / 2);
     }
-}
-
-#[expect(
-    clippy::disallowed_methods,
-    reason = "the pause between two looks at a condition"
-)]
-fn pause() {
-    std::thread::sleep(POLL);
 }

@@ -6,7 +6,7 @@ use std::{
 };
 
 use skep_proto::InfoRequest;
-use skep_tests::{ControlPlane, Loopback, eventually};
+use skep_tests::{ControlPlane, Loopback, as_soon_as};
 use tokio::runtime::Runtime;
 
 use crate::{
@@ -63,7 +63,7 @@ impl Server {
     pub(crate) fn wait_for_quiet(&self, runtime: &Runtime) {
         let mut client = self.client(runtime);
         let mut last = (0, Instant::now());
-        eventually("nothing is written any more", QUIET_WITHIN, || {
+        as_soon_as("nothing is written any more", QUIET_WITHIN, || {
             let info = runtime.block_on(client.info(InfoRequest {}));
             let revision = info.expect("the server answers").into_inner().revision;
             if revision != last.0 {

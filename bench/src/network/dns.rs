@@ -7,7 +7,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use skep_tests::eventually;
+use skep_tests::as_soon_as;
 
 use super::{
     cores::{Core, Process},
@@ -63,7 +63,7 @@ pub(crate) fn run(report: &mut Report, rounds: usize) {
 
 /// Waits until the server knows the last name.
 fn connect(server: Ipv4Addr) -> UdpSocket {
-    eventually(&format!("{server} answers"), SOON, || {
+    as_soon_as(&format!("{server} answers"), SOON, || {
         let socket = UdpSocket::bind("0.0.0.0:0").ok()?;
         socket.set_read_timeout(Some(Duration::from_secs(5))).ok()?;
         socket.connect((server, 53)).ok()?;

@@ -15,7 +15,7 @@ use prost::Message;
 use serde_json::{Value, json};
 use skep_api::convert;
 use skep_proto::NetworkFacts;
-use skep_tests::eventually;
+use skep_tests::as_soon_as;
 
 use super::{
     cores::{Core, Process},
@@ -74,7 +74,7 @@ fn compare(report: &mut Report, rounds: usize, folder: &Path) {
         (nginx(folder, "proxy", Core::Server, &nginx_proxy()), NGINX),
     ];
     for port in SKEP.into_iter().chain(NGINX).chain([BACKEND]) {
-        eventually(&format!("port {port} is open"), SOON, || {
+        as_soon_as(&format!("port {port} is open"), SOON, || {
             TcpStream::connect((Ipv4Addr::LOCALHOST, port)).ok()
         });
     }

@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 use skep_api::convert;
 use skep_dataplane::Namespace;
 use skep_proto::UpdateRequest;
-use skep_tests::{ControlPlane, Lan, Machine, SLEEPER, eventually, manifest};
+use skep_tests::{ControlPlane, Lan, Machine, SLEEPER, as_soon_as, manifest};
 use tokio::runtime::Runtime;
 
 use crate::{objects, scale, store};
@@ -127,7 +127,7 @@ impl Path {
         let listener =
             inside(server, || TcpListener::bind((Ipv4Addr::UNSPECIFIED, port))).expect("the port is free");
         let connect = || TcpStream::connect_timeout(&address, Duration::from_millis(500)).ok();
-        let _stream = eventually(&format!("{address} is reached"), SOON, || inside(client, connect));
+        let _stream = as_soon_as(&format!("{address} is reached"), SOON, || inside(client, connect));
         listener.accept().expect("the connection has arrived");
         Self {
             client,

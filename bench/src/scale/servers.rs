@@ -10,7 +10,7 @@ use std::{
 use rustls::ClientConfig;
 use skep_grpc::cluster_client::ClusterClient;
 use skep_proto::{InfoRequest, InfoResponse};
-use skep_tests::{ControlPlane, Loopback, eventually};
+use skep_tests::{ControlPlane, Loopback, as_soon_as};
 use skep_trust::Connector;
 use tokio::runtime::Runtime;
 use tonic::transport::Channel;
@@ -73,7 +73,7 @@ impl Servers {
     }
 
     pub(crate) fn leader(&self, runtime: &Runtime) -> usize {
-        eventually("a server leads", SOON, || {
+        as_soon_as("a server leads", SOON, || {
             (0..SERVERS).find(|server| {
                 let info = self.info(runtime, *server);
                 info.is_some_and(|info| info.leader_id != 0 && info.leader_id == info.server_id)

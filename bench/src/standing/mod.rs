@@ -5,7 +5,7 @@ mod traffic;
 use std::time::{Duration, Instant};
 
 use skep_proto::InfoRequest;
-use skep_tests::eventually;
+use skep_tests::as_soon_as;
 use tokio::runtime::Runtime;
 use traffic::Traffic;
 
@@ -179,7 +179,7 @@ fn start_agents(runtime: &Runtime, servers: &Servers, agents: usize) -> (SimAgen
 /// Waits until controllers have nothing left to do.
 fn wait_for_quiet(runtime: &Runtime, servers: &Servers) {
     let mut last = (revision(runtime, servers), Instant::now());
-    eventually("nothing is written any more", QUIET_WITHIN, || {
+    as_soon_as("nothing is written any more", QUIET_WITHIN, || {
         let revision = revision(runtime, servers);
         if revision != last.0 {
             last = (revision, Instant::now());

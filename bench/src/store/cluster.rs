@@ -4,7 +4,7 @@ use std::{sync::Arc, time::Duration};
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use rustls::ClientConfig;
-use skep_tests::{ControlPlane, Loopback, eventually};
+use skep_tests::{ControlPlane, Loopback, as_soon_as};
 use skep_trust::{Bundle, Credentials, KeyPairFile, Tls};
 use tokio::runtime::Runtime;
 
@@ -84,7 +84,7 @@ impl Cluster {
 
     /// Waits until all servers agree on a leader; returns its index, and the status of each server.
     pub(crate) fn leader(&self, runtime: &Runtime) -> (usize, Vec<Standing>) {
-        eventually("all servers know the leader", SOON, || {
+        as_soon_as("all servers know the leader", SOON, || {
             let standings: Result<Vec<Standing>, _> = (0..SERVERS)
                 .map(|server| runtime.block_on(async { self.client(server).standing().await }))
                 .collect();

@@ -4,7 +4,9 @@ use std::{fs, process::Stdio, time::Duration};
 
 use serde_json::json;
 use skep_registry::{Descriptor, Store};
-use skep_tests::{ControlPlane, Engine, Lan, Loopback, Machine, eventually, registry::small_image};
+use skep_tests::{
+    ControlPlane, Engine, Lan, Loopback, Machine, as_soon_as, eventually, registry::small_image,
+};
 
 const SOON: Duration = Duration::from_secs(120);
 const PAYLOAD_BYTES: usize = 3_000_000;
@@ -74,7 +76,7 @@ fn an_image_reaches_a_far_site_and_outlives_its_first_node() {
         .stdout(Stdio::null())
         .spawn()
         .unwrap();
-    eventually("most of the layer has arrived", SOON, || {
+    as_soon_as("most of the layer has arrived", SOON, || {
         let partial = fs::metadata(store.partial_path(first.digest)).map_or(0, |file| file.len());
         (store.size(first.digest).unwrap_or(partial) > first.size * 3 / 4).then_some(())
     });
@@ -135,7 +137,7 @@ fn a_transfer_outlasts_the_leader() {
     );
 
     let mut prefetch = cluster.command(&["image", "prefetch", "web:1"]).spawn().unwrap();
-    eventually("the transfer has begun", SOON, || {
+    as_soon_as("the transfer has begun", SOON, || {
         fs::metadata(store.partial_path(layer.digest)).ok()
     });
     cluster.servers[leader].kill();

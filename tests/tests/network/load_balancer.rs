@@ -6,7 +6,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use skep_tests::{ControlPlane, Host, Lan, Machine, WEB_V1, eventually};
+use skep_tests::{ControlPlane, Host, Lan, Machine, WEB_V1, as_soon_as, eventually};
 
 const SOON: Duration = Duration::from_secs(60);
 
@@ -115,7 +115,7 @@ fn an_address_answers_and_moves_when_its_node_is_lost() {
 
     site.machines[first].cut();
     let lost = Instant::now();
-    eventually("another node answers", SOON, || site.answers().then_some(()));
+    as_soon_as("another node answers", SOON, || site.answers().then_some(()));
     let took = lost.elapsed();
     println!("the address moved within {took:?}");
     assert!(took < TAKEOVER, "{took:?}");

@@ -6,7 +6,7 @@ use std::{
     time::Duration,
 };
 
-use skep_tests::{Cluster, ControlPlane, Engine, Host, Lan, SLEEPER, WEB_V1, eventually};
+use skep_tests::{Cluster, ControlPlane, Engine, Host, Lan, SLEEPER, WEB_V1, as_soon_as, eventually};
 use tempfile::TempDir;
 
 const SOON: Duration = Duration::from_secs(60);
@@ -193,7 +193,7 @@ fn a_command_that_is_not_in_the_image_is_told_of_as_such() {
         &container,
         "restartPolicy: Never",
     ));
-    let ended = eventually("the pod has failed", SOON, || {
+    let ended = as_soon_as("the pod has failed", SOON, || {
         let pod = cluster.object("pod/lost");
         let state = &pod["status"]["containerStatuses"][0]["state"]["terminated"];
         state.is_object().then(|| state.clone())

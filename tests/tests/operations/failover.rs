@@ -9,7 +9,7 @@ use std::{
 
 use serde_json::Value;
 use skep_sys::file::{self, Durability};
-use skep_tests::{ControlPlane, Engine, Loopback, WEB_V2, eventually, manifest};
+use skep_tests::{ControlPlane, Engine, Loopback, WEB_V2, as_soon_as, eventually, manifest};
 
 const SOON: Duration = Duration::from_secs(120);
 
@@ -63,7 +63,7 @@ fn a_leader_killed_in_the_middle_of_a_rollout_is_not_missed() {
     ));
     wait_until_running(&cluster, "web", 4);
     cluster.ok(&["set", "image", "deployment/web", &format!("main={WEB_V2}")]);
-    eventually("the rollout is on its way", SOON, || {
+    as_soon_as("the rollout is on its way", SOON, || {
         let pods = cluster.pods("app=web");
         let new = pods.iter().filter(|pod| image_of(pod) == WEB_V2).count();
         (new > 0 && new < 4).then_some(())

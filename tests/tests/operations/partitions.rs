@@ -7,7 +7,7 @@ use std::{
 };
 
 use serde_json::Value;
-use skep_tests::{LanCluster, WEB_V2, eventually, manifest};
+use skep_tests::{LanCluster, WEB_V2, as_soon_as, eventually, manifest};
 
 const SOON: Duration = Duration::from_secs(180);
 
@@ -189,7 +189,7 @@ fn a_leader_killed_in_the_middle_of_a_rollout_doubles_no_container() {
     let steady = site.cluster.containers_of("app=steady");
     site.cluster
         .ok(&["set", "image", "deployment/web", &format!("main={WEB_V2}")]);
-    eventually("the rollout is on its way", SOON, || {
+    as_soon_as("the rollout is on its way", SOON, || {
         let made = made_of(&site, WEB_V2);
         (made > 0 && made < 6).then_some(())
     });

@@ -4,7 +4,7 @@ use std::{path::Path, time::Duration};
 
 use nix::sys::stat::{Mode, SFlag, makedev, mknod};
 use serde_json::Value;
-use skep_tests::{Cluster, SLEEPER, eventually, manifest};
+use skep_tests::{Cluster, SLEEPER, as_soon_as, eventually, manifest};
 
 const SOON: Duration = Duration::from_secs(60);
 
@@ -236,7 +236,7 @@ fn under_memory_pressure_the_pod_goes_that_uses_more_than_it_asked_for() {
     // A threshold above the capacity of any machine.
     cluster.set_args(&["--eviction-hard", "memory.available<100%"]);
     cluster.up();
-    let hog = eventually("it is evicted", SOON, || {
+    let hog = as_soon_as("it is evicted", SOON, || {
         let hog = cluster.object("pod/hog");
         (hog["status"]["phase"] == "Failed").then_some(hog)
     });

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use skep_tests::{Cluster, SLEEPER, eventually};
+use skep_tests::{Cluster, SLEEPER, as_soon_as};
 
 #[test]
 fn an_image_that_was_built_here_is_not_said_to_be_missing() {
@@ -12,7 +12,7 @@ fn an_image_that_was_built_here_is_not_said_to_be_missing() {
     cluster.apply(&format!(
         "apiVersion: v1\nkind: Pod\nmetadata: {{name: local}}\nspec: {{containers: [{{name: main, image: {image}}}]}}\n"
     ));
-    let said = eventually("the way out is told", Duration::from_secs(60), || {
+    let said = as_soon_as("the way out is told", Duration::from_secs(60), || {
         let pod = cluster.object("pod/local");
         let waiting = &pod["status"]["containerStatuses"][0]["state"]["waiting"]["message"];
         let message = waiting.as_str().unwrap_or_default().to_owned();

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use serde_json::Value;
-use skep_tests::{Cluster, SLEEPER, WEB_V1, eventually, manifest};
+use skep_tests::{Cluster, SLEEPER, WEB_V1, as_soon_as, eventually, manifest};
 
 const SOON: Duration = Duration::from_secs(60);
 
@@ -17,7 +17,7 @@ fn reason(pod: &Value) -> Option<String> {
 }
 
 fn wait_for_reason(cluster: &Cluster, pod: &str, wanted: &str) -> Value {
-    eventually(&format!("{pod} says {wanted}"), SOON, || {
+    as_soon_as(&format!("{pod} says {wanted}"), SOON, || {
         let object = cluster.object(&format!("pod/{pod}"));
         (reason(&object).as_deref() == Some(wanted)).then_some(object)
     })
@@ -86,7 +86,7 @@ fn a_container_that_exits_at_once_is_restarted_with_back_off_and_keeps_its_last_
     let status = &pod["status"]["containerStatuses"][0];
     assert_eq!(status["lastState"]["terminated"]["exitCode"], 3, "{status}");
     assert!(cluster.ok(&["get", "pod", "crash"]).contains("CrashLoopBackOff"));
-    eventually("it was restarted", SOON, || {
+    as_soon_as("it was restarted", SOON, || {
         (cluster.object("pod/crash")["status"]["containerStatuses"][0]["restartCount"].as_i64()? >= 1)
             .then_some(())
     });

@@ -3,7 +3,7 @@
 use std::time::{Duration, Instant};
 
 use serde_json::Value;
-use skep_tests::{ControlPlane, Lan, Machine, eventually, manifest};
+use skep_tests::{ControlPlane, Lan, Machine, as_soon_as, eventually, manifest};
 
 const SOON: Duration = Duration::from_secs(180);
 
@@ -81,7 +81,7 @@ fn pods_move_from_an_overfull_machine_to_one_that_joins_and_their_service_never_
         );
         (there == 2 && here == 2 && cluster.pods("app=web").len() == PODS).then_some(())
     };
-    eventually("half of the pods have moved", MOVED_WITHIN, moved);
+    as_soon_as("half of the pods have moved", MOVED_WITHIN, moved);
     eprintln!("two pods moved within {} s", began.elapsed().as_secs());
     assert_eq!(fewest, PODS, "there were always as many as wanted");
     eventually("the engines run what the pods say", SOON, || {

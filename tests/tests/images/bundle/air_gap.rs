@@ -3,7 +3,7 @@
 
 use std::{fs, process::Child, time::Duration};
 
-use skep_tests::{ControlPlane, Engine, Lan, Machine, SeededRng, WEB_V1, eventually, stand_in};
+use skep_tests::{ControlPlane, Engine, Lan, Machine, SeededRng, WEB_V1, as_soon_as, eventually, stand_in};
 
 use super::{Desk, WITHIN, assert_has, noise};
 
@@ -220,7 +220,7 @@ impl Site {
     }
 
     fn wait_for_line(&self, log: &str, part: &str) {
-        eventually(&format!("{log} says {part}"), WITHIN, || {
+        as_soon_as(&format!("{log} says {part}"), WITHIN, || {
             let text = fs::read_to_string(self.desk.path(log)).ok()?;
             assert!(!text.lines().any(|line| line.starts_with("error:")), "{text}");
             text.contains(part).then_some(())

@@ -5,7 +5,7 @@ use std::{fs, process::Child};
 use nix::sched::{CloneFlags, unshare};
 use skep_registry::{Descriptor, Reference, Store};
 use skep_tests::{
-    ControlPlane, Engine, WEB_V1, WEB_V2, eventually, manifest,
+    ControlPlane, Engine, WEB_V1, WEB_V2, as_soon_as, eventually, manifest,
     registry::{Registry, small_image},
 };
 
@@ -102,7 +102,7 @@ async fn a_killed_download_from_a_registry_without_tls_resumes() {
             .unwrap(),
     );
     let partial = Store::new(desk.path("a.bundle.parts")).partial_path(layer.digest);
-    eventually("a part of the layer has arrived", WITHIN, || {
+    as_soon_as("a part of the layer has arrived", WITHIN, || {
         fs::metadata(&partial).ok().filter(|file| file.len() > 0)
     });
     drop(first);

@@ -3,7 +3,7 @@
 use std::{process::Command, time::Duration};
 
 use skep_registry::Store;
-use skep_tests::{Cluster, eventually, manifest};
+use skep_tests::{Cluster, as_soon_as, eventually, manifest};
 
 const TIMEOUT: Duration = Duration::from_secs(120);
 
@@ -53,7 +53,7 @@ impl Scene {
     }
 
     pub(crate) fn cannot_pull(&self, pod: &str, reason: &str) {
-        let error = eventually(&format!("the pull of {pod} fails"), TIMEOUT, || {
+        let error = as_soon_as(&format!("the pull of {pod} fails"), TIMEOUT, || {
             self.pull_error(pod)
         });
         assert!(error.contains(reason), "{error}");

@@ -3,7 +3,7 @@
 
 use std::{fs, io, path::PathBuf, time::Duration};
 
-use skep_tests::{ControlPlane, Disk, Load, Loopback, eventually};
+use skep_tests::{ControlPlane, Disk, Load, Loopback, as_soon_as};
 
 const SOON: Duration = Duration::from_secs(60);
 const MIB: u64 = 1024 * 1024;
@@ -53,7 +53,7 @@ fn a_full_disk_of_one_server_does_not_stop_the_others() {
     assert!(log.contains("free some space"), "{log}");
 
     other.take_all_but(0);
-    eventually("the server whose disk is full ends", SOON, || {
+    as_soon_as("the server whose disk is full ends", SOON, || {
         other.take_all_but(0);
         (!cluster.servers[0].is_running()).then_some(())
     });

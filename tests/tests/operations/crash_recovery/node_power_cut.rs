@@ -2,7 +2,9 @@
 
 use std::{collections::BTreeMap, time::Duration};
 
-use skep_tests::{ControlPlane, Disk, Engine, Loopback, SLEEPER, SeededRng, eventually, manifest};
+use skep_tests::{
+    ControlPlane, Disk, Engine, Loopback, SLEEPER, SeededRng, as_soon_as, eventually, manifest,
+};
 
 const SOON: Duration = Duration::from_secs(120);
 const CUTS: usize = 3;
@@ -101,7 +103,7 @@ fn a_node_without_power_and_without_a_server_starts_its_pods_and_leaves_alone_wh
             let replicas = u32::try_from(replicas).expect("a few");
             site.cluster.apply(&manifest::sleepers("web", replicas));
             let count = usize::try_from(rng.between(0, u64::from(replicas))).expect("a few");
-            eventually("some of it has happened", SOON, || {
+            as_soon_as("some of it has happened", SOON, || {
                 let web = site.running().into_keys().filter(|pod| pod.starts_with("web-"));
                 (web.count() >= count).then_some(())
             });

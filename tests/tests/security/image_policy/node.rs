@@ -1,7 +1,7 @@
 //! The agent's own check, before each start of a container.
 
 use serde_json::json;
-use skep_tests::{Engine, Loopback, eventually, registry::Registry};
+use skep_tests::{Engine, Loopback, as_soon_as, eventually, registry::Registry};
 
 use super::{
     SOON, Site, deployment, passes,
@@ -58,7 +58,7 @@ impl Node {
             "agent pods --data-dir {}",
             self.site.0.agents[0].data_dir().display()
         );
-        eventually(&format!("{name} is {status}"), SOON, || {
+        as_soon_as(&format!("{name} is {status}"), SOON, || {
             let table = self.site.skep(&line).stdout;
             table
                 .lines()

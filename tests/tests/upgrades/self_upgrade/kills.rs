@@ -3,7 +3,7 @@
 use std::fs;
 
 use serde_json::Value;
-use skep_tests::{ControlPlane, Engine, Loopback, eventually, manifest};
+use skep_tests::{ControlPlane, Engine, Loopback, as_soon_as, manifest};
 
 use super::{
     SOON, WAIT_FOR_WEB, assert_contains,
@@ -37,7 +37,7 @@ impl Story {
             &mut self.0.agents
         };
         daemons[0].kill();
-        eventually("the folder is free", SOON, || {
+        as_soon_as("the folder is free", SOON, || {
             fs::File::open(&lock).expect("a lock file").try_lock().ok()
         });
         if is_server {
@@ -49,7 +49,7 @@ impl Story {
 
     fn crash_when(&mut self, daemon: &str, step: &str, has_reached: impl Fn(&Value) -> bool) {
         let path = self.data_dir(daemon).join("programs/record.json");
-        eventually(&format!("the {daemon} {step}"), SOON, || {
+        as_soon_as(&format!("the {daemon} {step}"), SOON, || {
             has_reached(&serde_json::from_slice(&fs::read(&path).ok()?).expect("a whole record"))
                 .then_some(())
         });
@@ -59,7 +59,7 @@ impl Story {
     /// Kills daemons while the new program is held at the start with this first argument, then lets it pass.
     fn crash_at_gate(&mut self, argument: &str, daemons: &[&str]) {
         let gate = self.0.path(&format!("gate{argument}"));
-        eventually("the program is at the gate", SOON, || {
+        as_soon_as("the program is at the gate", SOON, || {
             (fs::read(&gate).ok()?.len() >= daemons.len()).then_some(())
         });
         for daemon in daemons {
@@ -69,7 +69,7 @@ impl Story {
     }
 
     fn ok_once_back(&self, args: &[&str]) -> String {
-        eventually(&args.join(" "), SOON, || {
+        as_soon_as(&args.join(" "), SOON, || {
             Some(self.0.skep(args)).filter(|outcome| outcome.code == 0)
         })
         .stdout
@@ -115,7 +115,7 @@ fn a_kill_at_every_step_loses_neither_the_upgrade_nor_a_container() {
     );
     for daemon in DAEMONS {
         assert_eq!(
-            eventually("the new program runs", SOON, || running(&story.data_dir(daemon))),
+            as_soon_as("the new program runs", SOON, || running(&story.data_dir(daemon))),
             "next"
         );
     }

@@ -3,7 +3,7 @@
 use std::{fs, path::Path};
 
 use rand::distr::{Alphanumeric, SampleString};
-use skep_tests::{ControlPlane, Lan, eventually};
+use skep_tests::{ControlPlane, Lan, as_soon_as, eventually};
 
 use super::{
     SOON,
@@ -43,7 +43,7 @@ fn a_paused_upgrade_downloads_across_a_cut_and_restarts_when_it_is_resumed() {
     office.limit_uplink("2mbit");
     let far = cluster.add_agent(&harbour, &harbour.engine.host(), &["--zone", "harbour"]);
     let folder = cluster.agents[far].data_dir();
-    eventually("most of the program has arrived", SOON, || {
+    as_soon_as("most of the program has arrived", SOON, || {
         (received_bytes(&folder) > PACKED_BYTES * 2 / 3).then_some(())
     });
     harbour.cut();

@@ -10,7 +10,7 @@ use std::{
 
 use nix::sched::{CloneFlags, setns};
 use serde_json::Value;
-use skep_tests::{ControlPlane, Host, Lan, Machine, SLEEPER, eventually, manifest};
+use skep_tests::{ControlPlane, Host, Lan, Machine, SLEEPER, as_soon_as, eventually, manifest};
 use tempfile::TempDir;
 
 use super::SOON;
@@ -203,7 +203,7 @@ fn machines_are_created_through_a_leader_change_drained_deleted_powered_off_and_
     site.cluster.apply(&manifest::sleepers("web", 3));
     site.autoscale("cloud", 5);
     let leader = site.cluster.leader();
-    let ordered = eventually("the hook program is creating three machines", SOON, || {
+    let ordered = as_soon_as("the hook program is creating three machines", SOON, || {
         Some(site.cloud.machines()).filter(|names| names.len() == 3)
     });
     site.cluster.servers[leader].kill();
@@ -221,7 +221,7 @@ fn machines_are_created_through_a_leader_change_drained_deleted_powered_off_and_
     site.cluster.apply(&manifest::sleepers("web", 0));
     site.autoscale("cloud", 0);
     site.autoscale("rack", 1);
-    eventually("the agent runs its command", SOON, || {
+    as_soon_as("the agent runs its command", SOON, || {
         fs::remove_file(site.cloud.path("off")).ok()
     });
     site.cluster.agents[0].kill();

@@ -14,7 +14,7 @@ mod process;
 use std::time::Duration;
 
 use serde_json::Value;
-use skep_tests::{Cluster, Outcome, SLEEPER, eventually, manifest};
+use skep_tests::{Cluster, Outcome, SLEEPER, as_soon_as, manifest};
 
 const SOON: Duration = Duration::from_secs(120);
 
@@ -39,7 +39,7 @@ fn wait_for(cluster: &Cluster, pod: &str, condition: &str) {
 
 /// Waits until the pod's status contains a text.
 fn status_with(cluster: &Cluster, pod: &str, text: &str) -> Value {
-    eventually(&format!("the status of {pod} says {text}"), SOON, || {
+    as_soon_as(&format!("the status of {pod} says {text}"), SOON, || {
         Some(cluster.object(&format!("pod/{pod}"))["status"].take())
             .filter(|status| status.to_string().contains(text))
     })

@@ -1,6 +1,6 @@
 //! Ordered starts, updates, failures and removal.
 
-use skep_tests::{Cluster, Engine, Outcome, SLEEPER, WEB_V1, eventually};
+use skep_tests::{Cluster, Engine, Outcome, SLEEPER, WEB_V1, as_soon_as};
 
 use super::{SOON, WAIT, get, rows, shell};
 
@@ -41,7 +41,7 @@ services:
         &deploy(cluster, "shop", &["--detach=false", "--timeout=1s"], &both),
         "app: 0/1",
     );
-    let db = eventually("the database runs", SOON, || {
+    let db = as_soon_as("the database runs", SOON, || {
         rows(cluster, "ps", "shop", "state=waiting for its health check").pop()
     });
     assert_eq!(
