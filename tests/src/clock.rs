@@ -4,6 +4,7 @@ use std::{
     fs,
     path::{Path, PathBuf},
     process::Command,
+    time::UNIX_EPOCH,
 };
 
 use skep_sys::file::{self, Durability};
@@ -57,4 +58,10 @@ impl Host for Clock {
     fn address(&self) -> String {
         "127.0.0.1".to_owned()
     }
+}
+
+/// The real time.
+pub fn seconds_since_1970() -> i64 {
+    let since = UNIX_EPOCH.elapsed().expect("a clock that is set");
+    since.as_secs().cast_signed()
 }

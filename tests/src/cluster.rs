@@ -16,7 +16,9 @@ use nix::{
 use serde_json::Value;
 use tempfile::TempDir;
 
-use crate::{Clock, Engine, Host, control_plane::free_port, eventually, kubernetes::Tool, pod_cidr};
+use crate::{
+    Clock, Engine, Host, Outcome, control_plane::free_port, eventually, kubernetes::Tool, log_file, pod_cidr,
+};
 
 /// A running `skep up`. Dropping it stops the process and removes its containers, network and data.
 pub struct Cluster {
@@ -33,17 +35,6 @@ pub struct Cluster {
     extra: Vec<String>,
 }
 
-/// The output and exit code of a command.
-#[derive(Debug)]
-pub struct Outcome {
-    /// Exit code; -1 after a signal.
-    pub code: i32,
-    /// Standard output.
-    pub stdout: String,
-    /// Standard error.
-    pub stderr: String,
-}
-
 static CLUSTERS: AtomicU32 = AtomicU32::new(0);
 
 impl Cluster {
@@ -54,9 +45,14 @@ impl Cluster {
 
     /// A cluster on this engine, with a ready node.
     pub fn start_on(engine: Engine) -> Self {
+        Self::start_on_with(engine, &[])
+    }
+
+    /// A cluster on this engine with these arguments, with a ready node.
+    pub fn start_on_with(engine: Engine, args: &[&str]) -> Self {
         let mut cluster = Self::prepare(engine);
-        cluster.up();
-        cluster.wait_for_node();
+        cluster.set_args(args);
+        cluster.up_and_wait();
         cluster
     }
 
@@ -82,11 +78,7 @@ impl Cluster {
 
     /// A cluster on the machine's engine with these arguments, with a ready node.
     pub fn start_with(args: &[&str]) -> Self {
-        let mut cluster = Self::prepare(Engine::shared());
-        cluster.set_args(args);
-        cluster.up();
-        cluster.wait_for_node();
-        cluster
+        Self::start_on_with(Engine::shared(), args)
     }
 
     /// As [`Cluster::start_with`], with a port on loopback for Kubernetes' clients.
@@ -94,8 +86,7 @@ impl Cluster {
         let mut cluster = Self::prepare(Engine::shared());
         cluster.listen();
         cluster.set_args(args);
-        cluster.up();
-        cluster.wait_for_node();
+        cluster.up_and_wait();
         cluster
     }
 
@@ -129,6 +120,12 @@ impl Cluster {
         self.spawn(self.engine.command(&self.skep));
     }
 
+    /// Starts `skep up` and waits until the node is ready.
+    pub fn up_and_wait(&mut self) {
+        self.up();
+        self.wait_for_node();
+    }
+
     /// As [`Cluster::up`], with another time; on the machine's engine only.
     pub fn up_with_clock(&mut self, clock: &Clock) {
         self.spawn(clock.command(&self.skep));
@@ -136,12 +133,6 @@ impl Cluster {
 
     /// As [`Cluster::up`], through a command that runs the program.
     pub fn spawn(&mut self, mut command: Command) {
-        let log = fs::OpenOptions::new()
-            .create(true)
-            .append(true)
-            .open(self.path("log"))
-            .expect("its log");
-
         command
             .args([
                 "up",
@@ -159,7 +150,7 @@ impl Cluster {
             .env("SKEP_CONFIG", self.path("config"))
             .stdin(Stdio::null())
             .stdout(Stdio::null())
-            .stderr(log);
+            .stderr(log_file(self.path("log")));
         self.process = Some(command.spawn().expect("skep is built"));
     }
 
@@ -212,7 +203,7 @@ impl Cluster {
 
     /// Runs a client command.
     pub fn skep(&self, args: &[&str]) -> Outcome {
-        outcome(&self.command(args).output().expect("skep is built"))
+        Outcome::from(self.command(args).output().expect("skep is built"))
     }
 
     /// Runs a client command with this standard input.
@@ -226,7 +217,7 @@ impl Cluster {
         let mut stdin = child.stdin.take().expect("its input is piped");
         stdin.write_all(input.as_bytes()).expect("it reads its input");
         drop(stdin);
-        outcome(&child.wait_with_output().expect("its end"))
+        Outcome::from(child.wait_with_output().expect("its end"))
     }
 
     /// Runs a client command and returns its output.
@@ -251,9 +242,14 @@ impl Cluster {
     /// # Panics
     /// If it is refused.
     pub fn apply(&self, manifest: &str) -> String {
-        let outcome = self.skep_with_input(&["apply", "-f", "-"], manifest);
+        let outcome = self.try_apply(manifest);
         assert_eq!(outcome.code, 0, "apply: {}{}", outcome.stdout, outcome.stderr);
         outcome.stdout
+    }
+
+    /// Applies a manifest that may be refused.
+    pub fn try_apply(&self, manifest: &str) -> Outcome {
+        self.skep_with_input(&["apply", "-f", "-"], manifest)
     }
 
     /// An object, or `null` if it does not exist.
@@ -316,7 +312,7 @@ pub(crate) fn reset(data_dir: &Path) {
         .arg(data_dir)
         .env("SKEP_CONFIG", data_dir.with_extension("config"))
         .stdin(Stdio::null());
-    let outcome = outcome(&command.output().expect("skep is built"));
+    let outcome = Outcome::from(command.output().expect("skep is built"));
     // A test that has failed already shows why; another panic here would hide that.
     if outcome.code != 0 {
         eprintln!("{}: {}", data_dir.display(), outcome.stderr);
@@ -346,14 +342,6 @@ pub(crate) fn unmount_below(dir: &Path) {
         .filter(|path| Path::new(path).starts_with(dir));
     for mount in mounts {
         let _ = nix::mount::umount2(mount, nix::mount::MntFlags::MNT_DETACH);
-    }
-}
-
-pub(crate) fn outcome(output: &std::process::Output) -> Outcome {
-    Outcome {
-        code: output.status.code().unwrap_or(-1),
-        stdout: String::from_utf8_lossy(&output.stdout).into_owned(),
-        stderr: String::from_utf8_lossy(&output.stderr).into_owned(),
     }
 }
 

@@ -20,9 +20,9 @@ use tempfile::TempDir;
 
 use crate::{
     Lan, Outcome, as_soon_as,
-    cluster::{end_proxies, outcome, reset, skep_binary, unmount_below},
+    cluster::{end_proxies, reset, skep_binary, unmount_below},
     engine::remove_node,
-    eventually, pod_cidr,
+    eventually, log_file, pod_cidr,
 };
 
 /// Timeout for all waits: long enough for a slow machine.
@@ -119,7 +119,7 @@ impl Commands {
             }
             let name = format!("note-{number}");
             let mut command = self.command(&["create", "configmap", &name, "--from-literal=a=b"]);
-            let outcome = outcome(&command.output().expect("skep is built"));
+            let outcome = Outcome::from(command.output().expect("skep is built"));
             if outcome.code == 0 {
                 written.acknowledged.push(name);
             } else {
@@ -370,7 +370,7 @@ impl ControlPlane {
 
     /// Runs a client command.
     pub fn skep(&self, args: &[&str]) -> Outcome {
-        outcome(&self.command(args).output().expect("skep is built"))
+        Outcome::from(self.command(args).output().expect("skep is built"))
     }
 
     /// Runs a client command and returns its output.
@@ -474,11 +474,6 @@ impl Daemon {
 
     fn start(&mut self, host: &dyn Host, skep: &Path, flags: &[String], config: &Path) {
         fs::create_dir_all(&self.dir).expect("a folder");
-        let log = fs::OpenOptions::new()
-            .create(true)
-            .append(true)
-            .open(self.dir.join("log"))
-            .expect("a log");
         let mut command = host.command(skep);
         command
             .args(&self.args)
@@ -488,7 +483,7 @@ impl Daemon {
             .env("SKEP_CONFIG", config)
             .stdin(Stdio::null())
             .stdout(Stdio::null())
-            .stderr(log);
+            .stderr(log_file(self.dir.join("log")));
         self.process = Some(command.spawn().expect("skep is built"));
     }
 

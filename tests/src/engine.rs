@@ -11,7 +11,7 @@ use std::{
 use nix::{sys::signal, unistd::Pid};
 use tempfile::TempDir;
 
-use crate::{eventually, image, kubernetes::in_repository};
+use crate::{eventually, image, kubernetes::in_repository, log_file};
 
 /// A Docker engine for tests. Dropping a private engine stops it and removes all of its data.
 pub struct Engine {
@@ -171,11 +171,6 @@ impl Engine {
     pub fn start(&mut self) {
         let own = self.own.as_mut().expect("only an engine of our own is started");
         let path = |name: &str| own.dir.path().join(name).display().to_string();
-        let log = fs::OpenOptions::new()
-            .create(true)
-            .append(true)
-            .open(path("log"))
-            .expect("the engine's log");
         let mut command = Command::new("nsenter");
         command
             .arg(format!("--net=/run/netns/{}", own.namespace))
@@ -194,7 +189,7 @@ impl Engine {
             ])
             .args(["--bip", &own.bridge])
             .stdin(Stdio::null())
-            .stderr(log);
+            .stderr(log_file(path("log")));
         if own.store == ImageStore::Containerd {
             let programs = in_repository("target/engine-28/bin");
             command.env(

@@ -6,7 +6,7 @@ use std::{
     process::{Command, Stdio},
 };
 
-use crate::{Outcome, cluster::outcome};
+use crate::Outcome;
 
 /// The versions of kubectl that are tested: 1.24, 1.30 and 1.34.
 pub const KUBECTLS: [&str; 3] = ["kubectl-oldest", "kubectl-between", "kubectl-newest"];
@@ -62,9 +62,8 @@ impl Tool {
         file.write_all(input.as_bytes())
             .and_then(|()| file.rewind())
             .expect("room for the input");
-        outcome(
-            &self
-                .command(args)
+        Outcome::from(
+            self.command(args)
                 .stdin(file)
                 .output()
                 .expect("the program starts: run ./dev test"),

@@ -69,11 +69,29 @@ impl Lan {
 
     /// A prefix for commands that run at the switch.
     pub fn enter(&self) -> Vec<String> {
-        vec!["nsenter".to_owned(), format!("--net=/run/netns/{}", self.hub)]
+        vec!["nsenter".to_owned(), format!("--net={}", self.namespace())]
+    }
+
+    /// The path of the switch's network namespace.
+    pub fn namespace(&self) -> String {
+        format!("/run/netns/{}", self.hub)
     }
 
     fn ip(&self, args: &[&str]) {
         run(Command::new("ip").args(["-n", &self.hub]).args(args));
+    }
+}
+
+/// The switch as a machine, for servers and clients.
+impl Host for Lan {
+    fn command(&self, program: &Path) -> Command {
+        let mut command = Command::new("nsenter");
+        command.arg(format!("--net={}", self.namespace())).arg(program);
+        command
+    }
+
+    fn address(&self) -> String {
+        "192.168.99.254".to_owned()
     }
 }
 

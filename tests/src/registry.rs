@@ -5,7 +5,7 @@ use std::{
     io::Write,
     net::IpAddr,
     path::Path,
-    process::{Child, Command},
+    process::Command,
     time::Duration,
 };
 
@@ -16,7 +16,7 @@ use skep_registry::{
 };
 use tempfile::TempDir;
 
-use crate::eventually;
+use crate::{Background, eventually};
 
 /// The user of [`Registry::start_private`].
 pub const USER: &str = "reader";
@@ -26,7 +26,7 @@ const PASSWORD_BCRYPT: &str = "$2b$04$wrGcIA9K42kz3/0kLVxMxeqJdJYglvWjw5/BO7HYCP
 
 /// A registry on a free port; ends when dropped.
 pub struct Registry {
-    process: Child,
+    _process: Background,
     folder: TempDir,
     address: String,
 }
@@ -113,7 +113,7 @@ impl Registry {
             .spawn()
             .expect("docker-registry is installed: run ./dev test");
         let mut registry = Self {
-            process,
+            _process: Background(process),
             folder,
             address: String::new(),
         };
@@ -129,13 +129,6 @@ impl Registry {
             )
         });
         registry
-    }
-}
-
-impl Drop for Registry {
-    fn drop(&mut self) {
-        let _ = self.process.kill();
-        let _ = self.process.wait();
     }
 }
 

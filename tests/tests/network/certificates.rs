@@ -3,13 +3,13 @@
 use std::{
     fs,
     path::{Path, PathBuf},
-    process::{Child, Command, Output, Stdio},
+    process::{Command, Output, Stdio},
     time::Duration,
 };
 
 use base64::{Engine, prelude::BASE64_STANDARD};
 use serde_json::json;
-use skep_tests::{Clock, Cluster, ControlPlane, Host, Lan, eventually};
+use skep_tests::{Background, Clock, Cluster, ControlPlane, Host, Lan, eventually};
 
 const SOON: Duration = Duration::from_secs(90);
 
@@ -20,7 +20,7 @@ const DAY: i64 = 24 * 3600;
 
 /// Pebble, the ACME server for tests, and a DNS server that has every name lead to the cluster.
 struct Pebble {
-    running: Vec<Child>,
+    _running: Vec<Background>,
 }
 
 impl Pebble {
@@ -34,14 +34,14 @@ impl Pebble {
         let file = folder.join("pebble.json");
         fs::write(&file, config.to_string()).expect("the folder takes files");
         let start = |program: &str, args: &[&str]| {
-            let mut command = outside(lan, &programs.join(program));
+            let mut command = lan.command(&programs.join(program));
             let log = fs::File::create(folder.join(program)).expect("the folder takes files");
             command
                 .args(args)
                 .env("PEBBLE_VA_NOSLEEP", "1")
                 .stdin(Stdio::null());
             command.stdout(log.try_clone().expect("a log")).stderr(log);
-            command.spawn().expect("it was fetched")
+            Background(command.spawn().expect("it was fetched"))
         };
         let names = [
             "-defaultIPv4",
@@ -65,20 +65,10 @@ impl Pebble {
         ];
         let file = file.to_str().expect("a path in plain letters");
         Self {
-            running: vec![
+            _running: vec![
                 start("pebble-challtestsrv", &[&names[..], &others[..]].concat()),
                 start("pebble", &["-config", file, "-dnsserver", "127.0.0.1:8053"]),
             ],
-        }
-    }
-}
-
-impl Drop for Pebble {
-    fn drop(&mut self) {
-        for process in &mut self.running {
-            // It may have ended already.
-            drop(process.kill());
-            drop(process.wait());
         }
     }
 }
@@ -97,15 +87,8 @@ fn programs() -> PathBuf {
     folder.join("bin")
 }
 
-fn outside(lan: &Lan, program: &Path) -> Command {
-    let enter = lan.enter();
-    let mut command = Command::new(&enter[0]);
-    command.args(&enter[1..]).arg(program);
-    command
-}
-
 fn curl(lan: &Lan, args: &[&str]) -> Output {
-    let mut curl = outside(lan, Path::new("curl"));
+    let mut curl = lan.command(Path::new("curl"));
     curl.args(["--silent", "--show-error", "--max-time", "10"])
         .args(args);
     curl.output().expect("curl is installed")
@@ -122,10 +105,7 @@ fn an_ingress_is_served_with_a_certificate_of_an_acme_server() {
     let lan = Lan::new();
     let machine = lan.machine(0);
     let address = machine.address();
-    let mut cluster = Cluster::prepare(machine.engine);
-    cluster.set_args(&["--pod-network", "skep"]);
-    cluster.up();
-    cluster.wait_for_node();
+    let cluster = Cluster::start_on_with(machine.engine, &["--pod-network", "skep"]);
 
     // The ACME server's own certificate is from the cluster.
     cluster.apply(&format!(

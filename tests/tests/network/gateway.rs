@@ -38,10 +38,7 @@ fn example(name: &str) -> String {
 fn start() -> Cluster {
     let engine = Engine::own("gateway", 44);
     make_gateway(&engine);
-    let mut cluster = Cluster::prepare(engine);
-    cluster.set_args(&["--pod-network", "skep"]);
-    cluster.up();
-    cluster.wait_for_node();
+    let cluster = Cluster::start_on_with(engine, &["--pod-network", "skep"]);
     cluster.apply(&example("api-gateway.yaml"));
     cluster.apply(&example("api-gateway-network.yaml"));
     cluster.apply(&CLIENTS.replace("SLEEPER", SLEEPER));

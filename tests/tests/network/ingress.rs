@@ -77,11 +77,6 @@ fn enter(namespace: &str) {
     setns(file, CloneFlags::CLONE_NEWNET).expect("tests run as root");
 }
 
-/// The namespace of the clients outside.
-fn outside(lan: &Lan) -> String {
-    lan.enter()[1].trim_start_matches("--net=").to_owned()
-}
-
 fn connect(address: SocketAddr) -> std::io::Result<TcpStream> {
     let stream = TcpStream::connect_timeout(&address, Duration::from_secs(5))?;
     stream.set_read_timeout(Some(Duration::from_secs(10)))?;
@@ -137,10 +132,7 @@ fn requests_go_where_ingresses_say() {
     let lan = Lan::new();
     let machine = lan.machine(0);
     let address = machine.address();
-    let mut cluster = Cluster::prepare(machine.engine);
-    cluster.set_args(&["--pod-network", "skep"]);
-    cluster.up();
-    cluster.wait_for_node();
+    let cluster = Cluster::start_on_with(machine.engine, &["--pod-network", "skep"]);
     let own = rcgen::generate_simple_self_signed(["safe.test".to_owned()]).expect("a certificate");
     for (file, text) in [("crt", own.cert.pem()), ("key", own.signing_key.serialize_pem())] {
         std::fs::write(cluster.path(file), text).expect("the folder takes files");
@@ -162,7 +154,7 @@ fn requests_go_where_ingresses_say() {
         ]
         .join("---\n"),
     );
-    let from = outside(&lan);
+    let from = lan.namespace();
     let at = |port: u16| SocketAddr::new(address.parse().expect("an address"), port);
     let get = |host: &str, path: &str| {
         inside(&from, || {
@@ -326,7 +318,7 @@ fn no_request_is_lost_while_pods_nodes_and_agents_come_and_go() {
         .expect("an address")
         .to_owned();
     let address = |text: &str| SocketAddr::new(text.parse().expect("an address"), 80);
-    let from = outside(&site.lan);
+    let from = site.lan.namespace();
     let first = address(&site.machines[0].address());
     let second = address(&site.machines[1].address());
     for proxy in [first, second] {

@@ -2,7 +2,7 @@
 
 use std::{
     path::Path,
-    process::{Command, Stdio},
+    process::Stdio,
     time::{Duration, Instant},
 };
 
@@ -30,43 +30,25 @@ spec:
   ports: [{port: 80, targetPort: 8080}]
 ";
 
-/// The switch as a machine: the server runs there, and clients.
-struct Switch(Vec<String>);
-
-impl Host for Switch {
-    fn command(&self, program: &Path) -> Command {
-        let mut command = Command::new(&self.0[0]);
-        command.args(&self.0[1..]).arg(program);
-        command
-    }
-
-    fn address(&self) -> String {
-        "192.168.99.254".to_owned()
-    }
-}
-
 struct Site {
     cluster: ControlPlane,
-    switch: Switch,
     machines: Vec<Machine>,
-    _lan: Lan,
+    lan: Lan,
 }
 
 impl Site {
     fn new() -> Self {
         let lan = Lan::new();
         let machines: Vec<Machine> = (0..2).map(|index| lan.machine(index)).collect();
-        let switch = Switch(lan.enter());
         let mut cluster = ControlPlane::in_lan(&lan);
-        cluster.add_server(&switch, &[]);
+        cluster.add_server(&lan, &[]);
         for machine in &machines {
             cluster.add_agent(machine, &machine.engine.host(), &["--pod-network", "skep"]);
         }
         Self {
             cluster,
-            switch,
             machines,
-            _lan: lan,
+            lan,
         }
     }
 
@@ -82,7 +64,7 @@ impl Site {
 
     /// A client at the switch gets the page within half a second.
     fn answers(&self) -> bool {
-        let mut wget = self.switch.command(Path::new("timeout"));
+        let mut wget = self.lan.command(Path::new("timeout"));
         wget.args([
             "0.5",
             "busybox",

@@ -2,11 +2,14 @@
 
 use std::{
     fs,
-    process::{Child, Command, Stdio},
+    path::Path,
+    process::{Command, Stdio},
     time::Duration,
 };
 
-use skep_tests::{Cluster, ControlPlane, Engine, Host, Lan, SLEEPER, WEB_V1, as_soon_as, eventually};
+use skep_tests::{
+    Background, Cluster, ControlPlane, Engine, Host, Lan, SLEEPER, WEB_V1, as_soon_as, eventually,
+};
 use tempfile::TempDir;
 
 const SOON: Duration = Duration::from_secs(60);
@@ -40,10 +43,10 @@ const ASK: &str = "wget -qO- $0 & asked=$!; (sleep 3; kill $asked) >/dev/null 2>
 
 /// A machine with a cluster, on a network with a web server outside of it.
 struct Site {
+    _outside: Background,
     cluster: Cluster,
     /// The machine's address on the network.
     address: String,
-    outside: Child,
     lan: Lan,
     _page: TempDir,
 }
@@ -53,19 +56,15 @@ impl Site {
         let lan = Lan::new();
         let page = tempfile::tempdir().expect("a folder");
         fs::write(page.path().join("index.html"), "outside").expect("a page");
-        let enter = lan.enter();
-        let outside = Command::new(&enter[0])
-            .args(&enter[1..])
-            .args(["busybox", "httpd", "-f", "-p", "8000", "-h"])
+        let outside = lan
+            .command(Path::new("busybox"))
+            .args(["httpd", "-f", "-p", "8000", "-h"])
             .arg(page.path())
             .stdin(Stdio::null())
             .spawn();
         let machine = lan.machine(0);
         let address = machine.address();
-        let mut cluster = Cluster::prepare(machine.engine);
-        cluster.set_args(&["--max-pods", "250"]);
-        cluster.up();
-        cluster.wait_for_node();
+        let cluster = Cluster::start_on_with(machine.engine, &["--max-pods", "250"]);
         cluster.apply(&PODS.replace("WEB", WEB_V1).replace("SLEEPER", SLEEPER));
         cluster.ok(&[
             "wait",
@@ -77,7 +76,7 @@ impl Site {
         Self {
             cluster,
             address,
-            outside: outside.expect("busybox is installed"),
+            _outside: Background(outside.expect("busybox is installed")),
             lan,
             _page: page,
         }
@@ -129,10 +128,7 @@ impl Site {
 
     /// A program elsewhere on the network does.
     fn neighbour_reads(&self, url: &str) {
-        let enter = self.lan.enter();
-        let mut at_switch = Command::new(&enter[0]);
-        at_switch.args(&enter[1..]).arg("busybox");
-        reads(at_switch, url);
+        reads(self.lan.command(Path::new("busybox")), url);
     }
 }
 
@@ -144,14 +140,6 @@ fn reads(mut busybox: Command, url: &str) {
         let output = busybox.output().expect("busybox is installed");
         (output.stdout == b"v1").then_some(())
     });
-}
-
-impl Drop for Site {
-    fn drop(&mut self) {
-        // It may have ended already.
-        drop(self.outside.kill());
-        drop(self.outside.wait());
-    }
 }
 
 #[test]
@@ -173,8 +161,7 @@ fn pods_reach_each_other_services_and_the_world_whatever_happens_to_rules_agent_
     let running = site.cluster.running_containers();
     site.cluster.kill();
     site.client_reads("http://192.168.99.254:8000/", "outside");
-    site.cluster.up();
-    site.cluster.wait_for_node();
+    site.cluster.up_and_wait();
     site.all_is_reached();
     assert_eq!(site.cluster.running_containers(), running);
 

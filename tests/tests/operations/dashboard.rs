@@ -4,7 +4,7 @@ use std::{fs::File, process::Command, time::SystemTime};
 
 use nix::sched::{CloneFlags, setns};
 use skep_api::Time;
-use skep_tests::{Cluster, Engine, kubernetes::in_repository};
+use skep_tests::{Cluster, Engine, assert_contains, assert_fails, kubernetes::in_repository, words};
 
 fn assert_passes(node: &mut Command, script: &str) {
     let status = node.arg(in_repository("tests/dashboard").join(script)).status();
@@ -12,22 +12,12 @@ fn assert_passes(node: &mut Command, script: &str) {
 }
 
 fn ok(cluster: &Cluster, line: &str) -> String {
-    cluster.ok(&line.split(' ').collect::<Vec<_>>())
+    cluster.ok(&words(line))
 }
 
 #[track_caller]
 fn assert_refused(cluster: &Cluster, line: &str, reason: &str) {
-    let outcome = cluster.skep(&line.split(' ').collect::<Vec<_>>());
-    assert!(
-        outcome.code != 0 && outcome.stderr.contains(reason),
-        "{}",
-        outcome.stderr
-    );
-}
-
-#[track_caller]
-fn assert_contains(text: &str, part: &str) {
-    assert!(text.contains(part), "no {part:?} in {text}");
+    assert_fails(&cluster.skep(&words(line)), reason);
 }
 
 fn now() -> Time {
@@ -47,8 +37,7 @@ fn every_view_works_in_a_browser() {
     let namespace = File::open(format!("/run/netns/{name}")).unwrap();
     setns(namespace, CloneFlags::CLONE_NEWNET).unwrap();
     cluster.listen();
-    cluster.up();
-    cluster.wait_for_node();
+    cluster.up_and_wait();
     cluster.apply(include_str!("../../dashboard/cluster.yaml"));
     ok(&cluster, "rollout status deployment/web --timeout=120s");
     assert_refused(&cluster, "dashboard --duration 13h", "from 1m to 12h");
@@ -72,8 +61,7 @@ fn the_past_survives_new_keys_and_a_crash() {
     ok(&cluster, &rotate);
     cluster.kill();
     ok(&cluster, &rotate);
-    cluster.up();
-    cluster.wait_for_node();
+    cluster.up_and_wait();
 
     assert_contains(&ok(&cluster, &format!("get configmaps --at {then}")), "settings");
     for read in [

@@ -1,20 +1,17 @@
 //! A machine keeps its node identity: with another host name, after `docker system prune`, and with a new cluster.
 
-use std::{
-    process::{Child, Stdio},
-    time::Duration,
-};
+use std::{process::Stdio, time::Duration};
 
 use nix::{
     sys::signal::{Signal, kill},
     unistd::Pid,
 };
-use skep_tests::{Cluster, Engine, SLEEPER, eventually};
+use skep_tests::{Background, Cluster, Engine, SLEEPER, eventually, log_file};
 
 const SOON: Duration = Duration::from_secs(60);
 
 /// A running `skep up` without `--node-name`, on a machine with this host name.
-struct Up(Child);
+struct Up(Background);
 
 impl Up {
     fn start(cluster: &Cluster, host_name: &str) -> Self {
@@ -23,11 +20,6 @@ impl Up {
 
     fn start_with(cluster: &Cluster, host_name: &str, flags: &[&str]) -> Self {
         let skep = cluster.command(&[]).get_program().to_owned();
-        let log = std::fs::File::options()
-            .create(true)
-            .append(true)
-            .open(cluster.path("log"))
-            .expect("its log");
         // The host name is set in a namespace of the process; the machine's stays unchanged.
         let child = cluster
             .engine
@@ -41,9 +33,9 @@ impl Up {
             .env("SKEP_CONFIG", cluster.path("config"))
             .stdin(Stdio::null())
             .stdout(Stdio::null())
-            .stderr(log)
+            .stderr(log_file(cluster.path("log")))
             .spawn();
-        let up = Self(child.expect("unshare is installed"));
+        let up = Self(Background(child.expect("unshare is installed")));
         eventually("a node is ready", SOON, || {
             let wait = ["wait", "--for=condition=Ready", "node", "--all", "--timeout=10s"];
             (cluster.path("config").exists() && cluster.skep(&wait).code == 0).then_some(())
@@ -53,17 +45,10 @@ impl Up {
 
     /// Stops it gracefully.
     fn stop(mut self) {
-        let pid = Pid::from_raw(i32::try_from(self.0.id()).expect("a pid"));
+        let Background(child) = &mut self.0;
+        let pid = Pid::from_raw(i32::try_from(child.id()).expect("a pid"));
         kill(pid, Signal::SIGTERM).expect("it runs");
-        self.0.wait().expect("its end");
-    }
-}
-
-impl Drop for Up {
-    fn drop(&mut self) {
-        // It may have exited already.
-        drop(self.0.kill());
-        drop(self.0.wait());
+        child.wait().expect("its end");
     }
 }
 

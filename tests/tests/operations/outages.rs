@@ -17,8 +17,7 @@ fn killed_and_started_again_it_finds_its_containers_and_touches_none() {
         cluster.ok(&["get", "pods", "-o", "name"]),
     );
     cluster.kill();
-    cluster.up();
-    cluster.wait_for_node();
+    cluster.up_and_wait();
     cluster.ok(&[
         "wait",
         "--for=jsonpath={.status.readyReplicas}=3",
@@ -50,8 +49,7 @@ fn killed_in_the_middle_of_a_rollout_it_finishes_it() {
     for _ in 0..3 {
         let generation = cluster.object("deployment/web")["status"]["updatedReplicas"].clone();
         cluster.kill();
-        cluster.up();
-        cluster.wait_for_node();
+        cluster.up_and_wait();
         assert!(
             !cluster.object("deployment/web").is_null(),
             "lost after {generation}"
@@ -97,8 +95,7 @@ fn a_full_disk_is_named_and_nothing_acknowledged_is_lost() {
         .arg(&data)
         .status();
     assert!(mount.expect("mount is installed").success());
-    cluster.up();
-    cluster.wait_for_node();
+    cluster.up_and_wait();
     let text = "x".repeat(512 * 1024);
     let mut written = Vec::new();
     let refusal = (0..400).find_map(|number| {
@@ -124,8 +121,7 @@ fn a_full_disk_is_named_and_nothing_acknowledged_is_lost() {
         (cluster.skep(&["create", "namespace", "after"]).code == 0).then_some(())
     });
     cluster.kill();
-    cluster.up();
-    cluster.wait_for_node();
+    cluster.up_and_wait();
     let kept = cluster.ok(&["get", "configmaps", "-o", "name"]);
     let lost: Vec<_> = written
         .iter()

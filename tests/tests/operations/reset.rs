@@ -66,12 +66,7 @@ fn reset(cluster: &Cluster, more: &[&str]) -> Outcome {
         .args(more)
         .env("SKEP_CONFIG", cluster.path("config"))
         .stdin(Stdio::null());
-    let output = command.output().expect("skep is built");
-    Outcome {
-        code: output.status.code().unwrap_or(-1),
-        stdout: String::from_utf8_lossy(&output.stdout).into_owned(),
-        stderr: String::from_utf8_lossy(&output.stderr).into_owned(),
-    }
+    command.output().expect("skep is built").into()
 }
 
 /// Interfaces, routes and rules in the engine's network that are not the kernel's or the engine's.
@@ -206,8 +201,7 @@ fn after_a_folder_was_deleted_by_hand_skep_starts_over() {
     assert_eq!(cluster.engine.docker_lines(&["ps", "-aq"]), [""; 0]);
     assert_eq!(network_of_pods(&cluster), "");
 
-    cluster.up();
-    cluster.wait_for_node();
+    cluster.up_and_wait();
     eventually(
         "skep says that its node is ready",
         Duration::from_secs(20),

@@ -2,33 +2,22 @@
 
 use std::{
     fs,
-    net::TcpListener,
     path::Path,
-    process::{Child, Command, Stdio},
+    process::{Command, Stdio},
     time::Duration,
 };
 
 use skep_sys::file::{self, Durability};
-use skep_tests::{Cluster, ControlPlane, Engine, Loopback, eventually};
+use skep_tests::{Background, Cluster, ControlPlane, Engine, Loopback, eventually, free_port};
 
 const SOON: Duration = Duration::from_secs(60);
-
-/// A process that is stopped when dropped.
-struct Ending(Child);
-
-impl Drop for Ending {
-    fn drop(&mut self) {
-        self.0.kill().ok();
-        self.0.wait().ok();
-    }
-}
 
 /// The error of a server that has to end by itself.
 fn refused(cluster: &ControlPlane, args: &[&str]) -> String {
     let log = cluster.path("refused");
     let file = fs::File::create(&log).expect("a log");
     let mut command = cluster.command(&[&["server"][..], args].concat());
-    let mut process = Ending(
+    let mut process = Background(
         command
             .stdout(Stdio::null())
             .stderr(file)
@@ -44,8 +33,7 @@ fn refused(cluster: &ControlPlane, args: &[&str]) -> String {
 }
 
 fn free_address() -> String {
-    let listener = TcpListener::bind("127.0.0.1:0").expect("a port");
-    listener.local_addr().expect("its address").to_string()
+    format!("127.0.0.1:{}", free_port())
 }
 
 fn copy(from: &Path, to: &Path) {
@@ -104,8 +92,7 @@ fn a_machine_of_its_own_begins_no_new_cluster_where_its_state_is_missing() {
     cluster.kill();
     assert!(!data.exists(), "nothing is made in its place");
     file::rename(&unmounted, &data, Durability::Cached).expect("its data");
-    cluster.up();
-    cluster.wait_for_node();
+    cluster.up_and_wait();
     cluster.ok(&["get", "configmap", "kept"]);
 }
 

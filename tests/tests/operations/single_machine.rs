@@ -2,7 +2,7 @@
 
 use std::{fs, time::Duration};
 
-use skep_tests::{Cluster, eventually, manifest};
+use skep_tests::{Cluster, eventually, manifest, words};
 
 const SOON: Duration = Duration::from_secs(60);
 
@@ -26,8 +26,7 @@ fn a_lost_state_is_restored_from_a_snapshot_and_backups_are_kept() {
     cluster.kill();
     fs::remove_dir_all(server).expect("the server's folder");
     cluster.ok(&["snapshot", "restore", &file, "--data-dir", &data]);
-    cluster.up();
-    cluster.wait_for_node();
+    cluster.up_and_wait();
     cluster.ok(&["scale", "deployment/web", "--replicas=2"]);
     cluster.ok(&["rollout", "status", "deployment/web"]);
     assert!(cluster.running_containers().contains(&running[0]));
@@ -39,7 +38,7 @@ fn commands_about_the_cluster_work_or_say_why_not() {
     let working = "member list, cluster-info, status, site status, cert status, token list, user list, sealing-key show, \
                    image ls, volume ls, top nodes, changes, audit, fleet status, version";
     for line in working.split(", ") {
-        cluster.ok(&line.split(' ').collect::<Vec<_>>());
+        cluster.ok(&words(line));
     }
     let socket = format!("--data-dir={}", cluster.path("data").display());
     for (words, why) in [

@@ -6,11 +6,11 @@ use std::{
     fs,
     path::Path,
     process::{Command, Stdio},
-    time::{Duration, SystemTime, UNIX_EPOCH},
+    time::Duration,
 };
 
 use serde_json::Value;
-use skep_tests::{Clock, Cluster, Engine, Host, SLEEPER, eventually, manifest, released};
+use skep_tests::{Clock, Cluster, Engine, Host, SLEEPER, eventually, manifest, released, seconds_since_1970};
 use tempfile::TempDir;
 
 const SOON: Duration = Duration::from_secs(60);
@@ -24,7 +24,7 @@ fn the_data_of_a_release_opens_whole() {
     let dir = TempDir::new().expect("a folder");
     unpack(1, dir.path());
     let clock = Clock::new(dir.path().join("clock"));
-    clock.set(DAY - now());
+    clock.set(DAY - seconds_since_1970());
     let data = dir.path().join("data");
     let log = fs::File::create(dir.path().join("log")).expect("a log");
     let mut server = clock
@@ -162,8 +162,7 @@ fn untyped_revisions_of_format_7_open_whole() {
 fn opened(format: u32) -> Cluster {
     let mut cluster = Cluster::prepare(Engine::own("opened", 39));
     unpack(format, &cluster.path(""));
-    cluster.up();
-    cluster.wait_for_node();
+    cluster.up_and_wait();
     let stored = fs::read(released::file(format, "objects-as-stored.json")).expect("what was stored");
     let stored: Value = serde_json::from_slice(&stored).expect("a list");
     let mut kinds: Vec<&str> = stored["items"]
@@ -193,13 +192,6 @@ fn unpack(format: u32, into: &Path) {
         .arg(into)
         .status();
     assert!(unpacked.expect("tar is installed").success());
-}
-
-fn now() -> i64 {
-    let now = SystemTime::now()
-        .duration_since(UNIX_EPOCH)
-        .expect("a clock that is right");
-    i64::try_from(now.as_secs()).expect("a time of this age")
 }
 
 fn name_of(object: &Value) -> (&Value, &Value) {

@@ -175,8 +175,7 @@ fn a_machine_is_upgraded_and_its_containers_run_on_and_are_reached_and_policed()
     let release = released::program(1);
     let mut cluster = Cluster::prepare(Engine::shared());
     cluster.set_program(Some(&release));
-    cluster.up();
-    cluster.wait_for_node();
+    cluster.up_and_wait();
     cluster.apply(&manifest::web("web", 2, ""));
     let running = eventually("the pods run", SOON, || {
         let wait = [
@@ -191,8 +190,7 @@ fn a_machine_is_upgraded_and_its_containers_run_on_and_are_reached_and_policed()
     let before = addresses(&cluster);
     cluster.kill();
     cluster.set_program(None);
-    cluster.up();
-    cluster.wait_for_node();
+    cluster.up_and_wait();
     cluster.ok(&["scale", "deployment/web", "--replicas=3"]);
     let after = eventually("one more runs", SOON, || {
         let after = cluster.running_containers();

@@ -6,7 +6,7 @@ use skep_tests::{Cluster, Engine, manifest};
 
 /// Applies a document and returns the error.
 fn refused(cluster: &Cluster, document: &str) -> String {
-    let outcome = cluster.skep_with_input(&["apply", "-f", "-"], document);
+    let outcome = cluster.try_apply(document);
     assert_eq!(outcome.code, 1, "should be refused: {outcome:?}");
     outcome.stderr
 }

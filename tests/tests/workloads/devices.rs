@@ -97,8 +97,7 @@ fn a_container_sees_its_own_device_and_no_other_and_nothing_is_given_twice() {
 
     let running = cluster.running_containers();
     cluster.kill();
-    cluster.up();
-    cluster.wait_for_node();
+    cluster.up_and_wait();
     assert_eq!(cluster.running_containers(), running, "a restart touches nothing");
     let freed = given(&cluster, "a", "example.com/dev");
     cluster.ok(&["delete", "pod", "a", "--grace-period=1"]);
@@ -199,8 +198,7 @@ fn a_guaranteed_pod_has_whole_cpus_to_itself_and_the_others_leave_them() {
     });
 
     cluster.kill();
-    cluster.up();
-    cluster.wait_for_node();
+    cluster.up_and_wait();
     let after = eventually("it can be asked again", SOON, || {
         Some(cpus(&cluster, "own")).filter(|cpus| !cpus.is_empty())
     });

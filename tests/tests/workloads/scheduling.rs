@@ -34,7 +34,7 @@ fn pods_of_a_tier_get_what_they_leave_open_and_run_where_it_sends_them() {
         "metadata: {labels: {app: web}}",
         "metadata: {labels: {app: web, skep.io/tier: mission-critical}}",
     );
-    let applied = cluster.skep_with_input(&["apply", "-f", "-"], &web);
+    let applied = cluster.try_apply(&web);
     assert_eq!(applied.code, 0, "{}", applied.stderr);
     assert!(
         applied

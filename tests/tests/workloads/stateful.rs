@@ -67,10 +67,7 @@ fn versions_are(cluster: &Cluster, expected: &str) {
 
 #[test]
 fn each_pod_keeps_its_name_through_updates_and_a_drain() {
-    let mut cluster = Cluster::prepare(Engine::own("sets", 36));
-    cluster.set_args(&["--pod-network", "skep"]);
-    cluster.up();
-    cluster.wait_for_node();
+    let cluster = Cluster::start_on_with(Engine::own("sets", 36), &["--pod-network", "skep"]);
     cluster.ok(&["create", "namespace", "shop"]);
     let applied = cluster.skep_with_input(&["-n", "shop", "apply", "-f", "-"], &shop());
     assert_eq!(applied.code, 0, "{applied:?}");

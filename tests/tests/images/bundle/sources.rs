@@ -1,11 +1,11 @@
 //! The ways by which images reach `skep bundle create`: a proxy, a slow registry, the engine, a running cluster.
 
-use std::{fs, process::Child};
+use std::fs;
 
 use nix::sched::{CloneFlags, unshare};
 use skep_registry::{Descriptor, Reference, Store};
 use skep_tests::{
-    ControlPlane, Engine, WEB_V1, WEB_V2, as_soon_as, eventually, manifest,
+    Background, ControlPlane, Engine, WEB_V1, WEB_V2, as_soon_as, eventually, manifest,
     registry::{Registry, small_image},
 };
 
@@ -23,16 +23,6 @@ table ip office {
   }
 }
 ";
-
-/// Killed when dropped.
-struct Background(Child);
-
-impl Drop for Background {
-    fn drop(&mut self) {
-        let _ = self.0.kill();
-        let _ = self.0.wait();
-    }
-}
 
 /// Moves this thread, and the processes that it starts, into a network of their own. They reach [`ADDRESS`] from 192.0.2.2.
 fn isolated_desk() -> Desk {

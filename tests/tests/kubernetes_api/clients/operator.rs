@@ -1,29 +1,18 @@
 //! Two instances of `tests/operator` on three servers.
 
-use std::{fs, path::Path, process::Child};
+use std::{fs, path::Path};
 
 use skep_tests::{
-    ControlPlane, eventually,
+    Background, ControlPlane, eventually,
     kubernetes::{Tool, in_repository},
 };
 
 use super::WITHIN;
 
-struct Instance(Child);
-
-impl Instance {
-    fn start(name: &str, kubeconfig: &Path) -> Self {
-        let test = std::env::current_exe().unwrap();
-        let program = test.parent().unwrap().with_file_name("skep-test-operator");
-        Self(Tool::at(program, kubeconfig).command(&[name]).spawn().unwrap())
-    }
-}
-
-impl Drop for Instance {
-    fn drop(&mut self) {
-        self.0.kill().unwrap();
-        self.0.wait().unwrap();
-    }
+fn start_operator(name: &str, kubeconfig: &Path) -> Background {
+    let test = std::env::current_exe().unwrap();
+    let program = test.parent().unwrap().with_file_name("skep-test-operator");
+    Background(Tool::at(program, kubeconfig).command(&[name]).spawn().unwrap())
 }
 
 /// Sets the promotion, and waits for its banner.
@@ -59,12 +48,12 @@ fn an_operator_survives_the_loss_of_the_leading_server_and_of_its_own_leader() {
     ]);
     kubectl.ok(&["wait", "--for=condition=Established", "crd", "--all"]);
 
-    let first = Instance::start("first", &kubeconfig);
+    let first = start_operator("first", &kubeconfig);
     promote(&cluster, 10);
     cluster.servers[leader].kill();
     promote(&cluster, 20);
 
-    let _second = Instance::start("second", &kubeconfig);
+    let _second = start_operator("second", &kubeconfig);
     drop(first);
     promote(&cluster, 30);
     assert_eq!(

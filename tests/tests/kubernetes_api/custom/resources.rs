@@ -3,17 +3,13 @@
 use std::{fs, time::Duration};
 
 use serde_json::{Value, json};
-use skep_tests::{ControlPlane, Loopback, eventually, kubernetes::Tool};
+use skep_tests::{ControlPlane, Loopback, eventually, kubernetes::Tool, words};
 
 const DEFINITION: &str = include_str!("../../../../crates/api/tests/it/custom/widgets.yaml");
 const SOON: Duration = Duration::from_secs(60);
 
 fn widget(metadata: &str, spec: &str) -> String {
     format!("apiVersion: example.com/v1\nkind: Widget\nmetadata: {{{metadata}}}\nspec: {{{spec}}}\n---\n")
-}
-
-fn words(line: &str) -> Vec<&str> {
-    line.split_whitespace().collect()
 }
 
 fn file(cluster: &ControlPlane, manifest: &str) -> String {

@@ -8,7 +8,7 @@ mod webhooks;
 use std::time::Duration;
 
 use serde_json::{Value, json};
-use skep_tests::{Cluster, Outcome};
+use skep_tests::{Cluster, Outcome, assert_fails};
 
 const SOON: Duration = Duration::from_secs(90);
 
@@ -68,11 +68,7 @@ fn says(cluster: &Cluster, line: &str, input: &str, expected: &str) {
 
 #[track_caller]
 fn refused(cluster: &Cluster, line: &str, input: &str, expected: &str) {
-    let outcome = run(cluster, line, input);
-    assert!(
-        outcome.code != 0 && outcome.stderr.contains(expected),
-        "{line}: {outcome:?}"
-    );
+    assert_fails(&run(cluster, line, input), expected);
 }
 
 fn config_map(name: &str, data: &Value) -> String {

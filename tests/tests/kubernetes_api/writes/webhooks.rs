@@ -3,14 +3,14 @@
 use std::{
     io::{BufRead, BufReader},
     path::Path,
-    process::{Child, Command, Stdio},
+    process::{Command, Stdio},
 };
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use rcgen::{BasicConstraints, CertificateParams, IsCa, KeyPair};
 use serde_json::{Value, json};
 use skep_api::merge::merge_patch;
-use skep_tests::{Cluster, SLEEPER, eventually, manifest::sleepers};
+use skep_tests::{Background, Cluster, SLEEPER, eventually, manifest::sleepers};
 
 use super::{SOON, WIDGETS, config_map, ok, refused, says, widget};
 
@@ -32,7 +32,7 @@ spec: {secretName: hook, dnsNames: [hook.default.svc], issuerRef: {name: hook}, 
 
 /// The webhook as a process, with a certificate that is its own CA.
 struct Local {
-    process: Child,
+    _process: Background,
     address: String,
     ca: String,
 }
@@ -56,18 +56,16 @@ impl Local {
             .next()
             .unwrap()
             .unwrap();
-        Self { process, address, ca }
+        Self {
+            _process: Background(process),
+            address,
+            ca,
+        }
     }
 
     fn hook(&self, path: &str, resources: &str) -> Value {
         let client = json!({ "url": format!("https://{}/{path}", self.address), "caBundle": STANDARD.encode(&self.ca) });
         hook(path, &client, "*", resources)
-    }
-}
-
-impl Drop for Local {
-    fn drop(&mut self) {
-        drop(self.process.kill().and_then(|()| self.process.wait()));
     }
 }
 

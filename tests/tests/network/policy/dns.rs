@@ -15,8 +15,7 @@ const A: [u8; 4] = [0, 1, 0, 1];
 
 /// Answers all questions for addresses until the test ends.
 pub(crate) fn serve(lan: &Lan, address_of: fn(&str) -> Ipv4Addr) {
-    let enter = lan.enter();
-    let path = enter[1].trim_start_matches("--net=").to_owned();
+    let path = lan.namespace();
     let (ready, is_ready) = std::sync::mpsc::channel();
     thread::spawn(move || {
         let namespace = File::open(path).expect("the switch has a network namespace");

@@ -5,14 +5,9 @@ mod grpc;
 #[cfg(test)]
 mod matrix;
 
-use std::{
-    fs,
-    path::Path,
-    process::{Command, Stdio},
-    time::Duration,
-};
+use std::{fs, path::Path, process::Stdio, time::Duration};
 
-use skep_tests::{Cluster, ControlPlane, Engine, Host, Lan, SLEEPER, WEB_V1, eventually};
+use skep_tests::{Background, Cluster, ControlPlane, Engine, Host, Lan, SLEEPER, WEB_V1, eventually};
 
 const SOON: Duration = Duration::from_secs(60);
 
@@ -26,13 +21,7 @@ spec: {podSelector: {}, policyTypes: [Ingress, Egress]}
 
 /// A cluster whose pods skep connects.
 fn start(engine: Engine, args: &[&str]) -> Cluster {
-    let mut cluster = Cluster::prepare(engine);
-    let mut all = vec!["--pod-network", "skep"];
-    all.extend(args);
-    cluster.set_args(&all);
-    cluster.up();
-    cluster.wait_for_node();
-    cluster
+    Cluster::start_on_with(engine, &[&["--pod-network", "skep"], args].concat())
 }
 
 fn pod(name: &str, image: &str, command: &str) -> String {
@@ -163,9 +152,8 @@ fn policies_hold_from_the_first_process_on_and_cut_what_they_no_longer_allow() {
 fn pods_connect_to_the_names_that_a_policy_lists() {
     let lan = Lan::new();
     let at_switch = |words: &[&str]| {
-        let enter = lan.enter();
-        let mut command = Command::new(&enter[0]);
-        command.args(&enter[1..]).args(words);
+        let mut command = lan.command(Path::new(words[0]));
+        command.args(&words[1..]);
         command
     };
     let added = at_switch(&["ip", "addr", "add", "192.168.99.253/24", "dev", "switch"]).status();
@@ -174,7 +162,7 @@ fn pods_connect_to_the_names_that_a_policy_lists() {
     fs::write(pages.path().join("index.html"), "outside").expect("a page");
     let folder = pages.path().display().to_string();
     let web = at_switch(&["busybox", "httpd", "-f", "-p", "8000", "-h", &folder]).spawn();
-    let mut web = web.expect("busybox is installed");
+    let web = Background(web.expect("busybox is installed"));
     // Names below example.com are at the first address, all others at the second.
     dns::serve(&lan, |name| {
         let last = if name.ends_with("example.com") { 254 } else { 253 };
@@ -215,8 +203,7 @@ spec: {podSelector: {}, egress: [{names: ['*.example.com'], ports: [{port: 8000}
         events.contains(refusal) && events.contains("EgressPolicy default/names"),
         "{events}"
     );
-    drop(web.kill());
-    drop(web.wait());
+    drop(web);
 }
 
 #[test]
@@ -298,27 +285,11 @@ spec: {{selector: {{app: {name}}}, ports: [{{port: 80, targetPort: http}}]}}
     assert!(plan.stdout.contains(cut), "{plan:?}");
 }
 
-/// The switch of a network, as a machine for a server.
-struct AtSwitch<'a>(&'a Lan);
-
-impl Host for AtSwitch<'_> {
-    fn command(&self, program: &Path) -> Command {
-        let enter = self.0.enter();
-        let mut command = Command::new(&enter[0]);
-        command.args(&enter[1..]).arg(program);
-        command
-    }
-
-    fn address(&self) -> String {
-        "192.168.99.254".to_owned()
-    }
-}
-
 #[test]
 fn policies_hold_on_a_node_that_is_cut_off() {
     let lan = Lan::new();
     let mut cluster = ControlPlane::in_lan(&lan);
-    cluster.add_server(&AtSwitch(&lan), &[]);
+    cluster.add_server(&lan, &[]);
     let machine = lan.machine(4);
     cluster.add_agent(&machine, &machine.engine.host(), &["--pod-network", "skep"]);
     cluster.apply(&(DENY.to_owned() + &pod("db", WEB_V1, "") + &edge("web", "db")));

@@ -1,9 +1,9 @@
 //! Machines that were off for long, or whose clock starts in 1970: they return without a token and without a person.
 
-use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use std::time::Duration;
 
 use skep_api::Time;
-use skep_tests::{Clock, ControlPlane, Engine, eventually, manifest};
+use skep_tests::{Clock, ControlPlane, Engine, eventually, manifest, seconds_since_1970};
 
 const SOON: Duration = Duration::from_secs(180);
 const DAY: i64 = 24 * 3600;
@@ -69,13 +69,6 @@ impl Site {
         self.agent.set(offset);
         self.cluster.start_agent(0, &self.agent);
     }
-}
-
-fn seconds_since_1970() -> i64 {
-    let since = SystemTime::now()
-        .duration_since(UNIX_EPOCH)
-        .expect("a clock that is set");
-    since.as_secs().cast_signed()
 }
 
 /// The offset of a clock that has started in 1970 a minute ago.

@@ -1,8 +1,8 @@
 //! `top`, `describe`, `ping`, `advise`, and every command of the troubleshooting page.
 
-use skep_tests::{Cluster, eventually};
+use skep_tests::{Cluster, assert_contains, eventually, words};
 
-use super::{SOON, amount, assert_has, shop, words};
+use super::{SOON, amount, shop};
 
 const DENY_ALL: &str = "{apiVersion: networking.k8s.io/v1, kind: NetworkPolicy, metadata: {name: deny}, spec: {podSelector: {}}}";
 
@@ -48,12 +48,12 @@ fn usage_is_shown(cluster: &Cluster, pod: &str) {
             .ok(&words("top pods --sort-by memory --no-headers"))
             .starts_with(pod)
     );
-    assert_has(&cluster.ok(&["describe", "pod", pod]), "% of 50m requested)");
-    assert_has(
+    assert_contains(&cluster.ok(&["describe", "pod", pod]), "% of 50m requested)");
+    assert_contains(
         &cluster.ok(&["describe", "node", cluster.node()]),
         "Mi allocatable)",
     );
-    assert_has(&cluster.ok(&["status"]), "% of cluster capacity");
+    assert_contains(&cluster.ok(&["status"]), "% of cluster capacity");
 }
 
 fn bad_requests_are_refused(cluster: &Cluster) {
@@ -70,7 +70,7 @@ fn bad_requests_are_refused(cluster: &Cluster) {
     ] {
         let outcome = cluster.skep(&words(command));
         assert_ne!(outcome.code, 0, "{command}");
-        assert_has(&outcome.stderr, message);
+        assert_contains(&outcome.stderr, message);
     }
 }
 
@@ -81,12 +81,12 @@ fn pings_obey_policies(cluster: &Cluster, pod: &str) {
             (outcome.code == code).then_some(outcome.stdout)
         })
     };
-    assert_has(&until(pod, "client", 0), "ICMP echo");
-    assert_has(&until("client", pod, 0), "TCP port 8080");
+    assert_contains(&until(pod, "client", 0), "ICMP echo");
+    assert_contains(&until("client", pod, 0), "TCP port 8080");
     cluster.apply(DENY_ALL);
-    assert_has(&until("client", "service/web", 1), "Round trip: 0 of 1 answered");
+    assert_contains(&until("client", "service/web", 1), "Round trip: 0 of 1 answered");
     cluster.ok(&words("delete networkpolicy deny"));
-    assert_has(
+    assert_contains(
         &until("client", "service/web", 0),
         "web.default.svc.cluster.local",
     );

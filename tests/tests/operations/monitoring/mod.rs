@@ -7,7 +7,7 @@ mod servers;
 
 use std::time::Duration;
 
-use skep_tests::Cluster;
+use skep_tests::{Cluster, words};
 
 const SOON: Duration = Duration::from_secs(120);
 const EVERY_SECOND: &str = "--metrics-interval=1s";
@@ -21,17 +21,8 @@ fn shop(flags: &[&str]) -> Cluster {
     cluster
 }
 
-fn words(line: &str) -> Vec<&str> {
-    line.split_whitespace().collect()
-}
-
 /// The first amount with this unit in the row that has the cell `name`.
 fn amount(table: &str, name: &str, unit: &str) -> Option<u64> {
     let row = table.lines().map(words).find(|row| row.contains(&name))?;
     row.iter().find_map(|cell| cell.strip_suffix(unit)?.parse().ok())
-}
-
-#[track_caller]
-fn assert_has(text: &str, part: &str) {
-    assert!(text.contains(part), "no {part:?} in:\n{text}");
 }

@@ -1,14 +1,13 @@
 //! Debian's Prometheus with the files of `examples/monitoring`.
 
-use std::{
-    fs,
-    process::{Child, Command},
-};
+use std::{fs, process::Command};
 
 use serde_json::Value;
-use skep_tests::{Cluster, eventually, free_port, kubernetes::in_repository, manifest};
+use skep_tests::{
+    Background, Cluster, assert_contains, eventually, free_port, kubernetes::in_repository, manifest, words,
+};
 
-use super::{SOON, assert_has, shop, words};
+use super::{SOON, shop};
 
 /// Each has an answer only if the figures are right. The joins are of the kind that Kubernetes' boards use.
 const FACTS: [&str; 9] = [
@@ -24,7 +23,7 @@ const FACTS: [&str; 9] = [
 ];
 
 struct Prometheus {
-    process: Child,
+    _process: Background,
     address: String,
 }
 
@@ -61,13 +60,13 @@ fn prometheus_scrapes_a_server_and_answers_the_boards() {
         "machine_cpu_cores{",
         "kubelet_running_pods{",
     ] {
-        assert_has(&whole, family);
+        assert_contains(&whole, family);
     }
-    assert_has(
+    assert_contains(
         &kubectl.run(&words("get --raw /metrics --as stranger")).stderr,
         "Forbidden",
     );
-    assert_has(
+    assert_contains(
         &curl(&[&format!("http://{agent}/metrics")]),
         r#"container="spin""#,
     );
@@ -100,7 +99,10 @@ impl Prometheus {
             .current_dir(cluster.path(""))
             .spawn()
             .expect("prometheus is installed: run ./dev setup");
-        Self { process, address }
+        Self {
+            _process: Background(process),
+            address,
+        }
     }
 
     /// `null` while Prometheus starts.
@@ -108,12 +110,6 @@ impl Prometheus {
         let url = format!("http://{}/api/v1/{path}", self.address);
         let answer = curl(&["--get", "--data-urlencode", &format!("query={query}"), &url]);
         serde_json::from_str::<Value>(&answer).unwrap_or_default()["data"].take()
-    }
-}
-
-impl Drop for Prometheus {
-    fn drop(&mut self) {
-        drop(self.process.kill().and_then(|()| self.process.wait()));
     }
 }
 

@@ -2,9 +2,9 @@
 
 use std::{path::Path, process::Command};
 
-use skep_tests::{ControlPlane, Host, Lan, Machine, SLEEPER, eventually, manifest};
+use skep_tests::{ControlPlane, Host, Lan, Machine, SLEEPER, assert_contains, eventually, manifest, words};
 
-use super::{EVERY_SECOND, SOON, amount, assert_has, words};
+use super::{EVERY_SECOND, SOON, amount};
 
 /// Runs programs in a mount namespace in which `/sys/fs/cgroup` is empty.
 struct WithoutCgroups<'a>(&'a Machine);
@@ -43,7 +43,7 @@ fn every_server_answers_and_the_status_follows_the_loss_of_quorum() {
         eventually("the server has the pod's usage", SOON, || {
             amount(&ask(&cluster, server, "top pods"), "idle", "Mi")
         });
-        assert_has(&ask(&cluster, server, "ping idle idle -c1"), "Round trip: 1 of 1");
+        assert_contains(&ask(&cluster, server, "ping idle idle -c1"), "Round trip: 1 of 1");
     }
 
     let leader = cluster.leader();

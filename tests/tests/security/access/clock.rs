@@ -14,8 +14,7 @@ fn skep_still_works_and_a_new_ca_lets_kubectl_in() {
     cluster.wait_for_node();
     cluster.kill();
 
-    cluster.up();
-    cluster.wait_for_node();
+    cluster.up_and_wait();
     let kubectl = cluster.tool("kubectl");
     assert_ne!(kubectl.run(&["get", "nodes"]).code, 0);
     cluster.ok(&["ca", "rotate"]);

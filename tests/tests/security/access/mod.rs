@@ -18,7 +18,7 @@ use std::{
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use serde_json::{Value, json};
-use skep_tests::{ControlPlane, Loopback, Outcome, kubernetes::Tool};
+use skep_tests::{ControlPlane, Loopback, Outcome, kubernetes::Tool, words};
 
 const SOON: Duration = Duration::from_secs(60);
 
@@ -99,8 +99,4 @@ fn verdict(outcome: &Outcome) -> &'static str {
         text if text.contains("node") || text.contains("host") => "yes",
         _ => panic!("{outcome:?}"),
     }
-}
-
-fn words(line: &str) -> Vec<&str> {
-    line.split_whitespace().collect()
 }

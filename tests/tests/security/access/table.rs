@@ -4,11 +4,11 @@ use std::path::PathBuf;
 
 use skep_grpc::pod_tokens_client::PodTokensClient;
 use skep_proto::PodTokenRequest;
-use skep_tests::{eventually, kubernetes::Tool};
+use skep_tests::{eventually, kubernetes::Tool, words};
 use skep_trust::{Connector, Credentials, KeyPairFile, Tls, Wire, endpoint};
 use tokio::runtime::Runtime;
 
-use super::{SOON, Site, verdict, words};
+use super::{SOON, Site, verdict};
 
 const OBJECTS: &str = "
 {apiVersion: v1, kind: ServiceAccount, metadata: {name: robot, namespace: shop}}

@@ -13,7 +13,7 @@ use expect_test::expect;
 use prost::Message as _;
 use prost_types::FileDescriptorSet;
 use skep_proto::FILE_DESCRIPTOR_SET;
-use skep_tests::{Loopback, eventually, rest::Rest};
+use skep_tests::{Loopback, eventually, rest::Rest, words};
 use tokio::{
     io,
     net::{TcpListener, TcpStream},
@@ -24,7 +24,7 @@ use tokio_util::io::{InspectReader, InspectWriter};
 use super::{
     SOON, Site,
     table::{node_credentials, pod_token, rows, shop},
-    verdict, words,
+    verdict,
 };
 
 /// The value of the Secret in [`shop`].

@@ -5,9 +5,9 @@ use std::fs;
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use rcgen::{CertificateParams, DnType, KeyPair};
 use serde_json::json;
-use skep_tests::{Cluster, Loopback, eventually, kubernetes::Tool};
+use skep_tests::{Cluster, Loopback, eventually, kubernetes::Tool, words};
 
-use super::{SOON, Site, verdict, words};
+use super::{SOON, Site, verdict};
 
 #[test]
 fn a_single_server_has_kubeconfigs_that_survive_a_restart_until_the_user_is_removed() {
@@ -20,8 +20,7 @@ fn a_single_server_has_kubeconfigs_that_survive_a_restart_until_the_user_is_remo
         own.display()
     )));
     cluster.kill();
-    cluster.up();
-    cluster.wait_for_node();
+    cluster.up_and_wait();
     assert!(
         !fs::read_to_string(cluster.path("config"))
             .unwrap()

@@ -3,12 +3,11 @@
 use std::{io, net::TcpListener};
 
 use serde_json::json;
-use skep_tests::{eventually, kubernetes::Tool, registry::Registry};
+use skep_tests::{assert_fails, eventually, kubernetes::Tool, registry::Registry, words};
 
 use super::{
-    SOON, Site, deployment, fails, passes,
+    SOON, Site, deployment, passes,
     publisher::{Form, Publisher},
-    words,
 };
 
 /// Scales the deployment, and asserts the image of all its pods.
@@ -55,16 +54,16 @@ fn every_way_to_name_an_image_is_checked() {
             "spec.jobTemplate.spec.template.spec.containers[0].image",
         ),
     ] {
-        fails(&site.skep(line), text);
-        fails(&kubectl.run(&words(line)), text);
+        assert_fails(&site.skep(line), text);
+        assert_fails(&kubectl.run(&words(line)), text);
     }
     let mut with_init = deployment("web", "registry.internal/shop/web:1");
     with_init["spec"]["template"]["spec"]["initContainers"] = json!([{"name": "init", "image": "web:1"}]);
-    fails(&site.apply(&with_init), "initContainers[0].image");
+    assert_fails(&site.apply(&with_init), "initContainers[0].image");
 
     site.ok("scale deployment older --replicas 2");
     site.until("describe deployment older", "(ImagePolicy release)");
-    fails(
+    assert_fails(
         &site.skep("rollout status deployment/older --timeout 1s"),
         "(ImagePolicy release)",
     );
@@ -89,7 +88,7 @@ fn a_tag_is_resolved_once_and_outlasts_its_registry() {
     assert_scales_with(&site, "older", 3, &image.pinned());
 
     publisher.push("1", "re-tagged");
-    fails(&site.try_image(&image.name), "has no signature");
+    assert_fails(&site.try_image(&image.name), "has no signature");
     assert!(passes(site.apply(&deployment("web", &image.name))).contains("unchanged"));
     assert_scales_with(&site, "web", 3, &image.pinned());
     assert_scales_with(&site, "older", 5, &image.pinned());
@@ -99,8 +98,8 @@ fn a_tag_is_resolved_once_and_outlasts_its_registry() {
     assert_scales_with(&site, "web", 50, &image.pinned());
     passes(site.apply(&deployment("newer", &image.name)));
     assert_scales_with(&site, "newer", 1, &image.pinned());
-    fails(&site.try_image(&unseen.name), "cannot be resolved to a digest");
-    fails(
+    assert_fails(&site.try_image(&unseen.name), "cannot be resolved to a digest");
+    assert_fails(
         &site.try_image(unseen.pinned()),
         "cannot be checked for signatures",
     );
@@ -159,6 +158,6 @@ fn an_invalid_policy_is_refused_with_its_field() {
             "spec.scan.maxSeverity",
         ),
     ] {
-        fails(&site.policy(&spec), text);
+        assert_fails(&site.policy(&spec), text);
     }
 }

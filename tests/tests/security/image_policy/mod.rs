@@ -10,7 +10,7 @@ mod signatures;
 use std::{fs, time::Duration};
 
 use serde_json::{Value, json};
-use skep_tests::{ControlPlane, Outcome, eventually};
+use skep_tests::{ControlPlane, Outcome, eventually, words};
 
 const SOON: Duration = Duration::from_secs(120);
 
@@ -72,16 +72,4 @@ fn deployment(name: &str, image: &str) -> Value {
 fn passes(outcome: Outcome) -> String {
     assert_eq!(outcome.code, 0, "{outcome:?}");
     outcome.stdout + &outcome.stderr
-}
-
-#[track_caller]
-fn fails(outcome: &Outcome, text: &str) {
-    assert!(
-        outcome.code != 0 && outcome.stderr.contains(text),
-        "expected `{text}`: {outcome:?}"
-    );
-}
-
-fn words(line: &str) -> Vec<&str> {
-    line.split_whitespace().collect()
 }

@@ -1,12 +1,11 @@
 //! The agent's own check, before each start of a container.
 
 use serde_json::json;
-use skep_tests::{Engine, Loopback, as_soon_as, eventually, registry::Registry};
+use skep_tests::{Engine, Loopback, as_soon_as, eventually, registry::Registry, words};
 
 use super::{
     SOON, Site, deployment, passes,
     publisher::{Form, Publisher},
-    words,
 };
 
 /// A site with one node on the machine's engine.

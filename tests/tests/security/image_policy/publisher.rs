@@ -4,11 +4,12 @@ use std::{fs, path::PathBuf, process::Command};
 
 use serde_json::{Value, json};
 use skep_registry::{Auth, Digest, Reference, Remote, Sink as _, Store, fetch_manifest};
-use skep_tests::registry::{self, Registry};
+use skep_tests::{
+    registry::{self, Registry},
+    seconds_since_1970, words,
+};
 use tempfile::TempDir;
 use tokio::runtime::Runtime;
-
-use super::words;
 
 const COSIGN: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../target/cosign/bin/cosign");
 
@@ -136,7 +137,7 @@ impl Image {
 
     /// A report in Trivy's format with one finding.
     pub(crate) fn scan(&self, severity: &str, days_ago: i64) -> Value {
-        let now = std::time::UNIX_EPOCH.elapsed().unwrap().as_secs().cast_signed();
+        let now = seconds_since_1970();
         json!({
             "SchemaVersion": 2, "CreatedAt": skep_api::Time::from_secs(now - days_ago * 86_400),
             "ArtifactName": self.name, "ArtifactType": "container_image",

@@ -1,9 +1,9 @@
 //! Scan reports, from the upload to the refusal.
 
 use serde_json::json;
-use skep_tests::registry::Registry;
+use skep_tests::{assert_fails, registry::Registry};
 
-use super::{Site, fails, passes, publisher::Publisher};
+use super::{Site, passes, publisher::Publisher};
 
 #[test]
 fn an_image_needs_a_recent_scan_without_severe_findings() {
@@ -12,20 +12,20 @@ fn an_image_needs_a_recent_scan_without_severe_findings() {
     let upload = |severity, days_ago| site.with_file("image report", &image.scan(severity, days_ago));
     let verify = || site.skep(&format!("image verify {}", image.name));
     passes(site.policy(&json!({"scan": {"maxAge": "7d"}})));
-    fails(&site.try_image(&image.name), "has no scan report");
+    assert_fails(&site.try_image(&image.name), "has no scan report");
     passes(upload("HIGH", 10));
-    fails(
+    assert_fails(
         &site.try_image(&image.name),
         "was scanned 10d ago, and maxAge is 7d",
     );
     passes(upload("CRITICAL", 2));
-    fails(
+    assert_fails(
         &site.try_image(&image.name),
         "above High: TEST-1 (Critical, busybox, no fix)",
     );
-    fails(&verify(), "above High: TEST-1");
-    fails(&upload("LOW", 3), "is of a later scan");
-    fails(&upload("LOW", -3), "is in the future");
+    assert_fails(&verify(), "above High: TEST-1");
+    assert_fails(&upload("LOW", 3), "is of a later scan");
+    assert_fails(&upload("LOW", -3), "is in the future");
     passes(upload("HIGH", 1));
     passes(site.try_image(&image.name));
     assert_eq!(
@@ -36,9 +36,9 @@ fn an_image_needs_a_recent_scan_without_severe_findings() {
 
     let mut unpushed = other.scan("LOW", 0);
     unpushed["Metadata"] = json!({"ImageID": other.digest});
-    fails(&site.with_file("image report", &unpushed), "name it with --image");
+    assert_fails(&site.with_file("image report", &unpushed), "name it with --image");
     let upload_as = |name| site.with_file(&format!("image report --print --image {name}"), &unpushed);
-    fails(&upload_as(&image.name), "is not the image that was scanned");
+    assert_fails(&upload_as(&image.name), "is not the image that was scanned");
     site.0.apply(&passes(upload_as(&other.name)));
     passes(site.try_image(&other.name));
 }

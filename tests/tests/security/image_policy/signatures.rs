@@ -6,10 +6,13 @@ use serde_json::json;
 use skep_registry::{
     Auth, Descriptor, Manifest, Remote, Sink as _, attachment, bytes_stream, fetch_manifest, read_blob,
 };
-use skep_tests::registry::{PASSWORD, Registry, USER};
+use skep_tests::{
+    assert_fails,
+    registry::{PASSWORD, Registry, USER},
+};
 
 use super::{
-    Site, deployment, fails, passes,
+    Site, deployment, passes,
     publisher::{Form, Image, OFFLINE, Publisher},
 };
 
@@ -26,9 +29,9 @@ fn only_the_keys_signature_of_the_very_image_counts() {
     };
     for (form, suffix) in [(Form::Tag, ".sig"), (Form::Bundle, "")] {
         let image = publisher.push(&format!("{form:?}"), "good");
-        fails(&site.try_image(&image.name), "has no signature:");
+        assert_fails(&site.try_image(&image.name), "has no signature:");
         publisher.sign(&image, "other", form);
-        fails(
+        assert_fails(
             &site.try_image(&image.name),
             "no valid signature by an accepted key (1 checked)",
         );
@@ -39,8 +42,8 @@ fn only_the_keys_signature_of_the_very_image_counts() {
         let replaced = publisher.push(&format!("{form:?}"), "tampered");
         let [from, to] = [&image, &replaced].map(|one| attachment(&one.reference(), one.digest, suffix));
         publisher.retag(&from, &to);
-        fails(&site.try_image(&replaced.name), "is for another image");
-        fails(&verify(&replaced), "is for another image");
+        assert_fails(&site.try_image(&replaced.name), "is for another image");
+        assert_fails(&verify(&replaced), "is for another image");
         passes(site.try_image(image.pinned()));
     }
 }
@@ -62,20 +65,20 @@ fn altered_payloads_attestations_and_copied_annotations_prove_nothing() {
         .replacen(&good.digest.hex(), &bad.digest.hex(), 1);
     let mut forged = deployment("forged", &bad.pinned());
     forged["metadata"]["annotations"] = json!({"skep.io/image-signatures": copied});
-    fails(&site.apply(&forged), "has no signature:");
+    assert_fails(&site.apply(&forged), "has no signature:");
 
     publisher
         .runtime
         .block_on(copy_with_altered_payload(&good, &bad))
         .unwrap();
-    fails(&site.try_image(&bad.name), "no valid signature");
+    assert_fails(&site.try_image(&bad.name), "no valid signature");
 
     fs::write(publisher.path("predicate.json"), "{}").unwrap();
     publisher.cosign(&format!(
         "attest {OFFLINE} --key rsa.key --predicate predicate.json {}",
         bad.pinned()
     ));
-    fails(&site.try_image(&bad.name), "is an attestation");
+    assert_fails(&site.try_image(&bad.name), "is an attestation");
 }
 
 async fn copy_with_altered_payload(signed: &Image, other: &Image) -> skep_registry::Result<()> {
@@ -104,7 +107,7 @@ fn a_private_registry_is_read_with_the_pull_secrets_of_the_account() {
     publisher.sign(&image, "release", Form::Bundle);
     passes(site.policy(&publisher.signed_by("release")));
     let mut web = deployment("web", &image.name);
-    fails(&site.apply(&web), "cannot be resolved to a digest");
+    assert_fails(&site.apply(&web), "cannot be resolved to a digest");
 
     for (name, password) in [("expired", "wrong"), ("current", PASSWORD)] {
         let server = publisher.address();

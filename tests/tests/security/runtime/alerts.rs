@@ -11,7 +11,7 @@ use std::{
 use serde_json::{Value, json};
 use skep_tests::{Cluster, Outcome, WEB_V1, WEB_V2, eventually, manifest};
 
-use super::{SOON, assert_says, audited, pod, run, shows, start, try_apply};
+use super::{SOON, assert_says, audited, pod, run, shows, start};
 
 /// The "outside" address is on the pod's own loopback interface, so no packet leaves the pod.
 const MISBEHAVE: &str = "busybox ip address add 192.0.2.1/32 dev lo; busybox cp /bin/busybox /tmp/httpd; \
@@ -161,10 +161,9 @@ fn falcos_alerts_reach_a_webhook_that_fails_at_first() {
     }
     shows(cluster, "describe alertpolicy/all", "the webhook answers 503");
 
-    let bad = try_apply(
-        cluster,
-        &policy("exceptions: [{}, {destinations: [shop], ports: [0]}], webhook: {url: hook}"),
-    );
+    let bad = cluster.try_apply(&policy(
+        "exceptions: [{}, {destinations: [shop], ports: [0]}], webhook: {url: hook}",
+    ));
     for text in [
         "would silence every alert",
         "destinations[0]",

@@ -6,7 +6,7 @@ mod standards;
 
 use std::{fs, time::Duration};
 
-use skep_tests::{Cluster, Engine, Outcome, SLEEPER, eventually, manifest};
+use skep_tests::{Cluster, Engine, Outcome, SLEEPER, eventually, manifest, words};
 
 const SOON: Duration = Duration::from_secs(120);
 
@@ -16,21 +16,12 @@ fn start() -> Cluster {
     let log = cluster.path("audit.log");
     cluster.listen();
     cluster.set_args(&["--metrics-interval=1s", "--audit-log-path", log.to_str().unwrap()]);
-    cluster.up();
-    cluster.wait_for_node();
+    cluster.up_and_wait();
     cluster
-}
-
-fn words(line: &str) -> Vec<&str> {
-    line.split(' ').collect()
 }
 
 fn run(cluster: &Cluster, line: &str) -> String {
     cluster.ok(&words(line))
-}
-
-fn try_apply(cluster: &Cluster, manifest: &str) -> Outcome {
-    cluster.skep_with_input(&["apply", "-f", "-"], manifest)
 }
 
 /// A pod whose container has these further fields.

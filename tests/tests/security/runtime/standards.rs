@@ -2,9 +2,9 @@
 
 use std::fs;
 
-use skep_tests::{SLEEPER, WEB_V1, kubernetes::in_repository, make_gateway, manifest};
+use skep_tests::{SLEEPER, WEB_V1, kubernetes::in_repository, make_gateway, manifest, words};
 
-use super::{assert_says, audited, pod, run, shows, start, try_apply, words};
+use super::{assert_says, audited, pod, run, shows, start};
 
 const FOUR_FIELDS: [&str; 4] = [
     "allowPrivilegeEscalation=false",
@@ -30,7 +30,7 @@ fn the_gateway_is_refused_for_four_fields_and_runs_once_hardened() {
     );
     let gateway = fs::read_to_string(in_repository("examples/api-gateway.yaml")).unwrap();
     for text in [
-        try_apply(cluster, &gateway).stderr,
+        cluster.try_apply(&gateway).stderr,
         shows(
             cluster,
             "describe deployment/api-gateway -n production",
@@ -112,7 +112,7 @@ fn defaults_apply_in_three_modes_to_all_but_the_exempt() {
     shows(cluster, "describe deployment/idle", "violates PodSecurity");
 
     assert_says(
-        &try_apply(cluster, &configuration("default", "enforce: baseline")),
+        &cluster.try_apply(&configuration("default", "enforce: baseline")),
         0,
         "skep audit -n default): raw",
     );
@@ -124,13 +124,10 @@ fn defaults_apply_in_three_modes_to_all_but_the_exempt() {
     );
     assert!(run(cluster, "status").contains("Baseline profile enforced; violated by 1 pod"));
 
-    let bad = try_apply(
-        cluster,
-        &configuration(
-            "other",
-            "warnVersion: '1.3', exemptions: {usernames: ['system:controller-manager']}",
-        ),
-    );
+    let bad = cluster.try_apply(&configuration(
+        "other",
+        "warnVersion: '1.3', exemptions: {usernames: ['system:controller-manager']}",
+    ));
     for text in ["must be `default`", "spec.warnVersion", "would exempt everybody"] {
         assert_says(&bad, 1, text);
     }
@@ -165,7 +162,7 @@ fn a_profile_is_honoured_or_the_container_does_not_start() {
     let profile = r#"{"defaultAction": "SCMP_ACT_ALLOW", "syscalls": [{"names": ["mkdir", "mkdirat"], "action": "SCMP_ACT_ERRNO"}]}"#;
     fs::create_dir(&profiles).unwrap();
     fs::write(profiles.join("a.json"), format!("\u{feff}{profile}\r\n")).unwrap();
-    let apply = |name, context| try_apply(cluster, &pod(name, &format!("securityContext: {{{context}}}")));
+    let apply = |name, context| cluster.try_apply(&pod(name, &format!("securityContext: {{{context}}}")));
     apply(
         "seccomp",
         "seccompProfile: {type: Localhost, localhostProfile: a.json}, seLinuxOptions: {}, appArmorProfile: {type: RuntimeDefault}",

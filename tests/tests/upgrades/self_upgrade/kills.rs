@@ -3,10 +3,10 @@
 use std::fs;
 
 use serde_json::Value;
-use skep_tests::{ControlPlane, Engine, Loopback, as_soon_as, manifest};
+use skep_tests::{ControlPlane, Engine, Loopback, as_soon_as, assert_contains, manifest};
 
 use super::{
-    SOON, WAIT_FOR_WEB, assert_contains,
+    SOON, WAIT_FOR_WEB,
     release::{bundle, running},
 };
 

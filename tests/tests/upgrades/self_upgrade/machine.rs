@@ -3,10 +3,10 @@
 use std::{fs, process::Command};
 
 use skep_sys::file::{self, Durability};
-use skep_tests::{Cluster, eventually, manifest, released};
+use skep_tests::{Cluster, assert_contains, eventually, manifest, released};
 
 use super::{
-    SOON, WAIT_FOR_WEB, assert_contains,
+    SOON, WAIT_FOR_WEB,
     release::{backups, bundle, running},
 };
 
@@ -17,8 +17,7 @@ fn restart(cluster: &mut Cluster, meanwhile: impl FnOnce(&Cluster)) {
         (running(&cluster.path("data")).is_none() && lock.try_lock().is_ok()).then_some(())
     });
     meanwhile(cluster);
-    cluster.up();
-    cluster.wait_for_node();
+    cluster.up_and_wait();
 }
 
 #[test]
@@ -121,7 +120,7 @@ fn bad_requests_change_nothing_and_a_server_with_a_passphrase_is_not_restarted()
     assert_contains(&cluster.skep(&["upgrade", "rollback"]).stderr, "has no upgrade");
     assert!(!data.join("programs").exists());
     let by_tag = "{apiVersion: skep.io/v1, kind: Upgrade, metadata: {name: other}, spec: {image: 'skep:2'}}";
-    let refusal = cluster.skep_with_input(&["apply", "-f", "-"], by_tag).stderr;
+    let refusal = cluster.try_apply(by_tag).stderr;
     assert_contains(&refusal, "must be `skep`");
     assert_contains(&refusal, "must name the programs by digest");
 

@@ -16,8 +16,3 @@ const WAIT_FOR_WEB: &[&str] = &[
     "deployment/web",
     "--timeout=180s",
 ];
-
-#[track_caller]
-fn assert_contains(text: &str, part: &str) {
-    assert!(text.contains(part), "no `{part}` in:\n{text}");
-}

@@ -1,10 +1,10 @@
 //! Several servers and nodes.
 
 use serde_json::Value;
-use skep_tests::{ControlPlane, Engine, Loopback, eventually, manifest};
+use skep_tests::{ControlPlane, Engine, Loopback, assert_contains, eventually, manifest};
 
 use super::{
-    SOON, WAIT_FOR_WEB, assert_contains,
+    SOON, WAIT_FOR_WEB,
     release::{backups, bundle, running},
 };
 

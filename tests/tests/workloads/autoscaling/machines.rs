@@ -1,16 +1,10 @@
 //! The node autoscaler on three servers. All machines are network namespaces, and the command that powers one off only writes a file.
 
-use std::{
-    fs,
-    net::UdpSocket,
-    path::{Path, PathBuf},
-    process::Command,
-    thread,
-};
+use std::{fs, net::UdpSocket, path::PathBuf, process::Command, thread};
 
 use nix::sched::{CloneFlags, setns};
 use serde_json::Value;
-use skep_tests::{ControlPlane, Host, Lan, Machine, SLEEPER, as_soon_as, eventually, manifest};
+use skep_tests::{ControlPlane, Lan, Machine, SLEEPER, as_soon_as, eventually, manifest};
 use tempfile::TempDir;
 
 use super::SOON;
@@ -20,9 +14,6 @@ const HOOK: &str = concat!(
     "/../examples/autoscaling/namespaces.sh"
 );
 
-/// The namespace of the network's switch, where the servers and their hook program run.
-struct Switch(Lan);
-
 /// The hook program's machines; dropping this deletes them.
 struct Cloud(TempDir);
 
@@ -31,20 +22,8 @@ struct Site {
     cluster: ControlPlane,
     cloud: Cloud,
     rack: Machine,
-    switch: Switch,
-}
-
-impl Host for Switch {
-    fn command(&self, program: &Path) -> Command {
-        let enter = self.0.enter();
-        let mut command = Command::new(&enter[0]);
-        command.args(&enter[1..]).arg(program);
-        command
-    }
-
-    fn address(&self) -> String {
-        "192.168.99.254".to_owned()
-    }
+    /// The servers and their hook program run at its switch.
+    lan: Lan,
 }
 
 impl Cloud {
@@ -81,8 +60,8 @@ impl Drop for Cloud {
 
 impl Site {
     fn new() -> Self {
-        let (switch, cloud) = (Switch(Lan::new()), Cloud(tempfile::tempdir().unwrap()));
-        let (rack, cluster) = (switch.0.machine(0), ControlPlane::in_lan(&switch.0));
+        let (lan, cloud) = (Lan::new(), Cloud(tempfile::tempdir().unwrap()));
+        let (rack, cluster) = (lan.machine(0), ControlPlane::in_lan(&lan));
         let (dir, skep) = (cloud.0.path().display().to_string(), skep_tests::skep_binary());
         rack.engine
             .docker_lines(&["save", "-o", &format!("{dir}/images"), SLEEPER]);
@@ -99,11 +78,11 @@ impl Site {
             cluster,
             cloud,
             rack,
-            switch,
+            lan,
         };
         for _ in 0..3 {
             site.cluster
-                .add_server(&site.switch, &[&format!("--autoscaling-config={dir}/config")]);
+                .add_server(&site.lan, &[&format!("--autoscaling-config={dir}/config")]);
         }
         site.cluster.wait_for_voters(3);
         let flags = [

@@ -53,8 +53,7 @@ fn start() -> Cluster {
         "--autoscaling-config",
         config.to_str().unwrap(),
     ]);
-    cluster.up();
-    cluster.wait_for_node();
+    cluster.up_and_wait();
     cluster
 }
 

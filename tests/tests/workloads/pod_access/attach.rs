@@ -1,8 +1,8 @@
 //! `skep attach`.
 
-use skep_tests::Cluster;
+use skep_tests::{Cluster, assert_refused, words};
 
-use super::{apply, assert_refused, process::Process, words};
+use super::{apply, process::Process};
 
 #[test]
 fn with_stdin_once_the_end_of_input_reaches_the_container_and_its_exit_code_comes_back() {

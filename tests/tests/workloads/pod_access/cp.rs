@@ -2,9 +2,9 @@
 
 use std::{fs, os::unix::fs::symlink};
 
-use skep_tests::Cluster;
+use skep_tests::{Cluster, assert_refused, words};
 
-use super::{apply, assert_refused, shell, wait_for, words};
+use super::{apply, shell, wait_for};
 
 fn local(cluster: &Cluster, name: &str) -> String {
     cluster.path(name).display().to_string()

@@ -1,8 +1,8 @@
 //! Ephemeral containers and `skep debug`.
 
-use skep_tests::{Cluster, Outcome, SLEEPER};
+use skep_tests::{Cluster, Outcome, SLEEPER, assert_refused, words};
 
-use super::{apply, assert_refused, process::Process, shell, status_with, wait_for, words};
+use super::{apply, process::Process, shell, status_with, wait_for};
 
 fn debug(cluster: &Cluster, arguments: &str) -> Outcome {
     cluster.skep(&words(&format!("debug --image={SLEEPER} {arguments}")))

@@ -3,9 +3,9 @@
 use std::{fs, path::Path};
 
 use nix::mount::{MsFlags, mount};
-use skep_tests::{Cluster, SLEEPER, eventually};
+use skep_tests::{Cluster, SLEEPER, assert_refused, eventually, words};
 
-use super::{SOON, apply, assert_refused, shell, status_with, wait_for, words};
+use super::{SOON, apply, shell, status_with, wait_for};
 
 #[test]
 fn a_gated_pod_is_ready_while_a_client_says_so() {

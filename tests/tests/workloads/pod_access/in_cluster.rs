@@ -1,10 +1,11 @@
 //! Pods as clients of the API: kubectl runs in them, configured by nothing but their variables and token.
 
 use skep_tests::{
-    Cluster, ControlPlane, Engine, Loopback, SLEEPER, eventually, kubernetes::in_repository, manifest,
+    Cluster, ControlPlane, Engine, Loopback, SLEEPER, assert_refused, eventually, kubernetes::in_repository,
+    manifest, words,
 };
 
-use super::{SOON, apply, assert_refused, shell, wait_for, words};
+use super::{SOON, apply, shell, wait_for};
 
 const FOLDER: &str = "/var/run/secrets/kubernetes.io/serviceaccount";
 

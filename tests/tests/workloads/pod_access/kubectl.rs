@@ -3,16 +3,16 @@
 use std::fs;
 
 use skep_tests::{
-    Cluster,
+    Cluster, assert_refused,
     kubernetes::{KUBECTLS, Tool},
-    manifest,
+    manifest, words,
 };
 
 use super::{
-    apply, assert_refused,
+    apply,
     port_forward::{answer, ask, port_of, server},
     process::Process,
-    shell, wait_for, words,
+    shell, wait_for,
 };
 
 #[test]

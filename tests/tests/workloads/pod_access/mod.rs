@@ -14,13 +14,9 @@ mod process;
 use std::time::Duration;
 
 use serde_json::Value;
-use skep_tests::{Cluster, Outcome, SLEEPER, as_soon_as, manifest};
+use skep_tests::{Cluster, SLEEPER, as_soon_as, manifest, words};
 
 const SOON: Duration = Duration::from_secs(120);
-
-fn words(line: &str) -> Vec<&str> {
-    line.split(' ').collect()
-}
 
 /// Applies a pod whose container `main` has these further fields.
 fn apply(cluster: &Cluster, pod: &str, fields: &str, spec: &str) {
@@ -47,9 +43,4 @@ fn status_with(cluster: &Cluster, pod: &str, text: &str) -> Value {
 
 fn shell(cluster: &Cluster, pod: &str, script: &str) -> String {
     cluster.ok(&["exec", pod, "-c", "main", "--", "sh", "-ec", script])
-}
-
-#[track_caller]
-fn assert_refused(outcome: &Outcome, text: &str) {
-    assert!(outcome.code == 1 && outcome.stderr.contains(text), "{outcome:?}");
 }

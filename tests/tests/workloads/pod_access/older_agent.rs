@@ -1,12 +1,13 @@
 //! An agent of an earlier release beside today's server.
 
-use skep_tests::{ControlPlane, Engine, Loopback, SLEEPER, eventually, manifest, released};
+use skep_tests::{
+    ControlPlane, Engine, Loopback, SLEEPER, assert_refused, eventually, manifest, released, words,
+};
 
 use super::{
-    SOON, assert_refused,
+    SOON,
     port_forward::{ask, port_of},
     process::Process,
-    words,
 };
 
 #[test]

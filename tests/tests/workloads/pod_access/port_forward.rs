@@ -5,9 +5,11 @@ use std::{
     net::{Shutdown, TcpStream},
 };
 
-use skep_tests::{Cluster, ControlPlane, Engine, Loopback, SLEEPER, eventually, manifest};
+use skep_tests::{
+    Cluster, ControlPlane, Engine, Loopback, SLEEPER, assert_refused, eventually, manifest, words,
+};
 
-use super::{SOON, assert_refused, process::Process, words};
+use super::{SOON, process::Process};
 
 /// Port 7000 answers with its host name and the size of the request, once that has ended; port
 /// 7001 sends without end; 8080 is a web server on the loopback only.

@@ -3,19 +3,19 @@
 use std::{
     fs::File,
     io::{Read, Write},
-    process::{Child, Command},
+    process::Command,
     sync::mpsc,
     thread,
 };
 
 use nix::pty::{Winsize, openpty};
-use skep_tests::eventually;
+use skep_tests::{Background, eventually};
 
 use super::SOON;
 
 /// Killed when dropped.
 pub(crate) struct Process {
-    child: Child,
+    child: Background,
     terminal: File,
     output: mpsc::Receiver<Vec<u8>>,
     unread: String,
@@ -47,7 +47,7 @@ impl Process {
             }
         });
         Self {
-            child,
+            child: Background(child),
             terminal,
             output,
             unread: String::new(),
@@ -77,14 +77,8 @@ impl Process {
 
     pub(crate) fn exit_code(&mut self) -> Option<i32> {
         eventually("the command ends", SOON, || {
-            self.child.try_wait().expect("its state")
+            self.child.0.try_wait().expect("its state")
         })
         .code()
-    }
-}
-
-impl Drop for Process {
-    fn drop(&mut self) {
-        drop(self.child.kill().and_then(|()| self.child.wait()));
     }
 }

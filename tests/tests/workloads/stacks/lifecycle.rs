@@ -1,6 +1,6 @@
 //! Ordered starts, updates, failures and removal.
 
-use skep_tests::{Cluster, Engine, Outcome, SLEEPER, WEB_V1, as_soon_as};
+use skep_tests::{Cluster, Engine, Outcome, SLEEPER, WEB_V1, as_soon_as, assert_refused};
 
 use super::{SOON, WAIT, get, rows, shell};
 
@@ -13,14 +13,6 @@ fn up(cluster: &Cluster, stack: &str, flags: &[&str], file: &str) -> Outcome {
     let outcome = deploy(cluster, stack, &[&WAIT, flags].concat(), file);
     assert_eq!(outcome.code, 0, "{outcome:?}");
     outcome
-}
-
-#[track_caller]
-fn fails(outcome: &Outcome, message: &str) {
-    assert!(
-        outcome.code == 1 && outcome.stderr.contains(message),
-        "{outcome:?}"
-    );
 }
 
 #[test]
@@ -37,7 +29,7 @@ services:
     let both =
         format!("{DB}  app: {{image: SLEEPER, depends_on: {{my_db: {{condition: service_healthy}}}}}}");
     let cluster = &Cluster::start_on(Engine::own("order", 49));
-    fails(
+    assert_refused(
         &deploy(cluster, "shop", &["--detach=false", "--timeout=1s"], &both),
         "app: 0/1",
     );
@@ -82,7 +74,7 @@ services:
             .contains("namespace/shop deleted")
     );
     assert_eq!(cluster.ok(&["stack", "ls", "-q"]), "");
-    fails(
+    assert_refused(
         &cluster.skep(&["stack", "rm", "shop"]),
         "nothing found in stack shop",
     );
@@ -105,7 +97,7 @@ volumes: {old: {external: true, name: swarm_data}}
         "services: {web: {image: WEB, deploy: {update_config: {failure_action: rollback, monitor: 1s}}}}";
     let cluster = &Cluster::start_on(Engine::own("failures", 50));
     cluster.engine.docker_lines(&["volume", "create", "swarm_data"]);
-    fails(
+    assert_refused(
         &deploy(cluster, "shop", &[], FILE),
         "skep create secret generic api-key -n shop",
     );
@@ -113,7 +105,7 @@ volumes: {old: {external: true, name: swarm_data}}
 
     up(cluster, "shop", &[], WEB);
     let broken = WEB.replace("WEB,", "missing, pull_policy: never,");
-    fails(&deploy(cluster, "shop", &WAIT, &broken), "rolled back");
+    assert_refused(&deploy(cluster, "shop", &WAIT, &broken), "rolled back");
 
     cluster.ok(&[
         "create",
@@ -124,7 +116,7 @@ volumes: {old: {external: true, name: swarm_data}}
         "shop",
         "--from-literal=api_key=k",
     ]);
-    fails(
+    assert_refused(
         &deploy(cluster, "shop", &WAIT, &FILE.replace("CODE", "3")),
         "task: 0/1 failed",
     );

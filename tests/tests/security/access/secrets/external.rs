@@ -2,13 +2,13 @@
 
 use std::fs;
 
-use skep_tests::{Loopback, eventually, kubernetes::Tool};
+use skep_tests::{Loopback, eventually, kubernetes::Tool, words};
 
 use super::{
     external, source,
     vault::{SECRET_ID, Vault, Version},
 };
-use crate::access::{SOON, Site, words};
+use crate::access::{SOON, Site};
 
 const CREDENTIAL: &str = "{namespace: default, name: vault, key: value}";
 const STATUS: &str = "get externalsecrets -n shop -o wide";

@@ -6,9 +6,9 @@ mod usage;
 mod vault;
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
-use skep_tests::eventually;
+use skep_tests::{eventually, words};
 
-use super::{SOON, Site, words};
+use super::{SOON, Site};
 
 impl Site {
     /// Waits until a command of the administrator prints the text.

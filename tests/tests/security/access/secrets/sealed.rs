@@ -1,8 +1,9 @@
 //! `skep seal` and `skep sealing-key`.
 
+use skep_tests::words;
 use std::{fs, os::unix::fs::PermissionsExt};
 
-use crate::access::{Site, verdict, words};
+use crate::access::{Site, verdict};
 
 const STATUS: &str = "get sealedsecrets -A -o wide";
 

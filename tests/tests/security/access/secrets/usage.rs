@@ -3,10 +3,10 @@
 use std::fs;
 
 use serde_json::Value;
-use skep_tests::{Cluster, SLEEPER, eventually, manifest};
+use skep_tests::{Cluster, SLEEPER, eventually, manifest, words};
 
 use super::{external, source};
-use crate::access::{SOON, Site, words};
+use crate::access::{SOON, Site};
 
 #[test]
 fn a_changed_file_rolls_the_pods_and_every_reader_is_audited() {

@@ -1,0 +1,70 @@
+//! Command lines, the outcomes of commands, and processes in the background.
+
+use std::{
+    fs::File,
+    path::Path,
+    process::{Child, Output},
+};
+
+/// The output and exit code of a command.
+#[derive(Debug)]
+pub struct Outcome {
+    /// Exit code; -1 after a signal.
+    pub code: i32,
+    /// Standard output.
+    pub stdout: String,
+    /// Standard error.
+    pub stderr: String,
+}
+
+/// A process that is killed when dropped.
+pub struct Background(pub Child);
+
+impl From<Output> for Outcome {
+    fn from(output: Output) -> Self {
+        Self {
+            code: output.status.code().unwrap_or(-1),
+            stdout: String::from_utf8_lossy(&output.stdout).into_owned(),
+            stderr: String::from_utf8_lossy(&output.stderr).into_owned(),
+        }
+    }
+}
+
+impl Drop for Background {
+    fn drop(&mut self) {
+        // It may have ended already.
+        drop(self.0.kill());
+        drop(self.0.wait());
+    }
+}
+
+/// Splits a command line at whitespace, without quoting.
+pub fn words(line: &str) -> Vec<&str> {
+    line.split_whitespace().collect()
+}
+
+/// Opens a daemon's log for appending.
+pub fn log_file(path: impl AsRef<Path>) -> File {
+    let file = File::options().create(true).append(true).open(path);
+    file.expect("a log")
+}
+
+/// Asserts that `text` contains `part`.
+#[track_caller]
+pub fn assert_contains(text: &str, part: &str) {
+    assert!(text.contains(part), "no {part:?} in:\n{text}");
+}
+
+/// Asserts that a command has failed, with `reason` in its standard error.
+#[track_caller]
+pub fn assert_fails(outcome: &Outcome, reason: &str) {
+    assert_ne!(outcome.code, 0, "{reason}: {outcome:?}");
+    assert_contains(&outcome.stderr, reason);
+}
+
+/// As [`assert_fails`], with exit code 1.
+#[track_caller]
+pub fn assert_refused(outcome: &Outcome, reason: &str) {
+    assert_eq!(outcome.code, 1, "{reason}: {outcome:?}");
+    assert_contains(&outcome.stderr, reason);
+}
