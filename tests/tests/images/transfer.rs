@@ -5,7 +5,7 @@ use std::{fs, process::Stdio, time::Duration};
 use serde_json::json;
 use skep_registry::{Descriptor, Store};
 use skep_tests::{
-    ControlPlane, Engine, Lan, Loopback, Machine, as_soon_as, eventually, registry::small_image,
+    ControlPlane, Engine, Lan, Loopback, Machine, as_soon_as, eventually, registry::small_image, words,
 };
 
 const SOON: Duration = Duration::from_secs(120);
@@ -55,13 +55,9 @@ fn an_image_reaches_a_far_site_and_outlives_its_first_node() {
     cluster.add_server(&machines[0], &[]);
     add_node(&mut cluster, &machines[0], "office");
     close_blob_port(&machines[0]);
-    cluster.ok(&[
-        "image",
-        "settings",
-        "--offline",
-        "--copies=1",
-        "--limit=harbour=8Mbit",
-    ]);
+    cluster.ok(&words(
+        "image settings --offline --copies=1 --limit=harbour=8Mbit",
+    ));
     let mut payload: Vec<u8> = (0..PAYLOAD_BYTES).map(|_| rand::random()).collect();
     let first = load(&cluster, "web:1", &payload);
     payload.splice(..PAYLOAD_BYTES / 20, *b"second version\n");
@@ -121,13 +117,9 @@ fn an_image_reaches_a_far_site_and_outlives_its_first_node() {
 fn a_transfer_outlasts_the_leader() {
     let (mut cluster, engine) = (ControlPlane::on_loopback(3), Engine::shared().host());
     cluster.add_agent(&Loopback, &engine, &["--zone", "office"]);
-    cluster.ok(&[
-        "image",
-        "settings",
-        "--offline",
-        "--copies=1",
-        "--limit=harbour=2Mbit",
-    ]);
+    cluster.ok(&words(
+        "image settings --offline --copies=1 --limit=harbour=2Mbit",
+    ));
     let payload: Vec<u8> = (0..PAYLOAD_BYTES).map(|_| rand::random()).collect();
     let layer = load(&cluster, "web:1", &payload);
     let far = cluster.add_agent(&Loopback, &engine, &["--zone", "harbour"]);

@@ -9,7 +9,7 @@ use std::{
 
 use base64::{Engine, prelude::BASE64_STANDARD};
 use serde_json::json;
-use skep_tests::{Background, Clock, Cluster, ControlPlane, Host, Lan, eventually};
+use skep_tests::{Background, Clock, Cluster, ControlPlane, Host, Lan, eventually, words};
 
 const SOON: Duration = Duration::from_secs(90);
 
@@ -116,12 +116,9 @@ metadata: {{name: pebble}}
 spec: {{secretName: pebble, issuerRef: {{name: skep, kind: ClusterIssuer}}, ipAddresses: [{OUTSIDE}]}}
 "
     ));
-    cluster.ok(&[
-        "wait",
-        "--for=condition=Ready",
-        "certificate/pebble",
-        "--timeout=60s",
-    ]);
+    cluster.ok(&words(
+        "wait --for=condition=Ready certificate/pebble --timeout=60s",
+    ));
     let (certificate, key) = (cluster.path("pebble.crt"), cluster.path("pebble.key"));
     fs::write(&certificate, entry(&cluster, "pebble", "tls.crt")).expect("the folder takes files");
     fs::write(&key, entry(&cluster, "pebble", "tls.key")).expect("the folder takes files");

@@ -8,7 +8,7 @@ use std::{
 };
 
 use skep_tests::{
-    Background, Cluster, ControlPlane, Engine, Host, Lan, SLEEPER, WEB_V1, as_soon_as, eventually,
+    Background, Cluster, ControlPlane, Engine, Host, Lan, SLEEPER, WEB_V1, as_soon_as, eventually, words,
 };
 use tempfile::TempDir;
 
@@ -66,13 +66,9 @@ impl Site {
         let address = machine.address();
         let cluster = Cluster::start_on_with(machine.engine, &["--max-pods", "250"]);
         cluster.apply(&PODS.replace("WEB", WEB_V1).replace("SLEEPER", SLEEPER));
-        cluster.ok(&[
-            "wait",
-            "--for=condition=Ready",
-            "pod/web",
-            "pod/client",
-            "--timeout=60s",
-        ]);
+        cluster.ok(&words(
+            "wait --for=condition=Ready pod/web pod/client --timeout=60s",
+        ));
         Self {
             cluster,
             address,

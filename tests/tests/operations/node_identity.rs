@@ -6,7 +6,7 @@ use nix::{
     sys::signal::{Signal, kill},
     unistd::Pid,
 };
-use skep_tests::{Background, Cluster, Engine, SLEEPER, eventually, log_file};
+use skep_tests::{Background, Cluster, Engine, SLEEPER, eventually, log_file, words};
 
 const SOON: Duration = Duration::from_secs(60);
 
@@ -91,12 +91,9 @@ fn under_another_host_name_pods_and_their_volumes_stay_as_they_are() {
     up.stop();
 
     let up = Up::start(&cluster, "box-b");
-    cluster.ok(&[
-        "wait",
-        "--for=jsonpath={.status.readyReplicas}=1",
-        "deployment/db",
-        "--timeout=60s",
-    ]);
+    cluster.ok(&words(
+        "wait --for=jsonpath={.status.readyReplicas}=1 deployment/db --timeout=60s",
+    ));
     assert_eq!(cluster.ok(&["get", "nodes", "-o", "name"]).trim(), "node/box-a");
     assert_eq!(pod_containers(&cluster), containers);
     assert_eq!(exec("cat /data/f").stdout, b"precious\n");

@@ -3,7 +3,7 @@
 
 use std::{fs, process::Command, time::Duration};
 
-use skep_tests::{Cluster, Engine, WEB_V2, eventually, manifest};
+use skep_tests::{Cluster, Engine, WEB_V2, eventually, manifest, words};
 
 const SOON: Duration = Duration::from_secs(90);
 
@@ -18,20 +18,14 @@ fn killed_and_started_again_it_finds_its_containers_and_touches_none() {
     );
     cluster.kill();
     cluster.up_and_wait();
-    cluster.ok(&[
-        "wait",
-        "--for=jsonpath={.status.readyReplicas}=3",
-        "deployment/web",
-        "--timeout=60s",
-    ]);
+    cluster.ok(&words(
+        "wait --for=jsonpath={.status.readyReplicas}=3 deployment/web --timeout=60s",
+    ));
     assert_eq!(cluster.ok(&["get", "pods", "-o", "name"]), pods);
     cluster.apply(&manifest::sleepers("web", 4));
-    cluster.ok(&[
-        "wait",
-        "--for=jsonpath={.status.readyReplicas}=4",
-        "deployment/web",
-        "--timeout=60s",
-    ]);
+    cluster.ok(&words(
+        "wait --for=jsonpath={.status.readyReplicas}=4 deployment/web --timeout=60s",
+    ));
     let after = cluster.running_containers();
     assert_eq!(after.len(), 4);
     assert!(
@@ -73,12 +67,9 @@ fn an_engine_that_stops_and_comes_back_gets_its_pods_back() {
     assert!(cluster.ok(&["describe", &node]).contains("engine"));
     cluster.engine.start();
     cluster.ok(&["wait", "--for=condition=Ready", &node, "--timeout=60s"]);
-    cluster.ok(&[
-        "wait",
-        "--for=jsonpath={.status.readyReplicas}=2",
-        "deployment/web",
-        "--timeout=90s",
-    ]);
+    cluster.ok(&words(
+        "wait --for=jsonpath={.status.readyReplicas}=2 deployment/web --timeout=90s",
+    ));
     eventually("two containers run again", SOON, || {
         (cluster.running_containers().len() == 2).then_some(())
     });

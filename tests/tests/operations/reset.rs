@@ -7,7 +7,7 @@ use std::{
     time::Duration,
 };
 
-use skep_tests::{Cluster, ControlPlane, Engine, Outcome, SLEEPER, eventually, released};
+use skep_tests::{Cluster, ControlPlane, Engine, Outcome, SLEEPER, eventually, released, words};
 
 /// Two pods: one with every kind of mount on the node, one whose containers share a holder.
 const PODS: &str = "
@@ -48,13 +48,9 @@ spec:
 fn started(engine: Engine) -> Cluster {
     let cluster = Cluster::start_on(engine);
     cluster.apply(PODS);
-    cluster.ok(&[
-        "wait",
-        "--for=condition=Ready",
-        "pod/mounts",
-        "pod/shared",
-        "--timeout=60s",
-    ]);
+    cluster.ok(&words(
+        "wait --for=condition=Ready pod/mounts pod/shared --timeout=60s",
+    ));
     cluster
 }
 

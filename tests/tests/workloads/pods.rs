@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use serde_json::Value;
-use skep_tests::{Cluster, SLEEPER, WEB_V1, as_soon_as, eventually, manifest};
+use skep_tests::{Cluster, SLEEPER, WEB_V1, as_soon_as, eventually, manifest, words};
 
 const SOON: Duration = Duration::from_secs(60);
 
@@ -103,18 +103,12 @@ fn pods_end_as_their_restart_policy_says() {
     };
     run("good", 0);
     run("bad", 7);
-    cluster.ok(&[
-        "wait",
-        "--for=jsonpath={.status.phase}=Succeeded",
-        "pod/good",
-        "--timeout=60s",
-    ]);
-    cluster.ok(&[
-        "wait",
-        "--for=jsonpath={.status.phase}=Failed",
-        "pod/bad",
-        "--timeout=60s",
-    ]);
+    cluster.ok(&words(
+        "wait --for=jsonpath={.status.phase}=Succeeded pod/good --timeout=60s",
+    ));
+    cluster.ok(&words(
+        "wait --for=jsonpath={.status.phase}=Failed pod/bad --timeout=60s",
+    ));
     let ended = cluster.object("pod/bad")["status"]["containerStatuses"][0]["state"]["terminated"].clone();
     assert_eq!(
         (ended["exitCode"].as_i64(), ended["reason"].as_str()),
@@ -242,12 +236,9 @@ fn liveness_failing_restarts_and_readiness_failing_only_takes_out() {
     cluster.apply(&manifest::pod("probed", &container, ""));
     cluster.ok(&["wait", "--for=condition=Ready", "pod/probed", "--timeout=60s"]);
     cluster.ok(&["exec", "probed", "--", "rm", "/www/ready"]);
-    cluster.ok(&[
-        "wait",
-        "--for=condition=Ready=False",
-        "pod/probed",
-        "--timeout=60s",
-    ]);
+    cluster.ok(&words(
+        "wait --for=condition=Ready=False pod/probed --timeout=60s",
+    ));
     assert_eq!(
         cluster.object("pod/probed")["status"]["containerStatuses"][0]["restartCount"],
         0
@@ -287,16 +278,9 @@ fn containers_of_a_pod_share_its_address_and_init_containers_run_first() {
         "one\ntwo\n"
     );
     let page = eventually("the other container answers on localhost", SOON, || {
-        let outcome = cluster.skep(&[
-            "exec",
-            "pair",
-            "-c",
-            "side",
-            "--",
-            "wget",
-            "-qO-",
-            "http://127.0.0.1:8080/version",
-        ]);
+        let outcome = cluster.skep(&words(
+            "exec pair -c side -- wget -qO- http://127.0.0.1:8080/version",
+        ));
         (outcome.code == 0).then_some(outcome.stdout)
     });
     assert_eq!(page, "v1");
@@ -347,12 +331,9 @@ fn a_sidecar_serves_those_after_it_and_ends_once_they_are_done() {
     );
     assert!(cluster.ok(&["get", "pod", "attended"]).contains("2/2"));
     cluster.ok(&["exec", "attended", "-c", "main", "--", "touch", "/tmp/done"]);
-    cluster.ok(&[
-        "wait",
-        "--for=jsonpath={.status.phase}=Succeeded",
-        "pod/attended",
-        "--timeout=60s",
-    ]);
+    cluster.ok(&words(
+        "wait --for=jsonpath={.status.phase}=Succeeded pod/attended --timeout=60s",
+    ));
     assert_eq!(cluster.ok(&["logs", "attended", "-c", "main"]), "hello\nhello\n");
     assert_eq!(cluster.ok(&["logs", "attended", "-c", "page"]), "page ended\n");
     let restarts = &cluster.object("pod/attended")["status"]["initContainerStatuses"][0]["restartCount"];

@@ -4,7 +4,7 @@
 use std::{fs, net::TcpListener, thread, time::Duration};
 
 use serde_json::{Value, json};
-use skep_tests::{Cluster, WEB_V1, eventually, manifest};
+use skep_tests::{Cluster, WEB_V1, eventually, manifest, words};
 
 const MANUAL: &str = include_str!("../../../docs/workloads/rollouts.md");
 
@@ -109,12 +109,9 @@ fn the_manual_s_checks() {
     let script = format!("busybox mkdir -p /www/api/v1; echo '{answer}' >/www/api/v1/query; exec /start");
     let container = json!({ "name": "main", "image": WEB_V1, "command": ["sh", "-c", script] });
     cluster.apply(&manifest::deployment("prometheus", 1, &container.to_string(), ""));
-    cluster.ok(&[
-        "expose",
-        "deployment/prometheus",
-        "--port=9090",
-        "--target-port=8080",
-    ]);
+    cluster.ok(&words(
+        "expose deployment/prometheus --port=9090 --target-port=8080",
+    ));
     follow_manual(&cluster, &["Checks"]);
 }
 

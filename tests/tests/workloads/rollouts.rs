@@ -8,7 +8,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use skep_tests::{Cluster, SLEEPER, WEB_V2, eventually, manifest};
+use skep_tests::{Cluster, SLEEPER, WEB_V2, eventually, manifest, words};
 
 const SOON: Duration = Duration::from_secs(90);
 
@@ -120,12 +120,9 @@ fn scaling_pausing_and_restarting_do_what_they_say() {
     cluster.apply(&manifest::sleepers("web", 1));
     cluster.ok(&["rollout", "status", "deployment/web", "--timeout=60s"]);
     cluster.ok(&["scale", "deployment/web", "--replicas=4"]);
-    cluster.ok(&[
-        "wait",
-        "--for=jsonpath={.status.readyReplicas}=4",
-        "deployment/web",
-        "--timeout=60s",
-    ]);
+    cluster.ok(&words(
+        "wait --for=jsonpath={.status.readyReplicas}=4 deployment/web --timeout=60s",
+    ));
     assert_eq!(cluster.running_containers().len(), 4);
     cluster.ok(&["rollout", "pause", "deployment/web"]);
     let before = cluster.running_containers();
@@ -144,13 +141,7 @@ fn scaling_pausing_and_restarting_do_what_they_say() {
         let is_new = |container: &String| !before.contains(container);
         (after.len() == 4 && after.iter().all(is_new)).then_some(())
     });
-    cluster.ok(&[
-        "delete",
-        "deployment",
-        "web",
-        "--cascade=foreground",
-        "--timeout=60s",
-    ]);
+    cluster.ok(&words("delete deployment web --cascade=foreground --timeout=60s"));
     assert_eq!(cluster.ok(&["get", "all", "-o", "name"]), "service/kubernetes\n");
 }
 
@@ -160,14 +151,7 @@ fn deleting_a_namespace_takes_all_that_is_in_it() {
     cluster.ok(&["create", "namespace", "team"]);
     let outcome = cluster.skep_with_input(&["apply", "-n", "team", "-f", "-"], &manifest::sleepers("web", 2));
     assert_eq!(outcome.code, 0, "{outcome:?}");
-    cluster.ok(&[
-        "-n",
-        "team",
-        "rollout",
-        "status",
-        "deployment/web",
-        "--timeout=60s",
-    ]);
+    cluster.ok(&words("-n team rollout status deployment/web --timeout=60s"));
     cluster.ok(&["delete", "namespace", "team", "--timeout=90s"]);
     assert_eq!(
         cluster.ok(&["get", "pods,deployments,replicasets", "-A", "-o", "name"]),

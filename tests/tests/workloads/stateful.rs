@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use serde_json::Value;
-use skep_tests::{Cluster, ControlPlane, Engine, Lan, Machine, SLEEPER, WEB_V1, WEB_V2, eventually};
+use skep_tests::{Cluster, ControlPlane, Engine, Lan, Machine, SLEEPER, WEB_V1, WEB_V2, eventually, words};
 
 const SOON: Duration = Duration::from_secs(120);
 
@@ -88,14 +88,7 @@ fn each_pod_keeps_its_name_through_updates_and_a_drain() {
     image(WEB_V2);
     rolled("statefulset/web");
     versions_are(&cluster, "v2");
-    cluster.ok(&[
-        "-n",
-        "shop",
-        "rollout",
-        "undo",
-        "statefulset/web",
-        "--to-revision=1",
-    ]);
+    cluster.ok(&words("-n shop rollout undo statefulset/web --to-revision=1"));
     rolled("statefulset/web");
     versions_are(&cluster, "v1");
 

@@ -7,7 +7,7 @@ use std::{
     thread,
 };
 
-use skep_tests::{Cluster, Engine, SLEEPER, WEB_V1, eventually, manifest};
+use skep_tests::{Cluster, Engine, SLEEPER, WEB_V1, eventually, manifest, words};
 
 use super::SOON;
 
@@ -98,14 +98,9 @@ fn busy_program_grows_to_twelve_and_back(cluster: &Cluster) {
     let busy = manifest::deployment("busy", 3, &container, "");
     cluster.apply(&busy);
     cluster.ok(&["expose", "deployment/busy", "--port=8080"]);
-    cluster.ok(&[
-        "autoscale",
-        "deployment/busy",
-        "--min=3",
-        "--max=12",
-        "--cpu=70%",
-        "--memory=80%",
-    ]);
+    cluster.ok(&words(
+        "autoscale deployment/busy --min=3 --max=12 --cpu=70% --memory=80%",
+    ));
     let client = format!(
         "{{name: main, image: '{SLEEPER}', command: [sh, -c, 'trap exit TERM; while :; do wget -qO- \
             http://busy:8080/cgi-bin/work; sleep 0.05; done']}}"

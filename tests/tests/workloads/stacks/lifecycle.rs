@@ -1,6 +1,6 @@
 //! Ordered starts, updates, failures and removal.
 
-use skep_tests::{Cluster, Engine, Outcome, SLEEPER, WEB_V1, as_soon_as, assert_refused};
+use skep_tests::{Cluster, Engine, Outcome, SLEEPER, WEB_V1, as_soon_as, assert_refused, words};
 
 use super::{SOON, WAIT, get, rows, shell};
 
@@ -107,15 +107,9 @@ volumes: {old: {external: true, name: swarm_data}}
     let broken = WEB.replace("WEB,", "missing, pull_policy: never,");
     assert_refused(&deploy(cluster, "shop", &WAIT, &broken), "rolled back");
 
-    cluster.ok(&[
-        "create",
-        "secret",
-        "generic",
-        "api-key",
-        "-n",
-        "shop",
-        "--from-literal=api_key=k",
-    ]);
+    cluster.ok(&words(
+        "create secret generic api-key -n shop --from-literal=api_key=k",
+    ));
     assert_refused(
         &deploy(cluster, "shop", &WAIT, &FILE.replace("CODE", "3")),
         "task: 0/1 failed",
