@@ -6,11 +6,11 @@ use anyhow::{Context as _, ensure};
 use clap::{Args, Subcommand};
 use serde_json::Value;
 use skep_api::yaml;
-use skep_client::Context;
+use skep_client::{Context, errors};
 use skep_deploy::{
     bundle::upload_images,
     chart::{
-        claims::DataHolders,
+        claims::{DataHolders, Operation},
         helm::{Helm, capture},
         unpacked::Unpacked,
     },
@@ -18,6 +18,21 @@ use skep_deploy::{
 use tokio::process::Command;
 
 use super::bundle::TrustArgs;
+
+/// The flags of `helm rollback` that do not take the next word as their value, in Helm 3 and 4.
+const ROLLBACK_SWITCHES: [&str; 11] = [
+    "--cleanup-on-fail",
+    "--debug",
+    "--dry-run",
+    "--force",
+    "--force-conflicts",
+    "--force-replace",
+    "--kube-insecure-skip-tls-verify",
+    "--no-hooks",
+    "--recreate-pods",
+    "--wait",
+    "--wait-for-jobs",
+];
 
 /// Arguments of `skep chart`.
 #[derive(Args, Debug)]
@@ -41,7 +56,7 @@ enum Action {
     /// Change the chart or the values of a release
     Upgrade(DeployArgs),
     /// Return a release to its previous revision, or to the given one
-    Rollback(ReleaseArgs),
+    Rollback(RollbackArgs),
     /// List the revisions of a release
     History(ReleaseArgs),
     /// Run the tests of a release
@@ -61,6 +76,17 @@ struct DeployArgs {
     #[command(flatten)]
     trust: TrustArgs,
     /// Delete the claims that the new revision no longer has, with their data
+    #[arg(long)]
+    delete_claims: bool,
+    #[command(flatten)]
+    helm: HelmArgs,
+}
+
+#[derive(Args, Debug)]
+struct RollbackArgs {
+    /// The release's name
+    release: String,
+    /// Delete the claims that the target revision does not have, with their data
     #[arg(long)]
     delete_claims: bool,
     #[command(flatten)]
@@ -88,19 +114,28 @@ struct HelmArgs {
 /// If there is no Helm, chart or context.
 pub(crate) async fn run(args: ChartArgs, ctx: &Context) -> anyhow::Result<ExitCode> {
     let (verb, release, helm) = match args.action {
-        Action::Install(args) => return deploy("install", &args, ctx).await,
-        Action::Upgrade(args) => return deploy("upgrade", &args, ctx).await,
-        Action::Rollback(args) => ("rollback", Some(args.release), args.helm),
+        Action::Install(args) => return deploy("install", args, ctx).await,
+        Action::Upgrade(args) => return deploy("upgrade", args, ctx).await,
+        Action::Rollback(mut args) => {
+            args.delete_claims |= args.helm.take_delete_claims();
+            check_rollback(&args, ctx).await?;
+            ("rollback", Some(args.release), args.helm)
+        }
         Action::History(args) => ("history", Some(args.release), args.helm),
         Action::Test(args) => ("test", Some(args.release), args.helm),
-        Action::Uninstall(args) => ("uninstall", Some(args.release), args.helm),
+        Action::Uninstall(args) => {
+            warn_of_claims(&args, ctx).await;
+            ("uninstall", Some(args.release), args.helm)
+        }
         Action::List(helm) => ("list", None, helm),
     };
     let mut command = Helm::find(ctx, None)?.connected(ctx, ctx.namespace()).await?;
     exit_code(command.arg(verb).args(release).args(helm.words)).await
 }
 
-async fn deploy(verb: &str, args: &DeployArgs, ctx: &Context) -> anyhow::Result<ExitCode> {
+async fn deploy(verb: &str, mut args: DeployArgs, ctx: &Context) -> anyhow::Result<ExitCode> {
+    args.delete_claims |= args.helm.take_delete_claims();
+    let args = &args;
     let DeployArgs {
         release,
         chart: path,
@@ -161,7 +196,7 @@ async fn check_claims(
         return Ok(());
     }
     let namespace = args.helm.namespace().unwrap_or(namespace);
-    let holders = DataHolders::of(ctx, helm, namespace, &args.release).await?;
+    let holders = DataHolders::of(ctx, helm, namespace, &args.release, Operation::Upgrade).await?;
     if holders.is_empty() {
         return Ok(());
     }
@@ -181,13 +216,69 @@ async fn check_claims(
     )?)
 }
 
+/// Refuses a rollback that would delete a claim.
+async fn check_rollback(args: &RollbackArgs, ctx: &Context) -> anyhow::Result<()> {
+    if args.delete_claims || args.helm.is_dry_run() {
+        return Ok(());
+    }
+    let (helm, namespace) = (
+        Helm::find(ctx, None)?,
+        args.helm.namespace().unwrap_or(ctx.namespace()),
+    );
+    let holders = DataHolders::of(ctx, &helm, namespace, &args.release, Operation::Rollback).await?;
+    holders.check_revision(ctx, &helm, args.helm.revision()).await
+}
+
+/// Names the claims that go with a release. A failure of the check is a warning too: a damaged release must stay removable.
+async fn warn_of_claims(args: &ReleaseArgs, ctx: &Context) {
+    let namespace = args.helm.namespace().unwrap_or(ctx.namespace());
+    let holders = async {
+        let helm = Helm::find(ctx, None)?;
+        DataHolders::of(ctx, &helm, namespace, &args.release, Operation::Uninstall).await
+    };
+    match holders.await.map(|holders| holders.loss(&[])) {
+        Ok(None) => {}
+        Ok(Some(loss)) => ctx.warn(format_args!("uninstalling {loss}")),
+        Err(error) => ctx.warn(format_args!(
+            "cannot tell whether the release has claims: {}",
+            errors::describe(&error)
+        )),
+    }
+}
+
 impl HelmArgs {
     fn texts(&self) -> impl Iterator<Item = &str> {
         self.words.iter().filter_map(|word| word.to_str())
     }
 
     fn is_dry_run(&self) -> bool {
-        self.texts().any(|word| word.starts_with("--dry-run"))
+        let last = self
+            .texts()
+            .filter_map(|word| word.strip_prefix("--dry-run"))
+            .last();
+        last.is_some_and(|value| !matches!(value, "=none" | "=false"))
+    }
+
+    /// Removes `--delete-claims`, which ends up here when it follows a revision or a flag of Helm; true if it was there.
+    fn take_delete_claims(&mut self) -> bool {
+        let count = self.words.len();
+        self.words.retain(|word| word != "--delete-claims");
+        self.words.len() < count
+    }
+
+    /// The revision of a rollback; `None` for the previous one.
+    fn revision(&self) -> Option<u32> {
+        let mut words = self.texts();
+        while let Some(word) = words.next() {
+            if !word.starts_with('-') {
+                return word.parse().ok().filter(|revision| *revision > 0);
+            }
+            let is_flag = word == "-n" || word.starts_with("--") && word != "--";
+            if is_flag && !word.contains('=') && !ROLLBACK_SWITCHES.contains(&word) {
+                words.next();
+            }
+        }
+        None
     }
 
     fn reads_a_pipe(&self) -> bool {
@@ -209,6 +300,7 @@ impl HelmArgs {
                 _ => word
                     .strip_prefix("--namespace=")
                     .or_else(|| word.strip_prefix("-n="))
+                    .or_else(|| word.strip_prefix("-n"))
                     .or(namespace),
             };
         }
@@ -223,4 +315,41 @@ async fn exit_code(command: &mut Command) -> anyhow::Result<ExitCode> {
     } else {
         ExitCode::FAILURE
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn words(line: &str) -> HelmArgs {
+        HelmArgs {
+            words: line.split_whitespace().map(OsString::from).collect(),
+        }
+    }
+
+    #[test]
+    fn the_revision_of_a_rollback_is_not_the_value_of_a_flag() {
+        for line in [
+            "2",
+            "2 -n 7",
+            "-n 7 2",
+            "-nshop 2",
+            "--wait 2",
+            "--history-max 5 2",
+            "--timeout=1m 2",
+        ] {
+            assert_eq!(words(line).revision(), Some(2), "{line}");
+        }
+        for line in ["", "0", "--history-max 5", "--wait -n 7"] {
+            assert_eq!(words(line).revision(), None, "{line}");
+        }
+    }
+
+    #[test]
+    fn a_dry_run_that_is_switched_off_is_checked_for_claims() {
+        assert!(words("--dry-run").is_dry_run() && words("--dry-run=server").is_dry_run());
+        for line in ["", "--dry-run=none", "--dry-run --dry-run=false"] {
+            assert!(!words(line).is_dry_run(), "{line}");
+        }
+    }
 }

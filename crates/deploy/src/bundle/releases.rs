@@ -20,7 +20,7 @@ use super::{
 };
 use crate::chart::{
     by_release,
-    claims::DataHolders,
+    claims::{DataHolders, Operation},
     helm::{Helm, capture},
     read_values, records,
     unpacked::Unpacked,
@@ -102,7 +102,8 @@ impl Release {
         if session.options.delete_claims || record.is_none_or(|record| self.is_deployed(&record)) {
             return Ok(());
         }
-        let holders = DataHolders::of(session.ctx, &self.helm, &self.namespace, &self.chart.release).await?;
+        let (ctx, release) = (session.ctx, &self.chart.release);
+        let holders = DataHolders::of(ctx, &self.helm, &self.namespace, release, Operation::Upgrade).await?;
         if holders.is_empty() {
             return Ok(());
         }

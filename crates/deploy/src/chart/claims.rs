@@ -1,6 +1,6 @@
-//! Finds the claims that an upgrade of a release would delete. Helm deletes what a release drops, without a word.
+//! Finds the claims that an upgrade, rollback or removal of a release would delete. Helm deletes what a release drops, without a word.
 
-use anyhow::ensure;
+use anyhow::{Context as _, bail};
 use serde_json::Value;
 use skep_api::{Kind, yaml};
 use skep_client::{Context, ResourceId, reads};
@@ -11,37 +11,59 @@ use super::helm::{Helm, capture};
 pub struct DataHolders {
     release: String,
     namespace: String,
+    operation: Operation,
+    /// The revision that has the objects; 0 if there is no such release.
+    revision: u32,
     objects: Vec<ResourceId>,
 }
 
+/// A command of Helm that deletes objects of a release.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Operation {
+    /// Starts from the last deployed revision, else from the last one.
+    Upgrade,
+    /// Starts from the last revision, also a failed one.
+    Rollback,
+    /// Starts from the last revision, and reads `helm.sh/resource-policy` from its manifest instead of the live object.
+    Uninstall,
+}
+
 impl DataHolders {
-    /// Those of the revision that Helm upgrades from: the last deployed one, else the last one.
-    pub async fn of(ctx: &Context, helm: &Helm, namespace: &str, release: &str) -> anyhow::Result<Self> {
-        let mut holders = Self {
-            release: release.to_owned(),
-            namespace: namespace.to_owned(),
-            objects: Vec::new(),
-        };
+    /// Those of the revision that the operation starts from, without the ones that Helm keeps.
+    pub async fn of(
+        ctx: &Context,
+        helm: &Helm,
+        namespace: &str,
+        release: &str,
+        operation: Operation,
+    ) -> anyhow::Result<Self> {
         let records = super::records(ctx, namespace, release).await?;
         let revisions = records.iter().filter_map(|record| {
             let label = |name: &str| record["metadata"]["labels"][name].as_str();
             Some((
-                label("status")? == "deployed",
+                operation == Operation::Upgrade && label("status")? == "deployed",
                 label("version")?.parse::<u32>().ok()?,
             ))
         });
-        let Some((_, revision)) = revisions.max() else {
-            return Ok(holders);
+        let mut holders = Self {
+            release: release.to_owned(),
+            namespace: namespace.to_owned(),
+            operation,
+            revision: revisions.max().map_or(0, |(_, revision)| revision),
+            objects: Vec::new(),
         };
-        let mut command = helm.connected(ctx, namespace).await?;
-        let manifest =
-            capture(command.args(["get", "manifest", release, &format!("--revision={revision}")])).await?;
-        for document in yaml::manifests(&manifest)? {
+        if holders.revision == 0 {
+            return Ok(holders);
+        }
+        for document in holders.manifest(ctx, helm, holders.revision).await? {
             let Some(id) = holders.id(&document).filter(|_| holds_data(&document)) else {
                 continue;
             };
-            let is_kept = |live: &Value| live["metadata"]["annotations"]["helm.sh/resource-policy"] == "keep";
-            if reads::find(ctx, &id).await?.is_some_and(|live| !is_kept(&live)) {
+            let is_deleted = |live: &Value| match operation {
+                Operation::Upgrade | Operation::Rollback => !is_kept(live),
+                Operation::Uninstall => !is_kept(&document),
+            };
+            if reads::find(ctx, &id).await?.as_ref().is_some_and(is_deleted) {
                 holders.objects.push(id);
             }
         }
@@ -58,18 +80,61 @@ impl DataHolders {
     /// # Errors
     /// If they lack one that holds data.
     pub fn check(&self, next: &[Value]) -> anyhow::Result<()> {
+        let Some(loss) = self.loss(next) else {
+            return Ok(());
+        };
+        let remedy = match self.operation {
+            Operation::Upgrade => "pass the values that it was installed with, ",
+            Operation::Rollback => "choose another revision, ",
+            Operation::Uninstall => "",
+        };
+        bail!("{loss}: {remedy}annotate it with helm.sh/resource-policy=keep, or pass --delete-claims")
+    }
+
+    /// Checks the revision that a rollback returns to; `None` for the previous one.
+    ///
+    /// # Errors
+    /// As [`Self::check`], and if there is no such revision.
+    pub async fn check_revision(
+        &self,
+        ctx: &Context,
+        helm: &Helm,
+        target: Option<u32>,
+    ) -> anyhow::Result<()> {
+        let target = target.unwrap_or(self.revision.saturating_sub(1));
+        // Without a previous revision, Helm refuses.
+        if self.is_empty() || target == 0 {
+            return Ok(());
+        }
+        self.check(&self.manifest(ctx, helm, target).await?)
+    }
+
+    /// A sentence that names the holders that `next` lacks; `None` if it has all.
+    pub fn loss(&self, next: &[Value]) -> Option<String> {
         let kept: Vec<ResourceId> = next.iter().filter_map(|document| self.id(document)).collect();
         let dropped = self.objects.iter().filter(|id| !kept.contains(id));
         let dropped: Vec<String> = dropped.map(ToString::to_string).collect();
-        ensure!(
-            dropped.is_empty(),
-            "release {} in {} would delete {}, and with it the data of volumes: pass the values that it was installed with, \
-             annotate it with helm.sh/resource-policy=keep, or pass --delete-claims",
-            self.release,
-            self.namespace,
-            dropped.join(", ")
-        );
-        Ok(())
+        let verb = match self.operation {
+            Operation::Upgrade | Operation::Rollback => "would delete",
+            Operation::Uninstall => "deletes",
+        };
+        (!dropped.is_empty()).then(|| {
+            format!(
+                "release {} in {} {verb} {}, and with it the data of volumes",
+                self.release,
+                self.namespace,
+                dropped.join(", ")
+            )
+        })
+    }
+
+    async fn manifest(&self, ctx: &Context, helm: &Helm, revision: u32) -> anyhow::Result<Vec<Value>> {
+        let (release, mut command) = (&self.release, helm.connected(ctx, &self.namespace).await?);
+        command.args(["get", "manifest", release, &format!("--revision={revision}")]);
+        let manifest = capture(&mut command)
+            .await
+            .with_context(|| format!("cannot read revision {revision} of release {release}"))?;
+        Ok(yaml::manifests(&manifest)?)
     }
 
     fn id(&self, document: &Value) -> Option<ResourceId> {
@@ -83,6 +148,10 @@ impl DataHolders {
         }
         Some(id)
     }
+}
+
+fn is_kept(object: &Value) -> bool {
+    object["metadata"]["annotations"]["helm.sh/resource-policy"] == "keep"
 }
 
 fn holds_data(document: &Value) -> bool {

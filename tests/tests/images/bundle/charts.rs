@@ -136,3 +136,22 @@ fn no_upgrade_deletes_a_claim_unless_it_is_told_to() {
         desk.ok("skep fleet apply --bundle a.bundle --all --delete-claims; skep wait -n shop --for=delete pvc/stuck");
     }
 }
+
+#[test]
+fn no_rollback_deletes_a_claim_unless_it_is_told_to() {
+    let cluster = ControlPlane::on_loopback(1);
+    let desk = desk_with_bundle(&cluster, "helm", "discount: 10");
+    desk.ok("skep bundle install a.bundle; skep chart upgrade prices chart -n shop --set stuck=true");
+    for rollback in ["prices -n shop", "prices 1 -n shop"] {
+        desk.refuses(
+            &format!("skep chart rollback {rollback}"),
+            "would delete persistentvolumeclaim/stuck",
+        );
+    }
+    desk.ok("skep chart rollback prices 2 -n shop; skep get -n shop pvc/stuck");
+    desk.prints(
+        "skep chart uninstall prices -n shop --dry-run 2>&1",
+        &["deletes persistentvolumeclaim/stuck"],
+    );
+    desk.ok("skep chart rollback prices 1 -n shop --delete-claims; skep wait -n shop --for=delete pvc/stuck");
+}
