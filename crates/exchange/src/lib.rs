@@ -11,5 +11,5 @@ mod pace;
 mod status;
 
 pub use cluster::{Cluster, Resolved};
-pub use hub::{Access, Backend, Hub, Member, Settings, Tracker, object_name};
+pub use hub::{Access, Backend, Hub, Member, RunningImages, Settings, Tracker, object_name};
 pub use node::{Node, Peering, Uplink, free_bytes};

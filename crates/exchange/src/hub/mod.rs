@@ -2,6 +2,7 @@
 
 mod catalog;
 mod edit;
+mod former;
 mod replicate;
 mod service;
 mod settings;
@@ -9,7 +10,10 @@ mod survey;
 mod swarm;
 mod tracker;
 
-use std::{collections::BTreeSet, sync::Arc};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
 
 use async_trait::async_trait;
 use http::Extensions;
@@ -26,6 +30,9 @@ pub(crate) use self::{
 /// Implements `skep.v1.Images`.
 #[derive(Clone)]
 pub struct Hub(pub Arc<dyn Backend>);
+
+/// The engines' ids of images, by repository.
+pub type RunningImages = BTreeMap<String, BTreeSet<String>>;
 
 /// The server behind a hub.
 #[async_trait]
@@ -46,6 +53,9 @@ pub trait Backend: Send + Sync {
 
     /// The images that pods and templates name.
     fn in_use(&self) -> BTreeSet<Reference>;
+
+    /// The images of the running containers that name a tag.
+    fn running(&self) -> RunningImages;
 
     /// The settings in this server's state.
     fn settings(&self) -> Settings;

@@ -106,7 +106,21 @@ impl Images for Hub {
 
     async fn remove(&self, request: Request<RemoveImagesRequest>) -> Answer<ImageList> {
         let request = self.admit(request, |_| Access::Remove).await?;
-        let plan = |entries: &[ImageEntry]| catalog::remove(entries, &self.0.in_use(), &request);
+        // Only `prune --all` and `rm` without `--force` depend on whether a pushed image is in use.
+        let spares_pushed = if request.force {
+            request.unused
+        } else {
+            !request.references.is_empty()
+        };
+        let former = match spares_pushed {
+            true => Some(self.former_images(&self.0.catalog().await?).await),
+            false => None,
+        };
+        let plan = |entries: &[ImageEntry]| {
+            let mut in_use = self.0.in_use();
+            in_use.extend(former.iter().flat_map(|former| former.in_use(entries)));
+            catalog::remove(entries, &in_use, &request)
+        };
         if request.dry_run {
             return Ok(self.listed(plan(&self.0.catalog().await?).map_err(to_status)?.old));
         }

@@ -1,6 +1,6 @@
 use skep_exchange::Node;
 use skep_proto::{ImageSettings, RemoveImagesRequest};
-use skep_registry::{Descriptor, Manifest, Platform, Sink, Source, attachment};
+use skep_registry::{Descriptor, Digest, Manifest, Platform, Sink, Source, attachment};
 
 use crate::fixture::{Fixture, name, push};
 
@@ -85,6 +85,34 @@ async fn pruning_spares_used_and_pinned_images_and_takes_signatures_along() {
         refused.unwrap_err().to_string(),
         "web:1 is used by a pod or a workload: add --force to remove it anyway"
     );
+}
+
+#[tokio::test]
+async fn pruning_spares_the_former_image_of_a_tag_while_a_container_may_run_it() {
+    let fixture = Fixture::new("a1");
+    let old = push(&fixture.cluster, "web:1", b"old").await;
+    let new = push(&fixture.cluster, "web:1", b"new").await;
+    fixture.state().in_use = [name("web:1")].into();
+    let prune_beside = async |id: Digest| {
+        fixture.state().running = [(name("web").repository().to_owned(), [id.to_string()].into())].into();
+        let request = RemoveImagesRequest {
+            unused: true,
+            force: true,
+            dry_run: true,
+            ..Default::default()
+        };
+        let removed = fixture.cluster.remove(request).await.unwrap();
+        Vec::from_iter(removed.iter().map(|entry| name(&entry.reference)))
+    };
+    assert_eq!(prune_beside(old.digest).await, [], "containerd's store");
+    assert_eq!(
+        prune_beside(old.config.as_ref().unwrap().digest).await,
+        [],
+        "the classic store"
+    );
+    assert_eq!(prune_beside(new.digest).await, [name("web").at(old.digest)]);
+    fixture.node("a1").store().remove(old.digest).unwrap();
+    assert_eq!(prune_beside(new.digest).await, [], "no node has its manifest");
 }
 
 #[tokio::test]

@@ -7,7 +7,9 @@ use std::{
 use async_trait::async_trait;
 use http::Extensions;
 use skep_api::Time;
-use skep_exchange::{Access, Backend, Cluster, Hub, Member, Node, Peering, Settings, Tracker, Uplink};
+use skep_exchange::{
+    Access, Backend, Cluster, Hub, Member, Node, Peering, RunningImages, Settings, Tracker, Uplink,
+};
 use skep_grpc::images_server::ImagesServer;
 use skep_proto::{BlobReply, BlobRequest, BlobRoute, ImageEntry, LocateBlobRequest};
 use skep_registry::{Descriptor, Manifest, Reference, Sink, Store, bytes_stream, digest_of, media_type};
@@ -30,6 +32,7 @@ pub(crate) struct Fixture {
 pub(crate) struct State {
     pub nodes: BTreeMap<String, Node>,
     pub in_use: BTreeSet<Reference>,
+    pub running: RunningImages,
     /// Bytes of content that each node has sent through the server.
     pub relayed: BTreeMap<String, usize>,
     /// The link fails once, after this many bytes.
@@ -172,6 +175,10 @@ impl Backend for Server {
 
     fn in_use(&self) -> BTreeSet<Reference> {
         self.state().in_use.clone()
+    }
+
+    fn running(&self) -> RunningImages {
+        self.state().running.clone()
     }
 
     fn settings(&self) -> Settings {

@@ -5,7 +5,7 @@ use std::{collections::BTreeSet, sync::Arc};
 use http::Extensions;
 use skep_access::Attributes;
 use skep_api::{Kind, Node, NodeCondition, NodeConditionType, image::Reference, well_known};
-use skep_exchange::{Access, Backend, Member, Settings, Tracker};
+use skep_exchange::{Access, Backend, Member, RunningImages, Settings, Tracker};
 use skep_grpc::image_peer_client::ImagePeerClient;
 use skep_policy::older_agents::older_format;
 use skep_proto::{BlobReply, BlobRequest, BlobRoute, ImageEntry, LocateBlobRequest, RelayBlobRequest};
@@ -86,6 +86,10 @@ impl Backend for Server {
 
     fn in_use(&self) -> BTreeSet<Reference> {
         objects::in_use(&self.0.replica.view())
+    }
+
+    fn running(&self) -> RunningImages {
+        replaced::running(&self.0.replica.view())
     }
 
     fn settings(&self) -> Settings {

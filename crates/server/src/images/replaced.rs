@@ -1,7 +1,8 @@
-//! Events for pods that go on running an image whose tag has moved.
+//! Pods that go on running an image whose tag has moved: their events, and the images that they run.
 
 use skep_api::{Pod, image::Reference};
 use skep_controllers::EventNote;
+use skep_exchange::RunningImages;
 use skep_proto::ImageEntry;
 use skep_state::State;
 
@@ -27,6 +28,24 @@ pub(super) fn notes(state: &State, old: &[ImageEntry], new: &[ImageEntry]) -> Ve
         pods.map(move |pod| EventNote::warning(pod, "registry", "ImageReplaced", message.clone()))
     });
     notes.take(PODS_MAX).collect()
+}
+
+/// The images of the running containers that name a tag.
+pub(super) fn running(state: &State) -> RunningImages {
+    let mut running = RunningImages::new();
+    for pod in state.list::<Pod>(None) {
+        for container in pod.spec.all_containers() {
+            if let Some(status) = pod.status.container(&container.name)
+                && status.state.running.is_some()
+                && let Ok(tag) = container.image.parse::<Reference>()
+                && tag.digest().is_none()
+            {
+                let ids = running.entry(tag.repository().to_owned()).or_default();
+                ids.insert(status.image_id.clone());
+            }
+        }
+    }
+    running
 }
 
 fn runs(pod: &Pod, tag: &Reference) -> bool {

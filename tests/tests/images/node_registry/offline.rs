@@ -113,6 +113,7 @@ async fn a_replaced_tag_reaches_new_containers(scene: &Scene) {
     let listed = scene.ok("image ls");
     let former = listed.lines().find(|line| line.starts_with("moved@"));
     assert!(former.is_some_and(|line| line.contains(" yes ")), "{listed}");
+    assert!(!scene.ok("image prune --all --dry-run").contains("moved@"));
     assert!(scene.ok("describe pod before").contains("ImageReplaced"));
 }
 
