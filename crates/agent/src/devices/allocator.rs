@@ -10,10 +10,12 @@ use skep_sys::Locked;
 use tokio::sync::{Notify, watch};
 
 use super::{
-    CpuPolicy, Gpu, PodDevices, Shortage, Wants, grant,
+    CpuPolicy, Gpu, PodDevices, Shortage, Wants,
+    cpus::CpuChange,
+    grant,
     ledger::Ledger,
     paths_there,
-    pool::{CPU, Device, Pool, cpu_list, whole},
+    pool::{CPU, Cpu, Device, Pool, cpu_list, whole},
 };
 use crate::{
     config::{DeviceDeclaration, GPU, GpuConfig, shared_ids},
@@ -25,6 +27,8 @@ pub(crate) struct Devices {
     ledger: Mutex<Ledger>,
     gpus: GpuConfig,
     cpus: CpuPolicy,
+    /// The CPUs that are online now. Locked after `ledger`.
+    online: Mutex<BTreeSet<u32>>,
     /// Notified when a pod has released devices: another one may be waiting for them.
     freed: Notify,
     /// True once the allocations from before the agent's start are restored.
@@ -50,6 +54,7 @@ impl Devices {
         let devices = Self {
             ledger: Mutex::new(ledger),
             gpus,
+            online: Mutex::new(cpus.all().iter().map(|cpu| cpu.id).collect()),
             cpus,
             freed: Notify::new(),
             settled: watch::channel(false).0,
@@ -252,22 +257,50 @@ impl Devices {
         self.cpus_changed.notified().await;
     }
 
-    /// All CPUs of the machine, in the kernel's notation.
+    /// All usable CPUs, in the kernel's notation.
     pub(crate) fn all_cpus(&self) -> String {
-        cpu_list(&self.cpus.all_ids())
+        cpu_list(&self.usable_ids())
+    }
+
+    /// Updates the online CPUs; `None` if they are the same, or without exclusive CPUs. Allocations are kept.
+    pub(super) fn set_online(&self, online: &BTreeSet<u32>) -> Option<CpuChange> {
+        let mut ledger = self.lock();
+        let before = std::mem::replace(&mut *self.online.locked(), online.clone());
+        let kept = self.cpus.kept().filter(|_| before != *online)?;
+        ledger.set_pool(CPU, Pool::Cpus(self.usable(), kept.clone()));
+        self.cpus_changed.notify_one();
+        self.freed.notify_one();
+        let is_offline = |id: &&str| id.parse().is_ok_and(|id| !online.contains(&id));
+        let is_new = |id: &&u32| self.cpus.all().iter().all(|cpu| cpu.id != **id);
+        Some(CpuChange {
+            usable: self.all_cpus(),
+            lost: cpu_list(&Vec::from_iter(ledger.used(CPU).into_iter().filter(is_offline))),
+            added: cpu_list(&Vec::from_iter(online.iter().filter(is_new).map(u32::to_string))),
+        })
+    }
+
+    /// The CPUs of the agent's start that are online.
+    fn usable(&self) -> Vec<Cpu> {
+        let online = self.online.locked();
+        let all = self.cpus.all().iter().copied();
+        all.filter(|cpu| online.contains(&cpu.id)).collect()
+    }
+
+    fn usable_ids(&self) -> Vec<String> {
+        self.usable().iter().map(|cpu| cpu.id.to_string()).collect()
     }
 
     fn shared_of(&self, ledger: &Ledger) -> String {
         if self.cpus.kept().is_none() {
             return String::new();
         }
-        let used = ledger.used(CPU);
-        let left = self
-            .cpus
-            .all_ids()
-            .into_iter()
-            .filter(|id| !used.contains(id.as_str()));
-        cpu_list(&left.collect::<Vec<_>>())
+        let (used, usable) = (ledger.used(CPU), self.usable_ids());
+        let left: Vec<&String> = usable.iter().filter(|id| !used.contains(id.as_str())).collect();
+        if left.is_empty() {
+            // The reserved CPUs are offline, and containers have to run somewhere.
+            return cpu_list(&usable);
+        }
+        cpu_list(&left)
     }
 
     fn lock(&self) -> MutexGuard<'_, Ledger> {

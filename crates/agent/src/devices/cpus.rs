@@ -7,10 +7,23 @@ use skep_api::Quantity;
 use super::pool::Cpu;
 use crate::config::{AgentConfig, CpuManager};
 
+const CPU_FOLDER: &str = "sys/devices/system/cpu";
+
+/// A change of the online CPUs. The lists are in the kernel's notation.
+#[derive(Debug, PartialEq, Eq)]
+pub(super) struct CpuChange {
+    /// The CPUs that containers get from now on.
+    pub(super) usable: String,
+    /// Offline, but allocated to a container.
+    pub(super) lost: String,
+    /// Online, but not at the agent's start. They stay unused: an engine may refuse CPUs that were added after its own start.
+    pub(super) added: String,
+}
+
 /// The policy for exclusive CPUs.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct CpuPolicy {
-    /// All online CPUs of the machine.
+    /// The CPUs that were online at the agent's start.
     all: Vec<Cpu>,
     /// CPUs that are never exclusive; `None` if the policy is disabled.
     reserved: Option<BTreeSet<u32>>,
@@ -56,10 +69,6 @@ impl CpuPolicy {
     pub(super) fn all(&self) -> &[Cpu] {
         &self.all
     }
-
-    pub(super) fn all_ids(&self) -> Vec<String> {
-        self.all.iter().map(|cpu| cpu.id.to_string()).collect()
-    }
 }
 
 /// The configured CPUs, or else the first ones, as many as are reserved.
@@ -80,10 +89,15 @@ fn reserved(config: &AgentConfig, all: &[Cpu]) -> Result<BTreeSet<u32>, String> 
     Ok(ids.into_iter().take(count).collect())
 }
 
+/// The numbers of the online CPUs; `None` if they cannot be read.
+pub(super) fn online(root: &Path) -> Option<BTreeSet<u32>> {
+    let list = fs::read_to_string(root.join(CPU_FOLDER).join("online")).ok()?;
+    parse_cpu_list(list.trim()).ok()
+}
+
 /// The online CPUs and their topology; `root` is the system's root folder.
 fn cpus_of(root: &Path) -> Vec<Cpu> {
-    let dir = root.join("sys/devices/system/cpu");
-    let online = fs::read_to_string(dir.join("online")).unwrap_or_default();
+    let dir = root.join(CPU_FOLDER);
     let number = |id: u32, name: &str| {
         let path = dir.join(format!("cpu{id}/topology/{name}"));
         let text = fs::read_to_string(path).ok()?;
@@ -95,7 +109,7 @@ fn cpus_of(root: &Path) -> Vec<Cpu> {
         core: number(id, "core_id").unwrap_or(id),
         id,
     };
-    let ids = parse_cpu_list(online.trim()).unwrap_or_default();
+    let ids = online(root).unwrap_or_default();
     let mut cpus: Vec<Cpu> = ids.into_iter().map(cpu).collect();
     cpus.sort_unstable();
     cpus

@@ -44,6 +44,7 @@ async fn reconcile(
     let labels = identity.labels();
     let containers = runtime.containers(&labels).await?;
     known.retain(|id, _| containers.iter().any(|container| container.id == *id));
+    let mut result = Ok(());
     for container in &containers {
         let Some(wanted) = wanted(devices, container) else {
             continue;
@@ -51,10 +52,13 @@ async fn reconcile(
         if known.get(&container.id) == Some(&wanted) {
             continue;
         }
-        runtime.set_cpus(&container.id, &wanted).await?;
-        known.insert(container.id.clone(), wanted);
+        // A container whose exclusive CPUs are offline must not hold up the others.
+        match runtime.set_cpus(&container.id, &wanted).await {
+            Ok(()) => drop(known.insert(container.id.clone(), wanted)),
+            Err(error) => result = Err(error),
+        }
     }
-    Ok(())
+    result
 }
 
 /// The CPUs to set for a container; `None` if they are correct.

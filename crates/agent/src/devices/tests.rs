@@ -146,6 +146,30 @@ fn cpus_of_one_container_lie_together() {
 }
 
 #[test]
+fn offline_cpus_leave_the_pool_until_they_return_and_new_ones_are_reported() {
+    let amounts = json!({ "cpu": "2", "memory": "1Gi" });
+    let containers = json!([{ "name": "c0", "resources": { "limits": amounts, "requests": amounts } }]);
+    let devices = Devices::new(&[], GpuConfig::default(), CpuPolicy::whole(machine(), [0].into()));
+    let wants = devices.wants(&pod(&containers, &json!([])));
+    let set_online = |list| {
+        let change = devices.set_online(&super::parse_cpu_list(list).unwrap())?;
+        Some(format!(
+            "shared {}, lost {}, added {}",
+            devices.shared_cpus(),
+            change.lost,
+            change.added
+        ))
+    };
+    devices.take("p", &wants).unwrap();
+    assert_eq!(set_online("0-7"), None);
+    assert_eq!(set_online("0-2").unwrap(), "shared 0,2, lost 5, added ");
+    assert_eq!(devices.take("q", &wants).unwrap_err().available, 1);
+    assert_eq!(set_online("1,5").unwrap(), "shared 1,5, lost , added ");
+    assert_eq!(set_online("0-9").unwrap(), "shared 0,2-4,6-7, lost , added 8-9");
+    devices.take("q", &wants).unwrap();
+}
+
+#[test]
 fn whole_cpus_of_guaranteed_pods_are_their_own_and_others_share_the_rest() {
     let whole = |cpu: &str, memory: &str| {
         let amounts = json!({ "cpu": cpu, "memory": memory });

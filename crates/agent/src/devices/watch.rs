@@ -1,4 +1,4 @@
-//! Regularly checks which devices exist, and reports changes.
+//! Regularly checks which devices exist and which CPUs are online, and reports changes.
 
 use std::{
     sync::{
@@ -10,7 +10,7 @@ use std::{
 
 use tokio::{sync::watch, time::MissedTickBehavior};
 
-use super::{Devices, found};
+use super::{Devices, cpus, found};
 use crate::{
     config::AgentConfig,
     engine::EngineState,
@@ -54,6 +54,7 @@ pub(crate) async fn watch(watch: Arc<DeviceWatch>, mut engine: watch::Receiver<E
         let is_due = looks.is_multiple_of(GPUS_EVERY);
         looks = looks.wrapping_add(1);
         let mut is_news = look_at_files(&watch.events, &watch.devices);
+        look_at_cpus(&watch);
         let info = engine.borrow().info.clone();
         if let Some(info) = info.filter(|_| is_due || engine_changed) {
             is_news |= find_gpus(&watch, &info).await;
@@ -88,6 +89,36 @@ pub(crate) async fn find_gpus(watch: &DeviceWatch, engine: &EngineInfo) -> bool 
         tracing::info!(gpus = gpus.len(), "found GPUs");
     }
     is_news
+}
+
+fn look_at_cpus(watch: &DeviceWatch) {
+    let online = cpus::online(&watch.config.system_root);
+    let Some(change) = online.and_then(|online| watch.devices.set_online(&online)) else {
+        return;
+    };
+    let message = format!("the online CPUs have changed: containers use {}", change.usable);
+    watch.events.node(false, "CpusChanged", message);
+    let warn = |reason, message: String| {
+        tracing::warn!("{message}");
+        watch.events.node(true, reason, message);
+    };
+    if !change.lost.is_empty() {
+        let advice = "bring them back online, or delete the pods that have them";
+        warn(
+            "ExclusiveCpusOffline",
+            format!("the exclusive CPUs {} are offline: {advice}", change.lost),
+        );
+    }
+    if !change.added.is_empty() {
+        let advice = "restart the container engine, then the agent";
+        warn(
+            "CpusUnused",
+            format!(
+                "the CPUs {} are new, and no container uses them: {advice}",
+                change.added
+            ),
+        );
+    }
 }
 
 fn look_at_files(events: &Events, devices: &Devices) -> bool {
