@@ -46,6 +46,8 @@ pub struct Context<'a> {
     pub now: Time,
     /// The same time on the monotonic clock of `outages`.
     pub at: Duration,
+    /// For how long this leader has run the controllers without a write that failed to reach the log.
+    pub led_for: Duration,
     /// The nodes' leases, by name. A new leader grants every node a fresh one.
     pub leases: &'a BTreeMap<String, Lease>,
     /// Since when nodes are not ready.
@@ -67,6 +69,14 @@ pub struct Shared {
 }
 
 impl Context<'_> {
+    /// The end of a time limit for progress that began at `since`. A new leader cannot tell for how long no server led, and
+    /// nothing could progress then, so it grants the whole limit again.
+    pub(crate) fn progress_deadline(&self, since: Time, limit: Duration) -> Time {
+        since
+            .plus(limit)
+            .max(self.now.plus(limit.saturating_sub(self.led_for)))
+    }
+
     /// True if the pod would fit on another node; the resources are reserved for it then.
     pub(crate) fn has_place_elsewhere(&self, pod: &Pod) -> bool {
         let elsewhere = &self.shared.elsewhere;

@@ -12,7 +12,7 @@ mod sets;
 mod status;
 
 use skep_api::{Deployment, DeploymentStrategyType, Kind, ObjectKey, Pod, ReplicaSet, Resource};
-use skep_state::{Change, State, StateEvent};
+use skep_state::{Change, State, StateEvent, Verb};
 
 use crate::{
     Context, Controller, Reconciled,
@@ -98,8 +98,12 @@ impl Controller for DeploymentController {
             ..deployment.clone()
         });
         if is_annotated {
-            result.changes.push(Change::update(annotated));
-            result.changes.extend(reported.map(Change::update_status));
+            // In one transaction, the precondition of the update holds for the status too.
+            let update = Change::update(annotated);
+            result.changes.push(match reported {
+                Some(reported) => Change::new(Verb::All(vec![update, Change::update_status(reported)])),
+                None => update,
+            });
         } else {
             result.changes.extend(reported.map(status_change));
         }

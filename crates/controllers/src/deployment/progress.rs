@@ -130,7 +130,7 @@ fn watch_deadline(
     let Some(since) = current.last_update_time else {
         return;
     };
-    let deadline = since.plus(seconds(deployment.spec.progress_deadline_seconds));
+    let deadline = ctx.progress_deadline(since, seconds(deployment.spec.progress_deadline_seconds));
     if ctx.now < deadline {
         return result.again_at(ctx.now, deadline);
     }

@@ -57,6 +57,8 @@ pub struct Manager {
     steps: Steps,
     /// Wall clock minus monotonic clock, in milliseconds, as the timers know it.
     clock_ahead: Option<i64>,
+    /// The monotonic time of the term's first pass, or of the last write that did not reach the log.
+    began_at: Option<Duration>,
     /// The revision up to which events have been processed.
     seen: u64,
 }
@@ -104,6 +106,7 @@ impl Manager {
             rebalancing: Rebalancing::default(),
             steps,
             clock_ahead: None,
+            began_at: None,
             seen: 0,
         };
         manager.begin(state);
@@ -175,6 +178,10 @@ impl Manager {
         fate: Fate<'a>,
         at: Duration,
     ) -> Option<(&'static str, Work, &'a Refusal)> {
+        // A leader without a quorum keeps its term, and learns of the outage only by its writes.
+        if matches!(fate, Fate::NotWritten) {
+            self.began_at = Some(at);
+        }
         match (origin, fate) {
             (Origin::Work(work), Fate::Accepted) => self.queue.succeeded(&work),
             (Origin::Work(work), Fate::Refused(refusal)) => {
@@ -324,10 +331,12 @@ impl Manager {
         // Controllers only read the lease of the node that they reconcile.
         let names: Vec<&str> = works.iter().map(|work| work.key.name.as_str()).collect();
         let leases = (moment.leases)(&names);
+        let began_at = *self.began_at.get_or_insert(moment.at);
         let context = Context {
             state: moment.state,
             now: moment.wall,
             at: moment.at,
+            led_for: moment.at.saturating_sub(began_at),
             leases: &leases,
             outages: &self.outages,
             scheduler: self.placing.scheduler(),

@@ -264,11 +264,13 @@ impl Pass<'_, '_> {
     /// True once the deadline has passed; starts it if it does not run, and requests a reconciliation at its end.
     fn is_late(&mut self, grace: Duration) -> bool {
         let now = self.ctx.now;
-        let deadline = self
-            .status
-            .progress_time
-            .get_or_insert(now)
-            .plus(self.policy.deadline.saturating_add(grace));
+        let since = *self.status.progress_time.get_or_insert(now);
+        let limit = self.policy.deadline.saturating_add(grace);
+        // A new leader does not take back a failure.
+        let deadline = match self.status.phase {
+            RolloutPhase::Failed => since.plus(limit),
+            _ => self.ctx.progress_deadline(since, limit),
+        };
         if now < deadline {
             self.result.again_at(now, deadline);
         }

@@ -5,7 +5,9 @@ use std::{collections::BTreeMap, time::Duration};
 use skep_api::{
     Event, Namespace, Node, Object, ObjectKey, Pod, PodDisruptionBudget, ReplicaSet, Resource, Time,
 };
-use skep_controllers::{Fate, Lease, Manager, Moment, Moving, RebalancePlan, Settings, rebalance_plan};
+use skep_controllers::{
+    Fate, Lease, Manager, Moment, Moving, Origin, RebalancePlan, Settings, rebalance_plan,
+};
 use skep_scheduler::Scheduler;
 use skep_state::{Change, Entry, State, Verb};
 use skep_testkit::{namespace, start};
@@ -87,6 +89,11 @@ impl Led {
     /// Simulates a change of leader.
     pub(crate) fn new_leader(&mut self) {
         self.manager = Manager::new(&self.state);
+    }
+
+    /// Simulates a write that did not reach the log.
+    pub(crate) fn lose_write(&mut self) {
+        self.manager.settle(Origin::Note, Fate::NotWritten, self.at);
     }
 
     pub(crate) fn advance(&mut self, secs: u64) {

@@ -1,10 +1,13 @@
 //! Rollouts of deployments: their steps and messages.
 
 use expect_test::{Expect, expect};
-use skep_api::{Condition, Deployment, IntOrString, Pod, ReplicaSet, Resource};
+use skep_api::{Condition, ConditionStatus, Deployment, IntOrString, Pod, ReplicaSet, Resource};
 use skep_testkit::deployment;
 
-use crate::sim::{Sim, revision};
+use crate::{
+    moving::Led,
+    sim::{Sim, revision},
+};
 
 fn check(sim: &mut Sim, expected: &Expect) {
     expected.assert_eq(&sim.transcript());
@@ -160,6 +163,50 @@ fn pod_counts_only_once_it_was_ready_long_enough() {
             55s  | rev 1: 0 of 0 ready | rev 2: 2 of 2 ready
         "#]],
     );
+}
+
+#[test]
+fn a_new_leader_grants_the_whole_progress_deadline() {
+    let mut sim = Sim::new();
+    sim.create(deployment("web", 1).image("broken:1").progress_deadline(60));
+    sim.advance(10);
+    sim.outage(3600);
+    sim.advance(59);
+    assert!(!conditions(&sim).contains("ProgressDeadlineExceeded"));
+    sim.advance(1);
+    assert!(conditions(&sim).contains("ProgressDeadlineExceeded"));
+}
+
+#[test]
+fn a_leader_that_could_not_write_grants_the_whole_progress_deadline() {
+    let mut led = Led::new();
+    led.create(deployment("web", 1).image("v1").progress_deadline(60));
+    let is_late = |led: &Led| {
+        let web = led.state.list::<Deployment>(None).next().unwrap();
+        web.status
+            .conditions
+            .iter()
+            .any(|c| c.reason == "ProgressDeadlineExceeded")
+    };
+    led.advance(50);
+    led.lose_write();
+    led.advance(55);
+    assert!(!is_late(&led));
+    led.advance(10);
+    assert!(is_late(&led));
+}
+
+#[test]
+fn the_pass_that_annotates_a_deployment_keeps_a_condition_written_meanwhile() {
+    let mut sim = Sim::new();
+    sim.create(deployment("web", 1).image("v1"));
+    let delayed = sim.decide();
+    let theirs = Condition::new("Audited", ConditionStatus::True, "Passed", "by another program");
+    sim.status::<Deployment>("web", |web| web.status.conditions.push(theirs));
+    for change in delayed {
+        drop(sim.propose(change));
+    }
+    assert!(conditions(&sim).contains("Audited=True"));
 }
 
 #[test]

@@ -43,6 +43,8 @@ pub(crate) struct Sim {
     outages: Outages,
     /// How far the clock was set forward.
     set_forward: Duration,
+    /// On the monotonic clock.
+    term_began: Duration,
     queue: BTreeSet<Wish>,
     timers: BTreeMap<Wish, Time>,
     seen: u64,
@@ -67,6 +69,7 @@ impl Sim {
             leases: BTreeMap::new(),
             outages: Outages::default(),
             set_forward: Duration::ZERO,
+            term_began: Duration::ZERO,
             queue: BTreeSet::new(),
             timers: BTreeMap::new(),
             seen: 0,
@@ -196,6 +199,24 @@ impl Sim {
 
     /// Simulates a change of leader: only the state is kept, and every node gets a fresh lease.
     pub(crate) fn new_leader(&mut self) {
+        self.term_began = self.at();
+        self.forget();
+    }
+
+    /// Time passes without a leader; then a new one begins.
+    pub(crate) fn outage(&mut self, secs: u64) {
+        self.now = self.now.plus(Duration::from_secs(secs));
+        self.new_leader();
+    }
+
+    /// The changes that the controllers want now, without applying them.
+    pub(crate) fn decide(&mut self) -> Vec<Change> {
+        self.absorb();
+        self.reconcile()
+    }
+
+    /// As [`Sim::new_leader`], but progress deadlines go on.
+    pub(crate) fn forget(&mut self) {
         self.timers.clear();
         self.outages = Outages::of(&self.state);
         for lease in self.leases.values_mut() {
@@ -321,6 +342,7 @@ impl Sim {
                 state: &self.state,
                 now,
                 at: self.at(),
+                led_for: self.at().saturating_sub(self.term_began),
                 leases: &self.leases,
                 outages: &self.outages,
                 scheduler: &self.scheduler,
@@ -383,6 +405,7 @@ impl Sim {
             state: &self.state,
             now: self.now,
             at: self.at(),
+            led_for: self.at().saturating_sub(self.term_began),
             leases: &self.leases,
             outages: &self.outages,
             scheduler: &self.scheduler,

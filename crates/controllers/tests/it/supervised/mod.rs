@@ -1,5 +1,5 @@
-//! Rollouts with settings under `skep.io/`. Each simulated second has a new leader, and ends with a resync that must change
-//! nothing.
+//! Rollouts with settings under `skep.io/`. In each simulated second the leader forgets its timers, and ends with a resync that
+//! must change nothing.
 
 mod blue_green;
 mod canary;
@@ -102,7 +102,7 @@ impl Web {
     /// Lets time pass, and returns the pods then.
     fn run(&mut self, secs: u64) -> String {
         for _ in 0..secs {
-            self.sim.new_leader();
+            self.sim.forget();
             self.sim.advance(1);
             self.give_addresses();
         }

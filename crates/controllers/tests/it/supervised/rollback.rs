@@ -44,6 +44,28 @@ fn a_readiness_that_never_comes_is_rolled_back_at_the_deadline() {
 }
 
 #[test]
+fn time_without_a_leader_does_not_count_towards_the_deadline() {
+    each_kind(&[AUTO], |web| {
+        web.image("unready").sim.advance(10);
+        web.sim.outage(3600);
+        web.sim.advance(599);
+        assert_eq!(web.rolled_back(), None);
+        assert_eq!(web.run(10), "3 v1");
+    });
+}
+
+#[test]
+fn a_rollout_that_missed_its_deadline_stays_failed_under_a_new_leader() {
+    each_kind(&[(MIN_HEALTHY_TIME, "5s")], |web| {
+        web.image("unready").sim.advance(610);
+        assert_eq!(web.status().phase, RolloutPhase::Failed);
+        web.sim.outage(5);
+        web.sim.settle();
+        assert_eq!(web.status().phase, RolloutPhase::Failed);
+    });
+}
+
+#[test]
 fn a_version_that_was_not_healthy_for_long_enough_is_no_target() {
     each_kind(&[AUTO], |web| {
         web.spec("revisionHistoryLimit", 0)
