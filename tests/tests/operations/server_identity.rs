@@ -2,6 +2,7 @@
 
 use std::{
     fs,
+    net::{TcpListener, TcpStream},
     path::Path,
     process::{Command, Stdio},
     time::Duration,
@@ -117,6 +118,33 @@ fn a_copy_of_a_server_does_not_run_beside_it() {
     }
     assert!(cluster.member("s1").contains(&cluster.addresses[1]));
     cluster.wait_for_voters(2);
+}
+
+#[test]
+fn a_copy_of_a_server_ends_when_the_original_answers_late() {
+    let mut cluster = ControlPlane::on_loopback(1);
+    assert_eq!(cluster.servers[0].stop(), Some(0));
+    let copied = cluster.path("copy");
+    copy(&cluster.servers[0].data_dir(), &copied);
+    cluster.start_server(0, &Loopback);
+    cluster.wait_for_voters(1);
+    let (folder, elsewhere) = (copied.display().to_string(), free_address());
+    for advertised in [&elsewhere, &cluster.addresses[0]] {
+        cluster.servers[0].freeze();
+        let mut command = cluster.command(&["server", "--name", "s0", "--data-dir", &folder]);
+        command.args(["--listen", &elsewhere, "--advertise", advertised]);
+        let mut process = Ending(command.stdout(Stdio::null()).spawn().expect("skep is built"));
+        eventually("the copy listens", SOON, || TcpStream::connect(&elsewhere).ok());
+        cluster.servers[0].resume();
+        let ended = eventually("the copy ends", SOON, || {
+            process.0.try_wait().expect("it is ours")
+        });
+        let record = fs::read_to_string(copied.join("member.json")).expect("its identity");
+        assert!(
+            !ended.success() && record.contains(&cluster.addresses[0]),
+            "{record}"
+        );
+    }
 }
 
 #[test]

@@ -89,6 +89,10 @@ impl Peer for PeerService {
         request: Request<CertificateRequest>,
     ) -> Result<Response<CertificateInfo>, Status> {
         self.caller(&request)?;
+        let identity = self.membership.identity.as_ref();
+        if identity.is_some_and(|identity| identity.has_sent(&request)) {
+            return Err(Status::not_found("the address leads to the asking server itself"));
+        }
         let id = self.replica.store.server_id();
         if request.into_inner().id != id {
             return Err(Status::not_found(format!("server {id} answers in its place")));

@@ -36,6 +36,10 @@ pub(crate) struct ServerIdentity {
     folder: PathBuf,
     data_dir: PathBuf,
     record: Record,
+    /// The recorded address before this start.
+    former_address: Option<String>,
+    /// A random number that tells this process from one that runs on a copy of its disk.
+    instance: u64,
     /// Locked while they are written, so that none are encrypted with a key that is about to be removed.
     credentials: Mutex<SealedFolder>,
     sealer: Sealer,
@@ -67,6 +71,7 @@ impl ServerIdentity {
         if known.is_none() {
             check_name(&config.name)?;
         }
+        let former_address = known.as_ref().map(|record| record.address.clone());
         let record = match (known, &config.begin) {
             (Some(record), begin) => {
                 if record.entered && *begin != Begin::Resume {
@@ -109,6 +114,8 @@ impl ServerIdentity {
             folder,
             data_dir: data_dir.to_owned(),
             record,
+            former_address,
+            instance: rand::random(),
             credentials: Mutex::new(sealed),
             sealer,
             tls,

@@ -4,13 +4,34 @@ use std::{path::Path, time::Duration};
 
 use skep_grpc::peer_client::PeerClient;
 use skep_proto::CertificateRequest;
+use skep_store::Member;
 use skep_trust::{Sealer, Tls, Wire};
+use tokio::time::{Instant, sleep, timeout};
+use tonic::{Code, Request, metadata::MetadataValue};
 
-use super::{credentials_in, record::Record, trust};
+use super::{ServerIdentity, credentials_in, record::Record, trust};
 use crate::{ServerError, peers::Channels};
 
 /// Timeout for the identity of the server at the known address.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(3);
+
+/// For how long after the start a silent address is asked again, and the pause between two rounds.
+const SEARCH_TIME: Duration = Duration::from_secs(120);
+const SEARCH_PAUSE: Duration = Duration::from_secs(2);
+
+/// The header with the asking server's [`ServerIdentity::instance`].
+const INSTANCE_HEADER: &str = "skep-instance";
+
+/// Who answers at an address.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Answer {
+    /// Another process with this server's identity.
+    Twin,
+    /// This process, or a server with another number.
+    NoTwin,
+    /// Nobody, which proves nothing.
+    Silence,
+}
 
 /// Checks that no other machine runs as this server. To be called before this one listens, so that any answer comes from
 /// another machine.
@@ -27,18 +48,72 @@ pub(crate) async fn check_twin(home: &Path, sealer: &Sealer, wire: &Wire) -> Res
     };
     let tls = Tls::new(credentials).map_err(trust)?;
     let channels = Channels::new(tls, wire.clone());
-    let Ok(channel) = channels.calls(&record.address) else {
+    if ask(&channels, &record.address, record.id, 0).await != Answer::Twin {
         return Ok(());
+    }
+    Err(ServerError::Twin {
+        id: record.id,
+        name: record.name,
+        address: record.address,
+        home: home.to_owned(),
+    })
+}
+
+impl ServerIdentity {
+    /// Continues [`check_twin`] while this server runs, at its former and its present address. Returns the original if that
+    /// answers late, and otherwise never.
+    pub(crate) async fn late_twin(&self, wire: &Wire) -> Member {
+        let Record {
+            id, name, address, ..
+        } = &self.record;
+        let mut silent: Vec<&String> = self.former_address.iter().chain([address]).collect();
+        silent.dedup();
+        let (channels, end) = (
+            Channels::new(self.tls.clone(), wire.clone()),
+            Instant::now() + SEARCH_TIME,
+        );
+        while !silent.is_empty() && Instant::now() < end {
+            for address in std::mem::take(&mut silent) {
+                match ask(&channels, address, *id, self.instance).await {
+                    Answer::Twin => return Member::new(*id, name, address),
+                    Answer::NoTwin => {}
+                    Answer::Silence => silent.push(address),
+                }
+            }
+            sleep(SEARCH_PAUSE).await;
+        }
+        drop(channels);
+        std::future::pending().await
+    }
+
+    /// True for a request of this process's own [`Self::late_twin`].
+    pub(crate) fn has_sent<T>(&self, request: &Request<T>) -> bool {
+        request.metadata().get(INSTANCE_HEADER) == Some(&MetadataValue::from(self.instance))
+    }
+
+    /// Records the original's address in place of this copy's, so that the next start asks there again.
+    ///
+    /// # Errors
+    /// If the file cannot be read or written.
+    pub(crate) fn remember_twin(&self, address: &str) -> Result<(), ServerError> {
+        let Some(mut record) = Record::load(&self.folder)? else {
+            return Ok(());
+        };
+        address.clone_into(&mut record.address);
+        record.save(&self.folder)
+    }
+}
+
+/// `instance` is 0 before this server listens.
+async fn ask(channels: &Channels, address: &str, id: u64, instance: u64) -> Answer {
+    let Ok(channel) = channels.calls(address) else {
+        return Answer::NoTwin;
     };
-    let mut peer = PeerClient::new(channel);
-    let asked = peer.certificate(CertificateRequest { id: record.id });
-    match tokio::time::timeout(ANSWER_TIMEOUT, asked).await {
-        Ok(Ok(_)) => Err(ServerError::Twin {
-            id: record.id,
-            name: record.name,
-            address: record.address,
-            home: home.to_owned(),
-        }),
-        _ => Ok(()),
+    let mut request = Request::new(CertificateRequest { id });
+    request.metadata_mut().insert(INSTANCE_HEADER, instance.into());
+    match timeout(ANSWER_TIMEOUT, PeerClient::new(channel).certificate(request)).await {
+        Ok(Ok(_)) => Answer::Twin,
+        Ok(Err(status)) if status.code() == Code::NotFound => Answer::NoTwin,
+        _ => Answer::Silence,
     }
 }

@@ -264,6 +264,7 @@ impl Server<'_> {
         let journal = Some(open_journal(self.config)?).filter(|_| self.config.controllers);
         let mut parts = self.parts(listeners, queue, journal).await;
         let mut settling = pin!(self.settle());
+        let mut twin = pin!(self.twin());
         let mut ready = Some(ready);
         let ended = loop {
             tokio::select! {
@@ -271,7 +272,7 @@ impl Server<'_> {
                 biased;
                 () = shutdown.cancelled() => break Ok(()),
                 () = membership.departure.departed() => break Err(ServerError::Left),
-                living = replica.store.displaced() => break Err(self.twin_of(living)),
+                living = &mut twin => break Err(self.twin_of(living)),
                 why = replica.store.failed() => break Err(ServerError::Store(why)),
                 Some(part) = parts.join_next() => break Err(unexpected(part)),
                 settled = &mut settling, if ready.is_some() => {
@@ -296,6 +297,23 @@ impl Server<'_> {
         }
         parts.shutdown().await;
         ended
+    }
+
+    /// Waits until this server turns out to be a copy of one that runs elsewhere, and returns that one.
+    async fn twin(&self) -> Member {
+        let displaced = self.handles.replica.store.displaced();
+        let Some(home) = self.home else {
+            return displaced.await;
+        };
+        let living = tokio::select! {
+            biased;
+            living = displaced => living,
+            living = home.late_twin(&self.config.wire) => living,
+        };
+        if let Err(error) = home.remember_twin(&living.address) {
+            tracing::warn!(%error, "cannot record the address of the original server");
+        }
+        living
     }
 
     /// The error for a copy of a server that runs elsewhere.
