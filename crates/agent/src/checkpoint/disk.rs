@@ -85,11 +85,8 @@ impl Disk {
 
     /// Writes changes; returns once they are durable.
     pub(crate) fn write(&mut self, changes: &Changes) -> Result<(), CheckpointError> {
-        let free = crate::gauges::disk(&self.place.data_dir).map(|disk| disk.available_bytes);
-        if let Some(free) = free.filter(|free| *free < FREE_BYTES_MIN) {
-            return Err(CheckpointError::DiskFull(free));
-        }
-        self.store.write(changes)
+        self.place.check_room()?;
+        self.place.writes().during(|| self.store.write(changes))
     }
 }
 
@@ -107,8 +104,15 @@ impl Place {
             self.set_aside(&why)?;
         }
         match Store::open(&self.store(), &sealer) {
-            Ok(opened) if opened.damage == 0 => Ok(opened),
-            Ok(opened) => self.salvage(opened, &sealer),
+            Ok(opened) if opened.damage > 0 => {
+                let why = format!("{} values in it are not what they were", opened.damage);
+                self.salvage(opened, &sealer, &why)
+            }
+            // Power cuts count too, so the records are kept. On a full disk, the copy would lose them.
+            Ok(opened) if self.writes().are_exhausted() && self.check_room().is_ok() => {
+                self.salvage(opened, &sealer, "the agent has ended twice while writing it")
+            }
+            Ok(opened) => Ok(opened),
             Err(error) if is_damage(&error) => {
                 self.set_aside(&describe(&error))?;
                 Store::open(&self.store(), &sealer)
@@ -118,14 +122,10 @@ impl Place {
     }
 
     /// Creates a new store with the intact records of the old one.
-    fn salvage(&self, opened: Opened, sealer: &Sealer) -> Result<Opened, CheckpointError> {
-        let Opened {
-            store,
-            documents,
-            damage,
-        } = opened;
+    fn salvage(&self, opened: Opened, sealer: &Sealer, why: &str) -> Result<Opened, CheckpointError> {
+        let Opened { store, documents, .. } = opened;
         drop(store);
-        self.set_aside(&format!("{damage} values in it are not what they were"))?;
+        self.set_aside(why)?;
         let mut fresh = Store::open(&self.store(), sealer)?;
         let changes: Changes = documents
             .iter()
@@ -178,7 +178,20 @@ impl Place {
                 _ => {}
             }
         }
+        self.writes().end();
         sync_folder(&self.data_dir)
+    }
+
+    fn check_room(&self) -> Result<(), CheckpointError> {
+        match crate::gauges::disk(&self.data_dir).map(|disk| disk.available_bytes) {
+            Some(free) if free < FREE_BYTES_MIN => Err(CheckpointError::DiskFull(free)),
+            _ => Ok(()),
+        }
+    }
+
+    /// sled panics on some damage only when it writes, which the check before opening does not show.
+    fn writes(&self) -> Attempts {
+        Attempts::new(self.data_dir.join("checkpoint.writing"))
     }
 
     fn store(&self) -> PathBuf {

@@ -246,6 +246,25 @@ fn a_store_that_ends_the_agent_each_time_is_set_aside() {
 }
 
 #[test]
+fn a_store_whose_writes_end_the_agent_is_copied_into_a_new_one() {
+    let dir = filled();
+    let crash = || {
+        let writes = super::attempts::Attempts::new(dir.path().join("checkpoint.writing"));
+        std::panic::catch_unwind(|| writes.during(|| panic!("as sled does"))).unwrap_err();
+    };
+    let aside = dir.path().join("checkpoint.damaged");
+    crash();
+    let (mut disk, _) = open(dir.path()).unwrap();
+    assert!(!aside.exists(), "once may be a power cut");
+    disk.write(&BTreeMap::new()).unwrap();
+    drop(disk);
+    crash();
+    assert_eq!(names(&open(dir.path()).unwrap().1), FILLED);
+    assert!(aside.exists() && !dir.path().join("checkpoint.writing").exists());
+    assert_eq!(names(&open(dir.path()).unwrap().1), FILLED);
+}
+
+#[test]
 fn a_disk_that_takes_no_count_of_attempts_lets_the_store_be_read() {
     let dir = filled();
     // A folder in place of the file makes writing fail, as on a full disk.
