@@ -1,63 +1,131 @@
-//! Blocks of IP addresses, as documents write them.
+//! [`Cidr`]: blocks of IP addresses, and the division of IPv4 blocks into subnets.
 
 use std::{
     fmt,
     net::{IpAddr, Ipv4Addr, Ipv6Addr},
+    ops::Range,
     str::FromStr,
 };
-
-/// A text is no block of addresses.
-#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("`{0}` is not a range of addresses such as 10.64.3.0/24")]
-pub struct ParseCidrError(String);
 
 /// A block of addresses such as `10.64.3.0/24`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Cidr {
-    /// The first address.
-    address: IpAddr,
-    /// How many leading bits all its addresses share.
-    prefix: u8,
+    /// The network address.
+    pub address: IpAddr,
+    /// The prefix length.
+    pub prefix: u8,
+}
+
+/// The text is not a CIDR block.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum ParseCidrError {
+    /// From [`str::parse`].
+    #[error("`{0}` is not a range of addresses such as 10.64.3.0/24")]
+    Any(String),
+    /// From [`Cidr::parse_ipv4`].
+    #[error(
+        "`{0}` is not a block of IPv4 addresses: write its first address and a prefix length, such as 10.244.0.0/16"
+    )]
+    Ipv4(String),
 }
 
 impl Cidr {
-    /// Its first address.
-    pub fn address(&self) -> IpAddr {
-        self.address
+    /// The block that contains the address; `None` if the prefix is longer than the address.
+    pub fn new(address: IpAddr, prefix: u8) -> Option<Self> {
+        let host_bits = |width: u32| width.checked_sub(prefix.into());
+        let address = match address {
+            IpAddr::V4(address) => {
+                let mask = u32::MAX.checked_shl(host_bits(32)?).unwrap_or(0);
+                Ipv4Addr::from_bits(address.to_bits() & mask).into()
+            }
+            IpAddr::V6(address) => {
+                let mask = u128::MAX.checked_shl(host_bits(128)?).unwrap_or(0);
+                Ipv6Addr::from_bits(address.to_bits() & mask).into()
+            }
+        };
+        Some(Self { address, prefix })
     }
 
-    /// How many leading bits all its addresses share.
-    pub fn prefix(&self) -> u8 {
-        self.prefix
+    /// As [`str::parse`], but also accepts surrounding white space and a `+` before the prefix length.
+    pub fn parse_lenient(text: &str) -> Option<Self> {
+        split(text.trim()).and_then(|(address, prefix)| Self::new(address, prefix))
     }
 
-    /// True where the address is in the block.
-    pub fn contains(&self, address: IpAddr) -> bool {
-        self.address.is_ipv4() == address.is_ipv4() && first_of(address, self.prefix) == self.address
+    /// Parses an IPv4 block to allocate from.
+    ///
+    /// # Errors
+    /// Also for IPv6, and for an address with host bits.
+    pub fn parse_ipv4(text: &str) -> Result<Self, ParseCidrError> {
+        split(text)
+            .map(|(address, prefix)| Self { address, prefix })
+            .filter(|block| block.address.is_ipv4() && block.contains(block.address))
+            .ok_or_else(|| ParseCidrError::Ipv4(text.to_owned()))
     }
 
-    /// True where all addresses of the other block are in this one.
-    pub fn covers(&self, other: &Self) -> bool {
+    /// True if the address is in the block.
+    pub fn contains(self, address: IpAddr) -> bool {
+        Self::new(address, self.prefix) == Some(self)
+    }
+
+    /// True if all addresses of the other block are in this one.
+    pub fn covers(self, other: Self) -> bool {
         self.prefix <= other.prefix && self.contains(other.address)
+    }
+
+    /// True if the blocks have addresses in common.
+    pub fn overlaps(self, other: Self) -> bool {
+        self.contains(other.address) || other.contains(self.address)
+    }
+
+    /// The number of IPv4 subnets with this prefix length; 0 if they are larger than the block.
+    pub fn blocks(self, prefix: u8) -> u64 {
+        if self.address.is_ipv4() && (self.prefix..=32).contains(&prefix) {
+            1 << (prefix - self.prefix)
+        } else {
+            0
+        }
+    }
+
+    /// The IPv4 subnet with this prefix length and index.
+    pub fn block(self, prefix: u8, index: u64) -> Option<Self> {
+        let offset = (index < self.blocks(prefix)).then(|| index << (32 - prefix))?;
+        Self::new(self.nth(offset)?.into(), prefix)
+    }
+
+    /// The IPv4 address with this index.
+    pub fn nth(self, index: u64) -> Option<Ipv4Addr> {
+        let bits = ipv4_bits(self.address).filter(|_| index < self.blocks(32))? + index;
+        u32::try_from(bits).ok().map(Ipv4Addr::from_bits)
+    }
+
+    /// The index of an IPv4 address; `None` if it is outside the block.
+    pub fn place(self, address: IpAddr) -> Option<u64> {
+        let offset = ipv4_bits(address)?.checked_sub(ipv4_bits(self.address)?)?;
+        (offset < self.blocks(32)).then_some(offset)
+    }
+
+    /// The indexes of the IPv4 subnets that overlap another block.
+    pub fn places(self, prefix: u8, other: Self) -> Range<u64> {
+        match self.place(other.address) {
+            _ if other.covers(self) => 0..self.blocks(prefix),
+            Some(first) if self.blocks(prefix) > 0 => {
+                let (last, host_bits) = (first + other.blocks(32) - 1, 32 - prefix);
+                (first >> host_bits)..(last >> host_bits) + 1
+            }
+            _ => 0..0,
+        }
     }
 }
 
 impl FromStr for Cidr {
     type Err = ParseCidrError;
 
-    /// Reads `address/prefix`; bits of the address beyond the prefix do not count.
+    /// Parses `address/prefix`, and clears the host bits of the address.
     fn from_str(text: &str) -> Result<Self, Self::Err> {
-        let block = text.split_once('/').and_then(|(address, prefix)| {
-            let address: IpAddr = address.parse().ok()?;
-            let digits = prefix.bytes().all(|byte| byte.is_ascii_digit());
-            let prefix: u8 = prefix.parse().ok().filter(|_| digits)?;
-            let bits = if address.is_ipv4() { 32 } else { 128 };
-            (prefix <= bits).then(|| Self {
-                address: first_of(address, prefix),
-                prefix,
-            })
-        });
-        block.ok_or_else(|| ParseCidrError(text.to_owned()))
+        split(text)
+            .filter(|_| !text.contains('+'))
+            .and_then(|(address, prefix)| Self::new(address, prefix))
+            .ok_or_else(|| ParseCidrError::Any(text.to_owned()))
     }
 }
 
@@ -67,18 +135,15 @@ impl fmt::Display for Cidr {
     }
 }
 
-/// The first address of the block that the address is in.
-fn first_of(address: IpAddr, prefix: u8) -> IpAddr {
-    let prefix = u32::from(prefix);
+fn split(text: &str) -> Option<(IpAddr, u8)> {
+    let (address, prefix) = text.split_once('/')?;
+    Some((address.parse().ok()?, prefix.parse().ok()?))
+}
+
+fn ipv4_bits(address: IpAddr) -> Option<u64> {
     match address {
-        IpAddr::V4(address) => {
-            let mask = u32::MAX.checked_shl(32 - prefix).unwrap_or(0);
-            Ipv4Addr::from(u32::from(address) & mask).into()
-        }
-        IpAddr::V6(address) => {
-            let mask = u128::MAX.checked_shl(128 - prefix).unwrap_or(0);
-            Ipv6Addr::from(u128::from(address) & mask).into()
-        }
+        IpAddr::V4(address) => Some(address.to_bits().into()),
+        IpAddr::V6(_) => None,
     }
 }
 
@@ -102,9 +167,9 @@ mod tests {
         ] {
             assert_eq!(block.contains(address.parse().unwrap()), inside, "{address}");
         }
-        assert!(cidr("0.0.0.0/0").covers(&block) && cidr("::/0").contains("fd00::1".parse().unwrap()));
-        assert!(block.covers(&block) && !block.covers(&cidr("10.64.0.0/16")));
-        assert!(!cidr("::/0").covers(&block) && !cidr("10.0.0.1/32").contains("10.0.0.2".parse().unwrap()));
+        assert!(cidr("0.0.0.0/0").covers(block) && cidr("::/0").contains("fd00::1".parse().unwrap()));
+        assert!(block.covers(block) && !block.covers(cidr("10.64.0.0/16")));
+        assert!(!cidr("::/0").covers(block) && !cidr("10.0.0.1/32").contains("10.0.0.2".parse().unwrap()));
         for wrong in [
             "",
             "10.0.0.0",
@@ -115,6 +180,63 @@ mod tests {
             "a/8",
         ] {
             assert!(wrong.parse::<Cidr>().is_err(), "{wrong}");
+        }
+    }
+
+    #[test]
+    fn the_parsers_differ_in_what_they_accept() {
+        for (text, accepted) in [
+            ("10.0.0.0/8", [true, true, true]),
+            ("10.0.0.1/8", [true, true, false]),
+            ("fd00::/64", [true, true, false]),
+            ("10.0.0.0/+8", [false, true, true]),
+            (" 10.0.0.0/8", [false, true, false]),
+            ("10.0.0.0/33", [false; 3]),
+            ("10.0.0.0/-1", [false; 3]),
+            ("10.0.0.0", [false; 3]),
+        ] {
+            let parsed = [
+                text.parse().ok(),
+                Cidr::parse_lenient(text),
+                Cidr::parse_ipv4(text).ok(),
+            ];
+            assert_eq!(parsed.map(|block| block.is_some()), accepted, "{text}");
+        }
+    }
+
+    #[test]
+    fn block_is_made_of_smaller_ones() {
+        let cluster = cidr("10.244.0.0/16");
+        assert_eq!(cluster.blocks(24), 256);
+        assert_eq!(cluster.block(24, 0), Some(cidr("10.244.0.0/24")));
+        assert_eq!(cluster.block(24, 255), Some(cidr("10.244.255.0/24")));
+        assert_eq!(cluster.block(24, 256), None);
+        assert_eq!((cluster.blocks(8), cluster.block(8, 0)), (0, None));
+        assert_eq!(cidr("0.0.0.0/0").blocks(32), 1 << 32);
+        assert_eq!(
+            cidr("0.0.0.0/0").block(32, (1 << 32) - 1),
+            Some(cidr("255.255.255.255/32"))
+        );
+    }
+
+    #[test]
+    fn places_are_those_that_share_an_address() {
+        let cluster = cidr("10.244.0.0/16");
+        assert_eq!(cluster.places(24, cidr("10.244.7.0/24")), 7..8);
+        assert_eq!(cluster.places(24, cidr("10.244.8.0/22")), 8..12);
+        assert_eq!(cluster.places(24, cidr("10.244.7.128/25")), 7..8);
+        assert_eq!(cluster.places(24, cidr("10.0.0.0/8")), 0..256);
+        assert_eq!(cluster.places(24, cidr("10.245.0.0/24")), 0..0);
+    }
+
+    #[test]
+    fn each_address_has_a_place() {
+        let services = cidr("10.96.0.0/12");
+        let resolver = Ipv4Addr::new(10, 96, 0, 10);
+        assert_eq!(services.nth(10), Some(resolver));
+        assert_eq!(services.place(resolver.into()), Some(10));
+        for other in [Ipv4Addr::new(10, 95, 0, 1), Ipv4Addr::new(10, 112, 0, 0)] {
+            assert_eq!(services.place(other.into()), None);
         }
     }
 }

@@ -68,7 +68,7 @@ pub use ready_pods::ready_pods;
 pub use rebalance::{Held, Move, Moving, RebalancePlan, plan as rebalance_plan};
 pub use replacement::{Replacement, keep_up, replaceable, replacement};
 pub use rollout::checks;
-pub use settings::{Ipv4Block, ParseBlockError, Rebalancing, Settings, heartbeat};
+pub use settings::{Rebalancing, Settings, heartbeat};
 pub use skep_scheduler::Scoring;
 pub use transaction::Transaction;
 

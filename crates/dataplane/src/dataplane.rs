@@ -6,7 +6,7 @@ use std::{
 };
 
 use async_trait::async_trait;
-use skep_network::{Ports, links::Peer, rules::Change, settings::Block};
+use skep_network::{Cidr, Ports, links::Peer, rules::Change};
 use tokio::{net::TcpListener, sync::mpsc};
 
 use crate::Error;
@@ -28,7 +28,7 @@ pub trait Dataplane: Send + Sync + 'static {
     async fn interfaces(&self) -> Result<Vec<(String, IpAddr)>, Error>;
 
     /// The machine's own networks by interface, without those of clusters and engines.
-    async fn networks(&self) -> Result<Vec<(String, Block)>, Error>;
+    async fn networks(&self) -> Result<Vec<(String, Cidr)>, Error>;
 
     /// The ports on which programs of the machine listen, other than on loopback.
     async fn listeners(&self) -> io::Result<Ports>;
@@ -61,11 +61,11 @@ pub struct NodeNetwork {
     /// The owner of interfaces, routes and rules, `CLUSTER/NODE`; those of other owners are left alone.
     pub owner: String,
     /// The cluster's pod CIDR.
-    pub cluster: Block,
+    pub cluster: Cidr,
     /// The node's pod CIDR.
-    pub pods: Block,
+    pub pods: Cidr,
     /// The service CIDR.
-    pub services: Block,
+    pub services: Cidr,
     /// The node's internal IP.
     pub address: IpAddr,
     /// Reach other nodes through VXLAN instead of direct routes.

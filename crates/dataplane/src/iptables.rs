@@ -5,7 +5,7 @@
 use std::{fs, io, process::Command};
 
 use nix::sys::socket::SockProtocol;
-use skep_network::settings::Block;
+use skep_network::Cidr;
 
 use crate::{Error, error::OperationContext, filter::has_chain, netlink::Socket};
 
@@ -14,7 +14,7 @@ pub(crate) const DOCKER_USER: &str = "DOCKER-USER";
 pub(crate) const FORWARD: &str = "FORWARD";
 
 /// Accepts packets from and to pods.
-pub(crate) fn accept(owner: &str, pods: Block) -> Result<(), Error> {
+pub(crate) fn accept(owner: &str, pods: Cidr) -> Result<(), Error> {
     for program in programs()? {
         let (mut verb, mut chain, mut rules) = ("-I", DOCKER_USER, program.rules(DOCKER_USER)?);
         if rules.is_empty() {
@@ -47,8 +47,8 @@ pub(crate) fn withdraw(owner: &str) -> Result<(), Error> {
     Ok(())
 }
 
-fn rule(owner: &str, pods: Block, direction: &str) -> Vec<String> {
-    let block = format!("{}/{}", pods.address, pods.prefix);
+fn rule(owner: &str, pods: Cidr, direction: &str) -> Vec<String> {
+    let block = pods.to_string();
     let words = [
         direction,
         &block,

@@ -7,7 +7,7 @@ use std::{
 };
 
 use async_trait::async_trait;
-use skep_network::{Ports, links::Peer, rules::Change, settings::Block};
+use skep_network::{Cidr, Ports, links::Peer, rules::Change};
 use skep_sys::Locked;
 use tokio::{net::TcpListener, sync::mpsc};
 
@@ -85,7 +85,7 @@ impl Dataplane for Kernel {
         self.wait(|shared| pods::all(&shared.node()?.tag.name)).await
     }
 
-    async fn networks(&self) -> Result<Vec<(String, Block)>, Error> {
+    async fn networks(&self) -> Result<Vec<(String, Cidr)>, Error> {
         self.wait(|_| networks::all()).await
     }
 
@@ -181,7 +181,7 @@ impl Shared {
 
     /// True if there should be a route to this pod CIDR. False while routes are being changed, because routes are then removed on
     /// purpose.
-    pub(crate) fn has_peer(&self, pods: Block) -> bool {
+    pub(crate) fn has_peer(&self, pods: Cidr) -> bool {
         self.peers.try_lock().is_ok_and(|peers| peers.has(pods))
     }
 }

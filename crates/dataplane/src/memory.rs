@@ -8,7 +8,7 @@ use std::{
 };
 
 use async_trait::async_trait;
-use skep_network::{Ports, links::Peer, rules::Change, settings::Block};
+use skep_network::{Cidr, Ports, links::Peer, rules::Change};
 use skep_sys::Locked;
 use tokio::{
     net::TcpListener,
@@ -126,7 +126,7 @@ impl Dataplane for Memory {
         Ok(all.map(|pod| (pod.name.clone(), pod.address)).collect())
     }
 
-    async fn networks(&self) -> Result<Vec<(String, Block)>, Error> {
+    async fn networks(&self) -> Result<Vec<(String, Cidr)>, Error> {
         Ok(Vec::new())
     }
 

@@ -13,3 +13,4 @@ pub mod rules;
 pub mod settings;
 
 pub use planner::{Plan, Planner, PortConflict, Ports};
+pub use skep_api::Cidr;

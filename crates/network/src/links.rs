@@ -2,7 +2,9 @@
 
 use std::net::IpAddr;
 
-use crate::{rules::Name, settings::Block};
+use skep_api::Cidr;
+
+use crate::rules::Name;
 
 /// The name prefix of the pods' interfaces on the node.
 pub const INTERFACE_PREFIX: &str = "sk";
@@ -14,7 +16,7 @@ pub type Mac = [u8; 6];
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Peer {
     /// The node's pod CIDR.
-    pub pods: Block,
+    pub pods: Cidr,
     /// The node's IP address.
     pub node: IpAddr,
     /// The encapsulation.
@@ -37,7 +39,7 @@ pub fn interface_of(uid: &str) -> Name {
 }
 
 /// The MAC address of a node's VXLAN device: 02:73 and the network address of its pod CIDR.
-pub fn vxlan_mac(pods: Block) -> Option<Mac> {
+pub fn vxlan_mac(pods: Cidr) -> Option<Mac> {
     let IpAddr::V4(address) = pods.address else {
         return None;
     };

@@ -5,24 +5,21 @@ use std::{
     sync::Arc,
 };
 
-use skep_api::{Kind, Object, ObjectKey, convert};
-use skep_network::{
-    Planner,
-    settings::{Block, Settings},
-};
+use skep_api::{Cidr, Kind, Object, ObjectKey, convert};
+use skep_network::{Planner, settings::Settings};
 use skep_proto::{NetworkFacts, NetworkSettings, Removal};
 
 use super::NetworkManager;
 
 /// The addresses of services where no server has said which.
-const SERVICES: Block = Block {
+const SERVICES: Cidr = Cidr {
     address: IpAddr::V4(Ipv4Addr::new(10, 96, 0, 0)),
     prefix: 12,
 };
 const DOMAIN: &str = "cluster.local";
 
 /// Before the node has addresses for pods.
-const NOWHERE: Block = Block {
+const NOWHERE: Cidr = Cidr {
     address: IpAddr::V4(Ipv4Addr::UNSPECIFIED),
     prefix: 32,
 };

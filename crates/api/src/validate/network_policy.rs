@@ -130,7 +130,7 @@ fn block(block: &IpBlock, path: &Path<'_>, errors: &mut Errors) {
         let path = list.index(index);
         match (&whole, text.parse::<Cidr>()) {
             (_, Err(error)) => errors.invalid(&path, error.to_string()),
-            (Ok(whole), Ok(part)) if part == *whole || !whole.covers(&part) => {
+            (Ok(whole), Ok(part)) if part == *whole || !whole.covers(part) => {
                 errors.invalid(
                     &path,
                     format!("`{text}` is not a part of cidr, which is `{whole}`"),

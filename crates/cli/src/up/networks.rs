@@ -2,6 +2,7 @@
 
 use std::{fs, net::Ipv4Addr, path::Path};
 
+use skep_api::Cidr;
 use skep_server::{MachineNetwork, ServerConfig, ServerError, check_ranges, holds_cluster};
 
 /// Interfaces of engines and clusters. The agent deals with those that are in the way.
@@ -38,9 +39,7 @@ fn networks(routes: &str) -> Vec<MachineNetwork> {
         }
         Some(MachineNetwork {
             interface: interface.to_owned(),
-            block: format!("{}/{prefix}", Ipv4Addr::from_bits(address))
-                .parse()
-                .ok()?,
+            block: Cidr::parse_ipv4(&format!("{}/{prefix}", Ipv4Addr::from_bits(address))).ok()?,
         })
     };
     routes.lines().skip(1).filter_map(network).collect()

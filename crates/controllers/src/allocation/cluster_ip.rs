@@ -38,10 +38,7 @@ impl Allocation<'_> {
         if claim.is_some_and(|claim| self.state.holder(claim) == Some(key)) {
             return Ok(());
         }
-        let place = asked
-            .parse::<Ipv4Addr>()
-            .ok()
-            .and_then(|address| all.place(address));
+        let place = asked.parse().ok().and_then(|address| all.place(address));
         let why = match place {
             Some(ServiceRanges::RESOLVER) => "is where pods ask for names".to_owned(),
             Some(place) if (1..all.blocks(32) - 1).contains(&place) => {
@@ -75,7 +72,7 @@ impl Allocation<'_> {
     fn usable(&self, places: impl Iterator<Item = u64>) -> impl Iterator<Item = Ipv4Addr> {
         places
             .filter(|place| *place != ServiceRanges::RESOLVER)
-            .filter_map(|place| self.ranges.cluster_ips.address(place))
+            .filter_map(|place| self.ranges.cluster_ips.nth(place))
             .filter(|address| self.is_free(Claim::ClusterIp((*address).into())))
     }
 }

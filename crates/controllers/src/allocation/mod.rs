@@ -10,16 +10,14 @@ use std::{
     ops::{Range, RangeInclusive},
 };
 
-use skep_api::{FieldError, ObjectKey, Service, ServiceType};
+use skep_api::{Cidr, FieldError, ObjectKey, Service, ServiceType};
 use skep_state::{Claim, State};
-
-use crate::Ipv4Block;
 
 /// Where the addresses and ports of Services come from.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ServiceRanges {
     /// Virtual IPs; `10.96.0.0/12` where not stated.
-    pub cluster_ips: Ipv4Block,
+    pub cluster_ips: Cidr,
     /// Ports at the addresses of all nodes; 30000 to 32767 where not stated.
     pub node_ports: RangeInclusive<u16>,
 }

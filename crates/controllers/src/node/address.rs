@@ -2,10 +2,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use skep_api::Node;
+use skep_api::{Cidr, Node};
 
 use super::{NAME, taints};
-use crate::{Context, EventNote, Ipv4Block, Reconciled};
+use crate::{Context, EventNote, Reconciled};
 
 /// Assigns a free block to a node without one.
 ///
@@ -52,8 +52,8 @@ impl Addresses {
             .map(|node| node.metadata.name.as_str())
             .collect();
         let blocks = nodes().flat_map(|node| node.spec.pod_cidrs.iter().chain([&node.spec.pod_cidr]));
-        let blocks = blocks.filter_map(|block| block.parse::<Ipv4Block>().ok());
-        let mut taken: BTreeSet<u64> = blocks.flat_map(|block| cluster.places(prefix, &block)).collect();
+        let blocks = blocks.filter_map(|block| Cidr::parse_ipv4(block).ok());
+        let mut taken: BTreeSet<u64> = blocks.flat_map(|block| cluster.places(prefix, block)).collect();
         let mut given = BTreeMap::new();
         for node in &waiting {
             // A node that was deleted and has returned still runs pods with addresses of its former block.
@@ -72,7 +72,7 @@ impl Addresses {
         Self(given)
     }
 
-    fn block_of(&self, ctx: &Context<'_>, node: &str) -> Option<Ipv4Block> {
+    fn block_of(&self, ctx: &Context<'_>, node: &str) -> Option<Cidr> {
         let place = *self.0.get(node)?;
         ctx.settings
             .cluster_cidr
@@ -84,7 +84,6 @@ impl Addresses {
 fn former(ctx: &Context<'_>, node: &str) -> Option<u64> {
     let (cluster, prefix) = (ctx.settings.cluster_cidr, ctx.settings.node_cidr_prefix);
     let running = ctx.state.pods_on(node).filter(|pod| !pod.is_terminal());
-    let mut addresses =
-        running.filter_map(|pod| format!("{}/32", pod.status.pod_ip).parse::<Ipv4Block>().ok());
-    addresses.find_map(|address| cluster.places(prefix, &address).next())
+    let mut addresses = running.filter_map(|pod| Cidr::new(pod.status.pod_ip.parse().ok()?, 32));
+    addresses.find_map(|address| cluster.places(prefix, address).next())
 }

@@ -10,7 +10,7 @@ use nix::{
     net::if_::InterfaceFlags,
     sys::socket::LinkAddr,
 };
-use skep_network::{links::Mac, settings::Block};
+use skep_network::{Cidr, links::Mac};
 
 /// An Ethernet interface of the node.
 #[derive(Clone, Copy, Debug)]
@@ -71,12 +71,12 @@ pub fn gateway() -> Option<Ipv4Addr> {
 }
 
 /// An IPv4 address of an interface that is up, with its subnet.
-fn subnet(entry: &InterfaceAddress) -> Option<(Ipv4Addr, Block)> {
+fn subnet(entry: &InterfaceAddress) -> Option<(Ipv4Addr, Cidr)> {
     let is_up = entry.flags.contains(InterfaceFlags::IFF_UP);
     let is_usable = is_up && !entry.flags.contains(InterfaceFlags::IFF_LOOPBACK);
     let address = entry.address.filter(|_| is_usable)?.as_sockaddr_in()?.ip();
     let mask = entry.netmask?.as_sockaddr_in()?.ip().to_bits();
-    let block = Block {
+    let block = Cidr {
         address: IpAddr::V4((address.to_bits() & mask).into()),
         prefix: u8::try_from(mask.count_ones()).unwrap_or(32),
     };

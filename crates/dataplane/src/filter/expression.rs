@@ -1,8 +1,8 @@
 //! Encodes rules as nftables expressions, which load values into registers, compare them, and act.
 
 use skep_network::{
+    Cidr,
     rules::{ConnectionState, Field, Name, Step, Target, Test, Value, Verdict},
-    settings::Block,
 };
 
 use super::values::{length, value_bytes};
@@ -85,7 +85,7 @@ impl Expressions<'_, '_> {
         }
     }
 
-    fn block(&mut self, block: Block, comparison: Comparison) {
+    fn block(&mut self, block: Cidr, comparison: Comparison) {
         let address = value_bytes(&Value::Address(block.address));
         if usize::from(block.prefix) < address.len() * 8 {
             let bits = |byte: usize| usize::from(block.prefix).saturating_sub(byte * 8).min(8);

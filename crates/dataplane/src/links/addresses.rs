@@ -2,7 +2,7 @@
 
 use std::net::IpAddr;
 
-use skep_network::settings::Block;
+use skep_network::Cidr;
 
 use super::{LOOPBACK, address, gone_is_fine, requests::unset_address};
 use crate::netlink::{DUMP, Messages, Refusal, Socket, find, u32_of};
@@ -20,8 +20,8 @@ pub(super) fn all(socket: &mut Socket) -> Result<Vec<(u32, IpAddr)>, Refusal> {
 }
 
 /// Removes loopback addresses within `blocks`, except those within `others`.
-pub(super) fn remove(socket: &mut Socket, blocks: &[Block], others: &[Block]) -> Result<(), Refusal> {
-    let within = |blocks: &[Block], address| blocks.iter().any(|block| block.contains(address));
+pub(super) fn remove(socket: &mut Socket, blocks: &[Cidr], others: &[Cidr]) -> Result<(), Refusal> {
+    let within = |blocks: &[Cidr], address| blocks.iter().any(|block| block.contains(address));
     for (device, address) in all(socket)? {
         if device == LOOPBACK && within(blocks, address) && !within(others, address) {
             let mut messages = Messages::default();

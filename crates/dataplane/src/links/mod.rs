@@ -18,7 +18,7 @@ pub(crate) use link::Link;
 use nix::sys::socket::SockProtocol;
 pub(crate) use requests::set_address;
 pub(crate) use routes::{Route, set_route};
-use skep_network::{links::Mac, settings::Block};
+use skep_network::{Cidr, links::Mac};
 pub(crate) use uplink::Uplink;
 
 use crate::{
@@ -42,9 +42,9 @@ pub(crate) fn has_owners() -> Result<bool, Error> {
 }
 
 /// An address as a /32 or /128 block.
-pub(crate) fn host(address: IpAddr) -> Block {
+pub(crate) fn host(address: IpAddr) -> Cidr {
     let prefix = if address.is_ipv4() { 32 } else { 128 };
-    Block { address, prefix }
+    Cidr { address, prefix }
 }
 
 /// A locally administered MAC address: a prefix, and the last four bytes of an IP address.

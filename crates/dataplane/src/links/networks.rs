@@ -3,7 +3,7 @@
 use std::net::Ipv4Addr;
 
 use nix::ifaddrs::{InterfaceAddress, getifaddrs};
-use skep_network::{links::INTERFACE_PREFIX, settings::Block};
+use skep_network::{Cidr, links::INTERFACE_PREFIX};
 
 use crate::{Error, error::OperationContext};
 
@@ -11,7 +11,7 @@ use crate::{Error, error::OperationContext};
 const VIRTUAL: [&str; 3] = [INTERFACE_PREFIX, "docker", "br-"];
 
 /// The IPv4 networks, each with the name of its interface.
-pub(crate) fn all() -> Result<Vec<(String, Block)>, Error> {
+pub(crate) fn all() -> Result<Vec<(String, Cidr)>, Error> {
     let addresses = getifaddrs().doing("list the machine's addresses")?;
     let is_virtual = |name: &str| name == "lo" || VIRTUAL.iter().any(|prefix| name.starts_with(prefix));
     Ok(addresses
@@ -20,10 +20,10 @@ pub(crate) fn all() -> Result<Vec<(String, Block)>, Error> {
         .collect())
 }
 
-fn network(interface: InterfaceAddress) -> Option<(String, Block)> {
+fn network(interface: InterfaceAddress) -> Option<(String, Cidr)> {
     let address: Ipv4Addr = interface.address?.as_sockaddr_in()?.ip();
     let mask: Ipv4Addr = interface.netmask?.as_sockaddr_in()?.ip();
-    let block = Block {
+    let block = Cidr {
         address: (address & mask).into(),
         prefix: mask.to_bits().leading_ones() as u8,
     };

@@ -3,8 +3,8 @@
 use std::{collections::BTreeMap, net::IpAddr};
 
 use skep_network::{
+    Cidr,
     links::{Peer, Way},
-    settings::Block,
 };
 
 use super::{
@@ -35,7 +35,7 @@ const BATCH: usize = 200;
 #[derive(Default)]
 pub(crate) struct Peers {
     /// By pod CIDR; `None` before the first call.
-    known: Option<BTreeMap<Block, Peer>>,
+    known: Option<BTreeMap<Cidr, Peer>>,
 }
 
 impl Peers {
@@ -45,14 +45,14 @@ impl Peers {
     }
 
     /// True if this is the pod CIDR of another node.
-    pub(crate) fn has(&self, pods: Block) -> bool {
+    pub(crate) fn has(&self, pods: Cidr) -> bool {
         self.known.as_ref().is_some_and(|known| known.contains_key(&pods))
     }
 
     pub(crate) fn set(&mut self, node: &Node, peers: &[Peer]) -> Result<(), Error> {
         // Nodes on the same machine see each other's pods anyway.
         let others = peers.iter().filter(|peer| peer.node != node.network.address);
-        let wanted: BTreeMap<Block, Peer> = others.map(|peer| (peer.pods, peer.clone())).collect();
+        let wanted: BTreeMap<Cidr, Peer> = others.map(|peer| (peer.pods, peer.clone())).collect();
         let mut socket = socket()?;
         let known = self.known.take();
         let doing = "set the routes to other nodes";
@@ -97,7 +97,7 @@ pub(crate) fn remove_all(tag: &Tag) -> Result<(), Error> {
     for route in &routes {
         unset_route(&mut socket, route).doing(doing)?;
     }
-    let own = |routes: &[Route]| -> Vec<Block> {
+    let own = |routes: &[Route]| -> Vec<Cidr> {
         routes
             .iter()
             .filter(|route| route.via.is_none())
@@ -118,7 +118,7 @@ struct PeerInterfaces {
 
 impl PeerInterfaces {
     /// Creates the VXLAN device if a peer needs it.
-    fn open(socket: &mut Socket, node: &Node, wanted: &BTreeMap<Block, Peer>) -> Result<Self, Error> {
+    fn open(socket: &mut Socket, node: &Node, wanted: &BTreeMap<Cidr, Peer>) -> Result<Self, Error> {
         let needed = wanted.values().any(|peer| matches!(peer.way, Way::Vxlan(_)));
         let there = Link::find(socket, &node.tag.name).doing("look for the VXLAN device")?;
         let vxlan = match there {

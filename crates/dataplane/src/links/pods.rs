@@ -3,7 +3,7 @@
 
 use std::{net::IpAddr, os::fd::AsFd};
 
-use skep_network::{links::Mac, settings::Block};
+use skep_network::{Cidr, links::Mac};
 
 use super::{
     LOOPBACK, Route, gone_is_fine, host,
@@ -120,7 +120,7 @@ fn pair(
 
 fn pod_side(pod: &Interface, eth0: u32) -> Messages {
     let gateway = gateway(pod.address);
-    let everywhere = Block {
+    let everywhere = Cidr {
         address: if pod.address.is_ipv4() {
             [0; 4].into()
         } else {

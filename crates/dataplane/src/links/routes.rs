@@ -2,7 +2,7 @@
 
 use std::net::IpAddr;
 
-use skep_network::settings::Block;
+use skep_network::Cidr;
 
 use super::{address, bytes, family, gone_is_fine};
 use crate::netlink::{CREATE, DUMP, Messages, REPLACE, Refusal, Socket, find, u32_of};
@@ -18,7 +18,7 @@ const ON_LINK: u32 = 4;
 /// A route.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Route {
-    pub(crate) to: Block,
+    pub(crate) to: Cidr,
     /// The next hop.
     pub(crate) via: Option<IpAddr>,
     /// The output interface; `None` for an unreachable route.
@@ -41,7 +41,7 @@ impl Route {
             return None;
         }
         Some(Self {
-            to: Block {
+            to: Cidr {
                 address: address(find(attributes, libc::RTA_DST)?)?,
                 prefix: fixed[1],
             },

@@ -9,7 +9,7 @@ use std::{
 
 use nix::sched::{CloneFlags, unshare};
 use skep_dataplane::{Interface, Namespace, NodeNetwork, gate};
-use skep_network::settings::Block;
+use skep_network::Cidr;
 
 /// Runs a test in a network namespace of its own.
 pub(crate) fn isolated<T>(test: impl Future<Output = T>) -> T {
@@ -36,9 +36,9 @@ pub(crate) fn run(command: &str) -> String {
 }
 
 /// A block of addresses.
-pub(crate) fn block(address: [u8; 4], prefix: u8) -> Block {
+pub(crate) fn block(address: [u8; 4], prefix: u8) -> Cidr {
     let address = address.into();
-    Block { address, prefix }
+    Cidr { address, prefix }
 }
 
 /// Node number N: its pods have 10.64.N.0/24.

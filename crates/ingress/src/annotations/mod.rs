@@ -15,9 +15,9 @@ pub(crate) use canary::Canary;
 pub(crate) use cors::Cors;
 use http::{HeaderValue, StatusCode};
 pub(crate) use limits::Limiter;
-use skep_api::Ingress;
+use skep_api::{Cidr, Ingress};
 
-use crate::block::Block;
+use crate::block;
 
 /// Asks for an access log, on an Ingress or on a class.
 pub(crate) const ACCESS_LOG: &str = "skep.io/access-log";
@@ -44,9 +44,9 @@ pub(crate) struct Options {
     /// The protocol of the endpoints; defaults to the `appProtocol` of the service's port.
     pub(crate) protocol: Option<Protocol>,
     /// Allowed clients; all if empty.
-    pub(crate) allowed: Vec<Block>,
+    pub(crate) allowed: Vec<Cidr>,
     /// Denied clients.
-    pub(crate) denied: Vec<Block>,
+    pub(crate) denied: Vec<Cidr>,
     /// The redirect for `/`.
     pub(crate) app_root: Option<HeaderValue>,
     /// The redirect for all requests, and its status.
@@ -190,9 +190,9 @@ impl Options {
             "proxy-read-timeout" => self.read_timeout = values::seconds(value)?,
             "backend-protocol" => self.protocol = Some(Protocol::read(value)?),
             "whitelist-source-range" | "allowlist-source-range" => {
-                self.allowed = Block::list(value).map_err(AnnotationError::Value)?;
+                self.allowed = block::list(value).map_err(AnnotationError::Value)?;
             }
-            "denylist-source-range" => self.denied = Block::list(value).map_err(AnnotationError::Value)?,
+            "denylist-source-range" => self.denied = block::list(value).map_err(AnnotationError::Value)?,
             "app-root" => self.app_root = Some(values::header(value)?),
             "permanent-redirect" => self.redirect = Some(values::header(value)?),
             "permanent-redirect-code" => self.redirect_status = values::redirect(value)?,

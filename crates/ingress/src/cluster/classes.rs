@@ -2,10 +2,10 @@
 
 use std::collections::BTreeMap;
 
-use skep_api::{IngressClass, ObjectKey};
+use skep_api::{Cidr, IngressClass, ObjectKey};
 
 use super::rules::Rules;
-use crate::{annotations::ACCESS_LOG, block::Block};
+use crate::{annotations::ACCESS_LOG, block};
 
 const TRUSTED_PROXIES: &str = "skep.io/trusted-proxies";
 const DEFAULT_CERTIFICATE: &str = "skep.io/default-certificate";
@@ -17,7 +17,7 @@ pub(super) struct Classes(pub(super) BTreeMap<String, IngressClass>);
 /// Settings for all traffic.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(super) struct Settings {
-    pub(super) trusted: Vec<Block>,
+    pub(super) trusted: Vec<Cidr>,
     pub(super) access_log: bool,
     pub(super) default_certificate: Option<ObjectKey>,
 }
@@ -39,7 +39,7 @@ impl Classes {
         let mut settings = Settings::default();
         for class in self.0.values().filter(|class| class.is_served()) {
             let annotation = |name: &str| class.metadata.annotations.get(name).map(String::as_str);
-            match Block::list(annotation(TRUSTED_PROXIES).unwrap_or_default()) {
+            match block::list(annotation(TRUSTED_PROXIES).unwrap_or_default()) {
                 Ok(blocks) => settings.trusted.extend(blocks),
                 Err(error) => tracing::warn!(
                     "ingress class {}: {TRUSTED_PROXIES}: {error}",

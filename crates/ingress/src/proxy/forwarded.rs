@@ -3,8 +3,9 @@
 use std::net::IpAddr;
 
 use http::{HeaderMap, HeaderName, HeaderValue};
+use skep_api::Cidr;
 
-use crate::{block::Block, server::Client};
+use crate::{block, server::Client};
 
 const FOR: HeaderName = HeaderName::from_static("x-forwarded-for");
 const HOST: HeaderName = HeaderName::from_static("x-forwarded-host");
@@ -25,8 +26,8 @@ pub(crate) struct Origin {
 }
 
 impl Origin {
-    pub(crate) fn of(headers: &HeaderMap, client: &Client, trusted: &[Block]) -> Self {
-        let is_trusted = |address: IpAddr| trusted.iter().any(|block| block.contains(address));
+    pub(crate) fn of(headers: &HeaderMap, client: &Client, trusted: &[Cidr]) -> Self {
+        let is_trusted = |address: IpAddr| block::is_listed(trusted, address);
         if !is_trusted(client.address) {
             return Self {
                 client: client.address,
@@ -133,7 +134,7 @@ mod tests {
 
     fn seen(client: &Client, headers: &HeaderMap, trusted: &str) -> (Origin, Vec<String>) {
         let mut headers = headers.clone();
-        let origin = Origin::of(&headers, client, &Block::list(trusted).unwrap());
+        let origin = Origin::of(&headers, client, &block::list(trusted).unwrap());
         origin.describe(&mut headers, client, &HeaderValue::from_static("a.com"));
         let mut lines: Vec<_> = headers
             .iter()

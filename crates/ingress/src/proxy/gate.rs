@@ -63,7 +63,7 @@ pub(super) fn check(
 }
 
 fn admits(options: &Options, origin: &Origin) -> bool {
-    let is_in = |blocks: &[crate::block::Block]| blocks.iter().any(|block| block.contains(origin.client));
+    let is_in = |blocks: &[_]| crate::block::is_listed(blocks, origin.client);
     (options.allowed.is_empty() || is_in(&options.allowed)) && !is_in(&options.denied)
 }
 

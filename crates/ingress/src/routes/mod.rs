@@ -20,11 +20,11 @@ use rustls::{
     server::{ClientHello, ResolvesServerCert},
     sign::CertifiedKey,
 };
-use skep_api::ObjectKey;
+use skep_api::{Cidr, ObjectKey};
 use skep_sys::RwLocked;
 pub(crate) use traffic::Counters;
 
-use crate::{annotations::Options, block::Block, certificates, upstream::Upstream};
+use crate::{annotations::Options, certificates, upstream::Upstream};
 
 /// A route: a path of a host and its backend.
 #[derive(Debug)]
@@ -50,7 +50,7 @@ pub(crate) struct Route {
 #[derive(Debug)]
 pub(crate) struct General {
     /// Trusted proxies, whose `X-Forwarded-*` headers are accepted.
-    pub(crate) trusted: Vec<Block>,
+    pub(crate) trusted: Vec<Cidr>,
     pub(crate) access_log: bool,
     /// The fallback certificate.
     pub(crate) certificate: Arc<CertifiedKey>,

@@ -5,11 +5,10 @@
 
 use std::net::{IpAddr, Ipv4Addr};
 
-use crate::{
-    rules::{
-        ChainType, Change, ConnectionState, Field, Hook, HookPoint, Rule, Step, Target, Test, Value, Verdict,
-    },
-    settings::Block,
+use skep_api::Cidr;
+
+use crate::rules::{
+    ChainType, Change, ConnectionState, Field, Hook, HookPoint, Rule, Step, Target, Test, Value, Verdict,
 };
 
 /// The proxy's port for connections to the pod, unless the pod uses it.
@@ -37,7 +36,7 @@ pub struct Capture {
     /// The address of the pod's own node, whose connections, such as probes, bypass the proxy.
     pub gateway: IpAddr,
     /// The destinations of the outbound connections to divert: the pod CIDR and the service CIDR.
-    pub destinations: [Block; 2],
+    pub destinations: [Cidr; 2],
     /// See [`INBOUND_PORT`].
     pub inbound_port: u16,
     /// See [`OUTBOUND_PORT`].

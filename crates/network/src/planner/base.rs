@@ -1,5 +1,7 @@
 //! The permanent chains, sets and maps.
 
+use skep_api::Cidr;
+
 use super::part::Part;
 use crate::{
     links::INTERFACE_PREFIX,
@@ -8,7 +10,7 @@ use crate::{
         ConnectionState::{Established, Invalid, Related},
         DataKind, Field, Hook, HookPoint, Name, Rule, SetKind, Step, Test, Value, Verdict,
     },
-    settings::{Block, Settings},
+    settings::Settings,
 };
 
 /// The frontends of services, by address, protocol and port.
@@ -159,7 +161,7 @@ fn arrivals() -> Vec<Rule> {
 
 /// Packets from pods to an unassigned cluster IP are dropped, not rejected: its service may not have arrived here yet, and the
 /// client tries again. The node's own address may be in the service CIDR.
-fn all(services: Block) -> Vec<Rule> {
+fn all(services: Cidr) -> Vec<Rule> {
     let to_virtual = Step::Test(Field::Destination, Test::Within(services));
     vec![
         rule([jump(DISPATCH)]),
@@ -206,7 +208,7 @@ fn refuse() -> Vec<Rule> {
 
 /// Source NAT for connections whose replies would bypass this node: hairpin connections, from outside the cluster to another
 /// node, and from pods to the outside. Destination NAT of other programs is left alone.
-fn masquerade(pods: Block) -> Vec<Rule> {
+fn masquerade(pods: Cidr) -> Vec<Rule> {
     use Field::{Destination, Source};
     let is_from_outside = || Step::Test(Source, Test::Outside(pods));
     let to_itself = within(&[Source, Destination], SELVES);
@@ -224,7 +226,7 @@ fn masquerade(pods: Block) -> Vec<Rule> {
 }
 
 /// Drops invalid packets, which NAT does not translate: the client would answer them with a reset.
-fn egress(pods: Block) -> Vec<Rule> {
+fn egress(pods: Cidr) -> Vec<Rule> {
     let invalid = |field| {
         rule([
             Step::State(&[Invalid]),
@@ -277,8 +279,8 @@ fn verdicts(key: &[Field], map: &str) -> Step {
     }
 }
 
-fn loopback() -> Block {
-    Block {
+fn loopback() -> Cidr {
+    Cidr {
         address: [127, 0, 0, 0].into(),
         prefix: 8,
     }

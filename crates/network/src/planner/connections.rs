@@ -2,7 +2,7 @@
 
 use std::net::{IpAddr, SocketAddr};
 
-use skep_api::{Node, ObjectKey, PolicyType, Service};
+use skep_api::{Cidr, Node, ObjectKey, PolicyType, Service};
 
 use super::{Planner, address_of, backends, gateway_of};
 use crate::{
@@ -103,9 +103,9 @@ impl Planner {
     fn is_own(&self, address: IpAddr) -> bool {
         let node = self.facts.get::<Node>(&ObjectKey::cluster(&self.node));
         node.is_some_and(|node| {
-            let block = node.spec.pod_cidr.parse::<crate::settings::Block>();
+            let block = Cidr::parse_lenient(&node.spec.pod_cidr);
             let is_gateway =
-                block.is_ok_and(|block| block.contains(address)) && self.facts.pod_at(address).is_none();
+                block.is_some_and(|block| block.contains(address)) && self.facts.pod_at(address).is_none();
             let mut addresses = node.status.addresses.iter();
             is_gateway || addresses.any(|own| own.address.parse() == Ok(address))
         })

@@ -5,14 +5,13 @@ use std::{
     net::IpAddr,
 };
 
-use skep_api::Node;
+use skep_api::{Cidr, Node};
 
 use super::{address_of, gateway_of, part::Batch};
 use crate::{
     facts::{Facts, Pod},
     policy::{Selection, is_within},
     rules::{Field, Key, Name, Value},
-    settings::Block,
 };
 
 /// The members of a set.
@@ -25,7 +24,7 @@ pub(super) enum Members {
     /// Hosts by name, as pods of a namespace have resolved them.
     Hosts { namespace: String, names: Vec<String> },
     /// Nodes with an address in the block and in none of the others: that with which their processes connect to pods.
-    Nodes(Block, Vec<Block>),
+    Nodes(Cidr, Vec<Cidr>),
 }
 
 impl Members {

@@ -2,12 +2,12 @@
 
 use std::net::IpAddr;
 
-use skep_api::{Node, NodeAddressType, ObjectKey};
+use skep_api::{Cidr, Node, NodeAddressType, ObjectKey};
 
 use crate::{
     facts::Facts,
     links::{Peer, Way, vxlan_mac},
-    settings::{Block, Settings},
+    settings::Settings,
 };
 
 /// All other nodes with a pod CIDR, except nodes on the same machine, which need no route.
@@ -19,7 +19,7 @@ pub(super) fn all(facts: &Facts, node: &str, settings: &Settings) -> Vec<Peer> {
 }
 
 fn peer(node: &Node, settings: &Settings) -> Option<Peer> {
-    let pods = node.spec.pod_cidr.parse().ok()?;
+    let pods = Cidr::parse_lenient(&node.spec.pod_cidr)?;
     let way = if settings.direct_routes {
         Way::Direct
     } else {
@@ -41,6 +41,6 @@ pub(crate) fn address(node: &Node) -> Option<IpAddr> {
 
 /// The address with which processes of a node connect to pods: the first one of its pods' range.
 pub(crate) fn gateway(node: &Node) -> Option<IpAddr> {
-    let pods = node.spec.pod_cidr.parse::<Block>().ok()?;
+    let pods = Cidr::parse_lenient(&node.spec.pod_cidr)?;
     Some(pods.address)
 }

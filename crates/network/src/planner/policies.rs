@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeMap, sync::Arc};
 
-use skep_api::PolicyType;
+use skep_api::{Cidr, PolicyType};
 
 use super::{
     base::{EGRESS, INGRESS, rule, verdict},
@@ -15,7 +15,6 @@ use crate::{
     links::hash,
     policy::{Allow, Peer, Policy, Ports, Selection, restricting},
     rules::{ConnectionState, Field, Name, Rule, SetKind, Step, Test, Value, Verdict},
-    settings::Block,
 };
 
 /// Rate limit for logged packets, for each pod and direction.
@@ -179,7 +178,7 @@ impl Policies<'_> {
     }
 }
 
-fn addresses(end: Field, block: Block, except: &[Block]) -> impl Iterator<Item = Step> {
+fn addresses(end: Field, block: Cidr, except: &[Cidr]) -> impl Iterator<Item = Step> {
     let outside = except
         .iter()
         .map(move |except| Step::Test(end, Test::Outside(*except)));

@@ -2,7 +2,7 @@
 
 use std::net::IpAddr;
 
-use skep_api::{Exposure, ObjectKey, Service, ServicePort, SessionAffinity, TrafficPolicy};
+use skep_api::{Cidr, Exposure, ObjectKey, Service, ServicePort, SessionAffinity, TrafficPolicy};
 
 use super::{
     backends::{Backends, Place, Target},
@@ -15,11 +15,10 @@ use super::{
 use crate::{
     facts::{Door, Facts, Frontend, frontends},
     rules::{Data, Field, Key, Name, Rule, Step, Test, Value, Verdict},
-    settings::Block,
 };
 
 /// The rules of a service.
-pub(super) fn part(facts: &Facts, key: &ObjectKey, place: Place<'_>, pods: Block, listeners: &Ports) -> Part {
+pub(super) fn part(facts: &Facts, key: &ObjectKey, place: Place<'_>, pods: Cidr, listeners: &Ports) -> Part {
     let mut part = Part::default();
     let Some(service) = facts.get::<Service>(key) else {
         return part;
@@ -82,7 +81,7 @@ struct Entrance<'a> {
     port: &'a ServicePort,
     backends: &'a Backends,
     /// The addresses of all pods.
-    pods: Block,
+    pods: Cidr,
 }
 
 impl Entrance<'_> {
@@ -149,7 +148,7 @@ impl Entrance<'_> {
     /// Drops clients outside `loadBalancerSourceRanges`.
     fn source_ranges(&self) -> Vec<Rule> {
         let ranges = &self.service.spec.load_balancer_source_ranges;
-        let blocks = ranges.iter().filter_map(|text| text.parse::<Block>().ok());
+        let blocks = ranges.iter().filter_map(|text| Cidr::parse_lenient(text));
         let blocks = blocks.filter(|block| block.address.is_ipv4());
         let mut steps: Vec<Step> = blocks
             .map(|block| Step::Test(Field::Source, Test::Outside(block)))

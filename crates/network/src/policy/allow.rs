@@ -2,13 +2,10 @@
 
 use std::net::IpAddr;
 
-use skep_api::ObjectKey;
+use skep_api::{Cidr, ObjectKey};
 
 use super::Selection;
-use crate::{
-    facts::{Facts, Pod, names_match},
-    settings::Block,
-};
+use crate::facts::{Facts, Pod, names_match};
 
 /// An allow rule: permits connections with a peer, to these ports of the server.
 #[derive(Clone, Debug)]
@@ -27,7 +24,7 @@ pub(crate) enum Peer {
     Anyone,
     Pods(Selection),
     /// A CIDR block with exceptions.
-    Addresses(Block, Vec<Block>),
+    Addresses(Cidr, Vec<Cidr>),
     /// Hosts by name, as the pods of a namespace have resolved them.
     Hosts {
         namespace: String,
@@ -100,7 +97,7 @@ impl Peer {
 }
 
 /// True for addresses of a block that are in none of the others.
-pub(crate) fn is_within(address: IpAddr, block: Block, except: &[Block]) -> bool {
+pub(crate) fn is_within(address: IpAddr, block: Cidr, except: &[Cidr]) -> bool {
     block.contains(address) && !except.iter().any(|except| except.contains(address))
 }
 

@@ -1,6 +1,8 @@
 //! Compiles policies into allow rules.
 
-use skep_api::{EgressPolicy, IntOrString, NetworkPolicy, NetworkPolicyPeer, NetworkPolicyPort, PolicyType};
+use skep_api::{
+    Cidr, EgressPolicy, IntOrString, NetworkPolicy, NetworkPolicyPeer, NetworkPolicyPort, PolicyType,
+};
 
 use super::{Allow, Peer, Ports, Selection, selection::Namespaces};
 use crate::facts::number;
@@ -114,8 +116,12 @@ impl Rule<'_> {
 
 fn peer(peer: &NetworkPolicyPeer, namespace: &str) -> Option<Peer> {
     if let Some(block) = &peer.ip_block {
-        let except: Result<_, _> = block.except.iter().map(|text| text.parse()).collect();
-        return Some(Peer::Addresses(block.cidr.parse().ok()?, except.ok()?));
+        let except: Option<_> = block
+            .except
+            .iter()
+            .map(|text| Cidr::parse_lenient(text))
+            .collect();
+        return Some(Peer::Addresses(Cidr::parse_lenient(&block.cidr)?, except?));
     }
     let namespaces = match &peer.namespace_selector {
         Some(selector) => Namespaces::Labelled(selector.clone()),

@@ -2,8 +2,9 @@
 
 use std::net::IpAddr;
 
+use skep_api::Cidr;
+
 use super::{Field, Name, Value, Verdict};
-use crate::settings::Block;
 
 /// Matches and statements, evaluated in order until a match fails or a verdict is reached.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -73,9 +74,9 @@ pub enum Test {
     /// The same.
     Is(Value),
     /// In this block of addresses.
-    Within(Block),
+    Within(Cidr),
     /// In none of its addresses.
-    Outside(Block),
+    Outside(Cidr),
     /// From the first to the last, inclusive.
     Between(Value, Value),
     /// An interface whose name begins like this.

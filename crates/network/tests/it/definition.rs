@@ -1,9 +1,9 @@
 //! Who may connect to whom, word for word as Kubernetes defines it, and slowly.
 
 use skep_api::{
-    IntOrString, Namespace, NetworkPolicy, NetworkPolicyPeer, NetworkPolicyPort, Pod, PolicyType, Protocol,
+    Cidr, IntOrString, Namespace, NetworkPolicy, NetworkPolicyPeer, NetworkPolicyPort, Pod, PolicyType,
+    Protocol,
 };
-use skep_network::settings::Block;
 
 /// Everything that a connection depends on.
 pub(crate) struct World<'a> {
@@ -69,7 +69,7 @@ impl World<'_> {
             || peers.iter().any(|peer| {
                 if let Some(block) = &peer.ip_block {
                     let address = pod.status.pod_ip.parse().unwrap();
-                    let has = |text: &String| text.parse::<Block>().unwrap().contains(address);
+                    let has = |text: &String| text.parse::<Cidr>().unwrap().contains(address);
                     return has(&block.cidr) && !block.except.iter().any(has);
                 }
                 let of_namespace = match &peer.namespace_selector {

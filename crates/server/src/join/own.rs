@@ -190,7 +190,7 @@ fn own_names(membership: &Membership) -> Vec<String> {
         .settings
         .services
         .cluster_ips
-        .address(1)
+        .nth(1)
         .map(|address| address.to_string());
     // In a cluster that is older than the Service, another one may hold the first address.
     let state = membership.replica.view();

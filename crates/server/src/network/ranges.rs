@@ -1,6 +1,7 @@
 //! The addresses and ports of Services, as a server is told.
 
-use skep_controllers::{Ipv4Block, ServiceRanges};
+use skep_api::Cidr;
+use skep_controllers::ServiceRanges;
 
 use crate::{NetworkConfig, ServerConfig, ServerError};
 
@@ -27,7 +28,7 @@ pub struct MachineNetwork {
     /// The interface that leads there.
     pub interface: String,
     /// Its addresses.
-    pub block: Ipv4Block,
+    pub block: Cidr,
 }
 
 /// Checks that the machine has no network with addresses that a new cluster would give to pods or Services.
@@ -35,20 +36,18 @@ pub struct MachineNetwork {
 /// # Errors
 /// If it has, or the configuration makes no sense. Names a free block.
 pub fn check_ranges(config: &ServerConfig, machine: &[MachineNetwork]) -> Result<(), ServerError> {
-    let pods: Ipv4Block = config
-        .pod_cidr
-        .parse()
+    let pods = Cidr::parse_ipv4(&config.pod_cidr)
         .map_err(|error| ServerError::Config(format!("pod CIDR: {error}")))?;
     let services = service_ranges(&config.network, pods)?.cluster_ips;
     for (whose, flag, wanted, other, usual) in [
         ("pods", "--pod-cidr", pods, services, &FOR_PODS[..]),
         ("Services", "--service-cidr", services, pods, &FOR_SERVICES[..]),
     ] {
-        let Some(taken) = machine.iter().find(|network| network.block.overlaps(&wanted)) else {
+        let Some(taken) = machine.iter().find(|network| network.block.overlaps(wanted)) else {
             continue;
         };
-        let is_free = |block: &Ipv4Block| {
-            !block.overlaps(&other) && !machine.iter().any(|network| network.block.overlaps(block))
+        let is_free = |block: &Cidr| {
+            !block.overlaps(other) && !machine.iter().any(|network| network.block.overlaps(*block))
         };
         let free = usual.iter().filter_map(|block| block.parse().ok()).find(is_free);
         let remedy = free.map_or_else(
@@ -74,7 +73,7 @@ const PREFIX_MAX: u8 = 24;
 ///
 /// # Errors
 /// Where the addresses of Services make no sense or overlap those of pods.
-pub(crate) fn service_ranges(config: &NetworkConfig, pods: Ipv4Block) -> Result<ServiceRanges, ServerError> {
+pub(crate) fn service_ranges(config: &NetworkConfig, pods: Cidr) -> Result<ServiceRanges, ServerError> {
     let free = free_block(pods);
     let cluster_ips = match (&config.service_cidr, free) {
         (None, Some(free)) => free,
@@ -96,20 +95,20 @@ pub(crate) fn service_ranges(config: &NetworkConfig, pods: Ipv4Block) -> Result<
     })
 }
 
-fn free_block(pods: Ipv4Block) -> Option<Ipv4Block> {
-    let blocks = USUAL.iter().filter_map(|block| block.parse::<Ipv4Block>().ok());
-    blocks.into_iter().find(|block| !block.overlaps(&pods))
+fn free_block(pods: Cidr) -> Option<Cidr> {
+    let blocks = USUAL.iter().filter_map(|block| block.parse::<Cidr>().ok());
+    blocks.into_iter().find(|block| !block.overlaps(pods))
 }
 
-fn asked_block(asked: &str, pods: Ipv4Block, free: Option<Ipv4Block>) -> Result<Ipv4Block, ServerError> {
+fn asked_block(asked: &str, pods: Cidr, free: Option<Cidr>) -> Result<Cidr, ServerError> {
     let refused = |why: String| ServerError::Config(format!("service CIDR: {why}"));
-    let block: Ipv4Block = asked.parse().map_err(|error| refused(format!("{error}")))?;
+    let block = Cidr::parse_ipv4(asked).map_err(|error| refused(format!("{error}")))?;
     if block.blocks(PREFIX_MAX) == 0 {
         return Err(refused(format!(
             "`{asked}` is too small: each Service takes an address of it; write a /{PREFIX_MAX} or larger"
         )));
     }
-    if block.overlaps(&pods) {
+    if block.overlaps(pods) {
         let free = free.map_or_else(String::new, |free| format!(", such as {free}"));
         return Err(refused(format!(
             "`{asked}` overlaps the pods' addresses, {pods}: choose another block{free}"

@@ -3,7 +3,7 @@
 use skep_api::{EndpointSlice, Kind, Namespace, ObjectKey, Pod, Resource, Service, default};
 use skep_network::{
     names::{Names, ResolvConf},
-    settings::{ParseBlockError, Settings},
+    settings::Settings,
 };
 use skep_proto::{ResolveRequest, ResolveResponse, ResolvedName};
 use skep_state::State;
@@ -19,7 +19,7 @@ pub(crate) fn resolve_name(replica: &Replica, request: &ResolveRequest) -> Resul
     if request.name.is_empty() {
         return Err(Failure::BadRequest("name: say which name to look up".to_owned()));
     }
-    let (state, settings) = (replica.view(), settings(replica)?);
+    let (state, settings) = (replica.view(), settings(replica));
     let pod = client(&state, request)?;
     let conf = conf(&pod, &settings);
     let kinds = [Namespace::KIND, Service::KIND, EndpointSlice::KIND];
@@ -44,17 +44,13 @@ pub(super) fn conf(pod: &Pod, settings: &Settings) -> ResolvConf {
     ResolvConf::for_pod(pod, &node, settings.resolver(), &settings.domain)
 }
 
-pub(super) fn settings(replica: &Replica) -> Result<Settings, Failure> {
-    let block = |text: String| {
-        text.parse()
-            .map_err(|error: ParseBlockError| Failure::Internal(error.to_string()))
-    };
-    Ok(Settings {
-        pods: block(replica.settings.cluster_cidr.to_string())?,
-        services: block(replica.settings.services.cluster_ips.to_string())?,
+pub(super) fn settings(replica: &Replica) -> Settings {
+    Settings {
+        pods: replica.settings.cluster_cidr,
+        services: replica.settings.services.cluster_ips,
         domain: CLUSTER_DOMAIN.to_owned(),
         direct_routes: false,
-    })
+    }
 }
 
 /// The pod that asks, or one like any other of the namespace.

@@ -38,7 +38,7 @@ pub(crate) fn can_reach(replica: &Replica, request: &CanReachRequest) -> Result<
         .map_err(|error| Failure::BadRequest(format!("from: {error}")))?;
     let to = Destination::parse(&request.to, namespace)
         .map_err(|error| Failure::BadRequest(format!("to: {error}")))?;
-    let (state, settings) = (replica.view(), names::settings(replica)?);
+    let (state, settings) = (replica.view(), names::settings(replica));
     let client = match &from {
         Client::Pod(key) => state.get::<Pod>(key).cloned(),
         _ => None,

@@ -12,7 +12,8 @@ use std::{
     time::{Duration, Instant},
 };
 
-use skep_controllers::{Ipv4Block, Settings};
+use skep_api::Cidr;
+use skep_controllers::Settings;
 use skep_grpc::seal_server::SealServer;
 use skep_store::{Member, Store, StoreConfig};
 use skep_trust::{Keys, Wire};
@@ -159,9 +160,7 @@ fn settings(config: &ServerConfig) -> Result<Settings, ServerError> {
             return Err(ServerError::Config(message.to_owned()));
         }
     }
-    let cluster_cidr: Ipv4Block = config
-        .pod_cidr
-        .parse()
+    let cluster_cidr = Cidr::parse_ipv4(&config.pod_cidr)
         .map_err(|error| ServerError::Config(format!("pod CIDR: {error}")))?;
     let settings = Settings {
         cluster_cidr,

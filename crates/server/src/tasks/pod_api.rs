@@ -100,7 +100,7 @@ fn service(state: &State, ranges: &ServiceRanges) -> Option<Change> {
             "labels": { "component": "apiserver", "provider": "kubernetes" },
         },
         "spec": {
-            "clusterIP": ranges.cluster_ips.address(1)?,
+            "clusterIP": ranges.cluster_ips.nth(1)?,
             "ports": [{ "name": "https", "port": 443, "targetPort": Service::API_TARGET_PORT }],
         },
     }))
