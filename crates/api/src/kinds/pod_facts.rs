@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use crate::{
-    Condition, ConditionStatus, Container, ContainerPort, Pod, PodPhase, PodSpec, QosClass, Quantity,
+    Condition, ConditionStatus, Container, ContainerPort, Kind, Pod, PodPhase, PodSpec, QosClass, Quantity,
     ResourceList, ResourceRequirements, Taint, Time, Toleration, TolerationOperator,
 };
 
@@ -16,6 +16,12 @@ impl Pod {
     /// True if the phase is Succeeded or Failed: the containers have exited for good.
     pub fn is_terminal(&self) -> bool {
         matches!(self.status.phase, PodPhase::Succeeded | PodPhase::Failed)
+    }
+
+    /// True if a DaemonSet controls the pod. Drains leave such pods, which would come back on the same node.
+    pub fn is_daemon(&self) -> bool {
+        let owner = self.metadata.controller();
+        owner.is_some_and(|owner| owner.kind == Kind::DaemonSet.as_str())
     }
 
     /// Condition of a pod that should have terminated by now, and whose node is lost.

@@ -1,7 +1,7 @@
 //! What keeps a node from being removed, apart from a lack of room elsewhere. Errors are clauses for people.
 
 use skep_api::{
-    Kind, Machine, Node, ObjectMeta, PersistentVolume, Pod, PodDisruptionBudget, Resource, StorageMedium,
+    Machine, Node, ObjectMeta, PersistentVolume, Pod, PodDisruptionBudget, Resource, StorageMedium,
     autoscaling::{SAFE_TO_EVICT, SCALE_DOWN_DISABLED},
     well_known::REBALANCE,
 };
@@ -14,16 +14,10 @@ const DO_NOT_DISRUPT: (&str, &str) = ("karpenter.sh/do-not-disrupt", "true");
 const NODE_MARKS: [(&str, &str); 2] = [(SCALE_DOWN_DISABLED, "true"), DO_NOT_DISRUPT];
 const POD_MARKS: [(&str, &str); 3] = [(SAFE_TO_EVICT, "false"), (REBALANCE, "false"), DO_NOT_DISRUPT];
 
-pub(super) fn is_daemon(pod: &Pod) -> bool {
-    pod.metadata
-        .controller()
-        .is_some_and(|owner| owner.kind == Kind::DaemonSet.as_str())
-}
-
 pub(super) fn pods_to_move<'a>(state: &'a State, node: &str) -> impl Iterator<Item = &'a Pod> + use<'a> {
     state
         .pods_on(node)
-        .filter(|pod| is_active(pod) && !is_daemon(pod))
+        .filter(|pod| is_active(pod) && !pod.is_daemon())
 }
 
 /// Checks ownership, marks and data; before a drain, and again at each of its steps.

@@ -7,7 +7,7 @@ use skep_state::{Change, DeleteOptions, Precondition, Verb};
 
 use super::{
     Pool,
-    blockers::{self, is_daemon, pods_to_move},
+    blockers::{self, pods_to_move},
     is_retired,
 };
 use crate::{Replacement, keep_up, node_pool::is_ready, replaceable, replacement};
@@ -23,7 +23,7 @@ pub(super) fn advance(pool: &mut Pool<'_>, machine: &mut Machine, changes: &mut 
     let node = pool.node(machine);
     // No agent confirms the end of the evicted pods of an unready node.
     let is_left = |pod: &&Pod| {
-        !is_daemon(pod) && !pod.is_terminal() && (!pod.metadata.is_deleting() || node.is_some_and(is_ready))
+        !pod.is_daemon() && !pod.is_terminal() && (!pod.metadata.is_deleting() || node.is_some_and(is_ready))
     };
     if let Some(pod) = pool.state.pods_on(&machine.node).find(is_left) {
         machine.message = format!("waiting for pod {}", pod.key());

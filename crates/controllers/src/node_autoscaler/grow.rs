@@ -8,7 +8,7 @@ use std::{
 use skep_api::{Condition, ConditionStatus, Machine, Pod};
 use skep_state::State;
 
-use super::{COMPONENT, NodeAutoscaler, Pool, Trial, blockers::is_daemon, new_node};
+use super::{COMPONENT, NodeAutoscaler, Pool, Trial, new_node};
 use crate::{EventNote, events::is_recorded, node::stranded_pods, pods::is_active};
 
 /// The most pending pods that a pass considers: the newest, so that hopeless ones cannot crowd out the others.
@@ -70,7 +70,7 @@ fn pending<'a>(input: &NodeAutoscaler<'a>) -> Vec<&'a Pod> {
     let stranded = stranded_pods(input.state, input.settings, input.now);
     let waits = |pod: &&Pod| {
         is_active(pod)
-            && !is_daemon(pod)
+            && !pod.is_daemon()
             && pod.spec.scheduling_gates.is_empty()
             && pod.status.nominated_node_name.is_empty()
     };

@@ -25,13 +25,12 @@ pub(super) fn choose(pods: Vec<Pod>, options: &Options) -> Choice {
             choice.pods.push(pod);
             continue;
         }
-        match pod.metadata.controller() {
-            Some(owner) if owner.kind == "DaemonSet" => {
-                daemons.push(name);
-                continue;
-            }
-            Some(_) => {}
-            None => alone.push(name.clone()),
+        if pod.is_daemon() {
+            daemons.push(name);
+            continue;
+        }
+        if pod.metadata.controller().is_none() {
+            alone.push(name.clone());
         }
         if pod.spec.volumes.iter().any(|volume| volume.empty_dir.is_some()) {
             data.push(name);
