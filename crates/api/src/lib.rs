@@ -32,6 +32,7 @@ pub mod names;
 pub mod node_label;
 mod object;
 mod path;
+pub mod pod_messages;
 mod public_key;
 mod quantity;
 pub mod rollout;

@@ -2,7 +2,7 @@
 
 use skep_api::{
     Container, ContainerState, ContainerStateRunning, ContainerStateTerminated, ContainerStateWaiting,
-    ContainerStatus, Time,
+    ContainerStatus, Time, pod_messages,
 };
 
 use super::{
@@ -303,16 +303,9 @@ fn image_failure(
 
 fn crash_loop(desired: &Desired, container: &Container, crashes: u32) -> ContainerStateWaiting {
     let meta = &desired.pod.metadata;
-    let seconds = backoff::restart(crashes).as_secs();
-    let wait = if seconds >= 60 && !seconds.is_multiple_of(60) {
-        format!("{}m{}s", seconds / 60, seconds % 60)
-    } else if seconds >= 60 {
-        format!("{}m0s", seconds / 60)
-    } else {
-        format!("{seconds}s")
-    };
+    let back_off = pod_messages::back_off(backoff::restart(crashes));
     let message = format!(
-        "back-off {wait} restarting failed container={} pod={}_{}({})",
+        "{back_off} restarting failed container={} pod={}_{}({})",
         container.name, meta.name, meta.namespace, meta.uid
     );
     reason("CrashLoopBackOff", &message)

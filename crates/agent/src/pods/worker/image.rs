@@ -6,7 +6,7 @@ use std::{
     time::Instant,
 };
 
-use skep_api::{Container, ImagePullPolicy, Secret, image::Reference};
+use skep_api::{Container, ImagePullPolicy, Secret, image::Reference, pod_messages::PULL_FAILED};
 
 use super::{
     execute::{Done, Job},
@@ -128,7 +128,7 @@ async fn pull(job: &Job, container: &Container) -> Result<ImageInfo, Problem> {
                     name,
                     true,
                     "Failed",
-                    format!("Failed to pull image \"{image}\": {error}"),
+                    format!("{PULL_FAILED} \"{image}\": {error}"),
                 );
             }
             Err(problem)

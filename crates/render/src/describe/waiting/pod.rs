@@ -1,11 +1,10 @@
 //! Explains what a pod is waiting for.
 
-use std::time::Duration;
-
 use skep_api::{
     Condition, ConditionStatus, Container, ContainerState, ContainerStateTerminated, ContainerStateWaiting,
     ContainerStatus, Event, Kind, Node, NodeCondition, NodeConditionType, ObjectKey, Pod, Probe, Time,
     duration,
+    pod_messages::{PULL_FAILED, back_off, parse_back_off},
 };
 use skep_state::State;
 
@@ -232,19 +231,16 @@ impl View<'_> {
         }
     }
 
-    /// When a crashing container is restarted, from `back-off 10s restarting …`.
+    /// When a crashing container is restarted.
     fn next_start(&self, message: &str, end: &ContainerStateTerminated) -> Option<String> {
-        let text = message.strip_prefix("back-off ")?.split_whitespace().next()?;
-        let at = end.finished_at?.plus(duration(text)?);
-        Some(format!(
-            " in {} (back-off {text})",
-            duration::human(at.since(self.now))
-        ))
+        let delay = parse_back_off(message)?;
+        let left = duration::human(end.finished_at?.plus(delay).since(self.now));
+        Some(format!(" in {left} ({})", back_off(delay)))
     }
 
     /// A failed image pull, in the engine's words.
     fn image(&self, title: &str, container: &Container, message: String) -> String {
-        let said = self.last_event(container, |event| event.message.starts_with("Failed to pull"));
+        let said = self.last_event(container, |event| event.message.starts_with(PULL_FAILED));
         let said = said.map(|event| event.message.trim().to_owned());
         let words = message.split_once(": ").map_or("", |(_, words)| words);
         let said = said.filter(|said| words.is_empty() || !said.contains(words));
@@ -337,13 +333,4 @@ fn joined<const N: usize>(parts: [String; N]) -> String {
     } else {
         parts.join("; ")
     }
-}
-
-/// Parses `10s`, `1m20s` or `5m0s`.
-fn duration(text: &str) -> Option<Duration> {
-    let seconds = text.strip_suffix('s')?;
-    let (minutes, seconds) = seconds.split_once('m').unwrap_or(("0", seconds));
-    Some(Duration::from_secs(
-        60 * minutes.parse::<u64>().ok()? + seconds.parse::<u64>().ok()?,
-    ))
 }
