@@ -5,6 +5,8 @@ use tokio::{
     task::JoinError,
 };
 
+use crate::failure::Failure;
+
 /// Runs CPU-bound work while other tasks of this thread move to another one, so that heartbeats between servers are not
 /// delayed. On a single-threaded runtime, as in simulations, it runs in place.
 pub(crate) fn long<T>(work: impl FnOnce() -> T) -> T {
@@ -12,6 +14,14 @@ pub(crate) fn long<T>(work: impl FnOnce() -> T) -> T {
         RuntimeFlavor::CurrentThread => work(),
         _ => tokio::task::block_in_place(work),
     }
+}
+
+/// Runs work on a blocking thread, also in simulations.
+pub(crate) async fn spawn<T: Send + 'static>(
+    work: impl FnOnce() -> T + Send + 'static,
+) -> Result<T, Failure> {
+    let result = tokio::task::spawn_blocking(work).await;
+    result.map_err(|error| Failure::Internal(error.to_string()))
 }
 
 /// Runs work that may not end on a blocking thread, while the calling task goes on. In simulations, it runs in place.

@@ -12,12 +12,7 @@ use skep_secrets::{KeyRing, PrivateKey, SealingError};
 use tokio::sync::Mutex;
 use tonic::{Request, Response, Status};
 
-use crate::{
-    authorize,
-    failure::Failure,
-    replica::Replica,
-    tasks::secrets::sync::{blocking, write},
-};
+use crate::{authorize, blocking, clock::now, failure::Failure, replica::Replica, stamp::stamp_new};
 
 #[derive(Clone)]
 pub(crate) struct SealingKeysService {
@@ -50,11 +45,11 @@ impl SealingKeysService {
         mut ring: KeyRing,
         edit: impl FnOnce(&mut KeyRing) -> Result<(), SealingError> + Send + 'static,
     ) -> Result<(), Failure> {
-        let edited = blocking(move || edit(&mut ring).map(|()| ring)).await?;
+        let edited = blocking::spawn(move || edit(&mut ring).map(|()| ring)).await?;
         let ring = edited.map_err(|error| Failure::BadRequest(error.to_string()))?;
-        write(&self.replica, Some(ring.into_change()), None)
-            .await?
-            .transpose()?;
+        let mut changes = vec![ring.into_change()];
+        stamp_new(&mut changes, now());
+        self.replica.propose("", changes).await?.pop().transpose()?;
         Ok(())
     }
 

@@ -14,7 +14,7 @@ mod journal;
 mod pod_api;
 mod queue;
 mod runner;
-pub(crate) mod secrets;
+mod secrets;
 mod signer;
 pub(crate) mod upgrade;
 

@@ -17,7 +17,7 @@ use super::{
     ATTEMPTS, admission, attempt::Prepared, commit::result_of, cuts, differences::differences, edit::Edit,
     editor::Editor, fingerprint::Fingerprints, grpc::three_way_options,
 };
-use crate::{clock::now, failure::Failure, format, write::Writer};
+use crate::{blocking, clock::now, failure::Failure, format, write::Writer};
 
 /// The most documents in a plan.
 const OBJECTS_MAX: usize = 1000;
@@ -111,17 +111,15 @@ impl Planned {
         }
         let (settings, caller) = (editor.writer.replica.settings.clone(), editor.caller.clone());
         // Planning for a large cluster takes a while, so it runs on a blocking thread.
-        let finished = tokio::task::spawn_blocking(move || {
+        blocking::spawn(move || {
             planned.foresee(&state, after, &settings);
             planned.restrict(&state, &caller);
             let digest = Sha256::digest(format!("{:?}", planned.response).as_bytes());
             let name: String = digest.iter().map(|byte| format!("{byte:02x}")).collect();
             planned.response.revision = name[..REVISION_CHARS].to_owned();
             planned
-        });
-        finished
-            .await
-            .map_err(|error| Failure::Internal(error.to_string()))
+        })
+        .await
     }
 
     async fn add(&mut self, editor: &Editor<'_>, manifest: &Value, after: &mut State) -> Result<(), Failure> {

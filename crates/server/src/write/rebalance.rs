@@ -5,17 +5,14 @@ use skep_controllers::{Held, Move, RebalancePlan, rebalance_plan};
 use skep_proto::{HeldMove, PlanRebalanceResponse, PlannedMove};
 
 use super::plan::reference;
-use crate::{clock::now, failure::Failure, replica::Replica};
+use crate::{blocking, clock::now, failure::Failure, replica::Replica};
 
 /// Which pods the rebalancer would move now, and what holds others back.
 pub(crate) async fn plan_rebalance(replica: &Replica) -> Result<PlanRebalanceResponse, Failure> {
     let (state, settings) = (replica.read(false).await?, replica.settings.clone());
     // Planning for a large cluster takes a while, so it runs on a blocking thread.
-    let planned = tokio::task::spawn_blocking(move || rebalance_plan(&state, &settings, now()));
-    planned
-        .await
-        .map(response)
-        .map_err(|error| Failure::Internal(error.to_string()))
+    let plan = blocking::spawn(move || rebalance_plan(&state, &settings, now()));
+    plan.await.map(response)
 }
 
 fn response(plan: RebalancePlan) -> PlanRebalanceResponse {

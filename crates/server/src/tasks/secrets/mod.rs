@@ -1,6 +1,6 @@
 //! Syncs ExternalSecrets and SealedSecrets, and reminds of old Secrets. The logic is in `skep_secrets`.
 
-pub(crate) mod sync;
+mod sync;
 mod transport;
 
 use std::{sync::Arc, time::Duration};

@@ -10,7 +10,7 @@ use skep_controllers::{EventNote, events};
 use skep_secrets::{Data, KeyRing, Sources, secret_change};
 use skep_state::{Change, Outcome, Refusal, State};
 
-use crate::{clock::now, failure::Failure, replica::Replica, stamp::stamp_new};
+use crate::{blocking, clock::now, failure::Failure, replica::Replica, stamp::stamp_new};
 
 const COMPONENT: &str = "secret-controller";
 const READY: &str = "Ready";
@@ -55,7 +55,7 @@ pub(super) async fn turn(
         }
         Some(Object::SealedSecret(sealed)) => {
             let (ring, copy) = (KeyRing::of(&state), sealed.clone());
-            let data = blocking(move || ring.open(&copy)).await?;
+            let data = blocking::spawn(move || ring.open(&copy)).await?;
             sync(
                 replica,
                 &**sealed,
@@ -159,7 +159,7 @@ async fn remind(replica: &Replica, secret: &Secret) -> Result<Done, Failure> {
 }
 
 /// Writes a change and an event in one entry; returns the first outcome.
-pub(crate) async fn write(
+async fn write(
     replica: &Replica,
     change: Option<Change>,
     note: Option<EventNote>,
@@ -171,15 +171,6 @@ pub(crate) async fn write(
     }
     stamp_new(&mut changes, now());
     Ok(replica.propose("", changes).await?.into_iter().next())
-}
-
-/// Runs RSA operations off the async threads.
-pub(crate) async fn blocking<T: Send + 'static>(
-    work: impl FnOnce() -> T + Send + 'static,
-) -> Result<T, Failure> {
-    tokio::task::spawn_blocking(work)
-        .await
-        .map_err(|error| Failure::Internal(error.to_string()))
 }
 
 impl Generator for ExternalSecret {
