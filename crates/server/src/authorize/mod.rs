@@ -1,4 +1,4 @@
-//! Authentication and authorization around the pure rules of `skep_access`: files, keys, caches and services.
+//! Authentication and authorization around the pure rules of `skep_access`: files, keys and caches.
 
 mod authorizer;
 mod bearer;
@@ -10,7 +10,6 @@ mod revalidation;
 mod reviews;
 pub(crate) mod rules;
 mod secret_reads;
-mod service;
 mod token_file;
 mod tokens;
 
@@ -21,10 +20,9 @@ pub(crate) use headers::{bearer_token, impersonated};
 pub(crate) use requests::{of_list, of_pod, of_stream, of_table};
 pub(crate) use revalidation::{Lost, Revalidator, watch_revocations};
 pub(crate) use reviews::review;
-pub(crate) use service::AccessService;
 use skep_access::{Attributes, Caller, User};
 use skep_trust::Identity;
-pub(crate) use tokens::{session_token, token_request};
+pub(crate) use tokens::{issue as issue_token, issue_to as issue_token_to, session_token, token_request};
 use tonic::Status;
 
 pub(crate) use self::secret_reads::{audit_delivery, audit_reads};

@@ -81,7 +81,7 @@ pub(crate) async fn token_request(
 }
 
 /// Authorizes a user's request, and issues the token.
-pub(super) async fn issue_to(
+pub(crate) async fn issue_to(
     authorizer: &Authorizer,
     caller: &Caller,
     request: &IssueTokenRequest,
@@ -94,7 +94,7 @@ pub(super) async fn issue_to(
     issue(&authorizer.replica.read(false).await?, request)
 }
 
-pub(super) fn issue(state: &State, request: &IssueTokenRequest) -> Result<IssuedToken, Failure> {
+pub(crate) fn issue(state: &State, request: &IssueTokenRequest) -> Result<IssuedToken, Failure> {
     let expiration_seconds = match request.expiration_seconds {
         0 => DEFAULT_SECONDS,
         seconds if seconds >= *SECONDS.start() => seconds.min(*SECONDS.end()),

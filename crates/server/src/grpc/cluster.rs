@@ -18,7 +18,7 @@ use skep_trust::Identity;
 use tokio_stream::{StreamExt as _, wrappers::ReceiverStream};
 use tonic::{Request, Response, Status, Streaming};
 
-use super::{Answer, answer};
+use super::{Answer, answer, writes};
 use crate::{
     authorize::{Authorizer, caller, of_list, of_pod, of_stream, of_table, restricted_description},
     clock::now,
@@ -89,37 +89,35 @@ impl Cluster for ClusterService {
     type ExecStream = ReceiverStream<Result<ExecOutput, Status>>;
 
     async fn apply(&self, request: Request<ApplyRequest>) -> Answer<WriteResponse> {
-        answer(write::grpc::apply(&self.writer, &caller(request.extensions()), request.into_inner()).await)
+        answer(writes::apply(&self.writer, &caller(request.extensions()), request.into_inner()).await)
     }
 
     async fn create(&self, request: Request<CreateRequest>) -> Answer<WriteResponse> {
-        answer(write::grpc::create(&self.writer, &caller(request.extensions()), request.into_inner()).await)
+        answer(writes::create(&self.writer, &caller(request.extensions()), request.into_inner()).await)
     }
 
     async fn update(&self, request: Request<UpdateRequest>) -> Answer<WriteResponse> {
-        answer(write::grpc::update(&self.writer, &caller(request.extensions()), request.into_inner()).await)
+        answer(writes::update(&self.writer, &caller(request.extensions()), request.into_inner()).await)
     }
 
     async fn patch(&self, request: Request<PatchRequest>) -> Answer<WriteResponse> {
-        answer(write::grpc::patch(&self.writer, &caller(request.extensions()), request.into_inner()).await)
+        answer(writes::patch(&self.writer, &caller(request.extensions()), request.into_inner()).await)
     }
 
     async fn delete(&self, request: Request<DeleteRequest>) -> Answer<DeleteResponse> {
-        answer(write::grpc::delete(&self.writer, &caller(request.extensions()), request.into_inner()).await)
+        answer(writes::delete(&self.writer, &caller(request.extensions()), request.into_inner()).await)
     }
 
     async fn evict(&self, request: Request<EvictRequest>) -> Answer<EvictResponse> {
-        answer(write::grpc::evict(&self.writer, &caller(request.extensions()), request.into_inner()).await)
+        answer(writes::evict(&self.writer, &caller(request.extensions()), request.into_inner()).await)
     }
 
     async fn plan(&self, request: Request<PlanRequest>) -> Answer<PlanResponse> {
-        answer(write::grpc::plan(&self.writer, &caller(request.extensions()), request.into_inner()).await)
+        answer(write::plan(&self.writer, &caller(request.extensions()), request.into_inner()).await)
     }
 
     async fn apply_plan(&self, request: Request<ApplyPlanRequest>) -> Answer<ApplyPlanResponse> {
-        answer(
-            write::grpc::apply_plan(&self.writer, &caller(request.extensions()), request.into_inner()).await,
-        )
+        answer(write::apply_plan(&self.writer, &caller(request.extensions()), request.into_inner()).await)
     }
 
     async fn plan_rebalance(&self, request: Request<PlanRebalanceRequest>) -> Answer<PlanRebalanceResponse> {

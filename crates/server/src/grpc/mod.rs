@@ -1,8 +1,10 @@
-//! The gRPC services that span several parts of the server. They authorize a call, translate it, and delegate it.
+//! The gRPC services. They authorize a call, translate it, and delegate it.
 
+mod access;
 mod cluster;
 mod history;
 mod image_peer;
+mod join;
 mod members;
 mod mesh;
 mod metrics;
@@ -13,15 +15,19 @@ mod pod_connections;
 mod pod_security;
 mod raft;
 mod sealing_keys;
+mod trust;
 mod upgrades;
 mod what_if;
+mod writes;
 
 use tonic::{Response, Status};
 
 pub(crate) use self::{
+    access::AccessService,
     cluster::ClusterService,
     history::{HistoryService, changes},
     image_peer::ImagePeerService,
+    join::JoinService,
     members::MembersService,
     mesh::MeshService,
     metrics::{MetricsService, read_usage},
@@ -32,6 +38,7 @@ pub(crate) use self::{
     pod_security::PodSecurityService,
     raft::RaftService,
     sealing_keys::SealingKeysService,
+    trust::TrustService,
     upgrades::UpgradesService,
     what_if::WhatIfService,
 };

@@ -93,7 +93,7 @@ pub(super) async fn new_server_id(replica: &Replica) -> Result<u64, Failure> {
 }
 
 /// Replaces the active CA by a new one; the old one stays trusted for `retire_after`.
-pub(super) async fn rotate(replica: &Replica, retire_after: Duration) -> Result<Authorities, Failure> {
+pub(crate) async fn rotate(replica: &Replica, retire_after: Duration) -> Result<Authorities, Failure> {
     change(replica, |authorities| {
         let now = now();
         authorities.retiring.retain(|retiring| retiring.until > now);
@@ -168,7 +168,7 @@ impl Authorities {
     }
 
     /// The currently trusted CAs, with their validity and the end of their retirement.
-    pub(super) fn listed(&self, now: Time) -> Vec<(CaHash, Validity, Option<Time>)> {
+    pub(crate) fn listed(&self, now: Time) -> Vec<(CaHash, Validity, Option<Time>)> {
         let mut listed = vec![(self.active.hash(), self.active.validity(), None)];
         for retiring in self.retiring.iter().filter(|retiring| retiring.until > now) {
             if let Ok(certificate) = skep_trust::Certificate::from_pem(&retiring.certificate) {

@@ -221,7 +221,7 @@ fn issuer(own: &Credentials, certificate: &Certificate) -> Option<CaHash> {
 ///
 /// # Errors
 /// If the nodes cannot be read.
-pub(super) async fn all(membership: &Arc<Membership>) -> Result<Vec<MachineCertificate>, Failure> {
+pub(crate) async fn all(membership: &Arc<Membership>) -> Result<Vec<MachineCertificate>, Failure> {
     let state = membership.replica.read(false).await?;
     let members = membership.replica.store.peers().borrow().clone();
     let mut all = join_all(members.iter().map(|member| of_server(membership, member))).await;

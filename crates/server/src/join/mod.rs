@@ -3,27 +3,24 @@
 //! The CA and the tokens are Secrets in `kube-system`, so every server can admit others and renew its own certificate
 //! independently.
 
-mod authorities;
-mod held;
+pub(crate) mod authorities;
+pub(crate) mod held;
 mod lifetimes;
+pub(crate) mod machines;
 mod own;
-mod revoked;
-mod service;
-mod tokens;
-mod trust;
-mod users;
+pub(crate) mod revoked;
+pub(crate) mod tokens;
+pub(crate) mod users;
 
 pub(crate) use authorities::{Authorities, CA_SECRET, KEY as CA_KEY, found};
 pub(crate) use held::{CERTIFICATE_ANNOTATION, check_own, expiries, own as own_certificate, shown_by_node};
 pub(crate) use own::{found_single, renew_credentials};
 pub(crate) use revoked::{REVOKED_TYPE, Revoked, check as check_revoked, check_issued, revoke_identity};
-pub(crate) use service::JoinService;
-use skep_api::{Secret, Time};
+use skep_api::Secret;
 use skep_grpc::status;
 use skep_proto::{CreateTokenRequest, ErrorDetail};
 pub(crate) use tokens::arrived;
 use tonic::{Code, Status};
-pub(crate) use trust::TrustService;
 pub(crate) use users::sign_request;
 
 use crate::{clock::now, failure::Failure, membership::Membership, replica::Replica};
@@ -44,7 +41,7 @@ pub(crate) fn is_own(secret: &Secret) -> bool {
 }
 
 /// The caller lacks permission, whatever identity it claims.
-fn denied(message: impl Into<String>) -> Status {
+pub(crate) fn denied(message: impl Into<String>) -> Status {
     let detail = ErrorDetail {
         reason: "Forbidden".to_owned(),
         message: message.into(),
@@ -66,11 +63,6 @@ pub(crate) fn servers(membership: &Membership) -> Vec<String> {
     let members = members.borrow();
     let addresses = members.iter().map(|member| &member.address);
     addresses.filter(|address| !address.is_empty()).cloned().collect()
-}
-
-/// Milliseconds since the Unix epoch; 0 for never.
-fn millis(time: Option<Time>) -> i64 {
-    time.map_or(0, Time::as_millis)
 }
 
 /// A join token for machines that the server orders itself.

@@ -107,7 +107,7 @@ pub(crate) async fn revoke_identity(membership: &Membership, identity: &Identity
 ///
 /// # Errors
 /// If the serial number is invalid, or the state cannot be read or written.
-pub(super) async fn revoke_certificate(replica: &Replica, serial: &str) -> Result<(), Failure> {
+pub(crate) async fn revoke_certificate(replica: &Replica, serial: &str) -> Result<(), Failure> {
     let serial = read_serial(serial)?;
     revoke(replica, |state| {
         let revoked = Revocation {

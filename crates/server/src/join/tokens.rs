@@ -13,7 +13,7 @@ use tonic::Status;
 use super::{
     ATTEMPTS, denied,
     lifetimes::{TOKEN_LIFETIME, TOKEN_LIFETIME_MAX},
-    service::wrong,
+    machines::wrong,
 };
 use crate::{clock::now, failure::Failure, replica::Replica, stamp::stamp};
 
@@ -36,7 +36,7 @@ const TOKENS_MAX: usize = 256;
 
 /// A stored token.
 #[derive(Clone, Debug)]
-pub(super) struct Known {
+pub(crate) struct Known {
     pub id: String,
     pub role: JoinRole,
     pub expires: Time,
@@ -49,7 +49,7 @@ pub(super) struct Known {
 }
 
 /// Creates a token, and deletes expired ones.
-pub(super) async fn create(
+pub(crate) async fn create(
     replica: &Replica,
     ca: CaHash,
     request: &CreateTokenRequest,
@@ -75,14 +75,14 @@ pub(super) async fn create(
 
 /// The tokens that can still admit a machine, by id. Includes those that are used up while a machine that they admitted may
 /// retry.
-pub(super) fn usable(state: &State) -> Vec<Known> {
+pub(crate) fn usable(state: &State) -> Vec<Known> {
     let mut usable = all(state);
     usable.retain(|known| known.expires > now() && (known.uses_left != Some(0) || !known.used_by.is_empty()));
     usable
 }
 
 /// Revokes a token; `id` may be the whole token.
-pub(super) async fn revoke(replica: &Replica, id: &str) -> Result<(), Failure> {
+pub(crate) async fn revoke(replica: &Replica, id: &str) -> Result<(), Failure> {
     let id = id
         .parse::<Token>()
         .map_or_else(|_| id.to_owned(), |token| token.id().to_owned());
@@ -279,7 +279,7 @@ impl Known {
     }
 
     /// The token as clients see it.
-    pub(super) fn info(&self) -> TokenInfo {
+    pub(crate) fn info(&self) -> TokenInfo {
         let role = match self.role {
             JoinRole::Server => WireRole::Server,
             JoinRole::Agent => WireRole::Agent,
@@ -289,7 +289,7 @@ impl Known {
             role: role.into(),
             expires_millis: self.expires.as_millis(),
             uses_left: self.uses_left,
-            created_millis: super::millis(self.stored.metadata.creation_timestamp),
+            created_millis: self.stored.metadata.creation_timestamp.map_or(0, Time::as_millis),
         }
     }
 }

@@ -14,7 +14,7 @@ const CLIENT_AUTH: &str = "client auth";
 const USAGES: [&str; 3] = [CLIENT_AUTH, "digital signature", "key encipherment"];
 
 /// A certificate in PEM; a lifetime of 0 asks for the longest.
-pub(super) fn issue(
+pub(crate) fn issue(
     state: &State,
     ca: &Ca,
     csr_pem: &str,

@@ -16,14 +16,13 @@ use tonic::service::Routes;
 
 use super::handles::Handles;
 use crate::{
-    authorize::AccessService,
     dashboard::{Dashboard, DashboardService},
     grpc::{
-        ClusterService, ImagePeerService, MembersService, MeshService, NodeService, NodesService,
-        PeerService, PodSecurityService, RaftService, SealingKeysService, UpgradesService, WhatIfService,
+        AccessService, ClusterService, ImagePeerService, JoinService, MembersService, MeshService,
+        NodeService, NodesService, PeerService, PodSecurityService, RaftService, SealingKeysService,
+        TrustService, UpgradesService, WhatIfService,
     },
     images,
-    join::{JoinService, TrustService},
     peers::MESSAGE_BYTES_MAX as PEER_MESSAGE_BYTES_MAX,
 };
 

@@ -22,8 +22,7 @@ use tonic::{Request, Response, Status, server::NamedService, service::Routes};
 
 use crate::{
     ServerError,
-    grpc::{ClusterService, MembersService, NodeService},
-    join::TrustService,
+    grpc::{ClusterService, MembersService, NodeService, TrustService},
     listeners::{self, Local},
 };
 

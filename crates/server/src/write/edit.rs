@@ -15,7 +15,7 @@ use super::{admission, scale, strategy, view::View};
 use crate::failure::Failure;
 
 /// The content of a write request.
-pub(super) enum Edit {
+pub(crate) enum Edit {
     Create(Value),
     Replace(Value),
     Patch(PatchType, Value),

@@ -21,10 +21,10 @@ use crate::{failure::Failure, replica::Replica, write::Writer};
 const RACES_MAX: u32 = 64;
 
 /// A client with the options of its request.
-pub(super) struct Editor<'a> {
+pub(crate) struct Editor<'a> {
     pub writer: &'a Arc<Writer>,
     pub caller: &'a Caller,
-    pub commit: Commit,
+    pub(super) commit: Commit,
     pub validation: Validation,
 }
 
@@ -95,7 +95,7 @@ pub(crate) async fn admit_pod(writer: &Arc<Writer>, caller: &Caller, pod: &Pod) 
 }
 
 /// The object that a document names.
-pub(super) async fn target_of(replica: &Replica, document: &Value) -> Result<Target, Failure> {
+pub(crate) async fn target_of(replica: &Replica, document: &Value) -> Result<Target, Failure> {
     match admission::target_of(&replica.view(), document) {
         Ok(target) => Ok(target),
         // Another server may just have added the kind.
@@ -104,7 +104,7 @@ pub(super) async fn target_of(replica: &Replica, document: &Value) -> Result<Tar
 }
 
 impl<'a> Editor<'a> {
-    pub(super) fn new(
+    pub(crate) fn new(
         writer: &'a Arc<Writer>,
         caller: &'a Caller,
         options: WriteOptions,
@@ -125,7 +125,7 @@ impl<'a> Editor<'a> {
         })
     }
 
-    pub(super) async fn write(&self, target: &Target, edit: &Edit) -> Result<Written, Failure> {
+    pub(crate) async fn write(&self, target: &Target, edit: &Edit) -> Result<Written, Failure> {
         match self.write_ahead(target, edit).await {
             Ok(written) => return Ok(written),
             Err(Ahead::Failed(failure)) => return Err(failure),

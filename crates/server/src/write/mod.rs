@@ -3,7 +3,7 @@
 //! `editor` repeats an `attempt` until it wins the race for the object. An attempt turns the `edit` into a document, decodes
 //! it in the client's `view`, records field managers, runs admission, and hands the change to `commit`.
 //!
-//! The functions here expect the request's verb to be authorized already; those of [`grpc`] authorize it.
+//! The functions here expect the request's verb to be authorized already; plans authorize each of their documents.
 
 mod admission;
 mod allocate;
@@ -18,7 +18,7 @@ mod edit;
 mod editor;
 mod evict;
 mod fingerprint;
-pub(crate) mod grpc;
+mod options;
 mod plan;
 mod pod;
 mod privileges;
@@ -33,8 +33,11 @@ use std::sync::Arc;
 pub(crate) use admission::NAMESPACE_LABEL;
 pub(crate) use bind::bind;
 pub(crate) use delete::{delete, delete_collection};
-pub(crate) use editor::{admit_pod, create, patch, update};
+pub(crate) use edit::Edit;
+pub(crate) use editor::{Editor, admit_pod, create, patch, target_of, update};
 pub(crate) use evict::evict;
+pub(crate) use options::{options, three_way_options};
+pub(crate) use plan::{apply_plan, plan};
 pub(crate) use rebalance::plan_rebalance;
 pub(crate) use reserved::SYSTEM_NAMESPACES;
 pub(crate) use scale::scale_of;

@@ -15,7 +15,7 @@ use skep_state::{Change, Entry, Outcome, Refusal, State, Verb};
 
 use super::{
     ATTEMPTS, admission, attempt::Prepared, commit::result_of, cuts, differences::differences, edit::Edit,
-    editor::Editor, fingerprint::Fingerprints, grpc::three_way_options,
+    editor::Editor, fingerprint::Fingerprints, three_way_options,
 };
 use crate::{blocking, clock::now, failure::Failure, format, write::Writer};
 

@@ -8,8 +8,12 @@ use skep_proto::{AccessReview, IssueTokenRequest, IssuedToken, PodTokenRequest};
 use skep_trust::{Certificate, Identity};
 use tonic::{Request, Response, Status};
 
-use super::{caller, check_own_node, review, tokens};
-use crate::{authorize::Authorizer, failure::Failure, join, replica::Replica};
+use crate::{
+    authorize::{Authorizer, caller, check_own_node, issue_token, issue_token_to, review},
+    failure::Failure,
+    join,
+    replica::Replica,
+};
 
 /// How long a pod's request waits for the service account of a new namespace.
 const ACCOUNT_TIMEOUT: Duration = Duration::from_secs(2);
@@ -32,7 +36,7 @@ impl access_server::Access for AccessService {
     ) -> Result<Response<IssuedToken>, Status> {
         let caller = caller(request.extensions());
         Ok(Response::new(
-            tokens::issue_to(&self.0, &caller, request.get_ref()).await?,
+            issue_token_to(&self.0, &caller, request.get_ref()).await?,
         ))
     }
 }
@@ -65,7 +69,7 @@ impl PodTokens for AccessService {
             bound_name: request.pod,
             bound_uid: request.pod_uid,
         };
-        Ok(Response::new(tokens::issue(&self.0.replica.view(), &request)?))
+        Ok(Response::new(issue_token(&self.0.replica.view(), &request)?))
     }
 }
 

@@ -2,6 +2,7 @@
 
 use std::{sync::Arc, time::Duration};
 
+use skep_api::Time;
 use skep_grpc::trust_server::Trust;
 use skep_proto::{
     AuthorityInfo, CertStatusRequest, CertStatusResponse, CreateTokenRequest, CreateTokenResponse,
@@ -12,13 +13,18 @@ use skep_proto::{
 use skep_trust::{CaHash, Identity, Validity};
 use tonic::{Request, Response, Status};
 
-use super::{
-    authorities::{self, Authorities},
-    held, millis, revoked, servers,
-    service::wrong,
-    tokens, users,
+use crate::{
+    clock::now,
+    failure::Failure,
+    identity::MACHINE_LIFETIME,
+    join::{
+        authorities::{self, Authorities},
+        held,
+        machines::wrong,
+        revoked, servers, tokens, users,
+    },
+    membership::Membership,
 };
-use crate::{clock::now, failure::Failure, identity::MACHINE_LIFETIME, membership::Membership};
 
 /// `skep.v1.Trust`.
 #[derive(Clone)]
@@ -139,12 +145,12 @@ impl TrustService {
 
 fn listed(authorities: &Authorities) -> Vec<AuthorityInfo> {
     let listed = authorities.listed(now()).into_iter();
-    let info = |(hash, validity, retires): (CaHash, Validity, _)| AuthorityInfo {
+    let info = |(hash, validity, retires): (CaHash, Validity, Option<Time>)| AuthorityInfo {
         hash: hash.to_string(),
         active: hash == authorities.active.hash(),
         not_before_millis: validity.not_before.as_millis(),
         not_after_millis: validity.not_after.as_millis(),
-        retires_millis: millis(retires),
+        retires_millis: retires.map_or(0, Time::as_millis),
     };
     listed.map(info).collect()
 }

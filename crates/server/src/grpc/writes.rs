@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use serde_json::{Value, json};
 use skep_access::{Attributes, Caller};
-use skep_api::{Kind, Object, ObjectKey, Struct, admit::Validation, convert, default, merge::last_applied};
+use skep_api::{Kind, Object, ObjectKey, Struct, convert, default};
 use skep_proto::{
     ApplyRequest, CreateRequest, DeleteRequest, DeleteResponse, EvictRequest, EvictResponse, ObjectRef,
     PatchRequest, UpdateRequest, WriteResponse,
@@ -12,14 +12,14 @@ use skep_proto::{
     request::{Delete, DeleteOptions, Evict, PatchType, Subresource, Target, WriteOptions, Written},
 };
 
-pub(crate) use super::plan::{apply_plan, plan};
-use super::{
-    edit::Edit,
-    editor::{Editor, target_of},
+use crate::{
+    failure::Failure,
+    read,
+    replica::Replica,
+    write::{self, Edit, Editor, Writer, options, target_of, three_way_options},
 };
-use crate::{failure::Failure, read, replica::Replica, write::Writer};
 
-pub(crate) async fn apply(
+pub(super) async fn apply(
     writer: &Arc<Writer>,
     caller: &Caller,
     request: ApplyRequest,
@@ -47,7 +47,7 @@ pub(crate) async fn apply(
         })
 }
 
-pub(crate) async fn create(
+pub(super) async fn create(
     writer: &Arc<Writer>,
     caller: &Caller,
     request: CreateRequest,
@@ -64,7 +64,7 @@ pub(crate) async fn create(
     .await
 }
 
-pub(crate) async fn update(
+pub(super) async fn update(
     writer: &Arc<Writer>,
     caller: &Caller,
     request: UpdateRequest,
@@ -81,7 +81,7 @@ pub(crate) async fn update(
     .await
 }
 
-pub(crate) async fn patch(
+pub(super) async fn patch(
     writer: &Arc<Writer>,
     caller: &Caller,
     request: PatchRequest,
@@ -108,7 +108,7 @@ pub(crate) async fn patch(
     .await
 }
 
-pub(crate) async fn delete(
+pub(super) async fn delete(
     writer: &Arc<Writer>,
     caller: &Caller,
     request: DeleteRequest,
@@ -125,14 +125,14 @@ pub(crate) async fn delete(
         dry_run: request.dry_run,
         request_id: request.request_id,
     };
-    let deleted = super::delete(writer, caller, Delete { kind, key, options }).await?;
+    let deleted = write::delete(writer, caller, Delete { kind, key, options }).await?;
     Ok(DeleteResponse {
         object: visible(&writer.replica, caller, &deleted.object),
         gone: deleted.gone,
     })
 }
 
-pub(crate) async fn evict(
+pub(super) async fn evict(
     writer: &Arc<Writer>,
     caller: &Caller,
     request: EvictRequest,
@@ -153,7 +153,7 @@ pub(crate) async fn evict(
         request_id: request.request_id,
         ..DeleteOptions::default()
     };
-    let evicted = super::evict(
+    let evicted = write::evict(
         writer,
         caller,
         Evict {
@@ -243,27 +243,4 @@ fn subresource(name: &str) -> Result<Option<Subresource>, Failure> {
 fn document(object: Option<Struct>) -> Result<Value, Failure> {
     let missing = || Failure::BadRequest("object: send the object".to_owned());
     object.map(convert::value_from_struct).ok_or_else(missing)
-}
-
-fn options(stated: Option<skep_proto::WriteOptions>) -> WriteOptions {
-    let stated = stated.unwrap_or_default();
-    WriteOptions {
-        validation: match stated.validation() {
-            skep_proto::Validation::Unspecified | skep_proto::Validation::Strict => Validation::Strict,
-            skep_proto::Validation::Warn => Validation::Warn,
-            skep_proto::Validation::Ignore => Validation::Ignore,
-        },
-        dry_run: stated.dry_run,
-        request_id: stated.request_id,
-        field_manager: stated.field_manager,
-    }
-}
-
-/// `skep apply` gets a manager apart from `skep label` and the like, whose fields a server-side apply must not inherit.
-pub(super) fn three_way_options(stated: Option<skep_proto::WriteOptions>) -> WriteOptions {
-    let mut options = options(stated);
-    if last_applied::MANAGERS.contains(&options.field_manager.as_str()) {
-        options.field_manager.push_str(last_applied::MANAGER_SUFFIX);
-    }
-    options
 }

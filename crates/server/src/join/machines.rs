@@ -1,17 +1,11 @@
-//! The service `skep.v1.Join`: admits machines and renews their certificates.
-
-use std::sync::Arc;
+//! Admits machines and renews their certificates.
 
 use skep_api::names;
-use skep_grpc::join_server::Join;
-use skep_proto::{
-    ClockRequest, ClockResponse, JoinRequest, JoinResponse, JoinRole as WireRole, RejoinRequest,
-    RenewRequest, RenewResponse,
-};
+use skep_proto::{JoinRequest, JoinResponse, JoinRole as WireRole, RejoinRequest, RenewResponse};
 use skep_state::State;
 use skep_store::Member;
 use skep_trust::{Certificate, Identity, JoinRole, Token, TrustError, Validity, key_of_csr, verify_proof};
-use tonic::{Request, Response, Status};
+use tonic::Status;
 
 use super::{
     authorities::{self, Authorities},
@@ -29,43 +23,7 @@ use crate::{
 /// No server has this number.
 const NOBODY: u64 = 0;
 
-/// `skep.v1.Join`.
-#[derive(Clone)]
-pub(crate) struct JoinService(pub Arc<Membership>);
-
-#[tonic::async_trait]
-impl Join for JoinService {
-    async fn join(&self, request: Request<JoinRequest>) -> Result<Response<JoinResponse>, Status> {
-        join(&self.0, request.into_inner()).await.map(Response::new)
-    }
-
-    async fn renew(&self, request: Request<RenewRequest>) -> Result<Response<RenewResponse>, Status> {
-        let shown = request.extensions().get::<Arc<Certificate>>().cloned();
-        let identity = request.extensions().get::<Identity>().cloned();
-        let identity = identity.ok_or_else(|| denied("only machines with a certificate can renew it"))?;
-        let request = request.into_inner();
-        let address = request.address;
-        renew(&self.0, &identity, shown.as_deref(), &request.csr_pem, &address)
-            .await
-            .map(Response::new)
-    }
-
-    async fn clock(&self, _: Request<ClockRequest>) -> Result<Response<ClockResponse>, Status> {
-        let time_millis = now().as_millis();
-        Ok(Response::new(ClockResponse { time_millis }))
-    }
-
-    async fn rejoin(&self, request: Request<RejoinRequest>) -> Result<Response<RenewResponse>, Status> {
-        let request = request.into_inner();
-        let (identity, expired) = proven(&self.0.replica, &request).await?;
-        tracing::info!(%identity, "renews an expired certificate");
-        renew(&self.0, &identity, Some(&expired), &request.csr_pem, "")
-            .await
-            .map(Response::new)
-    }
-}
-
-async fn join(membership: &Membership, request: JoinRequest) -> Result<JoinResponse, Status> {
+pub(crate) async fn join(membership: &Membership, request: JoinRequest) -> Result<JoinResponse, Status> {
     let token: Token = request.token.parse().map_err(wrong)?;
     let bearer = tokens::bearer(&request.csr_pem, &request.name)?;
     let state = membership.replica.read(false).await?;
@@ -144,7 +102,7 @@ fn check_address(address: &str) -> Result<(), Failure> {
 }
 
 /// Renews a certificate, expired or not.
-async fn renew(
+pub(crate) async fn renew(
     membership: &Membership,
     identity: &Identity,
     shown: Option<&Certificate>,
@@ -188,7 +146,10 @@ async fn note_given(replica: &Replica, identity: &Identity, issued: &RenewRespon
 }
 
 /// The identity in an expired certificate, if the caller proves possession of its key in time.
-async fn proven(replica: &Replica, request: &RejoinRequest) -> Result<(Identity, Certificate), Status> {
+pub(crate) async fn proven(
+    replica: &Replica,
+    request: &RejoinRequest,
+) -> Result<(Identity, Certificate), Status> {
     let state = replica.read(false).await?;
     let authorities = Authorities::load(&state)?;
     let expired = Certificate::from_pem(&request.certificate_pem).map_err(wrong)?;
@@ -228,6 +189,6 @@ async fn issue(
 }
 
 #[expect(clippy::needless_pass_by_value, reason = "the shape that map_err wants")]
-pub(super) fn wrong(error: TrustError) -> Failure {
+pub(crate) fn wrong(error: TrustError) -> Failure {
     Failure::BadRequest(error.to_string())
 }
