@@ -390,122 +390,14 @@ fn grouped_help(command: &clap::Command) -> String {
 
 #[cfg(test)]
 mod tests {
-    use expect_test::expect;
+    use expect_test::expect_file;
 
     use super::*;
 
     #[test]
     fn help_lists_the_commands_by_group() {
         let help = Cli::grouped().term_width(100).render_help().to_string();
-        expect![[r#"
-            skep runs containers on many machines
-
-            Usage: skep [OPTIONS] <COMMAND>
-
-            Start:
-              up             Run a single-machine cluster
-              server         Run this machine as a server of a cluster
-              agent          Run this machine as a node of a cluster, or show its pods
-              install        Run `up`, `server` or `agent` as a systemd service
-              reset          Remove skep from this machine
-
-            Cluster commands:
-              member         List, add and remove the cluster's servers
-              node           Remove nodes, and give up lost ones
-              site           Show when the nodes of each zone were heard of, and what waits for them
-              upgrade        Upgrade skep on all servers and nodes from a bundle
-              volume         List, measure, back up and restore persistent volumes
-              token          Create, list and revoke join tokens
-              snapshot       Save, inspect and restore the cluster's state
-              ca             Rotate the cluster's CA
-              cert           Show CAs and certificates, and revoke certificates
-              user           Add, list and remove users
-              auth           Show who you are and what you may do
-              sealing-key    Show, rotate and back up the keys of sealed secrets
-
-            Basic commands:
-              apply          Create and update objects from manifests
-              plan           Predict the effect of apply: changes, scheduling, preemptions, obstacles
-              create         Create an object from a file or from flags
-              run            Run an image as a single pod
-              expose         Make a service for the pods of an object
-              get            List objects
-              tree           Show an object with everything that it owns
-              explain        Show the fields of a kind and their meaning
-              edit           Edit objects in an editor
-              delete         Delete objects by file, name or selector
-
-            Deploy commands:
-              rollout        Show, undo, restart and pause rollouts
-              scale          Change the number of replicas
-              autoscale      Scale a workload by its CPU and memory use
-              set            Change images, variables and resources in pod templates
-              stack          Deploy, list and remove stacks from Compose files
-              image          Push, list, remove and verify the cluster's images
-              bundle         Pack an application with its images into one file, and install it without internet
-              chart          Install, upgrade and roll back Helm charts
-              seal           Encrypt secrets for this cluster, so that they can be kept in Git
-              fleet          Watch and deploy to several clusters
-              cordon         Exclude nodes from scheduling
-              uncordon       Include nodes in scheduling again
-              drain          Cordon nodes and evict their pods
-              taint          Add, change and remove taints of nodes
-
-            Look inside:
-              status         Show the cluster at a glance
-              top            Show the resource usage of nodes or pods
-              advise         Recommend requests and limits from measured usage
-              audit          List the pods that fail a Pod Security Standard, with patches that fix them
-              describe       Show details of objects, what they wait for, and their events
-              logs           Print the logs of containers
-              exec           Run a command in a container
-              attach         Attach to a running container
-              cp             Copy files to and from containers
-              port-forward   Forward local ports to a pod
-              debug          Add an ephemeral container to a pod
-              events         Show events
-              changes        Show who changed what, and what followed from it
-              dashboard      Print a link that opens the dashboard
-              resolve        Show what a pod finds when it looks up a name, and why
-              can-reach      Tell whether a connection is allowed, and why
-              ping           Time DNS and the network between pods
-              wait           Wait for a condition of objects
-
-            Advanced commands:
-              diff           Show the changes that apply would make
-              patch          Patch fields of objects
-              replace        Overwrite objects with their manifests
-              label          Add, change and remove labels
-              annotate       Add, change and remove annotations
-              convert        Print the manifests for a Compose file
-              sim            Simulate a cluster from a scenario
-              what-if        Predict who would be down after a lost node, a drain or a new size
-
-            Other commands:
-              api-resources  List the kinds of objects
-              cluster-info   Show the cluster's address and status
-              completion     Print the completion script for a shell
-              config         Show and change the client's config file
-              version        Print the versions of client and server
-
-            Options:
-                  --config <FILE>               The client's config file [default: ~/.skep/config] [env:
-                                                SKEP_CONFIG]
-                  --context <NAME>              Use this context of the config file
-              -n, --namespace <NAME>            Use this namespace
-              -s, --server <ADDRESS>            Connect to this server: unix:///PATH, http://HOST:PORT or
-                                                https://HOST:PORT
-                  --as <USER>                   Act as this user, such as system:serviceaccount:NAMESPACE:NAME
-                  --as-group <GROUP>            Act as a member of this group; may be repeated
-                  --request-timeout <DURATION>  Timeout for each request, such as 30s; 0 for none [default: 0]
-              -v, --verbose[=<LEVEL>]           Log more to standard error; -v=2 even more
-                  --no-color                    Print no colours, even on a terminal
-              -h, --help                        Print help
-              -V, --version                     Print version
-
-            Use `skep COMMAND --help` for more about a command.
-        "#]]
-        .assert_eq(&help);
+        expect_file![concat!(env!("CARGO_MANIFEST_DIR"), "/src/cli/help.txt")].assert_eq(&help);
     }
 
     #[test]

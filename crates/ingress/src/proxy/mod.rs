@@ -92,10 +92,8 @@ pub(crate) async fn answer(
         return direct(Direct::refuse(StatusCode::BAD_REQUEST, why), entry);
     };
     if path.len() > PATH_BYTES_MAX {
-        return direct(
-            Direct::refuse(StatusCode::URI_TOO_LONG, "The path is too long."),
-            entry,
-        );
+        let why = "The path is too long.";
+        return direct(Direct::refuse(StatusCode::URI_TOO_LONG, why), entry);
     }
     let general = worker.proxy.router.general();
     let origin = Origin::of(request.headers(), &client, &general.trusted);
@@ -153,15 +151,18 @@ pub(crate) async fn answer(
             response
         }
     };
-    if version < Version::HTTP_2 && worker.proxy.is_leaving.load(Relaxed) {
-        let is_upgrade = response.status() == StatusCode::SWITCHING_PROTOCOLS;
-        if !is_upgrade {
-            response
-                .headers_mut()
-                .insert(CONNECTION, HeaderValue::from_static("close"));
-        }
+    if worker.proxy.is_leaving.load(Relaxed) {
+        close_after(&mut response, version);
     }
     response
+}
+
+/// Makes this the last response of an HTTP/1 connection, unless it upgrades the connection.
+fn close_after(response: &mut Response<Reply>, version: Version) {
+    if version < Version::HTTP_2 && response.status() != StatusCode::SWITCHING_PROTOCOLS {
+        let close = HeaderValue::from_static("close");
+        response.headers_mut().insert(CONNECTION, close);
+    }
 }
 
 /// The authority of a request; optional in HTTP/1.0.

@@ -241,11 +241,6 @@ apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata: {name: closed}
 spec: {podSelector: {}}
----
-apiVersion: skep.io/v1
-kind: EgressPolicy
-metadata: {name: pay}
-spec: {egress: [{names: [api.example.com], ports: [{port: 443}]}, {names: ['*.example.org']}]}
 ";
     let db = pod("db-0").label("role", "db").object();
     let state = cluster(policies, vec![db, pod("done").succeeded().object()]);
@@ -300,6 +295,20 @@ spec: {egress: [{names: [api.example.com], ports: [{port: 443}]}, {names: ['*.ex
           Policy Types: Ingress
         Events:  <none>
     "#]],
+    );
+}
+
+#[test]
+fn an_egress_policy_is_explained_in_words() {
+    let policy = "
+apiVersion: skep.io/v1
+kind: EgressPolicy
+metadata: {name: pay}
+spec: {egress: [{names: [api.example.com], ports: [{port: 443}]}, {names: ['*.example.org']}]}
+";
+    let state = cluster(
+        policy,
+        vec![pod("db-0").object(), pod("done").succeeded().object()],
     );
     check(
         &state,
@@ -396,7 +405,7 @@ spec:
 }
 
 #[test]
-fn certificates_issuers_and_pools_are_explained() {
+fn certificates_and_issuers_are_explained() {
     let manifests = "
 apiVersion: cert-manager.io/v1
 kind: Certificate
@@ -412,17 +421,6 @@ apiVersion: cert-manager.io/v1
 kind: Issuer
 metadata: {name: le}
 spec: {acme: {server: 'https://acme.example.com', privateKeySecretRef: {name: le-key}}}
----
-apiVersion: skep.io/v1
-kind: AddressPool
-metadata: {name: lan}
-spec: {addresses: [192.168.1.200-192.168.1.220]}
----
-apiVersion: v1
-kind: Service
-metadata: {name: web}
-spec: {type: LoadBalancer, selector: {app: web}, ports: [{port: 80}]}
-status: {loadBalancer: {ingress: [{ip: 192.168.1.201}]}}
 ";
     let state = cluster(manifests, vec![]);
     check(
@@ -460,6 +458,23 @@ status: {loadBalancer: {ingress: [{ip: 192.168.1.201}]}}
         Events:       <none>
     "#]],
     );
+}
+
+#[test]
+fn a_pool_is_explained_with_its_services() {
+    let manifests = "
+apiVersion: skep.io/v1
+kind: AddressPool
+metadata: {name: lan}
+spec: {addresses: [192.168.1.200-192.168.1.220]}
+---
+apiVersion: v1
+kind: Service
+metadata: {name: web}
+spec: {type: LoadBalancer, selector: {app: web}, ports: [{port: 80}]}
+status: {loadBalancer: {ingress: [{ip: 192.168.1.201}]}}
+";
+    let state = cluster(manifests, vec![]);
     check(
         &state,
         Kind::AddressPool,

@@ -120,17 +120,7 @@ impl Handles {
                 images: images.clone(),
                 published: Published::default(),
             }),
-            monitor: Arc::new(Monitor {
-                replica: replica.clone(),
-                membership: membership.clone(),
-                authorizer: authorizer.clone(),
-                usage: usage.clone(),
-                network: network.clone(),
-                runner: Arc::new(Runner::new(replica.clone())),
-                requests: Arc::default(),
-                scrapes: Slots::default(),
-                start_seconds: OnceLock::new(),
-            }),
+            monitor: monitor(&membership, &authorizer, &usage, &network),
             tunneled: Arc::default(),
             replica,
             membership,
@@ -225,4 +215,23 @@ impl Handles {
             history: self.history.clone(),
         }
     }
+}
+
+fn monitor(
+    membership: &Arc<Membership>,
+    authorizer: &Arc<Authorizer>,
+    usage: &Arc<Usage>,
+    network: &Arc<Network>,
+) -> Arc<Monitor> {
+    Arc::new(Monitor {
+        replica: membership.replica.clone(),
+        membership: membership.clone(),
+        authorizer: authorizer.clone(),
+        usage: usage.clone(),
+        network: network.clone(),
+        runner: Arc::new(Runner::new(membership.replica.clone())),
+        requests: Arc::default(),
+        scrapes: Slots::default(),
+        start_seconds: OnceLock::new(),
+    })
 }
