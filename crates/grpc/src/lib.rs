@@ -2,7 +2,7 @@
 
 pub mod status;
 
-#[expect(clippy::allow_attributes, reason = "generated code")]
+#[expect(clippy::allow_attributes, clippy::too_many_lines, reason = "generated code")]
 mod generated {
     tonic::include_proto!("skep.v1");
 }
