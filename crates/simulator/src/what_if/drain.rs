@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeSet, time::Duration};
 
-use skep_api::{Kind, Pod, Resource};
+use skep_api::{Pod, Resource};
 use skep_controllers::{Replacement, keep_up, replaceable, replacement};
 use skep_state::{Change, DeleteOptions, Verb};
 
@@ -32,7 +32,7 @@ impl<'a> Drain<'a> {
         }
         let state = simulation.state.clone();
         let pods = self.nodes.iter().flat_map(|node| state.pods_on(node));
-        let remaining: Vec<&Pod> = pods.filter(|pod| !is_daemon(pod)).collect();
+        let remaining: Vec<&Pod> = pods.filter(|pod| !pod.is_daemon()).collect();
         self.finished_at = remaining.is_empty().then_some(simulation.now);
         let refused = remaining.into_iter().filter_map(|pod| {
             let reason = evict(simulation, pod).err()?;
@@ -40,12 +40,6 @@ impl<'a> Drain<'a> {
         });
         self.blocked = Obstacle::group(refused);
     }
-}
-
-pub(super) fn is_daemon(pod: &Pod) -> bool {
-    pod.metadata
-        .controller()
-        .is_some_and(|owner| owner.kind == Kind::DaemonSet.as_str())
 }
 
 fn evict(simulation: &mut Simulation, pod: &Pod) -> Result<(), String> {

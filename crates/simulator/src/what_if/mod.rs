@@ -176,7 +176,7 @@ fn stranded(simulation: &Simulation, lost: &BTreeSet<String>) -> Vec<Obstacle> {
     let pods = lost
         .iter()
         .flat_map(|node| state.pods_on(node))
-        .filter(|pod| !drain::is_daemon(pod));
+        .filter(|pod| !pod.is_daemon());
     Obstacle::group(pods.filter_map(|pod| Some((Workload::of(state, pod), evictions.outlook(pod)?))))
 }
 
