@@ -203,6 +203,10 @@ fn collect(dir: &Path, telling: &mut Vec<PathBuf>) {
 }
 
 #[test]
+#[expect(
+    clippy::too_many_lines,
+    reason = "each step needs the server that the one before has left"
+)]
 fn a_locked_server_waits_for_its_passphrase_and_its_disk_tells_nothing() {
     let mut server = Server::new();
     server.start();

@@ -78,6 +78,7 @@ fn grant(sim: &mut Sim, setting: &str, value: &str) {
 }
 
 #[test]
+#[expect(clippy::too_many_lines, reason = "a table of cases")]
 fn a_privilege_needs_an_administrator_or_the_grant_that_the_refusal_names() {
     let canary = "annotations: {nginx.ingress.kubernetes.io/canary: 'true'}";
     let issued = "annotations: {cert-manager.io/cluster-issuer: skep}";

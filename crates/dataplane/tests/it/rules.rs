@@ -139,6 +139,7 @@ async fn next(notices: &mut Receiver<Notice>) -> Notice {
 }
 
 #[test]
+#[expect(clippy::too_many_lines, reason = "one ruleset with every kind of step")]
 fn rules_mean_what_they_say() {
     isolated(async {
         let kernel = Kernel::new();
