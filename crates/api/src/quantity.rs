@@ -249,7 +249,7 @@ fn parse_suffix(suffix: &str) -> Option<(Format, i128, i32)> {
         .strip_prefix(['e', 'E'])?
         .parse()
         .ok()
-        .filter(|power: &i32| power.abs() <= 40)?;
+        .filter(|power: &i32| power.unsigned_abs() <= 40)?;
     Some((Format::DecimalExponent, 1, exponent))
 }
 

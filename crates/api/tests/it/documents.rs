@@ -108,7 +108,19 @@ fn quantities_are_written_in_canonical_form() {
         assert_eq!(written, canonical, "{text}");
     }
     for text in [
-        "", "m", "1K", "1mi", "1 Gi", "1e", "0x1", "1.2.3", "--1", "1e99", "∞", "NaN",
+        "",
+        "m",
+        "1K",
+        "1mi",
+        "1 Gi",
+        "1e",
+        "0x1",
+        "1.2.3",
+        "--1",
+        "1e99",
+        "1e-2147483648",
+        "∞",
+        "NaN",
     ] {
         assert!(text.parse::<Quantity>().is_err(), "{text}");
     }
