@@ -133,7 +133,7 @@ fn a_copy_of_a_server_ends_when_the_original_answers_late() {
         cluster.servers[0].freeze();
         let mut command = cluster.command(&["server", "--name", "s0", "--data-dir", &folder]);
         command.args(["--listen", &elsewhere, "--advertise", advertised]);
-        let mut process = Ending(command.stdout(Stdio::null()).spawn().expect("skep is built"));
+        let mut process = Background(command.stdout(Stdio::null()).spawn().expect("skep is built"));
         eventually("the copy listens", SOON, || TcpStream::connect(&elsewhere).ok());
         cluster.servers[0].resume();
         let ended = eventually("the copy ends", SOON, || {
