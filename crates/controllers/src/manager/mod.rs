@@ -181,6 +181,7 @@ impl Manager {
         // A leader without a quorum keeps its term, and learns of the outage only by its writes.
         if matches!(fate, Fate::NotWritten) {
             self.began_at = Some(at);
+            self.outages.write_failed(at);
         }
         match (origin, fate) {
             (Origin::Work(work), Fate::Accepted) => self.queue.succeeded(&work),

@@ -32,7 +32,7 @@ pub(super) struct Deadlines {
 /// Evicts the pods whose toleration of a `NoExecute` taint has expired, and requests a reconciliation for the next one.
 ///
 /// If the node is not ready or lost, a pod is evicted only if another node has room for it, and not during a widespread
-/// outage.
+/// outage, nor for a lease after a write has failed.
 pub(super) fn evict(ctx: &Context<'_>, node: &Node, result: &mut Reconciled) {
     if !super::drives_pods_out(node) {
         return;
@@ -50,6 +50,10 @@ pub(super) fn evict(ctx: &Context<'_>, node: &Node, result: &mut Reconciled) {
         }
         if !is_due(deadlines.order) {
             if !is_due(deadlines.outage) {
+                continue;
+            }
+            if let Some(left) = ctx.outages.unsure_for(ctx) {
+                result.again_at(ctx.now, ctx.now.plus(left));
                 continue;
             }
             if ctx.outages.is_widespread() || !ctx.has_place_elsewhere(pod) {

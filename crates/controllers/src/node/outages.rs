@@ -25,6 +25,8 @@ pub struct Outages {
     /// Those of `nodes` that the autoscaler takes away: they say nothing about the network.
     retired: BTreeSet<String>,
     widespread: bool,
+    /// When a write of this leader last failed to reach the log.
+    write_failed_at: Option<Duration>,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -51,6 +53,7 @@ impl Outages {
             nodes: unready.collect(),
             retired: retired.map(|node| node.metadata.name.clone()).collect(),
             widespread: false,
+            write_failed_at: None,
         };
         outages.widespread = outages.are_widespread(state);
         outages
@@ -94,6 +97,18 @@ impl Outages {
             }
         }
         has_ended
+    }
+
+    /// Records that a write has not reached the log.
+    pub(crate) fn write_failed(&mut self, at: Duration) {
+        self.write_failed_at = Some(at);
+    }
+
+    /// The time until the state can be trusted again to say which nodes are ready, if it cannot now. A leader without a quorum
+    /// cannot record that the other nodes have fallen silent too.
+    pub(super) fn unsure_for(&self, ctx: &Context<'_>) -> Option<Duration> {
+        let end = self.write_failed_at? + ctx.settings.lease(ctx.state.count(Kind::Node));
+        (ctx.at < end).then(|| end - ctx.at)
     }
 
     /// The unready nodes.
