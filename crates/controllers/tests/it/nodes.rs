@@ -4,10 +4,10 @@ use std::collections::BTreeSet;
 
 use expect_test::expect;
 use skep_api::{Condition, ConditionStatus, Deployment, Node, NodeConditionType, Pod, TaintEffect};
-use skep_state::Propagation;
+use skep_state::{Change, Propagation};
 use skep_testkit::{deployment, node, pod};
 
-use crate::sim::Sim;
+use crate::{moving::Led, sim::Sim};
 
 fn taints(sim: &Sim, name: &str) -> Vec<String> {
     let taints = sim.get::<Node>(name).spec.taints;
@@ -368,4 +368,23 @@ fn people_are_told_when_a_node_is_lost() {
         Node a: NodeNotReady: Node a status is now: NodeNotReady
         Pod web: NodeNotReady: Node is not ready"#]]
     .assert_eq(&told.join("\n"));
+}
+
+#[test]
+fn a_leader_that_could_not_write_evicts_nothing_for_a_lease() {
+    let mut led = Led::new();
+    led.create(node("a"));
+    led.create(deployment("web", 1).image("v1"));
+    led.advance(1);
+    led.create(node("b"));
+    let mut broken = node("a").not_ready().build();
+    broken.metadata = led.state.list::<Node>(None).next().unwrap().metadata.clone();
+    led.apply(vec![Change::update_status(broken)]);
+    let stays = |led: &Led| led.state.pods_on("a").any(|pod| !pod.metadata.is_deleting());
+    led.advance(20);
+    led.lose_write();
+    led.advance(39);
+    assert!(stays(&led), "its toleration of 30 s is long over");
+    led.advance(2);
+    assert!(!stays(&led));
 }
