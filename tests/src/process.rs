@@ -32,7 +32,7 @@ impl From<Output> for Outcome {
 
 impl Drop for Background {
     fn drop(&mut self) {
-        // It may have ended already.
+        // `kill` fails for a process that has exited.
         drop(self.0.kill());
         drop(self.0.wait());
     }

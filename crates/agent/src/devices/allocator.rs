@@ -257,7 +257,7 @@ impl Devices {
         self.cpus_changed.notified().await;
     }
 
-    /// All usable CPUs, in the kernel's notation.
+    /// The CPUs that were online at the agent's start and are now, as a list such as `0-3,6`.
     pub(crate) fn all_cpus(&self) -> String {
         cpu_list(&self.usable_ids())
     }
