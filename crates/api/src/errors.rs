@@ -5,14 +5,18 @@ use crate::{FieldError, Reason, path::Path};
 /// The most errors that are reported for one document.
 const ERRORS_MAX: usize = 200;
 
-/// Errors found so far; bounded.
+/// Errors and warnings found so far; bounded.
 #[derive(Debug, Default)]
-pub(crate) struct Errors(Vec<FieldError>);
+pub(crate) struct Errors {
+    errors: Vec<FieldError>,
+    warnings: Vec<String>,
+}
 
 impl Errors {
     pub(crate) fn push(&mut self, path: &Path<'_>, reason: Reason, message: impl Into<String>) {
-        if self.0.len() < ERRORS_MAX {
-            self.0.push(FieldError::new(path.to_string(), reason, message));
+        if self.errors.len() < ERRORS_MAX {
+            self.errors
+                .push(FieldError::new(path.to_string(), reason, message));
         }
     }
 
@@ -20,6 +24,20 @@ impl Errors {
     pub(crate) fn about(&mut self, path: &Path<'_>, value: &str, problem: Option<String>) {
         if let Some(problem) = problem {
             self.push(path, Reason::Invalid, format!("`{value}` {problem}"));
+        }
+    }
+
+    /// Notes what Kubernetes accepts, and what is hardly meant or cannot be honoured.
+    pub(crate) fn warn(&mut self, path: &Path<'_>, message: impl std::fmt::Display) {
+        if self.warnings.len() < ERRORS_MAX {
+            self.warnings.push(format!("{path}: {message}"));
+        }
+    }
+
+    /// As [`Self::about`], with a warning.
+    pub(crate) fn warn_about(&mut self, path: &Path<'_>, value: &str, problem: Option<String>) {
+        if let Some(problem) = problem {
+            self.warn(path, format!("`{value}` {problem}"));
         }
     }
 
@@ -47,7 +65,11 @@ impl Errors {
         self.push(path, Reason::Immutable, message);
     }
 
+    pub(crate) fn into_findings(self) -> (Vec<FieldError>, Vec<String>) {
+        (self.errors, self.warnings)
+    }
+
     pub(crate) fn into_vec(self) -> Vec<FieldError> {
-        self.0
+        self.errors
     }
 }

@@ -16,12 +16,13 @@ use serde_json::{Map, Value};
 use crate::{
     Kind, Object, default,
     explain::type_name,
+    open_enum::ANY,
     path::Path,
     schema::{self, Shape, Struct},
 };
 
 /// The newest format that this program supports.
-pub const NEWEST: u32 = 7;
+pub const NEWEST: u32 = 8;
 
 /// The oldest format that this program supports.
 pub const OLDEST: u32 = 1;
@@ -29,10 +30,13 @@ pub const OLDEST: u32 = 1;
 /// The first format in which the data of a ControllerRevision is any JSON; before, it is a pod template.
 const UNTYPED_REVISIONS_SINCE: u32 = 7;
 
+/// The first format that stores a field which is stated with its default value, and templates without the defaults of pods.
+pub const AS_STATED_SINCE: u32 = 8;
+
 /// What each format after 1 added to the kinds before it:
 ///
 /// * a field, by the type that has it, as `skep explain` names types: `"PodSpec.subdomain"`;
-/// * a value of an enumerated field: `"PodSpec.restartPolicy=Sometimes"`.
+/// * a value of an enumerated field: `"PodSpec.restartPolicy=Sometimes"`, or `=*` for all values that skep does not know.
 ///
 /// New verbs of the log declare their format in `skep_state::Verb::since`; rules of `apply` that change ask
 /// `State::format`.
@@ -104,6 +108,108 @@ const SINCE: &[(u32, &[&str])] = &[
         ],
     ),
     (7, &[]),
+    (
+        8,
+        &[
+            "ClaimRetentionPolicy.whenDeleted=Recycle",
+            "ClaimRetentionPolicy.whenScaled=Recycle",
+            "Condition.observedGeneration",
+            "Container.resizePolicy",
+            "Container.volumeDevices",
+            "ContainerStatus.allocatedResources",
+            "ContainerStatus.resources",
+            "ContainerStatus.user",
+            "ContainerStatus.volumeMounts",
+            "CsiVolumeSource.controllerExpandSecretRef",
+            "CsiVolumeSource.controllerPublishSecretRef",
+            "CsiVolumeSource.fsType",
+            "CsiVolumeSource.nodeExpandSecretRef",
+            "CsiVolumeSource.nodePublishSecretRef",
+            "CsiVolumeSource.nodeStageSecretRef",
+            "DeploymentStatus.collisionCount",
+            "EmptyDirVolumeSource.medium=*",
+            "Event.type=*",
+            "IngressBackend.resource",
+            "IngressClassSpec.parameters",
+            "LocalVolumeSource.fsType",
+            "NamespaceStatus.conditions",
+            "NodeAddress.type=ExternalDNS",
+            "NodeAddress.type=InternalDNS",
+            "NodeCondition.type=*",
+            "NodeSpec.externalID",
+            "NodeSpec.providerID",
+            "NodeStatus.daemonEndpoints",
+            "NodeStatus.features",
+            "NodeStatus.runtimeHandlers",
+            "NodeStatus.volumesAttached",
+            "NodeStatus.volumesInUse",
+            "NodeSystemInfo.kubeProxyVersion",
+            "PersistentVolumeClaimSpec.volumeMode=Block",
+            "PersistentVolumeClaimStatus.allocatedResourceStatuses",
+            "PersistentVolumeClaimStatus.allocatedResources",
+            "PersistentVolumeSpec.awsElasticBlockStore",
+            "PersistentVolumeSpec.azureDisk",
+            "PersistentVolumeSpec.azureFile",
+            "PersistentVolumeSpec.cephfs",
+            "PersistentVolumeSpec.cinder",
+            "PersistentVolumeSpec.fc",
+            "PersistentVolumeSpec.flexVolume",
+            "PersistentVolumeSpec.flocker",
+            "PersistentVolumeSpec.gcePersistentDisk",
+            "PersistentVolumeSpec.glusterfs",
+            "PersistentVolumeSpec.iscsi",
+            "PersistentVolumeSpec.persistentVolumeReclaimPolicy=Recycle",
+            "PersistentVolumeSpec.photonPersistentDisk",
+            "PersistentVolumeSpec.portworxVolume",
+            "PersistentVolumeSpec.quobyte",
+            "PersistentVolumeSpec.rbd",
+            "PersistentVolumeSpec.scaleIO",
+            "PersistentVolumeSpec.storageos",
+            "PersistentVolumeSpec.volumeMode=Block",
+            "PersistentVolumeSpec.vsphereVolume",
+            "PersistentVolumeStatus.lastPhaseTransitionTime",
+            "PersistentVolumeStatus.phase=Failed",
+            "PersistentVolumeStatus.phase=Pending",
+            "PersistentVolumeStatus.reason",
+            "PodSecurityContext.seLinuxChangePolicy",
+            "PodSecurityContext.supplementalGroupsPolicy",
+            "PodSecurityContext.windowsOptions",
+            "PodSpec.hostUsers",
+            "PodSpec.os",
+            "PodSpec.runtimeClassName",
+            "PodStatus.hostIPs",
+            "ResourceQuotaSpec.scopes=VolumeAttributesClass",
+            "ScopedResourceSelectorRequirement.scopeName=VolumeAttributesClass",
+            "SecurityContext.procMount",
+            "SecurityContext.windowsOptions",
+            "StorageClass.reclaimPolicy=Recycle",
+            "Volume.awsElasticBlockStore",
+            "Volume.azureDisk",
+            "Volume.azureFile",
+            "Volume.cephfs",
+            "Volume.cinder",
+            "Volume.csi",
+            "Volume.fc",
+            "Volume.flexVolume",
+            "Volume.flocker",
+            "Volume.gcePersistentDisk",
+            "Volume.gitRepo",
+            "Volume.glusterfs",
+            "Volume.image",
+            "Volume.iscsi",
+            "Volume.photonPersistentDisk",
+            "Volume.portworxVolume",
+            "Volume.quobyte",
+            "Volume.rbd",
+            "Volume.scaleIO",
+            "Volume.storageos",
+            "Volume.vsphereVolume",
+            "VolumeMount.recursiveReadOnly",
+            "VolumeResourceRequirements.limits",
+            "VolumeSnapshotClass.deletionPolicy=Recycle",
+            "Webhook.matchConditions",
+        ],
+    ),
 ];
 
 /// A part of a document that needs a newer format.
@@ -134,7 +240,11 @@ pub fn asked_beyond(object: &Object, format: u32) -> Option<Newer> {
     if !BUILT_IN.has_newer(format) {
         return None;
     }
-    BUILT_IN.asked_beyond(object, format)
+    let mut object = object.clone();
+    if format < AS_STATED_SINCE {
+        object.drop_implied();
+    }
+    BUILT_IN.asked_beyond(&object, format)
 }
 
 /// The object without the fields that need a newer format.
@@ -149,6 +259,9 @@ pub fn fitted(mut object: Object, format: u32) -> Result<Object, Newer> {
     }
     if !BUILT_IN.has_newer(format) {
         return Ok(object);
+    }
+    if format < AS_STATED_SINCE {
+        object.drop_implied();
     }
     BUILT_IN.fitted(object, format)
 }
@@ -215,8 +328,10 @@ impl Table {
             .next()?;
         let mut fitted = Object::from_value(document).ok()?;
         // A field that defaults fill in again was not set by the author.
+        let mut stated = object.clone();
         default::apply(&mut fitted);
-        (first.field.is_empty() || fitted != *object).then_some(first)
+        default::apply(&mut stated);
+        (first.field.is_empty() || fitted != stated).then_some(first)
     }
 
     fn members(&self, format: u32) -> BTreeSet<String> {
@@ -286,7 +401,10 @@ impl Pruning<'_> {
                     self.value(item, shape, member, &path.index(index - 1))
                 });
             }
-            (Shape::Choice(_), Value::String(word)) => return self.has(&format!("{member}={word}"), path),
+            (Shape::Choice(known), Value::String(word)) => {
+                let is_known = known.iter().any(|choice| choice.value == *word);
+                return self.has(&format!("{member}={}", if is_known { word } else { ANY }), path);
+            }
             _ => {}
         }
         true

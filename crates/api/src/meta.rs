@@ -76,7 +76,7 @@ impl ObjectMeta {
 
     /// The owner reference of the controller that manages this object, if any.
     pub fn controller(&self) -> Option<&OwnerReference> {
-        self.owner_references.iter().find(|owner| owner.controller)
+        self.owner_references.iter().find(|owner| owner.is_controller())
     }
 
     /// True if the two differ at most in their revision. The generation tells whether the desired state differs.
@@ -140,13 +140,23 @@ pub struct OwnerReference {
     pub uid: String,
     /// True for the controller that manages the object; at most one owner.
     #[serde(skip_serializing_if = "is_default")]
-    pub controller: bool,
+    pub controller: Option<bool>,
     /// True if foreground deletion of the owner waits for this object.
     #[serde(skip_serializing_if = "is_default")]
-    pub block_owner_deletion: bool,
+    pub block_owner_deletion: Option<bool>,
 }
 
 impl OwnerReference {
+    /// True for the owner that manages the object.
+    pub fn is_controller(&self) -> bool {
+        self.controller == Some(true)
+    }
+
+    /// True if foreground deletion of the owner waits for the object.
+    pub fn blocks_deletion(&self) -> bool {
+        self.block_owner_deletion == Some(true)
+    }
+
     /// An owner reference that makes `owner` the controller.
     pub fn controller_of(kind: Kind, owner: &ObjectMeta) -> Self {
         Self {
@@ -154,8 +164,8 @@ impl OwnerReference {
             kind: kind.as_str().to_owned(),
             name: owner.name.clone(),
             uid: owner.uid.clone(),
-            controller: true,
-            block_owner_deletion: true,
+            controller: Some(true),
+            block_owner_deletion: Some(true),
         }
     }
 }

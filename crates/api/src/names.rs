@@ -13,7 +13,7 @@ fn alphanumeric_ends(text: &str) -> bool {
     ends(text.chars().next()) && ends(text.chars().next_back())
 }
 
-fn too_long(text: &str, max: usize) -> Option<String> {
+pub(crate) fn too_long(text: &str, max: usize) -> Option<String> {
     (text.len() > max).then(|| format!("is {} characters long, {max} are allowed", text.len()))
 }
 
@@ -136,10 +136,22 @@ pub fn port_name(text: &str) -> Option<String> {
 
 /// Name of an environment variable.
 pub fn env_name(text: &str) -> Option<String> {
-    let first = |c: char| c.is_ascii_alphabetic() || matches!(c, '_' | '-' | '.');
-    let fits = text.starts_with(first) && text.chars().all(|c| first(c) || c.is_ascii_digit());
-    (!fits || matches!(text, "." | ".."))
-        .then(|| "must consist of letters, digits, `_`, `-` and `.`, and not start with a digit".to_owned())
+    let fits = !text.is_empty()
+        && text
+            .bytes()
+            .all(|byte| (b' '..=b'~').contains(&byte) && byte != b'=');
+    (!fits).then(|| "must consist of printable ASCII characters other than `=`".to_owned())
+}
+
+/// Name of a CSI driver.
+pub fn csi_driver(text: &str) -> Option<String> {
+    too_long(text, LABEL_MAX).or_else(|| dns_subdomain(&text.to_ascii_lowercase()))
+}
+
+/// A finalizer of one of Kubernetes' own kinds.
+pub(crate) fn finalizer(text: &str) -> Option<String> {
+    let is_known = text.contains('/') || ["kubernetes", "orphan", "foregroundDeletion"].contains(&text);
+    qualified_name(text).or_else(|| (!is_known).then(|| format!("needs a domain, as in example.com/{text}")))
 }
 
 /// Key of a config map or secret; it may become a file name.

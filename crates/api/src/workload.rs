@@ -9,6 +9,7 @@ impl Object {
     /// The template of a workload's pods, and its path in the document; `None` for other kinds.
     pub fn pod_template(&self) -> Option<(&PodTemplateSpec, &'static str)> {
         match self {
+            Self::ReplicationController(controller) => Some((&controller.spec.template, TEMPLATE)),
             Self::ReplicaSet(set) => Some((&set.spec.template, TEMPLATE)),
             Self::Deployment(deployment) => Some((&deployment.spec.template, TEMPLATE)),
             Self::StatefulSet(set) => Some((&set.spec.template, TEMPLATE)),
@@ -34,18 +35,26 @@ impl Object {
         })
     }
 
-    /// As [`Self::pod_spec`]. Copies the spec if it is shared.
-    pub fn pod_spec_mut(&mut self) -> Option<&mut PodSpec> {
+    /// As [`Self::pod_template`].
+    pub fn pod_template_mut(&mut self) -> Option<&mut PodTemplateSpec> {
         Some(match self {
-            Self::Pod(pod) => &mut pod.spec,
-            Self::ReplicaSet(set) => &mut set.spec.template.spec,
-            Self::Deployment(deployment) => &mut deployment.spec.template.spec,
-            Self::StatefulSet(set) => &mut set.spec.template.spec,
-            Self::DaemonSet(set) => &mut set.spec.template.spec,
-            Self::Job(job) => &mut job.spec.template.spec,
-            Self::CronJob(cron_job) => &mut cron_job.spec.job_template.spec.template.spec,
+            Self::ReplicationController(controller) => &mut controller.spec.template,
+            Self::ReplicaSet(set) => &mut set.spec.template,
+            Self::Deployment(deployment) => &mut deployment.spec.template,
+            Self::StatefulSet(set) => &mut set.spec.template,
+            Self::DaemonSet(set) => &mut set.spec.template,
+            Self::Job(job) => &mut job.spec.template,
+            Self::CronJob(cron_job) => &mut cron_job.spec.job_template.spec.template,
             _ => return None,
         })
+    }
+
+    /// As [`Self::pod_spec`]. Copies the spec if it is shared.
+    pub fn pod_spec_mut(&mut self) -> Option<&mut PodSpec> {
+        match self {
+            Self::Pod(pod) => Some(&mut pod.spec),
+            other => Some(&mut other.pod_template_mut()?.spec),
+        }
     }
 
     /// Selects a workload's pods; `None` for other kinds, and for jobs that find their pods by themselves.
@@ -55,7 +64,7 @@ impl Object {
             Self::Deployment(deployment) => Some(&deployment.spec.selector),
             Self::StatefulSet(set) => Some(&set.spec.selector),
             Self::DaemonSet(set) => Some(&set.spec.selector),
-            Self::Job(job) if job.spec.manual_selector => Some(&job.spec.selector),
+            Self::Job(job) if job.spec.has_manual_selector() => Some(&job.spec.selector),
             _ => None,
         }
     }

@@ -107,7 +107,7 @@ fn local_storage() -> StorageClass {
         metadata,
         provisioner: StorageDriver::Local.name().to_owned(),
         reclaim_policy: Some(ReclaimPolicy::Delete),
-        allow_volume_expansion: true,
+        allow_volume_expansion: Some(true),
         volume_binding_mode: Some(VolumeBindingMode::WaitForFirstConsumer),
         ..StorageClass::default()
     }

@@ -119,7 +119,7 @@ fn new_event(key: &ObjectKey, note: &EventNote, host: &str, count: i32, now: Tim
         first_timestamp: Some(now.whole_secs()),
         last_timestamp: Some(now.whole_secs()),
         count,
-        r#type: note.r#type,
+        r#type: note.r#type.clone(),
         ..Event::default()
     }
 }

@@ -173,7 +173,7 @@ fn delete_dependents_first(state: &State, owner: &Object, result: &mut Reconcile
             .owner_references
             .iter()
             .partition(|reference| reference.uid == *uid);
-        blocked |= mine.iter().any(|reference| reference.block_owner_deletion);
+        blocked |= mine.iter().any(|reference| reference.blocks_deletion());
         if meta.is_deleting() || result.changes.len() >= DEPENDENTS_PER_PASS_MAX {
             continue;
         }
@@ -207,7 +207,7 @@ fn waiting_for<'a>(state: &'a State, object: &'a ObjectMeta) -> BTreeSet<&'a str
         let blocked = dependent
             .owner_references
             .iter()
-            .filter(|owner| owner.block_owner_deletion);
+            .filter(|owner| owner.blocks_deletion());
         for owner in blocked.filter_map(|owner| state.by_uid(&owner.uid)) {
             let owner = owner.meta();
             if may_own(owner, dependent)

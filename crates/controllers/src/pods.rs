@@ -105,17 +105,14 @@ pub(crate) fn owners_of_kind(
     keys
 }
 
-/// True if the templates are equal apart from the label with their hash.
+/// True if the templates make the same pods, apart from the label with their hash.
 pub(crate) fn same_template(one: &PodTemplateSpec, other: &PodTemplateSpec) -> bool {
     let unmarked = |template: &PodTemplateSpec| {
-        let mut template = template.clone();
-        template
-            .metadata
-            .labels
-            .remove(crate::deployment::POD_TEMPLATE_HASH);
-        template
+        let mut metadata = template.metadata.clone();
+        metadata.labels.remove(crate::deployment::POD_TEMPLATE_HASH);
+        metadata
     };
-    one.spec == other.spec && unmarked(one) == unmarked(other)
+    unmarked(one) == unmarked(other) && one.has_equivalent_spec(other)
 }
 
 /// Records that the pod is about to be deleted because of its node, not by itself: a job's failure policy can tell the two

@@ -45,7 +45,7 @@ impl<'a> Revisions<'a> {
         old.sort_by_key(|revision| (revision.revision, &revision.metadata.name));
         let same = old
             .iter()
-            .rposition(|revision| revision.data.spec.template == *template);
+            .rposition(|revision| revision.data.spec.template.is_equivalent(template));
         let before = same.map(|index| old.remove(index));
         let (mut update, collisions) = match before {
             Some(before) => (before.clone(), 0),

@@ -45,7 +45,7 @@ impl Call {
         let verb = verb(&head.method, &path, &query);
         let supported = subresource.map_or(resource.verbs(), |subresource| subresource.verbs());
         let Some(verb) = verb.filter(|verb| supported.contains(verb)) else {
-            return Err(not_allowed(&head, &resource, supported));
+            return Err(not_allowed(&head, supported));
         };
         let is_collection = path.key.name.is_empty() && matches!(verb, "list" | "watch");
         if resource.namespaced && path.key.namespace.is_empty() && !is_collection {
@@ -198,15 +198,12 @@ fn not_served(why: &str) -> ApiError {
     ApiError::not_found(format!("the server could not find the requested resource: {why}"))
 }
 
-fn not_allowed(head: &Parts, resource: &Resource, supported: &[&str]) -> ApiError {
-    let message = match resource.source {
-        Source::Empty(advice) => format!("skep does not implement {}: {advice}", resource.kind),
-        _ => format!(
-            "{} is not supported on {}: the verbs of the resource are {}",
-            head.method,
-            head.uri.path(),
-            supported.join(", ")
-        ),
-    };
+fn not_allowed(head: &Parts, supported: &[&str]) -> ApiError {
+    let message = format!(
+        "{} is not supported on {}: the verbs of the resource are {}",
+        head.method,
+        head.uri.path(),
+        supported.join(", ")
+    );
     ApiError::new(StatusCode::METHOD_NOT_ALLOWED, message)
 }

@@ -65,7 +65,6 @@ async fn dispatch(mut call: Call, body: Body) -> Result<Response> {
         (_, Some(Action::Bind), _) => verbs::bind(&call).await,
         (.., "list") => verbs::list(&call).await,
         (.., "watch") => verbs::watch(&call).await,
-        (Source::Empty(_), ..) => Err(call.resource.missing(&call.key.name)),
         (Source::Stored(_), _, "create") => verbs::create(&call).await,
         (Source::Stored(kind), _, "update") => verbs::update(&call, kind).await,
         (Source::Stored(kind), _, "patch") => verbs::patch(&call, kind).await,

@@ -2,9 +2,7 @@
 
 use std::{fmt::Write as _, sync::Arc};
 
-use skep_api::{
-    NodeInclusionPolicy, Pod, PodAffinityTerm, TopologySpreadConstraint, UnsatisfiableConstraintAction,
-};
+use skep_api::{Pod, PodAffinityTerm, TopologySpreadConstraint, UnsatisfiableConstraintAction};
 
 use crate::{
     load::Load,
@@ -131,12 +129,11 @@ impl Tables {
         let mut keys: Vec<String> = keys.iter().filter(other).cloned().collect();
         keys.sort_unstable();
         keys.dedup();
-        let honors = |policy| policy == NodeInclusionPolicy::Honor;
         let choosy = self.standings.rows[standing].demands.is_choosy();
         Eligible {
             keys,
-            selected: (choosy && honors(constraint.node_affinity_policy)).then_some(standing),
-            tolerated: honors(constraint.node_taints_policy).then_some(standing),
+            selected: (choosy && constraint.honors_affinity()).then_some(standing),
+            tolerated: constraint.honors_taints().then_some(standing),
         }
     }
 

@@ -80,7 +80,8 @@ fn filled(mut secret: Secret, owner: &Object, template: &SecretTemplate, data: &
         .extend(annotations.filter(|(name, _)| name != Secret::CHANGED_AT));
     meta.annotations
         .retain(|name, _| name != ADOPT && name != LAST_APPLIED);
-    meta.owner_references.retain(|reference| !reference.controller);
+    meta.owner_references
+        .retain(|reference| !reference.is_controller());
     meta.owner_references
         .push(OwnerReference::controller_of(owner.kind(), owner.meta()));
     secret.r#type = match template.r#type.as_str() {

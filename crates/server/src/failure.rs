@@ -14,6 +14,10 @@ pub(crate) enum Failure {
     NotFound(Kind, ObjectKey),
     /// The object exists already.
     AlreadyExists(Kind, ObjectKey),
+    /// The object exists, and is being deleted.
+    StillExists(Kind, ObjectKey),
+    /// The object cannot be created, as its namespace is being deleted.
+    NamespaceTerminating(Kind, ObjectKey),
     /// The object was changed meanwhile.
     Conflict(Kind, ObjectKey, String),
     /// A server-side apply would change fields that others manage.
@@ -61,11 +65,11 @@ impl Failure {
     fn code(&self) -> Code {
         match self {
             Self::NotFound(..) => Code::NotFound,
-            Self::AlreadyExists(..) => Code::AlreadyExists,
+            Self::AlreadyExists(..) | Self::StillExists(..) => Code::AlreadyExists,
             Self::Conflict(..) | Self::Stale(_) => Code::Aborted,
             Self::Invalid { .. } | Self::BadRequest(_) => Code::InvalidArgument,
             Self::Unauthenticated(_) => Code::Unauthenticated,
-            Self::Denied(_) | Self::Forbidden(..) => Code::PermissionDenied,
+            Self::Denied(_) | Self::Forbidden(..) | Self::NamespaceTerminating(..) => Code::PermissionDenied,
             Self::Expired(_) => Code::OutOfRange,
             Self::TooLarge(_) | Self::TooManyRequests(..) => Code::ResourceExhausted,
             Self::Unavailable(_) => Code::Unavailable,
@@ -79,18 +83,20 @@ impl Failure {
     fn reason(&self) -> &'static str {
         match self {
             Self::NotFound(..) => "NotFound",
-            Self::AlreadyExists(..) => "AlreadyExists",
+            Self::AlreadyExists(..) | Self::StillExists(..) => "AlreadyExists",
             Self::Conflict(..) | Self::Stale(_) => "Conflict",
             Self::Invalid { .. } => "Invalid",
             Self::BadRequest(_) => "BadRequest",
             Self::Unauthenticated(_) => "Unauthorized",
-            Self::Denied(_) | Self::Forbidden(..) => "Forbidden",
+            Self::Denied(_) | Self::Forbidden(..) | Self::NamespaceTerminating(..) => "Forbidden",
             Self::TooManyRequests(..) => "TooManyRequests",
             Self::Expired(_) => "Expired",
             Self::TooLarge(_) => "RequestEntityTooLarge",
             Self::Unavailable(_) => "Unavailable",
             Self::ApplyConflict(..) => "Conflict",
             Self::Webhook { code: 403, .. } => "Forbidden",
+            Self::Webhook { code: 401, .. } => "Unauthorized",
+            Self::Webhook { code: 413, .. } => "RequestEntityTooLarge",
             Self::Webhook { code: 422, .. } => "Invalid",
             Self::Webhook { code: ..500, .. } => "BadRequest",
             Self::Webhook { .. } | Self::Internal(_) => "InternalError",
@@ -101,6 +107,17 @@ impl Failure {
         match self {
             Self::NotFound(kind, key) => format!("{} \"{}\" not found", kind.qualified(), key.name),
             Self::AlreadyExists(kind, key) => format!("{} \"{}\" already exists", kind.qualified(), key.name),
+            Self::StillExists(kind, key) => format!(
+                "object is being deleted: {} \"{}\" already exists",
+                kind.qualified(),
+                key.name
+            ),
+            Self::NamespaceTerminating(kind, key) => format!(
+                "{} \"{}\" is forbidden: unable to create new content in namespace {} because it is being terminated",
+                kind.qualified(),
+                key.name,
+                key.namespace
+            ),
             Self::Conflict(kind, key, why) => format!(
                 "{} \"{}\" has changed: {why}; read it again and retry",
                 kind.qualified(),
@@ -127,6 +144,8 @@ impl Failure {
     fn object(&self) -> Option<ObjectRef> {
         let (Self::NotFound(kind, key)
         | Self::AlreadyExists(kind, key)
+        | Self::StillExists(kind, key)
+        | Self::NamespaceTerminating(kind, key)
         | Self::Conflict(kind, key, _)
         | Self::Forbidden(kind, key, _)
         | Self::ApplyConflict(kind, key, ..)
@@ -191,8 +210,15 @@ impl From<Failure> for ApiError {
         match failure {
             Failure::NotFound(kind, _)
             | Failure::AlreadyExists(kind, _)
+            | Failure::StillExists(kind, _)
             | Failure::Conflict(kind, ..)
             | Failure::Invalid { kind: Some(kind), .. } => error = error.about(kind),
+            Failure::NamespaceTerminating(kind, key) => {
+                let message = format!("namespace {} is being terminated", key.namespace);
+                error = error
+                    .about(kind)
+                    .because("NamespaceTerminating", "metadata.namespace", message);
+            }
             Failure::Webhook {
                 code: code @ 400..600,
                 ..

@@ -226,7 +226,7 @@ fn set_ready(node: &mut Node, now: Time) {
             last_transition_time: Some(now.whole_secs()),
             ..NodeCondition::default()
         };
-        let known = NodeCondition::find(&node.status.conditions, r#type);
+        let known = NodeCondition::find(&node.status.conditions, &condition.r#type);
         if known.is_none_or(|known| known.status != status) {
             NodeCondition::set(&mut node.status.conditions, condition);
         }

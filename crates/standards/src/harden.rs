@@ -28,7 +28,7 @@ pub fn harden_ephemeral(pod: &mut Pod, existing: usize) {
 
 fn fill(container: &mut Container, pod: &PodSecurityContext) {
     let context = container.security_context.get_or_insert_default();
-    if context.privileged || added(context).any(|name| capability(name) == "SYS_ADMIN") {
+    if context.privileged == Some(true) || added(context).any(|name| capability(name) == "SYS_ADMIN") {
         return;
     }
     context.allow_privilege_escalation.get_or_insert(false);

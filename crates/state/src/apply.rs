@@ -160,7 +160,7 @@ impl State {
             Verb::Update(mut object) => {
                 let current = rules::present(self, object.kind(), &object.key(), only_if)?;
                 rules::date_secret(self.format(), current, &mut object, now);
-                let step = rules::update(current, *object)?;
+                let step = rules::update(current, *object, self.format())?;
                 if let Step::Put(object) = &step {
                     self.check_quotas(object, Some(current))?;
                     self.check_claims(object, Some(current))?;
@@ -177,7 +177,7 @@ impl State {
             }
             Verb::Delete { kind, key, options } => {
                 let current = rules::present(self, kind, &key, only_if)?;
-                rules::delete(current, &options, now)
+                rules::delete(current, &options, now, self.format())
             }
             Verb::Bind { pod, node } => {
                 let current = rules::present(self, Kind::Pod, &pod, only_if)?;

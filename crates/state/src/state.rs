@@ -100,16 +100,12 @@ impl State {
     /// # Errors
     /// Everything that is wrong with the document, at once.
     pub fn decode(&self, document: Value, validation: Validation) -> Result<Decoded, Vec<FieldError>> {
-        let live = self.custom_object_of(&document);
+        let live = self.object_of(&document);
         admit::decode_in(&self.catalog, document, live, validation)
     }
 
-    fn custom_object_of(&self, document: &Value) -> Option<&Object> {
-        let kind = self
-            .catalog
-            .kind_of(document)
-            .ok()
-            .filter(|kind| kind.is_custom())?;
+    fn object_of(&self, document: &Value) -> Option<&Object> {
+        let kind = self.catalog.kind_of(document).ok()?;
         let text = |field: &str| {
             document["metadata"][field]
                 .as_str()

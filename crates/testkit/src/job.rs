@@ -74,7 +74,7 @@ impl JobBuilder {
     /// Gives each completion an index.
     #[must_use]
     pub fn indexed(mut self) -> Self {
-        self.0.spec.completion_mode = CompletionMode::Indexed;
+        self.0.spec.completion_mode = Some(CompletionMode::Indexed);
         self
     }
 

@@ -138,7 +138,7 @@ impl PodBuilder {
     /// Tolerates every taint with this key; with any key if it is empty.
     #[must_use]
     pub fn tolerates(self, key: &str) -> Self {
-        let operator = TolerationOperator::Exists;
+        let operator = Some(TolerationOperator::Exists);
         self.toleration(Toleration {
             key: key.to_owned(),
             operator,
@@ -151,7 +151,7 @@ impl PodBuilder {
     pub fn tolerates_for(self, key: &str, secs: i64) -> Self {
         self.toleration(Toleration {
             key: key.to_owned(),
-            operator: TolerationOperator::Exists,
+            operator: Some(TolerationOperator::Exists),
             effect: Some(TaintEffect::NoExecute),
             toleration_seconds: Some(secs),
             ..Toleration::default()

@@ -82,7 +82,7 @@ impl StatefulSetBuilder {
     pub fn rolling(mut self, partition: i32, max_unavailable: impl Into<IntOrString>) -> Self {
         self.0.spec.update_strategy.rolling_update = Some(RollingUpdateStatefulSetStrategy {
             partition,
-            max_unavailable: max_unavailable.into(),
+            max_unavailable: Some(max_unavailable.into()),
         });
         self
     }

@@ -158,6 +158,7 @@ fn system_info(config: &AgentConfig, mac: Option<String>) -> NodeSystemInfo {
         architecture: architecture(std::env::consts::ARCH).to_owned(),
         provider_id: config.provider_id.clone(),
         wake_on_lan_address: mac.unwrap_or_default(),
+        ..NodeSystemInfo::default()
     }
 }
 

@@ -110,7 +110,7 @@ impl Resolver<'_> {
         if let Some(wanted) = &source.config_map_ref {
             match self.sources.config_map(namespace, &wanted.name) {
                 Some(map) => found.extend(map.data.clone()),
-                None if wanted.optional => {}
+                None if wanted.optional == Some(true) => {}
                 None => return Err(EnvError::NoConfigMap(wanted.name.clone())),
             }
         }
@@ -121,7 +121,7 @@ impl Resolver<'_> {
                         found.insert(key.clone(), secret_text(&secret, key)?);
                     }
                 }
-                None if wanted.optional => {}
+                None if wanted.optional == Some(true) => {}
                 None => return Err(EnvError::NoSecret(wanted.name.clone())),
             }
         }
@@ -235,7 +235,11 @@ fn variable(name: &str) -> String {
 }
 
 fn missing(selector: &KeySelector, error: EnvError) -> Result<Option<String>, EnvError> {
-    if selector.optional { Ok(None) } else { Err(error) }
+    if selector.optional == Some(true) {
+        Ok(None)
+    } else {
+        Err(error)
+    }
 }
 
 fn secret_text(secret: &Arc<Secret>, key: &str) -> Result<String, EnvError> {

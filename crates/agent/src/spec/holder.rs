@@ -16,7 +16,7 @@ const HOLDER_LOG_BYTES: u64 = 64 * 1024;
 pub fn needs_holder(pod: &Pod) -> bool {
     let changes_network = |container: &Container| {
         let context = container.security_context.as_deref();
-        context.is_some_and(|context| context.privileged || may_change_network(context))
+        context.is_some_and(|context| context.privileged == Some(true) || may_change_network(context))
     };
     pod.spec.lasting_containers().count() > 1
         || (!pod.spec.host_network && pod.spec.init_containers.iter().any(changes_network))

@@ -21,7 +21,9 @@ pub fn container_name(pod: &Pod, container: &str, attempt: u32) -> String {
 /// Sixteen hex digits that differ where the container's description differs. It covers the document, not what this
 /// version makes of it, so an upgraded agent finds its containers unchanged.
 pub fn container_hash(container: &Container) -> String {
-    let document = serde_json::to_vec(container).expect("a container is a document");
+    let mut container = container.clone();
+    container.drop_implied();
+    let document = serde_json::to_vec(&container).expect("a container is a document");
     hex(&Sha256::digest(&document)[..8])
 }
 

@@ -69,7 +69,9 @@ fn ipc_mode(pod: &Pod, inputs: &Inputs<'_>) -> String {
 fn pid_mode(pod: &Pod, inputs: &Inputs<'_>) -> String {
     match inputs.holder {
         _ if pod.spec.host_pid => "host".to_owned(),
-        Some(id) if pod.spec.share_process_namespace && joins(pod, inputs) => format!("container:{id}"),
+        Some(id) if pod.spec.share_process_namespace == Some(true) && joins(pod, inputs) => {
+            format!("container:{id}")
+        }
         _ => String::new(),
     }
 }

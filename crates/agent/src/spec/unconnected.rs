@@ -27,7 +27,9 @@ pub(super) fn apply(
     let names = full.iter().chain([&short]).cloned().collect::<Vec<_>>();
     spec.extra_hosts
         .insert(0, format!("{}:{address}", names.join(" ")));
-    spec.hostname = full.filter(|_| pod.spec.set_hostname_as_fqdn).unwrap_or(short);
+    spec.hostname = full
+        .filter(|_| pod.spec.set_hostname_as_fqdn == Some(true))
+        .unwrap_or(short);
     if spec.hostname.len() > HOSTNAME_MAX {
         return Err(SpecError::LongHostname(spec.hostname.clone()));
     }

@@ -115,6 +115,7 @@ pub(super) fn node(view: &NodeView<'_>, now: Time) -> Node {
         upgrade: view.config.host.as_ref().and_then(skep_upgrade::Host::report),
         load_balancer_ips: view.announced.clone(),
         storage_drivers: StorageDriver::ALL.map(|driver| driver.name().to_owned()).into(),
+        ..NodeStatus::default()
     };
     node
 }

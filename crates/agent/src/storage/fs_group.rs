@@ -23,7 +23,7 @@ pub(super) fn apply(root: &Path, pod: &Pod) -> io::Result<()> {
         return Ok(());
     };
     let root = File::open(root)?;
-    if context.fs_group_change_policy == FsGroupChangePolicy::OnRootMismatch
+    if context.fs_group_change_policy == Some(FsGroupChangePolicy::OnRootMismatch)
         && is_given(&root.metadata()?, group)
     {
         return Ok(());

@@ -435,8 +435,7 @@ pub(super) fn condition(
     node: Option<&skep_api::Node>,
     wanted: NodeConditionType,
 ) -> Option<(ConditionStatus, String)> {
-    let mut all = node?.status.conditions.iter();
-    let found = all.find(|condition| condition.r#type == wanted)?;
+    let found = skep_api::NodeCondition::find(&node?.status.conditions, wanted)?;
     Some((found.status, found.message.clone()))
 }
 

@@ -22,7 +22,7 @@ pub(super) fn set_up(
     let fresh = !path.exists();
     super::make_dir(path)?;
     let fresh = match source.medium {
-        StorageMedium::Disk => fresh,
+        StorageMedium::Disk | StorageMedium::Other(_) => fresh,
         StorageMedium::Memory => {
             let size_bytes = source
                 .size_limit

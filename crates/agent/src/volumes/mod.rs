@@ -227,7 +227,7 @@ impl Volumes {
             source,
             target: wanted.mount_path.clone(),
             read_only: wanted.read_only || payload::is_payload(volume),
-            propagation: match wanted.mount_propagation {
+            propagation: match wanted.mount_propagation.unwrap_or_default() {
                 MountPropagation::None => "rprivate",
                 MountPropagation::HostToContainer => "rslave",
                 MountPropagation::Bidirectional => "rshared",

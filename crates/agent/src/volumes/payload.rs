@@ -58,14 +58,19 @@ pub(super) fn files(
         bytes: 0,
     };
     if let Some(source) = &volume.config_map {
-        filler.config_map(&source.name, &source.items, source.default_mode, source.optional)?;
+        filler.config_map(
+            &source.name,
+            &source.items,
+            source.default_mode,
+            source.optional.unwrap_or_default(),
+        )?;
     }
     if let Some(source) = &volume.secret {
         filler.secret(
             &source.secret_name,
             &source.items,
             source.default_mode,
-            source.optional,
+            source.optional.unwrap_or_default(),
         )?;
     }
     if let Some(source) = &volume.downward_api {
@@ -91,10 +96,15 @@ struct Filler<'a> {
 impl Filler<'_> {
     fn projection(&mut self, source: &VolumeProjection, mode: i32) -> Result<(), VolumeError> {
         if let Some(map) = &source.config_map {
-            self.config_map(&map.name, &map.items, mode, map.optional)?;
+            self.config_map(&map.name, &map.items, mode, map.optional.unwrap_or_default())?;
         }
         if let Some(secret) = &source.secret {
-            self.secret(&secret.name, &secret.items, mode, secret.optional)?;
+            self.secret(
+                &secret.name,
+                &secret.items,
+                mode,
+                secret.optional.unwrap_or_default(),
+            )?;
         }
         if let Some(token) = &source.service_account_token {
             self.token(token, mode)?;

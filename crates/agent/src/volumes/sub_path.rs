@@ -38,7 +38,7 @@ pub(super) fn bind(
     };
     at(Some(&source), MsFlags::MS_BIND)?;
     // Otherwise, unmounting here would propagate to the source.
-    match wanted.mount_propagation {
+    match wanted.mount_propagation.unwrap_or_default() {
         MountPropagation::None => at(None, MsFlags::MS_PRIVATE)?,
         MountPropagation::HostToContainer => at(None, MsFlags::MS_SLAVE)?,
         MountPropagation::Bidirectional => {}

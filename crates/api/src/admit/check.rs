@@ -4,11 +4,12 @@ use serde_json::{Map, Value};
 
 use super::{
     Validation,
-    unimplemented::{Foreign, classify, instead},
+    unimplemented::{Foreign, classify},
 };
 use crate::{
     FieldError, Quantity, Reason, Time, convert,
     errors::Errors,
+    open_enum::ANY,
     path::Path,
     schema::{Choice, Shape, Struct},
     suggest, validate,
@@ -20,6 +21,61 @@ const WARNINGS_MAX: usize = 200;
 /// The deepest nesting of a custom object or a schema. The rest of the 64 levels that gRPC messages may have is left to the
 /// surrounding document.
 const DEPTH_MAX: usize = 50;
+
+/// Enumerated fields that Kubernetes requires, by type. Their Rust types have a default, which hides that they are missing.
+const REQUIRED_WORDS: [(&str, &str); 17] = [
+    ("AppArmorProfile", "type"),
+    ("ContainerResizePolicy", "restartPolicy"),
+    ("EndpointSlice", "addressType"),
+    ("HpaScalingPolicy", "type"),
+    ("HttpIngressPath", "pathType"),
+    ("LabelSelectorRequirement", "operator"),
+    ("LimitRangeItem", "type"),
+    ("MetricSpec", "type"),
+    ("MetricTarget", "type"),
+    ("NodeSelectorRequirement", "operator"),
+    ("PodOs", "name"),
+    ("ScopedResourceSelectorRequirement", "operator"),
+    ("ScopedResourceSelectorRequirement", "scopeName"),
+    ("SeccompProfile", "type"),
+    ("Taint", "effect"),
+    ("TopologySpreadConstraint", "whenUnsatisfiable"),
+    ("NodeAddress", "type"),
+];
+
+/// The enumerated fields in which the empty text is a value, and so a wrong one. In all others it means "not set".
+const NULLABLE_WORDS: [&str; 30] = [
+    "cachingMode",
+    "completionMode",
+    "failurePolicy",
+    "fsGroupChangePolicy",
+    "fsGroupPolicy",
+    "internalTrafficPolicy",
+    "ipFamilyPolicy",
+    "matchPolicy",
+    "mountPropagation",
+    "nodeAffinityPolicy",
+    "nodeTaintsPolicy",
+    "parameterNotFoundAction",
+    "pathType",
+    "podReplacementPolicy",
+    "preemptionPolicy",
+    "procMount",
+    "reclaimPolicy",
+    "recursiveReadOnly",
+    "reinvocationPolicy",
+    "scope",
+    "seLinuxChangePolicy",
+    "selectPolicy",
+    "sideEffects",
+    "supplementalGroupsPolicy",
+    "trafficDistribution",
+    "unhealthyPodEvictionPolicy",
+    "volumeBindingMode",
+    "volumeMode",
+    "kind",
+    "ipMode",
+];
 
 /// Collects errors and warnings. A document without errors can be decoded afterwards.
 pub(super) struct Checker {
@@ -62,6 +118,13 @@ impl Checker {
         }
         fields.retain(|name, value| match shape.fields.get(name) {
             _ if value.is_null() => false,
+            Some(field)
+                if value == ""
+                    && matches!(field.shape, Shape::Choice(_))
+                    && !NULLABLE_WORDS.contains(&name.as_str()) =>
+            {
+                false
+            }
             Some(field) => {
                 self.value(value, &field.shape, &path.field(name));
                 true
@@ -71,6 +134,15 @@ impl Checker {
                 false
             }
         });
+        for (_, name) in REQUIRED_WORDS
+            .iter()
+            .filter(|(owner, name)| *owner == shape.name && !fields.contains_key(*name))
+        {
+            self.warn(format!(
+                "{}: is missing, which Kubernetes refuses; `skep explain` names the default",
+                path.field(name)
+            ));
+        }
     }
 
     fn rename(&mut self, fields: &mut Map<String, Value>, alias: &str, name: &str, path: &Path<'_>) {
@@ -90,6 +162,11 @@ impl Checker {
         let path = path.field(name);
         let (reason, problem, hint) = match classify(&shape.name, name, value) {
             Some(Foreign::Harmless) => return,
+            Some(Foreign::Disabled) => {
+                return self.warn(format!(
+                    "{path}: is dropped, as in Kubernetes 1.33 without its feature gate"
+                ));
+            }
             Some(Foreign::Security) => {
                 let message = "is not implemented by skep, and is refused because it concerns security";
                 return self.errors.push(&path, Reason::NotImplemented, message);
@@ -97,7 +174,7 @@ impl Checker {
             Some(Foreign::NotImplemented) => (
                 Reason::NotImplemented,
                 "is not implemented by skep",
-                instead(&shape.name, name).map_or_else(String::new, |instead| format!(": {instead}")),
+                String::new(),
             ),
             None => return self.unknown(&path, &hint(name, shape)),
         };
@@ -172,7 +249,7 @@ impl Checker {
 
     fn parsed<T: serde::de::DeserializeOwned>(&mut self, value: &Value, path: &Path<'_>) {
         if let Err(error) = T::deserialize(value) {
-            self.errors.invalid(path, error.to_string());
+            self.errors.push(path, Reason::WrongType, error.to_string());
         }
     }
 
@@ -182,9 +259,11 @@ impl Checker {
             Some(number) if (i128::from(min)..=i128::from(max)).contains(&number) => {
                 *value = i64::try_from(number).unwrap_or(max).into();
             }
-            Some(number) => self
-                .errors
-                .invalid(path, format!("{number} is not between {min} and {max}")),
+            Some(number) => self.errors.push(
+                path,
+                Reason::WrongType,
+                format!("{number} is not between {min} and {max}"),
+            ),
             None => self
                 .errors
                 .push(path, Reason::WrongType, format!("{value} is not a whole number")),
@@ -192,7 +271,10 @@ impl Checker {
     }
 
     fn choice(&mut self, word: &str, words: &[Choice], path: &Path<'_>) {
-        if words.iter().any(|choice| choice.value == word) {
+        if words
+            .iter()
+            .any(|choice| choice.value == word || choice.value == ANY)
+        {
             return;
         }
         let allowed: Vec<_> = words

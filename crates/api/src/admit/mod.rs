@@ -51,7 +51,7 @@ pub fn decode(value: Value, validation: Validation) -> Result<Decoded, Vec<Field
     decode_in(&Catalog::default(), value, None, validation)
 }
 
-/// As [`decode`], for any kind of the catalog. Fields of a custom object that are unchanged from `live` are not validated.
+/// As [`decode`], for any kind of the catalog. Faults that `live` has already are not refused: rules may have become stricter since it was stored.
 ///
 /// # Errors
 /// Everything that is wrong with the document, at once.
@@ -65,7 +65,7 @@ pub fn decode_in(
     check_size(&value).map_err(|error| vec![error])?;
     match catalog.definition(kind) {
         Some(definition) => custom::decode(definition, value, live, validation),
-        None => decode_built_in(kind, value, validation),
+        None => decode_built_in(kind, value, live, validation),
     }
 }
 
@@ -93,7 +93,12 @@ pub fn decode_status(
     Ok(Decoded { object, warnings })
 }
 
-fn decode_built_in(kind: Kind, mut value: Value, validation: Validation) -> Result<Decoded, Vec<FieldError>> {
+fn decode_built_in(
+    kind: Kind,
+    mut value: Value,
+    live: Option<&Object>,
+    validation: Validation,
+) -> Result<Decoded, Vec<FieldError>> {
     let Value::Object(fields) = &mut value else {
         return Err(vec![not_a_mapping()]);
     };
@@ -115,7 +120,12 @@ fn decode_built_in(kind: Kind, mut value: Value, validation: Validation) -> Resu
     let mut object = Object::from_body(kind, value).map_err(|error| vec![untyped(&error)])?;
     warnings.extend(default::apply(&mut object));
     warnings.extend(exposed::warnings(&object));
-    let wrong = validate::object(&object);
+    let (mut wrong, advice) = validate::findings(&object);
+    warnings.extend(advice);
+    if let Some(live) = live.filter(|_| !wrong.is_empty()) {
+        let known = validate::object(live);
+        wrong.retain(|error| !known.contains(error));
+    }
     let is_told = |error: &FieldError| error.reason == Reason::Required && has_foreign_choice(error, &errors);
     let wrong: Vec<_> = wrong.into_iter().filter(|error| !is_told(error)).collect();
     errors.extend(wrong);

@@ -1,4 +1,4 @@
-//! Fields of Kubernetes that skep does not implement, and the values of them that make no difference.
+//! Fields of other programs' kinds that skep does not store, and the values of them that make no difference.
 
 use serde_json::Value;
 
@@ -7,17 +7,19 @@ use serde_json::Value;
 pub(super) enum Foreign {
     /// Dropped silently: the value describes what skep does anyway, or was written by a Kubernetes server.
     Harmless,
+    /// Dropped with a warning: Kubernetes 1.33 drops it too, unless a feature gate is opened.
+    Disabled,
     /// Refused or dropped with a warning, depending on the validation.
     NotImplemented,
-    /// Always refused: Kubernetes would enforce a restriction that skep does not.
+    /// Always refused: the other program would enforce a restriction that skep does not.
     Security,
 }
 
 /// Fields that Kubernetes servers write into objects.
 const SERVER_WRITTEN: &[(&str, &[&str])] = &[("ObjectMeta", &["selfLink", "clusterName", "initializers"])];
 
-/// About things that skep does without: helper pods that cert-manager starts, and fields of volumes that have no effect in
-/// Kubernetes either.
+/// About things that skep does without: helper pods that cert-manager starts, and the parts of a claim that are the same in every
+/// template.
 const POINTLESS: &[(&str, &[&str])] = &[
     (
         "AcmeHttp01Ingress",
@@ -25,68 +27,45 @@ const POINTLESS: &[(&str, &[&str])] = &[
     ),
     ("AcmeExternalAccountBinding", &["keyAlgorithm"]),
     ("PersistentVolumeClaimTemplate", &["apiVersion", "kind", "status"]),
-    ("VolumeResourceRequirements", &["limits"]),
-    ("LocalVolumeSource", &["fsType"]),
 ];
 
-const SECURITY: &[(&str, &[&str])] = &[
-    ("PodSpec", &["runtimeClassName", "hostUsers"]),
-    (
-        "PodSecurityContext",
-        &[
-            "seLinuxChangePolicy",
-            "windowsOptions",
-            "supplementalGroupsPolicy",
-        ],
-    ),
-    ("SecurityContext", &["windowsOptions", "procMount"]),
-    ("VolumeMount", &["recursiveReadOnly"]),
-    ("CertificateSpec", &["nameConstraints"]),
-];
+const SECURITY: &[(&str, &[&str])] = &[("CertificateSpec", &["nameConstraints"])];
 
-const NOT_IMPLEMENTED: &[(&str, &[&str])] = &[
-    (
-        "PodSpec",
-        &["resourceClaims", "os", "hostnameOverride", "workloadRef"],
-    ),
-    (
-        "Container",
-        &["restartPolicyRules", "resizePolicy", "volumeDevices"],
-    ),
+const DISABLED: &[(&str, &[&str])] = &[
+    ("ContainerStatus", &["stopSignal"]),
+    ("CSIDriverSpec", &["nodeAllocatableUpdatePeriodSeconds"]),
+    ("DeploymentStatus", &["terminatingReplicas"]),
+    ("JobStatus", &["uncountedTerminatedPods"]),
+    ("LeaseSpec", &["preferredHolder", "strategy"]),
     ("Lifecycle", &["stopSignal"]),
-    ("LifecycleHandler", &["grpc"]),
-    ("EnvVarSource", &["fileKeyRef"]),
-    ("ResourceRequirements", &["claims"]),
+    ("NodeSpec", &["configSource"]),
+    ("NodeStatus", &["config", "phase"]),
+    ("NodeSystemInfo", &["swap"]),
+    ("PersistentVolumeClaimSpec", &["volumeAttributesClassName"]),
     (
-        "Volume",
-        &[
-            "csi",
-            "iscsi",
-            "image",
-            "gitRepo",
-            "awsElasticBlockStore",
-            "gcePersistentDisk",
-            "azureDisk",
-            "azureFile",
-            "cephfs",
-            "cinder",
-            "fc",
-            "flexVolume",
-            "flocker",
-            "glusterfs",
-            "photonPersistentDisk",
-            "portworxVolume",
-            "quobyte",
-            "rbd",
-            "scaleIO",
-            "storageos",
-            "vsphereVolume",
-        ],
+        "PersistentVolumeClaimStatus",
+        &["currentVolumeAttributesClassName", "modifyVolumeStatus"],
     ),
-    ("VolumeProjection", &["clusterTrustBundle", "podCertificate"]),
+    ("PersistentVolumeSpec", &["volumeAttributesClassName"]),
+    ("PodSpec", &["resourceClaims"]),
+    (
+        "PodStatus",
+        &["observedGeneration", "resize", "resourceClaimStatuses"],
+    ),
+    ("ReplicaSetStatus", &["terminatingReplicas"]),
+    ("ResourceRequirements", &["claims"]),
+    ("VolumeDataSource", &["namespace"]),
+    ("VolumeError", &["errorCode"]),
+    ("VolumeProjection", &["clusterTrustBundle"]),
+];
+
+/// Fields of earlier and later versions of Kubernetes, of cert-manager, and of snapshots.
+const NOT_IMPLEMENTED: &[(&str, &[&str])] = &[
+    ("PodSpec", &["hostnameOverride", "workloadRef"]),
+    ("Container", &["restartPolicyRules"]),
+    ("EnvVarSource", &["fileKeyRef"]),
+    ("VolumeProjection", &["podCertificate"]),
     ("ServiceSpec", &["topologyKeys"]),
-    ("IngressBackend", &["resource"]),
-    ("IngressClassSpec", &["parameters"]),
     (
         "CertificateSpec",
         &[
@@ -116,43 +95,9 @@ const NOT_IMPLEMENTED: &[(&str, &[&str])] = &[
     ),
     ("SelfSignedIssuer", &["crlDistributionPoints"]),
     ("DeploymentSpec", &["rollbackTo"]),
-    (
-        "PersistentVolumeSpec",
-        &[
-            "awsElasticBlockStore",
-            "azureDisk",
-            "azureFile",
-            "cephfs",
-            "cinder",
-            "fc",
-            "flexVolume",
-            "gcePersistentDisk",
-            "glusterfs",
-            "iscsi",
-            "portworxVolume",
-            "rbd",
-            "vsphereVolume",
-            "volumeAttributesClassName",
-        ],
-    ),
-    (
-        "CsiVolumeSource",
-        &[
-            "fsType",
-            "controllerExpandSecretRef",
-            "controllerPublishSecretRef",
-            "nodeExpandSecretRef",
-            "nodePublishSecretRef",
-            "nodeStageSecretRef",
-        ],
-    ),
-    ("PersistentVolumeClaimSpec", &["volumeAttributesClassName"]),
-    ("VolumeDataSource", &["namespace"]),
     ("VolumeSnapshotSource", &["volumeSnapshotContentName"]),
     ("VolumeSnapshotClass", &["parameters"]),
     ("DaemonSetSpec", &["templateGeneration"]),
-    ("Webhook", &["matchConditions"]),
-    ("NodeSpec", &["providerID", "externalID", "configSource"]),
 ];
 
 /// Classifies the field `name` of the type `owner`; `None` if Kubernetes does not have it either.
@@ -162,6 +107,8 @@ pub(super) fn classify(owner: &str, name: &str, value: &Value) -> Option<Foreign
     }
     let class = if lists(SECURITY, owner, name) {
         Foreign::Security
+    } else if lists(DISABLED, owner, name) {
+        Foreign::Disabled
     } else if lists(NOT_IMPLEMENTED, owner, name) {
         Foreign::NotImplemented
     } else {
@@ -169,19 +116,6 @@ pub(super) fn classify(owner: &str, name: &str, value: &Value) -> Option<Foreign
     };
     let harmless = is_empty(value) || changes_nothing(owner, name, value);
     Some(if harmless { Foreign::Harmless } else { class })
-}
-
-/// What to write instead of a field that skep does not implement.
-pub(super) fn instead(owner: &str, name: &str) -> Option<&'static str> {
-    match (owner, name) {
-        ("Webhook", "matchConditions") => {
-            Some("use rules and selectors, or let the webhook allow what does not concern it")
-        }
-        ("Volume", "csi" | "iscsi" | "rbd" | "cephfs" | "glusterfs") => Some(
-            "claim a volume of a storage class with `provisioner: skep.io/docker` and a Docker volume driver",
-        ),
-        _ => None,
-    }
 }
 
 fn lists(table: &[(&str, &[&str])], owner: &str, name: &str) -> bool {
@@ -200,15 +134,9 @@ fn is_empty(value: &Value) -> bool {
     }
 }
 
-/// Values that describe what skep does anyway; most are Kubernetes' defaults in exported manifests.
+/// Values that describe what skep does anyway.
 fn changes_nothing(owner: &str, name: &str, value: &Value) -> bool {
     match (owner, name) {
-        ("PodSpec", "hostUsers") => value == true,
-        ("PodSpec", "os") => value["name"] == "linux",
-
-        ("PodSecurityContext", "supplementalGroupsPolicy") => value == "Merge",
-        ("SecurityContext", "procMount") => value == "Default",
-        ("VolumeMount", "recursiveReadOnly") => value == "Disabled",
         ("CertificateSpec", "encodeUsagesInRequest") => value == true,
         ("AcmeIssuer", "disableAccountKeyGeneration" | "enableDurationFeature") => value == false,
         _ => false,
@@ -244,10 +172,20 @@ mod tests {
 
     #[test]
     fn only_values_that_change_nothing_are_harmless() {
-        let class = |name, value| classify("PodSpec", name, &value);
-        assert_eq!(class("hostUsers", json!(true)), Some(Foreign::Harmless));
-        assert_eq!(class("hostUsers", json!(false)), Some(Foreign::Security));
-        assert_eq!(class("resourceClaims", json!([])), Some(Foreign::Harmless));
+        let class = |name, value| classify("CertificateSpec", name, &value);
+        assert_eq!(
+            class("encodeUsagesInRequest", json!(true)),
+            Some(Foreign::Harmless)
+        );
+        assert_eq!(
+            class("encodeUsagesInRequest", json!(false)),
+            Some(Foreign::NotImplemented)
+        );
+        assert_eq!(class("nameConstraints", json!({})), Some(Foreign::Harmless));
+        assert_eq!(
+            class("nameConstraints", json!({ "critical": true })),
+            Some(Foreign::Security)
+        );
         assert_eq!(class("afinity", json!({})), None);
     }
 }

@@ -195,14 +195,6 @@ impl<'a> Validator<'a, '_> {
             self.errors
                 .invalid(path, format!("{number} should be a multiple of {factor}"));
         }
-        if schema.text("format") == "int32"
-            && number.as_i64().is_some_and(|whole| i32::try_from(whole).is_err())
-        {
-            self.errors.invalid(
-                path,
-                format!("{number} is not between {} and {}", i32::MIN, i32::MAX),
-            );
-        }
     }
 
     fn length(

@@ -72,6 +72,12 @@ impl CustomObject {
         }
     }
 
+    pub(crate) fn validate_update(&self, old: &Self, root: &Path<'_>, errors: &mut Errors) {
+        if let Some(schema) = stored::Schema::of(self.kind) {
+            schema.validate_update(&old.fields, &self.fields, root, errors);
+        }
+    }
+
     pub(crate) fn copy_status(&mut self, from: &Self) -> bool {
         if self.kind != from.kind || !self.kind.has_status() {
             return false;

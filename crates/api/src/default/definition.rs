@@ -42,9 +42,6 @@ fn without_effect(resource: &CustomResourceDefinition) -> Vec<String> {
     resource
         .served()
         .for_each(|version| found.collect(Schema::root(version.schema())));
-    if found.rules > 0 {
-        warnings.push(format!("skep does not evaluate the CEL rules of x-kubernetes-validations ({} here); objects that break them are accepted", found.rules));
-    }
     let mut unusable = found
         .patterns
         .into_iter()
@@ -58,16 +55,14 @@ fn without_effect(resource: &CustomResourceDefinition) -> Vec<String> {
     warnings
 }
 
-/// The number of CEL rules and the distinct patterns in schemas.
+/// The distinct patterns in schemas.
 #[derive(Default)]
 struct Constraints<'a> {
-    rules: usize,
     patterns: BTreeSet<&'a str>,
 }
 
 impl<'a> Constraints<'a> {
     fn collect(&mut self, schema: Schema<'a>) {
-        self.rules += schema.list("x-kubernetes-validations").len();
         self.patterns.insert(schema.text("pattern"));
         let single = ["items", "additionalProperties", "not"]
             .into_iter()

@@ -8,10 +8,8 @@ use crate::{CronJob, Job, JobSpec, LabelSelector, path::Path, well_known};
 /// Failures after which a job fails.
 const BACKOFF_LIMIT: i32 = 6;
 
-/// The `managedBy` that means the same as none.
-const OWN_CONTROLLER: &str = "kubernetes.io/job-controller";
-
 pub(crate) fn job(job: &mut Job, warnings: &mut Vec<String>) {
+    super::of_job(&mut job.spec);
     spec(&mut job.spec, &Path::ROOT.field("spec"), warnings);
 }
 
@@ -25,7 +23,7 @@ pub(crate) fn cron_job(cron_job: &mut CronJob, warnings: &mut Vec<String>) {
     );
 }
 
-fn spec(spec: &mut JobSpec, path: &Path<'_>, warnings: &mut Vec<String>) {
+pub(super) fn counts(spec: &mut JobSpec) {
     if spec.parallelism.is_none() {
         spec.parallelism = Some(1);
         spec.completions.get_or_insert(1);
@@ -35,9 +33,9 @@ fn spec(spec: &mut JobSpec, path: &Path<'_>, warnings: &mut Vec<String>) {
         None => BACKOFF_LIMIT,
     };
     spec.backoff_limit.get_or_insert(limit);
-    if spec.managed_by == OWN_CONTROLLER {
-        spec.managed_by.clear();
-    }
+}
+
+fn spec(spec: &mut JobSpec, path: &Path<'_>, warnings: &mut Vec<String>) {
     forget_generated(spec);
     workload::template_at(&mut spec.template, &spec.selector, path, warnings);
 }
@@ -52,7 +50,7 @@ fn forget_generated(spec: &mut JobSpec) {
         match_labels,
         match_expressions,
     } = &spec.selector;
-    if spec.manual_selector
+    if spec.has_manual_selector()
         || match_labels.is_empty()
         || !match_expressions.is_empty()
         || !generated(match_labels)

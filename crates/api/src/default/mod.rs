@@ -8,15 +8,12 @@ pub(crate) mod job;
 pub(crate) mod limits;
 pub(crate) mod network_policy;
 pub(crate) mod pod;
-pub(crate) mod quota;
 pub(crate) mod rbac;
 pub(crate) mod service;
 pub(crate) mod storage;
 pub(crate) mod workload;
 
-pub(crate) use quota::is_absent;
-
-use crate::{Object, ObjectMeta, PodSpec, well_known};
+use crate::{JobSpec, Object, ObjectMeta, PodSpec, well_known};
 
 /// The namespace of objects that do not name one.
 pub const NAMESPACE: &str = "default";
@@ -34,11 +31,42 @@ pub fn apply(object: &mut Object) -> Vec<String> {
     warnings
 }
 
-/// Sets missing requests to the limits. For pods of a tier, this happens after the tier has been applied.
+/// Sets the defaults that pods get and templates do not: host ports on the node's network, and requests from limits. For pods of
+/// a tier, [`requests`] follows once the tier has been applied.
+pub fn of_pod(meta: &ObjectMeta, spec: &mut PodSpec) {
+    pod::host_ports(spec);
+    if !meta.labels.contains_key(well_known::TIER) {
+        pod::requests(spec);
+    }
+}
+
+/// Sets missing requests to the limits.
 pub fn requests(spec: &mut PodSpec) {
     pod::requests(spec);
 }
 
-pub(crate) fn has_tier(meta: &ObjectMeta) -> bool {
-    meta.labels.contains_key(well_known::TIER)
+/// Sets the defaults that jobs get and the templates of cron jobs do not.
+pub fn of_job(spec: &mut JobSpec) {
+    job::counts(spec);
+    spec.drop_implied_flags();
+    spec.pod_replacement_policy = Some(spec.replaces());
+}
+
+/// Gives an object the defaults of the formats before [`AS_STATED_SINCE`](crate::format::AS_STATED_SINCE). Their controllers
+/// take any other spelling of a template for a new revision, so an equivalent one stays as it is in `live`.
+pub fn as_before_format_8(object: &mut Object, live: Option<&Object>) {
+    if let Object::CronJob(cron_job) = object {
+        job::counts(&mut cron_job.spec.job_template.spec);
+    }
+    let Some(template) = object.pod_template_mut() else {
+        return;
+    };
+    match live.and_then(Object::pod_template) {
+        Some((stored, _)) if stored.has_equivalent_spec(template) => template.spec = stored.spec.clone(),
+        _ => {
+            of_pod(&template.metadata, &mut template.spec);
+            template.spec.drop_default_confinement();
+            template.spec.enable_service_links.take_if(|enabled| *enabled);
+        }
+    }
 }

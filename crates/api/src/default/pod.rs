@@ -3,18 +3,27 @@
 use std::collections::BTreeSet;
 
 use crate::{
-    Container, EnvVar, HttpGetAction, ImagePullPolicy, LifecycleHandler, ObjectFieldSelector, PodSpec, Probe,
-    Quantity, ResourceList, is_default, path::Path,
+    Container, HttpGetAction, ImagePullPolicy, LifecycleHandler, ObjectFieldSelector, PodSpec, Probe,
+    Quantity, ResourceFieldSelector, ResourceList, is_default, path::Path,
 };
 
 /// The most warnings that are returned for one document.
 const WARNINGS_MAX: usize = 200;
 
 pub(crate) fn spec(spec: &mut PodSpec, path: &Path<'_>, warnings: &mut Vec<String>) {
-    let host_network = spec.host_network;
-    // Stated or not, it is the same pod: pods of before the field must not seem changed.
-    spec.enable_service_links = spec.enable_service_links.filter(|enabled| !enabled);
-    drop_default_confinement(spec);
+    spec.security_context.take_if(|context| is_default(&**context));
+    spec.termination_grace_period_seconds = match spec.termination_grace_period_seconds {
+        ..0 => 1,
+        seconds => seconds,
+    };
+    if spec.scheduler_name.is_empty() {
+        PodSpec::DEFAULT_SCHEDULER.clone_into(&mut spec.scheduler_name);
+    }
+    account(spec);
+    warnings.extend(
+        spec.obstacle()
+            .map(|obstacle| format!("{path}.{obstacle}; until then the pod waits")),
+    );
     for (list, containers) in [
         ("initContainers", &mut spec.init_containers),
         ("containers", &mut spec.containers),
@@ -22,7 +31,7 @@ pub(crate) fn spec(spec: &mut PodSpec, path: &Path<'_>, warnings: &mut Vec<Strin
     ] {
         let path = path.field(list);
         for (index, container) in containers.iter_mut().enumerate() {
-            default_container(container, host_network);
+            default_container(container);
             warn(container, &path.index(index), warnings);
         }
     }
@@ -38,6 +47,12 @@ pub(crate) fn spec(spec: &mut PodSpec, path: &Path<'_>, warnings: &mut Vec<Strin
     );
     let volumes = path.field("volumes");
     for (index, volume) in spec.volumes.iter_mut().enumerate() {
+        volume.foreign.apply_defaults();
+        if let Some(source) = &mut volume.image {
+            source
+                .pull_policy
+                .get_or_insert_with(|| pull_policy(&source.reference));
+        }
         if let Some(source) = &mut volume.ephemeral {
             let claim = &mut source.volume_claim_template;
             super::storage::claim(
@@ -68,10 +83,31 @@ pub(crate) fn spec(spec: &mut PodSpec, path: &Path<'_>, warnings: &mut Vec<Strin
         let projected = sources
             .filter_map(|source| source.downward_api.as_mut())
             .flat_map(|source| &mut source.items);
-        files
-            .chain(projected)
-            .filter_map(|file| file.field_ref.as_mut())
-            .for_each(default_field_ref);
+        for file in files.chain(projected) {
+            default_references(&mut file.field_ref, &mut file.resource_field_ref);
+        }
+    }
+}
+
+/// Both names of the field have the same value.
+pub(crate) fn account(spec: &mut PodSpec) {
+    if spec.service_account_name.is_empty() {
+        spec.service_account_name.clone_from(&spec.service_account);
+    }
+    spec.service_account.clone_from(&spec.service_account_name);
+}
+
+/// On the node's network, every port is one of the node.
+pub(super) fn host_ports(spec: &mut PodSpec) {
+    if !spec.host_network {
+        return;
+    }
+    let containers = spec.init_containers.iter_mut().chain(&mut spec.containers);
+    for port in containers
+        .flat_map(|container| &mut container.ports)
+        .filter(|port| port.host_port == 0)
+    {
+        port.host_port = port.container_port;
     }
 }
 
@@ -100,27 +136,19 @@ fn default_pod_requests(spec: &mut PodSpec) {
     }
 }
 
-fn default_container(container: &mut Container, host_network: bool) {
+fn default_container(container: &mut Container) {
     if container.termination_message_path.is_empty() {
         container.termination_message_path = Container::default().termination_message_path;
     }
     if container.image_pull_policy.is_none() {
         container.image_pull_policy = Some(pull_policy(&container.image));
     }
-    if host_network {
-        container
-            .ports
-            .iter_mut()
-            .filter(|port| port.host_port == 0)
-            .for_each(|port| {
-                port.host_port = port.container_port;
-            });
-    }
-    for EnvVar { value_from, .. } in &mut container.env {
-        value_from
-            .iter_mut()
-            .filter_map(|source| source.field_ref.as_mut())
-            .for_each(default_field_ref);
+    for source in container
+        .env
+        .iter_mut()
+        .filter_map(|variable| variable.value_from.as_deref_mut())
+    {
+        default_references(&mut source.field_ref, &mut source.resource_field_ref);
     }
     let probes = [
         &mut container.liveness_probe,
@@ -139,7 +167,7 @@ fn default_container(container: &mut Container, host_network: bool) {
 
 /// Images tagged `latest`, or without a tag, change: they are always pulled.
 fn pull_policy(image: &str) -> ImagePullPolicy {
-    if image.contains('@') {
+    if image.is_empty() || image.contains('@') {
         return ImagePullPolicy::IfNotPresent;
     }
     let name = image.rsplit('/').next().unwrap_or_default();
@@ -176,7 +204,7 @@ fn default_http_get(action: &mut HttpGetAction) {
 }
 
 /// Warns of fractions of a byte: `512m` of memory is half a byte, as `m` means thousandths.
-pub(super) fn parts_of_bytes(amounts: &ResourceList, path: &Path<'_>, warnings: &mut Vec<String>) {
+pub(crate) fn parts_of_bytes(amounts: &ResourceList, path: &Path<'_>, warnings: &mut Vec<String>) {
     for (name, amount) in amounts {
         let bytes = name
             .strip_prefix("requests.")
@@ -198,9 +226,12 @@ fn part_of_a_byte(amount: &Quantity, path: &Path<'_>, warnings: &mut Vec<String>
     }
 }
 
-fn default_field_ref(field: &mut ObjectFieldSelector) {
-    if field.api_version.is_empty() {
+fn default_references(field: &mut Option<ObjectFieldSelector>, resource: &mut Option<ResourceFieldSelector>) {
+    if let Some(field) = field.as_mut().filter(|field| field.api_version.is_empty()) {
         "v1".clone_into(&mut field.api_version);
+    }
+    if let Some(resource) = resource {
+        resource.divisor.take_if(|divisor| divisor.is_zero());
     }
 }
 
@@ -223,34 +254,5 @@ fn warn(container: &Container, path: &Path<'_>, warnings: &mut Vec<String>) {
                 list.index(index)
             ));
         }
-    }
-}
-
-/// Drops AppArmor profiles and SELinux options that change nothing, as releases without these fields did: the same manifest
-/// must not start a rollout, or need a newer agent.
-fn drop_default_confinement(spec: &mut PodSpec) {
-    let (mut inherits_profile, mut inherits_label) = (false, false);
-    if let Some(pod) = &mut spec.security_context {
-        pod.app_armor_profile.take_if(|one| is_default(&*one));
-        pod.se_linux_options.take_if(|one| is_default(&*one));
-        (inherits_profile, inherits_label) =
-            (pod.app_armor_profile.is_some(), pod.se_linux_options.is_some());
-    }
-    let containers = [
-        &mut spec.init_containers,
-        &mut spec.containers,
-        &mut spec.ephemeral_containers,
-    ];
-    for context in containers
-        .into_iter()
-        .flatten()
-        .filter_map(|one| one.security_context.as_mut())
-    {
-        context
-            .app_armor_profile
-            .take_if(|one| !inherits_profile && is_default(&*one));
-        context
-            .se_linux_options
-            .take_if(|one| !inherits_label && is_default(&*one));
     }
 }

@@ -1,7 +1,7 @@
-//! Defaults of services, endpoints and ingress classes.
+//! Defaults of services and endpoints.
 
 use crate::{
-    ClientIpConfig, EndpointSlice, Endpoints, IngressClass, IntOrString, Service, ServiceSpec, ServiceType,
+    ClientIpConfig, EndpointSlice, Endpoints, IntOrString, Service, ServiceSpec, ServiceType,
     SessionAffinity, SessionAffinityConfig, TrafficPolicy,
 };
 
@@ -23,6 +23,12 @@ pub(crate) fn service(service: &mut Service, warnings: &mut Vec<String>) {
     let is_alias = spec.r#type == ServiceType::ExternalName;
     traffic_policy(&mut spec.external_traffic_policy, is_outside);
     traffic_policy(&mut spec.internal_traffic_policy, !is_alias);
+    if spec.r#type == ServiceType::LoadBalancer {
+        spec.allocate_load_balancer_node_ports.get_or_insert(true);
+    } else {
+        spec.allocate_load_balancer_node_ports
+            .take_if(|allocates| *allocates);
+    }
     for range in &mut spec.load_balancer_source_ranges {
         if range.trim().len() < range.len() {
             *range = range.trim().to_owned();
@@ -90,17 +96,7 @@ pub(crate) fn slice(slice: &mut EndpointSlice) {
 /// Sets the defaults of endpoints.
 pub(crate) fn endpoints(endpoints: &mut Endpoints) {
     for port in endpoints.subsets.iter_mut().flat_map(|subset| &mut subset.ports) {
+        port.name.take_if(|name| name.is_empty());
         port.protocol.get_or_insert_default();
-    }
-}
-
-/// Warns of a class that skep does not serve.
-pub(crate) fn ingress_class(class: &IngressClass, warnings: &mut Vec<String>) {
-    if !class.is_served() {
-        warnings.push(format!(
-            "spec.controller: skep serves no ingresses of `{}`, but those of `{}`",
-            class.spec.controller,
-            IngressClass::CONTROLLER
-        ));
     }
 }

@@ -36,6 +36,8 @@ pub(crate) fn claim(
     if spec.storage_class_name.is_none() {
         spec.storage_class_name = meta.annotations.get(CLASS_ANNOTATION).cloned();
     }
+    spec.data_source
+        .take_if(|source| source.kind.is_empty() && source.name.is_empty());
     if spec.data_source.is_none() {
         spec.data_source.clone_from(&spec.data_source_ref);
     }

@@ -90,7 +90,4 @@ pub(super) fn template_at(
         ));
     }
     pod::spec(&mut template.spec, &path.field("spec"), warnings);
-    if !super::has_tier(&template.metadata) {
-        pod::requests(&mut template.spec);
-    }
 }

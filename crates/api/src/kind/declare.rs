@@ -75,7 +75,7 @@ macro_rules! typed {
                 match self {
                     $($(Self::$kind => !stringify!($status).is_empty(),)?)*
                     Self::Custom(custom) => custom.has_status(),
-                    _ => false,
+                    _ => self.row().has_status,
                 }
             }
 
@@ -188,6 +188,7 @@ macro_rules! typed {
             pub(crate) fn validate_update(&self, old: &Self, root: &Path<'_>, errors: &mut Errors) {
                 match (self, old) {
                     $((Self::$kind(new), Self::$kind(old)) => new.validate_update(old, root, errors),)*
+                    (Self::Custom(new), Self::Custom(old)) => new.validate_update(old, root, errors),
                     _ => {}
                 }
             }

@@ -12,6 +12,8 @@ pub(crate) struct Row {
     pub(super) namespaced: bool,
     pub(super) yields_name: bool,
     pub(super) conditional_updates: bool,
+    /// For a kind that is only stored.
+    pub(crate) has_status: bool,
     pub(super) since: u32,
 }
 
@@ -28,6 +30,7 @@ pub(crate) const fn row(plural: &'static str, singular: &'static str) -> Row {
         namespaced: true,
         yields_name: false,
         conditional_updates: false,
+        has_status: false,
         since: crate::format::OLDEST,
     }
 }
@@ -62,6 +65,22 @@ impl Row {
     pub(crate) const fn in_all(self) -> Self {
         Self {
             categories: &["all"],
+            ..self
+        }
+    }
+
+    /// Includes the kind in the category `api-extensions`.
+    pub(crate) const fn extends_api(self) -> Self {
+        Self {
+            categories: &["api-extensions"],
+            ..self
+        }
+    }
+
+    /// Gives a kind that is only stored the subresource `status`.
+    pub(crate) const fn with_status(self) -> Self {
+        Self {
+            has_status: true,
             ..self
         }
     }

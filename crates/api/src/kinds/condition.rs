@@ -29,4 +29,7 @@ pub struct Condition {
     /// The cause, for people.
     #[serde(skip_serializing_if = "is_default")]
     pub message: String,
+    /// The generation that the condition describes.
+    #[serde(skip_serializing_if = "is_default")]
+    pub observed_generation: i64,
 }

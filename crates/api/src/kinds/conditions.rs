@@ -1,5 +1,7 @@
 //! Finding and updating conditions.
 
+use std::borrow::Borrow;
+
 use crate::{Condition, ConditionStatus, NodeCondition, NodeConditionType};
 
 impl Condition {
@@ -49,12 +51,14 @@ impl Condition {
 
 impl NodeCondition {
     /// The condition of this type.
-    pub fn find(conditions: &[Self], r#type: NodeConditionType) -> Option<&Self> {
-        conditions.iter().find(|condition| condition.r#type == r#type)
+    pub fn find(conditions: &[Self], r#type: impl Borrow<NodeConditionType>) -> Option<&Self> {
+        conditions
+            .iter()
+            .find(|condition| condition.r#type == *r#type.borrow())
     }
 
     /// True if the condition exists and holds.
-    pub fn is_true(conditions: &[Self], r#type: NodeConditionType) -> bool {
+    pub fn is_true(conditions: &[Self], r#type: impl Borrow<NodeConditionType>) -> bool {
         Self::find(conditions, r#type).is_some_and(|condition| condition.status == ConditionStatus::True)
     }
 

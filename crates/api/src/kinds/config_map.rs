@@ -21,7 +21,7 @@ pub struct ConfigMap {
     pub binary_data: BTreeMap<String, String>,
     /// True where the data may never change again.
     #[serde(skip_serializing_if = "is_default")]
-    pub immutable: bool,
+    pub immutable: Option<bool>,
 }
 
 impl Rules for ConfigMap {

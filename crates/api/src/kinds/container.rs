@@ -17,6 +17,7 @@ pub struct Container {
     /// Name within the pod.
     pub name: String,
     /// The image to run, such as `registry.internal/web:v2`.
+    #[serde(skip_serializing_if = "is_default")]
     pub image: String,
     /// When the image is pulled; Always for `:latest` or no tag, else IfNotPresent, where not stated.
     #[serde(skip_serializing_if = "is_default")]
@@ -85,6 +86,13 @@ pub struct Container {
     /// For ephemeral containers only: the container whose PID namespace this one joins.
     #[serde(skip_serializing_if = "is_default")]
     pub target_container_name: String,
+    /// Whether a change of a resource restarts the container; it does not where not stated.
+    #[serde(skip_serializing_if = "is_default")]
+    pub resize_policy: Vec<ContainerResizePolicy>,
+    /// Volumes as block devices. skep has none, so the pod waits.
+    #[serde(skip_serializing_if = "is_default")]
+    #[schemars(extend("x-kubernetes-patch-merge-key" = "devicePath"))]
+    pub volume_devices: Vec<VolumeDevice>,
 }
 
 impl Default for Container {
@@ -113,8 +121,40 @@ impl Default for Container {
             stdin_once: false,
             tty: false,
             target_container_name: String::new(),
+            resize_policy: Vec::default(),
+            volume_devices: Vec::default(),
         }
     }
+}
+
+/// What a change of one resource means for a running container.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(default, rename_all = "camelCase")]
+pub struct ContainerResizePolicy {
+    /// `cpu` or `memory`.
+    pub resource_name: String,
+    /// Whether the container is restarted.
+    pub restart_policy: ResizeRestartPolicy,
+}
+
+/// Whether a change of a resource restarts a container.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub enum ResizeRestartPolicy {
+    /// The running container gets the new amount.
+    #[default]
+    NotRequired,
+    /// The container is restarted with the new amount.
+    RestartContainer,
+}
+
+/// A volume as a block device in a container.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(default, rename_all = "camelCase")]
+pub struct VolumeDevice {
+    /// The name of a volume of a claim.
+    pub name: String,
+    /// The device's path in the container.
+    pub device_path: String,
 }
 
 /// Restart policy of a single container, overriding the pod's.
@@ -241,7 +281,7 @@ pub struct KeySelector {
     pub key: String,
     /// True where the object or the key may be missing.
     #[serde(skip_serializing_if = "is_default")]
-    pub optional: bool,
+    pub optional: Option<bool>,
 }
 
 /// Environment variables from a whole config map or secret. Exactly one of `configMapRef` and `secretRef` is set.
@@ -267,7 +307,7 @@ pub struct EnvSourceRef {
     pub name: String,
     /// True where it may be missing.
     #[serde(skip_serializing_if = "is_default")]
-    pub optional: bool,
+    pub optional: Option<bool>,
 }
 
 /// Resource requests and limits of a container.

@@ -61,11 +61,6 @@ impl ControllerRevisionData {
     fn of(stated: Value) -> Self {
         let mut template = stated["spec"]["template"].clone();
         drop_nulls(&mut template);
-        // A revision that was read over HTTP, or exported from Kubernetes, has to match its set's template again.
-        if !template["$patch"].is_null() && template["spec"]["enableServiceLinks"] == true {
-            template["spec"]["enableServiceLinks"].take();
-            drop_nulls(&mut template);
-        }
         let spec = ControllerRevisionSpec {
             template: serde_json::from_value(template).unwrap_or_default(),
         };
@@ -114,7 +109,7 @@ impl JsonSchema for ControllerRevisionData {
 
 impl Rules for ControllerRevision {
     fn validate(&self, root: &Path<'_>, errors: &mut Errors) {
-        validate::meta::non_negative(self.revision, &root.field("self"), errors);
+        validate::meta::non_negative(self.revision, &root.field("revision"), errors);
     }
 
     fn validate_update(&self, old: &Self, root: &Path<'_>, errors: &mut Errors) {

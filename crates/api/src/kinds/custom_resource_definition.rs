@@ -5,8 +5,8 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use crate::{
-    Condition, Kind, ObjectMeta, Shared, default, errors::Errors, is_default, kind::Rules, path::Path,
-    validate,
+    Condition, Kind, ObjectMeta, Shared, WebhookClientConfig, default, errors::Errors, is_default,
+    kind::Rules, path::Path, validate,
 };
 
 /// Adds a kind to the cluster. Its name is `PLURAL.GROUP`. Deleting it deletes all objects of the kind.
@@ -177,9 +177,20 @@ pub struct SelectableField {
 pub struct CustomResourceConversion {
     /// The method of conversion.
     pub strategy: ConversionStrategy,
-    /// The conversion webhook; skep never calls it.
+    /// The conversion webhook, where the strategy is Webhook.
     #[serde(skip_serializing_if = "is_default")]
-    pub webhook: Option<Value>,
+    pub webhook: Option<WebhookConversion>,
+}
+
+/// A webhook that converts objects between versions.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(default, rename_all = "camelCase")]
+pub struct WebhookConversion {
+    /// Where the webhook is.
+    #[serde(skip_serializing_if = "is_default")]
+    pub client_config: Option<WebhookClientConfig>,
+    /// The versions of ConversionReview that it reads, best first: `v1` or `v1beta1`.
+    pub conversion_review_versions: Vec<String>,
 }
 
 /// The method of conversion between versions.

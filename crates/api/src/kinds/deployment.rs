@@ -131,6 +131,9 @@ pub struct DeploymentStatus {
     /// Progress of the rollout: stable revision, step and checks.
     #[serde(skip_serializing_if = "is_default")]
     pub rollout: Option<RolloutStatus>,
+    /// How often a replica set needed another name; written by Kubernetes only.
+    #[serde(skip_serializing_if = "is_default")]
+    pub collision_count: Option<i32>,
 }
 
 impl Rules for Deployment {

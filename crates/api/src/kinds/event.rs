@@ -8,6 +8,7 @@ use crate::{
     errors::Errors,
     is_default,
     kind::{Rules, Selectable},
+    open_enum::open_enum,
     path::Path,
     validate,
 };
@@ -112,14 +113,14 @@ pub struct EventSource {
     pub host: String,
 }
 
-/// Severity of an event.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-pub enum EventType {
-    /// Ordinary operation.
-    #[default]
-    Normal,
-    /// Something is wrong or may go wrong.
-    Warning,
+open_enum! {
+    /// Severity of an event.
+    EventType {
+        /// Ordinary operation.
+        Normal = "Normal",
+        /// Something is wrong or may go wrong.
+        Warning = "Warning",
+    }
 }
 
 impl Event {
@@ -183,7 +184,7 @@ impl Rules for Event {
             event.reporting_component.as_str().into()
         }),
         ("source", |event| event.reporter().into()),
-        ("type", |event| format!("{:?}", event.r#type).into()),
+        ("type", |event| event.r#type.as_str().into()),
     ];
 
     fn validate(&self, root: &Path<'_>, errors: &mut Errors) {

@@ -3,9 +3,7 @@
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use crate::{
-    LoadBalancerStatus, ObjectMeta, default, errors::Errors, is_default, kind::Rules, path::Path, validate,
-};
+use crate::{LoadBalancerStatus, ObjectMeta, errors::Errors, is_default, kind::Rules, path::Path, validate};
 
 /// Routes HTTP requests from outside the cluster to services, by host and path.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -102,6 +100,9 @@ pub struct IngressBackend {
     /// A service of the same namespace.
     #[serde(skip_serializing_if = "is_default")]
     pub service: Option<IngressServiceBackend>,
+    /// An object for another controller; skep answers such requests with 503.
+    #[serde(skip_serializing_if = "is_default")]
+    pub resource: Option<TypedLocalObjectReference>,
 }
 
 /// A port of a service.
@@ -153,6 +154,42 @@ pub struct IngressClassSpec {
     /// The program that serves it: `skep.io/ingress`, or `k8s.io/ingress-nginx`, whose manifests skep serves as well. It may not
     /// change.
     pub controller: String,
+    /// The controller's settings; skep reads none.
+    #[serde(skip_serializing_if = "is_default")]
+    pub parameters: Option<IngressClassParametersReference>,
+}
+
+/// Refers to the settings of an ingress controller.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(default, rename_all = "camelCase")]
+pub struct IngressClassParametersReference {
+    /// The API group of the object.
+    #[serde(skip_serializing_if = "is_default")]
+    pub api_group: Option<String>,
+    /// Its kind.
+    pub kind: String,
+    /// Its name.
+    pub name: String,
+    /// `Cluster` or `Namespace`; the former where not stated.
+    #[serde(skip_serializing_if = "is_default")]
+    pub scope: Option<String>,
+    /// Its namespace, where the scope is `Namespace`.
+    #[serde(skip_serializing_if = "is_default")]
+    pub namespace: Option<String>,
+}
+
+/// Refers to an object of any kind in the same namespace.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(default, rename_all = "camelCase")]
+#[schemars(extend("x-kubernetes-map-type" = "atomic"))]
+pub struct TypedLocalObjectReference {
+    /// Its API group.
+    #[serde(skip_serializing_if = "is_default")]
+    pub api_group: Option<String>,
+    /// Its kind.
+    pub kind: String,
+    /// Its name.
+    pub name: String,
 }
 
 impl IngressClass {
@@ -178,8 +215,10 @@ impl IngressClass {
 }
 
 impl Rules for IngressClass {
-    fn apply_defaults(&mut self, warnings: &mut Vec<String>) {
-        default::service::ingress_class(self, warnings);
+    fn apply_defaults(&mut self, _: &mut Vec<String>) {
+        if let Some(parameters) = &mut self.spec.parameters {
+            parameters.scope.get_or_insert_with(|| "Cluster".to_owned());
+        }
     }
 
     fn validate(&self, root: &Path<'_>, errors: &mut Errors) {

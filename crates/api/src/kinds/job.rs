@@ -40,7 +40,7 @@ pub struct JobSpec {
     pub completions: Option<i32>,
     /// Whether each completion has an index of its own.
     #[serde(skip_serializing_if = "is_default")]
-    pub completion_mode: CompletionMode,
+    pub completion_mode: Option<CompletionMode>,
     /// How many pods may fail before the job fails; 6 where not stated. With the restart policy OnFailure, restarts of
     /// containers count too.
     #[serde(skip_serializing_if = "is_default")]
@@ -59,7 +59,7 @@ pub struct JobSpec {
     pub ttl_seconds_after_finished: Option<i32>,
     /// True stops the job's pods, until it is false again.
     #[serde(skip_serializing_if = "is_default")]
-    pub suspend: bool,
+    pub suspend: Option<bool>,
     /// Another controller, such as `example.com/queue`, which runs the job and writes its status; it may not change.
     #[serde(skip_serializing_if = "is_default")]
     pub managed_by: String,
@@ -74,7 +74,7 @@ pub struct JobSpec {
     pub pod_replacement_policy: Option<PodReplacementPolicy>,
     /// True if the job's pods are those that `selector` selects.
     #[serde(skip_serializing_if = "is_default")]
-    pub manual_selector: bool,
+    pub manual_selector: Option<bool>,
     /// Selects the job's pods, where `manualSelector` is true. Otherwise each job has its own pods without a selector.
     #[serde(skip_serializing_if = "is_default")]
     pub selector: LabelSelector,
@@ -168,7 +168,7 @@ impl Job {
 
     /// Selects the job's pods: by its uid, or as `selector` says where `manualSelector` is true.
     pub fn selector(&self) -> Cow<'_, LabelSelector> {
-        if self.spec.manual_selector {
+        if self.spec.has_manual_selector() {
             return Cow::Borrowed(&self.spec.selector);
         }
         let uid = (well_known::JOB_UID.to_owned(), self.metadata.uid.clone());
@@ -189,9 +189,27 @@ impl Job {
 }
 
 impl JobSpec {
+    /// The `managedBy` that means the same as none.
+    pub const OWN_CONTROLLER: &str = "kubernetes.io/job-controller";
+
+    /// True if the job's pods are stopped.
+    pub fn is_suspended(&self) -> bool {
+        self.suspend == Some(true)
+    }
+
+    /// True if the job's pods are those that `selector` selects.
+    pub fn has_manual_selector(&self) -> bool {
+        self.manual_selector == Some(true)
+    }
+
+    /// True if another controller runs the job.
+    pub fn is_managed_elsewhere(&self) -> bool {
+        !["", Self::OWN_CONTROLLER].contains(&self.managed_by.as_str())
+    }
+
     /// True if each completion has an index.
     pub fn is_indexed(&self) -> bool {
-        self.completion_mode == CompletionMode::Indexed
+        self.completion_mode == Some(CompletionMode::Indexed)
     }
 
     /// When pods that are being deleted are replaced. With a failure policy, it matters how they end.

@@ -2,8 +2,10 @@
 
 mod address_pool;
 mod address_range;
+mod admission_policy;
 mod affinity;
 mod alert_policy;
+mod api_service;
 mod autoscaler;
 mod autoscaler_metric;
 mod certificate;
@@ -22,6 +24,7 @@ mod endpoints;
 mod event;
 mod exposure;
 mod external_secret;
+mod foreign_source;
 mod image;
 mod image_policy;
 mod ingress;
@@ -39,8 +42,10 @@ mod persistent_volume_claim;
 mod pod;
 mod pod_disruption_budget;
 mod pod_facts;
+mod pod_obstacle;
 mod pod_security_configuration;
 mod pod_status;
+mod pod_template;
 mod pool_autoscaling;
 mod priority_class;
 mod probe;
@@ -48,7 +53,9 @@ mod quota_facts;
 mod rbac;
 mod readiness_gate;
 mod replica_set;
+mod replication_controller;
 mod resource_quota;
+mod runtime_class;
 mod scan_report;
 mod scheduling;
 mod sealed_secret;
@@ -70,8 +77,10 @@ mod workload_tier;
 
 pub use address_pool::*;
 pub use address_range::*;
+pub use admission_policy::*;
 pub use affinity::*;
 pub use alert_policy::*;
+pub use api_service::*;
 pub use autoscaler::*;
 pub use autoscaler_metric::*;
 pub use certificate::*;
@@ -89,6 +98,7 @@ pub use endpoints::*;
 pub use event::*;
 pub use exposure::*;
 pub use external_secret::*;
+pub use foreign_source::*;
 pub use image::*;
 pub use image_policy::*;
 pub use ingress::*;
@@ -106,13 +116,16 @@ pub use pod::*;
 pub use pod_disruption_budget::*;
 pub use pod_security_configuration::*;
 pub use pod_status::*;
+pub use pod_template::*;
 pub use pool_autoscaling::*;
 pub use priority_class::*;
 pub use probe::*;
 pub use rbac::*;
 pub use readiness_gate::*;
 pub use replica_set::*;
+pub use replication_controller::*;
 pub use resource_quota::*;
+pub use runtime_class::*;
 pub use scan_report::*;
 pub use scheduling::*;
 pub use sealed_secret::*;
@@ -141,10 +154,26 @@ kinds! {
     /// Adds a kind to the cluster.
     CustomResourceDefinition: CustomResourceDefinition { status } =
         row("customresourcedefinitions", "customresourcedefinition").short(&["crd", "crds"])
-            .api("apiextensions.k8s.io/v1").cluster_scoped().conditional_updates().since(5);
+            .api("apiextensions.k8s.io/v1").extends_api().cluster_scoped().conditional_updates().since(5);
     /// Ranks pods: higher priorities are scheduled first and may preempt lower ones.
     PriorityClass: PriorityClass =
         row("priorityclasses", "priorityclass").short(&["pc"]).api("scheduling.k8s.io/v1").cluster_scoped();
+    /// Names a runtime of the nodes' engines.
+    RuntimeClass: RuntimeClass =
+        row("runtimeclasses", "runtimeclass").api("node.k8s.io/v1").cluster_scoped().conditional_updates().since(8);
+    /// A share of a Kubernetes server's capacity; without effect in skep.
+    PriorityLevelConfiguration: "priority_level_configuration.json" =
+        row("prioritylevelconfigurations", "prioritylevelconfiguration")
+            .api("flowcontrol.apiserver.k8s.io/v1").cluster_scoped().with_status().since(8);
+    /// Assigns requests to a priority level; without effect in skep.
+    FlowSchema: "flow_schema.json" =
+        row("flowschemas", "flowschema").api("flowcontrol.apiserver.k8s.io/v1").cluster_scoped().with_status().since(8);
+    /// A range of addresses for services.
+    ServiceCIDR: "service_cidr.json" =
+        row("servicecidrs", "servicecidr").api("networking.k8s.io/v1").cluster_scoped().with_status().since(8);
+    /// An address that is in use.
+    IPAddress: "ip_address.json" =
+        row("ipaddresses", "ipaddress").short(&["ip"]).api("networking.k8s.io/v1").cluster_scoped().since(8);
     /// Nodes with common labels, taints and bounds.
     NodePool: NodePool { status } =
         row("nodepools", "nodepool").short(&["pool", "pools"]).api("skep.io/v1").cluster_scoped();
@@ -218,6 +247,19 @@ kinds! {
     /// Says how volumes are provisioned.
     StorageClass: StorageClass =
         row("storageclasses", "storageclass").short(&["sc"]).api("storage.k8s.io/v1").cluster_scoped().since(4);
+    /// The abilities of a CSI driver.
+    CSIDriver: "csi_driver.json" =
+        row("csidrivers", "csidriver").api("storage.k8s.io/v1").cluster_scoped().conditional_updates().since(8);
+    /// The CSI drivers of a node.
+    CSINode: "csi_node.json" =
+        row("csinodes", "csinode").api("storage.k8s.io/v1").cluster_scoped().conditional_updates().since(8);
+    /// The free space of a storage class on some nodes.
+    CSIStorageCapacity: "csi_storage_capacity.json" =
+        row("csistoragecapacities", "csistoragecapacity").api("storage.k8s.io/v1").conditional_updates().since(8);
+    /// Asks a CSI driver to attach a volume to a node.
+    VolumeAttachment: "volume_attachment.json" =
+        row("volumeattachments", "volumeattachment")
+            .api("storage.k8s.io/v1").cluster_scoped().with_status().conditional_updates().since(8);
     /// Storage that outlives pods.
     PersistentVolume: PersistentVolume { status } =
         row("persistentvolumes", "persistentvolume").short(&["pv"]).cluster_scoped().since(4);
@@ -239,6 +281,11 @@ kinds! {
     EndpointSlice: EndpointSlice = row("endpointslices", "endpointslice").api("discovery.k8s.io/v1").since(3);
     /// Containers that run together on one node.
     Pod: Pod { status } = row("pods", "pod").short(&["po"]).in_all();
+    /// A template from which other programs create pods.
+    PodTemplate: PodTemplate = row("podtemplates", "podtemplate").since(8);
+    /// The predecessor of ReplicaSet.
+    ReplicationController: ReplicationController { status } =
+        row("replicationcontrollers", "replicationcontroller").short(&["rc"]).in_all().since(8);
     /// Keeps a number of identical pods running.
     ReplicaSet: ReplicaSet { status } = row("replicasets", "replicaset").short(&["rs"]).api("apps/v1").in_all();
     /// Rolls out new revisions of a pod template, one replica set each.
@@ -271,11 +318,23 @@ kinds! {
     /// Webhooks that may change objects during admission.
     MutatingWebhookConfiguration: MutatingWebhookConfiguration =
         row("mutatingwebhookconfigurations", "mutatingwebhookconfiguration")
-            .api("admissionregistration.k8s.io/v1").cluster_scoped().conditional_updates().since(5);
+            .api("admissionregistration.k8s.io/v1").extends_api().cluster_scoped().conditional_updates().since(5);
     /// Webhooks that may refuse objects during admission.
     ValidatingWebhookConfiguration: ValidatingWebhookConfiguration =
         row("validatingwebhookconfigurations", "validatingwebhookconfiguration")
-            .api("admissionregistration.k8s.io/v1").cluster_scoped().conditional_updates().since(5);
+            .api("admissionregistration.k8s.io/v1").extends_api().cluster_scoped().conditional_updates().since(5);
+    /// Expressions that objects have to satisfy.
+    ValidatingAdmissionPolicy: ValidatingAdmissionPolicy { status } =
+        row("validatingadmissionpolicies", "validatingadmissionpolicy")
+            .api("admissionregistration.k8s.io/v1").extends_api().cluster_scoped().conditional_updates().since(8);
+    /// Puts a validating admission policy into effect.
+    ValidatingAdmissionPolicyBinding: ValidatingAdmissionPolicyBinding =
+        row("validatingadmissionpolicybindings", "validatingadmissionpolicybinding")
+            .api("admissionregistration.k8s.io/v1").extends_api().cluster_scoped().conditional_updates().since(8);
+    /// Has a Service answer the requests for a version of an API group.
+    APIService: APIService { status } =
+        row("apiservices", "apiservice")
+            .api("apiregistration.k8s.io/v1").extends_api().cluster_scoped().conditional_updates().since(8);
     /// Replaces the program of servers and agents.
     Upgrade: Upgrade { status } = row("upgrades", "upgrade").api("skep.io/v1").cluster_scoped().yields_name().since(6);
     /// Something that happened to an object.

@@ -4,7 +4,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    ObjectMeta, default,
+    Condition, ObjectMeta, default,
     errors::Errors,
     is_default,
     kind::{Rules, Selectable},
@@ -41,6 +41,10 @@ pub struct NamespaceSpec {
 pub struct NamespaceStatus {
     /// Whether objects may be created in it.
     pub phase: NamespacePhase,
+    /// What holds up its deletion.
+    #[serde(skip_serializing_if = "is_default")]
+    #[schemars(extend("x-kubernetes-patch-merge-key" = "type"))]
+    pub conditions: Vec<Condition>,
 }
 
 /// Whether objects may be created in a namespace.

@@ -10,6 +10,7 @@ use crate::{
     errors::Errors,
     is_default,
     kind::{Rules, Selectable},
+    open_enum::open_enum,
     path::Path,
     validate,
 };
@@ -58,6 +59,12 @@ pub struct NodeSpec {
     /// Repel pods that do not tolerate them.
     #[serde(skip_serializing_if = "is_default")]
     pub taints: Vec<Taint>,
+    /// The machine's id at its provider, as another program has written it.
+    #[serde(skip_serializing_if = "is_default", rename = "providerID")]
+    pub provider_id: String,
+    /// The predecessor of `providerID`.
+    #[serde(skip_serializing_if = "is_default", rename = "externalID")]
+    pub external_id: String,
 }
 
 /// Repels pods that do not tolerate it.
@@ -124,6 +131,80 @@ pub struct NodeStatus {
     /// The agent's part in the latest upgrade of skep.
     #[serde(skip_serializing_if = "is_default")]
     pub upgrade: Option<MachineUpgrade>,
+    /// The ports of the node's daemons.
+    #[serde(skip_serializing_if = "is_default")]
+    pub daemon_endpoints: NodeDaemonEndpoints,
+    /// The engine's runtimes, which a RuntimeClass can name.
+    #[serde(skip_serializing_if = "is_default")]
+    pub runtime_handlers: Vec<NodeRuntimeHandler>,
+    /// Attachable volumes that are mounted.
+    #[serde(skip_serializing_if = "is_default")]
+    pub volumes_in_use: Vec<String>,
+    /// Volumes that are attached to the node.
+    #[serde(skip_serializing_if = "is_default")]
+    pub volumes_attached: Vec<AttachedVolume>,
+    /// Optional abilities of the engine.
+    #[serde(skip_serializing_if = "is_default")]
+    pub features: Option<NodeFeatures>,
+}
+
+/// The ports of a node's daemons.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(default, rename_all = "camelCase")]
+pub struct NodeDaemonEndpoints {
+    /// Where the node's metrics are served.
+    pub kubelet_endpoint: DaemonEndpoint,
+}
+
+/// The port of a daemon.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(default, rename_all = "camelCase")]
+pub struct DaemonEndpoint {
+    /// The port.
+    #[serde(rename = "Port")]
+    pub port: i32,
+}
+
+/// A runtime of the engine.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(default, rename_all = "camelCase")]
+pub struct NodeRuntimeHandler {
+    /// Its name; empty for the default one.
+    pub name: String,
+    /// Its optional abilities.
+    #[serde(skip_serializing_if = "is_default")]
+    pub features: Option<NodeRuntimeHandlerFeatures>,
+}
+
+/// Optional abilities of a runtime.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(default, rename_all = "camelCase")]
+pub struct NodeRuntimeHandlerFeatures {
+    /// True if it has `recursiveReadOnly`.
+    #[serde(skip_serializing_if = "is_default")]
+    pub recursive_read_only_mounts: Option<bool>,
+    /// True if it has `hostUsers: false`.
+    #[serde(skip_serializing_if = "is_default")]
+    pub user_namespaces: Option<bool>,
+}
+
+/// A volume that is attached to a node.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(default, rename_all = "camelCase")]
+pub struct AttachedVolume {
+    /// Its unique name.
+    pub name: String,
+    /// Its device.
+    pub device_path: String,
+}
+
+/// Optional abilities of an engine.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(default, rename_all = "camelCase")]
+pub struct NodeFeatures {
+    /// True if it has `supplementalGroupsPolicy: Strict`.
+    #[serde(skip_serializing_if = "is_default")]
+    pub supplemental_groups_policy: Option<bool>,
 }
 
 /// How a node serves ingresses.
@@ -164,20 +245,20 @@ pub struct NodeCondition {
     pub message: String,
 }
 
-/// Type of a node's condition.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-pub enum NodeConditionType {
-    /// The node can run pods.
-    #[default]
-    Ready,
-    /// Memory is low.
-    MemoryPressure,
-    /// Disk space is low.
-    DiskPressure,
-    /// Process ids are running out.
-    PIDPressure,
-    /// The pod network is not set up.
-    NetworkUnavailable,
+open_enum! {
+    /// Type of a node's condition. Other programs add their own.
+    NodeConditionType {
+        /// The node can run pods.
+        Ready = "Ready",
+        /// Memory is low.
+        MemoryPressure = "MemoryPressure",
+        /// Disk space is low.
+        DiskPressure = "DiskPressure",
+        /// Process ids are running out.
+        PIDPressure = "PIDPressure",
+        /// The pod network is not set up.
+        NetworkUnavailable = "NetworkUnavailable",
+    }
 }
 
 /// Whether a condition holds.
@@ -213,6 +294,10 @@ pub enum NodeAddressType {
     ExternalIP,
     /// The machine's name.
     Hostname,
+    /// A DNS name inside the cluster's network.
+    InternalDNS,
+    /// A DNS name outside of it.
+    ExternalDNS,
 }
 
 /// Versions and identifiers of a machine.
@@ -252,6 +337,9 @@ pub struct NodeSystemInfo {
     /// The MAC address that wakes the machine; only if its agent may power it off (`skep agent --power-off-command`).
     #[serde(skip_serializing_if = "is_default")]
     pub wake_on_lan_address: String,
+    /// Empty, as in Kubernetes.
+    #[serde(skip_serializing_if = "is_default")]
+    pub kube_proxy_version: String,
 }
 
 /// An image on a node.
@@ -276,6 +364,15 @@ impl Rules for Node {
     const SELECTABLE: &'static [Selectable<Self>] = &[("spec.unschedulable", |node| {
         node.spec.unschedulable.to_string().into()
     })];
+
+    fn apply_defaults(&mut self, _: &mut Vec<String>) {
+        let spec = &mut self.spec;
+        match spec.pod_cidrs.first() {
+            Some(first) if spec.pod_cidr.is_empty() => spec.pod_cidr.clone_from(first),
+            None if !spec.pod_cidr.is_empty() => spec.pod_cidrs.push(spec.pod_cidr.clone()),
+            _ => {}
+        }
+    }
 
     fn validate(&self, root: &Path<'_>, errors: &mut Errors) {
         validate::node::check(self, root, errors);

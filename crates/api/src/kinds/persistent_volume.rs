@@ -6,9 +6,9 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    HostPathVolumeSource, Kind, Node, NodeCondition, NodeConditionType, NodeSelector, ObjectKey, ObjectMeta,
-    ObjectReference, Quantity, ResourceList, StorageDriver, errors::Errors, is_default, kind::Rules,
-    path::Path, validate, well_known,
+    ForeignPersistentSource, HostPathVolumeSource, Kind, Node, NodeCondition, NodeConditionType,
+    NodeSelector, ObjectKey, ObjectMeta, ObjectReference, Quantity, ResourceList, StorageDriver, Time,
+    errors::Errors, is_default, kind::Rules, path::Path, validate, well_known,
 };
 
 /// The name of the resource that volumes have and claims request.
@@ -45,7 +45,7 @@ pub struct PersistentVolumeSpec {
     /// Mount options; for NFS and loop files.
     #[serde(skip_serializing_if = "is_default")]
     pub mount_options: Vec<String>,
-    /// Filesystem.
+    /// Filesystem or Block.
     pub volume_mode: VolumeMode,
     /// The nodes that reach the volume; all where left out.
     #[serde(skip_serializing_if = "is_default")]
@@ -59,9 +59,12 @@ pub struct PersistentVolumeSpec {
     /// An NFS export.
     #[serde(skip_serializing_if = "is_default")]
     pub nfs: Option<NfsVolumeSource>,
-    /// A volume of one of skep's storage drivers.
+    /// A volume of a storage driver.
     #[serde(skip_serializing_if = "is_default")]
     pub csi: Option<CsiVolumeSource>,
+    /// A source for which skep has no driver.
+    #[serde(flatten)]
+    pub foreign: ForeignPersistentSource,
 }
 
 /// Who may use a volume at the same time.
@@ -86,14 +89,18 @@ pub enum ReclaimPolicy {
     Retain,
     /// It is deleted.
     Delete,
+    /// For persistent volumes: Kubernetes would empty the volume and offer it again. skep keeps the data.
+    Recycle,
 }
 
-/// How containers see a volume. Block devices are not implemented.
+/// How containers see a volume.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub enum VolumeMode {
     /// As a folder.
     #[default]
     Filesystem,
+    /// As a block device. skep has no driver for them.
+    Block,
 }
 
 /// The nodes that reach a volume.
@@ -110,6 +117,9 @@ pub struct VolumeNodeAffinity {
 pub struct LocalVolumeSource {
     /// The absolute path.
     pub path: String,
+    /// The file system of a block device; without effect for a folder.
+    #[serde(skip_serializing_if = "is_default")]
+    pub fs_type: Option<String>,
 }
 
 /// An NFS export.
@@ -125,11 +135,11 @@ pub struct NfsVolumeSource {
     pub read_only: bool,
 }
 
-/// A volume of one of skep's storage drivers.
+/// A volume of a storage driver.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, rename_all = "camelCase")]
 pub struct CsiVolumeSource {
-    /// `skep.io/local`, `skep.io/nfs` or `skep.io/docker`.
+    /// `skep.io/local`, `skep.io/nfs` or `skep.io/docker`. Pods with a volume of another driver wait.
     pub driver: String,
     /// Name of the volume's folder, or of the Docker volume.
     pub volume_handle: String,
@@ -139,6 +149,37 @@ pub struct CsiVolumeSource {
     /// The driver's parameters, as in a storage class.
     #[serde(skip_serializing_if = "is_default")]
     pub volume_attributes: BTreeMap<String, String>,
+    /// The file system; for other drivers than skep's.
+    #[serde(skip_serializing_if = "is_default")]
+    pub fs_type: String,
+    /// Credentials for attaching; for other drivers than skep's.
+    #[serde(skip_serializing_if = "is_default")]
+    pub controller_publish_secret_ref: Option<Box<SecretReference>>,
+    /// Credentials for expanding; for other drivers than skep's.
+    #[serde(skip_serializing_if = "is_default")]
+    pub controller_expand_secret_ref: Option<Box<SecretReference>>,
+    /// Credentials for staging on a node; for other drivers than skep's.
+    #[serde(skip_serializing_if = "is_default")]
+    pub node_stage_secret_ref: Option<Box<SecretReference>>,
+    /// Credentials for mounting; for other drivers than skep's.
+    #[serde(skip_serializing_if = "is_default")]
+    pub node_publish_secret_ref: Option<Box<SecretReference>>,
+    /// Credentials for expanding on a node; for other drivers than skep's.
+    #[serde(skip_serializing_if = "is_default")]
+    pub node_expand_secret_ref: Option<Box<SecretReference>>,
+}
+
+/// Refers to a secret in any namespace.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(default, rename_all = "camelCase")]
+#[schemars(extend("x-kubernetes-map-type" = "atomic"))]
+pub struct SecretReference {
+    /// Its name.
+    #[serde(skip_serializing_if = "is_default")]
+    pub name: String,
+    /// Its namespace.
+    #[serde(skip_serializing_if = "is_default")]
+    pub namespace: String,
 }
 
 /// Observed state of a persistent volume.
@@ -162,6 +203,12 @@ pub struct PersistentVolumeStatus {
     /// Why the node cannot provide, expand or erase the volume.
     #[serde(skip_serializing_if = "is_default")]
     pub error: String,
+    /// Why it is in this phase, in CamelCase.
+    #[serde(skip_serializing_if = "is_default")]
+    pub reason: String,
+    /// When the phase last changed.
+    #[serde(skip_serializing_if = "is_default")]
+    pub last_phase_transition_time: Option<Time>,
 }
 
 /// Whether a claim has a volume.
@@ -174,6 +221,10 @@ pub enum VolumePhase {
     Bound,
     /// Its claim is gone. No other one binds it until `claimRef` is removed.
     Released,
+    /// Another program has not made it available yet.
+    Pending,
+    /// Another program has failed to reclaim it.
+    Failed,
 }
 
 /// The life cycle of a volume's data.
@@ -314,6 +365,10 @@ impl Node {
 }
 
 impl Rules for PersistentVolume {
+    fn apply_defaults(&mut self, _: &mut Vec<String>) {
+        self.spec.foreign.apply_defaults();
+    }
+
     fn validate(&self, root: &Path<'_>, errors: &mut Errors) {
         validate::storage::volume(self, &root.field("spec"), errors);
     }

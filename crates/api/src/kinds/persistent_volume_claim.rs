@@ -1,5 +1,7 @@
 //! Persistent volume claims, and how pods name them.
 
+use std::collections::BTreeMap;
+
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
@@ -37,7 +39,7 @@ pub struct PersistentVolumeClaimSpec {
     /// The storage class; the default class where left out, none where empty.
     #[serde(skip_serializing_if = "is_default")]
     pub storage_class_name: Option<String>,
-    /// Filesystem.
+    /// Filesystem or Block.
     pub volume_mode: VolumeMode,
     /// A claim or snapshot of the same namespace whose data the new volume starts with.
     #[serde(skip_serializing_if = "is_default")]
@@ -53,6 +55,9 @@ pub struct PersistentVolumeClaimSpec {
 pub struct VolumeResourceRequirements {
     /// The least size, as `storage`.
     pub requests: ResourceList,
+    /// Without effect, as in Kubernetes.
+    #[serde(skip_serializing_if = "is_default")]
+    pub limits: ResourceList,
 }
 
 /// A claim or snapshot to copy.
@@ -62,7 +67,7 @@ pub struct VolumeDataSource {
     /// `snapshot.storage.k8s.io` for a snapshot.
     #[serde(skip_serializing_if = "is_default")]
     pub api_group: String,
-    /// PersistentVolumeClaim or VolumeSnapshot.
+    /// PersistentVolumeClaim or VolumeSnapshot. With another kind, the claim waits for that kind's program.
     pub kind: String,
     /// Name of the claim or snapshot.
     pub name: String,
@@ -84,6 +89,12 @@ pub struct PersistentVolumeClaimStatus {
     #[serde(skip_serializing_if = "is_default")]
     #[schemars(extend("x-kubernetes-patch-merge-key" = "type"))]
     pub conditions: Vec<Condition>,
+    /// The size that a driver is expanding the volume to.
+    #[serde(skip_serializing_if = "is_default")]
+    pub allocated_resources: ResourceList,
+    /// The progress of that expansion.
+    #[serde(skip_serializing_if = "is_default")]
+    pub allocated_resource_statuses: BTreeMap<String, String>,
 }
 
 /// Whether a claim has a volume.

@@ -111,7 +111,7 @@ pub struct PodSpec {
     /// Requests and limits for all containers together: `cpu` and `memory`.
     #[serde(skip_serializing_if = "is_default")]
     pub resources: ResourceRequirements,
-    /// Name of the scheduler; `default-scheduler` is the only one.
+    /// The scheduler that binds the pod. skep's own is `default-scheduler`, and leaves other pods alone.
     pub scheduler_name: String,
     /// True runs the containers in the node's network namespace.
     #[serde(skip_serializing_if = "is_default", rename = "hostNetwork")]
@@ -124,7 +124,7 @@ pub struct PodSpec {
     pub host_ipc: bool,
     /// True gives the containers a common PID namespace.
     #[serde(skip_serializing_if = "is_default")]
-    pub share_process_namespace: bool,
+    pub share_process_namespace: Option<bool>,
     /// User, groups and other privileges of all containers.
     #[serde(skip_serializing_if = "is_default")]
     pub security_context: Option<Box<PodSecurityContext>>,
@@ -149,7 +149,7 @@ pub struct PodSpec {
     pub automount_service_account_token: Option<bool>,
     /// True makes the full host name the one that the containers see.
     #[serde(skip_serializing_if = "is_default", rename = "setHostnameAsFQDN")]
-    pub set_hostname_as_fqdn: bool,
+    pub set_hostname_as_fqdn: Option<bool>,
     /// Whether containers get environment variables with the addresses of the namespace's services; true where not stated.
     #[serde(skip_serializing_if = "is_default")]
     pub enable_service_links: Option<bool>,
@@ -157,6 +157,20 @@ pub struct PodSpec {
     #[serde(skip_serializing_if = "is_default")]
     #[schemars(extend("x-kubernetes-patch-merge-key" = "ip"))]
     pub host_aliases: Vec<HostAlias>,
+    /// The RuntimeClass, which chooses the engine's runtime.
+    #[serde(skip_serializing_if = "is_default")]
+    pub runtime_class_name: Option<String>,
+    /// False asks for a user namespace of the pod's own. The engine has none, so the pod waits.
+    #[serde(skip_serializing_if = "is_default")]
+    pub host_users: Option<bool>,
+    /// The operating system that the containers need.
+    #[serde(skip_serializing_if = "is_default")]
+    pub os: Option<PodOs>,
+}
+
+impl PodSpec {
+    /// The name of skep's scheduler.
+    pub const DEFAULT_SCHEDULER: &str = "default-scheduler";
 }
 
 impl Default for PodSpec {
@@ -183,11 +197,11 @@ impl Default for PodSpec {
             scheduling_gates: Vec::new(),
             overhead: ResourceList::new(),
             resources: ResourceRequirements::default(),
-            scheduler_name: "default-scheduler".to_owned(),
+            scheduler_name: Self::DEFAULT_SCHEDULER.to_owned(),
             host_network: false,
             host_pid: false,
             host_ipc: false,
-            share_process_namespace: false,
+            share_process_namespace: None,
             security_context: None,
             image_pull_secrets: Vec::new(),
             hostname: String::new(),
@@ -195,11 +209,34 @@ impl Default for PodSpec {
             service_account_name: String::new(),
             service_account: String::new(),
             automount_service_account_token: None,
-            set_hostname_as_fqdn: false,
+            set_hostname_as_fqdn: None,
             enable_service_links: None,
             host_aliases: Vec::new(),
+            runtime_class_name: None,
+            host_users: None,
+            os: None,
         }
     }
+}
+
+/// The operating system that a pod needs.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(default, rename_all = "camelCase")]
+pub struct PodOs {
+    /// `linux` or `windows`.
+    pub name: OsName,
+}
+
+/// An operating system.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub enum OsName {
+    /// Linux.
+    #[default]
+    #[serde(rename = "linux")]
+    Linux,
+    /// Windows, for which skep has no agent.
+    #[serde(rename = "windows")]
+    Windows,
 }
 
 /// When containers are restarted after they have exited.
@@ -261,9 +298,9 @@ pub struct Toleration {
     /// The taint's key; every key where empty, with the operator Exists.
     #[serde(skip_serializing_if = "is_default")]
     pub key: String,
-    /// How the taint's value is compared with `value`.
+    /// How the taint's value is compared with `value`; Equal where not stated.
     #[serde(skip_serializing_if = "is_default")]
-    pub operator: TolerationOperator,
+    pub operator: Option<TolerationOperator>,
     /// The taint's value, for Equal.
     #[serde(skip_serializing_if = "is_default")]
     pub value: String,
@@ -291,6 +328,7 @@ pub enum TolerationOperator {
 #[schemars(extend("x-kubernetes-map-type" = "atomic"))]
 pub struct LocalObjectReference {
     /// Its name.
+    #[serde(skip_serializing_if = "is_default")]
     pub name: String,
 }
 
@@ -301,12 +339,14 @@ pub struct HostAlias {
     /// The address.
     pub ip: String,
     /// Its host names.
+    #[serde(skip_serializing_if = "is_default")]
     pub hostnames: Vec<String>,
 }
 
 impl Rules for Pod {
     const SELECTABLE: &'static [Selectable<Self>] = &[
         ("spec.hostNetwork", |pod| pod.spec.host_network.to_string().into()),
+        ("spec.host", |pod| pod.spec.node_name.as_str().into()),
         ("spec.nodeName", |pod| pod.spec.node_name.as_str().into()),
         ("spec.restartPolicy", |pod| {
             format!("{:?}", pod.spec.restart_policy).into()
@@ -326,9 +366,8 @@ impl Rules for Pod {
 
     fn apply_defaults(&mut self, warnings: &mut Vec<String>) {
         default::pod::spec(&mut self.spec, &Path::ROOT.field("spec"), warnings);
-        if !default::has_tier(&self.metadata) {
-            default::requests(&mut self.spec);
-        }
+        default::of_pod(&self.metadata, &mut self.spec);
+        self.spec.enable_service_links.take_if(|enabled| *enabled);
     }
 
     fn validate(&self, root: &Path<'_>, errors: &mut Errors) {

@@ -179,6 +179,13 @@ fn add(sum: &mut ResourceList, amounts: ResourceList) {
 }
 
 impl Container {
+    /// True if it has all privileges of the host's root.
+    pub fn is_privileged(&self) -> bool {
+        self.security_context
+            .as_ref()
+            .is_some_and(|context| context.privileged == Some(true))
+    }
+
     /// True for an init container that runs as long as the pod does.
     pub fn is_sidecar(&self) -> bool {
         self.restart_policy.is_some()
@@ -213,7 +220,7 @@ impl Toleration {
     pub fn tolerates(&self, taint: &Taint) -> bool {
         self.effect.is_none_or(|effect| effect == taint.effect)
             && (self.key == taint.key || self.key.is_empty())
-            && match self.operator {
+            && match self.operator.unwrap_or_default() {
                 TolerationOperator::Exists => true,
                 TolerationOperator::Equal => self.key == taint.key && self.value == taint.value,
             }
@@ -339,7 +346,7 @@ mod tests {
             time_added: None,
         };
         let exists = Toleration {
-            operator: TolerationOperator::Exists,
+            operator: Some(TolerationOperator::Exists),
             ..Toleration::default()
         };
         assert!(exists.tolerates(&taint));

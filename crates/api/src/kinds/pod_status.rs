@@ -3,7 +3,7 @@
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use crate::{Condition, Time, is_default};
+use crate::{Condition, RecursiveReadOnly, ResourceList, ResourceRequirements, Time, is_default};
 
 /// Observed state of a pod.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -49,6 +49,10 @@ pub struct PodStatus {
     /// Quality of service class.
     #[serde(skip_serializing_if = "is_default")]
     pub qos_class: Option<QosClass>,
+    /// The node's addresses, one for each IP family.
+    #[serde(skip_serializing_if = "is_default", rename = "hostIPs")]
+    #[schemars(extend("x-kubernetes-patch-merge-key" = "ip"))]
+    pub host_ips: Vec<PodIp>,
 }
 
 impl PodStatus {
@@ -128,6 +132,57 @@ pub struct ContainerStatus {
     /// Devices and CPUs assigned to the container.
     #[serde(skip_serializing_if = "is_default")]
     pub allocated_resources_status: Vec<ResourceStatus>,
+    /// The requests and limits that the running container has.
+    #[serde(skip_serializing_if = "is_default")]
+    pub resources: Option<Box<ResourceRequirements>>,
+    /// The requests that the node has granted.
+    #[serde(skip_serializing_if = "is_default")]
+    pub allocated_resources: ResourceList,
+    /// The mounted volumes.
+    #[serde(skip_serializing_if = "is_default")]
+    #[schemars(extend("x-kubernetes-patch-merge-key" = "mountPath"))]
+    pub volume_mounts: Vec<VolumeMountStatus>,
+    /// The user of the first process.
+    #[serde(skip_serializing_if = "is_default")]
+    pub user: Option<Box<ContainerUser>>,
+}
+
+/// A mounted volume.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(default, rename_all = "camelCase")]
+pub struct VolumeMountStatus {
+    /// The volume's name.
+    pub name: String,
+    /// Path in the container.
+    pub mount_path: String,
+    /// True if it is mounted read-only.
+    #[serde(skip_serializing_if = "is_default")]
+    pub read_only: bool,
+    /// Whether that also holds for the mounts below it.
+    #[serde(skip_serializing_if = "is_default")]
+    pub recursive_read_only: Option<RecursiveReadOnly>,
+}
+
+/// The user of a container's first process.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(default, rename_all = "camelCase")]
+pub struct ContainerUser {
+    /// On Linux.
+    #[serde(skip_serializing_if = "is_default")]
+    pub linux: Option<LinuxContainerUser>,
+}
+
+/// A user on Linux.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(default, rename_all = "camelCase")]
+pub struct LinuxContainerUser {
+    /// The user id.
+    pub uid: i64,
+    /// The group id.
+    pub gid: i64,
+    /// Further groups.
+    #[serde(skip_serializing_if = "is_default")]
+    pub supplemental_groups: Vec<i64>,
 }
 
 /// Devices or CPUs of one resource that are assigned to a container.

@@ -39,6 +39,10 @@ impl PriorityClass {
 }
 
 impl Rules for PriorityClass {
+    fn apply_defaults(&mut self, _: &mut Vec<String>) {
+        self.preemption_policy.get_or_insert_default();
+    }
+
     fn validate(&self, root: &Path<'_>, errors: &mut Errors) {
         validate::policy::priority_class(self, root, errors);
     }

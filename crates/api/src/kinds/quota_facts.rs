@@ -159,6 +159,7 @@ fn is_in(scope: Scope, pod: &Pod) -> bool {
         Scope::BestEffort => pod.spec.qos_class() == QosClass::BestEffort,
         Scope::NotBestEffort => pod.spec.qos_class() != QosClass::BestEffort,
         Scope::PriorityClass => !pod.spec.priority_class_name.is_empty(),
+        Scope::VolumeAttributesClass => false,
         Scope::CrossNamespacePodAffinity => crosses_namespaces(&pod.spec),
     }
 }

@@ -53,6 +53,8 @@ pub enum ResourceQuotaScope {
     PriorityClass,
     /// Pods with affinity to pods of other namespaces.
     CrossNamespacePodAffinity,
+    /// Claims of certain volume attributes classes. skep has none, so nothing counts.
+    VolumeAttributesClass,
 }
 
 /// Restricts a quota to pods, by scopes with values; all must hold.
@@ -109,7 +111,7 @@ pub struct ResourceQuotaStatus {
 
 impl Rules for ResourceQuota {
     fn apply_defaults(&mut self, warnings: &mut Vec<String>) {
-        default::quota::warn(self, warnings);
+        default::pod::parts_of_bytes(&self.spec.hard, &Path::ROOT.field("spec").field("hard"), warnings);
     }
 
     fn validate(&self, root: &Path<'_>, errors: &mut Errors) {

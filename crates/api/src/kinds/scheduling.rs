@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 use crate::{LabelSelector, is_default};
 
 /// Spreads the selected pods of the namespace evenly over the domains that `topologyKey` defines.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, rename_all = "camelCase")]
 pub struct TopologySpreadConstraint {
     /// The largest allowed difference between a domain's number of pods and the smallest one; at least 1.
@@ -23,27 +23,24 @@ pub struct TopologySpreadConstraint {
     pub min_domains: Option<i32>,
     /// Whether domains count only nodes that match the pod's nodeSelector and nodeAffinity; Honor where not stated.
     #[serde(skip_serializing_if = "is_default")]
-    pub node_affinity_policy: NodeInclusionPolicy,
+    pub node_affinity_policy: Option<NodeInclusionPolicy>,
     /// Whether domains count only nodes whose taints the pod tolerates; Ignore where not stated.
-    #[serde(skip_serializing_if = "NodeInclusionPolicy::is_ignore")]
-    pub node_taints_policy: NodeInclusionPolicy,
+    #[serde(skip_serializing_if = "is_default")]
+    pub node_taints_policy: Option<NodeInclusionPolicy>,
     /// Label keys: only pods with the same values as this pod are counted.
     #[serde(skip_serializing_if = "is_default")]
     pub match_label_keys: Vec<String>,
 }
 
-impl Default for TopologySpreadConstraint {
-    fn default() -> Self {
-        Self {
-            max_skew: 0,
-            topology_key: String::new(),
-            when_unsatisfiable: UnsatisfiableConstraintAction::DoNotSchedule,
-            label_selector: None,
-            min_domains: None,
-            node_affinity_policy: NodeInclusionPolicy::Honor,
-            node_taints_policy: NodeInclusionPolicy::Ignore,
-            match_label_keys: Vec::new(),
-        }
+impl TopologySpreadConstraint {
+    /// True if only nodes count that match the pod's nodeSelector and nodeAffinity.
+    pub fn honors_affinity(&self) -> bool {
+        self.node_affinity_policy != Some(NodeInclusionPolicy::Ignore)
+    }
+
+    /// True if only nodes count whose taints the pod tolerates.
+    pub fn honors_taints(&self) -> bool {
+        self.node_taints_policy == Some(NodeInclusionPolicy::Honor)
     }
 }
 
@@ -65,12 +62,6 @@ pub enum NodeInclusionPolicy {
     Honor,
     /// They are counted.
     Ignore,
-}
-
-impl NodeInclusionPolicy {
-    fn is_ignore(&self) -> bool {
-        *self == Self::Ignore
-    }
 }
 
 /// Whether a pod may preempt pods of lower priority.

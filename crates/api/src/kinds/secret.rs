@@ -37,7 +37,7 @@ pub struct Secret {
     pub r#type: String,
     /// True where the data may never change again.
     #[serde(skip_serializing_if = "is_default")]
-    pub immutable: bool,
+    pub immutable: Option<bool>,
 }
 
 impl Rules for Secret {

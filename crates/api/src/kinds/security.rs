@@ -34,7 +34,7 @@ pub struct PodSecurityContext {
     pub fs_group: Option<i64>,
     /// When the files of persistent volumes are given to `fsGroup`; Always where not stated.
     #[serde(skip_serializing_if = "is_default")]
-    pub fs_group_change_policy: FsGroupChangePolicy,
+    pub fs_group_change_policy: Option<FsGroupChangePolicy>,
     /// Additional groups of the processes.
     #[serde(skip_serializing_if = "is_default")]
     pub supplemental_groups: Vec<i64>,
@@ -44,12 +44,21 @@ pub struct PodSecurityContext {
     /// Confines the processes with AppArmor.
     #[serde(skip_serializing_if = "is_default")]
     pub app_armor_profile: Option<AppArmorProfile>,
-    /// The SELinux label of the processes; needs an engine with SELinux.
+    /// The SELinux label of the processes; without effect on a node without SELinux.
     #[serde(skip_serializing_if = "is_default")]
     pub se_linux_options: Option<SELinuxOptions>,
     /// Kernel parameters of the pod's namespaces.
     #[serde(skip_serializing_if = "is_default")]
     pub sysctls: Vec<Sysctl>,
+    /// Settings for Windows; without effect on Linux.
+    #[serde(skip_serializing_if = "is_default")]
+    pub windows_options: Option<Box<WindowsSecurityContextOptions>>,
+    /// Whether the groups that the image gives its user count; Merge where not stated.
+    #[serde(skip_serializing_if = "is_default")]
+    pub supplemental_groups_policy: Option<SupplementalGroupsPolicy>,
+    /// How volumes get the pod's SELinux label.
+    #[serde(skip_serializing_if = "is_default")]
+    pub se_linux_change_policy: Option<SELinuxChangePolicy>,
 }
 
 /// When the files of a persistent volume are given to the pod's `fsGroup`.
@@ -60,6 +69,54 @@ pub enum FsGroupChangePolicy {
     Always,
     /// Only if the top folder has another group or lacks its permissions.
     OnRootMismatch,
+}
+
+/// Whether the groups that an image gives its user count.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub enum SupplementalGroupsPolicy {
+    /// They are added to the pod's.
+    #[default]
+    Merge,
+    /// Only the pod's groups count.
+    Strict,
+}
+
+/// How volumes get a pod's SELinux label.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub enum SELinuxChangePolicy {
+    /// Each file is labelled.
+    #[default]
+    Recursive,
+    /// By an option of the mount, where the volume has one.
+    MountOption,
+}
+
+/// Whether parts of `/proc` are masked.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub enum ProcMountType {
+    /// As the engine does by default.
+    #[default]
+    Default,
+    /// Nothing is masked; needs `hostUsers: false`.
+    Unmasked,
+}
+
+/// Settings of containers on Windows.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(default, rename_all = "camelCase")]
+pub struct WindowsSecurityContextOptions {
+    /// The name of a group managed service account.
+    #[serde(skip_serializing_if = "is_default")]
+    pub gmsa_credential_spec_name: Option<String>,
+    /// The specification of that account.
+    #[serde(skip_serializing_if = "is_default")]
+    pub gmsa_credential_spec: Option<String>,
+    /// The user of the processes.
+    #[serde(skip_serializing_if = "is_default")]
+    pub run_as_user_name: Option<String>,
+    /// True runs the container as a process of the host.
+    #[serde(skip_serializing_if = "is_default")]
+    pub host_process: Option<bool>,
 }
 
 /// A kernel parameter.
@@ -87,10 +144,10 @@ pub struct SecurityContext {
     pub run_as_non_root: Option<bool>,
     /// True mounts the root file system read-only; volumes stay writable.
     #[serde(skip_serializing_if = "is_default")]
-    pub read_only_root_filesystem: bool,
+    pub read_only_root_filesystem: Option<bool>,
     /// True gives the container all privileges of the host's root.
     #[serde(skip_serializing_if = "is_default")]
-    pub privileged: bool,
+    pub privileged: Option<bool>,
     /// False prevents processes from gaining privileges (no_new_privs).
     #[serde(skip_serializing_if = "is_default")]
     pub allow_privilege_escalation: Option<bool>,
@@ -103,9 +160,15 @@ pub struct SecurityContext {
     /// Confines the processes with AppArmor.
     #[serde(skip_serializing_if = "is_default")]
     pub app_armor_profile: Option<AppArmorProfile>,
-    /// The SELinux label of the processes; needs an engine with SELinux.
+    /// The SELinux label of the processes; without effect on a node without SELinux.
     #[serde(skip_serializing_if = "is_default")]
     pub se_linux_options: Option<SELinuxOptions>,
+    /// Settings for Windows; without effect on Linux.
+    #[serde(skip_serializing_if = "is_default")]
+    pub windows_options: Option<Box<WindowsSecurityContextOptions>>,
+    /// Whether parts of `/proc` are masked; Default where not stated.
+    #[serde(skip_serializing_if = "is_default")]
+    pub proc_mount: Option<ProcMountType>,
 }
 
 /// Linux capabilities, without the prefix `CAP_`.

@@ -108,23 +108,15 @@ pub enum StatefulSetUpdateStrategyType {
 }
 
 /// Limits of a rolling update.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, rename_all = "camelCase")]
 pub struct RollingUpdateStatefulSetStrategy {
     /// Number of pods, from the first, that keep the old template; 0 where not stated.
     #[serde(skip_serializing_if = "is_default")]
     pub partition: i32,
     /// Pods that may be unavailable during the rollout, a count or a percentage rounded up; 1 where not stated.
-    pub max_unavailable: IntOrString,
-}
-
-impl Default for RollingUpdateStatefulSetStrategy {
-    fn default() -> Self {
-        Self {
-            partition: 0,
-            max_unavailable: IntOrString::Int(1),
-        }
-    }
+    #[serde(skip_serializing_if = "is_default")]
+    pub max_unavailable: Option<IntOrString>,
 }
 
 /// Numbers of the pods.

@@ -29,7 +29,7 @@ pub struct StorageClass {
     pub mount_options: Vec<String>,
     /// True lets bound claims request more storage.
     #[serde(skip_serializing_if = "is_default")]
-    pub allow_volume_expansion: bool,
+    pub allow_volume_expansion: Option<bool>,
     /// When claims are bound; where not stated, WaitForFirstConsumer for volumes that skep provisions on one node, else Immediate.
     #[serde(skip_serializing_if = "is_default")]
     pub volume_binding_mode: Option<VolumeBindingMode>,

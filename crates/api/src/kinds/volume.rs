@@ -4,7 +4,8 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    EphemeralVolumeSource, NfsVolumeSource, PersistentVolumeClaimVolumeSource, Quantity, is_default,
+    EphemeralVolumeSource, ForeignSource, ImagePullPolicy, NfsVolumeSource,
+    PersistentVolumeClaimVolumeSource, Quantity, is_default, open_enum::open_enum,
 };
 
 /// Files that the pod's containers can mount. Exactly one source is set.
@@ -40,6 +41,12 @@ pub struct Volume {
     /// An NFS export.
     #[serde(skip_serializing_if = "is_default")]
     pub nfs: Option<NfsVolumeSource>,
+    /// The files of an image, read-only.
+    #[serde(skip_serializing_if = "is_default")]
+    pub image: Option<ImageVolumeSource>,
+    /// A source for which skep has no driver.
+    #[serde(flatten)]
+    pub foreign: ForeignSource,
 }
 
 /// The keys of a config map as files.
@@ -55,7 +62,7 @@ pub struct ConfigMapVolumeSource {
     pub default_mode: i32,
     /// True where the config map or its keys may be missing.
     #[serde(skip_serializing_if = "is_default")]
-    pub optional: bool,
+    pub optional: Option<bool>,
 }
 
 impl Default for ConfigMapVolumeSource {
@@ -64,7 +71,7 @@ impl Default for ConfigMapVolumeSource {
             name: String::new(),
             items: Vec::new(),
             default_mode: 0o644,
-            optional: false,
+            optional: None,
         }
     }
 }
@@ -82,7 +89,7 @@ pub struct SecretVolumeSource {
     pub default_mode: i32,
     /// True where the secret or its keys may be missing.
     #[serde(skip_serializing_if = "is_default")]
-    pub optional: bool,
+    pub optional: Option<bool>,
 }
 
 impl Default for SecretVolumeSource {
@@ -91,7 +98,7 @@ impl Default for SecretVolumeSource {
             secret_name: String::new(),
             items: Vec::new(),
             default_mode: 0o644,
-            optional: false,
+            optional: None,
         }
     }
 }
@@ -113,7 +120,7 @@ pub struct KeyToPath {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, rename_all = "camelCase")]
 pub struct EmptyDirVolumeSource {
-    /// Storage medium.
+    /// Empty for the node's disk, or `Memory`.
     #[serde(skip_serializing_if = "is_default")]
     pub medium: StorageMedium,
     /// Most that the folder may hold; for Memory the size of the file system.
@@ -121,15 +128,26 @@ pub struct EmptyDirVolumeSource {
     pub size_limit: Option<Quantity>,
 }
 
-/// Storage medium of a folder.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-pub enum StorageMedium {
-    /// The node's disk.
-    #[default]
-    #[serde(rename = "")]
-    Disk,
-    /// The node's memory (tmpfs).
-    Memory,
+open_enum! {
+    /// Storage medium of a folder.
+    StorageMedium {
+        /// The node's disk.
+        Disk = "",
+        /// The node's memory (tmpfs).
+        Memory = "Memory",
+    }
+}
+
+/// The files of an image.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(default, rename_all = "camelCase")]
+pub struct ImageVolumeSource {
+    /// The image.
+    #[serde(skip_serializing_if = "is_default")]
+    pub reference: String,
+    /// When it is pulled; as for a container where not stated.
+    #[serde(skip_serializing_if = "is_default")]
+    pub pull_policy: Option<ImagePullPolicy>,
 }
 
 /// A file or folder of the node.
@@ -237,7 +255,7 @@ pub struct ConfigMapProjection {
     pub items: Vec<KeyToPath>,
     /// True where the config map or its keys may be missing.
     #[serde(skip_serializing_if = "is_default")]
-    pub optional: bool,
+    pub optional: Option<bool>,
 }
 
 /// Keys of a secret.
@@ -251,7 +269,7 @@ pub struct SecretProjection {
     pub items: Vec<KeyToPath>,
     /// True where the secret or its keys may be missing.
     #[serde(skip_serializing_if = "is_default")]
-    pub optional: bool,
+    pub optional: Option<bool>,
 }
 
 /// Fields of the pod as files.
@@ -259,6 +277,7 @@ pub struct SecretProjection {
 #[serde(default, rename_all = "camelCase")]
 pub struct DownwardApiProjection {
     /// The files.
+    #[serde(skip_serializing_if = "is_default")]
     pub items: Vec<DownwardApiVolumeFile>,
 }
 
@@ -267,6 +286,7 @@ pub struct DownwardApiProjection {
 #[serde(default, rename_all = "camelCase")]
 pub struct DownwardApiVolumeSource {
     /// The files.
+    #[serde(skip_serializing_if = "is_default")]
     pub items: Vec<DownwardApiVolumeFile>,
     /// Permission bits of the files; 0644 where not stated.
     pub default_mode: i32,
@@ -331,7 +351,7 @@ pub struct ResourceFieldSelector {
 pub struct VolumeMount {
     /// The volume's name.
     pub name: String,
-    /// Absolute path in the container.
+    /// Path in the container.
     pub mount_path: String,
     /// Path within the volume to mount; relative, without `..`.
     #[serde(skip_serializing_if = "is_default")]
@@ -344,7 +364,10 @@ pub struct VolumeMount {
     pub read_only: bool,
     /// Whether mounts made later on one side become visible on the other.
     #[serde(skip_serializing_if = "is_default")]
-    pub mount_propagation: MountPropagation,
+    pub mount_propagation: Option<MountPropagation>,
+    /// Whether `readOnly` also holds for the mounts below the volume; Disabled where not stated.
+    #[serde(skip_serializing_if = "is_default")]
+    pub recursive_read_only: Option<RecursiveReadOnly>,
 }
 
 /// Whether mounts made later on one side become visible on the other.
@@ -357,4 +380,16 @@ pub enum MountPropagation {
     HostToContainer,
     /// Both sides see each other's mounts; for privileged containers only.
     Bidirectional,
+}
+
+/// Whether `readOnly` also holds for the mounts below a volume.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub enum RecursiveReadOnly {
+    /// It does not.
+    #[default]
+    Disabled,
+    /// It does where the node can do that.
+    IfPossible,
+    /// It does, or the container does not start.
+    Enabled,
 }

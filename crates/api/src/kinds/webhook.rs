@@ -5,7 +5,8 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    LabelSelector, ObjectKey, ObjectMeta, errors::Errors, is_default, kind::Rules, path::Path, validate,
+    LabelSelector, MatchCondition, ObjectKey, ObjectMeta, errors::Errors, is_default, kind::Rules,
+    path::Path, validate,
 };
 
 /// Webhooks that may change or refuse objects before they are written.
@@ -61,6 +62,10 @@ pub struct Webhook {
     /// For mutating webhooks: whether a change by a later one leads to a second call; Never where not stated.
     #[serde(skip_serializing_if = "is_default")]
     pub reinvocation_policy: Option<ReinvocationPolicy>,
+    /// The webhook is called only if all of these hold; at most 64.
+    #[serde(skip_serializing_if = "is_default")]
+    #[schemars(extend("x-kubernetes-patch-merge-key" = "name"))]
+    pub match_conditions: Vec<MatchCondition>,
 }
 
 /// The address of a webhook: a URL or a Service.
@@ -221,6 +226,7 @@ impl Default for Webhook {
             timeout_seconds: 10,
             admission_review_versions: Vec::new(),
             reinvocation_policy: None,
+            match_conditions: Vec::default(),
         }
     }
 }
@@ -237,6 +243,14 @@ impl Default for WebhookServiceReference {
 }
 
 impl Rules for MutatingWebhookConfiguration {
+    fn apply_defaults(&mut self, _: &mut Vec<String>) {
+        for webhook in &mut self.webhooks {
+            webhook
+                .reinvocation_policy
+                .get_or_insert(ReinvocationPolicy::Never);
+        }
+    }
+
     fn validate(&self, root: &Path<'_>, errors: &mut Errors) {
         validate::webhook::mutating(self, root, errors);
     }

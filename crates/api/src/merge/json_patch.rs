@@ -1,6 +1,6 @@
-//! JSON patches (RFC 6902), with limits on their work and on their result.
+//! JSON patches (RFC 6902), with limits on their work and on their result, and with the liberties that clients take with Kubernetes.
 
-use json_patch::{Patch, PatchOperation};
+use json_patch::{AddOperation, Patch, PatchOperation, ReplaceOperation};
 use serde_json::Value;
 
 /// Kubernetes' limit.
@@ -37,10 +37,30 @@ pub fn apply(document: &mut Value, patch: &Value) -> Result<(), String> {
     }
     let mut budget = Budget::default();
     for operation in operations {
+        let Some(operation) = as_in_kubernetes(document, operation) else {
+            continue;
+        };
         budget.charge(document, &operation)?;
         json_patch::patch(document, &[operation]).map_err(|error| error.to_string())?;
     }
     Ok(())
+}
+
+/// In Kubernetes a member that a mapping lacks is `null`: `replace` sets it, and `test` finds that value. `None` if the
+/// operation has succeeded already.
+fn as_in_kubernetes(document: &Value, operation: PatchOperation) -> Option<PatchOperation> {
+    let path = operation.path().as_str();
+    let parent = path
+        .rsplit_once('/')
+        .and_then(|(parent, _)| document.pointer(parent));
+    let is_absent = parent.is_some_and(Value::is_object) && document.pointer(path).is_none();
+    match operation {
+        PatchOperation::Test(test) if is_absent && test.value.is_null() => None,
+        PatchOperation::Replace(ReplaceOperation { path, value }) if is_absent => {
+            Some(PatchOperation::Add(AddOperation { path, value }))
+        }
+        other => Some(other),
+    }
 }
 
 impl Budget {

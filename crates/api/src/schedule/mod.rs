@@ -51,16 +51,22 @@ impl Schedule {
     /// Parses a schedule in the time zone of this name; in UTC if it is empty.
     ///
     /// # Errors
-    /// If the schedule or the time zone is wrong, or the schedule never runs.
+    /// If the schedule or the time zone is wrong.
     pub fn new(schedule: &str, time_zone: &str) -> Result<Self, ParseScheduleError> {
         let rule = parse::rule(schedule).map_err(ParseScheduleError::Schedule)?;
         let zone = time_zone_of(time_zone).map_err(ParseScheduleError::TimeZone)?;
         Ok(Self { rule, zone })
     }
 
+    /// False if the schedule names no day that exists.
+    pub fn ever_runs(&self) -> bool {
+        !matches!(&self.rule, Rule::Times(fields) if !fields.ever())
+    }
+
     /// The first run after `after`, for a cron job that ran last at `since` or was created then.
     pub fn next(&self, since: Time, after: Time) -> Option<Time> {
         match &self.rule {
+            Rule::Times(_) if !self.ever_runs() => None,
             Rule::Times(fields) => clock::next(fields, &self.zone, after.into()).map(Time::from),
             Rule::Every(interval) => {
                 let passed = whole_intervals(after.since(since), *interval);

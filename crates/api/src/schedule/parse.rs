@@ -101,9 +101,6 @@ fn times(text: &str) -> Result<Rule, String> {
         weekdays: (weekdays.bits | (weekdays.bits >> 7)) & 0x7f,
         both_days: days.any || weekdays.any,
     };
-    if !fields.ever() {
-        return Err("never runs: no such day exists".to_owned());
-    }
     Ok(Rule::Times(fields))
 }
 

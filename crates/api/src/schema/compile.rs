@@ -55,6 +55,9 @@ impl<'a> Compiler<'a> {
             let real = options.iter().find(|option| option["type"] != "null");
             return real.map_or(Shape::Text, |option| self.shape(option));
         }
+        if let Some(choices) = choices(schema) {
+            return Shape::Choice(Arc::new(choices));
+        }
         if schema["format"] == "quantity" {
             return Shape::Quantity;
         }
@@ -89,8 +92,6 @@ impl<'a> Compiler<'a> {
             Shape::IntOrString
         } else if definition["type"] == "object" && !definition["additionalProperties"].is_object() {
             Shape::Struct(Arc::new(self.fields(name, definition)))
-        } else if let Some(choices) = choices(definition) {
-            Shape::Choice(Arc::new(choices))
         } else {
             self.shape(definition)
         };
@@ -103,7 +104,10 @@ impl<'a> Compiler<'a> {
 fn choices(definition: &Value) -> Option<Vec<Choice>> {
     let described = definition["oneOf"].as_array().into_iter().flatten();
     let described = described.filter_map(|option| Some((option["const"].as_str()?, description(option))));
-    let plain = definition["enum"].as_array().into_iter().flatten();
+    let plain = ["enum", "x-skep-words"]
+        .into_iter()
+        .filter_map(|keyword| definition[keyword].as_array())
+        .flatten();
     let plain = plain.filter_map(|word| Some((word.as_str()?, String::new())));
     let choices: Vec<_> = described
         .chain(plain)

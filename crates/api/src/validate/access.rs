@@ -3,7 +3,7 @@
 use super::{meta, selector};
 use crate::{
     CertificateSigningRequest, ClusterRole, ClusterRoleBinding, PolicyRule, RBAC_GROUP, Reason, Role,
-    RoleBinding, RoleRef, ServiceAccount, Subject, errors::Errors, path::Path,
+    RoleBinding, RoleRef, ServiceAccount, Subject, errors::Errors, names, path::Path,
 };
 
 const CSR_BYTES_MAX: usize = 32 * 1024;
@@ -124,7 +124,11 @@ fn one_of(value: &str, allowed: &[&str], path: &Path<'_>, errors: &mut Errors) {
 pub(crate) fn account(account: &ServiceAccount, root: &Path<'_>, errors: &mut Errors) {
     let path = root.field("imagePullSecrets");
     for (index, secret) in account.image_pull_secrets.iter().enumerate() {
-        meta::reference(&secret.name, &path.index(index).field("name"), errors);
+        errors.warn_about(
+            &path.index(index).field("name"),
+            &secret.name,
+            names::dns_subdomain(&secret.name),
+        );
     }
 }
 

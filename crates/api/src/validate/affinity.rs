@@ -98,7 +98,7 @@ fn values(requirement: &NodeSelectorRequirement, path: &Path<'_>, errors: &mut E
         }
         Operator::Gt | Operator::Lt => match values.as_slice() {
             [number] if number.parse::<i64>().is_ok() => {}
-            [text] => errors.invalid(
+            [text] => errors.warn(
                 path,
                 format!("`{text}` is not a whole number, which Gt and Lt need"),
             ),
@@ -188,7 +188,7 @@ fn optional_selector(wanted: Option<&LabelSelector>, path: &Path<'_>, errors: &m
 }
 
 /// Checks the node label that defines domains.
-pub(super) fn topology_key(key: &str, path: &Path<'_>, errors: &mut Errors) {
+fn topology_key(key: &str, path: &Path<'_>, errors: &mut Errors) {
     if key.is_empty() {
         errors.required(path, "is missing; write for example kubernetes.io/hostname");
     } else {

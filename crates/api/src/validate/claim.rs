@@ -3,7 +3,7 @@
 use super::{meta, selector, storage, update::same};
 use crate::{
     Kind, PersistentVolumeClaim, PersistentVolumeClaimSpec, PersistentVolumeClaimTemplate, STORAGE,
-    VolumeSnapshot, errors::Errors, names, path::Path,
+    VolumeMode, VolumeSnapshot, errors::Errors, names, path::Path,
 };
 
 /// Checks the spec of a claim, which is found at `path`.
@@ -17,13 +17,17 @@ pub(crate) fn spec(spec: &PersistentVolumeClaimSpec, path: &Path<'_>, errors: &m
     if let Some(wanted) = &spec.selector {
         selector::check(wanted, &path.field("selector"), errors);
     }
-    for (field, name) in [
-        ("storageClassName", spec.class()),
-        ("volumeName", &spec.volume_name),
-    ] {
-        if !name.is_empty() {
-            meta::reference(name, &path.field(field), errors);
-        }
+    if !spec.class().is_empty() {
+        meta::reference(spec.class(), &path.field("storageClassName"), errors);
+    }
+    if !spec.volume_name.is_empty() {
+        meta::loose_reference(&spec.volume_name, &path.field("volumeName"), errors);
+    }
+    if spec.volume_mode == VolumeMode::Block {
+        errors.warn(
+            &path.field("volumeMode"),
+            "skep provisions and mounts no block devices, so pods with this claim wait",
+        );
     }
     if spec.data_source_ref.is_some() && spec.data_source_ref != spec.data_source {
         errors.invalid(
@@ -33,7 +37,11 @@ pub(crate) fn spec(spec: &PersistentVolumeClaimSpec, path: &Path<'_>, errors: &m
     }
     if let Some(source) = &spec.data_source {
         let path = path.field("dataSource");
-        meta::reference(&source.name, &path.field("name"), errors);
+        meta::loose_reference(&source.name, &path.field("name"), errors);
+        meta::required(&source.kind, &path.field("kind"), errors);
+        if !source.api_group.is_empty() {
+            meta::reference(&source.api_group, &path.field("apiGroup"), errors);
+        }
         if !matches!(
             Kind::from_name(&source.kind),
             Some(Kind::PersistentVolumeClaim | Kind::VolumeSnapshot)
@@ -42,7 +50,11 @@ pub(crate) fn spec(spec: &PersistentVolumeClaimSpec, path: &Path<'_>, errors: &m
                 "`{}` cannot be copied; write PersistentVolumeClaim or VolumeSnapshot",
                 source.kind
             );
-            errors.invalid(&path.field("kind"), message);
+            if source.api_group.is_empty() {
+                errors.invalid(&path.field("kind"), message);
+            } else {
+                errors.warn(&path.field("kind"), message);
+            }
         }
     }
 }
@@ -88,6 +100,7 @@ pub(crate) fn update(
     }
     for (field, is_same) in [
         ("accessModes", before.access_modes == after.access_modes),
+        ("volumeMode", before.volume_mode == after.volume_mode),
         ("selector", before.selector == after.selector),
         ("volumeName", before.volume_name == after.volume_name),
         ("storageClassName", before.class() == after.class()),

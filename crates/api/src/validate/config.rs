@@ -9,7 +9,8 @@ use crate::{ConfigMap, DOCKER_CONFIG_JSON_SECRET, Reason, Secret, errors::Errors
 pub const CONFIG_BYTES_MAX: usize = 1 << 20;
 
 /// Secret types of Kubernetes with their required keys.
-const TYPED: [(&str, &[&str]); 3] = [
+const TYPED: [(&str, &[&str]); 4] = [
+    ("kubernetes.io/dockercfg", &[".dockercfg"]),
     ("kubernetes.io/tls", &["tls.crt", "tls.key"]),
     ("kubernetes.io/ssh-auth", &["ssh-privatekey"]),
     (DOCKER_CONFIG_JSON_SECRET, &[DOCKER_CONFIG_KEY]),
@@ -48,6 +49,23 @@ pub(crate) fn secret(secret: &Secret, root: &Path<'_>, errors: &mut Errors) {
         }
     }
     check_total(total, &data, errors);
+    let has = |key: &str| secret.data.contains_key(key);
+    let account = "kubernetes.io/service-account.name";
+    match secret.r#type.as_str() {
+        "kubernetes.io/basic-auth" if !has("username") && !has("password") => {
+            errors.required(
+                &data.key("username"),
+                "is missing; secrets of type kubernetes.io/basic-auth need it, or a password",
+            );
+        }
+        "kubernetes.io/service-account-token" if !secret.metadata.annotations.contains_key(account) => {
+            errors.required(
+                &root.field("metadata.annotations").key(account),
+                "is missing; it names the token's service account",
+            );
+        }
+        _ => {}
+    }
     let needed = TYPED
         .iter()
         .filter(|(name, _)| *name == secret.r#type)
@@ -67,8 +85,9 @@ fn check_key(key: &str, path: &Path<'_>, errors: &mut Errors) {
 fn decoded(text: &str, path: &Path<'_>, errors: &mut Errors) -> Option<Vec<u8>> {
     let bytes = STANDARD.decode(text).ok();
     if bytes.is_none() {
-        errors.invalid(
+        errors.push(
             path,
+            Reason::WrongType,
             "is not base64; write plain text in stringData (secrets) or data (config maps)",
         );
     }
@@ -76,12 +95,15 @@ fn decoded(text: &str, path: &Path<'_>, errors: &mut Errors) -> Option<Vec<u8>> 
 }
 
 fn check_docker_config(bytes: &[u8], path: &Path<'_>, errors: &mut Errors) {
-    let fits = serde_json::from_slice::<Value>(bytes).is_ok_and(|config| config["auths"].is_object());
-    if !fits {
-        errors.invalid(
+    match serde_json::from_slice::<Value>(bytes) {
+        Ok(config) if config["auths"].is_object() => {}
+        Ok(Value::Object(_) | Value::Null) => {
+            errors.warn(path, "has no field `auths`, and so no credentials");
+        }
+        _ => errors.invalid(
             path,
             "is not a docker config: it must be JSON with a field `auths`",
-        );
+        ),
     }
 }
 

@@ -3,11 +3,15 @@
 use std::collections::BTreeSet;
 
 use crate::{
-    Container, LifecycleHandler, MountPropagation, PodSpec, VolumeMount, errors::Errors, is_default, names,
-    path::Path,
+    Container, LifecycleHandler, MountPropagation, PodSpec, Reason, RecursiveReadOnly, ResizeRestartPolicy,
+    RestartPolicy, VolumeMount, errors::Errors, is_default, names, path::Path,
 };
 
-use super::{env, meta, probe, resources, security};
+use super::{
+    env,
+    meta::{self, exactly_one},
+    probe, resources, security,
+};
 
 /// Checks all containers of the pod spec found at `path`.
 pub(super) fn all(spec: &PodSpec, path: &Path<'_>, errors: &mut Errors) {
@@ -97,12 +101,17 @@ fn check(container: &Container, spec: &PodSpec, path: &Path<'_>, errors: &mut Er
     let image = path.field("image");
     meta::required(&container.image, &image, errors);
     if container.image.contains(char::is_whitespace) {
-        errors.invalid(&image, format!("`{}` must not contain spaces", container.image));
+        errors.warn(
+            &image,
+            format!("`{}` has spaces, and names no image", container.image),
+        );
     }
     ports(container, spec.host_network, &path.field("ports"), errors);
     env::check(container, spec, path, errors);
     resources::requirements(&container.resources, &path.field("resources"), errors);
     mounts(container, spec, &path.field("volumeMounts"), errors);
+    devices(container, spec, &path.field("volumeDevices"), errors);
+    resize_policy(container, spec, &path.field("resizePolicy"), errors);
     lifecycle(container, spec, &path.field("lifecycle"), errors);
     probe::all(container, path, errors);
     target(container, spec, &path.field("targetContainerName"), errors);
@@ -134,7 +143,7 @@ fn ports(container: &Container, host_network: bool, path: &Path<'_>, errors: &mu
         if port.host_port != 0 {
             meta::port(port.host_port, &path.field("hostPort"), errors);
         }
-        if host_network && port.host_port != port.container_port {
+        if host_network && ![0, port.container_port].contains(&port.host_port) {
             let message = format!(
                 "{} must be the containerPort on the node's network",
                 port.host_port
@@ -156,7 +165,13 @@ fn ports(container: &Container, host_network: bool, path: &Path<'_>, errors: &mu
             port.host_port,
             &port.host_ip,
         )) {
-            errors.duplicate(&path, &format!("{}/{}", port.container_port, port.protocol));
+            errors.warn(
+                &path,
+                format!(
+                    "`{}/{}` appears more than once",
+                    port.container_port, port.protocol
+                ),
+            );
         }
     }
 }
@@ -167,7 +182,6 @@ fn host_ports(spec: &PodSpec, path: &Path<'_>, errors: &mut Errors) {
     for (index, container) in spec.containers.iter().enumerate() {
         let path = path.index(index);
         let list = path.field("ports");
-        let mut own = BTreeSet::new();
         for (index, port) in container
             .ports
             .iter()
@@ -175,9 +189,7 @@ fn host_ports(spec: &PodSpec, path: &Path<'_>, errors: &mut Errors) {
             .filter(|(_, port)| port.host_port != 0)
         {
             let taken = (port.host_port, port.protocol.as_str(), port.host_ip.as_str());
-            // Where the container's port is the same as well, the whole entry is a duplicate, and told as one.
-            let again = !own.insert((port.container_port, taken));
-            if !seen.insert(taken) && !again {
+            if !seen.insert(taken) {
                 let path = list.index(index);
                 errors.duplicate(&path.field("hostPort"), &port.host_port.to_string());
             }
@@ -193,13 +205,23 @@ fn mounts(container: &Container, spec: &PodSpec, path: &Path<'_>, errors: &mut E
         let target = path.field("mountPath");
         if mount.mount_path.is_empty() {
             errors.required(&target, "is missing");
-        } else if !mount.mount_path.starts_with('/') || mount.mount_path.contains(':') {
-            errors.invalid(
-                &target,
-                format!("`{}` must be absolute and without `:`", mount.mount_path),
-            );
-        } else if !seen.insert(mount.mount_path.trim_end_matches('/')) {
+        } else if !seen.insert(&mount.mount_path) {
             errors.duplicate(&target, &mount.mount_path);
+        } else if !mount.mount_path.starts_with('/') {
+            errors.warn(
+                &target,
+                format!("`{0}` is relative, and means /{0}", mount.mount_path),
+            );
+        }
+        if mount
+            .recursive_read_only
+            .is_some_and(|mode| mode != RecursiveReadOnly::Disabled)
+            && (!mount.read_only || mount.mount_propagation.unwrap_or_default() != MountPropagation::None)
+        {
+            errors.forbidden(
+                &path.field("recursiveReadOnly"),
+                "needs readOnly, and no mountPropagation",
+            );
         }
         meta::relative_path(&mount.sub_path, &path.field("subPath"), errors);
         let expression = path.field("subPathExpr");
@@ -207,14 +229,60 @@ fn mounts(container: &Container, spec: &PodSpec, path: &Path<'_>, errors: &mut E
         if !mount.sub_path.is_empty() && !mount.sub_path_expr.is_empty() {
             errors.forbidden(&expression, "must be left out where subPath is set");
         }
-        let privileged = container
-            .security_context
-            .as_ref()
-            .is_some_and(|context| context.privileged);
-        if mount.mount_propagation == MountPropagation::Bidirectional && !privileged {
+        if mount.mount_propagation == Some(MountPropagation::Bidirectional) && !container.is_privileged() {
             errors.forbidden(
                 &path.field("mountPropagation"),
                 "Bidirectional is for privileged containers only",
+            );
+        }
+    }
+}
+
+fn devices(container: &Container, spec: &PodSpec, path: &Path<'_>, errors: &mut Errors) {
+    meta::distinct(
+        &container.volume_devices,
+        |device| device.name.clone(),
+        path,
+        errors,
+    );
+    for (index, device) in container.volume_devices.iter().enumerate() {
+        let path = path.index(index);
+        let mut claims = spec
+            .volumes
+            .iter()
+            .filter(|one| one.persistent_volume_claim.is_some() || one.ephemeral.is_some());
+        if !claims.any(|volume| volume.name == device.name) {
+            errors.invalid(
+                &path.field("name"),
+                format!("`{}` is not a volume of a claim in this pod", device.name),
+            );
+        }
+        meta::required(&device.device_path, &path.field("devicePath"), errors);
+    }
+}
+
+fn resize_policy(container: &Container, spec: &PodSpec, path: &Path<'_>, errors: &mut Errors) {
+    meta::distinct(
+        &container.resize_policy,
+        |policy| policy.resource_name.clone(),
+        path,
+        errors,
+    );
+    for (index, policy) in container.resize_policy.iter().enumerate() {
+        let (path, name) = (path.index(index), policy.resource_name.as_str());
+        if !["cpu", "memory"].contains(&name) {
+            errors.push(
+                &path.field("resourceName"),
+                Reason::NotSupported,
+                format!("`{name}` is not supported: write cpu or memory"),
+            );
+        }
+        if spec.restart_policy == RestartPolicy::Never
+            && policy.restart_policy != ResizeRestartPolicy::NotRequired
+        {
+            errors.invalid(
+                &path.field("restartPolicy"),
+                "must be NotRequired where the pod's restartPolicy is Never",
             );
         }
     }
@@ -274,24 +342,5 @@ fn lifecycle_handler(
             &path.field("seconds"),
             errors,
         );
-    }
-}
-
-pub(super) fn exactly_one(fields: &[(&str, bool)], path: &Path<'_>, errors: &mut Errors) {
-    let set: Vec<_> = fields
-        .iter()
-        .filter(|(_, set)| *set)
-        .map(|(name, _)| *name)
-        .collect();
-    match set.as_slice() {
-        [_] => {}
-        [] => {
-            let names: Vec<_> = fields.iter().map(|(name, _)| *name).collect();
-            errors.required(path, format!("needs one of {}", names.join(", ")));
-        }
-        set => errors.invalid(
-            path,
-            format!("has {}; only one of them may be set", set.join(" and ")),
-        ),
     }
 }

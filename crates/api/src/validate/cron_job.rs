@@ -26,6 +26,9 @@ pub(crate) fn check(cron_job: &CronJob, root: &Path<'_>, errors: &mut Errors) {
             Err(ParseScheduleError::TimeZone(problem)) => {
                 errors.about(&path.field("timeZone"), &spec.time_zone, Some(problem));
             }
+            Ok(schedule) if !schedule.ever_runs() => {
+                errors.warn(&path.field("schedule"), "never runs: no such day exists");
+            }
             Ok(_) => {}
         }
     }
@@ -45,7 +48,7 @@ pub(crate) fn check(cron_job: &CronJob, root: &Path<'_>, errors: &mut Errors) {
     let path = path.field("jobTemplate");
     meta::template(&spec.job_template.metadata, &path.field("metadata"), errors);
     let (path, spec) = (path.field("spec"), &spec.job_template.spec);
-    if spec.manual_selector {
+    if spec.has_manual_selector() {
         let message = "must be left out: several jobs cannot share a selector";
         errors.forbidden(&path.field("manualSelector"), message);
     }

@@ -2,9 +2,9 @@
 
 use std::collections::BTreeSet;
 
-use super::{meta, structural, update::same};
+use super::{meta, structural, update::same, webhook};
 use crate::{
-    CustomResourceColumnDefinition as Column, CustomResourceDefinition,
+    ConversionStrategy, CustomResourceColumnDefinition as Column, CustomResourceDefinition,
     CustomResourceDefinitionNames as Names, CustomResourceDefinitionSpec as Spec,
     CustomResourceDefinitionVersion as Version, CustomResourceSubresourceScale as Scale, Reason,
     custom::Schema, errors::Errors, jsonpath::JsonPath, names, path::Path,
@@ -60,6 +60,31 @@ pub(crate) fn check(resource: &CustomResourceDefinition, root: &Path<'_>, errors
         );
     }
     versions(&spec.versions, &path.field("versions"), errors);
+    conversion(spec, &path.field("conversion.webhook"), errors);
+}
+
+fn conversion(spec: &Spec, path: &Path<'_>, errors: &mut Errors) {
+    let wanted = spec.conversion.webhook.clone().unwrap_or_default();
+    match (spec.conversion.strategy, &wanted.client_config) {
+        (ConversionStrategy::None, None) if wanted.conversion_review_versions.is_empty() => {}
+        (ConversionStrategy::None, _) => {
+            errors.forbidden(path, "must be left out unless the strategy is Webhook");
+        }
+        (ConversionStrategy::Webhook, None) => errors.required(&path.field("clientConfig"), "is missing"),
+        (ConversionStrategy::Webhook, Some(config)) => {
+            webhook::client(config, &path.field("clientConfig"), errors);
+            if !wanted
+                .conversion_review_versions
+                .iter()
+                .any(|version| version == "v1" || version == "v1beta1")
+            {
+                errors.required(
+                    &path.field("conversionReviewVersions"),
+                    "must list `v1` or `v1beta1`",
+                );
+            }
+        }
+    }
 }
 
 /// Group and plural are part of the name, and so cannot change either.
@@ -231,7 +256,10 @@ fn column(column: &Column, path: &Path<'_>, errors: &mut Errors) {
             "should begin with a dot, as in `.spec.size`",
         );
     } else if let Err(error) = JsonPath::parse_relaxed(&column.json_path) {
-        errors.invalid(&path.field("jsonPath"), error.to_string());
+        errors.warn(
+            &path.field("jsonPath"),
+            format!("{error}; the column stays empty"),
+        );
     }
 }
 

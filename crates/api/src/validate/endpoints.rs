@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use super::meta;
 use crate::{
-    AddressType, Endpoint, EndpointAddress, EndpointPort, EndpointSlice, EndpointSubset, Endpoints, Reason,
+    AddressType, Endpoint, EndpointAddress, EndpointPort, EndpointSlice, EndpointSubset, Endpoints,
     errors::Errors, names, path::Path,
 };
 
@@ -15,7 +15,7 @@ const ADDRESSES_MAX: usize = 100;
 /// Checks an endpoint slice.
 pub(crate) fn slice(slice: &EndpointSlice, root: &Path<'_>, errors: &mut Errors) {
     let list = root.field("endpoints");
-    at_most(slice.endpoints.len(), ENDPOINTS_MAX, &list, errors);
+    meta::at_most(slice.endpoints.len(), ENDPOINTS_MAX, &list, errors);
     for (index, one) in slice.endpoints.iter().enumerate().take(ENDPOINTS_MAX) {
         endpoint(one, slice.address_type, &list.index(index), errors);
     }
@@ -35,7 +35,7 @@ fn endpoint(endpoint: &Endpoint, r#type: AddressType, path: &Path<'_>, errors: &
     if endpoint.addresses.is_empty() {
         errors.required(&list, "is missing; every endpoint needs an address");
     }
-    at_most(endpoint.addresses.len(), ADDRESSES_MAX, &list, errors);
+    meta::at_most(endpoint.addresses.len(), ADDRESSES_MAX, &list, errors);
     for (index, address) in endpoint.addresses.iter().enumerate().take(ADDRESSES_MAX) {
         errors.about(&list.index(index), address, wrong_address(address, r#type));
     }
@@ -45,6 +45,18 @@ fn endpoint(endpoint: &Endpoint, r#type: AddressType, path: &Path<'_>, errors: &
         errors,
     );
     node_name(endpoint.node_name.as_deref(), &path.field("nodeName"), errors);
+    let (zones, list) = (
+        endpoint.hints.as_ref().map_or(&[][..], |hints| &hints.for_zones),
+        path.field("hints.forZones"),
+    );
+    meta::distinct(zones, |zone| zone.name.clone(), &list, errors);
+    for (index, zone) in zones.iter().enumerate() {
+        errors.about(
+            &list.index(index).field("name"),
+            &zone.name,
+            names::label_value(&zone.name),
+        );
+    }
 }
 
 fn wrong_address(address: &str, r#type: AddressType) -> Option<String> {
@@ -82,11 +94,15 @@ fn subset(subset: &EndpointSubset, path: &Path<'_>, errors: &mut Errors) {
             node_name(node.as_deref(), &path.field("nodeName"), errors);
         }
     }
-    ports(&subset.ports, &path.field("ports"), errors);
+    let list = path.field("ports");
+    ports(&subset.ports, &list, errors);
+    for (index, port) in subset.ports.iter().enumerate() {
+        meta::port(port.port.unwrap_or(0), &list.index(index).field("port"), errors);
+    }
 }
 
 fn ports(ports: &[EndpointPort], path: &Path<'_>, errors: &mut Errors) {
-    at_most(ports.len(), PORTS_MAX, path, errors);
+    meta::at_most(ports.len(), PORTS_MAX, path, errors);
     let mut seen = BTreeSet::new();
     for (index, port) in ports.iter().enumerate().take(PORTS_MAX) {
         let path = path.index(index);
@@ -97,8 +113,11 @@ fn ports(ports: &[EndpointPort], path: &Path<'_>, errors: &mut Errors) {
         if !seen.insert(name) {
             errors.duplicate(&path.field("name"), name);
         }
-        if let Some(number) = port.port {
-            meta::port(number, &path.field("port"), errors);
+        if let Some(number) = port.port.filter(|number| !(1..=65535).contains(number)) {
+            errors.warn(
+                &path.field("port"),
+                format!("{number} is not between 1 and 65535, and gets no traffic"),
+            );
         }
         if let Some(protocol) = &port.app_protocol {
             errors.about(
@@ -119,12 +138,5 @@ fn hostname(name: &str, path: &Path<'_>, errors: &mut Errors) {
 fn node_name(name: Option<&str>, path: &Path<'_>, errors: &mut Errors) {
     if let Some(name) = name {
         errors.about(path, name, names::dns_subdomain(name));
-    }
-}
-
-fn at_most(count: usize, max: usize, path: &Path<'_>, errors: &mut Errors) {
-    if count > max {
-        let message = format!("has {count} entries, {max} are allowed");
-        errors.push(path, Reason::TooLong, message);
     }
 }

@@ -5,13 +5,14 @@ use crate::{
     ResourceFieldSelector, errors::Errors, names, path::Path,
 };
 
-use super::{container::exactly_one, meta};
+use super::meta::{self, exactly_one};
 
 /// Fields available to environment variables, besides single labels and annotations.
-const ENV_FIELDS: [&str; 9] = [
+const ENV_FIELDS: [&str; 10] = [
     "metadata.name",
     "metadata.namespace",
     "metadata.uid",
+    "spec.host",
     "spec.nodeName",
     "spec.serviceAccountName",
     "status.hostIP",
@@ -91,7 +92,7 @@ pub(super) fn check(container: &Container, spec: &PodSpec, path: &Path<'_>, erro
             ("secretRef", &source.secret_ref),
         ] {
             if let Some(reference) = reference {
-                object_name(&reference.name, &path.field(field).field("name"), errors);
+                meta::reference(&reference.name, &path.field(field).field("name"), errors);
             }
         }
     }
@@ -126,7 +127,7 @@ fn value_from(source: &EnvVarSource, spec: &PodSpec, path: &Path<'_>, errors: &m
 }
 
 fn key_ref(reference: &KeySelector, path: &Path<'_>, errors: &mut Errors) {
-    object_name(&reference.name, &path.field("name"), errors);
+    meta::reference(&reference.name, &path.field("name"), errors);
     if reference.key.is_empty() {
         errors.required(&path.field("key"), "is missing");
     } else {
@@ -135,15 +136,6 @@ fn key_ref(reference: &KeySelector, path: &Path<'_>, errors: &mut Errors) {
             &reference.key,
             names::config_key(&reference.key),
         );
-    }
-}
-
-/// Checks the required name of another object.
-pub(super) fn object_name(name: &str, path: &Path<'_>, errors: &mut Errors) {
-    if name.is_empty() {
-        errors.required(path, "is missing");
-    } else {
-        errors.about(path, name, names::dns_subdomain(name));
     }
 }
 
@@ -198,7 +190,7 @@ pub(super) fn resource_ref(
             );
         }
     } else if spec.container(&reference.container_name).is_none() {
-        errors.invalid(
+        errors.warn(
             &container,
             format!("`{}` is not a container of this pod", reference.container_name),
         );
@@ -206,7 +198,11 @@ pub(super) fn resource_ref(
     let resource = reference.resource.as_str();
     if resource.is_empty() {
         errors.required(&path.field("resource"), "is missing");
-    } else if !RESOURCES.contains(&resource) {
+    } else if !RESOURCES.contains(&resource)
+        && !resource
+            .split_once(".hugepages-")
+            .is_some_and(|(list, _)| ["limits", "requests"].contains(&list))
+    {
         let message = format!(
             "`{resource}` is not supported: write one of {}",
             RESOURCES.join(", ")
@@ -242,4 +238,7 @@ pub(super) fn mode(mode: i32, path: &Path<'_>, errors: &mut Errors) {
 pub(super) fn file_path(text: &str, path: &Path<'_>, errors: &mut Errors) {
     meta::required(text, path, errors);
     meta::relative_path(text, path, errors);
+    if text.starts_with("..") && !text.starts_with("../") {
+        errors.invalid(path, format!("`{text}` must not begin with `..`"));
+    }
 }

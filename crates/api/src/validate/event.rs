@@ -6,9 +6,6 @@ use crate::{Event, Kind, errors::Errors, path::Path};
 pub(crate) fn check(event: &Event, path: &Path<'_>, errors: &mut Errors) {
     let path = path.field("involvedObject");
     let involved = &event.involved_object;
-    if involved.kind.is_empty() {
-        errors.required(&path.field("kind"), "is missing");
-    }
     let built_in = Kind::from_name(&involved.kind)
         .filter(|kind| !kind.yields_name() || kind.api_version() == involved.api_version);
     let cluster_scoped = built_in.is_some_and(|kind| !kind.namespaced());

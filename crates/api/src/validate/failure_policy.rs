@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 
 use crate::{
     JobSpec, PodFailurePolicy, PodFailurePolicyAction, PodFailurePolicyOnExitCodesOperator,
-    PodFailurePolicyOnExitCodesRequirement, PodFailurePolicyRule, Reason, RestartPolicy, errors::Errors,
-    names, path::Path,
+    PodFailurePolicyOnExitCodesRequirement, PodFailurePolicyRule, RestartPolicy, errors::Errors, names,
+    path::Path,
 };
 
 use super::{job, meta};
@@ -30,7 +30,7 @@ pub(super) fn check(policy: &PodFailurePolicy, spec: &JobSpec, path: &Path<'_>, 
     }
     let place = path.field("podFailurePolicy");
     let list = place.field("rules");
-    job::rule_count(policy.rules.len(), &list, errors);
+    meta::at_most(policy.rules.len(), job::RULES_MAX, &list, errors);
     for (index, one) in policy.rules.iter().enumerate() {
         rule(one, spec, &list.index(index), errors);
     }
@@ -56,7 +56,7 @@ fn rule(rule: &PodFailurePolicyRule, spec: &JobSpec, path: &Path<'_>, errors: &m
         (Some(codes), []) => exit_codes(codes, spec, &path.field("onExitCodes"), errors),
         (None, conditions) => {
             let list = path.field("onPodConditions");
-            bounded(conditions.len(), CONDITIONS_MAX, &list, errors);
+            meta::at_most(conditions.len(), CONDITIONS_MAX, &list, errors);
             for (index, condition) in conditions.iter().enumerate() {
                 let path = list.index(index);
                 let place = path.field("type");
@@ -95,7 +95,7 @@ fn exit_codes(
     if codes.values.is_empty() {
         errors.required(&list, "is missing; write at least one exit code");
     }
-    bounded(codes.values.len(), EXIT_CODES_MAX, &list, errors);
+    meta::at_most(codes.values.len(), EXIT_CODES_MAX, &list, errors);
     let mut seen = BTreeSet::new();
     for (index, code) in codes.values.iter().enumerate() {
         if !seen.insert(code) {
@@ -104,15 +104,5 @@ fn exit_codes(
         if *code == 0 && codes.operator == Some(PodFailurePolicyOnExitCodesOperator::In) {
             errors.invalid(&list.index(index), "0 means success and never matches");
         }
-    }
-}
-
-fn bounded(count: usize, max: usize, path: &Path<'_>, errors: &mut Errors) {
-    if count > max {
-        errors.push(
-            path,
-            Reason::TooLong,
-            format!("has {count} entries, {max} are allowed"),
-        );
     }
 }

@@ -35,6 +35,26 @@ pub(crate) fn check(ingress: &Ingress, path: &Path<'_>, errors: &mut Errors) {
 
 /// Checks a class, whose spec is found at `path`.
 pub(crate) fn class(class: &IngressClass, path: &Path<'_>, errors: &mut Errors) {
+    if let Some(parameters) = &class.spec.parameters {
+        let path = path.field("parameters");
+        typed_reference(
+            parameters.api_group.as_deref(),
+            &parameters.kind,
+            &parameters.name,
+            &path,
+            errors,
+        );
+        match (parameters.scope.as_deref(), &parameters.namespace) {
+            (Some("Cluster"), None) => {}
+            (Some("Namespace"), Some(name)) => {
+                errors.about(&path.field("namespace"), name, names::dns_label(name));
+            }
+            _ => errors.invalid(
+                &path.field("scope"),
+                "must be Cluster, or Namespace along with a namespace",
+            ),
+        }
+    }
     let (name, path) = (&class.spec.controller, path.field("controller"));
     match name.split_once('/') {
         _ if name.is_empty() => errors.required(
@@ -50,6 +70,14 @@ pub(crate) fn class(class: &IngressClass, path: &Path<'_>, errors: &mut Errors) 
             ),
         ),
     }
+}
+
+fn typed_reference(group: Option<&str>, kind: &str, name: &str, path: &Path<'_>, errors: &mut Errors) {
+    if let Some(group) = group {
+        errors.about(&path.field("apiGroup"), group, names::dns_subdomain(group));
+    }
+    meta::required(kind, &path.field("kind"), errors);
+    meta::required(name, &path.field("name"), errors);
 }
 
 fn annotations(ingress: &Ingress, errors: &mut Errors) {
@@ -116,8 +144,23 @@ fn wrong_path(route: &HttpIngressPath, regex: Option<PathCompiler>) -> Option<St
 }
 
 fn backend(backend: &IngressBackend, path: &Path<'_>, errors: &mut Errors) {
-    let Some(service) = &backend.service else {
-        return errors.required(path, "needs a service, with its name and port");
+    let service = match (&backend.service, &backend.resource) {
+        (Some(service), None) => service,
+        (None, Some(resource)) => {
+            let path = path.field("resource");
+            typed_reference(
+                resource.api_group.as_deref(),
+                &resource.kind,
+                &resource.name,
+                &path,
+                errors,
+            );
+            return errors.warn(&path, "skep's proxy sends requests to services only");
+        }
+        (None, None) => return errors.required(path, "needs a service, with its name and port"),
+        (Some(_), Some(_)) => {
+            return errors.invalid(path, "has service and resource; only one of them may be set");
+        }
     };
     let path = path.field("service");
     if service.name.is_empty() {

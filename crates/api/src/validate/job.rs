@@ -147,7 +147,7 @@ fn success_policy(policy: &SuccessPolicy, spec: &JobSpec, path: &Path<'_>, error
 }
 
 /// A policy has from 1 to 20 rules.
-pub(super) fn rule_count(count: usize, path: &Path<'_>, errors: &mut Errors) {
+fn rule_count(count: usize, path: &Path<'_>, errors: &mut Errors) {
     if count == 0 {
         errors.required(path, "is missing; a policy needs at least one rule");
     } else if count > RULES_MAX {
@@ -177,7 +177,7 @@ fn success_rule(rule: &SuccessPolicyRule, completions: i32, path: &Path<'_>, err
     if let Some(count) = rule.succeeded_count {
         meta::between(
             count,
-            1,
+            0,
             i64::from(counted.max(1)),
             &path.field("succeededCount"),
             errors,
@@ -187,7 +187,7 @@ fn success_rule(rule: &SuccessPolicyRule, completions: i32, path: &Path<'_>, err
 
 fn selection(spec: &JobSpec, path: &Path<'_>, errors: &mut Errors) {
     let place = path.field("selector");
-    if !spec.manual_selector {
+    if !spec.has_manual_selector() {
         if !spec.selector.is_empty() {
             let message = "must be left out, as every job finds its own pods; manualSelector: true uses it all the same";
             errors.forbidden(&place, message);
@@ -225,23 +225,25 @@ pub(crate) fn update(old: &Job, new: &Job, path: &Path<'_>, errors: &mut Errors)
         let message = if was.is_indexed() {
             "may change only together with parallelism, to the same number"
         } else {
-            "is immutable: delete the job and create it again"
+            "field is immutable: delete the job and create it again"
         };
         errors.immutable(&path.field("completions"), message);
     }
     same(
-        &was.completion_mode,
-        &is.completion_mode,
+        &was.is_indexed(),
+        &is.is_indexed(),
         &path.field("completionMode"),
         errors,
     );
     same(
-        &was.manual_selector,
-        &is.manual_selector,
+        &was.has_manual_selector(),
+        &is.has_manual_selector(),
         &path.field("manualSelector"),
         errors,
     );
-    same(&was.managed_by, &is.managed_by, &path.field("managedBy"), errors);
+    if was.is_managed_elsewhere() || is.is_managed_elsewhere() {
+        same(&was.managed_by, &is.managed_by, &path.field("managedBy"), errors);
+    }
     same(&was.selector, &is.selector, &path.field("selector"), errors);
     same(
         &was.pod_failure_policy,
@@ -262,14 +264,14 @@ pub(crate) fn update(old: &Job, new: &Job, path: &Path<'_>, errors: &mut Errors)
         &per_index,
         errors,
     );
-    let has_run = old.status.start_time.is_some() || !was.suspend;
+    let has_run = old.status.start_time.is_some() || !was.is_suspended();
     let allowed = if has_run {
         was.template.clone()
     } else {
         placed_like(&was.template, &is.template)
     };
-    if allowed != is.template {
-        let message = "is immutable: delete the job and create it again; labels and placement may change while the job is \
+    if !allowed.is_equivalent(&is.template) {
+        let message = "field is immutable: delete the job and create it again; labels and placement may change while the job is \
                        suspended and has not started";
         errors.immutable(&path.field("template"), message);
     }

@@ -2,6 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use base64::{Engine as _, engine::general_purpose::STANDARD};
+
 use crate::{Kind, Object, ObjectMeta, Reason, errors::Errors, mtls, names, path::Path, well_known};
 
 /// The most that an object's annotations may hold, keys and values together: 256 KiB.
@@ -14,7 +16,8 @@ pub(super) fn object(object: &Object, path: &Path<'_>, errors: &mut Errors) {
     labels(&meta.labels, &path.field("labels"), errors);
     annotations(&meta.annotations, &path.field("annotations"), errors);
     owners(meta, &path.field("ownerReferences"), errors);
-    finalizers(meta, &path.field("finalizers"), errors);
+    finalizers(kind, meta, &path.field("finalizers"), errors);
+    non_negative(meta.generation, &path.field("generation"), errors);
 }
 
 /// Checks the metadata of a template: only labels and annotations are used.
@@ -31,7 +34,12 @@ fn name(kind: Kind, meta: &ObjectMeta, path: &Path<'_>, errors: &mut Errors) {
         | Kind::ClusterRole
         | Kind::RoleBinding
         | Kind::ClusterRoleBinding
+        | Kind::APIService
+        | Kind::Event
+        | Kind::PodDisruptionBudget
         | Kind::CertificateSigningRequest => path_segment,
+        Kind::CSIDriver => names::csi_driver,
+        Kind::IPAddress => names::ip,
         _ => names::dns_subdomain,
     };
     if !meta.name.is_empty() {
@@ -72,7 +80,7 @@ fn namespace(kind: Kind, meta: &ObjectMeta, path: &Path<'_>, errors: &mut Errors
 }
 
 /// Checks labels and other maps with the same syntax.
-pub(super) fn labels(labels: &BTreeMap<String, String>, path: &Path<'_>, errors: &mut Errors) {
+pub(crate) fn labels(labels: &BTreeMap<String, String>, path: &Path<'_>, errors: &mut Errors) {
     for (key, value) in labels {
         errors.about(path, key, names::qualified_name(key));
         errors.about(&path.key(key), value, names::label_value(value));
@@ -111,13 +119,16 @@ fn owners(meta: &ObjectMeta, path: &Path<'_>, errors: &mut Errors) {
             required(value, &path.field(field), errors);
         }
         if !owner.uid.is_empty() && !uids.insert(&owner.uid) {
-            errors.duplicate(&path.field("uid"), &owner.uid);
+            errors.warn(
+                &path.field("uid"),
+                format!("`{}` appears more than once", owner.uid),
+            );
         }
     }
     if meta
         .owner_references
         .iter()
-        .filter(|owner| owner.controller)
+        .filter(|owner| owner.is_controller())
         .count()
         > 1
     {
@@ -125,9 +136,14 @@ fn owners(meta: &ObjectMeta, path: &Path<'_>, errors: &mut Errors) {
     }
 }
 
-fn finalizers(meta: &ObjectMeta, path: &Path<'_>, errors: &mut Errors) {
+fn finalizers(kind: Kind, meta: &ObjectMeta, path: &Path<'_>, errors: &mut Errors) {
+    let check = if kind.group().is_empty() {
+        names::finalizer
+    } else {
+        names::qualified_name
+    };
     for (index, finalizer) in meta.finalizers.iter().enumerate() {
-        errors.about(&path.index(index), finalizer, names::qualified_name(finalizer));
+        errors.about(&path.index(index), finalizer, check(finalizer));
     }
     let has = |name: &str| meta.finalizers.iter().any(|finalizer| finalizer == name);
     if has("orphan") && has("foregroundDeletion") {
@@ -135,14 +151,14 @@ fn finalizers(meta: &ObjectMeta, path: &Path<'_>, errors: &mut Errors) {
     }
 }
 
-pub(super) fn required(text: &str, path: &Path<'_>, errors: &mut Errors) {
+pub(crate) fn required(text: &str, path: &Path<'_>, errors: &mut Errors) {
     if text.is_empty() {
         errors.required(path, "is missing");
     }
 }
 
 /// The text names another object.
-pub(super) fn reference(name: &str, path: &Path<'_>, errors: &mut Errors) {
+pub(crate) fn reference(name: &str, path: &Path<'_>, errors: &mut Errors) {
     required(name, path, errors);
     if !name.is_empty() {
         errors.about(path, name, names::dns_subdomain(name));
@@ -157,14 +173,14 @@ pub(crate) fn non_negative(number: impl Into<i64>, path: &Path<'_>, errors: &mut
     }
 }
 
-pub(super) fn between(number: impl Into<i64>, min: i64, max: i64, path: &Path<'_>, errors: &mut Errors) {
+pub(crate) fn between(number: impl Into<i64>, min: i64, max: i64, path: &Path<'_>, errors: &mut Errors) {
     let number = number.into();
     if !(min..=max).contains(&number) {
         errors.invalid(path, format!("{number} is not between {min} and {max}"));
     }
 }
 
-pub(super) fn port(number: i32, path: &Path<'_>, errors: &mut Errors) {
+pub(crate) fn port(number: i32, path: &Path<'_>, errors: &mut Errors) {
     between(number, 1, 65535, path, errors);
 }
 
@@ -176,5 +192,62 @@ pub(super) fn relative_path(text: &str, path: &Path<'_>, errors: &mut Errors) {
     }
     if text.split('/').any(|part| part == "..") {
         errors.invalid(path, format!("`{text}` must not contain `..`"));
+    }
+}
+
+pub(crate) fn exactly_one(fields: &[(&str, bool)], path: &Path<'_>, errors: &mut Errors) {
+    let set: Vec<_> = fields
+        .iter()
+        .filter(|(_, set)| *set)
+        .map(|(name, _)| *name)
+        .collect();
+    match set.as_slice() {
+        [_] => {}
+        [] => {
+            let names: Vec<_> = fields.iter().map(|(name, _)| *name).collect();
+            errors.required(path, format!("needs one of {}", names.join(", ")));
+        }
+        set => errors.invalid(
+            path,
+            format!("has {}; only one of them may be set", set.join(" and ")),
+        ),
+    }
+}
+
+/// The text names another object, which Kubernetes looks for only when it is needed.
+pub(super) fn loose_reference(name: &str, path: &Path<'_>, errors: &mut Errors) {
+    required(name, path, errors);
+    if !name.is_empty() {
+        errors.warn_about(path, name, names::dns_subdomain(name));
+    }
+}
+
+pub(crate) fn at_most(count: usize, max: usize, path: &Path<'_>, errors: &mut Errors) {
+    if count > max {
+        errors.push(
+            path,
+            Reason::TooLong,
+            format!("has {count} entries, {max} are allowed"),
+        );
+    }
+}
+
+/// No two items of a list may have the same key.
+pub(crate) fn distinct<T>(items: &[T], key: impl Fn(&T) -> String, path: &Path<'_>, errors: &mut Errors) {
+    let mut seen = BTreeSet::new();
+    for (index, item) in items.iter().enumerate() {
+        if let Some(repeated) = seen.replace(key(item)) {
+            errors.duplicate(&path.index(index), &repeated);
+        }
+    }
+}
+
+pub(crate) fn base64(text: &str, path: &Path<'_>, errors: &mut Errors) {
+    if STANDARD.decode(text.replace(char::is_whitespace, "")).is_err() {
+        errors.push(
+            path,
+            Reason::WrongType,
+            "is not base64: write the output of `base64 FILE`",
+        );
     }
 }

@@ -2,6 +2,7 @@
 
 pub(crate) mod access;
 pub(crate) mod address_pool;
+pub(crate) mod admission_policy;
 mod affinity;
 pub(crate) mod alert_policy;
 pub(crate) mod autoscaler;
@@ -30,13 +31,13 @@ pub(crate) mod pod_security_configuration;
 pub(crate) mod policy;
 mod probe;
 pub(crate) mod quota;
-mod resources;
+pub(crate) mod resources;
 mod rollout;
 pub(crate) mod scan_report;
 mod scheduling;
 pub(crate) mod secret_sync;
 mod security;
-mod selector;
+pub(crate) mod selector;
 pub(crate) mod service;
 pub(crate) mod stateful_set;
 pub(crate) mod storage;
@@ -55,10 +56,15 @@ use crate::{FieldError, Object, errors::Errors, path::Path};
 
 /// Validates an object and returns every error.
 pub fn object(object: &Object) -> Vec<FieldError> {
+    findings(object).0
+}
+
+/// The errors of an object, and the warnings for its author.
+pub(crate) fn findings(object: &Object) -> (Vec<FieldError>, Vec<String>) {
     let mut errors = Errors::default();
     let root = Path::ROOT;
     meta::object(object, &root.field("metadata"), &mut errors);
     rollout::check(object, &root, &mut errors);
     object.validate(&root, &mut errors);
-    errors.into_vec()
+    errors.into_findings()
 }

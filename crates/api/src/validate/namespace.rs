@@ -24,6 +24,6 @@ pub(crate) fn check(namespace: &Namespace, path: &Path<'_>, errors: &mut Errors)
     let path = path.field("spec");
     let path = path.field("finalizers");
     for (index, finalizer) in namespace.spec.finalizers.iter().enumerate() {
-        errors.about(&path.index(index), finalizer, names::qualified_name(finalizer));
+        errors.about(&path.index(index), finalizer, names::finalizer(finalizer));
     }
 }

@@ -22,12 +22,7 @@ pub(crate) fn network(policy: &NetworkPolicy, path: &Path<'_>, errors: &mut Erro
         ports(&rule.ports, &path.field("ports"), errors);
         peers(&rule.to, &path.field("to"), errors);
     }
-    let types = path.field("policyTypes");
-    for (index, direction) in spec.policy_types.iter().enumerate() {
-        if spec.policy_types[..index].contains(direction) {
-            errors.duplicate(&types.index(index), &format!("{direction:?}"));
-        }
-    }
+    meta::at_most(spec.policy_types.len(), 2, &path.field("policyTypes"), errors);
 }
 
 /// Checks an egress policy, whose spec is found at `path`.

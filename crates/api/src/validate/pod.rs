@@ -8,8 +8,6 @@ use crate::{
     TolerationOperator, errors::Errors, names, path::Path,
 };
 
-const SCHEDULER: &str = "default-scheduler";
-
 const NAMESERVERS_MAX: usize = 3;
 const SEARCHES_MAX: usize = 32;
 /// Their statuses, with termination messages, have to fit into an agent's report.
@@ -27,7 +25,21 @@ const OWN_CONDITIONS: [&str; 6] = [
 /// Checks a pod, whose spec is found at `path`.
 pub(crate) fn pod(pod: &Pod, path: &Path<'_>, errors: &mut Errors) {
     common(&pod.spec, path, errors);
-    bounded(
+    let lists = [
+        ("initContainers", &pod.spec.init_containers),
+        ("containers", &pod.spec.containers),
+    ];
+    for (list, containers) in lists {
+        for (index, container) in containers
+            .iter()
+            .enumerate()
+            .filter(|(_, one)| one.image.trim() != one.image)
+        {
+            let message = format!("`{}` must not begin or end with spaces", container.image);
+            errors.invalid(&path.field(list).index(index).field("image"), message);
+        }
+    }
+    meta::at_most(
         pod.spec.ephemeral_containers.len(),
         EPHEMERAL_MAX,
         &path.field("ephemeralContainers"),
@@ -53,6 +65,12 @@ pub(super) fn template(template: &PodTemplateSpec, path: &Path<'_>, errors: &mut
     spec(&template.spec, &path, errors);
 }
 
+/// Checks a template with any restart policy.
+pub(crate) fn any_template(template: &PodTemplateSpec, path: &Path<'_>, errors: &mut Errors) {
+    meta::template(&template.metadata, &path.field("metadata"), errors);
+    spec(&template.spec, &path.field("spec"), errors);
+}
+
 /// Checks the spec of any template, which is found at `path`.
 pub(super) fn spec(spec: &PodSpec, path: &Path<'_>, errors: &mut Errors) {
     if !spec.ephemeral_containers.is_empty() {
@@ -76,11 +94,6 @@ fn common(spec: &PodSpec, path: &Path<'_>, errors: &mut Errors) {
     scheduling::check(spec, path, errors);
     resources::of_pod(spec, path, errors);
     dns(spec, path, errors);
-    meta::non_negative(
-        spec.termination_grace_period_seconds,
-        &path.field("terminationGracePeriodSeconds"),
-        errors,
-    );
     if let Some(seconds) = spec.active_deadline_seconds {
         meta::between(
             seconds,
@@ -92,7 +105,12 @@ fn common(spec: &PodSpec, path: &Path<'_>, errors: &mut Errors) {
     }
     let secrets = path.field("imagePullSecrets");
     for (index, secret) in spec.image_pull_secrets.iter().enumerate() {
-        meta::required(&secret.name, &secrets.index(index).field("name"), errors);
+        if secret.name.is_empty() {
+            errors.warn(
+                &secrets.index(index).field("name"),
+                "is empty, and names no secret",
+            );
+        }
     }
     if !spec.hostname.is_empty() {
         errors.about(
@@ -135,16 +153,15 @@ fn placement(spec: &PodSpec, path: &Path<'_>, errors: &mut Errors) {
         );
     }
     meta::reference(spec.account_name(), &path.field("serviceAccountName"), errors);
-    if spec.scheduler_name != SCHEDULER {
-        let message = format!(
-            "`{}` is not implemented by skep: the one scheduler is {SCHEDULER}",
-            spec.scheduler_name
-        );
-        errors.push(&path.field("schedulerName"), Reason::NotImplemented, message);
+    if let Some(class) = &spec.runtime_class_name {
+        meta::reference(class, &path.field("runtimeClassName"), errors);
     }
-    let list = path.field("tolerations");
-    for (index, one) in spec.tolerations.iter().enumerate() {
-        toleration(one, &list.index(index), errors);
+    tolerations(&spec.tolerations, &path.field("tolerations"), errors);
+}
+
+pub(crate) fn tolerations(tolerations: &[Toleration], path: &Path<'_>, errors: &mut Errors) {
+    for (index, one) in tolerations.iter().enumerate() {
+        toleration(one, &path.index(index), errors);
     }
 }
 
@@ -155,13 +172,13 @@ fn toleration(toleration: &Toleration, path: &Path<'_>, errors: &mut Errors) {
             &toleration.key,
             names::qualified_name(&toleration.key),
         );
-    } else if toleration.operator != TolerationOperator::Exists {
+    } else if toleration.operator != Some(TolerationOperator::Exists) {
         errors.invalid(
             &path.field("operator"),
             "must be Exists where the key is left out",
         );
     }
-    if toleration.operator == TolerationOperator::Exists {
+    if toleration.operator == Some(TolerationOperator::Exists) {
         if !toleration.value.is_empty() {
             errors.forbidden(
                 &path.field("value"),
@@ -193,29 +210,23 @@ fn dns(spec: &PodSpec, path: &Path<'_>, errors: &mut Errors) {
             "is missing; dnsPolicy None needs at least one name server",
         );
     }
-    bounded(config.nameservers.len(), NAMESERVERS_MAX, &nameservers, errors);
+    meta::at_most(config.nameservers.len(), NAMESERVERS_MAX, &nameservers, errors);
     for (index, address) in config.nameservers.iter().enumerate() {
         errors.about(&nameservers.index(index), address, names::ip(address));
     }
     let searches = path.field("searches");
-    bounded(config.searches.len(), SEARCHES_MAX, &searches, errors);
+    meta::at_most(config.searches.len(), SEARCHES_MAX, &searches, errors);
     for (index, domain) in config.searches.iter().enumerate() {
-        let plain = domain.strip_suffix('.').unwrap_or(domain);
-        errors.about(&searches.index(index), domain, names::dns_subdomain(plain));
+        let plain = domain.strip_suffix('.').unwrap_or(domain).replace('_', "x");
+        errors.about(
+            &searches.index(index),
+            domain,
+            names::dns_subdomain(&plain).filter(|_| domain != "."),
+        );
     }
     let options = path.field("options");
     for (index, option) in config.options.iter().enumerate() {
         meta::required(&option.name, &options.index(index).field("name"), errors);
-    }
-}
-
-fn bounded(count: usize, max: usize, path: &Path<'_>, errors: &mut Errors) {
-    if count > max {
-        errors.push(
-            path,
-            Reason::TooLong,
-            format!("has {count} entries, {max} are allowed"),
-        );
     }
 }
 
@@ -225,7 +236,10 @@ fn host_aliases(aliases: &[HostAlias], path: &Path<'_>, errors: &mut Errors) {
         let path = path.index(index);
         errors.about(&path.field("ip"), &alias.ip, names::ip(&alias.ip));
         if !seen.insert(&alias.ip) {
-            errors.duplicate(&path.field("ip"), &alias.ip);
+            errors.warn(
+                &path.field("ip"),
+                format!("`{}` appears more than once", alias.ip),
+            );
         }
         let hostnames = path.field("hostnames");
         for (index, name) in alias.hostnames.iter().enumerate() {

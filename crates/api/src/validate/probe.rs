@@ -5,7 +5,7 @@ use crate::{
     path::Path,
 };
 
-use super::{container::exactly_one, meta};
+use super::meta::{self, exactly_one};
 
 /// Checks the probes of the container found at `path`.
 pub(super) fn all(container: &Container, path: &Path<'_>, errors: &mut Errors) {
@@ -115,7 +115,7 @@ fn port(port: &IntOrString, container: &Container, path: &Path<'_>, errors: &mut
             if let Some(problem) = names::port_name(name) {
                 errors.invalid(path, format!("`{name}` {problem}"));
             } else if !container.ports.iter().any(|port| port.name == *name) {
-                errors.invalid(
+                errors.warn(
                     path,
                     format!("`{name}` is not the name of a port of this container"),
                 );

@@ -5,14 +5,15 @@ use std::collections::BTreeSet;
 use super::resources;
 use crate::{
     Kind, LimitRange, LimitRangeItem, LimitType, Quantity, ResourceList, ResourceQuota, ResourceQuotaScope,
-    ScopeSelectorOperator, default, errors::Errors, names, path::Path,
+    ScopeSelectorOperator, errors::Errors, names, path::Path,
 };
 
 /// Compute resources that quotas limit, also written with `requests.` or `limits.`.
 const COMPUTE: [&str; 3] = ["cpu", "memory", "ephemeral-storage"];
 
 /// Objects that are counted by a name without `count/`.
-const COUNTED: [&str; 7] = [
+const COUNTED: [&str; 8] = [
+    "replicationcontrollers",
     "pods",
     "services",
     "services.nodeports",
@@ -27,8 +28,13 @@ pub(crate) fn quota(quota: &ResourceQuota, path: &Path<'_>, errors: &mut Errors)
     let hard = path.field("hard");
     resources::amounts(&quota.spec.hard, &hard, errors);
     for name in quota.spec.hard.keys() {
-        if let Some(problem) = unknown(name) {
-            errors.invalid(&hard.key(name), problem);
+        match unknown(name) {
+            // Kubernetes takes any name with a domain, and counts nothing for one that it does not know.
+            Some(problem) if name.contains('/') && names::qualified_name(name).is_none() => {
+                errors.warn(&hard.key(name), problem);
+            }
+            Some(problem) => errors.invalid(&hard.key(name), problem),
+            None => {}
         }
     }
     let scopes = path.field("scopes");
@@ -51,7 +57,11 @@ pub(crate) fn quota(quota: &ResourceQuota, path: &Path<'_>, errors: &mut Errors)
             requirement.operator,
             ScopeSelectorOperator::In | ScopeSelectorOperator::NotIn
         );
-        if requirement.scope_name != ResourceQuotaScope::PriorityClass
+        if ![
+            ResourceQuotaScope::PriorityClass,
+            ResourceQuotaScope::VolumeAttributesClass,
+        ]
+        .contains(&requirement.scope_name)
             && requirement.operator != ScopeSelectorOperator::Exists
         {
             let message = "must be Exists for scopes other than PriorityClass";
@@ -92,11 +102,9 @@ fn scoped(quota: &ResourceQuota, path: &Path<'_>, errors: &mut Errors) {
         }
     }
     let of_pods = |name: &str| name == "pods" || name == "count/pods" || is_compute(name);
-    for name in spec
-        .hard
-        .keys()
-        .filter(|name| !scopes.is_empty() && !of_pods(name))
-    {
+    for name in spec.hard.keys().filter(|name| {
+        !scopes.is_empty() && !scopes.contains(&ResourceQuotaScope::VolumeAttributesClass) && !of_pods(name)
+    }) {
         let message = "cannot be bounded together with scopes, which are about pods";
         errors.invalid(&path.field("hard").key(name), message);
     }
@@ -113,7 +121,7 @@ fn unknown(name: &str) -> Option<String> {
     let of_claims = name
         .split_once(".storageclass.storage.k8s.io/")
         .map_or(name, |(_, name)| name);
-    if default::is_absent(name) || ["requests.storage", "persistentvolumeclaims"].contains(&of_claims) {
+    if name.contains("hugepages-") || ["requests.storage", "persistentvolumeclaims"].contains(&of_claims) {
         return None;
     }
     if let Some(counted) = name.strip_prefix("count/") {

@@ -5,6 +5,9 @@ use crate::{PodSpec, Quantity, ResourceList, ResourceRequirements, errors::Error
 /// Resources without a domain in their name.
 const STANDARD: [&str; 3] = ["cpu", "memory", "ephemeral-storage"];
 
+/// The prefix of the resources of huge pages, which their size follows.
+const HUGE_PAGES: &str = "hugepages-";
+
 /// Resources that can be requested for a pod as a whole.
 const OF_POD: [&str; 2] = ["cpu", "memory"];
 
@@ -46,9 +49,15 @@ pub(super) fn requirements(resources: &ResourceRequirements, path: &Path<'_>, er
     let own = |(name, request): &(&String, &Quantity)| resources.limits.get(*name) != Some(*request);
     list(resources.requests.iter().filter(own), &requests, errors);
     list(resources.limits.iter(), &limits, errors);
+    let names = || resources.limits.keys().chain(resources.requests.keys());
+    if names().any(|name| name.starts_with(HUGE_PAGES))
+        && !names().any(|name| OF_POD.contains(&name.as_str()))
+    {
+        errors.forbidden(path, "needs cpu or memory beside huge pages");
+    }
     for (name, request) in &resources.requests {
         match resources.limits.get(name) {
-            Some(limit) if is_extended(name) && limit != request => {
+            Some(limit) if !is_compressible(name) && limit != request => {
                 errors.invalid(
                     &requests.key(name),
                     format!("{request} must equal the limit of {limit}"),
@@ -60,7 +69,7 @@ pub(super) fn requirements(resources: &ResourceRequirements, path: &Path<'_>, er
                     format!("{request} is more than the limit of {limit}"),
                 );
             }
-            None if is_extended(name) => {
+            None if !is_compressible(name) => {
                 errors.required(
                     &limits.key(name),
                     "is missing; an extended resource needs a limit equal to its request",
@@ -71,11 +80,18 @@ pub(super) fn requirements(resources: &ResourceRequirements, path: &Path<'_>, er
     }
 }
 
-fn list<'a>(amounts: impl Iterator<Item = (&'a String, &'a Quantity)>, path: &Path<'_>, errors: &mut Errors) {
+pub(crate) fn list<'a>(
+    amounts: impl Iterator<Item = (&'a String, &'a Quantity)>,
+    path: &Path<'_>,
+    errors: &mut Errors,
+) {
     for (name, amount) in amounts {
         let path = path.key(name);
         if let Some(problem) = resource_name(name) {
             errors.invalid(&path, problem);
+        }
+        if name.starts_with(HUGE_PAGES) && !amount.is_zero() {
+            errors.warn(&path, "skep's nodes offer no huge pages, so the pod waits");
         }
         if amount.is_negative() {
             errors.invalid(&path, format!("{amount} is below 0"));
@@ -102,12 +118,14 @@ fn is_extended(name: &str) -> bool {
     name.contains('/')
 }
 
+/// True if the request may be less than the limit.
+fn is_compressible(name: &str) -> bool {
+    !is_extended(name) && !name.starts_with(HUGE_PAGES)
+}
+
 fn resource_name(name: &str) -> Option<String> {
-    if STANDARD.contains(&name) {
+    if STANDARD.contains(&name) || name.starts_with(HUGE_PAGES) {
         return None;
-    }
-    if name.starts_with("hugepages-") {
-        return Some("is not implemented by skep".to_owned());
     }
     if !is_extended(name) {
         let known = STANDARD.join(", ");

@@ -6,10 +6,7 @@ use crate::{
     PodSpec, TopologySpreadConstraint, UnsatisfiableConstraintAction, errors::Errors, names, path::Path,
 };
 
-use super::{
-    affinity::{label_keys, topology_key},
-    selector,
-};
+use super::{affinity::label_keys, meta, selector};
 
 /// Checks the scheduling fields of a pod other than affinity.
 pub(super) fn check(spec: &PodSpec, path: &Path<'_>, errors: &mut Errors) {
@@ -37,7 +34,9 @@ fn spread(constraint: &TopologySpreadConstraint, path: &Path<'_>, errors: &mut E
             format!("{} is below 1", constraint.max_skew),
         );
     }
-    topology_key(&constraint.topology_key, &path.field("topologyKey"), errors);
+    let key = &constraint.topology_key;
+    meta::required(key, &path.field("topologyKey"), errors);
+    errors.warn_about(&path.field("topologyKey"), key, names::qualified_name(key));
     if let Some(counted) = &constraint.label_selector {
         selector::check(counted, &path.field("labelSelector"), errors);
     }

@@ -3,8 +3,9 @@
 use std::collections::BTreeSet;
 
 use crate::{
-    AppArmorProfile, AppArmorProfileType, Capabilities, Container, PodSpec, SELinuxOptions, SeccompProfile,
-    SeccompProfileType, SecurityContext, Sysctl, errors::Errors, path::Path,
+    AppArmorProfile, AppArmorProfileType, Capabilities, Container, OsName, PodSpec, ProcMountType,
+    SELinuxOptions, SeccompProfile, SeccompProfileType, SecurityContext, Sysctl,
+    WindowsSecurityContextOptions, errors::Errors, names, path::Path,
 };
 
 use super::meta;
@@ -59,10 +60,16 @@ const CAPABILITIES: [&str; 41] = [
 
 /// Checks the security context of the pod spec found at `path`.
 pub(super) fn pod(spec: &PodSpec, path: &Path<'_>, errors: &mut Errors) {
-    if spec.share_process_namespace && spec.host_pid {
+    if spec.share_process_namespace == Some(true) && spec.host_pid {
         errors.invalid(
             &path.field("shareProcessNamespace"),
             "may not be set along with hostPID",
+        );
+    }
+    if spec.host_users == Some(false) && (spec.host_network || spec.host_pid || spec.host_ipc) {
+        errors.forbidden(
+            &path.field("hostUsers"),
+            "may not be false along with hostNetwork, hostPID or hostIPC",
         );
     }
     let Some(context) = &spec.security_context else {
@@ -84,6 +91,12 @@ pub(super) fn pod(spec: &PodSpec, path: &Path<'_>, errors: &mut Errors) {
     if let Some(options) = &context.se_linux_options {
         selinux(options, &path.field("seLinuxOptions"), errors);
     }
+    windows(
+        context.windows_options.as_deref(),
+        spec,
+        &path.field("windowsOptions"),
+        errors,
+    );
     sysctls(spec, &context.sysctls, &path.field("sysctls"), errors);
 }
 
@@ -100,6 +113,18 @@ pub(super) fn container(container: &Container, spec: &PodSpec, path: &Path<'_>, 
     if let Some(options) = &context.se_linux_options {
         selinux(options, &path.field("seLinuxOptions"), errors);
     }
+    if context.proc_mount == Some(ProcMountType::Unmasked) && spec.host_users != Some(false) {
+        errors.invalid(
+            &path.field("procMount"),
+            "may be Unmasked only where hostUsers is false",
+        );
+    }
+    windows(
+        context.windows_options.as_deref(),
+        spec,
+        &path.field("windowsOptions"),
+        errors,
+    );
     let capabilities = context.capabilities.clone().unwrap_or_default();
     check_capabilities(&capabilities, &path.field("capabilities"), errors);
     escalation(
@@ -111,7 +136,39 @@ pub(super) fn container(container: &Container, spec: &PodSpec, path: &Path<'_>, 
     let pod = spec.security_context.clone().unwrap_or_default();
     let user = context.run_as_user.or(pod.run_as_user);
     if user == Some(0) && context.run_as_non_root.or(pod.run_as_non_root) == Some(true) {
-        errors.invalid(&path.field("runAsUser"), "0 is root, and runAsNonRoot is true");
+        errors.warn(
+            &path.field("runAsUser"),
+            "0 is root, and runAsNonRoot is true: the container will not start",
+        );
+    }
+}
+
+fn windows(
+    options: Option<&WindowsSecurityContextOptions>,
+    spec: &PodSpec,
+    path: &Path<'_>,
+    errors: &mut Errors,
+) {
+    let Some(options) = options else { return };
+    if spec.os.as_ref().is_some_and(|os| os.name == OsName::Linux) {
+        errors.forbidden(path, "must be left out where os.name is linux");
+    }
+    if let Some(name) = &options.gmsa_credential_spec_name {
+        errors.about(
+            &path.field("gmsaCredentialSpecName"),
+            name,
+            names::dns_subdomain(name),
+        );
+    }
+    for (field, text) in [
+        ("gmsaCredentialSpec", &options.gmsa_credential_spec),
+        ("runAsUserName", &options.run_as_user_name),
+    ] {
+        text.iter()
+            .for_each(|text| meta::required(text, &path.field(field), errors));
+    }
+    if options.host_process == Some(true) && !spec.host_network {
+        errors.invalid(&path.field("hostProcess"), "needs hostNetwork");
     }
 }
 
@@ -130,15 +187,14 @@ fn escalation(context: &SecurityContext, capabilities: &Capabilities, path: &Pat
     if context.allow_privilege_escalation != Some(false) {
         return;
     }
-    if context.privileged {
+    if context.privileged == Some(true) {
         errors.invalid(path, "may not be false where privileged is true");
     }
-    if capabilities
-        .add
-        .iter()
-        .any(|name| name.eq_ignore_ascii_case("SYS_ADMIN") || name.eq_ignore_ascii_case("CAP_SYS_ADMIN"))
-    {
-        errors.invalid(path, "may not be false where the capability SYS_ADMIN is added");
+    if capabilities.add.iter().any(|name| name == "CAP_SYS_ADMIN") {
+        errors.invalid(
+            path,
+            "may not be false where the capability CAP_SYS_ADMIN is added",
+        );
     }
 }
 
@@ -150,7 +206,7 @@ fn check_capabilities(capabilities: &Capabilities, path: &Path<'_>, errors: &mut
             let plain = name.to_ascii_uppercase();
             let plain = plain.strip_prefix("CAP_").unwrap_or(&plain);
             if plain != "ALL" && !CAPABILITIES.contains(&plain) {
-                errors.invalid(&list.index(index), format!("`{name}` is not a capability"));
+                errors.warn(&list.index(index), format!("`{name}` is not a capability"));
             }
         }
     }
@@ -227,5 +283,5 @@ fn is_sysctl(name: &str) -> bool {
             && part.ends_with(ends)
             && part.chars().all(|c| ends(c) || matches!(c, '-' | '_'))
     };
-    name.len() <= 253 && name.contains('.') && name.split('.').all(part)
+    name.len() <= 253 && name.split('.').all(part)
 }

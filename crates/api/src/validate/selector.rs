@@ -4,7 +4,7 @@ use crate::{LabelSelector, LabelSelectorOperator as Operator, errors::Errors, na
 
 use super::meta;
 
-pub(super) fn check(selector: &LabelSelector, path: &Path<'_>, errors: &mut Errors) {
+pub(crate) fn check(selector: &LabelSelector, path: &Path<'_>, errors: &mut Errors) {
     meta::labels(&selector.match_labels, &path.field("matchLabels"), errors);
     let list = path.field("matchExpressions");
     for (index, requirement) in selector.match_expressions.iter().enumerate() {

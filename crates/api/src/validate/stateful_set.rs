@@ -1,6 +1,6 @@
 //! Validates stateful sets.
 
-use super::{claim, meta, workload};
+use super::{claim, meta, storage, workload};
 use crate::{
     StatefulSet, StatefulSetUpdateStrategy, StatefulSetUpdateStrategyType, errors::Errors, names, path::Path,
 };
@@ -25,9 +25,15 @@ pub(crate) fn check(set: &StatefulSet, root: &Path<'_>, errors: &mut Errors) {
         meta::non_negative(ordinals.start, &path.field("start"), errors);
     }
     if !spec.service_name.is_empty() {
-        let problem = names::service_name(&spec.service_name);
+        let problem = names::dns_label(&spec.service_name);
         errors.about(&path.field("serviceName"), &spec.service_name, problem);
     }
+    let (retention, place) = (
+        &spec.persistent_volume_claim_retention_policy,
+        path.field("persistentVolumeClaimRetentionPolicy"),
+    );
+    storage::not_recycled(retention.when_deleted, &place.field("whenDeleted"), errors);
+    storage::not_recycled(retention.when_scaled, &place.field("whenScaled"), errors);
     strategy(&spec.update_strategy, &path.field("updateStrategy"), errors);
     claim::templates(
         &spec.volume_claim_templates,
@@ -44,12 +50,14 @@ fn name(name: &str, path: &Path<'_>, errors: &mut Errors) {
     if name.is_empty() {
         return;
     }
-    if name.len() > NAME_MAX {
+    if let Some(problem) = names::dns_label(name).filter(|_| !name.contains('.')) {
+        errors.about(path, name, Some(problem));
+    } else if name.len() > NAME_MAX {
         let message = format!(
-            "`{name}` is {} characters long, {NAME_MAX} are allowed, as its pods' host names begin with it",
+            "`{name}` is {} characters long: with more than {NAME_MAX}, the labels of its pods get too long, and none is created",
             name.len()
         );
-        errors.invalid(path, message);
+        errors.warn(path, message);
     } else if name.contains('.') {
         let message = format!("`{name}` may have no dots, as its pods' host names begin with it");
         errors.invalid(path, message);
@@ -66,7 +74,12 @@ fn strategy(strategy: &StatefulSetUpdateStrategy, path: &Path<'_>, errors: &mut 
     }
     meta::non_negative(update.partition, &path.field("partition"), errors);
     let path = path.field("maxUnavailable");
-    if workload::share(&update.max_unavailable, &path, errors) == Some(0) {
+    if update
+        .max_unavailable
+        .as_ref()
+        .and_then(|most| workload::share(most, &path, errors))
+        == Some(0)
+    {
         errors.invalid(&path, "must be more than 0: no pod could ever be replaced");
     }
 }

@@ -2,11 +2,16 @@
 
 use std::collections::BTreeMap;
 
-use super::{affinity, container::exactly_one, meta, update::same, volume::absolute_path};
+use super::{
+    affinity,
+    meta::{self, exactly_one},
+    update::same,
+    volume::{absolute_path, host_path},
+};
 use crate::{
     AccessMode, CsiVolumeSource, NfsVolumeSource, PersistentVolume, PersistentVolumeSpec, Quantity, Reason,
-    ResourceList, STORAGE, StorageClass, StorageDriver, VolumeSnapshotClass, errors::Errors, names,
-    path::Path,
+    ReclaimPolicy, ResourceList, STORAGE, StorageClass, StorageDriver, VolumeSnapshotClass, errors::Errors,
+    names, path::Path,
 };
 
 /// The largest volume: 1 EiB.
@@ -16,7 +21,20 @@ const SIZE_MAX: Quantity = Quantity::from_bytes(1 << 60);
 const HANDLE_BYTES_MAX: usize = 200;
 
 pub(crate) fn class(class: &StorageClass, root: &Path<'_>, errors: &mut Errors) {
-    meta::required(&class.provisioner, &root.field("provisioner"), errors);
+    let provisioner = &class.provisioner;
+    meta::required(provisioner, &root.field("provisioner"), errors);
+    if !provisioner.is_empty() {
+        errors.about(
+            &root.field("provisioner"),
+            provisioner,
+            names::qualified_name(&provisioner.to_ascii_lowercase()),
+        );
+    }
+    not_recycled(
+        class.reclaim_policy.unwrap_or_default(),
+        &root.field("reclaimPolicy"),
+        errors,
+    );
     if let Some(driver) = class.driver() {
         parameters(driver, &class.parameters, &root.field("parameters"), errors);
         mount_options(
@@ -29,10 +47,21 @@ pub(crate) fn class(class: &StorageClass, root: &Path<'_>, errors: &mut Errors) 
 }
 
 pub(crate) fn snapshot_class(class: &VolumeSnapshotClass, root: &Path<'_>, errors: &mut Errors) {
+    not_recycled(class.deletion_policy, &root.field("deletionPolicy"), errors);
     if StorageDriver::named(&class.driver) != Some(StorageDriver::Local) {
         errors.invalid(
             &root.field("driver"),
             format!("`{}` takes no snapshots; write skep.io/local", class.driver),
+        );
+    }
+}
+
+pub(super) fn not_recycled(policy: ReclaimPolicy, path: &Path<'_>, errors: &mut Errors) {
+    if policy == ReclaimPolicy::Recycle {
+        errors.push(
+            path,
+            Reason::NotSupported,
+            "`Recycle` is not supported: write one of `Retain`, `Delete`",
         );
     }
 }
@@ -43,6 +72,15 @@ pub(crate) fn volume(volume: &PersistentVolume, path: &Path<'_>, errors: &mut Er
     size(&spec.capacity, &path.field("capacity"), errors);
     access_modes(&spec.access_modes, &path.field("accessModes"), errors);
     source(spec, path, errors);
+    if !spec.storage_class_name.is_empty() {
+        meta::reference(&spec.storage_class_name, &path.field("storageClassName"), errors);
+    }
+    if spec.persistent_volume_reclaim_policy == ReclaimPolicy::Recycle {
+        errors.warn(
+            &path.field("persistentVolumeReclaimPolicy"),
+            "skep recycles no volumes, and keeps the data as with Retain",
+        );
+    }
     let driver = volume.driver();
     let mounted = driver.is_some_and(|(driver, source)| is_mounted(driver, &source.volume_attributes));
     mount_options(&spec.mount_options, mounted || spec.nfs.is_some(), path, errors);
@@ -58,18 +96,26 @@ pub(crate) fn volume(volume: &PersistentVolume, path: &Path<'_>, errors: &mut Er
 }
 
 fn source(spec: &PersistentVolumeSpec, path: &Path<'_>, errors: &mut Errors) {
-    let set = [
+    let mut set = vec![
         ("hostPath", spec.host_path.is_some()),
         ("local", spec.local.is_some()),
         ("nfs", spec.nfs.is_some()),
         ("csi", spec.csi.is_some()),
     ];
+    set.extend(spec.foreign.names().map(|name| (name, true)));
     exactly_one(&set, path, errors);
+    spec.foreign.validate(path, errors);
+    if let Some(name) = spec.foreign.name() {
+        errors.warn(
+            &path.field(name),
+            "skep has no such driver, so pods with this volume wait",
+        );
+    }
     if let Some(source) = &spec.host_path {
-        absolute_path(&source.path, &path.field("hostPath").field("path"), errors);
+        host_path(&source.path, &path.field("hostPath").field("path"), errors);
     }
     if let Some(source) = &spec.local {
-        absolute_path(&source.path, &path.field("local").field("path"), errors);
+        host_path(&source.path, &path.field("local").field("path"), errors);
     }
     if let Some(source) = &spec.nfs {
         nfs(source, &path.field("nfs"), errors);
@@ -86,9 +132,21 @@ pub(crate) fn update_volume(
     errors: &mut Errors,
 ) {
     same(&old.host_path, &new.host_path, &path.field("hostPath"), errors);
-    same(&old.local, &new.local, &path.field("local"), errors);
+    same(
+        &old.local.as_ref().map(|local| &local.path),
+        &new.local.as_ref().map(|local| &local.path),
+        &path.field("local"),
+        errors,
+    );
     same(&old.nfs, &new.nfs, &path.field("nfs"), errors);
     same(&old.csi, &new.csi, &path.field("csi"), errors);
+    same(&old.foreign, &new.foreign, path, errors);
+    same(
+        &old.volume_mode,
+        &new.volume_mode,
+        &path.field("volumeMode"),
+        errors,
+    );
 }
 
 pub(super) fn nfs(source: &NfsVolumeSource, path: &Path<'_>, errors: &mut Errors) {
@@ -103,12 +161,36 @@ fn server(name: &str, path: &Path<'_>, errors: &mut Errors) {
 }
 
 fn csi(source: &CsiVolumeSource, path: &Path<'_>, errors: &mut Errors) {
+    for (field, secret) in [
+        (
+            "controllerPublishSecretRef",
+            &source.controller_publish_secret_ref,
+        ),
+        ("controllerExpandSecretRef", &source.controller_expand_secret_ref),
+        ("nodePublishSecretRef", &source.node_publish_secret_ref),
+        ("nodeExpandSecretRef", &source.node_expand_secret_ref),
+    ] {
+        if let Some(secret) = secret {
+            meta::reference(&secret.name, &path.field(field).field("name"), errors);
+            errors.about(
+                &path.field(field).field("namespace"),
+                &secret.namespace,
+                names::dns_label(&secret.namespace),
+            );
+        }
+    }
     let Some(driver) = StorageDriver::named(&source.driver) else {
+        errors.about(
+            &path.field("driver"),
+            &source.driver,
+            names::csi_driver(&source.driver),
+        );
+        meta::required(&source.volume_handle, &path.field("volumeHandle"), errors);
         let message = format!(
-            "`{}` is not implemented by skep; write skep.io/local, skep.io/nfs or skep.io/docker",
+            "skep has no `{}`, so pods with this volume wait; it has skep.io/local, skep.io/nfs and skep.io/docker",
             source.driver
         );
-        return errors.push(&path.field("driver"), Reason::NotImplemented, message);
+        return errors.warn(&path.field("driver"), message);
     };
     parameters(
         driver,
@@ -169,9 +251,9 @@ fn is_mounted(driver: StorageDriver, parameters: &BTreeMap<String, String>) -> b
 
 fn mount_options(options: &[String], apply: bool, path: &Path<'_>, errors: &mut Errors) {
     if !apply && !options.is_empty() {
-        errors.forbidden(
+        errors.warn(
             &path.field("mountOptions"),
-            "apply only to NFS and to loop files; leave them out",
+            "have no effect: skep applies them only to NFS and to loop files",
         );
     }
 }
@@ -186,7 +268,7 @@ pub(super) fn access_modes(modes: &[AccessMode], path: &Path<'_>, errors: &mut E
 
 pub(super) fn size(amounts: &ResourceList, path: &Path<'_>, errors: &mut Errors) {
     for name in amounts.keys().filter(|name| *name != STORAGE) {
-        errors.invalid(&path.key(name), "is no resource of volumes; write storage");
+        errors.warn(&path.key(name), "is no resource of volumes, and has no effect");
     }
     match amounts.get(STORAGE) {
         None => errors.required(&path.key(STORAGE), "is missing; write for example 10Gi"),

@@ -59,18 +59,18 @@ pub(crate) fn same<T: PartialEq>(old: &T, new: &T, path: &Path<'_>, errors: &mut
     if old != new {
         errors.immutable(
             path,
-            "is immutable: it may not change; delete the object and create it again",
+            "field is immutable: it may not change; delete the object and create it again",
         );
     }
 }
 
 pub(crate) fn config_map(old: &ConfigMap, new: &ConfigMap, path: &Path<'_>, errors: &mut Errors) {
-    if old.immutable {
-        frozen(new.immutable, old.data == new.data, path, errors);
+    if old.immutable == Some(true) {
+        frozen(new.immutable == Some(true), old.data == new.data, path, errors);
         if old.binary_data != new.binary_data {
             errors.immutable(
                 &path.field("binaryData"),
-                "may not change: the object is immutable",
+                "field is immutable when `immutable` is set",
             );
         }
     }
@@ -78,8 +78,8 @@ pub(crate) fn config_map(old: &ConfigMap, new: &ConfigMap, path: &Path<'_>, erro
 
 pub(crate) fn secret(old: &Secret, new: &Secret, path: &Path<'_>, errors: &mut Errors) {
     same(&old.r#type, &new.r#type, &path.field("type"), errors);
-    if old.immutable {
-        frozen(new.immutable, old.data == new.data, path, errors);
+    if old.immutable == Some(true) {
+        frozen(new.immutable == Some(true), old.data == new.data, path, errors);
     }
 }
 
@@ -91,22 +91,24 @@ fn frozen(still_immutable: bool, same_data: bool, path: &Path<'_>, errors: &mut 
         );
     }
     if !same_data {
-        errors.immutable(&path.field("data"), "may not change: the object is immutable");
+        errors.immutable(&path.field("data"), "field is immutable when `immutable` is set");
     }
 }
 
 pub(crate) fn node(old: &Node, new: &Node, path: &Path<'_>, errors: &mut Errors) {
+    if !old.spec.provider_id.is_empty() {
+        same(
+            &old.spec.provider_id,
+            &new.spec.provider_id,
+            &path.field("providerID"),
+            errors,
+        );
+    }
     if !old.spec.pod_cidr.is_empty() {
         same(
             &old.spec.pod_cidr,
             &new.spec.pod_cidr,
             &path.field("podCIDR"),
-            errors,
-        );
-        same(
-            &old.spec.pod_cidrs,
-            &new.spec.pod_cidrs,
-            &path.field("podCIDRs"),
             errors,
         );
     }
@@ -115,11 +117,15 @@ pub(crate) fn node(old: &Node, new: &Node, path: &Path<'_>, errors: &mut Errors)
 /// Mutable fields of a pod: images, a shorter deadline, more tolerations, fewer gates, another grace period, and a narrower
 /// nodeSelector while a gate holds the pod back.
 pub(crate) fn pod(old: &Pod, new: &Pod, path: &Path<'_>, errors: &mut Errors) {
-    let allowed = allowed_changes(&old.spec, &new.spec);
-    if allowed == *new.spec {
+    if old.spec == new.spec {
         return;
     }
-    let (Ok(allowed), Ok(new)) = (serde_json::to_value(&allowed), serde_json::to_value(&new.spec)) else {
+    let new = new.spec.canonical();
+    let allowed = allowed_changes(&old.spec.canonical(), &new);
+    if allowed == new {
+        return;
+    }
+    let (Ok(allowed), Ok(new)) = (serde_json::to_value(&allowed), serde_json::to_value(&new)) else {
         return;
     };
     differences(&allowed, &new, path, errors);

@@ -9,8 +9,8 @@ use crate::{
 
 use super::{
     claim,
-    container::exactly_one,
     env::{self, Use},
+    meta::{self, exactly_one},
     storage,
 };
 
@@ -26,7 +26,8 @@ pub(super) fn all(spec: &PodSpec, path: &Path<'_>, errors: &mut Errors) {
         } else {
             errors.about(&name, &volume.name, names::dns_label(&volume.name));
         }
-        let set = [
+        let mut set = vec![
+            ("image", volume.image.is_some()),
             ("configMap", volume.config_map.is_some()),
             ("secret", volume.secret.is_some()),
             ("emptyDir", volume.empty_dir.is_some()),
@@ -37,7 +38,9 @@ pub(super) fn all(spec: &PodSpec, path: &Path<'_>, errors: &mut Errors) {
             ("ephemeral", volume.ephemeral.is_some()),
             ("nfs", volume.nfs.is_some()),
         ];
+        set.extend(volume.foreign.names().map(|name| (name, true)));
         exactly_one(&set, &path, errors);
+        volume.foreign.validate(&path, errors);
         source(volume, spec, &path, errors);
         persistent(volume, &path, errors);
     }
@@ -46,13 +49,13 @@ pub(super) fn all(spec: &PodSpec, path: &Path<'_>, errors: &mut Errors) {
 fn source(volume: &Volume, spec: &PodSpec, path: &Path<'_>, errors: &mut Errors) {
     if let Some(source) = &volume.config_map {
         let path = path.field("configMap");
-        env::object_name(&source.name, &path.field("name"), errors);
+        meta::loose_reference(&source.name, &path.field("name"), errors);
         env::mode(source.default_mode, &path.field("defaultMode"), errors);
         items(&source.items, &path.field("items"), errors);
     }
     if let Some(source) = &volume.secret {
         let path = path.field("secret");
-        env::object_name(&source.secret_name, &path.field("secretName"), errors);
+        meta::loose_reference(&source.secret_name, &path.field("secretName"), errors);
         env::mode(source.default_mode, &path.field("defaultMode"), errors);
         items(&source.items, &path.field("items"), errors);
     }
@@ -65,7 +68,7 @@ fn source(volume: &Volume, spec: &PodSpec, path: &Path<'_>, errors: &mut Errors)
         );
     }
     if let Some(source) = &volume.host_path {
-        absolute_path(&source.path, &path.field("hostPath").field("path"), errors);
+        host_path(&source.path, &path.field("hostPath").field("path"), errors);
     }
     if let Some(source) = &volume.projected {
         projected(source, spec, &path.field("projected"), errors);
@@ -84,11 +87,14 @@ fn items(items: &[KeyToPath], path: &Path<'_>, errors: &mut Errors) {
         if item.key.is_empty() {
             errors.required(&path.field("key"), "is missing");
         } else {
-            errors.about(&path.field("key"), &item.key, names::config_key(&item.key));
+            errors.warn_about(&path.field("key"), &item.key, names::config_key(&item.key));
         }
         file(&item.path, item.mode, &path, errors);
         if !item.path.is_empty() && !seen.insert(&item.path) {
-            errors.duplicate(&path.field("path"), &item.path);
+            errors.warn(
+                &path.field("path"),
+                format!("`{}` appears more than once; the last one wins", item.path),
+            );
         }
     }
 }
@@ -99,7 +105,10 @@ fn downward_files(items: &[DownwardApiVolumeFile], spec: &PodSpec, path: &Path<'
         let path = path.index(index);
         file(&item.path, item.mode, &path, errors);
         if !item.path.is_empty() && !seen.insert(&item.path) {
-            errors.duplicate(&path.field("path"), &item.path);
+            errors.warn(
+                &path.field("path"),
+                format!("`{}` appears more than once; the last one wins", item.path),
+            );
         }
         let set = [
             ("fieldRef", item.field_ref.is_some()),
@@ -128,6 +137,18 @@ fn file(text: &str, mode: Option<i32>, path: &Path<'_>, errors: &mut Errors) {
     }
 }
 
+pub(super) fn host_path(text: &str, path: &Path<'_>, errors: &mut Errors) {
+    meta::required(text, path, errors);
+    if text.split('/').any(|part| part == "..") {
+        errors.invalid(path, format!("`{text}` must not contain `..`"));
+    } else if !text.is_empty() && !text.starts_with('/') {
+        errors.warn(
+            path,
+            format!("`{text}` is relative: write the whole path, from /"),
+        );
+    }
+}
+
 pub(super) fn absolute_path(text: &str, path: &Path<'_>, errors: &mut Errors) {
     if text.is_empty() {
         errors.required(path, "is missing");
@@ -138,7 +159,7 @@ pub(super) fn absolute_path(text: &str, path: &Path<'_>, errors: &mut Errors) {
 
 fn persistent(volume: &Volume, path: &Path<'_>, errors: &mut Errors) {
     if let Some(source) = &volume.persistent_volume_claim {
-        env::object_name(
+        meta::loose_reference(
             &source.claim_name,
             &path.field("persistentVolumeClaim").field("claimName"),
             errors,
@@ -159,9 +180,6 @@ fn persistent(volume: &Volume, path: &Path<'_>, errors: &mut Errors) {
 fn projected(projected: &ProjectedVolumeSource, spec: &PodSpec, path: &Path<'_>, errors: &mut Errors) {
     env::mode(projected.default_mode, &path.field("defaultMode"), errors);
     let list = path.field("sources");
-    if projected.sources.is_empty() {
-        errors.required(&list, "is missing");
-    }
     let mut seen = BTreeSet::new();
     for (index, source) in projected.sources.iter().enumerate() {
         let path = list.index(index);
@@ -171,17 +189,19 @@ fn projected(projected: &ProjectedVolumeSource, spec: &PodSpec, path: &Path<'_>,
             ("downwardAPI", source.downward_api.is_some()),
             ("serviceAccountToken", source.service_account_token.is_some()),
         ];
-        exactly_one(&set, &path, errors);
+        if set.iter().any(|(_, is_set)| *is_set) {
+            exactly_one(&set, &path, errors);
+        }
         let mut paths: Vec<&str> = Vec::new();
         if let Some(source) = &source.config_map {
             let path = path.field("configMap");
-            env::object_name(&source.name, &path.field("name"), errors);
+            meta::loose_reference(&source.name, &path.field("name"), errors);
             items(&source.items, &path.field("items"), errors);
             paths.extend(source.items.iter().map(|item| item.path.as_str()));
         }
         if let Some(source) = &source.secret {
             let path = path.field("secret");
-            env::object_name(&source.name, &path.field("name"), errors);
+            meta::loose_reference(&source.name, &path.field("name"), errors);
             items(&source.items, &path.field("items"), errors);
             paths.extend(source.items.iter().map(|item| item.path.as_str()));
         }
@@ -198,10 +218,9 @@ fn projected(projected: &ProjectedVolumeSource, spec: &PodSpec, path: &Path<'_>,
             token(source, &path.field("serviceAccountToken"), errors);
             paths.push(&source.path);
         }
-        for file in paths.iter().filter(|file| seen.contains(**file)) {
+        for file in paths.into_iter().filter(|file| !seen.insert(*file)) {
             errors.invalid(&path, format!("`{file}` comes from another source already"));
         }
-        seen.extend(paths);
     }
 }
 

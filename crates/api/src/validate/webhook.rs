@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use http::{Uri, uri::PathAndQuery};
 
-use super::selector;
+use super::{admission_policy, meta, selector};
 use crate::{
     MutatingWebhookConfiguration, RuleWithOperations, ValidatingWebhookConfiguration, Webhook,
     WebhookClientConfig, WebhookServiceReference, errors::Errors, names, path::Path,
@@ -57,6 +57,7 @@ fn webhook(webhook: &Webhook, path: &Path<'_>, errors: &mut Errors) {
         errors,
     );
     selector::check(&webhook.object_selector, &path.field("objectSelector"), errors);
+    admission_policy::conditions(&webhook.match_conditions, &path.field("matchConditions"), errors);
     if webhook.side_effects.is_none() {
         errors.required(
             &path.field("sideEffects"),
@@ -77,7 +78,7 @@ fn webhook(webhook: &Webhook, path: &Path<'_>, errors: &mut Errors) {
     }
 }
 
-fn client(config: &WebhookClientConfig, path: &Path<'_>, errors: &mut Errors) {
+pub(super) fn client(config: &WebhookClientConfig, path: &Path<'_>, errors: &mut Errors) {
     match (&config.service, config.url.is_empty()) {
         (Some(reference), true) => service(reference, &path.field("service"), errors),
         (None, false) if is_plain_https(&config.url) => {}
@@ -87,12 +88,7 @@ fn client(config: &WebhookClientConfig, path: &Path<'_>, errors: &mut Errors) {
         ),
         _ => errors.invalid(path, "needs exactly one of `url` and `service`"),
     }
-    if config.ca_pem().is_none() {
-        errors.invalid(
-            &path.field("caBundle"),
-            "is not base64: write the output of `base64 ca.crt`",
-        );
-    }
+    meta::base64(&config.ca_bundle, &path.field("caBundle"), errors);
 }
 
 fn is_plain_https(url: &str) -> bool {
@@ -105,7 +101,7 @@ fn is_plain_https(url: &str) -> bool {
 
 fn service(service: &WebhookServiceReference, path: &Path<'_>, errors: &mut Errors) {
     for (field, name) in [("namespace", &service.namespace), ("name", &service.name)] {
-        errors.about(&path.field(field), name, names::dns_label(name));
+        meta::loose_reference(name, &path.field(field), errors);
     }
     if !(1..=65535).contains(&service.port) {
         errors.invalid(
@@ -126,7 +122,7 @@ fn service(service: &WebhookServiceReference, path: &Path<'_>, errors: &mut Erro
     }
 }
 
-fn rule(rule: &RuleWithOperations, path: &Path<'_>, errors: &mut Errors) {
+pub(super) fn rule(rule: &RuleWithOperations, path: &Path<'_>, errors: &mut Errors) {
     for (field, is_empty) in [
         ("operations", rule.operations.is_empty()),
         ("apiGroups", rule.api_groups.is_empty()),
@@ -135,6 +131,14 @@ fn rule(rule: &RuleWithOperations, path: &Path<'_>, errors: &mut Errors) {
     ] {
         if is_empty {
             errors.required(&path.field(field), "is missing; `[\"*\"]` matches all");
+        }
+    }
+    for (field, words) in [
+        ("apiVersions", &rule.api_versions),
+        ("resources", &rule.resources),
+    ] {
+        for (index, word) in words.iter().enumerate() {
+            meta::required(word, &path.field(field).index(index), errors);
         }
     }
 }

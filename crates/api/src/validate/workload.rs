@@ -37,7 +37,7 @@ pub(crate) fn deployment(deployment: &Deployment, path: &Path<'_>, errors: &mut 
 }
 
 /// Checks the selector and template of a workload whose spec is found at `path`.
-pub(super) fn pods(
+pub(crate) fn pods(
     selector: &LabelSelector,
     template: &PodTemplateSpec,
     path: &Path<'_>,

@@ -9,7 +9,7 @@ use skep_api::{Object, format};
 const RELEASED: [u32; 6] = [1, 3, 4, 5, 6, 7];
 
 /// The program's version when each format came. Members and upgrades tell programs apart by it.
-const VERSIONS: [(u32, &str); 2] = [(6, "0.1.0"), (7, "0.2.0")];
+const VERSIONS: [(u32, &str); 3] = [(6, "0.1.0"), (7, "0.2.0"), (8, "0.3.0")];
 
 /// True for the members that format 7 has widened to any JSON, which holds all their values.
 fn is_widened(member: &str) -> bool {

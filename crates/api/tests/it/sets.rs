@@ -47,7 +47,10 @@ fn stateful_set_rolls_out_one_by_one_where_nothing_is_stated() {
     };
     let update = web.spec.update_strategy.rolling_update.unwrap();
     assert_eq!(
-        (update.partition, update.max_unavailable),
+        (
+            update.partition,
+            update.max_unavailable.unwrap_or(IntOrString::Int(1))
+        ),
         (0, IntOrString::Int(1))
     );
     assert_eq!((web.spec.replicas, web.spec.revision_history_limit), (1, 10));

@@ -107,7 +107,7 @@ fn decode(Document { origin, id, value }: Document) -> anyhow::Result<Secret> {
 fn seal(secret: Secret, key: &PublicKey) -> anyhow::Result<Object> {
     let name = secret.key();
     ensure!(
-        !secret.immutable,
+        secret.immutable != Some(true),
         "immutable: is not supported, as the Secret follows its SealedSecret: remove the field"
     );
     let mut sealed = SealedSecret::default();

@@ -37,7 +37,7 @@ fn fixed_size(state: &State, claim: &PersistentVolumeClaim) -> Option<String> {
             volume.metadata.name
         ));
     }
-    let allowed = class_of(state, claim).is_some_and(|class| class.allow_volume_expansion);
+    let allowed = class_of(state, claim).is_some_and(|class| class.allow_volume_expansion == Some(true));
     (!allowed).then(|| {
         format!(
             "storage class {} needs `allowVolumeExpansion: true` for this",

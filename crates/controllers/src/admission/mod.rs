@@ -36,6 +36,7 @@ pub fn pod(state: &State, pod: &mut Pod) -> Result<Vec<String>, Vec<FieldError>>
 }
 
 fn pod_by(state: &State, pod: &mut Pod, user: Option<&str>) -> Result<Vec<String>, Vec<FieldError>> {
+    default::of_pod(&pod.metadata, &mut pod.spec);
     let mut errors = Vec::new();
     let tier = tier::of_pod(state, pod).unwrap_or_else(|error| {
         errors.push(error);

@@ -11,7 +11,7 @@ pub(super) fn tolerate(pod: &mut Pod) {
     }
     let wanted = Toleration {
         key: MEMORY_PRESSURE.to_owned(),
-        operator: TolerationOperator::Exists,
+        operator: Some(TolerationOperator::Exists),
         effect: Some(TaintEffect::NoSchedule),
         ..Toleration::default()
     };

@@ -171,7 +171,7 @@ fn tolerations(state: &State, pool: &str, spec: &mut PodSpec) -> Vec<String> {
         ));
         spec.tolerations.push(Toleration {
             key: taint.key.clone(),
-            operator: TolerationOperator::Equal,
+            operator: Some(TolerationOperator::Equal),
             value: taint.value.clone(),
             effect: Some(taint.effect),
             ..Toleration::default()

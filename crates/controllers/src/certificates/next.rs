@@ -158,7 +158,7 @@ fn taken(state: &State, certificate: &Certificate) -> Option<String> {
             "there is a secret {name} of the type {type}: delete it, or {other}"
         ));
     }
-    if secret.immutable {
+    if secret.immutable == Some(true) {
         return Some(format!("secret {name} is immutable: delete it, or {other}"));
     }
     let holder = holder(state, secret)?;

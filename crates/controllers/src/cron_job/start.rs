@@ -110,9 +110,11 @@ fn new_job(cron_job: &CronJob, due: Time) -> Job {
         owner_references: vec![OwnerReference::controller_of(Kind::CronJob, meta)],
         ..ObjectMeta::default()
     };
+    let mut spec = template.spec.clone();
+    skep_api::default::of_job(&mut spec);
     Job {
         metadata,
-        spec: template.spec.clone(),
+        spec,
         ..Job::default()
     }
 }

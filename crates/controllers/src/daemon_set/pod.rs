@@ -93,7 +93,7 @@ fn tolerate(spec: &mut PodSpec) {
     for (condition, effect) in TOLERATED.into_iter().chain(network) {
         let toleration = Toleration {
             key: format!("node.kubernetes.io/{condition}"),
-            operator: TolerationOperator::Exists,
+            operator: Some(TolerationOperator::Exists),
             effect: Some(effect),
             ..Toleration::default()
         };

@@ -38,6 +38,8 @@ pub(super) fn follow(deployment: &mut Deployment, sets: &mut Sets<'_>) {
         copy_annotations(deployment, &mut new.set);
         raise_revision(&mut new.set, newest);
         new.set.spec.min_ready_seconds = deployment.spec.min_ready_seconds;
+        // kubectl finds the current set by comparing the templates letter for letter.
+        new.set.spec.template.spec = deployment.spec.template.spec.clone();
     }
     let revision = number(&new.set).to_string();
     if deployment.metadata.annotations.get(REVISION) != Some(&revision) {

@@ -66,6 +66,7 @@ fn counted(deployment: &Deployment, sets: &Sets<'_>) -> DeploymentStatus {
         unavailable_replicas: (wanted - available_replicas).max(0),
         conditions: deployment.status.conditions.clone(),
         rollout: None,
+        collision_count: None,
     }
 }
 

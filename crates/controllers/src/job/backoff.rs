@@ -29,7 +29,8 @@ fn if_pending(end: Time, now: Time) -> Option<Time> {
 
 /// When a job that waits after failures creates its next pod; `None` if it does not wait, or each index on its own.
 pub fn retries_at(job: &Job, now: Time) -> Option<Time> {
-    let waits = job.status.active == 0 && !job.spec.suspend && job.spec.backoff_limit_per_index.is_none();
+    let waits =
+        job.status.active == 0 && !job.spec.is_suspended() && job.spec.backoff_limit_per_index.is_none();
     of_job(&job.status, now).filter(|_| waits && job.end().is_none())
 }
 

@@ -69,7 +69,7 @@ impl Controller for JobController {
         let Some(job) = job.filter(|job| !job.metadata.is_deleting()) else {
             return result;
         };
-        if !job.spec.managed_by.is_empty() {
+        if job.spec.is_managed_elsewhere() {
             if job.end().is_some() {
                 end::expire(ctx, job, &mut result);
             }
@@ -81,7 +81,7 @@ impl Controller for JobController {
             return result;
         }
         let has_begun = i64::from(job.status.start_time.is_some());
-        if job.spec.manual_selector && is_awaited(ctx.state, job, has_begun) {
+        if job.spec.has_manual_selector() && is_awaited(ctx.state, job, has_begun) {
             return result;
         }
         let pods = Pods::of(ctx.state, job);

@@ -70,8 +70,8 @@ pub(super) fn step(ctx: &Context<'_>, job: &mut Job, pods: &Pods<'_>, result: &m
 /// The deadline of a job counts from its start, and anew after a suspension.
 fn start_or_suspend(job: &mut Job, now: Time, result: &mut Reconciled) {
     let was_suspended = Condition::is_true(&job.status.conditions, SUSPENDED);
-    if job.spec.suspend != was_suspended {
-        let (status, reason, message) = if job.spec.suspend {
+    if job.spec.is_suspended() != was_suspended {
+        let (status, reason, message) = if job.spec.is_suspended() {
             (ConditionStatus::True, "JobSuspended", "Job suspended")
         } else {
             (ConditionStatus::False, "JobResumed", "Job resumed")
@@ -84,7 +84,7 @@ fn start_or_suspend(job: &mut Job, now: Time, result: &mut Reconciled) {
         let reason = reason.trim_start_matches("Job");
         result.events.push(EventNote::normal(job, NAME, reason, message));
     }
-    if job.spec.suspend {
+    if job.spec.is_suspended() {
         job.status.start_time = None;
     } else {
         job.status.start_time.get_or_insert(now.whole_secs());
@@ -92,7 +92,7 @@ fn start_or_suspend(job: &mut Job, now: Time, result: &mut Reconciled) {
 }
 
 fn adjust<'a>(job: &Job, pods: &Pods<'a>, indexes: &Indexes, now: Time) -> Adjustment<'a> {
-    if job.spec.suspend {
+    if job.spec.is_suspended() {
         return Adjustment {
             surplus: pods.active.clone(),
             ..Adjustment::default()

@@ -338,7 +338,7 @@ fn differs_for_placing(before: &Node, after: &Node) -> bool {
         node.status
             .conditions
             .iter()
-            .map(|condition: &NodeCondition| (condition.r#type, condition.status))
+            .map(|condition: &NodeCondition| (condition.r#type.clone(), condition.status))
             .collect::<Vec<_>>()
     };
     before.metadata.labels != after.metadata.labels

@@ -33,7 +33,7 @@ pub(super) fn check(ctx: &Context<'_>, node: &mut Node, result: &mut Reconciled)
         return;
     }
     for r#type in CONDITIONS {
-        let old = NodeCondition::find(&node.status.conditions, r#type);
+        let old = NodeCondition::find(&node.status.conditions, &r#type);
         let condition = NodeCondition {
             r#type,
             status: ConditionStatus::Unknown,

@@ -96,7 +96,7 @@ fn wanted(node: &Node) -> Vec<(&'static str, TaintEffect)> {
     ];
     let holding = pressures
         .into_iter()
-        .filter(|(r#type, _)| NodeCondition::is_true(conditions, *r#type));
+        .filter(|(r#type, _)| NodeCondition::is_true(conditions, r#type));
     taints.extend(holding.map(|(_, key)| (key, NoSchedule)));
     if node.spec.pod_cidr.is_empty() && !taints.contains(&(NETWORK_UNAVAILABLE, NoSchedule)) {
         taints.push((NETWORK_UNAVAILABLE, NoSchedule));

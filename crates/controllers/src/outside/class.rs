@@ -59,6 +59,7 @@ fn default_class() -> IngressClass {
         },
         spec: IngressClassSpec {
             controller: IngressClass::CONTROLLER.to_owned(),
+            parameters: None,
         },
     }
 }

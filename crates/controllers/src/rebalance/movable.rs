@@ -82,13 +82,20 @@ fn stays(pod: &Pod, volume: &Volume) -> Result<(), String> {
         persistent_volume_claim,
         ephemeral,
         nfs,
+        image,
+        foreign,
     } = volume;
-    if persistent_volume_claim.is_some() || ephemeral.is_some() || nfs.is_some() {
+    if persistent_volume_claim.is_some() || ephemeral.is_some() || nfs.is_some() || foreign.name().is_some() {
         return Err(format!(
             "its replacement would use its persistent volume {name} at the same time"
         ));
     }
-    if config_map.is_some() || secret.is_some() || projected.is_some() || downward_api.is_some() {
+    if config_map.is_some()
+        || secret.is_some()
+        || projected.is_some()
+        || downward_api.is_some()
+        || image.is_some()
+    {
         return Ok(());
     }
     if empty_dir.is_none() {

@@ -116,6 +116,7 @@ fn new_job(
         ..EnvVar::default()
     });
     let mut spec = template.spec;
+    skep_api::default::of_job(&mut spec);
     // A job that expired before its result is recorded would run again.
     spec.ttl_seconds_after_finished = None;
     for container in &mut spec.template.spec.containers {

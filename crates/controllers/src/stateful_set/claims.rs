@@ -121,7 +121,7 @@ fn owners(
     let present = &claim.metadata.owner_references;
     let others = || present.iter().filter(|owner| !is_ours(owner));
     // Another controller's claim, or the garbage collector's because its pod is gone.
-    if others().any(|owner| owner.controller || is_pod(owner)) {
+    if others().any(|owner| owner.is_controller() || is_pod(owner)) {
         return present.clone();
     }
     others().cloned().chain(owner(set, surplus)).collect()
@@ -131,7 +131,7 @@ fn owner(set: &StatefulSet, surplus: Option<&Pod>) -> Option<OwnerReference> {
     let policy = &set.spec.persistent_volume_claim_retention_policy;
     match surplus.filter(|_| policy.when_scaled == ReclaimPolicy::Delete) {
         Some(pod) => Some(OwnerReference {
-            block_owner_deletion: false,
+            block_owner_deletion: None,
             ..OwnerReference::controller_of(Kind::Pod, &pod.metadata)
         }),
         None => (policy.when_deleted == ReclaimPolicy::Delete)

@@ -137,7 +137,11 @@ impl<'a> Pass<'_, 'a> {
     fn roll(&mut self) {
         let Some(limit) = rolling(self.set).map(|update| {
             let size = self.set.spec.replicas.max(0).unsigned_abs();
-            let limit = update.max_unavailable.scaled(size, true).unwrap_or(1);
+            let limit = update
+                .max_unavailable
+                .as_ref()
+                .and_then(|most| most.scaled(size, true))
+                .unwrap_or(1);
             usize::try_from(limit).unwrap_or(usize::MAX).max(1)
         }) else {
             return;

@@ -58,7 +58,7 @@ impl Controller for EphemeralController {
             let mut claim = source.volume_claim_template.claim(key);
             // The claim outlasts the pod, so the pod must not wait for it.
             claim.metadata.owner_references.push(OwnerReference {
-                block_owner_deletion: false,
+                block_owner_deletion: None,
                 ..OwnerReference::controller_of(Kind::Pod, &pod.metadata)
             });
             match creation::write_claim(ctx.state, claim) {

@@ -102,6 +102,7 @@ impl<'a> Provision<'a> {
                 volume_handle: name.clone(),
                 volume_attributes: class.parameters.clone(),
                 read_only: false,
+                ..CsiVolumeSource::default()
             }),
             ..PersistentVolumeSpec::default()
         };

@@ -125,6 +125,10 @@ fn hand_over(state: &State, volume: &PersistentVolume) -> Option<Change> {
 pub(super) fn reclaim(volume: &PersistentVolume) -> Change {
     match (volume.spec.persistent_volume_reclaim_policy, volume.manager()) {
         (ReclaimPolicy::Retain, _) => released(volume, "its claim was deleted; the data is kept (Retain)"),
+        (ReclaimPolicy::Recycle, _) => released(
+            volume,
+            "its claim was deleted; the data is kept, as skep recycles no volumes",
+        ),
         (ReclaimPolicy::Delete, None) => released(
             volume,
             "its claim was deleted; the data is kept, as skep did not provision it",

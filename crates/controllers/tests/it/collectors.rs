@@ -56,7 +56,7 @@ fn dependent_with_another_owner_stays_and_forgets_the_one_that_is_gone() {
     sim.create(config_map("one"));
     sim.create(config_map("two"));
     let reference = |sim: &Sim, name: &str| OwnerReference {
-        controller: false,
+        controller: None,
         ..OwnerReference::controller_of(Kind::ConfigMap, &sim.get::<ConfigMap>(name).metadata)
     };
     let mut both = config_map("both").build();

@@ -263,11 +263,11 @@ fn a_suspended_job_has_no_pods_and_its_deadline_begins_anew() {
             .with(|spec| spec.active_deadline_seconds = Some(60)),
     );
     sim.advance(50);
-    sim.edit::<Job>("sum", |job| job.spec.suspend = true);
+    sim.edit::<Job>("sum", |job| job.spec.suspend = Some(true));
     sim.advance(50);
     let status = sim.get::<Job>("sum").status;
     assert_eq!((sim.pods().len(), status.start_time, status.failed), (0, None, 0));
-    sim.edit::<Job>("sum", |job| job.spec.suspend = false);
+    sim.edit::<Job>("sum", |job| job.spec.suspend = None);
     sim.advance(50);
     assert_eq!(active(&sim).len(), 2);
     assert_eq!(sim.get::<Job>("sum").status.start_time, Some(at(100)));
@@ -413,7 +413,7 @@ fn a_job_with_its_own_selector_adopts_and_releases_pods() {
     sim.create(pod("lost").label("app", "sum").node("a").ready());
     sim.create(job("sum").size(2, 2).with(|spec| {
         let labels: BTreeMap<_, _> = [("app".to_owned(), "sum".to_owned())].into();
-        spec.manual_selector = true;
+        spec.manual_selector = Some(true);
         spec.selector.match_labels = labels.clone();
         spec.template.metadata.labels = labels;
     }));

@@ -539,7 +539,7 @@ fn a_set_owns_a_claim_beside_an_owner_that_is_no_controller() {
     let bundle = store.led.state.get::<Secret>(&key::<Secret>("bundle")).unwrap();
     let mut data = claim("data-db-0", "1Gi", "");
     data.meta_mut().owner_references.push(OwnerReference {
-        controller: false,
+        controller: None,
         ..OwnerReference::controller_of(Secret::KIND, &bundle.metadata)
     });
     store.led.create(data);

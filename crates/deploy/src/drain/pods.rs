@@ -87,7 +87,7 @@ mod tests {
             .owner_references
             .extend(owner.map(|kind| OwnerReference {
                 kind: kind.to_owned(),
-                controller: true,
+                controller: Some(true),
                 ..OwnerReference::default()
             }));
         if empty_dir {

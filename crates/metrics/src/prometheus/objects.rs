@@ -68,7 +68,7 @@ pub(super) fn owner(object: &impl Resource, out: &mut Samples<'_>) {
     let Some(owner) = meta.controller().or(meta.owner_references.first()) else {
         return out.put(&[], 1);
     };
-    let is_controller = owner.controller.to_string();
+    let is_controller = owner.is_controller().to_string();
     out.put(
         &[
             ("owner_kind", &owner.kind),

@@ -118,7 +118,7 @@ fn lost(conditions: &[NodeCondition]) -> Vec<NodeCondition> {
     let ready = NodeCondition::find(conditions, NodeConditionType::Ready);
     let lost = ready.filter(|ready| ready.status == ConditionStatus::Unknown);
     let lost = lost.map(|lost| NodeCondition {
-        r#type: lost.r#type,
+        r#type: lost.r#type.clone(),
         status: lost.status,
         ..NodeCondition::default()
     });

@@ -199,7 +199,11 @@ fn env_from(source: &EnvFromSource) -> Vec<String> {
         "" => kind.to_owned(),
         prefix => format!("{kind} with prefix '{prefix}'"),
     };
-    vec![reference.name, kind, format!("Optional: {}", reference.optional)]
+    vec![
+        reference.name,
+        kind,
+        format!("Optional: {}", reference.optional.unwrap_or_default()),
+    ]
 }
 
 fn value(variable: &EnvVar) -> String {
@@ -209,13 +213,17 @@ fn value(variable: &EnvVar) -> String {
     if let Some(key) = &source.config_map_key_ref {
         return format!(
             "<set to the key '{}' of config map '{}'>  Optional: {}",
-            key.key, key.name, key.optional
+            key.key,
+            key.name,
+            key.optional.unwrap_or_default()
         );
     }
     if let Some(key) = &source.secret_key_ref {
         return format!(
             "<set to the key '{}' in secret '{}'>  Optional: {}",
-            key.key, key.name, key.optional
+            key.key,
+            key.name,
+            key.optional.unwrap_or_default()
         );
     }
     if let Some(resource) = &source.resource_field_ref {

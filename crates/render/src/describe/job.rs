@@ -17,7 +17,7 @@ use crate::{
 pub(super) fn job(page: &mut Page, job: &Job, now: Time) {
     let (meta, spec, status) = (&job.metadata, &job.spec, &job.status);
     names(page, meta);
-    if spec.manual_selector {
+    if spec.has_manual_selector() {
         page.field(0, "Selector", cells::selector(&spec.selector));
     }
     labels(page, 0, meta);
@@ -25,8 +25,12 @@ pub(super) fn job(page: &mut Page, job: &Job, now: Time) {
     let number = |number: Option<i32>| number.map_or_else(|| NONE.to_owned(), |number| number.to_string());
     page.field(0, "Parallelism", number(spec.parallelism));
     page.field(0, "Completions", number(spec.completions));
-    page.field(0, "Completion Mode", format!("{:?}", spec.completion_mode));
-    page.field(0, "Suspend", spec.suspend.to_string());
+    page.field(
+        0,
+        "Completion Mode",
+        format!("{:?}", spec.completion_mode.unwrap_or_default()),
+    );
+    page.field(0, "Suspend", spec.is_suspended().to_string());
     match spec.backoff_limit_per_index {
         Some(limit) => page.field(0, "Backoff Limit Per Index", limit.to_string()),
         None => page.field(0, "Backoff Limit", number(spec.backoff_limit)),

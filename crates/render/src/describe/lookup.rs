@@ -63,7 +63,7 @@ fn is_of_template(replica_set: &ReplicaSet, deployment: &Deployment) -> bool {
     {
         template.metadata.labels.remove(TEMPLATE_HASH);
     }
-    template == deployment.spec.template
+    template.is_equivalent(&deployment.spec.template)
 }
 
 /// The node's pods that have not terminated, by namespace and name.

@@ -41,7 +41,7 @@ pub(super) fn namespace(page: &mut Page, state: &State, namespace: &Namespace) {
 pub(super) fn config_map(page: &mut Page, config_map: &ConfigMap) {
     names(page, &config_map.metadata);
     labels(page, 0, &config_map.metadata);
-    if config_map.immutable {
+    if config_map.immutable == Some(true) {
         page.field(0, "Immutable", "true");
     }
     page.text(0, "");
@@ -73,7 +73,7 @@ pub(super) fn secret(page: &mut Page, secret: &Secret, now: Time) {
             format!("overdue: the data has not changed since {changed}"),
         );
     }
-    if secret.immutable {
+    if secret.immutable == Some(true) {
         page.field(0, "Immutable", "true");
     }
     page.text(0, "");

@@ -138,7 +138,7 @@ fn toleration(toleration: &Toleration) -> String {
     if let Some(effect) = toleration.effect {
         text += &format!(":{effect:?}");
     }
-    if toleration.operator == TolerationOperator::Exists {
+    if toleration.operator == Some(TolerationOperator::Exists) {
         text += if text.is_empty() {
             "op=Exists"
         } else {

@@ -21,7 +21,14 @@ pub(super) fn stateful_set(page: &mut Page, state: &State, set: &StatefulSet, no
     page.field(0, "Update Strategy", format!("{:?}", spec.update_strategy.r#type));
     if let Some(update) = &spec.update_strategy.rolling_update {
         page.field(1, "Partition", update.partition.to_string());
-        page.field(1, "Max Unavailable", update.max_unavailable.to_string());
+        page.field(
+            1,
+            "Max Unavailable",
+            update
+                .max_unavailable
+                .as_ref()
+                .map_or_else(|| "1".to_owned(), ToString::to_string),
+        );
     }
     if let Some(ordinals) = &spec.ordinals {
         page.field(0, "First Ordinal", ordinals.start.to_string());

@@ -17,7 +17,7 @@ pub(super) fn class(page: &mut Page, class: &StorageClass) {
     page.field(
         0,
         "AllowVolumeExpansion",
-        class.allow_volume_expansion.to_string(),
+        class.allow_volume_expansion.unwrap_or_default().to_string(),
     );
     page.list(0, "MountOptions", &class.mount_options);
     page.field(

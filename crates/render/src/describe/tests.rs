@@ -221,7 +221,7 @@ fn dress(pod: &mut Pod) {
     pod.status.host_ip = "192.0.2.1".into();
     pod.spec.tolerations.push(Toleration {
         key: "node.kubernetes.io/not-ready".into(),
-        operator: TolerationOperator::Exists,
+        operator: Some(TolerationOperator::Exists),
         effect: Some(TaintEffect::NoExecute),
         toleration_seconds: Some(300),
         ..Toleration::default()
@@ -253,7 +253,7 @@ fn dress(pod: &mut Pod) {
     let password = KeySelector {
         name: "web".into(),
         key: "password".into(),
-        optional: false,
+        optional: None,
     };
     let source = EnvVarSource {
         secret_key_ref: Some(password),

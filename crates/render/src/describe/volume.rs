@@ -21,11 +21,15 @@ fn source(page: &mut Page, level: usize, volume: &Volume) {
     if let Some(config_map) = &volume.config_map {
         page.field(level, "Type", "ConfigMap (a volume populated by a ConfigMap)");
         page.field(level, "Name", &config_map.name);
-        page.field(level, "Optional", config_map.optional.to_string());
+        page.field(
+            level,
+            "Optional",
+            config_map.optional.unwrap_or_default().to_string(),
+        );
     } else if let Some(secret) = &volume.secret {
         page.field(level, "Type", "Secret (a volume populated by a Secret)");
         page.field(level, "SecretName", &secret.secret_name);
-        page.field(level, "Optional", secret.optional.to_string());
+        page.field(level, "Optional", secret.optional.unwrap_or_default().to_string());
     } else if let Some(empty) = &volume.empty_dir {
         page.field(
             level,
@@ -93,10 +97,14 @@ fn source(page: &mut Page, level: usize, volume: &Volume) {
 fn projection(page: &mut Page, level: usize, source: &VolumeProjection) {
     if let Some(config_map) = &source.config_map {
         page.field(level, "ConfigMapName", or_none(&config_map.name));
-        page.field(level, "Optional", config_map.optional.to_string());
+        page.field(
+            level,
+            "Optional",
+            config_map.optional.unwrap_or_default().to_string(),
+        );
     } else if let Some(secret) = &source.secret {
         page.field(level, "SecretName", or_none(&secret.name));
-        page.field(level, "Optional", secret.optional.to_string());
+        page.field(level, "Optional", secret.optional.unwrap_or_default().to_string());
     } else {
         page.field(level, "DownwardAPI", "true");
     }

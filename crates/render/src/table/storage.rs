@@ -103,7 +103,7 @@ pub(super) fn class_row(class: &StorageClass, now: Time) -> Vec<String> {
         class.provisioner.clone(),
         format!("{:?}", class.reclaim_policy.unwrap_or_default()),
         format!("{:?}", class.volume_binding_mode.unwrap_or_default()),
-        class.allow_volume_expansion.to_string(),
+        class.allow_volume_expansion.unwrap_or_default().to_string(),
         age(now, class.metadata.creation_timestamp),
     ]
 }

@@ -19,6 +19,13 @@ pub fn document(object: &Object) -> Value {
         },
         // `kubectl logs job/NAME` finds the pods by it.
         Object::Job(job) => document["spec"]["selector"] = json!(job.selector()),
+        Object::StatefulSet(set) => {
+            for index in 0..set.spec.volume_claim_templates.len() {
+                let claim = &mut document["spec"]["volumeClaimTemplates"][index];
+                (claim["apiVersion"], claim["kind"]) = ("v1".into(), "PersistentVolumeClaim".into());
+                claim["status"] = json!({ "phase": "Pending" });
+            }
+        }
         _ => {}
     }
     document
@@ -26,17 +33,14 @@ pub fn document(object: &Object) -> Value {
 
 /// True if [`document`] has more than [`Complete`].
 pub(crate) fn has_derived_fields(kind: Kind) -> bool {
-    matches!(kind, Kind::ControllerRevision | Kind::Job)
+    matches!(kind, Kind::ControllerRevision | Kind::Job | Kind::StatefulSet)
 }
 
 /// Removes from a client's document the additions of [`document`] that admission would refuse, or take for a change of
 /// an immutable field. `live` is `None` for a new object.
 pub fn remove_additions(live: Option<&Object>, document: &mut Value) {
     match live {
-        Some(Object::Pod(pod)) if pod.spec.security_context.is_none() => {
-            remove(document, "/spec", "securityContext", &json!({}));
-        }
-        Some(Object::Job(job)) if !job.spec.manual_selector => {
+        Some(Object::Job(job)) if !job.spec.has_manual_selector() => {
             remove(document, "/spec", "selector", &json!(job.selector()));
         }
         Some(live @ Object::ControllerRevision(revision))

@@ -1,8 +1,4 @@
-//! The fields that skep omits while they have their default value, and that Kubernetes sends: always, or if a manifest states
-//! them. Without the latter, `kubectl apply`, Terraform and Argo CD would see a difference for ever.
-//!
-//! Clients compare lists without a merge key (`envFrom`, `tolerations`) as a whole, so there an added field is a difference
-//! too. Their items get the form that most manifests have.
+//! The fields that skep omits while they have their default value, and that Kubernetes always sends.
 
 /// The value of an omitted field.
 #[derive(Clone, Copy)]
@@ -28,7 +24,6 @@ pub(super) fn of(type_name: &str) -> Fields {
     match type_name {
         "ClaimRetentionPolicy" => &[("whenDeleted", Text("Retain")), ("whenScaled", Text("Retain"))],
         "Condition" => &[("reason", EMPTY), ("message", EMPTY)],
-        "ConfigMapVolumeSource" | "KeySelector" | "SecretVolumeSource" => &[("optional", False)],
         "Container" => &[
             ("resources", NO_FIELDS),
             ("terminationMessagePolicy", Text("File")),
@@ -52,8 +47,8 @@ pub(super) fn of(type_name: &str) -> Fields {
         "HttpGetAction" => &[("scheme", Text("HTTP"))],
         "Ingress" | "Service" => &[("status", Struct("ServiceStatus"))],
         "IngressStatus" | "ServiceStatus" => &[("loadBalancer", NO_FIELDS)],
-        "Job" => &[("status", Struct("JobStatus"))],
-        "JobSpec" => &[
+        "Job" => &[("spec", Struct("Job.spec")), ("status", NO_FIELDS)],
+        "Job.spec" => &[
             ("completionMode", Text("NonIndexed")),
             ("manualSelector", False),
             ("suspend", False),
@@ -63,15 +58,13 @@ pub(super) fn of(type_name: &str) -> Fields {
         "Namespace" => &[("spec", NO_FIELDS), ("status", Struct("NamespaceStatus"))],
         "NamespaceStatus" => &[("phase", Text("Active"))],
         "Node" => &[("spec", NO_FIELDS), ("status", Struct("NodeStatus"))],
-        "NodeStatus" => &[("nodeInfo", Struct("NodeSystemInfo"))],
+        "NodeStatus" => &[
+            ("daemonEndpoints", Struct("NodeDaemonEndpoints")),
+            ("nodeInfo", Struct("NodeSystemInfo")),
+        ],
         "NodeSystemInfo" => NODE_SYSTEM_INFO,
         "Pod" => &[("spec", Struct("Pod.spec")), ("status", Struct("PodStatus"))],
-        // `kubectl debug` dereferences `securityContext`. In a template, an empty one would make a new revision.
-        "Pod.spec" => &[
-            ("enableServiceLinks", True),
-            ("securityContext", NO_FIELDS),
-            ("shareProcessNamespace", False),
-        ],
+        "Pod.spec" => &[("enableServiceLinks", True), ("securityContext", NO_FIELDS)],
         "PodDisruptionBudget" => &[("status", Struct("PodDisruptionBudgetStatus"))],
         "PodDisruptionBudgetStatus" => &[
             ("currentHealthy", Zero),
@@ -79,22 +72,26 @@ pub(super) fn of(type_name: &str) -> Fields {
             ("disruptionsAllowed", Zero),
             ("expectedPods", Zero),
         ],
-        "PodSecurityContext" => &[("fsGroupChangePolicy", Text("Always"))],
-        "PodSpec" => &[("enableServiceLinks", True), ("shareProcessNamespace", False)],
+        "PodSpec" => &[("securityContext", NO_FIELDS)],
+        "ResourceFieldSelector" => &[("divisor", Text("0"))],
+        "GrpcAction" => &[("service", EMPTY)],
+        "PersistentVolumeClaimTemplate" => &[("metadata", NO_FIELDS)],
+        "NodeDaemonEndpoints" => &[("kubeletEndpoint", Struct("DaemonEndpoint"))],
+        "DaemonEndpoint" => &[("Port", Zero)],
         "PodStatus" => &[("phase", Text("Pending"))],
         "ReplicaSet" => &[("status", Struct("ReplicaSetStatus"))],
         "ReplicaSetStatus" => &[("replicas", Zero)],
         "RollingUpdateStatefulSetStrategy" => &[("partition", Zero)],
-        "SecurityContext" => &[("privileged", False), ("readOnlyRootFilesystem", False)],
         "ServiceSpec" => &[("sessionAffinity", Text("None"))],
         "StatefulSet" => &[("status", Struct("StatefulSetStatus"))],
-        "StatefulSetSpec" => &[(
-            "persistentVolumeClaimRetentionPolicy",
-            Struct("ClaimRetentionPolicy"),
-        )],
+        "StatefulSetSpec" => &[
+            (
+                "persistentVolumeClaimRetentionPolicy",
+                Struct("ClaimRetentionPolicy"),
+            ),
+            ("serviceName", EMPTY),
+        ],
         "StatefulSetStatus" => &[("replicas", Zero), ("availableReplicas", Zero)],
-        "StorageClass" => &[("allowVolumeExpansion", False)],
-        "Toleration" => &[("operator", Text("Equal"))],
         _ => &[],
     }
 }

@@ -108,7 +108,6 @@ impl Definitions {
                 self.rust_struct(&root, &root, Message::of_kind(kind.api_version(), kind.as_str()))
             }
             (_, Some(message)) => self.table_struct(message),
-            (Source::Empty(advice), None) => open(&format!("skep does not implement this kind: {advice}.")),
             _ => open("Recent usage of CPU and memory."),
         }
     }
@@ -168,6 +167,11 @@ impl Definitions {
         let mut properties: Map<_, _> = foreign
             .map(|field| (field.name.to_owned(), open(NOT_IMPLEMENTED)))
             .collect();
+        if message.is_some_and(|message| message.name == "core.v1.PersistentVolumeClaim") {
+            // Kubernetes sends them in the claim templates of a stateful set, too.
+            properties
+                .extend(["apiVersion", "kind"].map(|name| (name.to_owned(), json!({ "type": "string" }))));
+        }
         for (name, property) in members(&schema["properties"]) {
             let inner = message.and_then(|message| message.field(name)?.r#type.message());
             let converted = self.rust_type(root, property, inner);

@@ -35,8 +35,6 @@ pub(crate) enum Source {
     Review,
     /// The usage of nodes or pods.
     Metrics(Kind),
-    /// A kind that skep lacks and that tools list unasked: always empty. With advice for those who create one.
-    Empty(&'static str),
 }
 
 impl Resource {
@@ -132,7 +130,6 @@ impl Resource {
     pub(crate) fn short_names(&self) -> &'static [&'static str] {
         match self.source {
             Source::Stored(kind) => kind.short_names(),
-            _ if self.kind == "ReplicationController" => &["rc"],
             _ => &[],
         }
     }
@@ -154,7 +151,6 @@ impl Resource {
             ],
             Source::Review => &["create"],
             Source::Metrics(_) => &["get", "list"],
-            Source::Empty(_) => &["delete", "get", "list", "watch"],
         }
     }
 

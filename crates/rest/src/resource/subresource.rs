@@ -94,7 +94,9 @@ impl Resource {
                 "TokenRequest",
             )],
             Kind::CertificateSigningRequest => vec![part(Subresource::Approval)],
-            Kind::Deployment | Kind::ReplicaSet | Kind::StatefulSet => vec![SCALE],
+            Kind::Deployment | Kind::ReplicaSet | Kind::ReplicationController | Kind::StatefulSet => {
+                vec![SCALE]
+            }
             _ if custom.is_some_and(|version| version.scale().is_some()) => vec![SCALE],
             _ => Vec::new(),
         };

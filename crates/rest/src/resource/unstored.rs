@@ -4,11 +4,8 @@ use skep_api::Kind;
 
 use super::{
     Resource,
-    Source::{self, Empty, Metrics, Review},
+    Source::{self, Metrics, Review},
 };
-
-const NO_CSI: Source =
-    Empty("use a StorageClass with `provisioner: skep.io/docker` and a Docker volume driver");
 
 const NAMESPACED: bool = true;
 const CLUSTER: bool = false;
@@ -24,13 +21,6 @@ const RESOURCES: &[(&str, &str, &str, bool, Source)] = &[
     ("authorization.k8s.io/v1", "subjectaccessreviews", "SubjectAccessReview", CLUSTER, Review),
     ("metrics.k8s.io/v1beta1", "nodes", "NodeMetrics", CLUSTER, Metrics(Kind::Node)),
     ("metrics.k8s.io/v1beta1", "pods", "PodMetrics", NAMESPACED, Metrics(Kind::Pod)),
-    ("v1", "podtemplates", "PodTemplate", NAMESPACED, Empty("put the template into a Deployment or Job")),
-    ("v1", "replicationcontrollers", "ReplicationController", NAMESPACED, Empty("use a Deployment")),
-    ("node.k8s.io/v1", "runtimeclasses", "RuntimeClass", CLUSTER, Empty("pods use Docker's default runtime")),
-    ("storage.k8s.io/v1", "csidrivers", "CSIDriver", CLUSTER, NO_CSI),
-    ("storage.k8s.io/v1", "csinodes", "CSINode", CLUSTER, NO_CSI),
-    ("storage.k8s.io/v1", "csistoragecapacities", "CSIStorageCapacity", NAMESPACED, NO_CSI),
-    ("storage.k8s.io/v1", "volumeattachments", "VolumeAttachment", CLUSTER, NO_CSI),
 ];
 
 pub(super) fn all() -> impl Iterator<Item = Resource> {

@@ -153,7 +153,7 @@ impl Choices {
         let (key, value, operator, effect) = kinds[usize::from(self.below(4))];
         Toleration {
             key: key.to_owned(),
-            operator,
+            operator: Some(operator),
             value: value.to_owned(),
             effect,
             toleration_seconds: None,
@@ -298,8 +298,8 @@ impl Choices {
                 .one_of(&["zone", "kubernetes.io/hostname", "size"])
                 .to_owned(),
             label_selector: self.selector(),
-            node_affinity_policy: policy(self.once_in(3)),
-            node_taints_policy: policy(!self.once_in(3)),
+            node_affinity_policy: Some(policy(self.once_in(3))),
+            node_taints_policy: Some(policy(!self.once_in(3))),
             ..TopologySpreadConstraint::default()
         };
         if soft {

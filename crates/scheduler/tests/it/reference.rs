@@ -258,8 +258,8 @@ impl World {
     ) -> (i64, i64, i64) {
         let counts = |node: &&Node| {
             keys.iter().all(|key| node.metadata.labels.contains_key(*key))
-                && (one.node_affinity_policy == NodeInclusionPolicy::Ignore || selected(pod, node))
-                && (one.node_taints_policy == NodeInclusionPolicy::Ignore
+                && (one.node_affinity_policy == Some(NodeInclusionPolicy::Ignore) || selected(pod, node))
+                && (one.node_taints_policy != Some(NodeInclusionPolicy::Honor)
                     || (tolerated(pod, node) && condition(pod, node)))
         };
         let mut places: BTreeMap<&String, i64> = BTreeMap::new();

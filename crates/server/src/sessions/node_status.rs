@@ -11,7 +11,7 @@ pub(crate) fn status_change(stored: &NodeStatus, reported: &NodeStatus, now: Tim
     let mut changed = false;
     for condition in &reported.conditions {
         let mut condition = condition.clone();
-        let before = NodeCondition::find(&stored.conditions, condition.r#type);
+        let before = NodeCondition::find(&stored.conditions, &condition.r#type);
         if before.is_none_or(|before| before.status != condition.status) {
             condition.last_transition_time = Some(now);
         }

@@ -44,7 +44,8 @@ pub(super) async fn call(
 ) -> Result<Verdict, String> {
     let review = admission_review(hook, request, object, old);
     let (url, route, options) = address(&hook.webhook);
-    let post = http::Request::post(format!("{url}?timeout={}s", hook.webhook.timeout_seconds))
+    let url = format!("{url}?timeout={}s", hook.webhook.timeout_seconds);
+    let post = http::Request::post(&url)
         .header(CONTENT_TYPE, "application/json")
         .header(ACCEPT, "application/json")
         .body(Bytes::from(review.to_string()))

@@ -7,7 +7,8 @@ use skep_access::Caller;
 use skep_api::{
     FieldError, Kind, Namespace, Object, ObjectKey, RBAC_GROUP, Reason,
     admit::{self, Decoded, Validation},
-    default::{NAMESPACE, NAMESPACE_FINALIZER},
+    default::{self, NAMESPACE, NAMESPACE_FINALIZER},
+    format::AS_STATED_SINCE,
     validate,
 };
 use skep_controllers::admission as rules;
@@ -50,7 +51,12 @@ pub(super) fn live<'a>(
 }
 
 /// Checks a document and applies defaults. The result has no `managedFields`.
-pub(super) fn admit(state: &State, mut document: Value, validation: Validation) -> Result<Decoded, Failure> {
+pub(super) fn admit(
+    state: &State,
+    mut document: Value,
+    live: Option<&Object>,
+    validation: Validation,
+) -> Result<Decoded, Failure> {
     let (kind, key) = identity(state, &document);
     if let Some(Value::Object(metadata)) = document.get_mut("metadata") {
         metadata.remove("managedFields");
@@ -58,6 +64,9 @@ pub(super) fn admit(state: &State, mut document: Value, validation: Validation) 
     let mut decoded = state
         .decode(document, validation)
         .map_err(|causes| invalid(kind, key, causes))?;
+    if state.format() < AS_STATED_SINCE {
+        default::as_before_format_8(&mut decoded.object, live);
+    }
     if let Object::Namespace(namespace) = &mut decoded.object {
         complete(namespace);
     }
@@ -94,6 +103,7 @@ pub(super) fn stands_alone(kind: Kind) -> bool {
             kind,
             Kind::Pod
                 | Kind::PersistentVolumeClaim
+                | Kind::ReplicationController
                 | Kind::Service
                 | Kind::Ingress
                 | Kind::Certificate
@@ -171,6 +181,19 @@ pub(super) fn check_update(live: &Object, new: &Object) -> Result<(), Failure> {
         key: live.key(),
         causes,
     })
+}
+
+/// Controllers state the uid in a server-side apply, so that it does not bring back an object that has been deleted.
+pub(super) fn check_applied_anew(object: &mut Object) -> Result<(), Failure> {
+    object.meta_mut().resource_version.clear();
+    match object.meta().uid.as_str() {
+        "" => Ok(()),
+        uid => Err(Failure::Conflict(
+            object.kind(),
+            object.key(),
+            format!("uid mismatch: no object has the uid {uid}"),
+        )),
+    }
 }
 
 /// Refuses metadata that only the server sets, except for uid and times of exported manifests, which are replaced.

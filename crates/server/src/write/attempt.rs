@@ -217,9 +217,14 @@ impl<'a> Attempt<'a> {
         skep_access::admit(state, self.editor.caller, self.view.subresource(), live, new)
             .map_err(|why| Failure::Forbidden(target.kind, target.key.clone(), why))?;
         let Some(live) = live else {
+            if self.edit.is_server_side() {
+                admission::check_applied_anew(new)?;
+            }
             admission::check_new(new)?;
             let warnings = admission::complete_new(state, self.editor.caller, new)?;
-            stamp(new.meta_mut(), now());
+            let meta = new.meta_mut();
+            (meta.uid, meta.creation_timestamp) = Default::default();
+            stamp(meta, now());
             return Ok(warnings);
         };
         managed::keep_times(live, new);

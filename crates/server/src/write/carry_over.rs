@@ -62,6 +62,9 @@ pub(super) fn after_apply(state: &State, live: &Object, new: &mut Object) {
         (Object::Deployment(live), Object::Deployment(new)) => (live.spec.replicas, &mut new.spec.replicas),
         (Object::StatefulSet(live), Object::StatefulSet(new)) => (live.spec.replicas, &mut new.spec.replicas),
         (Object::ReplicaSet(live), Object::ReplicaSet(new)) => (live.spec.replicas, &mut new.spec.replicas),
+        (Object::ReplicationController(live), Object::ReplicationController(new)) => {
+            (live.spec.replicas, &mut new.spec.replicas)
+        }
         (Object::Pod(live), Object::Pod(new)) => return keep_added_tolerations(live, new),
         _ => return,
     };

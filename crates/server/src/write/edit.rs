@@ -122,8 +122,13 @@ fn three_way<'a>(
         let last = last_applied::of(live);
         // The manifest of a custom object may lack required fields that a webhook fills in.
         if !kind.is_custom() {
-            let mut found =
-                admission::admit(view.state, view.without_status(manifest.clone()), validation)?.warnings;
+            let mut found = admission::admit(
+                view.state,
+                view.without_status(manifest.clone()),
+                None,
+                validation,
+            )?
+            .warnings;
             found.extend(last_applied::unknown_origin(last.as_ref(), live, &manifest));
             warnings = Some(found);
         }

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use serde_json::Value;
-use skep_access::Caller;
+use skep_access::{Attributes, Caller};
 use skep_api::{FieldError, Kind, Pod, Reason, Resource, admit::Validation, merge::managed};
 use skep_proto::request::{Create, Patch, Subresource, Target, Update, WriteOptions, Written};
 use skep_state::{Applied, Refusal, State, Verb};
@@ -47,6 +47,28 @@ pub(crate) async fn update(
 ) -> Result<Written, Failure> {
     let editor = Editor::new(writer, caller, request.options)?;
     let Target { kind, key, .. } = &request.target;
+    if request.target.subresource.is_none()
+        && strategy::is_created_by_update(*kind)
+        && writer.replica.view().object(*kind, key).is_none()
+        && writer.replica.read(false).await?.object(*kind, key).is_none()
+        && request.target.api_version == kind.api_version()
+    {
+        writer
+            .authorizer
+            .authorize(caller, &Attributes::object("create", *kind, key))?;
+        let mut document = request.document;
+        if let Some(Value::Object(metadata)) = document.get_mut("metadata") {
+            if metadata.get("uid").is_some_and(|uid| uid != "") {
+                return Err(Failure::Conflict(
+                    *kind,
+                    key.clone(),
+                    "it has been deleted".to_owned(),
+                ));
+            }
+            metadata.remove("resourceVersion");
+        }
+        return editor.write(&request.target, &Edit::Create(document)).await;
+    }
     let version = request.document["metadata"]["resourceVersion"].as_str();
     if matches!(version, None | Some("" | "0"))
         && request.target.subresource != Some(Subresource::Scale)
@@ -144,7 +166,7 @@ impl<'a> Editor<'a> {
                 Err(Rejected::Refused(Refusal::AlreadyExists { .. }))
                     if can_avoid_duplicate && race < RACES_MAX => {}
                 Err(rejected) if rejected.lost_a_race() && race < RACES_MAX => {}
-                Err(rejected) => return Err(rejected.into()),
+                Err(rejected) => return Err(explained(rejected, &state, target)),
             }
         }
         unreachable!("the last attempt returns")
@@ -199,5 +221,25 @@ pub(super) fn written(applied: Applied, warnings: Vec<String>) -> Written {
         result: result_of(&applied),
         object: applied.object,
         warnings,
+    }
+}
+
+/// Clients wait and try again if they can tell that a deletion is in the way.
+fn explained(rejected: Rejected, state: &State, target: &Target) -> Failure {
+    let is_deleting = |kind, key| {
+        state
+            .object(kind, key)
+            .is_some_and(|object| object.meta().is_deleting())
+    };
+    let (kind, key) = (target.kind, target.key.clone());
+    match rejected {
+        Rejected::Refused(Refusal::AlreadyExists { .. }) if is_deleting(kind, &target.key) => {
+            Failure::StillExists(kind, key)
+        }
+        Rejected::Refused(refusal @ Refusal::Namespace { .. }) => match refusal.into() {
+            Failure::Forbidden(..) => Failure::NamespaceTerminating(kind, key),
+            missing => missing,
+        },
+        other => other.into(),
     }
 }

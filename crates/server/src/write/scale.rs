@@ -21,6 +21,11 @@ pub(crate) fn scale_of(state: &State, object: &Object) -> Result<Value, Failure>
         paths(state, object.kind())?.map(|path| steps(path).fold(&document, |value, name| &value[name]));
     let selector = match selector {
         _ if object.kind().is_custom() => selector.as_str().unwrap_or_default().to_owned(),
+        labels if object.kind() == Kind::ReplicationController => LabelSelector {
+            match_labels: serde_json::from_value(labels.clone()).unwrap_or_default(),
+            ..LabelSelector::default()
+        }
+        .to_string(),
         labels => serde_json::from_value::<LabelSelector>(labels.clone())
             .unwrap_or_default()
             .to_string(),
@@ -53,12 +58,13 @@ pub(super) fn scaled(state: &State, live: &Object, scale: &Value) -> Result<Deco
     match &mut object {
         Object::Deployment(deployment) => deployment.spec.replicas = count,
         Object::ReplicaSet(set) => set.spec.replicas = count,
+        Object::ReplicationController(controller) => controller.spec.replicas = count,
         Object::StatefulSet(set) => set.spec.replicas = count,
         custom => {
             let document = merge_patch(&live.to_value(), &as_patch(state, live.kind(), &count.into())?);
             *custom = carried_over(
                 live,
-                admission::admit(state, document, Validation::Ignore)?.object,
+                admission::admit(state, document, None, Validation::Ignore)?.object,
             );
         }
     }
@@ -84,7 +90,10 @@ pub(super) fn as_patch(state: &State, kind: Kind, replicas: &Value) -> Result<Va
 
 /// Where a kind has its desired replicas, its observed replicas and its selector.
 pub(super) fn paths(state: &State, kind: Kind) -> Result<[&str; 3], Failure> {
-    if matches!(kind, Kind::Deployment | Kind::ReplicaSet | Kind::StatefulSet) {
+    if matches!(
+        kind,
+        Kind::Deployment | Kind::ReplicaSet | Kind::ReplicationController | Kind::StatefulSet
+    ) {
         return Ok([".spec.replicas", ".status.replicas", ".spec.selector"]);
     }
     let definition = state.catalog().definition(kind);

@@ -1,7 +1,7 @@
 //! Update rules that differ by kind in kube-apiserver, and that no schema shows.
 
 use serde_json::Value;
-use skep_api::{Kind, ObjectMeta};
+use skep_api::{Kind, ObjectMeta, RBAC_GROUP};
 
 /// The fields of `metadata` that a write to `/status` or `/approval` stores. It ignores all others.
 pub(super) fn metadata_of_status(kind: Kind) -> &'static [&'static str] {
@@ -37,6 +37,22 @@ pub(super) fn differs_in_metadata(a: &ObjectMeta, b: &ObjectMeta) -> bool {
 /// True if a PUT has to state the `resourceVersion` that it replaces.
 pub(super) fn needs_resource_version(kind: Kind) -> bool {
     is_custom_resource(kind) || kind.has_conditional_updates()
+}
+
+/// True if a PUT creates an object that does not exist.
+pub(super) fn is_created_by_update(kind: Kind) -> bool {
+    kind.group() == RBAC_GROUP
+        || matches!(
+            kind,
+            Kind::Endpoints
+                | Kind::Event
+                | Kind::FlowSchema
+                | Kind::Lease
+                | Kind::LimitRange
+                | Kind::PriorityLevelConfiguration
+                | Kind::RuntimeClass
+                | Kind::Service
+        )
 }
 
 const OWN_GROUP: &str = "skep.io";

@@ -163,7 +163,7 @@ impl<'a> View<'a> {
 
     /// The result is sure to be the object that was authorized, whatever patches and webhooks have done.
     fn admit(&self, document: Value, validation: Validation) -> Result<Decoded, Failure> {
-        let decoded = admission::admit(self.state, document, validation)?;
+        let decoded = admission::admit(self.state, document, self.live, validation)?;
         let (meta, key) = (decoded.object.meta(), &self.target.key);
         let field = if decoded.object.kind() != self.target.kind {
             "kind"

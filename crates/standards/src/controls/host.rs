@@ -53,15 +53,25 @@ pub(super) const PATHS: Control = Control {
     fix: |spec, _| make_empty_dirs(spec, |volume| volume.host_path.take().is_some()),
 };
 
-/// Of the types that `restricted` forbids, skep has `nfs` and `hostPath`.
+/// `hostPath` has a control of its own.
 pub(super) const VOLUME_TYPES: Control = Control {
     name: "restricted volume types",
     level: Restricted,
     since: SecurityVersion(0),
     check: |spec, _| {
-        volumes(spec, |volume| volume.nfs.is_some()).map(|names| format!("{names} must be a claim, not nfs"))
+        let source = spec.volumes.iter().find_map(restricted_source)?;
+        volumes(spec, |volume| restricted_source(volume).is_some())
+            .map(|names| format!("{names} must be a claim, not {source}"))
     },
-    fix: |spec, _| make_empty_dirs(spec, |volume| volume.nfs.take().is_some()),
+    fix: |spec, _| {
+        make_empty_dirs(spec, |volume| {
+            let is_restricted = restricted_source(volume).is_some();
+            if is_restricted {
+                (volume.nfs, volume.foreign) = Default::default();
+            }
+            is_restricted
+        });
+    },
 };
 
 pub(super) const PORTS: Control = Control {
@@ -128,6 +138,11 @@ fn make_empty_dirs(spec: &mut PodSpec, remove_source: fn(&mut Volume) -> bool) {
             volume.empty_dir.get_or_insert_default();
         }
     }
+}
+
+fn restricted_source(volume: &Volume) -> Option<&str> {
+    let foreign = volume.foreign.name().filter(|name| *name != "csi");
+    foreign.or(volume.nfs.as_ref().map(|_| "nfs"))
 }
 
 fn is_safe(sysctl: &Sysctl, version: SecurityVersion) -> bool {

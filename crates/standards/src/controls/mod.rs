@@ -1,4 +1,5 @@
-//! The table of controls. Those on `procMount` and Windows are absent, as admission refuses these fields everywhere.
+//! The table of controls. Those on `procMount` and `hostProcess` are absent: the first needs a user namespace, without which the pod
+//! waits, and the second the node's network, which has a control of its own.
 
 mod confinement;
 mod host;

@@ -31,10 +31,10 @@ pub(super) const PRIVILEGED: Control = Control {
     since: SecurityVersion(0),
     check: |spec, _| {
         contexts(spec, "must not set securityContext.privileged=true", |context| {
-            context.privileged
+            context.privileged == Some(true)
         })
     },
-    fix: |spec, _| contexts_mut(spec).for_each(|context| context.privileged = false),
+    fix: |spec, _| contexts_mut(spec).for_each(|context| _ = context.privileged.take_if(|is| *is)),
 };
 
 pub(super) const DEFAULT_CAPABILITIES: Control = Control {

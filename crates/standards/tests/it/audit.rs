@@ -13,7 +13,7 @@ fn the_worst_comes_first_and_ended_pods_do_not_count() {
     privileged.spec.containers[0]
         .security_context
         .get_or_insert_default()
-        .privileged = true;
+        .privileged = Some(true);
     let state = state([
         namespace("shop")
             .label("pod-security.kubernetes.io/enforce", "baseline")

@@ -4,7 +4,7 @@ use std::{sync::Arc, time::Duration};
 
 use skep_api::{Object, PodPhase, Time};
 
-use super::{Step, invalid, is_done, put_or_remove, status::set_phase};
+use super::{GENERATIONS_SINCE, Step, invalid, is_done, put_or_remove, status::set_phase};
 use crate::{DeleteOptions, Propagation, Refusal};
 
 /// Keeps an owner until its dependents are deleted.
@@ -13,7 +13,12 @@ pub const FOREGROUND_FINALIZER: &str = "foregroundDeletion";
 /// Keeps an owner until its dependents no longer refer to it.
 pub const ORPHAN_FINALIZER: &str = "orphan";
 
-pub(crate) fn delete(current: &Arc<Object>, options: &DeleteOptions, now: Time) -> Result<Step, Refusal> {
+pub(crate) fn delete(
+    current: &Arc<Object>,
+    options: &DeleteOptions,
+    now: Time,
+    format: u32,
+) -> Result<Step, Refusal> {
     if options.grace_seconds.is_some_and(|seconds| seconds < 0) {
         return Err(invalid(
             current.kind(),
@@ -24,14 +29,16 @@ pub(crate) fn delete(current: &Arc<Object>, options: &DeleteOptions, now: Time) 
     if current.meta().is_deleting() {
         Ok(shorten(current, options))
     } else {
-        Ok(begin(current, options, now))
+        Ok(begin(current, options, now, format))
     }
 }
 
-fn begin(current: &Object, options: &DeleteOptions, now: Time) -> Step {
+fn begin(current: &Object, options: &DeleteOptions, now: Time, format: u32) -> Step {
     let mut object = current.clone();
     let grace = grace_seconds(current, options);
     let meta = object.meta_mut();
+    // Controllers that filter changes by generation have to see this one.
+    meta.generation += i64::from(format >= GENERATIONS_SINCE);
     meta.deletion_timestamp = Some(plus_seconds(now, grace));
     meta.deletion_grace_period_seconds = Some(grace);
     let finalizer = match options.propagation {

@@ -44,7 +44,7 @@ pub(crate) fn evict(
         };
         Condition::set(&mut pod.status.conditions, condition);
     }
-    let step = delete(&Arc::new(pod.into()), options, now)?;
+    let step = delete(&Arc::new(pod.into()), options, now, state.format())?;
     Ok((budgets, step))
 }
 

@@ -25,6 +25,9 @@ pub(crate) use secret::date_secret;
 pub(crate) use status::update_status;
 pub(crate) use update::update;
 
+/// The first format in which a deletion, and a changed annotation of a deployment, raise the generation.
+const GENERATIONS_SINCE: u32 = 8;
+
 /// The decision about an object.
 pub(crate) enum Step {
     /// The object stays unchanged.

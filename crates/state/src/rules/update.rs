@@ -2,12 +2,12 @@
 
 use std::{mem, sync::Arc};
 
-use skep_api::{Object, ObjectMeta};
+use skep_api::{Kind, Object, ObjectMeta};
 
-use super::{Step, conflict, invalid, put_or_remove, space_finalizers};
+use super::{GENERATIONS_SINCE, Step, conflict, invalid, put_or_remove, space_finalizers};
 use crate::Refusal;
 
-pub(crate) fn update(current: &Arc<Object>, wanted: Object) -> Result<Step, Refusal> {
+pub(crate) fn update(current: &Arc<Object>, wanted: Object, format: u32) -> Result<Step, Refusal> {
     allowed(current, &wanted)?;
     let mut object = wanted;
     object.copy_status(current);
@@ -15,7 +15,11 @@ pub(crate) fn update(current: &Arc<Object>, wanted: Object) -> Result<Step, Refu
     if object == **current {
         return Ok(Step::Nothing(current.clone()));
     }
-    if differs_beyond_meta(current, &mut object) {
+    // A deployment hands its annotations to its replica set, and clients wait for that by the generation.
+    let is_annotated = format >= GENERATIONS_SINCE
+        && object.kind() == Kind::Deployment
+        && annotations(&object).ne(annotations(current));
+    if is_annotated || differs_beyond_meta(current, &mut object) {
         object.meta_mut().generation += 1;
     }
     Ok(put_or_remove(object))
@@ -50,6 +54,16 @@ fn allowed(current: &Object, wanted: &Object) -> Result<(), Refusal> {
         }
     }
     Ok(())
+}
+
+/// Without those that controllers write.
+fn annotations(object: &Object) -> impl Iterator<Item = (&String, &String)> {
+    let all = object.meta().annotations.iter();
+    all.filter(|(key, _)| {
+        !["deployment.kubernetes.io/", "skep.io/"]
+            .iter()
+            .any(|own| key.starts_with(own))
+    })
 }
 
 /// Restores metadata that an update cannot change.

@@ -186,7 +186,7 @@ fn owned_by(owner: &str) -> OwnerReference {
     OwnerReference {
         uid: format!("owner-{owner}"),
         name: owner.to_owned(),
-        controller: owner != "c",
+        controller: Some(owner != "c"),
         ..OwnerReference::default()
     }
 }

@@ -157,7 +157,7 @@ fn confine_gpus(vars: &mut Vec<(String, String)>, container: &skep_api::Containe
     if container
         .security_context
         .as_ref()
-        .is_some_and(|context| context.privileged)
+        .is_some_and(|context| context.privileged == Some(true))
     {
         return;
     }

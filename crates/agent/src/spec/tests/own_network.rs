@@ -93,6 +93,6 @@ fn the_engine_writes_where_names_are_looked_up_and_the_pods_own() {
             .1
             .ends_with(" | web.front.shop.svc.cluster.local web:10.244.0.9")
     );
-    pod.spec.set_hostname_as_fqdn = true;
+    pod.spec.set_hostname_as_fqdn = Some(true);
     assert_eq!(of(&pod, conf).0, "web.front.shop.svc.cluster.local");
 }

@@ -28,7 +28,10 @@ pub(super) fn check(service: &Service, path: &Path<'_>, errors: &mut Errors) {
     }
     cluster_ip(service, &path.field("clusterIP"), errors);
     cluster_ips(spec, &path.field("clusterIPs"), errors);
-    families(spec, path, errors);
+    // Kubernetes gives these both families in every cluster, and so do its exported manifests.
+    if !service.is_headless() || !spec.selector.is_empty() {
+        families(spec, path, errors);
+    }
 }
 
 fn cluster_ip(service: &Service, path: &Path<'_>, errors: &mut Errors) {

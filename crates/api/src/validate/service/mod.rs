@@ -32,7 +32,7 @@ fn external_name(name: &str, path: &Path<'_>, errors: &mut Errors) {
             "`{name}` is an address, which no DNS name can be an alias of: write a service without selector and type, and an \
              EndpointSlice with the address"
         );
-        errors.invalid(path, message);
+        errors.warn(path, message);
     } else {
         errors.about(path, name, names::dns_subdomain(plain));
     }
@@ -126,7 +126,7 @@ pub(crate) fn update(old: &Service, new: &Service, path: &Path<'_>, errors: &mut
     let has_address = both(|service| service.spec.r#type != ServiceType::ExternalName);
     if has_address && !before.cluster_ip.is_empty() && before.cluster_ip != after.cluster_ip {
         let message = format!(
-            "is `{}` and may not change; delete the service and create it again",
+            "field is immutable: it is `{}` and may not change; delete the service and create it again",
             before.cluster_ip
         );
         errors.immutable(&path.field("clusterIP"), message);

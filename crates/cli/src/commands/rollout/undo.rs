@@ -46,7 +46,7 @@ async fn undo(ctx: &Context, id: &ResourceId, number: i64) -> anyhow::Result<Str
     let revisions = revisions::list(ctx, &workload).await?;
     let present = revisions::current(workload.meta(), &revisions);
     let target = target(id, present, &revisions, number)?;
-    if target.template == workload.template {
+    if target.template.is_equivalent(&workload.template) {
         return Ok(format!(
             "skipped rollback (current template already matches revision {})",
             target.number

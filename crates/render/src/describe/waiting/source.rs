@@ -67,7 +67,7 @@ fn of_env_from(source: &EnvFromSource) -> Option<Source<'_>> {
         (Some(config_map), _) => (Kind::ConfigMap, config_map),
         (None, secret) => (Kind::Secret, secret.as_ref()?),
     };
-    (!reference.optional).then_some(Source {
+    (reference.optional != Some(true)).then_some(Source {
         kind,
         name: &reference.name,
         key: None,
@@ -80,7 +80,7 @@ fn of_env(variable: &EnvVar) -> Option<Source<'_>> {
         (Some(config_map), _) => (Kind::ConfigMap, config_map),
         (None, secret) => (Kind::Secret, secret.as_ref()?),
     };
-    (!reference.optional).then_some(Source {
+    (reference.optional != Some(true)).then_some(Source {
         kind,
         name: &reference.name,
         key: Some(&reference.key),
@@ -92,11 +92,15 @@ fn of_volume(volume: &Volume) -> Vec<Source<'_>> {
     if let Some(config_map) = volume
         .config_map
         .as_ref()
-        .filter(|config_map| !config_map.optional)
+        .filter(|config_map| config_map.optional != Some(true))
     {
         sources.extend(files(Kind::ConfigMap, &config_map.name, &config_map.items));
     }
-    if let Some(secret) = volume.secret.as_ref().filter(|secret| !secret.optional) {
+    if let Some(secret) = volume
+        .secret
+        .as_ref()
+        .filter(|secret| secret.optional != Some(true))
+    {
         sources.extend(files(Kind::Secret, &secret.secret_name, &secret.items));
     }
     for projection in volume.projected.iter().flat_map(|projected| &projected.sources) {
@@ -107,10 +111,12 @@ fn of_volume(volume: &Volume) -> Vec<Source<'_>> {
 
 fn of_projection(projection: &VolumeProjection) -> Vec<Source<'_>> {
     match (&projection.config_map, &projection.secret) {
-        (Some(config_map), _) if !config_map.optional => {
+        (Some(config_map), _) if config_map.optional != Some(true) => {
             files(Kind::ConfigMap, &config_map.name, &config_map.items)
         }
-        (_, Some(secret)) if !secret.optional => files(Kind::Secret, &secret.name, &secret.items),
+        (_, Some(secret)) if secret.optional != Some(true) => {
+            files(Kind::Secret, &secret.name, &secret.items)
+        }
         _ => Vec::new(),
     }
 }

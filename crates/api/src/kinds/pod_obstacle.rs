@@ -1,0 +1,39 @@
+//! Fields of a pod that Kubernetes accepts, and that no node of skep can honour.
+
+use crate::{OsName, PodSpec, StorageMedium};
+
+impl PodSpec {
+    /// Why no node can run the pod: the field, the fault and the remedy. Admission warns of it, and the pod waits.
+    pub fn obstacle(&self) -> Option<String> {
+        if self.host_users == Some(false) {
+            return Some(
+                "hostUsers: the engine gives no pod a user namespace of its own; remove the field".to_owned(),
+            );
+        }
+        if self.os.as_ref().is_some_and(|os| os.name != OsName::Linux) {
+            return Some("os.name: skep's nodes run Linux".to_owned());
+        }
+        if let Some(container) = self
+            .containers_with_ephemeral()
+            .find(|one| !one.volume_devices.is_empty())
+        {
+            return Some(format!(
+                "volumeDevices of container {}: skep has no volumes that are block devices; mount a file system",
+                container.name
+            ));
+        }
+        self.volumes.iter().enumerate().find_map(|(index, volume)| {
+            if let Some(source) = volume.foreign.name() {
+                return Some(format!(
+                    "volumes[{index}].{source}: skep has no such driver; claim a volume of a storage class"
+                ));
+            }
+            match &volume.empty_dir.as_ref()?.medium {
+                StorageMedium::Other(medium) => Some(format!(
+                    "volumes[{index}].emptyDir.medium: skep has no medium {medium:?}; write Memory, or leave it out"
+                )),
+                StorageMedium::Disk | StorageMedium::Memory => None,
+            }
+        })
+    }
+}

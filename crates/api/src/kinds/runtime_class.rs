@@ -1,0 +1,77 @@
+//! Runtime classes.
+
+use std::collections::BTreeMap;
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+use crate::{
+    ObjectMeta, ResourceList, Toleration, errors::Errors, is_default, kind::Rules, names, path::Path,
+    validate,
+};
+
+/// Names a runtime of the nodes' engines, which pods choose by `runtimeClassName`.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(default, rename_all = "camelCase")]
+pub struct RuntimeClass {
+    /// Name, labels and the like.
+    pub metadata: ObjectMeta,
+    /// The engine's name of the runtime, such as `runc` or `runsc`; it may not change.
+    pub handler: String,
+    /// What each pod of the class needs besides its containers' requests.
+    #[serde(skip_serializing_if = "is_default")]
+    pub overhead: Option<Overhead>,
+    /// Keeps the pods on the nodes that have the runtime.
+    #[serde(skip_serializing_if = "is_default")]
+    pub scheduling: Option<RuntimeScheduling>,
+}
+
+/// What a runtime needs for each pod.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(default, rename_all = "camelCase")]
+pub struct Overhead {
+    /// The amounts.
+    #[serde(skip_serializing_if = "is_default")]
+    pub pod_fixed: ResourceList,
+}
+
+/// The placement that a runtime class adds to its pods.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(default, rename_all = "camelCase")]
+pub struct RuntimeScheduling {
+    /// Labels that the node must have.
+    #[serde(skip_serializing_if = "is_default")]
+    #[schemars(extend("x-kubernetes-map-type" = "atomic"))]
+    pub node_selector: BTreeMap<String, String>,
+    /// Taints that the pods tolerate.
+    #[serde(skip_serializing_if = "is_default")]
+    pub tolerations: Vec<Toleration>,
+}
+
+impl Rules for RuntimeClass {
+    fn validate(&self, root: &Path<'_>, errors: &mut Errors) {
+        errors.about(
+            &root.field("handler"),
+            &self.handler,
+            names::dns_label(&self.handler),
+        );
+        if let Some(overhead) = &self.overhead {
+            validate::resources::list(
+                overhead.pod_fixed.iter(),
+                &root.field("overhead.podFixed"),
+                errors,
+            );
+        }
+        if let Some(scheduling) = &self.scheduling {
+            let path = root.field("scheduling");
+            validate::meta::labels(&scheduling.node_selector, &path.field("nodeSelector"), errors);
+            let list = path.field("tolerations");
+            validate::pod::tolerations(&scheduling.tolerations, &list, errors);
+            validate::meta::distinct(&scheduling.tolerations, |one| format!("{one:?}"), &list, errors);
+        }
+    }
+
+    fn validate_update(&self, old: &Self, root: &Path<'_>, errors: &mut Errors) {
+        validate::update::same(&old.handler, &self.handler, &root.field("handler"), errors);
+    }
+}

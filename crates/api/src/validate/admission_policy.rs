@@ -1,0 +1,162 @@
+//! Validates admission policies and their bindings. The server compiles their expressions.
+
+use super::{meta, selector, webhook};
+use crate::{
+    MatchCondition, MatchResources, Reason, ValidatingAdmissionPolicyBindingSpec,
+    ValidatingAdmissionPolicySpec, ValidationAction, errors::Errors, names, path::Path,
+};
+
+const CONDITIONS_MAX: usize = 64;
+const REASONS: [&str; 4] = ["Forbidden", "Invalid", "RequestEntityTooLarge", "Unauthorized"];
+
+pub(crate) fn policy(spec: &ValidatingAdmissionPolicySpec, path: &Path<'_>, errors: &mut Errors) {
+    if let Some(kind) = &spec.param_kind {
+        let version = kind.api_version.rsplit('/').next().unwrap_or_default();
+        errors.about(
+            &path.field("paramKind.apiVersion"),
+            version,
+            names::service_name(version),
+        );
+        errors.about(
+            &path.field("paramKind.kind"),
+            &kind.kind,
+            names::service_name(&kind.kind.to_ascii_lowercase()),
+        );
+    }
+    let place = path.field("matchConstraints");
+    match spec
+        .match_constraints
+        .as_ref()
+        .filter(|wanted| !wanted.resource_rules.is_empty())
+    {
+        Some(wanted) => resources(wanted, &place, errors),
+        None => errors.required(
+            &place.field("resourceRules"),
+            "is missing; name the resources that the policy concerns",
+        ),
+    }
+    conditions(&spec.match_conditions, &path.field("matchConditions"), errors);
+    let list = path.field("validations");
+    if spec.validations.is_empty() && spec.audit_annotations.is_empty() {
+        errors.required(
+            &list,
+            "is missing; a policy needs validations or auditAnnotations",
+        );
+    }
+    for (index, validation) in spec.validations.iter().enumerate() {
+        let path = list.index(index);
+        meta::required(validation.expression.trim(), &path.field("expression"), errors);
+        if validation.message.trim().contains(['\n', '\r']) {
+            errors.invalid(&path.field("message"), "must be one line");
+        }
+        if let Some(reason) = validation
+            .reason
+            .as_ref()
+            .filter(|reason| !REASONS.contains(&reason.as_str()))
+        {
+            let message = format!("`{reason}` is not supported: write one of {}", REASONS.join(", "));
+            errors.push(&path.field("reason"), Reason::NotSupported, message);
+        }
+    }
+    let list = path.field("auditAnnotations");
+    meta::distinct(&spec.audit_annotations, |one| one.key.clone(), &list, errors);
+    for (index, annotation) in spec.audit_annotations.iter().enumerate() {
+        let path = list.index(index);
+        errors.about(
+            &path.field("key"),
+            &annotation.key,
+            names::qualified_name(&format!("policy/{}", annotation.key)),
+        );
+        meta::required(
+            annotation.value_expression.trim(),
+            &path.field("valueExpression"),
+            errors,
+        );
+    }
+    let list = path.field("variables");
+    for (index, variable) in spec.variables.iter().enumerate() {
+        let (path, name) = (list.index(index), &variable.name);
+        let is_identifier = name.starts_with(|c: char| !c.is_ascii_digit())
+            && name.chars().all(|c| c.is_ascii_alphanumeric() || c == '_');
+        if !is_identifier {
+            errors.invalid(
+                &path.field("name"),
+                format!("`{name}` must consist of letters, digits and `_`, and not start with a digit"),
+            );
+        }
+        meta::required(variable.expression.trim(), &path.field("expression"), errors);
+    }
+}
+
+pub(crate) fn binding(spec: &ValidatingAdmissionPolicyBindingSpec, path: &Path<'_>, errors: &mut Errors) {
+    meta::reference(&spec.policy_name, &path.field("policyName"), errors);
+    if let Some(params) = &spec.param_ref {
+        let path = path.field("paramRef");
+        meta::exactly_one(
+            &[
+                ("name", !params.name.is_empty()),
+                ("selector", params.selector.is_some()),
+            ],
+            &path,
+            errors,
+        );
+        params
+            .selector
+            .iter()
+            .for_each(|wanted| selector::check(wanted, &path.field("selector"), errors));
+        if params.parameter_not_found_action.is_none() {
+            errors.required(
+                &path.field("parameterNotFoundAction"),
+                "is missing; write Allow or Deny",
+            );
+        }
+    }
+    if let Some(wanted) = &spec.match_resources {
+        resources(wanted, &path.field("matchResources"), errors);
+    }
+    let (actions, path) = (&spec.validation_actions, path.field("validationActions"));
+    meta::distinct(actions, |action| format!("{action:?}"), &path, errors);
+    if actions.is_empty() {
+        errors.required(&path, "is missing; write for example [Deny]");
+    } else if actions.contains(&ValidationAction::Deny) && actions.contains(&ValidationAction::Warn) {
+        errors.invalid(&path, "Deny and Warn exclude each other: write one of them");
+    }
+}
+
+pub(super) fn conditions(conditions: &[MatchCondition], path: &Path<'_>, errors: &mut Errors) {
+    meta::at_most(conditions.len(), CONDITIONS_MAX, path, errors);
+    meta::distinct(conditions, |one| one.name.clone(), path, errors);
+    for (index, condition) in conditions.iter().enumerate() {
+        let path = path.index(index);
+        errors.about(
+            &path.field("name"),
+            &condition.name,
+            names::qualified_name(&condition.name),
+        );
+        meta::required(condition.expression.trim(), &path.field("expression"), errors);
+    }
+}
+
+fn resources(wanted: &MatchResources, path: &Path<'_>, errors: &mut Errors) {
+    selector::check(
+        &wanted.namespace_selector,
+        &path.field("namespaceSelector"),
+        errors,
+    );
+    selector::check(&wanted.object_selector, &path.field("objectSelector"), errors);
+    for (field, rules) in [
+        ("resourceRules", &wanted.resource_rules),
+        ("excludeResourceRules", &wanted.exclude_resource_rules),
+    ] {
+        let list = path.field(field);
+        for (index, rule) in rules.iter().enumerate() {
+            webhook::rule(&rule.rule(), &list.index(index), errors);
+            meta::distinct(
+                &rule.resource_names,
+                String::clone,
+                &list.index(index).field("resourceNames"),
+                errors,
+            );
+        }
+    }
+}
