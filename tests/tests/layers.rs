@@ -21,6 +21,7 @@ registry resolver sys trust upgrade",
     ("alerts", "api"),
     ("api", ""),
     ("bundle", "delta provenance registry sys"),
+    ("cel", "api"),
     ("certificates", "api controllers http"),
     (
         "cli",
@@ -60,7 +61,7 @@ provenance registry secrets server simulator sys trust upgrade",
     ("secrets", "access api state sys"),
     (
         "server",
-        "access alerts api certificates controllers exchange grpc history http metrics network \
+        "access alerts api cel certificates controllers exchange grpc history http metrics network \
 policy proto provenance providers registry render rest secrets simulator standards state \
 store sys trust upgrade",
     ),

@@ -1,14 +1,18 @@
 //! The Kubernetes API of the real binary: kubectl, Helm, client libraries, plain HTTP, custom resources and the write path.
 
+mod apiserver;
 mod clients;
 mod custom;
 mod transcript;
 mod watchers;
 mod writes;
 
-use skep_tests::{Cluster, ControlPlane, kubernetes::KUBECTLS};
+use skep_tests::{
+    Cluster, ControlPlane,
+    kubernetes::{KUBECTLS, Tool, in_repository},
+};
 
-use crate::transcript::Shell;
+use crate::{apiserver::Apiserver, transcript::Shell};
 
 /// Every version has to give the same output and exit codes.
 fn check_commands(kubectl: &str) {
@@ -44,8 +48,21 @@ fn writes_follow_the_rules_of_each_kind() {
 }
 
 #[test]
-#[ignore = "needs kube-apiserver: ./dev beside"]
 fn kube_apiserver_follows_the_same_rules_of_writes() {
-    let kubeconfig = std::env::var_os("APISERVER_KUBECONFIG").expect("tests/apiserver sets it");
-    Shell::new("kubectl", kubeconfig.as_ref()).check("writes.txt");
+    Shell::new("kubectl", Apiserver::start().kubeconfig()).check("writes.txt");
+}
+
+#[test]
+fn generated_documents_get_the_answers_of_kube_apiserver() {
+    let (kubernetes, skep) = (Apiserver::start(), ControlPlane::on_loopback(1));
+    let python = Tool::at(in_repository("target/python/bin/python"), &skep.config());
+    let paths = [
+        in_repository("tests/beside/compare.py"),
+        kubernetes.kubeconfig().to_owned(),
+        skep.config(),
+    ];
+    let [script, theirs, ours] = paths
+        .each_ref()
+        .map(|path| path.to_str().expect("a path in UTF-8"));
+    python.ok(&["-B", script, theirs, ours]);
 }

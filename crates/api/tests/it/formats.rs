@@ -6,17 +6,20 @@ use serde_json::json;
 use skep_api::{Object, format};
 
 /// The released formats, with their members in `formats/N.txt`.
-const RELEASED: [u32; 6] = [1, 3, 4, 5, 6, 7];
+const RELEASED: [u32; 7] = [1, 3, 4, 5, 6, 7, 8];
 
 /// The program's version when each format came. Members and upgrades tell programs apart by it.
 const VERSIONS: [(u32, &str); 3] = [(6, "0.1.0"), (7, "0.2.0"), (8, "0.3.0")];
 
-/// True for the members that format 7 has widened to any JSON, which holds all their values.
+/// True for the members whose type has changed to one that holds all their valid values: the data of revisions in format 7,
+/// and the conversion webhook of definitions in 8.
 fn is_widened(member: &str) -> bool {
     let prefixes = [
         "ControllerRevision.data ",
         "ControllerRevisionData.",
         "ControllerRevisionSpec.",
+        "CustomResourceConversion.webhook ",
+        "WebhookConversion.",
     ];
     prefixes.iter().any(|prefix| member.starts_with(prefix))
 }

@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use serde::Deserialize;
 use serde_json::Value;
 use skep_api::{
-    Certificate, Kind, Namespace, Object, ObjectKey, OperationType, RuleScope, RuleWithOperations, Secret,
-    Service, Webhook, WebhookMatchPolicy,
+    Certificate, Kind, LabelSelector, Namespace, Object, ObjectKey, OperationType, RuleScope,
+    RuleWithOperations, Secret, Service, Webhook, WebhookMatchPolicy,
 };
 use skep_state::State;
 
@@ -42,7 +42,7 @@ pub(crate) fn hooks(state: &State, request: &Request<'_>) -> [Vec<Hook>; 2] {
         for configuration in state.objects(kind, None) {
             hooks.extend(webhooks(configuration).iter().filter_map(|webhook| {
                 Some(Hook {
-                    version: version(state, webhook, request)?,
+                    version: version(state, &webhook.rules, webhook.match_policy, request)?,
                     configuration: format!("{}/{}", kind.singular(), configuration.meta().name),
                     webhook: with_ca(state, configuration, webhook.clone()),
                 })
@@ -80,11 +80,16 @@ fn with_ca(state: &State, configuration: &Object, mut webhook: Webhook) -> Webho
     webhook
 }
 
-/// The version in which the webhook wants to see the request; `None` if not at all.
-fn version(state: &State, webhook: &Webhook, request: &Request<'_>) -> Option<String> {
+/// The version in which the rules want to see the request; `None` if not at all.
+pub(super) fn version(
+    state: &State,
+    rules: &[RuleWithOperations],
+    policy: WebhookMatchPolicy,
+    request: &Request<'_>,
+) -> Option<String> {
     let mut versions = vec![request.version];
     if let (WebhookMatchPolicy::Equivalent, Some(definition)) =
-        (webhook.match_policy, state.catalog().definition(request.kind))
+        (policy, state.catalog().definition(request.kind))
     {
         versions.extend(
             definition
@@ -93,7 +98,7 @@ fn version(state: &State, webhook: &Webhook, request: &Request<'_>) -> Option<St
                 .map(|version| version.name.as_str()),
         );
     }
-    let is_named = |version: &&str| webhook.rules.iter().any(|rule| matches(rule, request, version));
+    let is_named = |version: &&str| rules.iter().any(|rule| matches(rule, request, version));
     versions.into_iter().find(is_named).map(str::to_owned)
 }
 
@@ -123,26 +128,18 @@ fn matches(rule: &RuleWithOperations, request: &Request<'_>, version: &str) -> b
 impl Hook {
     /// True if both selectors match. `versions` are the new and the old object, or `null`.
     pub(crate) fn selects(&self, state: &State, request: &Request<'_>, versions: [&Value; 2]) -> bool {
-        let own = versions
-            .iter()
-            .filter(|version| version.get("metadata").is_some());
-        let own: Vec<Labels> = own.map(|version| labels(version)).collect();
-        let (objects, namespaces) = (&self.webhook.object_selector, &self.webhook.namespace_selector);
-        let in_namespace = match request.kind {
-            Kind::Namespace => own.first().is_none_or(|labels| namespaces.matches(labels)),
-            _ => self.selects_namespace(state, &request.key.namespace),
-        };
-        in_namespace && (objects.is_empty() || own.iter().any(|labels| objects.matches(labels)))
+        selects(
+            state,
+            request,
+            versions,
+            &self.webhook.namespace_selector,
+            &self.webhook.object_selector,
+        )
     }
 
     /// Also true outside of namespaces.
     pub(crate) fn selects_namespace(&self, state: &State, name: &str) -> bool {
-        let namespace = state.get::<Namespace>(&ObjectKey::cluster(name));
-        namespace.is_none_or(|namespace| {
-            self.webhook
-                .namespace_selector
-                .matches(&namespace.metadata.labels)
-        })
+        selects_namespace(state, name, &self.webhook.namespace_selector)
     }
 
     /// True for the webhook's own Service, the pods that it selects and their workloads: a webhook that is down must not
@@ -171,6 +168,30 @@ impl Hook {
                 !selector.is_empty() && selector.iter().all(|(key, value)| labels.get(key) == Some(value))
             })
     }
+}
+
+/// As [`Hook::selects`], for any two selectors.
+pub(super) fn selects(
+    state: &State,
+    request: &Request<'_>,
+    versions: [&Value; 2],
+    namespaces: &LabelSelector,
+    objects: &LabelSelector,
+) -> bool {
+    let own = versions
+        .iter()
+        .filter(|version| version.get("metadata").is_some());
+    let own: Vec<Labels> = own.map(|version| labels(version)).collect();
+    let in_namespace = match request.kind {
+        Kind::Namespace => own.first().is_none_or(|labels| namespaces.matches(labels)),
+        _ => selects_namespace(state, &request.key.namespace, namespaces),
+    };
+    in_namespace && (objects.is_empty() || own.iter().any(|labels| objects.matches(labels)))
+}
+
+fn selects_namespace(state: &State, name: &str, selector: &LabelSelector) -> bool {
+    let namespace = state.get::<Namespace>(&ObjectKey::cluster(name));
+    namespace.is_none_or(|namespace| selector.matches(&namespace.metadata.labels))
 }
 
 fn labels(document: &Value) -> Labels {

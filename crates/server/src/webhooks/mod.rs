@@ -1,19 +1,26 @@
-//! Admission webhooks: finds those that a request concerns, calls them, and applies their verdicts.
+//! Admission webhooks and policies: finds those that a request concerns, asks them, and applies their verdicts.
 
 mod connect;
+pub(crate) mod expressions;
 pub(crate) mod matching;
+pub(crate) mod policies;
 mod review;
 
 use std::sync::Arc;
 
 use futures::future::join_all;
 use serde_json::Value;
-use skep_access::User;
+use skep_access::{User, audit::Trail};
 use skep_api::{Kind, ObjectKey, OperationType, ReinvocationPolicy, WebhookFailurePolicy};
 use skep_state::State;
 
 pub(crate) use self::connect::connect;
-use self::{matching::Hook, review::Verdict};
+use self::{
+    expressions::{Compiled, Subject},
+    matching::Hook,
+    policies::Bound,
+    review::Verdict,
+};
 use crate::{failure::Failure, streams::Streams};
 
 /// A request, as the rules of webhooks see it.
@@ -27,14 +34,17 @@ pub(crate) struct Request<'a> {
     pub subresource: &'a str,
     pub user: &'a User,
     pub dry_run: bool,
+    /// The request's entry in the audit log.
+    pub trail: Option<&'a Trail>,
 }
 
-/// The webhooks whose rules match a request.
+/// The webhooks and policies whose rules match a request.
 pub(crate) struct Chain<'a> {
     streams: &'a Arc<Streams>,
     state: &'a State,
     request: Request<'a>,
     mutating: Vec<Hook>,
+    policies: Vec<Bound>,
     validating: Vec<Hook>,
     /// The object before the request; `null` if there is none.
     old: Value,
@@ -53,6 +63,7 @@ impl<'a> Request<'a> {
             subresource: "",
             user,
             dry_run: false,
+            trail: None,
         }
     }
 }
@@ -65,12 +76,15 @@ impl<'a> Chain<'a> {
         request: Request<'a>,
         old: impl FnOnce() -> Value,
     ) -> Option<Self> {
-        let [mutating, validating] = matching::hooks(&streams.replica.view(), &request);
-        (!mutating.is_empty() || !validating.is_empty()).then(|| Self {
+        let committed = streams.replica.view();
+        let [mutating, validating] = matching::hooks(&committed, &request);
+        let policies = policies::bound(&committed, &request);
+        (!mutating.is_empty() || !policies.is_empty() || !validating.is_empty()).then(|| Self {
             streams,
             state,
             request,
             mutating,
+            policies,
             validating,
             old: old(),
             warnings: Vec::new(),
@@ -94,8 +108,12 @@ impl<'a> Chain<'a> {
         Ok(changes > 0)
     }
 
-    /// Calls the validating webhooks side by side; returns the warnings of the whole chain.
+    /// Enforces the policies, then calls the validating webhooks side by side; returns the warnings of the whole chain.
     pub(crate) async fn validate(mut self, object: &Value) -> Result<Vec<String>, Failure> {
+        for policy in &self.policies {
+            self.warnings
+                .extend(policy.enforce(self.state, &self.request, [object, &self.old])?);
+        }
         let hooks = std::mem::take(&mut self.validating);
         let calls: Vec<_> = hooks.iter().map(|hook| self.ask(hook, object)).collect();
         for verdict in join_all(calls).await {
@@ -117,13 +135,27 @@ impl<'a> Chain<'a> {
         Ok(patched.map(|patched| *object = patched).is_some())
     }
 
+    fn meets_conditions(&self, hook: &Hook, object: &Value) -> Result<bool, String> {
+        if hook.webhook.match_conditions.is_empty() {
+            return Ok(true);
+        }
+        let subject = Subject::new(self.state, &self.request, &hook.version, [object, &self.old]);
+        let conditions = Compiled::conditions(&hook.webhook.match_conditions);
+        expressions::all_hold(&mut subject.scope(), &conditions)
+    }
+
     /// The verdict of a webhook that allows the request, or that is passed over.
     async fn ask(&self, hook: &Hook, object: &Value) -> Result<Verdict, Failure> {
         if !hook.selects(self.state, &self.request, [object, &self.old]) {
             return Ok(Verdict::default());
         }
         let name = &hook.webhook.name;
-        let why = match review::call(self.streams, hook, &self.request, object, &self.old).await {
+        let verdict = match self.meets_conditions(hook, object) {
+            Ok(true) => review::call(self.streams, hook, &self.request, object, &self.old).await,
+            Ok(false) => Ok(Verdict::default()),
+            Err(why) => Err(format!("matchConditions: {why}")),
+        };
+        let why = match verdict {
             Ok(verdict) => return verdict.allowing(name),
             Err(why) => why,
         };

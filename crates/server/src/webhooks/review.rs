@@ -87,38 +87,44 @@ fn address(webhook: &Webhook) -> (String, Route, Options) {
 }
 
 fn admission_review(hook: &Hook, request: &Request<'_>, object: &Value, old: &Value) -> Value {
+    let mut review = json!({
+        "apiVersion": format!("admission.k8s.io/{}", hook.webhook.review_version().unwrap_or("v1")),
+        "kind": "AdmissionReview",
+    });
+    review["request"] = admission_request(&hook.version, request, object, old);
+    review
+}
+
+/// The request, with its objects in this version.
+pub(super) fn admission_request(version: &str, request: &Request<'_>, object: &Value, old: &Value) -> Value {
     let Request { kind, key, .. } = *request;
     let resource =
         |version: &str| json!({ "group": kind.group(), "version": version, "resource": kind.plural() });
     // The versions of a custom kind differ in name only.
     let converted = |document: &Value| {
         let mut document = document.clone();
-        if hook.version != request.version && document["kind"] == kind.as_str() {
-            document["apiVersion"] = format!("{}/{}", kind.group(), hook.version).into();
+        if version != request.version && document["kind"] == kind.as_str() {
+            document["apiVersion"] = format!("{}/{}", kind.group(), version).into();
         }
         document
     };
     let subject = if object.is_null() { old } else { object };
     json!({
-        "apiVersion": format!("admission.k8s.io/{}", hook.webhook.review_version().unwrap_or("v1")),
-        "kind": "AdmissionReview",
-        "request": {
-            "uid": uid(),
-            "kind": group_version_kind(&converted(subject)),
-            "resource": resource(&hook.version),
-            "subResource": request.subresource,
-            "requestKind": group_version_kind(subject),
-            "requestResource": resource(request.version),
-            "requestSubResource": request.subresource,
-            "name": subject["metadata"]["name"].as_str().unwrap_or(&key.name),
-            "namespace": key.namespace,
-            "operation": request.operation,
-            "userInfo": request.user,
-            "object": converted(object),
-            "oldObject": converted(old),
-            "dryRun": request.dry_run,
-            "options": options(request),
-        },
+        "uid": uid(),
+        "kind": group_version_kind(&converted(subject)),
+        "resource": resource(version),
+        "subResource": request.subresource,
+        "requestKind": group_version_kind(subject),
+        "requestResource": resource(request.version),
+        "requestSubResource": request.subresource,
+        "name": subject["metadata"]["name"].as_str().unwrap_or(&key.name),
+        "namespace": key.namespace,
+        "operation": request.operation,
+        "userInfo": request.user,
+        "object": converted(object),
+        "oldObject": converted(old),
+        "dryRun": request.dry_run,
+        "options": options(request),
     })
 }
 
@@ -181,7 +187,7 @@ impl Verdict {
             return Ok(self);
         };
         let why = match status["message"].as_str().or(status["reason"].as_str()) {
-            Some(why) => format!(": {}", printable(why, MESSAGE_CHARS_MAX)),
+            Some(why) => format!(": {}", message(why)),
             None => " without explanation".to_owned(),
         };
         let code = status["code"].as_u64().and_then(|code| u16::try_from(code).ok());
@@ -200,6 +206,10 @@ impl Verdict {
         skep_api::merge::json_patch::apply(&mut patched, patch)?;
         Ok(Some(patched).filter(|patched| patched != object))
     }
+}
+
+pub(super) fn message(text: &str) -> String {
+    printable(text, MESSAGE_CHARS_MAX)
 }
 
 /// The text ends up on terminals.

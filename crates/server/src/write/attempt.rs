@@ -16,7 +16,7 @@ use super::{
     admission, carry_over,
     edit::{Edit, Edited, Ownership},
     editor::Editor,
-    privileges, reserved, strategy,
+    expressions, privileges, reserved, strategy,
     view::{View, check_subresource},
 };
 use crate::{
@@ -76,6 +76,7 @@ impl<'a> Attempt<'a> {
             version: view.version(),
             subresource: view.subresource(),
             dry_run: editor.commit.dry_run,
+            trail: editor.caller.trail.as_deref(),
             ..Request::new(operation, kind, key, &editor.caller.user)
         };
         let old = || view.encode_live().unwrap_or_default();
@@ -203,6 +204,7 @@ impl<'a> Attempt<'a> {
         let admitted = self.apply_rules(new);
         pod_security::annotate(state, caller, new);
         warnings.extend(admitted?);
+        warnings.extend(expressions::admit(&self.view, new)?);
         if self.view.target.subresource.is_none() || self.is_status_with_metadata(new) {
             warnings.extend(privileges::check(&writer.membership, state, caller, *live, new)?);
         }

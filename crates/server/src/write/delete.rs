@@ -110,6 +110,7 @@ impl<'a> Deleter<'a> {
         reserved::check_delete(object)?;
         let (kind, key) = (object.kind(), object.key());
         let review = Request {
+            trail: self.caller.trail.as_deref(),
             dry_run: self.commit.dry_run,
             ..Request::new(OperationType::Delete, kind, &key, &self.caller.user)
         };

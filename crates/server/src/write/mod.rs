@@ -17,6 +17,7 @@ mod differences;
 mod edit;
 mod editor;
 mod evict;
+mod expressions;
 mod fingerprint;
 mod options;
 mod plan;

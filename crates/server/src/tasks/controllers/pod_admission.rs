@@ -1,9 +1,10 @@
-//! Has webhooks and image policies review the pods that controllers create, in tasks beside the leader's loop, which never
+//! Has webhooks, admission policies and image policies review the pods that controllers create, in tasks beside the leader's loop, which never
 //! waits for them.
 
 use std::{future::pending, sync::Arc, time::Duration};
 
 use futures::future::join_all;
+use serde_json::{Value, json};
 use skep_access::Caller;
 use skep_api::{Kind, ObjectKey, OperationType, Pod};
 use skep_controllers::{Draft, Manager, Moment, PodReviews, ReviewedPod, Work};
@@ -13,7 +14,7 @@ use tokio::{sync::Semaphore, task::JoinSet};
 use crate::{
     failure::Failure,
     image_policy,
-    webhooks::{Request, matching},
+    webhooks::{Request, matching, policies},
     write::{self, Writer},
 };
 
@@ -49,8 +50,20 @@ impl PodAdmission {
         let any = ObjectKey::cluster("");
         let request = Request::new(OperationType::Create, Kind::Pod, &any, &self.caller.user);
         let hooks = matching::hooks(moment.state, &request);
+        let policies = policies::bound(moment.state, &request);
+        let is_bound = |pod: &Pod| {
+            let (key, labelled) = (
+                pod.metadata.key(),
+                json!({ "metadata": { "labels": pod.metadata.labels } }),
+            );
+            let request = Request { key: &key, ..request };
+            policies
+                .iter()
+                .any(|policy| policy.selects(moment.state, &request, [&labelled, &Value::Null]))
+        };
         let needs_review = |pod: &Pod| {
             enforced_on(moment.state, pod).is_some()
+                || (!policies.is_empty() && is_bound(pod))
                 || hooks.iter().flatten().any(|hook| {
                     hook.selects_namespace(moment.state, &pod.metadata.namespace)
                         && hook.webhook.object_selector.matches(&pod.metadata.labels)

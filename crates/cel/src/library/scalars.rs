@@ -1,0 +1,115 @@
+//! Conversions, times and durations.
+
+use jiff::{SignedDuration, Timestamp, tz::TimeZone};
+
+use crate::{
+    Result, Scope,
+    operators::{OVERFLOW, double},
+    value::Val::{self, Bool, Bytes, Double, Duration, Int, Text, Time, Uint},
+};
+
+pub(super) const NAMES: &str = "bool bytes double duration dyn getDate getDayOfMonth getDayOfWeek getDayOfYear getFullYear getHours \
+    getMilliseconds getMinutes getMonth getSeconds int string timestamp type uint";
+
+/// The units of a duration in nanoseconds.
+const UNITS: [(&str, f64); 7] = [
+    ("ns", 1.0),
+    ("us", 1e3),
+    ("µs", 1e3),
+    ("ms", 1e6),
+    ("s", 1e9),
+    ("m", 6e10),
+    ("h", 3.6e12),
+];
+
+pub(super) fn call<'a>(_: &mut Scope<'a>, name: &str, arguments: &[Val<'a>]) -> Result<Option<Val<'a>>> {
+    let wrong = |text: &str| format!("type conversion error from 'string' to '{name}': {text:.80}");
+    Ok(Some(match (name, arguments) {
+        ("type", [value]) => Val::Type(value.type_name()),
+        (_, [value]) if name == "dyn" || name == value.type_name() => value.clone(),
+        ("string", [Bytes(bytes)]) => Val::text(str::from_utf8(bytes).map_err(|error| error.to_string())?),
+        ("string", [value]) => return Ok(shown(value).map(Val::text)),
+        ("bytes", [Text(text)]) => Bytes(text.as_bytes().into()),
+        ("bool", [Text(text)]) => Bool(text.to_ascii_lowercase().parse().map_err(|_| wrong(text))?),
+        ("int", [Text(text)]) => Int(text.parse().map_err(|_| wrong(text))?),
+        ("uint", [Text(text)]) => Uint(text.parse().map_err(|_| wrong(text))?),
+        ("double", [Text(text)]) => Double(text.parse().map_err(|_| wrong(text))?),
+        ("int", [Uint(number)]) => Int(i64::try_from(*number).map_err(|_| OVERFLOW)?),
+        ("uint", [Int(number)]) => Uint(u64::try_from(*number).map_err(|_| OVERFLOW)?),
+        ("int", [Double(number)]) if number.abs() < i64::MAX as f64 => Int(*number as i64),
+        ("uint", [Double(number)]) if (0.0..u64::MAX as f64).contains(number) => Uint(*number as u64),
+        ("int", [Time(time)]) => Int(time.as_second()),
+        ("double", [value]) => return Ok(double(value).map(Double)),
+        ("timestamp", [Text(text)]) => Time(text.parse().map_err(|_| wrong(text))?),
+        ("duration", [Text(text)]) => Duration(duration(text)?),
+        ("getHours", [Duration(span)]) => Int(span.as_hours()),
+        ("getMinutes", [Duration(span)]) => Int(span.as_mins()),
+        ("getSeconds", [Duration(span)]) => Int(span.as_secs()),
+        ("getMilliseconds", [Duration(span)]) => Int(i64::try_from(span.as_millis()).map_err(|_| OVERFLOW)?),
+        (_, [Time(time)]) => return Ok(part(name, *time, TimeZone::UTC)),
+        (_, [Time(time), Text(zone)]) => {
+            return Ok(part(
+                name,
+                *time,
+                TimeZone::get(zone).map_err(|error| error.to_string())?,
+            ));
+        }
+        _ => return Ok(None),
+    }))
+}
+
+/// The text of a value that is no list or map.
+pub(crate) fn shown(value: &Val<'_>) -> Option<String> {
+    Some(match value {
+        Val::Null => "null".to_owned(),
+        Bool(flag) => flag.to_string(),
+        Int(number) => number.to_string(),
+        Uint(number) => number.to_string(),
+        Double(number) => number.to_string(),
+        Text(text) => text.to_string(),
+        Time(time) => time.to_string(),
+        Duration(span) => format!("{}s", span.as_secs_f64()),
+        Val::Type(name) => (*name).to_owned(),
+        Val::Ip(address) => address.to_string(),
+        Val::Cidr(range) => range.to_string(),
+        _ => return None,
+    })
+}
+
+/// Go's syntax, such as `1h30m` and `-0.5s`.
+pub(crate) fn duration(text: &str) -> Result<SignedDuration> {
+    let wrong = || format!("type conversion error from 'string' to 'duration': {text:.80}");
+    let is_number = |c: char| c.is_ascii_digit() || c == '.';
+    let (mut rest, mut nanos) = (text.trim_start_matches(['+', '-']), 0.0);
+    while rest != "0" {
+        let (number, after) = rest.split_at(rest.find(|c| !is_number(c)).ok_or_else(wrong)?);
+        let (unit, after) = after.split_at(after.find(is_number).unwrap_or(after.len()));
+        let (_, factor) = UNITS.iter().find(|(name, _)| *name == unit).ok_or_else(wrong)?;
+        nanos += number.parse::<f64>().map_err(|_| wrong())? * factor;
+        rest = if after.is_empty() { "0" } else { after };
+    }
+    if nanos >= i64::MAX as f64 {
+        return Err(wrong());
+    }
+    Ok(SignedDuration::from_nanos(
+        if text.starts_with('-') { -nanos } else { nanos }.round() as i64,
+    ))
+}
+
+/// Months and days count from 0, except in `getDate`.
+fn part<'a>(name: &str, time: Timestamp, zone: TimeZone) -> Option<Val<'a>> {
+    let local = time.to_zoned(zone);
+    Some(Int(match name {
+        "getFullYear" => local.year().into(),
+        "getMonth" => i64::from(local.month()) - 1,
+        "getDate" => local.day().into(),
+        "getDayOfMonth" => i64::from(local.day()) - 1,
+        "getDayOfYear" => i64::from(local.day_of_year()) - 1,
+        "getDayOfWeek" => local.weekday().to_sunday_zero_offset().into(),
+        "getHours" => local.hour().into(),
+        "getMinutes" => local.minute().into(),
+        "getSeconds" => local.second().into(),
+        "getMilliseconds" => local.millisecond().into(),
+        _ => return None,
+    }))
+}

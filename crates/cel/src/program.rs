@@ -1,0 +1,153 @@
+//! [`Program`]: a parsed expression whose names are all known.
+
+use cel::{
+    common::ast::{EntryExpr, Expr, IdedExpr},
+    parser::PrattParser,
+};
+
+use crate::library;
+
+/// Evaluation recurses along the expression.
+const DEPTH_MAX: usize = 128;
+const NODES_MAX: usize = 4096;
+
+/// The names of types, which are values too.
+pub(crate) const TYPES: [&str; 10] = [
+    "bool",
+    "bytes",
+    "double",
+    "int",
+    "list",
+    "map",
+    "null_type",
+    "string",
+    "type",
+    "uint",
+];
+
+/// A parsed expression.
+#[derive(Debug)]
+pub struct Program {
+    pub(crate) root: IdedExpr,
+    used: Vec<String>,
+}
+
+/// Why an expression cannot be evaluated.
+#[derive(Debug, PartialEq, Eq)]
+pub enum CompileError {
+    /// It is wrong in Kubernetes too.
+    Invalid(String),
+    /// It calls a function that skep lacks.
+    Unsupported(String),
+}
+
+impl Program {
+    /// Parses an expression that may use these variables.
+    ///
+    /// # Errors
+    /// For wrong syntax, and for unknown variables and functions.
+    pub fn compile(source: &str, variables: &[&str]) -> Result<Self, CompileError> {
+        let parser = PrattParser::new()
+            .enable_optional_syntax(true)
+            .enable_ident_escape_syntax(true);
+        let root = parser
+            .max_expression_node_count(NODES_MAX)
+            .parse(source)
+            .map_err(|all| {
+                let first = all.errors.first();
+                CompileError::Invalid(first.map_or_else(String::new, |error| {
+                    format!("{}:{}: {}", error.pos.0, error.pos.1, error.msg)
+                }))
+            })?;
+        let mut names = Names {
+            variables,
+            bound: Vec::new(),
+            used: Vec::new(),
+        };
+        names.check(&root, 0)?;
+        let used = names.used;
+        Ok(Self { root, used })
+    }
+
+    /// True if the expression refers to the variable.
+    pub fn uses(&self, variable: &str) -> bool {
+        self.used.iter().any(|used| used == variable)
+    }
+}
+
+impl std::fmt::Display for CompileError {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        match self {
+            Self::Invalid(why) => write!(f, "compilation failed: {why}"),
+            Self::Unsupported(name) => write!(f, "compilation failed: skep has no function `{name}`"),
+        }
+    }
+}
+
+struct Names<'a> {
+    variables: &'a [&'a str],
+    bound: Vec<&'a str>,
+    used: Vec<String>,
+}
+
+impl<'a> Names<'a> {
+    fn check(&mut self, node: &'a IdedExpr, depth: usize) -> Result<(), CompileError> {
+        if depth > DEPTH_MAX {
+            return Err(CompileError::Invalid(format!(
+                "it is nested more than {DEPTH_MAX} levels deep"
+            )));
+        }
+        let outer = self.bound.len();
+        let mut inner: Vec<&IdedExpr> = Vec::new();
+        match &node.expr {
+            Expr::Literal(_) => {}
+            Expr::Ident(name) => self.identifier(name)?,
+            Expr::Select(select) => inner.push(&select.operand),
+            Expr::List(list) => inner.extend(&list.elements),
+            Expr::Map(map) => {
+                for entry in &map.entries {
+                    if let EntryExpr::MapEntry(entry) = &entry.expr {
+                        inner.extend([&entry.key, &entry.value]);
+                    }
+                }
+            }
+            Expr::Comprehension(all) => {
+                self.check(&all.iter_range, depth + 1)?;
+                self.bound.extend([all.iter_var.as_str(), &all.accu_var]);
+                inner.extend([&all.accu_init, &all.loop_cond, &all.loop_step, &all.result]);
+            }
+            Expr::Call(call) => {
+                let (name, target) = library::resolve(call);
+                if !library::has(&name) {
+                    return Err(CompileError::Unsupported(name.into_owned()));
+                }
+                target.map_or(Ok(()), |target| self.check(target, depth + 1))?;
+                let (names, rest) = library::binders(call);
+                self.bound.extend(names);
+                inner.extend(rest);
+            }
+            Expr::Struct(_) | Expr::Unspecified => {
+                return Err(CompileError::Invalid("it constructs a message".to_owned()));
+            }
+        }
+        inner
+            .into_iter()
+            .try_for_each(|node| self.check(node, depth + 1))?;
+        self.bound.truncate(outer);
+        Ok(())
+    }
+
+    fn identifier(&mut self, name: &str) -> Result<(), CompileError> {
+        if self.bound.contains(&name) || TYPES.contains(&name) {
+            return Ok(());
+        }
+        if !self.variables.contains(&name) {
+            let known = self.variables.join(", ");
+            return Err(CompileError::Invalid(format!(
+                "undeclared reference to '{name}'; the variables are {known}"
+            )));
+        }
+        self.used.push(name.to_owned());
+        Ok(())
+    }
+}

@@ -1,0 +1,188 @@
+//! The rules of a definition's schema: `x-kubernetes-validations`.
+
+use std::collections::BTreeMap;
+
+use serde_json::Value;
+use skep_api::{FieldError, Reason};
+
+use crate::{
+    CompileError, Program, Scope,
+    value::{Val, schema_of},
+};
+
+const RULES: &str = "x-kubernetes-validations";
+const VARIABLES: [&str; 2] = ["self", "oldSelf"];
+const ERRORS_MAX: usize = 100;
+const MESSAGE_BYTES_MAX: usize = 5 << 10;
+
+/// The expressions of a schema that do not compile, with their paths below it.
+pub fn faults(schema: &Value) -> Vec<(String, CompileError)> {
+    let mut faults = Vec::new();
+    for_each_expression(schema, &mut String::new(), &mut |path, source| {
+        faults.extend(
+            Program::compile(source, &VARIABLES)
+                .err()
+                .map(|fault| (path.to_owned(), fault)),
+        );
+    });
+    faults
+}
+
+/// The rules that a document breaks. A value that equals its counterpart in `old` passes, so that a new rule does not freeze the
+/// objects that exist. Rules that do not compile are left out: the author of the definition got a warning.
+pub fn violations(schema: &Value, document: &Value, old: Option<&Value>) -> Vec<FieldError> {
+    let mut programs = BTreeMap::new();
+    for_each_expression(schema, &mut String::new(), &mut |_, source| {
+        programs
+            .entry(source)
+            .or_insert_with(|| Program::compile(source, &VARIABLES).ok());
+    });
+    if programs.is_empty() {
+        return Vec::new();
+    }
+    let mut walk = Walk {
+        programs: &programs,
+        scope: Scope::default(),
+        errors: Vec::new(),
+    };
+    walk.value(schema, document, old, "");
+    walk.errors
+}
+
+fn rules(schema: &Value) -> &[Value] {
+    schema[RULES].as_array().map(Vec::as_slice).unwrap_or_default()
+}
+
+fn for_each_expression<'a>(schema: &'a Value, path: &mut String, visit: &mut dyn FnMut(&str, &'a str)) {
+    for (index, rule) in rules(schema).iter().enumerate() {
+        for field in ["rule", "messageExpression"] {
+            if let Some(source) = rule[field].as_str() {
+                visit(&format!("{path}.{RULES}[{index}].{field}"), source);
+            }
+        }
+    }
+    let named = schema["properties"].as_object().into_iter().flatten();
+    let named = named.map(|(name, inner)| ([".properties[", name, "]"], inner));
+    let others = ["items", "additionalProperties"]
+        .into_iter()
+        .filter_map(|word| Some(([".", word, ""], schema.get(word)?)));
+    for (step, inner) in named.chain(others) {
+        let length = path.len();
+        path.extend(step);
+        for_each_expression(inner, path, visit);
+        path.truncate(length);
+    }
+}
+
+struct Walk<'a> {
+    programs: &'a BTreeMap<&'a str, Option<Program>>,
+    scope: Scope<'a>,
+    errors: Vec<FieldError>,
+}
+
+impl<'a> Walk<'a> {
+    fn value(&mut self, schema: &'a Value, value: &'a Value, old: Option<&'a Value>, path: &str) {
+        if value.is_null()
+            || !schema.is_object()
+            || self.errors.len() >= ERRORS_MAX
+            || self.scope.is_exhausted()
+        {
+            return;
+        }
+        let old = old.filter(|old| !old.is_null());
+        for rule in rules(schema) {
+            self.rule(rule, schema, value, old, path);
+        }
+        match value {
+            Value::Object(fields) => {
+                for (name, field) in fields {
+                    self.value(
+                        schema_of(schema, name),
+                        field,
+                        old.and_then(|old| old.get(name)),
+                        &format!("{path}.{name}"),
+                    );
+                }
+            }
+            Value::Array(items) => {
+                // Only the items of a keyed list have a counterpart, unless the whole list is unchanged.
+                let keys = schema["x-kubernetes-list-map-keys"].as_array();
+                let key = |item: &Value| {
+                    Some(Vec::from_iter(
+                        keys?
+                            .iter()
+                            .filter_map(Value::as_str)
+                            .map(|key| item[key].to_string()),
+                    ))
+                };
+                let before = old.and_then(Value::as_array).into_iter().flatten();
+                let before: BTreeMap<_, _> = before.filter_map(|item| Some((key(item)?, item))).collect();
+                let is_unchanged = old == Some(value);
+                for (index, item) in items.iter().enumerate() {
+                    let old = if is_unchanged {
+                        Some(item)
+                    } else {
+                        key(item).and_then(|key| before.get(&key).copied())
+                    };
+                    self.value(&schema["items"], item, old, &format!("{path}[{index}]"));
+                }
+            }
+            _ => {}
+        }
+    }
+
+    fn rule(
+        &mut self,
+        rule: &'a Value,
+        schema: &'a Value,
+        value: &'a Value,
+        old: Option<&'a Value>,
+        path: &str,
+    ) {
+        let program = |field: &str| self.programs.get(rule[field].as_str()?)?.as_ref();
+        let (Some(condition), message) = (program("rule"), program("messageExpression")) else {
+            return;
+        };
+        let is_transition = condition.uses("oldSelf");
+        let old_self = match old.map(|old| Val::of(old, schema)) {
+            before if rule["optionalOldSelf"] == true => Val::optional(before),
+            None if is_transition => return,
+            before => before.unwrap_or(Val::Null),
+        };
+        if !is_transition && old == Some(value) {
+            return;
+        }
+        let source = rule["rule"].as_str().unwrap_or_default().trim();
+        let stated = rule["message"]
+            .as_str()
+            .map(str::trim)
+            .filter(|text| !text.is_empty());
+        let problem = self.scope.with(
+            [("self", Val::of(value, schema)), ("oldSelf", old_self)],
+            |scope| match scope.holds(condition) {
+                Ok(true) => None,
+                Ok(false) => {
+                    let computed = message.and_then(|message| scope.text(message).ok().flatten());
+                    let computed = computed.filter(|text| {
+                        !text.trim().is_empty() && !text.contains('\n') && text.len() <= MESSAGE_BYTES_MAX
+                    });
+                    Some(
+                        computed
+                            .or(stated.map(str::to_owned))
+                            .unwrap_or_else(|| format!("failed rule: {source}")),
+                    )
+                }
+                Err(why) => Some(format!("{why} evaluating rule: {}", stated.unwrap_or(source))),
+            },
+        );
+        let reason = match rule["reason"].as_str() {
+            Some("FieldValueForbidden") => Reason::Forbidden,
+            Some("FieldValueRequired") => Reason::Required,
+            Some("FieldValueDuplicate") => Reason::Duplicate,
+            _ => Reason::Invalid,
+        };
+        let field = format!("{path}{}", rule["fieldPath"].as_str().unwrap_or_default());
+        self.errors
+            .extend(problem.map(|problem| FieldError::new(field.trim_start_matches('.'), reason, problem)));
+    }
+}

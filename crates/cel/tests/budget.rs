@@ -1,0 +1,82 @@
+//! Limits of parsing and evaluation. `tests/beside/expressions.yaml` compares the values of expressions with Kubernetes'.
+
+use serde_json::{Value, json};
+use skep_cel::{CompileError, Program, Scope, rules};
+
+fn holds(source: &str, value: &Value) -> Result<bool, String> {
+    let program = Program::compile(source, &["self"]).map_err(|error| error.to_string())?;
+    let mut scope = Scope::default();
+    scope.set("self", value);
+    scope.holds(&program)
+}
+
+#[test]
+fn work_and_memory_end_at_the_budget() {
+    let value = json!({ "list": vec![1; 5000], "text": "a".repeat(200_000) });
+    let doubled = (0..40).fold("self.text".to_owned(), |inner, _| {
+        format!("[{inner}].map(a, a + a)[0]")
+    });
+    for source in [
+        "self.list.all(a, self.list.all(b, self.list.all(c, true)))",
+        "self.list.exists(a, self.list.exists(b, false)) || true",
+        "self.list.map(a, self.text + self.text).size() > 0",
+        "self.text.replace('a', self.text) != ''",
+        "self.list.map(a, 'a').join(self.text) != ''",
+        "self.text.matches(self.text)",
+        "self.text.findAll('a.*b|a').size() > 0",
+        &format!("{doubled} != ''"),
+    ] {
+        let outcome = holds(source, &value);
+        let is_refused = |why: &String| why.contains("cost limit") || why.contains("compilation failed");
+        assert!(
+            outcome.as_ref().is_err_and(is_refused),
+            "{source:.80}: {outcome:?}"
+        );
+    }
+    assert_eq!(
+        holds("self.list.map(a, a + 1).filter(a, a == 2).size() == 5000", &value),
+        Ok(true)
+    );
+}
+
+#[test]
+fn no_expression_exhausts_the_stack() {
+    for source in [
+        "(".repeat(100_000),
+        "1+".repeat(100_000) + "1",
+        "!".repeat(100_000),
+        format!("self{}", ".a".repeat(100_000)),
+    ] {
+        assert!(holds(&source, &Value::Null).is_err());
+    }
+}
+
+#[test]
+fn unknown_variables_and_functions_are_told_apart() {
+    let fault = |source| Program::compile(source, &["self"]).err();
+    assert!(matches!(fault("other > 1"), Some(CompileError::Invalid(why)) if why.contains("'other'")));
+    assert!(matches!(
+        fault("self.all(a, true) && a"),
+        Some(CompileError::Invalid(_))
+    ));
+    assert_eq!(
+        fault("math.sqrt(self) > 1.0"),
+        Some(CompileError::Unsupported("math.sqrt".to_owned()))
+    );
+    assert_eq!(fault("self.all(ip, ip.size() > 0)"), None);
+}
+
+#[test]
+fn a_new_rule_spares_the_values_that_stay() {
+    let small = json!({ "type": "integer", "x-kubernetes-validations": [{ "rule": "self < 5" }] });
+    let schema = json!({ "properties": { "a": small, "b": small } });
+    let errors = rules::violations(
+        &schema,
+        &json!({ "a": 7, "b": 8 }),
+        Some(&json!({ "a": 7, "b": 7 })),
+    );
+    assert_eq!(
+        Vec::from_iter(errors.iter().map(ToString::to_string)),
+        ["b: failed rule: self < 5"]
+    );
+}

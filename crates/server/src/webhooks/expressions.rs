@@ -1,0 +1,127 @@
+//! What the expressions of webhooks and policies see of a request.
+
+use serde_json::Value;
+use skep_access::{Attributes, User};
+use skep_api::{MatchCondition, ObjectKey};
+use skep_cel::{Access, Authorizer, CompileError, Program, Scope};
+use skep_state::State;
+
+use super::{Request, review};
+
+/// The variables of a webhook's conditions.
+pub(crate) const OF_WEBHOOKS: &[&str] = &["object", "oldObject", "request", "authorizer"];
+
+/// The variables of a policy's expressions.
+pub(crate) const OF_POLICIES: &[&str] = &[
+    "object",
+    "oldObject",
+    "request",
+    "authorizer",
+    "params",
+    "namespaceObject",
+    "variables",
+];
+
+/// A request as the values of variables.
+pub(super) struct Subject<'a> {
+    pub request: Value,
+    authorizer: Box<Authorizer<'a>>,
+    own: Access,
+}
+
+impl<'a> Subject<'a> {
+    /// `version` is the one in which the objects are seen.
+    pub(super) fn new(
+        state: &'a State,
+        request: &Request<'a>,
+        version: &str,
+        [object, old]: [&Value; 2],
+    ) -> Self {
+        let user = request.user;
+        Self {
+            request: review::admission_request(version, request, object, old),
+            authorizer: Box::new(move |access| decide(state, user, access)),
+            own: Access {
+                group: request.kind.group().to_owned(),
+                resource: request.kind.plural().to_owned(),
+                subresource: request.subresource.to_owned(),
+                namespace: request.key.namespace.clone(),
+                name: request.key.name.clone(),
+                ..Access::default()
+            },
+        }
+    }
+
+    /// A scope with the variables [`OF_WEBHOOKS`].
+    pub(super) fn scope(&self) -> Scope<'_> {
+        let mut scope = Scope::default();
+        scope.set("object", &self.request["object"]);
+        scope.set("oldObject", &self.request["oldObject"]);
+        scope.set("request", &self.request);
+        scope.authorize_by(&self.authorizer, self.own.clone());
+        scope
+    }
+}
+
+/// An expression with its source, for messages.
+pub(super) struct Compiled<'a> {
+    pub source: &'a str,
+    program: Result<Program, CompileError>,
+}
+
+impl<'a> Compiled<'a> {
+    pub(super) fn new(source: &'a str) -> Self {
+        Self {
+            source: source.trim(),
+            program: Program::compile(source, OF_POLICIES),
+        }
+    }
+
+    pub(super) fn conditions(conditions: &'a [MatchCondition]) -> Vec<Self> {
+        conditions
+            .iter()
+            .map(|condition| Self::new(&condition.expression))
+            .collect()
+    }
+
+    /// Evaluates the expression by a method of [`Scope`].
+    pub(super) fn run<'p, T>(
+        &'p self,
+        evaluate: impl FnOnce(&'p Program) -> Result<T, String>,
+    ) -> Result<T, String> {
+        let value = self
+            .program
+            .as_ref()
+            .map_err(ToString::to_string)
+            .and_then(evaluate);
+        value.map_err(|why| format!("expression '{}' resulted in error: {why}", self.source))
+    }
+}
+
+/// True if all conditions hold. One that is false outweighs those that fail.
+pub(super) fn all_hold<'a>(scope: &mut Scope<'a>, conditions: &'a [Compiled<'_>]) -> Result<bool, String> {
+    let mut verdict = Ok(true);
+    for condition in conditions {
+        match condition.run(|program| scope.holds(program)) {
+            Ok(false) => return Ok(false),
+            other => verdict = verdict.and(other),
+        }
+    }
+    verdict
+}
+
+fn decide(state: &State, user: &User, access: &Access) -> (bool, String) {
+    let account = access
+        .account
+        .as_ref()
+        .map(|(namespace, name)| User::of_service_account(&ObjectKey::new(namespace, name)));
+    let attributes = match access.path.as_str() {
+        "" => Attributes::resource(&access.verb, &access.group, &access.resource)
+            .subresource(&access.subresource)
+            .in_namespace(&access.namespace)
+            .named(&access.name),
+        path => Attributes::path(&access.verb, path),
+    };
+    let grant = skep_access::authorize(state, account.as_ref().unwrap_or(user), &attributes);
+    grant.map_or_else(|_| (false, String::new()), |grant| (true, grant.to_string()))
+}
