@@ -126,7 +126,8 @@ impl Tables {
             }
             return;
         }
-        let template = self.template_of(pod, "");
+        let resized = pod.with_reserved_resources();
+        let template = self.template_of(resized.as_ref().unwrap_or(pod), "");
         let node = self.nodes.row(&pod.spec.node_name);
         let known = self.pods.find(uid);
         if let Some(index) = known.filter(|index| self.is_as_before(*index, template, node)) {
@@ -148,7 +149,7 @@ impl Tables {
         let uid = pod.metadata.uid.as_str();
         let known = self.pods.find(uid).filter(|index| {
             let node = self.pods.rows[*index].node as usize;
-            self.nodes.find(&pod.spec.node_name) == Some(node)
+            self.nodes.find(&pod.spec.node_name) == Some(node) && !before.is_resizing() && !pod.is_resizing()
         });
         match known {
             Some(index) if takes_room(pod) && before.metadata.uid == uid && alike_anywhere(before, pod) => {

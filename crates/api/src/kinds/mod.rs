@@ -43,6 +43,7 @@ mod pod;
 mod pod_disruption_budget;
 mod pod_facts;
 mod pod_obstacle;
+mod pod_resize;
 mod pod_security_configuration;
 mod pod_status;
 mod pod_template;

@@ -80,7 +80,9 @@ impl ResourceQuota {
     }
 
     fn add_pod(&self, pod: &Pod, usage: &mut ResourceList) {
-        let (requests, limits) = (pod.spec.requests(), pod.spec.limits());
+        let resized = pod.with_peak_resources();
+        let spec = &resized.as_ref().unwrap_or(pod).spec;
+        let (requests, limits) = (spec.requests(), spec.limits());
         for name in self.spec.hard.keys() {
             let amount = if name == "pods" {
                 Some(Quantity::from_units(1))

@@ -58,6 +58,18 @@ const CAPABILITIES: [&str; 41] = [
     "WAKE_ALARM",
 ];
 
+impl Capabilities {
+    /// The name in upper case and without the prefix, as engines accept it either way; `None` if Linux has no such capability.
+    pub fn plain(name: &str) -> Option<&'static str> {
+        let name = name.to_ascii_uppercase();
+        let name = name.strip_prefix("CAP_").unwrap_or(&name);
+        CAPABILITIES
+            .into_iter()
+            .chain(["ALL"])
+            .find(|known| *known == name)
+    }
+}
+
 /// Checks the security context of the pod spec found at `path`.
 pub(super) fn pod(spec: &PodSpec, path: &Path<'_>, errors: &mut Errors) {
     if spec.share_process_namespace == Some(true) && spec.host_pid {
@@ -202,10 +214,7 @@ fn check_capabilities(capabilities: &Capabilities, path: &Path<'_>, errors: &mut
     for (field, names) in [("add", &capabilities.add), ("drop", &capabilities.drop)] {
         let list = path.field(field);
         for (index, name) in names.iter().enumerate() {
-            // Engines accept them in any case, with and without the prefix.
-            let plain = name.to_ascii_uppercase();
-            let plain = plain.strip_prefix("CAP_").unwrap_or(&plain);
-            if plain != "ALL" && !CAPABILITIES.contains(&plain) {
+            if Capabilities::plain(name).is_none() {
                 errors.warn(&list.index(index), format!("`{name}` is not a capability"));
             }
         }

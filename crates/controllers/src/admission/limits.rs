@@ -90,8 +90,8 @@ pub(super) fn default_requests(state: &State, pod: &mut Pod) {
     }
 }
 
-/// Checks the pod against the limits.
-pub(super) fn check(state: &State, pod: &Pod) -> Vec<FieldError> {
+/// Checks the pod against the limit ranges of its namespace.
+pub fn check(state: &State, pod: &Pod) -> Vec<FieldError> {
     let namespace = &pod.metadata.namespace;
     let mut errors = Vec::new();
     for (range, item) in named_items(state, namespace, LimitType::Container) {

@@ -19,6 +19,7 @@ mod unheard;
 use skep_api::{FieldError, Object, Pod, Reason, default};
 use skep_state::State;
 
+pub use limits::check as beyond_limit_ranges;
 pub use outlook::{future_pod, outlook};
 pub use pod_security::refusal as pod_security_refusal;
 

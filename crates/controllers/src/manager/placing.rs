@@ -130,7 +130,8 @@ impl Placing {
     fn follow_pod(&mut self, event: &StateEvent) -> bool {
         let before = event.before.as_deref().and_then(pod_in);
         let after = event.after.as_deref().and_then(pod_in);
-        let frees = before.is_some_and(takes_room) && !after.is_some_and(takes_room);
+        let frees = before.is_some_and(takes_room)
+            && (!after.is_some_and(takes_room) || before.is_some_and(Pod::is_resizing));
         let Some(pod) = after else {
             if let Some(before) = before {
                 self.scheduler.remove_pod(&before.metadata.uid);

@@ -248,3 +248,24 @@ fn changes_are_followed_without_starting_anew() {
     scheduler.pod(&pod("five").cpu("800m").build());
     assert_eq!(place(&mut scheduler, "six"), "six -> b\n");
 }
+
+#[test]
+fn a_resized_pod_holds_the_greater_amount_unless_that_is_infeasible() {
+    let fits_beside = |has: &str, wants: &str, reason: &str| {
+        let before = pod("old").cpu(has).node("a").ready().build();
+        let mut resized = pod("old").cpu(wants).node("a").ready().build();
+        resized.status.container_statuses[0].resources =
+            Some(Box::new(before.spec.containers[0].resources.clone()));
+        let pending =
+            skep_api::Condition::new(Pod::RESIZE_PENDING, skep_api::ConditionStatus::True, reason, "");
+        resized.status.conditions.push(pending);
+        let mut scheduler = skep_scheduler::Scheduler::new();
+        scheduler.node(&node("a").build());
+        scheduler.pod(&before);
+        scheduler.pod_changed(&before, &resized);
+        scheduler.check(&pod("new").cpu("2").build(), "a").is_ok()
+    };
+    assert!(!fits_beside("1", "3", "Deferred"));
+    assert!(!fits_beside("3", "1", "Deferred"));
+    assert!(fits_beside("1", "9", "Infeasible"));
+}
