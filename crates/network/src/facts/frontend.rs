@@ -8,7 +8,7 @@ use skep_api::{
 };
 
 /// The label of services that another program serves.
-const PROXY_NAME: &str = "service.kubernetes.io/service-proxy-name";
+pub const PROXY_NAME: &str = "service.kubernetes.io/service-proxy-name";
 
 /// The label of services that have a cluster IP and are not served at it.
 const HEADLESS: &str = "service.kubernetes.io/headless";

@@ -98,12 +98,11 @@ impl Names<'_> {
             },
             Name::Service(service) => self.reason_of_service(service),
             Name::Host { service, host } => match self.service(service) {
-                Some(Reached::Headless) if self.hosts(service, host).is_empty() => {
-                    format!("the headless Service {service} has no ready endpoint {host}")
+                Some(Reached::Alias(_)) | None => self.reason_of_service(service),
+                Some(_) if self.hosts(service, host).is_empty() => {
+                    format!("the Service {service} has no ready endpoint {host}")
                 }
-                Some(Reached::Headless) => format!("an endpoint of the headless Service {service}"),
-                Some(_) => format!("the Service {service} is not headless: its endpoints have no names"),
-                None => self.reason_of_service(service),
+                Some(_) => format!("an endpoint of the Service {service}"),
             },
             Name::Port { service, port } => match self.service(service) {
                 Some(_) if self.port(service, *port).is_none() => {
@@ -170,7 +169,7 @@ mod tests {
             "db-1.db.shop",
             &expect![[r#"
             db-1.db.shop.shop.svc.cluster.local: [] no name of the cluster looks like this
-            db-1.db.shop.svc.cluster.local: [A 10.78.1.4] an endpoint of the headless Service shop/db
+            db-1.db.shop.svc.cluster.local: [A 10.78.1.4] an endpoint of the Service shop/db
         "#]],
         );
         check(

@@ -40,7 +40,7 @@ impl<'a> Names<'a> {
             if !self.facts.is_complete() {
                 return Err(NotReady);
             }
-            let mut found = self.at(parsed, &name).unwrap_or_default();
+            let mut found = self.at(parsed, &name, wanted).unwrap_or_default();
             let follow = !matches!(wanted, RecordType::Cname | RecordType::Any)
                 && aliases.len() < ALIASES_MAX
                 && aliases.iter().all(|alias| alias.name != name);
@@ -73,9 +73,15 @@ impl<'a> Names<'a> {
         Some(of_stack.map_or_else(|| Name::parse(below), Name::Service))
     }
 
-    /// All records of a name; `None` if it does not exist.
-    fn at(self, parsed: Name<'_>, name: &str) -> Option<Answer> {
+    /// The records of a name, those of the wanted type among them; `None` if it does not exist.
+    fn at(self, parsed: Name<'_>, name: &str, wanted: RecordType) -> Option<Answer> {
         match parsed {
+            // Beyond the specification, as CoreDNS: programs find their peers so.
+            Name::Service(key) if wanted == RecordType::Srv => {
+                let of_ports = self.ports(&key).filter_map(|port| self.servers(&key, port, name));
+                let all = of_ports.reduce(Answer::joined);
+                all.or_else(|| self.at(Name::Service(key.clone()), name, RecordType::Any))
+            }
             Name::Unknown => None,
             Name::Branch => Some(Answer::empty()),
             Name::Version => Answer::of(vec![Record::new(name, Data::Text(VERSION))]),
@@ -105,9 +111,10 @@ impl<'a> Names<'a> {
         }
     }
 
-    /// The endpoints of a headless service that have this name.
+    /// The endpoints of a service that have this name. The specification asks for those of headless services; manifests rely on
+    /// CoreDNS, which answers for all.
     pub(super) fn hosts(self, service: &ObjectKey, host: &str) -> Vec<Endpoint<'a>> {
-        if self.service(service) != Some(Reached::Headless) {
+        if matches!(self.service(service), None | Some(Reached::Alias(_))) {
             return Vec::new();
         }
         let address = reverse::dashed(host);
@@ -165,6 +172,19 @@ impl Answer {
             records,
             ..Self::default()
         })
+    }
+
+    /// With the records of both, each once.
+    fn joined(mut self, other: Self) -> Self {
+        for (own, more) in [
+            (&mut self.records, other.records),
+            (&mut self.additional, other.additional),
+        ] {
+            own.extend(more);
+            own.sort_by_cached_key(|record| (record.name.clone(), record.data.to_string()));
+            own.dedup();
+        }
+        self
     }
 
     /// The target of its CNAME record.
@@ -248,6 +268,7 @@ mod tests {
                 "db-1.db.shop.svc.cluster.local",
                 "10-78-1-3.db.shop.svc.cluster.local",
                 "10-78-9-9.shop.pod.cluster.local",
+                "web-0.web.shop.svc.cluster.local",
             ],
             &expect![[r#"
                 web.shop.svc.cluster.local
@@ -263,6 +284,8 @@ mod tests {
                   10-78-1-3.db.shop.svc.cluster.local 5 A 10.78.1.3
                 10-78-9-9.shop.pod.cluster.local
                   10-78-9-9.shop.pod.cluster.local 5 A 10.78.9.9
+                web-0.web.shop.svc.cluster.local
+                  web-0.web.shop.svc.cluster.local 5 A 10.78.1.7
             "#]],
         );
     }
@@ -328,6 +351,8 @@ mod tests {
                 "_dns._udp.web.shop.svc.cluster.local",
                 "_http._udp.web.shop.svc.cluster.local",
                 "_sql._tcp.db.shop.svc.cluster.local",
+                "web.shop.svc.cluster.local",
+                "db.shop.svc.cluster.local",
             ],
             &expect![[r#"
                 _http._tcp.web.shop.svc.cluster.local
@@ -343,6 +368,15 @@ mod tests {
                   _sql._tcp.db.shop.svc.cluster.local 5 SRV 5432 db-1.db.shop.svc.cluster.local
                   also 10-78-1-3.db.shop.svc.cluster.local 5 A 10.78.1.3
                   also db-1.db.shop.svc.cluster.local 5 A 10.78.1.4
+                web.shop.svc.cluster.local
+                  web.shop.svc.cluster.local 5 SRV 53 web.shop.svc.cluster.local
+                  web.shop.svc.cluster.local 5 SRV 80 web.shop.svc.cluster.local
+                  also web.shop.svc.cluster.local 5 A 10.96.1.2
+                db.shop.svc.cluster.local
+                  db.shop.svc.cluster.local 5 SRV 5432 10-78-1-3.db.shop.svc.cluster.local
+                  db.shop.svc.cluster.local 5 SRV 5432 db-1.db.shop.svc.cluster.local
+                  also 10-78-1-3.db.shop.svc.cluster.local 5 A 10.78.1.3
+                  also db-1.db.shop.svc.cluster.local 5 A 10.78.1.4
             "#]],
         );
     }
@@ -354,6 +388,7 @@ mod tests {
             &[
                 "2.1.96.10.in-addr.arpa",
                 "4.1.78.10.in-addr.arpa",
+                "7.1.78.10.in-addr.arpa",
                 "9.9.78.10.in-addr.arpa",
                 "1.2.0.192.in-addr.arpa",
             ],
@@ -362,6 +397,8 @@ mod tests {
                   2.1.96.10.in-addr.arpa 5 PTR web.shop.svc.cluster.local
                 4.1.78.10.in-addr.arpa
                   4.1.78.10.in-addr.arpa 5 PTR db-1.db.shop.svc.cluster.local
+                7.1.78.10.in-addr.arpa
+                  7.1.78.10.in-addr.arpa 5 PTR web-0.web.shop.svc.cluster.local
                 9.9.78.10.in-addr.arpa
                   NXDOMAIN
                 1.2.0.192.in-addr.arpa

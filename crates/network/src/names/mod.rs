@@ -1,5 +1,6 @@
 //! The DNS names of a cluster, as version 1.1 of the specification for service discovery in Kubernetes has them:
-//! <https://github.com/kubernetes/dns/blob/master/docs/specification.md>. Names outside the cluster are left to the caller.
+//! <https://github.com/kubernetes/dns/blob/master/docs/specification.md>, with the additions of CoreDNS that manifests rely on.
+//! Names outside the cluster are left to the caller.
 
 mod answer;
 mod compose;

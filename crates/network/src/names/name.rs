@@ -19,7 +19,7 @@ pub(super) enum Name<'a> {
     Pod { namespace: &'a str, address: IpAddr },
     /// A service: `web.default.svc`.
     Service(ObjectKey),
-    /// An endpoint of a headless service: `web-0.web.default.svc`.
+    /// An endpoint of a service: `web-0.web.default.svc`.
     Host { service: ObjectKey, host: &'a str },
     /// `_tcp.web.default.svc`: the parent of a service's SRV names.
     Ports(ObjectKey),

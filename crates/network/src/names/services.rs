@@ -40,6 +40,19 @@ impl<'a> Names<'a> {
         self.facts.get::<Service>(key).map(Reached::of)
     }
 
+    /// The ports of a service.
+    pub(super) fn ports(self, key: &ObjectKey) -> impl Iterator<Item = PortName<'a>> {
+        let ports = self
+            .facts
+            .get::<Service>(key)
+            .into_iter()
+            .flat_map(|service| &service.spec.ports);
+        ports.map(|port| PortName {
+            name: &port.name,
+            protocol: port.protocol,
+        })
+    }
+
     /// The number of a service's own port.
     pub(super) fn port(self, key: &ObjectKey, port: PortName<'_>) -> Option<u16> {
         let ports = &self.facts.get::<Service>(key)?.spec.ports;
@@ -72,16 +85,21 @@ impl<'a> Names<'a> {
     }
 
     /// The names below the cluster's domain that an address has: that of the service whose cluster IP it is, or those of
-    /// endpoints of headless services.
+    /// endpoints that have a host name or a headless service.
     pub(super) fn names_of(self, address: IpAddr) -> Vec<(&'a ObjectKey, String)> {
         if let Some(key) = self.facts.service_at(address) {
             return vec![(key, format!("{}.{}.svc", key.name, key.namespace))];
         }
         let services = self.facts.services_with(address);
-        let headless = services.filter(|key| self.service(key) == Some(Reached::Headless));
-        let names = headless.flat_map(|key| {
+        let names = services.flat_map(|key| {
+            let reached = self.service(key);
+            let is_named = move |endpoint: &Endpoint<'_>| match reached {
+                Some(Reached::Headless) => true,
+                Some(Reached::Virtual(_)) => endpoint.hostname.is_some(),
+                Some(Reached::Alias(_)) | None => false,
+            };
             let endpoints = self.endpoints(key, None).into_iter();
-            let own = endpoints.filter(move |endpoint| endpoint.address == address);
+            let own = endpoints.filter(move |endpoint| endpoint.address == address && is_named(endpoint));
             own.map(move |endpoint| {
                 (
                     key,
@@ -129,7 +147,8 @@ impl Endpoint<'_> {
 impl PortName<'_> {
     fn number_in(self, slice: &Slice) -> Option<u16> {
         let port = slice.ports.iter().find(|port| {
-            port.name.as_deref() == Some(self.name) && port.protocol.unwrap_or_default() == self.protocol
+            port.name.as_deref().unwrap_or_default() == self.name
+                && port.protocol.unwrap_or_default() == self.protocol
         })?;
         port.port?.try_into().ok()
     }

@@ -38,6 +38,11 @@ pub(super) fn shop() -> Facts {
                 {"addresses": ["10.78.1.5"], "hostname": "db-2", "conditions": {"ready": false, "serving": true}},
             ]),
         ),
+        slice(
+            "web",
+            1,
+            &json!([{"addresses": ["10.78.1.7"], "hostname": "web-0"}]),
+        ),
         // An endpoint may be in two slices while it moves from one to the other.
         slice(
             "db",

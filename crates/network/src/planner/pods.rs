@@ -44,7 +44,9 @@ impl LocalPod {
         let containers = pod.spec.init_containers.iter().chain(&pod.spec.containers);
         let ports = containers.flat_map(|container| &container.ports);
         let host_ports = ports.filter_map(|port| {
-            let address: Option<IpAddr> = port.host_ip.parse().ok();
+            // What is no address opens the port at none, not at all.
+            let stated = Some(&port.host_ip).filter(|stated| !stated.is_empty());
+            let address: Option<IpAddr> = stated.map(|stated| stated.parse()).transpose().ok()?;
             Some(HostPort {
                 address: address.filter(|address| !address.is_unspecified()),
                 protocol: number(port.protocol),
