@@ -64,6 +64,9 @@ pub fn unsupported_field(state: &State, pod: &Pod) -> Option<String> {
         pod.spec.service_account_name.clear();
         pod.spec.service_account.clear();
         pod.spec.automount_service_account_token = None;
+        pod.spec
+            .volumes
+            .retain(|volume| !volume.name.starts_with("kube-api-access-"));
     }
     pod.metadata.managed_fields = Default::default();
     format::asked_beyond(&pod.into(), format).map(|newer| newer.field)

@@ -137,6 +137,8 @@ pub enum Subresource {
     Scale,
     /// A pod's `spec.ephemeralContainers`.
     EphemeralContainers,
+    /// The resources of a pod's containers.
+    Resize,
     /// A namespace's `spec.finalizers`.
     Finalize,
     /// The conditions of a CertificateSigningRequest.
@@ -215,6 +217,7 @@ impl Subresource {
             Self::Status => "status",
             Self::Scale => "scale",
             Self::EphemeralContainers => "ephemeralcontainers",
+            Self::Resize => "resize",
             Self::Finalize => "finalize",
             Self::Approval => "approval",
         }
@@ -226,6 +229,7 @@ impl Subresource {
             Self::Status,
             Self::Scale,
             Self::EphemeralContainers,
+            Self::Resize,
             Self::Finalize,
             Self::Approval,
         ]

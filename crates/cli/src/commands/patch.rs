@@ -40,8 +40,8 @@ pub(crate) struct PatchArgs {
     /// Type of the patch
     #[arg(long, value_enum, default_value_t)]
     r#type: PatchType,
-    /// Subresource to patch: scale, status (of a pod: the conditions of readiness gates) or ephemeralcontainers
-    #[arg(long, value_parser = ["scale", "status", "ephemeralcontainers"], hide_possible_values = true)]
+    /// Subresource to patch: scale, status, resize or ephemeralcontainers
+    #[arg(long, value_parser = ["scale", "status", "resize", "ephemeralcontainers"], hide_possible_values = true)]
     subresource: Option<String>,
     #[command(flatten)]
     dry_run: DryRunArgs,

@@ -50,7 +50,7 @@ const fn typed(
 
 const SCALE: SubresourceSpec = typed("scale", Action::Part(Subresource::Scale), "autoscaling", "Scale");
 
-const OF_PODS: [SubresourceSpec; 7] = [
+const OF_PODS: &[SubresourceSpec] = &[
     typed(
         "attach",
         Action::Stream(streams::Subresource::Attach),
@@ -59,6 +59,7 @@ const OF_PODS: [SubresourceSpec; 7] = [
     ),
     typed("binding", Action::Bind, "", "Binding"),
     part(Subresource::EphemeralContainers),
+    part(Subresource::Resize),
     typed("eviction", Action::Evict, "policy", "Eviction"),
     typed(
         "exec",

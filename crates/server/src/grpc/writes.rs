@@ -234,7 +234,7 @@ async fn resolve(replica: &Replica, reference: Option<&ObjectRef>) -> Result<(Ki
 fn subresource(name: &str) -> Result<Option<Subresource>, Failure> {
     match Subresource::from_name(name) {
         None if !name.is_empty() => Err(Failure::BadRequest(format!(
-            "subresource: `{name}` is not known, write scale, status, ephemeralcontainers, finalize, approval or nothing"
+            "subresource: `{name}` is not known, write scale, status, ephemeralcontainers, resize, finalize, approval or nothing"
         ))),
         subresource => Ok(subresource),
     }

@@ -5,7 +5,7 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use skep_api::{Kind, Object, ObjectKey, Struct, convert};
-use skep_network::facts::reduced;
+use skep_network::facts::{PROXY_NAME, reduced};
 use skep_proto::Removal;
 use skep_state::State;
 
@@ -129,7 +129,7 @@ impl Feed {
     fn put(&mut self, state: &State, name: Name) {
         let object = state.object(name.0, &name.1);
         let object = object.filter(|object| self.is_for_agents(object, &name.1));
-        let content = object.and_then(|object| reduced(object));
+        let content = object.and_then(|object| for_agents(object));
         let content = content.map(|object| convert::to_struct(&object));
         let known = self.documents.get(&name);
         let known_content = known.and_then(|known| known.content.as_ref());
@@ -174,6 +174,21 @@ impl Feed {
             }
         }
     }
+}
+
+/// The Service of the resolver has no endpoints: each agent listens at its address. The label keeps agents of every release from
+/// refusing the queries.
+fn for_agents(object: &Object) -> Option<Object> {
+    let mut reduced = reduced(object)?;
+    if matches!(object, Object::Service(service) if service.spec.selector.is_empty())
+        && object.key() == ObjectKey::new("kube-system", "kube-dns")
+    {
+        reduced
+            .meta_mut()
+            .labels
+            .insert(PROXY_NAME.to_owned(), "resolver".to_owned());
+    }
+    Some(reduced)
 }
 
 fn removal((kind, key): &Name) -> Removal {

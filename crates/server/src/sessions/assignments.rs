@@ -189,6 +189,9 @@ fn wanted<'a>(
         Object::Namespace(_) | Object::ScanReport(_) => {
             checks_images(state, node) && named.contains_key(name)
         }
+        Object::RuntimeClass(_) => {
+            older_agents::knows(state, node, Kind::RuntimeClass) && named.contains_key(name)
+        }
         // Whatever a pod names: no node ever gets the key of the CA.
         Object::Secret(secret) if join::is_own(secret) => false,
         _ => named.contains_key(name),
@@ -214,7 +217,10 @@ pub(super) fn differs(before: &Object, after: &Object) -> bool {
     !before.meta().is_same_but_for_revision(after.meta())
         || match (before, after) {
             (Object::Pod(before), Object::Pod(after)) => before.spec != after.spec,
-            (Object::Node(before), Object::Node(after)) => before.spec != after.spec,
+            // Clients add resources.
+            (Object::Node(before), Object::Node(after)) => {
+                before.spec != after.spec || before.status.allocatable != after.status.allocatable
+            }
             _ => true,
         }
 }

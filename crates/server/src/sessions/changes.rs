@@ -10,6 +10,16 @@ use skep_state::{Change, DeleteOptions, State};
 
 use super::limits;
 
+/// The conditions that a report replaces, or removes by leaving them out.
+const REPORTED: [&str; 6] = [
+    "Initialized",
+    "ContainersReady",
+    "Ready",
+    Pod::RESIZE_PENDING,
+    Pod::RESIZE_IN_PROGRESS,
+    Pod::OVERDUE,
+];
+
 /// The change for a report about a pod; `None` if the pod is gone. Adds the size of the status to `bytes`, those of the message.
 ///
 /// # Errors
@@ -55,18 +65,21 @@ pub(super) fn pod_change(
     })))
 }
 
-/// The scheduler writes PodScheduled, and whoever evicts a pod writes DisruptionTarget: both stay as they are.
+/// Completes a report with what others have written: their conditions, and the end of the pod. The conditions of readiness gates
+/// are kept where the change is applied.
 fn keep_foreign(stored: &Pod, mut status: PodStatus) -> PodStatus {
-    let foreign = ["PodScheduled", "DisruptionTarget"];
-    for condition in foreign
-        .iter()
-        .rev()
-        .filter_map(|name| Condition::find(&stored.status.conditions, name))
-    {
-        status
-            .conditions
-            .retain(|reported| reported.r#type != condition.r#type);
-        status.conditions.insert(0, condition.clone());
+    let is_foreign =
+        |name: &str| !REPORTED.contains(&name) && !stored.readiness_gates().any(|gate| gate == name);
+    let mut conditions = stored.status.conditions.clone();
+    conditions.retain(|condition| is_foreign(&condition.r#type));
+    status
+        .conditions
+        .retain(|reported| Condition::find(&conditions, &reported.r#type).is_none());
+    status.conditions.splice(..0, conditions);
+    if stored.is_terminal() && status.phase != stored.status.phase {
+        status.phase = stored.status.phase;
+        status.reason.clone_from(&stored.status.reason);
+        status.message.clone_from(&stored.status.message);
     }
     status
 }
@@ -117,4 +130,25 @@ fn is_told(state: &State, key: &ObjectKey, told: (&String, &String, &String)) ->
     let mut events = state.list::<Event>(Some(key.namespace.as_str()));
     object.is_none_or(|object| object.metadata.uid != *told.0)
         || events.any(|event| (&event.involved_object.uid, &event.reason, &event.message) == told)
+}
+
+#[cfg(test)]
+mod tests {
+    use skep_api::{ConditionStatus::True, PodPhase};
+    use skep_testkit::pod;
+
+    use super::*;
+
+    #[test]
+    fn a_report_keeps_what_clients_have_written() {
+        let stored = pod("web")
+            .ready()
+            .condition("example.com/checked", True)
+            .condition(Pod::RESIZE_PENDING, True);
+        let stored = stored.phase(PodPhase::Failed).build();
+        let status = keep_foreign(&stored, pod("web").running().build().status);
+        let names: Vec<&str> = status.conditions.iter().map(|one| one.r#type.as_str()).collect();
+        assert_eq!(names, ["PodScheduled", "example.com/checked", "Ready"]);
+        assert_eq!(status.phase, PodPhase::Failed);
+    }
 }

@@ -1,13 +1,40 @@
 //! What an agent says of its node, merged into the node object; a heartbeat alone is no change.
 
-use skep_api::{NodeCondition, NodeStatus, Time};
+use skep_api::{Node, NodeAddressType, NodeCondition, NodeStatus, Time};
 
-/// The status to write; `None` where the stored one says the same, apart from the time of the last heartbeat.
-pub(crate) fn status_change(stored: &NodeStatus, reported: &NodeStatus, now: Time) -> Option<NodeStatus> {
+/// The first format with `status.runtimeHandlers`.
+const HANDLERS_SINCE: u32 = 8;
+
+/// The status to write in a cluster of this format; `None` where the stored one says the same, apart from the time of the last
+/// heartbeat. What clients have added to it stays.
+pub(crate) fn status_change(
+    node: &Node,
+    reported: &NodeStatus,
+    format: u32,
+    now: Time,
+) -> Option<NodeStatus> {
+    let stored = &node.status;
     let mut status = NodeStatus {
         conditions: stored.conditions.clone(),
+        volumes_in_use: stored.volumes_in_use.clone(),
+        volumes_attached: stored.volumes_attached.clone(),
         ..reported.clone()
     };
+    if format < HANDLERS_SINCE {
+        status.runtime_handlers.clear();
+    }
+    let own = [NodeAddressType::InternalIP, NodeAddressType::Hostname];
+    let foreign = stored
+        .addresses
+        .iter()
+        .filter(|one| !own.contains(&one.r#type) && !reported.addresses.contains(one));
+    status.addresses.extend(foreign.cloned());
+    for (name, amount) in &stored.capacity {
+        if !reported.capacity.contains_key(name) && is_advertised(node, name) {
+            status.capacity.insert(name.clone(), *amount);
+            status.allocatable.insert(name.clone(), *amount);
+        }
+    }
     let mut changed = false;
     for condition in &reported.conditions {
         let mut condition = condition.clone();
@@ -24,8 +51,16 @@ pub(crate) fn status_change(stored: &NodeStatus, reported: &NodeStatus, now: Tim
     (changed || !same).then_some(status)
 }
 
+/// True for an extended resource that a client has written; without a field manager, it is a device that the agent has lost.
+fn is_advertised(node: &Node, resource: &str) -> bool {
+    let path = format!(".status.capacity.{resource}");
+    let mut managers = node.metadata.managed_fields.iter();
+    resource.contains('/') && managers.any(|entry| entry.fields_v1.paths().contains(&path))
+}
+
 #[cfg(test)]
 mod tests {
+    use serde_json::json;
     use skep_api::{ConditionStatus, NodeConditionType};
     use skep_testkit::at;
 
@@ -47,17 +82,44 @@ mod tests {
 
     #[test]
     fn a_heartbeat_alone_is_not_written() {
-        let stored = ready(ConditionStatus::True, 0);
+        let stored = Node {
+            status: ready(ConditionStatus::True, 0),
+            ..Node::default()
+        };
         assert_eq!(
-            status_change(&stored, &ready(ConditionStatus::True, 10), at(10)),
+            status_change(&stored, &ready(ConditionStatus::True, 10), 8, at(10)),
             None
         );
     }
 
     #[test]
+    fn what_clients_have_written_stays_and_a_lost_device_goes() {
+        let fields = json!({ "f:status": { "f:capacity": { "f:example.com/seat": {} } } });
+        let stored = json!({
+            "metadata": { "managedFields": [{ "manager": "kubectl", "fieldsV1": fields }] },
+            "status": {
+                "capacity": { "example.com/seat": "2", "example.com/serial": "1" },
+                "conditions": [{ "type": "DiskSlow", "status": "False" }],
+                "addresses": [{ "type": "ExternalIP", "address": "192.0.2.1" }],
+            },
+        });
+        let mut stored: Node = serde_json::from_value(stored).unwrap();
+        let reported = ready(ConditionStatus::True, 0);
+        stored.status = status_change(&stored, &reported, 8, at(0)).unwrap();
+        let status = &stored.status;
+        assert_eq!(json!(status.allocatable), json!({ "example.com/seat": "2" }));
+        assert_eq!(status.capacity, status.allocatable);
+        assert_eq!((status.conditions.len(), status.addresses.len()), (2, 1));
+        assert_eq!(status_change(&stored, &reported, 8, at(10)), None);
+    }
+
+    #[test]
     fn a_node_that_is_heard_of_again_becomes_ready_again() {
-        let stored = ready(ConditionStatus::Unknown, 0);
-        let status = status_change(&stored, &ready(ConditionStatus::True, 60), at(60)).unwrap();
+        let stored = Node {
+            status: ready(ConditionStatus::Unknown, 0),
+            ..Node::default()
+        };
+        let status = status_change(&stored, &ready(ConditionStatus::True, 60), 8, at(60)).unwrap();
         assert_eq!(status.conditions[0].status, ConditionStatus::True);
         assert_eq!(status.conditions[0].last_transition_time, Some(at(60)));
     }

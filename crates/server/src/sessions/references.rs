@@ -28,13 +28,21 @@ pub(crate) fn named_by(pod: &Pod) -> BTreeSet<Reference> {
         .collect()
 }
 
-/// As [`named_by`], with the inputs of image policies: the pod's namespace, and the scan reports of its images.
+/// As [`named_by`], with the pod's runtime class and the inputs of image policies: its namespace, and the scan reports of its images.
 pub(super) fn needed_for(pod: &Pod) -> BTreeSet<Reference> {
     let containers = pod.spec.containers_with_ephemeral();
-    let reports = containers.filter_map(|container| ScanReport::key_for(&container.image));
+    let mounted = pod
+        .spec
+        .volumes
+        .iter()
+        .filter_map(|volume| Some(&volume.image.as_ref()?.reference));
+    let images = containers.map(|container| &container.image).chain(mounted);
+    let reports = images.filter_map(|image| ScanReport::key_for(image));
     let mut needed = named_by(pod);
     needed.extend(reports.map(|key| (Kind::ScanReport, key)));
     needed.insert((Kind::Namespace, ObjectKey::cluster(&pod.metadata.namespace)));
+    let class = pod.spec.runtime_class_name.iter();
+    needed.extend(class.map(|name| (Kind::RuntimeClass, ObjectKey::cluster(name))));
     needed
 }
 

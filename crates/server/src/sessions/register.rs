@@ -153,7 +153,7 @@ fn changes(state: &State, reported: &Node) -> Vec<Change> {
         }
     }
     changes.extend(changed.map(Change::update));
-    if let Some(status) = status_change(&stored.status, &reported.status, now()) {
+    if let Some(status) = status_change(stored, &reported.status, state.format(), now()) {
         changes.push(Change::update_status(Node {
             status,
             ..stored.clone()

@@ -319,7 +319,7 @@ impl Session {
         let stored = state.get::<Node>(&key).ok_or_else(|| {
             Failure::Unavailable(format!("node \"{}\" was deleted: register again", key.name))
         })?;
-        let status = status_change(&stored.status, &self.node.status, now());
+        let status = status_change(stored, &self.node.status, state.format(), now());
         Ok(status.map(|status| {
             Change::update_status(Node {
                 status,

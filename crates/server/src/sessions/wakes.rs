@@ -124,6 +124,7 @@ impl Sleepers {
             | Kind::Secret
             | Kind::PersistentVolumeClaim
             | Kind::Namespace
+            | Kind::RuntimeClass
             | Kind::ScanReport
                 if !self.by_reference.is_empty() =>
             {

@@ -25,6 +25,7 @@ mod pod;
 mod privileges;
 mod rebalance;
 mod reserved;
+mod resize;
 mod scale;
 mod strategy;
 mod view;

@@ -1,6 +1,8 @@
-//! Admission for the subresources of pods: ephemeral containers, and the conditions of readiness gates.
+//! Admission for the subresources of pods: ephemeral containers and status.
 
-use skep_api::{Condition, FieldError, Kind, LabelSelector, Pod, Reason};
+use std::net::IpAddr;
+
+use skep_api::{Condition, FieldError, Kind, LabelSelector, Pod, Reason, names};
 use skep_policy::older_agents::older_format;
 use skep_state::State;
 
@@ -9,8 +11,6 @@ use crate::{clock::now, failure::Failure};
 const EPHEMERAL: &str = "spec.ephemeralContainers";
 /// The first format whose agents run ephemeral containers.
 const EPHEMERAL_SINCE: u32 = 4;
-/// The most bytes in a condition's reason and message together.
-const CONDITION_BYTES_MAX: usize = 4096;
 
 /// Refuses ephemeral containers in a new pod.
 pub(super) fn check_new(pod: &Pod) -> Result<(), Failure> {
@@ -81,53 +81,60 @@ fn check_debuggable(state: &State, pod: &Pod) -> Result<(), Failure> {
     Err(invalid(pod, EPHEMERAL, format!("cannot be added: {why}")))
 }
 
-/// The live pod with the conditions that `wanted` has for its readiness gates.
-pub(super) fn with_conditions(live: &Pod, mut wanted: Pod) -> Result<Pod, Failure> {
-    let refused = |message: String| invalid(live, "status.conditions", message);
-    let before = &live.status.conditions;
-    let after = std::mem::replace(&mut wanted.status.conditions, before.clone());
-    if wanted != *live {
-        return Err(refused(
-            "is the only field that a client may change in a status".to_owned(),
+/// The pod with the status that a client has written. Its node's agent restores the parts that it reports, unless the pod has ended.
+pub(super) fn with_status(live: &Pod, mut pod: Pod) -> Result<Pod, Failure> {
+    let (before, status) = (&live.status, &mut pod.status);
+    status.qos_class = status.qos_class.or(before.qos_class);
+    if before
+        .qos_class
+        .is_some_and(|class| status.qos_class != Some(class))
+    {
+        return Err(invalid(
+            live,
+            "status.qosClass",
+            "field is immutable: it follows from the pod's resources",
         ));
     }
-    if let Some(removed) = before
-        .iter()
-        .find(|one| Condition::find(&after, &one.r#type).is_none())
-    {
-        return Err(refused(format!(
-            "`{}` may not be removed: use a strategic merge patch",
-            removed.r#type
-        )));
+    for (field, first, all) in [
+        ("status.podIPs", &mut status.pod_ip, &mut status.pod_ips),
+        ("status.hostIPs", &mut status.host_ip, &mut status.host_ips),
+    ] {
+        let mut stated = all
+            .iter()
+            .map(|one| &one.ip)
+            .chain(Some(&*first).filter(|first| !first.is_empty()));
+        if let Some(wrong) = stated.find(|address| address.parse::<IpAddr>().is_err()) {
+            return Err(invalid(
+                live,
+                field,
+                format!("`{wrong:.100}` must be a valid IP address"),
+            ));
+        }
+        if let Some(one) = all.first().filter(|_| first.is_empty()) {
+            first.clone_from(&one.ip);
+        }
     }
-    let mut pod = live.clone();
-    for mut condition in after {
-        if !before.contains(&condition) {
-            check_condition(live, &condition).map_err(refused)?;
+    for (index, condition) in status.conditions.iter_mut().enumerate() {
+        if let Some(problem) = names::qualified_name(&condition.r#type) {
+            return Err(invalid(
+                live,
+                &format!("status.conditions[{index}].type"),
+                problem,
+            ));
+        }
+        // `minReadySeconds` counts from when the last gate opened.
+        let former = Condition::find(&before.conditions, &condition.r#type);
+        let is_undated =
+            former.and_then(|former| former.last_transition_time) == condition.last_transition_time;
+        let has_changed = former.is_none_or(|former| former.status != condition.status);
+        if is_undated && has_changed && live.readiness_gates().any(|gate| gate == condition.r#type) {
             condition.last_transition_time = Some(now().whole_secs());
-            Condition::set(&mut pod.status.conditions, condition);
         }
     }
     Ok(pod)
 }
 
-fn check_condition(pod: &Pod, condition: &Condition) -> Result<(), String> {
-    let (name, gates) = (condition.r#type.as_str(), Vec::from_iter(pod.readiness_gates()));
-    if !gates.contains(&name) {
-        return Err(format!(
-            "`{name}` is not among the pod's readiness gates: [{}]",
-            gates.join(" ")
-        ));
-    }
-    if condition.reason.len() + condition.message.len() > CONDITION_BYTES_MAX {
-        return Err(format!(
-            "reason and message of `{name}` may have {CONDITION_BYTES_MAX} bytes together"
-        ));
-    }
-    Ok(())
-}
-
-fn invalid(pod: &Pod, field: &str, message: impl Into<String>) -> Failure {
+pub(super) fn invalid(pod: &Pod, field: &str, message: impl Into<String>) -> Failure {
     Failure::Invalid {
         kind: Some(Kind::Pod),
         key: pod.metadata.key(),

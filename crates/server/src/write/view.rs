@@ -12,7 +12,7 @@ use skep_state::State;
 use super::{
     admission,
     carry_over::{self, carried_over},
-    pod, scale, strategy,
+    pod, resize, scale, strategy,
 };
 use crate::failure::Failure;
 
@@ -124,6 +124,9 @@ impl<'a> View<'a> {
                 (Some(Subresource::EphemeralContainers), Object::Pod(live), Object::Pod(new)) => {
                     pod::with_ephemeral_containers(self.state, live, &new)?.into()
                 }
+                (Some(Subresource::Resize), Object::Pod(live), Object::Pod(new)) => {
+                    resize::resized(self.state, live, &new)?.into()
+                }
                 (_, _, new) => new,
             },
         };
@@ -149,7 +152,7 @@ impl<'a> View<'a> {
         object.take_status(decoded.object);
         carry_over::rollout_progress(live, &mut object);
         let mut object: Object = match (live, object) {
-            (Object::Pod(live), Object::Pod(new)) => pod::with_conditions(live, *new)?.into(),
+            (Object::Pod(live), Object::Pod(new)) => pod::with_status(live, *new)?.into(),
             (_, object) => object,
         };
         let (mut annotated, mut warnings) = (before.clone(), decoded.warnings);
@@ -275,7 +278,7 @@ pub(super) fn check_subresource(state: &State, kind: Kind, subresource: Subresou
     let exists = match subresource {
         Subresource::Scale => scale::paths(state, kind).is_ok(),
         Subresource::Status => kind.has_status(),
-        Subresource::EphemeralContainers => kind == Kind::Pod,
+        Subresource::EphemeralContainers | Subresource::Resize => kind == Kind::Pod,
         Subresource::Finalize => kind == Kind::Namespace,
         Subresource::Approval => kind == Kind::CertificateSigningRequest,
     };
