@@ -67,6 +67,9 @@ pub(crate) struct NodeArgs {
     /// Port on 127.0.0.1 for `docker push` and `docker pull`; 0 for none. Pods do not need it
     #[arg(long, value_name = "PORT", default_value_t = 7450, help_heading = NODE)]
     registry_port: u16,
+    /// Folder whose pods/ and containers/ get links to the logs of containers, for log shippers; none for no links
+    #[arg(long, value_name = "DIR", default_value = "/var/log", value_parser = log_dir, help_heading = NODE)]
+    pod_log_dir: String,
     /// Id of this machine at the node autoscaler's externalgrpc provider, unless it ends in the node's name
     #[arg(long, value_name = "ID", help_heading = NODE)]
     provider_id: Option<String>,
@@ -233,6 +236,7 @@ impl NodeArgs {
         config.metrics_listen = self.metrics_listen;
         config.registry_listen =
             (self.registry_port != 0).then(|| ([127, 0, 0, 1], self.registry_port).into());
+        config.log_dir = (self.pod_log_dir != "none").then(|| self.pod_log_dir.clone().into());
         config.provider_id = self.provider_id.clone().unwrap_or_default();
         config.power_off_command.clone_from(&self.power_off_command);
         config.system_reserved.extend(self.reserved());
@@ -341,6 +345,13 @@ fn node_ip(text: &str) -> Result<Ipv4Addr, String> {
         return Err("other nodes cannot reach it: write the address of a network interface".to_owned());
     }
     Ok(address)
+}
+
+fn log_dir(text: &str) -> Result<String, String> {
+    if text == "none" || text.starts_with('/') {
+        return Ok(text.to_owned());
+    }
+    Err("write an absolute path, or none".to_owned())
 }
 
 /// Parses the name of a network interface, which need not exist yet.
@@ -554,6 +565,7 @@ mod tests {
             ingress: Some(IngressConfig::default()),
             checkpoint_check: CHECKPOINT_CHECK.map(str::to_owned).into(),
             registry_listen: Some(([127, 0, 0, 1], 7450).into()),
+            log_dir: Some("/var/log".into()),
             ..AgentConfig::default()
         };
         assert_eq!(config, expected);

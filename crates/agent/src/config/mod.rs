@@ -81,6 +81,8 @@ pub struct AgentConfig {
     pub parallel_starts: usize,
     /// The most bytes of log that the engine keeps of a container.
     pub log_bytes_max: u64,
+    /// The absolute path of the folder whose `pods` and `containers` get links to the logs of containers.
+    pub log_dir: Option<PathBuf>,
     /// Interval between full resyncs with the engine.
     pub resync: Duration,
     /// Time between readings of resource usage; not zero.
@@ -124,6 +126,7 @@ impl Default for AgentConfig {
             image_gc: ImageGcThresholds::default(),
             parallel_starts: 8,
             log_bytes_max: 20 << 20,
+            log_dir: None,
             resync: Duration::from_secs(60),
             metrics_interval: Duration::from_secs(10),
             metrics_listen: None,

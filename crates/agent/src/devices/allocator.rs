@@ -78,7 +78,12 @@ impl Devices {
 
     /// The devices and exclusive CPUs that a pod requests.
     pub(crate) fn wants(&self, pod: &skep_api::Pod) -> Wants {
-        Wants::of(pod, self.cpus.kept().is_some())
+        Wants::of(pod, self.cpus.kept().is_some()).only(|name| name == CPU || self.is_device(name))
+    }
+
+    /// False for resources that are only counted, such as those that clients write into the node's status. GPUs may be detected later.
+    pub(crate) fn is_device(&self, resource: &str) -> bool {
+        resource == GPU || (resource != CPU && self.lock().pool_mut(resource).is_some())
     }
 
     /// Allocates a pod's devices; those that it has already are kept.

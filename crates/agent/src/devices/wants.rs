@@ -41,6 +41,15 @@ impl Wants {
         }
     }
 
+    /// The requests for these resources.
+    pub(super) fn only(mut self, is_kept: impl Fn(&str) -> bool) -> Self {
+        self.containers.retain_mut(|want| {
+            want.counts.retain(|name, _| is_kept(name));
+            !want.counts.is_empty()
+        });
+        self
+    }
+
     /// True if nothing is requested.
     pub(crate) fn is_empty(&self) -> bool {
         self.containers.is_empty()

@@ -88,14 +88,24 @@ fn host_ports(pod: &Pod) -> Vec<HostPort> {
         .flat_map(|container| &container.ports);
     let host_port = |port: &skep_api::ContainerPort| {
         let number = u16::try_from(port.host_port).ok().filter(|number| *number != 0)?;
-        let address = port.host_ip.parse().unwrap_or(Ipv4Addr::UNSPECIFIED);
+        let address = match port.host_ip.as_str() {
+            "" | "::" => Ipv4Addr::UNSPECIFIED,
+            stated => stated.parse().ok()?,
+        };
         Some(HostPort {
             protocol: port.protocol,
             at: (address, number).into(),
             port: u16::try_from(port.container_port).ok()?,
         })
     };
-    ports.filter_map(host_port).collect()
+    let mut all: Vec<HostPort> = ports.filter_map(host_port).collect();
+    // A port may be stated twice, and the socket for all addresses leaves no room for one of a single address.
+    all.sort_by_key(|port| (port.protocol as u8, port.at.port(), port.at.ip()));
+    all.dedup_by(|later, kept| {
+        (later.protocol, later.at.port()) == (kept.protocol, kept.at.port())
+            && (later.at == kept.at || kept.at.ip().is_unspecified())
+    });
+    all
 }
 
 async fn open(port: &HostPort, target: SocketAddr, doors: &mut JoinSet<()>) -> io::Result<()> {
@@ -120,13 +130,18 @@ async fn pass_connections(listener: TcpListener, target: SocketAddr) {
         tokio::select! {
             accepted = listener.accept(), if connections.len() < CONNECTIONS_MAX => match accepted {
                 // Who comes from elsewhere has passed by the rules, which say who may reach the pod.
-                Ok((client, from)) if from.ip().is_loopback() => drop(connections.spawn(carry(client, target))),
+                Ok((client, from)) if is_local(from, client.local_addr()) => drop(connections.spawn(carry(client, target))),
                 Ok(_) => {}
                 Err(_) => tokio::time::sleep(ACCEPT_PAUSE).await,
             },
             Some(_) = connections.join_next() => {}
         }
     }
+}
+
+/// Only the node's own programs reach its loopback, whatever their source address.
+fn is_local(from: SocketAddr, to: io::Result<SocketAddr>) -> bool {
+    from.ip().is_loopback() || to.is_ok_and(|to| to.ip().is_loopback())
 }
 
 /// An end that breaks off is for the other one to notice.
@@ -142,7 +157,7 @@ async fn pass_datagrams(socket: Arc<UdpSocket>, target: SocketAddr) {
     let mut buffer = vec![0; DATAGRAM_BYTES_MAX];
     loop {
         let (length, from) = match socket.recv_from(&mut buffer).await {
-            Ok((length, from)) if from.ip().is_loopback() => (length, from),
+            Ok((length, from)) if is_local(from, socket.local_addr()) => (length, from),
             // Such as the news that a client has gone.
             _ => continue,
         };

@@ -26,12 +26,15 @@ struct Tables {
     policy_inputs: Arc<PolicyInputs>,
 }
 
-/// Image policies, namespaces and scan reports.
+/// What decides whether and how a container may start: image policies, namespaces, scan reports and runtime classes.
 pub(crate) type PolicyInputs = BTreeMap<(Kind, ObjectKey), Arc<Object>>;
 
 /// True for the kinds of [`PolicyInputs`].
 pub(crate) fn is_policy_input(kind: Kind) -> bool {
-    matches!(kind, Kind::ImagePolicy | Kind::Namespace | Kind::ScanReport)
+    matches!(
+        kind,
+        Kind::ImagePolicy | Kind::Namespace | Kind::ScanReport | Kind::RuntimeClass
+    )
 }
 
 impl Objects {
@@ -108,6 +111,13 @@ impl Objects {
         let tables = self.read();
         let mut hasher = DefaultHasher::new();
         (&pod.metadata.labels, &pod.metadata.annotations).hash(&mut hasher);
+        // The downward API has them, and a resize changes them.
+        for container in pod.spec.lasting_containers() {
+            let resources = &container.resources;
+            for amount in resources.requests.values().chain(resources.limits.values()) {
+                amount.millis().hash(&mut hasher);
+            }
+        }
         let mut add = |kind: u8, name: &str| {
             let key = ObjectKey::new(&pod.metadata.namespace, name);
             let revision = match kind {

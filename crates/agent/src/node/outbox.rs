@@ -71,6 +71,15 @@ impl Outbox {
         self.lock().pods.insert(report.uid.clone(), report);
     }
 
+    /// Queues a pod's last status again.
+    pub(crate) fn repeat(&self, uid: &str) {
+        let mut state = self.lock();
+        if state.pods.contains_key(uid) {
+            state.unsent.insert(uid.to_owned());
+            self.changed.notify_one();
+        }
+    }
+
     /// The pod's last reported status.
     pub(crate) fn status(&self, uid: &str) -> Option<PodStatus> {
         let document = self.lock().pods.get(uid)?.status.clone()?;

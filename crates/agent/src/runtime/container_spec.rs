@@ -39,6 +39,8 @@ pub struct ContainerSpec {
     pub extra_hosts: Vec<String>,
     /// Mounted paths.
     pub mounts: Vec<Mount>,
+    /// Targets of the read-only mounts whose submounts have to be read-only too.
+    pub recursive_read_only: Vec<String>,
     /// Mounted volumes of the engine.
     pub volumes: Vec<EngineMount>,
     /// Device files of the node, mounted at the same paths; a folder stands for the devices in it.
@@ -73,6 +75,8 @@ pub struct ContainerSpec {
     pub cgroup_parent: String,
     /// OOM score adjustment, -1000 to 1000: higher ones are killed first.
     pub oom_score_adj: i64,
+    /// One of [`super::EngineInfo::runtimes`]; empty: the engine's default.
+    pub runtime: String,
     /// Grace period when the engine itself is stopped, in seconds; `None`: the engine's default.
     pub grace_seconds: Option<i64>,
     /// Keeps standard input open.
@@ -85,7 +89,7 @@ pub struct ContainerSpec {
     pub log_bytes_max: u64,
 }
 
-/// Weight and limits for all containers of a pod together.
+/// Weight and limits of a container, or of all containers of a pod together.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct CgroupSpec {
     /// Relative weight, 1024 for each CPU.

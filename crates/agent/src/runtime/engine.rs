@@ -15,6 +15,10 @@ pub struct EngineInfo {
     pub root: PathBuf,
     /// Names of its runtimes, such as `runc` and `nvidia`.
     pub runtimes: Vec<String>,
+    /// True if it gives containers SELinux labels.
+    pub has_selinux: bool,
+    /// True if it honours [`super::ContainerSpec::recursive_read_only`].
+    pub has_recursive_read_only: bool,
     /// True if containers start much faster with [`super::ContainerSpec::network_disabled`].
     pub has_slow_network_setup: bool,
 }

@@ -10,7 +10,7 @@ mod stats;
 mod storage;
 mod stream;
 
-use std::{collections::BTreeMap, time::Duration};
+use std::{collections::BTreeMap, path::PathBuf, time::Duration};
 
 use async_trait::async_trait;
 use futures::stream::BoxStream;
@@ -96,6 +96,18 @@ pub trait Runtime: Send + Sync + 'static {
 
     /// Restricts a container to these CPUs, such as `0-2,5`. Succeeds if it does not exist.
     async fn set_cpus(&self, id: &str, cpus: &str) -> Result<(), RuntimeError>;
+
+    /// Changes the weight and limits of a running container; a limit of 0 stays as it is. Succeeds if it does not exist.
+    async fn resize(&self, _id: &str, _spec: CgroupSpec) -> Result<(), RuntimeError> {
+        Err(RuntimeError::Invalid(
+            "this engine cannot resize containers".to_owned(),
+        ))
+    }
+
+    /// The file on the node to which a container's log is written; `None` if there is none.
+    fn log_file(&self, _id: &str) -> Option<PathBuf> {
+        None
+    }
 
     /// A container's resource usage; `None` if it does not exist. Disk usage is expensive, and included only `with_disk`.
     async fn usage(&self, id: &str, with_disk: bool) -> Result<Option<Usage>, RuntimeError>;

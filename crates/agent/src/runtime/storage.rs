@@ -45,6 +45,9 @@ pub trait EngineStorage: Send + Sync {
     /// Gives an empty folder of the node the content, owner and mode of a path of an image, if the image has that path.
     async fn copy_from_image(&self, image: &str, path: &str, folder: &Path) -> Result<(), RuntimeError>;
 
+    /// Unpacks all files of an image into a folder of the node.
+    async fn unpack_image(&self, image: &str, folder: &Path) -> Result<(), RuntimeError>;
+
     /// Freezes all processes of a container.
     async fn pause(&self, id: &str) -> Result<(), RuntimeError>;
 

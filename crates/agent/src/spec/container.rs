@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use skep_api::{Container, Pod};
 
 use super::{
-    ContainerKind, Inputs, SpecError, container_name,
+    ContainerKind, Inputs, SpecError, absolute, container_name,
     expand::{Budget, TooLarge, index},
     gate, identity, labels, network, resources, security,
 };
@@ -15,7 +15,7 @@ use crate::runtime::{ContainerSpec, NetworkMode};
 pub fn container(pod: &Pod, container: &Container, inputs: &Inputs<'_>) -> Result<ContainerSpec, SpecError> {
     let context = container.security_context.clone().unwrap_or_default();
     let capabilities = context.capabilities.unwrap_or_default();
-    let amounts = resources::effective(pod, container);
+    let cgroup = resources::container_cgroup(pod, container, inputs.grant.own_cpus);
     let (entrypoint, command) = command_line(container, inputs.env)?;
     let mut spec = ContainerSpec {
         name: container_name(pod, &container.name, inputs.attempt),
@@ -41,14 +41,9 @@ pub fn container(pod: &Pod, container: &Container, inputs: &Inputs<'_>) -> Resul
         read_only_root: context.read_only_root_filesystem == Some(true),
         security_opt: security::options(pod, container, inputs.seccomp_profile)?,
         sysctls: own_sysctls(pod, inputs)?,
-        cpu_shares: resources::cpu_shares(&amounts),
-        // On CPUs of its own it cannot take anybody else's time: a quota would only hold it up.
-        cpu_limit_millis: if inputs.grant.own_cpus {
-            0
-        } else {
-            resources::cpu_limit_millis(&amounts)
-        },
-        memory_limit_bytes: resources::memory_limit_bytes(&amounts),
+        cpu_shares: cgroup.cpu_shares,
+        cpu_limit_millis: cgroup.cpu_limit_millis,
+        memory_limit_bytes: cgroup.memory_limit_bytes,
         oom_score_adj: resources::oom_score_adj(pod, container, inputs.node_memory_bytes),
         grace_seconds: Some(pod.spec.termination_grace_period_seconds),
         stdin: container.stdin,
@@ -57,6 +52,7 @@ pub fn container(pod: &Pod, container: &Container, inputs: &Inputs<'_>) -> Resul
         log_bytes_max: inputs.log_bytes_max,
         ..ContainerSpec::default()
     };
+    identity::check_groups(pod, &spec.user, inputs.image)?;
     debug_assert_ne!(
         inputs.kind,
         ContainerKind::Holder,
@@ -64,7 +60,7 @@ pub fn container(pod: &Pod, container: &Container, inputs: &Inputs<'_>) -> Resul
     );
     network::apply(&mut spec, pod, inputs)?;
     if let Some(own) = inputs.own.filter(|_| spec.network == NetworkMode::None) {
-        let last_words = &container.termination_message_path;
+        let last_words = &absolute(&container.termination_message_path);
         gate::put_before(&mut spec, last_words, own.gate, inputs.image);
     }
     Ok(spec)

@@ -11,13 +11,11 @@ use super::{
     pod_field, resource_field,
 };
 
-/// A container's variables, and what was left out.
+/// A container's variables.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Env {
     /// Name and value, each name once.
     pub vars: Vec<(String, String)>,
-    /// Keys from `envFrom` that cannot name a variable; worth an event `InvalidEnvironmentVariableNames`.
-    pub skipped: Vec<String>,
 }
 
 /// Why a variable has no value. Status reason: `CreateContainerConfigError`; worth a retry when the source changes.
@@ -75,7 +73,6 @@ pub fn resolve(
         facts,
         vars: BTreeMap::new(),
         count: 0,
-        skipped: Vec::new(),
         budget: Budget::default(),
     };
     for (name, value) in &facts.service_links {
@@ -98,8 +95,7 @@ struct Resolver<'a> {
     /// By name: the position among all definitions, and the value.
     vars: BTreeMap<String, (usize, String)>,
     count: usize,
-    skipped: Vec<String>,
-    /// Definitions that are replaced or skipped count too, which bounds the work.
+    /// Definitions that are replaced count too, which bounds the work.
     budget: Budget,
 }
 
@@ -126,14 +122,7 @@ impl Resolver<'_> {
             }
         }
         for (key, value) in found {
-            let name = format!("{}{key}", source.prefix);
-            if is_env_name(&name) {
-                self.put(name, value)?;
-            } else {
-                self.budget
-                    .charge(name.len() + value.len(), || "envFrom".to_owned())?;
-                self.skipped.push(name);
-            }
+            self.put(format!("{}{key}", source.prefix), value)?;
         }
         Ok(())
     }
@@ -225,7 +214,6 @@ impl Resolver<'_> {
         });
         Ok(Env {
             vars: checked.collect::<Result<_, _>>()?,
-            skipped: self.skipped,
         })
     }
 }
@@ -253,11 +241,4 @@ fn secret_text(secret: &Arc<Secret>, key: &str) -> Result<String, EnvError> {
         namespace: secret.metadata.namespace.clone(),
         name: secret.metadata.name.clone(),
     })
-}
-
-/// Kubernetes' rule: letters, digits, `_`, `-` and `.`, no digit first, not `.` or `..` or beginning with the latter.
-fn is_env_name(name: &str) -> bool {
-    let allowed = |c: char| c.is_ascii_alphanumeric() || matches!(c, '_' | '-' | '.');
-    let starts_well = name.chars().next().is_some_and(|c| !c.is_ascii_digit());
-    starts_well && name.chars().all(allowed) && name != "." && !name.starts_with("..")
 }

@@ -38,7 +38,7 @@ pub(crate) fn pod_field(pod: &Pod, facts: &Facts, path: &str) -> Result<String, 
         "metadata.annotations" => lines(&meta.annotations),
         // There are no others.
         "spec.serviceAccountName" => pod.spec.account_name().to_owned(),
-        "spec.nodeName" => facts.node_name.clone(),
+        "spec.nodeName" | "spec.host" => facts.node_name.clone(),
         "status.hostIP" | "status.hostIPs" => facts.host_ip.clone(),
         "status.podIP" | "status.podIPs" => facts.pod_ip(pod.spec.host_network),
         _ => return Err(FieldError::Path(path.to_owned())),

@@ -1,7 +1,8 @@
 //! Which user and groups a container's processes have.
 
-use skep_api::{Container, HARDENED_ANNOTATION, NON_ROOT_ID, Pod};
+use skep_api::{Container, HARDENED_ANNOTATION, NON_ROOT_ID, Pod, SupplementalGroupsPolicy};
 
+use super::SpecError;
 use crate::runtime::ImageInfo;
 
 /// Why a container that must not run as root may not start. Kubernetes' words.
@@ -76,6 +77,18 @@ pub(super) fn groups(pod: &Pod) -> Vec<i64> {
     groups.sort_unstable();
     groups.dedup();
     groups
+}
+
+/// The engine adds the groups of the image's `/etc/group` unless `user` names a group, which `Strict` forbids.
+pub(super) fn check_groups(pod: &Pod, user: &str, image: &ImageInfo) -> Result<(), SpecError> {
+    let context = pod.spec.security_context.as_ref();
+    let policy = context.and_then(|context| context.supplemental_groups_policy);
+    let user = if user.is_empty() { &image.user } else { user };
+    let names_group = user.split_once(':').is_some_and(|(_, group)| !group.is_empty());
+    if policy == Some(SupplementalGroupsPolicy::Strict) && !names_group {
+        return Err(SpecError::StrictGroups);
+    }
+    Ok(())
 }
 
 fn check_not_root(

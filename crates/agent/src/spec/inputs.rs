@@ -132,6 +132,15 @@ pub enum SpecError {
     /// An entry would add lines to `resolv.conf`.
     #[error("dnsConfig: {0:?} contains a line break or another control character: remove it")]
     DnsConfig(String),
+    /// A port cannot be opened there.
+    #[error("hostIP: {0:?} is not an address: write one of the node, or leave it out")]
+    HostIp(String),
+    /// The engine would add the groups that the image has for the user.
+    #[error("supplementalGroupsPolicy: the engine keeps to Strict only for a stated group: set runAsGroup")]
+    StrictGroups,
+    /// The engine would take the name for no profile at all.
+    #[error("appArmorProfile: `unconfined` is no profile of the node: use the type Unconfined")]
+    UnconfinedProfile,
     /// A Localhost seccomp profile was not read.
     #[error("cannot find the seccomp profile `{0}` in the node's seccomp folder")]
     NoSeccompProfile(String),

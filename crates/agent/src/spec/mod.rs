@@ -8,12 +8,14 @@ mod expand;
 mod fields;
 pub(crate) mod gate;
 mod holder;
+mod hosts;
 mod identity;
 mod inputs;
 mod labels;
 mod links;
 mod names;
 mod network;
+mod paths;
 mod pull;
 mod resources;
 mod security;
@@ -37,8 +39,11 @@ pub use security::localhost_profile;
 pub use sources::{Facts, Sources};
 
 pub(crate) use fields::{pod_field, resource_field};
+pub(crate) use hosts::{hosts_file, hosts_file_of_node};
 pub(crate) use identity::user;
-pub(crate) use resources::pod_cgroup;
+pub(crate) use paths::absolute;
+pub(crate) use resources::{container_cgroup, pod_cgroup};
+pub(crate) use security::{forbidden_sysctl, unknown_capabilities};
 pub(crate) use sub_path::expand_sub_paths;
 
 #[cfg(test)]

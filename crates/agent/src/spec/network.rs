@@ -1,5 +1,7 @@
 //! Which namespaces a container is in, and what comes with the network's.
 
+use std::net::IpAddr;
+
 use skep_api::{Pod, Protocol};
 
 use super::{ContainerKind, Inputs, SpecError, dns, holder::needs_holder, unconnected};
@@ -12,6 +14,13 @@ const HOSTNAME_MAX: usize = 63;
 /// hosts, ports) is stated on the owner only: the engine refuses it elsewhere.
 pub(super) fn apply(spec: &mut ContainerSpec, pod: &Pod, inputs: &Inputs<'_>) -> Result<(), SpecError> {
     dns::check(pod)?;
+    if let Some(port) = pod
+        .spec
+        .host_ports()
+        .find(|port| !port.host_ip.is_empty() && port.host_ip.parse::<IpAddr>().is_err())
+    {
+        return Err(SpecError::HostIp(port.host_ip.chars().take(100).collect()));
+    }
     spec.network = mode(pod, inputs)?;
     spec.ipc_mode = ipc_mode(pod, inputs);
     spec.pid_mode = pid_mode(pod, inputs);

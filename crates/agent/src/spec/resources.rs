@@ -33,6 +33,16 @@ pub(super) fn effective(pod: &Pod, container: &Container) -> ResourceRequirement
     resources
 }
 
+/// The weight and limits of a container. On CPUs of its own it cannot take anybody else's time: a quota would only hold it up.
+pub(crate) fn container_cgroup(pod: &Pod, container: &Container, own_cpus: bool) -> CgroupSpec {
+    let amounts = effective(pod, container);
+    CgroupSpec {
+        cpu_shares: cpu_shares(&amounts),
+        cpu_limit_millis: if own_cpus { 0 } else { cpu_limit_millis(&amounts) },
+        memory_limit_bytes: memory_limit_bytes(&amounts),
+    }
+}
+
 /// The cgroup in which several containers share the resources of their pod; an only container has them itself.
 pub(crate) fn pod_cgroup(pod: &Pod) -> Option<CgroupSpec> {
     let spec = &pod.spec;

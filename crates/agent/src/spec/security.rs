@@ -1,10 +1,22 @@
 //! What a container's processes may do, in the engine's terms.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
-use skep_api::{AppArmorProfileType, Container, Pod, SELinuxOptions, SeccompProfile, SeccompProfileType};
+use skep_api::{
+    AppArmorProfileType, Capabilities, Container, Pod, SELinuxOptions, SeccompProfile, SeccompProfileType,
+};
 
 use super::SpecError;
+
+/// The beginnings of the kernel settings that each namespace has for itself.
+const NAMESPACED_SYSCTLS: [&str; 6] = [
+    "net.",
+    "kernel.shm",
+    "kernel.msg",
+    "kernel.sem",
+    "fs.mqueue.",
+    "kernel.domainname",
+];
 
 /// The file of the Localhost seccomp profile that this container wants, below the node's `seccomp` folder.
 pub fn localhost_profile<'a>(pod: &'a Pod, container: &'a Container) -> Option<&'a str> {
@@ -36,12 +48,12 @@ pub(super) fn options(
             }
         },
     }
-    options.extend(security_modules(pod, container));
+    options.extend(security_modules(pod, container)?);
     Ok(options)
 }
 
 /// The options for AppArmor and SELinux.
-fn security_modules(pod: &Pod, container: &Container) -> Vec<String> {
+fn security_modules(pod: &Pod, container: &Container) -> Result<Vec<String>, SpecError> {
     let own = container.security_context.clone().unwrap_or_default();
     let inherited = pod.spec.security_context.clone().unwrap_or_default();
     let profile = own
@@ -51,28 +63,50 @@ fn security_modules(pod: &Pod, container: &Container) -> Vec<String> {
     let apparmor = match profile.r#type {
         AppArmorProfileType::RuntimeDefault => None,
         AppArmorProfileType::Unconfined => Some("apparmor=unconfined".to_owned()),
+        AppArmorProfileType::Localhost if matches!(profile.localhost_profile.trim(), "" | "unconfined") => {
+            return Err(SpecError::UnconfinedProfile);
+        }
         AppArmorProfileType::Localhost => Some(format!("apparmor={}", profile.localhost_profile)),
     };
     let label = own.se_linux_options.or(inherited.se_linux_options);
     let parts = label.iter().flat_map(SELinuxOptions::parts);
-    parts
-        .map(|(part, value)| format!("label={part}:{value}"))
-        .chain(apparmor)
+    let labels = parts.map(|(part, value)| format!("label={part}:{value}"));
+    Ok(labels.chain(apparmor).collect())
+}
+
+/// Names as the engine wants them: upper case, without `CAP_`, sorted, each once. Unknown ones, which it refuses, are left out.
+pub(super) fn capabilities(names: &[String]) -> Vec<String> {
+    let names: BTreeSet<&str> = names
+        .iter()
+        .filter_map(|name| Capabilities::plain(name))
+        .collect();
+    names.into_iter().map(str::to_owned).collect()
+}
+
+/// The names among a container's capabilities that Linux does not have.
+pub(crate) fn unknown_capabilities(container: &Container) -> Vec<&str> {
+    let context = container.security_context.as_deref();
+    let stated = context.and_then(|context| context.capabilities.as_ref());
+    let names = stated
+        .iter()
+        .flat_map(|stated| stated.add.iter().chain(&stated.drop));
+    names
+        .map(String::as_str)
+        .filter(|name| Capabilities::plain(name).is_none())
         .collect()
 }
 
-/// Names as the engine wants them: upper case, without `CAP_`, sorted, each once.
-pub(super) fn capabilities(names: &[String]) -> Vec<String> {
-    let mut names: Vec<String> = names
+/// The first of a pod's kernel settings that belongs to no namespace, and so to the whole node.
+pub(crate) fn forbidden_sysctl(pod: &Pod) -> Option<&str> {
+    let stated = pod
+        .spec
+        .security_context
         .iter()
-        .map(|name| {
-            let name = name.to_ascii_uppercase();
-            name.strip_prefix("CAP_").map(str::to_owned).unwrap_or(name)
-        })
-        .collect();
-    names.sort_unstable();
-    names.dedup();
-    names
+        .flat_map(|context| &context.sysctls);
+    stated.map(|sysctl| sysctl.name.as_str()).find(|name| {
+        let name = name.replace('/', ".");
+        !NAMESPACED_SYSCTLS.iter().any(|prefix| name.starts_with(prefix))
+    })
 }
 
 /// Kernel settings of the pod's own namespaces; those of the node's are refused.

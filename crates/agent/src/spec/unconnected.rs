@@ -53,7 +53,7 @@ fn dns(conf: &ResolvConf) -> (Vec<String>, Vec<String>, Vec<String>) {
 }
 
 /// The name that the pod's headless service gives it; `None` where it names none.
-fn full_hostname(pod: &Pod, domain: &str) -> Option<String> {
+pub(super) fn full_hostname(pod: &Pod, domain: &str) -> Option<String> {
     let (subdomain, namespace) = (&pod.spec.subdomain, &pod.metadata.namespace);
     let full = || format!("{}.{subdomain}.{namespace}.svc.{domain}", hostname(pod));
     (!subdomain.is_empty()).then(full)

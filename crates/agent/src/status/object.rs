@@ -2,7 +2,8 @@
 
 use skep_api::{
     ConditionStatus, ContainerImage, Node, NodeAddress, NodeAddressType, NodeCondition, NodeConditionType,
-    NodeIngress, NodeStatus, StorageDriver, Struct, Time, convert, node_label, well_known::HOSTNAME,
+    NodeIngress, NodeRuntimeHandler, NodeRuntimeHandlerFeatures, NodeStatus, StorageDriver, Struct, Time,
+    convert, node_label, well_known::HOSTNAME,
 };
 
 use super::{conditions::conditions, reporter::Handles};
@@ -12,7 +13,7 @@ use crate::{
     devices::Devices,
     engine::EngineState,
     node::{Bridge, MachineFacts, Pressures},
-    runtime::ImageInfo,
+    runtime::{EngineInfo, ImageInfo},
 };
 
 /// The most reported images, largest first, as in Kubernetes.
@@ -115,9 +116,23 @@ pub(super) fn node(view: &NodeView<'_>, now: Time) -> Node {
         upgrade: view.config.host.as_ref().and_then(skep_upgrade::Host::report),
         load_balancer_ips: view.announced.clone(),
         storage_drivers: StorageDriver::ALL.map(|driver| driver.name().to_owned()).into(),
+        runtime_handlers: engine.info.as_ref().map(runtime_handlers).unwrap_or_default(),
         ..NodeStatus::default()
     };
     node
+}
+
+/// The engine's runtimes, after the default one, which has no name.
+fn runtime_handlers(engine: &EngineInfo) -> Vec<NodeRuntimeHandler> {
+    let names = [String::new()].into_iter().chain(engine.runtimes.iter().cloned());
+    let handler = |name| NodeRuntimeHandler {
+        name,
+        features: Some(NodeRuntimeHandlerFeatures {
+            recursive_read_only_mounts: Some(engine.has_recursive_read_only),
+            user_namespaces: Some(false),
+        }),
+    };
+    names.map(handler).collect()
 }
 
 fn dated(view: &NodeView<'_>, now: Time) -> Vec<NodeCondition> {

@@ -27,6 +27,7 @@ use super::{
 use crate::{
     blocking::blocking,
     runtime::{ContainerSpec, EngineMount},
+    spec::absolute,
     volumes::tmpfs::mounts_below,
 };
 
@@ -84,7 +85,7 @@ pub(crate) async fn complete(
         let Some(index) = spec
             .mounts
             .iter()
-            .position(|mount| mount.target == wanted.mount_path)
+            .position(|mount| mount.target == absolute(&wanted.mount_path))
         else {
             continue;
         };
@@ -121,7 +122,7 @@ async fn populate(
         .at("list", path)?
     {
         engine(storage)?
-            .copy_from_image(image, &wanted.mount_path, path)
+            .copy_from_image(image, &absolute(&wanted.mount_path), path)
             .await?;
     }
     Ok(())

@@ -2,10 +2,10 @@
 
 use std::path::{Path, PathBuf};
 
-use skep_api::{HostPathVolumeSource, NfsVolumeSource, PersistentVolume, StorageDriver};
+use skep_api::{HostPathVolumeSource, NfsVolumeSource, PersistentVolume, StorageDriver, VolumeMode};
 
 use super::{Result, StorageError, folder::Folder, mounts::Opened};
-use crate::{runtime::EngineVolume, volumes::host_path};
+use crate::{runtime::EngineVolume, spec::absolute, volumes::host_path};
 
 #[derive(Clone, Debug)]
 pub(super) enum Backend {
@@ -23,6 +23,12 @@ pub(super) enum Backend {
 impl Backend {
     pub(super) fn of(data_dir: &Path, volume: &PersistentVolume) -> Result<Self> {
         let (spec, data_dir) = (&volume.spec, data_dir.to_owned());
+        if spec.volume_mode == VolumeMode::Block {
+            let name = &volume.metadata.name;
+            return Err(StorageError::NotNow(format!(
+                "volume {name} has the volumeMode Block, and skep mounts only file systems"
+            )));
+        }
         let mount_options = spec.mount_options.clone();
         Ok(match (volume.driver(), &spec.nfs, &spec.local, &spec.host_path) {
             (Some((StorageDriver::Docker, source)), ..) => {
@@ -45,12 +51,19 @@ impl Backend {
                 source: source.clone(),
                 mount_options,
             },
-            (_, _, Some(source), _) => Self::Local(source.path.clone().into()),
+            (_, _, Some(source), _) => Self::Local(absolute(&source.path).into()),
             (.., Some(source)) => Self::HostPath(source.clone()),
             _ => {
-                return Err(StorageError::NotNow(
-                    "this agent does not know the volume's source: upgrade it".to_owned(),
-                ));
+                let source = spec
+                    .csi
+                    .as_ref()
+                    .map(|csi| csi.driver.as_str())
+                    .or(spec.foreign.name());
+                return Err(StorageError::NotNow(format!(
+                    "volume {} needs the driver {}, which this node does not have",
+                    volume.metadata.name,
+                    source.unwrap_or("of a newer agent")
+                )));
             }
         })
     }
@@ -67,7 +80,9 @@ impl Backend {
             } => Opened::nfs(data_dir, &source.server, &source.path, mount_options),
             Self::Local(path) if path.is_dir() => Ok(Opened::plain(path)),
             Self::Local(path) => Err(StorageError::Missing(format!("folder {}", path.display()))),
-            Self::HostPath(source) => Ok(host_path::check(source).map(|()| Opened::plain(&source.path))?),
+            Self::HostPath(source) => {
+                Ok(host_path::check(source).map(|()| Opened::plain(absolute(&source.path)))?)
+            }
         }
     }
 

@@ -1,5 +1,6 @@
 //! Fakes for tests of the whole agent: an engine in memory, and a server with scripted sessions.
 
+mod admission_tests;
 mod agent_tests;
 mod cluster;
 mod device_tests;

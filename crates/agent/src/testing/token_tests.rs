@@ -2,6 +2,7 @@
 
 use std::{fs, path::PathBuf};
 
+use serde_json::json;
 use skep_api::Object;
 use tempfile::TempDir;
 
@@ -67,4 +68,30 @@ async fn cut_off_pods_start_with_their_old_token_or_none_and_get_one_later() {
     let _server = node.reconnect(&pods).await;
     until("the token comes", || token(&node.dir, "lost").is_some()).await;
     agent.stop().await;
+}
+
+#[tokio::test]
+async fn the_volume_from_admission_takes_the_place_of_the_agents_folder() {
+    let mut pod = scene::pod("web");
+    pod.spec.service_account_name = "default".to_owned();
+    let sources = json!([
+        { "serviceAccountToken": { "expirationSeconds": 3607, "path": "token" } },
+        { "configMap": { "name": "kube-root-ca.crt", "items": [{ "key": "ca.crt", "path": "ca.crt" }] } },
+        { "downwardAPI": { "items": [{ "path": "namespace", "fieldRef": { "fieldPath": "metadata.namespace" } }] } },
+    ]);
+    let name = "kube-api-access-token";
+    pod.spec.volumes =
+        serde_json::from_value(json!([{ "name": name, "projected": { "sources": sources } }])).unwrap();
+    let mounts = json!([{ "name": name, "mountPath": "/var/run/secrets/kubernetes.io/serviceaccount" }]);
+    pod.spec.containers[0].volume_mounts = serde_json::from_value(mounts).unwrap();
+    let scene = scene(&[pod.into()]).await;
+    scene
+        .server
+        .status(&uid("web"), "it runs without the config map", is_ready)
+        .await;
+    let own = folder(&scene.dir, "web");
+    let volume = own.with_file_name("volumes").join(name);
+    let files = ["token", "ca.crt", "namespace"].map(|file| fs::read_to_string(volume.join(file)).unwrap());
+    assert_eq!(files, ["1", "ca", "default"]);
+    assert!(!own.exists() && scene.runtime.all()[0].mounts.contains(&volume));
 }

@@ -10,13 +10,12 @@ use std::{
 use skep_api::{HostPathType, HostPathVolumeSource};
 
 use super::VolumeError;
+use crate::spec::absolute;
 
 /// Checks the type of the path, and creates it if that is allowed.
 pub(crate) fn check(source: &HostPathVolumeSource) -> Result<(), VolumeError> {
-    let path = Path::new(&source.path);
-    if !path.is_absolute() {
-        return Err(VolumeError::Path(source.path.clone()));
-    }
+    let path = absolute(&source.path);
+    let path = Path::new(&path);
     let wanted = wanted(source.r#type);
     match fs::metadata(path) {
         Ok(meta) if is(&meta, source.r#type) => Ok(()),

@@ -6,10 +6,11 @@ mod atomic;
 mod empty_dir;
 mod error;
 pub(crate) mod host_path;
+pub(crate) mod log_links;
 pub(crate) mod ownership;
 mod payload;
 mod place;
-mod service_account;
+pub(crate) mod service_account;
 mod sub_path;
 mod tear_down;
 mod termination;
@@ -19,10 +20,12 @@ pub(crate) mod walk;
 use std::{
     collections::BTreeMap,
     fs,
+    os::unix::fs::PermissionsExt,
     path::{Path, PathBuf},
 };
 
 use skep_api::{Container, MountPropagation, Pod, Volume, VolumeMount};
+use skep_sys::file::{Durability, rename};
 
 pub use error::VolumeError;
 use place::Place;
@@ -30,7 +33,7 @@ use walk::Usage;
 
 use crate::{
     runtime::Mount,
-    spec::{Facts, Sources},
+    spec::{Facts, Sources, absolute},
 };
 
 /// The assumed size of volumes that cannot be measured.
@@ -97,7 +100,7 @@ impl Volumes {
         if !container.termination_message_path.is_empty() {
             mounts.push(Mount {
                 source: termination::prepare(&self.place, &pod.metadata.uid, &container.name, attempt)?,
-                target: container.termination_message_path.clone(),
+                target: absolute(&container.termination_message_path),
                 read_only: false,
                 propagation: "rprivate",
             });
@@ -143,7 +146,41 @@ impl Volumes {
 
     /// Deletes all volumes of a pod, but not the content of host paths and persistent volumes. Idempotent.
     pub fn tear_down(&self, pod_uid: &str) -> Result<(), VolumeError> {
+        log_links::unlink_all(&self.place.logs(pod_uid)?)?;
         tear_down::tear_down(&self.place.pod(pod_uid)?)
+    }
+
+    /// Links the log of a run below `root`, until it is unlinked or the pod is torn down.
+    pub(crate) fn link_log(&self, root: &Path, pod: &Pod, log: &log_links::Log) -> Result<(), VolumeError> {
+        self.place.prepare()?;
+        log_links::link(&self.place.logs(&pod.metadata.uid)?, root, pod, log)
+    }
+
+    /// Removes the links to the log of the run with this id.
+    pub(crate) fn unlink_log(&self, pod_uid: &str, id: &str) -> Result<(), VolumeError> {
+        log_links::unlink(&self.place.logs(pod_uid)?, id)
+    }
+
+    /// An empty folder for the files of an image volume; `None` if the volume has them already.
+    pub(crate) fn begin_image(&self, pod: &Pod, volume: &Volume) -> Result<Option<PathBuf>, VolumeError> {
+        self.place.prepare()?;
+        let path = self.place.volume(pod, volume)?;
+        if path.exists() {
+            return Ok(None);
+        }
+        let draft = path.with_added_extension("new");
+        tear_down::tear_down(&draft)?;
+        make_dir(&draft).map(|()| Some(draft))
+    }
+
+    /// Makes the filled folder of [`Self::begin_image`] the volume. Synced: nothing fills it again after a power cut.
+    pub(crate) fn commit_image(draft: &Path) -> Result<(), VolumeError> {
+        let commit = || {
+            fs::set_permissions(draft, fs::Permissions::from_mode(0o755))?;
+            nix::unistd::syncfs(fs::File::open(draft)?)?;
+            rename(draft, draft.with_extension(""), Durability::Cached)
+        };
+        commit().map_err(|error| VolumeError::io("complete", draft, &error))
     }
 
     /// Creates the folder at which a persistent volume of the pod is mounted.
@@ -164,7 +201,7 @@ impl Volumes {
     }
 
     fn fill_service_account(&self, pod: &Pod, sources: &dyn Sources) -> Result<bool, VolumeError> {
-        if !pod.spec.mounts_api_token() {
+        if !service_account::is_added(pod) {
             return Ok(false);
         }
         service_account::fill(&self.place.service_account(pod)?, pod, sources)
@@ -179,10 +216,10 @@ impl Volumes {
     ) -> Result<PathBuf, VolumeError> {
         if let Some(host_path) = &volume.host_path {
             host_path::check(host_path)?;
-            return Ok(PathBuf::from(&host_path.path));
+            return Ok(absolute(&host_path.path).into());
         }
         let path = self.place.volume(pod, volume)?;
-        if volume.needs_driver() {
+        if volume.needs_driver() || volume.image.is_some() {
             return Ok(path);
         }
         if let Some(empty_dir) = &volume.empty_dir {
@@ -190,7 +227,7 @@ impl Volumes {
             return Ok(path);
         }
         make_dir(&path)?;
-        if payload::is_secret(volume) {
+        if payload::is_secret(volume) && !service_account::is_standard(volume) {
             tmpfs::mount(
                 &path,
                 &tmpfs::Options {
@@ -213,20 +250,20 @@ impl Volumes {
         let volume = pod.spec.volumes.iter().find(|volume| volume.name == wanted.name);
         let volume = volume.ok_or_else(|| VolumeError::NoVolume(wanted.name.clone()))?;
         let root = match &volume.host_path {
-            Some(host_path) => PathBuf::from(&host_path.path),
+            Some(host_path) => absolute(&host_path.path).into(),
             None => self.place.volume(pod, volume)?,
         };
+        let is_read_only = payload::is_payload(volume) || volume.image.is_some();
         let source = if wanted.sub_path.is_empty() {
             root
         } else {
             let target = self.place.sub_path(&pod.metadata.uid, &container.name, index)?;
-            let create = !payload::is_payload(volume);
-            sub_path::bind(&root, wanted, create, &target)?
+            sub_path::bind(&root, wanted, !is_read_only, &target)?
         };
         Ok(Mount {
             source,
-            target: wanted.mount_path.clone(),
-            read_only: wanted.read_only || payload::is_payload(volume),
+            target: absolute(&wanted.mount_path),
+            read_only: wanted.read_only || is_read_only,
             propagation: match wanted.mount_propagation.unwrap_or_default() {
                 MountPropagation::None => "rprivate",
                 MountPropagation::HostToContainer => "rslave",
@@ -243,6 +280,9 @@ fn fill(
     sources: &dyn Sources,
     facts: &Facts,
 ) -> Result<bool, VolumeError> {
+    if service_account::is_standard(volume) {
+        return service_account::fill(path, pod, sources);
+    }
     let files = payload::files(path, pod, volume, sources, facts)?;
     atomic::write(path, &files, ownership::fs_group(pod))
 }

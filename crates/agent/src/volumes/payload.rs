@@ -2,7 +2,7 @@
 
 use std::{
     collections::BTreeMap,
-    path::{Component, Path},
+    path::{Component, Path, PathBuf},
 };
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
@@ -200,12 +200,18 @@ impl Filler<'_> {
         Ok(())
     }
 
+    /// Of several files with one path, the last wins.
     fn put(&mut self, path: &str, bytes: Vec<u8>, mode: i32) -> Result<(), VolumeError> {
-        let plain = Path::new(path)
+        let components = Path::new(path).components();
+        let clean: PathBuf = components
+            .filter(|component| *component != Component::CurDir)
+            .collect();
+        let plain = clean
             .components()
             .all(|component| matches!(component, Component::Normal(_)));
+        let clean = clean.to_string_lossy();
         // Names that begin with two dots are reserved for atomic updates.
-        if !plain || path.is_empty() || path.starts_with("..") {
+        if !plain || clean.is_empty() || clean.starts_with("..") {
             return Err(VolumeError::Path(path.to_owned()));
         }
         self.bytes += bytes.len().max(PAGE_BYTES);
@@ -213,7 +219,7 @@ impl Filler<'_> {
             return Err(VolumeError::TooLarge(BYTES_MAX >> 20));
         }
         let mode = u32::try_from(mode).unwrap_or(0o400) & 0o777;
-        self.files.insert(path.to_owned(), File { bytes, mode });
+        self.files.insert(clean.into_owned(), File { bytes, mode });
         Ok(())
     }
 }

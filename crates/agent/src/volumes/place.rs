@@ -58,6 +58,10 @@ impl Place {
         Ok(self.pod(&pod.metadata.uid)?.join("service-account"))
     }
 
+    pub(super) fn logs(&self, uid: &str) -> Result<PathBuf, VolumeError> {
+        Ok(self.pod(uid)?.join("logs"))
+    }
+
     pub(super) fn sub_path(&self, uid: &str, container: &str, index: usize) -> Result<PathBuf, VolumeError> {
         Ok(self
             .pod(uid)?
@@ -102,7 +106,7 @@ impl Place {
 }
 
 /// Checks that a name is a single path component, so that nothing outside the pod's folder is ever touched.
-fn name(text: &str) -> Result<&str, VolumeError> {
+pub(super) fn name(text: &str) -> Result<&str, VolumeError> {
     let mut components = Path::new(text).components();
     match (components.next(), components.next()) {
         (Some(Component::Normal(only)), None) if only == text => Ok(text),

@@ -1,7 +1,8 @@
-//! The folder with the token of a pod's service account, which is mounted into each of its containers.
+//! The folder with the token of a pod's service account: the projected volume that admission adds to a pod, or the agent's
+//! own folder for a pod that was stored without it.
 //!
-//! The folder is not part of the pod's spec, so older agents can run the same pod. It is on disk, which saves a mount per
-//! pod and survives a reboot; the node's key, on the same disk, could obtain these tokens anyway.
+//! Either is on disk, which saves a mount per pod and survives a reboot; the node's key, on the same disk, could obtain these
+//! tokens anyway. The CAs come with the token, so no pod waits for the config map that has them.
 
 use std::{
     fs,
@@ -15,15 +16,57 @@ use super::{
     VolumeError, atomic, make_dir,
     payload::{self, File},
 };
-use crate::{runtime::Mount, spec::Sources};
+use crate::{
+    runtime::Mount,
+    spec::{Sources, absolute},
+};
 
 /// Where Kubernetes' client libraries look.
 const MOUNT_PATH: &str = "/var/run/secrets/kubernetes.io/serviceaccount";
 
+/// The lifetime for which servers issue a token that holds for a year, for programs that read the file once.
+const EXTENDED_SECONDS: i64 = 3607;
+
+/// The token in the folder.
+pub(crate) fn projection() -> ServiceAccountTokenProjection {
+    ServiceAccountTokenProjection {
+        expiration_seconds: EXTENDED_SECONDS,
+        path: "token".to_owned(),
+        ..ServiceAccountTokenProjection::default()
+    }
+}
+
+/// True for the volume that admission adds, unless a webhook has changed its files.
+pub(super) fn is_standard(volume: &Volume) -> bool {
+    let projected = volume
+        .projected
+        .as_ref()
+        .filter(|projected| projected.default_mode == 0o644);
+    let Some([token, cas, namespace]) = projected.map(|projected| &projected.sources[..]) else {
+        return false;
+    };
+    let has_cas = cas.config_map.as_ref().is_some_and(|map| {
+        map.name == "kube-root-ca.crt" && matches!(&map.items[..], [item] if item.path == "ca.crt")
+    });
+    let fields = namespace.downward_api.as_ref().map(|fields| &fields.items[..]);
+    volume.name.starts_with("kube-api-access-")
+        && token
+            .service_account_token
+            .as_ref()
+            .is_some_and(|token| *token == projection())
+        && has_cas
+        && matches!(fields, Some([item]) if item.path == "namespace")
+}
+
+/// True if a container of the pod gets the agent's own folder.
+pub(crate) fn is_added(pod: &Pod) -> bool {
+    pod.spec.mounts_api_token() && pod.spec.all_containers().any(|container| is_free(pod, container))
+}
+
 /// Writes `token`, `ca.crt` and `namespace`. Without a new token, existing files stay.
 pub(super) fn fill(folder: &Path, pod: &Pod, sources: &dyn Sources) -> Result<bool, VolumeError> {
     let mut texts = vec![("namespace", pod.metadata.namespace.clone())];
-    match sources.token(&ServiceAccountTokenProjection::default()) {
+    match sources.token(&projection()) {
         Some(issued) => texts.extend([("token", issued.token), ("ca.crt", issued.ca_bundle_pem)]),
         None if folder.join("token").exists() => return Ok(false),
         None => {}
@@ -46,8 +89,7 @@ pub(super) fn fill(folder: &Path, pod: &Pod, sources: &dyn Sources) -> Result<bo
 
 /// The folder's mount, unless one of the container's own is in the way.
 pub(super) fn mount(folder: PathBuf, pod: &Pod, container: &Container) -> Option<Mount> {
-    let is_free = !container.volume_mounts.iter().any(|mount| conflicts(pod, mount));
-    (pod.spec.mounts_api_token() && is_free).then(|| Mount {
+    (is_added(pod) && is_free(pod, container)).then(|| Mount {
         source: folder,
         target: MOUNT_PATH.to_owned(),
         read_only: true,
@@ -55,13 +97,17 @@ pub(super) fn mount(folder: PathBuf, pod: &Pod, container: &Container) -> Option
     })
 }
 
+fn is_free(pod: &Pod, container: &Container) -> bool {
+    !container.volume_mounts.iter().any(|mount| conflicts(pod, mount))
+}
+
 /// The engine cannot create a mount point within a read-only mount, such as a secret at `/run/secrets`.
 fn conflicts(pod: &Pod, mount: &VolumeMount) -> bool {
     let is_generated = |volume: &Volume| volume.name == mount.name && payload::is_payload(volume);
     let is_read_only = mount.read_only || pod.spec.volumes.iter().any(is_generated);
-    let theirs = Path::new(&mount.mount_path);
+    let theirs = PathBuf::from(absolute(&mount.mount_path));
     // In most images, `/var/run` is a link to `/run`.
     [MOUNT_PATH, MOUNT_PATH.trim_start_matches("/var")]
         .into_iter()
-        .any(|ours| theirs.starts_with(ours) || is_read_only && Path::new(ours).starts_with(theirs))
+        .any(|ours| theirs.starts_with(ours) || is_read_only && Path::new(ours).starts_with(&theirs))
 }

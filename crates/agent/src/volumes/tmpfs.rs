@@ -85,6 +85,12 @@ pub(crate) fn mounts_below(path: &Path) -> Result<Vec<PathBuf>, VolumeError> {
         .collect())
 }
 
+/// True if something is mounted within the folder.
+pub(crate) fn has_submounts(path: &Path) -> Result<bool, VolumeError> {
+    let own = fs::canonicalize(path).map_err(|error| VolumeError::io("look at", path, &error))?;
+    Ok(mounts_below(&own)?.iter().any(|point| *point != own))
+}
+
 fn is_mounted(path: &Path) -> Result<bool, VolumeError> {
     let device = |path: &Path| {
         fs::metadata(path)

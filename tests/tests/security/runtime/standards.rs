@@ -156,7 +156,7 @@ fn the_command_that_an_audit_prints_fixes_the_workload() {
 }
 
 #[test]
-fn a_profile_is_honoured_or_the_container_does_not_start() {
+fn a_profile_is_honoured_or_the_pod_says_why_not() {
     let cluster = &start();
     let profiles = cluster.path("data/agent/seccomp");
     let profile = r#"{"defaultAction": "SCMP_ACT_ALLOW", "syscalls": [{"names": ["mkdir", "mkdirat"], "action": "SCMP_ACT_ERRNO"}]}"#;
@@ -178,8 +178,9 @@ fn a_profile_is_honoured_or_the_container_does_not_start() {
         "Operation not permitted",
     );
     shows(cluster, "events --for pod/profile", "Failed");
-    shows(cluster, "events --for pod/label", "Failed");
-    assert_eq!(cluster.running_containers().len(), 1);
+    shows(cluster, "events --for pod/label", "seLinuxOptions have no effect");
+    shows(cluster, "events --for pod/label", "Started");
+    assert_eq!(cluster.running_containers().len(), 2);
     assert_says(
         &apply(
             "a",

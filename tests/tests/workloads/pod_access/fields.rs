@@ -1,6 +1,9 @@
-//! Readiness gates, deadlines, mounts, and limits of whole pods.
+//! Readiness gates, deadlines, mounts, resize, and limits of whole pods.
 
-use std::{fs, path::Path};
+use std::{
+    fs,
+    path::{Path, PathBuf},
+};
 
 use nix::mount::{MsFlags, mount};
 use skep_tests::{Cluster, SLEEPER, assert_refused, eventually, words};
@@ -34,17 +37,82 @@ fn a_gated_pod_is_ready_while_a_client_says_so() {
             .ok(&words("describe pod web"))
             .contains("to set the condition \"example.com/warm\"")
     );
-    assert_refused(&set("Ready", "True"), "not among the pod's readiness gates");
-    assert_refused(&patch("{phase: Failed}"), "the only field");
+    assert_refused(&patch("{podIP: nowhere}"), "must be a valid IP address");
 
+    assert_eq!(set("example.com/checked", "True").stderr, "");
     assert_eq!(set("example.com/warm", "True").stderr, "");
-    // The agent's next report keeps the condition.
+    // The agent's next report keeps both conditions.
     cluster.ok(&words(&format!("debug web --image={SLEEPER} -- true")));
-    status_with(&cluster, "web", "Completed");
+    assert!(
+        status_with(&cluster, "web", "Completed")
+            .to_string()
+            .contains("example.com/checked")
+    );
     wait_for(&cluster, "web", "Ready");
     assert!(cluster.ok(&words("get pod web -o wide")).ends_with("1/1\n"));
     assert_eq!(set("example.com/warm", "False").stderr, "");
     status_with(&cluster, "web", "ReadinessGatesNotReady");
+
+    assert_eq!(patch("{phase: Failed}").stderr, "");
+    assert_eq!(status_with(&cluster, "web", "PodFailed")["phase"], "Failed");
+    eventually("its container is stopped", SOON, || {
+        cluster.running_containers().is_empty().then_some(())
+    });
+}
+
+#[test]
+fn a_pod_has_its_runtime_image_volume_and_log_links_and_is_resized_in_place() {
+    let cluster = Cluster::start();
+    cluster.apply("{apiVersion: node.k8s.io/v1, kind: RuntimeClass, metadata: {name: plain}, handler: runc}");
+    let fields = "resources: {requests: {cpu: 10m}, limits: {memory: 64Mi}}, securityContext: {capabilities: {drop: [NO_SUCH]}}, \
+                  volumeMounts: [{name: tools, mountPath: tools}]";
+    let spec =
+        format!("runtimeClassName: plain\nvolumes: [{{name: tools, image: {{reference: '{SLEEPER}'}}}}]");
+    apply(&cluster, "web", fields, &spec);
+    wait_for(&cluster, "web", "Ready");
+    shell(
+        &cluster,
+        "web",
+        "test -x /tools/start; if touch /tools/file; then exit 1; fi",
+    );
+    let id = || {
+        cluster.object("pod/web")["status"]["containerStatuses"][0]["containerID"]
+            .as_str()
+            .unwrap()
+            .replace("docker://", "")
+    };
+    let first = id();
+    let log = PathBuf::from(format!("/var/log/containers/web_default_main-{first}.log"));
+    assert!(log.is_file());
+
+    let resize = |resources: &str| {
+        let patch = format!("spec: {{containers: [{{name: main, resources: {{{resources}}}}}]}}");
+        cluster.skep(&["patch", "pod", "web", "--subresource=resize", "-p", &patch])
+    };
+    assert_refused(
+        &resize("limits: {memory: 32Mi}, requests: {memory: 32Mi}"),
+        "cannot be decreased",
+    );
+    assert_eq!(resize("requests: {cpu: 1000}").stderr, "");
+    status_with(&cluster, "web", "Infeasible");
+    assert_eq!(
+        resize("requests: {cpu: 20m}, limits: {cpu: 500m, memory: 96Mi}").stderr,
+        ""
+    );
+    assert!(
+        !status_with(&cluster, "web", "96Mi")
+            .to_string()
+            .contains("PodResize")
+    );
+    let limits = format!("inspect --format={{{{.HostConfig.CpuQuota}}}}/{{{{.HostConfig.Memory}}}} {first}");
+    assert_eq!(
+        cluster.engine.docker_lines(&words(&limits)),
+        [format!("50000/{}", 96 << 20)]
+    );
+    assert_eq!(id(), first);
+
+    cluster.ok(&words("delete pod web"));
+    assert!(!log.is_symlink());
 }
 
 #[test]

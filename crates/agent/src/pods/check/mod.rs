@@ -51,6 +51,13 @@ async fn ask(target: &Target, probe: &Probe) -> Result<(), CheckError> {
     if let Some(action) = &probe.exec {
         return exec::run_within(target, &action.command, limit).await;
     }
+    let ports = [
+        probe.http_get.as_ref().map(|action| &action.port),
+        probe.tcp_socket.as_ref().map(|action| &action.port),
+    ];
+    if let Some(port) = ports.into_iter().flatten().next() {
+        target.port(port).map_err(CheckError::NotRun)?;
+    }
     let asked = async {
         if let Some(action) = &probe.http_get {
             http::probe(target, action).await

@@ -56,6 +56,13 @@ pub(crate) enum Action {
         /// True to run the hook.
         pre_stop: bool,
     },
+    /// Give a running container the resources that the pod states for it.
+    Resize {
+        /// The container.
+        container: String,
+        /// The run.
+        id: ContainerId,
+    },
     /// Remove a container.
     Remove {
         /// The run.
@@ -90,6 +97,8 @@ pub(crate) enum Work {
     Hook(ContainerId),
     /// The end of a run.
     Stop(ContainerId),
+    /// The resources of a run.
+    Resize(ContainerId),
     /// The removal of a run.
     Remove(ContainerId),
 }
@@ -106,6 +115,7 @@ impl Action {
             Self::Start { container, .. } | Self::Resume { container, .. } => Work::Start(container.clone()),
             Self::PostStart { id, .. } => Work::Hook(id.clone()),
             Self::Stop { id, .. } => Work::Stop(id.clone()),
+            Self::Resize { id, .. } => Work::Resize(id.clone()),
             Self::Remove { id } => Work::Remove(id.clone()),
             Self::Say(_) => return None,
         })

@@ -1,8 +1,8 @@
-//! A pod's conditions: PodScheduled, Initialized, ContainersReady, Ready, and DisruptionTarget once it is evicted.
+//! A pod's conditions: PodScheduled, Initialized, ContainersReady, Ready, DisruptionTarget once it is evicted, and those of a resize.
 
 use skep_api::{Condition, ConditionStatus, ContainerStatus, PodPhase, Time};
 
-use super::{Desired, Observed};
+use super::{Desired, Observed, resize};
 
 /// Condition of a pod that ended because of its node, not by itself.
 const DISRUPTION: &str = "DisruptionTarget";
@@ -68,6 +68,9 @@ pub(super) fn conditions(
         )
     });
     conditions.extend(known(DISRUPTION).cloned().or(evicted));
+    if !matches!(phase, PodPhase::Succeeded | PodPhase::Failed) {
+        conditions.extend(resize::conditions(desired, observed, now));
+    }
     conditions
 }
 

@@ -10,7 +10,7 @@ use super::{
     goal::Goal,
     next::{Next, next},
     plan::Plan,
-    start,
+    resize, start,
 };
 use crate::runtime::RunState;
 
@@ -34,6 +34,8 @@ pub(super) fn container_status(
         allocated_resources_status: devices
             .map(|devices| devices.status(&container.name))
             .unwrap_or_default(),
+        allocated_resources: container.resources.requests.clone(),
+        resources: resize::actual(observed, container).map(Box::new),
         ..of_runs(desired, observed, container, role, goal, now, plan)
     }
 }
@@ -192,7 +194,7 @@ fn without_run(
     }
     let why = match goal {
         Goal::Run => why_waiting(desired, observed, container, role, now, plan),
-        _ => reason("ContainerCreating", ""),
+        _ => reason(not_started(desired), ""),
     };
     ContainerStatus {
         name: container.name.clone(),
@@ -252,18 +254,24 @@ fn why_waiting(
     {
         return reason("ContainerCreating", &why);
     }
-    if role == Role::Main && start::unfinished_init(desired, observed, now).is_some() {
-        return reason("PodInitializing", "");
-    }
     let of_pod = [Work::Volumes, Work::Address, Work::Devices, Work::Holder];
     let failure = of_pod
         .iter()
         .find_map(|work| observed.failed.get(work))
         .filter(|failure| failure.count > 0);
     reason(
-        "ContainerCreating",
+        not_started(desired),
         failure.map_or("", |failure| &failure.message),
     )
+}
+
+/// The reason of a container that has not started, if nothing is wrong with it.
+fn not_started(desired: &Desired) -> &'static str {
+    if desired.pod.spec.init_containers.is_empty() {
+        "ContainerCreating"
+    } else {
+        "PodInitializing"
+    }
 }
 
 /// Why the next run cannot be started, if something has failed.

@@ -149,7 +149,7 @@ impl World {
             }
             Action::Stop { id, .. } => self.end(&id, 143),
             Action::Remove { id } => drop(self.engine.remove(&id)),
-            Action::PostStart { .. } | Action::Say(_) => {}
+            Action::PostStart { .. } | Action::Resize { .. } | Action::Say(_) => {}
         }
     }
 

@@ -40,11 +40,23 @@ pub(crate) fn role_of_init(container: &Container) -> Role {
     }
 }
 
+/// Why the node does not take a pod, or a resize of it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Obstacle {
+    /// As in the pod's status, such as `OutOfcpu` or `Deferred`.
+    pub(crate) reason: String,
+    pub(crate) message: String,
+}
+
 /// The desired state of a pod.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(crate) struct Desired {
-    /// The latest version from the server.
+    /// The latest version from the server, with the resources that the node has granted.
     pub(crate) pod: Arc<Pod>,
+    /// Set if the node has rejected the pod.
+    pub(crate) rejection: Option<Obstacle>,
+    /// Set while the node does not grant a resize.
+    pub(crate) resize_pending: Option<Obstacle>,
     /// Set if the pod is to be terminated: its grace period.
     pub(crate) ending: Option<Duration>,
     /// A hash that changes with the config maps and secrets of the pod.
@@ -53,7 +65,7 @@ pub(crate) struct Desired {
     pub(crate) host_ip: String,
     /// Its requests for devices and exclusive CPUs.
     pub(crate) wants: Arc<Wants>,
-    /// Hashes of its containers' definitions, by name: a container is replaced when its hash changes.
+    /// Hashes of its containers' definitions, by name.
     pub(crate) hashes: Arc<BTreeMap<String, String>>,
 }
 

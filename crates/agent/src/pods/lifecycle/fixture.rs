@@ -175,7 +175,7 @@ impl Story {
         if let Some(words) = self.engine_fails
             && matches!(
                 action,
-                Action::Start { .. } | Action::StartHolder | Action::Resume { .. }
+                Action::Start { .. } | Action::StartHolder | Action::Resume { .. } | Action::Resize { .. }
             )
         {
             return Err(("RunContainerError", words, true));
@@ -235,6 +235,15 @@ impl Story {
                 let runs = self.observed.runs.get_mut(&container).expect("it runs");
                 end(runs.last_mut().expect("it runs"), 143, now);
             }
+            Action::Resize { container, id } => {
+                let container = self
+                    .desired
+                    .pod
+                    .spec
+                    .container(&container)
+                    .expect("the pod has it");
+                self.observed.resize(&id, container.resources.clone());
+            }
             Action::Remove { id } => self.observed.forget(&id),
             Action::Say(_) => {}
         }
@@ -253,6 +262,12 @@ impl Story {
             attempt,
             crashes,
             hash,
+            resources: self
+                .desired
+                .pod
+                .spec
+                .container(container)
+                .map(|own| own.resources.clone()),
             ..running(self.now)
         };
         if self.cannot_start.contains(container) {
@@ -344,6 +359,7 @@ fn show(action: &Action) -> String {
                 if *pre_stop { "" } else { " without hook" }
             )
         }
+        Action::Resize { container, .. } => format!("Resize {container}"),
         Action::Remove { id } => format!("Remove {id}"),
         Action::Say(note) => format!("Say {}: {}", note.reason, note.message),
         other => format!("{other:?}"),

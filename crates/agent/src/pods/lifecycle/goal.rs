@@ -35,7 +35,7 @@ pub(super) enum Cause {
     Deadline,
     /// It was evicted.
     Evicted,
-    /// The node does not have the requested devices.
+    /// The node has rejected it, or does not have the requested devices.
     Refused,
 }
 
@@ -57,7 +57,7 @@ pub(super) fn goal(desired: &Desired, observed: &Observed, now: Time) -> (Goal, 
     if observed.evicted.is_some() {
         return (Goal::Ended(Cause::Evicted), None);
     }
-    if observed.refused.is_some() {
+    if observed.refused.is_some() || desired.rejection.is_some() {
         return (Goal::Ended(Cause::Refused), None);
     }
     let limit = desired

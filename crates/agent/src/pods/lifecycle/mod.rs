@@ -12,6 +12,7 @@ mod next;
 mod notes;
 mod observed;
 mod plan;
+mod resize;
 mod run;
 mod sandbox;
 mod start;
@@ -27,15 +28,18 @@ mod ephemeral_tests;
 #[cfg(test)]
 mod fixture;
 #[cfg(test)]
+mod resize_tests;
+#[cfg(test)]
 mod sidecar_tests;
 #[cfg(test)]
 mod step_tests;
 
 pub(crate) use action::{Action, Work};
-pub(crate) use desired::{Desired, Role};
+pub(crate) use desired::{Desired, Obstacle, Role};
 pub(crate) use ephemeral::{Namespaces, namespaces};
 pub(crate) use notes::notes;
 pub(crate) use observed::{Address, Failure, Hook, Image, Observed, Probed, VolumeState};
-pub(crate) use run::{CRASHES_LABEL, HOLDER, Run, SANDBOX_LABEL};
+pub(crate) use resize::adopted_resources;
+pub(crate) use run::{CRASHES_LABEL, HOLDER, IMAGE_LABEL, RESOURCES_LABEL, Run, SANDBOX_LABEL};
 pub(crate) use sandbox::sandbox;
 pub(crate) use step::step;

@@ -2,7 +2,7 @@
 
 use skep_api::{Container, RestartPolicy, Time};
 
-use super::{Desired, Observed, Role, Run, backoff, sandbox::is_present};
+use super::{Desired, Observed, Role, Run, backoff, resize, sandbox::is_present};
 use crate::runtime::RunState;
 
 /// The next action for a container.
@@ -89,10 +89,13 @@ pub(super) fn next<'a>(
     }
 }
 
-/// True if the container's definition has changed since the run was created.
+/// True if the run has to be replaced: for another image, or by the container's `resizePolicy`. The hash alone also differs after
+/// a resize, and with a field that the agent did not know when it created the run.
 pub(super) fn is_changed(desired: &Desired, run: &Run, container: &Container) -> bool {
     let hash = desired.hash(&container.name);
-    !hash.is_empty() && !run.hash.is_empty() && hash != run.hash
+    let has_other_image =
+        !hash.is_empty() && !run.hash.is_empty() && hash != run.hash && run.image != container.image;
+    has_other_image || resize::needs_restart(run, container)
 }
 
 /// The attempt number after the last reported run, which the engine may no longer have.

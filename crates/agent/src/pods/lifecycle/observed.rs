@@ -6,7 +6,7 @@ use std::{
     sync::Arc,
 };
 
-use skep_api::{PodStatus, Time};
+use skep_api::{PodStatus, ResourceRequirements, Time};
 
 use super::{Run, Work};
 use crate::{
@@ -98,6 +98,13 @@ impl Observed {
                 runs.push(run);
                 runs.sort_by_key(|run| run.attempt);
             }
+        }
+    }
+
+    /// Notes the resources that a run has now.
+    pub(crate) fn resize(&mut self, id: &str, resources: ResourceRequirements) {
+        if let Some(run) = self.runs.values_mut().flatten().find(|run| run.id == id) {
+            run.resources = Some(resources);
         }
     }
 

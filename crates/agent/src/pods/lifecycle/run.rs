@@ -1,6 +1,6 @@
 //! A run: an engine container that belongs to a container of the pod.
 
-use skep_api::Time;
+use skep_api::{ResourceRequirements, Time};
 
 use crate::{
     runtime::{Container, ContainerId, ContainerNetwork, RunState},
@@ -15,6 +15,12 @@ pub(crate) const CRASHES_LABEL: &str = "skep.io/crashes";
 
 /// Label with the [`super::sandbox`] in which a run was started.
 pub(crate) const SANDBOX_LABEL: &str = "skep.io/sandbox";
+
+/// Label with the image as the pod states it; the engine may know it by another name.
+pub(crate) const IMAGE_LABEL: &str = "skep.io/image";
+
+/// Label with the requests and limits that a run was created with, as JSON.
+pub(crate) const RESOURCES_LABEL: &str = "skep.io/resources";
 
 /// A run of a container. Each restart is a new run with the next attempt number.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -32,6 +38,8 @@ pub(crate) struct Run {
     pub(crate) hash: String,
     /// Name of its image.
     pub(crate) image: String,
+    /// Its requests and limits now; `None` if unknown.
+    pub(crate) resources: Option<ResourceRequirements>,
     /// The image's id.
     pub(crate) image_id: String,
     pub(crate) state: RunState,
@@ -53,7 +61,15 @@ impl Run {
             sandbox: container.labels.get(SANDBOX_LABEL).cloned().unwrap_or_default(),
             joined: container.network == ContainerNetwork::Shared,
             hash: labels.spec_hash.clone(),
-            image: container.image.clone(),
+            image: container
+                .labels
+                .get(IMAGE_LABEL)
+                .unwrap_or(&container.image)
+                .clone(),
+            resources: container
+                .labels
+                .get(RESOURCES_LABEL)
+                .and_then(|text| serde_json::from_str(text).ok()),
             image_id: container.image_id.clone(),
             state: container.state.clone(),
             termination_message: String::new(),
@@ -97,7 +113,9 @@ impl Run {
         if !self.is_over() || newer.is_over() {
             let words = std::mem::take(&mut self.termination_message);
             let started = self.started();
-            *self = newer;
+            // A resize does not change the label.
+            let resources = self.resources.take().or(newer.resources);
+            *self = Self { resources, ..newer };
             if let (RunState::Running { started: theirs }, Some(ours)) = (&mut self.state, started) {
                 *theirs = ours;
             }

@@ -42,7 +42,7 @@ fn sidecars_start_in_their_turn_and_go_on_while_the_others_start() {
             Start proxy#0
             EnsureImage setup#0
             Start setup#0
-            = Pending; proxy running ready; setup running; logs [ContainerCreating]; web [PodInitializing]
+            = Pending; proxy running ready; setup running; logs [PodInitializing]; web [PodInitializing]
             -- setup exits with 0
             EnsureImage logs#0
             Start logs#0

@@ -8,6 +8,7 @@ use super::{
     ephemeral,
     next::{Next, is_changed, next},
     plan::Plan,
+    resize,
     sandbox::is_present,
 };
 use crate::spec::needs_holder;
@@ -204,6 +205,12 @@ fn look_after(
     } else {
         if hook_is_pending(observed, container, run) {
             plan.act(Action::PostStart {
+                container: name.clone(),
+                id: run.id.clone(),
+            });
+        }
+        if resize::is_due(run, container) {
+            plan.act(Action::Resize {
                 container: name.clone(),
                 id: run.id.clone(),
             });

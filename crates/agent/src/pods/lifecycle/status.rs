@@ -29,7 +29,7 @@ pub(super) fn status(
     }
     let (sidecars, runs_to_end) = split(desired, &inits);
     let phase = phase(desired, observed, goal, &inits, &apps);
-    let (reason, message) = cause(observed, goal, phase);
+    let (reason, message) = cause(desired, observed, goal, phase);
     let pod_ip = pod_ip(desired, observed);
     PodStatus {
         phase,
@@ -37,6 +37,9 @@ pub(super) fn status(
         message,
         reason,
         host_ip: desired.host_ip.clone(),
+        host_ips: Vec::from_iter((!desired.host_ip.is_empty()).then(|| PodIp {
+            ip: desired.host_ip.clone(),
+        })),
         pod_ips: Vec::from_iter((!pod_ip.is_empty()).then(|| PodIp { ip: pod_ip.clone() })),
         pod_ip,
         start_time: observed.status.start_time.or(Some(now.whole_secs())),
@@ -48,7 +51,7 @@ pub(super) fn status(
     }
 }
 
-fn cause(observed: &Observed, goal: Goal, phase: PodPhase) -> (String, String) {
+fn cause(desired: &Desired, observed: &Observed, goal: Goal, phase: PodPhase) -> (String, String) {
     if goal == Goal::Ended(Cause::Deadline) {
         let message = "Pod was active on the node longer than the specified deadline";
         return (DEADLINE_EXCEEDED.to_owned(), message.to_owned());
@@ -58,6 +61,9 @@ fn cause(observed: &Observed, goal: Goal, phase: PodPhase) -> (String, String) {
     }
     if let (Goal::Ended(Cause::Refused), Some(why)) = (goal, &observed.refused) {
         return (REFUSED.to_owned(), why.clone());
+    }
+    if let (Goal::Ended(Cause::Refused), Some(why)) = (goal, &desired.rejection) {
+        return (why.reason.clone(), why.message.clone());
     }
     match phase {
         PodPhase::Succeeded | PodPhase::Failed => {

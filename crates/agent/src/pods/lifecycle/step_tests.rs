@@ -34,7 +34,7 @@ fn a_step_while_work_is_going_on_plans_nothing_twice() {
         story.settle(),
         &expect![[r#"
         SetUpVolumes + TakeAddress + EnsureImage web#0
-        = Pending; web [ContainerCreating]
+        = Pending; web [PodInitializing]
     "#]],
     );
 }

@@ -56,6 +56,8 @@ impl Manager {
     }
 
     pub(super) fn list(&mut self, asked_at: Time, containers: Vec<Container>) {
+        // Pods that have completed make room without an assignment.
+        self.grant_resizes();
         let mut by_pod = by_pod(containers);
         for (uid, inbox) in &self.workers {
             inbox.list(asked_at, by_pod.remove(uid).unwrap_or_default());

@@ -21,6 +21,7 @@ impl Manager {
             if let Object::Node(node) = object {
                 self.power
                     .follow(&self.handles.config, &self.handles.events, node);
+                self.node = Some(node.clone());
             }
         }
         let mut changed_namespaces = BTreeSet::new();
@@ -47,7 +48,9 @@ impl Manager {
             .filter(|object| !matches!(object, Object::Pod(_)))
             .map(|object| (object.kind().as_str(), object.key()))
             .collect();
-        let pods = self.take_objects(objects, &mut changed_namespaces).await;
+        let mut pods = self.take_objects(objects, &mut changed_namespaces).await;
+        // A new pod has to fit beside those that were admitted, or are older.
+        pods.sort_by_key(|pod| (pod.status.start_time.is_none(), pod.metadata.creation_timestamp));
         for removal in news.removals {
             let key = ObjectKey::new(&removal.namespace, &removal.name);
             if stored.contains(&(removal.kind.as_str(), key.clone())) {
@@ -77,6 +80,7 @@ impl Manager {
             .filter(|pod| self.upsert(pod, adopts))
             .map(|pod| pod.metadata.uid.clone())
             .collect();
+        self.grant_resizes();
         self.desire_again(&changed_namespaces, &desired);
         if adopts {
             self.adopt(before);
@@ -162,20 +166,21 @@ impl Manager {
         let uid = pod.metadata.uid.clone();
         self.unread.remove(&uid);
         if let Some(assigned) = self.pods.get_mut(&uid) {
-            // The status is this agent's own word coming back.
-            let is_same = assigned.pod.spec == pod.spec && same_metadata(&assigned.pod, pod);
-            assigned.pod = Arc::clone(pod);
+            let before = &assigned.pod;
+            if before.metadata.managed_fields != pod.metadata.managed_fields {
+                // A client may have written over the status.
+                self.handles.outbox.repeat(&uid);
+            }
+            // Otherwise the status is this agent's own word coming back.
+            let is_same = before.spec == pod.spec
+                && same_metadata(before, pod)
+                && before.is_terminal() == pod.is_terminal();
+            assigned.update(pod);
             if is_same || assigned.gone {
                 return false;
             }
         } else {
-            self.pods.insert(
-                uid.clone(),
-                Assigned {
-                    pod: Arc::clone(pod),
-                    gone: false,
-                },
-            );
+            self.pods.insert(uid.clone(), self.admit(pod));
         }
         let desired = self.desired(pod, None);
         match self.workers.get(&uid) {
@@ -218,6 +223,8 @@ impl Manager {
     }
 
     pub(super) fn desired(&self, pod: &Arc<Pod>, ending: Option<Duration>) -> Desired {
+        let assigned = self.pods.get(&pod.metadata.uid);
+        let pod = assigned.map_or(pod, Assigned::granted);
         let meta = &pod.metadata;
         let asked = meta.is_deleting().then(|| {
             seconds(
@@ -228,6 +235,8 @@ impl Manager {
         let containers = pod.spec.init_containers.iter().chain(&pod.spec.containers);
         Desired {
             pod: Arc::clone(pod),
+            rejection: assigned.and_then(|assigned| assigned.rejection.clone()),
+            resize_pending: assigned.and_then(|assigned| assigned.resize_pending.clone()),
             ending: ending.or(asked),
             sources: self.handles.objects.sources_of(pod),
             host_ip: self.handles.addresses.host_ip(),

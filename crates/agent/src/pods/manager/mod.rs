@@ -1,7 +1,9 @@
 //! Who runs here: turns assignments and the engine's news into tasks of pods, and finds those that nobody wants any more.
 
+mod admit;
 mod adopt;
 mod assign;
+mod fit;
 mod network;
 mod restore;
 
@@ -11,7 +13,7 @@ use std::{
     time::Duration,
 };
 
-use skep_api::Pod;
+use skep_api::{Node, Pod};
 use skep_proto::Assignments;
 use tokio::{
     sync::{mpsc, watch},
@@ -20,7 +22,10 @@ use tokio::{
 };
 
 use self::network::Retry;
-use super::worker::{Inbox, WorkerHandles};
+use super::{
+    lifecycle::Obstacle,
+    worker::{Inbox, WorkerHandles},
+};
 use crate::{
     blocking::joined,
     checkpoint::{Checkpoint, Saved},
@@ -66,6 +71,8 @@ pub(crate) struct Handles {
 pub(crate) struct Manager {
     handles: Arc<Handles>,
     pods: BTreeMap<String, Assigned>,
+    /// As a server has it, with the labels and resources that clients have added; `None` until one has told.
+    node: Option<Box<Node>>,
     /// Pods of this node that this version cannot read, by uid: what there is of them is left alone.
     unread: BTreeSet<String>,
     workers: BTreeMap<String, Arc<Inbox>>,
@@ -86,6 +93,12 @@ pub(crate) struct Manager {
 
 struct Assigned {
     pod: Arc<Pod>,
+    /// The pod with its former resources, while a resize is not granted.
+    before_resize: Option<Arc<Pod>>,
+    /// Why it is not.
+    resize_pending: Option<Obstacle>,
+    /// Why the node does not run the pod.
+    rejection: Option<Obstacle>,
     /// Nothing of it is left here; the server knows or will.
     gone: bool,
 }
@@ -117,6 +130,7 @@ impl Manager {
     ) -> Self {
         Self {
             pods: BTreeMap::new(),
+            node: None,
             unread: BTreeSet::new(),
             workers: BTreeMap::new(),
             tasks: JoinSet::new(),
@@ -214,6 +228,12 @@ impl Manager {
             pod.spec
                 .containers_with_ephemeral()
                 .map(|c| c.image.clone())
+                .chain(
+                    pod.spec
+                        .volumes
+                        .iter()
+                        .filter_map(|volume| Some(volume.image.as_ref()?.reference.clone())),
+                )
                 .collect::<Vec<_>>()
         };
         let images = self

@@ -2,19 +2,21 @@
 
 use std::sync::{Arc, atomic::Ordering};
 
+use skep_api::RecursiveReadOnly;
 use skep_network::names::ResolvConf;
 
 use super::{execute::Job, image::lacks_tag, image_policy, name_files};
 use crate::{
     blocking::blocking,
     node::MachineFacts,
-    pods::lifecycle::{CRASHES_LABEL, SANDBOX_LABEL},
+    pods::lifecycle::{CRASHES_LABEL, IMAGE_LABEL, RESOURCES_LABEL, SANDBOX_LABEL},
     runtime::{ContainerSpec, ImageInfo, Mount, NetworkMode},
-    spec::{self, ContainerKind, Facts, Grant, Inputs, OwnNetwork, SpecError},
+    spec::{self, ContainerKind, Facts, Grant, Inputs, OwnNetwork},
     storage::{self, Held},
+    volumes::tmpfs,
 };
 
-pub(super) fn holder(job: &Job) -> Result<ContainerSpec, SpecError> {
+pub(super) async fn holder(job: &Job) -> Result<ContainerSpec, String> {
     let image = ImageInfo::default();
     let place = Place::of(job);
     let inputs = inputs(
@@ -27,7 +29,8 @@ pub(super) fn holder(job: &Job) -> Result<ContainerSpec, SpecError> {
         &place,
         None,
     );
-    spec::holder(&job.desired.pod, &inputs)
+    let spec = spec::holder(&job.desired.pod, &inputs).map_err(|error| error.to_string())?;
+    with_name_files(job, spec, place, ContainerKind::Holder).await
 }
 
 /// The container in the engine's terms; the error is a configuration error's message.
@@ -48,13 +51,6 @@ pub(super) async fn container(
     };
     let env = spec::env::resolve(pod, container, &*job.executor.objects, &facts)
         .map_err(|error| error.to_string())?;
-    if !env.skipped.is_empty() {
-        let message = format!(
-            "Keys [{}] cannot be names of variables and were skipped",
-            env.skipped.join(", ")
-        );
-        job.note(name, true, "InvalidEnvironmentVariableNames", message);
-    }
     let grant = job.executor.devices.grant(&pod.metadata.uid, name);
     let mut vars = with_devices(env.vars, &grant.env);
     if job.executor.devices.has_gpus() {
@@ -93,33 +89,57 @@ pub(super) async fn container(
     storage::complete(&job.executor.storage, volumes, container, &mut spec)
         .await
         .map_err(|error| error.to_string())?;
+    spec.recursive_read_only = recursive_read_only(container, &spec.mounts).await?;
     spec.labels.insert(CRASHES_LABEL.to_owned(), crashes.to_string());
     spec.labels.insert(SANDBOX_LABEL.to_owned(), job.sandbox.clone());
-    match place.own {
-        Some((dns, _)) if job.holder.is_none() => with_name_files(job, spec, dns).await,
-        _ => Ok(spec),
+    spec.labels
+        .insert(IMAGE_LABEL.to_owned(), container.image.clone());
+    let resources = serde_json::to_string(&container.resources).expect("resources are a document");
+    spec.labels.insert(RESOURCES_LABEL.to_owned(), resources);
+    let unknown = spec::unknown_capabilities(container);
+    if !unknown.is_empty() {
+        let message = format!(
+            "Linux has no capabilities [{:.200}]: they have no effect",
+            unknown.join(", ")
+        );
+        job.note(name, true, "UnknownCapability", message);
     }
+    with_name_files(job, spec, place, kind).await
 }
 
-/// Not for pods with a holder: the engine has no statistics of a container that joins one with a disabled network.
+/// The container that the pod's namespaces are made for has the files written. With a holder the engine keeps its network
+/// set-up: it has no statistics of a container that joins one with a disabled network.
 async fn with_name_files(
     job: &Job,
     mut spec: ContainerSpec,
-    dns: ResolvConf,
+    place: Place,
+    kind: ContainerKind,
 ) -> Result<ContainerSpec, String> {
-    let folder = job.executor.volumes.name_files(&job.desired.pod.metadata.uid);
+    let (pod, address) = (Arc::clone(&job.desired.pod), job.address);
+    let folder = job.executor.volumes.name_files(&pod.metadata.uid);
     let folder = folder.map_err(|error| error.to_string())?;
-    let is_worthwhile = job.executor.has_slow_network_setup.load(Ordering::Relaxed);
+    let is_holder = kind == ContainerKind::Holder;
+    let is_owner = is_holder || (job.holder.is_none() && kind != ContainerKind::Ephemeral);
+    let is_slow = job.executor.has_slow_network_setup.load(Ordering::Relaxed);
+    let skips_setup = is_slow && !is_holder && spec.network == NetworkMode::None;
     let complete = move || {
-        match spec.network {
-            NetworkMode::None if is_worthwhile => {
-                if let Err(error) = name_files::provide(&mut spec, &folder, &dns) {
-                    tracing::warn!(%error, folder = %folder.display(), "cannot write a pod's hosts and resolv.conf; the engine does");
+        let (dns, domain) = place.own.unzip();
+        if is_owner {
+            let hosts = match address.filter(|_| !pod.spec.host_network) {
+                Some(address) => spec::hosts_file(&pod, address, domain.as_deref()),
+                None => {
+                    spec::hosts_file_of_node(&pod, &std::fs::read_to_string("/etc/hosts").unwrap_or_default())
                 }
+            };
+            if let Err(error) =
+                name_files::provide(&mut spec, &folder, &hosts, dns.as_ref().filter(|_| skips_setup))
+            {
+                tracing::warn!(%error, folder = %folder.display(), "cannot write a pod's hosts and resolv.conf; the engine does");
+                return spec;
             }
-            // The engine passes its target's files on to a debug container, but not after a live restore.
-            NetworkMode::Container(_) => name_files::mount(&mut spec, &folder),
-            _ => {}
+        }
+        if !is_holder {
+            name_files::mount(&mut spec, &folder);
         }
         spec
     };
@@ -174,6 +194,30 @@ async fn mounts(job: &Job, container: skep_api::Container, attempt: u32) -> Resu
     let (executor, pod) = (Arc::clone(&job.executor), Arc::clone(&job.desired.pod));
     let mounts = blocking(move || executor.volumes.mounts(&pod, &container, attempt));
     mounts.await.map_err(|error| error.to_string())
+}
+
+/// The targets of the mounts with `recursiveReadOnly: Enabled` that have others below them. For the rest, read-only is enough:
+/// validation allows them no propagation.
+async fn recursive_read_only(
+    container: &skep_api::Container,
+    mounts: &[Mount],
+) -> Result<Vec<String>, String> {
+    let wanted = container.volume_mounts.iter();
+    let wanted = wanted.filter(|mount| mount.recursive_read_only == Some(RecursiveReadOnly::Enabled));
+    let mut targets = Vec::new();
+    for target in wanted.map(|mount| spec::absolute(&mount.mount_path)) {
+        let Some(mount) = mounts.iter().find(|mount| mount.target == target) else {
+            continue;
+        };
+        let source = mount.source.clone();
+        if blocking(move || tmpfs::has_submounts(&source))
+            .await
+            .map_err(|error| error.to_string())?
+        {
+            targets.push(target);
+        }
+    }
+    Ok(targets)
 }
 
 async fn seccomp_profile(job: &Job, container: &skep_api::Container) -> Result<Option<String>, String> {

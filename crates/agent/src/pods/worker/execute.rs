@@ -10,7 +10,7 @@ use skep_api::Container;
 use tokio::sync::Semaphore;
 
 use super::{
-    Connector, image, in_use,
+    Connector, image, image_volumes, in_use, logs,
     outcome::{Outcome, Problem, Seen},
     start, stop,
     tokens::{PodSources, Tokens},
@@ -27,7 +27,7 @@ use crate::{
         lifecycle::{Action, Desired, HOLDER, Hook, Namespaces, VolumeState},
     },
     runtime::{ImageInfo, Runtime, RuntimeError},
-    spec::Facts,
+    spec::{self, Facts},
     storage::{self, Storage, StorageError},
     volumes::Volumes,
 };
@@ -100,6 +100,7 @@ impl Job {
                 grace,
                 pre_stop,
             } => stop::stop(&self, &container, &id, grace, pre_stop).await,
+            Action::Resize { container, id } => self.resize(&container, id).await,
             Action::Remove { id } => self.remove(id).await,
             Action::TakeAddress
             | Action::FreeAddress
@@ -169,6 +170,26 @@ impl Job {
     }
 
     async fn set_up_volumes(&self) -> Done {
+        // No container starts before its volumes are there.
+        if let Some(obstacle) = self.desired.pod.spec.obstacle().filter(|_| !self.volumes_ready) {
+            let lacks_driver = self
+                .desired
+                .pod
+                .spec
+                .volumes
+                .iter()
+                .any(|volume| volume.foreign.name().is_some());
+            let reason = if lacks_driver {
+                "FailedMount"
+            } else {
+                "FailedCreatePodSandBox"
+            };
+            self.note("", true, reason, obstacle.clone());
+            return Err((
+                vec![Seen::Volumes(VolumeState::Unknown)],
+                Problem::new(reason, obstacle),
+            ));
+        }
         self.renew_tokens().await;
         let tokens = Arc::clone(&self.tokens);
         let (executor, pod) = (Arc::clone(&self.executor), Arc::clone(&self.desired.pod));
@@ -187,6 +208,7 @@ impl Job {
         let result = async {
             if !refresh {
                 storage::attach(&self.executor.storage, &self.desired.pod).await?;
+                image_volumes::set_up(self).await?;
             }
             result.await.map_err(StorageError::from)
         };
@@ -248,9 +270,29 @@ impl Job {
         Ok(vec![Seen::Hook(id.to_owned(), hook)])
     }
 
+    async fn resize(&self, name: &str, id: String) -> Done {
+        let Some(container) = self.container(name) else {
+            return Ok(Vec::new());
+        };
+        let pod = &self.desired.pod;
+        let own_cpus = self.executor.devices.grant(&pod.metadata.uid, name).own_cpus;
+        let resized = self
+            .executor
+            .runtime
+            .resize(&id, spec::container_cgroup(pod, container, own_cpus));
+        resized
+            .await
+            .map_err(|error| (Vec::new(), Problem::engine("ResizeError", &error)))?;
+        self.note(name, false, "Resized", format!("Resized container {name}"));
+        Ok(vec![Seen::Resized(id, container.resources.clone())])
+    }
+
     async fn remove(&self, id: String) -> Done {
         match self.executor.runtime.remove(&id).await {
-            Ok(()) => Ok(vec![Seen::Gone(id)]),
+            Ok(()) => {
+                logs::unlink(&self.executor, &self.desired.pod, &id).await;
+                Ok(vec![Seen::Gone(id)])
+            }
             Err(error) => Err((Vec::new(), Problem::engine("FailedRemove", &error))),
         }
     }

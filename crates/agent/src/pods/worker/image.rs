@@ -23,15 +23,21 @@ pub(super) async fn ensure(job: &Job, name: &str, attempt: u32) -> Done {
     let Some(container) = job.container(name) else {
         return Ok(Vec::new());
     };
-    let verdict = image_policy::check(job, container)
+    let info = obtain(job, container)
         .await
         .map_err(|problem| (Vec::new(), problem))?;
+    Ok(vec![Seen::Image(name.to_owned(), Image { attempt, info })])
+}
+
+/// Checks the container's image against the policies, and pulls it if necessary.
+pub(super) async fn obtain(job: &Job, container: &Container) -> Result<ImageInfo, Problem> {
+    let (name, verdict) = (&container.name, image_policy::check(job, container).await?);
     let container = &Container {
         image: verdict.pinned(&container.image),
         ..container.clone()
     };
     match find(job, container).await {
-        Ok(info) => Ok(vec![Seen::Image(name.to_owned(), Image { attempt, info })]),
+        Ok(info) => Ok(info),
         Err(mut problem) => {
             if !problem.passing {
                 job.note(name, true, "Failed", format!("Error: {}", problem.reason));
@@ -40,7 +46,7 @@ pub(super) async fn ensure(job: &Job, name: &str, attempt: u32) -> Done {
                     job.note(name, true, "Failed", remedy);
                 }
             }
-            Err((Vec::new(), problem))
+            Err(problem)
         }
     }
 }

@@ -27,6 +27,12 @@ impl Worker {
             self.observed
                 .images
                 .retain(|name, _| before.get(name) == desired.hashes.get(name));
+            let (told, own) = (&desired.pod.status, &mut self.observed.status);
+            if desired.pod.is_terminal() && !matches!(own.phase, PodPhase::Succeeded | PodPhase::Failed) {
+                // A client has ended the pod.
+                (own.phase, own.reason, own.message) =
+                    (told.phase, told.reason.clone(), told.message.clone());
+            }
             self.desired = desired;
         }
         if let Some(evicted) = news.evicted {
@@ -155,7 +161,7 @@ fn over_limit(message: String) -> Seen {
 fn is_own_fault(work: &Work, failure: &Failure) -> bool {
     let lacks_object = matches!(
         failure.reason,
-        "CreateContainerConfigError" | super::image_policy::REASON
+        "CreateContainerConfigError" | super::image_policy::REASON | super::features::NO_RUNTIME
     );
     failure.count > 0 && !lacks_object && !matches!(work, Work::Volumes | Work::Address | Work::Devices)
 }

@@ -1,6 +1,6 @@
 //! How an action ended, and what is seen because of it.
 
-use skep_api::Time;
+use skep_api::{ResourceRequirements, Time};
 
 use crate::{
     eviction::Evicted,
@@ -33,6 +33,8 @@ pub(super) enum Seen {
     Run(String, Run),
     Gone(ContainerId),
     Hook(ContainerId, Hook),
+    /// A run has these resources now.
+    Resized(ContainerId, ResourceRequirements),
     /// The pod uses more of the node than it may.
     Evicted(Evicted),
 }
@@ -147,6 +149,7 @@ impl Seen {
             Self::Run(container, run) => observed.see(&container, run),
             Self::Gone(id) => observed.forget(&id),
             Self::Hook(id, hook) => drop(observed.hooks.insert(id, hook)),
+            Self::Resized(id, resources) => observed.resize(&id, resources),
             Self::Evicted(why) => observed.evicted = Some(why),
         }
     }

@@ -6,6 +6,7 @@ use super::{
     build, connect,
     examine::{examine, not_started},
     execute::{Done, Job},
+    features, logs,
     outcome::{Problem, Seen},
 };
 use crate::{
@@ -23,20 +24,27 @@ const ADDRESS_WAIT: Duration = Duration::from_millis(100);
 /// Makes and starts a run of a container.
 pub(super) async fn container(job: &Job, name: &str, attempt: u32, crashes: u32) -> Done {
     let volumes = hold_volumes(job).await?;
-    let spec = match build::container(job, &volumes, name, attempt, crashes).await {
+    let mut spec = match build::container(job, &volumes, name, attempt, crashes).await {
         Ok(spec) => spec,
         Err(message) => {
             job.note(name, true, "Failed", format!("Error: {message}"));
             return Err((Vec::new(), Problem::new("CreateContainerConfigError", message)));
         }
     };
+    features::fit(job, name, &mut spec)
+        .await
+        .map_err(|problem| (Vec::new(), problem))?;
+    let container = job.container(name);
     let run = Run {
         attempt,
         crashes,
         sandbox: job.sandbox.clone(),
         joined: matches!(spec.network, NetworkMode::Host | NetworkMode::Container(_)),
         hash: hash(&spec),
-        image: spec.image.clone(),
+        image: container
+            .map(|container| container.image.clone())
+            .unwrap_or_default(),
+        resources: container.map(|container| container.resources.clone()),
         ..Run::default()
     };
     create_and_start(job, name, spec, run).await
@@ -44,15 +52,13 @@ pub(super) async fn container(job: &Job, name: &str, attempt: u32, crashes: u32)
 
 /// Makes and starts the holder.
 pub(super) async fn holder(job: &Job) -> Done {
-    let spec = match build::holder(job) {
+    let mut spec = match build::holder(job).await {
         Ok(spec) => spec,
-        Err(error) => {
-            return Err((
-                Vec::new(),
-                Problem::new("FailedCreatePodSandBox", error.to_string()),
-            ));
-        }
+        Err(message) => return Err((Vec::new(), Problem::new("FailedCreatePodSandBox", message))),
     };
+    features::fit(job, HOLDER, &mut spec)
+        .await
+        .map_err(|problem| (Vec::new(), problem))?;
     if let Err(error) = job.executor.runtime.ensure_holder_image().await {
         return Err((Vec::new(), Problem::engine("FailedCreatePodSandBox", &error)));
     }
@@ -203,6 +209,7 @@ async fn started(job: &Job, name: &str, mut run: Run, result: Result<(), Runtime
         Ok(()) => {
             if name != HOLDER {
                 job.note(name, false, "Started", format!("Started container {name}"));
+                logs::link(&job.executor, &job.desired.pod, name, &run).await;
             }
             run.state = RunState::Running { started: now };
             Ok(vec![Seen::Run(name.to_owned(), run)])

@@ -13,7 +13,8 @@ use tokio::{
 };
 
 use super::{
-    Connector, Executor, Inbox, connect, examine, execute::Job, outcome::Outcome, storage, tokens::Tokens,
+    Connector, Executor, Inbox, connect, examine, execute::Job, logs, outcome::Outcome, storage,
+    tokens::Tokens,
 };
 use crate::{
     checkpoint::Checkpoint,
@@ -23,7 +24,7 @@ use crate::{
     network::Network,
     node::{Bridge, Events, Link, NodeHealth, Note, Outbox, PodAddresses},
     pods::{
-        lifecycle::{self, Action, Address, Desired, Failure, Observed, VolumeState, Work},
+        lifecycle::{self, Action, Address, Desired, Failure, HOLDER, Observed, VolumeState, Work},
         probe::Prober,
     },
     runtime::{Container, ContainerId, RunState, Runtime, RuntimeError},
@@ -93,10 +94,14 @@ impl Worker {
         }
         let mut first_seen = BTreeMap::new();
         for container in &containers {
-            if let Some((name, run)) =
+            if let Some((name, mut run)) =
                 examine::examine(&*handles.runtime, &handles.volumes, &desired, container).await
             {
                 first_seen.insert(run.id.clone(), clock::now());
+                run.resources = lifecycle::adopted_resources(&desired, &name, &run);
+                if name != HOLDER && run.started().is_some() {
+                    logs::link(&handles.executor, &desired.pod, &name, &run).await;
+                }
                 observed.see(&name, run);
             }
         }

@@ -19,6 +19,7 @@ use tonic::Status;
 use crate::{
     node::{Connection, Link, Objects, link::Upstream},
     spec::Sources,
+    volumes::service_account,
 };
 
 /// The longest that a silent server delays the start of a pod.
@@ -95,10 +96,11 @@ impl Cache {
     fn record(&mut self, answer: Result<BTreeMap<Key, IssuedToken>, Status>) -> Result<(), Status> {
         match answer {
             Ok(issued) => {
-                let seconds = issued
-                    .values()
-                    .map(|token| token.expiration_seconds.unsigned_abs())
-                    .min();
+                // A token may hold longer than was asked for, to spare programs that never read it again.
+                let lifetimes = issued
+                    .iter()
+                    .map(|((_, asked), token)| token.expiration_seconds.min(*asked));
+                let seconds = lifetimes.map(i64::unsigned_abs).min();
                 let age = Duration::from_secs(seconds.unwrap_or(0)).mul_f64(RENEW_AT);
                 self.renew_at = Some(Instant::now() + age.clamp(RETRY_MIN, AGE_MAX));
                 (self.issued, self.backoff) = (issued, None);
@@ -115,10 +117,7 @@ impl Cache {
 }
 
 fn wanted(pod: &Pod) -> BTreeSet<Key> {
-    let mounted = pod
-        .spec
-        .mounts_api_token()
-        .then(ServiceAccountTokenProjection::default);
+    let mounted = service_account::is_added(pod).then(service_account::projection);
     let volumes = pod.spec.volumes.iter().flat_map(|volume| &volume.projected);
     let projected = volumes
         .flat_map(|volume| &volume.sources)

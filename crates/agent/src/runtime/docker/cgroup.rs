@@ -12,7 +12,7 @@ use bollard::{Docker as Client, models::SystemInfoCgroupDriverEnum as Driver};
 use tokio::process::Command;
 
 use super::{
-    create::{CPU_PERIOD, MEMORY_LIMIT_MIN},
+    create::{CPU_PERIOD, memory, quota},
     error,
 };
 use crate::runtime::{CgroupSpec, RuntimeError};
@@ -67,10 +67,8 @@ impl Limits {
         Self {
             shares: spec.cpu_shares,
             weight: 1 + (spec.cpu_shares - 2) * 9999 / 262_142,
-            quota: (spec.cpu_limit_millis > 0)
-                .then(|| spec.cpu_limit_millis.saturating_mul(CPU_PERIOD / 1000)),
-            memory_bytes: (spec.memory_limit_bytes > 0)
-                .then(|| spec.memory_limit_bytes.max(MEMORY_LIMIT_MIN)),
+            quota: quota(spec.cpu_limit_millis),
+            memory_bytes: memory(spec.memory_limit_bytes),
         }
     }
 }

@@ -22,7 +22,7 @@ const LOG_BYTES_MAX: u64 = 20 * 1024 * 1024;
 /// Period of the CPU quota in microseconds, as in Kubernetes.
 pub(super) const CPU_PERIOD: i64 = 100_000;
 /// The smallest memory limit that the engine accepts.
-pub(super) const MEMORY_LIMIT_MIN: i64 = 6 << 20;
+const MEMORY_LIMIT_MIN: i64 = 6 << 20;
 
 /// Creates the container, or finds the existing one with the same name and labels.
 pub(super) async fn create(client: &Client, spec: &ContainerSpec) -> Result<ContainerId, RuntimeError> {
@@ -90,11 +90,18 @@ fn body(spec: &ContainerSpec) -> ContainerCreateBody {
     }
 }
 
+/// The engine's value for a memory limit; `None` for none.
+pub(super) fn memory(limit_bytes: i64) -> Option<i64> {
+    (limit_bytes > 0).then(|| limit_bytes.max(MEMORY_LIMIT_MIN))
+}
+
+/// The engine's value for a CPU limit; `None` for none. Not `nano_cpus`, which it refuses above the machine's number of CPUs.
+pub(super) fn quota(limit_millis: i64) -> Option<i64> {
+    (limit_millis > 0).then(|| limit_millis.saturating_mul(CPU_PERIOD / 1000))
+}
+
 fn host_config(spec: &ContainerSpec) -> HostConfig {
-    let memory = Some(spec.memory_limit_bytes.max(MEMORY_LIMIT_MIN)).filter(|_| spec.memory_limit_bytes > 0);
-    // Not `nano_cpus`, which the engine refuses above the machine's number of CPUs.
-    let quota = spec.cpu_limit_millis.saturating_mul(CPU_PERIOD / 1000);
-    let quota = Some(quota).filter(|quota| *quota > 0);
+    let (memory, quota) = (memory(spec.memory_limit_bytes), quota(spec.cpu_limit_millis));
     HostConfig {
         cpu_shares: Some(spec.cpu_shares).filter(|shares| *shares > 0),
         cpu_period: quota.map(|_| CPU_PERIOD),
@@ -110,7 +117,7 @@ fn host_config(spec: &ContainerSpec) -> HostConfig {
         mounts: Some(
             spec.mounts
                 .iter()
-                .map(mount)
+                .map(|one| mount(one, spec.recursive_read_only.contains(&one.target)))
                 .chain(spec.volumes.iter().map(storage::mount))
                 .collect(),
         ),
@@ -128,6 +135,7 @@ fn host_config(spec: &ContainerSpec) -> HostConfig {
         pid_mode: text(&spec.pid_mode),
         privileged: Some(spec.privileged),
         readonly_rootfs: Some(spec.read_only_root),
+        runtime: text(&spec.runtime),
         security_opt: list(&spec.security_opt),
         sysctls: (!spec.sysctls.is_empty()).then(|| spec.sysctls.clone().into_iter().collect()),
         ..HostConfig::default()
@@ -196,7 +204,7 @@ fn port_bindings(ports: &[PortMapping]) -> HashMap<String, Option<Vec<PortBindin
     bindings
 }
 
-fn mount(mount: &Mount) -> EngineMount {
+fn mount(mount: &Mount, recursive_read_only: bool) -> EngineMount {
     let propagation = match mount.propagation {
         "rshared" => Some(MountBindOptionsPropagationEnum::RSHARED),
         "rslave" => Some(MountBindOptionsPropagationEnum::RSLAVE),
@@ -210,6 +218,7 @@ fn mount(mount: &Mount) -> EngineMount {
         read_only: Some(mount.read_only),
         bind_options: Some(MountBindOptions {
             propagation,
+            read_only_force_recursive: recursive_read_only.then_some(true),
             ..MountBindOptions::default()
         }),
         ..EngineMount::default()

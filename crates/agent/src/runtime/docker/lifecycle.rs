@@ -13,8 +13,8 @@ use bollard::{
 };
 use futures::{StreamExt, TryStreamExt, stream};
 
-use super::{convert, error};
-use crate::runtime::{Container, RuntimeError};
+use super::{convert, create, error};
+use crate::runtime::{CgroupSpec, Container, RuntimeError};
 
 /// Additional time for the engine to notice and report an exit after the grace period.
 const STOP_MARGIN: Duration = Duration::from_secs(60);
@@ -80,6 +80,22 @@ async fn removed_by_other(client: &Client, id: &str, failure: Error) -> Result<(
 pub(super) async fn set_cpus(client: &Client, id: &str, cpus: &str) -> Result<(), RuntimeError> {
     let update = ContainerUpdateBody {
         cpuset_cpus: Some(cpus.to_owned()),
+        ..ContainerUpdateBody::default()
+    };
+    unless_gone(client.update_container(id, update).await)
+}
+
+pub(super) async fn resize(client: &Client, id: &str, spec: CgroupSpec) -> Result<(), RuntimeError> {
+    let (memory, quota) = (
+        create::memory(spec.memory_limit_bytes),
+        create::quota(spec.cpu_limit_millis),
+    );
+    let update = ContainerUpdateBody {
+        cpu_shares: Some(spec.cpu_shares),
+        cpu_period: quota.map(|_| create::CPU_PERIOD),
+        cpu_quota: quota,
+        memory,
+        memory_swap: memory,
         ..ContainerUpdateBody::default()
     };
     unless_gone(client.update_container(id, update).await)

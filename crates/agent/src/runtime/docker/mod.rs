@@ -24,11 +24,13 @@ mod usage;
 
 use std::{
     collections::{BTreeMap, BTreeSet},
+    path::PathBuf,
     time::Duration,
 };
 
 use async_trait::async_trait;
 use futures::stream::BoxStream;
+use skep_sys::Locked;
 use tokio::sync::{Mutex, OnceCell};
 
 use super::{
@@ -38,6 +40,9 @@ use super::{
 };
 pub use holder_image::{HOLDER_COMMAND, HOLDER_IMAGE};
 
+/// The API of Docker 25.
+const RECURSIVE_READ_ONLY_SINCE: (usize, usize) = (1, 44);
+
 /// A Docker engine. It need not be running yet: calls return [`RuntimeError::Unavailable`] until it is.
 pub struct Docker {
     host: String,
@@ -46,6 +51,8 @@ pub struct Docker {
     holder_image: Mutex<()>,
     /// Ids of the containers that were paused through this adapter.
     paused: std::sync::Mutex<BTreeSet<String>>,
+    /// The engine's data folder, as it last said.
+    root: std::sync::Mutex<Option<PathBuf>>,
 }
 
 impl Docker {
@@ -65,6 +72,7 @@ impl Docker {
             client: OnceCell::new(),
             holder_image: Mutex::new(()),
             paused: std::sync::Mutex::default(),
+            root: std::sync::Mutex::default(),
         }
     }
 }
@@ -87,13 +95,19 @@ impl Runtime for Docker {
             .version
             .unwrap_or_default();
         let info = self.client().await?.info().await.map_err(error::from)?;
+        let has_selinux = confinement::has(&info, "selinux");
+        let root = PathBuf::from(info.docker_root_dir.unwrap_or_default());
+        *self.root.locked() = Some(root.clone());
+        let api = self.client().await?.client_version();
         let mut runtimes: Vec<String> = info.runtimes.unwrap_or_default().into_keys().collect();
         runtimes.sort_unstable();
         Ok(EngineInfo {
             id: info.id.unwrap_or_default(),
             has_slow_network_setup: network::has_slow_setup(&version),
             version,
-            root: info.docker_root_dir.unwrap_or_default().into(),
+            root,
+            has_selinux,
+            has_recursive_read_only: (api.major_version, api.minor_version) >= RECURSIVE_READ_ONLY_SINCE,
             runtimes,
         })
     }
@@ -163,6 +177,19 @@ impl Runtime for Docker {
 
     async fn set_cpus(&self, id: &str, cpus: &str) -> Result<(), RuntimeError> {
         lifecycle::set_cpus(self.client().await?, id, cpus).await
+    }
+
+    async fn resize(&self, id: &str, spec: CgroupSpec) -> Result<(), RuntimeError> {
+        lifecycle::resize(self.client().await?, id, spec).await
+    }
+
+    fn log_file(&self, id: &str) -> Option<PathBuf> {
+        Some(
+            self.root
+                .locked()
+                .as_ref()?
+                .join(format!("containers/{id}/{id}-json.log")),
+        )
     }
 
     fn stats(&self) -> Option<&dyn EngineStats> {

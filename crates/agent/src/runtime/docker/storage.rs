@@ -1,6 +1,6 @@
 //! Docker's volumes, and pausing of containers.
 
-use std::{collections::BTreeSet, path::Path, sync::MutexGuard};
+use std::{collections::BTreeSet, io, path::Path, sync::MutexGuard};
 
 use async_trait::async_trait;
 use bollard::{
@@ -10,10 +10,16 @@ use bollard::{
     },
     query_parameters::{CreateContainerOptions, RemoveVolumeOptions},
 };
+use futures::{StreamExt, TryStreamExt};
 use skep_sys::Locked;
+use tokio::task::spawn_blocking;
+use tokio_util::io::{StreamReader, SyncIoBridge};
 
 use super::{Docker, error, lifecycle};
-use crate::runtime::{EngineMount, EngineStorage, EngineVolume, RuntimeError};
+use crate::{
+    blocking::joined,
+    runtime::{EngineMount, EngineStorage, EngineVolume, RuntimeError},
+};
 
 #[async_trait]
 impl EngineStorage for Docker {
@@ -68,22 +74,24 @@ impl EngineStorage for Docker {
                 ..MountVolumeOptions::default()
             },
         );
-        let body = ContainerCreateBody {
-            image: Some(super::images::local_name(self.client().await?, image).await?),
-            entrypoint: Some(vec!["never-started".to_owned()]),
-            host_config: Some(HostConfig {
-                mounts: Some(vec![mount]),
-                network_mode: Some("none".to_owned()),
-                ..HostConfig::default()
-            }),
-            ..ContainerCreateBody::default()
-        };
-        let client = self.client().await?;
-        let created = client
-            .create_container(None::<CreateContainerOptions>, body)
-            .await
-            .map_err(error::from)?;
-        lifecycle::remove(client, &created.id).await
+        let id = self.create_idle(image, vec![mount]).await?;
+        lifecycle::remove(self.client().await?, &id).await
+    }
+
+    async fn unpack_image(&self, image: &str, folder: &Path) -> Result<(), RuntimeError> {
+        let (client, folder) = (self.client().await?, folder.to_owned());
+        let id = self.create_idle(image, Vec::new()).await?;
+        let export = client.export_container(&id).map_err(io::Error::other).boxed();
+        let export = SyncIoBridge::new(StreamReader::new(export));
+        // It writes nothing outside the folder, makes no devices, and drops setuid bits.
+        let unpacked = spawn_blocking(move || {
+            let mut archive = tar::Archive::new(export);
+            archive.set_preserve_ownerships(true);
+            archive.unpack(folder)
+        });
+        let unpacked = joined(unpacked.await).unwrap_or_else(|| Err(io::ErrorKind::Interrupted.into()));
+        lifecycle::remove(client, &id).await?;
+        unpacked.map_err(|error| RuntimeError::Engine(format!("cannot unpack {image}: {error}")))
     }
 
     async fn pause(&self, id: &str) -> Result<(), RuntimeError> {
@@ -107,6 +115,25 @@ impl EngineStorage for Docker {
 }
 
 impl Docker {
+    /// Creates a container that is never started.
+    async fn create_idle(&self, image: &str, mounts: Vec<Mount>) -> Result<String, RuntimeError> {
+        let client = self.client().await?;
+        let body = ContainerCreateBody {
+            image: Some(super::images::local_name(client, image).await?),
+            entrypoint: Some(vec!["never-started".to_owned()]),
+            host_config: Some(HostConfig {
+                mounts: Some(mounts),
+                network_mode: Some("none".to_owned()),
+                ..HostConfig::default()
+            }),
+            ..ContainerCreateBody::default()
+        };
+        let created = client
+            .create_container(None::<CreateContainerOptions>, body)
+            .await;
+        Ok(created.map_err(error::from)?.id)
+    }
+
     fn paused(&self) -> MutexGuard<'_, BTreeSet<String>> {
         self.paused.locked()
     }

@@ -91,11 +91,9 @@ fn whole_documents_become_variables_with_a_prefix() {
 }
 
 #[test]
-fn keys_that_cannot_name_a_variable_are_left_out_and_reported() {
-    let env =
-        resolved(json!({ "envFrom": [{ "configMapRef": { "name": "settings" } }] })).expect("variables");
-    assert_eq!(env.skipped, ["1st"]);
-    assert_eq!(env.vars.len(), 2);
+fn every_key_names_a_variable() {
+    let fields = json!({ "envFrom": [{ "configMapRef": { "name": "settings" } }] });
+    assert_eq!(vars(fields), ["1st=x", "color=red", "size=xl"]);
 }
 
 #[test]

@@ -281,3 +281,25 @@ fn a_dns_config_cannot_add_lines_to_resolv_conf() {
         );
     }
 }
+
+#[test]
+fn the_hosts_file_has_a_line_for_each_address() {
+    let pod = pod(
+        json!({ "subdomain": "front", "hostAliases": [{ "ip": "192.0.2.7", "hostnames": ["db.example", "db"] }] }),
+    );
+    let aliases = "\n# Entries added by HostAliases.\n192.0.2.7\tdb.example\tdb\n";
+    let text = crate::spec::hosts_file(&pod, [10, 0, 0, 2].into(), Some("local"));
+    assert!(
+        text.starts_with("# Kubernetes-managed hosts file.\n127.0.0.1\tlocalhost\n"),
+        "{text}"
+    );
+    assert!(
+        text.ends_with(&format!("\n10.0.0.2\tweb.front.shop.svc.local\tweb\n{aliases}")),
+        "{text}"
+    );
+    let text = crate::spec::hosts_file_of_node(&pod, "own\n");
+    assert_eq!(
+        text,
+        format!("# Kubernetes-managed hosts file (host network).\nown\n{aliases}")
+    );
+}

@@ -6,6 +6,7 @@
 
 mod empty_dirs;
 mod host_paths;
+mod log_links;
 mod mounts;
 mod payloads;
 mod tear_down;

@@ -216,7 +216,7 @@ fn what_is_optional_may_be_missing_and_come_later() {
 
 #[test]
 fn a_file_cannot_leave_its_volume() {
-    for bad in ["../x", "/x", "a/../../x", "..data", ""] {
+    for bad in ["../x", "/x", "a/../../x", "..data", "./..data", ".", ""] {
         let items = json!([{ "key": "color", "path": bad }]);
         let mut node = Node::with(json!({ "configMap": { "name": "settings", "items": items } }));
         node.config_map("settings", json!({ "color": "red" }));
@@ -234,4 +234,13 @@ fn items_cannot_multiply_a_source_without_bounds() {
     let mut node = Node::with(json!({ "configMap": { "name": "settings", "items": items } }));
     node.config_map("settings", json!({ "large": "x".repeat(1 << 20) }));
     assert_eq!(node.set_up(), Err(crate::volumes::VolumeError::TooLarge(128)));
+}
+
+#[test]
+fn of_several_items_with_one_path_the_last_wins() {
+    let items = json!([{ "key": "color", "path": "a/b" }, { "key": "size", "path": "./a//b" }]);
+    let mut node = Node::with(json!({ "configMap": { "name": "settings", "items": items } }));
+    node.config_map("settings", json!({ "color": "red", "size": "xl" }));
+    assert_eq!(std::fs::read_to_string(node.path().join("a/b")).unwrap(), "xl");
+    assert!(!node.refresh());
 }

@@ -1,0 +1,228 @@
+//! Whether a pod fits the node beside the others: the scheduler's checks, for pods and resizes that have not passed them.
+
+use skep_api::{Condition, ContainerPort, Node, Pod, Quantity};
+
+use crate::{pods::lifecycle::Obstacle, spec::forbidden_sysctl};
+
+/// The node, as a pod finds it.
+pub(super) struct Room<'a> {
+    pub(super) node: &'a Node,
+    /// The other pods that hold resources and ports.
+    pub(super) others: Vec<&'a Pod>,
+    /// True for the resources that are allocated by the piece, and checked then.
+    pub(super) is_device: &'a dyn Fn(&str) -> bool,
+}
+
+impl Room<'_> {
+    /// Why a new pod is rejected. The scheduler knows more about the pods that come and go, so its word counts for the others.
+    pub(super) fn rejection(&self, pod: &Pod) -> Option<Obstacle> {
+        let (reason, why) = if let Some(name) = forbidden_sysctl(pod) {
+            (
+                "SysctlForbidden".to_owned(),
+                format!("the sysctl {name} would be set for the whole node"),
+            )
+        } else if Condition::is_true(&pod.status.conditions, "PodScheduled") {
+            // The node may have lost the resource since.
+            let is_missing =
+                |name: &str| name.contains('/') && !self.node.status.allocatable.contains_key(name);
+            self.shortage(pod, &[], is_missing)?
+        } else if !self.is_selected(pod) {
+            (
+                "NodeAffinity".to_owned(),
+                "its nodeSelector or node affinity does not select this node".to_owned(),
+            )
+        } else if let Some(why) = self.taken_port(pod) {
+            ("NodePorts".to_owned(), why)
+        } else {
+            self.shortage(pod, &self.others, |_| true)?
+        };
+        Some(Obstacle {
+            reason,
+            message: format!("Pod was rejected: {why}"),
+        })
+    }
+
+    /// Why a pod that has `granted` cannot have the requests of `wanted`: never, or not now.
+    pub(super) fn resize_obstacle(&self, granted: &Pod, wanted: &Pod) -> Option<Obstacle> {
+        let (before, after) = (granted.requests(), wanted.requests());
+        let grows = |name: &str| after.get(name) > before.get(name);
+        let obstacle = |reason: &str, (_, message)| Obstacle {
+            reason: reason.to_owned(),
+            message,
+        };
+        let never = self
+            .shortage(wanted, &[], grows)
+            .map(|why| obstacle(Pod::RESIZE_INFEASIBLE, why));
+        never.or_else(|| {
+            self.shortage(wanted, &self.others, grows)
+                .map(|why| obstacle("Deferred", why))
+        })
+    }
+
+    fn is_selected(&self, pod: &Pod) -> bool {
+        let meta = &self.node.metadata;
+        let affinity = pod
+            .spec
+            .affinity
+            .as_ref()
+            .and_then(|affinity| affinity.node_affinity.as_ref());
+        let required = affinity.and_then(|affinity| {
+            affinity
+                .required_during_scheduling_ignored_during_execution
+                .as_ref()
+        });
+        pod.spec
+            .node_selector
+            .iter()
+            .all(|(key, value)| meta.labels.get(key) == Some(value))
+            && required.is_none_or(|required| required.selects(&meta.name, &meta.labels))
+    }
+
+    fn taken_port(&self, pod: &Pod) -> Option<String> {
+        pod.spec.host_ports().find_map(|port| {
+            let holder = self
+                .others
+                .iter()
+                .find(|other| other.spec.host_ports().any(|held| clash(port, held)))?;
+            // Its name is not for the users of another namespace.
+            let holder = Some(&holder.metadata).filter(|meta| meta.namespace == pod.metadata.namespace);
+            let holder = holder.map_or("of another namespace", |meta| &meta.name);
+            Some(format!(
+                "port {} of the node belongs to the pod {holder}",
+                port.host_port
+            ))
+        })
+    }
+
+    /// Reason and words for the first of the `checked` resources that is short.
+    fn shortage(
+        &self,
+        pod: &Pod,
+        others: &[&Pod],
+        checked: impl Fn(&str) -> bool,
+    ) -> Option<(String, String)> {
+        let requests = |pod: &Pod| {
+            let mut requests = pod.requests();
+            requests.insert("pods".to_owned(), Quantity::from_units(1));
+            requests
+        };
+        let held: Vec<_> = others.iter().map(|other| requests(other)).collect();
+        requests(pod).into_iter().find_map(|(name, requested)| {
+            let amounts = held.iter().filter_map(|held| held.get(&name));
+            let used = amounts.fold(Quantity::default(), |sum, amount| sum + *amount);
+            let capacity = self.node.status.allocatable.get(&name).copied().unwrap_or_default();
+            let is_short = !requested.is_zero() && used + requested > capacity;
+            (is_short && checked(&name) && !(self.is_device)(&name)).then(|| {
+                let why = format!("the node has not enough {name}: requested: {requested}, used: {used}, capacity: {capacity}");
+                (format!("OutOf{name}"), why)
+            })
+        })
+    }
+}
+
+fn clash(one: &ContainerPort, other: &ContainerPort) -> bool {
+    let is_any = |port: &ContainerPort| matches!(port.host_ip.as_str(), "" | "0.0.0.0");
+    (one.host_port, one.protocol) == (other.host_port, other.protocol)
+        && (one.host_ip == other.host_ip || is_any(one) || is_any(other))
+}
+
+#[cfg(test)]
+mod tests {
+    use expect_test::expect;
+    use serde_json::{Value, json};
+    use skep_api::ConditionStatus;
+
+    use super::*;
+
+    fn pod(container: &Value, mut spec: Value) -> Pod {
+        spec["containers"] = json!([container]);
+        serde_json::from_value(json!({ "metadata": { "name": "first" }, "spec": spec })).unwrap()
+    }
+
+    fn asks(resource: &str, amount: &str) -> Pod {
+        pod(
+            &json!({ "resources": { "requests": { resource: amount } } }),
+            json!({}),
+        )
+    }
+
+    fn listens(address: &str, protocol: &str) -> Pod {
+        pod(
+            &json!({ "ports": [{ "hostPort": 80, "hostIP": address, "protocol": protocol }] }),
+            json!({}),
+        )
+    }
+
+    fn told(check: impl Fn(&Room<'_>) -> Vec<Option<Obstacle>>) -> String {
+        let node = skep_testkit::node("n1").resource("example.com/seat", "2").build();
+        let others = [asks("cpu", "3"), listens("127.0.0.1", "TCP")];
+        let room = Room {
+            node: &node,
+            others: others.iter().collect(),
+            is_device: &|name| name == "nvidia.com/gpu",
+        };
+        let line = |why: Option<Obstacle>| {
+            why.map_or("fits\n".to_owned(), |why| {
+                format!("{}: {}\n", why.reason, why.message)
+            })
+        };
+        check(&room).into_iter().map(line).collect()
+    }
+
+    #[test]
+    fn a_pod_that_was_not_scheduled_is_checked_by_the_node() {
+        let scheduled = |mut pod: Pod| {
+            pod.status
+                .conditions
+                .push(Condition::new("PodScheduled", ConditionStatus::True, "", ""));
+            pod
+        };
+        let pods = [
+            asks("cpu", "1"),
+            asks("cpu", "2"),
+            scheduled(asks("cpu", "2")),
+            asks("example.com/seat", "2"),
+            scheduled(asks("example.com/gone", "1")),
+            asks("nvidia.com/gpu", "1"),
+            listens("", "TCP"),
+            listens("", "UDP"),
+            listens("192.0.2.1", "TCP"),
+            pod(&json!({}), json!({ "nodeSelector": { "disk": "ssd" } })),
+            pod(
+                &json!({}),
+                json!({ "securityContext": { "sysctls": [{ "name": "vm.max_map_count" }] } }),
+            ),
+        ];
+        expect![[r"
+            fits
+            OutOfcpu: Pod was rejected: the node has not enough cpu: requested: 2, used: 3, capacity: 4
+            fits
+            fits
+            OutOfexample.com/gone: Pod was rejected: the node has not enough example.com/gone: requested: 1, used: 0, capacity: 0
+            fits
+            NodePorts: Pod was rejected: port 80 of the node belongs to the pod first
+            fits
+            fits
+            NodeAffinity: Pod was rejected: its nodeSelector or node affinity does not select this node
+            SysctlForbidden: Pod was rejected: the sysctl vm.max_map_count would be set for the whole node
+        "]]
+        .assert_eq(&told(|room| pods.iter().map(|pod| room.rejection(pod)).collect()));
+    }
+
+    #[test]
+    fn a_resize_waits_for_room_unless_it_shrinks() {
+        let resizes = [("500m", "1"), ("1", "2"), ("1", "5"), ("3", "2")];
+        let check = |room: &Room<'_>| {
+            resizes
+                .map(|(from, to)| room.resize_obstacle(&asks("cpu", from), &asks("cpu", to)))
+                .into()
+        };
+        expect![[r"
+            fits
+            Deferred: the node has not enough cpu: requested: 2, used: 3, capacity: 4
+            Infeasible: the node has not enough cpu: requested: 5, used: 0, capacity: 4
+            fits
+        "]]
+        .assert_eq(&told(check));
+    }
+}

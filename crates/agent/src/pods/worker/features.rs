@@ -1,0 +1,66 @@
+//! Fits a container to the features of the node's engine: its runtimes, SELinux, and recursively read-only mounts.
+
+use skep_api::{Kind, Object, ObjectKey};
+
+use super::{execute::Job, outcome::Problem};
+use crate::runtime::ContainerSpec;
+
+/// The waiting reason of a container whose runtime the node lacks.
+pub(super) const NO_RUNTIME: &str = "FailedCreatePodSandBox";
+
+/// Asks the engine only if the container depends on one of these features.
+pub(super) async fn fit(job: &Job, name: &str, spec: &mut ContainerSpec) -> Result<(), Problem> {
+    let no_runtime = |why: String| {
+        let message = format!("Failed to create pod sandbox: {why}");
+        job.note("", true, NO_RUNTIME, message.clone());
+        Problem::new(NO_RUNTIME, message)
+    };
+    spec.runtime = handler(job).map_err(no_runtime)?;
+    let is_label = |option: &String| option.starts_with("label=");
+    let has_label = spec.security_opt.iter().any(is_label);
+    if spec.runtime.is_empty() && spec.recursive_read_only.is_empty() && !has_label {
+        return Ok(());
+    }
+    let engine = job.executor.runtime.info().await;
+    let engine = engine.map_err(|error| Problem::engine("CreateContainerError", &error))?;
+    if !spec.runtime.is_empty() && !engine.runtimes.contains(&spec.runtime) {
+        return Err(no_runtime(format!(
+            "no runtime for {:?} is configured: add it to the node's engine, which has {}",
+            spec.runtime,
+            engine.runtimes.join(", ")
+        )));
+    }
+    if let Some(target) = spec
+        .recursive_read_only
+        .first()
+        .filter(|_| !engine.has_recursive_read_only)
+    {
+        let message = format!(
+            "recursiveReadOnly: the volume at {target} has mounts within it, which takes Docker 25 or later"
+        );
+        job.note(name, true, "Failed", format!("Error: {message}"));
+        return Err(Problem::new("CreateContainerConfigError", message));
+    }
+    if has_label && !engine.has_selinux {
+        spec.security_opt.retain(|option| !is_label(option));
+        let message = "seLinuxOptions have no effect: this node's engine has no SELinux";
+        job.note(name, true, "SELinuxNotEnabled", message.to_owned());
+    }
+    Ok(())
+}
+
+/// The handler of the pod's RuntimeClass; empty without one.
+fn handler(job: &Job) -> Result<String, String> {
+    let name = job.desired.pod.spec.runtime_class_name.as_deref();
+    let Some(name) = name.filter(|name| !name.is_empty()) else {
+        return Ok(String::new());
+    };
+    let known = job.executor.objects.policy_inputs();
+    match known
+        .get(&(Kind::RuntimeClass, ObjectKey::cluster(name)))
+        .map(|object| &**object)
+    {
+        Some(Object::RuntimeClass(class)) => Ok(class.handler.clone()),
+        _ => Err(format!("RuntimeClass {name:?} not found")),
+    }
+}

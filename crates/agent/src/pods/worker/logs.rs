@@ -1,0 +1,36 @@
+//! Keeps the links to the logs of a pod's containers. A pod runs without them too.
+
+use std::sync::Arc;
+
+use skep_api::Pod;
+
+use super::Executor;
+use crate::{blocking::blocking, pods::lifecycle::Run, volumes::log_links::Log};
+
+/// Links the log of a run into the node's folder for log shippers.
+pub(super) async fn link(executor: &Executor, pod: &Arc<Pod>, container: &str, run: &Run) {
+    let (Some(root), Some(file)) = (
+        executor.config.log_dir.clone(),
+        executor.runtime.log_file(&run.id),
+    ) else {
+        return;
+    };
+    let log = Log {
+        container: container.to_owned(),
+        attempt: run.attempt,
+        id: run.id.clone(),
+        file,
+    };
+    let (volumes, linked) = (executor.volumes.clone(), Arc::clone(pod));
+    if let Err(error) = blocking(move || volumes.link_log(&root, &linked, &log)).await {
+        tracing::warn!(pod = %pod.metadata.key(), %error, "log shippers will not find the log; see --pod-log-dir");
+    }
+}
+
+/// Removes the links of a run that is gone.
+pub(super) async fn unlink(executor: &Executor, pod: &Pod, id: &str) {
+    let (volumes, uid, id) = (executor.volumes.clone(), pod.metadata.uid.clone(), id.to_owned());
+    if let Err(error) = blocking(move || volumes.unlink_log(&uid, &id)).await {
+        tracing::warn!(pod = %pod.metadata.key(), %error, "cannot remove the links to a log");
+    }
+}
