@@ -3,7 +3,7 @@
 
     generate.py FOLDER VERSION > messages.txt
 
-FOLDER holds the modules k8s.io/api, k8s.io/apimachinery and k8s.io/apiextensions-apiserver at VERSION. Numbers and
+FOLDER holds the modules k8s.io/api, apimachinery, apiextensions-apiserver and kube-aggregator at VERSION. Numbers and
 types come from their generated.proto; JSON names and pointers from the Go structs. table.rs describes the output.
 """
 
@@ -16,9 +16,11 @@ from pathlib import Path
 # The kinds by apiVersion. The messages that they refer to are added.
 KINDS = {
     "v1": "Binding ConfigMap Endpoints Event LimitRange Namespace Node PersistentVolume PersistentVolumeClaim Pod "
-    "ResourceQuota Secret Service ServiceAccount",
-    "admissionregistration.k8s.io/v1": "MutatingWebhookConfiguration ValidatingWebhookConfiguration",
+    "PodTemplate ReplicationController ResourceQuota Secret Service ServiceAccount",
+    "admissionregistration.k8s.io/v1": "MutatingWebhookConfiguration ValidatingAdmissionPolicy "
+    "ValidatingAdmissionPolicyBinding ValidatingWebhookConfiguration",
     "apiextensions.k8s.io/v1": "CustomResourceDefinition",
+    "apiregistration.k8s.io/v1": "APIService",
     "apps/v1": "ControllerRevision DaemonSet Deployment ReplicaSet StatefulSet",
     "authentication.k8s.io/v1": "SelfSubjectReview TokenRequest TokenReview",
     "authorization.k8s.io/v1": "LocalSubjectAccessReview SelfSubjectAccessReview SelfSubjectRulesReview "
@@ -30,12 +32,14 @@ KINDS = {
     "coordination.k8s.io/v1": "Lease",
     "discovery.k8s.io/v1": "EndpointSlice",
     "events.k8s.io/v1": "Event",
+    "flowcontrol.apiserver.k8s.io/v1": "FlowSchema PriorityLevelConfiguration",
     "meta.k8s.io/v1": "DeleteOptions PartialObjectMetadata Status",
-    "networking.k8s.io/v1": "Ingress IngressClass NetworkPolicy",
+    "networking.k8s.io/v1": "IPAddress Ingress IngressClass NetworkPolicy ServiceCIDR",
+    "node.k8s.io/v1": "RuntimeClass",
     "policy/v1": "Eviction PodDisruptionBudget",
     "rbac.authorization.k8s.io/v1": "ClusterRole ClusterRoleBinding Role RoleBinding",
     "scheduling.k8s.io/v1": "PriorityClass",
-    "storage.k8s.io/v1": "StorageClass",
+    "storage.k8s.io/v1": "CSIDriver CSINode CSIStorageCapacity StorageClass VolumeAttachment",
 }
 
 # Scalars, and messages whose JSON is not an object of their fields.
@@ -49,7 +53,11 @@ LEAVES = {name: name for name in ["string", "bytes", "bool", "int32", "int64", "
     "JSON": "json",
 }
 
-FOLDERS = {"meta": "apimachinery/pkg/apis", "apiextensions": "apiextensions-apiserver/pkg/apis"}
+FOLDERS = {
+    "meta": "apimachinery/pkg/apis",
+    "apiextensions": "apiextensions-apiserver/pkg/apis",
+    "apiregistration": "kube-aggregator/pkg/apis",
+}
 
 
 @dataclass(frozen=True)
