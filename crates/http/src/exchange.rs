@@ -19,7 +19,7 @@ use hyper_util::rt::TokioIo;
 use crate::Connection;
 
 /// Sends a request, and returns once the response's head has arrived. A task drives the connection until the response is
-/// complete or dropped.
+/// complete or dropped; after a 101, `hyper::upgrade::on` yields it.
 ///
 /// # Errors
 /// If the connection breaks, or the answer is not HTTP.
@@ -29,7 +29,7 @@ where
     B::Error: Into<Box<dyn Error + Send + Sync>>,
 {
     let (mut sender, connection) = http1::handshake(TokioIo::new(connection)).await?;
-    tokio::spawn(connection);
+    tokio::spawn(connection.with_upgrades());
     sender.send_request(for_origin(request)).await
 }
 

@@ -8,14 +8,15 @@ use std::{
 use tokio_rustls::{
     TlsConnector,
     rustls::{
-        CertificateError, ClientConfig, DigitallySignedStruct, Error, RootCertStore, SignatureScheme,
+        CertificateError, ClientConfig, ConfigBuilder, DigitallySignedStruct, Error, RootCertStore,
+        SignatureScheme,
         client::{
-            WebPkiServerVerifier,
+            WantsClientCert, WebPkiServerVerifier,
             danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier},
             verify_server_name,
         },
         crypto::{WebPkiSupportedAlgorithms, ring, verify_tls12_signature, verify_tls13_signature},
-        pki_types::{CertificateDer, ServerName, UnixTime, pem::PemObject},
+        pki_types::{CertificateDer, PrivateKeyDer, ServerName, UnixTime, pem::PemObject},
         server::ParsedCertificate,
     },
 };
@@ -63,14 +64,17 @@ impl Trust {
     /// # Errors
     /// If there is no CA to trust.
     pub fn client_config(&self) -> Result<ClientConfig, TrustError> {
+        Ok(self.builder()?.with_no_client_auth())
+    }
+
+    fn builder(&self) -> Result<ConfigBuilder<ClientConfig, WantsClientCert>, TrustError> {
         let provider = Arc::new(ring::default_provider());
         let verifier = Verifier::new(self, provider.signature_verification_algorithms)?;
         Ok(ClientConfig::builder_with_provider(provider)
             .with_safe_default_protocol_versions()
             .expect("the provider has suites for TLS 1.2 and 1.3")
             .dangerous()
-            .with_custom_certificate_verifier(Arc::new(verifier))
-            .with_no_client_auth())
+            .with_custom_certificate_verifier(Arc::new(verifier)))
     }
 
     /// Runs the handshake, and verifies the other end as `host`.
@@ -78,10 +82,39 @@ impl Trust {
     /// # Errors
     /// If the handshake fails, or the certificate is not trusted.
     pub async fn handshake(&self, connection: Connection, host: &str) -> io::Result<Connection> {
-        let name = ServerName::try_from(host.to_owned()).map_err(io::Error::other)?;
-        let connector = TlsConnector::from(Arc::new(self.client_config().map_err(io::Error::other)?));
-        Ok(Box::new(connector.connect(name, connection).await?))
+        handshake(self.client_config().map_err(io::Error::other)?, connection, host).await
     }
+
+    /// As [`Trust::handshake`], with a client certificate: its chain and its key in PEM.
+    ///
+    /// # Errors
+    /// Also if these cannot be read.
+    pub async fn handshake_as(
+        &self,
+        connection: Connection,
+        host: &str,
+        chain: &str,
+        key: &str,
+    ) -> io::Result<Connection> {
+        let chain = CertificateDer::pem_slice_iter(chain.as_bytes())
+            .map_while(Result::ok)
+            .collect();
+        let key = PrivateKeyDer::from_pem_slice(key.as_bytes()).map_err(io::Error::other)?;
+        let config = self
+            .builder()
+            .map_err(io::Error::other)?
+            .with_client_auth_cert(chain, key);
+        handshake(config.map_err(io::Error::other)?, connection, host).await
+    }
+}
+
+async fn handshake(config: ClientConfig, connection: Connection, host: &str) -> io::Result<Connection> {
+    let name = ServerName::try_from(host.to_owned()).map_err(io::Error::other)?;
+    Ok(Box::new(
+        TlsConnector::from(Arc::new(config))
+            .connect(name, connection)
+            .await?,
+    ))
 }
 
 /// The usual verification, except that a certificate of the bundle itself may be presented although it is marked as a CA:
