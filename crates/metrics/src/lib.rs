@@ -11,6 +11,7 @@ pub mod report;
 pub mod resource_api;
 mod sample;
 mod series;
+pub mod stats;
 pub mod summary;
 pub mod top;
 mod window;

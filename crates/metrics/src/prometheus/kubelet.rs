@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use skep_api::ObjectKey;
-use skep_proto::ClaimUsage;
+use skep_proto::{ClaimUsage, Usage};
 
 use super::{Exposition, Labels, NodeReading};
 
@@ -19,18 +19,7 @@ pub fn kubelet(out: &mut Exposition<'_>, nodes: &[NodeReading<'_>]) {
             let count: usize = node.pods.iter().map(|(_, usage)| usage.containers.len()).sum();
             out.put(&[("container_state", "running")], count);
         });
-    out.group(
-        "node",
-        labelled().filter_map(|(labels, node)| Some((labels, node.report.node.as_ref()?))),
-    )
-    .value("cpu_usage_seconds_total", "CPU time.", |usage| {
-        usage.cpu_nanos_total as f64 / 1e9
-    })
-    .value(
-        "memory_working_set_bytes",
-        "Memory that is not available.",
-        |usage| usage.working_set_bytes,
-    );
+    machines(out, nodes);
     out.group("skep_agent", labelled())
         .value("reading_seconds", "Duration of the latest reading.", |node| {
             node.report.reading_micros as f64 / 1e6
@@ -39,6 +28,55 @@ pub fn kubelet(out: &mut Exposition<'_>, nodes: &[NodeReading<'_>]) {
         .value("used_bytes", "Used space.", |claim| claim.used_bytes)
         .value("available_bytes", "Free space.", |claim| claim.available_bytes)
         .value("capacity_bytes", "Size.", |claim| claim.capacity_bytes);
+}
+
+/// Writes the kubelet's `/metrics/resource`: CPU time and memory of nodes, pods and containers.
+pub fn resource(out: &mut Exposition<'_>, nodes: &[NodeReading<'_>]) {
+    machines(out, nodes);
+    let (mut pods, mut containers) = (Vec::new(), Vec::new());
+    for node in nodes {
+        for (pod, used) in &node.pods {
+            let names = [
+                ("namespace", pod.metadata.namespace.as_str()),
+                ("pod", &pod.metadata.name),
+            ];
+            let labels = node.labels.clone().and(&names);
+            for (name, usage) in crate::stats::containers(used) {
+                containers.push((labels.clone().and(&[("container", name)]), *usage));
+            }
+            pods.push((labels, crate::stats::total(used)));
+        }
+    }
+    for (prefix, all) in [("pod", &pods), ("container", &containers)] {
+        cpu_and_memory(
+            out,
+            prefix,
+            all.iter().map(|(labels, usage)| (labels.clone(), usage)),
+        );
+    }
+}
+
+fn machines(out: &mut Exposition<'_>, nodes: &[NodeReading<'_>]) {
+    let usages = nodes
+        .iter()
+        .filter_map(|node| Some((node.labels.clone(), node.report.node.as_ref()?)));
+    cpu_and_memory(out, "node", usages);
+}
+
+fn cpu_and_memory<'a>(
+    out: &mut Exposition<'_>,
+    prefix: &'static str,
+    usages: impl Iterator<Item = (Labels, &'a Usage)>,
+) {
+    out.group(prefix, usages)
+        .value("cpu_usage_seconds_total", "CPU time.", |usage| {
+            usage.cpu_nanos_total as f64 / 1e9
+        })
+        .value(
+            "memory_working_set_bytes",
+            "Memory that is not available.",
+            |usage| usage.working_set_bytes,
+        );
 }
 
 /// The reported claims that the node's pods still use, each once.

@@ -13,7 +13,7 @@ mod workloads;
 
 pub use containers::{NodeReading, cadvisor};
 pub use discovery::targets;
-pub use kubelet::kubelet;
+pub use kubelet::{kubelet, resource};
 pub use mesh::mesh;
 pub use requests::Requests;
 use skep_state::State;
