@@ -46,7 +46,7 @@ impl Backends {
         }
     }
 
-    fn api_proxy(facts: &Facts, place: Place<'_>) -> Self {
+    pub(super) fn api_proxy(facts: &Facts, place: Place<'_>) -> Self {
         let gateway = facts
             .get::<Node>(&ObjectKey::cluster(place.node))
             .and_then(gateway_of);

@@ -47,7 +47,7 @@ const DISPATCH: &str = "dispatch";
 const DISPATCH_NODE: &str = "dispatch-node";
 const FROM_POD: &str = "from-pod";
 
-const TCP: u8 = 6;
+pub(super) const TCP: u8 = 6;
 
 /// The priorities of nftables' named hooks, and one after the filters of other programs.
 const RAW: i32 = -300;

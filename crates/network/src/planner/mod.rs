@@ -7,6 +7,7 @@ mod backends;
 mod base;
 mod connections;
 mod groups;
+mod kubelet;
 mod listeners;
 mod mesh;
 mod part;
@@ -18,6 +19,7 @@ mod shared;
 mod sticky;
 
 pub(crate) use backends::{Backends, Place};
+pub use kubelet::KUBELET_PORT;
 pub use listeners::{PortConflict, Ports};
 pub(crate) use peers::{address as address_of, gateway as gateway_of};
 
@@ -146,9 +148,8 @@ impl Planner {
                 self.has_new_nodes = true;
                 if node.metadata.name == self.node && zone(node) != self.place().zone {
                     self.touch_all();
-                } else if node.metadata.name == self.node {
-                    self.touch(&Service::api_key());
                 }
+                self.touch(&Service::api_key());
             }
             Object::Namespace(_) => {
                 return self.change_namespace(&object.meta().name, |facts| facts.set(object));
@@ -168,6 +169,7 @@ impl Planner {
                 if key.name == self.node {
                     self.touch_all();
                 }
+                self.touch(&Service::api_key());
             }
             Kind::Pod => return self.change_pod(key, |facts| facts.remove(kind, key)),
             Kind::Namespace => return self.change_namespace(&key.name, |facts| facts.remove(kind, key)),
@@ -333,6 +335,9 @@ impl Planner {
             wanted.extend(frontends(service).into_iter().map(|(frontend, ..)| frontend));
         }
         self.touch(key);
+        if wanted.iter().any(|frontend| frontend.port == KUBELET_PORT) {
+            self.touch(&Service::api_key());
+        }
         for neighbour in self.facts.neighbours(&wanted) {
             self.touch(&neighbour);
         }

@@ -7,6 +7,7 @@ use skep_api::{Cidr, Exposure, ObjectKey, Service, ServicePort, SessionAffinity,
 use super::{
     backends::{Backends, Place, Target},
     base::{ENDPOINTS, NODE_ENDPOINTS, NODE_PORTS, REFUSE, SERVICES, VIRTUAL_IPS, rule, verdict},
+    kubelet,
     listeners::{Ports, yields},
     part::Part,
     shared::{self, Shared},
@@ -64,6 +65,14 @@ pub(super) fn part(facts: &Facts, key: &ObjectKey, place: Place<'_>, pods: Cidr,
         let (map, key) = (frontend.map(), frontend.key());
         part.verdict(map, key, way);
         known = Some((port, backends));
+    }
+    if service.is_api()
+        && let Some(proxy) = Backends::api_proxy(facts, place)
+            .local
+            .pop()
+            .filter(|(address, _)| address.is_ipv4())
+    {
+        kubelet::add(&mut part, facts, pods, proxy);
     }
     part
 }

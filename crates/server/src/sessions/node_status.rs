@@ -1,8 +1,8 @@
 //! What an agent says of its node, merged into the node object; a heartbeat alone is no change.
 
-use skep_api::{Node, NodeAddressType, NodeCondition, NodeStatus, Time};
+use skep_api::{Node, NodeAddressType, NodeCondition, NodeDaemonEndpoints, NodeStatus, Time};
 
-/// The first format with `status.runtimeHandlers`.
+/// The first format with `status.runtimeHandlers` and `status.daemonEndpoints`.
 const HANDLERS_SINCE: u32 = 8;
 
 /// The status to write in a cluster of this format; `None` where the stored one says the same, apart from the time of the last
@@ -22,6 +22,7 @@ pub(crate) fn status_change(
     };
     if format < HANDLERS_SINCE {
         status.runtime_handlers.clear();
+        status.daemon_endpoints = NodeDaemonEndpoints::default();
     }
     let own = [NodeAddressType::InternalIP, NodeAddressType::Hostname];
     let foreign = stored
