@@ -56,7 +56,7 @@ provenance registry secrets server simulator sys trust upgrade",
         "alerts api controllers history metrics policy proto standards state trust",
     ),
     ("resolver", "network sys"),
-    ("rest", "access api grpc proto state sys"),
+    ("rest", "access api grpc http proto state sys"),
     ("scheduler", "api"),
     ("secrets", "access api state sys"),
     (
@@ -89,7 +89,7 @@ const SERVER: &[&str] = &[
     "run offline seal",
     "listeners dashboard rest grpc metrics",
     "tasks",
-    "sessions alerts write webhooks image_policy pod_security images outbound streams agents network usage history read",
+    "sessions alerts write webhooks image_policy pod_security images usage history read outbound streams agents network",
     "authorize join members format membership identity peers",
     "replica config audit clock stamp blocking failure error",
 ];

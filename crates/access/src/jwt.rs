@@ -3,8 +3,9 @@
 use std::time::Duration;
 
 use base64::{Engine as _, engine::general_purpose::URL_SAFE_NO_PAD as BASE64};
-use ring::signature::{
-    self, RsaParameters, RsaPublicKeyComponents, UnparsedPublicKey, VerificationAlgorithm,
+use ring::{
+    digest,
+    signature::{self, RsaParameters, RsaPublicKeyComponents, UnparsedPublicKey, VerificationAlgorithm},
 };
 use serde::{Deserialize, de::DeserializeOwned};
 use serde_json::{Value, json};
@@ -126,13 +127,16 @@ impl Claims {
         self.strings("aud")
     }
 
-    /// Checks the period of validity, and that the token is for one of the audiences.
+    /// Checks that the period of validity has begun.
+    pub(crate) fn check_start(&self, now: Time) -> Result<(), TokenError> {
+        let start = self.time("nbf").filter(|start| *start > now.plus(CLOCK_SKEW));
+        start.map_or(Ok(()), |start| Err(TokenError::Early(start)))
+    }
+
+    /// Checks the expiry, and that the token is for one of the audiences.
     pub(crate) fn check(&self, audiences: &[&str], now: Time) -> Result<(), TokenError> {
         if let Some(expiry) = self.time("exp").filter(|expiry| *expiry <= now) {
             return Err(TokenError::Expired(expiry));
-        }
-        if let Some(start) = self.time("nbf").filter(|start| *start > now.plus(CLOCK_SKEW)) {
-            return Err(TokenError::Early(start));
         }
         if !self
             .audiences()
@@ -179,9 +183,23 @@ impl PublicKey {
     }
 }
 
-/// Encodes a token; `sign` makes an ES256 signature.
-pub fn encode(claims: &Value, sign: impl FnOnce(&[u8]) -> Vec<u8>) -> String {
-    let header = json!({ "alg": "ES256", "typ": "JWT" });
+/// The JSON Web Key of an uncompressed point of P-256.
+pub fn to_jwk(point: &[u8]) -> Value {
+    let coordinates = point.get(1..).unwrap_or_default();
+    let (x, y) = coordinates.split_at(coordinates.len() / 2);
+    json!({
+        "kty": "EC", "crv": "P-256", "alg": "ES256", "use": "sig",
+        "kid": key_id(point), "x": BASE64.encode(x), "y": BASE64.encode(y),
+    })
+}
+
+fn key_id(point: &[u8]) -> String {
+    BASE64.encode(digest::digest(&digest::SHA256, point))
+}
+
+/// Encodes a token; `sign` makes an ES256 signature that the key `point` verifies.
+pub fn encode(claims: &Value, point: &[u8], sign: impl FnOnce(&[u8]) -> Vec<u8>) -> String {
+    let header = json!({ "alg": "ES256", "typ": "JWT", "kid": key_id(point) });
     let signed = [&header, claims]
         .map(|part| BASE64.encode(part.to_string()))
         .join(".");

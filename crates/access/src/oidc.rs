@@ -43,6 +43,7 @@ impl OidcConfig {
     /// If the token has expired, is for another client, or a claim is missing or unacceptable.
     pub fn caller(&self, claims: &Claims, now: Time) -> Result<Caller, TokenError> {
         claims.check(&[&self.client_id], now)?;
+        claims.check_start(now)?;
         let expires = Some(claims.time("exp").ok_or_else(|| refused("exp"))?);
         if let Some((claim, _)) = self
             .required_claims

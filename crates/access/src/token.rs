@@ -18,7 +18,8 @@ pub const ISSUER: &str = "https://kubernetes.default.svc.cluster.local";
 /// The audiences that mean the API.
 pub const API_AUDIENCES: [&str; 2] = [ISSUER, "https://kubernetes.default.svc"];
 
-const BINDING_CLAIM: &str = "kubernetes.io";
+/// The claim with a [`Binding`].
+pub const BINDING_CLAIM: &str = "kubernetes.io";
 const SESSION_CLAIM: &str = "skep.io";
 
 /// How long a token outlives the deletion time of an object that finalizers or a lost node keep in the state.
@@ -59,34 +60,47 @@ struct Session {
     source: Source,
 }
 
+impl Reference {
+    fn of(meta: &ObjectMeta) -> Self {
+        Self {
+            name: meta.name.clone(),
+            uid: meta.uid.clone(),
+        }
+    }
+}
+
 impl Binding {
     /// The kinds that a token can be bound to.
     pub const KINDS: [Kind; 3] = [Kind::Pod, Kind::Secret, Kind::Node];
 
     /// Binds to a service account, and to an object of one of [`Binding::KINDS`].
     pub fn new(account: &ObjectMeta, object: Option<&Object>) -> Self {
-        let reference = |meta: &ObjectMeta| Reference {
-            name: meta.name.clone(),
-            uid: meta.uid.clone(),
-        };
         let of = |kind| {
             object
                 .filter(|object| object.kind() == kind)
-                .map(|object| reference(object.meta()))
+                .map(|object| Reference::of(object.meta()))
         };
         Self {
             namespace: account.namespace.clone(),
-            serviceaccount: reference(account),
+            serviceaccount: Reference::of(account),
             pod: of(Kind::Pod),
             secret: of(Kind::Secret),
             node: of(Kind::Node),
         }
     }
 
+    /// Names the node of the bound pod. The token does not end with it.
+    #[must_use]
+    pub fn on_node(mut self, node: Option<&ObjectMeta>) -> Self {
+        self.node = node.map(Reference::of).or(self.node);
+        self
+    }
+
     /// The claims of a token for these audiences.
     pub fn claims(&self, audiences: &[String], now: Time, expires: Option<Time>) -> Value {
         let mut claims = registered_claims(&self.user(), now, expires);
         claims["aud"] = json!(audiences);
+        claims["nbf"] = claims["iat"].clone();
         claims[BINDING_CLAIM] = json!(self);
         claims
     }
@@ -97,7 +111,7 @@ impl Binding {
     /// If one was deleted, also if another of its name exists.
     pub fn check(&self, state: &State, now: Time) -> Result<(), TokenError> {
         let account = (Kind::ServiceAccount, &self.serviceaccount);
-        for (kind, bound) in self.objects().chain([account]) {
+        for (kind, bound) in self.objects().take(1).chain([account]) {
             let deletion = state
                 .by_uid(&bound.uid)
                 .map(|object| object.meta().deletion_timestamp);
@@ -112,6 +126,7 @@ impl Binding {
         Ok(())
     }
 
+    /// The bound object first.
     fn objects(&self) -> impl Iterator<Item = (Kind, &Reference)> {
         let bound = Self::KINDS.into_iter().zip([&self.pod, &self.secret, &self.node]);
         bound.filter_map(|(kind, bound)| Some((kind, bound.as_ref()?)))
@@ -148,13 +163,15 @@ pub fn session_claims(caller: &Caller, now: Time, lifetime: Duration) -> (Value,
 
 /// The caller that a token of the cluster stands for. Whether its [`Source`] was revoked remains to be checked.
 ///
+/// `nbf` is for other recipients: a server whose clock is ahead must not issue tokens that the other servers refuse.
+///
 /// # Errors
 /// If the token has expired, or is for none of the audiences.
 pub fn caller(claims: &Claims, audiences: &[&str], now: Time) -> Result<Caller, TokenError> {
     claims.check(audiences, now)?;
     let session = match claims.0.get(BINDING_CLAIM) {
         Some(binding) => Binding::deserialize(binding).map(|binding| Session {
-            user: Arc::new(binding.user()),
+            user: Arc::new(with_credential_id(binding.user(), claims)),
             impersonator: None,
             source: Source::ServiceAccount(Box::new(binding)),
         }),
@@ -171,7 +188,17 @@ pub fn caller(claims: &Claims, audiences: &[&str], now: Time) -> Result<Caller, 
     })
 }
 
-/// Without `nbf`: a server whose clock is ahead must not issue tokens that the others refuse.
+/// Tells the tokens of one account apart, in reviews and the audit log.
+fn with_credential_id(mut user: User, claims: &Claims) -> User {
+    if let Some(id) = claims.0["jti"].as_str() {
+        user.extra.insert(
+            "authentication.kubernetes.io/credential-id".to_owned(),
+            vec![format!("JTI={id}")],
+        );
+    }
+    user
+}
+
 fn registered_claims(user: &User, now: Time, expires: Option<Time>) -> Value {
     let seconds = |time: Time| time.as_millis().div_euclid(1000);
     let mut claims = json!({ "iss": ISSUER, "sub": user.name, "aud": [ISSUER], "iat": seconds(now) });

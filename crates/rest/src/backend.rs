@@ -7,14 +7,15 @@ use bytes::Bytes;
 use futures::stream::BoxStream;
 use serde_json::Value;
 use skep_access::{Attributes, Caller};
-use skep_api::{Kind, Object, ObjectKey, Time};
+use skep_api::{APIService, Kind, Object, ObjectKey, Time};
+use skep_http::Connection;
 use skep_proto::{
     LogsRequest, TableColumn, UsageQuery,
     request::{Bind, Create, Delete, DeleteCollection, Deleted, Evict, Patch, Update, Written},
 };
 use skep_state::State;
 
-use crate::{FrameCache, Result, streams};
+use crate::{FrameCache, Response, Result, extension, streams};
 
 /// The server, on behalf of the caller of one request. Methods do not authorize the request unless they say so.
 #[async_trait]
@@ -40,6 +41,8 @@ pub trait Backend: Send + Sync + 'static {
         after: Option<u64>,
         bookmarks: bool,
     ) -> Result<WatchStream>;
+    /// Converts stored objects of one kind to a version, where that needs the kind's conversion webhook.
+    async fn convert(&self, version: &str, objects: Vec<&mut Arc<Object>>) -> Result<()>;
     /// The cache that all watches of this server share.
     fn frames(&self) -> &FrameCache;
     /// The table of a kind in one of its versions.
@@ -68,11 +71,34 @@ pub trait Backend: Send + Sync + 'static {
     async fn review(&self, document: Value) -> Result<Value>;
     /// Authorizes and answers a `TokenRequest`.
     async fn token(&self, account: &ObjectKey, document: Value) -> Result<Value>;
+    /// The keys that verify the cluster's tokens, as JSON Web Keys.
+    fn token_keys(&self) -> Result<Vec<Value>>;
 
     /// Streams the log of a container.
     async fn logs(&self, request: LogsRequest) -> Result<BoxStream<'static, Result<Bytes>>>;
     /// Opens streams to pods, for exec, attach and port-forward.
     fn connector(&self) -> streams::Connect;
+
+    /// Asks the admission webhooks about a request to the subresource `proxy`, with its `…ProxyOptions`.
+    async fn admit_proxy(&self, kind: Kind, key: &ObjectKey, options: Value) -> Result<()>;
+    /// Connects to a pod's own address, never to a loopback address.
+    async fn dial(&self, destination: Destination) -> Result<Connection>;
+    /// Answers a GET of a path as the node's kubelet would.
+    fn kubelet(&self, node: &str, path: &str) -> Result<Response>;
+
+    /// Connects to the server of an APIService, with TLS and the certificate of the front proxy.
+    async fn extension(&self, service: &APIService) -> Result<Connection>;
+    /// The cache of what those servers serve.
+    fn extensions(&self) -> &extension::Cache;
+}
+
+/// The other end of a proxied request.
+#[derive(Clone, Debug)]
+pub enum Destination {
+    /// A port of a pod.
+    Pod(ObjectKey, u16),
+    /// A ready pod behind a port of a Service.
+    Service(ObjectKey, u16),
 }
 
 /// The layout of a kind's table.
@@ -147,6 +173,8 @@ pub struct Change {
     pub revision: u64,
     /// The version after the change; for a deletion, before it.
     pub stored: Arc<Object>,
+    /// The version before a modification.
+    pub before: Option<Arc<Object>>,
 }
 
 /// The type of a watch event, relative to the watch's selectors.
@@ -158,6 +186,16 @@ pub enum ChangeType {
     Modified,
     /// The object has left the selection.
     Deleted,
+}
+
+impl WatchItem {
+    /// The object that the item shows.
+    pub fn object_mut(&mut self) -> Option<&mut Arc<Object>> {
+        match self {
+            Self::Existing(object) | Self::Change(Change { stored: object, .. }) => Some(object),
+            Self::Synced(_) | Self::Bookmark(_) => None,
+        }
+    }
 }
 
 impl Change {

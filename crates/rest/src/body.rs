@@ -15,6 +15,7 @@ use tonic::body::Body;
 
 use crate::{
     ApiError, Result,
+    duplicates::Scanned,
     media::{self, Encoding, Range},
     protobuf,
 };
@@ -110,31 +111,51 @@ pub(crate) fn unsupported(stated: Range<'_>, supported: &[&str]) -> ApiError {
     ApiError::new(StatusCode::UNSUPPORTED_MEDIA_TYPE, message)
 }
 
-/// Decodes one document. Duplicate keys are errors in YAML, and in JSON if `strict`.
-pub(crate) fn decode(encoding: Encoding, bytes: &[u8], strict: bool) -> Result<Value> {
-    match encoding {
-        Encoding::Protobuf => protobuf::decode(bytes).map_err(|error| malformed("protobuf", &error)),
+/// Decodes one document; also returns a remark for each of its duplicate keys.
+pub(crate) fn decode(encoding: Encoding, bytes: &[u8]) -> Result<(Value, Vec<String>)> {
+    let scanned = match encoding {
+        Encoding::Protobuf => {
+            Scanned::plain(protobuf::decode(bytes).map_err(|error| malformed("protobuf", &error))?)
+        }
         Encoding::Json => {
             let bytes = bytes.strip_prefix("\u{feff}".as_bytes()).unwrap_or(bytes);
-            let document = serde_json::from_slice(bytes).map_err(|error| malformed("JSON", &error))?;
-            if strict {
-                documents("JSON", bytes)?;
-            }
-            Ok(document)
+            serde_json::from_slice(bytes).map_err(|error| malformed("JSON", &error))?
         }
-        Encoding::Yaml => match <[Value; 1]>::try_from(documents("YAML", bytes)?) {
-            Ok([document]) => Ok(document),
-            Err(all) => Err(ApiError::bad_request(format!(
-                "the request body has {} documents: send exactly one",
-                all.len()
-            ))),
-        },
-    }
+        Encoding::Yaml => {
+            return decode_yaml(str::from_utf8(bytes).map_err(|error| malformed("UTF-8", &error))?);
+        }
+    };
+    Ok((
+        scanned.value,
+        scanned.duplicates.iter().map(ToString::to_string).collect(),
+    ))
 }
 
-fn documents(format: &str, bytes: &[u8]) -> Result<Vec<Value>> {
-    let text = str::from_utf8(bytes).map_err(|error| malformed("UTF-8", &error))?;
-    yaml::documents(text).map_err(|error| malformed(format, &error))
+fn decode_yaml(text: &str) -> Result<(Value, Vec<String>)> {
+    let error = match yaml::documents(text).map(<[Value; 1]>::try_from) {
+        Ok(Ok([document])) => return Ok((document, Vec::new())),
+        Ok(Err(all)) => {
+            let message = format!("the request body has {} documents: send exactly one", all.len());
+            return Err(ApiError::bad_request(message));
+        }
+        Err(error) => error,
+    };
+    // Manifests may have no duplicate keys; requests may.
+    let options = serde_saphyr::options! {
+        duplicate_keys: serde_saphyr::DuplicateKeyPolicy::PassThrough,
+        legacy_octal_numbers: true,
+        with_snippet: false,
+    };
+    let lenient = serde_saphyr::from_str_with_options::<Scanned>(&yaml::without_marks(text), options).ok();
+    let Some(Scanned { value, duplicates }) = lenient.filter(|scanned| !scanned.duplicates.is_empty()) else {
+        return Err(malformed("YAML", &error));
+    };
+    let mut remarks: Vec<_> = duplicates.iter().map(ToString::to_string).collect();
+    remarks[0] += &format!(
+        " (line {}: key {:?} already set in map)",
+        error.line, duplicates[0].key
+    );
+    Ok((value, remarks))
 }
 
 fn malformed(format: &str, error: &dyn std::fmt::Display) -> ApiError {
@@ -163,10 +184,17 @@ mod tests {
     }
 
     #[test]
-    fn duplicate_keys_in_json_are_errors_only_if_strict() {
-        let body = "\u{feff}{\"a\": 1,\r\n\"a\": 2}".as_bytes();
-        assert_eq!(decode(Encoding::Json, body, false).unwrap()["a"], 2);
-        let error = decode(Encoding::Json, body, true).unwrap_err();
-        assert!(error.message.contains("duplicate key `a`"), "{error}");
+    fn of_duplicate_keys_the_last_counts_and_each_is_named() {
+        let json = "\u{feff}{\"a\": [{\"b\": 1,\r\n\"b\": 2}], \"c\": 1, \"c\": 1}";
+        let (document, remarks) = decode(Encoding::Json, json.as_bytes()).unwrap();
+        assert_eq!(document["a"][0]["b"], 2);
+        assert_eq!(remarks, [r#"duplicate field "a[0].b""#, r#"duplicate field "c""#]);
+
+        let (document, remarks) = decode(Encoding::Yaml, b"a:\n  b: 1\n  b: 2\n").unwrap();
+        assert_eq!(document["a"]["b"], 2);
+        assert_eq!(
+            remarks,
+            [r#"duplicate field "a.b" (line 3: key "b" already set in map)"#]
+        );
     }
 }

@@ -32,6 +32,8 @@ pub(crate) struct Call {
     pub key: ObjectKey,
     /// The field selector, in the names of the stored kind.
     pub fields: String,
+    /// The path behind the subresource `proxy`.
+    pub tail: String,
 }
 
 impl Call {
@@ -44,7 +46,9 @@ impl Call {
         let query = Query::parse(head.uri.query().unwrap_or_default());
         let verb = verb(&head.method, &path, &query);
         let supported = subresource.map_or(resource.verbs(), |subresource| subresource.verbs());
-        let Some(verb) = verb.filter(|verb| supported.contains(verb)) else {
+        let is_proxy = subresource.is_some_and(|subresource| matches!(subresource.action, Action::Proxy));
+        // Discovery has no word for OPTIONS, which only a rule for all verbs allows.
+        let Some(verb) = verb.filter(|verb| is_proxy || supported.contains(verb)) else {
             return Err(not_allowed(&head, supported));
         };
         let is_collection = path.key.name.is_empty() && matches!(verb, "list" | "watch");
@@ -65,6 +69,7 @@ impl Call {
             subresource,
             key: path.key,
             fields,
+            tail: path.tail,
         })
     }
 
@@ -106,6 +111,7 @@ impl Call {
     pub(crate) fn selection(&self) -> Selection<'_> {
         // An empty resource selects the namespaces without a name: none, but with revisions and bookmarks as usual.
         let (kind, fields) = match self.resource.stored_kind() {
+            Some(kind) if self.selects_after_conversion() => (kind, ""),
             Some(kind) => (kind, self.fields.as_str()),
             None => (Kind::Namespace, "metadata.name="),
         };
@@ -115,6 +121,22 @@ impl Call {
             labels: self.query.text("labelSelector"),
             fields,
         }
+    }
+
+    /// True if the resource's versions are converted by a webhook.
+    pub(crate) fn is_converted(&self) -> bool {
+        let Some(kind) = self.resource.stored_kind().filter(|kind| kind.is_custom()) else {
+            return false;
+        };
+        let state = self.backend.view();
+        let definition = state.catalog().definition(kind);
+        definition.is_some_and(|definition| definition.conversion_webhook().is_some())
+    }
+
+    /// True if the field selector names fields that stored objects may lack until they are converted.
+    pub(crate) fn selects_after_conversion(&self) -> bool {
+        let mut terms = self.fields.split(',').filter(|term| !term.is_empty());
+        terms.any(|term| !term.starts_with("metadata.")) && self.is_converted()
     }
 
     /// The part of the object that is read or written; `None` for the object itself.
@@ -154,18 +176,20 @@ fn locate(state: &State, path: &ResourcePath) -> Result<(Resource, Option<Subres
     match resource
         .subresources(state)
         .into_iter()
+        .filter(|subresource| path.tail.len() <= 1 || matches!(subresource.action, Action::Proxy))
         .find(|subresource| subresource.name == path.subresource)
     {
         Some(subresource) => Ok((resource, Some(subresource))),
         None => Err(not_served(&format!(
-            "{} have no subresource `{}`",
+            "{} have no subresource `{}{}`",
             resource.qualified(),
-            path.subresource
+            path.subresource,
+            path.tail
         ))),
     }
 }
 
-fn verb(method: &Method, path: &ResourcePath, query: &Query) -> Option<&'static str> {
+pub(crate) fn verb(method: &Method, path: &ResourcePath, query: &Query) -> Option<&'static str> {
     let named = !path.key.name.is_empty();
     Some(match method.as_str() {
         "GET" if path.watch || (!named && query.flag("watch")) => "watch",
@@ -177,6 +201,7 @@ fn verb(method: &Method, path: &ResourcePath, query: &Query) -> Option<&'static 
         "PATCH" if named => "patch",
         "DELETE" if named => "delete",
         "DELETE" => "deletecollection",
+        "OPTIONS" => "options",
         _ => return None,
     })
 }

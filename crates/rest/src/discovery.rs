@@ -1,22 +1,30 @@
 //! Discovery: `/version`, and the documents under `/api` and `/apis`, aggregated or one for each group and version.
 
+use std::{cmp::Reverse, collections::BTreeMap};
+
+use base64::{Engine as _, engine::general_purpose::STANDARD};
 use http::{
     HeaderMap, StatusCode,
     header::{ACCEPT, VARY},
 };
 use serde_json::{Value, json};
-use skep_api::{Kind, custom::version_priority};
+use sha2::{Digest, Sha256};
+use skep_api::{APIService, Kind, custom::version_priority};
 use skep_state::State;
 
 use crate::{
-    Response,
+    Backend, Response,
+    extension::{self, Listed},
     media::{self, Encoding},
-    resource::{Resource, Source, SubresourceSpec, api_version},
+    resource::{Resource, api_version},
     response,
 };
 
 /// The release of Kubernetes whose API is served is 1.33.
 const MINOR: &str = "33";
+
+/// The `versionPriority` of the versions that skep serves itself; that of custom resources in Kubernetes.
+const VERSION_PRIORITY: i32 = 100;
 
 /// Versions of aggregated discovery, with the content types that clients compare.
 const AGGREGATED: [(&str, &str); 2] = [
@@ -40,6 +48,8 @@ pub(crate) fn version() -> Value {
     json!({
         "major": "1",
         "minor": MINOR,
+        "emulationMajor": "1",
+        "emulationMinor": MINOR,
         "gitVersion": format!("v1.{MINOR}.0+skep.{}", env!("CARGO_PKG_VERSION")),
         "gitCommit": "",
         "gitTreeState": "",
@@ -50,10 +60,29 @@ pub(crate) fn version() -> Value {
     })
 }
 
+/// A group in one version.
+struct Served<'a> {
+    group: &'a str,
+    version: &'a str,
+    by: By<'a>,
+}
+
+enum By<'a> {
+    Skep(&'a [Resource]),
+    /// With the entries of its server's list, once that was asked and has answered.
+    Extension(&'a APIService, Listed),
+}
+
 /// Answers a path of discovery; `None` for other paths, and for groups and versions that are not served.
-pub(crate) fn serve(state: &State, segments: &[&str], headers: &HeaderMap) -> Option<Response> {
+pub(crate) async fn serve(backend: &dyn Backend, segments: &[&str], headers: &HeaderMap) -> Option<Response> {
+    let state = &*backend.view();
     let all = sorted(state);
-    let (core, named) = all.split_at(all.partition_point(|resource| resource.group.is_empty()));
+    let mut served = served(state, &all);
+    let split = served.partition_point(|one| one.group.is_empty());
+    let (core, named) = served.split_at_mut(split);
+    if segments == ["apis"] && wants_aggregated(headers).is_some() {
+        ask_extensions(backend, named).await;
+    }
     let group = |name: &str| groups(named).find(|group| group[0].group == name);
     let (media_type, document) = match (segments, wants_aggregated(headers)) {
         (["api"], Some((version, media_type))) => (media_type, aggregated(state, core, version)),
@@ -67,11 +96,11 @@ pub(crate) fn serve(state: &State, segments: &[&str], headers: &HeaderMap) -> Op
             let groups: Value = groups(named).map(api_group).collect();
             (media::JSON, typed("APIGroupList", json!({"groups": groups})))
         }
-        (["api", "v1"], _) => (media::JSON, resource_list(state, core)),
+        (["api", "v1"], _) => (media::JSON, resource_list(state, core.first()?)),
         (["apis", name], _) => (media::JSON, typed("APIGroup", api_group(group(name)?))),
         (["apis", name, version], _) => {
-            let resources = versions(group(name)?).find(|resources| resources[0].version == *version)?;
-            (media::JSON, resource_list(state, resources))
+            let served = group(name)?.iter().find(|served| served.version == *version)?;
+            (media::JSON, resource_list(state, served))
         }
         _ => return None,
     };
@@ -115,12 +144,77 @@ fn sorted(state: &State) -> Vec<Resource> {
     all
 }
 
-fn groups(resources: &[Resource]) -> impl Iterator<Item = &[Resource]> {
-    resources.chunk_by(|first, second| first.group == second.group)
+/// The versions of a group stand together. Groups that only extension servers have come last, by their priority.
+fn served<'a>(state: &'a State, all: &'a [Resource]) -> Vec<Served<'a>> {
+    let versions =
+        all.chunk_by(|first, second| first.group == second.group && first.version == second.version);
+    let own = versions.map(|resources| Served {
+        group: resources[0].group,
+        version: &resources[0].version,
+        by: By::Skep(resources),
+    });
+    let mut served: Vec<_> = own.collect();
+    let mut services: Vec<_> = extension::in_effect(state).collect();
+    services.sort_by_key(|service| Reverse(service.spec.group_priority_minimum));
+    for service in services {
+        let (group, version) = (service.spec.group.as_str(), service.spec.version.as_str());
+        served.retain(|one| (one.group, one.version) != (group, version));
+        let last = served.iter().rposition(|one| one.group == group);
+        let by = By::Extension(service, None);
+        served.insert(
+            last.map_or(served.len(), |last| last + 1),
+            Served { group, version, by },
+        );
+    }
+    for group in served.chunk_by_mut(|first, second| first.group == second.group) {
+        group.sort_by_key(|one| {
+            let priority = one
+                .service()
+                .map_or(VERSION_PRIORITY, |service| service.spec.version_priority);
+            (Reverse(priority), version_priority(one.version))
+        });
+    }
+    served
 }
 
-fn versions(resources: &[Resource]) -> impl Iterator<Item = &[Resource]> {
-    resources.chunk_by(|first, second| first.group == second.group && first.version == second.version)
+async fn ask_extensions(backend: &dyn Backend, served: &mut [Served<'_>]) {
+    let services: Vec<_> = served.iter().filter_map(Served::service).collect();
+    let mut answers = backend.extensions().all(backend, &services).await.into_iter();
+    for one in served {
+        if let By::Extension(_, listed) = &mut one.by {
+            *listed = answers.next().flatten();
+        }
+    }
+}
+
+impl<'a> Served<'a> {
+    fn service(&self) -> Option<&'a APIService> {
+        match self.by {
+            By::Skep(_) => None,
+            By::Extension(service, _) => Some(service),
+        }
+    }
+
+    fn api_version(&self) -> String {
+        api_version(self.group, self.version)
+    }
+
+    /// The entries of its `APIResourceList`; `None` if they are unknown.
+    fn entries(&self, state: &State) -> Option<Vec<Value>> {
+        match &self.by {
+            By::Skep(resources) => Some(
+                resources
+                    .iter()
+                    .flat_map(|resource| entries(state, resource))
+                    .collect(),
+            ),
+            By::Extension(_, listed) => listed.as_deref().map(<[_]>::to_vec),
+        }
+    }
+}
+
+fn groups<'a, 'b>(served: &'a [Served<'b>]) -> impl Iterator<Item = &'a [Served<'b>]> {
+    served.chunk_by(|first, second| first.group == second.group)
 }
 
 fn typed(kind: &str, mut document: Value) -> Value {
@@ -129,8 +223,9 @@ fn typed(kind: &str, mut document: Value) -> Value {
     document
 }
 
-fn paths(named: &[Resource]) -> Value {
+fn paths(named: &[Served<'_>]) -> Value {
     let fixed = [
+        "/.well-known/openid-configuration",
         "/api",
         "/api/v1",
         "/apis",
@@ -138,108 +233,149 @@ fn paths(named: &[Resource]) -> Value {
         "/livez",
         "/openapi/v2",
         "/openapi/v3",
+        "/openid/v1/jwks",
         "/readyz",
         "/version",
     ];
-    let served = versions(named).map(|resources| format!("/apis/{}", resources[0].api_version()));
+    let served = named
+        .iter()
+        .map(|served| format!("/apis/{}", served.api_version()));
     json!({"paths": fixed.into_iter().map(str::to_owned).chain(served).collect::<Value>()})
 }
 
-fn api_group(group: &[Resource]) -> Value {
-    let version = |resources: &[Resource]| json!({"groupVersion": resources[0].api_version(), "version": resources[0].version});
+fn api_group(group: &[Served<'_>]) -> Value {
+    let version =
+        |served: &Served<'_>| json!({"groupVersion": served.api_version(), "version": served.version});
     json!({
         "name": group[0].group,
-        "versions": versions(group).map(version).collect::<Value>(),
-        "preferredVersion": version(group),
+        "versions": group.iter().map(version).collect::<Value>(),
+        "preferredVersion": version(&group[0]),
     })
 }
 
-fn resource_list(state: &State, resources: &[Resource]) -> Value {
-    let mut entries = Vec::new();
-    for resource in resources {
-        let entry = |name: &str, singular: &str, verbs: &[&str]| {
-            json!({
-                "name": name, "singularName": singular, "namespaced": resource.namespaced, "kind": resource.kind, "verbs": verbs,
-            })
-        };
-        entries.push(with_names(
-            resource,
-            entry(resource.plural, &resource.singular(), resource.verbs()),
-        ));
-        for subresource in resource.subresources(state) {
-            let mut entry = entry(
-                &format!("{}/{}", resource.plural, subresource.name),
-                "",
-                subresource.verbs(),
-            );
-            if let Some((group, kind)) = subresource.document {
-                entry["kind"] = kind.into();
-                if !group.is_empty() {
-                    entry["group"] = group.into();
-                    entry["version"] = "v1".into();
-                }
-            }
-            entries.push(entry);
-        }
-    }
+fn resource_list(state: &State, served: &Served<'_>) -> Value {
     typed(
         "APIResourceList",
-        json!({"groupVersion": resources[0].api_version(), "resources": entries}),
+        json!({"groupVersion": served.api_version(), "resources": served.entries(state)}),
     )
 }
 
-fn aggregated(state: &State, resources: &[Resource], discovery_version: &str) -> Value {
-    let version = |resources: &[Resource]| {
-        let entries: Value = resources
-            .iter()
-            .map(|resource| aggregated_entry(state, resource))
-            .collect();
-        json!({"version": resources[0].version, "resources": entries, "freshness": "Current"})
+/// The entries of a resource and its subresources.
+fn entries(state: &State, resource: &Resource) -> Vec<Value> {
+    let entry = |name: &str, singular: &str, verbs: &[&str]| {
+        json!({
+            "name": name, "singularName": singular, "namespaced": resource.namespaced, "kind": resource.kind, "verbs": verbs,
+        })
     };
-    let group = |group: &[Resource]| {
-        let versions: Value = versions(group).map(version).collect();
+    let mut own = entry(resource.plural, &resource.singular(), resource.verbs());
+    let categories = resource.stored_kind().map_or(&[][..], Kind::categories);
+    for (field, names) in [("shortNames", resource.short_names()), ("categories", categories)] {
+        if !names.is_empty() {
+            own[field] = names.into();
+        }
+    }
+    if let Some(kind) = resource.stored_kind() {
+        own["storageVersionHash"] = storage_version_hash(state, kind).into();
+    }
+    let subresources = resource.subresources(state).into_iter().map(|subresource| {
+        let mut entry = entry(
+            &format!("{}/{}", resource.plural, subresource.name),
+            "",
+            subresource.verbs(),
+        );
+        if let Some((group, kind)) = subresource.document {
+            entry["kind"] = kind.into();
+            if !group.is_empty() {
+                entry["group"] = group.into();
+                entry["version"] = "v1".into();
+            }
+        }
+        entry
+    });
+    [own].into_iter().chain(subresources).collect()
+}
+
+/// Changes with the version in which the kind is stored, which tells tools to migrate its objects.
+fn storage_version_hash(state: &State, kind: Kind) -> String {
+    let storage = state
+        .catalog()
+        .definition(kind)
+        .and_then(|definition| definition.resource().storage());
+    let version = storage.map_or(kind.version(), |version| &version.name);
+    STANDARD.encode(&Sha256::digest(format!("{}/{version}/{}", kind.group(), kind.as_str()))[..8])
+}
+
+fn aggregated(state: &State, served: &[Served<'_>], discovery_version: &str) -> Value {
+    let version = |served: &Served<'_>| match served.entries(state) {
+        Some(entries) => {
+            json!({"version": served.version, "resources": nested(served, &entries), "freshness": "Current"})
+        }
+        None => json!({"version": served.version, "freshness": "Stale"}),
+    };
+    let group = |group: &[Served<'_>]| {
+        let versions: Value = group.iter().map(version).collect();
         json!({"metadata": {"name": group[0].group}, "versions": versions})
     };
     json!({
         "apiVersion": api_version("apidiscovery.k8s.io", discovery_version),
         "kind": "APIGroupDiscoveryList",
         "metadata": {},
-        "items": groups(resources).map(group).collect::<Value>(),
+        "items": groups(served).map(group).collect::<Value>(),
     })
 }
 
-fn aggregated_entry(state: &State, resource: &Resource) -> Value {
-    let own = json!({"group": resource.group, "version": resource.version, "kind": resource.kind});
-    let subresource = |subresource: &SubresourceSpec| {
-        let other = subresource
-            .document
-            .map(|(group, kind)| json!({"group": group, "version": "v1", "kind": kind}));
-        json!({
-            "subresource": subresource.name,
-            "responseKind": other.as_ref().unwrap_or(&own),
-            "verbs": subresource.verbs(),
-        })
-    };
-    let entry = json!({
-        "resource": resource.plural,
-        "singularResource": resource.singular(),
-        "responseKind": own,
-        "scope": if resource.namespaced { "Namespaced" } else { "Cluster" },
-        "verbs": resource.verbs(),
-        "subresources": resource.subresources(state).iter().map(subresource).collect::<Value>(),
-    });
-    with_names(resource, entry)
-}
-
-fn with_names(resource: &Resource, mut entry: Value) -> Value {
-    let categories = match resource.source {
-        Source::Stored(kind) => kind.categories(),
-        _ => &[],
-    };
-    for (field, names) in [("shortNames", resource.short_names()), ("categories", categories)] {
-        if !names.is_empty() {
-            entry[field] = names.into();
+/// Entries in the form of aggregated discovery, where a resource holds its subresources. Servers of metrics list
+/// subresources without their resource, which then has no kind.
+fn nested(served: &Served<'_>, entries: &[Value]) -> Vec<Value> {
+    let mut resources = BTreeMap::new();
+    for entry in entries {
+        // One entry of the wrong type would make the whole document unreadable.
+        let text = |field: &str| entry[field].as_str().filter(|text| !text.is_empty());
+        let words = |field: &str| {
+            entry[field]
+                .as_array()
+                .into_iter()
+                .flatten()
+                .filter(|word| word.is_string())
+                .cloned()
+                .collect::<Vec<_>>()
+        };
+        let Some(name) = text("name") else { continue };
+        let (plural, subresource) = name.split_once('/').unwrap_or((name, ""));
+        let kind = json!({
+            "group": text("group").unwrap_or(served.group),
+            "version": text("version").unwrap_or(served.version),
+            "kind": text("kind").unwrap_or_default(),
+        });
+        let resource = resources.entry(plural).or_insert_with(|| {
+            let scope = if entry["namespaced"] == true {
+                "Namespaced"
+            } else {
+                "Cluster"
+            };
+            json!({"resource": plural, "responseKind": {}, "scope": scope, "verbs": [], "subresources": []})
+        });
+        if subresource.is_empty() {
+            resource["responseKind"] = kind;
+            resource["singularResource"] = text("singularName").unwrap_or_default().into();
+            for field in ["verbs", "shortNames", "categories"] {
+                if entry.get(field).is_some() {
+                    resource[field] = words(field).into();
+                }
+            }
+        } else if let Some(all) = resource["subresources"].as_array_mut() {
+            all.push(json!({"subresource": subresource, "responseKind": kind, "verbs": words("verbs")}));
         }
     }
-    entry
+    resources.into_values().collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_hash_of_a_storage_version_is_that_of_kube_apiserver() {
+        assert_eq!(storage_version_hash(&State::default(), Kind::Pod), "xPOwRZ+Yhw8=");
+    }
 }

@@ -8,13 +8,18 @@ mod body;
 mod call;
 mod complete;
 mod discovery;
+mod duplicates;
 mod error;
+pub mod extension;
+mod health;
 mod media;
 pub mod openapi;
 mod path;
 mod present;
 pub mod protobuf;
+mod proxy;
 mod query;
+mod relay;
 mod resource;
 mod response;
 mod router;
@@ -22,7 +27,9 @@ pub mod streams;
 mod verbs;
 mod versions;
 
-pub use backend::{Backend, Change, ChangeType, Page, Paging, Selection, Table, WatchItem, WatchStream};
+pub use backend::{
+    Backend, Change, ChangeType, Destination, Page, Paging, Selection, Table, WatchItem, WatchStream,
+};
 pub use complete::{document, remove_additions};
 pub use error::{ApiError, Cause, Details};
 pub use present::FrameCache;

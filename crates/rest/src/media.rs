@@ -21,8 +21,15 @@ pub(crate) enum Encoding {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Form {
     Whole,
-    Metadata,
-    Table,
+    Metadata(Meta),
+    Table(Meta),
+}
+
+/// The version of the group `meta.k8s.io`; its documents are the same in both.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Meta {
+    V1,
+    V1Beta1,
 }
 
 /// An entry of an `Accept` header, such as `application/json;as=Table;v=v1;g=meta.k8s.io`.
@@ -35,6 +42,15 @@ impl Encoding {
             Self::Json => JSON,
             Self::Yaml => YAML,
             Self::Protobuf => protobuf::MEDIA_TYPE,
+        }
+    }
+}
+
+impl Meta {
+    pub(crate) fn api_version(self) -> &'static str {
+        match self {
+            Self::V1 => "meta.k8s.io/v1",
+            Self::V1Beta1 => "meta.k8s.io/v1beta1",
         }
     }
 }
@@ -68,12 +84,15 @@ impl<'a> Range<'a> {
     }
 
     fn form(self) -> Option<Form> {
-        match (self.parameter("as"), self.parameter("g"), self.parameter("v")) {
-            ("", ..) => Some(Form::Whole),
-            ("Table", "meta.k8s.io", "v1") => Some(Form::Table),
-            ("PartialObjectMetadata" | "PartialObjectMetadataList", "meta.k8s.io", "v1") => {
-                Some(Form::Metadata)
-            }
+        let version = match (self.parameter("g"), self.parameter("v")) {
+            ("meta.k8s.io", "v1") => Some(Meta::V1),
+            ("meta.k8s.io", "v1beta1") => Some(Meta::V1Beta1),
+            _ => None,
+        };
+        match self.parameter("as") {
+            "" => Some(Form::Whole),
+            "Table" => version.map(Form::Table),
+            "PartialObjectMetadata" | "PartialObjectMetadataList" => version.map(Form::Metadata),
             _ => None,
         }
     }
@@ -139,7 +158,7 @@ mod tests {
         for (accept, expected) in [
             (
                 "application/json;as=Table;v=v1;g=meta.k8s.io,application/json",
-                Some((Form::Table, Encoding::Json)),
+                Some((Form::Table(Meta::V1), Encoding::Json)),
             ),
             (
                 "application/vnd.kubernetes.protobuf, */*",

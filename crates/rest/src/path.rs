@@ -13,6 +13,8 @@ pub(crate) struct ResourcePath {
     pub plural: String,
     pub key: ObjectKey,
     pub subresource: String,
+    /// What follows the subresource, as it was sent: empty, or beginning with a slash.
+    pub tail: String,
 }
 
 /// The segments of a path. Generated clients end some paths with a slash.
@@ -27,7 +29,6 @@ impl ResourcePath {
     pub(crate) fn parse(path: &str) -> Option<Self> {
         let segments = segments(path);
         let (group, version, rest) = match segments.as_slice() {
-            all if all.contains(&"") => return None,
             ["api", version, rest @ ..] => ("", *version, rest),
             ["apis", group, version, rest @ ..] => (*group, *version, rest),
             _ => return None,
@@ -38,13 +39,20 @@ impl ResourcePath {
             ["namespaces", namespace, rest @ ..] => (*namespace, rest),
             rest => ("", rest),
         };
+        let beyond = rest.len().saturating_sub(3);
+        let named = &segments[..segments.len() - beyond];
+        if named.contains(&"") {
+            return None;
+        }
+        let named_bytes: usize = named.iter().map(|segment| 1 + segment.len()).sum();
         Some(Self {
             group: group.to_owned(),
             version: version.to_owned(),
             watch: watched.is_some(),
             plural: (*rest.first()?).to_owned(),
             key: ObjectKey::new(decode(namespace), decode(rest.get(1).unwrap_or(&""))),
-            subresource: rest.get(2..).unwrap_or_default().join("/"),
+            subresource: (*rest.get(2).unwrap_or(&"")).to_owned(),
+            tail: path.get(named_bytes..).unwrap_or_default().to_owned(),
         })
     }
 }
@@ -90,6 +98,15 @@ mod tests {
                 format!("{}|{}|{}", parsed.plural, parsed.key, parsed.subresource),
                 expected
             );
+        }
+    }
+
+    #[test]
+    fn the_path_behind_a_subresource_stays_as_it_was_sent() {
+        for tail in ["", "/", "//a%2Fb/../c/"] {
+            let parsed =
+                ResourcePath::parse(&format!("/api/v1/namespaces/shop/pods/web:80/proxy{tail}")).unwrap();
+            assert_eq!([parsed.subresource, parsed.tail], ["proxy", tail]);
         }
     }
 

@@ -1,22 +1,23 @@
 //! Routes a request: finds its resource and verb, authorizes it, and calls the handler.
 
-use std::{sync::Arc, time::Duration};
+use std::sync::Arc;
 
 use http::{Method, Request, StatusCode, request::Parts};
-use skep_access::Attributes;
+use serde_json::json;
+use skep_access::{Attributes, token::ISSUER};
 use tonic::body::Body;
 
 use crate::{
     ApiError, Backend, Response, Result, body,
     call::Call,
-    discovery, media, openapi,
+    discovery, extension, health, media, openapi,
     path::{self, ResourcePath},
+    proxy,
     resource::{Action, Source},
     response, verbs,
 };
 
-/// A server that cannot confirm its state with the leader in this time is not ready.
-const READY_WITHIN: Duration = Duration::from_secs(3);
+const KEY_SET: &str = "/openid/v1/jwks";
 
 /// Labels a request in metrics. Neither field is chosen by the client.
 #[derive(Clone, Copy, Debug)]
@@ -31,6 +32,10 @@ pub struct Operation {
 pub async fn serve(backend: Arc<dyn Backend>, request: Request<Body>) -> (Operation, Response) {
     let (head, body) = request.into_parts();
     let unnamed = |verb| Operation { verb, resource: "" };
+    if let Some(service) = extension::serving(&backend.view(), head.uri.path()) {
+        let answer = extension::forward(&*backend, &service, head, body).await;
+        return (unnamed("other"), answer.unwrap_or_else(ApiError::into_response));
+    }
     let Some(path) = ResourcePath::parse(head.uri.path()) else {
         let answer = non_resource(&*backend, head).await;
         return (unnamed("get"), answer.unwrap_or_else(ApiError::into_response));
@@ -53,16 +58,20 @@ async fn dispatch(mut call: Call, body: Body) -> Result<Response> {
     if !call.is_review() {
         call.backend.authorize(&call.attributes())?;
     }
+    if matches!(action, Some(Action::Proxy)) {
+        return proxy::serve(call, body).await;
+    }
     if !call.head.method.is_safe() && !matches!(action, Some(Action::Stream(_))) {
         call.body = body::read(&call.head.headers, body).await?;
     }
     match (call.resource.source, action, call.verb) {
         (Source::Review, ..) | (_, Some(Action::Token), _) => verbs::review(&call).await,
         (Source::Metrics(kind), ..) => verbs::usage(&call, kind),
-        (_, Some(Action::Log), _) => verbs::log(&call).await,
+        (Source::Components, ..) => health::components(&call).await,
+        (_, Some(Action::Log), _) => verbs::log(call).await,
         (_, Some(Action::Stream(stream)), _) => verbs::connect(call, stream).await,
         (_, Some(Action::Evict), _) => verbs::evict(&call).await,
-        (_, Some(Action::Bind), _) => verbs::bind(&call).await,
+        (Source::Binding, ..) | (_, Some(Action::Bind), _) => verbs::bind(&call).await,
         (.., "list") => verbs::list(&call).await,
         (.., "watch") => verbs::watch(&call).await,
         (Source::Stored(_), _, "create") => verbs::create(&call).await,
@@ -85,24 +94,36 @@ async fn non_resource(backend: &dyn Backend, head: Parts) -> Result<Response> {
     }
     let segments = path::segments(path);
     backend.authorize(&Attributes::path("get", &format!("/{}", segments.join("/"))))?;
-    let ok = || response::bytes(StatusCode::OK, response::TEXT, "ok");
-    match segments.as_slice() {
-        ["version"] => Ok(response::json(StatusCode::OK, &discovery::version())),
-        ["livez"] | ["livez" | "healthz" | "readyz", "ping"] => Ok(ok()),
-        ["healthz" | "readyz"] => match tokio::time::timeout(READY_WITHIN, backend.read()).await {
-            Ok(Ok(_)) => Ok(ok()),
-            _ => Err(ApiError::new(
-                StatusCode::SERVICE_UNAVAILABLE,
-                "this server cannot reach a quorum",
-            )),
-        },
-        ["openapi", ..] => schemas(backend, head).await,
-        segments => discovery::serve(&backend.view(), segments, &head.headers).ok_or_else(|| {
-            ApiError::not_found(format!(
-                "the server could not find the requested resource: nothing is served at {path}"
-            ))
-        }),
-    }
+    let answer = match segments.as_slice() {
+        ["version"] => Some(response::json(StatusCode::OK, &discovery::version())),
+        [probe @ ("healthz" | "livez" | "readyz"), check @ ..] => {
+            health::probe(backend, probe, check, &head.uri).await
+        }
+        [".well-known", "openid-configuration"] => Some(issuer()),
+        ["openid", "v1", "jwks"] => {
+            let keys = json!({ "keys": backend.token_keys()? }).to_string();
+            Some(response::bytes(StatusCode::OK, "application/jwk-set+json", keys))
+        }
+        ["openapi", ..] => return schemas(backend, head).await,
+        segments => discovery::serve(backend, segments, &head.headers).await,
+    };
+    answer.ok_or_else(|| {
+        ApiError::not_found(format!(
+            "the server could not find the requested resource: nothing is served at {path}"
+        ))
+    })
+}
+
+/// The metadata of OpenID Connect Discovery that a recipient needs to verify the cluster's tokens.
+fn issuer() -> Response {
+    let metadata = json!({
+        "issuer": ISSUER,
+        "jwks_uri": format!("{ISSUER}{KEY_SET}"),
+        "response_types_supported": ["id_token"],
+        "subject_types_supported": ["public"],
+        "id_token_signing_alg_values_supported": ["ES256"],
+    });
+    response::json(StatusCode::OK, &metadata)
 }
 
 async fn schemas(backend: &dyn Backend, head: Parts) -> Result<Response> {

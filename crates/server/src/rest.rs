@@ -7,8 +7,9 @@ use bytes::Bytes;
 use futures::{FutureExt, StreamExt, TryStreamExt, stream::BoxStream};
 use hyper::body::Incoming;
 use serde_json::Value;
-use skep_access::{Attributes, Caller};
-use skep_api::{Kind, Object, ObjectKey, Time};
+use skep_access::{Attributes, Caller, jwt};
+use skep_api::{APIService, Kind, Object, ObjectKey, OperationType, Time};
+use skep_http::Connection;
 use skep_metrics::prometheus::Requests;
 use skep_proto::{
     LogsRequest, UsageQuery,
@@ -16,7 +17,8 @@ use skep_proto::{
 };
 use skep_render::Layout;
 use skep_rest::{
-    ApiError, Backend, FrameCache, Page, Paging, Response, Selection, Table, WatchStream,
+    ApiError, Backend, Destination, FrameCache, Page, Paging, Response, Selection, Table, WatchStream,
+    extension,
     streams::{Connect, Inputs, Outputs},
 };
 use skep_state::State;
@@ -25,6 +27,9 @@ use tonic::body::Body;
 use crate::{
     authorize::{self, Authorizer, audit_reads},
     clock::now,
+    failure::Failure,
+    metrics,
+    outbound::{self, conversion},
     read::{self, Filter, Reader, Watcher},
     replica::Replica,
     streams::{self, Streams},
@@ -35,7 +40,7 @@ use crate::{
 
 type Result<T> = std::result::Result<T, ApiError>;
 
-/// The Kubernetes API's handles, frame cache and request metrics.
+/// The Kubernetes API's handles, caches and request metrics.
 pub(crate) struct Rest {
     pub replica: Arc<Replica>,
     pub authorizer: Arc<Authorizer>,
@@ -44,6 +49,7 @@ pub(crate) struct Rest {
     pub streams: Arc<Streams>,
     pub usage: Arc<Usage>,
     pub frames: Arc<FrameCache>,
+    pub extensions: extension::Cache,
     pub requests: Arc<Requests>,
 }
 
@@ -114,6 +120,10 @@ impl Backend for ServerBackend {
         Ok(watcher.into_stream().err_into().boxed())
     }
 
+    async fn convert(&self, version: &str, objects: Vec<&mut Arc<Object>>) -> Result<()> {
+        Ok(conversion::convert(&self.rest.streams, version, objects).await?)
+    }
+
     fn frames(&self) -> &FrameCache {
         &self.rest.frames
     }
@@ -170,6 +180,11 @@ impl Backend for ServerBackend {
         Ok(authorize::token_request(&self.rest.authorizer, &self.caller, account, document).await?)
     }
 
+    fn token_keys(&self) -> Result<Vec<Value>> {
+        let keys = authorize::trusted_keys(&self.rest.replica.view())?;
+        Ok(keys.iter().map(|key| jwt::to_jwk(key)).collect())
+    }
+
     async fn logs(&self, request: LogsRequest) -> Result<BoxStream<'static, Result<Bytes>>> {
         let chunks = streams::logs(&self.rest.streams, request).await?;
         Ok(chunks.map_ok(|chunk| Bytes::from(chunk.data)).err_into().boxed())
@@ -178,6 +193,35 @@ impl Backend for ServerBackend {
     fn connector(&self) -> Connect {
         let (rest, caller) = (self.rest.clone(), self.caller.clone());
         Arc::new(move |inputs| connect(rest.streams.clone(), caller.clone(), inputs).boxed())
+    }
+
+    async fn admit_proxy(&self, kind: Kind, key: &ObjectKey, options: Value) -> Result<()> {
+        let request = webhooks::Request {
+            subresource: "proxy",
+            ..webhooks::Request::new(OperationType::Connect, kind, key, &self.caller.user)
+        };
+        webhooks::review(&self.rest.streams, &self.view(), request, options, Value::default).await?;
+        Ok(())
+    }
+
+    async fn dial(&self, destination: Destination) -> Result<Connection> {
+        Ok(outbound::for_proxy(&self.rest.streams, destination)
+            .await
+            .map_err(Failure::Unavailable)?)
+    }
+
+    fn kubelet(&self, node: &str, path: &str) -> Result<Response> {
+        metrics::node::serve(&self.rest.usage, node, path)
+    }
+
+    async fn extension(&self, service: &APIService) -> Result<Connection> {
+        Ok(outbound::extension::connect(&self.rest.streams, service)
+            .await
+            .map_err(Failure::Unavailable)?)
+    }
+
+    fn extensions(&self) -> &extension::Cache {
+        &self.rest.extensions
     }
 }
 

@@ -72,6 +72,9 @@ pub struct Ca {
 }
 
 impl Ca {
+    /// The common name of the front proxy. It is no [`Identity`], so nobody else is issued it, and it opens nothing here.
+    pub const FRONT_PROXY: &str = "server:front-proxy";
+
     /// A new CA, valid for ten years.
     pub fn create(now: Time) -> Self {
         let key = KeyPairFile::generate();
@@ -208,6 +211,18 @@ impl Ca {
         self.sign(csr_pem, workload_params(id)?, validity)
     }
 
+    /// As [`Ca::issue`], for the requests that a server passes on to extension servers in the name of its clients.
+    ///
+    /// # Errors
+    /// If the CSR cannot be parsed or its signature is wrong.
+    pub fn issue_front_proxy(&self, csr_pem: &str, validity: Validity) -> Result<String, TrustError> {
+        let name = Identity::User {
+            name: Self::FRONT_PROXY.to_owned(),
+            groups: Vec::new(),
+        };
+        self.sign(csr_pem, leaf_params(&name, &[])?, validity)
+    }
+
     fn sign(
         &self,
         csr_pem: &str,
@@ -227,6 +242,11 @@ impl Ca {
     /// Signs a JSON Web Token (ES256). The input is base64, so the signature can never be that of a certificate.
     pub fn sign_token(&self, input: &[u8]) -> Vec<u8> {
         self.key.sign_fixed(input)
+    }
+
+    /// The key that verifies tokens: an uncompressed point of P-256.
+    pub fn public_key(&self) -> &[u8] {
+        self.key.pair().der_bytes()
     }
 
     fn links_pem(&self) -> String {

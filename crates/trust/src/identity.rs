@@ -224,6 +224,7 @@ mod tests {
         for reserved in [
             user("server:1", &["skep:servers"]),
             user("server:1", &[]),
+            user(crate::Ca::FRONT_PROXY, &[]),
             user("system:node:a", &["system:nodes"]),
             user("ann", &["skep:servers"]),
             user("ann", &["dev,skep:servers"]),

@@ -1,6 +1,7 @@
-//! An admission webhook for tests, whose behaviour is chosen by the URL's path.
+//! A webhook for tests, whose behaviour is chosen by the URL's path; for requests without a body, an extension server.
 //!
 //! It listens on `ADDRESS` with `CERTIFICATE` and `KEY` (PEM) from the environment, and prints the address that it got.
+//! Clients may present a certificate of `CLIENT_CA`.
 
 use std::{
     env,
@@ -13,8 +14,9 @@ use std::{
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use rustls::{
-    ServerConfig, ServerConnection, StreamOwned,
+    RootCertStore, ServerConfig, ServerConnection, StreamOwned,
     pki_types::{CertificateDer, PrivateKeyDer, pem::PemObject},
+    server::WebPkiClientVerifier,
 };
 use serde_json::{Value, json};
 
@@ -23,9 +25,19 @@ type Outcome = Result<(), Box<dyn Error + Send + Sync>>;
 fn main() -> Outcome {
     let certificate = CertificateDer::from_pem_slice(env::var("CERTIFICATE")?.as_bytes())?;
     let key = PrivateKeyDer::from_pem_slice(env::var("KEY")?.as_bytes())?;
+    let clients = match env::var("CLIENT_CA") {
+        Ok(pem) => {
+            let mut roots = RootCertStore::empty();
+            roots.add(CertificateDer::from_pem_slice(pem.as_bytes())?)?;
+            WebPkiClientVerifier::builder(Arc::new(roots))
+                .allow_unauthenticated()
+                .build()?
+        }
+        Err(_) => WebPkiClientVerifier::no_client_auth(),
+    };
     let config = Arc::new(
         ServerConfig::builder()
-            .with_no_client_auth()
+            .with_client_cert_verifier(clients)
             .with_single_cert(vec![certificate], key)?,
     );
     let listener = TcpListener::bind(env::var("ADDRESS")?)?;
@@ -48,25 +60,60 @@ fn serve(config: Arc<ServerConfig>, socket: TcpStream) -> Outcome {
         .first()
         .and_then(|line| line.split([' ', '?']).nth(1))
         .ok_or("no request")?;
-    let length = head
-        .iter()
-        .find_map(|line| line.strip_prefix("content-length: "))
-        .ok_or("no length")?;
-    let review: Value = serde_json::from_reader(stream.by_ref().take(length.parse()?))?;
-    if path != "/hang" {
-        let mut response = respond(path, &review["request"]);
-        if path != "/no-uid" {
-            response["uid"] = review["request"]["uid"].clone();
-        }
-        let body =
+    let body = match head.iter().find_map(|line| line.strip_prefix("content-length: ")) {
+        Some(length) => {
+            let review: Value = serde_json::from_reader(stream.by_ref().take(length.parse()?))?;
+            let mut response = respond(path, &review["request"]);
+            if path != "/no-uid" {
+                response["uid"] = review["request"]["uid"].clone();
+            }
             json!({ "apiVersion": review["apiVersion"], "kind": review["kind"], "response": response })
-                .to_string();
+        }
+        None => page(path, &head, stream.get_ref().conn.peer_certificates().is_some()),
+    };
+    if path != "/hang" {
+        let body = body.to_string();
         let answer = format!("HTTP/1.1 200 OK\r\nContent-Length: {}\r\n\r\n{body}", body.len());
         stream.get_mut().write_all(answer.as_bytes())?;
     }
     // Until the server hangs up.
     stream.read_to_end(&mut Vec::new())?;
     Ok(())
+}
+
+/// A discovery document, a list of metrics, or the request itself.
+fn page(path: &str, head: &[String], is_certified: bool) -> Value {
+    match path.split('/').collect::<Vec<_>>()[..] {
+        ["", "apis", group, version] => json!({
+            "kind": "APIResourceList", "apiVersion": "v1", "groupVersion": format!("{group}/{version}"),
+            "resources": [{ "name": "toys", "singularName": "toy", "kind": "Toy", "namespaced": true, "verbs": ["get"] }],
+        }),
+        ["", "apis", "external.metrics.k8s.io", ..] => json!({ "items": [{ "value": "2" }] }),
+        _ => json!({ "request": head, "certified": is_certified }),
+    }
+}
+
+/// Version `v1` has `spec.size` and `status.size`, which `v2` calls `count`.
+fn converted(object: &Value, api_version: &Value) -> Value {
+    let is_v2 = api_version
+        .as_str()
+        .is_some_and(|version| version.ends_with("/v2"));
+    let (old, new) = if is_v2 {
+        ("size", "count")
+    } else {
+        ("count", "size")
+    };
+    let mut object = object.clone();
+    object["apiVersion"] = api_version.clone();
+    for part in ["spec", "status"] {
+        if let Some(value) = object
+            .get_mut(part)
+            .and_then(|part| part.as_object_mut()?.remove(old))
+        {
+            object[part][new] = value;
+        }
+    }
+    object
 }
 
 fn respond(path: &str, request: &Value) -> Value {
@@ -84,6 +131,13 @@ fn respond(path: &str, request: &Value) -> Value {
         "/copy" => add("/data/copy", object["data"]["stamp"].clone()),
         "/size" => add("/spec/size", 3.into()),
         "/move" => add("/metadata/namespace", "kube-system".into()),
+        "/convert" => {
+            let objects = request["objects"].as_array().into_iter().flatten();
+            let objects: Value = objects
+                .map(|object| converted(object, &request["desiredAPIVersion"]))
+                .collect();
+            json!({ "result": { "status": "Success" }, "convertedObjects": objects })
+        }
         "/deny" => json!({ "allowed": false, "status": { "code": 403, "message": summary(request) } }),
         _ => json!({ "allowed": true, "warnings": [summary(request)] }),
     }

@@ -36,6 +36,12 @@ send() { http "$1" "$2" -H "Content-Type: application/$3" --data-binary "$4" "${
 # first NAME: the first string of this name in the JSON on standard input.
 first() { grep -o "\"$1\":\"[^\"]*" | sed -n '1s/.*"//p'; }
 
+# number NAME: the first number of this name in the JSON on standard input.
+number() { grep -o "\"$1\":[0-9]*" | sed -n '1s/.*://p'; }
+
+# jwt PART: the header (1) or the claims (2) of the token on standard input.
+jwt() { cut -d. -f"$1" | tr -- '_-' '/+' | sed -e ':a' -e '/^\(....\)*$/!{s/$/=/;ba' -e '}' | base64 -d; }
+
 # quietly COMMAND...: without warnings, of which skep has more than Kubernetes.
 quietly() { "$@" 2>&1 | sed '/^Warning: /d'; }
 

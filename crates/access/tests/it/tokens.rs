@@ -24,12 +24,12 @@ fn verified(claims: &Value) -> Claims {
     let random = SystemRandom::new();
     let pkcs8 = EcdsaKeyPair::generate_pkcs8(&ES256, &random).unwrap();
     let key = EcdsaKeyPair::from_pkcs8(&ES256, pkcs8.as_ref(), &random).unwrap();
-    let token = jwt::encode(claims, |input| {
+    let token = jwt::encode(claims, key.public_key().as_ref(), |input| {
         key.sign(&random, input).unwrap().as_ref().to_vec()
     });
     Jwt::parse(&token)
         .unwrap()
-        .verify(&[PublicKey::Ecdsa(key.public_key().as_ref().to_vec())])
+        .verify(&[PublicKey::from_jwk(&jwt::to_jwk(key.public_key().as_ref())).unwrap()])
         .unwrap()
 }
 

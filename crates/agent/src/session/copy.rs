@@ -84,7 +84,10 @@ async fn send(tunnel: &Tunnel, root: Root, path: std::path::PathBuf) -> io::Resu
     let mut packed = archive::pack(root, path);
     while let Some(message) = packed.recv().await {
         let message = match message? {
-            Packed::Size(bytes) => Up::Opened(Opened { bytes }),
+            Packed::Size(bytes) => Up::Opened(Opened {
+                bytes,
+                ..Opened::default()
+            }),
             Packed::Data(data) => Up::Stdout(data),
             Packed::Skipped(warning) => Up::Stderr(warning.into_bytes()),
         };

@@ -38,10 +38,14 @@ pub(super) async fn serve(tunnel: &mut Tunnel, start: &PortForwardStart) -> Resu
     let network = network.ok_or_else(|| Refusal::new("BadRequest", format!("pod {pod:?} is not running")))?;
     let failed = |reason, error| Refusal::new(reason, format!("port {port} of pod {pod:?}: {error}"));
     let stream = network
-        .connect(port)
+        .connect(port, start.without_loopback)
         .await
         .map_err(|error| failed("ConnectionRefused", error))?;
-    tunnel.send(Up::Opened(Opened::default())).await;
+    let opened = Opened {
+        without_loopback: start.without_loopback,
+        ..Opened::default()
+    };
+    tunnel.send(Up::Opened(opened)).await;
     transfer(tunnel, stream)
         .await
         .map_err(|error| failed("Internal", error))
@@ -88,7 +92,13 @@ impl PodNetwork {
     }
 
     /// Tries both loopback addresses, then the pod's own.
-    async fn connect(self, port: u16) -> io::Result<TcpStream> {
+    async fn connect(self, port: u16, without_loopback: bool) -> io::Result<TcpStream> {
+        if without_loopback {
+            let own = self
+                .address
+                .filter(|address| !address.is_loopback() && !address.is_unspecified());
+            return self.dial(own.ok_or(io::ErrorKind::AddrNotAvailable)?, port).await;
+        }
         let mut connected = self.dial(Ipv4Addr::LOCALHOST.into(), port).await;
         for address in [Ipv6Addr::LOCALHOST.into()].into_iter().chain(self.address) {
             if connected.is_err() {

@@ -34,7 +34,8 @@ pub(super) fn decode(
     check_fields(kind, &mut document, &mut checker);
     let live = live.map(|live| definition.document(live, &version.name));
     custom::check(&document, live.as_ref(), schema, &Path::ROOT, &mut checker.errors);
-    if let Some(storage) = definition.resource().storage().filter(|_| !version.storage) {
+    let is_renamed = !version.storage && definition.conversion_webhook().is_none();
+    if let Some(storage) = definition.resource().storage().filter(|_| is_renamed) {
         convert(&mut document, storage, &mut checker);
     }
     let (mut errors, mut warnings) = checker.into_findings();

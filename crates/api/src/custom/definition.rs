@@ -7,8 +7,11 @@ use serde_json::Value;
 use super::{Schema, fill_defaults, prune};
 use crate::{
     ConversionStrategy, CustomResourceDefinition, CustomResourceDefinitionVersion as Version, Kind, Object,
-    Resource, ResourceScope, kind::Description, path::Path,
+    Resource, ResourceScope, WebhookConversion, kind::Description, path::Path,
 };
+
+/// Annotation of a stored object that a webhook converts: its version, unless that is the first of `status.storedVersions`.
+const STORED_VERSION: &str = "skep.io/stored-version";
 
 /// A custom kind and its CustomResourceDefinition. Clones share the definition.
 #[derive(Clone, Debug)]
@@ -54,10 +57,49 @@ impl Definition {
         self.resource().served().find(|version| version.name == name)
     }
 
-    /// An object of this kind in a served version, pruned and defaulted by that version's present schema.
+    /// The webhook that converts between the versions; without one, they differ in name only.
+    pub fn conversion_webhook(&self) -> Option<&WebhookConversion> {
+        let conversion = &self.resource().spec.conversion;
+        conversion
+            .webhook
+            .as_ref()
+            .filter(|_| conversion.strategy == ConversionStrategy::Webhook)
+    }
+
+    /// The version of a stored object's fields, for a kind with a conversion webhook.
+    pub fn stored_version<'a>(&'a self, object: &'a Object) -> &'a str {
+        let noted = object.meta().annotations.get(STORED_VERSION);
+        let version = noted.or(self.resource().status.stored_versions.first());
+        version.map_or(self.kind.version(), String::as_str)
+    }
+
+    /// Has [`Self::stored_version`] return this version for an object that was made from a [`Self::document`].
+    pub fn note_stored_version(&self, object: &mut Object, version: &str) {
+        if self.stored_version(object) != version {
+            object
+                .meta_mut()
+                .annotations
+                .insert(STORED_VERSION.to_owned(), version.to_owned());
+        }
+    }
+
+    /// An object of this kind in one of its versions, pruned and defaulted by that version's present schema. A conversion
+    /// webhook is the caller's to ask before.
     pub fn document(&self, object: &Object, version: &str) -> Value {
-        let mut document = object.to_value();
-        if let Some(version) = self.version(version) {
+        let mut document = if object.meta().annotations.contains_key(STORED_VERSION) {
+            let mut object = object.clone();
+            object.meta_mut().annotations.remove(STORED_VERSION);
+            object.to_value()
+        } else {
+            object.to_value()
+        };
+        if let Some(version) = self
+            .resource()
+            .spec
+            .versions
+            .iter()
+            .find(|one| one.name == version)
+        {
             document["apiVersion"] = format!("{}/{}", self.kind.group(), version.name).into();
             let schema = Schema::root(version.schema());
             prune(&mut document, schema, &Path::ROOT, &mut |_, _, _| {});
@@ -68,11 +110,9 @@ impl Definition {
 }
 
 impl CustomResourceDefinition {
-    /// The versions that clients may use: those marked as served, unless they need a conversion webhook.
+    /// The versions that clients may use.
     pub fn served(&self) -> impl Iterator<Item = &Version> {
-        let convertible = self.spec.conversion.strategy == ConversionStrategy::None;
-        let versions = self.spec.versions.iter();
-        versions.filter(move |version| version.served && (convertible || version.storage))
+        self.spec.versions.iter().filter(|version| version.served)
     }
 
     /// The version that is marked for storage.
@@ -101,7 +141,11 @@ impl CustomResourceDefinition {
             categories: names.categories,
             selectable_fields,
             namespaced: self.spec.scope != Some(ResourceScope::Cluster),
-            has_status: self.served().any(Version::has_status),
+            has_status: match self.spec.conversion.strategy {
+                ConversionStrategy::None => self.served().any(Version::has_status),
+                // Servers before format 8 serve this version alone, and have to apply updates alike.
+                ConversionStrategy::Webhook => main.is_some_and(Version::has_status),
+            },
         }
     }
 }

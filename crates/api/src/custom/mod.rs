@@ -1,6 +1,7 @@
 //! Custom resources: the kinds that CustomResourceDefinitions add, their objects, and their OpenAPI schemas.
 //!
-//! Objects are stored without a version: conversion changes only `apiVersion`, then prunes and defaults.
+//! Objects are stored without a version, and conversion changes only `apiVersion`, then prunes and defaults, unless the
+//! definition has a conversion webhook.
 
 mod catalog;
 mod check;

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use crate::{
-    ConversionStrategy, CustomResourceDefinition,
+    CustomResourceDefinition,
     custom::{self, Schema},
 };
 
@@ -30,14 +30,6 @@ fn without_effect(resource: &CustomResourceDefinition) -> Vec<String> {
         )];
     }
     let mut warnings = Vec::new();
-    if resource.spec.conversion.strategy == ConversionStrategy::Webhook
-        && let Some(storage) = resource.storage()
-    {
-        warnings.push(format!(
-            "skep calls no conversion webhooks, so only the storage version {} is served",
-            storage.name
-        ));
-    }
     let mut found = Constraints::default();
     resource
         .served()

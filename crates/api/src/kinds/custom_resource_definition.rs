@@ -199,7 +199,7 @@ pub enum ConversionStrategy {
     /// Only `apiVersion` changes.
     #[default]
     None,
-    /// Conversion needs a webhook. skep calls none, and serves only the storage version.
+    /// A webhook converts objects.
     Webhook,
 }
 
@@ -213,7 +213,7 @@ pub struct CustomResourceDefinitionStatus {
     pub conditions: Vec<Condition>,
     /// The names under which the kind is served.
     pub accepted_names: CustomResourceDefinitionNames,
-    /// The storage version. Objects are stored without a version, so none needs migration.
+    /// The storage version; with a conversion webhook also earlier ones, in which objects may still be stored.
     #[serde(skip_serializing_if = "is_default")]
     pub stored_versions: Vec<String>,
 }

@@ -14,7 +14,7 @@ pub struct Target<'a> {
     pub replicas: i32,
     object: &'a Object,
     /// `None` for a custom object that publishes none.
-    selector: Option<Cow<'a, LabelSelector>>,
+    pub selector: Option<Cow<'a, LabelSelector>>,
     /// Such as `.spec.replicas`.
     replicas_path: &'a str,
     state: &'a State,

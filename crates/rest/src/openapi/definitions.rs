@@ -19,6 +19,10 @@ pub(super) const MERGE_KEY: &str = "x-kubernetes-patch-merge-key";
 pub(super) const STRATEGY: &str = "x-kubernetes-patch-strategy";
 pub(super) const MAP_TYPE: &str = "x-kubernetes-map-type";
 const LIST_TYPE: &str = "x-kubernetes-list-type";
+const MAP_KEYS: &str = "x-kubernetes-list-map-keys";
+
+/// The second key of a list of ports.
+const PROTOCOL: &str = "protocol";
 
 pub(super) struct Definitions {
     version: Version,
@@ -51,7 +55,7 @@ impl Definitions {
             "ObjectMeta",
             Some(Message::named("meta.v1.ObjectMeta")),
         );
-        this.metadata = version.describe(metadata, "Name, labels and other metadata of the object.");
+        this.metadata = version.describe(metadata, "Standard object's metadata: name, labels and the like.");
         this
     }
 
@@ -81,8 +85,11 @@ impl Definitions {
 
     fn add_kind(&mut self, name: &str, mut schema: Value, resource: &Resource, kind: &str) -> Value {
         if let Some(properties) = schema.get_mut("properties") {
-            properties["apiVersion"] =
-                json!({ "type": "string", "description": format!("`{}`.", resource.api_version()) });
+            let version = format!(
+                "APIVersion defines the group and version: `{}`.",
+                resource.api_version()
+            );
+            properties["apiVersion"] = json!({ "type": "string", "description": version });
             properties["kind"] = json!({ "type": "string", "description": format!("`{kind}`.") });
         }
         schema[KIND] = json!([{ "group": resource.group, "version": resource.version, "kind": kind }]);
@@ -97,10 +104,7 @@ impl Definitions {
             .stored_kind()
             .and_then(|kind| state.catalog().definition(kind));
         if let Some(version) = definition.and_then(|definition| definition.version(&resource.version)) {
-            return match self.version {
-                Version::V2 => custom::to_v2(version.schema()),
-                Version::V3 => version.schema().clone(),
-            };
+            return custom::publish(version.schema(), self.version, &self.metadata);
         }
         match (resource.source, message) {
             (Source::Stored(kind), _) if resource.conversion().is_none() => {
@@ -108,6 +112,7 @@ impl Definitions {
                 self.rust_struct(&root, &root, Message::of_kind(kind.api_version(), kind.as_str()))
             }
             (_, Some(message)) => self.table_struct(message),
+            (Source::Components, None) => open("The health of a part of the control plane."),
             _ => open("Recent usage of CPU and memory."),
         }
     }
@@ -177,6 +182,10 @@ impl Definitions {
             let converted = self.rust_type(root, property, inner);
             let mut converted = self.version.describe(converted, text(&property["description"]));
             add_markers(&mut converted, property);
+            if name == PROTOCOL && message.is_some() && self.version == Version::V3 {
+                // Clients that merge by the keys of a port need the default of one that is left out.
+                converted["default"] = "TCP".into();
+            }
             properties.insert(name.clone(), converted);
         }
         let mut converted = json!({ "type": "object", "description": text(&schema["description"]), "properties": properties });
@@ -253,8 +262,15 @@ fn add_markers(converted: &mut Value, declared: &Value) {
     let mut strategies = Vec::new();
     if let Some(key) = declared.get(MERGE_KEY) {
         converted[MERGE_KEY] = key.clone();
+        converted[LIST_TYPE] = "map".into();
+        converted[MAP_KEYS] = match text(key) {
+            "containerPort" | "port" => json!([key, PROTOCOL]),
+            "topologyKey" => json!([key, "whenUnsatisfiable"]),
+            _ => json!([key]),
+        };
         strategies.push("merge");
     } else if declared[LIST_TYPE] == "set" {
+        converted[LIST_TYPE] = "set".into();
         strategies.push("merge");
     } else if converted["type"] == "array" {
         converted[LIST_TYPE] = "atomic".into();
@@ -277,6 +293,7 @@ fn message_name(message: &Message) -> String {
     let module = match message.name.split('.').next() {
         Some("meta") => "apimachinery.pkg.apis",
         Some("apiextensions") => "apiextensions-apiserver.pkg.apis",
+        Some("apiregistration") => "kube-aggregator.pkg.apis",
         _ => "api",
     };
     format!("io.k8s.{module}.{}", message.name)

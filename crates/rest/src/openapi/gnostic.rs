@@ -9,6 +9,18 @@ use crate::protobuf::wire::Writer;
 
 type Encode = fn(&mut Writer, &Value);
 
+/// The keywords of a schema whose values are integers or booleans.
+const COUNTS: [(u32, &str); 8] = [
+    (8, "exclusiveMaximum"),
+    (10, "exclusiveMinimum"),
+    (11, "maxLength"),
+    (12, "minLength"),
+    (14, "maxItems"),
+    (15, "minItems"),
+    (17, "maxProperties"),
+    (18, "minProperties"),
+];
+
 pub(super) fn encode(document: &Value) -> Vec<u8> {
     let mut out = Writer::default();
     strings(&mut out, document, &[(1, "swagger")]);
@@ -63,8 +75,28 @@ fn schema(out: &mut Writer, value: &Value) {
     strings(
         out,
         value,
-        &[(1, "$ref"), (2, "format"), (4, "description"), (19, "required")],
+        &[
+            (1, "$ref"),
+            (2, "format"),
+            (3, "title"),
+            (4, "description"),
+            (13, "pattern"),
+            (19, "required"),
+        ],
     );
+    for (number, keyword) in [(6, "multipleOf"), (7, "maximum"), (9, "minimum")] {
+        if let Some(bound) = value[keyword].as_f64() {
+            out.double(number, bound);
+        }
+    }
+    for (number, keyword) in COUNTS {
+        if let Some(count) = value[keyword]
+            .as_i64()
+            .or(value[keyword].as_bool().map(i64::from))
+        {
+            out.integer(number, count);
+        }
+    }
     items(&value["enum"]).for_each(|choice| nested(out, &[20], choice, any));
     nested(out, &[21, 1], &value["additionalProperties"], schema);
     nested(out, &[22], &value["type"], |out, name| out.bytes(1, text(name)));

@@ -65,7 +65,7 @@ impl Presenter {
     pub(crate) fn change_frame(&self, change: &Change) -> Result<Bytes> {
         let encode = || self.object_frame(change.r#type, &change.object());
         // Rows contain ages.
-        if self.form == Form::Table {
+        if matches!(self.form, Form::Table(_)) {
             return encode();
         }
         let key = (

@@ -5,7 +5,7 @@ use serde_json::Value;
 use skep_api::{Object, ObjectMeta};
 use skep_state::State;
 
-use super::{META, PARTIAL};
+use super::PARTIAL;
 use crate::{
     complete::{Complete, document, has_derived_fields},
     resource::Resource,
@@ -18,7 +18,7 @@ pub(super) enum Item<'a> {
     Object(Complete<'a, Object>),
     Value(Value),
     Metadata {
-        api_version: &'static str,
+        api_version: &'a str,
         kind: &'static str,
         metadata: &'a ObjectMeta,
     },
@@ -45,9 +45,9 @@ impl<'a> Item<'a> {
         Self::Value(document)
     }
 
-    pub(super) fn metadata(object: &'a Object) -> Self {
+    pub(super) fn metadata(api_version: &'a str, object: &'a Object) -> Self {
         Self::Metadata {
-            api_version: META,
+            api_version,
             kind: PARTIAL,
             metadata: object.meta(),
         }

@@ -72,8 +72,11 @@ impl Chunks {
         let list =
             |kind: String| json!({"apiVersion": *presenter.api_version, "kind": kind, "metadata": metadata});
         let (head, field) = match (&presenter.table, presenter.form) {
-            (Some(table), _) => (table::head(&table.columns, metadata), "rows"),
-            (None, Form::Metadata) => (list(format!("{PARTIAL}List")), "items"),
+            (Some(table), _) => (
+                table::head(&presenter.api_version, &table.columns, metadata),
+                "rows",
+            ),
+            (None, Form::Metadata(_)) => (list(format!("{PARTIAL}List")), "items"),
             (None, _) => (list(presenter.resource.list_kind(&state)), "items"),
         };
         let opening = match presenter.encoding {
@@ -95,7 +98,7 @@ impl Chunks {
         }
     }
 
-    fn item<'a>(&self, object: &'a Object) -> Item<'a> {
+    fn item<'a>(&'a self, object: &'a Object) -> Item<'a> {
         match &self.presenter.table {
             Some(table) => self.presenter.row(&self.state, table, object),
             None => self.presenter.single(&self.state, object),

@@ -18,14 +18,12 @@ use self::{item::Item, table::Include};
 use crate::{
     Backend, Response, Result, Table,
     call::Call,
-    media::{self, Encoding, Form},
+    media::{self, Encoding, Form, Meta},
     protobuf,
     resource::Resource,
     response,
 };
 
-/// The API version of tables and partial metadata.
-const META: &str = "meta.k8s.io/v1";
 const PARTIAL: &str = "PartialObjectMetadata";
 
 /// The negotiated representation of an answer.
@@ -55,13 +53,13 @@ impl Presenter {
                 (_, Encoding::Yaml) if call.verb == "watch" => false,
                 (Form::Whole, Encoding::Protobuf) => protobuf::supports(&api_version, kind),
                 (Form::Whole, _) => true,
-                (Form::Table, Encoding::Protobuf) => false,
-                (Form::Table | Form::Metadata, _) => shows_objects,
+                (Form::Table(_) | Form::Metadata(Meta::V1Beta1), Encoding::Protobuf) => false,
+                (Form::Table(_) | Form::Metadata(_), _) => shows_objects,
             })?;
         let (api_version, kind) = match form {
             Form::Whole => (api_version.as_str(), kind),
-            Form::Metadata => (META, PARTIAL),
-            Form::Table => (META, "Table"),
+            Form::Metadata(version) => (version.api_version(), PARTIAL),
+            Form::Table(version) => (version.api_version(), "Table"),
         };
         Ok(Self {
             backend: call.backend.clone(),
@@ -71,7 +69,7 @@ impl Presenter {
             api_version: api_version.into(),
             kind,
             scale: call.part() == Some(Subresource::Scale),
-            table: (form == Form::Table)
+            table: matches!(form, Form::Table(_))
                 .then(|| call.backend.table(call.selection().kind, &call.resource.version)),
             include: Include::parse(&call.query)?,
             gzip: media::accepts_gzip(&call.head.headers),
@@ -94,10 +92,10 @@ impl Presenter {
     }
 
     /// An object outside a list.
-    fn single<'a>(&self, state: &State, object: &'a Object) -> Item<'a> {
+    fn single<'a>(&'a self, state: &State, object: &'a Object) -> Item<'a> {
         match (&self.table, self.form) {
             (Some(table), _) => Item::Value(self.table_of(state, table, object)),
-            (None, Form::Metadata) => Item::metadata(object),
+            (None, Form::Metadata(_)) => Item::metadata(&self.api_version, object),
             (None, _) => Item::whole(state, &self.resource, object),
         }
     }

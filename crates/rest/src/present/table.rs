@@ -5,7 +5,7 @@ use skep_api::Object;
 use skep_proto::TableColumn;
 use skep_state::State;
 
-use super::{Item, META, Presenter};
+use super::{Item, Presenter};
 use crate::{Result, Table, query::Query};
 
 /// The `includeObject` parameter: the part of its object that a table row carries.
@@ -28,11 +28,11 @@ impl Include {
 }
 
 impl Presenter {
-    pub(super) fn row<'a>(&self, state: &State, table: &Table, object: &'a Object) -> Item<'a> {
+    pub(super) fn row<'a>(&'a self, state: &State, table: &Table, object: &'a Object) -> Item<'a> {
         let cells = (table.cells)(object);
         let object = match self.include {
             Include::Nothing => None,
-            Include::Metadata => Some(Item::metadata(object)),
+            Include::Metadata => Some(Item::metadata(&self.api_version, object)),
             Include::Object => Some(Item::whole(state, &self.resource, object)),
         };
         Item::Row {
@@ -48,6 +48,7 @@ impl Presenter {
     /// A table of one row.
     pub(super) fn table_of(&self, state: &State, table: &Table, object: &Object) -> Value {
         let mut document = head(
+            &self.api_version,
             &table.columns,
             &json!({"resourceVersion": object.meta().resource_version}),
         );
@@ -57,7 +58,7 @@ impl Presenter {
 }
 
 /// A table without its rows.
-pub(super) fn head(columns: &[TableColumn], metadata: &Value) -> Value {
+pub(super) fn head(api_version: &str, columns: &[TableColumn], metadata: &Value) -> Value {
     let definition = |column: &TableColumn| {
         json!({
             "name": title(&column.name),
@@ -69,7 +70,7 @@ pub(super) fn head(columns: &[TableColumn], metadata: &Value) -> Value {
         })
     };
     let definitions: Value = columns.iter().map(definition).collect();
-    json!({"apiVersion": META, "kind": "Table", "metadata": metadata, "columnDefinitions": definitions})
+    json!({"apiVersion": api_version, "kind": "Table", "metadata": metadata, "columnDefinitions": definitions})
 }
 
 fn cell(text: String, column: &TableColumn) -> Value {

@@ -40,7 +40,7 @@ impl Writer {
         encode_varint(value.cast_unsigned(), &mut self.0);
     }
 
-    pub(super) fn double(&mut self, number: u32, value: f64) {
+    pub(crate) fn double(&mut self, number: u32, value: f64) {
         prost::encoding::double::encode(number, &value, &mut self.0);
     }
 

@@ -33,6 +33,10 @@ pub(crate) enum Source {
     Stored(Kind),
     /// A question about access or identity, which is posted and answered.
     Review,
+    /// Bindings of pods to nodes, which name their pod in the body.
+    Binding,
+    /// The health of the control plane, under the names of Kubernetes' components.
+    Components,
     /// The usage of nodes or pods.
     Metrics(Kind),
 }
@@ -130,6 +134,7 @@ impl Resource {
     pub(crate) fn short_names(&self) -> &'static [&'static str] {
         match self.source {
             Source::Stored(kind) => kind.short_names(),
+            Source::Components => &["cs"],
             _ => &[],
         }
     }
@@ -149,8 +154,8 @@ impl Resource {
                 "update",
                 "watch",
             ],
-            Source::Review => &["create"],
-            Source::Metrics(_) => &["get", "list"],
+            Source::Review | Source::Binding => &["create"],
+            Source::Metrics(_) | Source::Components => &["get", "list"],
         }
     }
 

@@ -25,6 +25,7 @@ pub(crate) enum Action {
     Evict,
     Bind,
     Token,
+    Proxy,
 }
 
 const fn part(part: Subresource) -> SubresourceSpec {
@@ -74,6 +75,7 @@ const OF_PODS: &[SubresourceSpec] = &[
         "",
         "PodPortForwardOptions",
     ),
+    typed("proxy", Action::Proxy, "", "PodProxyOptions"),
 ];
 
 impl Resource {
@@ -87,6 +89,8 @@ impl Resource {
             .and_then(|definition| definition.version(&self.version));
         let mut all = match kind {
             Kind::Pod => OF_PODS.to_vec(),
+            Kind::Node => vec![typed("proxy", Action::Proxy, "", "NodeProxyOptions")],
+            Kind::Service => vec![typed("proxy", Action::Proxy, "", "ServiceProxyOptions")],
             Kind::Namespace => vec![part(Subresource::Finalize)],
             Kind::ServiceAccount => vec![typed(
                 "token",
@@ -115,6 +119,7 @@ impl SubresourceSpec {
         match self.action {
             Action::Part(_) => &["get", "patch", "update"],
             Action::Log => &["get"],
+            Action::Proxy => &["create", "delete", "get", "patch", "update"],
             Action::Stream(_) => &["create", "get"],
             Action::Evict | Action::Bind | Action::Token => &["create"],
         }

@@ -13,6 +13,8 @@ const CLUSTER: bool = false;
 /// API version, plural, kind, scope and source.
 #[rustfmt::skip]
 const RESOURCES: &[(&str, &str, &str, bool, Source)] = &[
+    ("v1", "bindings", "Binding", NAMESPACED, Source::Binding),
+    ("v1", "componentstatuses", "ComponentStatus", CLUSTER, Source::Components),
     ("authentication.k8s.io/v1", "selfsubjectreviews", "SelfSubjectReview", CLUSTER, Review),
     ("authentication.k8s.io/v1", "tokenreviews", "TokenReview", CLUSTER, Review),
     ("authorization.k8s.io/v1", "localsubjectaccessreviews", "LocalSubjectAccessReview", NAMESPACED, Review),

@@ -12,7 +12,6 @@ use tokio_tungstenite::tungstenite::handshake::derive_accept_key;
 use tonic::Status;
 
 use super::{
-    Subresource,
     channels::Dialect,
     transport::{Framing, Transport},
 };
@@ -38,6 +37,28 @@ const V4: Named = ("v4.channel.k8s.io", channels(4, false));
 const V4_BASE64: Named = ("v4.base64.channel.k8s.io", channels(4, true));
 const V5: Named = ("v5.channel.k8s.io", channels(5, false));
 
+/// The subprotocols of a subresource.
+pub(super) struct Supported {
+    websocket: &'static [Named],
+    spdy: &'static [Named],
+}
+
+pub(super) const COMMAND: Supported = Supported {
+    websocket: &[V5, V4, V4_BASE64, V1, V1_BASE64],
+    spdy: &[("v4.channel.k8s.io", Protocol::Spdy)],
+};
+
+pub(super) const PORT_FORWARD: Supported = Supported {
+    websocket: &[("SPDY/3.1+portforward.k8s.io", Protocol::Spdy), V4, V4_BASE64],
+    spdy: &[("portforward.k8s.io", Protocol::Spdy)],
+};
+
+/// One stream, so its messages name no channel.
+pub(super) const LOG: Supported = Supported {
+    websocket: &[("binary.k8s.io", V1.1), ("base64.binary.k8s.io", V1_BASE64.1)],
+    spdy: &[],
+};
+
 /// An accepted upgrade, which completes once the response is sent.
 pub(super) struct Handshake {
     pub(super) protocol: Protocol,
@@ -48,15 +69,14 @@ pub(super) struct Handshake {
 impl Handshake {
     pub(super) fn accept(
         request: &mut Parts,
-        subresource: Subresource,
+        supported: &Supported,
     ) -> Result<(Self, Response<Bytes>), Status> {
         let headers = &request.headers;
-        let asks_for = |name: &str| values(headers, &UPGRADE).any(|value| value.eq_ignore_ascii_case(name));
-        let key = headers.get(SEC_WEBSOCKET_KEY).filter(|_| asks_for("websocket"));
+        let key = headers.get(SEC_WEBSOCKET_KEY).filter(|_| is_websocket(headers));
         let upgrade = request
             .extensions
             .remove::<OnUpgrade>()
-            .filter(|_| key.is_some() || asks_for("SPDY/3.1"));
+            .filter(|_| key.is_some() || asks_for(headers, "SPDY/3.1"));
         let upgrade = upgrade.ok_or_else(|| {
             Status::invalid_argument("Upgrade request required: use HTTP/1.1 with WebSocket or SPDY/3.1")
         })?;
@@ -74,7 +94,11 @@ impl Handshake {
         let mut protocol = V1.1;
         if key.is_none() || headers.contains_key(&header) {
             let name;
-            (name, protocol) = choose(headers, &header, supported(key.is_some(), subresource))?;
+            (name, protocol) = choose(
+                headers,
+                &header,
+                key.map_or(supported.spdy, |_| supported.websocket),
+            )?;
             response = response.header(header, name);
         }
         let framing = match protocol {
@@ -107,13 +131,13 @@ impl Handshake {
     }
 }
 
-fn supported(is_websocket: bool, subresource: Subresource) -> &'static [Named] {
-    match (is_websocket, subresource) {
-        (true, Subresource::PortForward) => &[("SPDY/3.1+portforward.k8s.io", Protocol::Spdy), V4, V4_BASE64],
-        (true, _) => &[V5, V4, V4_BASE64, V1, V1_BASE64],
-        (false, Subresource::PortForward) => &[("portforward.k8s.io", Protocol::Spdy)],
-        (false, _) => &[("v4.channel.k8s.io", Protocol::Spdy)],
-    }
+/// True if the request asks for an upgrade to WebSocket.
+pub(crate) fn is_websocket(headers: &HeaderMap) -> bool {
+    asks_for(headers, "websocket")
+}
+
+fn asks_for(headers: &HeaderMap, protocol: &str) -> bool {
+    values(headers, &UPGRADE).any(|value| value.eq_ignore_ascii_case(protocol))
 }
 
 /// The first offer that is supported. The error does not quote the offers: a browser's token is among them.

@@ -8,6 +8,7 @@
 
 mod channels;
 mod handshake;
+mod log;
 mod options;
 mod pod;
 pub mod spdy;
@@ -21,6 +22,7 @@ use http::{Request, Response};
 use skep_proto::{ExecInput, ExecOutput};
 use tonic::Status;
 
+pub(crate) use self::{handshake::is_websocket, log::log};
 use self::{
     handshake::{Handshake, Protocol},
     pod::{Command, Ports},
@@ -69,7 +71,11 @@ pub async fn serve<B>(
 ) -> Result<Response<Bytes>, Status> {
     let mut request = request.into_parts().0;
     let query = Query::parse(request.uri.query().unwrap_or_default());
-    let (handshake, response) = Handshake::accept(&mut request, target.subresource)?;
+    let supported = match target.subresource {
+        Subresource::PortForward => &handshake::PORT_FORWARD,
+        Subresource::Exec | Subresource::Attach => &handshake::COMMAND,
+    };
+    let (handshake, response) = Handshake::accept(&mut request, supported)?;
     if target.subresource == Subresource::PortForward {
         let ports = Ports { target, connect };
         match handshake.protocol {

@@ -182,6 +182,7 @@ impl Ports {
             namespace,
             pod,
             port: port.into(),
+            without_loopback: false,
         }));
         let connecting = (self.connect)(inputs);
         let connected = async {

@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 use skep_api::Kind;
 use skep_proto::request::{Delete, DeleteCollection, DeleteOptions, Evict, Propagation};
 
-use super::{input, success};
+use super::{converted, input, success};
 use crate::{
     Page, Response, Result, body,
     call::Call,
@@ -57,13 +57,14 @@ pub(crate) async fn delete(call: &Call, kind: Kind) -> Result<Response> {
         key: call.key.clone(),
         options: options(call, &optional_body(call)?)?,
     };
-    let deleted = call.backend.delete(request).await?;
+    let mut deleted = call.backend.delete(request).await?;
     let response = if deleted.gone && !RETURNED.contains(&kind) {
         let (resource, meta) = (&call.resource, deleted.object.meta());
         let details =
             json!({"name": meta.name, "uid": meta.uid, "group": resource.group, "kind": resource.plural});
         success(StatusCode::OK, &details)
     } else {
+        converted::object(call, &mut deleted.object).await?;
         presenter.object(StatusCode::OK, &deleted.object)?
     };
     Ok(response::warn(response, &deleted.warnings))
@@ -87,8 +88,14 @@ pub(crate) async fn delete_collection(call: &Call, kind: Kind) -> Result<Respons
         field_selector: call.fields.clone(),
         options: options(call, &optional_body(call)?)?,
     };
-    let deleted = call.backend.delete_collection(request).await?.into_iter();
-    let (objects, warnings): (_, Vec<_>) = deleted.map(|one| (one.object, one.warnings)).unzip();
+    let deleted = if call.selects_after_conversion() {
+        converted::delete_selected(call, kind, &request.options).await?
+    } else {
+        call.backend.delete_collection(request).await?
+    };
+    let (mut objects, warnings): (Vec<_>, Vec<_>) =
+        deleted.into_iter().map(|one| (one.object, one.warnings)).unzip();
+    converted::objects(call, &mut objects).await?;
     let state = call.backend.view();
     let page = Page {
         objects,
@@ -102,7 +109,7 @@ pub(crate) async fn delete_collection(call: &Call, kind: Kind) -> Result<Respons
 }
 
 pub(crate) async fn evict(call: &Call) -> Result<Response> {
-    let options = options(call, &input::document(call)?["deleteOptions"])?;
+    let options = options(call, &input::document(call)?.0["deleteOptions"])?;
     let evicted = call
         .backend
         .evict(Evict {
@@ -121,7 +128,7 @@ fn optional_body(call: &Call) -> Result<Value> {
     if call.body.is_empty() {
         return Ok(Value::Null);
     }
-    input::decode(call, body::encoding(&call.head.headers)?)
+    Ok(input::decode(call, body::encoding(&call.head.headers)?)?.0)
 }
 
 /// Options that the document lacks are taken from the query.

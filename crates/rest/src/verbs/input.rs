@@ -3,15 +3,18 @@
 use http::header::USER_AGENT;
 use serde_json::{Map, Value};
 use skep_api::admit::Validation;
-use skep_proto::request::WriteOptions;
+use skep_proto::request::{WriteOptions, Written};
 
-use crate::{ApiError, Result, body, call::Call, media::Encoding, query::refuse};
+use crate::{ApiError, Result, body, call::Call, error::UNKNOWN_FIELD, media::Encoding, query::refuse};
 
 const MANAGER_CHARS_MAX: usize = 128;
 
+/// Remarks on the duplicate keys of a request's body.
+pub(super) struct Duplicates(Vec<String>);
+
 /// The body's document, with the type, namespace and name of the URL: those were authorized, so others are refused.
-pub(super) fn document(call: &Call) -> Result<Value> {
-    let mut document = decode(call, body::encoding(&call.head.headers)?)?;
+pub(super) fn document(call: &Call) -> Result<(Value, Duplicates)> {
+    let (mut document, duplicates) = decode(call, body::encoding(&call.head.headers)?)?;
     let Some(fields) = document.as_object_mut() else {
         return Err(ApiError::bad_request(
             "the request body must be a mapping with apiVersion, kind and metadata",
@@ -38,15 +41,47 @@ pub(super) fn document(call: &Call) -> Result<Value> {
     if !call.key.name.is_empty() {
         agree(metadata, "metadata.name", &call.key.name)?;
     }
-    Ok(document)
+    Ok((document, duplicates))
 }
 
-pub(super) fn decode(call: &Call, encoding: Encoding) -> Result<Value> {
-    let document = body::decode(encoding, &call.body, validation(call)? == Validation::Strict)?;
+pub(super) fn decode(call: &Call, encoding: Encoding) -> Result<(Value, Duplicates)> {
+    let (document, remarks) = body::decode(encoding, &call.body)?;
     if !call.is_review() {
         call.backend.caller().record_request(|| document.clone());
     }
-    Ok(document)
+    Ok((document, Duplicates(remarks)))
+}
+
+impl Duplicates {
+    /// Makes the write, and reports the duplicates as `fieldValidation` asks. One that they forbid is a dry run, which finds
+    /// the unknown fields to name beside them.
+    pub(super) async fn judge<F: Future<Output = Result<Written>>>(
+        self,
+        call: &Call,
+        mut options: WriteOptions,
+        write: impl FnOnce(WriteOptions) -> F,
+    ) -> Result<Written> {
+        let validation = options.validation;
+        let is_refused = validation == Validation::Strict && !self.0.is_empty();
+        options.dry_run |= is_refused;
+        let mut written = write(options).await;
+        if is_refused {
+            let causes = written.err().into_iter().flat_map(|error| error.details.causes);
+            let unknown = causes.filter(|cause| cause.reason == UNKNOWN_FIELD);
+            let unknown = unknown.map(|cause| format!("unknown field {:?}", cause.field));
+            let all: Vec<_> = unknown.chain(self.0).collect();
+            let message = format!(
+                "{}: strict decoding error: {}",
+                call.resource.kind,
+                all.join(", ")
+            );
+            return Err(ApiError::bad_request(message));
+        }
+        if let (Ok(written), Validation::Warn) = (&mut written, validation) {
+            written.warnings.extend(self.0);
+        }
+        written
+    }
 }
 
 /// Fills in the field at the end of `path`, or refuses another value.

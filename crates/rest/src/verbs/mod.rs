@@ -1,5 +1,6 @@
 //! The handlers of authorized requests.
 
+mod converted;
 mod delete;
 mod input;
 mod pod;

@@ -7,16 +7,18 @@ use futures::{
 };
 use http::{Request, StatusCode};
 use serde_json::json;
-use skep_api::Time;
+use skep_api::{ObjectKey, Time};
 use skep_proto::{LogsRequest, request::Bind};
 
 use super::{input, read, success};
 use crate::{Response, Result, call::Call, query::refuse, response, streams};
 
 pub(crate) async fn bind(call: &Call) -> Result<Response> {
+    let (document, _) = input::document(call)?;
+    let name = document["metadata"]["name"].as_str().unwrap_or_default();
     let request = Bind {
-        pod: call.key.clone(),
-        document: input::document(call)?,
+        pod: ObjectKey::new(&call.key.namespace, name),
+        document,
         options: input::options(call)?,
     };
     let written = call.backend.bind(request).await?;
@@ -42,7 +44,7 @@ pub(crate) async fn connect(call: Call, subresource: streams::Subresource) -> Re
     Ok(response::whole(upgraded, false))
 }
 
-pub(crate) async fn log(call: &Call) -> Result<Response> {
+pub(crate) async fn log(mut call: Call) -> Result<Response> {
     let query = &call.query;
     query.choice("stream", &[("All", ())])?;
     let limit = query.parsed::<std::num::NonZeroUsize>("limitBytes", "a whole number from 1")?;
@@ -54,17 +56,21 @@ pub(crate) async fn log(call: &Call) -> Result<Response> {
         follow,
         previous: query.flag("previous"),
         tail_lines: query.number("tailLines")?.map(signed),
-        since_seconds: since_seconds(call)?.map(signed),
+        since_seconds: since_seconds(&call)?.map(signed),
         timestamps: query.flag("timestamps"),
     };
     let mut chunks = call.backend.logs(request).await?;
     // An agent's refusal is the first item. A followed log may stay silent, so its headers cannot wait for that.
     let first = if follow { None } else { chunks.try_next().await? };
     let chunks = stream::iter(first.map(Ok)).chain(chunks).boxed();
-    Ok(response::streamed(
-        response::TEXT,
-        truncate(chunks, limit.map_or(usize::MAX, usize::from)),
-    ))
+    let chunks = truncate(chunks, limit.map_or(usize::MAX, usize::from));
+    if streams::is_websocket(&call.head.headers) {
+        return Ok(response::whole(
+            streams::log(&mut call.head, chunks.boxed())?,
+            false,
+        ));
+    }
+    Ok(response::streamed(response::TEXT, chunks))
 }
 
 /// Agents take whole seconds, so `sinceTime` is rounded to lose no line.

@@ -7,6 +7,7 @@ use skep_api::{Kind, Object};
 use skep_proto::UsageQuery;
 use skep_state::State;
 
+use super::converted;
 use crate::{
     ApiError, Paging, Response, Result,
     call::Call,
@@ -31,7 +32,8 @@ impl Match {
 
 pub(crate) async fn get(call: &Call) -> Result<Response> {
     let presenter = Presenter::negotiate(call)?;
-    let object = stored(call, call.query.number("resourceVersion")?).await?;
+    let mut object = stored(call, call.query.number("resourceVersion")?).await?;
+    converted::object(call, &mut object).await?;
     presenter.object(StatusCode::OK, &object)
 }
 
@@ -40,7 +42,8 @@ pub(crate) async fn list(call: &Call) -> Result<Response> {
     let revision = call.query.number("resourceVersion")?;
     let paging = paging(&call.query, revision)?;
     let state = state_from(call, revision.filter(|_| paging.token.is_empty())).await?;
-    let page = call.backend.list(&state, call.selection(), paging)?;
+    let mut page = call.backend.list(&state, call.selection(), paging)?;
+    converted::objects(call, &mut page.objects).await?;
     presenter.list(state, page).await
 }
 
@@ -92,9 +95,9 @@ pub(super) async fn state_from(call: &Call, revision: Option<u64>) -> Result<Arc
 }
 
 fn paging(query: &Query, revision: Option<u64>) -> Result<Paging<'_>> {
-    let limit = query
-        .number("limit")?
-        .map_or(0, |limit| usize::try_from(limit).unwrap_or(usize::MAX));
+    // A negative limit is none.
+    let limit = query.parsed::<i64>("limit", "a whole number")?;
+    let limit = limit.and_then(|limit| usize::try_from(limit).ok()).unwrap_or(0);
     let token = query.text("continue");
     if query.boolean("sendInitialEvents").is_some() {
         return Err(refuse("sendInitialEvents", "needs watch=true"));

@@ -6,7 +6,10 @@ use bytes::Bytes;
 use futures::{StreamExt, future, stream};
 use http::StatusCode;
 
-use super::read::{Match, state_from};
+use super::{
+    converted,
+    read::{Match, state_from},
+};
 use crate::{
     ChangeType, Response, Result, WatchItem, WatchStream, call::Call, present::Presenter, query::refuse,
     response,
@@ -63,12 +66,13 @@ async fn start(call: &Call) -> Result<WatchStream> {
     };
     let state = state_from(call, revision.filter(|_| initial_events)).await?;
     let after = (!initial_events).then(|| revision.unwrap_or(state.revision()));
-    call.backend.watch(
+    let batches = call.backend.watch(
         &state,
         call.selection(),
         after,
         call.query.flag("allowWatchBookmarks"),
-    )
+    )?;
+    converted::watch(call, batches)
 }
 
 fn frame(presenter: &Presenter, item: Result<WatchItem>, marks_sync: bool) -> Option<Result<Bytes>> {

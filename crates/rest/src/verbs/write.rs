@@ -4,7 +4,7 @@ use http::StatusCode;
 use skep_api::Kind;
 use skep_proto::request::{Create, Patch, PatchType, Subresource, Target, Update, WriteResult, Written};
 
-use super::{input, read};
+use super::{converted, input, read};
 use crate::{
     ApiError, Response, Result, body, call::Call, error::UNKNOWN_FIELD, media::Encoding, present::Presenter,
     protobuf, query::refuse, response,
@@ -19,33 +19,35 @@ const PATCH_TYPES: [(&str, PatchType); 4] = [
 
 pub(crate) async fn create(call: &Call) -> Result<Response> {
     let presenter = Presenter::negotiate(call)?;
-    let (mut document, options) = (input::document(call)?, input::options(call)?);
+    let ((mut document, duplicates), options) = (input::document(call)?, input::options(call)?);
     if let Some(alias) = call.resource.alias {
         if let Some(conversion) = alias.conversion {
             (conversion.from_client)(&mut document);
         }
         document["apiVersion"] = alias.kind.api_version().into();
     }
-    let written = call.backend.create(Create { document, options }).await;
-    answer(&presenter, &written.map_err(undecodable)?)
+    let create = |options| call.backend.create(Create { document, options });
+    let written = duplicates.judge(call, options, create).await;
+    answer(call, &presenter, written.map_err(undecodable)?).await
 }
 
 pub(crate) async fn update(call: &Call, kind: Kind) -> Result<Response> {
     let presenter = Presenter::negotiate(call)?;
-    let (mut document, options) = (input::document(call)?, input::options(call)?);
+    let ((mut document, duplicates), options) = (input::document(call)?, input::options(call)?);
     let is_own_type = call.resource.alias.is_none() && call.part() != Some(Subresource::Scale);
     if is_own_type && body::encoding(&call.head.headers)? == Encoding::Protobuf {
         protobuf::restore_extensions(&mut document, &read::stored(call, None).await?.to_value());
     }
-    let written = call
-        .backend
-        .update(Update {
-            target: target(call, kind),
+    let target = target(call, kind);
+    let update = |options| {
+        call.backend.update(Update {
+            target,
             document,
             options,
         })
-        .await;
-    answer(&presenter, &written.map_err(undecodable)?)
+    };
+    let written = duplicates.judge(call, options, update).await;
+    answer(call, &presenter, written.map_err(undecodable)?).await
 }
 
 pub(crate) async fn patch(call: &Call, kind: Kind) -> Result<Response> {
@@ -58,25 +60,22 @@ pub(crate) async fn patch(call: &Call, kind: Kind) -> Result<Response> {
             .clone_into(&mut options.field_manager);
         encoding = Encoding::Yaml;
     }
-    let patch = input::decode(call, encoding)?;
-    answer(
-        &presenter,
-        &call
-            .backend
-            .patch(Patch {
-                target,
-                r#type,
-                patch,
-                options,
-            })
-            .await?,
-    )
+    let (patch, duplicates) = input::decode(call, encoding)?;
+    let patch = |options| {
+        call.backend.patch(Patch {
+            target,
+            r#type,
+            patch,
+            options,
+        })
+    };
+    answer(call, &presenter, duplicates.judge(call, options, patch).await?).await
 }
 
 /// Answers a review or a `TokenRequest`; neither is stored.
 pub(crate) async fn review(call: &Call) -> Result<Response> {
     let presenter = Presenter::negotiate(call)?;
-    let document = input::document(call)?;
+    let (document, _) = input::document(call)?;
     let answer = match call.subresource {
         Some(_) => call.backend.token(&call.key, document).await?,
         None => call.backend.review(document).await?,
@@ -128,7 +127,8 @@ fn undecodable(error: ApiError) -> ApiError {
     error
 }
 
-fn answer(presenter: &Presenter, written: &Written) -> Result<Response> {
+async fn answer(call: &Call, presenter: &Presenter, mut written: Written) -> Result<Response> {
+    converted::object(call, &mut written.object).await?;
     let code = match written.result {
         WriteResult::Created => StatusCode::CREATED,
         _ => StatusCode::OK,

@@ -84,6 +84,11 @@ fn types_have_the_names_and_merge_keys_of_kubernetes() {
     let pod = &document["components"]["schemas"]["io.k8s.api.core.v1.PodSpec"]["properties"];
     assert_eq!(pod["volumes"]["x-kubernetes-patch-strategy"], "merge,retainKeys");
     assert_eq!(pod["volumes"]["x-kubernetes-patch-merge-key"], "name");
+    let ports = &document["components"]["schemas"]["io.k8s.api.core.v1.Container"]["properties"]["ports"];
+    assert_eq!(
+        ports["x-kubernetes-list-map-keys"],
+        json!(["containerPort", "protocol"])
+    );
     assert_eq!(
         pod["restartPolicy"]["enum"],
         json!(["Always", "OnFailure", "Never"])

@@ -74,17 +74,19 @@ pub(super) async fn of_cluster(
     if jwt.issuer() != ISSUER {
         return Err(TokenError::Unknown.into());
     }
-    let claims = jwt.verify(&trusted_keys(&authorizer.replica.view())?)?;
+    let keys = trusted_keys(&authorizer.replica.view())?;
+    let claims = jwt.verify(&keys.into_iter().map(PublicKey::Ecdsa).collect::<Vec<_>>())?;
     unrevoked(authorizer, token::caller(&claims, audiences, now())?).await
 }
 
-fn trusted_keys(state: &State) -> Result<Vec<PublicKey>, Failure> {
+/// The keys that verify the cluster's tokens, as points of P-256.
+pub(crate) fn trusted_keys(state: &State) -> Result<Vec<Vec<u8>>, Failure> {
     let bundle = Authorities::load(state)?.trusted(now())?;
     let authorities = bundle
         .certificates()
         .iter()
         .filter_map(|der| Certificate::from_der(der.clone()).ok());
-    Ok(authorities.map(|ca| PublicKey::Ecdsa(ca.public_key())).collect())
+    Ok(authorities.map(|ca| ca.public_key()).collect())
 }
 
 async fn unrevoked(authorizer: &Authorizer, caller: Caller) -> Result<Caller, Failure> {

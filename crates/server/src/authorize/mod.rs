@@ -14,7 +14,7 @@ mod token_file;
 mod tokens;
 
 pub(crate) use authorizer::Authorizer;
-pub(crate) use bearer::authenticate;
+pub(crate) use bearer::{authenticate, trusted_keys};
 pub(crate) use describe::restricted_description;
 pub(crate) use headers::{bearer_token, impersonated};
 pub(crate) use requests::{of_list, of_pod, of_stream, of_table};
@@ -22,7 +22,9 @@ pub(crate) use revalidation::{Lost, Revalidator, watch_revocations};
 pub(crate) use reviews::review;
 use skep_access::{Attributes, Caller, User};
 use skep_trust::Identity;
-pub(crate) use tokens::{issue as issue_token, issue_to as issue_token_to, session_token, token_request};
+pub(crate) use tokens::{
+    issue as issue_token, issue_to as issue_token_to, session_token, sign as sign_token, token_request,
+};
 use tonic::Status;
 
 pub(crate) use self::secret_reads::{audit_delivery, audit_reads};

@@ -6,19 +6,26 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 use skep_access::{
     Attributes, Caller, jwt,
-    token::{Binding, ISSUER, Issued, session_claims},
+    token::{API_AUDIENCES, BINDING_CLAIM, Binding, ISSUER, Issued, session_claims},
 };
-use skep_api::{Kind, Object, ObjectKey, ObjectReference};
+use skep_api::{Kind, Object, ObjectKey, ObjectReference, Pod, Resource};
 use skep_proto::{IssueTokenRequest, IssuedToken};
 use skep_state::State;
+use skep_trust::Ca;
 
 use super::{no_credentials, reviews::spec};
-use crate::{authorize::Authorizer, clock::now, failure::Failure, join::Authorities, replica::Replica};
+use crate::{
+    authorize::Authorizer, clock::now, failure::Failure, join::Authorities, replica::Replica, stamp::uid,
+};
 
 const DEFAULT_SECONDS: i64 = 3600;
 
 /// Shorter lifetimes are refused, longer ones shortened.
 const SECONDS: RangeInclusive<i64> = 600..=365 * 24 * 3600;
+
+/// The lifetime that the default volume of a pod asks for. That token holds for a year all the same, for programs that
+/// read it once; its holder is told to replace it after this time.
+const EXTENDED_SECONDS: i64 = 3607;
 
 const SESSION_MAX: Duration = Duration::from_secs(12 * 3600);
 
@@ -42,9 +49,15 @@ pub(crate) fn session_token(
     let ca = Authorities::load(&replica.view())?.active;
     let (claims, expires) = session_claims(caller, now(), lifetime.min(SESSION_MAX));
     Ok(Issued {
-        token: jwt::encode(&claims, |input| ca.sign_token(input)),
+        token: sign(&ca, claims),
         expires,
     })
+}
+
+/// Gives the claims a unique id, and signs them.
+pub(crate) fn sign(ca: &Ca, mut claims: Value) -> String {
+    claims["jti"] = uid().into();
+    jwt::encode(&claims, ca.public_key(), |input| ca.sign_token(input))
 }
 
 /// Answers a `TokenRequest` for a service account.
@@ -109,17 +122,32 @@ pub(crate) fn issue(state: &State, request: &IssueTokenRequest) -> Result<Issued
     let account = state
         .object(Kind::ServiceAccount, &key)
         .ok_or(Failure::NotFound(Kind::ServiceAccount, key))?;
-    let expires = now().plus(Duration::from_secs(expiration_seconds.unsigned_abs()));
-    let claims = Binding::new(account.meta(), bound_object(state, request)?).claims(
-        &audiences(request),
-        now(),
-        Some(expires),
+    let (bound, audiences, now) = (bound_object(state, request)?, audiences(request), now());
+    let pod = bound.and_then(Pod::from_object);
+    let node = pod.and_then(|pod| state.object(Kind::Node, &ObjectKey::cluster(&pod.spec.node_name)));
+    let binding = Binding::new(account.meta(), bound).on_node(node.map(|node| node.meta()));
+    let is_for_api = audiences
+        .iter()
+        .all(|audience| API_AUDIENCES.contains(&audience.as_str()));
+    let is_extended = expiration_seconds == EXTENDED_SECONDS && pod.is_some() && is_for_api;
+    let lifetime = if is_extended {
+        *SECONDS.end()
+    } else {
+        expiration_seconds
+    };
+    let mut claims = binding.claims(
+        &audiences,
+        now,
+        Some(now.plus(Duration::from_secs(lifetime.unsigned_abs()))),
     );
+    if is_extended {
+        claims[BINDING_CLAIM]["warnafter"] = (now.as_millis() / 1000 + EXTENDED_SECONDS).into();
+    }
     let authorities = Authorities::load(state)?;
     Ok(IssuedToken {
-        token: jwt::encode(&claims, |input| authorities.active.sign_token(input)),
+        token: sign(&authorities.active, claims),
         expiration_seconds,
-        ca_bundle_pem: authorities.trusted(now())?.to_pem(),
+        ca_bundle_pem: authorities.trusted(now)?.to_pem(),
     })
 }
 

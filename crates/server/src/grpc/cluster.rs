@@ -25,6 +25,7 @@ use crate::{
     failure::Failure,
     membership::Membership,
     network::{Network, requests_for},
+    outbound::conversion,
     read::{self, Reader},
     replica::Replica,
     streams::{self, Streams},
@@ -57,7 +58,9 @@ impl ClusterService {
             .object(kind, &key)
             .filter(|object| caller.sees(object))
             .cloned();
-        Ok((state, object.ok_or(Failure::NotFound(kind, key))?))
+        let mut object = object.ok_or(Failure::NotFound(kind, key))?;
+        conversion::convert(&self.streams, kind.version(), vec![&mut object]).await?;
+        Ok((state, object))
     }
 
     /// Resolves a kind, and replaces its name by one that no new definition can claim before the request is served.

@@ -12,8 +12,9 @@ use skep_trust::{Gathered, Io, Patient};
 
 use super::{CONNECTION_WINDOW_BYTES, KEEPALIVE_INTERVAL, KEEPALIVE_TIMEOUT, STREAMS_MAX, gateway::Gateway};
 
-/// Timeout for the request headers of an HTTP/1 client.
-const HEADERS_TIMEOUT: Duration = Duration::from_secs(10);
+/// How long an HTTP/1 client may take until the end of its next request's headers, idle time included. Clients without
+/// credentials have to leave sooner, whatever they do.
+const HEADERS_TIMEOUT: Duration = Duration::from_secs(90);
 
 /// Limits of clients without a certificate. They are fixed before the first request shows whether the client has a token.
 const UNCERTIFIED_STREAMS_MAX: u32 = 256;

@@ -3,9 +3,15 @@
 use std::{net::IpAddr, sync::Arc};
 
 use futures::{FutureExt, future::BoxFuture};
-use http::{Request, StatusCode, header::CONTENT_TYPE, request::Parts};
+use http::{
+    Request, StatusCode,
+    header::{CONTENT_TYPE, HOST},
+    request::Parts,
+    uri::Authority,
+};
 use hyper::body::Incoming;
 use skep_access::{Attributes, Caller, User, audit::Trail};
+use skep_network::KUBELET_PORT;
 use skep_rest::ApiError;
 use skep_trust::Identity;
 use tokio::sync::{Semaphore, watch};
@@ -51,6 +57,8 @@ pub(super) struct Gateway {
 enum Destination {
     Grpc,
     Metrics,
+    /// The pages of the node with this address.
+    Kubelet(IpAddr),
     Dashboard,
     Rest,
 }
@@ -78,7 +86,7 @@ impl Gateway {
 
     pub(super) async fn serve(self: Arc<Self>, request: Request<Incoming>) -> Response {
         let (head, body) = request.into_parts();
-        let destination = Destination::of(&head);
+        let destination = self.kubelet(&head).unwrap_or_else(|| Destination::of(&head));
         let mut audited = self
             .handlers
             .authorizer
@@ -144,6 +152,20 @@ impl Gateway {
         Ok(self.route(destination, Request::from_parts(head, body)).await)
     }
 
+    /// A pod's connection to the kubelet's port of any node arrives here; its requests still name that address.
+    fn kubelet(&self, head: &Parts) -> Option<Destination> {
+        self.address
+            .filter(|address| self.handlers.replica.settings.cluster_cidr.contains(*address))?;
+        let stated = || Authority::try_from(head.headers.get(HOST)?.as_bytes()).ok();
+        let host = head.uri.authority().cloned().or_else(stated)?;
+        let node = host
+            .host()
+            .parse()
+            .ok()
+            .filter(|_| host.port_u16() == Some(KUBELET_PORT));
+        node.map(Destination::Kubelet)
+    }
+
     fn route(&self, destination: Destination, request: Request<Incoming>) -> BoxFuture<'static, Response> {
         match destination {
             Destination::Grpc => self
@@ -153,6 +175,10 @@ impl Gateway {
                 .map(|Ok(response)| response)
                 .boxed(),
             Destination::Metrics => metrics::serve(self.handlers.monitor.clone(), request).boxed(),
+            Destination::Kubelet(node) => {
+                let answer = metrics::node::serve_at(&self.handlers.monitor, node, &request.into_parts().0);
+                std::future::ready(answer.unwrap_or_else(ApiError::into_response)).boxed()
+            }
             Destination::Dashboard => dashboard::serve(self.handlers.dashboard.clone(), request).boxed(),
             Destination::Rest => rest::serve(self.handlers.rest.clone(), request).boxed(),
         }
@@ -198,7 +224,9 @@ impl Gateway {
                 (who, _) => who,
             },
             (Destination::Dashboard, _)
-            | (_, "/healthz" | "/livez" | "/readyz" | "/version" | "/version/") => Who::Anybody,
+            | (_, "/healthz" | "/livez" | "/readyz" | "/version" | "/version/")
+            // A role may open these to recipients of tokens that have no credentials.
+            | (_, "/.well-known/openid-configuration" | "/openid/v1/jwks") => Who::Anybody,
             _ => Who::Authenticated,
         }
     }

@@ -1,5 +1,6 @@
 //! The health of the cluster and of this server: `/metrics` for Prometheus, and the summary of `skep status`.
 
+pub(crate) mod node;
 mod own;
 mod scrape;
 mod summary;

@@ -131,7 +131,7 @@ fn admit(
     Ok((page, monitor.scrapes.0.clone().try_acquire_owned().map_err(busy)?))
 }
 
-fn response(status: StatusCode, content_type: &'static str, body: Body) -> Response<Body> {
+pub(super) fn response(status: StatusCode, content_type: &'static str, body: Body) -> Response<Body> {
     let mut response = Response::new(body);
     *response.status_mut() = status;
     response

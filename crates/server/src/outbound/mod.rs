@@ -1,5 +1,7 @@
 //! Requests of the server to a URL, or to a pod or Service through an agent.
 
+pub(crate) mod conversion;
+pub(crate) mod extension;
 mod tunnel;
 
 use std::{io, sync::Arc};
@@ -7,10 +9,11 @@ use std::{io, sync::Arc};
 use bytes::Bytes;
 use futures::{FutureExt, TryFutureExt};
 use http::{Request, Response};
-use skep_api::ObjectKey;
+use skep_api::{ObjectKey, WebhookClientConfig};
 use skep_http::{FetchError, Options};
 
-pub(crate) use self::tunnel::to_pod;
+use self::tunnel::Addresses;
+pub(crate) use self::tunnel::{for_proxy, to_pod};
 use crate::streams::Streams;
 
 /// Where the connection goes. The URL's host is always the name that the certificate must have.
@@ -23,6 +26,18 @@ pub(crate) enum Route {
     Pod(ObjectKey, u16),
 }
 
+impl Route {
+    /// The URL of a webhook, and the way there.
+    pub(crate) fn of_webhook(config: &WebhookClientConfig) -> (String, Self) {
+        let Some(to) = &config.service else {
+            return (config.url.clone(), Self::Direct);
+        };
+        let (service, port) = to.address();
+        let url = format!("https://{}.{}.svc:{port}{}", to.name, to.namespace, to.path);
+        (url, Self::Service(service, port))
+    }
+}
+
 /// Sends a request with an absolute URL; any status counts as a response.
 pub(crate) async fn send(
     streams: &Arc<Streams>,
@@ -32,7 +47,7 @@ pub(crate) async fn send(
 ) -> Result<Response<Bytes>, FetchError> {
     let tunnel = match route {
         Route::Direct => return skep_http::fetch(request, options).await,
-        Route::Service(service, port) => tunnel::to_service(streams, service, *port).boxed(),
+        Route::Service(service, port) => tunnel::to_service(streams, service, *port, Addresses::Any).boxed(),
         Route::Pod(pod, port) => to_pod(streams, pod, *port)
             .map_err(|status| status.message().to_owned())
             .boxed(),

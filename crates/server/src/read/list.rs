@@ -13,7 +13,7 @@ use super::{
     filter::Filter,
     pages::{Continue, Pages},
 };
-use crate::{authorize::audit_reads, clock::now, failure::Failure, read::Reader};
+use crate::{authorize::audit_reads, clock::now, failure::Failure, outbound::conversion, read::Reader};
 
 /// Lists objects as documents.
 pub(crate) async fn list(
@@ -22,7 +22,7 @@ pub(crate) async fn list(
     request: ListRequest,
 ) -> Result<ListResponse, Failure> {
     let state = reader.replica.read(request.stale_ok).await?;
-    let (_, page) = requested_page(reader, caller, &state, &request)?;
+    let (_, page) = requested_page(reader, caller, &state, &request).await?;
     audit_reads(&reader.authorizer, caller, "list", &page.objects);
     Ok(list_response(page))
 }
@@ -34,7 +34,7 @@ pub(crate) async fn table(
     request: ListRequest,
 ) -> Result<TableResponse, Failure> {
     let state = reader.replica.read(request.stale_ok).await?;
-    let (kind, page) = requested_page(reader, caller, &state, &request)?;
+    let (kind, page) = requested_page(reader, caller, &state, &request).await?;
     Ok(table_response(&state, kind, page, now()))
 }
 
@@ -76,7 +76,7 @@ pub(super) fn row(layout: &Layout, object: &Object, now: Time) -> TableRow {
     }
 }
 
-fn requested_page(
+async fn requested_page(
     reader: &Reader,
     caller: &Caller,
     state: &State,
@@ -94,10 +94,10 @@ fn requested_page(
         token: &request.r#continue,
         revision: None,
     };
-    Ok((
-        filter.kind,
-        page(&reader.pages, state, &filter.seen_by(caller), paging)?,
-    ))
+    let kind = filter.kind;
+    let mut page = page(&reader.pages, state, &filter.seen_by(caller), paging)?;
+    conversion::convert(&reader.streams, kind.version(), page.objects.iter_mut().collect()).await?;
+    Ok((kind, page))
 }
 
 /// A page of a list. A list that began on another server is continued from the history.

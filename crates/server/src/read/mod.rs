@@ -26,12 +26,14 @@ use skep_state::State;
 pub(crate) use watch::watch;
 pub(crate) use watcher::Watcher;
 
-use crate::{authorize::Authorizer, failure::Failure, replica::Replica};
+use crate::{authorize::Authorizer, failure::Failure, replica::Replica, streams::Streams};
 
 /// Lists and watches, with their caches.
 pub(crate) struct Reader {
     pub replica: Arc<Replica>,
     pub authorizer: Arc<Authorizer>,
+    /// For conversion webhooks.
+    pub streams: Arc<Streams>,
     pub pages: Pages,
     pub documents: Arc<Documents>,
 }

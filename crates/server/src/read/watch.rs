@@ -12,7 +12,7 @@ use tokio_stream::wrappers::ReceiverStream;
 use tonic::Status;
 
 use super::{Documents, Filter, Watcher, list::row};
-use crate::{clock::now, failure::Failure, read::Reader};
+use crate::{clock::now, failure::Failure, outbound::conversion, read::Reader, streams::Streams};
 
 /// The most events buffered for a slow client.
 const WAITING_MAX: usize = 32;
@@ -42,6 +42,7 @@ pub(crate) async fn watch(
         bookmarks: request.bookmarks,
         documents: reader.documents.clone(),
     };
+    let (version, streams) = (filter.kind.version(), reader.streams.clone());
     let after = starting_point(&request.resource_version)?;
     let watcher = Watcher::new(
         reader.authorizer.clone(),
@@ -54,7 +55,7 @@ pub(crate) async fn watch(
     let (out, events) = mpsc::channel(WAITING_MAX);
     tokio::spawn(async move {
         tokio::select! {
-            _ = forward(watcher, encoder, &out) => {}
+            _ = forward(watcher, &streams, version, encoder, &out) => {}
             () = out.closed() => {}
         }
     });
@@ -71,9 +72,25 @@ fn starting_point(version: &str) -> Result<Option<u64>, Failure> {
 }
 
 /// Sends events, and then the status that ends the watch; `None` if the client has disconnected.
-async fn forward(mut watcher: Watcher, mut encoder: Encoder, out: &mpsc::Sender<Sent>) -> Option<()> {
+async fn forward(
+    mut watcher: Watcher,
+    streams: &Arc<Streams>,
+    version: &str,
+    mut encoder: Encoder,
+    out: &mpsc::Sender<Sent>,
+) -> Option<()> {
     loop {
-        let items = match watcher.next().await {
+        let next = async {
+            let mut items = watcher.next().await?;
+            conversion::convert(
+                streams,
+                version,
+                items.iter_mut().filter_map(WatchItem::object_mut).collect(),
+            )
+            .await?;
+            Ok::<_, Failure>(items)
+        };
+        let items = match next.await {
             Ok(items) => items,
             Err(end) => return out.send(Err(end.into())).await.ok(),
         };

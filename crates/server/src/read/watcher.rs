@@ -163,6 +163,7 @@ impl Watcher {
             r#type,
             revision: event.revision,
             stored: object.clone(),
+            before: event.before.clone().filter(|_| r#type == ChangeType::Modified),
         })
     }
 }

@@ -92,6 +92,7 @@ impl Handles {
             reader: Arc::new(Reader {
                 replica: replica.clone(),
                 authorizer: authorizer.clone(),
+                streams: streams.clone(),
                 pages: Pages::default(),
                 documents: Arc::default(),
             }),
@@ -175,6 +176,7 @@ impl Handles {
             streams: self.streams.clone(),
             usage: self.usage.clone(),
             frames: Arc::default(),
+            extensions: skep_rest::extension::Cache::default(),
             requests: self.monitor.requests.clone(),
         };
         Handlers {

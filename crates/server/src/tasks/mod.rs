@@ -8,6 +8,7 @@ mod bootstrap;
 mod certificates;
 mod checks;
 mod controllers;
+mod extensions;
 mod format;
 mod images;
 mod journal;
@@ -34,6 +35,7 @@ use self::{
     autoscaling::{NodeAutoscaling, PodAutoscaling, Provisioning},
     certificates::Certificates,
     checks::Checks,
+    extensions::Extensions,
     images::ImageCopies,
     pod_api::PodApi,
     secrets::SecretSync,
@@ -96,6 +98,7 @@ impl Leader {
             Box::pin(async { runner.run(Certificates::start(self.network.clone()).await).await }),
             runner.run(SecretSync::new(&self.streams, self.secret_sources.clone())),
             runner.run(Checks::new(self.streams.clone())),
+            runner.run(Extensions(self.streams.clone())),
             runner.run(Signer(replica.clone())),
             runner.run(PodAutoscaling(self.autoscaling.clone())),
             runner.run(Provisioning(self.autoscaling.clone())),

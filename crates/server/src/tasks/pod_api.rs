@@ -50,6 +50,7 @@ pub(crate) async fn publish(replica: &Replica) -> Result<(), Failure> {
         return Ok(());
     };
     let mut changes = changes(&replica.view(), &replica.settings.services, &ca_bundle);
+    changes.extend(super::extensions::authentication(&replica.view(), &ca_bundle));
     stamp_new(&mut changes, now());
     for batch in changes.chunks(BATCH) {
         replica.propose("", batch.to_vec()).await?;

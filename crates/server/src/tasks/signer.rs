@@ -3,15 +3,13 @@
 use std::{sync::Arc, time::Duration};
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
-use skep_access::{
-    jwt,
-    token::{Binding, ISSUER},
-};
+use skep_access::token::{Binding, ISSUER};
 use skep_api::{Kind, Object, ObjectKey, Resource, Secret, ServiceAccount};
 use skep_state::{Change, State, StateEvent};
 use skep_trust::Ca;
 
 use crate::{
+    authorize,
     clock::now,
     failure::Failure,
     join::{self, Authorities},
@@ -100,7 +98,7 @@ fn fill_secret(state: &State, ca: &Ca, bundle: &str, object: &Object) -> Option<
     filled.data.extend([
         (
             "token".to_owned(),
-            STANDARD.encode(jwt::encode(&claims, |input| ca.sign_token(input))),
+            STANDARD.encode(authorize::sign_token(ca, claims)),
         ),
         ("namespace".to_owned(), STANDARD.encode(&meta.namespace)),
         ("ca.crt".to_owned(), bundle.to_owned()),

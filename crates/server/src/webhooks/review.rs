@@ -12,7 +12,7 @@ use skep_http::{Options, Trust};
 use super::{Request, matching::Hook};
 use crate::{
     failure::Failure,
-    outbound::{self, Route},
+    outbound::{self, Route, conversion::Converter},
     stamp::uid,
     streams::Streams,
 };
@@ -42,7 +42,40 @@ pub(super) async fn call(
     object: &Value,
     old: &Value,
 ) -> Result<Verdict, String> {
-    let review = admission_review(hook, request, object, old);
+    let (mut review, state) = (
+        admission_review(hook, request, object, old),
+        streams.replica.view(),
+    );
+    let Some(converter) = Converter::of(streams, &state, request.kind) else {
+        return post(streams, hook, &review).await;
+    };
+    // The webhook sees, and patches, the version of its rule.
+    let deleted = state
+        .object(request.kind, request.key)
+        .filter(|_| request.operation == OperationType::Delete);
+    let mut shown = [
+        object.clone(),
+        deleted.map_or_else(|| old.clone(), |stored| converter.document(stored)),
+    ];
+    let why = |failure: Failure| tonic::Status::from(failure).message().to_owned();
+    converter
+        .documents(&hook.version, &mut shown)
+        .await
+        .map_err(why)?;
+    [review["request"]["object"], review["request"]["oldObject"]] = shown;
+    let mut verdict = post(streams, hook, &review).await?;
+    let mut patched = Vec::from_iter(verdict.patched(&review["request"]["object"])?);
+    converter
+        .documents(request.version, &mut patched)
+        .await
+        .map_err(why)?;
+    verdict.patch = patched
+        .pop()
+        .map(|whole| json!([{ "op": "replace", "path": "", "value": whole }]));
+    Ok(verdict)
+}
+
+async fn post(streams: &Arc<Streams>, hook: &Hook, review: &Value) -> Result<Verdict, String> {
     let (url, route, options) = address(&hook.webhook);
     let url = format!("{url}?timeout={}s", hook.webhook.timeout_seconds);
     let post = http::Request::post(&url)
@@ -68,16 +101,7 @@ pub(super) async fn call(
 
 fn address(webhook: &Webhook) -> (String, Route, Options) {
     let config = &webhook.client_config;
-    let (url, route) = match &config.service {
-        None => (config.url.clone(), Route::Direct),
-        Some(to) => {
-            let (service, port) = to.address();
-            (
-                format!("https://{}.{}.svc:{port}{}", to.name, to.namespace, to.path),
-                Route::Service(service, port),
-            )
-        }
-    };
+    let (url, route) = Route::of_webhook(config);
     let options = Options {
         trust: Trust::of_bundle(config.ca_pem().unwrap_or_default()),
         timeout: Duration::from_secs(webhook.timeout_seconds.unsigned_abs().into()),

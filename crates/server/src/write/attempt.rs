@@ -14,6 +14,7 @@ use skep_state::{Change, Precondition, State, Verb};
 
 use super::{
     admission, carry_over,
+    converted::Converted,
     edit::{Edit, Edited, Ownership},
     editor::Editor,
     expressions, privileges, reserved, strategy,
@@ -36,6 +37,7 @@ pub(super) struct Attempt<'a> {
     edit: &'a Edit,
     view: View<'a>,
     webhooks: Option<Chain<'a>>,
+    converted: Option<&'a Converted<'a>>,
 }
 
 /// An admitted change, and warnings for its author.
@@ -50,6 +52,7 @@ impl<'a> Attempt<'a> {
         state: &'a State,
         target: &'a Target,
         edit: &'a Edit,
+        converted: Option<&'a Converted<'a>>,
     ) -> Result<Self, Failure> {
         let (kind, key) = (target.kind, &target.key);
         if let Some(subresource) = target.subresource {
@@ -66,6 +69,7 @@ impl<'a> Attempt<'a> {
             }
             _ => Some(&**admission::live(state, editor.caller, kind, key)?),
         };
+        let live = live.map(|live| converted.and_then(Converted::shown).unwrap_or(live));
         let view = View::new(state, target, live);
         let operation = if live.is_some() {
             OperationType::Update
@@ -86,6 +90,7 @@ impl<'a> Attempt<'a> {
             edit,
             view,
             webhooks,
+            converted,
         })
     }
 
@@ -123,10 +128,11 @@ impl<'a> Attempt<'a> {
         if let Some(webhooks) = self.webhooks.take() {
             warnings.extend(webhooks.validate(&self.view.encode(&new)?).await?);
         }
-        Ok(Prepared {
-            change: self.change(new),
-            warnings,
-        })
+        let change = match self.converted {
+            Some(converted) => converted.change(&new, self.view.live.is_none()).await?,
+            None => self.change(new),
+        };
+        Ok(Prepared { change, warnings })
     }
 
     fn manager(&self) -> FieldManager<'a> {

@@ -12,6 +12,7 @@ use super::{
     admission,
     attempt::{Attempt, Prepared},
     commit::{Ahead, Commit, Rejected, result_of},
+    converted::Converted,
     edit::Edit,
     pod, strategy,
 };
@@ -191,7 +192,10 @@ impl<'a> Editor<'a> {
                 vec![cause],
             ));
         }
-        Attempt::new(self, state, target, edit)?.prepare().await
+        let converted = Converted::of(&self.writer.streams, state, target).await?;
+        Attempt::new(self, state, target, edit, converted.as_ref())?
+            .prepare()
+            .await
     }
 
     /// Optimistic write, which saves the linearizable read where admission does not depend on other objects.
@@ -200,7 +204,7 @@ impl<'a> Editor<'a> {
             return Err(Ahead::LookAgain);
         }
         let state = self.writer.replica.view();
-        let attempt = Attempt::new(self, &state, target, edit)
+        let attempt = Attempt::new(self, &state, target, edit, None)
             .ok()
             .filter(|attempt| !attempt.has_webhooks());
         let prepared = attempt

@@ -11,6 +11,7 @@ mod attempt;
 mod bind;
 mod carry_over;
 mod commit;
+mod converted;
 mod cuts;
 mod delete;
 mod differences;

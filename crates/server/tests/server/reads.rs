@@ -10,7 +10,8 @@ use crate::harness::{Ask, Server, config_map, document, object_ref, pod, refusal
 fn page(limit: u32, token: &str) -> ListRequest {
     ListRequest {
         kind: "configmaps".to_owned(),
-        field_selector: "metadata.name!=kube-root-ca.crt".to_owned(),
+        field_selector: "metadata.name!=kube-root-ca.crt,metadata.name!=extension-apiserver-authentication"
+            .to_owned(),
         limit,
         r#continue: token.to_owned(),
         ..Default::default()

@@ -10,7 +10,8 @@ use crate::harness::{Ask, Server, config_map, document, refusal, within};
 async fn begin(server: &Server, request: WatchRequest) -> Streaming<WatchEvent> {
     let request = WatchRequest {
         kind: "configmaps".to_owned(),
-        field_selector: "metadata.name!=kube-root-ca.crt".to_owned(),
+        field_selector: "metadata.name!=kube-root-ca.crt,metadata.name!=extension-apiserver-authentication"
+            .to_owned(),
         ..request
     };
     server.client().watch(request).await.unwrap().into_inner()

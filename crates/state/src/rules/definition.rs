@@ -1,14 +1,17 @@
 //! CustomResourceDefinitions: the change that writes one also establishes it, and it outlives its objects.
 
 use skep_api::{
-    Condition, ConditionStatus, CustomResourceDefinition, CustomResourceDefinitionStatus, Kind, Object,
-    Resource, Time, custom::DEFINITIONS_MAX,
+    Condition, ConditionStatus, ConversionStrategy, CustomResourceDefinition, CustomResourceDefinitionStatus,
+    Kind, Object, Resource, Time, custom::DEFINITIONS_MAX,
 };
 
 use super::{Step, invalid, put_or_remove};
 use crate::{Refusal, State};
 
 const KIND: Kind = Kind::CustomResourceDefinition;
+
+/// The first format in which objects are stored in several versions.
+const CONVERSION_SINCE: u32 = 8;
 
 /// Completes the decision about a definition; other decisions pass unchanged.
 pub(crate) fn establish(state: &State, step: Step, now: Time) -> Result<Step, Refusal> {
@@ -21,7 +24,12 @@ pub(crate) fn establish(state: &State, step: Step, now: Time) -> Result<Step, Re
     let before = current.and_then(|object| CustomResourceDefinition::from_object(object));
     check(state, &resource, before).map_err(|why| invalid(KIND, &resource.key(), &why))?;
     hold(state, &mut resource, before).map_err(|why| invalid(KIND, &resource.key(), &why))?;
+    let versions =
+        stored_versions(state, &resource, before).map_err(|why| invalid(KIND, &resource.key(), &why))?;
     resource.status = status(&resource, before, now);
+    if let Some(versions) = versions {
+        resource.status.stored_versions = versions;
+    }
     Ok(match current {
         Some(current) if before == Some(&*resource) => Step::Nothing(current.clone()),
         _ => put_or_remove(resource.into()),
@@ -76,6 +84,37 @@ fn hold(
     }
     meta.finalizers.push(FINALIZER.to_owned());
     Ok(())
+}
+
+/// With a conversion webhook, the storage version joins the earlier ones; a client removes one whose objects it has rewritten.
+fn stored_versions(
+    state: &State,
+    resource: &CustomResourceDefinition,
+    before: Option<&CustomResourceDefinition>,
+) -> Result<Option<Vec<String>>, String> {
+    let is_converted = resource.spec.conversion.strategy == ConversionStrategy::Webhook
+        && state.format() >= CONVERSION_SINCE;
+    let Some(before) = before.filter(|_| is_converted) else {
+        return Ok(None);
+    };
+    // In their old order: the first is that of objects that name none.
+    let mut versions = before.status.stored_versions.clone();
+    versions.retain(|name| resource.status.stored_versions.contains(name));
+    let storage = resource.storage().map(|storage| storage.name.clone());
+    let added = storage.filter(|name| !versions.contains(name));
+    versions.extend(added);
+    match versions.iter().find(|name| {
+        resource
+            .spec
+            .versions
+            .iter()
+            .all(|version| version.name != **name)
+    }) {
+        Some(name) => Err(format!(
+            "status.storedVersions: `{name}` must appear in spec.versions: write each object once, then remove it from this list"
+        )),
+        None => Ok(Some(versions)),
+    }
 }
 
 fn status(

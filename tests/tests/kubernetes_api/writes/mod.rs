@@ -2,6 +2,8 @@
 #![expect(clippy::unwrap_used, reason = "tests say what they expect by unwrapping it")]
 
 mod apply;
+mod conversion;
+mod extension;
 mod subresources;
 mod webhooks;
 

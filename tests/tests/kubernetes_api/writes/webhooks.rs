@@ -1,4 +1,4 @@
-//! Admission webhooks at a URL and in a pod; the program is `src/bin/webhook.rs`.
+//! Webhooks at a URL and in a pod; the program is `src/bin/webhook.rs`.
 
 use std::{
     io::{BufRead, BufReader},
@@ -12,7 +12,7 @@ use serde_json::{Value, json};
 use skep_api::merge::merge_patch;
 use skep_tests::{Background, Cluster, SLEEPER, eventually, manifest::sleepers};
 
-use super::{SOON, WIDGETS, config_map, ok, refused, says, widget};
+use super::{SOON, WIDGETS, config_map, conversion, extension, ok, refused, says, widget};
 
 const PROGRAM: &str = env!("CARGO_BIN_EXE_webhook");
 
@@ -92,7 +92,7 @@ fn configuration(sort: &str, hooks: &[Value]) -> String {
     .to_string()
 }
 
-fn configure(cluster: &Cluster, sort: &str, hooks: &[Value]) {
+pub(super) fn configure(cluster: &Cluster, sort: &str, hooks: &[Value]) {
     cluster.apply(&configuration(sort, hooks));
 }
 
@@ -104,6 +104,8 @@ fn webhooks_at_a_url_review_the_writes_of_both_doors() {
     );
     mutations_are_stored(&cluster, &local);
     every_operation_is_reviewed(&cluster, &local);
+    configure(&cluster, "Validating", &[]);
+    conversion::check(&cluster, |path| local.hook(path, "gadgets"));
     failures_follow_the_policy(&cluster, &local);
     a_silent_webhook_holds_up_only_its_pods(&cluster, &local);
 }
@@ -291,6 +293,8 @@ fn a_webhook_in_a_pod_reviews_the_pods_of_controllers_and_survives_its_own_outag
     ok(&cluster, "skep rollout status deploy/web --timeout 120s", "");
     assert_eq!(containers(&cluster, "web"), [2, 2]);
     refused(&cluster, "kubectl scale deploy/hook --replicas 2", "", "denied");
+    configure(&cluster, "Validating", &[]);
+    extension::check(&cluster);
 
     configure(
         &cluster,
@@ -305,6 +309,12 @@ fn a_webhook_in_a_pod_reviews_the_pods_of_controllers_and_survives_its_own_outag
             "CONNECT PodExecOptions pods/exec",
         );
     }
+    let pod = ok(&cluster, "kubectl get pods -l app=hook -o name", "").replace("pod/", "");
+    let proxied = format!(
+        "kubectl get --raw /api/v1/namespaces/default/pods/{}/proxy/",
+        pod.trim()
+    );
+    refused(&cluster, &proxied, "", "CONNECT PodProxyOptions pods/proxy");
     refused(
         &cluster,
         &format!("kubectl drain {}", cluster.node()),
@@ -322,6 +332,7 @@ fn deploy(cluster: &Cluster) {
         json!({ "name": "ADDRESS", "value": "0.0.0.0:8443" }),
         secret("CERTIFICATE", "tls.crt"),
         secret("KEY", "tls.key"),
+        json!({ "name": "CLIENT_CA", "value": extension::front_proxy_ca(cluster) }),
     ];
     // The program runs with this machine's C library.
     let (mounts, volumes): (Vec<_>, Vec<_>) = [("webhook", PROGRAM), ("lib", "/lib"), ("lib64", "/lib64")]

@@ -62,6 +62,25 @@ fn a_pod_reaches_a_server_on_loopback_with_the_rights_of_its_account() {
     assert!(by_name(&format!("{FOLDER}/token")).stdout.contains("APIVersions"));
     assert_refused(&by_name("/vault/token"), "You must be logged in");
 
+    // As Prometheus finds a kubelet.
+    let status = &cluster.object(&format!("node/{}", cluster.node()))["status"];
+    let address = status["addresses"][0]["address"].as_str().unwrap_or_default();
+    let port = &status["daemonEndpoints"]["kubeletEndpoint"]["Port"];
+    let scrape = format!(
+        "/kubectl -s https://{address}:{port} --insecure-skip-tls-verify --token $(cat {FOLDER}/token) get --raw /metrics/cadvisor"
+    );
+    let scrape = || cluster.skep(&["exec", "client", "--", "sh", "-c", &scrape]);
+    assert_refused(&scrape(), "nodes/metrics");
+    kubectl.ok(&words(
+        "create clusterrole scrape --verb=get --resource=nodes/metrics",
+    ));
+    kubectl.ok(&words(
+        "create clusterrolebinding scrape --clusterrole=scrape --serviceaccount=default:reader",
+    ));
+    eventually("the node has figures", SOON, || {
+        scrape().stdout.contains("machine_cpu_cores").then_some(())
+    });
+
     let (ca, containers) = (
         shell(&cluster, "client", &format!("cat {FOLDER}/ca.crt")),
         cluster.running_containers(),

@@ -211,18 +211,10 @@ fn names_scope_and_versions_are_checked() {
 
 #[test]
 fn rules_that_are_not_enforced_get_a_warning() {
-    let mut definition = with_fields(
+    let definition = with_fields(
         r"{a: {type: string, pattern: '\pL', x-kubernetes-validations: [{rule: self == oldSelf}]}}",
     );
-    definition["spec"]["conversion"] =
-        parse("{strategy: Webhook, webhook: {conversionReviewVersions: [v1]}}");
-    assert_eq!(
-        catalog(definition.clone()).resource("example.com", "v1beta1", "widgets"),
-        None
-    );
     expect![[r#"
-        warning: widgets.example.com: skep calls no conversion webhooks, so only the storage version v1 is served
-        warning: widgets.example.com: skep does not evaluate the CEL rules of x-kubernetes-validations (1 here); objects that break them are accepted
         warning: widgets.example.com: skep does not check patterns that it cannot compile (1 here), such as `\pL`: Unicode character classes are not supported
     "#]].assert_eq(&findings(define(definition)));
 }

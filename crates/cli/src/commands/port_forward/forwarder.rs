@@ -96,6 +96,7 @@ impl<'a> Forwarder<'a> {
             namespace: self.id.namespace.clone(),
             pod: backend.pod.metadata.name.clone(),
             port: backend.ports(remote)?.of_pod.into(),
+            without_loopback: false,
         };
         Ok(PodStream::connect(self.ctx, Input::PortForward(start)).await?.0)
     }

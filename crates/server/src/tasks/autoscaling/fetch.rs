@@ -1,4 +1,4 @@
-//! Reads custom metrics: from pods through their agents, or from the addresses that the operator has configured.
+//! Reads custom metrics: from pods through their agents, from extension servers, or from the addresses that the operator has configured.
 
 use std::{path::Path, sync::Arc, time::Duration};
 
@@ -6,13 +6,14 @@ use bytes::Bytes;
 use futures::future::join_all;
 use http::{Request, header::AUTHORIZATION, request::Builder};
 use skep_api::{
-    HorizontalPodAutoscaler, MetricSpec, ObjectKey,
+    APIService, HorizontalPodAutoscaler, MetricSpec, ObjectKey,
     autoscaling::{Extensions, METRICS, Metric, Origin, Source},
 };
 use skep_controllers::autoscaler::{Series, query};
 use skep_http::{Options, Trust};
 use tokio::{sync::Semaphore, time::timeout};
 
+use super::adapter;
 use crate::{
     outbound::{self, Route},
     tasks::autoscaling::Autoscaling,
@@ -37,6 +38,8 @@ struct Fetch<'a> {
     autoscaler: &'a HorizontalPodAutoscaler,
     metric: Metric<'a>,
     source: Source,
+    /// Asked in place of the default source.
+    adapter: Option<APIService>,
     permits: &'a Semaphore,
 }
 
@@ -45,13 +48,15 @@ pub(super) async fn all(autoscaling: &Arc<Autoscaling>, autoscaler: &HorizontalP
     let (sources, permits) = (Extensions::of(autoscaler).sources, &Semaphore::new(REQUESTS_MAX));
     let mut answers = Vec::new();
     for metric in autoscaler.spec.metrics.iter().filter_map(MetricSpec::metric) {
-        let source = sources.get(metric.name).cloned().unwrap_or_default();
+        let source = sources.get(metric.name).cloned();
+        let adapter = adapter::of(&autoscaling.replica.view(), &metric).filter(|_| source.is_none());
         answers.push(
             Fetch {
                 autoscaling,
                 autoscaler,
                 metric,
-                source,
+                source: source.unwrap_or_default(),
+                adapter,
                 permits,
             }
             .answer(),
@@ -64,6 +69,10 @@ impl Fetch<'_> {
     async fn answer(self) -> Answer {
         if self.metric.custom.is_none() {
             return Ok(Vec::new());
+        }
+        if let Some(service) = &self.adapter {
+            let asking = adapter::ask(&self.autoscaling.streams, service, self.autoscaler, &self.metric);
+            return self.within_limits(asking).await;
         }
         if let Origin::Configured(name) = &self.source.origin {
             return self.ask_configured(name).await;
@@ -144,15 +153,21 @@ impl Fetch<'_> {
             trust,
         };
         let exchange = async {
-            let _permit = self.permits.acquire().await;
             outbound::send(&self.autoscaling.streams, &route, request, &options)
                 .await
                 .map_err(|error| error.to_string())
         };
-        let response = timeout(TIMEOUT, exchange)
-            .await
-            .map_err(|_| format!("no answer within {} s", TIMEOUT.as_secs()))??;
+        let response = self.within_limits(exchange).await?;
         Ok((response.status().as_u16(), response.into_body()))
+    }
+
+    async fn within_limits<T>(&self, request: impl Future<Output = Result<T, String>>) -> Result<T, String> {
+        let permitted = async {
+            let _permit = self.permits.acquire().await;
+            request.await
+        };
+        let answer = timeout(TIMEOUT, permitted).await;
+        answer.map_err(|_| format!("no answer within {} s", TIMEOUT.as_secs()))?
     }
 }
 

@@ -1,6 +1,7 @@
 //! Runs the autoscalers while this server leads: a task for each horizontal pod autoscaler, one for the provider of each
 //! autoscaled pool, and the node autoscaler. The decisions are made in `skep_controllers`.
 
+mod adapter;
 mod fetch;
 mod nodes;
 mod pods;

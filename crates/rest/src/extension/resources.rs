@@ -1,0 +1,108 @@
+//! What an extension server serves, by its own discovery document.
+
+use std::{
+    collections::BTreeMap,
+    sync::{Arc, Mutex},
+    time::Duration,
+};
+
+use bytes::Bytes;
+use futures::future::join_all;
+use http::{
+    Request,
+    header::{ACCEPT, HOST},
+};
+use serde_json::Value;
+use skep_api::APIService;
+use skep_http::Connection;
+use skep_sys::Locked;
+use tokio::time::{Instant, timeout};
+
+use super::{GROUP_HEADER, USER_HEADER, is_available};
+use crate::{Backend, media};
+
+const DOCUMENT_BYTES_MAX: usize = 8 << 20;
+const MESSAGE_CHARS_MAX: usize = 200;
+
+/// Discovery of all other groups waits this long for a server that has just stopped answering.
+const ANSWER_WITHIN: Duration = Duration::from_secs(3);
+
+const CACHED_FOR: Duration = Duration::from_secs(30);
+
+/// The entries of an `APIResourceList`; `None` if the server gave none.
+pub(crate) type Listed = Option<Arc<[Value]>>;
+
+/// The latest answers, by uid and revision of the APIService.
+#[derive(Debug, Default)]
+pub struct Cache(Mutex<BTreeMap<(String, u64), (Instant, Listed)>>);
+
+/// Asks for the entries of the `APIResourceList` of the APIService's group and version.
+///
+/// # Errors
+/// Why there is no such list.
+pub async fn resources(connection: Connection, service: &APIService) -> Result<Vec<Value>, String> {
+    let list = get(connection, service, "system:kube-aggregator", "").await?;
+    Ok(list["resources"].as_array().cloned().unwrap_or_default())
+}
+
+/// Reads a document below the APIService's group and version, for a part of the control plane and with all its rights.
+///
+/// # Errors
+/// Why there is no document.
+pub async fn get(
+    connection: Connection,
+    service: &APIService,
+    user: &str,
+    path: &str,
+) -> Result<Value, String> {
+    let path = format!("/apis/{}/{}{path}", service.spec.group, service.spec.version);
+    let request = Request::get(&path)
+        .header(HOST, &service.metadata.name)
+        .header(ACCEPT, media::JSON)
+        .header(USER_HEADER, user)
+        .header(GROUP_HEADER, "system:masters");
+    let request = request.body(Bytes::new()).map_err(|error| error.to_string())?;
+    let response = skep_http::exchange(connection, request, DOCUMENT_BYTES_MAX).await;
+    let response = response.map_err(|error| format!("{path}: {error}"))?;
+    let document = serde_json::from_slice::<Value>(response.body());
+    if !response.status().is_success() {
+        let status = document.unwrap_or_default();
+        let message = status["message"].as_str().unwrap_or_default().chars();
+        let message: String = message
+            .filter(|c| !c.is_control())
+            .take(MESSAGE_CHARS_MAX)
+            .collect();
+        return Err(format!("{path} answered {} {message}", response.status())
+            .trim_end()
+            .to_owned());
+    }
+    document.map_err(|error| format!("{path} is not JSON: {error}"))
+}
+
+impl Cache {
+    /// One answer for each APIService.
+    pub(crate) async fn all(&self, backend: &dyn Backend, services: &[&APIService]) -> Vec<Listed> {
+        self.0
+            .locked()
+            .retain(|_, (asked, _)| asked.elapsed() < CACHED_FOR);
+        join_all(services.iter().map(|service| self.one(backend, service))).await
+    }
+
+    async fn one(&self, backend: &dyn Backend, service: &APIService) -> Listed {
+        if !is_available(service) {
+            return None;
+        }
+        let key = (service.metadata.uid.clone(), service.metadata.revision());
+        if let Some((_, listed)) = self.0.locked().get(&key) {
+            return listed.clone();
+        }
+        let asking = async {
+            resources(backend.extension(service).await.ok()?, service)
+                .await
+                .ok()
+        };
+        let listed: Listed = timeout(ANSWER_WITHIN, asking).await.ok().flatten().map(Arc::from);
+        self.0.locked().insert(key, (Instant::now(), listed.clone()));
+        listed
+    }
+}

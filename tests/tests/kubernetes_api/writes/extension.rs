@@ -1,0 +1,106 @@
+//! Requests that the API passes on to the running pod of the Service `hook`: through `proxy`, and for an APIService.
+
+use serde_json::{Value, json};
+use skep_tests::{Cluster, eventually};
+
+use super::{SOON, ok, refused, says};
+
+const TOYS: &str = "/apis/toys.example.com/v1/namespaces/default/toys";
+
+const AUTOSCALER: &str = "
+apiVersion: autoscaling/v2
+kind: HorizontalPodAutoscaler
+metadata: {name: web}
+spec:
+  scaleTargetRef: {apiVersion: apps/v1, kind: Deployment, name: web}
+  maxReplicas: 3
+  metrics: [{type: External, external: {metric: {name: queue}, target: {type: AverageValue, averageValue: 1}}}]
+";
+
+/// What extension servers verify the front proxy by.
+pub(super) fn front_proxy_ca(cluster: &Cluster) -> String {
+    let path = "/api/v1/namespaces/kube-system/configmaps/extension-apiserver-authentication";
+    raw(cluster, path)["data"]["requestheader-client-ca-file"]
+        .as_str()
+        .unwrap()
+        .to_owned()
+}
+
+fn raw(cluster: &Cluster, arguments: &str) -> Value {
+    serde_json::from_str(&ok(cluster, &format!("kubectl get --raw {arguments}"), "")).unwrap()
+}
+
+/// Creates an APIService, and waits for the reason of its condition.
+fn register(cluster: &Cluster, name: &str, service: &str, reason: &str) {
+    let (version, group) = name.split_once('.').unwrap();
+    let document = json!({
+        "apiVersion": "apiregistration.k8s.io/v1", "kind": "APIService",
+        "metadata": { "name": name },
+        "spec": {
+            "group": group, "version": version, "groupPriorityMinimum": 100, "versionPriority": 100,
+            "service": { "namespace": "default", "name": service },
+            "caBundle": cluster.object("secret/hook")["data"]["tls.crt"],
+        },
+    });
+    cluster.apply(&document.to_string());
+    eventually(&format!("{name} is {reason}"), SOON, || {
+        (cluster.object(&format!("apiservice/{name}"))["status"]["conditions"][0]["reason"] == reason)
+            .then_some(())
+    });
+}
+
+pub(super) fn check(cluster: &Cluster) {
+    let proxied = raw(
+        cluster,
+        "/api/v1/namespaces/default/services/https:hook:443/proxy/a//b?c=d",
+    );
+    assert_eq!(
+        [&proxied["request"][0], &proxied["certified"]],
+        [&json!("GET /a//b?c=d HTTP/1.1"), &json!(false)]
+    );
+
+    register(cluster, "v1.toys.example.com", "hook", "Passed");
+    says(
+        cluster,
+        "kubectl api-resources --api-group toys.example.com",
+        "",
+        "Toy",
+    );
+    refused(
+        cluster,
+        &format!("kubectl get --raw {TOYS} --as ann"),
+        "",
+        r#"cannot list resource "toys""#,
+    );
+    let seen = raw(cluster, &format!("{TOYS} --as ann --as-group system:masters"));
+    let head = seen["request"].to_string();
+    assert!(
+        seen["certified"] == true && head.contains("x-remote-user: ann") && !head.contains("impersonate"),
+        "{seen}"
+    );
+
+    register(cluster, "v1beta1.external.metrics.k8s.io", "hook", "Passed");
+    cluster.apply(AUTOSCALER);
+    eventually("the autoscaler has the metric", SOON, || {
+        let status = &cluster.object("hpa/web")["status"];
+        (status["currentMetrics"][0]["external"]["current"]["averageValue"] == "1").then_some(())
+    });
+    ok(cluster, "kubectl delete hpa/web", "");
+
+    // A server that is gone takes only its own group along, and none that skep has too.
+    register(cluster, "v1.toys.example.com", "gone", "ServiceNotFound");
+    refused(
+        cluster,
+        &format!("kubectl get --raw {TOYS}"),
+        "",
+        "ServiceUnavailable",
+    );
+    register(cluster, "v1beta1.metrics.k8s.io", "gone", "ServiceNotFound");
+    assert_eq!(
+        raw(cluster, "/apis/metrics.k8s.io/v1beta1/nodes")["kind"],
+        "NodeMetricsList"
+    );
+    register(cluster, "v1.apps", "hook", "BuiltIn");
+    ok(cluster, "kubectl get deployments", "");
+    ok(cluster, "kubectl delete apiservices --all", "");
+}
