@@ -5,6 +5,16 @@ use skep_api::{Node, NodeAddressType, NodeCondition, NodeDaemonEndpoints, NodeSt
 /// The first format with `status.runtimeHandlers` and `status.daemonEndpoints`.
 const HANDLERS_SINCE: u32 = 8;
 
+/// A reported status without the fields that servers of this format lack.
+pub(super) fn in_format(reported: &NodeStatus, format: u32) -> NodeStatus {
+    let mut status = reported.clone();
+    if format < HANDLERS_SINCE {
+        status.runtime_handlers.clear();
+        status.daemon_endpoints = NodeDaemonEndpoints::default();
+    }
+    status
+}
+
 /// The status to write in a cluster of this format; `None` where the stored one says the same, apart from the time of the last
 /// heartbeat. What clients have added to it stays.
 pub(crate) fn status_change(
@@ -18,12 +28,8 @@ pub(crate) fn status_change(
         conditions: stored.conditions.clone(),
         volumes_in_use: stored.volumes_in_use.clone(),
         volumes_attached: stored.volumes_attached.clone(),
-        ..reported.clone()
+        ..in_format(reported, format)
     };
-    if format < HANDLERS_SINCE {
-        status.runtime_handlers.clear();
-        status.daemon_endpoints = NodeDaemonEndpoints::default();
-    }
     let own = [NodeAddressType::InternalIP, NodeAddressType::Hostname];
     let foreign = stored
         .addresses

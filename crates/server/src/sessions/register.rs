@@ -13,7 +13,7 @@ use tonic::Status;
 use super::{
     labels::{first_metadata, metadata_change},
     limits,
-    node_status::status_change,
+    node_status::{in_format, status_change},
 };
 use crate::{clock::now, failure::Failure, join, membership::Membership, stamp::stamp};
 
@@ -176,7 +176,7 @@ fn new_node(state: &State, reported: &Node) -> Node {
             taints: reported.spec.taints.clone(),
             ..NodeSpec::default()
         },
-        status: reported.status.clone(),
+        status: in_format(&reported.status, state.format()),
     };
     stamp(&mut node.metadata, now());
     node
