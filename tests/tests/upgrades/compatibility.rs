@@ -153,9 +153,39 @@ fn images_sealing_keys_and_bundles_of_format_6_open_whole() {
 }
 
 #[test]
-fn untyped_revisions_of_format_7_open_whole() {
-    let data = opened(7).object("controllerrevision/shop-1")["data"].take();
+fn revisions_of_format_7_open_whole_and_the_next_apply_rolls_nothing() {
+    let cluster = opened(7);
+    let data = cluster.object("controllerrevision/shop-1")["data"].take();
     assert_eq!(data, serde_json::json!({ "size": 3, "none": null }));
+
+    let kinds = "replicasets,controllerrevisions,pods";
+    let uids = || cluster.ok(&["get", kinds, "-o", "jsonpath={.items[*].metadata.uid}"]);
+    let (before, manifest) = (uids(), released::file(7, "stated.yaml").display().to_string());
+    for how in [&["apply"][..], &["apply", "--server-side"]] {
+        cluster.ok(&[how, &["-f", &manifest]].concat());
+        for workload in ["deployment/stated", "statefulset/stated"] {
+            let seen = eventually("its controller has seen it", SOON, || {
+                let object = cluster.object(workload);
+                (object["status"]["observedGeneration"] == object["metadata"]["generation"]).then_some(object)
+            });
+            assert_eq!(seen["spec"]["template"]["spec"]["shareProcessNamespace"], false);
+        }
+        assert_eq!(uids(), before);
+    }
+}
+
+#[test]
+fn controllers_rules_and_policies_of_format_8_open_whole() {
+    let cluster = opened(8);
+    for (document, refusal) in [
+        ("{apiVersion: v1, kind: ConfigMap, metadata: {name: closed}}", "this name is closed"),
+        ("{apiVersion: example.com/v1, kind: Range, metadata: {name: b}, spec: {from: 2, to: 1}}", "ends before it begins"),
+    ] {
+        let path = cluster.path("refused.yaml");
+        fs::write(&path, document).expect("the folder takes files");
+        let said = cluster.skep(&["create", "-f", &path.display().to_string()]).stderr;
+        assert!(said.contains(refusal), "{said}");
+    }
 }
 
 /// Starts on the data folder of a `skep up`, which has to have the same objects as then: no fewer, and no new revisions or pods.
