@@ -55,6 +55,9 @@ pub struct Cause {
 /// The reason of a cause that names an unknown field.
 pub(crate) const UNKNOWN_FIELD: &str = "FieldUnknown";
 
+/// The reason of a cause that names a value of the wrong type.
+pub(crate) const WRONG_TYPE: &str = "FieldValueTypeInvalid";
+
 /// The first reason of a status code is its default.
 const REASONS: [(&str, StatusCode); 16] = [
     ("BadRequest", StatusCode::BAD_REQUEST),
@@ -186,7 +189,7 @@ impl From<skep_proto::FieldError> for Cause {
             "NotSupported" | "NotImplemented" => "FieldValueNotSupported",
             "Duplicate" => "FieldValueDuplicate",
             "TooLong" => "FieldValueTooLong",
-            "WrongType" => "FieldValueTypeInvalid",
+            "WrongType" => WRONG_TYPE,
             "Forbidden" => "FieldValueForbidden",
             other => other,
         };

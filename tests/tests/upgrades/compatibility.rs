@@ -178,12 +178,20 @@ fn revisions_of_format_7_open_whole_and_the_next_apply_rolls_nothing() {
 fn controllers_rules_and_policies_of_format_8_open_whole() {
     let cluster = opened(8);
     for (document, refusal) in [
-        ("{apiVersion: v1, kind: ConfigMap, metadata: {name: closed}}", "this name is closed"),
-        ("{apiVersion: example.com/v1, kind: Range, metadata: {name: b}, spec: {from: 2, to: 1}}", "ends before it begins"),
+        (
+            "{apiVersion: v1, kind: ConfigMap, metadata: {name: closed}}",
+            "this name is closed",
+        ),
+        (
+            "{apiVersion: example.com/v1, kind: Range, metadata: {name: b}, spec: {from: 2, to: 1}}",
+            "ends before it begins",
+        ),
     ] {
         let path = cluster.path("refused.yaml");
         fs::write(&path, document).expect("the folder takes files");
-        let said = cluster.skep(&["create", "-f", &path.display().to_string()]).stderr;
+        let said = cluster
+            .skep(&["create", "-f", &path.display().to_string()])
+            .stderr;
         assert!(said.contains(refusal), "{said}");
     }
 }

@@ -5,7 +5,8 @@ use serde_json::{Map, Value};
 use skep_api::admit::Validation;
 use skep_proto::request::{WriteOptions, Written};
 
-use crate::{ApiError, Result, body, call::Call, error::UNKNOWN_FIELD, media::Encoding, query::refuse};
+use super::undecodable;
+use crate::{ApiError, Result, body, call::Call, media::Encoding, query::refuse};
 
 const MANAGER_CHARS_MAX: usize = 128;
 
@@ -66,9 +67,11 @@ impl Duplicates {
         options.dry_run |= is_refused;
         let mut written = write(options).await;
         if is_refused {
-            let causes = written.err().into_iter().flat_map(|error| error.details.causes);
-            let unknown = causes.filter(|cause| cause.reason == UNKNOWN_FIELD);
-            let unknown = unknown.map(|cause| format!("unknown field {:?}", cause.field));
+            let unknown = written
+                .as_ref()
+                .err()
+                .into_iter()
+                .flat_map(undecodable::unknown_fields);
             let all: Vec<_> = unknown.chain(self.0).collect();
             let message = format!(
                 "{}: strict decoding error: {}",

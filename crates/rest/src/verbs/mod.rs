@@ -5,6 +5,7 @@ mod delete;
 mod input;
 mod pod;
 mod read;
+mod undecodable;
 mod watch;
 mod write;
 

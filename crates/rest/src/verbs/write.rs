@@ -4,10 +4,10 @@ use http::StatusCode;
 use skep_api::Kind;
 use skep_proto::request::{Create, Patch, PatchType, Subresource, Target, Update, WriteResult, Written};
 
-use super::{converted, input, read};
+use super::{converted, input, read, undecodable};
 use crate::{
-    ApiError, Response, Result, body, call::Call, error::UNKNOWN_FIELD, media::Encoding, present::Presenter,
-    protobuf, query::refuse, response,
+    Response, Result, body, call::Call, media::Encoding, present::Presenter, protobuf, query::refuse,
+    response,
 };
 
 const PATCH_TYPES: [(&str, PatchType); 4] = [
@@ -28,7 +28,9 @@ pub(crate) async fn create(call: &Call) -> Result<Response> {
     }
     let create = |options| call.backend.create(Create { document, options });
     let written = duplicates.judge(call, options, create).await;
-    answer(call, &presenter, written.map_err(undecodable)?).await
+    let is_custom = call.resource.stored_kind().is_some_and(Kind::is_custom);
+    let written = written.map_err(|error| undecodable::document(error, is_custom))?;
+    answer(call, &presenter, written).await
 }
 
 pub(crate) async fn update(call: &Call, kind: Kind) -> Result<Response> {
@@ -47,14 +49,16 @@ pub(crate) async fn update(call: &Call, kind: Kind) -> Result<Response> {
         })
     };
     let written = duplicates.judge(call, options, update).await;
-    answer(call, &presenter, written.map_err(undecodable)?).await
+    let written = written.map_err(|error| undecodable::document(error, kind.is_custom()))?;
+    answer(call, &presenter, written).await
 }
 
 pub(crate) async fn patch(call: &Call, kind: Kind) -> Result<Response> {
     let presenter = Presenter::negotiate(call)?;
     let (r#type, mut options, target) = (patch_type(call, kind)?, input::options(call)?, target(call, kind));
     let mut encoding = Encoding::Json;
-    if matches!(r#type, PatchType::Apply { .. }) {
+    let is_apply = matches!(r#type, PatchType::Apply { .. });
+    if is_apply {
         call.query
             .text("fieldManager")
             .clone_into(&mut options.field_manager);
@@ -69,7 +73,9 @@ pub(crate) async fn patch(call: &Call, kind: Kind) -> Result<Response> {
             options,
         })
     };
-    answer(call, &presenter, duplicates.judge(call, options, patch).await?).await
+    let written = duplicates.judge(call, options, patch).await;
+    let written = written.map_err(|error| undecodable::patch(error, is_apply))?;
+    answer(call, &presenter, written).await
 }
 
 /// Answers a review or a `TokenRequest`; neither is stored.
@@ -109,22 +115,6 @@ fn patch_type(call: &Call, kind: Kind) -> Result<PatchType> {
             &supported.map(|(name, _)| name).collect::<Vec<_>>(),
         )),
     }
-}
-
-/// For Kubernetes, a document with unknown fields is a bad request rather than an invalid object.
-fn undecodable(error: ApiError) -> ApiError {
-    if error
-        .details
-        .causes
-        .iter()
-        .any(|cause| cause.reason == UNKNOWN_FIELD)
-    {
-        return ApiError {
-            details: error.details,
-            ..ApiError::bad_request(error.message)
-        };
-    }
-    error
 }
 
 async fn answer(call: &Call, presenter: &Presenter, mut written: Written) -> Result<Response> {
