@@ -1,17 +1,20 @@
 //! The cluster roles that every cluster has.
 
-use skep_api::{AggregationRule, ClusterRole, Kind, LabelSelector, PolicyRule, RBAC_GROUP};
+use skep_api::{AggregationRule, ClusterRole, Kind, LabelSelector, ObjectMeta, PolicyRule, RBAC_GROUP};
 use skep_state::{Change, State};
 
-use crate::rule::{self, on_paths, on_resources};
+use crate::{
+    rule::{self, on_paths, on_resources},
+    standard_roles,
+};
 
 /// Annotation: with `false`, rules that were removed from a default role are not restored.
 const AUTOUPDATE: &str = "rbac.authorization.kubernetes.io/autoupdate";
 
-const READ: &str = "get list watch";
+pub(crate) const READ: &str = "get list watch";
 const WRITE: &str = "create update patch delete deletecollection";
 
-/// Resources by API group.
+/// Resources by API group. A row is a rule, which existing clusters get if they lack it: new resources go into new rows.
 type Resources = &'static [(&'static str, &'static str)];
 
 /// Read by `view`, written by `edit`.
@@ -24,6 +27,7 @@ const WORKLOADS: Resources = &[
         "apps",
         "daemonsets deployments deployments/scale replicasets replicasets/scale statefulsets statefulsets/scale",
     ),
+    ("", "replicationcontrollers replicationcontrollers/scale"),
     ("autoscaling", "horizontalpodautoscalers"),
     ("batch", "cronjobs jobs"),
     ("cert-manager.io", "certificates issuers"),
@@ -46,6 +50,7 @@ const READ_ONLY: Resources = &[
         "apps",
         "controllerrevisions daemonsets/status deployments/status replicasets/status statefulsets/status",
     ),
+    ("", "bindings replicationcontrollers/status"),
     ("autoscaling", "horizontalpodautoscalers/status"),
     ("batch", "cronjobs/status jobs/status"),
     ("discovery.k8s.io", "endpointslices"),
@@ -60,6 +65,7 @@ const CONFIDENTIAL: Resources = &[
         "",
         "persistentvolumeclaims/data pods/attach pods/ephemeralcontainers pods/exec pods/portforward secrets",
     ),
+    ("", "pods/proxy services/proxy"),
     ("coordination.k8s.io", "leases"),
 ];
 
@@ -69,6 +75,8 @@ const INFRASTRUCTURE: Resources = &[
     ("apiextensions.k8s.io", "customresourcedefinitions"),
     ("cert-manager.io", "clusterissuers"),
     ("networking.k8s.io", "ingressclasses"),
+    ("networking.k8s.io", "ipaddresses servicecidrs"),
+    ("node.k8s.io", "runtimeclasses"),
     ("scheduling.k8s.io", "priorityclasses"),
     ("skep.io", "addresspools nodepools workloadtiers"),
     (
@@ -77,16 +85,27 @@ const INFRASTRUCTURE: Resources = &[
     ),
     ("snapshot.storage.k8s.io", "volumesnapshotclasses"),
     ("storage.k8s.io", "storageclasses"),
+    (
+        "storage.k8s.io",
+        "csidrivers csinodes csistoragecapacities volumeattachments",
+    ),
 ];
 
-/// Creates missing default roles, and restores missing rules. New objects lack uid and creation time.
+/// Creates missing default roles and bindings, and restores missing rules. New objects lack uid and creation time.
 pub fn default_role_changes(state: &State) -> Vec<Change> {
     if state.format() < Kind::ClusterRole.since() {
         return Vec::new();
     }
-    roles()
+    let mut roles = roles();
+    let mut others = Vec::new();
+    if state.format() >= standard_roles::SINCE {
+        roles.extend(standard_roles::cluster_roles());
+        others = standard_roles::missing_others(state);
+    }
+    roles
         .into_iter()
         .filter_map(|role| change(state, role))
+        .chain(others)
         .collect()
 }
 
@@ -167,19 +186,26 @@ fn rules(verbs: &str, resources: Resources) -> Vec<PolicyRule> {
         .collect()
 }
 
-fn role(name: &str, rules: Vec<PolicyRule>) -> ClusterRole {
-    let mut role = ClusterRole {
+pub(crate) fn role(name: &str, rules: Vec<PolicyRule>) -> ClusterRole {
+    ClusterRole {
+        metadata: metadata("", name),
         rules,
         ..ClusterRole::default()
-    };
-    name.clone_into(&mut role.metadata.name);
-    role.metadata.labels = [(
-        "kubernetes.io/bootstrapping".to_owned(),
-        "rbac-defaults".to_owned(),
-    )]
-    .into();
-    role.metadata.annotations = [(AUTOUPDATE.to_owned(), "true".to_owned())].into();
-    role
+    }
+}
+
+pub(crate) fn metadata(namespace: &str, name: &str) -> ObjectMeta {
+    ObjectMeta {
+        namespace: namespace.to_owned(),
+        name: name.to_owned(),
+        labels: [(
+            "kubernetes.io/bootstrapping".to_owned(),
+            "rbac-defaults".to_owned(),
+        )]
+        .into(),
+        annotations: [(AUTOUPDATE.to_owned(), "true".to_owned())].into(),
+        ..ObjectMeta::default()
+    }
 }
 
 fn aggregate(name: &str) -> ClusterRole {

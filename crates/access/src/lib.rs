@@ -16,6 +16,7 @@ mod rbac;
 pub mod review;
 mod rule;
 mod signing_request;
+mod standard_roles;
 pub mod token;
 mod token_file;
 mod user;

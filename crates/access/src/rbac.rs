@@ -22,14 +22,14 @@ const SUGGESTED: [&str; 6] = [
 
 static OF_MASTERS: LazyLock<Vec<PolicyRule>> = LazyLock::new(rule::everything);
 
-static OF_ANYBODY: LazyLock<[PolicyRule; 1]> = LazyLock::new(|| {
+pub(crate) static OF_ANYBODY: LazyLock<[PolicyRule; 1]> = LazyLock::new(|| {
     [rule::on_paths(
         "get",
         "/healthz /livez /readyz /version /version/",
     )]
 });
 
-static OF_AUTHENTICATED: LazyLock<[PolicyRule; 3]> = LazyLock::new(|| {
+pub(crate) static OF_AUTHENTICATED: LazyLock<[PolicyRule; 3]> = LazyLock::new(|| {
     [
         rule::on_paths("get", "/api /api/* /apis /apis/* /openapi /openapi/*"),
         rule::on_resources(
@@ -95,8 +95,16 @@ pub(crate) fn find<'a>(state: &'a State, user: &'a User, request: &'a Attributes
 
 /// The user's rules in a namespace; at the cluster scope if that is empty.
 pub(crate) fn rules_of<'a>(state: &'a State, user: &'a User, namespace: &'a str) -> Vec<&'a PolicyRule> {
+    let is_basic = |rule: &PolicyRule| {
+        OF_ANYBODY.contains(rule) || !user.is_anonymous() && OF_AUTHENTICATED.contains(rule)
+    };
+    // The standard bindings repeat the rules that need no role.
     grants(state, user, namespace)
-        .flat_map(|(_, rules)| rules)
+        .flat_map(|(grant, rules)| {
+            rules
+                .iter()
+                .filter(move |rule| matches!(grant, Grant::Basic) || !is_basic(rule))
+        })
         .collect()
 }
 

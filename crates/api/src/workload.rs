@@ -1,5 +1,7 @@
 //! Fields that the kinds which run pods have in common: pod template, selector, and the config maps and secrets in use.
 
+use std::borrow::Cow;
+
 use crate::{Container, Kind, LabelSelector, Object, PodSpec, PodTemplateSpec, Volume};
 
 /// Where the template is in most kinds.
@@ -58,15 +60,18 @@ impl Object {
     }
 
     /// Selects a workload's pods; `None` for other kinds, and for jobs that find their pods by themselves.
-    pub fn pod_selector(&self) -> Option<&LabelSelector> {
-        match self {
-            Self::ReplicaSet(set) => Some(&set.spec.selector),
-            Self::Deployment(deployment) => Some(&deployment.spec.selector),
-            Self::StatefulSet(set) => Some(&set.spec.selector),
-            Self::DaemonSet(set) => Some(&set.spec.selector),
-            Self::Job(job) if job.spec.has_manual_selector() => Some(&job.spec.selector),
-            _ => None,
-        }
+    pub fn pod_selector(&self) -> Option<Cow<'_, LabelSelector>> {
+        Some(Cow::Borrowed(match self {
+            Self::ReplicationController(controller) => {
+                return Some(Cow::Owned(controller.spec.label_selector()));
+            }
+            Self::ReplicaSet(set) => &set.spec.selector,
+            Self::Deployment(deployment) => &deployment.spec.selector,
+            Self::StatefulSet(set) => &set.spec.selector,
+            Self::DaemonSet(set) => &set.spec.selector,
+            Self::Job(job) if job.spec.has_manual_selector() => &job.spec.selector,
+            _ => return None,
+        }))
     }
 }
 

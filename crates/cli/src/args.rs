@@ -256,6 +256,7 @@ mod tests {
             kinds,
             [
                 Kind::Pod,
+                Kind::ReplicationController,
                 Kind::Service,
                 Kind::DaemonSet,
                 Kind::Deployment,

@@ -27,9 +27,16 @@ impl Controller for AdoptionController {
         if !owner_kinds(event.kind).is_empty() && retied() && references(state, after).is_some() {
             keys.push(ObjectKey::cluster(&after.meta().uid));
         }
-        if event.before.is_none()
-            && let Some((kinds, selector)) = selects(after)
+        // Only the selector of a ReplicationController can change.
+        if let Some((kinds, selector)) = selects(after)
+            && event
+                .before
+                .as_deref()
+                .and_then(selects)
+                .is_none_or(|(_, old)| old != selector)
         {
+            let owned = state.owned_by(&after.meta().uid).map(|object| object.meta());
+            keys.extend(owned.map(|meta| ObjectKey::cluster(&meta.uid)));
             let kinds = kinds.iter();
             let objects = kinds.flat_map(|kind| state.unmanaged(*kind, &event.key.namespace, &selector));
             let orphans = objects
@@ -94,7 +101,13 @@ fn references(state: &State, object: &Object) -> Option<Vec<OwnerReference>> {
 /// The kinds of owners that select objects of this kind.
 fn owner_kinds(kind: Kind) -> &'static [Kind] {
     match kind {
-        Kind::Pod => &[Kind::ReplicaSet, Kind::StatefulSet, Kind::DaemonSet, Kind::Job],
+        Kind::Pod => &[
+            Kind::ReplicaSet,
+            Kind::ReplicationController,
+            Kind::StatefulSet,
+            Kind::DaemonSet,
+            Kind::Job,
+        ],
         Kind::ReplicaSet => &[Kind::Deployment],
         Kind::ControllerRevision => &[Kind::StatefulSet, Kind::DaemonSet],
         _ => &[],
@@ -104,13 +117,13 @@ fn owner_kinds(kind: Kind) -> &'static [Kind] {
 /// An owner's selector, and the kinds of objects that it selects.
 fn selects(owner: &Object) -> Option<(&'static [Kind], Cow<'_, LabelSelector>)> {
     let kinds: &[Kind] = match owner {
-        Object::ReplicaSet(_) => &[Kind::Pod],
+        Object::ReplicaSet(_) | Object::ReplicationController(_) => &[Kind::Pod],
         Object::Job(job) => return Some((&[Kind::Pod], job.selector())),
         Object::Deployment(_) => &[Kind::ReplicaSet],
         Object::StatefulSet(_) | Object::DaemonSet(_) => &[Kind::Pod, Kind::ControllerRevision],
         _ => return None,
     };
-    Some((kinds, Cow::Borrowed(owner.pod_selector()?)))
+    Some((kinds, owner.pod_selector()?))
 }
 
 /// True if the object's name is one that the owner gives.

@@ -140,13 +140,13 @@ impl EventNote {
         reason: &str,
         message: impl Into<String>,
     ) -> Self {
-        Self {
-            regarding: reference(R::KIND, object.meta()),
-            r#type: EventType::Normal,
-            reason: reason.to_owned(),
-            message: message.into(),
-            component: component.to_owned(),
-        }
+        Self::new(
+            (R::KIND, object.meta()),
+            EventType::Normal,
+            component,
+            reason,
+            message.into(),
+        )
     }
 
     /// An event about an object of any kind.
@@ -157,8 +157,18 @@ impl EventNote {
         reason: &str,
         message: String,
     ) -> Self {
+        Self::new((object.kind(), object.meta()), r#type, component, reason, message)
+    }
+
+    pub(crate) fn new(
+        (kind, meta): (Kind, &ObjectMeta),
+        r#type: EventType,
+        component: &str,
+        reason: &str,
+        message: String,
+    ) -> Self {
         Self {
-            regarding: reference(object.kind(), object.meta()),
+            regarding: reference(kind, meta),
             r#type,
             reason: reason.to_owned(),
             message,

@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use skep_api::{
-    Condition, ConditionStatus, Kind, Namespace, ObjectKey, PersistentVolumeClaim, Pod, Resource,
-    ResourceQuota, Time,
+    Condition, ConditionStatus, EventType, Kind, Namespace, ObjectKey, ObjectMeta, PersistentVolumeClaim,
+    Pod, Resource, ResourceQuota, Time,
 };
 use skep_state::{Change, DeleteOptions, Entry, Refusal, State};
 
@@ -25,13 +25,16 @@ pub(crate) fn is_open(state: &State, namespace: &str) -> bool {
     namespace.is_some_and(|namespace| !namespace.metadata.is_deleting())
 }
 
-/// The pod after admission (tier, limit ranges, priority class).
+/// The pod after admission (tier, limit ranges, service account, classes, tolerations).
 ///
 /// # Errors
 /// Why it is refused, for people.
-pub(crate) fn admitted(state: &State, mut pod: Pod) -> Result<Pod, String> {
-    match admission::pod(state, &mut pod) {
-        Ok(_) => Ok(pod),
+pub(crate) fn admitted(ctx: &Context<'_>, mut pod: Pod) -> Result<Pod, String> {
+    match admission::pod(ctx.state, &mut pod) {
+        Ok(_) => {
+            admission::tolerate_outages(ctx.state, ctx.settings, &mut pod);
+            Ok(pod)
+        }
         Err(errors) => {
             let what = if admission::forbids(&errors) {
                 "forbidden"
@@ -72,9 +75,9 @@ pub(crate) fn within_quota(ctx: &Context<'_>, wanted: Vec<Pod>) -> (Vec<Pod>, Op
 
 /// Creates pods. If there is a reason why not all could be created, it becomes an event, unless the owner's conditions have it
 /// already, and the owner is reconciled again later.
-pub(crate) fn create<R: Resource>(
+pub(crate) fn create(
     ctx: &Context<'_>,
-    owner: &R,
+    owner: (Kind, &ObjectMeta),
     component: &str,
     conditions: &[Condition],
     (pods, failure): (Vec<Pod>, Option<&str>),
@@ -83,25 +86,33 @@ pub(crate) fn create<R: Resource>(
     if let Some(why) = failure {
         if !is_known_failure(conditions, why) {
             let message = format!("Error creating: {why}");
-            result
-                .events
-                .push(EventNote::warning(owner, component, "FailedCreate", message));
+            result.events.push(EventNote::new(
+                owner,
+                EventType::Warning,
+                component,
+                "FailedCreate",
+                message,
+            ));
         }
         result.again_at(ctx.now, ctx.now.plus(RETRY_AFTER));
     }
     if !pods.is_empty() {
         let message = told("Created", &pods.iter().collect::<Vec<_>>());
-        result
-            .events
-            .push(EventNote::normal(owner, component, "SuccessfulCreate", message));
+        result.events.push(EventNote::new(
+            owner,
+            EventType::Normal,
+            component,
+            "SuccessfulCreate",
+            message,
+        ));
     }
     result.changes.extend(pods.into_iter().map(Change::create));
 }
 
 /// Deletes pods with their grace periods.
-pub(crate) fn delete<R: Resource>(
+pub(crate) fn delete(
     ctx: &Context<'_>,
-    owner: &R,
+    owner: (Kind, &ObjectMeta),
     component: &str,
     pods: &[&Pod],
     result: &mut Reconciled,
@@ -110,9 +121,13 @@ pub(crate) fn delete<R: Resource>(
         return;
     }
     let message = told("Deleted", pods);
-    result
-        .events
-        .push(EventNote::normal(owner, component, "SuccessfulDelete", message));
+    result.events.push(EventNote::new(
+        owner,
+        EventType::Normal,
+        component,
+        "SuccessfulDelete",
+        message,
+    ));
     let objects = pods
         .iter()
         .filter_map(|pod| ctx.state.object(Kind::Pod, &pod.key()));

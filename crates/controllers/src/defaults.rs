@@ -1,4 +1,4 @@
-//! Objects that every new cluster gets: priority classes, tiers, pools, a storage class and an issuer of certificates. Users may edit and delete them.
+//! Objects that every new cluster gets: priority classes, tiers, pools, storage classes and an issuer of certificates. Users may edit and delete them.
 
 use skep_api::{
     IntOrString, Namespace, NodePool, NodePoolSpec, NodePoolStatus, Object, ObjectKey, ObjectMeta,
@@ -17,7 +17,7 @@ pub const DEFAULTS_ANNOTATION: &str = "skep.io/defaults";
 
 /// The version of the defaults below, and the format of the state that they need. Whoever adds an object adds a version and gives the
 /// object that one.
-const VERSIONS: [(u32, u32); 3] = [(1, 1), (2, 3), (3, 4)];
+const VERSIONS: [(u32, u32); 4] = [(1, 1), (2, 3), (3, 4), (4, 8)];
 
 /// The version of the defaults that a cluster with this state can have.
 pub fn defaults_version(state: &State) -> u32 {
@@ -94,7 +94,11 @@ fn defaults() -> Vec<(u32, Object)> {
         .chain(pools)
         .chain(tiers)
         .map(|object| (1, object))
-        .chain([(2, own_issuer().into()), (3, local_storage().into())])
+        .chain([
+            (2, own_issuer().into()),
+            (3, local_storage().into()),
+            (4, local_path().into()),
+        ])
         .collect()
 }
 
@@ -110,6 +114,15 @@ fn local_storage() -> StorageClass {
         allow_volume_expansion: Some(true),
         volume_binding_mode: Some(VolumeBindingMode::WaitForFirstConsumer),
         ..StorageClass::default()
+    }
+}
+
+/// The class that manifests for k3s name, as k3s defines it; the same storage as `local`.
+fn local_path() -> StorageClass {
+    StorageClass {
+        metadata: named("local-path"),
+        provisioner: "rancher.io/local-path".to_owned(),
+        ..local_storage()
     }
 }
 

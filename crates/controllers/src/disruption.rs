@@ -129,6 +129,7 @@ fn replicas(owner: &Object) -> Option<i32> {
     match owner {
         Object::Deployment(owner) => Some(owner.spec.replicas),
         Object::ReplicaSet(owner) => Some(owner.spec.replicas),
+        Object::ReplicationController(owner) => Some(owner.spec.replicas),
         Object::StatefulSet(owner) => Some(owner.spec.replicas),
         _ => None,
     }

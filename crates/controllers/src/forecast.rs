@@ -11,7 +11,7 @@ use skep_api::{
 };
 use skep_state::{Change, DeleteOptions, Entry, Precondition, State, Verb};
 
-use crate::{Fate, Lease, Manager, Moment, Settings, owners::controllers_of};
+use crate::{Fate, Lease, Manager, Moment, Replicated, Settings, owners::controllers_of};
 
 /// Limit on the number of rounds; every rollout that converges needs fewer.
 const ROUNDS_MAX: usize = 2000;
@@ -277,13 +277,16 @@ fn obstacles(before: &State, after: &State) -> Vec<String> {
         failure.map(|failure| failure.message.clone())
     };
     let mut told = BTreeSet::new();
-    for set in after.list::<ReplicaSet>(None) {
-        let Some(why) = failure(set) else { continue };
-        let known = before.get::<ReplicaSet>(&set.key()).and_then(failure);
+    for set in Replicated::all(after) {
+        let Some(why) = failure(&set) else { continue };
+        let kind = set.object.kind();
+        let known = before
+            .object(kind, &set.key())
+            .and_then(|known| failure(&*Replicated::of(known)?));
         if known.as_ref() != Some(&why) {
             let meta = &set.metadata;
             let owner = meta.controller().map_or_else(
-                || format!("replicaset/{}", meta.name),
+                || format!("{}/{}", kind.singular(), meta.name),
                 |owner| format!("{}/{}", owner.kind.to_lowercase(), owner.name),
             );
             told.insert(format!("{owner}: not all pods can be created: {why}"));

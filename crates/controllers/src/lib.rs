@@ -45,6 +45,7 @@ mod ready_pods;
 mod rebalance;
 mod replacement;
 mod replica_set;
+mod replicated;
 mod revisions;
 mod rollout;
 mod settings;
@@ -54,6 +55,8 @@ mod storage;
 mod tier_budget;
 mod transaction;
 
+use skep_api::Kind;
+
 pub use access::missing_default_account;
 pub use allocation::{Allocation, ServiceRanges};
 pub use controller::{Context, Controller, EventNote, Lease, Reconciled, Shared};
@@ -61,12 +64,13 @@ pub use defaults::{DEFAULTS_ANNOTATION, SYSTEM_NAMESPACE, defaults_version, miss
 pub use forecast::{Forecast, Placed, Preempted, forecast, topmost_owner};
 pub use job::retries_at;
 pub use manager::{Draft, Fate, Manager, Moment, Observer, Origin, Step, Work};
-pub use node::{Evictions, Outages, is_taken_for_lost};
+pub use node::{Evictions, LEASE_NAMESPACE, Outages, is_taken_for_lost};
 pub use outside::serves;
 pub use pod_reviews::{PodReviews, ReviewedPod};
 pub use ready_pods::ready_pods;
 pub use rebalance::{Held, Move, Moving, RebalancePlan, plan as rebalance_plan};
 pub use replacement::{Replacement, keep_up, replaceable, replacement};
+pub use replicated::Replicated;
 pub use rollout::checks;
 pub use settings::{Rebalancing, Settings, heartbeat};
 pub use skep_scheduler::Scoring;
@@ -76,7 +80,8 @@ pub use transaction::Transaction;
 pub fn all() -> Vec<Box<dyn Controller>> {
     vec![
         Box::new(deployment::DeploymentController),
-        Box::new(replica_set::ReplicaSetController),
+        Box::new(replica_set::ReplicaSetController(Kind::ReplicaSet)),
+        Box::new(replica_set::ReplicaSetController(Kind::ReplicationController)),
         Box::new(stateful_set::StatefulSetController),
         Box::new(daemon_set::DaemonSetController),
         Box::new(rollout::ConfigController),
@@ -89,6 +94,7 @@ pub fn all() -> Vec<Box<dyn Controller>> {
         Box::new(namespace::NamespaceController),
         Box::new(definition::DefinitionController),
         Box::new(node::NodeController),
+        Box::new(node::NodeLeaseController),
         Box::new(node_pool::NodePoolController),
         Box::new(node_pool::PoolMemberController),
         Box::new(tier_budget::TierBudgetController),

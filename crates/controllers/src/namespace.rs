@@ -1,17 +1,33 @@
 //! Namespace deletion: the pods are deleted first, then the other contents, then the namespace.
 
-use std::time::Duration;
+use std::{collections::BTreeMap, time::Duration};
 
-use skep_api::{Kind, Namespace, Object, ObjectKey, Resource};
+use skep_api::{Condition, ConditionStatus, Kind, Namespace, Object, ObjectKey, Resource};
 use skep_state::{Change, DeleteOptions, State, StateEvent};
 
-use crate::{Context, Controller, Reconciled};
+use crate::{Context, Controller, Reconciled, pods::status_change};
 
 /// The finalizer that is removed once the contents are gone.
 const CONTENTS: &str = "kubernetes";
 
 /// The most objects deleted in one pass; the next one continues.
 const OBJECTS_PER_PASS_MAX: usize = 500;
+
+/// The first format in which namespaces have conditions.
+const CONDITIONS_SINCE: u32 = 8;
+
+/// The most kinds or finalizers that a condition names.
+const ITEMS_MAX: usize = 20;
+
+/// Conditions and reasons of failures that cannot happen here. Scripts look for them all the same.
+const NO_FAILURES: [(&str, &str); 3] = [
+    ("NamespaceDeletionDiscoveryFailure", "ResourcesDiscovered"),
+    (
+        "NamespaceDeletionGroupVersionParsingFailure",
+        "ParsedGroupVersions",
+    ),
+    ("NamespaceDeletionContentFailure", "ContentDeleted"),
+];
 
 /// Deletes the contents of namespaces that are being deleted, then removes their finalizer.
 #[derive(Clone, Copy, Debug)]
@@ -29,7 +45,7 @@ impl Controller for NamespaceController {
     fn wakes(&self, state: &State, event: &StateEvent) -> Vec<ObjectKey> {
         let name = match event.kind {
             Kind::Namespace => &event.key.name,
-            _ if event.after.is_none() => &event.key.namespace,
+            _ if event.after.is_none() || changes_finalizers(event) => &event.key.namespace,
             _ => return Vec::new(),
         };
         let key = ObjectKey::cluster(name);
@@ -52,6 +68,13 @@ impl Controller for NamespaceController {
         };
         let mut contents = contents(ctx.state, &key.name).peekable();
         if contents.peek().is_none() {
+            // Other finalizers may keep the namespace, whose conditions would then name contents that are gone.
+            if !namespace.status.conditions.is_empty()
+                && let Some(change) = explain(ctx, namespace)
+            {
+                result.changes.push(change);
+                return result;
+            }
             let mut namespace = namespace.clone();
             namespace
                 .spec
@@ -67,9 +90,84 @@ impl Controller for NamespaceController {
             .extend(deletions.map(|object| Change::delete(object, DeleteOptions::default())));
         if standing.next().is_some() {
             result.again_in = Some(Duration::ZERO);
+        } else if result.changes.is_empty() {
+            result.changes.extend(explain(ctx, namespace));
         }
         result
     }
+}
+
+fn changes_finalizers(event: &StateEvent) -> bool {
+    let both = event.before.as_deref().zip(event.after.as_deref());
+    both.is_some_and(|(before, after)| {
+        after.meta().is_deleting()
+            && (!before.meta().is_deleting() || before.meta().finalizers != after.meta().finalizers)
+    })
+}
+
+/// Writes in the namespace's conditions what holds up its deletion; `None` if they say so already.
+fn explain(ctx: &Context<'_>, namespace: &Namespace) -> Option<Change> {
+    if ctx.state.format() < CONDITIONS_SINCE {
+        return None;
+    }
+    let (mut kinds, mut finalizers) = (BTreeMap::new(), BTreeMap::new());
+    for object in contents(ctx.state, &namespace.metadata.name) {
+        *kinds.entry(object.kind()).or_insert(0_usize) += 1;
+        for finalizer in &object.meta().finalizers {
+            *finalizers.entry(finalizer).or_insert(0_usize) += 1;
+        }
+    }
+    let kinds = kinds.iter().map(|(kind, count)| {
+        format!(
+            "{}.{} has {count} resource instances",
+            kind.plural(),
+            kind.group()
+        )
+    });
+    let finalizers = finalizers
+        .iter()
+        .map(|(name, count)| format!("{name} in {count} resource instances"));
+    let remaining = [
+        remaining(
+            "NamespaceContentRemaining",
+            ("SomeResourcesRemain", "ContentRemoved"),
+            "Some resources are remaining",
+            kinds,
+        ),
+        remaining(
+            "NamespaceFinalizersRemaining",
+            ("SomeFinalizersRemain", "ContentHasNoFinalizers"),
+            "Some finalizers are remaining",
+            finalizers,
+        ),
+    ];
+    let no_failures =
+        NO_FAILURES.map(|(name, reason)| Condition::new(name, ConditionStatus::False, reason, ""));
+    let mut explained = namespace.clone();
+    for mut condition in no_failures.into_iter().chain(remaining) {
+        condition.last_transition_time = Some(ctx.now.whole_secs());
+        Condition::set(&mut explained.status.conditions, condition);
+    }
+    (explained != *namespace).then(|| status_change(explained))
+}
+
+/// A condition that is true, with the first of the reasons, if there are items.
+fn remaining(
+    name: &str,
+    (some, none): (&str, &str),
+    intro: &str,
+    items: impl Iterator<Item = String>,
+) -> Condition {
+    let items: Vec<String> = items.take(ITEMS_MAX).collect();
+    if items.is_empty() {
+        return Condition::new(name, ConditionStatus::False, none, "");
+    }
+    Condition::new(
+        name,
+        ConditionStatus::True,
+        some,
+        format!("{intro}: {}", items.join(", ")),
+    )
 }
 
 /// The namespace, if it is being deleted and still has contents.

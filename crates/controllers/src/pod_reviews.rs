@@ -167,6 +167,7 @@ fn note_refusal(moment: &Moment<'_>, pod: &Pod, why: &str, wanted: &mut Reconcil
 fn conditions(owner: &mut Object) -> Option<&mut Vec<Condition>> {
     match owner {
         Object::ReplicaSet(set) => Some(&mut set.status.conditions),
+        Object::ReplicationController(set) => Some(&mut set.status.conditions),
         Object::StatefulSet(set) => Some(&mut set.status.conditions),
         Object::DaemonSet(set) => Some(&mut set.status.conditions),
         Object::Job(job) => Some(&mut job.status.conditions),

@@ -9,7 +9,7 @@ use skep_api::{
 use skep_state::{Change, State};
 
 use crate::{
-    owners::controller_of,
+    Replicated,
     pods::{is_active, replaced_until},
 };
 
@@ -28,7 +28,7 @@ pub enum Replacement {
 }
 
 /// The replica set that can replace the pod; `None` if the pod is not serving or has no replica set.
-pub fn replaceable<'a>(state: &'a State, pod: &Pod) -> Option<&'a ReplicaSet> {
+pub fn replaceable<'a>(state: &'a State, pod: &Pod) -> Option<Replicated<'a>> {
     let serves = pod.is_ready() && !pod.metadata.is_deleting();
     // A replacement would write to the same volume at the same time.
     let mut claims = pod
@@ -37,8 +37,8 @@ pub fn replaceable<'a>(state: &'a State, pod: &Pod) -> Option<&'a ReplicaSet> {
     if claims.any(|claim| claim.spec.access_modes == [AccessMode::ReadWriteOnce]) {
         return None;
     }
-    let owner = controller_of(state, &pod.metadata).filter(|_| serves)?;
-    ReplicaSet::from_object(owner).filter(|set| set.spec.replicas > 0 && !set.metadata.is_deleting())
+    Replicated::owning(state, pod)
+        .filter(|set| serves && set.spec.replicas > 0 && !set.metadata.is_deleting())
 }
 
 /// Marks the pod for replacement, or renews the mark in time; `None` if that is not necessary.

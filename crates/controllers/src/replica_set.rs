@@ -1,4 +1,4 @@
-//! Replica sets: creates and deletes pods to match the number of replicas.
+//! ReplicaSets and ReplicationControllers: creates and deletes pods to match the number of replicas.
 
 use std::{cmp::Reverse, collections::BTreeMap};
 
@@ -6,13 +6,13 @@ use skep_api::{
     Condition, Kind, LabelSelector, ObjectKey, ObjectMeta, OwnerReference, Pod, PodPhase, ReplicaSet,
     ReplicaSetStatus, Resource, Time,
 };
-use skep_state::{Change, DeleteOptions, PodCounts, State, StateEvent};
+use skep_state::{PodCounts, State, StateEvent};
 
 use crate::{
-    Context, Controller, EventNote, Reconciled,
+    Context, Controller, Reconciled, Replicated,
     allowance::Allowance,
     count::{Count, at_a_glance, rest},
-    creation::{self, REPLICA_FAILURE, admitted, is_open, note_failure, told, within_quota},
+    creation::{self, REPLICA_FAILURE, admitted, is_open, note_failure, within_quota},
     names::fresh_names,
     pods::{
         counts_differently, dependents, is_active, is_replaced, owners_of_kind, replaced_until, replicas,
@@ -20,24 +20,22 @@ use crate::{
     },
 };
 
-const NAME: &str = "replicaset-controller";
-
 /// The most pods deleted in one pass; the next one continues.
 const PODS_PER_PASS_MAX: usize = 500;
 
 const DELETION_COST: &str = "controller.kubernetes.io/pod-deletion-cost";
 
-/// Keeps the number of pods of each replica set.
+/// Keeps the number of pods of each owner of one of [`Replicated::KINDS`].
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct ReplicaSetController;
+pub(crate) struct ReplicaSetController(pub(crate) Kind);
 
 impl Controller for ReplicaSetController {
     fn name(&self) -> &'static str {
-        NAME
+        name(self.0)
     }
 
     fn kind(&self) -> Option<Kind> {
-        Some(Kind::ReplicaSet)
+        Some(self.0)
     }
 
     fn wakes(&self, state: &State, event: &StateEvent) -> Vec<ObjectKey> {
@@ -46,28 +44,32 @@ impl Controller for ReplicaSetController {
                 return Vec::new();
             }
             let (old, new) = (before.map(Resource::meta), after.map(Resource::meta));
-            let mut keys = owners_of_kind(Kind::ReplicaSet, old, new);
-            keys.extend(sets_waiting(state, event));
+            let mut keys = owners_of_kind(self.0, old, new);
+            keys.extend(sets_waiting(state, event, self.0));
             return keys;
         }
         match (event.kind, &event.after) {
-            (Kind::ReplicaSet, Some(_)) => vec![(*event.key).clone()],
+            (kind, Some(_)) if kind == self.0 => vec![(*event.key).clone()],
             // The obstacle may be gone.
-            (Kind::ResourceQuota | Kind::LimitRange, _) => failed(state, Some(&event.key.namespace)),
-            (Kind::Namespace, Some(_)) => failed(state, Some(&event.key.name)),
-            (Kind::PodSecurityConfiguration, _) => failed(state, None),
-            (Kind::WorkloadTier | Kind::PriorityClass, Some(_)) => failed(state, None),
+            (Kind::ResourceQuota | Kind::LimitRange, _) => failed(state, self.0, Some(&event.key.namespace)),
+            (Kind::Namespace, Some(_)) => failed(state, self.0, Some(&event.key.name)),
+            (Kind::PodSecurityConfiguration, _) => failed(state, self.0, None),
+            (Kind::WorkloadTier | Kind::PriorityClass, Some(_)) => failed(state, self.0, None),
             _ => Vec::new(),
         }
     }
 
     fn all(&self, state: &State) -> Vec<ObjectKey> {
-        state.list::<ReplicaSet>(None).map(Resource::key).collect()
+        state.objects(self.0, None).map(|object| object.key()).collect()
     }
 
     fn reconcile(&self, ctx: &Context<'_>, key: &ObjectKey) -> Reconciled {
         let mut result = Reconciled::default();
-        let Some(set) = ctx.state.get::<ReplicaSet>(key) else {
+        let Some(set) = &ctx
+            .state
+            .object(self.0, key)
+            .and_then(|object| Replicated::of(object))
+        else {
             return result;
         };
         let resizes = !set.metadata.is_deleting() && !waits_for_adoption(ctx.state, set);
@@ -90,19 +92,23 @@ impl Controller for ReplicaSetController {
         let mut status = status(set, count);
         note_failure(&mut status.conditions, failure, ctx.now);
         if status != set.status {
-            result.changes.push(status_change(ReplicaSet {
-                status,
-                ..set.clone()
-            }));
+            result.changes.push(status_change(set.with_status(status)));
         }
         result
+    }
+}
+
+fn name(kind: Kind) -> &'static str {
+    match kind {
+        Kind::ReplicationController => "replication-controller",
+        _ => "replicaset-controller",
     }
 }
 
 /// Counts the pods one by one, and creates or deletes some if the number is wrong.
 fn look_at_each(
     ctx: &Context<'_>,
-    set: &ReplicaSet,
+    set: &Replicated<'_>,
     resizes: bool,
     failure: &mut Option<String>,
     result: &mut Reconciled,
@@ -120,8 +126,9 @@ fn look_at_each(
         let surplus = pods.len() - wanted;
         let first = ranked(ctx, set, &leaving).into_iter();
         let then = ranked(ctx, set, &staying).into_iter();
-        let going = first.chain(then).take(surplus.min(PODS_PER_PASS_MAX)).collect();
-        delete(ctx, set, going, result);
+        let going: Vec<&Pod> = first.chain(then).take(surplus.min(PODS_PER_PASS_MAX)).collect();
+        let kind = set.object.kind();
+        creation::delete(ctx, (kind, &set.metadata), name(kind), &going, result);
     }
     for pod in &leaving {
         result.again_at(ctx.now, replaced_until(pod).unwrap_or(ctx.now));
@@ -138,10 +145,12 @@ fn look_at_each(
 }
 
 /// Replica sets that could not create all of their pods.
-fn failed(state: &State, namespace: Option<&str>) -> Vec<ObjectKey> {
-    let sets = state.list::<ReplicaSet>(namespace);
+fn failed(state: &State, kind: Kind, namespace: Option<&str>) -> Vec<ObjectKey> {
+    let sets = state
+        .objects(kind, namespace)
+        .filter_map(|object| Replicated::of(object));
     let failed = sets.filter(|set| Condition::is_true(&set.status.conditions, REPLICA_FAILURE));
-    failed.map(Resource::key).collect()
+    failed.map(|set| set.key()).collect()
 }
 
 /// A new replica set first adopts the matching pods without an owner.
@@ -154,16 +163,21 @@ fn waits_for_adoption(state: &State, set: &ReplicaSet) -> bool {
 }
 
 /// The replica sets that may have been waiting to adopt the pod of an event.
-fn sets_waiting(state: &State, event: &StateEvent) -> Vec<ObjectKey> {
-    let sets = crate::adoption::waiting_for(state, event, Kind::ReplicaSet);
-    sets.filter_map(|object| ReplicaSet::from_object(object))
+fn sets_waiting(state: &State, event: &StateEvent, kind: Kind) -> Vec<ObjectKey> {
+    let sets = crate::adoption::waiting_for(state, event, kind);
+    sets.filter_map(|object| Replicated::of(object))
         .filter(|set| set.status.observed_generation == 0)
-        .map(Resource::key)
+        .map(|set| set.key())
         .collect()
 }
 
 /// Creates missing pods; returns why some could not be created.
-fn create(ctx: &Context<'_>, set: &ReplicaSet, missing: usize, result: &mut Reconciled) -> Option<String> {
+fn create(
+    ctx: &Context<'_>,
+    set: &Replicated<'_>,
+    missing: usize,
+    result: &mut Reconciled,
+) -> Option<String> {
     if !is_open(ctx.state, &set.metadata.namespace) {
         return None;
     }
@@ -178,18 +192,26 @@ fn create(ctx: &Context<'_>, set: &ReplicaSet, missing: usize, result: &mut Reco
         pod.metadata.name = name;
         pod
     };
-    let (pods, failure) = match admitted(ctx.state, new_pod(set)) {
+    let (pods, failure) = match admitted(ctx, new_pod(set)) {
         Ok(pod) => within_quota(ctx, names.into_iter().map(|name| named(&pod, name)).collect()),
         Err(why) => (Vec::new(), Some(why)),
     };
     let failure = failure.or(allowance.refusal);
     let created = (pods, failure.as_deref());
-    creation::create(ctx, set, NAME, &set.status.conditions, created, result);
+    let kind = set.object.kind();
+    creation::create(
+        ctx,
+        (kind, &set.metadata),
+        name(kind),
+        &set.status.conditions,
+        created,
+        result,
+    );
     failure
 }
 
 /// A pod of the set, without a name.
-fn new_pod(set: &ReplicaSet) -> Pod {
+fn new_pod(set: &Replicated<'_>) -> Pod {
     let template = &set.spec.template;
     let metadata = ObjectMeta {
         generate_name: format!("{}-", set.metadata.name),
@@ -197,7 +219,7 @@ fn new_pod(set: &ReplicaSet) -> Pod {
         labels: template.metadata.labels.clone(),
         annotations: template.metadata.annotations.clone(),
         finalizers: template.metadata.finalizers.clone(),
-        owner_references: vec![OwnerReference::controller_of(Kind::ReplicaSet, &set.metadata)],
+        owner_references: vec![OwnerReference::controller_of(set.object.kind(), &set.metadata)],
         ..ObjectMeta::default()
     };
     Pod {
@@ -215,24 +237,13 @@ fn ranked<'a>(ctx: &Context<'_>, set: &ReplicaSet, pods: &[&'a Pod]) -> Vec<&'a 
     ranked
 }
 
-fn delete(ctx: &Context<'_>, set: &ReplicaSet, pods: Vec<&Pod>, result: &mut Reconciled) {
-    let message = told("Deleted", &pods);
-    result
-        .events
-        .push(EventNote::normal(set, NAME, "SuccessfulDelete", message));
-    for pod in pods {
-        if let Some(object) = ctx.state.object(Kind::Pod, &pod.key()) {
-            result
-                .changes
-                .push(Change::delete(object, DeleteOptions::default()));
-        }
-    }
-}
-
 /// The number of active pods on each node, of this set and the others of the same owner.
 fn related_pods_by_node(state: &State, set: &ReplicaSet) -> BTreeMap<String, usize> {
     let siblings: Vec<&ReplicaSet> = match set.metadata.controller() {
-        Some(owner) => dependents::<ReplicaSet>(state, &owner.uid).collect(),
+        Some(owner) => dependents::<ReplicaSet>(state, &owner.uid)
+            .filter(|other| other.metadata.uid != set.metadata.uid)
+            .chain([set])
+            .collect(),
         None => vec![set],
     };
     let mut by_node = BTreeMap::new();

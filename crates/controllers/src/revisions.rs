@@ -15,8 +15,11 @@ use crate::{
     rollout::is_inherited,
 };
 
-/// Pod label: the revision that the pod belongs to.
+/// Label of pods: the revision that they belong to. A daemon set's revisions have it too.
 pub(crate) const REVISION_HASH: &str = "controller-revision-hash";
+
+/// Label of a stateful set's revisions: their hash.
+const STATEFUL_REVISION_HASH: &str = "controller.kubernetes.io/hash";
 
 /// The revisions of a set.
 #[derive(Debug)]
@@ -56,6 +59,13 @@ impl<'a> Revisions<'a> {
         };
         let newest = old.last().map_or(0, |revision| revision.revision);
         update.revision = update.revision.max(newest.saturating_add(1));
+        let label = if R::KIND == Kind::DaemonSet {
+            REVISION_HASH
+        } else {
+            STATEFUL_REVISION_HASH
+        };
+        let hash = hash_of(&update).to_owned();
+        update.metadata.labels.insert(label.to_owned(), hash);
         copy_annotations(&meta.annotations, &mut update.metadata.annotations);
         match before {
             None => result.changes.push(Change::create(update.clone())),

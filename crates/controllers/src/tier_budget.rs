@@ -1,12 +1,20 @@
 //! Creates the disruption budget that a workload gets from its tier, unless a user's budget selects its pods.
 
 use skep_api::{
-    Kind, LabelSelector, Namespace, Object, ObjectKey, ObjectMeta, OwnerReference, PodDisruptionBudget,
-    PodDisruptionBudgetSpec, PodTemplateSpec, Resource, WorkloadTier, well_known,
+    EventType, Kind, LabelSelector, Namespace, Object, ObjectKey, ObjectMeta, OwnerReference,
+    PodDisruptionBudget, PodDisruptionBudgetSpec, PodTemplateSpec, Resource, WorkloadTier, well_known,
 };
 use skep_state::{Change, DeleteOptions, State, StateEvent};
 
 use crate::{Context, Controller, EventNote, Reconciled, pods::dependents};
+
+/// The workloads that get a budget.
+const KINDS: [Kind; 4] = [
+    Kind::Deployment,
+    Kind::ReplicaSet,
+    Kind::ReplicationController,
+    Kind::StatefulSet,
+];
 
 const NAME: &str = "tier-budget-controller";
 
@@ -21,10 +29,9 @@ impl Controller for TierBudgetController {
 
     fn wakes(&self, state: &State, event: &StateEvent) -> Vec<ObjectKey> {
         match event.kind {
-            Kind::Deployment | Kind::ReplicaSet | Kind::StatefulSet => {
+            kind if KINDS.contains(&kind) => {
                 let facts = |object: &Object| {
-                    workload(object)
-                        .map(|(template, selector)| (template.metadata.labels.clone(), selector.clone()))
+                    workload(object).map(|(template, selector)| (template.metadata.labels.clone(), selector))
                 };
                 let before = event.before.as_deref().map(facts);
                 let after = event
@@ -89,8 +96,7 @@ impl Controller for TierBudgetController {
 
 /// Uids of the workloads that belong to a tier.
 fn uids(state: &State, namespace: Option<&str>) -> Vec<ObjectKey> {
-    let kinds = [Kind::Deployment, Kind::ReplicaSet, Kind::StatefulSet].into_iter();
-    let objects = kinds.flat_map(|kind| state.objects(kind, namespace));
+    let objects = KINDS.into_iter().flat_map(|kind| state.objects(kind, namespace));
     let tiered = objects.filter(|object| {
         workload(object).is_some_and(|(template, _)| template.metadata.labels.contains_key(well_known::TIER))
     });
@@ -100,16 +106,11 @@ fn uids(state: &State, namespace: Option<&str>) -> Vec<ObjectKey> {
 }
 
 /// Template and selector of a workload without an owner.
-fn workload(object: &Object) -> Option<(&PodTemplateSpec, &LabelSelector)> {
-    if object.meta().controller().is_some() {
+fn workload(object: &Object) -> Option<(&PodTemplateSpec, LabelSelector)> {
+    if object.meta().controller().is_some() || !KINDS.contains(&object.kind()) {
         return None;
     }
-    match object {
-        Object::Deployment(owner) => Some((&owner.spec.template, &owner.spec.selector)),
-        Object::ReplicaSet(owner) => Some((&owner.spec.template, &owner.spec.selector)),
-        Object::StatefulSet(owner) => Some((&owner.spec.template, &owner.spec.selector)),
-        _ => None,
-    }
+    Some((object.pod_template()?.0, object.pod_selector()?.into_owned()))
 }
 
 /// The budget that the workload should have from its tier.
@@ -136,7 +137,7 @@ fn wanted(state: &State, object: &Object) -> Option<PodDisruptionBudget> {
         spec: PodDisruptionBudgetSpec {
             min_available: bounds.min_available,
             max_unavailable: bounds.max_unavailable,
-            selector: Some(selector.clone()),
+            selector: Some(selector),
             ..PodDisruptionBudgetSpec::default()
         },
         ..PodDisruptionBudget::default()
@@ -165,27 +166,14 @@ fn create(ctx: &Context<'_>, workload: &Object, budget: PodDisruptionBudget, res
             "The tier's disruption budget is not made: there is another PodDisruptionBudget {} that selects none of these pods",
             budget.metadata.name
         );
-        result.events.extend(match workload {
-            Object::Deployment(owner) => Some(EventNote::warning(
-                &**owner,
-                NAME,
-                "TierBudgetNotCreated",
-                message,
-            )),
-            Object::ReplicaSet(owner) => Some(EventNote::warning(
-                &**owner,
-                NAME,
-                "TierBudgetNotCreated",
-                message,
-            )),
-            Object::StatefulSet(owner) => Some(EventNote::warning(
-                &**owner,
-                NAME,
-                "TierBudgetNotCreated",
-                message,
-            )),
-            _ => None,
-        });
+        let note = EventNote::about(
+            workload,
+            EventType::Warning,
+            NAME,
+            "TierBudgetNotCreated",
+            message,
+        );
+        result.events.push(note);
         return;
     }
     result.changes.push(Change::create(budget));

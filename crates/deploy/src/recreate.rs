@@ -16,7 +16,7 @@ use skep_proto::{CreateRequest, DeleteRequest, Propagation, WriteOptions};
 use tokio::time::Instant;
 
 /// The kinds that a manifest describes completely. Others hold data, other objects or a machine's identity.
-pub const KINDS: [Kind; 12] = [
+pub const KINDS: [Kind; 13] = [
     Kind::ConfigMap,
     Kind::DaemonSet,
     Kind::Deployment,
@@ -26,6 +26,7 @@ pub const KINDS: [Kind; 12] = [
     Kind::Pod,
     Kind::PriorityClass,
     Kind::ReplicaSet,
+    Kind::ReplicationController,
     Kind::Secret,
     Kind::Service,
     Kind::StatefulSet,

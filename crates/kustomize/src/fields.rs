@@ -55,9 +55,14 @@ pub(crate) fn extend(value: &mut Value, path: &str, pairs: &Pairs) {
 /// The paths of a kind's templates; the last one is that of its pods.
 pub(crate) fn templates(kind: Option<Kind>) -> &'static [&'static str] {
     match kind {
-        Some(Kind::Deployment | Kind::ReplicaSet | Kind::StatefulSet | Kind::DaemonSet | Kind::Job) => {
-            &["spec.template"]
-        }
+        Some(
+            Kind::Deployment
+            | Kind::ReplicaSet
+            | Kind::ReplicationController
+            | Kind::StatefulSet
+            | Kind::DaemonSet
+            | Kind::Job,
+        ) => &["spec.template"],
         Some(Kind::CronJob) => &["spec.jobTemplate", "spec.jobTemplate.spec.template"],
         _ => &[],
     }

@@ -41,7 +41,7 @@ pub(crate) fn label(resource: &mut Resource, labels: &Labels) {
 
 fn label_selectors(document: &mut Value, kind: Kind, pairs: &Pairs) {
     match kind {
-        Kind::Service => extend(document, "spec.selector", pairs),
+        Kind::ReplicationController | Kind::Service => extend(document, "spec.selector", pairs),
         Kind::Deployment | Kind::ReplicaSet | Kind::StatefulSet | Kind::DaemonSet => {
             extend(document, "spec.selector.matchLabels", pairs);
         }

@@ -78,8 +78,10 @@ fn set_namespace(resource: &mut Resource, namespace: &str) {
 
 fn set_replicas(replicas: &Replicas, resources: &mut [Resource]) -> Step {
     let is_meant = |resource: &Resource| {
-        matches!(resource.kind(), "Deployment" | "ReplicaSet" | "StatefulSet")
-            && resource.keys().any(|(_, name)| name == replicas.name)
+        matches!(
+            resource.kind(),
+            "Deployment" | "ReplicaSet" | "ReplicationController" | "StatefulSet"
+        ) && resource.keys().any(|(_, name)| name == replicas.name)
     };
     if !resources.iter().any(is_meant) {
         return Err(format!(

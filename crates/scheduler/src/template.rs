@@ -194,7 +194,7 @@ pub(crate) fn demands(spec: &PodSpec) -> Demands {
         unschedulable_will_do: will_do("unschedulable"),
         not_ready_will_do: will_do("not-ready"),
         unreachable_will_do: will_do("unreachable"),
-        tolerations: spec.tolerations.clone(),
+        tolerations: spec.tolerations.to_vec(),
     }
 }
 

@@ -218,6 +218,7 @@ fn size(workload: &Object) -> Option<usize> {
         Object::Pod(_) => 1,
         Object::Deployment(deployment) => deployment.spec.replicas,
         Object::ReplicaSet(set) => set.spec.replicas,
+        Object::ReplicationController(set) => set.spec.replicas,
         Object::StatefulSet(set) => set.spec.replicas,
         Object::DaemonSet(set) => set.status.desired_number_scheduled,
         Object::Job(job) => job.spec.completions.or(job.spec.parallelism)?,

@@ -150,6 +150,7 @@ pub(crate) fn scale(simulation: &mut Simulation, wanted: &Scale) -> Taken {
     match &mut object {
         Object::Deployment(deployment) => deployment.spec.replicas = wanted.replicas,
         Object::ReplicaSet(set) => set.spec.replicas = wanted.replicas,
+        Object::ReplicationController(set) => set.spec.replicas = wanted.replicas,
         Object::StatefulSet(set) => set.spec.replicas = wanted.replicas,
         _ => {
             return Err(format!(

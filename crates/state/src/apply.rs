@@ -199,7 +199,8 @@ impl State {
     }
 
     /// `weight` is the memory that the change adds; `None` counts the whole object.
-    fn put(&mut self, object: Object, weight: Option<u32>) -> Applied {
+    fn put(&mut self, mut object: Object, weight: Option<u32>) -> Applied {
+        self.share_lists(&mut object);
         let object = self.stamped(object);
         let (key, before) = self.tables.put(object.clone());
         self.define(&object);

@@ -94,7 +94,7 @@ pub(crate) fn selector_of(owner: &Object) -> Option<Cow<'_, LabelSelector>> {
             match_labels: service.spec.selector.clone(),
             ..LabelSelector::default()
         })),
-        workload => workload.pod_selector().map(Cow::Borrowed),
+        workload => workload.pod_selector(),
     }
 }
 

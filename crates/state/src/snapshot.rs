@@ -133,6 +133,7 @@ impl State {
 
     fn insert(&mut self, mut object: Object) {
         self.resolve_object(&mut object);
+        self.share_lists(&mut object);
         let object = Arc::new(object);
         let (key, before) = self.tables.put(object.clone());
         self.define(&object);

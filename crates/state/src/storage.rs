@@ -3,7 +3,9 @@
 use std::sync::Arc;
 
 use imbl::OrdSet;
-use skep_api::{ClaimPhase, Object, ObjectKey, PersistentVolume, PersistentVolumeClaim, Pod, Resource};
+use skep_api::{
+    ClaimPhase, Object, ObjectKey, PersistentVolume, PersistentVolumeClaim, Pod, Resource, VolumePhase,
+};
 
 use crate::State;
 
@@ -51,7 +53,7 @@ impl State {
         self.members(Group::VolumesOfNode(node.to_owned()))
     }
 
-    /// The volumes that a claim may bind.
+    /// The volumes that a claim may bind, among them new ones that a provisioner has created for a certain claim.
     pub fn unclaimed_volumes(&self) -> impl Iterator<Item = &PersistentVolume> {
         self.members(Group::UnclaimedVolumes)
     }
@@ -87,8 +89,9 @@ fn groups_of(object: Option<&Object>) -> Vec<Group> {
         Some(Object::Pod(pod)) => pod.claims().map(Group::PodsOfClaim).collect(),
         Some(Object::PersistentVolume(volume)) => {
             let node = volume.manager().map(|node| Group::VolumesOfNode(node.to_owned()));
+            let is_new = !matches!(volume.status.phase, VolumePhase::Bound | VolumePhase::Released);
             node.into_iter()
-                .chain(volume.is_unclaimed().then_some(Group::UnclaimedVolumes))
+                .chain((volume.is_unclaimed() || is_new).then_some(Group::UnclaimedVolumes))
                 .collect()
         }
         Some(Object::PersistentVolumeClaim(claim)) if claim.status.phase != ClaimPhase::Bound => {

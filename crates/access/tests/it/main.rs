@@ -16,8 +16,9 @@ use skep_testkit::{namespace, start};
 fn state(objects: impl IntoIterator<Item = Object>) -> State {
     let mut state = State::default();
     apply(&mut state, Change::new(Verb::Raise(Format::newest("test"))));
-    let mut changes = default_role_changes(&state);
-    changes.extend(["shop", "bank"].map(|name| Change::create(namespace(name).build())));
+    let mut changes =
+        Vec::from(["shop", "bank", "kube-system"].map(|name| Change::create(namespace(name).build())));
+    changes.extend(default_role_changes(&state));
     changes.extend(objects.into_iter().map(Change::create));
     changes.into_iter().for_each(|change| apply(&mut state, change));
     state

@@ -202,9 +202,13 @@ impl IngressClass {
     /// The annotation of the default class.
     pub const IS_DEFAULT: &'static str = "ingressclass.kubernetes.io/is-default-class";
 
-    /// True if skep serves it.
+    /// True if skep serves it: its own, and that of ingress-nginx unless it has come with that controller's manifests.
     pub fn is_served(&self) -> bool {
-        [Self::CONTROLLER, Self::NGINX_CONTROLLER].contains(&self.spec.controller.as_str())
+        let has = |key: &str, value: &str| self.metadata.labels.get(key).is_some_and(|own| own == value);
+        let has_own_proxy = has("app.kubernetes.io/name", "ingress-nginx")
+            && has("app.kubernetes.io/component", "controller");
+        self.spec.controller == Self::CONTROLLER
+            || self.spec.controller == Self::NGINX_CONTROLLER && !has_own_proxy
     }
 
     /// True if it is the default class.

@@ -178,6 +178,18 @@ impl Job {
         })
     }
 
+    /// The labels with its name and uid that its pods get.
+    pub fn generated_labels(&self) -> impl Iterator<Item = (String, String)> {
+        well_known::OF_JOB.into_iter().map(|key| {
+            let value = if key.ends_with("uid") {
+                &self.metadata.uid
+            } else {
+                &self.metadata.name
+            };
+            (key.to_owned(), value.clone())
+        })
+    }
+
     /// The condition that ended the job: Complete or Failed.
     pub fn end(&self) -> Option<&Condition> {
         let conditions = &self.status.conditions;

@@ -62,7 +62,7 @@ pub struct PodSpec {
     #[serde(skip_serializing_if = "is_default")]
     #[schemars(extend("x-kubernetes-patch-merge-key" = "name"))]
     #[schemars(extend("x-kubernetes-patch-strategy" = "retainKeys"))]
-    pub volumes: Vec<Volume>,
+    pub volumes: Shared<Vec<Volume>>,
     /// When containers are restarted after they have exited.
     pub restart_policy: RestartPolicy,
     /// Grace period: seconds between the signal to stop and the kill; 30 where not stated.
@@ -84,7 +84,7 @@ pub struct PodSpec {
     pub node_name: String,
     /// Taints that the pod tolerates.
     #[serde(skip_serializing_if = "is_default")]
-    pub tolerations: Vec<Toleration>,
+    pub tolerations: Shared<Vec<Toleration>>,
     /// Attracts the pod to nodes and other pods, or keeps it away from them.
     #[serde(skip_serializing_if = "is_default")]
     pub affinity: Option<Box<Affinity>>,
@@ -180,7 +180,7 @@ impl Default for PodSpec {
             containers: Vec::new(),
             ephemeral_containers: Vec::new(),
             readiness_gates: Vec::new(),
-            volumes: Vec::new(),
+            volumes: Shared::default(),
             restart_policy: RestartPolicy::Always,
             termination_grace_period_seconds: 30,
             active_deadline_seconds: None,
@@ -188,7 +188,7 @@ impl Default for PodSpec {
             dns_config: None,
             node_selector: BTreeMap::new(),
             node_name: String::new(),
-            tolerations: Vec::new(),
+            tolerations: Shared::default(),
             affinity: None,
             topology_spread_constraints: Vec::new(),
             priority_class_name: String::new(),

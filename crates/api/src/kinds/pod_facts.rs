@@ -53,6 +53,12 @@ impl Pod {
 }
 
 impl PodSpec {
+    /// The scheduler that is to place the pod, unless that is skep's.
+    pub fn other_scheduler(&self) -> Option<&str> {
+        let name = self.scheduler_name.as_str();
+        (!name.is_empty() && name != Self::DEFAULT_SCHEDULER).then_some(name)
+    }
+
     /// The resources reserved on the node: the containers' requests, or the pod's own where stated (limits stand in for
     /// missing requests), plus the overhead.
     pub fn requests(&self) -> ResourceList {

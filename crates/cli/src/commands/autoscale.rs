@@ -73,8 +73,10 @@ pub(crate) async fn run(args: AutoscaleArgs, ctx: &Context) -> anyhow::Result<Ex
 
 async fn autoscale(args: &AutoscaleArgs, ctx: &Context, id: &ResourceId) -> anyhow::Result<Option<Value>> {
     let workload = reads::get(ctx, id).await?;
-    let has_replicas =
-        matches!(id.kind, Kind::Deployment | Kind::StatefulSet | Kind::ReplicaSet) || id.kind.is_custom();
+    let has_replicas = matches!(
+        id.kind,
+        Kind::Deployment | Kind::StatefulSet | Kind::ReplicaSet | Kind::ReplicationController
+    ) || id.kind.is_custom();
     ensure!(has_replicas, "cannot autoscale {id}: it has no replicas");
     let targets = [
         ("cpu", args.cpu.as_ref().or(args.cpu_percent.as_ref())),

@@ -136,7 +136,7 @@ impl ExposeArgs {
                 &spec["selector"]["matchLabels"]
             }
             Kind::Job => &json!({ well_known::JOB_NAME: id.name }),
-            Kind::Service => &spec["selector"],
+            Kind::ReplicationController | Kind::Service => &spec["selector"],
             Kind::Pod => &object["metadata"]["labels"],
             _ => bail!(
                 "cannot expose {id}: only deployments, replica sets, stateful sets, daemon sets, jobs, pods and services have pods to expose"
@@ -196,9 +196,12 @@ struct Port {
 
 fn ports_of(kind: Kind, object: &Value) -> Vec<Port> {
     let spec = match kind {
-        Kind::Deployment | Kind::ReplicaSet | Kind::StatefulSet | Kind::DaemonSet | Kind::Job => {
-            &object["spec"]["template"]["spec"]
-        }
+        Kind::Deployment
+        | Kind::ReplicaSet
+        | Kind::StatefulSet
+        | Kind::ReplicationController
+        | Kind::DaemonSet
+        | Kind::Job => &object["spec"]["template"]["spec"],
         _ => &object["spec"],
     };
     let (lists, field) = match kind {

@@ -45,10 +45,14 @@ pub(crate) async fn run(args: ScaleArgs, ctx: &Context) -> anyhow::Result<ExitCo
 async fn scale(args: &ScaleArgs, ctx: &Context, id: &ResourceId) -> anyhow::Result<()> {
     if !matches!(
         id.kind,
-        Kind::Deployment | Kind::ReplicaSet | Kind::StatefulSet | Kind::Custom(_)
+        Kind::Deployment
+            | Kind::ReplicaSet
+            | Kind::ReplicationController
+            | Kind::StatefulSet
+            | Kind::Custom(_)
     ) {
         bail!(
-            "cannot scale {id}: only deployments, replica sets and stateful sets have a number of replicas"
+            "cannot scale {id}: only deployments, replica sets, replication controllers and stateful sets have a number of replicas"
         );
     }
     let mut patch = json!({ "spec": { "replicas": args.replicas } });

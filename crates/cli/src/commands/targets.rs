@@ -4,7 +4,8 @@ use std::cmp::Reverse;
 
 use anyhow::{anyhow, bail};
 use skep_api::{
-    Condition, ConditionStatus, DaemonSet, Deployment, Job, Kind, Pod, PodPhase, ReplicaSet, StatefulSet,
+    Condition, ConditionStatus, DaemonSet, Deployment, Job, Kind, Pod, PodPhase, ReplicaSet,
+    ReplicationController, StatefulSet,
 };
 use skep_client::{Context, ResourceId, live};
 
@@ -37,6 +38,10 @@ pub(super) async fn selected(ctx: &Context, id: &ResourceId) -> anyhow::Result<V
         Kind::Pod => return Ok(vec![live::get_as::<Pod>(ctx, id).await?]),
         Kind::Deployment => live::get_as::<Deployment>(ctx, id).await?.spec.selector,
         Kind::ReplicaSet => live::get_as::<ReplicaSet>(ctx, id).await?.spec.selector,
+        Kind::ReplicationController => live::get_as::<ReplicationController>(ctx, id)
+            .await?
+            .spec
+            .label_selector(),
         Kind::StatefulSet => live::get_as::<StatefulSet>(ctx, id).await?.spec.selector,
         Kind::DaemonSet => live::get_as::<DaemonSet>(ctx, id).await?.spec.selector,
         Kind::Job => live::get_as::<Job>(ctx, id).await?.selector().into_owned(),

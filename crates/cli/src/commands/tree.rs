@@ -72,7 +72,7 @@ fn kinds_below(kind: Kind) -> &'static [Kind] {
         ],
         Kind::DaemonSet => &[Kind::ControllerRevision, Kind::Job, Kind::Pod],
         Kind::CronJob => &[Kind::Job, Kind::Pod],
-        Kind::ReplicaSet | Kind::Job => &[Kind::Pod],
+        Kind::ReplicaSet | Kind::ReplicationController | Kind::Job => &[Kind::Pod],
         Kind::Service | Kind::Endpoints => &[Kind::Endpoints, Kind::EndpointSlice],
         Kind::Ingress => &[Kind::Certificate],
         Kind::ExternalSecret | Kind::SealedSecret => &[Kind::Secret],

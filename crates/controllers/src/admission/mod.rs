@@ -1,27 +1,38 @@
-//! Admission of pods: defaults and checks from their tier, limit ranges, service account and priority class.
+//! Admission of pods: defaults and checks from their tier, limit ranges, service account, priority class and runtime class.
 //!
 //! Every pod passes [`pod`], whether it is created by a user, a replica set or the simulator. Stated fields win over
 //! defaults. Idempotent.
 
 mod apparmor;
 mod claim;
+mod ingress;
 mod limits;
+mod outage;
 mod outlook;
 mod pod_security;
 mod pressure;
 mod priority;
 pub mod privileges;
+mod rivals;
+mod runtime_class;
 mod selector;
 mod service_account;
 mod tier;
+mod token;
 mod unheard;
+mod update;
 
 use skep_api::{FieldError, Object, Pod, Reason, default};
 use skep_state::State;
 
 pub use limits::check as beyond_limit_ranges;
+pub use outage::tolerate_outages;
 pub use outlook::{future_pod, outlook};
 pub use pod_security::refusal as pod_security_refusal;
+pub use update::keep_additions;
+
+/// The first format in which objects show all that Kubernetes' admission adds to them.
+const ADDITIONS_SINCE: u32 = 8;
 
 /// True if the errors are violations of the cluster's policies, not invalid fields.
 pub fn forbids(errors: &[FieldError]) -> bool {
@@ -31,7 +42,7 @@ pub fn forbids(errors: &[FieldError]) -> bool {
 /// Applies defaults to the pod; returns a description of those from its tier.
 ///
 /// # Errors
-/// If its tier, service account or priority class is unknown, or it exceeds the limits of its namespace.
+/// If its tier, service account or one of its classes is unknown, or it exceeds the limits of its namespace.
 pub fn pod(state: &State, pod: &mut Pod) -> Result<Vec<String>, Vec<FieldError>> {
     pod_by(state, pod, None)
 }
@@ -58,6 +69,11 @@ fn pod_by(state: &State, pod: &mut Pod, user: Option<&str>) -> Result<Vec<String
     pressure::tolerate(pod);
     errors.extend(service_account::resolve(state, pod));
     errors.extend(priority::resolve(state, &mut pod.spec));
+    if state.format() >= ADDITIONS_SINCE {
+        errors.extend(runtime_class::resolve(state, &mut pod.spec).err());
+        token::mount(&mut pod.spec);
+        pod.status.qos_class = Some(pod.spec.qos_class());
+    }
     errors.extend(limits::check(state, pod));
     errors.extend(pod_security::admit(state, pod, user));
     if errors.is_empty() {
@@ -67,7 +83,7 @@ fn pod_by(state: &State, pod: &mut Pod, user: Option<&str>) -> Result<Vec<String
     }
 }
 
-/// As [`pod`], for a new object of any kind; only pods and claims are changed.
+/// As [`pod`], for a new object of any kind; only pods, claims, volumes and Ingresses are changed.
 ///
 /// # Errors
 /// As [`pod`], and if the tier of a template is unknown.
@@ -99,8 +115,23 @@ pub fn object_by(
         }
         Object::PersistentVolumeClaim(new) => {
             claim::default_class(state, new);
+            protect(state, object);
+            outlook(state, object)
+        }
+        Object::PersistentVolume(_) => {
+            protect(state, object);
+            outlook(state, object)
+        }
+        Object::Ingress(new) => {
+            ingress::default_class(state, new);
             outlook(state, object)
         }
         other => Ok([outlook(state, other)?, selector::overlaps(state, other)].concat()),
+    }
+}
+
+fn protect(state: &State, object: &mut Object) {
+    if state.format() >= ADDITIONS_SINCE {
+        crate::storage::protect(object);
     }
 }

@@ -8,12 +8,13 @@ use skep_api::{
 };
 use skep_state::State;
 
-use super::{claim, limits, pod, pod_security, priority, tier, unheard};
+use super::{claim, limits, pod, pod_security, priority, rivals, tier, unheard};
 
 /// Describes what the workload's pods get from their tier, and what would prevent them from running; empty for other kinds.
 ///
 /// # Errors
-/// If the template names an unknown tier, or some server could not follow its rollout settings.
+/// If the template names an unknown tier, some server could not follow its rollout settings, or a controller that
+/// competes with skep's wants its Lease.
 pub fn outlook(state: &State, object: &Object) -> Result<Vec<String>, Vec<FieldError>> {
     if state.format() < rollout::FORMAT
         && rollout::KINDS.contains(&object.kind())
@@ -26,6 +27,7 @@ pub fn outlook(state: &State, object: &Object) -> Result<Vec<String>, Vec<FieldE
             message,
         )]);
     }
+    rivals::check(object).map_err(|error| vec![error])?;
     let mut told = of_kind(state, object)?;
     told.extend(unheard::missing_owners(state, object.meta()));
     Ok(told)
@@ -67,7 +69,7 @@ fn of_kind(state: &State, object: &Object) -> Result<Vec<String>, Vec<FieldError
     if let Some(name) = tier::name(&template.metadata) {
         let place = format!("{path}.metadata.labels[{}]", well_known::TIER);
         let found = tier::find(state, name, &place).map_err(|error| vec![error])?;
-        let selector = object.pod_selector().cloned().unwrap_or_default();
+        let selector = object.pod_selector().unwrap_or_default().into_owned();
         told.extend(filled_in(state, found, &sample, selector));
     }
     let class = &template.spec.priority_class_name;

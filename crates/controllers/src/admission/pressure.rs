@@ -2,7 +2,7 @@
 
 use skep_api::{Pod, QosClass, TaintEffect, Toleration, TolerationOperator};
 
-const MEMORY_PRESSURE: &str = "node.kubernetes.io/memory-pressure";
+pub(super) const MEMORY_PRESSURE: &str = "node.kubernetes.io/memory-pressure";
 
 /// Adds the toleration for memory pressure to pods with memory or CPU requests, as Kubernetes does.
 pub(super) fn tolerate(pod: &mut Pod) {

@@ -23,7 +23,13 @@ pub(super) fn resolve(state: &State, spec: &mut PodSpec) -> Option<FieldError> {
         );
         return Some(FieldError::new("spec.priority", Reason::Forbidden, message));
     }
-    let class = class?;
+    let Some(class) = class else {
+        if state.format() >= super::ADDITIONS_SINCE {
+            spec.priority = Some(value);
+            spec.preemption_policy.get_or_insert_default();
+        }
+        return None;
+    };
     let policy = class.preemption_policy.unwrap_or_default();
     if let Some(own) = spec.preemption_policy.filter(|own| *own != policy) {
         let message = format!("{own:?} is not the policy of its class, which is {policy:?}: leave it out");

@@ -18,7 +18,7 @@ pub(super) fn overlaps(state: &State, workload: &Object) -> Vec<String> {
     };
     let namespace = &workload.meta().namespace;
     let (mut owners, mut orphans) = (BTreeSet::new(), BTreeSet::new());
-    for pod in selected(state, namespace, selector) {
+    for pod in selected(state, namespace, &selector) {
         match topmost_owner(state, pod) {
             // Its owner has just been deleted.
             (Kind::Pod, _) if pod.metadata.controller().is_some() => false,
@@ -37,7 +37,10 @@ pub(super) fn overlaps(state: &State, workload: &Object) -> Vec<String> {
              with these labels mix them; give each workload a label of its own"
         )
     });
-    let adopts = matches!(workload.kind(), Kind::ReplicaSet | Kind::DaemonSet | Kind::Job);
+    let adopts = matches!(
+        workload.kind(),
+        Kind::ReplicaSet | Kind::ReplicationController | Kind::DaemonSet | Kind::Job
+    );
     let adopted = listed(&orphans).filter(|_| adopts).map(|names| {
         format!("spec.selector: selects {names}, without an owner: such pods are adopted, and may be replaced or deleted")
     });

@@ -1,4 +1,4 @@
-//! Gives a pod the settings of its service account. The agent mounts the token.
+//! Gives a pod the settings of its service account.
 
 use skep_api::{FieldError, Kind, ObjectKey, Pod, Reason, ServiceAccount};
 use skep_state::State;
@@ -11,6 +11,9 @@ pub(super) fn resolve(state: &State, pod: &mut Pod) -> Option<FieldError> {
     let key = ObjectKey::new(&pod.metadata.namespace, pod.spec.account_name());
     if pod.spec.service_account_name.is_empty() {
         pod.spec.service_account_name.clone_from(&key.name);
+    }
+    if state.format() >= super::ADDITIONS_SINCE {
+        pod.spec.service_account.clone_from(&key.name);
     }
     let Some(account) = state.get::<ServiceAccount>(&key) else {
         let ObjectKey { namespace, name } = key;

@@ -49,7 +49,7 @@ pub(super) fn find<'a>(state: &'a State, name: &str, place: &str) -> Result<&'a 
 pub(super) fn selector_of(state: &State, pod: &Pod) -> LabelSelector {
     let owner = controller_of(state, &pod.metadata);
     match owner.and_then(|owner| owner.pod_selector()) {
-        Some(selector) => selector.clone(),
+        Some(selector) => selector.into_owned(),
         None => LabelSelector {
             match_labels: pod.metadata.labels.clone(),
             ..LabelSelector::default()

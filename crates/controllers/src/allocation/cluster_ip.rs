@@ -40,7 +40,9 @@ impl Allocation<'_> {
         }
         let place = asked.parse().ok().and_then(|address| all.place(address));
         let why = match place {
-            Some(ServiceRanges::RESOLVER) => "is where pods ask for names".to_owned(),
+            Some(ServiceRanges::RESOLVER) if *key != ServiceRanges::resolver_key() => {
+                "is where pods ask for names".to_owned()
+            }
             Some(place) if (1..all.blocks(32) - 1).contains(&place) => {
                 match claim.and_then(|claim| self.taken(claim, key)) {
                     Some(why) => why,

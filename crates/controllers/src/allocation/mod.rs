@@ -24,7 +24,12 @@ pub struct ServiceRanges {
 
 impl ServiceRanges {
     /// The place of the virtual IP at which pods ask for names, in the block of virtual IPs.
-    const RESOLVER: u64 = 10;
+    pub const RESOLVER: u64 = 10;
+
+    /// The key of the only Service that may have that virtual IP.
+    pub fn resolver_key() -> ObjectKey {
+        ObjectKey::new(crate::SYSTEM_NAMESPACE, "kube-dns")
+    }
 }
 
 /// Chooses and checks addresses and ports for the Services of one write, one after the other.

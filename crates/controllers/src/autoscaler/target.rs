@@ -62,11 +62,12 @@ impl<'a> Target<'a> {
 
     /// `None` if the object has no replicas.
     pub fn new(state: &'a State, object: &'a Object) -> Option<Self> {
-        let mut selector = object.pod_selector().map(Cow::Borrowed);
+        let mut selector = object.pod_selector();
         let mut replicas_path = ".spec.replicas";
         let replicas = match object {
             Object::Deployment(deployment) => deployment.spec.replicas,
             Object::ReplicaSet(set) => set.spec.replicas,
+            Object::ReplicationController(set) => set.spec.replicas,
             Object::StatefulSet(set) => set.spec.replicas,
             Object::Custom(custom) => {
                 let kind = object.kind();
@@ -135,6 +136,7 @@ impl<'a> Target<'a> {
         match &mut object {
             Object::Deployment(deployment) => deployment.spec.replicas = replicas,
             Object::ReplicaSet(set) => set.spec.replicas = replicas,
+            Object::ReplicationController(set) => set.spec.replicas = replicas,
             Object::StatefulSet(set) => set.spec.replicas = replicas,
             custom => {
                 let mut document = self.state.catalog().document(custom, custom.kind().version());

@@ -106,7 +106,13 @@ impl Controller for DaemonSetController {
             canary::hold(ctx, set, &mut nodes, hold, stable);
         }
         let steps = steps::next(ctx, set, &nodes, update, &mut result);
-        creation::delete(ctx, set, NAME, &steps.delete, &mut result);
+        creation::delete(
+            ctx,
+            (Kind::DaemonSet, &set.metadata),
+            NAME,
+            &steps.delete,
+            &mut result,
+        );
         let templates = stable.into_iter().chain([&revisions.update]);
         let failure = create(ctx, set, templates, &steps.create, &mut result);
         if result.changes.is_empty() {
@@ -168,7 +174,7 @@ fn create<'a>(
         // Admission depends on whether a pod is meant for one node, not on which.
         let mut sample = pod::pod(set, revision);
         pod::pin(&mut sample.spec, first.node);
-        match admitted(ctx.state, sample) {
+        match admitted(ctx, sample) {
             Ok(sample) => wanted.extend(
                 missing
                     .zip(&mut names)
@@ -180,6 +186,13 @@ fn create<'a>(
     let (pods, beyond) = within_quota(ctx, wanted);
     let failure = refused.or(beyond);
     let created = (pods, failure.as_deref());
-    creation::create(ctx, set, NAME, &set.status.conditions, created, result);
+    creation::create(
+        ctx,
+        (Kind::DaemonSet, &set.metadata),
+        NAME,
+        &set.status.conditions,
+        created,
+        result,
+    );
     failure
 }

@@ -50,6 +50,8 @@ pub(super) struct Slices<'a> {
     pub manager: &'static str,
     /// What each of them has besides.
     pub labels: BTreeMap<String, String>,
+    /// True keeps one empty slice while there are no endpoints, by which readers tell "none" from "not known yet".
+    pub has_placeholder: bool,
 }
 
 impl Slices<'_> {
@@ -64,6 +66,13 @@ impl Slices<'_> {
         }
         let mut present = self.present();
         let (mut fresh, mut changes) = (Vec::new(), Vec::new());
+        if groups.is_empty() && self.has_placeholder {
+            fresh.push(Group {
+                address_type: AddressType::IPv4,
+                ports: Vec::new(),
+                endpoints: Vec::new(),
+            });
+        }
         for group in groups {
             let is_same = |slice: &&EndpointSlice| {
                 slice.address_type == group.address_type && slice.ports == group.ports
@@ -87,6 +96,7 @@ impl Slices<'_> {
                 address_type: group.address_type,
             }));
         }
+        fresh.retain(|group| !Self::reuse(group, &mut present, &labels, &mut changes));
         let names = fresh_names(self.state, Kind::EndpointSlice, self.meta, fresh.len());
         let fresh = fresh.into_iter().zip(names);
         changes.extend(fresh.map(|(group, name)| Change::create(self.slice(group, name, &labels))));
@@ -94,6 +104,28 @@ impl Slices<'_> {
         let empty = present.into_iter().map(|slice| Object::from(slice.clone()));
         changes.extend(empty.map(|slice| Change::delete(&slice, DeleteOptions::default())));
         changes
+    }
+
+    /// Puts the group into one of the `unused` slices, which saves a write; false if none has its address type.
+    fn reuse(
+        group: &Group,
+        unused: &mut Vec<&EndpointSlice>,
+        labels: &BTreeMap<String, String>,
+        changes: &mut Vec<Change>,
+    ) -> bool {
+        let Some(index) = unused
+            .iter()
+            .position(|slice| slice.address_type == group.address_type)
+        else {
+            return false;
+        };
+        let before = unused.remove(index);
+        let mut slice = before.clone();
+        slice.ports.clone_from(&group.ports);
+        slice.endpoints.clone_from(&group.endpoints);
+        slice.metadata.labels.clone_from(labels);
+        changes.extend((slice != *before).then(|| Change::update(slice)));
+        true
     }
 
     fn present(&self) -> Vec<&EndpointSlice> {

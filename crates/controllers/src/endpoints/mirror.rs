@@ -86,6 +86,7 @@ impl Controller for MirrorController {
             meta: &endpoints.metadata,
             manager: MANAGER,
             labels: endpoints.metadata.labels.clone(),
+            has_placeholder: false,
         };
         let groups = if is_wanted {
             mirrored(endpoints)

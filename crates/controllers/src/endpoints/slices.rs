@@ -64,6 +64,7 @@ impl Controller for EndpointSliceController {
             meta: &service.metadata,
             manager: MANAGER,
             labels,
+            has_placeholder: true,
         };
         result.changes = slices.changes(groups);
         result

@@ -61,6 +61,7 @@ pub(super) fn decide(
 ) {
     let deadline = deadline(job);
     let decision = completed(job, pods)
+        .map(|completed| successful_enough(job, indexes).unwrap_or(completed))
         .or_else(|| {
             deadline
                 .filter(|deadline| *deadline <= ctx.now)

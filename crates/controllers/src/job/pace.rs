@@ -181,7 +181,7 @@ fn create(
     let (created, failure) = if names.is_empty() {
         (Vec::new(), allowance.refusal)
     } else {
-        match admitted(ctx.state, template::pod(job)) {
+        match admitted(ctx, template::pod(job)) {
             Ok(pod) => {
                 let places = names.into_iter().zip(&indexes);
                 let pods = places.map(|(name, index)| template::named(job, &pod, name, *index));
@@ -192,7 +192,14 @@ fn create(
     };
     let count = created.len();
     let created = (created, failure.as_deref());
-    creation::create(ctx, &*job, NAME, &job.status.conditions, created, result);
+    creation::create(
+        ctx,
+        (Kind::Job, &job.metadata),
+        NAME,
+        &job.status.conditions,
+        created,
+        result,
+    );
     note_failure(&mut job.status.conditions, failure, ctx.now);
     count
 }

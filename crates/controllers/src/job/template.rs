@@ -11,15 +11,11 @@ const INDEX_VARIABLE: &str = "JOB_COMPLETION_INDEX";
 pub(super) fn pod(job: &Job) -> Pod {
     let template = &job.spec.template;
     let mut labels = template.metadata.labels.clone();
-    let (name, uid) = (&job.metadata.name, &job.metadata.uid);
-    for key in well_known::OF_JOB {
-        let value = if key.ends_with("uid") { uid } else { name };
-        labels.insert(key.to_owned(), value.clone());
-    }
+    labels.extend(job.generated_labels());
     let mut finalizers = template.metadata.finalizers.clone();
     finalizers.push(well_known::JOB_TRACKING.to_owned());
     let metadata = ObjectMeta {
-        generate_name: format!("{name}-"),
+        generate_name: format!("{}-", job.metadata.name),
         namespace: job.metadata.namespace.clone(),
         labels,
         annotations: template.metadata.annotations.clone(),

@@ -206,11 +206,11 @@ impl Placing {
             }
         });
         steps.begin(Step::whole(COMPONENT));
-        let bound = pods
+        let bound = batch
             .iter()
             .zip(&decisions)
-            .filter_map(|(pod, decision)| match &decision.outcome {
-                Outcome::Bind { node } => Some((*pod, node.as_str())),
+            .filter_map(|(one, decision)| match &decision.outcome {
+                Outcome::Bind { node } if !one.awaits_provisioner() => Some((&*one.pod, node.as_str())),
                 _ => None,
             });
         let notes = told::bindings(&bound.collect::<Vec<_>>());
@@ -266,6 +266,12 @@ impl Placing {
         let pod = &*restricted.pod;
         let mut marks = Vec::new();
         let (changes, notes) = match decision.outcome {
+            Outcome::Bind { node } if restricted.awaits_provisioner() => {
+                self.scheduler.remove_pod(&decision.uid);
+                self.unschedulable
+                    .insert(decision.key.clone(), pod.spec.effective_priority());
+                (restricted.requests(&node), Vec::new())
+            }
             // Bindings are reported together, see `told`.
             Outcome::Bind { node } => (
                 vec![restricted.with_claims(&node, bind(pod, node.clone()))],
@@ -326,7 +332,10 @@ fn pod_in(object: &Object) -> Option<&Pod> {
 }
 
 fn wants_node(pod: &Pod) -> bool {
-    pod.spec.node_name.is_empty() && !pod.metadata.is_deleting() && !pod.is_terminal()
+    pod.spec.node_name.is_empty()
+        && !pod.metadata.is_deleting()
+        && !pod.is_terminal()
+        && pod.spec.other_scheduler().is_none()
 }
 
 fn takes_room(pod: &Pod) -> bool {

@@ -2,13 +2,13 @@
 
 use std::collections::BTreeMap;
 
-use skep_api::{Pod, ReplicaSet, Resource};
+use skep_api::{Pod, Resource};
 use skep_scheduler::{Outcome, Scheduler};
 use skep_state::State;
 
 use super::Outages;
 use crate::{
-    owners::controller_of,
+    Replicated,
     pods::{dependents, is_active},
     storage::Restriction,
 };
@@ -75,11 +75,10 @@ fn awaited<'a>(state: &'a State, outages: &Outages) -> Vec<&'a Pod> {
     let evicted = evicted.filter(|pod| pod.metadata.is_deleting());
     evicted
         .filter(|pod| {
-            let set = controller_of(state, &pod.metadata);
-            let Some(set) = set.and_then(|owner| ReplicaSet::from_object(owner)) else {
+            let Some(set) = Replicated::owning(state, pod) else {
                 return false;
             };
-            let missing = missing.entry(&set.metadata.uid).or_insert_with(|| {
+            let missing = missing.entry(&set.object.meta().uid).or_insert_with(|| {
                 let there = dependents::<Pod>(state, &set.metadata.uid).filter(|pod| is_active(pod));
                 let wanted = usize::try_from(set.spec.replicas).unwrap_or(0);
                 wanted.saturating_sub(there.count())

@@ -9,7 +9,7 @@ use super::{
     NAME,
     taints::{NOT_READY, UNREACHABLE},
 };
-use crate::{Context, EventNote, Reconciled, Settings, owners::controller_of, pods::disrupted};
+use crate::{Context, EventNote, Reconciled, Replicated, Settings, owners::controller_of, pods::disrupted};
 
 /// Reason of a pod that is not ready because its node is lost.
 const NODE_NOT_READY: &str = "NodeNotReady";
@@ -123,23 +123,37 @@ pub(super) fn is_outage(taint: &Taint) -> bool {
 
 /// How long the pod's own tolerations tolerate the taint; an inner `None` means for ever, an outer one that no toleration
 /// matches.
-pub(super) fn patience(pod: &Pod, taint: &Taint) -> Option<Option<Duration>> {
+fn patience(pod: &Pod, taint: &Taint) -> Option<Option<Duration>> {
     let mut tolerations = pod.spec.tolerations.iter();
     let toleration = tolerations.find(|toleration| toleration.tolerates(taint))?;
     let seconds = toleration.toleration_seconds;
     Some(seconds.map(|seconds| Duration::from_secs(u64::try_from(seconds).unwrap_or(0))))
 }
 
-/// How long the pod tolerates an unready or lost node; `None` means for ever. Without a toleration of its own, the
-/// cluster's default applies, and for ever if no owner would recreate the pod.
+/// How long the pod tolerates an unready or lost node; `None` means for ever. For pods from before
+/// admission added tolerations, the cluster's default applies, and for ever if no owner would recreate the pod.
 fn patience_with_outage(state: &State, settings: &Settings, pod: &Pod, taint: &Taint) -> Option<Duration> {
+    let is_defaulted = || {
+        let template = controller_of(state, &pod.metadata).and_then(|owner| owner.pod_template());
+        template
+            .is_some_and(|(template, _)| !template.spec.tolerations.iter().any(|own| own.tolerates(taint)))
+    };
+    // Switching evictions off also protects the pods that got a limit before.
+    if settings.default_toleration.is_none() && is_defaulted() {
+        return None;
+    }
     patience(pod, taint).unwrap_or_else(|| settings.default_toleration.filter(|_| is_made_again(state, pod)))
 }
 
 /// True if the pod has an owner that recreates it.
 pub(super) fn is_made_again(state: &State, pod: &Pod) -> bool {
     let owner = controller_of(state, &pod.metadata);
-    owner.is_some_and(|owner| matches!(owner.kind(), Kind::ReplicaSet | Kind::Job))
+    owner.is_some_and(|owner| recreates_pods(owner.kind().as_str()))
+}
+
+/// True for the kinds of owners that replace a pod of a lost node by one with another name.
+pub(crate) fn recreates_pods(kind: &str) -> bool {
+    Replicated::is_kind(kind) || kind == Kind::Job.as_str()
 }
 
 /// True if the pod was marked as not ready because its node was lost, until its agent reports again.

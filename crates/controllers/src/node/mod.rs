@@ -4,11 +4,13 @@ mod address;
 mod elsewhere;
 mod eviction;
 mod health;
+mod lease;
 mod outages;
 mod outlook;
 mod taints;
 
 pub use eviction::is_taken_for_lost;
+pub use lease::LEASE_NAMESPACE;
 pub use outages::Outages;
 pub use outlook::Evictions;
 use skep_api::{Kind, Node, ObjectKey, Pod, Resource, TaintEffect};
@@ -18,7 +20,9 @@ use crate::{Context, Controller, EventNote, Reconciled, pods::versions};
 
 pub(crate) use address::Addresses;
 pub(crate) use elsewhere::Elsewhere;
-pub(crate) use eviction::stranded_pods;
+pub(crate) use eviction::{recreates_pods, stranded_pods};
+pub(crate) use lease::NodeLeaseController;
+pub(crate) use taints::{NOT_READY, UNREACHABLE};
 
 pub(crate) const NAME: &str = "node-controller";
 

@@ -7,7 +7,7 @@ use skep_state::State;
 
 use super::{
     Elsewhere, Outages,
-    eviction::{deadlines, is_made_again, is_outage, patience},
+    eviction::{deadlines, is_made_again, is_outage},
 };
 use crate::{Settings, manager::scheduler_of};
 
@@ -54,7 +54,7 @@ impl<'a> Evictions<'a> {
         let Some(at) = deadlines.outage else {
             return Some(format!(
                 "stays on node {name}, which is not ready: {}",
-                self.why_for_ever(pod, taint)
+                self.why_for_ever(pod)
             ));
         };
         let outages = self.outages.get_or_init(|| Outages::of(self.state));
@@ -83,14 +83,16 @@ impl<'a> Evictions<'a> {
         })
     }
 
-    fn why_for_ever(&self, pod: &Pod, taint: &skep_api::Taint) -> String {
+    fn why_for_ever(&self, pod: &Pod) -> String {
         let of_stateful_set = pod
             .metadata
             .controller()
             .is_some_and(|owner| owner.kind == Kind::StatefulSet.as_str());
-        if patience(pod, taint).is_some() {
+        let is_made_again = is_made_again(self.state, pod);
+        // Admission gives a toleration without limit to the pods that stay for one of the other reasons.
+        if pod.is_daemon() || is_made_again && self.settings.default_toleration.is_some() {
             "it tolerates that without limit".to_owned()
-        } else if is_made_again(self.state, pod) {
+        } else if is_made_again {
             "this cluster evicts no pods for that".to_owned()
         } else if of_stateful_set {
             format!(

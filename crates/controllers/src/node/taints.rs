@@ -7,8 +7,8 @@ use skep_api::{ConditionStatus, Node, NodeCondition, NodeConditionType, Taint, T
 use super::eviction;
 use crate::Context;
 
-pub(super) const NOT_READY: &str = "node.kubernetes.io/not-ready";
-pub(super) const UNREACHABLE: &str = "node.kubernetes.io/unreachable";
+pub(crate) const NOT_READY: &str = "node.kubernetes.io/not-ready";
+pub(crate) const UNREACHABLE: &str = "node.kubernetes.io/unreachable";
 const MEMORY_PRESSURE: &str = "node.kubernetes.io/memory-pressure";
 const DISK_PRESSURE: &str = "node.kubernetes.io/disk-pressure";
 const PID_PRESSURE: &str = "node.kubernetes.io/pid-pressure";

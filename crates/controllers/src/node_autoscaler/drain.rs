@@ -74,7 +74,7 @@ fn evictions(pool: &Pool<'_>, machine: &Machine) -> Result<Vec<Change>, String> 
 }
 
 fn step(pool: &Pool<'_>, pod: &Pod) -> Result<Option<Change>, String> {
-    match replaceable(pool.state, pod).map(|set| replacement(pool.state, set, pod, pool.now)) {
+    match replaceable(pool.state, pod).map(|set| replacement(pool.state, &set, pod, pool.now)) {
         Some(Replacement::HasNoPlace(why)) => Err(format!("pod {} stays, as {why}", pod.key())),
         Some(Replacement::Awaited(_)) => Ok(keep_up(pod, pool.now)),
         Some(Replacement::Ready) | None => {

@@ -74,7 +74,12 @@ fn pending<'a>(input: &NodeAutoscaler<'a>) -> Vec<&'a Pod> {
             && pod.spec.scheduling_gates.is_empty()
             && pod.status.nominated_node_name.is_empty()
     };
-    let mut pods: Vec<&Pod> = input.state.unbound_pods().chain(stranded).filter(waits).collect();
+    // Another scheduler says so itself if it finds no room.
+    let unplaced = input.state.unbound_pods().filter(|pod| {
+        pod.spec.other_scheduler().is_none()
+            || Condition::find(&pod.status.conditions, "PodScheduled").is_some()
+    });
+    let mut pods: Vec<&Pod> = unplaced.chain(stranded).filter(waits).collect();
     pods.sort_by_key(|pod| Reverse(pod.metadata.creation_timestamp));
     pods.truncate(PENDING_MAX);
     pods.sort_by_cached_key(|pod| {

@@ -3,6 +3,7 @@
 mod class;
 mod foreign;
 mod ingress;
+mod metallb;
 mod nodes;
 mod pool;
 mod service;

@@ -9,7 +9,7 @@ use skep_api::{
 use skep_state::{Claim, State, StateEvent};
 
 use super::{
-    foreign, listed, nodes,
+    foreign, listed, metallb, nodes,
     vacancies::{Vacancies, gives_by_itself, is_free, kept, pool_of},
 };
 use crate::{
@@ -57,7 +57,7 @@ impl Controller for LoadBalancerController {
         }
         let is_pool = versions::<AddressPool>(event)
             .is_some_and(|(before, after)| before.map(|pool| &pool.spec) != after.map(|pool| &pool.spec));
-        if is_pool {
+        if is_pool || metallb::concerns(event) {
             return balanced(state, |_| true);
         }
         if let Some((Some(before), Some(after))) = versions::<Namespace>(event)
@@ -83,9 +83,21 @@ impl Controller for LoadBalancerController {
         let is_ours = service.spec.r#type == ServiceType::LoadBalancer
             && service.spec.load_balancer_class.is_none()
             && !service.metadata.is_deleting();
+        let is_metallbs = is_ours && metallb::is_installed(ctx.state);
+        if is_metallbs {
+            let note = EventNote::normal(
+                service,
+                NAME,
+                "ForeignController",
+                "MetalLB is installed, so skep leaves the address to it",
+            );
+            result
+                .events
+                .extend((!crate::events::is_recorded(ctx.state, &note)).then_some(note));
+        }
         let known = Condition::find(&service.status.conditions, Exposure::CONDITION);
         let publisher = foreign::of_service(service);
-        let status = if is_ours && publisher.is_none() {
+        let status = if is_ours && !is_metallbs && publisher.is_none() {
             let outcome = outcome(ctx, service);
             if let Outcome::Pending(reason, message) = &outcome
                 && known.is_none_or(|known| known.message != *message)
@@ -126,6 +138,7 @@ pub(crate) fn answers_at_nodes(state: &State, service: &Service) -> bool {
     spec.r#type == ServiceType::LoadBalancer
         && spec.load_balancer_class.is_none()
         && spec.load_balancer_ip.is_empty()
+        && !metallb::is_installed(state)
         && kept(state, service).is_none()
         && !state.list::<AddressPool>(None).any(gives_by_itself)
 }

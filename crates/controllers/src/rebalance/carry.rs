@@ -2,16 +2,14 @@
 
 use std::time::Duration;
 
-use skep_api::{
-    Deployment, Kind, ObjectKey, Pod, PodDisruptionBudget, ReplicaSet, Resource, Time, well_known,
-};
+use skep_api::{EventType, ObjectKey, Pod, PodDisruptionBudget, ReplicaSet, Resource, Time, well_known};
 use skep_scheduler::Scheduler;
 use skep_state::{Change, DeleteOptions, Precondition, State, Verb};
 
 use super::{COMPONENT, Move, Moving, is_better, told};
 use crate::{
-    EventNote, forecast,
-    owners::controller_of,
+    EventNote, Replicated,
+    owners::controllers_of,
     pods::{dependents, is_active},
     replacement::{self, Replacement, replaceable},
 };
@@ -64,7 +62,7 @@ enum Next {
 }
 
 fn next(state: &State, scheduler: &Scheduler, pod: &Pod, moving: &Moving, now: Time) -> Next {
-    let Some(set) = replaceable(state, pod) else {
+    let Some(set) = &replaceable(state, pod) else {
         return Next::GiveUp("it is not ready any more, or its replica set is gone".to_owned());
     };
     if now.since(moving.since) > MOVE_TIMEOUT {
@@ -173,10 +171,9 @@ pub(crate) fn started(state: &State, pod: &Pod, moving: &Moving) -> Vec<EventNot
 
 /// Events for the eviction of a moved pod.
 pub(crate) fn stopped(state: &State, pod: &Pod) -> Vec<EventNote> {
-    let set = controller_of(state, &pod.metadata);
-    let set = set.and_then(|owner| ReplicaSet::from_object(owner));
+    let set = Replicated::owning(state, pod);
     let from = &pod.spec.node_name;
-    let new = set.and_then(|set| newest(state, set, pod));
+    let new = set.as_ref().and_then(|set| newest(state, set, pod));
     let place = new.map_or_else(String::new, |new| {
         format!(
             ": {} serves on {} in its place",
@@ -189,20 +186,10 @@ pub(crate) fn stopped(state: &State, pod: &Pod) -> Vec<EventNote> {
 }
 
 fn told_both(state: &State, pod: &Pod, reason: &str, of_pod: String, of_owner: String) -> Vec<EventNote> {
-    let mut notes = vec![EventNote::normal(pod, COMPONENT, reason, of_pod)];
-    let (kind, key) = forecast::topmost_owner(state, pod);
-    match kind {
-        Kind::Deployment => notes.extend(
-            state
-                .get::<Deployment>(&key)
-                .map(|owner| EventNote::normal(owner, COMPONENT, reason, of_owner)),
-        ),
-        Kind::ReplicaSet => notes.extend(
-            state
-                .get::<ReplicaSet>(&key)
-                .map(|owner| EventNote::normal(owner, COMPONENT, reason, of_owner)),
-        ),
-        _ => {}
-    }
-    notes
+    let owner = controllers_of(state, &pod.metadata).last();
+    let of_owner = owner.map(|owner| EventNote::about(owner, EventType::Normal, COMPONENT, reason, of_owner));
+    [EventNote::normal(pod, COMPONENT, reason, of_pod)]
+        .into_iter()
+        .chain(of_owner)
+        .collect()
 }

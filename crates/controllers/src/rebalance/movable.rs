@@ -9,6 +9,7 @@ use skep_api::{
 use skep_state::State;
 
 use crate::{
+    Replicated,
     owners::controller_of,
     pods::{dependents, is_active, is_replaced},
     replacement::replaceable,
@@ -21,7 +22,7 @@ const SETTLED: Duration = Duration::from_secs(60);
 ///
 /// # Errors
 /// Why the pod may not be moved, for people.
-pub(super) fn check<'a>(state: &'a State, pod: &Pod, now: Time) -> Result<&'a ReplicaSet, String> {
+pub(super) fn check<'a>(state: &'a State, pod: &Pod, now: Time) -> Result<Replicated<'a>, String> {
     let annotations = &pod.metadata.annotations;
     if annotations
         .get(well_known::REBALANCE)
@@ -35,8 +36,13 @@ pub(super) fn check<'a>(state: &'a State, pod: &Pod, now: Time) -> Result<&'a Re
     let Some(owner) = pod.metadata.controller() else {
         return Err("nobody makes it again".to_owned());
     };
-    if owner.kind != "ReplicaSet" {
+    if !Replicated::is_kind(&owner.kind) {
         return Err(format!("no {} starts a replacement first", owner.kind));
+    }
+    if let Some(scheduler) = pod.spec.other_scheduler() {
+        return Err(format!(
+            "the scheduler {scheduler} chooses the node of its replacement"
+        ));
     }
     pod.spec
         .volumes
@@ -64,7 +70,7 @@ pub(super) fn check<'a>(state: &'a State, pod: &Pod, now: Time) -> Result<&'a Re
         ));
     }
     let set = replaceable(state, pod).ok_or("its replica set is gone, or is to have no pods")?;
-    at_rest(state, set, now)?;
+    at_rest(state, &set, now)?;
     within_budget(state, pod)?;
     Ok(set)
 }

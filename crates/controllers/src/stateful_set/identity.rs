@@ -10,6 +10,24 @@ const POD_NAME: &str = "statefulset.kubernetes.io/pod-name";
 /// Pod label: the pod's number.
 const POD_INDEX: &str = "apps.kubernetes.io/pod-index";
 
+/// The longest value of a label.
+const LABEL_CHARS_MAX: usize = 63;
+
+/// # Errors
+/// Why the set's name leaves no room for the rest of the pod's labels, for people.
+pub(super) fn check(set: &StatefulSet, pod: &Pod) -> Result<(), String> {
+    for label in [REVISION_HASH, POD_NAME] {
+        let length = pod.metadata.labels.get(label).map_or(0, String::len);
+        if length > LABEL_CHARS_MAX {
+            let room = (set.metadata.name.len() + LABEL_CHARS_MAX).saturating_sub(length);
+            return Err(format!(
+                "pod is invalid: metadata.labels[{label}]: must be no more than {LABEL_CHARS_MAX} characters: give the set a name of at most {room}"
+            ));
+        }
+    }
+    Ok(())
+}
+
 /// The pod with this number and the template of this revision.
 pub(super) fn pod(set: &StatefulSet, revision: &ControllerRevision, ordinal: i32) -> Pod {
     let template = &revision.data.spec.template;

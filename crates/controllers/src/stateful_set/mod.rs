@@ -101,7 +101,13 @@ impl Controller for StatefulSetController {
         let refused = claims::update(ctx.state, set, &members, &mut result);
         let pods = members.wanted.values().copied();
         let refused = claims::create(ctx.state, set, pods, &mut result).or(refused);
-        creation::delete(ctx, set, NAME, &steps.delete, &mut result);
+        creation::delete(
+            ctx,
+            (Kind::StatefulSet, &set.metadata),
+            NAME,
+            &steps.delete,
+            &mut result,
+        );
         let failure = create(ctx, set, &target, &steps.create, &mut result)
             .or(refused)
             .or(steps.refusal);
@@ -149,6 +155,10 @@ fn create(
     let (mut wanted, mut failure) = (Vec::new(), None);
     for (ordinal, failed) in missing {
         let mut pod = identity::pod(set, target.revision(*ordinal), *ordinal);
+        failure = identity::check(set, &pod).err();
+        if failure.is_some() {
+            break;
+        }
         if let Some(failed) = failed {
             failed_pods::count(&mut pod, failed);
         } else if ctx.state.get::<Pod>(&pod.key()).is_some() {
@@ -158,7 +168,7 @@ fn create(
             ));
             break;
         }
-        match admitted(ctx.state, pod) {
+        match admitted(ctx, pod) {
             Ok(pod) => wanted.push(pod),
             Err(why) => {
                 failure = Some(why);
@@ -171,6 +181,13 @@ fn create(
         .or(beyond)
         .or(failure);
     let created = (pods, failure.as_deref());
-    creation::create(ctx, set, NAME, &set.status.conditions, created, result);
+    creation::create(
+        ctx,
+        (Kind::StatefulSet, &set.metadata),
+        NAME,
+        &set.status.conditions,
+        created,
+        result,
+    );
     failure
 }

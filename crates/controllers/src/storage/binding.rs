@@ -2,13 +2,13 @@
 
 use skep_api::{
     AccessMode, ClaimPhase, Kind, Node, ObjectKey, PersistentVolume, PersistentVolumeClaim, Resource,
-    VolumeBindingMode, VolumeData, well_known,
+    StorageClass, VolumeBindingMode, VolumeData, well_known,
 };
 use skep_state::{Change, State};
 
 use super::{
-    claim, class_of,
-    provision::{Provision, is_populated},
+    claim, class_of, external,
+    provision::{Provision, check_topology, is_populated},
     transaction, volume, with_finalizer,
 };
 use crate::{controller::reference, hash::fnv};
@@ -58,6 +58,12 @@ impl<'a> Candidates<'a> {
         !self.existing.is_empty()
     }
 
+    /// The claim's class, if no volume matches and the class has an external provisioner.
+    pub(super) fn external(&self) -> Option<&'a StorageClass> {
+        let is_wanted = self.existing.is_empty() && self.claim.spec.volume_name.is_empty();
+        class_of(self.state, self.claim).filter(|class| is_wanted && external::provisions(class))
+    }
+
     /// True if the choice depends on where the first pod is scheduled.
     pub(super) fn waits_for_pod(&self) -> bool {
         let mode = class_of(self.state, self.claim).and_then(|class| class.volume_binding_mode);
@@ -68,7 +74,7 @@ impl<'a> Candidates<'a> {
         mode == Some(VolumeBindingMode::WaitForFirstConsumer)
             && self.claim.spec.volume_name.is_empty()
             && !is_reserved
-            && !is_populated(self.claim)
+            && (!is_populated(self.claim) || self.external().is_some())
             && self.selected_node().is_none()
     }
 
@@ -92,6 +98,9 @@ impl<'a> Candidates<'a> {
         node: &Node,
         taken: &[&PersistentVolume],
     ) -> Result<Option<&'a PersistentVolume>, String> {
+        if let Some(class) = self.external() {
+            return check_topology(class, node).map(|()| None);
+        }
         let is_free = |volume: &PersistentVolume| {
             taken
                 .iter()
@@ -174,9 +183,9 @@ impl<'a> Candidates<'a> {
 /// The volumes that are reserved for the claim, then those of its class by size.
 fn offered<'a>(state: &'a State, claim: &PersistentVolumeClaim) -> Vec<&'a PersistentVolume> {
     let class = class_of(state, claim).map_or(claim.spec.class(), |class| &class.metadata.name);
-    let open = state
-        .unclaimed_volumes()
-        .filter(|volume| !is_populated(claim) && is_open(volume, claim));
+    let open = state.unclaimed_volumes().filter(|volume| {
+        external::is_made_for(volume, claim) || !is_populated(claim) && is_open(volume, claim)
+    });
     let mut volumes: Vec<_> = open
         .filter(|volume| volume.spec.claim_ref.is_some() || volume.spec.storage_class_name == class)
         .collect();
@@ -238,6 +247,12 @@ fn mismatch(volume: &PersistentVolume, claim: &PersistentVolumeClaim) -> Option<
         return Some(format!(
             "volume {name} has only the access modes {}",
             AccessMode::abbreviate(modes)
+        ));
+    }
+    if volume.spec.volume_mode != spec.volume_mode {
+        return Some(format!(
+            "volume {name} has the volumeMode {:?}",
+            volume.spec.volume_mode
         ));
     }
     let selector = spec

@@ -7,7 +7,7 @@ use skep_api::{
 use skep_state::{Change, State, StateEvent};
 
 use super::{
-    binding::Candidates, has_finalizer, is_node_change, transaction, volume, with_finalizer,
+    binding::Candidates, external, has_finalizer, is_node_change, transaction, volume, with_finalizer,
     without_finalizer,
 };
 use crate::{
@@ -19,6 +19,8 @@ use crate::{
 pub(super) const PROTECTION: &str = "kubernetes.io/pvc-protection";
 
 const FIRST_CONSUMER: &str = "WaitForFirstConsumer";
+
+const EXTERNAL: &str = "ExternalProvisioning";
 
 const NAME: &str = "persistentvolume-binder";
 
@@ -103,15 +105,20 @@ impl Controller for ClaimController {
             Some(volume) => bound(ctx.state, claim, volume),
             None => unbound(ctx.state, claim),
         };
-        if let Step::Stuck(reason, message) = &step
-            && claim.waits_for() != Some(message)
-        {
-            result
-                .events
-                .push(EventNote::warning(claim, NAME, reason, message));
-        }
+        let note = match &step {
+            Step::Stuck(reason, message) => Some(EventNote::warning(claim, NAME, reason, message)),
+            Step::Wait(EXTERNAL, message) => Some(EventNote::normal(claim, NAME, EXTERNAL, message)),
+            _ => None,
+        };
+        result
+            .events
+            .extend(note.filter(|note| claim.waits_for() != Some(&note.message)));
         // The scheduler binds the claim of a new pod in this pass, on condition that the claim has not changed.
-        let is_new = |pod: &Pod| pod.spec.node_name.is_empty() && pod.status.conditions.is_empty();
+        let is_new = |pod: &Pod| {
+            pod.spec.node_name.is_empty()
+                && pod.status.conditions.is_empty()
+                && pod.spec.other_scheduler().is_none()
+        };
         if matches!(step, Step::Wait(FIRST_CONSUMER, _)) && ctx.state.pods_claiming(key).any(is_new) {
             return result;
         }
@@ -144,6 +151,8 @@ impl Controller for ClaimController {
 fn status(claim: &PersistentVolumeClaim, volume: Option<&PersistentVolume>) -> PersistentVolumeClaimStatus {
     let mut status = PersistentVolumeClaimStatus {
         conditions: claim.status.conditions.clone(),
+        allocated_resources: claim.status.allocated_resources.clone(),
+        allocated_resource_statuses: claim.status.allocated_resource_statuses.clone(),
         ..PersistentVolumeClaimStatus::default()
     };
     status
@@ -165,6 +174,14 @@ fn status(claim: &PersistentVolumeClaim, volume: Option<&PersistentVolume>) -> P
 
 fn unbound(state: &State, claim: &PersistentVolumeClaim) -> Step {
     let candidates = Candidates::of(state, claim);
+    if let Some(class) = candidates.external().filter(|_| !candidates.waits_for_pod()) {
+        let node = candidates.selected_node().map(|node| node.metadata.name.as_str());
+        let message = format!(
+            "the provisioner {} of class {} has yet to create its volume: run it, or create one by hand",
+            class.provisioner, class.metadata.name
+        );
+        return external::request(claim, class, node).map_or(Step::Wait(EXTERNAL, message), Step::Write);
+    }
     let step = if candidates.waits_for_pod() {
         let message = "its volume is chosen when the first pod that uses it is scheduled";
         candidates

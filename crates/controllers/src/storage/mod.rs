@@ -6,12 +6,13 @@
 mod binding;
 mod claim;
 mod ephemeral;
+mod external;
 mod placement;
 mod provision;
 mod snapshot;
 mod volume;
 
-use skep_api::{Node, ObjectKey, PersistentVolumeClaim, Resource, StorageClass};
+use skep_api::{Node, Object, ObjectKey, PersistentVolumeClaim, Resource, StorageClass};
 use skep_state::{Change, State, StateEvent, Verb};
 
 pub(crate) use self::{
@@ -28,6 +29,18 @@ pub(crate) fn class_of<'a>(state: &'a State, claim: &PersistentVolumeClaim) -> O
             .list::<StorageClass>(None)
             .filter(|class| class.is_default())
             .max_by_key(|class| (class.metadata.creation_timestamp, class.metadata.revision())),
+    }
+}
+
+/// Gives a claim or volume the finalizer that keeps it while it is in use.
+pub(crate) fn protect(object: &mut Object) {
+    let finalizer = match object {
+        Object::PersistentVolumeClaim(_) => claim::PROTECTION,
+        _ => volume::PROTECTION,
+    };
+    let meta = object.meta_mut();
+    if !meta.is_deleting() && meta.finalizers.iter().all(|name| name != finalizer) {
+        meta.finalizers.push(finalizer.to_owned());
     }
 }
 

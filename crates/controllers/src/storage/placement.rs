@@ -5,11 +5,11 @@ use std::{borrow::Cow, collections::BTreeSet};
 
 use skep_api::{
     AccessMode, Kind, Node, NodeSelector, ObjectKey, PersistentVolume, PersistentVolumeClaim, Pod, Resource,
-    Volume,
+    Volume, VolumeMode,
 };
 use skep_state::{Change, State};
 
-use super::{binding::Candidates, claim::stranded, transaction};
+use super::{binding::Candidates, claim::stranded, external, transaction};
 use crate::{owners::is_garbage, pods::controlled_by};
 
 /// Where a pod's volumes allow it to run.
@@ -70,6 +70,17 @@ impl<'a> Restriction<'a> {
             .any(|key| contended.contains(&key) || state.get(&key).is_some_and(needs_class))
     }
 
+    /// True if the pod is bound only after an external provisioner has created a volume for the chosen node.
+    pub(crate) fn awaits_provisioner(&self) -> bool {
+        self.unbound.iter().any(|claim| claim.external().is_some())
+    }
+
+    /// Asks the external provisioners for volumes that the node reaches.
+    pub(crate) fn requests(&self, node: &str) -> Vec<Change> {
+        let request = |one: &Candidates<'a>| external::request(one.claim, one.external()?, Some(node));
+        self.unbound.iter().filter_map(request).collect()
+    }
+
     /// Joins the pod's binding with those of the claims that have waited for its node: alone, it could strand the pod there.
     pub(crate) fn with_claims(&self, node: &str, binding: Change) -> Change {
         if self.unbound.is_empty() {
@@ -118,6 +129,12 @@ impl<'a> Restriction<'a> {
     fn add_volume(&mut self, claim: &PersistentVolumeClaim, volume: &PersistentVolume) -> Result<(), String> {
         if let Some(why) = stranded(self.state, claim, volume) {
             return Err(why);
+        }
+        if let Some(what) = unmountable(volume) {
+            return Err(format!(
+                "no node of skep can mount its volume {}, which {what}",
+                volume.metadata.name
+            ));
         }
         let name = &claim.metadata.name;
         if let Some(home) = volume.home() {
@@ -207,6 +224,17 @@ impl<'a> Restriction<'a> {
         }
         Ok(self)
     }
+}
+
+/// What is special about a volume that only other software could attach.
+fn unmountable(volume: &PersistentVolume) -> Option<String> {
+    let spec = &volume.spec;
+    if spec.volume_mode == VolumeMode::Block {
+        return Some("is a block device".to_owned());
+    }
+    let csi = spec.csi.as_ref().filter(|_| volume.driver().is_none());
+    let driver = spec.foreign.name().or(csi.map(|csi| csi.driver.as_str()))?;
+    Some(format!("needs the driver {driver}"))
 }
 
 /// Checks that each claim gets a volume of its own on the node.

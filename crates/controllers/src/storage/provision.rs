@@ -3,7 +3,8 @@
 use skep_api::{
     CsiVolumeSource, Kind, Node, NodeSelector, ObjectKey, ObjectMeta, PersistentVolume,
     PersistentVolumeClaim, PersistentVolumeSpec, PersistentVolumeStatus, ReclaimPolicy, STORAGE,
-    StorageClass, StorageDriver, VolumeNodeAffinity, VolumePhase, VolumeSnapshot, well_known,
+    StorageClass, StorageDriver, VolumeDataSource, VolumeMode, VolumeNodeAffinity, VolumePhase,
+    VolumeSnapshot, well_known,
 };
 use skep_state::State;
 
@@ -30,6 +31,11 @@ impl<'a> Provision<'a> {
         let driver = class
             .driver()
             .ok_or_else(|| format!("class {name} provisions no volumes: create one"))?;
+        if claim.spec.volume_mode == VolumeMode::Block {
+            return Err(format!(
+                "class {name} provisions no block devices: leave out volumeMode, or name another class"
+            ));
+        }
         let source = source(state, claim)?;
         if driver == StorageDriver::Docker && (source.is_some() || is_from_backup(claim)) {
             return Err(format!(
@@ -55,12 +61,7 @@ impl<'a> Provision<'a> {
         {
             return Err(format!("its dataSource is on node {home}"));
         }
-        if !self.class.allows(node) {
-            return Err(format!(
-                "node {name} is outside the allowedTopologies of class {}",
-                self.class.metadata.name
-            ));
-        }
+        check_topology(self.class, node)?;
         let size = self.claim.spec.size();
         match node.status.capacity.get("ephemeral-storage") {
             Some(disk) if self.needs_room() && size > *disk => Err(format!(
@@ -117,6 +118,18 @@ impl<'a> Provision<'a> {
     }
 }
 
+/// # Errors
+/// If the class provisions no volumes for the node.
+pub(super) fn check_topology(class: &StorageClass, node: &Node) -> Result<(), String> {
+    if class.allows(node) {
+        return Ok(());
+    }
+    Err(format!(
+        "node {} is outside the allowedTopologies of class {}",
+        node.metadata.name, class.metadata.name
+    ))
+}
+
 /// A new volume that a node manages.
 pub(super) fn managed(
     name: String,
@@ -145,7 +158,15 @@ pub(super) fn managed(
 
 /// True if the volume starts with data, which no existing volume has.
 pub(super) fn is_populated(claim: &PersistentVolumeClaim) -> bool {
-    is_from_backup(claim) || claim.spec.data_source.is_some() && claim.abandoned().is_none()
+    is_from_backup(claim) || data_source(claim).is_some()
+}
+
+fn data_source(claim: &PersistentVolumeClaim) -> Option<&VolumeDataSource> {
+    claim
+        .spec
+        .data_source
+        .as_ref()
+        .filter(|_| claim.abandoned().is_none())
 }
 
 fn is_from_backup(claim: &PersistentVolumeClaim) -> bool {
@@ -176,27 +197,28 @@ fn source<'a>(
     state: &'a State,
     claim: &PersistentVolumeClaim,
 ) -> Result<Option<&'a PersistentVolume>, String> {
-    let Some(source) = claim
-        .spec
-        .data_source
-        .as_ref()
-        .filter(|_| claim.abandoned().is_none())
-    else {
+    let Some(source) = data_source(claim) else {
         return Ok(None);
     };
     let (name, key) = (
         &source.name,
         ObjectKey::new(&claim.metadata.namespace, &source.name),
     );
-    let volume = if source.kind == Kind::VolumeSnapshot.as_str() {
+    let is = |kind: Kind| source.kind == kind.as_str() && source.api_group == kind.group();
+    let volume = if is(Kind::VolumeSnapshot) {
         let found = state
             .get::<VolumeSnapshot>(&key)
             .filter(|found| !found.metadata.is_deleting());
         let found = found.ok_or_else(|| format!("there is no snapshot {name}"))?;
         let volume = snapshot::volume_of(state, found).filter(|volume| volume.is_usable());
         volume.ok_or_else(|| format!("snapshot {name} is not ready"))?
-    } else {
+    } else if is(Kind::PersistentVolumeClaim) {
         copyable(state, &key)?
+    } else {
+        return Err(format!(
+            "skep copies only claims and snapshots: its dataSource {} {name} needs a populator that creates the volume",
+            source.kind
+        ));
     };
     if claim.spec.size() < volume.provided_size() {
         return Err(format!(

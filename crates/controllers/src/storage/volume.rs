@@ -6,7 +6,9 @@ use skep_api::{
 };
 use skep_state::{Change, DeleteOptions, State, StateEvent};
 
-use super::{has_finalizer, is_node_change, snapshot, transaction, with_finalizer, without_finalizer};
+use super::{
+    external, has_finalizer, is_node_change, snapshot, transaction, with_finalizer, without_finalizer,
+};
 use crate::{Context, Controller, Reconciled, pods::status_change};
 
 /// Finalizer: the volume stays while it is bound or being erased.
@@ -33,7 +35,15 @@ impl Controller for VolumeController {
                     .abandoned()
                     .into_iter()
                     .chain([claim.spec.volume_name.as_str()]);
-                names.map(ObjectKey::cluster).collect()
+                let made = state
+                    .unclaimed_volumes()
+                    .filter(|volume| volume.belongs_to(&claim.metadata));
+                // Without its claim, a volume that was made for it is released.
+                let made = event.after.is_none().then_some(made).into_iter().flatten();
+                names
+                    .map(ObjectKey::cluster)
+                    .chain(made.map(Resource::key))
+                    .collect()
             }
             (_, Some(Object::VolumeSnapshot(one))) => vec![ObjectKey::cluster(snapshot::volume_name(one))],
             _ if is_node_change(event) => state.volumes_on(&event.key.name).map(Resource::key).collect(),
@@ -98,6 +108,9 @@ fn phase(state: &State, volume: &PersistentVolume) -> VolumePhase {
     match holder.map(AsRef::as_ref) {
         Some(Object::PersistentVolumeClaim(claim)) if claim.spec.volume_name == volume.metadata.name => {
             VolumePhase::Bound
+        }
+        Some(Object::PersistentVolumeClaim(claim)) if external::is_made_for(volume, claim) => {
+            VolumePhase::Available
         }
         Some(Object::VolumeSnapshot(_)) => VolumePhase::Bound,
         _ => VolumePhase::Released,

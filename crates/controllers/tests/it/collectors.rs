@@ -137,6 +137,17 @@ fn namespace_keeps_all_else_until_its_last_pod_is_gone() {
         [Kind::Pod, Kind::ConfigMap, Kind::Deployment].map(|kind| sim.state.count(kind)),
         [1, 1, 1]
     );
+    let conditions = sim.get::<Namespace>("shop").status.conditions;
+    let held = conditions
+        .iter()
+        .filter(|one| one.status == skep_api::ConditionStatus::True);
+    assert_eq!(
+        held.map(|one| one.message.as_str()).collect::<Vec<_>>(),
+        [
+            "Some resources are remaining: pods. has 1 resource instances",
+            "Some finalizers are remaining: example.com/hold in 1 resource instances"
+        ]
+    );
     let mut slow = Pod::clone(sim.pods()[0]);
     slow.metadata.finalizers.clear();
     sim.propose(Change::update(slow)).unwrap();

@@ -187,3 +187,17 @@ fn a_last_run_in_the_far_future_is_forgotten() {
         "the clock was set back by a little: 20 has run already"
     );
 }
+
+#[test]
+fn a_schedule_that_never_comes_starts_and_writes_nothing() {
+    let mut sim = Sim::new();
+    sim.create(crate::sim::manifest(
+        "{apiVersion: batch/v1, kind: CronJob, metadata: {name: manual}, spec: {schedule: 0 0 31 2 *,
+        jobTemplate: {spec: {template: {spec: {restartPolicy: Never, containers: [{name: c, image: c}]}}}}}}",
+    ));
+    sim.advance(5);
+    let revision = sim.state.revision();
+    sim.outage(400 * 24 * 3600);
+    sim.advance(5);
+    assert_eq!(sim.state.revision(), revision);
+}

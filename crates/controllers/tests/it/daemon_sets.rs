@@ -30,6 +30,16 @@ fn each_node_has_a_pod_as_long_as_it_fits() {
     sim.create(daemon_set("log").image("v1"));
     sim.advance(5);
     assert_eq!(pods(&sim), "a v1, b v1, c v1", "a cordoned node has one, too");
+    let revision = sim
+        .state
+        .list::<skep_api::ControllerRevision>(None)
+        .next()
+        .unwrap();
+    let hash = "controller-revision-hash";
+    assert_eq!(
+        revision.metadata.labels[hash],
+        sim.pods()[0].metadata.labels[hash]
+    );
     sim.create(node("d"));
     sim.advance(5);
     assert_eq!(pods(&sim), "a v1, b v1, c v1, d v1");

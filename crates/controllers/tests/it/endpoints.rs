@@ -263,3 +263,26 @@ fn endpoints_of_users_are_mirrored_and_nothing_of_theirs_is_touched() {
     assert_eq!(left.len(), 1);
     assert_eq!(left[0].name, "by-hand");
 }
+
+#[test]
+fn a_service_without_endpoints_keeps_one_empty_slice() {
+    let mut sim = Sim::new();
+    let only = |sim: &Sim| {
+        let [slice]: [&EndpointSlice; 1] = Vec::from_iter(sim.state.list(None)).try_into().unwrap();
+        (
+            slice.metadata.uid.clone(),
+            slice.endpoints.len(),
+            slice.ports.len(),
+        )
+    };
+    sim.create(service("web").port("http", 80, 8080));
+    sim.settle();
+    let empty = only(&sim);
+    assert_eq!((empty.1, empty.2), (0, 0));
+    sim.create(web("one", "a", "10.244.0.1"));
+    sim.advance(1);
+    assert_eq!(only(&sim), (empty.0.clone(), 1, 1));
+    sim.delete::<Pod>("one", Propagation::Background);
+    sim.advance(60);
+    assert_eq!(only(&sim), empty);
+}

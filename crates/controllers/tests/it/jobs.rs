@@ -427,3 +427,26 @@ fn a_job_with_its_own_selector_adopts_and_releases_pods() {
     assert!(lost.metadata.owner_references.is_empty() && lost.metadata.finalizers.is_empty());
     assert_eq!((active(&sim).len(), sim.get::<Job>("sum").status.failed), (3, 0));
 }
+
+#[test]
+fn a_success_policy_that_the_last_index_meets_is_the_reason() {
+    let mut sim = Sim::new();
+    let rules = vec![SuccessPolicyRule {
+        succeeded_count: Some(1),
+        ..SuccessPolicyRule::default()
+    }];
+    sim.create(
+        job("sum")
+            .size(1, 1)
+            .indexed()
+            .with(|spec| spec.success_policy = Some(SuccessPolicy { rules })),
+    );
+    sim.advance(5);
+    let name = sim.pods()[0].metadata.name.clone();
+    sim.status::<Pod>(&name, |pod| pod.status.phase = skep_api::PodPhase::Succeeded);
+    sim.advance(5);
+    assert_eq!(
+        sim.get::<skep_api::Job>("sum").end().unwrap().reason,
+        "SuccessPolicy"
+    );
+}

@@ -5,6 +5,7 @@ mod kubelet;
 mod moving;
 mod sim;
 
+mod additions;
 mod certificates;
 mod collectors;
 mod cron_jobs;
@@ -24,6 +25,7 @@ mod policy;
 mod privileges;
 mod rebalance;
 mod replica_sets;
+mod replication_controllers;
 mod rollouts;
 mod sizes;
 mod start_order;

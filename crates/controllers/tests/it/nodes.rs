@@ -388,3 +388,28 @@ fn a_leader_that_could_not_write_evicts_nothing_for_a_lease() {
     led.advance(2);
     assert!(!stays(&led));
 }
+
+#[test]
+fn the_lease_of_a_node_is_written_only_when_the_node_is_lost_or_back() {
+    let mut sim = Sim::new();
+    sim.create(skep_testkit::namespace(skep_controllers::LEASE_NAMESPACE));
+    sim.advance(5);
+    let holds = |sim: &Sim| {
+        let key = skep_api::ObjectKey::new(skep_controllers::LEASE_NAMESPACE, "a");
+        let spec = &sim.state.object(skep_api::Kind::Lease, &key).unwrap().to_value()["spec"];
+        let renewed: skep_api::Time = spec["renewTime"].as_str().unwrap().parse().unwrap();
+        sim.now.since(renewed).as_secs() < spec["leaseDurationSeconds"].as_u64().unwrap()
+    };
+    let revision = sim.state.revision();
+    sim.advance(600);
+    assert!(holds(&sim) && sim.state.revision() == revision);
+    sim.kubelet.dead.insert("a".to_owned());
+    sim.advance(60);
+    assert!(!holds(&sim));
+    sim.kubelet.dead.clear();
+    sim.status::<skep_api::Node>("a", |one| {
+        one.status.conditions = skep_testkit::node("a").build().status.conditions;
+    });
+    sim.advance(5);
+    assert!(holds(&sim));
+}

@@ -273,3 +273,45 @@ fn a_status_that_a_client_has_written_stays_even_with_the_address_of_a_node() {
         (theirs, Vec::new())
     );
 }
+
+#[test]
+fn the_class_of_ingress_nginx_is_left_to_its_own_chart() {
+    let is_served = |labels: &str| {
+        let class = crate::sim::manifest(&format!(
+            "{{apiVersion: networking.k8s.io/v1, kind: IngressClass, metadata: {{name: nginx, labels: {{{labels}}}}},
+            spec: {{controller: k8s.io/ingress-nginx}}}}"
+        ));
+        IngressClass::serves(Some("nginx"), skep_api::Resource::from_object(&class))
+    };
+    assert!(is_served(""));
+    assert!(!is_served(
+        "app.kubernetes.io/name: ingress-nginx, app.kubernetes.io/component: controller"
+    ));
+}
+
+#[test]
+fn load_balancers_are_left_to_metallb_while_it_is_installed() {
+    let mut sim = cluster();
+    let addresses = |sim: &Sim| sim.get::<Service>("web").status.load_balancer.ingress.len();
+    sim.create(balanced("web", 80));
+    sim.create(crate::sim::manifest(
+        "{apiVersion: apiextensions.k8s.io/v1, kind: CustomResourceDefinition, metadata: {name: ipaddresspools.metallb.io},
+        spec: {group: metallb.io, scope: Namespaced, names: {kind: IPAddressPool, plural: ipaddresspools},
+        versions: [{name: v1beta1, served: true, storage: true, schema: {openAPIV3Schema: {type: object}}}]}}",
+    ));
+    sim.settle();
+    assert_eq!(addresses(&sim), 3, "its definitions alone change nothing");
+    let mut controller = skep_testkit::deployment("metallb", 1).build();
+    controller
+        .spec
+        .template
+        .metadata
+        .labels
+        .insert("component".into(), "controller".into());
+    sim.create(controller);
+    sim.settle();
+    assert_eq!(addresses(&sim), 0);
+    sim.delete::<skep_api::Deployment>("metallb", Propagation::Background);
+    sim.settle();
+    assert_eq!(addresses(&sim), 3);
+}

@@ -37,3 +37,17 @@ fn a_pod_that_others_make_room_for_says_where() {
         Scheduled of large: Successfully assigned default/large to a
         Scheduled of small: Successfully assigned default/small to a"#]].assert_eq(&told.join("\n"));
 }
+
+#[test]
+fn a_pod_of_another_scheduler_is_left_alone() {
+    let mut led = Led::new();
+    led.create(node("a").cpu("4"));
+    let mut other = pod("other").build();
+    other.spec.scheduler_name = "volcano".to_owned();
+    led.create(other);
+    led.advance(5);
+    led.new_leader();
+    led.advance(5);
+    let other = led.state.unbound_pods().next().unwrap();
+    assert_eq!(other.status.conditions, []);
+}

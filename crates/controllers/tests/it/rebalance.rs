@@ -168,7 +168,7 @@ fn what_may_not_be_moved_stays_and_the_plan_says_why() {
     );
     let local = held(|web| {
         let volume = json!({ "name": "data", "emptyDir": {} });
-        web.spec.template.spec.volumes = vec![serde_json::from_value(volume).unwrap()];
+        web.spec.template.spec.volumes = vec![serde_json::from_value(volume).unwrap()].into();
     });
     assert_eq!(
         local,
@@ -180,7 +180,7 @@ fn what_may_not_be_moved_stays_and_the_plan_says_why() {
     let of_host = held(|web| {
         let volume = json!({ "name": "data", "hostPath": { "path": "/srv" } });
         let template = &mut web.spec.template;
-        template.spec.volumes = vec![serde_json::from_value(volume).unwrap()];
+        template.spec.volumes = vec![serde_json::from_value(volume).unwrap()].into();
         let annotations = &mut template.metadata.annotations;
         annotations.insert("skep.io/rebalance".to_owned(), "true".to_owned());
     });
@@ -201,7 +201,7 @@ fn scratch_data_goes_with_its_pod_where_the_pod_says_that_it_may() {
     let mut web = deployment("web", 8).cpu("500m").build();
     let template = &mut web.spec.template;
     let volume = json!({ "name": "scratch", "emptyDir": {} });
-    template.spec.volumes = vec![serde_json::from_value(volume).unwrap()];
+    template.spec.volumes = vec![serde_json::from_value(volume).unwrap()].into();
     let annotations = &mut template.metadata.annotations;
     annotations.insert("skep.io/rebalance".to_owned(), "true".to_owned());
     led.create(web);

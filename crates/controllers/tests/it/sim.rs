@@ -14,6 +14,14 @@ use skep_testkit::{namespace, node, start};
 
 use crate::kubelet::Kubelet;
 
+/// The object of a manifest, with its defaults.
+pub(crate) fn manifest(text: &str) -> Object {
+    let document = skep_api::yaml::documents(text).unwrap().remove(0);
+    skep_api::admit::decode(document, skep_api::admit::Validation::Strict)
+        .unwrap()
+        .object
+}
+
 /// Limit on the number of rounds: beyond it, the controllers do not converge.
 const ROUNDS_MAX: usize = 1000;
 

@@ -339,3 +339,21 @@ fn a_partition_holds_through_zero_replicas() {
     }
     assert_eq!(pods(&sim), "web-0 v1");
 }
+
+#[test]
+fn a_name_that_is_too_long_for_labels_is_explained_once() {
+    let mut sim = Sim::new();
+    let name = "a".repeat(53);
+    sim.create(stateful_set(&name, 1));
+    sim.advance(5);
+    let revision = sim.state.revision();
+    sim.advance(600);
+    assert_eq!((pods(&sim).as_str(), sim.state.revision()), ("none", revision));
+    let status = sim.get::<StatefulSet>(&name).status;
+    assert!(
+        Condition::find(&status.conditions, "ReplicaFailure")
+            .unwrap()
+            .message
+            .ends_with("a name of at most 52")
+    );
+}

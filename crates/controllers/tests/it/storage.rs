@@ -5,26 +5,22 @@ use serde_json::json;
 use skep_api::{
     Condition, ConditionStatus, Node, Object, ObjectKey, OwnerReference, PersistentVolume,
     PersistentVolumeClaim as Claim, Pod, Resource, STORAGE, Secret, StatefulSet, VolumeData, VolumeSnapshot,
-    admit::{Validation, decode},
-    well_known, yaml,
+    well_known,
 };
 use skep_controllers::admission;
 use skep_state::{Change, DeleteOptions};
 use skep_testkit::{node, quantity, secret};
 
-use crate::{moving::Led, sim::Sim};
+use crate::{
+    moving::Led,
+    sim::{Sim, manifest as object},
+};
 
 /// Nodes `a` and `b` with disks of 100 GiB, the default class `local`, and the class `manual` without a provisioner.
 struct Store {
     led: Led,
     /// Claims and snapshots whose data a node was told to erase.
     erased: Vec<String>,
-}
-
-fn object(text: &str) -> Object {
-    decode(yaml::documents(text).unwrap().remove(0), Validation::Strict)
-        .unwrap()
-        .object
 }
 
 fn key<K: Resource>(name: &str) -> ObjectKey {
@@ -573,4 +569,86 @@ fn a_condition_of_another_program_stays_on_a_claim() {
     store.pod("user", "data", "");
     store.run();
     assert_eq!(stored(&store).status.conditions, [own]);
+}
+
+#[test]
+fn an_external_provisioner_is_asked_for_a_volume_on_the_chosen_node() {
+    let mut store = Store::new();
+    store.class(
+        "ext",
+        "example.com/disks, volumeBindingMode: WaitForFirstConsumer",
+    );
+    store.used("db", "1Gi", "storageClassName: ext");
+    store.run();
+    let meta = store
+        .led
+        .state
+        .get::<Claim>(&key::<Claim>("db"))
+        .unwrap()
+        .metadata
+        .clone();
+    assert_eq!(
+        meta.annotations["volume.kubernetes.io/storage-provisioner"],
+        "example.com/disks"
+    );
+    assert_eq!(
+        store.led.state.unbound_pods().count(),
+        1,
+        "the pod waits for the volume"
+    );
+
+    let node = &meta.annotations[well_known::SELECTED_NODE];
+    let nodes = json!(skep_api::NodeSelector::of_names(vec![node.clone()]));
+    store.led.create(object(&format!(
+        "{{apiVersion: v1, kind: PersistentVolume, metadata: {{name: made}}, spec: {{storageClassName: ext,
+        accessModes: [ReadWriteOnce], capacity: {{storage: 1Gi}}, persistentVolumeReclaimPolicy: Recycle, hostPath: {{path: /mnt}},
+        nodeAffinity: {{required: {nodes}}}, claimRef: {{namespace: default, name: db, uid: '{}'}}}}}}",
+        meta.uid
+    )));
+    store.run();
+    assert_eq!(store.led.state.pods_on(node).count(), 1);
+    store.delete::<Pod>("db");
+    store.delete::<Claim>("db");
+    store.run();
+    let made: &PersistentVolume = store.led.state.get(&ObjectKey::cluster("made")).unwrap();
+    assert_eq!(
+        (made.status.phase, made.status.data),
+        (skep_api::VolumePhase::Released, VolumeData::Pending)
+    );
+}
+
+#[test]
+fn storage_that_skep_cannot_provide_is_bound_or_waited_for_but_never_imitated() {
+    let mut store = Store::new();
+    store.led.create(object(
+        "{apiVersion: v1, kind: PersistentVolume, metadata: {name: ebs}, spec: {storageClassName: manual,
+        accessModes: [ReadWriteOnce], capacity: {storage: 1Gi}, csi: {driver: ebs.csi.aws.com, volumeHandle: v}}}",
+    ));
+    store.used("raw", "1Gi", "volumeMode: Block");
+    store.used(
+        "filled",
+        "1Gi",
+        "dataSourceRef: {apiGroup: example.com, kind: Backup, name: b}",
+    );
+    store.used("cloud", "1Gi", "volumeName: ebs");
+    store.run();
+    let state = &store.led.state;
+    assert_eq!(
+        (
+            state.list::<PersistentVolume>(None).count(),
+            state.unbound_claims().count()
+        ),
+        (1, 2)
+    );
+    for (name, why) in [
+        ("raw", "no block devices"),
+        ("filled", "needs a populator"),
+        ("cloud", "needs the driver ebs.csi.aws.com"),
+    ] {
+        let pod: &Pod = state.get(&key::<Pod>(name)).unwrap();
+        let message = &Condition::find(&pod.status.conditions, "PodScheduled")
+            .unwrap()
+            .message;
+        assert!(message.contains(why), "{message}");
+    }
 }

@@ -36,7 +36,7 @@ impl Workload {
         let (Some((template, _)), Some(selector)) = (object.pod_template(), object.pod_selector()) else {
             bail!("a {} has no rollouts", object.kind().singular());
         };
-        let (template, selector) = (template.clone(), selector.clone());
+        let (template, selector) = (template.clone(), selector.into_owned());
         Ok(Self {
             object,
             template,

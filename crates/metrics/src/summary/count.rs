@@ -14,6 +14,14 @@ use crate::{Window, prometheus::float};
 
 const HOURS_PER_MONTH: f64 = 730.0;
 
+fn of_other_schedulers(state: &State) -> Counts {
+    let mut counts = Counts::new();
+    for name in state.unbound_pods().filter_map(|pod| pod.spec.other_scheduler()) {
+        *counts.entry(name.to_owned()).or_default() += 1;
+    }
+    counts
+}
+
 impl Summary {
     /// Everything but the store's health and the certificates of machines.
     pub fn of(state: &State, window: &Window, now: Time) -> Self {
@@ -36,6 +44,7 @@ impl Summary {
             node_health: awake.iter().map(|node| (node.key(), is_ready(node))).collect(),
             pods: counts(state, |pod: &Pod| format!("{:?}", pod.status.phase)),
             pods_not_ready: state.list::<Pod>(None).filter(is_unready).count() as u64,
+            pods_of_other_schedulers: of_other_schedulers(state),
             namespaces: counts(state, environment),
             deployments: health(state, is_healthy),
             stateful_sets: health(state, |set: &StatefulSet| {

@@ -26,6 +26,9 @@ pub struct Summary {
     pub pods: Counts,
     /// Running pods that are not ready.
     pub pods_not_ready: u64,
+    /// Pods without a node, by the name of their scheduler if that is not skep's.
+    #[serde(default, skip_serializing_if = "Counts::is_empty")]
+    pub pods_of_other_schedulers: Counts,
     /// By the label `environment` or `env`; the empty name counts the others.
     pub namespaces: Counts,
     /// Nodes with a recent reading.

@@ -108,7 +108,11 @@ impl Summary {
         if self.pods_not_ready > 0 {
             line += &format!(" ({} not ready)", self.pods_not_ready);
         }
-        line += &format!(", {} pending, {} failed", count("Pending"), count("Failed"));
+        line += &format!(", {} pending", count("Pending"));
+        for (scheduler, count) in self.pods_of_other_schedulers.iter().take(3) {
+            line += &format!(" ({count} for the scheduler {scheduler:?})");
+        }
+        line += &format!(", {} failed", count("Failed"));
         for phase in ["Succeeded", "Unknown"]
             .into_iter()
             .filter(|phase| count(phase) > 0)

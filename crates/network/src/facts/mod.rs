@@ -46,6 +46,7 @@ impl Facts {
         }
         match object {
             Object::Pod(pod) => self.pods.set(key, pod),
+            Object::EndpointSlice(slice) if reduced::names_api_itself(slice) => {}
             Object::EndpointSlice(slice) => self.endpoints.set(&key, slice),
             other => self.set_object(key, other),
         }

@@ -33,7 +33,7 @@ pub fn reduced(object: &Object) -> Option<Object> {
         Object::Node(node) => reduced_node(node).into(),
         Object::Pod(pod) => reduced_pod(pod).into(),
         Object::Service(service) => reduced_service(service).into(),
-        Object::EndpointSlice(slice) => reduced_slice(slice).into(),
+        Object::EndpointSlice(slice) if !names_api_itself(slice) => reduced_slice(slice).into(),
         Object::Ingress(ingress) => reduced_ingress(ingress).into(),
         Object::Secret(secret) if secret.r#type == TLS => reduced_secret(secret).into(),
         Object::ConfigMap(map) if map.metadata.labels.contains_key(ACME_CHALLENGE) => reduced_map(map).into(),
@@ -157,6 +157,12 @@ fn reduced_service(service: &Service) -> Service {
         },
         status: service.status.clone(),
     }
+}
+
+/// True for the slice that lists the address of the Service `kubernetes` as its endpoint. It is for clients: the backend is each
+/// node's own agent.
+pub(super) fn names_api_itself(slice: &EndpointSlice) -> bool {
+    slice.metadata.key() == Service::api_key()
 }
 
 fn reduced_slice(slice: &EndpointSlice) -> EndpointSlice {

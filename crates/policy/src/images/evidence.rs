@@ -8,12 +8,13 @@ use skep_provenance::{Evidence, Signature, Signatures};
 use skep_state::State;
 
 /// The kinds that carry signatures. Pods are last, as the most numerous.
-const CARRIERS: [Kind; 7] = [
+const CARRIERS: [Kind; 8] = [
     Kind::Deployment,
     Kind::StatefulSet,
     Kind::DaemonSet,
     Kind::CronJob,
     Kind::ReplicaSet,
+    Kind::ReplicationController,
     Kind::Job,
     Kind::Pod,
 ];

@@ -107,7 +107,12 @@ pub(super) fn cron_job(page: &mut Page, cron_job: &CronJob, now: Time) {
 fn next(cron_job: &CronJob, now: Time) -> String {
     let (spec, status) = (&cron_job.spec, &cron_job.status);
     let (Some(next), Ok(schedule)) = (next_run(cron_job, now), spec.parsed()) else {
-        return "none while it is suspended".to_owned();
+        let why = if spec.suspend {
+            "none while it is suspended"
+        } else {
+            "never: the schedule names a day that does not exist"
+        };
+        return why.to_owned();
     };
     let since = status.last_schedule_time.max(status.scheduled_from);
     let missed = since.and_then(|since| schedule.latest(since, now));

@@ -34,7 +34,7 @@ use std::collections::BTreeMap;
 
 use page::Page;
 use skep_api::{Kind, Object, ObjectMeta, Time};
-use skep_controllers::{Evictions, Settings};
+use skep_controllers::{Evictions, Replicated, Settings};
 use skep_proto::{RouteTraffic, TopRow};
 use skep_state::State;
 
@@ -78,7 +78,7 @@ pub fn describe_with_usage(
         Object::PodSecurityConfiguration(one) => runtime_security::pod_security(&mut page, one),
         Object::Upgrade(one) => upgrade::upgrade(&mut page, one),
         Object::Pod(pod) => pod::pod(&mut page, state, pod, &evictions, now),
-        Object::ReplicaSet(replica_set) => workload::replica_set(&mut page, state, replica_set, now),
+        Object::PodTemplate(one) => workload::pod_template(&mut page, one),
         Object::Deployment(deployment) => workload::deployment(&mut page, state, deployment, now),
         Object::StatefulSet(set) => sets::stateful_set(&mut page, state, set, now),
         Object::DaemonSet(set) => sets::daemon_set(&mut page, state, set, now),
@@ -127,7 +127,10 @@ pub fn describe_with_usage(
         Object::ClusterIssuer(issuer) => {
             certificate::issuer(&mut page, &issuer.metadata, &issuer.spec, &issuer.status);
         }
-        _ => custom::any(&mut page, state, object),
+        _ => match Replicated::of(object) {
+            Some(set) => workload::replica_set(&mut page, state, &set, now),
+            None => custom::any(&mut page, state, object),
+        },
     }
     if let Some(row) = usage {
         usage::usage(&mut page, row);
@@ -146,6 +149,7 @@ pub fn related(kind: Kind) -> &'static [Kind] {
         Kind::Deployment => &[Kind::ReplicaSet, Kind::Pod],
         Kind::Node
         | Kind::ReplicaSet
+        | Kind::ReplicationController
         | Kind::StatefulSet
         | Kind::DaemonSet
         | Kind::PersistentVolumeClaim

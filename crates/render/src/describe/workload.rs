@@ -3,8 +3,8 @@
 use std::cmp::Ordering;
 
 use skep_api::{
-    Condition, Deployment, DeploymentStrategyType, ObjectMeta, Pod, PodPhase, PodTemplateSpec, ReplicaSet,
-    Resource, Time,
+    Condition, Deployment, DeploymentStrategyType, ObjectMeta, Pod, PodPhase, PodTemplate, PodTemplateSpec,
+    ReplicaSet, Resource, Time,
     rollout::{Policy, ROLLED_BACK},
 };
 use skep_state::State;
@@ -112,6 +112,12 @@ pub(super) fn replica_set(page: &mut Page, state: &State, replica_set: &ReplicaS
     }
     template(page, &spec.template);
     conditions(page, &replica_set.status.conditions);
+}
+
+pub(super) fn pod_template(page: &mut Page, one: &PodTemplate) {
+    names(page, &one.metadata);
+    labels(page, 0, &one.metadata);
+    template(page, &one.template);
 }
 
 /// How many of the owner's pods are in which phase.

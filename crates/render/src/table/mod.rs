@@ -3,6 +3,7 @@
 mod access;
 pub(super) mod autoscaler;
 mod event;
+mod extension;
 mod image;
 mod image_policy;
 mod ingress;
@@ -28,6 +29,7 @@ pub(crate) use node::roles;
 pub(crate) use pod::status as pod_status;
 pub(crate) use policy::{tier_budget, tier_spread};
 use skep_api::{ConfigMap, Kind, Namespace, NamespacePhase, Object, ObjectMeta, Time};
+use skep_controllers::Replicated;
 use skep_proto::TableColumn;
 pub(crate) use storage::storage_phase;
 
@@ -56,7 +58,12 @@ pub(crate) fn columns(kind: Kind) -> Vec<TableColumn> {
         Kind::CustomResourceDefinition => &[NAME, shown("CREATED AT", "date", "When it was created.")],
         Kind::Node => node::COLUMNS,
         Kind::Pod => pod::COLUMNS,
-        Kind::ReplicaSet => workload::REPLICA_SET_COLUMNS,
+        Kind::ReplicaSet | Kind::ReplicationController => workload::REPLICA_SET_COLUMNS,
+        Kind::PodTemplate => workload::POD_TEMPLATE_COLUMNS,
+        Kind::RuntimeClass => extension::RUNTIME_CLASS_COLUMNS,
+        Kind::ValidatingAdmissionPolicy => extension::POLICY_COLUMNS,
+        Kind::ValidatingAdmissionPolicyBinding => extension::BINDING_COLUMNS,
+        Kind::APIService => extension::API_SERVICE_COLUMNS,
         Kind::Deployment => workload::DEPLOYMENT_COLUMNS,
         Kind::StatefulSet => sets::STATEFUL_SET_COLUMNS,
         Kind::DaemonSet => sets::DAEMON_SET_COLUMNS,
@@ -98,6 +105,9 @@ pub(crate) fn columns(kind: Kind) -> Vec<TableColumn> {
 
 /// The object's cells, one for each of its kind's [`columns`].
 pub(crate) fn row(object: &Object, now: Time) -> Vec<String> {
+    if let Some(set) = Replicated::of(object) {
+        return workload::replica_set_row(&set, now);
+    }
     match object {
         Object::Namespace(namespace) => namespace_row(namespace, now),
         Object::CustomResourceDefinition(resource) => definition_row(&resource.metadata),
@@ -114,7 +124,11 @@ pub(crate) fn row(object: &Object, now: Time) -> Vec<String> {
         Object::PodSecurityConfiguration(one) => runtime_security::pod_security(one, now),
         Object::Upgrade(one) => upgrade::row(one, now),
         Object::Pod(pod) => pod::row(pod, now),
-        Object::ReplicaSet(replica_set) => workload::replica_set_row(replica_set, now),
+        Object::PodTemplate(one) => workload::pod_template_row(one),
+        Object::RuntimeClass(class) => extension::runtime_class_row(class, now),
+        Object::ValidatingAdmissionPolicy(policy) => extension::policy_row(policy, now),
+        Object::ValidatingAdmissionPolicyBinding(binding) => extension::binding_row(binding, now),
+        Object::APIService(api) => extension::api_service_row(api, now),
         Object::Deployment(deployment) => workload::deployment_row(deployment, now),
         Object::StatefulSet(set) => sets::stateful_set_row(set, now),
         Object::DaemonSet(set) => sets::daemon_set_row(set, now),

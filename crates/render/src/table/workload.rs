@@ -1,6 +1,6 @@
-//! Replica sets and deployments as table rows.
+//! Pod templates, replica sets and deployments as table rows.
 
-use skep_api::{Deployment, LabelSelector, PodTemplateSpec, ReplicaSet, Time};
+use skep_api::{Deployment, LabelSelector, PodTemplate, PodTemplateSpec, ReplicaSet, Time};
 
 use super::{AGE, Column, NAME, shown, wide};
 use crate::{age::age, cells};
@@ -40,6 +40,29 @@ pub(super) const REPLICA_SET_COLUMNS: &[Column] = &[
     IMAGES,
     SELECTOR,
 ];
+
+pub(super) const POD_TEMPLATE_COLUMNS: &[Column] = &[
+    NAME,
+    Column {
+        wide: false,
+        ..CONTAINERS
+    },
+    Column {
+        wide: false,
+        ..IMAGES
+    },
+    shown("POD LABELS", "string", "Labels of the pods."),
+];
+
+pub(super) fn pod_template_row(one: &PodTemplate) -> Vec<String> {
+    let labels = LabelSelector {
+        match_labels: one.template.metadata.labels.clone(),
+        ..LabelSelector::default()
+    };
+    std::iter::once(one.metadata.name.clone())
+        .chain(wide_cells(&one.template, &labels))
+        .collect()
+}
 
 pub(super) fn deployment_row(deployment: &Deployment, now: Time) -> Vec<String> {
     let (meta, spec, status) = (&deployment.metadata, &deployment.spec, &deployment.status);

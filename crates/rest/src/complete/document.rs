@@ -1,7 +1,7 @@
 //! Complete objects as JSON values, with the fields that Kubernetes stores and skep derives.
 
 use serde_json::{Value, json};
-use skep_api::{Kind, Object};
+use skep_api::{Job, Kind, Object};
 
 use super::Complete;
 
@@ -18,7 +18,12 @@ pub fn document(object: &Object) -> Value {
             None => document["data"]["spec"]["template"]["$patch"] = "replace".into(),
         },
         // `kubectl logs job/NAME` finds the pods by it.
-        Object::Job(job) => document["spec"]["selector"] = json!(job.selector()),
+        Object::Job(job) => {
+            document["spec"]["selector"] = json!(job.selector());
+            for (key, value) in added_labels(job) {
+                document["spec"]["template"]["metadata"]["labels"][key] = value.into();
+            }
+        }
         Object::StatefulSet(set) => {
             for index in 0..set.spec.volume_claim_templates.len() {
                 let claim = &mut document["spec"]["volumeClaimTemplates"][index];
@@ -42,6 +47,9 @@ pub fn remove_additions(live: Option<&Object>, document: &mut Value) {
     match live {
         Some(Object::Job(job)) if !job.spec.has_manual_selector() => {
             remove(document, "/spec", "selector", &json!(job.selector()));
+            for (key, value) in added_labels(job) {
+                remove(document, "/spec/template/metadata/labels", &key, &value.into());
+            }
         }
         Some(live @ Object::ControllerRevision(revision))
             if document["data"] == self::document(live)["data"] =>
@@ -50,6 +58,13 @@ pub fn remove_additions(live: Option<&Object>, document: &mut Value) {
         }
         _ => {}
     }
+}
+
+/// The labels of a job's pods that Kubernetes writes into its template.
+fn added_labels(job: &Job) -> impl Iterator<Item = (String, String)> {
+    let stated = &job.spec.template.metadata.labels;
+    job.generated_labels()
+        .filter(move |(key, _)| !job.spec.has_manual_selector() && !stated.contains_key(key))
 }
 
 fn remove(document: &mut Value, parent: &str, name: &str, added: &Value) {

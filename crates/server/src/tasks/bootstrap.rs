@@ -55,12 +55,17 @@ fn missing(state: &State) -> Vec<Change> {
             .object(Kind::Namespace, &ObjectKey::cluster(*name))
             .is_none()
     };
-    let namespaces = SYSTEM_NAMESPACES.into_iter().filter(absent);
+    let names = &SYSTEM_NAMESPACES[..if state.format() >= 8 {
+        SYSTEM_NAMESPACES.len()
+    } else {
+        2
+    }];
+    let namespaces = names.iter().copied().filter(absent);
     let namespaces = namespaces.map(|name| namespace(name, defaults_version(state)));
     let mut changes: Vec<Change> = namespaces.map(Change::create).collect();
     changes.extend(missing_defaults(state));
-    let accounts = SYSTEM_NAMESPACES
-        .into_iter()
+    let accounts = names
+        .iter()
         .filter_map(|name| missing_default_account(state, name));
     changes.extend(accounts.map(Change::create));
     changes.extend(skep_access::default_role_changes(state));

@@ -17,6 +17,7 @@ mod queue;
 mod runner;
 mod secrets;
 mod signer;
+mod standard_objects;
 pub(crate) mod upgrade;
 
 use std::{convert::Infallible, future::pending, sync::Arc};

@@ -1,10 +1,9 @@
-//! Keeps the service `kubernetes`, and in each namespace the config map with the cluster's CAs.
+//! Keeps the objects that programs in pods look up by name, and in each namespace the config map with the cluster's CAs.
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
-use serde_json::json;
-use skep_api::{ConfigMap, Kind, Namespace, Object, ObjectKey, Service, default};
-use skep_controllers::{Allocation, ServiceRanges};
+use skep_api::{ConfigMap, Kind, Namespace, ObjectKey};
+use skep_controllers::ServiceRanges;
 use skep_state::{Change, State};
 
 use crate::{
@@ -16,6 +15,7 @@ use crate::{
     tasks::{
         queue::{Again, KeyedQueue, When},
         runner::Task,
+        standard_objects,
     },
 };
 
@@ -67,7 +67,7 @@ fn changes(state: &State, ranges: &ServiceRanges, ca_bundle: &str) -> Vec<Change
         .list::<Namespace>(None)
         .filter(|namespace| !namespace.metadata.is_deleting());
     let maps = namespaces.filter_map(|namespace| root_ca(state, &namespace.metadata.name, &data));
-    maps.chain(service(state, ranges)).collect()
+    maps.chain(standard_objects::missing(state, ranges)).collect()
 }
 
 fn root_ca(state: &State, namespace: &str, data: &BTreeMap<String, String>) -> Option<Change> {
@@ -84,31 +84,4 @@ fn root_ca(state: &State, namespace: &str, data: &BTreeMap<String, String>) -> O
     } else {
         Change::create(map)
     })
-}
-
-/// `None` also while another service has the first cluster IP: the servers' certificates are valid for that one only.
-fn service(state: &State, ranges: &ServiceRanges) -> Option<Change> {
-    let key = Service::api_key();
-    if state.get::<Service>(&key).is_some() {
-        return None;
-    }
-    let mut object = Object::from_value(json!({
-        "apiVersion": "v1",
-        "kind": "Service",
-        "metadata": {
-            "name": key.name,
-            "namespace": key.namespace,
-            "labels": { "component": "apiserver", "provider": "kubernetes" },
-        },
-        "spec": {
-            "clusterIP": ranges.cluster_ips.nth(1)?,
-            "ports": [{ "name": "https", "port": 443, "targetPort": Service::API_TARGET_PORT }],
-        },
-    }))
-    .expect("the document is a Service");
-    default::apply(&mut object);
-    if let Object::Service(service) = &mut object {
-        Allocation::new(state, ranges, 0).complete(service).ok()?;
-    }
-    Some(Change::create(object))
 }

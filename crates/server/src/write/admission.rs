@@ -11,7 +11,7 @@ use skep_api::{
     format::AS_STATED_SINCE,
     validate,
 };
-use skep_controllers::admission as rules;
+use skep_controllers::{Settings, admission as rules};
 use skep_proto::request::Target;
 use skep_state::State;
 
@@ -77,13 +77,19 @@ pub(super) fn admit(
 pub(super) fn complete_new(
     state: &State,
     caller: &Caller,
+    settings: &Settings,
     object: &mut Object,
 ) -> Result<Vec<String>, Failure> {
     let (kind, key) = (object.kind(), object.key());
     if let Object::Pod(pod) = object {
         super::pod::check_new(pod)?;
     }
-    rules::object_by(state, object, Some(&caller.user.name)).map_err(|causes| not_admitted(kind, key, causes))
+    let warnings = rules::object_by(state, object, Some(&caller.user.name))
+        .map_err(|causes| not_admitted(kind, key, causes))?;
+    if let Object::Pod(pod) = object {
+        rules::tolerate_outages(state, settings, pod);
+    }
+    Ok(warnings)
 }
 
 /// Violations of limits and priority classes are `Forbidden`; other errors are `Invalid`.

@@ -181,10 +181,10 @@ impl<'a> Attempt<'a> {
         let Some(webhooks) = &mut self.webhooks else {
             return Ok(Vec::new());
         };
-        let mut shown = new.clone();
+        let (mut shown, settings) = (new.clone(), &self.editor.writer.replica.settings);
         // Sidecar injectors look for what the cluster's own rules add. Violations count only after the webhooks.
         if self.view.live.is_none()
-            && admission::complete_new(self.view.state, self.editor.caller, &mut shown).is_err()
+            && admission::complete_new(self.view.state, self.editor.caller, settings, &mut shown).is_err()
         {
             shown = new.clone();
         }
@@ -229,7 +229,12 @@ impl<'a> Attempt<'a> {
                 admission::check_applied_anew(new)?;
             }
             admission::check_new(new)?;
-            let warnings = admission::complete_new(state, self.editor.caller, new)?;
+            let warnings = admission::complete_new(
+                state,
+                self.editor.caller,
+                &self.editor.writer.replica.settings,
+                new,
+            )?;
             let meta = new.meta_mut();
             (meta.uid, meta.creation_timestamp) = Default::default();
             stamp(meta, now());

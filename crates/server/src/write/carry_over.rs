@@ -1,7 +1,7 @@
 //! What a client's write leaves as it is in the live object.
 
-use skep_api::{Namespace, Object, Pod, Secret, VolumePhase, default::NAMESPACE_FINALIZER, rollout};
-use skep_controllers::autoscaler::autoscaler_of;
+use skep_api::{Namespace, Object, Secret, VolumePhase, default::NAMESPACE_FINALIZER, rollout};
+use skep_controllers::{admission::keep_additions, autoscaler::autoscaler_of};
 use skep_state::State;
 
 /// Copies server-set fields from the live object to the new one.
@@ -39,6 +39,7 @@ pub(super) fn carried_over(live: &Object, mut new: Object) -> Object {
             new.spec.claim_ref.clone_from(&live.spec.claim_ref);
         }
         (Object::Pod(live), Object::Pod(new)) => {
+            keep_additions(live, new);
             if new.spec.node_name.is_empty() {
                 new.spec.node_name.clone_from(&live.spec.node_name);
             }
@@ -65,23 +66,11 @@ pub(super) fn after_apply(state: &State, live: &Object, new: &mut Object) {
         (Object::ReplicationController(live), Object::ReplicationController(new)) => {
             (live.spec.replicas, &mut new.spec.replicas)
         }
-        (Object::Pod(live), Object::Pod(new)) => return keep_added_tolerations(live, new),
         _ => return,
     };
     // Zero replicas switch an autoscaler off, and a manifest may switch it off and on.
     if is_marked || (before > 0 && *after > 0 && autoscaler_of(state, live).is_some()) {
         *after = before;
-    }
-}
-
-/// Admission appends tolerations of node conditions to the list, which a manifest replaces as a whole.
-fn keep_added_tolerations(live: &Pod, new: &mut Pod) {
-    let added = live
-        .spec
-        .tolerations
-        .strip_prefix(new.spec.tolerations.as_slice());
-    if added.is_some_and(|added| added.iter().all(|one| one.key.starts_with("node.kubernetes.io/"))) {
-        new.spec.tolerations.clone_from(&live.spec.tolerations);
     }
 }
 

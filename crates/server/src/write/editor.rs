@@ -113,7 +113,6 @@ pub(crate) async fn admit_pod(writer: &Arc<Writer>, caller: &Caller, pod: &Pod) 
     let mut admitted = admitted.ok_or_else(|| Failure::Internal("admission has lost a pod".to_owned()))?;
     pod::check_still_owned(&writer.replica.view(), pod, &admitted)?;
     admitted.metadata.managed_fields = Vec::new();
-    admitted.status.clone_from(&pod.status);
     Ok(admitted)
 }
 

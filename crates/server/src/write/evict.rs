@@ -100,7 +100,7 @@ async fn replace_first(replica: &Replica, state: &State, pod: &Pod) -> Result<Op
         // If the pod was changed concurrently, the next call marks it again.
         replica.propose("", vec![asked]).await?;
     }
-    match replacement(state, set, pod, now) {
+    match replacement(state, &set, pod, now) {
         Replacement::Ready => Ok(None),
         Replacement::HasNoPlace(why) => Ok(Some(why)),
         Replacement::Awaited(what) => {

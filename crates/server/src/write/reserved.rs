@@ -7,8 +7,13 @@ use crate::{
     join::{self, CA_SECRET, REVOKED_TYPE},
 };
 
-/// Namespaces that every cluster has.
-pub(crate) const SYSTEM_NAMESPACES: [&str; 2] = ["default", "kube-system"];
+/// Namespaces that every cluster has; the last two since format 8.
+pub(crate) const SYSTEM_NAMESPACES: [&str; 4] = [
+    "default",
+    "kube-system",
+    "kube-public",
+    skep_controllers::LEASE_NAMESPACE,
+];
 
 /// Refuses to delete required objects.
 pub(super) fn check_delete(object: &Object) -> Result<(), Failure> {

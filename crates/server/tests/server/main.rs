@@ -1,6 +1,7 @@
 //! The server as clients and agents see it: started in this process, called over its Unix socket.
 #![expect(clippy::unwrap_used, reason = "in a test, what must work is unwrapped")]
 
+mod additions;
 mod agent;
 mod cluster;
 mod harness;

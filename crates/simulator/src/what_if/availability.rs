@@ -5,7 +5,8 @@ use std::{
     time::Duration,
 };
 
-use skep_api::{Condition, Kind, ObjectKey, Pod, ReplicaSet, Resource};
+use skep_api::{Condition, Kind, ObjectKey, Pod, Resource};
+use skep_controllers::Replicated;
 use skep_state::State;
 
 use super::{Impact, Obstacle};
@@ -25,12 +26,12 @@ impl Workload {
             .controller()
             .and_then(|owner| state.by_uid(&owner.uid))
         {
-            Some(owner) => ReplicaSet::from_object(owner).map_or_else(
+            Some(owner) => Replicated::of(owner).map_or_else(
                 || Self {
                     key: owner.key(),
                     kind: owner.kind(),
                 },
-                |set| Self::of_set(state, set),
+                |set| Self::of_set(state, &set),
             ),
             None => Self {
                 key: pod.key(),
@@ -39,13 +40,13 @@ impl Workload {
         }
     }
 
-    fn of_set(state: &State, set: &ReplicaSet) -> Self {
+    fn of_set(state: &State, set: &Replicated<'_>) -> Self {
         let owner = set
             .metadata
             .controller()
             .and_then(|owner| state.by_uid(&owner.uid));
         let (key, kind) = owner.map_or_else(
-            || (set.key(), Kind::ReplicaSet),
+            || (set.key(), set.object.kind()),
             |owner| (owner.key(), owner.kind()),
         );
         Self { key, kind }
@@ -149,10 +150,10 @@ impl Availability {
             let reason = scheduled.map_or("not scheduled yet", |condition| &condition.message);
             ((Workload::of(state, pod), reason.to_owned()), 1)
         });
-        let refused = state.list::<ReplicaSet>(None).filter_map(|set| {
+        let refused = Replicated::all(state).filter_map(|set| {
             let failure = Condition::find(&set.status.conditions, "ReplicaFailure")?;
             let missing = usize::try_from(set.spec.replicas - set.status.replicas).ok()?;
-            (missing > 0).then(|| ((Workload::of_set(state, set), failure.message.clone()), missing))
+            (missing > 0).then(|| ((Workload::of_set(state, &set), failure.message.clone()), missing))
         });
         Obstacle::sum(pending.chain(refused))
     }

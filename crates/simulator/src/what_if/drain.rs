@@ -49,7 +49,7 @@ fn evict(simulation: &mut Simulation, pod: &Pod) -> Result<(), String> {
     let (state, now) = (simulation.state.clone(), simulation.wall());
     if let Some(set) = replaceable(&state, pod) {
         simulation.write(keep_up(pod, now).into_iter().collect());
-        if let Replacement::Awaited(missing) = replacement(&state, set, pod, now) {
+        if let Replacement::Awaited(missing) = replacement(&state, &set, pod, now) {
             return Err(missing);
         }
     }

@@ -1,6 +1,6 @@
 //! Creates objects.
 
-use skep_api::{Namespace, Object, ObjectKey, Time};
+use skep_api::{Job, Namespace, Object, ObjectKey, Time};
 
 use super::{Step, invalid};
 use crate::{Precondition, Refusal, State};
@@ -29,12 +29,26 @@ pub(crate) fn create(
     if state.by_uid(&object.meta().uid).is_some() {
         return Err(invalid(kind, &key, "metadata.uid: belongs to another object"));
     }
+    if let Object::Job(job) = &mut object
+        && state.format() >= 8
+    {
+        inherit_labels(job);
+    }
     let meta = object.meta_mut();
     meta.generation = 1;
     meta.creation_timestamp.get_or_insert(now);
     meta.deletion_timestamp = None;
     meta.deletion_grace_period_seconds = None;
     Ok(Step::Put(object))
+}
+
+/// A job without labels gets those of its pods. They include its uid, which admission does not know yet.
+fn inherit_labels(job: &mut Job) {
+    if job.metadata.labels.is_empty() {
+        let mut labels = job.spec.template.metadata.labels.clone();
+        labels.extend(job.generated_labels().filter(|_| !job.spec.has_manual_selector()));
+        job.metadata.labels = labels;
+    }
 }
 
 fn well_named(object: &Object) -> Result<(), Refusal> {

@@ -105,9 +105,11 @@ async fn edit_pod_specs(
 fn pod_spec<'v>(id: &ResourceId, document: &'v mut Value) -> anyhow::Result<&'v mut Value> {
     match id.kind {
         Kind::Pod => Ok(&mut document["spec"]),
-        Kind::Deployment | Kind::ReplicaSet | Kind::StatefulSet | Kind::DaemonSet => {
-            Ok(&mut document["spec"]["template"]["spec"])
-        }
+        Kind::Deployment
+        | Kind::ReplicaSet
+        | Kind::ReplicationController
+        | Kind::StatefulSet
+        | Kind::DaemonSet => Ok(&mut document["spec"]["template"]["spec"]),
         Kind::CronJob => Ok(&mut document["spec"]["jobTemplate"]["spec"]["template"]["spec"]),
         _ => bail!("{id} has no containers"),
     }

@@ -36,6 +36,7 @@ fn counts(object: &Object) -> Option<String> {
         _ if object.meta().is_deleting() => "terminating".to_owned(),
         Object::Deployment(deployment) => ready(deployment.status.ready_replicas, deployment.spec.replicas),
         Object::ReplicaSet(set) => ready(set.status.ready_replicas, set.spec.replicas),
+        Object::ReplicationController(set) => ready(set.status.ready_replicas, set.spec.replicas),
         Object::StatefulSet(set) => ready(set.status.ready_replicas, set.spec.replicas),
         Object::DaemonSet(set) => ready(set.status.number_ready, set.status.desired_number_scheduled),
         Object::ControllerRevision(revision) => format!("revision {}", revision.revision),

@@ -76,7 +76,12 @@ fn placement(pod: &Pod) -> String {
         Some(condition) if !condition.message.is_empty() => {
             format!("a node to run on: {}", condition.message)
         }
-        _ => "the scheduler to choose a node".to_owned(),
+        _ => match pod.spec.other_scheduler() {
+            Some(name) => {
+                format!("the scheduler \"{name}\" to choose a node: run it, or leave out spec.schedulerName")
+            }
+            None => "the scheduler to choose a node".to_owned(),
+        },
     }
 }
 

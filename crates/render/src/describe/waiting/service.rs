@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use skep_api::{EndpointSlice, IntOrString, Pod, Service, ServicePort, ServiceType, Time};
+use skep_controllers::ServiceRanges;
 use skep_state::State;
 
 use super::pod;
@@ -20,7 +21,9 @@ pub(crate) fn service(state: &State, service: &Service, now: Time) -> Vec<String
         true => !endpoints::of_service(state, service).is_empty(),
         false => lacking.is_empty(),
     };
-    if spec.r#type == ServiceType::ExternalName || is_served || service.is_api() {
+    let is_own = service.is_api()
+        || service.metadata.key() == ServiceRanges::resolver_key() && spec.selector.is_empty();
+    if spec.r#type == ServiceType::ExternalName || is_served || is_own {
         return Vec::new();
     }
     if spec.selector.is_empty() {

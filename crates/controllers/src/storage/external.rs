@@ -1,0 +1,38 @@
+//! Provisioners that run as pods. Annotations of a claim ask one for a volume, which it creates with the claim's uid in `claimRef`.
+
+use skep_api::{PersistentVolume, PersistentVolumeClaim, StorageClass, VolumePhase, well_known};
+use skep_state::Change;
+
+/// Older provisioners read the second.
+const PROVISIONER: [&str; 2] = [
+    "volume.kubernetes.io/storage-provisioner",
+    "volume.beta.kubernetes.io/storage-provisioner",
+];
+
+/// True if the class names a provisioner that is not part of skep.
+pub(super) fn provisions(class: &StorageClass) -> bool {
+    class.driver().is_none() && class.provisioner != StorageClass::NO_PROVISIONER
+}
+
+/// Asks the provisioner of the class for a volume, which `node` is to reach; `None` if it has been asked.
+pub(super) fn request(
+    claim: &PersistentVolumeClaim,
+    class: &StorageClass,
+    node: Option<&str>,
+) -> Option<Change> {
+    let mut asking = claim.clone();
+    asking.spec.storage_class_name = Some(class.metadata.name.clone());
+    let annotations = &mut asking.metadata.annotations;
+    annotations.extend(PROVISIONER.map(|key| (key.to_owned(), class.provisioner.clone())));
+    annotations.extend(node.map(|node| (well_known::SELECTED_NODE.to_owned(), node.to_owned())));
+    (asking != *claim).then(|| Change::update(asking))
+}
+
+/// True if the volume was created for the claim, which has yet to name it.
+pub(super) fn is_made_for(volume: &PersistentVolume, claim: &PersistentVolumeClaim) -> bool {
+    volume.belongs_to(&claim.metadata)
+        && claim.spec.volume_name.is_empty()
+        && !volume.metadata.is_deleting()
+        && !matches!(volume.status.phase, VolumePhase::Bound | VolumePhase::Released)
+        && claim.abandoned() != Some(&volume.metadata.name)
+}
