@@ -64,7 +64,7 @@ pub use defaults::{DEFAULTS_ANNOTATION, SYSTEM_NAMESPACE, defaults_version, miss
 pub use forecast::{Forecast, Placed, Preempted, forecast, topmost_owner};
 pub use job::retries_at;
 pub use manager::{Draft, Fate, Manager, Moment, Observer, Origin, Step, Work};
-pub use node::{Evictions, LEASE_NAMESPACE, Outages, is_taken_for_lost};
+pub use node::{Evictions, LEASE_NAMESPACE, Outages, is_taken_for_lost, with_renewal};
 pub use outside::serves;
 pub use pod_reviews::{PodReviews, ReviewedPod};
 pub use ready_pods::ready_pods;

@@ -31,6 +31,8 @@ pub trait Backend: Send + Sync + 'static {
     fn view(&self) -> Arc<State>;
     /// A linearizable read.
     async fn read(&self) -> Result<Arc<State>>;
+    /// A stored object as a get shows it, with the fields that change without a write.
+    fn current(&self, object: Arc<Object>) -> Arc<Object>;
     /// A page of the objects that the caller sees.
     fn list(&self, state: &State, selection: Selection<'_>, paging: Paging<'_>) -> Result<Page>;
     /// Watches after a revision, or else from the objects of `state` on.

@@ -94,6 +94,10 @@ impl Backend for ServerBackend {
         Ok(Arc::new(self.rest.replica.read(false).await?))
     }
 
+    fn current(&self, object: Arc<Object>) -> Arc<Object> {
+        skep_controllers::with_renewal(object, now())
+    }
+
     fn list(&self, state: &State, selection: Selection<'_>, paging: Paging<'_>) -> Result<Page> {
         let filter = Filter::new(selection)?.seen_by(&self.caller);
         let page = read::page(&self.rest.reader.pages, state, &filter, paging)?;

@@ -3,8 +3,12 @@
 //! Heartbeats stay out of the log, so a Lease is written only when its node is lost or comes back. Its term says the same as a
 //! kubelet's: `renewTime` plus `leaseDurationSeconds` lies in the future as long as the node counts as alive.
 
+use std::sync::Arc;
+
 use serde_json::json;
-use skep_api::{Kind, Node, NodeCondition, NodeConditionType, Object, ObjectKey, Resource, Time};
+use skep_api::{
+    CustomObject, Kind, Node, NodeCondition, NodeConditionType, Object, ObjectKey, Resource, Time,
+};
 use skep_state::{Change, State, StateEvent};
 
 use super::health::is_lost;
@@ -15,6 +19,28 @@ pub const LEASE_NAMESPACE: &str = "kube-node-lease";
 
 /// The term of a node that is alive: ten years.
 const OPEN_SECS: u64 = 10 * 365 * 24 * 60 * 60;
+
+/// The interval at which a kubelet renews its Lease.
+const RENEWAL_MILLIS: i64 = 10_000;
+
+/// The object as a read shows it: the Lease of a node that counts as alive has just been renewed.
+pub fn with_renewal(object: Arc<Object>, now: Time) -> Arc<Object> {
+    let Object::Custom(lease) = &*object else {
+        return object;
+    };
+    if lease.kind != Kind::Lease || lease.metadata.namespace != LEASE_NAMESPACE || !is_running(lease) {
+        return object;
+    }
+    let mut document = object.to_value();
+    document["spec"]["renewTime"] = json!(Time::from_millis(
+        now.as_millis() - now.as_millis() % RENEWAL_MILLIS
+    ));
+    Object::from_value(document).map_or(object, Arc::new)
+}
+
+fn is_running(lease: &CustomObject) -> bool {
+    lease.field("spec.leaseDurationSeconds") == Some(&json!(OPEN_SECS))
+}
 
 /// Keeps a Lease for each node.
 #[derive(Clone, Copy, Debug)]
@@ -64,8 +90,7 @@ fn next(ctx: &Context<'_>, node: &Node) -> Option<Change> {
         .owner_references
         .iter()
         .any(|owner| owner.uid == node.metadata.uid);
-    let is_open = live.field("spec.leaseDurationSeconds") == Some(&json!(OPEN_SECS));
-    (is_own && is_open == is_lost(node)).then(|| {
+    (is_own && is_running(live) == is_lost(node)).then(|| {
         let mut lease = lease(ctx, node);
         lease.meta_mut().clone_from(&live.metadata);
         Change::update(lease)

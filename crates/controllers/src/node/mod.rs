@@ -10,7 +10,7 @@ mod outlook;
 mod taints;
 
 pub use eviction::is_taken_for_lost;
-pub use lease::LEASE_NAMESPACE;
+pub use lease::{LEASE_NAMESPACE, with_renewal};
 pub use outages::Outages;
 pub use outlook::Evictions;
 use skep_api::{Kind, Node, ObjectKey, Pod, Resource, TaintEffect};

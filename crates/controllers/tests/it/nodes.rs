@@ -403,6 +403,19 @@ fn the_lease_of_a_node_is_written_only_when_the_node_is_lost_or_back() {
     let revision = sim.state.revision();
     sim.advance(600);
     assert!(holds(&sim) && sim.state.revision() == revision);
+    let stored = sim
+        .state
+        .objects(skep_api::Kind::Lease, None)
+        .next()
+        .unwrap()
+        .clone();
+    let read = skep_controllers::with_renewal(stored, sim.now).to_value();
+    assert!(
+        sim.now
+            .since(read["spec"]["renewTime"].as_str().unwrap().parse().unwrap())
+            .as_secs()
+            < 10
+    );
     sim.kubelet.dead.insert("a".to_owned());
     sim.advance(60);
     assert!(!holds(&sim));

@@ -32,7 +32,8 @@ impl Match {
 
 pub(crate) async fn get(call: &Call) -> Result<Response> {
     let presenter = Presenter::negotiate(call)?;
-    let mut object = stored(call, call.query.number("resourceVersion")?).await?;
+    let object = stored(call, call.query.number("resourceVersion")?).await?;
+    let mut object = call.backend.current(object);
     converted::object(call, &mut object).await?;
     presenter.object(StatusCode::OK, &object)
 }

@@ -181,7 +181,7 @@ impl Feed {
 fn for_agents(object: &Object) -> Option<Object> {
     let mut reduced = reduced(object)?;
     if matches!(object, Object::Service(service) if service.spec.selector.is_empty())
-        && object.key() == ObjectKey::new("kube-system", "kube-dns")
+        && object.key() == skep_controllers::ServiceRanges::resolver_key()
     {
         reduced
             .meta_mut()

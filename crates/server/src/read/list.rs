@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use skep_access::Caller;
 use skep_api::{Kind, Object, Time, convert};
+use skep_controllers::with_renewal;
 use skep_proto::{ListRequest, ListResponse, TableResponse, TableRow};
 use skep_render::Layout;
 use skep_rest::{Page, Paging};
@@ -131,7 +132,9 @@ pub(crate) fn page(
 /// At most `limit` objects; all if it is 0.
 fn cut<'a>(mut selected: impl Iterator<Item = &'a Arc<Object>>, revision: u64, limit: usize) -> Page {
     let limit = if limit == 0 { usize::MAX } else { limit };
-    let objects: Vec<_> = selected.by_ref().take(limit).cloned().collect();
+    let now = now();
+    let objects = selected.by_ref().take(limit);
+    let objects: Vec<_> = objects.map(|object| with_renewal(object.clone(), now)).collect();
     let remaining = selected.count() as u64;
     let last = objects.last().filter(|_| remaining > 0);
     let next = last.map_or_else(String::new, |object| {

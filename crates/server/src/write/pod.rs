@@ -2,7 +2,7 @@
 
 use std::net::IpAddr;
 
-use skep_api::{Condition, FieldError, Kind, LabelSelector, Pod, Reason, names};
+use skep_api::{Condition, FieldError, Kind, Pod, Reason, names};
 use skep_policy::older_agents::older_format;
 use skep_state::State;
 
@@ -28,10 +28,8 @@ pub(super) fn check_new(pod: &Pod) -> Result<(), Failure> {
 pub(super) fn check_still_owned(state: &State, proposed: &Pod, admitted: &Pod) -> Result<(), Failure> {
     let controller = proposed.metadata.controller();
     let owner = controller.and_then(|owner| state.by_uid(&owner.uid));
-    let selector =
-        owner.and_then(|owner| serde_json::from_value(owner.to_value()["spec"]["selector"].clone()).ok());
-    let is_selected =
-        selector.is_none_or(|selector: LabelSelector| selector.matches(&admitted.metadata.labels));
+    let selector = owner.and_then(|owner| owner.pod_selector());
+    let is_selected = selector.is_none_or(|selector| selector.matches(&admitted.metadata.labels));
     if is_selected && controller == admitted.metadata.controller() {
         return Ok(());
     }
