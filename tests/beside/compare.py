@@ -105,7 +105,7 @@ def batches(kubernetes: Server, kinds: list[str]) -> Iterator[list[Request]]:
         yield [Request(f"create {kind} by apply", "PATCH", f"{one}?fieldManager=compare", sample, APPLY)]
         valid = [variant for variant in variants if variant.is_valid_sample]
         yield [
-            Request(f"update {kind} {it.field}", "PATCH", f"{one}?{DRY_RUN}", it.document, APPLY)
+            Request(f"update {kind} {it.field}", "PATCH", f"{one}?force=true&{DRY_RUN}", it.document, APPLY)
             for it in valid
             if not it.is_status
         ]
@@ -163,7 +163,8 @@ def leaves(value: Json, path: str = "") -> Iterator[tuple[str, str]]:
 
 def differences(request: Request, theirs: Answer, ours: Answer) -> Iterator[tuple[str, str]]:
     """Each difference, and what the servers have said about it."""
-    if request.only_if_accepted and theirs.code >= 300:
+    # A 500 is how kube-apiserver fails to merge a list whose items lack their keys.
+    if theirs.code >= (300 if request.only_if_accepted else 500):
         return
     if theirs.verdict() != ours.verdict():
         said = " | ".join(answer.body["message"] for answer in (theirs, ours) if answer.code >= 300)

@@ -1,6 +1,5 @@
 """Generates documents from Kubernetes' OpenAPI: each field of each kind with valid, empty and invalid values."""
 
-import copy
 import json
 from collections.abc import Iterator
 from dataclasses import dataclass
@@ -11,7 +10,6 @@ import yaml
 
 Json = Any
 Steps = tuple[str | int, ...]
-
 
 
 def load(name: str) -> Json:
@@ -86,7 +84,7 @@ class Generator:
                 yield Variant(f"{member}={shown}", changed, value is values[0], place[0] == "status")
             inner = schema.get("items", schema).get("$ref")
             if inner:
-                filled = with_field(document, steps, owner, field, values[0] if present is ABSENT else present)
+                filled = with_field(document, steps, owner, field, values[0] if present in (ABSENT, []) else present)
                 yield from self.fields(inner.rpartition("/")[2], filled, (*place, 0) if "items" in schema else place)
 
     def values(self, member: str, schema: Json) -> list[Json]:
@@ -122,14 +120,19 @@ def find(document: Json, steps: Steps) -> Json:
     return document
 
 
+def copied(value: Json) -> Json:
+    """Several times as fast as `copy.deepcopy`."""
+    return json.loads(json.dumps(value))
+
+
 def with_field(document: Json, steps: Steps, owner: str, field: str, value: Json) -> Json:
     """A copy with the field set, in the company that it needs and without the fields that exclude it."""
-    document = copy.deepcopy(document)
+    document = copied(document)
     fields = find(document, steps)
     union = SAMPLES["unions"].get(owner, [])
     for other in union if field in union else [field]:
         fields.pop(other, None)
     if value is not ABSENT:
-        fields.update(copy.deepcopy(SAMPLES["company"].get(f"{owner}.{field}", {})))
-        fields[field] = copy.deepcopy(value)
+        fields.update(copied(SAMPLES["company"].get(f"{owner}.{field}", {})))
+        fields[field] = copied(value)
     return document

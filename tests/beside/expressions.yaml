@@ -34,7 +34,7 @@ expressions:
   - self.text.startsWith('H') && self.text.endsWith('d') && self.text.contains('x')
   - "'%s of %d, %.2f'.format(['a', self.count, 0.5]) == 'a of 3, 0.50'"
   - int('12') + int(2.9) == 14 && string(self.count) == '3' && double('0.5') == 0.5 && string(b'a') == 'a'
-  - int('a') == 0
+  - int(self.text) == 0
   - self.list.map(n, n * 2).filter(n, n > 2) == [6, 4] && self.list.exists_one(n, n == 1) && self.list + [4] == [3, 1, 2, 4]
   - self.list[3] == 0
   - self.list.sum() == 6 && self.list.max() == 3 && self.list.min() == 1 && !self.list.isSorted() && self.list.indexOf(2) == 2

@@ -44,7 +44,7 @@ const REQUIRED_WORDS: [(&str, &str); 17] = [
 ];
 
 /// The enumerated fields in which the empty text is a value, and so a wrong one. In all others it means "not set".
-const NULLABLE_WORDS: [&str; 30] = [
+const NULLABLE_WORDS: [&str; 29] = [
     "cachingMode",
     "completionMode",
     "failurePolicy",
@@ -61,7 +61,6 @@ const NULLABLE_WORDS: [&str; 30] = [
     "podReplacementPolicy",
     "preemptionPolicy",
     "procMount",
-    "reclaimPolicy",
     "recursiveReadOnly",
     "reinvocationPolicy",
     "scope",

@@ -46,7 +46,7 @@ pub(super) fn node_selector(required: &NodeSelector, path: &Path<'_>, errors: &m
         errors.required(&terms, "is missing; without any term no node would do");
     }
     for (index, term) in required.node_selector_terms.iter().enumerate() {
-        node_term(term, &terms.index(index), errors);
+        node_term(term, true, &terms.index(index), errors);
     }
 }
 
@@ -62,7 +62,7 @@ fn node_affinity(affinity: &NodeAffinity, path: &Path<'_>, errors: &mut Errors) 
     {
         let path = preferred.index(index);
         weight(term.weight, &path, errors);
-        node_term(&term.preference, &path.field("preference"), errors);
+        node_term(&term.preference, false, &path.field("preference"), errors);
     }
 }
 
@@ -70,7 +70,7 @@ fn weight(weight: i32, path: &Path<'_>, errors: &mut Errors) {
     meta::between(weight, 1, 100, &path.field("weight"), errors);
 }
 
-fn node_term(term: &NodeSelectorTerm, path: &Path<'_>, errors: &mut Errors) {
+fn node_term(term: &NodeSelectorTerm, is_required: bool, path: &Path<'_>, errors: &mut Errors) {
     let expressions = path.field("matchExpressions");
     for (index, requirement) in term.match_expressions.iter().enumerate() {
         let path = expressions.index(index);
@@ -79,7 +79,7 @@ fn node_term(term: &NodeSelectorTerm, path: &Path<'_>, errors: &mut Errors) {
             &requirement.key,
             names::qualified_name(&requirement.key),
         );
-        values(requirement, &path.field("values"), errors);
+        values(requirement, is_required, &path.field("values"), errors);
     }
     let fields = path.field("matchFields");
     for (index, requirement) in term.match_fields.iter().enumerate() {
@@ -87,7 +87,7 @@ fn node_term(term: &NodeSelectorTerm, path: &Path<'_>, errors: &mut Errors) {
     }
 }
 
-fn values(requirement: &NodeSelectorRequirement, path: &Path<'_>, errors: &mut Errors) {
+fn values(requirement: &NodeSelectorRequirement, is_required: bool, path: &Path<'_>, errors: &mut Errors) {
     let values = &requirement.values;
     match requirement.operator {
         Operator::In | Operator::NotIn if values.is_empty() => {
@@ -105,8 +105,13 @@ fn values(requirement: &NodeSelectorRequirement, path: &Path<'_>, errors: &mut E
             _ => errors.invalid(path, format!("has {} entries; Gt and Lt need one", values.len())),
         },
         Operator::In | Operator::NotIn | Operator::Exists | Operator::DoesNotExist => {
+            let report = if is_required {
+                Errors::about
+            } else {
+                Errors::warn_about
+            };
             for (index, value) in values.iter().enumerate() {
-                errors.about(&path.index(index), value, names::label_value(value));
+                report(errors, &path.index(index), value, names::label_value(value));
             }
         }
     }

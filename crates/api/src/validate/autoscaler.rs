@@ -129,10 +129,12 @@ fn source(metric: &Metric<'_>, path: &Path<'_>, errors: &mut Errors) {
         if let Some(labels) = &custom.selector {
             selector::check(labels, &path.field("metric.selector"), errors);
         }
+    } else if metric.name.is_empty() {
+        errors.required(&path.field("name"), "is missing; write cpu or memory");
     } else if !["cpu", "memory"].contains(&metric.name) {
-        errors.invalid(
+        errors.warn(
             &path.field("name"),
-            format!("`{}` is neither cpu nor memory", metric.name),
+            format!("`{}` is not measured: nodes report cpu and memory", metric.name),
         );
     }
     if let Some(container) = metric.container {
@@ -173,6 +175,9 @@ fn target(metric: &Metric<'_>, path: &Path<'_>, errors: &mut Errors) {
             (true, None) => errors.required(&path, format!("is missing, as the type is {stated:?}")),
             (true, Some(amount)) if amount.millis() <= 0 => {
                 errors.invalid(&path, format!("{amount} is not above 0"));
+            }
+            (false, Some(amount)) if r#type != AverageValue && r#type != other && amount.millis() > 0 => {
+                errors.warn(&path, format!("has no effect, as the type is {stated:?}"));
             }
             (false, Some(_)) => {
                 errors.forbidden(&path, format!("must be left out, as the type is {stated:?}"));

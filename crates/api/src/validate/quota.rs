@@ -37,12 +37,6 @@ pub(crate) fn quota(quota: &ResourceQuota, path: &Path<'_>, errors: &mut Errors)
             None => {}
         }
     }
-    let scopes = path.field("scopes");
-    for (index, scope) in quota.spec.scopes.iter().enumerate() {
-        if quota.spec.scopes[..index].contains(scope) {
-            errors.duplicate(&scopes.index(index), &format!("{scope:?}"));
-        }
-    }
     scoped(quota, path, errors);
     let selector = path.field("scopeSelector");
     let list = selector.field("matchExpressions");

@@ -51,6 +51,9 @@ impl Calculator<'_> {
     pub(super) fn propose(&self, index: usize, metric: &Metric<'_>) -> Result<Proposal, String> {
         match metric.r#type {
             MetricSourceType::Resource | MetricSourceType::ContainerResource => {
+                if !matches!(metric.name, "cpu" | "memory") {
+                    return Err("nodes measure only cpu and memory".to_owned());
+                }
                 self.per_pod(metric, |pod| self.usage(metric, pod))
             }
             MetricSourceType::Pods => {

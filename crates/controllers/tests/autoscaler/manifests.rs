@@ -21,7 +21,6 @@ fn wrong_specs_are_refused() {
     expect![[r#"
         spec.maxReplicas: 3 is less than minReplicas, which is 12
         spec.minReplicas: 0 needs an Object or External metric, or a time window with a minimum: nothing else would start a pod again
-        spec.metrics[0].resource.name: `gpu` is neither cpu nor memory
         spec.metrics[0].resource.target.averageUtilization: 0 is not above 0
         spec.metrics[1].pods: is missing, as the type is Pods
         spec.behavior.scaleUp.stabilizationWindowSeconds: 9000 is not between 0 and 3600

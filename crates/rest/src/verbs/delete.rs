@@ -16,14 +16,18 @@ use crate::{
 };
 
 /// Generated clients expect the deleted object for these kinds, and a `Status` for the others.
-const RETURNED: [Kind; 7] = [
+const RETURNED: [Kind; 11] = [
+    Kind::CSIDriver,
+    Kind::CSINode,
     Kind::PersistentVolume,
     Kind::PersistentVolumeClaim,
     Kind::Pod,
+    Kind::PodTemplate,
     Kind::ResourceQuota,
     Kind::Service,
     Kind::ServiceAccount,
     Kind::StorageClass,
+    Kind::VolumeAttachment,
 ];
 
 const POLICIES: [(&str, Propagation); 3] = [
