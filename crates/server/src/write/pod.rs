@@ -40,7 +40,7 @@ pub(super) fn check_still_owned(state: &State, proposed: &Pod, admitted: &Pod) -
     ))
 }
 
-/// The live pod with the ephemeral containers that `wanted` adds.
+/// The live pod with the ephemeral containers that `wanted` adds. Other changes are ignored, as in Kubernetes.
 pub(super) fn with_ephemeral_containers(state: &State, live: &Pod, wanted: &Pod) -> Result<Pod, Failure> {
     check_debuggable(state, live)?;
     let (before, after) = (&live.spec.ephemeral_containers, &wanted.spec.ephemeral_containers);
@@ -51,15 +51,7 @@ pub(super) fn with_ephemeral_containers(state: &State, live: &Pod, wanted: &Pod)
         );
         return Err(invalid(live, EPHEMERAL, message));
     }
-    let mut pod = wanted.clone();
-    pod.spec.ephemeral_containers.clone_from(before);
-    if pod != *live {
-        return Err(invalid(
-            live,
-            EPHEMERAL,
-            "is the only field that this subresource may change",
-        ));
-    }
+    let mut pod = live.clone();
     let added = after.iter().filter(|one| !before.contains(one));
     pod.spec.ephemeral_containers.extend(added.cloned());
     Ok(pod)
