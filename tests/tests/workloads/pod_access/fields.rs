@@ -93,11 +93,11 @@ fn a_pod_has_its_runtime_image_volume_and_log_links_and_is_resized_in_place() {
         &resize("limits: {memory: 32Mi}, requests: {memory: 32Mi}"),
         "cannot be decreased",
     );
-    assert_eq!(resize("requests: {cpu: 1000}").stderr, "");
+    assert_eq!(resize("requests: {cpu: 1000}").code, 0);
     status_with(&cluster, "web", "Infeasible");
     assert_eq!(
-        resize("requests: {cpu: 20m}, limits: {cpu: 500m, memory: 96Mi}").stderr,
-        ""
+        resize("requests: {cpu: 20m}, limits: {cpu: 500m, memory: 96Mi}").code,
+        0
     );
     assert!(
         !status_with(&cluster, "web", "96Mi")

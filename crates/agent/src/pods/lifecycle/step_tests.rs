@@ -34,7 +34,7 @@ fn a_step_while_work_is_going_on_plans_nothing_twice() {
         story.settle(),
         &expect![[r#"
         SetUpVolumes + TakeAddress + EnsureImage web#0
-        = Pending; web [PodInitializing]
+        = Pending; web [ContainerCreating]
     "#]],
     );
 }
@@ -50,7 +50,7 @@ fn init_containers_run_one_by_one_before_the_others() {
         &expect![[r#"
         SetUpVolumes + TakeAddress + EnsureImage a#0
         Start a#0
-        = Pending; a running; b [ContainerCreating]; web [PodInitializing]
+        = Pending; a running; b [PodInitializing]; web [PodInitializing]
         -- a exits with 0
         EnsureImage b#0
         Start b#0

@@ -47,6 +47,7 @@ fn a_plain_container_is_described_in_full() {
             ),
             extra_hosts: [],
             mounts: [],
+            recursive_read_only: [],
             volumes: [],
             devices: [],
             gpus: [],
@@ -64,6 +65,7 @@ fn a_plain_container_is_described_in_full() {
             memory_limit_bytes: 67108864,
             cgroup_parent: "",
             oom_score_adj: 993,
+            runtime: "",
             grace_seconds: Some(
                 30,
             ),

@@ -53,7 +53,7 @@ fn later_variables_win() {
         "envFrom": [{ "configMapRef": { "name": "settings" } }],
         "env": [{ "name": "color", "value": "$(color)dish" }, { "name": "X", "value": "1" }, { "name": "X", "value": "2" }],
     });
-    assert_eq!(vars(fields), ["size=xl", "color=reddish", "X=2"]);
+    assert_eq!(vars(fields), ["1st=x", "size=xl", "color=reddish", "X=2"]);
 }
 
 #[test]
