@@ -211,11 +211,16 @@ fn opened(format: u32) -> Cluster {
         .collect();
     kinds.dedup();
     let mut found = cluster.object(&kinds.join(","))["items"].take();
-    // Format 5 adds this Service to every cluster.
+    // Format 5 adds this Service to every cluster, and format 8 this class.
+    let added = if format < 8 {
+        &["kubernetes", "local-path"][..]
+    } else {
+        &["kubernetes"]
+    };
     found
         .as_array_mut()
         .expect("a list")
-        .retain(|item| item["metadata"]["name"] != "kubernetes");
+        .retain(|item| added.iter().all(|name| item["metadata"]["name"] != *name));
     let mut faults = Vec::new();
     lost(&stored["items"], &found, "items", &mut faults);
     assert!(kinds.len() > 10 && faults.is_empty(), "{kinds:?} {faults:#?}");

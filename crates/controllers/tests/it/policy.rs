@@ -121,6 +121,11 @@ fn what_a_pod_says_itself_wins() {
     own.spec.priority = None;
     own.spec.preemption_policy = None;
     assert_eq!(std::mem::take(&mut own.spec.service_account_name), "default");
+    let spec = &mut *own.spec;
+    spec.service_account.clear();
+    spec.volumes.clear();
+    spec.containers[0].volume_mounts.clear();
+    own.status.qos_class = before.status.qos_class;
     // Every pod with requests gets these tolerations, with or without a tier.
     let added = std::mem::take(&mut own.spec.tolerations);
     let keys: Vec<&str> = added.iter().map(|one| one.key.as_str()).collect();

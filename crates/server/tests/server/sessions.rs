@@ -97,7 +97,15 @@ async fn secrets_go_only_to_the_node_whose_pod_names_them() {
         .until(|seen| seen.assigned.contains_key("Pod/default/web"))
         .await;
     let names: Vec<_> = seen.assigned.keys().map(String::as_str).collect();
-    assert_eq!(names, ["Node//a", "Pod/default/web", "Secret/default/for-a"]);
+    assert_eq!(
+        names,
+        [
+            "ConfigMap/default/kube-root-ca.crt",
+            "Node//a",
+            "Pod/default/web",
+            "Secret/default/for-a"
+        ]
+    );
     client
         .patch_doc(
             "node",

@@ -77,7 +77,7 @@ fn the_gateway_is_refused_for_four_fields_and_runs_once_hardened() {
     }
     assert!(run(cluster, "audit --check").contains("0 of 3"));
     assert!(
-        run(cluster, "status").contains("Pod security: Restricted profile enforced in 1 of 3 namespaces\n")
+        run(cluster, "status").contains("Pod security: Restricted profile enforced in 1 of 5 namespaces\n")
     );
 }
 
