@@ -160,7 +160,7 @@ mod tests {
     #[test]
     fn unsupported_field_is_an_error_that_lists_the_others() {
         let error = FieldSelector::parse(Kind::Pod, "spec.hostname=a").unwrap_err();
-        expect!["Pod objects cannot be selected by field `spec.hostname`: supported are metadata.name, metadata.namespace, spec.hostNetwork, spec.nodeName, spec.restartPolicy, spec.schedulerName, spec.serviceAccountName, status.nominatedNodeName, status.phase, status.podIP"].assert_eq(&error.to_string());
+        expect!["Pod objects cannot be selected by field `spec.hostname`: supported are metadata.name, metadata.namespace, spec.hostNetwork, spec.host, spec.nodeName, spec.restartPolicy, spec.schedulerName, spec.serviceAccountName, status.nominatedNodeName, status.phase, status.podIP"].assert_eq(&error.to_string());
         let error = FieldSelector::parse(Kind::Node, "web").unwrap_err();
         expect!["`web` is not a field selector: write path=value, path==value or path!=value"]
             .assert_eq(&error.to_string());

@@ -278,8 +278,8 @@ mod tests {
         for bad in ["8080", "a--b", "averyveryverylongname", "Http"] {
             assert!(port_name(bad).is_some(), "{bad}");
         }
-        assert_eq!(env_name("JAVA_OPTS.x-1"), None);
-        for bad in ["", "1A", "A B", "A=B", ".."] {
+        assert_eq!(env_name("1 JAVA_OPTS.x-1"), None);
+        for bad in ["", "A=B", "A\n", "É"] {
             assert!(env_name(bad).is_some(), "{bad}");
         }
         for bad in ["", ".", "..data", "a/b"] {

@@ -1,5 +1,7 @@
 //! [`Program`]: a parsed expression whose names are all known.
 
+use std::{panic::resume_unwind, thread};
+
 use cel::{
     common::ast::{EntryExpr, Expr, IdedExpr},
     parser::PrattParser,
@@ -10,6 +12,11 @@ use crate::library;
 /// Evaluation recurses along the expression.
 const DEPTH_MAX: usize = 128;
 const NODES_MAX: usize = 4096;
+
+/// The parser limits the nesting of brackets, but recurses along any chain of operators. An expression with more than a few
+/// is parsed on a stack of its own, which has room for [`NODES_MAX`] of them.
+const OPERATORS_IN_PLACE_MAX: usize = 48;
+const PARSER_STACK_BYTES: usize = 64 << 20;
 
 /// The names of types, which are values too.
 pub(crate) const TYPES: [&str; 10] = [
@@ -47,6 +54,27 @@ impl Program {
     /// # Errors
     /// For wrong syntax, and for unknown variables and functions.
     pub fn compile(source: &str, variables: &[&str]) -> Result<Self, CompileError> {
+        // Never too few: those within strings count too.
+        let operators =
+            source.bytes().filter(u8::is_ascii_punctuation).count() + source.matches("in").count();
+        if operators <= OPERATORS_IN_PLACE_MAX {
+            return Self::parse(source, variables);
+        }
+        if operators > NODES_MAX {
+            return Err(CompileError::Invalid(format!(
+                "it has more than {NODES_MAX} operators and marks of punctuation: split it"
+            )));
+        }
+        thread::scope(|scope| {
+            let builder = thread::Builder::new().stack_size(PARSER_STACK_BYTES);
+            let parser = builder.spawn_scoped(scope, || Self::parse(source, variables));
+            let parser =
+                parser.map_err(|error| CompileError::Invalid(format!("no thread to parse it: {error}")))?;
+            parser.join().unwrap_or_else(|panic| resume_unwind(panic))
+        })
+    }
+
+    fn parse(source: &str, variables: &[&str]) -> Result<Self, CompileError> {
         let parser = PrattParser::new()
             .enable_optional_syntax(true)
             .enable_ident_escape_syntax(true);

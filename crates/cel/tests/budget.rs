@@ -41,14 +41,13 @@ fn work_and_memory_end_at_the_budget() {
 
 #[test]
 fn no_expression_exhausts_the_stack() {
-    for source in [
-        "(".repeat(100_000),
-        "1+".repeat(100_000) + "1",
-        "!".repeat(100_000),
-        format!("self{}", ".a".repeat(100_000)),
-    ] {
-        assert!(holds(&source, &Value::Null).is_err());
+    for link in ["(", "[", "!", "1+", "1 in ", "true?1:", "self.", "self.size()."] {
+        for count in [16, 48, 1000, 2040, 4090, 100_000] {
+            let source = link.repeat(count) + "1";
+            assert_ne!(holds(&source, &Value::Null), Ok(true), "{link} {count}");
+        }
     }
+    assert_eq!(holds(&("1+".repeat(120) + "1 == 121"), &Value::Null), Ok(true));
 }
 
 #[test]

@@ -27,6 +27,11 @@ fn problem(text: &str) -> String {
 }
 
 #[test]
+fn a_schedule_for_a_day_that_does_not_exist_has_no_runs() {
+    assert!(runs("59 23 31 2,4 *", "", "2026-01-01T00:00:00Z", 1).is_empty());
+}
+
+#[test]
 fn a_schedule_has_lists_ranges_steps_and_names() {
     let from = "2026-01-01T00:00:00Z";
     assert_eq!(
@@ -131,7 +136,6 @@ fn a_wrong_schedule_is_refused_with_what_would_be_right() {
         schedule has the weekday `mo`, which is not a number or a name from sun to sat
         schedule has the hour `5-1`, which ends before it begins
         schedule has the hour `*/0`, whose step must be 1 or more
-        schedule never runs: no such day exists
         schedule has no such name; there are @yearly, @annually, @monthly, @weekly, @daily, @midnight, @hourly and @every 1h30m
         schedule must have an interval of whole seconds, of one minute or more
         schedule must not name a time zone; write it in the field timeZone"#]]
@@ -142,7 +146,6 @@ fn a_wrong_schedule_is_refused_with_what_would_be_right() {
             "0 0 * * mo",
             "0 5-1 * * *",
             "0 */0 * * *",
-            "59 23 31 2,4 *",
             "@reboot",
             "@every 30s",
             "TZ=UTC 0 0 * * *",

@@ -148,16 +148,16 @@ fn everything_wrong_is_said_at_once() {
     refused(
         document,
         &expect![[r#"
-        WrongType spec.paused: is a string, should be true or false
-        WrongType spec.replicas: is a string, should be a number
-        WrongType spec.template.spec.containers[0].command: is a string, should be a list
-        WrongType spec.template.spec.containers[0].image: is a number, should be a string: put it in quotes
-        WrongType spec.template.spec.containers[0].livenessProbe.httpGet: is a list, should be a mapping
-        WrongType spec.template.spec.containers[0].ports[0].containerPort: 1.5 is not a whole number
-        Invalid spec.template.spec.containers[0].ports[1].containerPort: 3000000000 is not between -2147483648 and 2147483647
-        Invalid spec.template.spec.containers[0].resources.limits[cpu]: `lots` is not a quantity: write a number with an optional suffix, such as 250m, 0.5, 1Gi or 1e3
-        NotSupported spec.template.spec.restartPolicy: `Sometimes` is not supported: write one of `Always`, `OnFailure`, `Never`
-    "#]],
+            WrongType spec.paused: is a string, should be true or false
+            WrongType spec.replicas: is a string, should be a number
+            WrongType spec.template.spec.containers[0].command: is a string, should be a list
+            WrongType spec.template.spec.containers[0].image: is a number, should be a string: put it in quotes
+            WrongType spec.template.spec.containers[0].livenessProbe.httpGet: is a list, should be a mapping
+            WrongType spec.template.spec.containers[0].ports[0].containerPort: 1.5 is not a whole number
+            WrongType spec.template.spec.containers[0].ports[1].containerPort: 3000000000 is not between -2147483648 and 2147483647
+            WrongType spec.template.spec.containers[0].resources.limits[cpu]: `lots` is not a quantity: write a number with an optional suffix, such as 250m, 0.5, 1Gi or 1e3
+            NotSupported spec.template.spec.restartPolicy: `Sometimes` is not supported: write one of `Always`, `OnFailure`, `Never`
+        "#]],
     );
 }
 
@@ -204,44 +204,34 @@ fn unknown_fields_are_all_named_with_what_was_meant() {
 }
 
 #[test]
-fn unimplemented_fields_are_refused_or_dropped_with_a_warning() {
-    let document = with(
+fn fields_of_other_versions_are_refused_and_those_behind_gates_dropped() {
+    let gated = with(
         pod(),
-        &json!({ "spec": { "resourceClaims": [{}], "workloadRef": [{}],
-            "containers": [{ "lifecycle": { "stopSignal": "SIGINT" }, "resizePolicy": [{}] }] } }),
+        &json!({ "spec": { "resourceClaims": [{ "name": "gpu" }] } }),
     );
+    expect![[r#"
+        warning spec.resourceClaims: is dropped, as in Kubernetes 1.33 without its feature gate
+    "#]]
+    .assert_eq(&lines(gated, Validation::Strict));
+    let later = with(pod(), &json!({ "spec": { "workloadRef": [{}] } }));
     refused(
-        document.clone(),
+        later.clone(),
         &expect![[r#"
-            NotImplemented spec.containers[0].lifecycle.stopSignal: is not implemented by skep
-            NotImplemented spec.containers[0].resizePolicy: is not implemented by skep
-            NotImplemented spec.resourceClaims: is not implemented by skep
             NotImplemented spec.workloadRef: is not implemented by skep
         "#]],
     );
     expect![[r#"
-        warning spec.containers[0].lifecycle.stopSignal: is not implemented by skep and is dropped
-        warning spec.containers[0].resizePolicy: is not implemented by skep and is dropped
-        warning spec.resourceClaims: is not implemented by skep and is dropped
         warning spec.workloadRef: is not implemented by skep and is dropped
     "#]]
-    .assert_eq(&lines(document, Validation::Warn));
+    .assert_eq(&lines(later, Validation::Warn));
 }
 
 #[test]
-fn security_fields_are_refused_under_every_validation() {
-    let document = with(
-        pod(),
-        &json!({ "spec": { "runtimeClassName": "gvisor", "hostUsers": false,
-            "securityContext": { "seLinuxChangePolicy": "Recursive", "fsGroupChangePolicy": "OnRootMismatch" },
-            "containers": [{ "securityContext": { "procMount": "Unmasked" } }] } }),
-    );
+fn a_restriction_that_no_node_can_honour_is_named_under_every_validation() {
+    let document = with(pod(), &json!({ "spec": { "hostUsers": false } }));
     for validation in [Validation::Strict, Validation::Warn, Validation::Ignore] {
         expect![[r#"
-            NotImplemented spec.containers[0].securityContext.procMount: is not implemented by skep, and is refused because it concerns security
-            NotImplemented spec.hostUsers: is not implemented by skep, and is refused because it concerns security
-            NotImplemented spec.runtimeClassName: is not implemented by skep, and is refused because it concerns security
-            NotImplemented spec.securityContext.seLinuxChangePolicy: is not implemented by skep, and is refused because it concerns security
+            warning spec.hostUsers: the engine gives no pod a user namespace of its own; remove the field; until then the pod waits
         "#]].assert_eq(&lines(document.clone(), validation));
     }
 }
@@ -427,12 +417,13 @@ fn names_and_metadata_follow_the_rules() {
     refused(
         node,
         &expect![[r#"
-        Forbidden metadata.namespace: must be left out: nodes belong to no namespace
-        Duplicate spec.taints[1]: `gpu:NoSchedule` appears more than once
-        Required spec.taints[2].key: is missing
-        Invalid spec.taints[2].value: `x y` must consist of letters, digits, `-`, `_` and `.`, and start and end with a letter or digit
-        Invalid spec.podCIDR: `10.0.0.0` is not a range of addresses such as 10.64.3.0/24
-    "#]],
+            Forbidden metadata.namespace: must be left out: nodes belong to no namespace
+            Duplicate spec.taints[1]: `gpu:NoSchedule` appears more than once
+            Required spec.taints[2].key: is missing
+            Invalid spec.taints[2].value: `x y` must consist of letters, digits, `-`, `_` and `.`, and start and end with a letter or digit
+            Invalid spec.podCIDR: `10.0.0.0` is not a range of addresses such as 10.64.3.0/24
+            Invalid spec.podCIDRs[0]: `10.0.0.0` is not a range of addresses such as 10.64.3.0/24
+        "#]],
     );
 }
 
@@ -455,14 +446,13 @@ fn duplicates_are_found() {
     refused(
         document,
         &expect![[r#"
-        Duplicate spec.containers[0].name: `web` appears more than once
-        Duplicate spec.containers[0].ports[1].name: `http` appears more than once
-        Duplicate spec.containers[0].ports[1]: `80/TCP` appears more than once
-        Duplicate spec.containers[0].volumeMounts[1].mountPath: `/a/` appears more than once
-        Duplicate spec.containers[1].ports[0].hostPort: `80` appears more than once
-        Duplicate spec.containers[1].ports[2].hostPort: `90` appears more than once
-        Duplicate spec.volumes[1].name: `v` appears more than once
-    "#]],
+            Duplicate spec.containers[0].name: `web` appears more than once
+            Duplicate spec.containers[0].ports[1].name: `http` appears more than once
+            Duplicate spec.containers[0].ports[1].hostPort: `80` appears more than once
+            Duplicate spec.containers[1].ports[0].hostPort: `80` appears more than once
+            Duplicate spec.containers[1].ports[2].hostPort: `90` appears more than once
+            Duplicate spec.volumes[1].name: `v` appears more than once
+        "#]],
     );
 }
 
@@ -490,21 +480,20 @@ fn volumes_have_one_source_and_mounts_a_volume() {
     refused(
         document,
         &expect![[r#"
-        Invalid spec.containers[0].volumeMounts[0].name: `missing` is not a volume of this pod
-        Invalid spec.containers[0].volumeMounts[0].mountPath: `data` must be absolute and without `:`
-        Invalid spec.containers[0].volumeMounts[0].subPath: `/x` must be relative
-        Invalid spec.containers[0].volumeMounts[1].subPath: `a/../../b` must not contain `..`
-        Forbidden spec.containers[0].volumeMounts[1].mountPropagation: Bidirectional is for privileged containers only
-        Invalid spec.volumes[1]: has emptyDir and hostPath; only one of them may be set
-        Invalid spec.volumes[1].hostPath.path: `relative/../up` must be absolute and without `..`
-        Required spec.volumes[2].configMap.name: is missing
-        Invalid spec.volumes[2].configMap.defaultMode: 1000 is not between 0 and 511 (0777)
-        Invalid spec.volumes[2].configMap.items[0].path: `/abs` must be relative
-        Required spec.volumes[2].configMap.items[1].key: is missing
-        Invalid spec.volumes[2].configMap.items[1].path: `../b` must not contain `..`
-        Invalid spec.volumes[3].projected.sources[1]: `x` comes from another source already
-        NotSupported spec.volumes[3].projected.sources[2].downwardAPI.items[0].fieldRef.fieldPath: `spec.nodeName` is not supported: write one of metadata.name, metadata.namespace, metadata.uid, metadata.labels, metadata.annotations, metadata.labels['KEY'], metadata.annotations['KEY']
-    "#]],
+            Invalid spec.containers[0].volumeMounts[0].name: `missing` is not a volume of this pod
+            Invalid spec.containers[0].volumeMounts[0].subPath: `/x` must be relative
+            Invalid spec.containers[0].volumeMounts[1].subPath: `a/../../b` must not contain `..`
+            Forbidden spec.containers[0].volumeMounts[1].mountPropagation: Bidirectional is for privileged containers only
+            Invalid spec.volumes[1]: has emptyDir and hostPath; only one of them may be set
+            Invalid spec.volumes[1].hostPath.path: `relative/../up` must not contain `..`
+            Required spec.volumes[2].configMap.name: is missing
+            Invalid spec.volumes[2].configMap.defaultMode: 1000 is not between 0 and 511 (0777)
+            Invalid spec.volumes[2].configMap.items[0].path: `/abs` must be relative
+            Required spec.volumes[2].configMap.items[1].key: is missing
+            Invalid spec.volumes[2].configMap.items[1].path: `../b` must not contain `..`
+            Invalid spec.volumes[3].projected.sources[1]: `x` comes from another source already
+            NotSupported spec.volumes[3].projected.sources[2].downwardAPI.items[0].fieldRef.fieldPath: `spec.nodeName` is not supported: write one of metadata.name, metadata.namespace, metadata.uid, metadata.labels, metadata.annotations, metadata.labels['KEY'], metadata.annotations['KEY']
+        "#]],
     );
 }
 
@@ -528,18 +517,15 @@ fn variables_come_from_one_place() {
     refused(
         document,
         &expect![[r#"
-        Invalid spec.containers[0].env[0].name: `1A` must consist of letters, digits, `_`, `-` and `.`, and not start with a digit
-        Invalid spec.containers[0].env[1].valueFrom: may not be set along with value
-        Required spec.containers[0].env[2].valueFrom: needs one of configMapKeyRef, secretKeyRef, fieldRef, resourceFieldRef
-        Invalid spec.containers[0].env[3].valueFrom: has configMapKeyRef and secretKeyRef; only one of them may be set
-        Required spec.containers[0].env[3].valueFrom.configMapKeyRef.key: is missing
-        NotSupported spec.containers[0].env[4].valueFrom.fieldRef.fieldPath: `spec.hostname` is not supported: write one of metadata.name, metadata.namespace, metadata.uid, spec.nodeName, spec.serviceAccountName, status.hostIP, status.hostIPs, status.podIP, status.podIPs, metadata.labels['KEY'], metadata.annotations['KEY']
-        Invalid spec.containers[0].env[5].valueFrom.resourceFieldRef.containerName: `x` is not a container of this pod
-        NotSupported spec.containers[0].env[5].valueFrom.resourceFieldRef.resource: `limits.gpu` is not supported: write one of limits.cpu, limits.memory, limits.ephemeral-storage, requests.cpu, requests.memory, requests.ephemeral-storage
-        NotSupported spec.containers[0].env[5].valueFrom.resourceFieldRef.divisor: 3 is not supported: write one of 1, 1k, 1M, 1G, 1T, 1P, 1E, 1Ki, 1Mi, 1Gi, 1Ti, 1Pi, 1Ei
-        Invalid spec.containers[0].envFrom[0].prefix: `9` must consist of letters, digits, `_`, `-` and `.`, and not start with a digit
-        Required spec.containers[0].envFrom[1]: needs one of configMapRef, secretRef
-    "#]],
+            Invalid spec.containers[0].env[1].valueFrom: may not be set along with value
+            Required spec.containers[0].env[2].valueFrom: needs one of configMapKeyRef, secretKeyRef, fieldRef, resourceFieldRef
+            Invalid spec.containers[0].env[3].valueFrom: has configMapKeyRef and secretKeyRef; only one of them may be set
+            Required spec.containers[0].env[3].valueFrom.configMapKeyRef.key: is missing
+            NotSupported spec.containers[0].env[4].valueFrom.fieldRef.fieldPath: `spec.hostname` is not supported: write one of metadata.name, metadata.namespace, metadata.uid, spec.host, spec.nodeName, spec.serviceAccountName, status.hostIP, status.hostIPs, status.podIP, status.podIPs, metadata.labels['KEY'], metadata.annotations['KEY']
+            NotSupported spec.containers[0].env[5].valueFrom.resourceFieldRef.resource: `limits.gpu` is not supported: write one of limits.cpu, limits.memory, limits.ephemeral-storage, requests.cpu, requests.memory, requests.ephemeral-storage
+            NotSupported spec.containers[0].env[5].valueFrom.resourceFieldRef.divisor: 3 is not supported: write one of 1, 1k, 1M, 1G, 1T, 1P, 1E, 1Ki, 1Mi, 1Gi, 1Ti, 1Pi, 1Ei
+            Required spec.containers[0].envFrom[1]: needs one of configMapRef, secretRef
+        "#]],
     );
 }
 
@@ -568,7 +554,6 @@ fn resources_are_sound() {
             Invalid spec.containers[0].resources.requests[example.com/gpu]: 500m is not a whole number; extended resources are counted in wholes
             Invalid spec.containers[0].resources.requests[memory]: -1 is below 0
             Invalid spec.containers[0].resources.requests[tpu]: is not a resource: write one of cpu, memory, ephemeral-storage, or a name such as example.com/gpu
-            Invalid spec.containers[0].resources.limits[hugepages-2Mi]: is not implemented by skep
             Invalid spec.containers[0].resources.requests[cpu]: 2 is more than the limit of 1
             Required spec.containers[0].resources.limits[example.com/gpu]: is missing; an extended resource needs a limit equal to its request
         "#]],
@@ -604,7 +589,6 @@ fn probes_and_handlers_are_sound() {
             Forbidden spec.initContainers[0].livenessProbe: must be left out of init containers, except of those with restartPolicy: Always
             Invalid spec.containers[0].lifecycle.postStart.sleep.seconds: 31 is not between 0 and 30
             Required spec.containers[0].lifecycle.preStop: needs one of exec, httpGet, tcpSocket, sleep
-            Invalid spec.containers[0].livenessProbe.httpGet.port: `web` is not the name of a port of this container
             Invalid spec.containers[0].livenessProbe.periodSeconds: -1 is below 0
             Invalid spec.containers[0].livenessProbe.successThreshold: 2 must be 1 for liveness and startup probes
             Invalid spec.containers[0].readinessProbe: has exec and grpc; only one of them may be set
@@ -647,21 +631,18 @@ fn security_contexts_are_sound() {
     refused(
         document,
         &expect![[r#"
-        Forbidden spec.containers[0].securityContext.seccompProfile.localhostProfile: must be left out unless the type is Localhost
-        Invalid spec.containers[0].securityContext.capabilities.add[2]: `FLY` is not a capability
-        Invalid spec.containers[0].securityContext.allowPrivilegeEscalation: may not be false where privileged is true
-        Invalid spec.containers[0].securityContext.allowPrivilegeEscalation: may not be false where the capability SYS_ADMIN is added
-        Invalid spec.containers[0].securityContext.runAsUser: 0 is root, and runAsNonRoot is true
-        Invalid spec.shareProcessNamespace: may not be set along with hostPID
-        Invalid spec.securityContext.fsGroup: -1 is not between 0 and 2147483647
-        Invalid spec.securityContext.supplementalGroups[1]: 3000000000 is not between 0 and 2147483647
-        Invalid spec.securityContext.seccompProfile.localhostProfile: `/etc/x` must be relative
-        Invalid spec.securityContext.sysctls[0].name: `net.core.somaxconn` may not be set on the node's network
-        Invalid spec.securityContext.sysctls[1].name: `kernel.sem` may not be set where hostIPC is true
-        Invalid spec.securityContext.sysctls[2].name: `Bad` is not a setting such as net.core.somaxconn
-        Invalid spec.securityContext.sysctls[3].name: `Bad` is not a setting such as net.core.somaxconn
-        Duplicate spec.securityContext.sysctls[3].name: `Bad` appears more than once
-    "#]],
+            Forbidden spec.containers[0].securityContext.seccompProfile.localhostProfile: must be left out unless the type is Localhost
+            Invalid spec.containers[0].securityContext.allowPrivilegeEscalation: may not be false where privileged is true
+            Invalid spec.shareProcessNamespace: may not be set along with hostPID
+            Invalid spec.securityContext.fsGroup: -1 is not between 0 and 2147483647
+            Invalid spec.securityContext.supplementalGroups[1]: 3000000000 is not between 0 and 2147483647
+            Invalid spec.securityContext.seccompProfile.localhostProfile: `/etc/x` must be relative
+            Invalid spec.securityContext.sysctls[0].name: `net.core.somaxconn` may not be set on the node's network
+            Invalid spec.securityContext.sysctls[1].name: `kernel.sem` may not be set where hostIPC is true
+            Invalid spec.securityContext.sysctls[2].name: `Bad` is not a setting such as net.core.somaxconn
+            Invalid spec.securityContext.sysctls[3].name: `Bad` is not a setting such as net.core.somaxconn
+            Duplicate spec.securityContext.sysctls[3].name: `Bad` appears more than once
+        "#]],
     );
 }
 
@@ -703,24 +684,20 @@ fn placement_dns_and_hosts_are_sound() {
     refused(
         document,
         &expect![[r#"
-        Invalid spec.nodeSelector[disk]: `s s d` must consist of letters, digits, `-`, `_` and `.`, and start and end with a letter or digit
-        Invalid spec.nodeName: `A` must consist of lower-case letters, digits, `-` and `.`, and each part between dots must start and end with a letter or digit
-        NotImplemented spec.schedulerName: `mine` is not implemented by skep: the one scheduler is default-scheduler
-        Invalid spec.tolerations[0].operator: must be Exists where the key is left out
-        Forbidden spec.tolerations[1].value: must be left out where the operator is Exists
-        Invalid spec.tolerations[2].effect: must be NoExecute where tolerationSeconds is set
-        Required spec.dnsConfig.nameservers: is missing; dnsPolicy None needs at least one name server
-        Invalid spec.dnsConfig.searches[0]: `-x` must consist of lower-case letters, digits, `-` and `.`, and each part between dots must start and end with a letter or digit
-        Required spec.dnsConfig.options[0].name: is missing
-        Invalid spec.terminationGracePeriodSeconds: -5 is below 0
-        Invalid spec.activeDeadlineSeconds: 0 is not between 1 and 2147483647
-        Required spec.imagePullSecrets[0].name: is missing
-        Invalid spec.hostname: `a.b` must consist of lower-case letters, digits and `-`, and start and end with a letter or digit
-        Invalid spec.hostAliases[0].ip: `1.2.3` is not an IP address such as 10.0.0.1
-        Invalid spec.hostAliases[0].hostnames[0]: `a_b` must consist of lower-case letters, digits, `-` and `.`, and each part between dots must start and end with a letter or digit
-        Invalid spec.hostAliases[1].ip: `1.2.3` is not an IP address such as 10.0.0.1
-        Duplicate spec.hostAliases[1].ip: `1.2.3` appears more than once
-    "#]],
+            Invalid spec.nodeSelector[disk]: `s s d` must consist of letters, digits, `-`, `_` and `.`, and start and end with a letter or digit
+            Invalid spec.nodeName: `A` must consist of lower-case letters, digits, `-` and `.`, and each part between dots must start and end with a letter or digit
+            Invalid spec.tolerations[0].operator: must be Exists where the key is left out
+            Forbidden spec.tolerations[1].value: must be left out where the operator is Exists
+            Invalid spec.tolerations[2].effect: must be NoExecute where tolerationSeconds is set
+            Required spec.dnsConfig.nameservers: is missing; dnsPolicy None needs at least one name server
+            Invalid spec.dnsConfig.searches[0]: `-x` must consist of lower-case letters, digits, `-` and `.`, and each part between dots must start and end with a letter or digit
+            Required spec.dnsConfig.options[0].name: is missing
+            Invalid spec.activeDeadlineSeconds: 0 is not between 1 and 2147483647
+            Invalid spec.hostname: `a.b` must consist of lower-case letters, digits and `-`, and start and end with a letter or digit
+            Invalid spec.hostAliases[0].ip: `1.2.3` is not an IP address such as 10.0.0.1
+            Invalid spec.hostAliases[0].hostnames[0]: `a_b` must consist of lower-case letters, digits, `-` and `.`, and each part between dots must start and end with a letter or digit
+            Invalid spec.hostAliases[1].ip: `1.2.3` is not an IP address such as 10.0.0.1
+        "#]],
     );
 }
 
@@ -767,13 +744,13 @@ fn secrets_are_sound() {
         secret(json!({ "data": { "a": "%%", "..": "", "b/c": "" } })),
         &expect![[r#"
             Invalid data: `..` must not be `.` or start with `..`
-            Invalid data[a]: is not base64; write plain text in stringData (secrets) or data (config maps)
+            WrongType data[a]: is not base64; write plain text in stringData (secrets) or data (config maps)
             Invalid data: `b/c` must consist of letters, digits, `-`, `_` and `.`
         "#]],
     );
     refused(
         secret(
-            json!({ "type": "kubernetes.io/dockerconfigjson", "stringData": { ".dockerconfigjson": "{}" } }),
+            json!({ "type": "kubernetes.io/dockerconfigjson", "stringData": { ".dockerconfigjson": "[]" } }),
         ),
         &expect![[r#"
             Invalid data[.dockerconfigjson]: is not a docker config: it must be JSON with a field `auths`

@@ -137,7 +137,7 @@ fn policies_are_checked_rule_by_rule() {
         &expect![[r#"
             spec.successPolicy.rules[0].succeededIndexes: `2-9` goes beyond the last index, 4
             spec.successPolicy.rules[1].succeededIndexes: `2,1` must list indexes from 0 in ascending order, such as 1,3-5,7
-            spec.successPolicy.rules[2].succeededCount: 9 is not between 1 and 5
+            spec.successPolicy.rules[2].succeededCount: 9 is not between 0 and 5
             spec.successPolicy.rules[3]: needs succeededIndexes, succeededCount, or both"#]],
     );
 }

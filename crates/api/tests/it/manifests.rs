@@ -86,16 +86,21 @@ fn a_volume_without_a_source_is_an_empty_folder() {
 }
 
 #[test]
-fn what_is_not_implemented_is_one_error() {
+fn a_source_without_a_driver_is_stored_with_a_warning() {
+    let (pod, told) = admitted(&pod("  volumes: [{name: d, fc: {wwids: [a]}}]\n"));
     assert_eq!(
-        refused(&pod("  volumes: [{name: d, fc: {lun: 1}}]\n")),
-        ["spec.volumes[0].fc: is not implemented by skep"]
+        pod["spec"]["volumes"],
+        json!([{ "name": "d", "fc": { "wwids": ["a"] } }])
+    );
+    assert!(
+        told[0].contains("volumes[0].fc: skep has no such driver"),
+        "{told:?}"
     );
 }
 
 #[test]
 fn a_source_that_is_dropped_does_not_become_an_empty_folder() {
-    let manifest = pod("  volumes: [{name: d, fc: {lun: 1}}]\n");
+    let manifest = pod("  volumes: [{name: d, floppy: {drive: a}}]\n");
     let document = yaml::manifests(&manifest).unwrap().remove(0);
     let errors = decode(document, Validation::Warn).unwrap_err();
     assert!(errors[0].message.starts_with("needs one of"), "{errors:?}");
@@ -128,28 +133,26 @@ fn capabilities_are_known_in_any_case() {
         capabilities,
         &json!({ "drop": ["all"], "add": ["net_admin", "CAP_CHOWN"] })
     );
-    assert!(
-        refused(&container(
-            "securityContext: {capabilities: {drop: [everything]}}"
-        ))[0]
-            .ends_with("is not a capability")
-    );
+    let (_, told) = admitted(&container(
+        "securityContext: {capabilities: {drop: [everything]}}",
+    ));
+    assert!(told[0].ends_with("is not a capability"), "{told:?}");
     let errors = refused(&container(
-        "securityContext: {allowPrivilegeEscalation: false, capabilities: {add: [sys_admin]}}",
+        "securityContext: {allowPrivilegeEscalation: false, capabilities: {add: [CAP_SYS_ADMIN]}}",
     ));
     assert_eq!(errors.len(), 1, "{errors:?}");
 }
 
 #[test]
 fn bounds_on_what_there_is_not_are_accepted_and_named() {
-    let hard = "{pods: '10', services: '5', services.nodeports: '0', replicationcontrollers: '4', requests.storage: 20Gi, count/jobs.batch: '1'}";
+    let hard = "{pods: '10', services: '5', services.nodeports: '0', count/robots: '4', requests.storage: 20Gi, count/jobs.batch: '1'}";
     let (quota, told) = admitted(&format!(
         "apiVersion: v1\nkind: ResourceQuota\nmetadata: {{name: a}}\nspec: {{hard: {hard}}}"
     ));
     assert_eq!(quota["spec"]["hard"].as_object().unwrap().len(), 6);
     assert_eq!(told.len(), 1);
     assert!(
-        told[0].contains("replicationcontrollers") && !told[0].contains("storage"),
+        told[0].contains("robots") && !told[0].contains("storage"),
         "{told:?}"
     );
 }

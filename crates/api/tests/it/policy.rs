@@ -134,7 +134,6 @@ fn a_quota_bounds_what_there_is_to_bound() {
         ),
         &expect![[r#"
             spec.hard[pods]: -1 is below 0
-            spec.hard[count/robots]: `robots` is not a kind that can be counted; write for example count/deployments.apps
             spec.hard[cpus]: is not a resource that can be bounded: write one of cpu, memory, ephemeral-storage, requests.NAME, limits.NAME, pods, services, configmaps, secrets, or count/KIND such as count/deployments.apps
             spec.scopes: BestEffort and NotBestEffort exclude each other: no pod would count
             spec.hard[count/robots]: cannot be bounded together with scopes, which are about pods

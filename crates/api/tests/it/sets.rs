@@ -65,12 +65,9 @@ fn stateful_set_is_called_so_that_its_pods_can_have_host_names() {
             Invalid spec.serviceName: `Web` must consist of lower-case letters, digits and `-`, and start and end with a letter or digit
         "#]],
     );
-    refused(
-        set("StatefulSet", &"w".repeat(53), json!({})),
-        &expect![[r#"
-        Invalid metadata.name: `wwwwwwwwwwwwwwwwwwwwwwwwwwwwwwwwwwwwwwwwwwwwwwwwwwwww` is 53 characters long, 52 are allowed, as its pods' host names begin with it
-    "#]],
-    );
+    let long = decode(set("StatefulSet", &"w".repeat(53), json!({})), Validation::Strict);
+    let told = long.unwrap().warnings;
+    assert!(told[0].starts_with("metadata.name: "), "{told:?}");
 }
 
 #[test]

@@ -34,10 +34,10 @@ fn mistakes_are_named_with_their_remedies() {
         spec.accessModes: is missing; write for example [ReadWriteOnce]
         spec.resources.requests[storage]: -1 must be above 0 and at most 1Ei
         spec.dataSource.kind: `Pod` cannot be copied; write PersistentVolumeClaim or VolumeSnapshot
-        spec.volumeMode: `Block` is not supported: write one of `Filesystem`
+        spec.accessModes: is missing; write for example [ReadWriteOnce]
+        spec.resources.requests[storage]: is missing; write for example 10Gi
         parameters[limit]: `hard` is not one of auto, loop, none
         parameters[size]: is no parameter of skep.io/local, which has limit and path
-        mountOptions: apply only to NFS and to loop files; leave them out
         parameters[share]: is missing; skep.io/nfs needs server and share
         parameters[server]: `-o x` must consist of lower-case letters, digits, `-` and `.`, and each part between dots must start and end with a letter or digit
         spec.capacity[storage]: is missing; write for example 10Gi

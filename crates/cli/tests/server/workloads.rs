@@ -32,7 +32,7 @@ fn only_recreate_replaces_an_object_and_only_by_one_that_is_admitted() {
     );
     cluster.write("web.yaml", &deployment("web", 1).replace("app: web", "app: shop"));
     expect![[r#"
-        Error from server (Invalid): web.yaml: deployment "web" is invalid: spec.selector: is immutable: it may not change; delete the object and create it again
+        Error from server (Invalid): web.yaml: deployment "web" is invalid: spec.selector: field is immutable: it may not change; delete the object and create it again
         This change needs a new object: `skep apply --recreate` deletes deployment.apps/web and creates it again.
     "#]].assert_eq(&cluster.fails("apply -f web.yaml"));
     assert!(

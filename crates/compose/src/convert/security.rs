@@ -1,6 +1,7 @@
 //! Users, capabilities and security options.
 
 use serde_json::{Value as Json, json};
+use skep_api::Capabilities;
 
 use super::output::flag;
 use crate::{Report, node::Node};
@@ -15,6 +16,20 @@ pub(super) fn of_container(service: &Node, report: &mut Report) -> Json {
         "readOnlyRootFilesystem": flag(service["read_only"].is_true()),
         "capabilities": {"add": service["cap_add"].texts(), "drop": service["cap_drop"].texts()},
     });
+    for name in ["cap_add", "cap_drop"]
+        .into_iter()
+        .flat_map(|key| service[key].items())
+    {
+        if Capabilities::plain(name.str()).is_none() {
+            report.error(
+                &name.at,
+                format!(
+                    "`{}` is not a capability: write one such as NET_ADMIN",
+                    name.str()
+                ),
+            );
+        }
+    }
     for option in service["security_opt"].items() {
         match option
             .str()

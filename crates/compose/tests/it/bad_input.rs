@@ -57,7 +57,7 @@ fn mistakes_in_a_service_are_located_and_explained() {
         compose.yaml:2:39: error: services.web.network_mode: `service:vpn` is not supported: write host or none, or put containers that share a network into one pod of a manifest
         compose.yaml:2:17: error: services.web.healthcheck.test: write [CMD, program, argument…], [CMD-SHELL, line] or [NONE]
         compose.yaml:2:38: error: services.web.deploy.placement.constraints: `node.role = manager` is not a constraint: write it like node.labels.disk == ssd, or with !=
-        compose.yaml:1:12: error: services.web: its Deployment would be invalid: spec.template.spec.containers[0].securityContext.capabilities.add[0]: `FLY` is not a capability
+        compose.yaml:2:13: error: services.web.cap_add: `FLY` is not a capability: write one such as NET_ADMIN
         compose.yaml:2:3: error: services.web.command: has a no-break space, as web pages do: replace it by a blank, or write the command as a list
         compose.yaml:2:3: warning: services.web.build: ignored: build and push the image before you deploy
         compose.yaml:2:13: warning: services.web.init: ignored: begin `entrypoint` with an init program such as tini

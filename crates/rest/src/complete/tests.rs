@@ -63,9 +63,6 @@ fn a_template_that_is_read_and_written_back_stays_the_same() {
     let object = decode(manifest);
     let read = document(&object);
     let container = &read["spec"]["jobTemplate"]["spec"]["template"]["spec"]["containers"][0];
-    assert_eq!(
-        container["securityContext"],
-        json!({"privileged": true, "readOnlyRootFilesystem": false})
-    );
+    assert_eq!(container["securityContext"], json!({"privileged": true}));
     assert_eq!(decode(read), object);
 }

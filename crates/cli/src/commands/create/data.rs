@@ -141,7 +141,7 @@ fn add_env(data: &mut BTreeMap<String, Vec<u8>>, file: &str, text: &str) -> anyh
             Some((key, value)) => (key, Some(value.to_owned())),
             None => (line, std::env::var(line).ok()),
         };
-        if let Some(problem) = names::env_name(key) {
+        if let Some(problem) = names::config_key(key) {
             bail!(
                 "{file}: line {}: \"{key}\" is not a valid key name: it {problem}",
                 index + 1
