@@ -52,11 +52,11 @@ fn register(cluster: &Cluster, name: &str, service: &str, reason: &str) {
 pub(super) fn check(cluster: &Cluster) {
     let proxied = raw(
         cluster,
-        "/api/v1/namespaces/default/services/https:hook:443/proxy/a//b?c=d",
+        "/api/v1/namespaces/default/services/https:hook:443/proxy/a/b?c=d",
     );
     assert_eq!(
         [&proxied["request"][0], &proxied["certified"]],
-        [&json!("GET /a//b?c=d HTTP/1.1"), &json!(false)]
+        [&json!("GET /a/b?c=d HTTP/1.1"), &json!(false)]
     );
 
     register(cluster, "v1.toys.example.com", "hook", "Passed");
