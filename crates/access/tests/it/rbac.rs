@@ -74,7 +74,7 @@ fn a_refusal_names_who_what_and_the_role_that_would_do() {
 }
 
 #[test]
-fn admin_reads_every_namespaced_kind_and_view_no_confidential_one() {
+fn admin_reads_the_namespaced_kinds_as_in_kubernetes_and_view_no_confidential_one() {
     let hidden = |role| {
         let state = state([binding(Kind::RoleBinding, role)]);
         let kinds = Kind::ALL.into_iter().filter(|kind| kind.namespaced());
@@ -88,7 +88,11 @@ fn admin_reads_every_namespaced_kind_and_view_no_confidential_one() {
     };
     assert_eq!(
         ["view", "edit", "admin"].map(hidden),
-        ["Lease Role RoleBinding Secret", "Role RoleBinding", ""]
+        [
+            "CSIStorageCapacity Lease PodTemplate Role RoleBinding Secret",
+            "CSIStorageCapacity PodTemplate Role RoleBinding",
+            "CSIStorageCapacity PodTemplate"
+        ]
     );
 }
 
