@@ -204,7 +204,8 @@ fn source<'a>(
         &source.name,
         ObjectKey::new(&claim.metadata.namespace, &source.name),
     );
-    let is = |kind: Kind| source.kind == kind.as_str() && source.api_group == kind.group();
+    let is =
+        |kind: Kind| source.kind == kind.as_str() && ["", kind.group()].contains(&source.api_group.as_str());
     let volume = if is(Kind::VolumeSnapshot) {
         let found = state
             .get::<VolumeSnapshot>(&key)

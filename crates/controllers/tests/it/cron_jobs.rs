@@ -196,8 +196,9 @@ fn a_schedule_that_never_comes_starts_and_writes_nothing() {
         jobTemplate: {spec: {template: {spec: {restartPolicy: Never, containers: [{name: c, image: c}]}}}}}}",
     ));
     sim.advance(5);
-    let revision = sim.state.revision();
+    let before = sim.get::<CronJob>("manual");
     sim.outage(400 * 24 * 3600);
     sim.advance(5);
-    assert_eq!(sim.state.revision(), revision);
+    assert_eq!(sim.get::<CronJob>("manual"), before);
+    assert!(sim.pods().is_empty());
 }
