@@ -91,6 +91,11 @@ fn source(page: &mut Page, level: usize, volume: &Volume) {
             .sources
             .iter()
             .for_each(|source| projection(page, level, source));
+    } else if let Some(image) = &volume.image {
+        page.field(level, "Type", "Image (the files of an image, read-only)");
+        page.field(level, "Reference", &image.reference);
+    } else if let Some(name) = volume.foreign.name() {
+        page.field(level, "Type", format!("{name} (skep has no such driver)"));
     }
 }
 
@@ -105,6 +110,12 @@ fn projection(page: &mut Page, level: usize, source: &VolumeProjection) {
     } else if let Some(secret) = &source.secret {
         page.field(level, "SecretName", or_none(&secret.name));
         page.field(level, "Optional", secret.optional.unwrap_or_default().to_string());
+    } else if let Some(token) = &source.service_account_token {
+        page.field(
+            level,
+            "TokenExpirationSeconds",
+            token.expiration_seconds.to_string(),
+        );
     } else {
         page.field(level, "DownwardAPI", "true");
     }
