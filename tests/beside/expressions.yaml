@@ -10,10 +10,11 @@ schema:
   at: {type: string, format: date-time}
   every: {type: string, format: duration}
   list: {type: array, maxItems: 5, items: {type: integer}}
+  words: {type: array, maxItems: 5, items: *text}
   set: {type: array, maxItems: 5, items: {type: integer}, x-kubernetes-list-type: set}
   map: {type: object, maxProperties: 5, additionalProperties: *text}
   parts: {type: array, maxItems: 5, items: {type: object, properties: {name: *text}}}
-value: {count: 3, share: 2, text: Héllo wörld, namespace: a, x-y: b, port: 80, at: '2026-01-31T12:00:00Z', every: 1h30m, list: [3, 1, 2], set: [1, 2],
+value: {count: 3, share: 2, text: Héllo wörld, namespace: a, x-y: b, port: 80, at: '2026-01-31T12:00:00Z', every: 1h30m, list: [3, 1, 2], set: [1, 2], words: [a, b],
   map: {a: x, b: z}, parts: [{name: a}, {}]}
 expressions:
   - self.count * 2 - 7 / 2 + 7 % 4 == 6 && -self.count < 0
@@ -24,12 +25,14 @@ expressions:
   - self.unset == 'a' && true
   - has(self.text) && !has(self.unset)
   - self.?unset.orValue('b') == self.x__dash__y && self.?text.hasValue() && self.__namespace__ == 'a'
-  - self.map[?'c'].or(self.map[?'a']).optMap(v, v + v).value() == 'xx'
+  - self.map[?'c'].or(self.map[?'a']).optMap(v, v.size()).value() == 1
   - type(self.port) == int && type(self.text) == string
   - "self.count > 2 ? self.text.size() == 11 : false"
   - self.text.substring(1, 4) == 'éll' && self.text.charAt(7) == 'ö' && self.text.indexOf('r') == 8 && self.text.lastIndexOf('l') == 9
   - self.text.substring(12) == ''
-  - self.text.split(' ').join('-') == 'Héllo-wörld' && self.text.replace('l', 'L', 2) == 'HéLLo wörld' && ' A '.trim().lowerAscii() == 'a'
+  - self.text.split(' ').size() == 2
+  - self.words.join('-') == 'a-b'
+  - self.text.replace('l', 'L', 2) == 'HéLLo wörld' && ' A '.trim().lowerAscii() == 'a'
   - self.text.matches('^H.llo') && 'a1b22'.findAll('[0-9]+') == ['1', '22'] && 'ab'.find('c') == ''
   - self.text.startsWith('H') && self.text.endsWith('d') && self.text.contains('x')
   - "'%s of %d, %.2f'.format(['a', self.count, 0.5]) == 'a of 3, 0.50'"

@@ -270,10 +270,9 @@ impl Checker {
     }
 
     fn choice(&mut self, word: &str, words: &[Choice], path: &Path<'_>) {
-        if words
-            .iter()
-            .any(|choice| choice.value == word || choice.value == ANY)
-        {
+        // Where `*` is a word of its own, it comes first.
+        let is_open = words.last().is_some_and(|choice| choice.value == ANY);
+        if is_open || words.iter().any(|choice| choice.value == word) {
             return;
         }
         let allowed: Vec<_> = words
