@@ -237,21 +237,24 @@ impl Mapping<'_> {
         self.finish(key, wrapper, done)
     }
 
-    /// Also opens the map entry or inlined struct around the value. Decoders merge the occurrences of an inlined struct.
-    fn begin(&mut self, key: &str) -> Option<(Slot<'_>, Option<Open>)> {
+    /// Also opens the map entry or the inlined structs around the value. Decoders merge the occurrences of an inlined struct.
+    fn begin(&mut self, key: &str) -> Option<(Slot<'_>, [Option<Open>; 2])> {
         let out = &mut *self.slot.out;
         let Some((message, _)) = self.message else {
             let entry = out.open(self.slot.number);
             out.bytes(1, key);
-            return Some((Slot::new(out, 2, Label::Pointer, self.slot.r#type), Some(entry)));
+            return Some((
+                Slot::new(out, 2, Label::Pointer, self.slot.r#type),
+                [Some(entry), None],
+            ));
         };
         let (inlined, field) = message.locate(key)?;
-        let wrapper = inlined.map(|number| out.open(number));
+        let wrapper = inlined.map(|number| number.map(|number| out.open(number)));
         Some((Slot::new(out, field.number, field.label, field.r#type), wrapper))
     }
 
-    fn finish(&mut self, key: &str, wrapper: Option<Open>, done: Done) -> Done {
-        if let Some(wrapper) = wrapper {
+    fn finish(&mut self, key: &str, wrappers: [Option<Open>; 2], done: Done) -> Done {
+        for wrapper in wrappers.into_iter().rev().flatten() {
             self.slot.out.close(wrapper);
         }
         done.map_err(|EncodeError(why)| EncodeError(format!("{key}: {why}")))

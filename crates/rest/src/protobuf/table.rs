@@ -86,11 +86,12 @@ impl Message {
 
     /// The fields as JSON has them: with those of inlined structs in their place.
     pub(crate) fn json_fields(&'static self) -> impl Iterator<Item = &'static Field> {
-        self.fields.iter().flat_map(|field| {
+        let expand = |field: &'static Field| {
             field
                 .inlined()
                 .map_or(std::slice::from_ref(field), |message| &message.fields)
-        })
+        };
+        self.fields.iter().flat_map(expand).flat_map(expand)
     }
 
     /// One of [`Message::json_fields`].
@@ -98,11 +99,14 @@ impl Message {
         self.locate(name).map(|(_, field)| field)
     }
 
-    /// A field, after the number of the inlined struct that has it.
-    pub(super) fn locate(&'static self, name: &str) -> Option<(Option<u32>, &'static Field)> {
+    /// A field, after the numbers of the inlined structs around it, the outer one first. Kubernetes nests them two deep at most.
+    pub(super) fn locate(&'static self, name: &str) -> Option<([Option<u32>; 2], &'static Field)> {
         self.fields.iter().find_map(|field| match field.inlined() {
-            Some(message) => Some((Some(field.number), message.field(name)?)),
-            None => (field.name == name).then_some((None, field)),
+            Some(message) => {
+                let ([inner, _], found) = message.locate(name)?;
+                Some(([Some(field.number), inner], found))
+            }
+            None => (field.name == name).then_some(([None; 2], field)),
         })
     }
 

@@ -85,10 +85,13 @@ impl Generator<'_> {
     }
 }
 
-/// A value for the fields whose schema allows any JSON.
+/// A value for the fields whose schema allows more than is ever stored.
 fn untyped(field: &str) -> Option<Value> {
     Some(match field {
         "fieldsV1" => json!({ "f:spec": { "f:replicas": {} } }),
+        "typeChecking" => json!({ "expressionWarnings": [{ "fieldRef": "spec", "warning": "text" }] }),
+        // Admission drops `false` from the sources of volumes that have no Rust type.
+        "readOnly" | "chapAuthDiscovery" | "chapAuthSession" | "sslEnabled" => json!(true),
         "webhook" => json!({ "conversionReviewVersions": ["v1"] }),
         "openAPIV3Schema" => json!({
             "type": "object",

@@ -90,8 +90,14 @@ fn only_the_fields_that_skep_adds_need_restoring() {
             paths.extend(lost(&json, &round_trip(&json).unwrap(), kind.as_str()));
         }
     }
-    // Templates repeat the fields of pods, and all conditions share one type in skep.
-    paths.retain(|path| !path.contains(".template.spec.") && !path.contains(".conditions.last"));
+    // Templates repeat the fields of pods. In skep all conditions share one type, and so do the foreign sources of pods and volumes.
+    let shared = [
+        ".template.spec.",
+        ".conditions.last",
+        ".conditions.observedGeneration",
+    ];
+    let is_of_volumes = |path: &str| path.starts_with("Pod.spec.volumes.") && path.ends_with("amespace");
+    paths.retain(|path| !shared.iter().any(|part| path.contains(part)) && !is_of_volumes(path));
     expect![[r#"
         CronJob.status.observedSchedule
         CronJob.status.scheduledFrom
