@@ -98,7 +98,11 @@ pub(super) fn check(cluster: &Cluster, hook: impl Fn(&str) -> Value) {
         &without_v1.to_string(),
         "status.storedVersions",
     );
+    check_rewrites(cluster, hook);
+}
 
+/// Goes on with the objects of [`check`], which are stored in two versions.
+fn check_rewrites(cluster: &Cluster, hook: impl Fn(&str) -> Value) {
     // A write stores the whole object anew; the admission webhook of v1 sets `spec.size`.
     let before = cluster.object("gadget/b")["metadata"]["resourceVersion"].clone();
     let rule = json!({ "operations": ["UPDATE"], "apiGroups": ["*"], "apiVersions": ["v1"], "resources": ["gadgets"] });
