@@ -42,9 +42,9 @@ pub struct Program {
 /// Why an expression cannot be evaluated.
 #[derive(Debug, PartialEq, Eq)]
 pub enum CompileError {
-    /// It is wrong in Kubernetes too.
+    /// A syntax error, an undeclared variable, or an exceeded limit.
     Invalid(String),
-    /// It calls a function that skep lacks.
+    /// The name of a function that is missing from the library.
     Unsupported(String),
 }
 

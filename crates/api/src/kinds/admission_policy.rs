@@ -210,7 +210,7 @@ pub struct ParamRef {
     /// The objects' labels.
     #[serde(skip_serializing_if = "is_default")]
     pub selector: Option<LabelSelector>,
-    /// What happens if there is no such object; required.
+    /// Allows or denies a request whose parameter object is missing. Required.
     #[serde(skip_serializing_if = "is_default")]
     pub parameter_not_found_action: Option<ParameterNotFoundAction>,
 }
@@ -225,7 +225,7 @@ pub enum ParameterNotFoundAction {
     Allow,
 }
 
-/// What happens to a request that violates a policy.
+/// The action on a violation of a policy.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub enum ValidationAction {
     /// It is refused.

@@ -133,11 +133,11 @@ impl Default for Container {
 pub struct ContainerResizePolicy {
     /// `cpu` or `memory`.
     pub resource_name: String,
-    /// Whether the container is restarted.
+    /// RestartContainer restarts the container to resize this resource.
     pub restart_policy: ResizeRestartPolicy,
 }
 
-/// Whether a change of a resource restarts a container.
+/// The restart policy for a resize of one resource.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub enum ResizeRestartPolicy {
     /// The running container gets the new amount.

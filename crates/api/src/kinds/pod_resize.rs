@@ -6,7 +6,7 @@ impl Pod {
     /// Condition of a pod whose node has not granted a resize.
     pub const RESIZE_PENDING: &str = "PodResizePending";
 
-    /// Its reason if the node never will.
+    /// Reason of [`Self::RESIZE_PENDING`] for a resize that the node can never grant.
     pub const RESIZE_INFEASIBLE: &str = "Infeasible";
 
     /// Condition of a pod whose containers do not have the granted resources yet.

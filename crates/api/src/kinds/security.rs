@@ -81,7 +81,7 @@ pub enum SupplementalGroupsPolicy {
     Strict,
 }
 
-/// How volumes get a pod's SELinux label.
+/// The method of applying a pod's SELinux label to its volumes.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub enum SELinuxChangePolicy {
     /// Each file is labelled.

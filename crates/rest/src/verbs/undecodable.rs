@@ -33,7 +33,7 @@ pub(super) fn patch(mut error: ApiError, is_apply: bool) -> ApiError {
     error
 }
 
-/// One remark for each unknown field.
+/// Kubernetes' words for each: `unknown field "PATH"`.
 pub(super) fn unknown_fields(error: &ApiError) -> impl Iterator<Item = String> {
     unknown(error).map(|field| format!("unknown field {field:?}"))
 }
