@@ -6,6 +6,9 @@ use skep_api::{PodSpec, SecurityLevel, SecurityVersion};
 
 use crate::{CONTROLS, Control};
 
+/// The version of Kubernetes that skep serves. The controls of later ones apply only where such a version is named.
+const SERVED: SecurityVersion = SecurityVersion(33);
+
 /// A level at a version, written as `restricted:v1.30`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Standard {
@@ -54,9 +57,13 @@ impl Standard {
     }
 
     fn controls(self) -> impl Iterator<Item = &'static Control> {
+        let version = match self.version {
+            SecurityVersion::LATEST => SERVED,
+            named => named,
+        };
         CONTROLS
             .iter()
-            .filter(move |control| control.level <= self.level && control.since <= self.version)
+            .filter(move |control| control.level <= self.level && control.since <= version)
     }
 }
 

@@ -74,7 +74,7 @@ fn cases_of(control: &'static Control) -> Vec<Case> {
         };
         cases.extend(places.iter().map(|place| Case {
             control,
-            standard: standard(&control.level.to_string()),
+            standard: standard(&format!("{}:v1.99", control.level)),
             place,
             passing: patched(place, &patch.replace('$', passing)),
             failing: patched(place, &patch.replace('$', failing)),
@@ -103,7 +103,7 @@ fn every_control_applies_from_its_level_and_version_on() {
         ] {
             assert_eq!(fails(tried, since), tried >= level, "{name} at {}", case.place);
         }
-        assert!(fails(level, SecurityVersion::LATEST), "{name}");
+        assert_eq!(fails(level, SecurityVersion::LATEST), since.0 <= 33, "{name}");
         assert!(
             (0..since.0).all(|minor| !fails(level, SecurityVersion(minor))),
             "{name}"
