@@ -1,4 +1,7 @@
-//! Labels and annotations with a meaning to skep.
+//! Labels, annotations and ports with a meaning to skep.
+
+/// The port at which pods find each node's kubelet. Nothing listens there, so it is open to nobody else.
+pub const KUBELET_PORT: u16 = 10250;
 
 /// Pod label: the [`crate::WorkloadTier`] of the pod.
 pub const TIER: &str = "skep.io/tier";

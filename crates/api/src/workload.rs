@@ -98,6 +98,14 @@ impl Container {
 }
 
 impl Volume {
+    /// True if the node writes its files from objects of the API; containers can only read them.
+    pub fn is_generated(&self) -> bool {
+        self.config_map.is_some()
+            || self.secret.is_some()
+            || self.projected.is_some()
+            || self.downward_api.is_some()
+    }
+
     /// The config maps and secrets that its files come from.
     pub fn config_sources(&self) -> impl Iterator<Item = (Kind, &str)> {
         let own = sources(

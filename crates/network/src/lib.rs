@@ -12,5 +12,5 @@ pub mod reach;
 pub mod rules;
 pub mod settings;
 
-pub use planner::{KUBELET_PORT, Plan, Planner, PortConflict, Ports};
+pub use planner::{Plan, Planner, PortConflict, Ports};
 pub use skep_api::Cidr;

@@ -119,7 +119,7 @@ pub(super) fn node(view: &NodeView<'_>, now: Time) -> Node {
         runtime_handlers: engine.info.as_ref().map(runtime_handlers).unwrap_or_default(),
         ..NodeStatus::default()
     };
-    node.status.daemon_endpoints.kubelet_endpoint.port = skep_network::KUBELET_PORT.into();
+    node.status.daemon_endpoints.kubelet_endpoint.port = skep_api::well_known::KUBELET_PORT.into();
     node
 }
 

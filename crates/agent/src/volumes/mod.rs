@@ -75,7 +75,7 @@ impl Volumes {
         let mut results = vec![self.fill_service_account(pod, sources)];
         for volume in &pod.spec.volumes {
             let path = self.place.volume(pod, volume)?;
-            if payload::is_payload(volume) && path.exists() {
+            if volume.is_generated() && path.exists() {
                 // A missing config map must not let the token in a later volume expire.
                 results.push(fill(&path, pod, volume, sources, facts));
             }
@@ -253,7 +253,7 @@ impl Volumes {
             Some(host_path) => absolute(&host_path.path).into(),
             None => self.place.volume(pod, volume)?,
         };
-        let is_read_only = payload::is_payload(volume) || volume.image.is_some();
+        let is_read_only = volume.is_generated() || volume.image.is_some();
         let source = if wanted.sub_path.is_empty() {
             root
         } else {

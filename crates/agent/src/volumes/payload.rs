@@ -28,14 +28,6 @@ const PAGE_BYTES: usize = 4096;
 /// Files by their path in the volume.
 pub(super) type Files = BTreeMap<String, File>;
 
-/// True for volumes with generated files, which are read-only for containers.
-pub(super) fn is_payload(volume: &Volume) -> bool {
-    volume.config_map.is_some()
-        || volume.secret.is_some()
-        || volume.projected.is_some()
-        || volume.downward_api.is_some()
-}
-
 /// True for volumes that may hold secrets, which are never written to a disk.
 pub(super) fn is_secret(volume: &Volume) -> bool {
     volume.secret.is_some() || volume.projected.is_some()

@@ -10,27 +10,15 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use skep_api::{Container, Pod, ServiceAccountTokenProjection, Volume, VolumeMount};
+use skep_api::{Container, Pod, ServiceAccount, ServiceAccountTokenProjection, Volume};
 
-use super::{
-    VolumeError, atomic, make_dir,
-    payload::{self, File},
-};
-use crate::{
-    runtime::Mount,
-    spec::{Sources, absolute},
-};
-
-/// Where Kubernetes' client libraries look.
-const MOUNT_PATH: &str = "/var/run/secrets/kubernetes.io/serviceaccount";
-
-/// The lifetime for which servers issue a token that holds for a year, for programs that read the file once.
-const EXTENDED_SECONDS: i64 = 3607;
+use super::{VolumeError, atomic, make_dir, payload::File};
+use crate::{runtime::Mount, spec::Sources};
 
 /// The token in the folder.
 pub(crate) fn projection() -> ServiceAccountTokenProjection {
     ServiceAccountTokenProjection {
-        expiration_seconds: EXTENDED_SECONDS,
+        expiration_seconds: ServiceAccount::TOKEN_SECONDS,
         path: "token".to_owned(),
         ..ServiceAccountTokenProjection::default()
     }
@@ -91,23 +79,15 @@ pub(super) fn fill(folder: &Path, pod: &Pod, sources: &dyn Sources) -> Result<bo
 pub(super) fn mount(folder: PathBuf, pod: &Pod, container: &Container) -> Option<Mount> {
     (is_added(pod) && is_free(pod, container)).then(|| Mount {
         source: folder,
-        target: MOUNT_PATH.to_owned(),
+        target: ServiceAccount::MOUNT_PATH.to_owned(),
         read_only: true,
         propagation: "rprivate",
     })
 }
 
 fn is_free(pod: &Pod, container: &Container) -> bool {
-    !container.volume_mounts.iter().any(|mount| conflicts(pod, mount))
-}
-
-/// The engine cannot create a mount point within a read-only mount, such as a secret at `/run/secrets`.
-fn conflicts(pod: &Pod, mount: &VolumeMount) -> bool {
-    let is_generated = |volume: &Volume| volume.name == mount.name && payload::is_payload(volume);
-    let is_read_only = mount.read_only || pod.spec.volumes.iter().any(is_generated);
-    let theirs = PathBuf::from(absolute(&mount.mount_path));
-    // In most images, `/var/run` is a link to `/run`.
-    [MOUNT_PATH, MOUNT_PATH.trim_start_matches("/var")]
-        .into_iter()
-        .any(|ours| theirs.starts_with(ours) || is_read_only && Path::new(ours).starts_with(&theirs))
+    !container
+        .volume_mounts
+        .iter()
+        .any(|mount| mount.blocks_api_token(&pod.spec.volumes))
 }

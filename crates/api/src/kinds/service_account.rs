@@ -4,8 +4,8 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    LocalObjectReference, ObjectMeta, ObjectReference, PodSpec, errors::Errors, is_default, kind::Rules,
-    path::Path, validate,
+    LocalObjectReference, ObjectMeta, ObjectReference, PodSpec, Volume, VolumeMount, errors::Errors,
+    is_default, kind::Rules, path::Path, validate,
 };
 
 /// The identity with which pods call the API.
@@ -29,6 +29,13 @@ pub struct ServiceAccount {
 impl ServiceAccount {
     /// The account that every namespace has.
     pub const DEFAULT: &str = "default";
+
+    /// Where Kubernetes' client libraries look for a pod's token.
+    pub const MOUNT_PATH: &str = "/var/run/secrets/kubernetes.io/serviceaccount";
+
+    /// The lifetime that a pod's default token asks for. It holds for a year all the same, for programs that read it once;
+    /// its holder is told to replace it after this time.
+    pub const TOKEN_SECONDS: i64 = 3607;
 }
 
 impl PodSpec {
@@ -42,6 +49,22 @@ impl PodSpec {
     /// True if the containers get a token for the API. Pods that were admitted before format 5 name no account, and get none.
     pub fn mounts_api_token(&self) -> bool {
         !self.service_account_name.is_empty() && self.automount_service_account_token != Some(false)
+    }
+}
+
+impl VolumeMount {
+    /// True if the token cannot be mounted beside this mount of one of `volumes`. The engine cannot create a mount point
+    /// within a read-only mount, such as a secret at `/run/secrets`.
+    pub fn blocks_api_token(&self, volumes: &[Volume]) -> bool {
+        let is_generated = |volume: &Volume| volume.name == self.name && volume.is_generated();
+        let is_read_only = self.read_only || volumes.iter().any(is_generated);
+        let theirs = std::path::Path::new("/").join(&self.mount_path);
+        let ours = ServiceAccount::MOUNT_PATH;
+        // In most images, `/var/run` is a link to `/run`.
+        [ours, ours.trim_start_matches("/var")]
+            .map(std::path::Path::new)
+            .into_iter()
+            .any(|ours| theirs.starts_with(ours) || is_read_only && ours.starts_with(&theirs))
     }
 }
 

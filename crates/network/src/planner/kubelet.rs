@@ -1,6 +1,6 @@
 //! Leads pods that ask a node's kubelet for metrics to their own node's API proxy: a server answers for every node.
 
-use skep_api::{Cidr, Node};
+use skep_api::{Cidr, Node, well_known::KUBELET_PORT};
 
 use super::{
     address_of,
@@ -12,9 +12,6 @@ use crate::{
     facts::{Facts, Frontend},
     rules::{self, Field, Step, Test, Value, Verdict},
 };
-
-/// The port at which pods find each node's kubelet. Nothing listens there, so it is open to nobody else.
-pub const KUBELET_PORT: u16 = 10250;
 
 const CHAIN: &str = "kubelet";
 

@@ -19,7 +19,6 @@ mod shared;
 mod sticky;
 
 pub(crate) use backends::{Backends, Place};
-pub use kubelet::KUBELET_PORT;
 pub use listeners::{PortConflict, Ports};
 pub(crate) use peers::{address as address_of, gateway as gateway_of};
 
@@ -29,7 +28,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use skep_api::{Kind, Node, Object, ObjectKey, Pod, Resource, Service, well_known};
+use skep_api::{Kind, Node, Object, ObjectKey, Pod, Resource, Service, well_known, well_known::KUBELET_PORT};
 
 use self::{
     groups::Groups,

@@ -7,7 +7,7 @@ use http::{
     header::{ACCEPT_ENCODING, LOCATION},
 };
 use serde_json::json;
-use skep_api::{Object, ObjectKey, Pod, Service};
+use skep_api::{Object, ObjectKey, Pod, Service, well_known::KUBELET_PORT};
 use skep_http::Trust;
 use tonic::body::Body;
 
@@ -18,9 +18,6 @@ use crate::{
     relay::{self, Relayed},
     response,
 };
-
-/// Where clients expect a kubelet.
-const KUBELET_PORT: &str = "10250";
 
 /// `[SCHEME:]NAME[:PORT]`.
 #[derive(Debug, PartialEq, Eq)]
@@ -138,7 +135,7 @@ fn service_port(service: &Service, stated: &str) -> Result<u16> {
 }
 
 fn kubelet(call: &Call, address: &Address<'_>, is_read: bool) -> Result<Response> {
-    if !matches!(address.port, "" | KUBELET_PORT) {
+    if !address.port.is_empty() && address.port.parse() != Ok(KUBELET_PORT) {
         let message = format!(
             "port {} of a node is not proxied: use the proxy of the pod that listens there",
             address.port

@@ -8,7 +8,7 @@ use skep_access::{
     Attributes, Caller, jwt,
     token::{API_AUDIENCES, BINDING_CLAIM, Binding, ISSUER, Issued, session_claims},
 };
-use skep_api::{Kind, Object, ObjectKey, ObjectReference, Pod, Resource};
+use skep_api::{Kind, Object, ObjectKey, ObjectReference, Pod, Resource, ServiceAccount};
 use skep_proto::{IssueTokenRequest, IssuedToken};
 use skep_state::State;
 use skep_trust::Ca;
@@ -22,10 +22,6 @@ const DEFAULT_SECONDS: i64 = 3600;
 
 /// Shorter lifetimes are refused, longer ones shortened.
 const SECONDS: RangeInclusive<i64> = 600..=365 * 24 * 3600;
-
-/// The lifetime that the default volume of a pod asks for. That token holds for a year all the same, for programs that
-/// read it once; its holder is told to replace it after this time.
-const EXTENDED_SECONDS: i64 = 3607;
 
 const SESSION_MAX: Duration = Duration::from_secs(12 * 3600);
 
@@ -129,7 +125,7 @@ pub(crate) fn issue(state: &State, request: &IssueTokenRequest) -> Result<Issued
     let is_for_api = audiences
         .iter()
         .all(|audience| API_AUDIENCES.contains(&audience.as_str()));
-    let is_extended = expiration_seconds == EXTENDED_SECONDS && pod.is_some() && is_for_api;
+    let is_extended = expiration_seconds == ServiceAccount::TOKEN_SECONDS && pod.is_some() && is_for_api;
     let lifetime = if is_extended {
         *SECONDS.end()
     } else {
@@ -141,7 +137,7 @@ pub(crate) fn issue(state: &State, request: &IssueTokenRequest) -> Result<Issued
         Some(now.plus(Duration::from_secs(lifetime.unsigned_abs()))),
     );
     if is_extended {
-        claims[BINDING_CLAIM]["warnafter"] = (now.as_millis() / 1000 + EXTENDED_SECONDS).into();
+        claims[BINDING_CLAIM]["warnafter"] = (now.as_millis() / 1000 + ServiceAccount::TOKEN_SECONDS).into();
     }
     let authorities = Authorities::load(state)?;
     Ok(IssuedToken {

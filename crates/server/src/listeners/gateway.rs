@@ -1,5 +1,6 @@
 //! The way of every request: authentication, impersonation, routing by protocol, and the audit log.
 
+use skep_api::well_known::KUBELET_PORT;
 use std::{net::IpAddr, sync::Arc};
 
 use futures::{FutureExt, future::BoxFuture};
@@ -11,7 +12,6 @@ use http::{
 };
 use hyper::body::Incoming;
 use skep_access::{Attributes, Caller, User, audit::Trail};
-use skep_network::KUBELET_PORT;
 use skep_rest::ApiError;
 use skep_trust::Identity;
 use tokio::sync::{Semaphore, watch};
