@@ -17,6 +17,10 @@
 - {name: creation during deletion, send: POST /apis/apps/v1/namespaces/default/deployments, body: *held, says: object is being deleted}
 - {name: a finalizer during deletion, send: *patch, body: [{op: add, path: /metadata/finalizers/-, value: example.com/more}]}
 
+- {name: a budget, send: POST /apis/policy/v1/namespaces/default/poddisruptionbudgets, body: {metadata: {name: replaced}, spec: {selector: {matchLabels: {a: a, b: b}}}}}
+- {name: its selector is replaced, send: PATCH /apis/policy/v1/namespaces/default/poddisruptionbudgets/replaced strategic-merge-patch+json,
+    body: {spec: {selector: {matchLabels: {a: a}}}}}
+
 - {name: a uid, send: &maps POST /api/v1/namespaces/default/configmaps, body: {metadata: {name: copy, uid: a}}}
 - {name: the same uid, send: *maps, body: {metadata: {name: other, uid: a}}}
 - {name: a wrong type, send: *maps, body: {metadata: {name: typed}, data: {a: 1}}}

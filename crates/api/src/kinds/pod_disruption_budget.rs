@@ -35,6 +35,7 @@ pub struct PodDisruptionBudgetSpec {
     pub max_unavailable: Option<IntOrString>,
     /// Selects pods of the namespace: none where left out, all where empty.
     #[serde(skip_serializing_if = "is_default")]
+    #[schemars(extend("x-kubernetes-patch-strategy" = "replace"))]
     pub selector: Option<LabelSelector>,
     /// When pods that run but are not ready may be evicted; IfHealthyBudget where not stated.
     #[serde(skip_serializing_if = "is_default")]

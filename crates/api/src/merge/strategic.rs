@@ -77,7 +77,7 @@ fn merge_field(
     path: &Path<'_>,
 ) -> Result<(), MergeError> {
     let path = path.field(name);
-    let before = current.remove(name);
+    let before = current.remove(name).filter(|_| !markers(shape, name).is_replaced);
     let after = match change {
         Value::Null => return Ok(()),
         Value::Object(change) => {

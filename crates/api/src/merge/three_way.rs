@@ -102,7 +102,8 @@ fn merge(
         let list = markers(shape, name).list;
         let retains = markers(shape, name).retains_keys;
         let inner = inner(shape, name);
-        let value = match (live.get(name), wanted) {
+        let there = live.get(name).filter(|_| !markers(shape, name).is_replaced);
+        let value = match (there, wanted) {
             (Some(Value::Object(there)), Value::Object(wanted)) => {
                 Value::Object(merge_choice(last.get(name), there, wanted, inner, retains))
             }

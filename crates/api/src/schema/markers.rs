@@ -5,6 +5,7 @@
 //! | `"x-kubernetes-patch-merge-key" = "name"` | a list of mappings | [`ListMerge::ByKey`] |
 //! | `"x-kubernetes-list-type" = "set"` | a list of strings | [`ListMerge::Set`] |
 //! | `"x-kubernetes-patch-strategy" = "retainKeys"` | a union, or a list of unions | [`Markers::retains_keys`] |
+//! | `"x-kubernetes-patch-strategy" = "replace"` | a mapping | [`Markers::is_replaced`] |
 //! | `"x-kubernetes-map-type" = "atomic"` | a map, or a type | [`Markers::is_atomic`] |
 
 use serde_json::Value;
@@ -16,6 +17,8 @@ pub(crate) struct Markers {
     pub(crate) list: ListMerge,
     /// Setting another member of the union removes the old one.
     pub(crate) retains_keys: bool,
+    /// A strategic merge patch or a client-side apply replaces the mapping as a whole.
+    pub(crate) is_replaced: bool,
     /// Server-side apply replaces the mapping as a whole, and one manager owns it.
     pub(crate) is_atomic: bool,
 }
@@ -43,6 +46,7 @@ impl Markers {
         Self {
             list,
             retains_keys: schema["x-kubernetes-patch-strategy"] == "retainKeys",
+            is_replaced: schema["x-kubernetes-patch-strategy"] == "replace",
             is_atomic: schema["x-kubernetes-map-type"] == "atomic",
         }
     }

@@ -22,6 +22,7 @@ fn markers(schema: &Value) -> String {
     let all = [
         (strategy.contains("merge"), list.as_str()),
         (strategy.contains("retainKeys"), "retainKeys"),
+        (strategy.contains("replace"), "replace"),
         (schema[MAP_TYPE] == "atomic", "atomic"),
     ];
     let set: Vec<_> = all

@@ -17,8 +17,7 @@ def markers(schema: dict[str, Any]) -> list[str]:
     found = []
     if "merge" in strategies:
         found.append(f"key={key}" if key else "set")
-    if "retainKeys" in strategies:
-        found.append("retainKeys")
+    found += [strategy for strategy in ("retainKeys", "replace") if strategy in strategies]
     if schema.get("x-kubernetes-map-type") == "atomic":
         found.append("atomic")
     return found
