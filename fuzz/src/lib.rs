@@ -20,6 +20,7 @@ use skep_api::{
     jsonpath::{self, JsonPath},
     labels, merge as merging, yaml,
 };
+use skep_cel::{Program, Scope};
 use skep_compose::{Input, Options, Report, Source};
 use skep_proto::CreateRequest;
 use skep_rest::{protobuf as kubernetes_protobuf, streams::spdy::Decoder};
@@ -30,7 +31,7 @@ use table::Table;
 pub type Target = (&'static str, fn(&[u8]));
 
 /// All of them.
-pub const TARGETS: [Target; 18] = [
+pub const TARGETS: [Target; 19] = [
     ("compose", compose),
     ("manifest", manifest),
     ("annotations", annotations),
@@ -38,6 +39,7 @@ pub const TARGETS: [Target; 18] = [
     ("json_patch", json_patch),
     ("template", template),
     ("columns", columns),
+    ("cel", cel),
     ("selector", selector),
     ("quantity", quantity),
     ("document", document),
@@ -214,6 +216,20 @@ static POD: LazyLock<Value> = LazyLock::new(|| {
         "status": { "phase": "Running", "conditions": [{ "type": "Ready", "status": "True" }] },
     })
 });
+
+/// A CEL expression about `self`. It gives the same answer twice.
+pub fn cel(bytes: &[u8]) {
+    let Ok(program) = Program::compile(&String::from_utf8_lossy(bytes), &["self"]) else {
+        return;
+    };
+    let object = json!({ "count": 3, "text": "Héllo", "list": [3, 1.5, null], "map": { "a": "1Gi" } });
+    let answer = || {
+        let mut scope = Scope::default();
+        scope.set("self", &object);
+        scope.holds(&program)
+    };
+    assert_eq!(answer(), answer());
+}
 
 /// Label and field selectors.
 pub fn selector(bytes: &[u8]) {
