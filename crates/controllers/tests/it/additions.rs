@@ -24,7 +24,7 @@ fn pod(spec: &str) -> String {
 fn the_token_is_mounted_where_nothing_is_in_its_way() {
     let sim = Sim::new();
     let spec = "volumes: [{name: s, secret: {secretName: s}}], containers: [{name: a, image: a},
-        {name: b, image: b, volumeMounts: [{name: s, mountPath: /run/secrets}]}]";
+        {name: b, image: b, volumeMounts: [{name: s, mountPath: run/secrets}]}]";
     let new = admitted(&sim, &pod(spec)).unwrap();
     let mounts = |index: usize| &new["spec"]["containers"][index]["volumeMounts"];
     let path = "/var/run/secrets/kubernetes.io/serviceaccount";
