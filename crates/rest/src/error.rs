@@ -21,6 +21,8 @@ pub struct ApiError {
     pub message: String,
     /// Sent even if empty: `kubectl debug` dereferences it.
     pub details: Box<Details>,
+    /// Of an expired list: a continue token for clients that accept pages of different states.
+    pub next: Option<String>,
 }
 
 /// The object that an error is about, and the causes.
@@ -87,6 +89,7 @@ impl ApiError {
             reason: known.map_or("", |(reason, _)| reason),
             message: message.into(),
             details: Box::default(),
+            next: None,
         }
     }
 
@@ -147,10 +150,14 @@ impl ApiError {
 
     /// The `Status` object.
     pub fn to_value(&self) -> Value {
+        let metadata = self
+            .next
+            .as_ref()
+            .map_or_else(|| json!({}), |next| json!({ "continue": next }));
         json!({
             "apiVersion": "v1",
             "kind": "Status",
-            "metadata": {},
+            "metadata": metadata,
             "status": "Failure",
             "code": self.code.as_u16(),
             "reason": self.reason,

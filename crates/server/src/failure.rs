@@ -44,6 +44,8 @@ pub(crate) enum Failure {
     Stale(String),
     /// The requested revision has been compacted.
     Expired(String),
+    /// The state with which a list began is gone; `rest` is a continue token for the newest state.
+    ListExpired { message: String, rest: String },
     /// A document is larger than the limit.
     TooLarge(String),
     /// The server cannot answer at the moment; retry.
@@ -70,7 +72,7 @@ impl Failure {
             Self::Invalid { .. } | Self::BadRequest(_) => Code::InvalidArgument,
             Self::Unauthenticated(_) => Code::Unauthenticated,
             Self::Denied(_) | Self::Forbidden(..) | Self::NamespaceTerminating(..) => Code::PermissionDenied,
-            Self::Expired(_) => Code::OutOfRange,
+            Self::Expired(_) | Self::ListExpired { .. } => Code::OutOfRange,
             Self::TooLarge(_) | Self::TooManyRequests(..) => Code::ResourceExhausted,
             Self::Unavailable(_) => Code::Unavailable,
             Self::ApplyConflict(..) => Code::Aborted,
@@ -90,7 +92,7 @@ impl Failure {
             Self::Unauthenticated(_) => "Unauthorized",
             Self::Denied(_) | Self::Forbidden(..) | Self::NamespaceTerminating(..) => "Forbidden",
             Self::TooManyRequests(..) => "TooManyRequests",
-            Self::Expired(_) => "Expired",
+            Self::Expired(_) | Self::ListExpired { .. } => "Expired",
             Self::TooLarge(_) => "RequestEntityTooLarge",
             Self::Unavailable(_) => "Unavailable",
             Self::ApplyConflict(..) => "Conflict",
@@ -135,6 +137,7 @@ impl Failure {
             | Self::Denied(message)
             | Self::Stale(message)
             | Self::Expired(message)
+            | Self::ListExpired { message, .. }
             | Self::TooLarge(message)
             | Self::Unavailable(message)
             | Self::Internal(message) => message.clone(),
@@ -223,6 +226,7 @@ impl From<Failure> for ApiError {
                 code: code @ 400..600,
                 ..
             } => error.code = code.try_into().unwrap_or(error.code),
+            Failure::ListExpired { rest, .. } => error.next = Some(rest),
             _ => {}
         }
         error

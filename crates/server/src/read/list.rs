@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use skep_access::Caller;
-use skep_api::{Kind, Object, Time, convert};
+use skep_api::{Kind, Object, ObjectKey, Time, convert};
 use skep_controllers::with_renewal;
 use skep_proto::{ListRequest, ListResponse, TableResponse, TableRow};
 use skep_render::Layout;
@@ -110,7 +110,13 @@ pub(crate) fn page(
 ) -> Result<Page, Failure> {
     let token = Continue::decode(paging.token)?;
     let after = token.as_ref().map(|token| &token.after);
-    let wanted = token.as_ref().map(|token| token.revision).or(paging.revision);
+    let wanted = token.as_ref().map_or(paging.revision, |token| token.revision);
+    if let Some(revision) = wanted
+        && revision != current.revision()
+        && token.as_ref().is_some_and(|token| token.has_lapsed(now()))
+    {
+        return Err(expired(revision, after));
+    }
     let kept = wanted.and_then(|revision| pages.state(revision));
     let state = kept.as_ref().unwrap_or(current);
     let revision = wanted.unwrap_or(state.revision());
@@ -123,9 +129,25 @@ pub(crate) fn page(
     }
     match filter.select_at(state, revision, after) {
         Ok(objects) if revision < state.revision() => Ok(cut(objects.into_iter(), revision, paging.limit)),
-        _ => Err(Failure::Expired(format!(
-            "the list at revision {revision} is no longer available: list again from the start"
-        ))),
+        _ => Err(expired(revision, after)),
+    }
+}
+
+/// A list that has begun gets a token for its rest in the newest state.
+fn expired(revision: u64, after: Option<&ObjectKey>) -> Failure {
+    let message =
+        format!("the list at revision {revision} is no longer available: list again from the start");
+    let Some(after) = after else {
+        return Failure::Expired(message);
+    };
+    let rest = Continue {
+        revision: None,
+        after: after.clone(),
+        issued: None,
+    };
+    Failure::ListExpired {
+        message,
+        rest: rest.encode(),
     }
 }
 
@@ -138,8 +160,12 @@ fn cut<'a>(mut selected: impl Iterator<Item = &'a Arc<Object>>, revision: u64, l
     let remaining = selected.count() as u64;
     let last = objects.last().filter(|_| remaining > 0);
     let next = last.map_or_else(String::new, |object| {
-        let after = object.key();
-        Continue { revision, after }.encode()
+        let token = Continue {
+            revision: Some(revision),
+            after: object.key(),
+            issued: Some(now),
+        };
+        token.encode()
     });
     Page {
         objects,

@@ -8,7 +8,7 @@ use std::{
 
 use base64::{Engine, prelude::BASE64_URL_SAFE_NO_PAD};
 use serde::{Deserialize, Serialize};
-use skep_api::ObjectKey;
+use skep_api::{ObjectKey, Time};
 use skep_state::State;
 use skep_sys::Locked;
 
@@ -24,10 +24,12 @@ pub(crate) struct Pages(Mutex<VecDeque<(Instant, State)>>);
 /// The position of the next page, encoded in the continue token.
 #[derive(Serialize, Deserialize)]
 pub(crate) struct Continue {
-    /// Revision of the listed state.
-    pub revision: u64,
+    /// Revision of the listed state; `None` for the rest of an expired list, which shows the newest state.
+    pub revision: Option<u64>,
     /// The last object of the previous page.
     pub after: ObjectKey,
+    /// When the previous page was read; released servers do not record it.
+    pub issued: Option<Time>,
 }
 
 impl Pages {
@@ -53,6 +55,11 @@ impl Pages {
 }
 
 impl Continue {
+    /// Whether the client has paused for so long that its list should no longer hold a past state.
+    pub(crate) fn has_lapsed(&self, now: Time) -> bool {
+        self.issued.is_some_and(|issued| now.since(issued) > KEPT_FOR)
+    }
+
     /// Encodes the continue token.
     pub(crate) fn encode(&self) -> String {
         let json = serde_json::to_vec(self).expect("a revision and a key are JSON");
