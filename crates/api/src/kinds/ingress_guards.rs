@@ -49,12 +49,12 @@ impl Ingress {
         let guards = annotations.filter(|(key, value)| is_unknown_guard(key, value));
         guards.map(|(key, _)| key.as_str())
     }
+}
 
-    /// True for the key of a guard that ingress-nginx has and skep lacks.
-    pub fn is_missing_option(key: &str) -> bool {
-        key.strip_prefix(Self::OPTION)
-            .is_some_and(|name| name.starts_with("auth-") || is_listed(NGINX_MISSING, name))
-    }
+/// True for the key of a guard that ingress-nginx has and skep lacks.
+fn is_missing_option(key: &str) -> bool {
+    key.strip_prefix(Ingress::OPTION)
+        .is_some_and(|name| name.starts_with("auth-") || is_listed(NGINX_MISSING, name))
 }
 
 fn is_unknown_guard(key: &str, value: &str) -> bool {
@@ -63,7 +63,7 @@ fn is_unknown_guard(key: &str, value: &str) -> bool {
     if value.is_empty() {
         return false;
     }
-    if Ingress::is_missing_option(key) {
+    if is_missing_option(key) {
         return !is_off;
     }
     let (domain, name) = key.split_once('/').unwrap_or(("", key));

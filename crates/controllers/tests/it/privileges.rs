@@ -312,17 +312,9 @@ fn guards_count_only_on_ingresses_that_skep_serves() {
         )
     };
     let (kong, nginx) = ("konghq.com/plugins", "nginx.ingress.kubernetes.io/auth-url");
-    assert!(
-        write(&sim, true, &guarded(kong, ""))
-            .unwrap()
-            .contains("the routes answer 503")
-    );
-    assert!(
-        write(&sim, true, &guarded(nginx, ""))
-            .unwrap_err()
-            .contains("concerns security")
-    );
     for key in [kong, nginx] {
+        let warned = write(&sim, true, &guarded(key, "")).unwrap();
+        assert!(warned.contains("the routes answer 503"), "{warned}");
         assert_eq!(
             write(&sim, false, &guarded(key, "ingressClassName: theirs, ")),
             Ok(String::new())

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use skep_api::{FieldError, Ingress, Object, Reason, Resource};
+use skep_api::Ingress;
 use skep_state::State;
 
 use super::{Hosts, NAMED_MAX, Privilege, Setting, certificates, grants::ALL};
@@ -92,35 +92,11 @@ fn uses_by_host(ingress: &Ingress) -> BTreeMap<&str, (usize, BTreeSet<String>)> 
 }
 
 /// Warns of the guards that close the routes of an Ingress that skep serves.
-///
-/// # Errors
-/// The write adds a guard of ingress-nginx, which skep stands in for: its author expects it to work.
-pub(super) fn check_guards(
-    state: &State,
-    live: Option<&Object>,
-    ingress: &Ingress,
-) -> Result<Vec<String>, Vec<FieldError>> {
+pub(super) fn guard_warnings(state: &State, ingress: &Ingress) -> Vec<String> {
     if !serves(state, ingress) {
-        return Ok(Vec::new());
+        return Vec::new();
     }
-    let live = live.and_then(Ingress::from_object);
-    let held: BTreeSet<&str> = live.into_iter().flat_map(Ingress::unknown_guards).collect();
-    let added = ingress
-        .unknown_guards()
-        .filter(|key| Ingress::is_missing_option(key) && !held.contains(key));
-    let refusal = |key: &str| {
-        let message = "is not implemented by skep, and is refused because it concerns security";
-        FieldError::new(
-            format!("metadata.annotations[{key}]"),
-            Reason::NotImplemented,
-            message,
-        )
-    };
-    let errors: Vec<FieldError> = added.map(refusal).collect();
-    if !errors.is_empty() {
-        return Err(errors);
-    }
-    Ok(ingress.unknown_guards().take(NAMED_MAX).map(closed_by).collect())
+    ingress.unknown_guards().take(NAMED_MAX).map(closed_by).collect()
 }
 
 pub(super) fn closed_by(key: &str) -> String {

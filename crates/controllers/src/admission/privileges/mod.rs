@@ -85,7 +85,7 @@ impl Privilege {
 /// Checks a write, and returns warnings for its author. `live` is `None` for a new object.
 ///
 /// # Errors
-/// The object takes a port of skep, has a guard of ingress-nginx that skep lacks, or gains a privilege that its author may not give it.
+/// The object takes a port of skep, or gains a privilege that its author may not give it.
 pub fn check(
     state: &State,
     request: Request<'_>,
@@ -97,7 +97,7 @@ pub fn check(
         Object::Service(service) => {
             service::check_reserved(state, request, live, service).map(|()| Vec::new())?
         }
-        Object::Ingress(ingress) => ingress::check_guards(state, live, ingress)?,
+        Object::Ingress(ingress) => ingress::guard_warnings(state, ingress),
         _ => Vec::new(),
     };
     let (hosts, namespace) = (Hosts::new(state), &new.meta().namespace);
