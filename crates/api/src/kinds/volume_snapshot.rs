@@ -4,7 +4,8 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    ObjectMeta, Quantity, ReclaimPolicy, Time, errors::Errors, is_default, kind::Rules, path::Path, validate,
+    ObjectMeta, Quantity, ReclaimPolicy, StorageDriver, Time, errors::Errors, is_default, kind::Rules,
+    path::Path, validate,
 };
 
 /// A copy of a claim's local volume at one moment, on the same node.
@@ -81,6 +82,12 @@ pub struct VolumeSnapshotClass {
 impl VolumeSnapshotClass {
     /// Annotation: `true` makes this the class of snapshots that name none.
     pub const IS_DEFAULT: &'static str = "snapshot.storage.kubernetes.io/is-default-class";
+
+    /// Why its driver takes no snapshots, as the rest of a sentence that begins with the driver's name.
+    pub fn obstacle(&self) -> Option<&'static str> {
+        (StorageDriver::named(&self.driver) != Some(StorageDriver::Local))
+            .then_some("takes no snapshots in skep: use a class with the driver skep.io/local")
+    }
 }
 
 impl Rules for VolumeSnapshotClass {

@@ -48,12 +48,9 @@ pub(crate) fn class(class: &StorageClass, root: &Path<'_>, errors: &mut Errors) 
 
 pub(crate) fn snapshot_class(class: &VolumeSnapshotClass, root: &Path<'_>, errors: &mut Errors) {
     not_recycled(class.deletion_policy, &root.field("deletionPolicy"), errors);
-    if StorageDriver::named(&class.driver) != Some(StorageDriver::Local) {
-        errors.invalid(
-            &root.field("driver"),
-            format!("`{}` takes no snapshots; write skep.io/local", class.driver),
-        );
-    }
+    let driver = root.field("driver");
+    meta::required(&class.driver, &driver, errors);
+    errors.warn_about(&driver, &class.driver, class.obstacle().map(str::to_owned));
 }
 
 pub(super) fn not_recycled(policy: ReclaimPolicy, path: &Path<'_>, errors: &mut Errors) {

@@ -154,6 +154,7 @@ fn deletion_policy(state: &State, snapshot: &VolumeSnapshot) -> Result<ReclaimPo
                 .annotations
                 .get(VolumeSnapshotClass::IS_DEFAULT)
                 .is_some_and(|value| value == "true")
+                && class.obstacle().is_none()
         };
         return Ok(state
             .list(None)
@@ -161,7 +162,9 @@ fn deletion_policy(state: &State, snapshot: &VolumeSnapshot) -> Result<ReclaimPo
             .map_or(ReclaimPolicy::Delete, |class| class.deletion_policy));
     }
     let class = state.get::<VolumeSnapshotClass>(&ObjectKey::cluster(name));
-    class
-        .map(|class| class.deletion_policy)
-        .ok_or_else(|| format!("there is no volume snapshot class {name}"))
+    let class = class.ok_or_else(|| format!("there is no volume snapshot class {name}"))?;
+    match class.obstacle() {
+        Some(why) => Err(format!("the driver `{}` of its class {why}", class.driver)),
+        None => Ok(class.deletion_policy),
+    }
 }

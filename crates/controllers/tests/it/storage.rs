@@ -423,6 +423,30 @@ fn copies_are_made_on_the_node_of_their_source() {
 }
 
 #[test]
+fn a_snapshot_of_another_drivers_class_waits_and_says_why() {
+    let mut store = Store::new();
+    store.led.create(object(
+        "{apiVersion: snapshot.storage.k8s.io/v1, kind: VolumeSnapshotClass, metadata: {name: other},
+        driver: disks.example.com, deletionPolicy: Delete}",
+    ));
+    store.led.create(object(
+        "{apiVersion: snapshot.storage.k8s.io/v1, kind: VolumeSnapshot, metadata: {name: monday},
+        spec: {volumeSnapshotClassName: other, source: {persistentVolumeClaimName: data}}}",
+    ));
+    store.used("data", "2Gi", "");
+    store.run();
+    let state = &store.led.state;
+    let snapshot = state
+        .get::<VolumeSnapshot>(&key::<VolumeSnapshot>("monday"))
+        .unwrap();
+    let message = &snapshot.status.error.as_ref().unwrap().message;
+    assert!(
+        message.contains("`disks.example.com` of its class takes no snapshots"),
+        "{message}"
+    );
+}
+
+#[test]
 fn an_ephemeral_volume_goes_with_its_pod() {
     let mut store = Store::new();
     store.led.create(object("{apiVersion: v1, kind: Pod, metadata: {name: job}, spec: {containers: [{name: c, image: c}], volumes: [{name: tmp,
