@@ -282,19 +282,23 @@ fn rule(action: Action) -> PodFailurePolicyRule {
     }
 }
 
-#[test]
-fn an_exit_code_can_end_the_job_at_once() {
-    let mut sim = Sim::new();
+fn on_exit_code(code: i32, action: Action) -> PodFailurePolicy {
     let codes = PodFailurePolicyOnExitCodesRequirement {
         operator: Some(PodFailurePolicyOnExitCodesOperator::In),
-        values: vec![42],
+        values: vec![code],
         ..PodFailurePolicyOnExitCodesRequirement::default()
     };
     let rules = vec![PodFailurePolicyRule {
         on_exit_codes: Some(codes),
-        ..rule(Action::FailJob)
+        ..rule(action)
     }];
-    let policy = PodFailurePolicy { rules };
+    PodFailurePolicy { rules }
+}
+
+#[test]
+fn an_exit_code_can_end_the_job_at_once() {
+    let mut sim = Sim::new();
+    let policy = on_exit_code(42, Action::FailJob);
     sim.create(
         job("sum")
             .image("exits:42")
@@ -307,6 +311,17 @@ fn an_exit_code_can_end_the_job_at_once() {
         message.ends_with("failed: container main exited with 42, matching rule 0 (FailJob)"),
         "{message}"
     );
+}
+
+#[test]
+fn an_exit_code_can_fail_an_index_without_a_retry() {
+    let mut sim = Sim::new();
+    let policy = on_exit_code(1, Action::FailIndex);
+    let job = job("sum").size(2, 2).indexed().image("exits:1@1").with(per_index);
+    sim.create(job.with(|spec| spec.pod_failure_policy = Some(policy)));
+    sim.advance(60);
+    assert_eq!(end(&sim), "Failed FailedIndexes, 1 + 1");
+    assert_eq!(sim.get::<Job>("sum").status.failed_indexes, "1");
 }
 
 #[test]
@@ -449,4 +464,20 @@ fn a_success_policy_that_the_last_index_meets_is_the_reason() {
         sim.get::<skep_api::Job>("sum").end().unwrap().reason,
         "SuccessPolicy"
     );
+}
+
+#[test]
+fn named_indexes_are_enough_for_success_although_others_have_not_started() {
+    let mut sim = Sim::new();
+    let rules = vec![SuccessPolicyRule {
+        succeeded_indexes: "0".into(),
+        succeeded_count: None,
+    }];
+    let job = job("sum").size(5, 1).indexed().image("exits:0");
+    sim.create(job.with(|spec| spec.success_policy = Some(SuccessPolicy { rules })));
+    sim.advance(60);
+    assert_eq!(end(&sim), "Complete SuccessPolicy, 1 + 0");
+    let status = sim.get::<Job>("sum").status;
+    let interim = Condition::find(&status.conditions, "SuccessCriteriaMet").unwrap();
+    assert_eq!(interim.reason, "SuccessPolicy");
 }

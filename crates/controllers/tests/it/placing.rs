@@ -1,7 +1,7 @@
 //! Events and conditions about scheduling.
 
 use expect_test::expect;
-use skep_api::{Event, Pod};
+use skep_api::{Condition, Event, Pod};
 use skep_testkit::{node, pod};
 
 use crate::moving::Led;
@@ -36,6 +36,23 @@ fn a_pod_that_others_make_room_for_says_where() {
         Preempted of small: Preempted by pod default/large (priority 7) on node a
         Scheduled of large: Successfully assigned default/large to a
         Scheduled of small: Successfully assigned default/small to a"#]].assert_eq(&told.join("\n"));
+}
+
+#[test]
+fn a_preempted_pod_is_marked_as_disrupted() {
+    let mut led = Led::new();
+    led.create(node("a").cpu("4"));
+    let mut small = important("small", -5);
+    small.metadata.finalizers.push("example.com/hold".to_owned());
+    let key = small.metadata.key();
+    led.create(small);
+    led.advance(5);
+    led.create(important("large", 7));
+    led.advance(5);
+    let small = led.state.get::<Pod>(&key).unwrap();
+    assert!(small.metadata.is_deleting());
+    let mark = Condition::find(&small.status.conditions, "DisruptionTarget").unwrap();
+    assert_eq!(mark.reason, "PreemptionByScheduler");
 }
 
 #[test]

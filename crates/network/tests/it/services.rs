@@ -52,6 +52,28 @@ fn what_nobody_serves_is_refused_and_unknown_addresses_are_silent() {
 }
 
 #[test]
+fn one_port_number_serves_tcp_and_udp_apart() {
+    let tcp = json!({"name": "tcp", "port": 80});
+    let udp = json!({"name": "udp", "port": 80, "protocol": "UDP"});
+    let mut node = shop(json!({"ports": [tcp, udp]}));
+    node.set(&object(json!({
+        "apiVersion": "discovery.k8s.io/v1", "kind": "EndpointSlice", "addressType": "IPv4",
+        "metadata": {"name": "web-x", "namespace": "shop", "labels": {"kubernetes.io/service-name": "web"}},
+        "endpoints": [{"addresses": ["10.64.1.2"], "nodeName": "a", "conditions": {"ready": true, "serving": true}}],
+        "ports": [tcp, udp],
+    })));
+    for (ports, expected) in [
+        (json!([tcp, udp]), ["10.64.1.2:80", "10.64.1.2:80"]),
+        (json!([tcp]), ["10.64.1.2:80", "refused"]),
+        (json!([udp]), ["refused", "10.64.1.2:80"]),
+    ] {
+        node.set(&service("web", json!({"ports": ports})));
+        let fates = [TCP, UDP].map(|protocol| node.fates(CLIENT, "10.96.0.20", protocol, 80));
+        assert_eq!(fates, expected);
+    }
+}
+
+#[test]
 fn endpoints_that_end_serve_only_where_no_other_is_ready() {
     let mut node = shop(json!({}));
     node.set(&slice("web", &["10.64.1.2@a-", "10.64.2.2@b", "10.64.2.3@b!"]));

@@ -135,6 +135,10 @@ fn values_come_from_keys_fields_and_resources() {
             "192.0.2.1",
         ),
         (
+            json!({ "fieldRef": { "fieldPath": "status.hostIPs" } }),
+            "192.0.2.1",
+        ),
+        (
             json!({ "fieldRef": { "fieldPath": "status.podIP" } }),
             "10.244.0.9",
         ),
