@@ -103,3 +103,35 @@
 - {name: a webhook with a condition, send: *hooks, body: {metadata: {name: a}, webhooks: [{<<: *hook, matchConditions: [{name: a, expression: "object.metadata.name == 'asked'"}]}]}}
 - {name: the condition holds, send: &ranges 'POST /api/v1/namespaces/default/limitranges?dryRun=All', until: 500, says: failed calling webhook, body: {metadata: {name: asked}, spec: {limits: [{type: Pod}]}}}
 - {name: the condition does not hold, send: *ranges, body: {metadata: {name: passed}, spec: {limits: [{type: Pod}]}}}
+- {name: another condition, send: PATCH /apis/admissionregistration.k8s.io/v1/validatingwebhookconfigurations/a json-patch+json,
+    body: [&another {op: add, path: /webhooks/0/matchConditions/-, value: {name: b, expression: "object.metadata.namespace == 'other'"}}]}
+- {name: one of two conditions holds, send: *ranges, until: 201, body: &asked {metadata: {name: asked}, spec: {limits: [{type: Pod}]}}}
+
+- {name: a mutating condition with wrong syntax, send: &mutating POST /apis/admissionregistration.k8s.io/v1/mutatingwebhookconfigurations, says: compilation failed,
+    body: {metadata: {name: a}, webhooks: [*hook]}}
+- {name: a mutating webhook with a condition, send: *mutating, body: {metadata: {name: a}, webhooks: [{<<: *hook, matchConditions: [{name: a, expression: "object.metadata.name != 'passed'"}]}]}}
+- {name: the mutating condition holds, send: *ranges, until: 500, says: failed calling webhook, body: *asked}
+- {name: the mutating condition does not hold, send: *ranges, body: {metadata: {name: passed}, spec: {limits: [{type: Pod}]}}}
+- {name: another mutating condition, send: PATCH /apis/admissionregistration.k8s.io/v1/mutatingwebhookconfigurations/a json-patch+json, body: [*another]}
+- {name: one of two mutating conditions holds, send: *ranges, until: 201, body: *asked}
+
+- name: a policy for deployments
+  send: POST /apis/admissionregistration.k8s.io/v1/validatingadmissionpolicies
+  body:
+    metadata: {name: pairs}
+    spec:
+      matchConstraints:
+        namespaceSelector: &default {matchLabels: {kubernetes.io/metadata.name: default}}
+        resourceRules: [{operations: [CREATE], apiGroups: [apps], apiVersions: [v1], resources: [deployments]}]
+      variables: [{name: count, expression: object.spec.replicas}, {name: odd, expression: variables.count % 2}]
+      validations:
+        # The message fails, as it adds a number to a text.
+        - {expression: variables.odd == 0, messageExpression: "'an odd ' + object.spec.replicas"}
+        - {expression: "namespaceObject.metadata.name == 'default'"}
+- {name: its binding to a namespace, send: POST /apis/admissionregistration.k8s.io/v1/validatingadmissionpolicybindings,
+    body: {metadata: {name: pairs}, spec: {policyName: pairs, validationActions: [Deny], matchResources: {namespaceSelector: *default}}}}
+- {name: an odd deployment, send: &deployments 'POST /apis/apps/v1/namespaces/default/deployments?dryRun=All', until: 422, says: 'failed expression: variables.odd == 0',
+    body: &odd {metadata: {name: odd}, spec: &one {replicas: 1, selector: {matchLabels: {a: a}}, template: {metadata: {labels: {a: a}}, spec: {containers: [{name: a, image: 'a:1'}]}}}}}
+- {name: an even deployment, send: *deployments, until: 201, body: {metadata: {name: even}, spec: {<<: *one, replicas: 2}}}
+- {name: an odd replica set, send: 'POST /apis/apps/v1/namespaces/default/replicasets?dryRun=All', until: 201, body: *odd}
+- {name: an odd deployment elsewhere, send: 'POST /apis/apps/v1/namespaces/kube-public/deployments?dryRun=All', until: 201, body: *odd}

@@ -57,3 +57,37 @@ patch_metadata_by_status() {
 put_unconditionally() {
   http GET "$1" -w '' | sed 's/"resourceVersion": *"[0-9]*"/"resourceVersion":""/' | send PUT "$1" json @- -o /dev/null
 }
+
+# rewrite PATH: reads an object as protobuf and writes it back, again after a conflict with a controller. Prints the status code.
+rewrite() {
+  local type=vnd.kubernetes.protobuf code
+  for _ in {1..9}; do
+    http GET "$1" -H "Accept: application/$type" -o object.bin >/dev/null
+    code=$(send PUT "$1" $type @object.bin -o /dev/null)
+    [[ $code == *409 ]] || break
+  done
+  echo "$code"
+}
+
+# life_cycle PATH FIELDS [STATUS [NAME NAME]]: creates two objects; patches, watches, rewrites and deletes the first, and deletes the
+# second as a collection. Prints the codes, the event, the count before and after, and `kept` if the status has kept its words `by hand`.
+# kube-apiserver indents its answers to curl, hence another user agent.
+life_cycle() {
+  local one=$1/${4:-first} selected="$1?labelSelector=life=cycle" name revision
+  living() { http GET "$selected" -A client | awk -v RS=, '/"creationTimestamp"/ {n++} /"deletionTimestamp"/ {n--} END {print n + 0}'; }
+  for name in "${4:-first}" "${5:-second}"; do
+    send POST "$1" yaml "{metadata: {name: '$name', labels: {life: cycle}}, $2}" -o /dev/null
+  done
+  living
+  revision=$(http GET "$selected" -A client | first resourceVersion)
+  send PATCH "$one" merge-patch+json '{"metadata":{"annotations":{"seen":"yes"}}}' -o /dev/null
+  grep -m1 '"seen": *"yes"' < <(http GET "$selected&watch=1&timeoutSeconds=9&resourceVersion=$revision" -N -A client 2>/dev/null) | first type
+  rewrite "$one"
+  if [[ ${3:-} ]]; then
+    send PATCH "$one/status" merge-patch+json "{\"status\":$3}" | grep -o 'by hand' | sed 's/.*/kept/;q'
+    rewrite "$one/status"
+  fi
+  http DELETE "$one" -o /dev/null
+  http DELETE "$selected" -o /dev/null
+  living
+}
