@@ -17,6 +17,9 @@
 - {name: creation during deletion, send: POST /apis/apps/v1/namespaces/default/deployments, body: *held, says: object is being deleted}
 - {name: a finalizer during deletion, send: *patch, body: [{op: add, path: /metadata/finalizers/-, value: example.com/more}]}
 
+- {name: a copy of a claim, send: 'POST /api/v1/namespaces/default/persistentvolumeclaims?dryRun=All', body: {metadata: {name: copy},
+    spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Gi}}, storageClassName: a,
+      dataSource: &source {apiGroup: '', kind: PersistentVolumeClaim, name: a}, dataSourceRef: *source}}}
 - {name: a budget, send: POST /apis/policy/v1/namespaces/default/poddisruptionbudgets, body: {metadata: {name: replaced}, spec: {selector: {matchLabels: {a: a, b: b}}}}}
 - {name: its selector is replaced, send: PATCH /apis/policy/v1/namespaces/default/poddisruptionbudgets/replaced strategic-merge-patch+json,
     body: {spec: {selector: {matchLabels: {a: a}}}}}

@@ -31,14 +31,23 @@ pub fn document(object: &Object) -> Value {
                 claim["status"] = json!({ "phase": "Pending" });
             }
         }
+        // Clients compare an event with the one that they have patched.
+        Object::Event(_) => {
+            if let Some(metadata) = document["metadata"].as_object_mut() {
+                metadata.remove("generation");
+            }
+        }
         _ => {}
     }
     document
 }
 
-/// True if [`document`] has more than [`Complete`].
+/// True if [`document`] differs from [`Complete`].
 pub(crate) fn has_derived_fields(kind: Kind) -> bool {
-    matches!(kind, Kind::ControllerRevision | Kind::Job | Kind::StatefulSet)
+    matches!(
+        kind,
+        Kind::ControllerRevision | Kind::Event | Kind::Job | Kind::StatefulSet
+    )
 }
 
 /// Removes from a client's document the additions of [`document`] that admission would refuse, or take for a change of

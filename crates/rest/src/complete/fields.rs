@@ -92,6 +92,7 @@ pub(super) fn of(type_name: &str) -> Fields {
             ("serviceName", EMPTY),
         ],
         "StatefulSetStatus" => &[("replicas", Zero), ("availableReplicas", Zero)],
+        "VolumeDataSource" => &[("apiGroup", EMPTY)],
         _ => &[],
     }
 }
