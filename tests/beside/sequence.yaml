@@ -17,6 +17,11 @@
 - {name: creation during deletion, send: POST /apis/apps/v1/namespaces/default/deployments, body: *held, says: object is being deleted}
 - {name: a finalizer during deletion, send: *patch, body: [{op: add, path: /metadata/finalizers/-, value: example.com/more}]}
 
+- {name: an invalid value, send: &pods 'POST /api/v1/namespaces/default/pods?dryRun=All', says: 'sysctls[0].name: Invalid value: "a-"',
+    body: {metadata: {name: a}, spec: {containers: [&plain {name: a, image: a}], securityContext: {sysctls: [{name: a-, value: '1'}]}}}}
+- {name: an unsupported value, send: *pods, says: 'spec.restartPolicy: Unsupported value: "Often"', body: {metadata: {name: a}, spec: {containers: [*plain], restartPolicy: Often}}}
+- {name: a required value, send: *pods, says: 'spec.containers[0].image: Required value', body: {metadata: {name: a}, spec: {containers: [{name: a}]}}}
+- {name: a duplicate value, send: *pods, says: 'spec.containers[1].name: Duplicate value: "a"', body: {metadata: {name: a}, spec: {containers: [*plain, *plain]}}}
 - {name: a copy of a claim, send: 'POST /api/v1/namespaces/default/persistentvolumeclaims?dryRun=All', body: {metadata: {name: copy},
     spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Gi}}, storageClassName: a,
       dataSource: &source {apiGroup: '', kind: PersistentVolumeClaim, name: a}, dataSourceRef: *source}}}

@@ -126,6 +126,7 @@ impl ApiError {
             (error.reason, error.code) = *known;
         }
         error.details.causes = detail.causes.into_iter().map(Cause::from).collect();
+        error.restate_causes();
         if let Some(object) = detail.r#ref {
             error.details.name = object.name;
             match Kind::from_name(&object.kind) {
@@ -134,6 +135,21 @@ impl ApiError {
             }
         }
         error
+    }
+
+    /// The message of an invalid object ends with its causes, which have gained Kubernetes' words.
+    fn restate_causes(&mut self) {
+        const INVALID: &str = " is invalid:";
+        let causes = &self.details.causes;
+        let Some(at) = self.message.find(INVALID).filter(|_| !causes.is_empty()) else {
+            return;
+        };
+        self.message.truncate(at + INVALID.len());
+        for Cause { field, message, .. } in causes {
+            let bullet = if causes.len() == 1 { " " } else { "\n* " };
+            let colon = if field.is_empty() { "" } else { ": " };
+            self.message.extend([bullet, field, colon, message]);
+        }
     }
 
     /// Names the kind of the object in the details.
@@ -189,22 +205,32 @@ impl From<EncodeError> for ApiError {
 
 impl From<skep_proto::FieldError> for Cause {
     fn from(error: skep_proto::FieldError) -> Self {
-        let reason = match error.reason.as_str() {
-            "Required" => "FieldValueRequired",
-            "Invalid" | "Immutable" => "FieldValueInvalid",
-            "Unknown" => UNKNOWN_FIELD,
-            "NotSupported" | "NotImplemented" => "FieldValueNotSupported",
-            "Duplicate" => "FieldValueDuplicate",
-            "TooLong" => "FieldValueTooLong",
-            "WrongType" => WRONG_TYPE,
-            "Forbidden" => "FieldValueForbidden",
-            other => other,
+        let (reason, words) = match error.reason.as_str() {
+            "Required" => ("FieldValueRequired", "Required value"),
+            "Invalid" | "Immutable" => ("FieldValueInvalid", "Invalid value"),
+            "Unknown" => (UNKNOWN_FIELD, ""),
+            "NotSupported" | "NotImplemented" => ("FieldValueNotSupported", "Unsupported value"),
+            "Duplicate" => ("FieldValueDuplicate", "Duplicate value"),
+            "TooLong" => ("FieldValueTooLong", "Too long"),
+            "WrongType" => (WRONG_TYPE, "Invalid value"),
+            "Forbidden" => ("FieldValueForbidden", "Forbidden"),
+            other => (other, ""),
         };
         Self {
             reason: reason.to_owned(),
-            message: error.message,
+            message: introduced(words, error.message),
             field: error.field,
         }
+    }
+}
+
+/// Begins a message with the words that Kubernetes' clients look for, and with the value if the message begins with it.
+fn introduced(words: &str, message: String) -> String {
+    let value = message.strip_prefix('`').and_then(|rest| rest.split_once("` "));
+    match value {
+        _ if words.is_empty() => message,
+        Some((value, rest)) => format!("{words}: {value:?}: {rest}"),
+        None => format!("{words}: {message}"),
     }
 }
 
