@@ -22,7 +22,7 @@ use crate::{
 };
 
 /// The newest format that this program supports.
-pub const NEWEST: u32 = 8;
+pub const NEWEST: u32 = 9;
 
 /// The oldest format that this program supports.
 pub const OLDEST: u32 = 1;
@@ -32,6 +32,9 @@ const UNTYPED_REVISIONS_SINCE: u32 = 7;
 
 /// The first format that stores a field which is stated with its default value, and templates without the defaults of pods.
 pub const AS_STATED_SINCE: u32 = 8;
+
+/// The first format in which a CustomResourceDefinition keeps the conditions of clients.
+pub const DEFINITION_CONDITIONS_SINCE: u32 = 9;
 
 /// What each format after 1 added to the kinds before it:
 ///
@@ -210,6 +213,13 @@ const SINCE: &[(u32, &[&str])] = &[
             "Webhook.matchConditions",
         ],
     ),
+    (
+        9,
+        &[
+            "JobStatus.uncountedTerminatedPods",
+            "VolumeSnapshotClass.parameters",
+        ],
+    ),
 ];
 
 /// A part of a document that needs a newer format.
@@ -256,6 +266,12 @@ pub fn fitted(mut object: Object, format: u32) -> Result<Object, Newer> {
         && format < UNTYPED_REVISIONS_SINCE
     {
         revision.data = revision.data.spec.clone().into();
+    }
+    // Older servers compute these themselves, and cannot read every word.
+    if let Object::CustomResourceDefinition(definition) = &mut object
+        && format < DEFINITION_CONDITIONS_SINCE
+    {
+        definition.status.conditions.clear();
     }
     if !BUILT_IN.has_newer(format) {
         return Ok(object);

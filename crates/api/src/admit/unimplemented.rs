@@ -35,7 +35,6 @@ const DISABLED: &[(&str, &[&str])] = &[
     ("ContainerStatus", &["stopSignal"]),
     ("CSIDriverSpec", &["nodeAllocatableUpdatePeriodSeconds"]),
     ("DeploymentStatus", &["terminatingReplicas"]),
-    ("JobStatus", &["uncountedTerminatedPods"]),
     ("LeaseSpec", &["preferredHolder", "strategy"]),
     ("Lifecycle", &["stopSignal"]),
     ("NodeSpec", &["configSource"]),
@@ -96,7 +95,6 @@ const NOT_IMPLEMENTED: &[(&str, &[&str])] = &[
     ("SelfSignedIssuer", &["crlDistributionPoints"]),
     ("DeploymentSpec", &["rollbackTo"]),
     ("VolumeSnapshotSource", &["volumeSnapshotContentName"]),
-    ("VolumeSnapshotClass", &["parameters"]),
     ("DaemonSetSpec", &["templateGeneration"]),
 ];
 

@@ -5,8 +5,8 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use crate::{
-    Condition, Kind, ObjectMeta, Shared, WebhookClientConfig, default, errors::Errors, is_default,
-    kind::Rules, path::Path, validate,
+    Kind, ObjectMeta, Shared, Time, WebhookClientConfig, default, errors::Errors, is_default, kind::Rules,
+    path::Path, validate,
 };
 
 /// Adds a kind to the cluster. Its name is `PLURAL.GROUP`. Deleting it deletes all objects of the kind.
@@ -207,15 +207,35 @@ pub enum ConversionStrategy {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, rename_all = "camelCase")]
 pub struct CustomResourceDefinitionStatus {
-    /// `NamesAccepted`, `Established` and, during deletion, `Terminating`.
+    /// `NamesAccepted`, `Established`, during deletion `Terminating`, and those that clients have added.
     #[serde(skip_serializing_if = "is_default")]
     #[schemars(extend("x-kubernetes-patch-merge-key" = "type"))]
-    pub conditions: Vec<Condition>,
+    pub conditions: Vec<CustomResourceDefinitionCondition>,
     /// The names under which the kind is served.
     pub accepted_names: CustomResourceDefinitionNames,
     /// The storage version; with a conversion webhook also earlier ones, in which objects may still be stored.
     #[serde(skip_serializing_if = "is_default")]
     pub stored_versions: Vec<String>,
+}
+
+/// A condition of a definition. Clients may write any words.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(default, rename_all = "camelCase")]
+pub struct CustomResourceDefinitionCondition {
+    /// Type of the condition, such as `Established`.
+    #[serde(rename = "type")]
+    pub r#type: String,
+    /// `True`, `False` or `Unknown`.
+    pub status: String,
+    /// When `status` last changed.
+    #[serde(skip_serializing_if = "is_default")]
+    pub last_transition_time: Option<Time>,
+    /// Short machine-readable cause, in CamelCase.
+    #[serde(skip_serializing_if = "is_default")]
+    pub reason: String,
+    /// The cause, for people.
+    #[serde(skip_serializing_if = "is_default")]
+    pub message: String,
 }
 
 impl CustomResourceDefinition {

@@ -132,6 +132,9 @@ pub struct JobStatus {
     /// Number of pods that have failed.
     #[serde(skip_serializing_if = "is_default")]
     pub failed: i32,
+    /// Written by the controller that `managedBy` names; skep's own needs no such lists.
+    #[serde(skip_serializing_if = "is_default")]
+    pub uncounted_terminated_pods: Option<Box<UncountedTerminatedPods>>,
     /// Indexes that have succeeded, such as `1,3-5,7`.
     #[serde(skip_serializing_if = "is_default")]
     pub completed_indexes: String,
@@ -147,6 +150,18 @@ pub struct JobStatus {
     /// When the last failure was counted.
     #[serde(skip_serializing_if = "is_default")]
     pub last_failure_time: Option<Time>,
+}
+
+/// Pods of a job that have ended and are not in its counts yet.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(default, rename_all = "camelCase")]
+pub struct UncountedTerminatedPods {
+    /// The uids of those that have succeeded.
+    #[serde(skip_serializing_if = "is_default")]
+    pub succeeded: Vec<String>,
+    /// The uids of those that have failed.
+    #[serde(skip_serializing_if = "is_default")]
+    pub failed: Vec<String>,
 }
 
 /// Indexes of a job that have failed equally often.

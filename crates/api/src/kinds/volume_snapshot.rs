@@ -1,5 +1,7 @@
 //! Snapshots of local volumes. A persistent volume holds the data of each.
 
+use std::collections::BTreeMap;
+
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
@@ -75,6 +77,9 @@ pub struct VolumeSnapshotClass {
     pub metadata: ObjectMeta,
     /// `skep.io/local`.
     pub driver: String,
+    /// Settings of another driver; skep's has none.
+    #[serde(skip_serializing_if = "is_default")]
+    pub parameters: BTreeMap<String, String>,
     /// Retain leaves the copy behind as a released volume.
     pub deletion_policy: ReclaimPolicy,
 }

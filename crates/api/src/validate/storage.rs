@@ -51,6 +51,12 @@ pub(crate) fn snapshot_class(class: &VolumeSnapshotClass, root: &Path<'_>, error
     let driver = root.field("driver");
     meta::required(&class.driver, &driver, errors);
     errors.warn_about(&driver, &class.driver, class.obstacle().map(str::to_owned));
+    if class.obstacle().is_none() && !class.parameters.is_empty() {
+        errors.warn(
+            &root.field("parameters"),
+            "have no effect: skep's driver has none",
+        );
+    }
 }
 
 pub(super) fn not_recycled(policy: ReclaimPolicy, path: &Path<'_>, errors: &mut Errors) {

@@ -6,19 +6,21 @@ use serde_json::json;
 use skep_api::{Object, format};
 
 /// The released formats, with their members in `formats/N.txt`.
-const RELEASED: [u32; 7] = [1, 3, 4, 5, 6, 7, 8];
+const RELEASED: [u32; 8] = [1, 3, 4, 5, 6, 7, 8, 9];
 
 /// The program's version when each format came. Members and upgrades tell programs apart by it.
-const VERSIONS: [(u32, &str); 3] = [(6, "0.1.0"), (7, "0.2.0"), (8, "0.3.0")];
+const VERSIONS: [(u32, &str); 4] = [(6, "0.1.0"), (7, "0.2.0"), (8, "0.3.0"), (9, "0.4.0")];
 
 /// True for the members whose type has changed to one that holds all their valid values: the data of revisions in format 7,
-/// and the conversion webhook of definitions in 8.
+/// the conversion webhook of definitions in 8, and their conditions in 9.
 fn is_widened(member: &str) -> bool {
     let prefixes = [
         "ControllerRevision.data ",
         "ControllerRevisionData.",
         "ControllerRevisionSpec.",
         "CustomResourceConversion.webhook ",
+        "CustomResourceDefinitionCondition.",
+        "CustomResourceDefinitionStatus.conditions ",
         "WebhookConversion.",
     ];
     prefixes.iter().any(|prefix| member.starts_with(prefix))
@@ -58,6 +60,17 @@ fn older_formats_take_only_the_template_of_a_revision() {
     let fitted = format::fitted(exported, 6).unwrap().to_value();
     let template = &fitted["data"]["spec"]["template"];
     assert!(template["$patch"].is_null() && template["spec"]["containers"][0]["image"] == "a");
+}
+
+#[test]
+fn older_formats_get_no_conditions_of_a_definition() {
+    let status = json!({ "conditions": [{ "type": "Checked", "status": "" }] });
+    let document = json!({ "apiVersion": "apiextensions.k8s.io/v1", "kind": "CustomResourceDefinition", "status": status });
+    let object = Object::from_value(document).unwrap();
+    let conditions =
+        |format| format::fitted(object.clone(), format).unwrap().to_value()["status"]["conditions"].take();
+    assert_eq!(conditions(9), status["conditions"]);
+    assert!(conditions(8).is_null());
 }
 
 #[test]

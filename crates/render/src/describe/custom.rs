@@ -6,7 +6,7 @@ use skep_api::{
 };
 use skep_state::State;
 
-use super::{Page, controlled_by, labels, names, policy};
+use super::{Page, controlled_by, labels, names};
 use crate::{age::date, cells::or_none};
 
 /// The most objects that are named as keeping a deleted definition.
@@ -21,7 +21,10 @@ pub(super) fn definition(page: &mut Page, state: &State, resource: &CustomResour
     page.field_if(0, "Short Names", spec.names.short_names.join(", "));
     page.field_if(0, "Categories", spec.names.categories.join(", "));
     page.field(0, "Scope", format!("{:?}", spec.scope.unwrap_or_default()));
-    policy::conditions(page, &resource.status.conditions);
+    for condition in &resource.status.conditions {
+        let text = format!("{}: {}", condition.status, condition.message);
+        page.field(0, &condition.r#type, text.trim_end_matches(": "));
+    }
     if let Some(kind) = state.catalog().defined_by(&meta.name) {
         page.field(0, "Objects", state.count(kind).to_string());
         if meta.is_deleting() {

@@ -1,8 +1,9 @@
 //! CustomResourceDefinitions: the change that writes one also establishes it, and it outlives its objects.
 
 use skep_api::{
-    Condition, ConditionStatus, ConversionStrategy, CustomResourceDefinition, CustomResourceDefinitionStatus,
-    Kind, Object, Resource, Time, custom::DEFINITIONS_MAX,
+    ConversionStrategy, CustomResourceDefinition, CustomResourceDefinitionCondition as Condition,
+    CustomResourceDefinitionStatus, Kind, Object, Resource, Time, custom::DEFINITIONS_MAX,
+    format::DEFINITION_CONDITIONS_SINCE,
 };
 
 use super::{Step, invalid, put_or_remove};
@@ -12,6 +13,9 @@ const KIND: Kind = Kind::CustomResourceDefinition;
 
 /// The first format in which objects are stored in several versions.
 const CONVERSION_SINCE: u32 = 8;
+
+/// The conditions that no client can change.
+const OWN_CONDITIONS: [&str; 3] = ["NamesAccepted", "Established", "Terminating"];
 
 /// Completes the decision about a definition; other decisions pass unchanged.
 pub(crate) fn establish(state: &State, step: Step, now: Time) -> Result<Step, Refusal> {
@@ -26,7 +30,15 @@ pub(crate) fn establish(state: &State, step: Step, now: Time) -> Result<Step, Re
     hold(state, &mut resource, before).map_err(|why| invalid(KIND, &resource.key(), &why))?;
     let versions =
         stored_versions(state, &resource, before).map_err(|why| invalid(KIND, &resource.key(), &why))?;
-    resource.status = status(&resource, before, now);
+    let own = status(&resource, before, now);
+    let written = std::mem::replace(&mut resource.status, own).conditions;
+    if state.format() >= DEFINITION_CONDITIONS_SINCE {
+        let is_foreign = |condition: &Condition| !OWN_CONDITIONS.contains(&condition.r#type.as_str());
+        resource
+            .status
+            .conditions
+            .extend(written.into_iter().filter(is_foreign));
+    }
     if let Some(versions) = versions {
         resource.status.stored_versions = versions;
     }
@@ -129,11 +141,10 @@ fn status(
             .cloned()
             .unwrap_or_else(|| Condition {
                 r#type: name.to_owned(),
-                status: ConditionStatus::True,
+                status: "True".to_owned(),
                 last_transition_time: Some(now.whole_secs()),
                 reason: reason.to_owned(),
                 message: message.to_owned(),
-                ..Condition::default()
             })
     };
     let mut conditions = vec![

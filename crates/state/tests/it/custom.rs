@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 use skep_api::{CustomResourceDefinition, Kind, Object, admit::Validation};
-use skep_state::{Change, Effect, Restore, State};
+use skep_state::{Change, Effect, Format, Restore, State, Verb};
 
 use crate::{Proposing, delete, entry, now, object, state};
 
@@ -61,6 +61,27 @@ fn a_definition_is_established_by_its_creation() {
     assert_eq!(status.accepted_names.list_kind, "MouseList");
     let emptied = Change::update_status(definition(NAME, "Mouse"));
     assert_eq!(state.accepted(emptied).effect, Effect::Nothing);
+}
+
+#[test]
+fn from_format_9_on_clients_add_conditions_to_a_definition_and_cannot_change_its_own() {
+    for (number, expected) in [
+        (8, "NamesAccepted=True Established=True"),
+        (9, "NamesAccepted=True Established=True Checked="),
+    ] {
+        let (mut state, _) = with_mouse();
+        let program = "".into();
+        state.accepted(Change::new(Verb::Raise(Format { number, program })));
+        let mut resource = now::<CustomResourceDefinition>(&state, NAME);
+        let written = json!([{ "type": "Checked" }, { "type": "Established", "status": "False" }]);
+        resource.status.conditions = serde_json::from_value(written).unwrap();
+        state.accepted(Change::update_status(resource));
+        let conditions = now::<CustomResourceDefinition>(&state, NAME).status.conditions;
+        let words = conditions
+            .iter()
+            .map(|one| format!("{}={}", one.r#type, one.status));
+        assert_eq!(Vec::from_iter(words).join(" "), expected);
+    }
 }
 
 #[test]
