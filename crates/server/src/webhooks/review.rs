@@ -7,7 +7,7 @@ use bytes::Bytes;
 use http::header::{ACCEPT, CONTENT_TYPE};
 use serde_json::{Value, json};
 use skep_api::{OperationType, Webhook};
-use skep_http::{Options, Trust};
+use skep_http::{FetchError, Options, Trust};
 
 use super::{Request, matching::Hook};
 use crate::{
@@ -85,7 +85,11 @@ async fn post(streams: &Arc<Streams>, hook: &Hook, review: &Value) -> Result<Ver
         .map_err(|error| error.to_string())?;
     let response = outbound::send(streams, &route, post, &options)
         .await
-        .map_err(|error| format!("{url}: {error}"))?;
+        .map_err(|error| match error {
+            // Kubernetes' words, which clients look for.
+            FetchError::Timeout(_) => format!("{url}: {error} (context deadline exceeded)"),
+            _ => format!("{url}: {error}"),
+        })?;
     if !response.status().is_success() {
         return Err(format!("{url} answered {}", response.status()));
     }

@@ -198,7 +198,7 @@ fn failures_follow_the_policy(cluster: &Cluster, local: &Local) {
     for (hook, why) in [
         (
             merge_patch(&local.hook("hang", "*"), &json!({ "timeoutSeconds": 1 })),
-            "no answer within 1s",
+            "no answer within 1s (context deadline exceeded)",
         ),
         (local.hook("no-uid", "*"), "must repeat `request.uid`"),
         (merge_patch(&local.hook("warn", "*"), &other_ca), "TLS failed"),
