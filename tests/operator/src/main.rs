@@ -1,4 +1,4 @@
-//! An operator for the Promotions of `examples/charts/shop`: it keeps a ConfigMap with the banner of each.
+//! An operator for the Promotions of `examples/charts/shop`: it keeps a ConfigMap with the banner of each, and holds each with a finalizer.
 //!
 //! It knows nothing of skep. Of several instances, the holder of a Lease works. The argument names the instance.
 
@@ -16,7 +16,7 @@ use kube::{
         Controller,
         controller::Action,
         events::{Event, EventType, Recorder},
-        watcher,
+        finalizer, watcher,
     },
 };
 use serde_json::json;
@@ -25,6 +25,7 @@ use election::Election;
 
 /// The field manager, the reporter of events, and the name of the Lease.
 const NAME: &str = "promotions";
+const FINALIZER: &str = "shop.example.com/withdraw";
 
 struct Operator {
     instance: String,
@@ -74,7 +75,25 @@ async fn control(operator: Arc<Operator>) {
         .await;
 }
 
-async fn reconcile(promotion: Arc<DynamicObject>, operator: Arc<Operator>) -> kube::Result<Action> {
+async fn reconcile(
+    promotion: Arc<DynamicObject>,
+    operator: Arc<Operator>,
+) -> Result<Action, finalizer::Error<kube::Error>> {
+    finalizer(&operator.promotions, FINALIZER, promotion, |change| {
+        handle(change, &operator)
+    })
+    .await
+}
+
+async fn handle(change: finalizer::Event<DynamicObject>, operator: &Operator) -> kube::Result<Action> {
+    match change {
+        finalizer::Event::Apply(promotion) => publish(&promotion, operator).await?,
+        finalizer::Event::Cleanup(promotion) => record(&promotion, "Withdrawn", None, operator).await?,
+    }
+    Ok(Action::await_change())
+}
+
+async fn publish(promotion: &DynamicObject, operator: &Operator) -> kube::Result<()> {
     let (name, spec) = (promotion.name_any(), &promotion.data["spec"]);
     let banner = format!(
         "{}: {} %",
@@ -89,18 +108,7 @@ async fn reconcile(promotion: Arc<DynamicObject>, operator: Arc<Operator>) -> ku
     });
     let apply = PatchParams::apply(NAME).force();
     operator.maps.patch(&name, &apply, &Patch::Apply(map)).await?;
-
-    let event = Event {
-        type_: EventType::Normal,
-        reason: "Published".to_owned(),
-        note: Some(banner),
-        action: "Publish".to_owned(),
-        secondary: None,
-    };
-    operator
-        .recorder
-        .publish(&event, &promotion.object_ref(&operator.resource))
-        .await?;
+    record(promotion, "Published", Some(banner), operator).await?;
 
     let status = json!({
         "apiVersion": operator.resource.api_version,
@@ -111,5 +119,24 @@ async fn reconcile(promotion: Arc<DynamicObject>, operator: Arc<Operator>) -> ku
         .promotions
         .patch_status(&name, &apply, &Patch::Apply(status))
         .await?;
-    Ok(Action::await_change())
+    Ok(())
+}
+
+async fn record(
+    promotion: &DynamicObject,
+    reason: &str,
+    note: Option<String>,
+    operator: &Operator,
+) -> kube::Result<()> {
+    let event = Event {
+        type_: EventType::Normal,
+        reason: reason.to_owned(),
+        note,
+        action: "Reconcile".to_owned(),
+        secondary: None,
+    };
+    operator
+        .recorder
+        .publish(&event, &promotion.object_ref(&operator.resource))
+        .await
 }

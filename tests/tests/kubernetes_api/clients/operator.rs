@@ -66,6 +66,15 @@ fn an_operator_survives_the_loss_of_the_leading_server_and_of_its_own_leader() {
             .contains("Sale: 10 %")
     );
 
-    kubectl.ok(&["delete", "promotion", "spring"]);
+    assert_eq!(
+        cluster.object("promotion/spring")["metadata"]["finalizers"][0],
+        "shop.example.com/withdraw"
+    );
+    kubectl.ok(&["delete", "promotion", "spring", "--timeout=60s"]);
+    assert!(
+        kubectl
+            .ok(&["events", "--for", "promotion/spring"])
+            .contains("Withdrawn")
+    );
     kubectl.ok(&["wait", "--for=delete", "configmap/spring", "--timeout=60s"]);
 }
