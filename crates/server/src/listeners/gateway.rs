@@ -5,7 +5,7 @@ use std::{net::IpAddr, sync::Arc};
 
 use futures::{FutureExt, future::BoxFuture};
 use http::{
-    Request, StatusCode,
+    HeaderMap, Request, StatusCode, Uri,
     header::{CONTENT_TYPE, HOST},
     request::Parts,
     uri::Authority,
@@ -156,8 +156,7 @@ impl Gateway {
     fn kubelet(&self, head: &Parts) -> Option<Destination> {
         self.address
             .filter(|address| self.handlers.replica.settings.cluster_cidr.contains(*address))?;
-        let stated = || Authority::try_from(head.headers.get(HOST)?.as_bytes()).ok();
-        let host = head.uri.authority().cloned().or_else(stated)?;
+        let host = host(&head.uri, &head.headers)?;
         let node = host
             .host()
             .parse()
@@ -174,7 +173,11 @@ impl Gateway {
                 .call(request)
                 .map(|Ok(response)| response)
                 .boxed(),
-            Destination::Metrics => metrics::serve(self.handlers.monitor.clone(), request).boxed(),
+            Destination::Metrics => {
+                let address =
+                    host(request.uri(), request.headers()).and_then(|host| host.host().parse().ok());
+                metrics::serve(self.handlers.monitor.clone(), request, address).boxed()
+            }
             Destination::Kubelet(node) => {
                 let answer = metrics::node::serve_at(&self.handlers.monitor, node, &request.into_parts().0);
                 std::future::ready(answer.unwrap_or_else(ApiError::into_response)).boxed()
@@ -269,4 +272,10 @@ fn status_of(response: &Response) -> StatusCode {
     failed.map_or(response.status(), |status| {
         ApiError::from(status).into_response().status()
     })
+}
+
+/// The host that a request names: in its URI with HTTP/2, in a header with HTTP/1.
+fn host(uri: &Uri, headers: &HeaderMap) -> Option<Authority> {
+    let stated = || Authority::try_from(headers.get(HOST)?.as_bytes()).ok();
+    uri.authority().cloned().or_else(stated)
 }

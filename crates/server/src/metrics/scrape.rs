@@ -2,6 +2,7 @@
 
 use std::{
     io::{self, BufWriter, Write},
+    net::IpAddr,
     sync::Arc,
     time::Duration,
 };
@@ -60,9 +61,17 @@ impl Default for Slots {
     }
 }
 
-/// Answers a request for a path that begins with `/metrics`.
-pub(crate) async fn serve(monitor: Arc<Monitor>, request: Request<Incoming>) -> Response<Body> {
+/// Answers a request for a path that begins with `/metrics`; `address` is the host that it names, if that is an IP address.
+pub(crate) async fn serve(
+    monitor: Arc<Monitor>,
+    request: Request<Incoming>,
+    address: Option<IpAddr>,
+) -> Response<Body> {
+    let cluster_ips = monitor.replica.settings.services.cluster_ips;
+    let is_discovered = address.is_some_and(|address| cluster_ips.contains(address));
     let (page, slot) = match admit(&monitor, &request) {
+        // A Prometheus that finds the API in its Endpoints scrapes the nodes as well, and would count each container twice.
+        Ok((Page::All, slot)) if is_discovered => (Page::Server, slot),
         Ok(admitted) => admitted,
         Err((status, message)) => {
             return response(

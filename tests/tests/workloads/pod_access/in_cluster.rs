@@ -80,6 +80,12 @@ fn a_pod_reaches_a_server_on_loopback_with_the_rights_of_its_account() {
     eventually("the node has figures", SOON, || {
         scrape().stdout.contains("machine_cpu_cores").then_some(())
     });
+    // At the address of the API's Endpoints, they do not come a second time.
+    kubectl.ok(&words(
+        "create clusterrolebinding monitoring --clusterrole=system:monitoring --serviceaccount=default:reader",
+    ));
+    let own = shell(&cluster, "client", "/kubectl get --raw /metrics");
+    assert!(own.contains("apiserver_request_total") && !own.contains("machine_cpu_cores"));
 
     let (ca, containers) = (
         shell(&cluster, "client", &format!("cat {FOLDER}/ca.crt")),
