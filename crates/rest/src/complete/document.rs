@@ -15,7 +15,12 @@ pub fn document(object: &Object) -> Value {
         // `kubectl rollout undo` sends `data` as a strategic merge patch.
         Object::ControllerRevision(revision) => match revision.data.stated() {
             Some(stated) => document["data"] = stated.clone(),
-            None => document["data"]["spec"]["template"]["$patch"] = "replace".into(),
+            None => {
+                let template = &mut document["data"]["spec"]["template"];
+                template["$patch"] = "replace".into();
+                // Go clients find the current revision by comparing these bytes with their own encoding of the template.
+                template["metadata"]["creationTimestamp"] = Value::Null;
+            }
         },
         // `kubectl logs job/NAME` finds the pods by it.
         Object::Job(job) => {
