@@ -120,7 +120,8 @@ pub(super) fn note(state: &State, node: &str, report: EventReport) -> Option<Eve
         },
         reason: report.reason,
         message: report.message,
-        component: "agent".to_owned(),
+        // Exporters and alerts select the events of nodes by this name.
+        component: "kubelet".to_owned(),
     })
 }
 
