@@ -200,9 +200,9 @@ mod tests {
         ];
         expect![[r#"
             spec.clusterIP: 10.96.0.1 belongs to Service default/db; 10.96.0.2 is free
-            spec.ports[0].nodePort: 30000 belongs to Service default/db; 30001 is free
+            spec.ports[0].nodePort: 30000 belongs to Service default/db; 30001 is free (provided port is already allocated)
             spec.clusterIP: 192.168.0.1 is no address for Services of this cluster, which are those of 10.96.0.0/12; 10.96.0.2 is free
-            spec.ports[0].nodePort: 80 is no node port of this cluster, which are 30000 to 32767; 30001 is free
+            spec.ports[0].nodePort: 80 is no node port of this cluster, which are 30000 to 32767; 30001 is free (provided port is not in the valid range)
             spec.clusterIP: 10.96.0.10 is where pods ask for names; 10.96.0.2 is free"#]]
         .assert_eq(&told.join("\n"));
     }

@@ -68,14 +68,16 @@ impl Allocation<'_> {
         let is_own = claim.is_some_and(|claim| self.state.holder(claim) == Some(key));
         let why = match claim {
             _ if is_own => None,
-            Some(claim) if number.is_some_and(|number| ports.contains(&number)) => self.taken(claim, key),
-            _ => Some(format!(
-                "is no node port of this cluster, which are {} to {}",
-                ports.start(),
-                ports.end()
-            )),
+            Some(claim) if number.is_some_and(|number| ports.contains(&number)) => {
+                self.taken(claim, key).map(|why| (why, "is already allocated"))
+            }
+            _ => {
+                let (first, last) = (ports.start(), ports.end());
+                let why = format!("is no node port of this cluster, which are {first} to {last}");
+                Some((why, "is not in the valid range"))
+            }
         };
-        let Some(why) = why else {
+        let Some((why, in_kubernetes)) = why else {
             self.given.extend(claim);
             return Ok(());
         };
@@ -86,7 +88,7 @@ impl Allocation<'_> {
         Err(FieldError::new(
             field,
             Reason::Invalid,
-            format!("{asked} {why}{free}"),
+            format!("{asked} {why}{free} (provided port {in_kubernetes})"),
         ))
     }
 
