@@ -44,10 +44,10 @@ pub(super) fn link(records: &Path, root: &Path, pod: &Pod, log: &Log) -> Result<
         &format!("-{}.log", log.id),
     );
     let of_container = root.join("containers").join(name(&file)?);
-    // In the order in which removal follows them.
     point(&records.join(name(&log.id)?), &of_container)?;
-    point(&of_container, &of_pod)?;
-    point(&of_pod, &log.file)
+    // The target first: a shipper that waits on inotify follows a new link once, and never again if it dangles.
+    point(&of_pod, &log.file)?;
+    point(&of_container, &of_pod)
 }
 
 /// Removes the links of a run, and the folders that this empties; idempotent.

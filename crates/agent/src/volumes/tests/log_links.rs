@@ -47,3 +47,19 @@ fn links_lead_to_the_log_and_go_with_their_run_or_pod() {
         ["foreign.log"]
     );
 }
+
+#[test]
+fn a_link_is_not_made_before_its_target() {
+    let node = Node::with(json!({ "emptyDir": {} }));
+    let root = node.data.path().join("log");
+    fs::create_dir_all(root.join("containers")).unwrap();
+    fs::write(root.join("pods"), "no folder").unwrap();
+    let log = Log {
+        container: "main".to_owned(),
+        attempt: 0,
+        id: "first".to_owned(),
+        file: node.data.path().join("first"),
+    };
+    node.volumes.link_log(&root, &node.pod, &log).unwrap_err();
+    assert_eq!(fs::read_dir(root.join("containers")).unwrap().count(), 0);
+}
