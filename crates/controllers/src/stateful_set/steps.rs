@@ -1,6 +1,8 @@
 //! Decides which pods of a stateful set are created and deleted next.
 
-use skep_api::{Pod, PodManagementPolicyType, StatefulSet};
+use std::time::Duration;
+
+use skep_api::{Condition, Pod, PodManagementPolicyType, StatefulSet, Time};
 
 use super::{members::Members, rolling, target::Target};
 use crate::{
@@ -14,6 +16,9 @@ use crate::{
 
 /// The most pods created or replaced in one pass; the next one continues.
 const PODS_PER_PASS_MAX: usize = 500;
+
+/// How long an update waits for a pod that has stopped being ready. Kubernetes waits for ever.
+const RECOVERY: Duration = Duration::from_secs(60);
 
 /// The pods to create and delete next.
 #[derive(Debug, Default)]
@@ -163,7 +168,9 @@ impl<'a> Pass<'_, 'a> {
         let (sound, ill): (Vec<&Pod>, Vec<&Pod>) = stale.map(|(_, pod)| *pod).partition(|pod| pod.is_ready());
         let mut delete = Vec::new();
         for pod in ill.into_iter().filter(|pod| !is_taken_for_lost(pod)) {
-            if tried < limit {
+            if let Some(until) = recovers_until(self.set, pod).filter(|until| self.ctx.now < *until) {
+                self.result.again_at(self.ctx.now, until);
+            } else if tried < limit {
                 delete.push(pod);
                 tried += 1;
             }
@@ -176,4 +183,16 @@ impl<'a> Pass<'_, 'a> {
         }
         self.steps.delete.extend(delete);
     }
+}
+
+/// For an unready pod that no broken template explains: it has the last complete revision, has been ready, and still runs.
+fn recovers_until(set: &StatefulSet, pod: &Pod) -> Option<Time> {
+    let status = &pod.status;
+    let since = Condition::find(&status.conditions, "Ready")?.last_transition_time?;
+    let runs = status
+        .container_statuses
+        .iter()
+        .all(|one| one.state.running.is_some());
+    (runs && revision_of(pod) == set.status.current_revision && status.start_time? < since)
+        .then(|| since.plus(RECOVERY))
 }

@@ -151,6 +151,24 @@ fn a_broken_template_takes_one_pod_even_if_others_fall_ill() {
 }
 
 #[test]
+fn an_update_waits_a_minute_for_a_pod_that_has_stopped_being_ready() {
+    let mut sim = Sim::new();
+    sim.create(stateful_set("web", 3).image("v1"));
+    sim.advance(10);
+    let now = skep_testkit::at(10);
+    sim.status::<Pod>("web-1", |pod| {
+        let mut unready = Condition::new("Ready", skep_api::ConditionStatus::False, "", "");
+        unready.last_transition_time = Some(now);
+        Condition::set(&mut pod.status.conditions, unready);
+    });
+    set_image(&mut sim, "v2");
+    sim.advance(55);
+    assert_eq!(pods(&sim), "web-0 v1, web-1 v1 unready, web-2 v1");
+    sim.advance(25);
+    assert_eq!(pods(&sim), "web-0 v2, web-1 v2, web-2 v2");
+}
+
+#[test]
 fn below_the_partition_pods_come_back_as_they_were() {
     let mut sim = Sim::new();
     sim.create(stateful_set("web", 3).image("v1").rolling(2, 1));
