@@ -82,6 +82,9 @@
 - {name: a forbidden transition, send: *valve, says: may only grow, body: {max: 2}}
 - {name: a forbidden transition of an item, send: *valve, says: 'failed rule: self == oldSelf', body: {pipes: [{id: 1, bore: 2}]}}
 
+- {name: a condition of a client, send: PATCH /apis/apiextensions.k8s.io/v1/customresourcedefinitions/valves.example.com/status json-patch+json,
+    body: [{op: add, path: /status/conditions/-, value: {message: checked}}]}
+
 - name: a policy
   send: POST /apis/admissionregistration.k8s.io/v1/validatingadmissionpolicies
   body:

@@ -196,6 +196,15 @@ fn controllers_rules_and_policies_of_format_8_open_whole() {
     }
 }
 
+#[test]
+fn what_clients_added_to_a_status_in_format_9_opens_whole() {
+    let cluster = opened(9);
+    let conditions = cluster.object("crd/ranges.example.com")["status"]["conditions"].take();
+    assert_eq!(conditions[2]["message"], "by hand");
+    let uncounted = cluster.object("job/managed")["status"]["uncountedTerminatedPods"].take();
+    assert_eq!(uncounted["failed"][0], "a");
+}
+
 /// Starts on the data folder of a `skep up`, which has to have the same objects as then: no fewer, and no new revisions or pods.
 fn opened(format: u32) -> Cluster {
     let mut cluster = Cluster::prepare(Engine::own("opened", 39));
