@@ -1,8 +1,8 @@
 //! Helpers for controllers that deal with pods.
 
 use skep_api::{
-    Condition, ConditionStatus, Kind, Object, ObjectKey, ObjectMeta, Pod, PodTemplateSpec, ReplicaSet,
-    Resource, Time, rollout, well_known,
+    Condition, ConditionStatus, Kind, LabelSelector, Object, ObjectKey, ObjectMeta, Pod, PodTemplateSpec,
+    ReplicaSet, Resource, Time, rollout, well_known,
 };
 use skep_state::{Change, Precondition, State, StateEvent};
 
@@ -58,6 +58,17 @@ pub(crate) fn dependents<'a, K: Resource>(state: &'a State, uid: &'a str) -> imp
         .filter_map(|object| K::from_object(object))
         .filter(move |object| controlled_by(object.meta(), uid))
         .filter(move |object| owner.is_none_or(|owner| may_own(owner, object.meta())))
+}
+
+/// The pods of an owner but for those that are about to be released. These may have lost the label of their revision too,
+/// and must not be taken for outdated.
+pub(crate) fn selected_pods<'a>(
+    state: &'a State,
+    uid: &'a str,
+    selector: &'a LabelSelector,
+) -> impl Iterator<Item = &'a Pod> {
+    dependents::<Pod>(state, uid)
+        .filter(|pod| pod.metadata.is_deleting() || selector.matches(&pod.metadata.labels))
 }
 
 /// The object before and after an event, if it is of this type.

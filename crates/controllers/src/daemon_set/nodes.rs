@@ -8,7 +8,7 @@ use skep_state::State;
 
 use super::pod::node_of;
 use crate::{
-    pods::{dependents, is_active},
+    pods::{is_active, selected_pods},
     revisions::revision_of,
 };
 
@@ -43,7 +43,7 @@ pub(super) fn all<'a>(
     revision: &'a str,
 ) -> Vec<OnNode<'a>> {
     let mut by_node: BTreeMap<&str, Vec<&Pod>> = BTreeMap::new();
-    for pod in dependents::<Pod>(state, &set.metadata.uid) {
+    for pod in selected_pods(state, &set.metadata.uid, &set.spec.selector) {
         by_node.entry(node_of(pod)).or_default().push(pod);
     }
     for pods in by_node.values_mut() {

@@ -5,7 +5,7 @@ use std::{collections::BTreeMap, ops::Range};
 use skep_api::{Pod, StatefulSet};
 use skep_state::{PodCounts, State};
 
-use crate::pods::dependents;
+use crate::pods::selected_pods;
 
 /// The pods of a stateful set.
 #[derive(Debug)]
@@ -23,7 +23,7 @@ impl<'a> Members<'a> {
         let start = first(set);
         let ordinals = start..start.saturating_add(set.spec.replicas.max(0));
         let (wanted, surplus): (BTreeMap<i32, &Pod>, BTreeMap<i32, &Pod>) =
-            dependents::<Pod>(state, &set.metadata.uid)
+            selected_pods(state, &set.metadata.uid, &set.spec.selector)
                 .filter_map(|pod| Some((ordinal(&set.metadata.name, &pod.metadata.name)?, pod)))
                 .partition(|(ordinal, _)| ordinals.contains(ordinal));
         Self {

@@ -3,7 +3,7 @@
 use expect_test::expect;
 use skep_api::{Condition, ControllerRevision, Node, Pod, StatefulSet, StatefulSetOrdinals};
 use skep_state::{Change, DeleteOptions, Propagation};
-use skep_testkit::{pod, stateful_set};
+use skep_testkit::{daemon_set, pod, stateful_set};
 
 use crate::sim::Sim;
 
@@ -166,6 +166,22 @@ fn an_update_waits_a_minute_for_a_pod_that_has_stopped_being_ready() {
     assert_eq!(pods(&sim), "web-0 v1, web-1 v1 unready, web-2 v1");
     sim.advance(25);
     assert_eq!(pods(&sim), "web-0 v2, web-1 v2, web-2 v2");
+}
+
+#[test]
+fn a_pod_without_its_labels_is_released_and_goes_on_running() {
+    let sets: [skep_api::Object; 2] = [stateful_set("web", 1).into(), daemon_set("web").into()];
+    for set in sets {
+        let mut sim = Sim::new();
+        sim.create(set);
+        sim.advance(10);
+        let before = sim.pods()[0].metadata.clone();
+        sim.edit::<Pod>(&before.name, |pod| pod.metadata.labels.clear());
+        sim.advance(10);
+        let after = sim.get::<Pod>(&before.name).metadata;
+        assert_eq!(after.uid, before.uid);
+        assert!(after.owner_references.is_empty() && !after.is_deleting());
+    }
 }
 
 #[test]
