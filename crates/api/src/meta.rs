@@ -29,7 +29,7 @@ pub struct ObjectMeta {
     /// Counts changes of the desired state. Set by the server.
     #[serde(skip_serializing_if = "is_default")]
     pub generation: i64,
-    /// When the object was created. Set by the server.
+    /// CreationTimestamp is a timestamp that the server sets when it creates the object.
     #[serde(skip_serializing_if = "is_default")]
     pub creation_timestamp: Option<Time>,
     /// When the object is to be gone: the time of the deletion request plus the grace period. Set by the server.
