@@ -43,6 +43,9 @@ impl Kubelet {
 fn plan(pod: &Pod) -> Option<(Time, Change)> {
     if let Some(deadline) = pod.metadata.deletion_timestamp {
         let grace = pod.metadata.deletion_grace_period_seconds.unwrap_or(0);
+        if grace == 0 && !pod.metadata.finalizers.is_empty() {
+            return None;
+        }
         let asked = Time::from_millis(deadline.as_millis() - grace * 1000);
         let options = DeleteOptions {
             grace_seconds: Some(0),

@@ -160,6 +160,7 @@ fn an_update_waits_a_minute_for_a_pod_that_has_stopped_being_ready() {
         let mut unready = Condition::new("Ready", skep_api::ConditionStatus::False, "", "");
         unready.last_transition_time = Some(now);
         Condition::set(&mut pod.status.conditions, unready);
+        pod.status.start_time = Some(skep_testkit::start());
     });
     set_image(&mut sim, "v2");
     sim.advance(55);
