@@ -143,7 +143,7 @@ fn mutations_are_stored(cluster: &Cluster, local: &Local) {
         cluster,
         "kubectl create secret generic a",
         "",
-        "metadata.namespace: may not be changed",
+        "metadata.namespace: Invalid value: may not be changed",
     );
     configure(cluster, "Mutating", &[]);
 }
