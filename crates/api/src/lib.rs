@@ -16,6 +16,7 @@ pub mod explain;
 mod field_error;
 mod field_selector;
 pub mod format;
+pub mod hash;
 pub mod image;
 mod implied;
 mod index_set;

@@ -2,13 +2,13 @@
 
 use std::{collections::BTreeMap, sync::Arc};
 
-use skep_api::{Event, EventSource, Kind, Object, ObjectKey, ObjectMeta, Resource, Time};
-use skep_state::{Change, DeleteOptions, Precondition, State, Verb};
-
-use crate::{
-    EventNote,
+use skep_api::{
+    Event, EventSource, Kind, Object, ObjectKey, ObjectMeta, Resource, Time,
     hash::{fnv, word},
 };
+use skep_state::{Change, DeleteOptions, Precondition, State, Verb};
+
+use crate::EventNote;
 
 /// The most events kept for one object; a new one replaces the oldest.
 pub const EVENTS_PER_OBJECT_MAX: usize = 32;

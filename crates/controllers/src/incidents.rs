@@ -6,13 +6,13 @@
 use std::{fmt, time::Duration};
 
 use serde::{Deserialize, Serialize};
-use skep_api::{ConfigMap, EventType, Kind, Object, ObjectKey, ObjectMeta, Resource, Time};
-use skep_state::{Change, DeleteOptions, State};
-
-use crate::{
-    EventNote, SYSTEM_NAMESPACE, Step, events,
+use skep_api::{
+    ConfigMap, EventType, Kind, Object, ObjectKey, ObjectMeta, Resource, Time,
     hash::{fnv, word},
 };
+use skep_state::{Change, DeleteOptions, State};
+
+use crate::{EventNote, SYSTEM_NAMESPACE, Step, events};
 
 /// The name of the ConfigMap, and its only key.
 const NAME: &str = "skep-incidents";

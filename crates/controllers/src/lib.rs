@@ -26,7 +26,6 @@ pub mod events;
 mod failed_pods;
 mod forecast;
 mod garbage;
-mod hash;
 pub mod incidents;
 mod job;
 mod manager;

@@ -2,10 +2,11 @@
 
 use std::collections::BTreeSet;
 
-use skep_api::{Kind, ObjectKey, ObjectMeta};
+use skep_api::{
+    Kind, ObjectKey, ObjectMeta,
+    hash::{fnv, word},
+};
 use skep_state::State;
-
-use crate::hash::{fnv, word};
 
 /// Names that look random and are made from what is: the same state gives the same names. They begin with the owner's.
 pub(crate) fn fresh_names(state: &State, kind: Kind, owner: &ObjectMeta, count: usize) -> Vec<String> {

@@ -5,15 +5,11 @@ use std::collections::BTreeMap;
 use skep_api::{
     ControllerRevision, ControllerRevisionData, ControllerRevisionSpec, Kind, ObjectKey, ObjectMeta,
     OwnerReference, Pod, PodTemplateSpec, Resource,
+    hash::{fnv, word},
 };
 use skep_state::{Change, DeleteOptions, State};
 
-use crate::{
-    Context, Reconciled,
-    hash::{fnv, word},
-    pods::dependents,
-    rollout::is_inherited,
-};
+use crate::{Context, Reconciled, pods::dependents, rollout::is_inherited};
 
 /// Label of pods: the revision that they belong to. A daemon set's revisions have it too.
 pub(crate) const REVISION_HASH: &str = "controller-revision-hash";

@@ -190,13 +190,7 @@ fn under(filed: &Filed, kind: Kind, number: u64) -> impl Iterator<Item = &Object
         .map(|(.., key)| &**key)
 }
 
-/// Hash of a namespace's label: 64-bit FNV-1a over its parts, each followed by a byte that no text contains.
+/// Hash of a namespace's label.
 fn number(namespace: &str, (key, value): (&str, &str)) -> u64 {
-    let mut hash: u64 = 0xcbf2_9ce4_8422_2325;
-    let mut take = |byte: u8| hash = (hash ^ u64::from(byte)).wrapping_mul(0x0100_0000_01b3);
-    for part in [namespace, key, value] {
-        part.bytes().for_each(&mut take);
-        take(0xff);
-    }
-    hash
+    skep_api::hash::fnv(&[namespace, key, value].map(str::as_bytes))
 }

@@ -19,7 +19,7 @@ mod volumes;
 mod workload;
 
 use serde_json::{Value as Json, json};
-use skep_api::{Kind, names, stack::object_name};
+use skep_api::{Kind, names, stack::member_name};
 
 use self::output::Output;
 use crate::{Files, Location, Project, Report, node::Node};
@@ -30,8 +30,8 @@ pub const SPEC_HASH: &str = "skep.io/spec-hash";
 /// Job annotation: it stands for a service that is never restarted, and that may well run for ever.
 pub const RUNS_ONCE: &str = "skep.io/runs-once";
 
-/// Leaves room for the suffixes of pods and Services.
-const NAME_BYTES_MAX: usize = 50;
+/// The longest name in a file: that of a host in DNS.
+const NAME_BYTES_MAX: usize = 253;
 
 /// Settings that are not part of the files.
 #[derive(Clone, Debug, Default)]
@@ -142,11 +142,11 @@ fn services<'a>(project: &'a Project, report: &mut Report) -> Vec<Service<'a>> {
 
 /// The object name for the name of a service, alias, volume, secret or config.
 fn checked_name(key: &str) -> Result<String, String> {
-    let name = object_name(key);
+    let name = member_name(key);
     let is_plain = key
         .chars()
         .all(|c| c.is_ascii_alphanumeric() || "._-".contains(c));
-    if is_plain && (1..=NAME_BYTES_MAX).contains(&name.len()) {
+    if is_plain && !name.is_empty() && key.len() <= NAME_BYTES_MAX {
         return Ok(name);
     }
     Err(format!(

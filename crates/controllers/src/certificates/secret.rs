@@ -2,10 +2,11 @@
 
 use std::collections::BTreeMap;
 
-use skep_api::{Certificate, CertificateSecretTemplate, ObjectKey, ObjectMeta, Secret};
+use skep_api::{
+    Certificate, CertificateSecretTemplate, ObjectKey, ObjectMeta, Secret,
+    hash::{fnv, word},
+};
 use skep_state::State;
-
-use crate::hash::{fnv, word};
 
 /// The type of secrets with a certificate and its key.
 pub const TLS_SECRET: &str = "kubernetes.io/tls";

@@ -5,13 +5,13 @@ use std::{collections::BTreeSet, time::Duration};
 use skep_api::{
     Condition, ConditionStatus, Machine, MachinePhase, Node, NodePool, NodePoolStatus, ObjectKey,
     PoolAutoscaling, Time,
+    hash::{fnv, word},
 };
 use skep_state::State;
 
 use super::{COMPONENT, NodeAutoscaler};
 use crate::{
     EventNote, Transaction,
-    hash::{fnv, word},
     node_pool::{is_ready, pool_of, zone},
     pods::{number, status_change},
 };

@@ -4,15 +4,13 @@ use std::collections::BTreeMap;
 
 use skep_api::{
     Container, EventType, Kind, Object, ObjectKey, Volume,
+    hash::{fnv, word},
     rollout::{KINDS, ROLL_ON_CONFIG_CHANGE, is_on},
 };
 use skep_state::{Change, State, StateEvent};
 
 use super::spec::template_mut;
-use crate::{
-    Context, Controller, EventNote, Reconciled,
-    hash::{fnv, word},
-};
+use crate::{Context, Controller, EventNote, Reconciled};
 
 /// Workload annotation: the versions that were seen last, as `configmap/NAME=VERSION,…`. It is not in the template, so that a
 /// rollback does not start the same rollout again.

@@ -2,18 +2,13 @@
 
 use skep_api::{
     CronJob, EnvVar, Job, Object, ObjectKey, ObjectMeta, OwnerReference, Pod,
+    hash::{fnv, word},
     rollout::{RolloutPhase, RolloutStatus},
 };
 use skep_state::{Change, DeleteOptions, State};
 
 use super::pass::Verdict;
-use crate::{
-    Context, Reconciled,
-    creation::RETRY_AFTER,
-    cron_job::refusal,
-    hash::{fnv, word},
-    pods::dependents,
-};
+use crate::{Context, Reconciled, creation::RETRY_AFTER, cron_job::refusal, pods::dependents};
 
 /// The part of a job's name that comes from its template; the rest leaves room for a completion index in host names.
 const PREFIX_CHARS_MAX: usize = 40;

@@ -5,14 +5,12 @@ use std::time::Duration;
 use skep_api::{
     EventType, Object,
     duration::human,
+    hash::{fnv, word},
     rollout::{BLUE_GREEN, CANARY, Check, CheckStatus, Policy, Request, RolloutPhase, RolloutStatus, Step},
 };
 
 use super::{Hold, NAME, Observed, health::Health, job, spec, traffic};
-use crate::{
-    Context, EventNote, Reconciled,
-    hash::{fnv, word},
-};
+use crate::{Context, EventNote, Reconciled};
 
 /// How far the clocks of two leaders may differ without an effect.
 const CLOCK_SKEW_MAX: Duration = Duration::from_secs(60);

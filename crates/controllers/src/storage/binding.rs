@@ -2,7 +2,7 @@
 
 use skep_api::{
     AccessMode, ClaimPhase, Kind, Node, ObjectKey, PersistentVolume, PersistentVolumeClaim, Resource,
-    StorageClass, VolumeBindingMode, VolumeData, well_known,
+    StorageClass, VolumeBindingMode, VolumeData, hash::fnv, well_known,
 };
 use skep_state::{Change, State};
 
@@ -11,7 +11,7 @@ use super::{
     provision::{Provision, check_topology, is_populated},
     transaction, volume, with_finalizer,
 };
-use crate::{controller::reference, hash::fnv};
+use crate::controller::reference;
 
 /// The volumes that an unbound claim could get.
 pub(super) struct Candidates<'a> {

@@ -1,10 +1,10 @@
-//! Content hashes as short words, for the names of replica sets, pods and events.
+//! Content hashes as short words, for generated names. They are stored, so they never change.
 
 /// Kubernetes' alphabet for generated names: without vowels and ambiguous characters.
 const ALPHABET: &[u8; 27] = b"bcdfghjklmnpqrstvwxz2456789";
 
 /// 64-bit FNV-1a over the parts, each followed by a byte that no text contains.
-pub(crate) fn fnv(parts: &[&[u8]]) -> u64 {
+pub fn fnv(parts: &[&[u8]]) -> u64 {
     let mut hash: u64 = 0xcbf2_9ce4_8422_2325;
     let mut take = |byte: u8| hash = (hash ^ u64::from(byte)).wrapping_mul(0x0100_0000_01b3);
     for part in parts {
@@ -15,7 +15,7 @@ pub(crate) fn fnv(parts: &[&[u8]]) -> u64 {
 }
 
 /// The number as a word of this many letters; higher digits are dropped.
-pub(crate) fn word(hash: u64, letters: usize) -> String {
+pub fn word(hash: u64, letters: usize) -> String {
     // The high bits of FNV are better mixed.
     let mut rest = hash ^ (hash >> 29);
     let letter = |_| {

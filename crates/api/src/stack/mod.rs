@@ -1,14 +1,57 @@
 //! Conventions for stacks, the objects made from Compose files: labels, names, and the scheduling gates that order starts.
 
+mod options;
+
+pub use options::{CONTAINER_OPTIONS, ContainerOptions, HealthCheck, Lifetime, Restart};
+
+use crate::hash::{fnv, word};
+
 /// Label: the stack that an object belongs to.
 pub const STACK: &str = "skep.io/stack";
 
-/// Label: the Compose service that an object belongs to, as an [`object_name`].
+/// Label: the Compose service that an object belongs to, as a [`member_name`].
 pub const SERVICE: &str = "skep.io/service";
 
 /// Service annotation: its names in the Compose file, in lower case and separated by commas. The cluster's DNS answers
 /// Docker's forms of them.
 pub const COMPOSE_NAME: &str = "skep.io/compose-name";
+
+/// Claim annotation: the path of an image's `VOLUME` whose data it holds. With the label [`SERVICE`] and without an owner, it is
+/// mounted there in each new pod of that service.
+pub const MOUNT_PATH: &str = "skep.io/mount-path";
+
+/// Pod condition: its containers have Docker volumes for their images' `VOLUME`s. The message lists the paths by container, as JSON.
+pub const IMAGE_VOLUMES: &str = "skep.io/ImageVolumes";
+
+/// Annotation of a ReplicaSet or StatefulSet, with a template's hash: a pod of that template has run to its end. Also the
+/// scheduling gate that keeps its successors from running again.
+pub const COMPLETED: &str = "skep.io/completed";
+
+/// The longest name of an object; it leaves room for the suffixes of pods and Services.
+const NAME_BYTES_MAX: usize = 50;
+
+/// The [`object_name`] of a service, alias, volume, secret or config. One that is too long ends in a hash.
+pub fn member_name(name: &str) -> String {
+    const LETTERS: usize = 6;
+    let name = object_name(name);
+    if name.len() <= NAME_BYTES_MAX {
+        return name;
+    }
+    let start = name[..NAME_BYTES_MAX - LETTERS - 1].trim_end_matches('-');
+    format!("{start}-{}", word(fnv(&[name.as_bytes()]), LETTERS))
+}
+
+/// The name of the claim for an anonymous volume of a service, such as `db-var-lib-mysql-b4x7`.
+pub fn anonymous_claim(service: &str, path: &str) -> String {
+    let hash = fnv(&[service.as_bytes(), path.as_bytes()]);
+    member_name(&format!("{service}{path}-{}", word(hash, 4)))
+}
+
+/// The name of the Docker volume for a path of an image's `VOLUME` in one pod.
+pub fn image_volume(pod_uid: &str, container: &str, path: &str) -> String {
+    let hash = fnv(&[container.as_bytes(), path.as_bytes()]);
+    format!("skep-{pod_uid}-{}", word(hash, 8))
+}
 
 /// A name of a Compose file in the alphabet of object names: `My_DB` is `my-db`, and `2fa` is `x-2fa`.
 pub fn object_name(name: &str) -> String {
