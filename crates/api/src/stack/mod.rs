@@ -20,6 +20,10 @@ pub const COMPOSE_NAME: &str = "skep.io/compose-name";
 /// mounted there in each new pod of that service.
 pub const MOUNT_PATH: &str = "skep.io/mount-path";
 
+/// Annotation of a StorageClass of Docker's volumes, and of its one claim: the volume has this name in the engine. If it
+/// exists already, it is used and never erased.
+pub const DOCKER_VOLUME: &str = "skep.io/docker-volume";
+
 /// Pod condition: its containers have Docker volumes for their images' `VOLUME`s. The message lists the paths by container, as JSON.
 pub const IMAGE_VOLUMES: &str = "skep.io/ImageVolumes";
 
