@@ -141,6 +141,10 @@ impl Node {
         self.map()?.get(key)
     }
 
+    pub(crate) fn get_mut(&mut self, key: &str) -> Option<&mut Self> {
+        self.map_mut()?.get_mut(key)
+    }
+
     /// Removes a key; null if it is missing.
     pub(crate) fn take(&mut self, key: &str) -> Self {
         self.map_mut().and_then(|map| map.remove(key)).unwrap_or_default()

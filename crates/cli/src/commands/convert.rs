@@ -37,8 +37,8 @@ pub(crate) struct ConvertArgs {
 /// # Errors
 /// If the files cannot be read or converted.
 pub(crate) async fn run(args: ConvertArgs, ctx: &Context) -> anyhow::Result<ExitCode> {
-    let loaded = args.project.load(&args.files)?;
     let name = args.stack.or_else(|| ctx.options().namespace.clone());
+    let loaded = args.project.load(&args.files, name.as_deref())?;
     let options = Options {
         name: name.unwrap_or_else(|| loaded.default_name()),
         ..Options::default()

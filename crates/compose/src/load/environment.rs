@@ -44,7 +44,24 @@ impl Loader<'_> {
     pub(super) fn resolve_environment(&mut self, service: &mut Node, scope: Scope<'_>) -> Option<()> {
         self.fold_files(service, "env_file", "environment", scope)?;
         self.fold_files(service, "label_file", "labels", scope)?;
-        for (name, node) in service.map_mut()?.get_mut("environment")?.map_mut()? {
+        self.look_up(service.get_mut("environment")?, scope)
+    }
+
+    /// Gives a build its default context, and looks up the arguments without a value; those that are not set are left out.
+    pub(super) fn resolve_build(&mut self, service: &mut Node, scope: Scope<'_>) -> Option<()> {
+        let build = service.get_mut("build").filter(|build| build.is_set())?;
+        if !build["context"].is_set() {
+            let context = Value::Text(scope.directory.to_owned());
+            build.insert("context", Node::new(&build.at, context));
+        }
+        let arguments = build.get_mut("args")?;
+        self.look_up(arguments, scope)?;
+        arguments.map_mut()?.retain(|_, value| value.is_set());
+        Some(())
+    }
+
+    fn look_up(&mut self, pairs: &mut Node, scope: Scope<'_>) -> Option<()> {
+        for (name, node) in pairs.map_mut()? {
             if let Some(value) = scope.variables.get(name).filter(|_| !node.is_set()) {
                 self.report.spend(&node.at, value.len())?;
                 node.value = Value::Text(value.clone());

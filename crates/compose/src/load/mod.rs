@@ -5,6 +5,7 @@ mod dotenv;
 mod environment;
 mod interpolate;
 mod merge;
+mod name;
 mod normalize;
 mod references;
 mod schema;
@@ -34,6 +35,10 @@ pub struct Source {
 /// What a project is loaded from.
 #[derive(Clone, Debug, Default)]
 pub struct Input {
+    /// The project's name, if the user has given one.
+    pub name: Option<String>,
+    /// The absolute path of the project's directory.
+    pub directory: String,
     /// Compose files; later ones override earlier ones.
     pub sources: Vec<Source>,
     /// Files of variables; without any, `.env` is read if it exists.
@@ -47,6 +52,9 @@ pub struct Input {
 /// Merged Compose files, with the enabled services only.
 #[derive(Debug)]
 pub struct Project {
+    name: String,
+    chosen_name: Option<String>,
+    directory: String,
     pub(crate) root: Node,
     pub(crate) variables: Variables,
     /// The services whose profiles are not enabled.
@@ -54,10 +62,19 @@ pub struct Project {
 }
 
 impl Project {
-    /// The name in `COMPOSE_PROJECT_NAME`, or else in the files.
-    pub fn name(&self) -> Option<&str> {
-        let variable = self.variables.get("COMPOSE_PROJECT_NAME");
-        variable.map(String::as_str).or(self.root["name"].filled())
+    /// The name that Compose gives the project, and puts before those of its containers, volumes and networks. It may contain `_`.
+    pub fn name(&self) -> &str {
+        &self.name
+    }
+
+    /// The name as it is written in [`Input::name`], `COMPOSE_PROJECT_NAME` or `name`; `None` if the directory names the project.
+    pub fn chosen_name(&self) -> Option<&str> {
+        self.chosen_name.as_deref()
+    }
+
+    /// The absolute path of the directory that relative paths start from.
+    pub fn directory(&self) -> &str {
+        &self.directory
     }
 
     /// The images of the services.
@@ -82,13 +99,16 @@ pub fn load(input: &Input, files: &dyn Files, report: &mut Report) -> Option<Pro
         disabled: BTreeSet::new(),
         including: Vec::new(),
     };
-    let variables = loader.variables(
+    let mut variables = loader.variables(
         &input.env_files,
         Scope {
             directory: ".",
             variables: &input.variables,
         },
     )?;
+    let chosen_name = name::chosen(input, &variables);
+    let name = name::normal(chosen_name.as_deref(), &input.directory);
+    variables.insert(name::VARIABLE.to_owned(), name.clone());
     if let Some(profiles) = variables
         .get("COMPOSE_PROFILES")
         .filter(|_| input.profiles.is_empty())
@@ -114,6 +134,9 @@ pub fn load(input: &Input, files: &dyn Files, report: &mut Report) -> Option<Pro
         ),
     }
     (!report.failed()).then_some(Project {
+        name,
+        chosen_name,
+        directory: input.directory.clone(),
         root,
         variables,
         disabled,
@@ -150,6 +173,7 @@ impl Loader<'_> {
         if let Some(services) = services.map_mut() {
             services.retain(|name, service| self.enable(name, service));
             for service in services.values_mut() {
+                self.resolve_build(service, scope);
                 self.resolve_environment(service, scope);
             }
         }

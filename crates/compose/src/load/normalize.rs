@@ -7,6 +7,7 @@ use serde_json::json;
 use super::{
     Scope,
     schema::{self, Fields, Shape},
+    short,
 };
 use crate::{
     Report, files,
@@ -54,7 +55,8 @@ impl Normalizer<'_> {
             Shape::Count => node.value = Value::Number(units::count(&scalar(node)?)?),
             Shape::Mode if node.number().is_some_and(|mode| mode <= 0o777) => {}
             Shape::Mode => node.value = Value::Number(units::mode(&scalar(node)?)?),
-            Shape::Path => node.value = Value::Text(self.path(&scalar(node)?)?),
+            Shape::Context if short::is_remote(node.str()) => {}
+            Shape::Path | Shape::Context => node.value = Value::Text(self.path(&scalar(node)?)?),
             Shape::Checked(problem) => {
                 node.value = Value::Text(scalar(node)?);
                 return problem(node.str()).map_or(Ok(()), Err);

@@ -3,7 +3,7 @@
 use serde_json::{Value as Json, json};
 
 use self::Shape::{
-    Any, Bool, Checked, Count, List, Mode, Named, OneOf, Pairs, Path, Record, Required, Short, Text,
+    Any, Bool, Checked, Context, Count, List, Mode, Named, OneOf, Pairs, Path, Record, Required, Short, Text,
 };
 use super::short;
 use crate::units;
@@ -20,6 +20,8 @@ pub(super) enum Shape {
     Mode,
     /// A path relative to the Compose file.
     Path,
+    /// A path, or the URL of a repository or an archive.
+    Context,
     /// A text for which the function finds no problem.
     Checked(fn(&str) -> Option<String>),
     OneOf(&'static [&'static str]),
@@ -51,6 +53,7 @@ const SIZE: Shape = Checked(|text| units::size(text).err());
 const CPUS: Shape = Checked(|text| units::cpus(text).err());
 const PORTS: Shape = Checked(|text| units::ports(text).err());
 const TEXTS: Shape = List(&Text);
+const GRANTS: Shape = List(&Short(|source| Ok(json!({"source": source})), &GRANT));
 const COMMAND: Shape = Short(short::command, &TEXTS);
 
 pub(super) const FILE: Shape = Record(&[
@@ -101,7 +104,8 @@ const SERVICE: Shape = Record(&[
     ("privileged read_only stdin_open tty init attach", Bool),
     ("oom_kill_disable use_api_socket", Bool),
     ("cap_add cap_drop group_add security_opt profiles tmpfs", TEXTS),
-    ("dns dns_opt dns_search links", TEXTS),
+    ("dns dns_opt dns_search links external_links volumes_from", TEXTS),
+    ("build", Short(|context| Ok(json!({"context": context})), &BUILD)),
     ("command entrypoint", COMMAND),
     ("environment labels annotations sysctls", Pairs),
     (
@@ -119,17 +123,14 @@ const SERVICE: Shape = Record(&[
     ("extra_hosts", TEXTS),
     ("ports expose", List(&Short(short::port, &PORT))),
     ("volumes", List(&Short(short::mount, &MOUNT))),
-    (
-        "secrets configs",
-        List(&Short(|source| Ok(json!({"source": source})), &GRANT)),
-    ),
+    ("secrets configs", GRANTS),
     ("post_start pre_stop", List(&HOOK)),
     ("gpus", List(&Short(|count| Ok(json!({"count": count})), &DEVICE))),
     ("scale", Count),
     ("cpus", CPUS),
     ("mem_limit mem_reservation shm_size", SIZE),
     ("stop_grace_period", DURATION),
-    ("build develop logging ulimits devices device_cgroup_rules", Any),
+    ("develop logging ulimits devices device_cgroup_rules", Any),
     (
         "cpu_count cpu_percent cpu_shares cpu_quota cpu_period cpuset",
         Any,
@@ -142,12 +143,23 @@ const SERVICE: Shape = Record(&[
         "mem_swappiness memswap_limit oom_score_adj pids_limit storage_opt",
         Any,
     ),
-    (
-        "domainname external_links mac_address uts userns_mode isolation",
-        Any,
-    ),
+    ("domainname mac_address uts userns_mode isolation", Any),
     ("credential_spec provider models pull_refresh_after", Any),
-    ("volumes_from volume_driver", Any),
+    ("volume_driver", Any),
+]);
+
+const BUILD: Shape = Record(&[
+    ("context", Context),
+    ("dockerfile dockerfile_inline target network isolation", Text),
+    ("provenance sbom", Text),
+    ("args labels ssh", Pairs),
+    ("additional_contexts", Named(&Context)),
+    ("tags platforms cache_from cache_to no_cache_filter", TEXTS),
+    ("entitlements extra_hosts", TEXTS),
+    ("no_cache pull privileged", Bool),
+    ("shm_size", SIZE),
+    ("secrets", GRANTS),
+    ("ulimits", Any),
 ]);
 
 const ENV_FILE: Shape = Record(&[

@@ -17,6 +17,12 @@ pub(super) fn command(text: &str) -> Result<Json, String> {
     Ok(json!(words))
 }
 
+/// True for a build context that is no path.
+pub(super) fn is_remote(context: &str) -> bool {
+    let starts = ["git@", "github.com/", "service:"];
+    context.contains("://") || starts.iter().any(|start| context.starts_with(start))
+}
+
 /// `[[IP:]PUBLISHED:]TARGET[/PROTOCOL]`
 pub(super) fn port(text: &str) -> Result<Json, String> {
     let (ports, protocol) = text.split_once('/').unwrap_or((text, "tcp"));

@@ -39,7 +39,10 @@ pub(super) struct DeployArgs {
 }
 
 pub(super) async fn run(args: &DeployArgs, ctx: &Context) -> anyhow::Result<()> {
-    let loaded = args.files.project.load(&args.files.files)?;
+    let loaded = args
+        .files
+        .project
+        .load(&args.files.files, args.stack.as_deref())?;
     let options = Options {
         name: args.stack.clone().unwrap_or_else(|| loaded.default_name()),
         always_pull: args.resolve_image == "always",

@@ -83,7 +83,7 @@ pub(crate) async fn run(args: StackArgs, ctx: &Context) -> anyhow::Result<ExitCo
         StackCommand::Logs(args) => return logs::run(args, ctx).await,
         StackCommand::Rm(args) => return Ok(remove::run(&args, ctx).await),
         StackCommand::Config(args) => output::write(&output::yaml(
-            &args.project.load(&args.files)?.project.document(),
+            &args.project.load(&args.files, None)?.project.document(),
         )?)?,
     }
     Ok(ExitCode::SUCCESS)

@@ -5,7 +5,7 @@ use std::{
     fs::{self, File},
     io::{self, Read},
     os::unix::fs::PermissionsExt,
-    path::{Path, PathBuf},
+    path::{Component, Path, PathBuf},
 };
 
 use anyhow::{Context as _, bail};
@@ -44,11 +44,11 @@ pub(crate) struct Loaded {
 struct Directory(PathBuf);
 
 impl ProjectArgs {
-    /// Loads these files, or else the default ones.
+    /// Loads these files, or else the default ones. A `name` overrides the project's own.
     ///
     /// # Errors
     /// If a file cannot be read or is invalid.
-    pub(crate) fn load(&self, files: &[PathBuf]) -> anyhow::Result<Loaded> {
+    pub(crate) fn load(&self, files: &[PathBuf], name: Option<&str>) -> anyhow::Result<Loaded> {
         let given = self.project_directory.as_deref();
         let files = if files.is_empty() {
             default_files(given.unwrap_or(Path::new("")))?
@@ -59,6 +59,8 @@ impl ProjectArgs {
         let variables =
             env::vars_os().filter_map(|(name, value)| name.into_string().ok().zip(value.into_string().ok()));
         let input = Input {
+            name: name.map(str::to_owned),
+            directory: absolute(&directory.0)?.to_string_lossy().into_owned(),
             sources: sources(&files)?,
             env_files: sources(&self.env_file)?,
             variables: variables.collect(),
@@ -74,7 +76,7 @@ impl Loaded {
     pub(crate) fn default_name(&self) -> String {
         let directory = self.directory.0.canonicalize().unwrap_or_default();
         let directory = directory.file_name().unwrap_or_default().to_string_lossy();
-        object_name(self.project.name().unwrap_or(&directory))
+        object_name(self.project.chosen_name().unwrap_or(&directory))
     }
 
     /// Converts the project.
@@ -84,6 +86,21 @@ impl Loaded {
     pub(crate) fn convert(&self, options: &Options) -> anyhow::Result<Stack> {
         reported(|report| skep_compose::convert(&self.project, options, &self.directory, report))
     }
+}
+
+/// A path without `.` and `..`. Symbolic links stay, also those by which the shell has reached the working directory.
+fn absolute(path: &Path) -> anyhow::Result<PathBuf> {
+    let real = env::current_dir().context("cannot find the working directory")?;
+    let shown = env::var_os("PWD").map(PathBuf::from);
+    let shown = shown.filter(|shown| shown.is_absolute() && shown.canonicalize().is_ok_and(|it| it == real));
+    let mut whole = PathBuf::new();
+    for part in shown.unwrap_or(real).join(path).components() {
+        match part {
+            Component::ParentDir => drop(whole.pop()),
+            part => whole.push(part),
+        }
+    }
+    Ok(whole)
 }
 
 fn reported<T>(step: impl FnOnce(&mut Report) -> Option<T>) -> anyhow::Result<T> {
