@@ -7,8 +7,8 @@ pub(super) const VARIABLE: &str = "COMPOSE_PROJECT_NAME";
 
 /// The name that the caller, the variable or the files choose, as it is written.
 pub(super) fn chosen(input: &Input, variables: &Variables) -> Option<String> {
-    let given = input.name.iter().chain(variables.get(VARIABLE));
-    let given = given.cloned().find(|name| !name.is_empty());
+    let mut given = input.name.iter().chain(variables.get(VARIABLE));
+    let given = given.find(|name| !name.is_empty()).cloned();
     given.or_else(|| in_files(input, variables))
 }
 
