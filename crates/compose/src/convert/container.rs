@@ -36,15 +36,7 @@ impl Converter<'_> {
     /// The container without its mounts.
     pub(super) fn container(&mut self, service: &Service<'_>, published: &[Port<'_>]) -> Json {
         let node = service.node;
-        if node["image"].filled().is_none() {
-            let advice = if node["build"].is_set() {
-                "skep builds no images: build and push it, and name it under `image`"
-            } else {
-                "add it"
-            };
-            self.report
-                .error(&node.at, format!("`image` is missing: {advice}"));
-        }
+        let image = self.image(service);
         let (command, args) = command(node, self.report);
         let exposed = ports::expand_all(&node["expose"], self.report);
         // One entry for each port; a host port takes precedence.
@@ -56,7 +48,7 @@ impl Converter<'_> {
         let (startup, liveness) = health::probes(&node["healthcheck"], self.report).unzip();
         json!({
             "name": service.name,
-            "image": node["image"].str(),
+            "image": image,
             "imagePullPolicy": self.pull_policy(&node["pull_policy"]),
             "command": command,
             "args": args,

@@ -1,5 +1,6 @@
 //! From a [`Project`] to the objects of a [`Stack`]. Each module converts one group of a service's keys.
 
+mod build;
 mod container;
 mod content;
 mod dependencies;
@@ -17,6 +18,8 @@ mod unsupported;
 mod update;
 mod volumes;
 mod workload;
+
+use std::collections::BTreeMap;
 
 use serde_json::{Value as Json, json};
 use skep_api::{Kind, names, stack::member_name};
@@ -42,6 +45,8 @@ pub struct Options {
     pub always_pull: bool,
     /// Credentials for registries, in the format of Docker's `config.json`.
     pub registry_auth: Option<Json>,
+    /// By the names of services in the files: the images that they run instead of their `image`, because they were built.
+    pub images: BTreeMap<String, String>,
 }
 
 /// The result of a conversion.

@@ -10,11 +10,7 @@ use crate::{
 type Rule = (&'static str, Severity, &'static str);
 
 const SERVICE: &[Rule] = &[
-    (
-        "build develop",
-        Warning,
-        "build and push the image before you deploy",
-    ),
+    ("develop", Warning, "deploy again with --build after a change"),
     (
         "logging",
         Warning,

@@ -59,7 +59,7 @@ fn mistakes_in_a_service_are_located_and_explained() {
         compose.yaml:2:38: error: services.web.deploy.placement.constraints: `node.role = manager` is not a constraint: write it like node.labels.disk == ssd, or with !=
         compose.yaml:2:13: error: services.web.cap_add: `FLY` is not a capability: write one such as NET_ADMIN
         compose.yaml:2:3: error: services.web.command: has a no-break space, as web pages do: replace it by a blank, or write the command as a list
-        compose.yaml:2:3: warning: services.web.build: ignored: build and push the image before you deploy
+        compose.yaml:2:3: warning: services.web.build: only `skep stack deploy` builds: build the image web, and copy it with `skep image push web`
         compose.yaml:2:13: warning: services.web.init: ignored: begin `entrypoint` with an init program such as tini
         compose.yaml:2:35: warning: the variable A is not set, and is taken as empty: set it in .env, or write `$$` for a dollar sign
     "#]].assert_eq(&cases.map(|keys| web(keys).report()).concat());
@@ -84,8 +84,7 @@ fn mistakes_in_a_file_are_located_and_explained() {
         compose.yaml:1:1: error: this is a manifest, not a Compose file: use `skep apply -f`
         compose.yaml:2:2: error: invalid YAML: the line is indented with a tab: use spaces
         compose.yaml:2:1: error: the line has no-break spaces or the like, as web pages do: replace them by plain blanks
-        compose.yaml:1:18: warning: services.web.build: ignored: build and push the image before you deploy
-        compose.yaml:1:12: error: services.web: `image` is missing: skep builds no images: build and push it, and name it under `image`
+        compose.yaml:1:18: warning: services.web.build: only `skep stack deploy` builds: build the image shop-web, and copy it with `skep image push shop-web`
         compose.yaml:1:12: error: services.a_b: `a_b` and `a-b` both become `a-b`: rename one of them
         compose.yaml:2:18: error: volumes.a-b: something else also becomes the PersistentVolumeClaim `a-b`: rename one of them
         compose.yaml:1:39: error: services.a.depends_on.b: the profile of `b` is not enabled: pass --profile, or write `required: false`
