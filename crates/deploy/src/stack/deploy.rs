@@ -5,10 +5,11 @@ use std::time::Duration;
 use anyhow::bail;
 use futures::{StreamExt, TryStreamExt, stream};
 use serde_json::Value;
-use skep_api::{Kind, convert::struct_from_value};
+use skep_api::{Kind, convert::struct_from_value, stack::SERVICE};
 use skep_client::{
-    Context,
+    Context, ResourceId,
     errors::about,
+    reads,
     writes::{Written, write_options},
 };
 use skep_compose::{Report, Requirement, Stack};
@@ -30,6 +31,8 @@ pub struct DeployOptions {
     pub prune: bool,
     /// Reports only warnings.
     pub quiet: bool,
+    /// Reports what would be done, and changes nothing.
+    pub dry_run: bool,
     /// How long to wait until all services are healthy; zero for no limit, `None` for not at all.
     pub wait: Option<Duration>,
 }
@@ -50,12 +53,12 @@ pub async fn deploy(
         .map(Item::new)
         .collect::<Result<_, _>>()?;
     let deploy = Deploy { options, ctx, stack };
-    let live = deploy.live().await?;
+    let live = deploy.live(&wanted).await?;
     check_requirements(ctx, stack, &converted.requirements, &live)?;
     deploy.apply_all(&wanted, &live).await?;
     deploy.prune(&wanted, &live).await?;
     deploy.collect_content(&wanted, &live).await?;
-    if let Some(timeout) = options.wait {
+    if let Some(timeout) = options.wait.filter(|_| !options.dry_run) {
         wait::until_up(ctx, stack, &wanted, timeout, options.quiet).await?;
     }
     Ok(())
@@ -69,18 +72,17 @@ struct Deploy<'a> {
 
 impl Deploy<'_> {
     /// All objects that the stack may meet, once an earlier removal of it is complete.
-    async fn live(&self) -> anyhow::Result<Vec<Item>> {
-        let kinds = [&[Kind::Namespace][..], &WORKLOADS, &NETWORK, &CONTENT, &STORAGE].concat();
-        loop {
-            let live = inventory::list(self.ctx, &kinds, self.stack, "").await?;
-            let namespace = live
-                .iter()
-                .find(|item| item.id.kind == Kind::Namespace && item.id.name == self.stack);
-            match namespace.filter(|namespace| namespace.is_deleting()) {
-                Some(namespace) => namespace.gone(self.ctx).await?,
-                None => return Ok(live),
-            }
+    async fn live(&self, wanted: &[Item]) -> anyhow::Result<Vec<Item>> {
+        let namespace = reads::find(self.ctx, &ResourceId::new(Kind::Namespace, "", self.stack)).await?;
+        let mut namespace = namespace.map(Item::new).transpose()?;
+        if let Some(old) = namespace.take_if(|namespace| namespace.is_deleting()) {
+            old.gone(self.ctx).await?;
         }
+        // A stack without cluster-wide objects needs no rights outside its namespace.
+        let mut kinds = [&WORKLOADS[..], &NETWORK, &CONTENT, &STORAGE].concat();
+        kinds.retain(|kind| kind.namespaced() || wanted.iter().any(|item| item.id.kind == *kind));
+        let live = inventory::list(self.ctx, &kinds, self.stack, "").await?;
+        Ok(namespace.into_iter().chain(live).collect())
     }
 
     /// Apart from the namespace, nothing is written until the server has accepted a dry run. Replacements cannot be tried
@@ -90,6 +92,9 @@ impl Deploy<'_> {
             .iter()
             .map(|item| Ok((item, plan::step(self.stack, item, live)?)));
         let steps: Vec<_> = steps.collect::<anyhow::Result<_>>()?;
+        if self.options.dry_run {
+            return self.predict_all(&steps, live).await;
+        }
         let (namespace, steps) = steps.split_at(1);
         self.execute_all(namespace, 1).await?;
         let applied = steps.iter().filter(|(_, step)| matches!(step, Step::Apply));
@@ -106,6 +111,30 @@ impl Deploy<'_> {
         self.execute_all(cluster_wide, CONCURRENCY).await?;
         self.execute_all(others, CONCURRENCY).await?;
         self.execute_all(workloads, 1).await
+    }
+
+    async fn predict_all(&self, steps: &[(&Item, Step<'_>)], live: &[Item]) -> anyhow::Result<()> {
+        let mut results = stream::iter(steps)
+            .map(|(item, step)| async move { (item, self.predict(item, step, live).await) })
+            .buffered(CONCURRENCY);
+        while let Some((item, result)) = results.next().await {
+            self.report(item, result?)?;
+        }
+        Ok(())
+    }
+
+    async fn predict(&self, item: &Item, step: &Step<'_>, live: &[Item]) -> anyhow::Result<&'static str> {
+        let has_namespace = live.iter().any(|old| old.id.kind == Kind::Namespace);
+        match step {
+            Step::Keep => Ok("unchanged"),
+            Step::Replace(_) => Ok("replaced"),
+            // The server tries nothing in a namespace that does not exist.
+            Step::Apply if item.id.kind.namespaced() && !has_namespace => Ok("created"),
+            Step::Apply => {
+                let written = Written::from_response(self.ctx, self.apply(item, true).await?);
+                Ok(outcome(&written, live.iter().find(|old| old.id == item.id)))
+            }
+        }
     }
 
     async fn execute_all(&self, steps: &[(&Item, Step<'_>)], concurrency: usize) -> anyhow::Result<()> {
@@ -127,14 +156,11 @@ impl Deploy<'_> {
                 old.gone(self.ctx).await?;
             }
         }
-        Ok(
-            match Written::from_response(self.ctx, self.apply(item, false).await?).result {
-                _ if matches!(step, Step::Replace(_)) => "replaced",
-                WriteResult::Created => "created",
-                WriteResult::Unchanged => "unchanged",
-                WriteResult::Configured | WriteResult::Unspecified => "configured",
-            },
-        )
+        let written = Written::from_response(self.ctx, self.apply(item, false).await?);
+        Ok(match step {
+            Step::Replace(_) => "replaced",
+            _ => outcome(&written, None),
+        })
     }
 
     async fn apply(&self, item: &Item, dry_run: bool) -> anyhow::Result<WriteResponse> {
@@ -164,7 +190,7 @@ impl Deploy<'_> {
             self.delete(orphan).await?;
         }
         // Pods keep their policies until they have ended.
-        for orphan in &pruned {
+        for orphan in pruned.iter().filter(|_| !self.options.dry_run) {
             orphan.gone(self.ctx).await?;
         }
         for item in plan::unused_network(self.stack, wanted, live, &kept) {
@@ -191,7 +217,14 @@ impl Deploy<'_> {
             ],
         ]
         .concat();
-        let users = inventory::list(self.ctx, &kinds, self.stack, "").await?;
+        let mut users = inventory::list(self.ctx, &kinds, self.stack, "").await?;
+        if self.options.dry_run {
+            let ended = plan::ended(self.stack, wanted, live, self.options.prune);
+            users.retain(|user| {
+                user.label(SERVICE)
+                    .is_none_or(|service| !ended.contains(&service))
+            });
+        }
         for item in old {
             if !users.iter().any(|user| mentions(&user.object, &item.id.name)) {
                 self.delete(item).await?;
@@ -201,16 +234,29 @@ impl Deploy<'_> {
     }
 
     async fn delete(&self, item: &Item) -> anyhow::Result<()> {
-        item.delete(self.ctx).await?;
+        if !self.options.dry_run {
+            item.delete(self.ctx).await?;
+        }
         self.report(item, "deleted")
     }
 
     fn report(&self, item: &Item, word: &str) -> anyhow::Result<()> {
         if self.options.quiet {
-            Ok(())
-        } else {
-            self.ctx.print(&format!("{} {word}\n", item.id))
+            return Ok(());
         }
+        let suffix = if self.options.dry_run { " (dry run)" } else { "" };
+        self.ctx.print(&format!("{} {word}{suffix}\n", item.id))
+    }
+}
+
+/// What a write did; with the `old` object, also whether pods are replaced.
+fn outcome(written: &Written, old: Option<&Item>) -> &'static str {
+    let rolls = old.is_some_and(|old| old.object["spec"]["template"] != written.object["spec"]["template"]);
+    match written.result {
+        WriteResult::Created => "created",
+        WriteResult::Unchanged => "unchanged",
+        _ if rolls => "configured, restarts",
+        WriteResult::Configured | WriteResult::Unspecified => "configured",
     }
 }
 

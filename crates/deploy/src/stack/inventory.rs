@@ -7,7 +7,7 @@ use futures::future::try_join_all;
 use serde_json::Value;
 use skep_api::{Kind, stack::STACK};
 use skep_client::{
-    Context, ResourceId,
+    Context, ResourceId, errors,
     reads::{self, Listing},
     writes::{delete_if_present, request_id},
 };
@@ -124,9 +124,14 @@ pub async fn list(
     lists.into_iter().flatten().map(Item::new).collect()
 }
 
-/// A stack's objects of these kinds.
+/// A stack's objects of these kinds, without the cluster-wide kinds that the user may not list.
 pub(super) async fn of_stack(ctx: &Context, kinds: &[Kind], stack: &str) -> anyhow::Result<Vec<Item>> {
-    list(ctx, kinds, stack, &selector(stack)).await
+    let selector = &selector(stack);
+    let of_kind = async |kind: &Kind| match list(ctx, &[*kind], stack, selector).await {
+        result if kind.namespaced() => result,
+        result => errors::if_permitted(result).map(Option::unwrap_or_default),
+    };
+    Ok(try_join_all(kinds.iter().map(of_kind)).await?.concat())
 }
 
 /// The label selector of a stack's objects.

@@ -82,6 +82,16 @@ pub(super) fn orphans<'a>(stack: &str, wanted: &[Item], live: &'a [Item]) -> Vec
         .collect()
 }
 
+/// The names of the workloads that a deployment deletes, with their pods and revisions.
+pub(super) fn ended<'a>(stack: &str, wanted: &[Item], live: &'a [Item], prune: bool) -> Vec<&'a str> {
+    let replaced = wanted.iter().filter_map(|item| match step(stack, item, live) {
+        Ok(Step::Replace(old)) if old.is_any(&WORKLOADS) => Some(old),
+        _ => None,
+    });
+    let pruned = orphans(stack, wanted, live).into_iter().filter(|_| prune);
+    replaced.chain(pruned).map(|old| old.id.name.as_str()).collect()
+}
+
 /// The stack's Services and policies that neither the files nor the `kept` orphans need.
 pub(super) fn unused_network<'a>(
     stack: &str,

@@ -2,7 +2,7 @@
 
 use futures::future::try_join_all;
 use skep_api::Kind;
-use skep_client::{Context, discovery};
+use skep_client::{Context, discovery, errors};
 
 use super::inventory::{self, CONTENT, Item, NETWORK, STORAGE, WORKLOADS};
 
@@ -33,7 +33,11 @@ pub async fn remove(ctx: &Context, stack: &str, options: RemoveOptions) -> anyho
             delete(options, ctx, &own, &[kind]).await?;
         }
     }
-    let remaining = remaining(ctx, stack).await?;
+    let remaining = errors::if_permitted(remaining(ctx, stack).await)?.unwrap_or_else(|| {
+        // A user who cannot see all that the namespace holds leaves it alone.
+        own.retain(|item| item.id.kind == Kind::PersistentVolumeClaim && !options.volumes);
+        own.clone()
+    });
     let (volumes, foreign): (Vec<&Item>, Vec<&Item>) = remaining.iter().partition(|item| item.is_in(stack));
     for volume in volumes {
         ctx.print(&format!(

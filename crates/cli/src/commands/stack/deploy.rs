@@ -27,6 +27,9 @@ pub(super) struct DeployArgs {
     /// Remove services that the files no longer have; their volumes stay
     #[arg(long)]
     prune: bool,
+    /// Print what would be created, changed, restarted or deleted, and change nothing
+    #[arg(long)]
+    dry_run: bool,
     /// Print only warnings and errors
     #[arg(short, long)]
     quiet: bool,
@@ -51,11 +54,13 @@ pub(super) async fn run(args: &DeployArgs, ctx: &Context) -> anyhow::Result<()> 
         } else {
             None
         },
+        ..Options::default()
     };
     let converted = loaded.convert(&options)?;
     let how = DeployOptions {
         prune: args.prune,
         quiet: args.quiet,
+        dry_run: args.dry_run,
         wait: (!args.detach).then_some(args.timeout),
     };
     stack::deploy(ctx, &options.name, converted, how).await
