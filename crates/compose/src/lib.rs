@@ -4,6 +4,7 @@
 //! and its location. [`convert()`] turns a project into the objects of a [`Stack`]. Both report errors and warnings to a
 //! [`Report`], and return nothing after an error.
 
+mod build;
 mod convert;
 mod files;
 mod load;
@@ -11,7 +12,10 @@ mod node;
 mod report;
 mod units;
 
-pub use convert::{Options, RUNS_ONCE, Requirement, SPEC_HASH, Stack, convert};
+pub use build::{Build, BuildPolicy};
+pub use convert::{
+    CONTAINER_NAME, NO_ENTRYPOINT, Options, RUNS_ONCE, Requirement, SPEC_HASH, Stack, convert,
+};
 pub use files::{Entry, FILE_BYTES_MAX, Files};
-pub use load::{Input, Project, Source, Variables, load};
+pub use load::{Input, Project, Source, Variables, load, split_command};
 pub use report::{Diagnostic, Location, Report, Severity};

@@ -1,14 +1,13 @@
-//! `build`: the images that a project builds, and the image that each service runs.
+//! The image that a service runs: its `image`, or the one that its `build` makes.
 
 use super::{Converter, Service};
-use crate::node::Node;
 
 impl Converter<'_> {
     pub(super) fn image(&mut self, service: &Service<'_>) -> String {
         if let Some(image) = self.options.images.get(service.key) {
             return image.clone();
         }
-        let (node, image) = (service.node, name(&self.options.name, service.key, service.node));
+        let (node, image) = (service.node, self.project.image(service.key));
         if node["build"].is_set() {
             let message = format!(
                 "only `skep stack deploy` builds: build the image {image}, and copy it with `skep image push {image}`"
@@ -20,10 +19,4 @@ impl Converter<'_> {
         }
         image
     }
-}
-
-/// The service's `image`, or else Compose's name for what it builds.
-fn name(stack: &str, key: &str, service: &Node) -> String {
-    let default = || format!("{stack}-{}", key.to_ascii_lowercase());
-    service["image"].filled().map_or_else(default, str::to_owned)
 }

@@ -6,6 +6,7 @@ mod content;
 mod dependencies;
 mod discovery;
 mod health;
+mod hints;
 mod mounts;
 mod networks;
 mod output;
@@ -24,6 +25,7 @@ use std::collections::BTreeMap;
 use serde_json::{Value as Json, json};
 use skep_api::{Kind, names, stack::member_name};
 
+pub use self::hints::{CONTAINER_NAME, NO_ENTRYPOINT};
 use self::output::Output;
 use crate::{Files, Location, Project, Report, node::Node};
 

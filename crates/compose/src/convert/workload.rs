@@ -38,6 +38,7 @@ impl Converter<'_> {
         } else {
             self.long_running(service, kind, restart, &mut workload);
         }
+        super::hints::annotate(service, &mut workload);
         self.emit_for(service, kind, &service.name, workload);
     }
 

@@ -90,6 +90,14 @@ impl Project {
     }
 }
 
+/// Splits a line into words, as a `command` is.
+///
+/// # Errors
+/// If it is malformed.
+pub fn split_command(line: &str) -> Result<Vec<String>, String> {
+    serde_json::from_value(short::command(line)?).map_err(|error| error.to_string())
+}
+
 /// Loads a project; `None` if the report has an error.
 pub fn load(input: &Input, files: &dyn Files, report: &mut Report) -> Option<Project> {
     let mut loader = Loader {

@@ -84,7 +84,7 @@ fn mistakes_in_a_file_are_located_and_explained() {
         compose.yaml:1:1: error: this is a manifest, not a Compose file: use `skep apply -f`
         compose.yaml:2:2: error: invalid YAML: the line is indented with a tab: use spaces
         compose.yaml:2:1: error: the line has no-break spaces or the like, as web pages do: replace them by plain blanks
-        compose.yaml:1:18: warning: services.web.build: only `skep stack deploy` builds: build the image shop-web, and copy it with `skep image push shop-web`
+        compose.yaml:1:18: warning: services.web.build: only `skep stack deploy` builds: build the image web, and copy it with `skep image push web`
         compose.yaml:1:12: error: services.a_b: `a_b` and `a-b` both become `a-b`: rename one of them
         compose.yaml:2:18: error: volumes.a-b: something else also becomes the PersistentVolumeClaim `a-b`: rename one of them
         compose.yaml:1:39: error: services.a.depends_on.b: the profile of `b` is not enabled: pass --profile, or write `required: false`
