@@ -97,23 +97,35 @@ async fn run_attached(
     let options = write_options(args.common.validate.validate, DryRun::None);
     let pod: Pod = live::typed(writes::create(ctx, document, options).await?.object)?;
     let container = pod.spec.container(&args.name).unwrap_or(&pod.spec.containers[0]);
-    let ended = tokio::select! {
-        ended = args.new.attach(ctx, &pod, &container.name) => ended,
-        _ = tokio::signal::ctrl_c() => Ok(ExitCode::from(INTERRUPTED)),
-    };
+    let ended = interruptible(args.new.attach(ctx, &pod, &container.name)).await;
     if args.rm {
-        let request = DeleteRequest {
-            r#ref: Some(id.to_ref()),
-            uid: pod.metadata.uid.clone(),
-            request_id: request_id(),
-            ..DeleteRequest::default()
-        };
-        delete_if_present(ctx, request).await?;
+        delete(ctx, &pod).await?;
         if !args.new.quiet {
             eprintln!("{id} deleted");
         }
     }
     ended
+}
+
+/// Lets Ctrl-C end a session instead of this process, which may have a pod to delete.
+pub(super) async fn interruptible(
+    session: impl Future<Output = anyhow::Result<ExitCode>>,
+) -> anyhow::Result<ExitCode> {
+    tokio::select! {
+        ended = session => ended,
+        _ = tokio::signal::ctrl_c() => Ok(ExitCode::from(INTERRUPTED)),
+    }
+}
+
+/// Deletes a pod, without waiting for its end.
+pub(super) async fn delete(ctx: &Context, pod: &Pod) -> anyhow::Result<()> {
+    let request = DeleteRequest {
+        r#ref: Some(ResourceId::new(Kind::Pod, &pod.metadata.namespace, &pod.metadata.name).to_ref()),
+        uid: pod.metadata.uid.clone(),
+        request_id: request_id(),
+        ..DeleteRequest::default()
+    };
+    delete_if_present(ctx, request).await
 }
 
 impl RunArgs {

@@ -6,13 +6,28 @@ mod workload;
 use std::time::Duration;
 
 use anyhow::{anyhow, bail};
-use serde_json::Value;
+use serde_json::{Value, json};
 use skep_api::{
     Condition, Deployment, Object,
     rollout::{Policy, ROLLED_BACK, RolloutPhase},
 };
 use skep_client::{Context, ResourceId, live, reads};
 pub use workload::Workload;
+
+/// Template annotation: a new value changes the template, and so starts a rollout.
+const RESTARTED_AT: &str = "kubectl.kubernetes.io/restartedAt";
+
+/// Has all pods of a workload replaced; false if it has been restarted at this `time` already.
+///
+/// # Errors
+/// If the workload is paused, or the server refuses.
+pub async fn restart(ctx: &Context, id: &ResourceId, time: String) -> anyhow::Result<bool> {
+    if Workload::get(ctx, id).await?.is_paused() {
+        bail!("can't restart paused deployment (run rollout resume first)");
+    }
+    let patch = json!({"spec": {"template": {"metadata": {"annotations": {RESTARTED_AT: time}}}}});
+    live::merge(ctx, id, "", patch).await
+}
 
 /// Waits silently for the end of a workload's rollout.
 ///

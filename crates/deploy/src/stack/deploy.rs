@@ -16,8 +16,11 @@ use skep_compose::{Report, Requirement, Stack};
 use skep_proto::{ApplyRequest, Validation, WriteResponse, WriteResult};
 
 use super::{
+    Building,
     inventory::{self, CONTENT, Item, NETWORK, STORAGE, WORKLOADS},
     plan::{self, Step},
+    running,
+    status::{self, Service},
     wait,
 };
 
@@ -33,8 +36,21 @@ pub struct DeployOptions {
     pub quiet: bool,
     /// Reports what would be done, and changes nothing.
     pub dry_run: bool,
+    /// For [`super::provide_images`].
+    pub building: Building,
     /// How long to wait until all services are healthy; zero for no limit, `None` for not at all.
     pub wait: Option<Duration>,
+}
+
+impl DeployOptions {
+    /// Prints what has been done, or would be.
+    pub(super) fn report(self, ctx: &Context, line: &str) -> anyhow::Result<()> {
+        if self.quiet {
+            return Ok(());
+        }
+        let suffix = if self.dry_run { " (dry run)" } else { "" };
+        ctx.print(&format!("{line}{suffix}\n"))
+    }
 }
 
 /// Creates or updates a stack.
@@ -55,11 +71,14 @@ pub async fn deploy(
     let deploy = Deploy { options, ctx, stack };
     let live = deploy.live(&wanted).await?;
     check_requirements(ctx, stack, &converted.requirements, &live)?;
+    let staying = deploy.staying(&wanted, &live).await?;
     deploy.apply_all(&wanted, &live).await?;
+    deploy.start(&wanted, &staying).await?;
     deploy.prune(&wanted, &live).await?;
     deploy.collect_content(&wanted, &live).await?;
     if let Some(timeout) = options.wait.filter(|_| !options.dry_run) {
         wait::until_up(ctx, stack, &wanted, timeout, options.quiet).await?;
+        options.report(ctx, &format!("stack {stack} is up"))?;
     }
     Ok(())
 }
@@ -175,6 +194,38 @@ impl Deploy<'_> {
             .into_inner())
     }
 
+    /// The services whose workloads will be changed in place, as they are before that: what ends later has just run.
+    async fn staying(&self, wanted: &[Item], live: &[Item]) -> anyhow::Result<Vec<Service>> {
+        if !live
+            .iter()
+            .any(|old| old.is_in(self.stack) && old.is_any(&WORKLOADS))
+        {
+            return Ok(Vec::new());
+        }
+        let stays = |item: &&Item| matches!(plan::step(self.stack, item, live), Ok(Step::Apply));
+        let ids: Vec<&ResourceId> = wanted.iter().filter(stays).map(|item| &item.id).collect();
+        let mut services = status::read(self.ctx, self.stack).await?;
+        services.retain(|service| {
+            ids.contains(&&service.workload.id) && service.name() == service.workload.id.name
+        });
+        Ok(services)
+    }
+
+    /// Starts the services that are stopped or have ended, as `docker compose up` does.
+    async fn start(&self, wanted: &[Item], services: &[Service]) -> anyhow::Result<()> {
+        if !self.options.dry_run {
+            running::revive(self.ctx, self.stack, &Vec::from_iter(services)).await?;
+        }
+        for Service { workload, .. } in services.iter().filter(|service| running::is_idle(service)) {
+            if running::is_stopped(workload) && !self.options.dry_run {
+                let new = wanted.iter().find(|item| item.id == workload.id);
+                running::resume(self.ctx, workload, new.and_then(running::replicas)).await?;
+            }
+            self.report(workload, "started")?;
+        }
+        Ok(())
+    }
+
     async fn prune(&self, wanted: &[Item], live: &[Item]) -> anyhow::Result<()> {
         let orphans = plan::orphans(self.stack, wanted, live);
         let (pruned, kept): (Vec<&Item>, Vec<&Item>) = orphans
@@ -241,11 +292,7 @@ impl Deploy<'_> {
     }
 
     fn report(&self, item: &Item, word: &str) -> anyhow::Result<()> {
-        if self.options.quiet {
-            return Ok(());
-        }
-        let suffix = if self.options.dry_run { " (dry run)" } else { "" };
-        self.ctx.print(&format!("{} {word}{suffix}\n", item.id))
+        self.options.report(self.ctx, &format!("{} {word}", item.id))
     }
 }
 

@@ -25,7 +25,7 @@ pub(super) const STORAGE: [Kind; 3] = [
 ];
 
 /// The interval of checks whether a deleted object is gone.
-const POLL: Duration = Duration::from_millis(100);
+pub(super) const POLL: Duration = Duration::from_millis(100);
 /// After this time, a wait for a deletion is announced.
 const NOTICE_DELAY: Duration = Duration::from_secs(3);
 
@@ -88,7 +88,17 @@ impl Item {
             request_id: request_id(),
             ..DeleteRequest::default()
         };
-        delete_if_present(ctx, request).await
+        match delete_if_present(ctx, request).await {
+            // Another object has its name by now.
+            Err(error)
+                if error
+                    .downcast_ref()
+                    .is_some_and(|status| errors::reason(status) == "Conflict") =>
+            {
+                Ok(())
+            }
+            result => result,
+        }
     }
 
     /// Waits until the object is gone.

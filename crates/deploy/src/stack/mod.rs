@@ -1,11 +1,20 @@
 //! Stacks from Compose files. A stack is the objects with its label, in the namespace of its name.
 
+mod builder;
+mod control;
 mod deploy;
+mod images;
 pub mod inventory;
+mod one_off;
 mod plan;
 mod remove;
+mod running;
+mod services;
 pub mod status;
 mod wait;
 
 pub use deploy::{DeployOptions, deploy};
+pub use images::{Building, provide_images};
+pub use one_off::OneOff;
 pub use remove::{RemoveOptions, remove};
+pub use services::Services;

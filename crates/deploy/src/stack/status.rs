@@ -91,6 +91,9 @@ impl Service {
 
     /// The phase, and a description of it.
     pub fn state(&self) -> (Phase, String) {
+        if super::running::is_stopped(&self.workload) {
+            return (Phase::Up, "stopped".to_owned());
+        }
         if let Some(failure) = self.failure() {
             return (Phase::Failed, failure);
         }

@@ -40,11 +40,7 @@ pub(super) async fn until_up(
             }
         }
         if waiting.is_empty() {
-            return if quiet {
-                Ok(())
-            } else {
-                ctx.print(&format!("stack {stack} is up\n"))
-            };
+            return Ok(());
         }
         if !timeout.is_zero() && start.elapsed() >= timeout {
             bail!(

@@ -8,7 +8,7 @@ use std::{io::IsTerminal, process::ExitCode};
 
 use clap::Args;
 use session::Ended;
-use skep_api::Kind;
+use skep_api::{Kind, Pod};
 use skep_client::{Context, ResourceId};
 use skep_proto::{ExecStart, exec_input::Input};
 use stream::PodStream;
@@ -63,21 +63,32 @@ pub(crate) async fn run(args: ExecArgs, ctx: &Context) -> anyhow::Result<ExitCod
     if args.tty && args.stdin && !raw && !args.quiet {
         eprintln!("{NO_TERMINAL}");
     }
-    let size = terminal::size().filter(|_| args.tty).unwrap_or_default();
-    let start = ExecStart {
-        namespace: pod.metadata.namespace.clone(),
-        pod: pod.metadata.name.clone(),
-        container,
-        command: args.command,
-        stdin: args.stdin,
-        tty: args.tty,
-        columns: size.columns,
-        rows: size.rows,
-    };
     let console = Console {
         stdin: args.stdin,
         tty: args.tty,
         quiet: args.quiet,
+    };
+    execute(ctx, &pod, container, args.command, console).await
+}
+
+/// Runs a command in a container, and returns its exit code.
+pub(super) async fn execute(
+    ctx: &Context,
+    pod: &Pod,
+    container: String,
+    command: Vec<String>,
+    console: Console,
+) -> anyhow::Result<ExitCode> {
+    let size = terminal::size().filter(|_| console.tty).unwrap_or_default();
+    let start = ExecStart {
+        namespace: pod.metadata.namespace.clone(),
+        pod: pod.metadata.name.clone(),
+        container,
+        command,
+        stdin: console.stdin,
+        tty: console.tty,
+        columns: size.columns,
+        rows: size.rows,
     };
     interact(PodStream::open(ctx, Input::Start(start)).await?, console).await
 }

@@ -2,21 +2,14 @@
 
 use anyhow::bail;
 use skep_api::Time;
-use skep_client::{Context, ResourceId, live};
-use skep_deploy::rollout::Workload;
+use skep_client::{Context, ResourceId};
+use skep_deploy::rollout;
 
 use crate::output;
 
-/// Template annotation: a new value changes the template, and so starts a rollout.
-const RESTARTED_AT: &str = "kubectl.kubernetes.io/restartedAt";
-
 pub(super) async fn restart(ctx: &Context, id: &ResourceId) -> anyhow::Result<()> {
-    if Workload::get(ctx, id).await?.is_paused() {
-        bail!("can't restart paused deployment (run rollout resume first)");
-    }
     let now = Time::from(jiff::Timestamp::now()).whole_secs().to_string();
-    let patch = serde_json::json!({ "spec": { "template": { "metadata": { "annotations": { RESTARTED_AT: now } } } } });
-    if !live::merge(ctx, id, "", patch).await? {
+    if !rollout::restart(ctx, id, now).await? {
         bail!(
             "if restart has already been triggered within the past second, please wait before attempting again"
         );

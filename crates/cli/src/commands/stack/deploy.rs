@@ -5,7 +5,7 @@ use std::time::Duration;
 use clap::{ArgAction, Args};
 use skep_client::Context;
 use skep_compose::Options;
-use skep_deploy::stack::{self, DeployOptions};
+use skep_deploy::stack::{self, Building, DeployOptions};
 
 use super::{FileArgs, registry_auth, stack_name};
 use crate::duration;
@@ -27,6 +27,12 @@ pub(super) struct DeployArgs {
     /// Remove services that the files no longer have; their volumes stay
     #[arg(long)]
     prune: bool,
+    /// Build the images of services with `build`, also those that exist
+    #[arg(long)]
+    build: bool,
+    /// Build no images, not even missing ones
+    #[arg(long, conflicts_with = "build")]
+    no_build: bool,
     /// Print what would be created, changed, restarted or deleted, and change nothing
     #[arg(long)]
     dry_run: bool,
@@ -46,7 +52,7 @@ pub(super) async fn run(args: &DeployArgs, ctx: &Context) -> anyhow::Result<()> 
         .files
         .project
         .load(&args.files.files, args.stack.as_deref())?;
-    let options = Options {
+    let mut options = Options {
         name: args.stack.clone().unwrap_or_else(|| loaded.default_name()),
         always_pull: args.resolve_image == "always",
         registry_auth: if args.with_registry_auth {
@@ -56,12 +62,22 @@ pub(super) async fn run(args: &DeployArgs, ctx: &Context) -> anyhow::Result<()> 
         },
         ..Options::default()
     };
-    let converted = loaded.convert(&options)?;
     let how = DeployOptions {
         prune: args.prune,
         quiet: args.quiet,
         dry_run: args.dry_run,
+        building: match (args.build, args.no_build) {
+            (true, _) => Building::Always,
+            (_, true) => Building::Never,
+            _ => Building::Missing,
+        },
         wait: (!args.detach).then_some(args.timeout),
     };
+    let builds = loaded.project.builds();
+    if !builds.is_empty() {
+        loaded.check(&options)?;
+        options.images = stack::provide_images(ctx, &builds, how).await?;
+    }
+    let converted = loaded.convert(&options)?;
     stack::deploy(ctx, &options.name, converted, how).await
 }

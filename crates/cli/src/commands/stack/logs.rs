@@ -2,11 +2,10 @@
 
 use std::{process::ExitCode, sync::Arc};
 
-use anyhow::bail;
 use clap::{Args, FromArgMatches};
-use skep_api::stack::{SERVICE, object_name};
+use skep_api::stack::SERVICE;
 use skep_client::{Context, Options};
-use skep_deploy::stack::{inventory, status};
+use skep_deploy::stack::{Services, inventory, status::Service};
 
 use super::stack_name;
 use crate::{commands::logs, output::Terminal};
@@ -38,11 +37,11 @@ pub(super) struct LogsArgs {
 }
 
 pub(super) async fn run(args: LogsArgs, ctx: &Context) -> anyhow::Result<ExitCode> {
-    let mut words = vec![
-        format!("--selector={}", selector(&args, ctx).await?),
+    let mut words = selection(&args, ctx).await?;
+    words.extend([
         format!("--tail={}", if args.tail == "all" { "-1" } else { &args.tail }),
         format!("--max-log-requests={STREAMS_MAX}"),
-    ];
+    ]);
     words.extend(args.since.map(|since| format!("--since={since}")));
     let flags = [
         ("--prefix", true),
@@ -68,21 +67,28 @@ pub(super) async fn run(args: LogsArgs, ctx: &Context) -> anyhow::Result<ExitCod
     logs::run(logs, &ctx).await
 }
 
-async fn selector(args: &LogsArgs, ctx: &Context) -> anyhow::Result<String> {
-    let services = status::read(ctx, &args.stack).await?;
-    let known: Vec<&str> = services.iter().map(status::Service::name).collect();
-    let named: Vec<String> = args.services.iter().map(|name| object_name(name)).collect();
-    if let Some(unknown) = named.iter().find(|name| !known.contains(&name.as_str())) {
-        bail!(
-            "stack {} has no service {unknown}: it has {}",
-            args.stack,
-            known.join(", ")
-        );
-    }
-    let stack = inventory::selector(&args.stack);
-    Ok(if named.is_empty() {
-        stack
-    } else {
-        format!("{stack},{SERVICE} in ({})", named.join(","))
-    })
+/// The flags that select the containers. Those of one-off pods are left out.
+async fn selection(args: &LogsArgs, ctx: &Context) -> anyhow::Result<Vec<String>> {
+    let (services, stack) = (
+        Services::read(ctx, &args.stack).await?,
+        inventory::selector(&args.stack),
+    );
+    let named: Vec<&Service> = args
+        .services
+        .iter()
+        .map(|name| services.get(name))
+        .collect::<Result<_, _>>()?;
+    let workloads: Vec<&str> = named
+        .iter()
+        .map(|service| service.workload.id.name.as_str())
+        .collect();
+    let pods = match named[..] {
+        [] => format!("--selector={stack},{SERVICE}"),
+        _ => format!("--selector={stack},{SERVICE} in ({})", workloads.join(",")),
+    };
+    let containers = match named[..] {
+        [service] => format!("--container={}", service.name()),
+        _ => "--all-containers".to_owned(),
+    };
+    Ok(vec![pods, containers])
 }

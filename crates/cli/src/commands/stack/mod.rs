@@ -1,6 +1,8 @@
 //! `skep stack`: deploys Compose files. A stack is the objects with its label, in the namespace of its name.
 
+mod control;
 mod deploy;
+mod exec;
 mod list;
 mod logs;
 mod project;
@@ -24,6 +26,8 @@ Examples:
   skep stack deploy -c compose.yaml --detach=false shop
   skep stack services shop
   skep stack logs -f shop web
+  skep stack exec shop web sh
+  skep stack run --rm shop web ./migrate
   skep stack rm shop")]
 pub(crate) struct StackArgs {
     #[command(subcommand)]
@@ -44,6 +48,18 @@ enum StackCommand {
     Services(list::ListArgs),
     /// Print the logs of a stack's services
     Logs(logs::LogsArgs),
+    /// Run a command in a container of a service
+    Exec(exec::ExecArgs),
+    /// Run a command in a new pod with a service's settings, networks and volumes
+    Run(exec::RunArgs),
+    /// Stop services; they keep their volumes and their numbers of replicas
+    Stop(control::ControlArgs),
+    /// Start services that are stopped or have ended, and their dependencies
+    Start(control::ControlArgs),
+    /// Replace the pods of services
+    Restart(control::ControlArgs),
+    /// Set the numbers of replicas of services
+    Scale(control::ScaleArgs),
     /// Remove stacks; their volumes stay
     #[command(visible_aliases = ["remove", "down"])]
     Rm(remove::RemoveArgs),
@@ -81,6 +97,12 @@ pub(crate) async fn run(args: StackArgs, ctx: &Context) -> anyhow::Result<ExitCo
         StackCommand::Ps(args) => list::pods(&args, ctx).await?,
         StackCommand::Services(args) => list::services(&args, ctx).await?,
         StackCommand::Logs(args) => return logs::run(args, ctx).await,
+        StackCommand::Exec(args) => return exec::exec(args, ctx).await,
+        StackCommand::Run(args) => return exec::run(args, ctx).await,
+        StackCommand::Stop(args) => args.stop(ctx).await?,
+        StackCommand::Start(args) => args.start(ctx).await?,
+        StackCommand::Restart(args) => args.restart(ctx).await?,
+        StackCommand::Scale(args) => args.scale(ctx).await?,
         StackCommand::Rm(args) => return Ok(remove::run(&args, ctx).await),
         StackCommand::Config(args) => output::write(&output::yaml(
             &args.project.load(&args.files, None)?.project.document(),

@@ -79,6 +79,14 @@ impl Loaded {
         object_name(self.project.chosen_name().unwrap_or(&directory))
     }
 
+    /// Fails as [`Self::convert`] would, but is silent otherwise.
+    pub(super) fn check(&self, options: &Options) -> anyhow::Result<()> {
+        match skep_compose::convert(&self.project, options, &self.directory, &mut Report::default()) {
+            Some(_) => Ok(()),
+            None => self.convert(options).map(drop),
+        }
+    }
+
     /// Converts the project.
     ///
     /// # Errors

@@ -1,0 +1,163 @@
+//! Stops a workload, and starts one that is stopped or has ended. The workload remembers that it is stopped.
+
+use futures::future::try_join_all;
+use serde_json::{Value, json};
+use skep_api::{
+    Kind, Pod,
+    merge::merge_patch,
+    stack::{COMPLETED, ContainerOptions, SERVICE},
+    well_known::OF_JOB,
+};
+use skep_client::{
+    Context, errors, live,
+    writes::{self, write_options},
+};
+use skep_proto::Validation;
+
+use super::{
+    inventory::{self, Item, items},
+    status::Service,
+};
+
+/// Workload annotation: it is stopped, and had this many replicas. Also a label that no node has, for DaemonSets to select.
+pub(super) const STOPPED: &str = "skep.io/stopped";
+
+/// True between [`stop`] and [`resume`], unless the workload has been scaled since.
+pub(super) fn is_stopped(workload: &Item) -> bool {
+    workload.annotation(STOPPED).is_some() && replicas(workload).unwrap_or(0) == 0
+}
+
+/// True if a Job has completed or failed.
+pub(super) fn is_finished(workload: &Item) -> bool {
+    let conditions = ["Complete", "Failed"];
+    workload.id.kind == Kind::Job
+        && conditions
+            .iter()
+            .any(|name| workload.condition(name, "True").is_some())
+}
+
+/// True if a container of the pod will not run again, though the pod stays; also for the successor of such a pod.
+pub(super) fn has_ended(pod: &Item) -> bool {
+    let Ok(typed) = live::typed::<Pod>(pod.object.clone()) else {
+        return false;
+    };
+    let is_over = |status: &Value| {
+        let (code, name) = (
+            &status["state"]["terminated"]["exitCode"],
+            inventory::text(&status["name"]),
+        );
+        let restarts = u32::try_from(status["restartCount"].as_u64().unwrap_or(0)).unwrap_or(u32::MAX);
+        let options = ContainerOptions::of(&typed.metadata, name).unwrap_or_default();
+        code.is_number() && !options.restart.allows(*code == 0, restarts)
+    };
+    let is_held = typed
+        .spec
+        .scheduling_gates
+        .iter()
+        .any(|gate| gate.name == COMPLETED);
+    !typed.is_terminal()
+        && !pod.is_deleting()
+        && (is_held || items(&pod.object["status"]["containerStatuses"]).any(is_over))
+}
+
+/// True if the service is stopped, or one of its pods has ended.
+pub(super) fn is_idle(service: &Service) -> bool {
+    is_stopped(&service.workload) || service.pods.iter().any(has_ended)
+}
+
+pub(super) fn replicas(workload: &Item) -> Option<u64> {
+    workload.object["spec"]["replicas"].as_u64()
+}
+
+/// Has the pods of a workload end; does not wait for them.
+pub(super) async fn stop(ctx: &Context, workload: &Item) -> anyhow::Result<()> {
+    if is_stopped(workload) || is_finished(workload) || replicas(workload) == Some(0) {
+        return Ok(());
+    }
+    let spec = match workload.id.kind {
+        Kind::Job => json!({"suspend": true}),
+        Kind::DaemonSet => json!({"template": {"spec": {"nodeSelector": {STOPPED: "true"}}}}),
+        _ => json!({"replicas": 0}),
+    };
+    mark(
+        ctx,
+        workload,
+        Some(replicas(workload).unwrap_or(1).to_string()),
+        spec,
+    )
+    .await
+}
+
+/// Undoes [`stop`], with these replicas or else the former ones.
+pub(super) async fn resume(ctx: &Context, workload: &Item, replicas: Option<u64>) -> anyhow::Result<()> {
+    let former = || workload.annotation(STOPPED)?.parse().ok();
+    let spec = match workload.id.kind {
+        Kind::Job => json!({"suspend": false}),
+        Kind::DaemonSet => json!({"template": {"spec": {"nodeSelector": {STOPPED: null}}}}),
+        _ => json!({"replicas": replicas.or_else(former).unwrap_or(1)}),
+    };
+    mark(ctx, workload, None, spec).await
+}
+
+async fn mark(ctx: &Context, workload: &Item, stopped: Option<String>, spec: Value) -> anyhow::Result<()> {
+    let patch = json!({"metadata": {"annotations": {STOPPED: stopped}}, "spec": spec});
+    live::merge(ctx, &workload.id, "", patch).await.map(drop)
+}
+
+/// Has the pods that have ended replaced by pods that run.
+pub(super) async fn revive(ctx: &Context, stack: &str, services: &[&Service]) -> anyhow::Result<()> {
+    if services.is_empty() {
+        return Ok(());
+    }
+    let pods = services.iter().flat_map(|service| &service.pods);
+    let remove = async |pod: &Item| {
+        pod.delete(ctx).await?;
+        pod.gone(ctx).await
+    };
+    try_join_all(pods.filter(|pod| has_ended(pod)).map(remove)).await?;
+    // Only now: an ended pod would bring the annotation back.
+    let is_named = |set: &Item| {
+        let mut workloads = services.iter().map(|service| service.workload.id.name.as_str());
+        workloads.any(|name| set.label(SERVICE) == Some(name))
+    };
+    let sets = inventory::of_stack(ctx, &[Kind::ReplicaSet, Kind::StatefulSet], stack).await?;
+    for set in sets
+        .iter()
+        .filter(|set| set.annotation(COMPLETED).is_some() && is_named(set))
+    {
+        match live::merge(
+            ctx,
+            &set.id,
+            "",
+            json!({"metadata": {"annotations": {COMPLETED: null}}}),
+        )
+        .await
+        {
+            Err(error) if !errors::is_not_found(&error) => return Err(error),
+            _ => {}
+        }
+    }
+    Ok(())
+}
+
+/// Replaces a Job by an equal one, which runs from the beginning.
+pub(super) async fn run_again(ctx: &Context, job: &Item) -> anyhow::Result<()> {
+    let (old, metadata) = (&job.object, &job.object["metadata"]);
+    let copy = json!({
+        "apiVersion": old["apiVersion"],
+        "kind": old["kind"],
+        "metadata": {"labels": metadata["labels"], "annotations": metadata["annotations"]},
+        "spec": old["spec"],
+    });
+    let labels: Value = OF_JOB.into_iter().map(|label| (label, Value::Null)).collect();
+    let fresh = json!({
+        "metadata": {"name": job.id.name, "namespace": job.id.namespace, "labels": labels, "annotations": {STOPPED: null}},
+        "spec": {"selector": null, "suspend": null, "template": {"metadata": {"labels": labels}}},
+    });
+    job.delete(ctx).await?;
+    job.gone(ctx).await?;
+    let options = write_options(Validation::Strict, false);
+    writes::create(ctx, merge_patch(&copy, &fresh), options)
+        .await
+        .map(drop)
+}

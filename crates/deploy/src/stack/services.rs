@@ -1,0 +1,146 @@
+//! The services of a deployed stack by name, and the dependencies between them.
+
+use anyhow::{Context as _, bail};
+use skep_api::stack::{StartCondition, member_name};
+use skep_client::Context;
+
+use super::{
+    inventory::{Item, items, text},
+    status::{self, Service},
+};
+
+/// The services of a stack at one moment.
+pub struct Services<'a> {
+    pub(super) ctx: &'a Context,
+    pub(super) stack: &'a str,
+    all: Vec<Service>,
+}
+
+impl<'a> Services<'a> {
+    /// # Errors
+    /// If there is no such stack.
+    pub async fn read(ctx: &'a Context, stack: &'a str) -> anyhow::Result<Self> {
+        let all = status::read(ctx, stack).await?;
+        Ok(Self { ctx, stack, all })
+    }
+
+    /// The service of this name in the Compose file.
+    ///
+    /// # Errors
+    /// If the stack has none.
+    pub fn get(&self, name: &str) -> anyhow::Result<&Service> {
+        self.find(&member_name(name)).with_context(|| {
+            let known: Vec<&str> = self.all.iter().map(Service::name).collect();
+            format!(
+                "stack {} has no service {name}: it has {}",
+                self.stack,
+                known.join(", ")
+            )
+        })
+    }
+
+    /// The pod of a service's replica, counted from 1; without an index, the first that runs.
+    ///
+    /// # Errors
+    /// If the service's container does not run there.
+    pub fn running_pod(&self, name: &str, index: Option<usize>) -> anyhow::Result<&Item> {
+        let (service, stack) = (self.get(name)?, self.stack);
+        let mut pods: Vec<&Item> = service.pods.iter().filter(|pod| !pod.is_deleting()).collect();
+        pods.sort_by_key(|pod| {
+            let ordinal = pod
+                .label("apps.kubernetes.io/pod-index")
+                .and_then(|text| text.parse::<u64>().ok());
+            (
+                ordinal,
+                text(&pod.object["metadata"]["creationTimestamp"]),
+                &pod.id.name,
+            )
+        });
+        let runs = |pod: &&Item| {
+            items(&pod.object["status"]["containerStatuses"])
+                .any(|status| status["name"] == service.name() && status["state"]["running"].is_object())
+        };
+        let mut chosen = (1..)
+            .zip(pods)
+            .filter(|(place, _)| index.is_none_or(|index| index == *place));
+        match (chosen.find(|(_, pod)| runs(pod)), index) {
+            (Some((_, pod)), _) => Ok(pod),
+            (None, Some(index)) => {
+                bail!("service {name} runs no replica {index}: see `skep stack ps {stack}`")
+            }
+            (None, None) => bail!("service {name} is not running: see `skep stack services {stack}`"),
+        }
+    }
+
+    /// One service for each workload that runs the named ones (all for no names), dependencies first.
+    /// Notes the further services that these workloads run.
+    pub(super) fn select(&self, names: &[String]) -> anyhow::Result<Vec<&Service>> {
+        let mut named: Vec<&Service> = names
+            .iter()
+            .map(|name| self.get(name))
+            .collect::<Result<_, _>>()?;
+        if names.is_empty() {
+            named.extend(&self.all);
+        }
+        for other in self
+            .all
+            .iter()
+            .filter(|other| named.iter().all(|it| it.name() != other.name()))
+        {
+            if let Some(service) = named.iter().find(|service| share_pods(service, other)) {
+                let (other, name) = (other.name(), service.name());
+                self.ctx.note(format_args!(
+                    "this affects {other} too, which runs in the pods of {name}"
+                ));
+            }
+        }
+        let mut ordered = self.with_dependencies(&named);
+        ordered.retain(|service| contains(&named, service));
+        Ok(ordered)
+    }
+
+    /// One service for each workload that runs these or what they depend on, dependencies first.
+    pub(super) fn with_dependencies<'s>(&'s self, services: &[&'s Service]) -> Vec<&'s Service> {
+        let (mut seen, mut ordered) = (Vec::new(), Vec::new());
+        for service in services {
+            self.visit(service, &mut seen, &mut ordered);
+        }
+        ordered
+    }
+
+    fn visit<'s>(
+        &'s self,
+        service: &'s Service,
+        seen: &mut Vec<&'s Service>,
+        ordered: &mut Vec<&'s Service>,
+    ) {
+        if contains(seen, service) {
+            return;
+        }
+        seen.push(service);
+        for dependency in self.dependencies(service) {
+            self.visit(dependency, seen, ordered);
+        }
+        ordered.push(service);
+    }
+
+    /// The services that the pods of this one wait for.
+    pub(super) fn dependencies(&self, service: &Service) -> Vec<&Service> {
+        items(&service.workload.object["spec"]["template"]["spec"]["schedulingGates"])
+            .filter_map(|gate| self.find(StartCondition::of_gate(text(&gate["name"]))?.1))
+            .collect()
+    }
+
+    fn find(&self, name: &str) -> Option<&Service> {
+        self.all.iter().find(|service| service.name() == name)
+    }
+}
+
+/// True if one of the services has the workload of this one.
+pub(super) fn contains(services: &[&Service], service: &Service) -> bool {
+    services.iter().any(|other| share_pods(other, service))
+}
+
+fn share_pods(a: &Service, b: &Service) -> bool {
+    a.workload.id == b.workload.id
+}
