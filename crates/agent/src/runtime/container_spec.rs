@@ -21,10 +21,14 @@ pub struct ContainerSpec {
     pub env: Vec<String>,
     /// Empty: the image's.
     pub working_dir: String,
-    /// `uid[:gid]`; empty: the image's.
+    /// `user[:group]`, as numbers or names; empty: the image's.
     pub user: String,
-    /// Supplementary groups.
-    pub groups: Vec<i64>,
+    /// Supplementary groups, as numbers or names.
+    pub groups: Vec<String>,
+    /// Runs the engine's init program as the first process.
+    pub init: bool,
+    /// Empty: the image's.
+    pub stop_signal: String,
     /// Empty if it shares another container's network.
     pub hostname: String,
     /// Its network.

@@ -99,4 +99,8 @@ pub struct ImageInfo {
     pub entrypoint: Vec<String>,
     /// More arguments, or the program where there is no entry point.
     pub command: Vec<String>,
+    /// The paths of its `VOLUME`s.
+    pub volumes: Vec<String>,
+    /// Its `HEALTHCHECK`.
+    pub health: skep_api::stack::HealthCheck,
 }

@@ -15,6 +15,8 @@ pub struct EngineVolume {
     pub driver: String,
     /// Options of the driver.
     pub options: BTreeMap<String, String>,
+    /// The persistent volume that it stands for.
+    pub owner: String,
 }
 
 /// A named volume mounted into a container.
@@ -39,8 +41,9 @@ pub trait EngineStorage: Send + Sync {
     /// True if the volume exists.
     async fn has_volume(&self, name: &str) -> Result<bool, RuntimeError>;
 
-    /// Removes a volume that no container has; succeeds if it does not exist.
-    async fn remove_volume(&self, name: &str) -> Result<(), RuntimeError>;
+    /// Removes a volume that no container has, if it was created for its owner: it has that name, or [`Self::create_volume`] did
+    /// not find it there. Succeeds if it does not exist.
+    async fn remove_volume(&self, volume: &EngineVolume) -> Result<(), RuntimeError>;
 
     /// Gives an empty folder of the node the content, owner and mode of a path of an image, if the image has that path.
     async fn copy_from_image(&self, image: &str, path: &str, folder: &Path) -> Result<(), RuntimeError>;

@@ -1,6 +1,8 @@
 //! Which user and groups a container's processes have.
 
-use skep_api::{Container, HARDENED_ANNOTATION, NON_ROOT_ID, Pod, SupplementalGroupsPolicy};
+use skep_api::{
+    Container, HARDENED_ANNOTATION, NON_ROOT_ID, Pod, SupplementalGroupsPolicy, stack::ContainerOptions,
+};
 
 use super::SpecError;
 use crate::runtime::ImageInfo;
@@ -38,7 +40,7 @@ pub enum RunAsNonRootError {
     },
 }
 
-/// `uid[:gid]` for the engine; empty: the image's. The container's own wishes win over the pod's.
+/// `user[:group]` for the engine; empty: the image's. The container's own wishes win over the pod's.
 pub(crate) fn user(pod: &Pod, container: &Container, image: &ImageInfo) -> Result<String, RunAsNonRootError> {
     let of_pod = pod.spec.security_context.as_ref();
     let own = container.security_context.as_ref();
@@ -51,8 +53,11 @@ pub(crate) fn user(pod: &Pod, container: &Container, image: &ImageInfo) -> Resul
     let non_root = own
         .and_then(|c| c.run_as_non_root)
         .or_else(|| of_pod.and_then(|p| p.run_as_non_root));
+    let named = ContainerOptions::of(&pod.metadata, &container.name).map(|options| options.user);
+    let named = named.unwrap_or_default();
+    let default = if named.is_empty() { &image.user } else { &named };
     if non_root == Some(true)
-        && let Err(error) = check_not_root(pod, container, run_as_user, &image.user)
+        && let Err(error) = check_not_root(pod, container, run_as_user, default)
     {
         if run_as_user.is_some() || !pod.metadata.annotations.contains_key(HARDENED_ANNOTATION) {
             return Err(error);
@@ -60,15 +65,15 @@ pub(crate) fn user(pod: &Pod, container: &Container, image: &ImageInfo) -> Resul
         return Ok(format!("{NON_ROOT_ID}:{}", run_as_group.unwrap_or(NON_ROOT_ID)));
     }
     Ok(match (run_as_user, run_as_group) {
-        (None, None) => String::new(),
+        (None, None) => named.clone(),
         (Some(user), None) => user.to_string(),
         (Some(user), Some(group)) => format!("{user}:{group}"),
-        (None, Some(group)) => format!("{}:{group}", image_user(&image.user)),
+        (None, Some(group)) => format!("{}:{group}", image_user(default)),
     })
 }
 
 /// The groups that the processes are in besides their own: supplemental ones and the one that owns the volumes.
-pub(super) fn groups(pod: &Pod) -> Vec<i64> {
+pub(super) fn groups(pod: &Pod) -> Vec<String> {
     let Some(context) = &pod.spec.security_context else {
         return Vec::new();
     };
@@ -76,7 +81,7 @@ pub(super) fn groups(pod: &Pod) -> Vec<i64> {
     groups.extend(context.fs_group);
     groups.sort_unstable();
     groups.dedup();
-    groups
+    groups.iter().map(ToString::to_string).collect()
 }
 
 /// The engine adds the groups of the image's `/etc/group` unless `user` names a group, which `Strict` forbids.

@@ -34,6 +34,10 @@ pub mod label {
     pub const DEVICES: &str = "skep.io/devices";
     /// CPUs that the container was made for; absent where it may run on any.
     pub const CPUS: &str = "skep.io/cpus";
+    /// The health check that gives the container's probes, as JSON; absent if the pod states them.
+    pub const HEALTH_CHECK: &str = "skep.io/health-check";
+    /// The paths of the image's volumes that outlast the container, as JSON; absent if there are none.
+    pub const IMAGE_VOLUMES: &str = "skep.io/image-volumes";
     /// On a network: the data folder of the agent that made it.
     pub const DATA_DIR: &str = "skep.io/data-dir";
 }

@@ -108,6 +108,24 @@ pub(crate) async fn complete(
     Ok(())
 }
 
+/// Records that a pod has these Docker volumes without a claim. They get one later, and neither its next pod nor its deletion may
+/// touch them until this pod is gone.
+pub(crate) async fn note_use(storage: &Storage, pod: &Pod, volumes: Vec<String>) -> Result<()> {
+    for volume_id in volumes {
+        let record = Use {
+            volume_id,
+            pod_name: pod.metadata.name.clone(),
+            pod_uid: pod.metadata.uid.clone(),
+            is_docker: true,
+            read_only: false,
+            copy_from_image: true,
+        };
+        let data_dir = storage.data_dir.clone();
+        blocking(move || record.write(&data_dir, &record.volume_id)).await?;
+    }
+    Ok(())
+}
+
 async fn populate(
     storage: &Storage,
     found: &Use,

@@ -39,6 +39,7 @@ impl Backend {
                     name: source.volume_handle.clone(),
                     driver: source.attribute("driver").to_owned(),
                     options: options.collect(),
+                    owner: volume.metadata.name.clone(),
                 })
             }
             (Some((_, source)), ..) => Self::Folder(Folder {

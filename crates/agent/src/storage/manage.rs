@@ -151,7 +151,7 @@ async fn erase(storage: &Storage, volume: &PersistentVolume, backend: Backend) -
     }
     match backend {
         Backend::Folder(folder) => blocking(move || folder.erase()).await,
-        Backend::Docker(own) => Ok(engine(storage)?.remove_volume(&own.name).await?),
+        Backend::Docker(own) => Ok(engine(storage)?.remove_volume(&own).await?),
         _ => Ok(()),
     }
 }

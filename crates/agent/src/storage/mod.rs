@@ -31,7 +31,7 @@ use skep_sys::Locked;
 use tokio::sync::{OwnedRwLockReadGuard, OwnedRwLockWriteGuard, RwLock, watch};
 
 pub(crate) use self::{
-    attach::{Held, attach, complete, hold},
+    attach::{Held, attach, complete, hold, note_use},
     error::StorageError,
     mounts::clear as clear_mounts,
     pause::resume_paused,

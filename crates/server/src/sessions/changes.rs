@@ -11,13 +11,14 @@ use skep_state::{Change, DeleteOptions, State};
 use super::limits;
 
 /// The conditions that a report replaces, or removes by leaving them out.
-const REPORTED: [&str; 6] = [
+const REPORTED: [&str; 7] = [
     "Initialized",
     "ContainersReady",
     "Ready",
     Pod::RESIZE_PENDING,
     Pod::RESIZE_IN_PROGRESS,
     Pod::OVERDUE,
+    skep_api::stack::IMAGE_VOLUMES,
 ];
 
 /// The change for a report about a pod; `None` if the pod is gone. Adds the size of the status to `bytes`, those of the message.

@@ -1,6 +1,9 @@
-//! A pod's conditions: PodScheduled, Initialized, ContainersReady, Ready, DisruptionTarget once it is evicted, and those of a resize.
+//! A pod's conditions: PodScheduled, Initialized, ContainersReady, Ready, DisruptionTarget once it is evicted, and those of a resize and of
+//! image volumes.
 
-use skep_api::{Condition, ConditionStatus, ContainerStatus, PodPhase, Time};
+use std::collections::BTreeMap;
+
+use skep_api::{Condition, ConditionStatus, ContainerStatus, PodPhase, Time, stack::IMAGE_VOLUMES};
 
 use super::{Desired, Observed, resize};
 
@@ -68,10 +71,32 @@ pub(super) fn conditions(
         )
     });
     conditions.extend(known(DISRUPTION).cloned().or(evicted));
+    let reported = known(IMAGE_VOLUMES);
+    conditions.extend(image_volumes(observed, reported, now).or_else(|| reported.cloned()));
     if !matches!(phase, PodPhase::Succeeded | PodPhase::Failed) {
         conditions.extend(resize::conditions(desired, observed, now));
     }
     conditions
+}
+
+/// Tells the server which volumes of images need a claim.
+fn image_volumes(observed: &Observed, reported: Option<&Condition>, now: Time) -> Option<Condition> {
+    let latest = observed
+        .runs
+        .iter()
+        .filter_map(|(name, runs)| Some((name, &runs.last()?.image_volumes)));
+    let paths: BTreeMap<_, _> = latest.filter(|(_, paths)| !paths.is_empty()).collect();
+    (!paths.is_empty()).then(|| Condition {
+        last_transition_time: reported
+            .and_then(|known| known.last_transition_time)
+            .or(Some(now.whole_secs())),
+        ..Condition::new(
+            IMAGE_VOLUMES,
+            ConditionStatus::True,
+            "Mounted",
+            serde_json::json!(paths).to_string(),
+        )
+    })
 }
 
 /// Reason and message; no reason means that the condition holds.

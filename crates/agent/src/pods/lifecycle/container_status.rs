@@ -8,7 +8,7 @@ use skep_api::{
 use super::{
     Desired, Failure, Observed, Role, Run, Work, backoff, ephemeral,
     goal::Goal,
-    next::{Next, next},
+    next::{Next, ended_for_good, is_resumed, next},
     plan::Plan,
     resize, start,
 };
@@ -104,6 +104,7 @@ fn is_up(
     known: Option<&ContainerStatus>,
     running: bool,
 ) -> Up {
+    let container = run.with_probes(container);
     let probed = observed.probes.get(&run.id);
     let known = known.filter(|status| status.container_id == container_id(&run.id));
     let started = running
@@ -159,6 +160,8 @@ fn state(
             Next::Start { .. } | Next::Resume(_) | Next::Discard(_) => {
                 match blocked(observed, container, now, plan) {
                     Some(why) => waiting(why),
+                    // A reported end would be final.
+                    None if is_resumed(desired, container, run) => waiting(reason("ContainerCreating", "")),
                     None => terminated(run, now),
                 }
             }
@@ -186,6 +189,7 @@ fn without_run(
     }
     let lasts = known.filter(|status| match goal {
         // The run of an init container may be removed once the others have started; it succeeded then.
+        Goal::Run if ended_for_good(desired, observed, container).is_some() => true,
         Goal::Run => status.state.terminated.is_some() && !role.lasts() && !is_due(desired, observed, now),
         Goal::Ended(_) | Goal::Gone => status.state.running.is_none(),
     });

@@ -28,6 +28,8 @@ mod ephemeral_tests;
 #[cfg(test)]
 mod fixture;
 #[cfg(test)]
+mod options_tests;
+#[cfg(test)]
 mod resize_tests;
 #[cfg(test)]
 mod sidecar_tests;

@@ -1,6 +1,9 @@
 //! The next action for a container of a running pod.
 
-use skep_api::{Container, RestartPolicy, Time};
+use skep_api::{
+    Container, RestartPolicy, Time,
+    stack::{ContainerOptions, Restart},
+};
 
 use super::{Desired, Observed, Role, Run, backoff, resize, sandbox::is_present};
 use crate::runtime::RunState;
@@ -44,6 +47,9 @@ pub(super) fn next<'a>(
     now: Time,
 ) -> Next<'a> {
     let Some(run) = observed.latest(&container.name) else {
+        if let Some(well) = ended_for_good(desired, observed, container) {
+            return Next::Over { well };
+        }
         return match next_attempt(observed, container) {
             1.. if role == Role::Ephemeral => Next::Over { well: false },
             attempt => Next::Start { attempt, crashes: 0 },
@@ -75,6 +81,10 @@ pub(super) fn next<'a>(
     if !is_restarted(desired.pod.spec.restart_policy, role, well) {
         return Next::Over { well };
     }
+    if !(own_policy(desired, container).allows(well, run.attempt) || was_interrupted(desired, observed, run))
+    {
+        return Next::Over { well };
+    }
     let lasted = started.map_or(std::time::Duration::ZERO, |started| finished.since(started));
     let crashes = if lasted >= backoff::RESET_AFTER {
         0
@@ -87,6 +97,31 @@ pub(super) fn next<'a>(
     } else {
         Next::Wait { until, crashes }
     }
+}
+
+/// What the container's options make of the pod's restart policy.
+fn own_policy(desired: &Desired, container: &Container) -> Restart {
+    ContainerOptions::of(&desired.pod.metadata, &container.name)
+        .map_or(Restart::Always, |options| options.restart)
+}
+
+/// True if a restart of the machine or of the engine has ended the run, not its own program.
+fn was_interrupted(desired: &Desired, observed: &Observed, run: &Run) -> bool {
+    let has_failed = !matches!(run.state, RunState::Exited { code: 0, .. });
+    run.ended_unseen && (has_failed || !is_present(desired, observed, run))
+}
+
+/// For a run that gets a successor: true if only its interruption allows that.
+pub(super) fn is_resumed(desired: &Desired, container: &Container, run: &Run) -> bool {
+    run.ended_unseen && own_policy(desired, container) != Restart::Always
+}
+
+/// For a container that its own policy keeps from running again, by its reported end: true if it has succeeded.
+pub(super) fn ended_for_good(desired: &Desired, observed: &Observed, container: &Container) -> Option<bool> {
+    let status = observed.status.container(&container.name)?;
+    let well = status.state.terminated.as_ref()?.exit_code == 0;
+    let restarts = u32::try_from(status.restart_count).unwrap_or(0);
+    (!own_policy(desired, container).allows(well, restarts)).then_some(well)
 }
 
 /// True if the run has to be replaced: for another image, or by the container's `resizePolicy`. The hash alone also differs after

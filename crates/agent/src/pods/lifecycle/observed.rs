@@ -8,7 +8,7 @@ use std::{
 
 use skep_api::{PodStatus, ResourceRequirements, Time};
 
-use super::{Run, Work};
+use super::{Run, Work, container_status::container_id};
 use crate::{
     devices::PodDevices,
     eviction::Evicted,
@@ -80,7 +80,7 @@ impl Observed {
     }
 
     /// Updates a run from the engine's report.
-    pub(crate) fn see(&mut self, container: &str, run: Run) {
+    pub(crate) fn see(&mut self, container: &str, mut run: Run) {
         if container == super::HOLDER {
             if self
                 .holder
@@ -95,6 +95,11 @@ impl Observed {
         match runs.iter_mut().find(|known| known.id == run.id) {
             Some(known) => known.merge(run),
             None => {
+                let reported = self.status.container(container);
+                run.ended_unseen = run.is_over()
+                    && reported.is_some_and(|status| {
+                        status.container_id == container_id(&run.id) && status.state.terminated.is_none()
+                    });
                 runs.push(run);
                 runs.sort_by_key(|run| run.attempt);
             }

@@ -1,10 +1,13 @@
 //! A run: an engine container that belongs to a container of the pod.
 
-use skep_api::{ResourceRequirements, Time};
+use std::borrow::Cow;
+
+use serde::de::DeserializeOwned;
+use skep_api::{ResourceRequirements, Time, stack::HealthCheck};
 
 use crate::{
     runtime::{Container, ContainerId, ContainerNetwork, RunState},
-    spec::{ContainerKind, ContainerLabels},
+    spec::{ContainerKind, ContainerLabels, label},
 };
 
 /// The container name of a pod's holder.
@@ -45,6 +48,12 @@ pub(crate) struct Run {
     pub(crate) state: RunState,
     /// Its termination message.
     pub(crate) termination_message: String,
+    /// The health check that gives its probes, in place of the container's own.
+    pub(crate) health_check: Option<HealthCheck>,
+    /// The paths of its image's volumes that outlast it.
+    pub(crate) image_volumes: Vec<String>,
+    /// True if it ended while no agent watched it, as in a reboot.
+    pub(crate) ended_unseen: bool,
 }
 
 impl Run {
@@ -66,13 +75,13 @@ impl Run {
                 .get(IMAGE_LABEL)
                 .unwrap_or(&container.image)
                 .clone(),
-            resources: container
-                .labels
-                .get(RESOURCES_LABEL)
-                .and_then(|text| serde_json::from_str(text).ok()),
+            resources: document(container, RESOURCES_LABEL),
             image_id: container.image_id.clone(),
             state: container.state.clone(),
             termination_message: String::new(),
+            health_check: document(container, label::HEALTH_CHECK),
+            image_volumes: document(container, label::IMAGE_VOLUMES).unwrap_or_default(),
+            ended_unseen: false,
         };
         let name = if labels.kind == ContainerKind::Holder {
             HOLDER
@@ -80,6 +89,22 @@ impl Run {
             &labels.container_name
         };
         (name.to_owned(), run)
+    }
+
+    /// The container with the probes that apply to this run.
+    pub(crate) fn with_probes<'a>(&self, container: &'a skep_api::Container) -> Cow<'a, skep_api::Container> {
+        let probes = self.health_check.as_ref().and_then(HealthCheck::probes);
+        let Some(probes) =
+            probes.and_then(|probes| serde_json::from_value::<skep_api::Container>(probes).ok())
+        else {
+            return Cow::Borrowed(container);
+        };
+        Cow::Owned(skep_api::Container {
+            startup_probe: probes.startup_probe,
+            readiness_probe: probes.readiness_probe,
+            liveness_probe: probes.liveness_probe,
+            ..container.clone()
+        })
     }
 
     pub(crate) fn is_running(&self) -> bool {
@@ -115,7 +140,11 @@ impl Run {
             let started = self.started();
             // A resize does not change the label.
             let resources = self.resources.take().or(newer.resources);
-            *self = Self { resources, ..newer };
+            *self = Self {
+                resources,
+                ended_unseen: self.ended_unseen,
+                ..newer
+            };
             if let (RunState::Running { started: theirs }, Some(ours)) = (&mut self.state, started) {
                 *theirs = ours;
             }
@@ -124,4 +153,9 @@ impl Run {
             }
         }
     }
+}
+
+/// The value of a label that holds JSON.
+fn document<T: DeserializeOwned>(container: &Container, label: &str) -> Option<T> {
+    serde_json::from_str(container.labels.get(label)?).ok()
 }

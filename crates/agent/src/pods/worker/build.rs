@@ -2,7 +2,7 @@
 
 use std::sync::{Arc, atomic::Ordering};
 
-use skep_api::RecursiveReadOnly;
+use skep_api::{RecursiveReadOnly, stack::ContainerOptions};
 use skep_network::names::ResolvConf;
 
 use super::{execute::Job, image::lacks_tag, image_policy, name_files};
@@ -45,8 +45,14 @@ pub(super) async fn container(
     let container = job
         .container(name)
         .ok_or_else(|| format!("the pod has no container {name}"))?;
+    let options = ContainerOptions::all(&pod.metadata)?.remove(name);
+    // Programs behave differently if they find Kubernetes' variables.
+    let service_links = match options {
+        Some(_) if pod.spec.enable_service_links == Some(false) => Vec::new(),
+        _ => job.executor.network.service_links(pod),
+    };
     let facts = Facts {
-        service_links: job.executor.network.service_links(pod),
+        service_links,
         ..job.facts()
     };
     let env = spec::env::resolve(pod, container, &*job.executor.objects, &facts)
@@ -89,6 +95,10 @@ pub(super) async fn container(
     storage::complete(&job.executor.storage, volumes, container, &mut spec)
         .await
         .map_err(|error| error.to_string())?;
+    let of_image = spec::apply_options(&mut spec, (pod, container), options.unwrap_or_default(), &image);
+    storage::note_use(&job.executor.storage, pod, of_image)
+        .await
+        .map_err(|error| error.to_string())?;
     spec.recursive_read_only = recursive_read_only(container, &spec.mounts).await?;
     spec.labels.insert(CRASHES_LABEL.to_owned(), crashes.to_string());
     spec.labels.insert(SANDBOX_LABEL.to_owned(), job.sandbox.clone());
@@ -122,6 +132,7 @@ async fn with_name_files(
     let is_owner = is_holder || (job.holder.is_none() && kind != ContainerKind::Ephemeral);
     let is_slow = job.executor.has_slow_network_setup.load(Ordering::Relaxed);
     let skips_setup = is_slow && !is_holder && spec.network == NetworkMode::None;
+    let node_aliases = spec::node_aliases(&pod, &job.desired.host_ip);
     let complete = move || {
         let (dns, domain) = place.own.unzip();
         if is_owner {
@@ -130,7 +141,7 @@ async fn with_name_files(
                 None => {
                     spec::hosts_file_of_node(&pod, &std::fs::read_to_string("/etc/hosts").unwrap_or_default())
                 }
-            };
+            } + &node_aliases;
             if let Err(error) =
                 name_files::provide(&mut spec, &folder, &hosts, dns.as_ref().filter(|_| skips_setup))
             {

@@ -58,6 +58,7 @@ impl Worker {
             else {
                 continue;
             };
+            let container = &run.with_probes(container);
             let has_probe = container.startup_probe.is_some()
                 || container.readiness_probe.is_some()
                 || container.liveness_probe.is_some();

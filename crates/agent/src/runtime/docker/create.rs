@@ -73,6 +73,7 @@ fn body(spec: &ContainerSpec) -> ContainerCreateBody {
         cmd: list(&spec.command),
         image: Some(spec.image.clone()),
         working_dir: text(&spec.working_dir),
+        stop_signal: text(&spec.stop_signal),
         // The engine multiplies it to nanoseconds.
         stop_timeout: spec.grace_seconds.map(|seconds| seconds.min(i32::MAX.into())),
         // Disables the image's own health check: pods have probes.
@@ -130,7 +131,8 @@ fn host_config(spec: &ContainerSpec) -> HostConfig {
         dns_search: list(&spec.dns.1),
         dns_options: list(&spec.dns.2),
         extra_hosts: list(&spec.extra_hosts),
-        group_add: list(&spec.groups).map(|groups| groups.iter().map(ToString::to_string).collect()),
+        group_add: list(&spec.groups),
+        init: spec.init.then_some(true),
         ipc_mode: text(&spec.ipc_mode),
         pid_mode: text(&spec.pid_mode),
         privileged: Some(spec.privileged),

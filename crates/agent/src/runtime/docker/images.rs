@@ -5,12 +5,13 @@ use std::time::Duration;
 use bollard::{
     Docker as Client,
     auth::DockerCredentials,
-    models::{ImageInspect, ImageSummary},
+    models::{HealthConfig, ImageInspect, ImageSummary},
     query_parameters::{
         CreateImageOptionsBuilder, ListImagesOptions, RemoveImageOptions, TagImageOptionsBuilder,
     },
 };
 use futures::TryStreamExt;
+use skep_api::stack::HealthCheck;
 use skep_registry::Reference;
 
 use super::error;
@@ -112,6 +113,22 @@ fn from_inspect(found: ImageInspect) -> ImageInfo {
         user: config.user.unwrap_or_default(),
         entrypoint: config.entrypoint.unwrap_or_default(),
         command: config.cmd.unwrap_or_default(),
+        volumes: config.volumes.unwrap_or_default(),
+        health: health_check(config.healthcheck.unwrap_or_default()),
+    }
+}
+
+fn health_check(found: HealthConfig) -> HealthCheck {
+    let count = |number: Option<i64>| u64::try_from(number.unwrap_or(0)).unwrap_or(0);
+    let seconds = |nanos| count(nanos).div_ceil(1_000_000_000);
+    HealthCheck {
+        test: found.test.unwrap_or_default(),
+        interval_seconds: seconds(found.interval),
+        timeout_seconds: seconds(found.timeout),
+        start_period_seconds: seconds(found.start_period),
+        start_interval_seconds: seconds(found.start_interval),
+        retries: count(found.retries),
+        restarts: false,
     }
 }
 

@@ -21,6 +21,9 @@ use crate::{
     runtime::{EngineMount, EngineStorage, EngineVolume, RuntimeError},
 };
 
+/// Label of a volume: its [`EngineVolume::owner`]. The engine never changes the labels of a volume that exists.
+const OWNER: &str = "skep.io/volume";
+
 #[async_trait]
 impl EngineStorage for Docker {
     async fn create_volume(&self, volume: &EngineVolume) -> Result<(), RuntimeError> {
@@ -28,6 +31,7 @@ impl EngineStorage for Docker {
             name: Some(volume.name.clone()),
             driver: Some(volume.driver.clone()),
             driver_opts: Some(volume.options.clone().into_iter().collect()),
+            labels: Some([(OWNER.to_owned(), volume.owner.clone())].into()),
             ..VolumeCreateRequest::default()
         };
         self.client()
@@ -45,11 +49,18 @@ impl EngineStorage for Docker {
         }
     }
 
-    async fn remove_volume(&self, name: &str) -> Result<(), RuntimeError> {
+    async fn remove_volume(&self, volume: &EngineVolume) -> Result<(), RuntimeError> {
+        let client = self.client().await?;
+        let labels = match client.inspect_volume(&volume.name).await {
+            Ok(found) => found.labels,
+            Err(failure) => return lifecycle::unless_gone(Err(failure)),
+        };
+        if volume.name != volume.owner && labels.get(OWNER) != Some(&volume.owner) {
+            return Ok(());
+        }
         lifecycle::unless_gone(
-            self.client()
-                .await?
-                .remove_volume(name, None::<RemoveVolumeOptions>)
+            client
+                .remove_volume(&volume.name, None::<RemoveVolumeOptions>)
                 .await,
         )
     }

@@ -33,6 +33,8 @@ fn a_plain_container_is_described_in_full() {
             working_dir: "",
             user: "",
             groups: [],
+            init: false,
+            stop_signal: "",
             hostname: "web",
             network: Bridge {
                 network: "skep",

@@ -53,7 +53,7 @@ fn processes_are_in_the_supplemental_groups_and_the_volumes() {
         "",
     )
     .expect("a spec");
-    assert_eq!(spec.groups, [10, 20, 30]);
+    assert_eq!(spec.groups, ["10", "20", "30"]);
 }
 
 #[test]
