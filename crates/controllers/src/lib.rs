@@ -47,6 +47,7 @@ mod replica_set;
 mod replicated;
 mod revisions;
 mod rollout;
+mod run_once;
 mod settings;
 mod start_order;
 mod stateful_set;
@@ -88,6 +89,7 @@ pub fn all() -> Vec<Box<dyn Controller>> {
         Box::new(job::JobPodController),
         Box::new(cron_job::CronJobController),
         Box::new(start_order::StartOrderController),
+        Box::new(run_once::RunOnceController),
         Box::new(adoption::AdoptionController),
         Box::new(garbage::GarbageCollector),
         Box::new(namespace::NamespaceController),
@@ -103,6 +105,7 @@ pub fn all() -> Vec<Box<dyn Controller>> {
         Box::new(storage::VolumeController),
         Box::new(storage::SnapshotController),
         Box::new(storage::EphemeralController),
+        Box::new(storage::ImageVolumeController),
         Box::new(pod_garbage::PodGarbageCollector),
         Box::new(event_garbage::EventGarbageCollector),
         Box::new(endpoints::EndpointSliceController),

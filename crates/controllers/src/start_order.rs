@@ -8,7 +8,7 @@ use skep_api::{
 };
 use skep_state::{Change, State, StateEvent};
 
-use crate::{Context, Controller, Reconciled};
+use crate::{Context, Controller, Reconciled, run_once::is_held_back};
 
 /// Removes the gates of [`StartCondition`]. Its keys are namespaces.
 #[derive(Clone, Copy, Debug)]
@@ -86,7 +86,7 @@ fn is_open(state: &State, namespace: &str, gate: &str) -> bool {
         .pods_labelled(namespace, &labels)
         .filter(|pod| !pod.metadata.is_deleting());
     match condition {
-        StartCondition::Started => pods.any(|pod| pod.status.phase != PodPhase::Pending),
+        StartCondition::Started => pods.any(|pod| pod.status.phase != PodPhase::Pending || is_held_back(pod)),
         StartCondition::Healthy => pods.any(Pod::is_ready),
         StartCondition::Completed => false,
     }

@@ -74,6 +74,8 @@ fn pod_by(state: &State, pod: &mut Pod, user: Option<&str>) -> Result<Vec<String
         token::mount(&mut pod.spec);
         pod.status.qos_class = Some(pod.spec.qos_class());
     }
+    crate::storage::mount_claims(state, pod);
+    crate::run_once::hold_back(state, pod);
     errors.extend(limits::check(state, pod));
     errors.extend(pod_security::admit(state, pod, user));
     if errors.is_empty() {

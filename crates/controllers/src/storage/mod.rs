@@ -7,6 +7,7 @@ mod binding;
 mod claim;
 mod ephemeral;
 mod external;
+mod image_volumes;
 mod placement;
 mod provision;
 mod snapshot;
@@ -16,8 +17,12 @@ use skep_api::{Node, Object, ObjectKey, PersistentVolumeClaim, Resource, Storage
 use skep_state::{Change, State, StateEvent, Verb};
 
 pub(crate) use self::{
-    claim::ClaimController, ephemeral::EphemeralController, placement::Restriction,
-    snapshot::SnapshotController, volume::VolumeController,
+    claim::ClaimController,
+    ephemeral::EphemeralController,
+    image_volumes::{ImageVolumeController, mount_claims},
+    placement::Restriction,
+    snapshot::SnapshotController,
+    volume::VolumeController,
 };
 use crate::pods::versions;
 

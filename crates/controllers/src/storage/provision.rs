@@ -4,7 +4,7 @@ use skep_api::{
     CsiVolumeSource, Kind, Node, NodeSelector, ObjectKey, ObjectMeta, PersistentVolume,
     PersistentVolumeClaim, PersistentVolumeSpec, PersistentVolumeStatus, ReclaimPolicy, STORAGE,
     StorageClass, StorageDriver, VolumeDataSource, VolumeMode, VolumeNodeAffinity, VolumePhase,
-    VolumeSnapshot, well_known,
+    VolumeSnapshot, stack::DOCKER_VOLUME, well_known,
 };
 use skep_state::State;
 
@@ -88,6 +88,8 @@ impl<'a> Provision<'a> {
             None => format!("pvc-{}", claim.metadata.uid),
             Some(_) => format!("pvc-{}-{}", claim.metadata.uid, claim.metadata.generation),
         };
+        let given = class.metadata.annotations.get(DOCKER_VOLUME);
+        let given = given.filter(|_| self.driver == StorageDriver::Docker);
         let pinned = VolumeNodeAffinity {
             required: NodeSelector::of_names(vec![node.to_owned()]),
         };
@@ -100,7 +102,7 @@ impl<'a> Provision<'a> {
             node_affinity: self.driver.is_node_local(&class.parameters).then_some(pinned),
             csi: Some(CsiVolumeSource {
                 driver: self.driver.name().to_owned(),
-                volume_handle: name.clone(),
+                volume_handle: given.unwrap_or(&name).clone(),
                 volume_attributes: class.parameters.clone(),
                 read_only: false,
                 ..CsiVolumeSource::default()

@@ -28,6 +28,7 @@ mod replica_sets;
 mod replication_controllers;
 mod rollouts;
 mod sizes;
+mod stacks;
 mod start_order;
 mod stateful_sets;
 mod storage;

@@ -1,0 +1,126 @@
+//! Services of a stack that run to their end without being Jobs. Their pod stays, and a drain or a lost node would replace it and
+//! run the task again. So its owner remembers the completion, and a successor of the same template waits behind a scheduling gate.
+
+use skep_api::{
+    Kind, Object, ObjectKey, Pod, PodSchedulingGate, Resource,
+    stack::{COMPLETED, CONTAINER_OPTIONS, ContainerOptions, Restart},
+};
+use skep_state::{Change, State, StateEvent};
+
+use crate::{
+    Context, Controller, Reconciled,
+    deployment::POD_TEMPLATE_HASH,
+    pods::{is_active, versions},
+    revisions::REVISION_HASH,
+};
+
+/// Sets the annotation [`COMPLETED`], and opens the gate once somebody has removed it. Its keys are those of pods.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct RunOnceController;
+
+impl Controller for RunOnceController {
+    fn name(&self) -> &'static str {
+        "run-once-controller"
+    }
+
+    fn kind(&self) -> Option<Kind> {
+        Some(Kind::Pod)
+    }
+
+    fn wakes(&self, state: &State, event: &StateEvent) -> Vec<ObjectKey> {
+        if let Some((_, pod)) = versions::<Pod>(event) {
+            let pod = pod.filter(|pod| is_held_back(pod) || has_completed(pod));
+            return pod.map(Resource::key).into_iter().collect();
+        }
+        let before = event.before.as_deref();
+        if before.is_none_or(|owner| !owner.meta().annotations.contains_key(COMPLETED)) {
+            return Vec::new();
+        }
+        let held = state.unbound_pods().filter(|pod| is_held_back(pod));
+        held.map(Resource::key).collect()
+    }
+
+    fn all(&self, state: &State) -> Vec<ObjectKey> {
+        let pods = state.list::<Pod>(None);
+        pods.filter(|pod| is_held_back(pod) || has_completed(pod))
+            .map(Resource::key)
+            .collect()
+    }
+
+    fn reconcile(&self, ctx: &Context<'_>, key: &ObjectKey) -> Reconciled {
+        let change = ctx.state.get(key).and_then(|pod| next(ctx.state, pod));
+        Reconciled {
+            changes: change.into_iter().collect(),
+            ..Reconciled::default()
+        }
+    }
+}
+
+/// Gives a new pod the gate, if its task is done.
+pub(crate) fn hold_back(state: &State, pod: &mut Pod) {
+    if pod.metadata.annotations.contains_key(CONTAINER_OPTIONS) && is_done(state, pod) && !is_held_back(pod) {
+        pod.spec.scheduling_gates.push(PodSchedulingGate {
+            name: COMPLETED.to_owned(),
+        });
+    }
+}
+
+/// True if the pod stands for one that has completed.
+pub(crate) fn is_held_back(pod: &Pod) -> bool {
+    pod.spec
+        .scheduling_gates
+        .iter()
+        .any(|gate| gate.name == COMPLETED)
+}
+
+fn next(state: &State, pod: &Pod) -> Option<Change> {
+    if is_done(state, pod) {
+        return None;
+    }
+    if is_held_back(pod) {
+        let mut pod = pod.clone();
+        pod.spec.scheduling_gates.retain(|gate| gate.name != COMPLETED);
+        return Some(Change::update(pod));
+    }
+    let mut owner = sole_owner(state, pod).filter(|_| has_completed(pod))?.clone();
+    let annotations = &mut owner.meta_mut().annotations;
+    annotations.insert(COMPLETED.to_owned(), template_hash(pod)?.clone());
+    Some(Change::update(owner))
+}
+
+fn has_completed(pod: &Pod) -> bool {
+    let statuses = &pod.status.container_statuses;
+    pod.metadata.annotations.contains_key(CONTAINER_OPTIONS)
+        && is_active(pod)
+        && !statuses.is_empty()
+        && statuses.iter().all(|status| {
+            status
+                .state
+                .terminated
+                .as_ref()
+                .is_some_and(|end| end.exit_code == 0)
+                && ContainerOptions::of(&pod.metadata, &status.name)
+                    .is_some_and(|options| options.restart != Restart::Always)
+        })
+}
+
+fn is_done(state: &State, pod: &Pod) -> bool {
+    let completed = sole_owner(state, pod).and_then(|owner| owner.meta().annotations.get(COMPLETED));
+    completed.is_some() && completed == template_hash(pod)
+}
+
+/// The pod's owner, if that has no other replica: of several, nobody knows which one a new pod replaces.
+fn sole_owner<'a>(state: &'a State, pod: &Pod) -> Option<&'a Object> {
+    let owner = state.by_uid(&pod.metadata.controller()?.uid)?.as_ref();
+    let replicas = match owner {
+        Object::ReplicaSet(set) => set.spec.replicas,
+        Object::StatefulSet(set) => set.spec.replicas,
+        _ => return None,
+    };
+    (replicas == 1).then_some(owner)
+}
+
+fn template_hash(pod: &Pod) -> Option<&String> {
+    let labels = &pod.metadata.labels;
+    labels.get(POD_TEMPLATE_HASH).or(labels.get(REVISION_HASH))
+}
