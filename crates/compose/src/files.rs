@@ -22,8 +22,10 @@ pub enum Entry {
     File {
         /// Its bytes.
         content: Vec<u8>,
-        /// True if it may be executed.
-        executable: bool,
+        /// Its permission bits.
+        mode: u32,
+        /// The number of its owner.
+        owner: u32,
     },
     /// A directory, with the names in it.
     Directory(BTreeSet<String>),
@@ -33,8 +35,12 @@ pub enum Entry {
 impl Files for BTreeMap<String, Vec<u8>> {
     fn read(&self, path: &str) -> Result<Option<Entry>, String> {
         if let Some(content) = self.get(path).cloned() {
-            let executable = content.starts_with(b"#!");
-            return Ok(Some(Entry::File { content, executable }));
+            let mode = if content.starts_with(b"#!") { 0o755 } else { 0o644 };
+            return Ok(Some(Entry::File {
+                content,
+                mode,
+                owner: 0,
+            }));
         }
         let below = self
             .keys()
@@ -81,4 +87,12 @@ pub(crate) fn join(directory: &str, path: &str) -> String {
 /// The directory of a file.
 pub(crate) fn parent(path: &str) -> String {
     join(path, "..")
+}
+
+/// A path in normal form and the directories above it, as far as it names them: `./a/b`, `./a` and `.`.
+pub(crate) fn ancestors(path: &str) -> impl Iterator<Item = &str> {
+    std::iter::successors(Some(path), |path| {
+        let (above, last) = path.rsplit_once('/')?;
+        (last != ".." && !above.is_empty()).then_some(above)
+    })
 }

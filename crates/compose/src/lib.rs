@@ -10,12 +10,14 @@ mod files;
 mod load;
 mod node;
 mod report;
+mod site;
 mod units;
 
 pub use build::{Build, BuildPolicy};
 pub use convert::{
-    CONTAINER_NAME, NO_ENTRYPOINT, Options, RUNS_ONCE, Requirement, SPEC_HASH, Stack, convert,
+    CONTAINER_NAME, NO_ENTRYPOINT, Options, RUNS_ONCE, Requirement, SPEC_HASH, STAYS_WITH, Stack, convert,
 };
 pub use files::{Entry, FILE_BYTES_MAX, Files};
 pub use load::{Input, Project, Source, Variables, load, split_command};
 pub use report::{Diagnostic, Location, Report, Severity};
+pub use site::{Adopted, Folder, KnownClaim, KnownService, Site, Upload};

@@ -45,7 +45,8 @@ impl Converter<'_> {
         ports.dedup_by(|port, first| {
             !port.is_host_port() && (port.target, &port.protocol) == (first.target, &first.protocol)
         });
-        let (startup, liveness) = health::probes(&node["healthcheck"], self.report).unzip();
+        let probes = health::check(service, self.report).and_then(|check| check.probes());
+        let probes = probes.unwrap_or_default();
         json!({
             "name": service.name,
             "image": image,
@@ -57,8 +58,9 @@ impl Converter<'_> {
             "ports": ports.into_iter().map(Port::of_container).collect::<Json>(),
             "resources": resources::of(node, self.report),
             "securityContext": security::of_container(node, self.report),
-            "startupProbe": startup,
-            "livenessProbe": liveness,
+            "startupProbe": probes["startupProbe"],
+            "readinessProbe": probes["readinessProbe"],
+            "livenessProbe": probes["livenessProbe"],
             "lifecycle": {"postStart": hook(&node["post_start"], self.report), "preStop": hook(&node["pre_stop"], self.report)},
             "stdin": flag(node["stdin_open"].is_true()),
             "tty": flag(node["tty"].is_true()),

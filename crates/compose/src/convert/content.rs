@@ -5,21 +5,30 @@ use base64::{Engine as _, engine::general_purpose::STANDARD};
 use serde_json::{Value as Json, json};
 use skep_api::{DOCKER_CONFIG_JSON_SECRET, Kind};
 
-use super::{Converter, Requirement, Service, checked_name, mounts::Mount, output::hash, unsupported};
+use super::{
+    Converter, Requirement, Service, checked_name, mounts::Mount, output::hash, security, unsupported,
+};
 use crate::{Entry, FILE_BYTES_MAX, Location, files, node::Node};
 
 /// The path in a volume that is mounted.
 const CONTENT: &str = "content";
 /// The most files and directories below a relative path.
 const ENTRIES_MAX: usize = 256;
-const INSTEAD: &str = "write a named volume for data, or an absolute path on the nodes";
 
 /// A file of the project.
-struct ProjectFile {
+pub(super) struct ProjectFile {
     /// Below the mounted path, with a leading slash; empty for that path itself.
     path: String,
     content: Vec<u8>,
-    executable: bool,
+    mode: u32,
+    owner: u32,
+}
+
+impl ProjectFile {
+    /// True if a copy that belongs to root could not be read by the same users.
+    pub(super) fn is_private(&self) -> bool {
+        self.mode & 0o004 == 0 && self.owner != 0
+    }
 }
 
 impl Converter<'_> {
@@ -93,81 +102,65 @@ impl Converter<'_> {
         mode | if mode & 0o100 == 0 { 0o444 } else { 0o555 }
     }
 
-    /// A read-only copy of a relative path, which the nodes do not have. It is a Secret, as such files often hold keys.
-    pub(super) fn copied(&mut self, service: &Service<'_>, entry: &Node) -> Option<Mount> {
-        let (at, source, read_only) = (&entry.at, entry["source"].str(), entry["read_only"].is_true());
-        let copies = self.read_tree(entry).map_err(|why| format!("{source} {why}"));
+    /// A read-only copy of a relative path, which any node can have. It is a Secret, as such files often hold keys.
+    pub(super) fn copied(&mut self, service: &Service<'_>, entry: &Node, copies: Vec<ProjectFile>) -> Mount {
         let (mut data, mut items) = (json!({}), Vec::new());
-        for (index, copy) in self.report.keep(at, copies)?.into_iter().enumerate() {
-            let (key, mode) = (
-                format!("file-{index}"),
-                if copy.executable { 0o555 } else { 0o444 },
-            );
+        for (index, copy) in copies.into_iter().enumerate() {
+            let for_all = if copy.mode & 0o100 == 0 { 0o444 } else { 0o555 };
+            let is_opened = copy.is_private() && security::is_unprivileged(service.node);
+            let mode = if copy.mode & 0o004 == 0 && !is_opened {
+                copy.mode
+            } else {
+                for_all
+            };
+            if copy.is_private() {
+                let message = format!(
+                    "the copy of {}{} belongs to root, and has the mode {mode:o}: deploy on a node to mount the file itself",
+                    entry["source"].str(),
+                    copy.path
+                );
+                self.report.warn(&entry.at, message);
+            }
+            let key = format!("file-{index}");
             items.push(json!({"key": key, "path": format!("{CONTENT}{}", copy.path), "mode": mode}));
             data[key] = STANDARD.encode(copy.content).into();
         }
-        if !read_only {
-            self.report.warn(
-                at,
-                format!("the container gets a read-only copy of {source}: add `:ro`, or {INSTEAD}"),
-            );
-        }
-        let name = self.emit_hashed(
-            at,
-            Kind::Secret,
-            &format!("{}-files", service.name),
-            json!({"data": data}),
-        );
-        Some(mount(Kind::Secret, &name, &items))
+        let name = format!("{}-files", service.name);
+        let name = self.emit_hashed(&entry.at, Kind::Secret, &name, json!({"data": data}));
+        mount(Kind::Secret, &name, &items)
     }
 
-    /// The files at and below a mount's source. Without `ro`, only a text file passes for configuration.
-    fn read_tree(&mut self, entry: &Node) -> Result<Vec<ProjectFile>, String> {
-        let (source, read_only) = (entry["source"].str(), entry["read_only"].is_true());
-        let too_large = || {
-            format!(
-                "is more than the limit of 1 MiB in {ENTRIES_MAX} files: put it into the image, or {INSTEAD}"
-            )
-        };
+    /// The files at and below a mount's source; `None` unless there are some, and a Secret can hold them.
+    pub(super) fn read_tree(&mut self, entry: &Node) -> Option<Vec<ProjectFile>> {
         let (mut copies, mut pending, mut entries, mut bytes) = (Vec::new(), vec![String::new()], 0, 0);
         while let Some(path) = pending.pop() {
             match self
                 .files
-                .read(&format!("{source}{path}"))
-                .map_err(|why| format!("cannot be read: {why}"))?
+                .read(&format!("{}{path}", entry["source"].str()))
+                .ok()?
             {
                 None => {}
-                Some(Entry::File { content, executable }) if read_only || is_text(&content) => {
+                Some(Entry::File { content, mode, owner }) => {
                     bytes += content.len();
-                    self.report
-                        .spend(&entry.at, content.len() + size_of::<ProjectFile>())
-                        .ok_or_else(too_large)?;
                     copies.push(ProjectFile {
                         path,
                         content,
-                        executable,
+                        mode,
+                        owner,
                     });
                 }
-                Some(Entry::Directory(names)) if read_only => {
+                Some(Entry::Directory(names)) => {
                     entries += names.len();
                     pending.extend(names.iter().rev().map(|name| format!("{path}/{name}")));
                 }
-                Some(_) => {
-                    return Err(format!(
-                        "is on this machine, not on the nodes: add `:ro` for a read-only copy, or {INSTEAD}"
-                    ));
-                }
             }
             if bytes > FILE_BYTES_MAX || entries > ENTRIES_MAX {
-                return Err(too_large());
+                return None;
             }
         }
-        if copies.is_empty() {
-            return Err(format!(
-                "has no files to copy to the nodes: correct the path, or {INSTEAD}"
-            ));
-        }
-        Ok(copies)
+        self.report
+            .spend(&entry.at, bytes + copies.len() * size_of::<ProjectFile>())?;
+        (!copies.is_empty()).then_some(copies)
     }
 
     /// The pods' `imagePullSecrets`. The name is fixed, so that a new login restarts nothing.
@@ -191,10 +184,6 @@ impl Converter<'_> {
     }
 }
 
-fn is_text(content: &[u8]) -> bool {
-    !content.is_empty() && !content.contains(&0)
-}
-
 fn mount(kind: Kind, name: &str, items: &[Json]) -> Mount {
     let volume = match kind {
         Kind::Secret => json!({"secret": {"secretName": name, "items": items}}),
@@ -203,5 +192,6 @@ fn mount(kind: Kind, name: &str, items: &[Json]) -> Mount {
     Mount {
         volume,
         options: json!({"subPath": CONTENT, "readOnly": true}),
+        data: None,
     }
 }

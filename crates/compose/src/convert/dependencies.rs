@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use serde_json::{Value as Json, json};
 use skep_api::stack::StartCondition;
 
-use super::{Converter, Service};
+use super::{Converter, Service, sharing::Pod};
 use crate::{Project, Report, node::Node};
 
 /// The services, each after its dependencies. Reports cycles and missing services.
@@ -89,32 +89,55 @@ fn condition(dependency: &Node) -> StartCondition {
 }
 
 impl Converter<'_> {
-    pub(super) fn scheduling_gates(&mut self, service: &Service<'_>) -> Vec<Json> {
-        let mut gates = Vec::new();
-        for (key, dependency) in service.node["depends_on"].entries() {
-            let Some(other) = self
-                .services
-                .iter()
-                .find(|other| other.key == key && other.replicas() != Some(0))
-            else {
+    pub(super) fn scheduling_gates(&mut self, pod: &Pod<'_>) -> Vec<Json> {
+        let (host, mut gates) = (pod.host(), Vec::new());
+        for (key, dependency) in pod
+            .services()
+            .flat_map(|service| service.node["depends_on"].entries())
+        {
+            let Some(other) = self.service(key).and_then(|other| self.service(other.host)) else {
                 continue;
             };
             let condition = condition(dependency);
-            if condition == StartCondition::Healthy && !other.node["healthcheck"]["test"].is_set() {
-                let message = format!(
-                    "`{key}` counts as healthy once it runs, as an image's HEALTHCHECK is not used: give it a `healthcheck.test`"
-                );
-                self.report.warn(&dependency.at, message);
-            }
             if dependency["restart"].is_true() {
                 self.report.warn(
                     &dependency["restart"].at,
-                    "ignored: use `skep rollout restart` after the dependency's update",
+                    "ignored: use `skep stack restart` after the dependency's update",
                 );
             }
-            gates.push(json!({"name": condition.gate(&other.name)}));
+            if self.awaits(other, host, &mut BTreeSet::new()) {
+                if other.key != host.key || condition != StartCondition::Started {
+                    let message = format!(
+                        "not waited for, as the containers in the pod of `{}` start together: let the program retry",
+                        host.key
+                    );
+                    self.report.warn(&dependency.at, message);
+                }
+                continue;
+            }
+            let gate = json!({"name": condition.gate(&other.name)});
+            if other.replicas() != Some(0) && !gates.contains(&gate) {
+                gates.push(gate);
+            }
         }
         gates
+    }
+
+    /// True if the pod of one host is, or depends on, that of the other. Without shared pods that would be a cycle of services.
+    fn awaits(&self, from: &Service<'_>, to: &Service<'_>, seen: &mut BTreeSet<String>) -> bool {
+        if from.key == to.key {
+            return true;
+        }
+        if self.services.iter().all(|service| service.host == service.key)
+            || !seen.insert(from.key.to_owned())
+        {
+            return false;
+        }
+        let members = self.services.iter().filter(|service| service.host == from.key);
+        members
+            .flat_map(|member| member.node["depends_on"].keys())
+            .filter_map(|key| self.service(self.service(key)?.host))
+            .any(|next| self.awaits(next, to, seen))
     }
 
     /// True if another service waits for this one to complete.

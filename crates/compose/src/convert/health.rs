@@ -1,53 +1,31 @@
-//! `healthcheck`, with Swarm's meaning: a container serves after its first success, and is restarted when it is unhealthy.
+//! `healthcheck`. Under Compose an unhealthy container runs on; under Swarm it is restarted.
 
-use serde_json::{Value as Json, json};
+use skep_api::stack::HealthCheck;
 
-use crate::{Report, node::Node};
+use super::Service;
+use crate::Report;
 
-/// The startup and the liveness probe.
-pub(super) fn probes(check: &Node, report: &mut Report) -> Option<(Json, Json)> {
-    let command = command(check, report)?;
-    // As in Docker, 0 stands for the default.
-    let seconds = |key: &str, default: u64| {
-        check[key]
-            .seconds()
-            .filter(|seconds| *seconds > 0)
-            .unwrap_or(default)
-    };
-    let retries = u64::from(
-        check["retries"]
-            .number()
-            .filter(|retries| *retries > 0)
-            .unwrap_or(3),
-    );
-    let probe = |period: u64, failures: u64| json!({"exec": {"command": command}, "periodSeconds": period, "timeoutSeconds": seconds("timeout", 30), "failureThreshold": failures});
-    let (interval, start_interval) = (seconds("interval", 30), seconds("start_interval", 1));
-    // The time after which Docker would give up. The first probe runs at once, hence one more.
-    let patience = seconds("start_period", 0) + interval * retries;
-    Some((
-        probe(start_interval, patience.div_ceil(start_interval) + 1),
-        probe(interval, retries),
-    ))
-}
-
-fn command(check: &Node, report: &mut Report) -> Option<Json> {
-    if !check.is_set() || check["disable"].is_true() {
-        return None;
-    }
-    match check["test"].texts().as_slice() {
-        ["CMD", words @ ..] if !words.is_empty() => return Some(json!(words)),
-        ["CMD-SHELL", words @ ..] if !words.is_empty() => {
-            return Some(json!([&["/bin/sh", "-c"], words].concat()));
-        }
-        ["NONE", ..] => {}
-        [] => report.warn(
-            &check.at,
-            "ignored, as an image's HEALTHCHECK is not used: add `test`",
-        ),
+/// The service's check, which has no command if the image is to give it; `None` if it is disabled.
+pub(super) fn check(service: &Service<'_>, report: &mut Report) -> Option<HealthCheck> {
+    let check = &service.node["healthcheck"];
+    let test = check["test"].texts();
+    match test.as_slice() {
+        _ if check["disable"].is_true() => return None,
+        ["NONE", ..] => return None,
+        [] | ["CMD" | "CMD-SHELL", _, ..] => {}
         _ => report.error(
             &check["test"].at,
             "write [CMD, program, argument…], [CMD-SHELL, line] or [NONE]",
         ),
     }
-    None
+    let seconds = |key: &str| check[key].seconds().unwrap_or(0);
+    Some(HealthCheck {
+        test: test.into_iter().map(str::to_owned).collect(),
+        interval_seconds: seconds("interval"),
+        timeout_seconds: seconds("timeout"),
+        start_period_seconds: seconds("start_period"),
+        start_interval_seconds: seconds("start_interval"),
+        retries: check["retries"].number().unwrap_or(0).into(),
+        restarts: service.is_swarms(),
+    })
 }

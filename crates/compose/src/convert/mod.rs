@@ -1,39 +1,47 @@
 //! From a [`Project`] to the objects of a [`Stack`]. Each module converts one group of a service's keys.
 
 mod build;
+mod binds;
 mod container;
 mod content;
 mod dependencies;
 mod discovery;
 mod health;
 mod hints;
+mod homes;
 mod mounts;
 mod networks;
+mod options;
 mod output;
 mod placement;
 mod pod;
 mod ports;
 mod resources;
+mod restart;
 mod security;
+mod sharing;
 mod unsupported;
 mod update;
 mod volumes;
 mod workload;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::{Value as Json, json};
 use skep_api::{Kind, names, stack::member_name};
 
 pub use self::hints::{CONTAINER_NAME, NO_ENTRYPOINT};
 use self::output::Output;
-use crate::{Files, Location, Project, Report, node::Node};
+use crate::{Adopted, Files, Location, Project, Report, Site, Upload, node::Node};
 
 /// Job annotation: a hash of its spec. Jobs are immutable, so one with another hash has to be replaced.
 pub const SPEC_HASH: &str = "skep.io/spec-hash";
 
 /// Job annotation: it stands for a service that is never restarted, and that may well run for ever.
 pub const RUNS_ONCE: &str = "skep.io/runs-once";
+
+/// Pod annotation: the data that keeps it on its node, for people.
+pub const STAYS_WITH: &str = "skep.io/stays-with";
 
 /// The longest name in a file: that of a host in DNS.
 const NAME_BYTES_MAX: usize = 253;
@@ -49,6 +57,8 @@ pub struct Options {
     pub registry_auth: Option<Json>,
     /// By the names of services in the files: the images that they run instead of their `image`, because they were built.
     pub images: BTreeMap<String, String>,
+    /// What is there already.
+    pub site: Site,
 }
 
 /// The result of a conversion.
@@ -59,6 +69,12 @@ pub struct Stack {
     pub objects: Vec<Json>,
     /// External secrets and configs.
     pub requirements: Vec<Requirement>,
+    /// The existing Docker volumes that get a claim now.
+    pub adopted: Vec<Adopted>,
+    /// The claims that wait for files of the project.
+    pub uploads: Vec<Upload>,
+    /// True if pods mount paths in the project's folder on a node.
+    pub mounts_folder: bool,
 }
 
 /// An object that has to exist in the stack's namespace.
@@ -96,13 +112,18 @@ pub fn convert(
         files,
         report,
         services: &services,
+        written: binds::written(project, files),
         output: Output::default(),
     };
     converter.emit(&at, Kind::Namespace, &options.name, json!({}));
     let names = converter.discovery();
     for service in &services {
         unsupported::service(service.node, converter.report);
-        converter.workload(service, &names);
+    }
+    let mut pods = converter.pods();
+    converter.give_homes(&mut pods);
+    for pod in &pods {
+        converter.workload(pod, &names);
     }
     let stack = converter.output.into_stack();
     (!report.failed()).then_some(stack)
@@ -114,6 +135,8 @@ struct Converter<'a> {
     files: &'a dyn Files,
     report: &'a mut Report,
     services: &'a [&'a Service<'a>],
+    /// The absolute paths of the machine that a service may write to.
+    written: BTreeSet<String>,
     output: Output,
 }
 
@@ -124,6 +147,8 @@ struct Service<'a> {
     /// The name of its objects.
     name: String,
     node: &'a Node,
+    /// The key of the service whose pod it runs in: its own, unless it shares another's network.
+    host: &'a str,
 }
 
 fn services<'a>(project: &'a Project, report: &mut Report) -> Vec<Service<'a>> {
@@ -142,7 +167,15 @@ fn services<'a>(project: &'a Project, report: &mut Report) -> Vec<Service<'a>> {
                 ),
             );
         }
-        services.push(Service { key, name, node });
+        let host = report
+            .keep(&node["network_mode"].at, sharing::host(project, key))
+            .unwrap_or(key);
+        services.push(Service {
+            key,
+            name,
+            node,
+            host,
+        });
     }
     services
 }
@@ -162,6 +195,15 @@ fn checked_name(key: &str) -> Result<String, String> {
 }
 
 impl<'a> Converter<'a> {
+    fn service(&self, key: &str) -> Option<&'a Service<'a>> {
+        self.services.iter().copied().find(|service| service.key == key)
+    }
+
+    /// The node that a service has run on.
+    fn former_node(&self, service: &Service<'_>) -> Option<&'a str> {
+        self.options.site.services.get(&service.name)?.node.as_deref()
+    }
+
     /// The top-level definition of a `network`, `volume`, `secret` or `config`.
     fn definition(&mut self, at: &Location, what: &str, key: &str) -> Option<&'a Node> {
         let section = &self.project.root[format!("{what}s").as_str()];
@@ -186,6 +228,16 @@ impl Service<'_> {
 
     fn is_global(&self) -> bool {
         self.node["deploy"]["mode"].str() == "global"
+    }
+
+    /// True if it has one pod at a time.
+    fn is_single(&self) -> bool {
+        self.replicas().unwrap_or(1) <= 1 && !self.is_global() && !self.starts_first()
+    }
+
+    /// True if it was written for Swarm: files for Compose alone use `deploy` only for limits.
+    fn is_swarms(&self) -> bool {
+        self.node["deploy"].keys().any(|key| key != "resources")
     }
 
     fn starts_first(&self) -> bool {

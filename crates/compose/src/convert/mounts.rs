@@ -1,11 +1,11 @@
 //! The mounts of a container: volumes, paths of the node or the project, memory, secrets and configs.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::{Value as Json, json};
 use skep_api::Kind;
 
-use super::{Converter, Service, output::hash};
+use super::{Converter, Service, homes::Data, output::hash, sharing, volumes::Claim};
 use crate::{Location, files, node::Node, units};
 
 /// The volumes of a pod and the mounts of its container.
@@ -16,31 +16,54 @@ pub(super) struct Mounts {
     pub(super) by_target: BTreeMap<String, Json>,
     /// True if the container writes to a named volume that lives on one node.
     pub(super) writes_local_volume: bool,
+    /// What it mounts that only one node has.
+    pub(super) data: Vec<Data>,
+}
+
+/// An item of `volumes`: a service's own, or one that it gets through `volumes_from`.
+#[derive(Clone, Copy)]
+pub(super) struct Entry<'a> {
+    /// The service that lists it.
+    pub(super) owner: &'a Service<'a>,
+    pub(super) node: &'a Node,
+    pub(super) read_only: bool,
 }
 
 /// A volume without its name, and a mount of it without name and path.
 pub(super) struct Mount {
     pub(super) volume: Json,
     pub(super) options: Json,
+    /// Set if only one node has the content.
+    pub(super) data: Option<Data>,
 }
 
 impl Mount {
+    pub(super) fn of_claim(claim: Claim, sub_path: Option<&str>) -> Self {
+        Self {
+            volume: json!({"persistentVolumeClaim": {"claimName": claim.name}}),
+            options: json!({"subPath": sub_path}),
+            data: claim.data,
+        }
+    }
+
     fn memory(size: Option<&str>) -> Self {
         Self {
             volume: json!({"emptyDir": {"medium": "Memory", "sizeLimit": size}}),
             options: json!({}),
+            data: None,
         }
     }
 }
 
-impl Converter<'_> {
-    pub(super) fn mounts(&mut self, service: &Service<'_>) -> Mounts {
+impl<'a> Converter<'a> {
+    pub(super) fn mounts(&mut self, service: &'a Service<'a>) -> Mounts {
         let (node, mut mounts) = (service.node, Mounts::default());
-        for entry in node["volumes"].items() {
+        for entry in self.entries(service, &mut BTreeSet::new()) {
             if let Some(mount) = self.volume_entry(service, entry, &mut mounts) {
-                self.add_mount(&mut mounts, &entry.at, entry["target"].str(), mount);
+                self.add_mount(&mut mounts, &entry.node.at, entry.node["target"].str(), mount);
             }
         }
+        self.mount_adopted(service, &mounts);
         for (key, kind, directory) in [
             ("secrets", Kind::Secret, "/run/secrets"),
             ("configs", Kind::ConfigMap, "/"),
@@ -68,6 +91,42 @@ impl Converter<'_> {
         mounts
     }
 
+    /// A service's `volumes`, and those of its `volumes_from` at other paths.
+    fn entries(&mut self, service: &'a Service<'a>, seen: &mut BTreeSet<&'a str>) -> Vec<Entry<'a>> {
+        if !seen.insert(service.key) {
+            return Vec::new();
+        }
+        let own = service.node["volumes"].items().iter().map(|node| Entry {
+            owner: service,
+            node,
+            read_only: node["read_only"].is_true(),
+        });
+        let mut entries: Vec<Entry<'a>> = own.collect();
+        for from in service.node["volumes_from"].items().iter().rev() {
+            let (name, read_only) = from
+                .str()
+                .strip_suffix(":ro")
+                .map_or((from.str().trim_end_matches(":rw"), false), |name| (name, true));
+            let key = sharing::named(self.project, name)
+                .or_else(|| sharing::named(self.project, &format!("service:{name}")));
+            let Some(other) = key
+                .and_then(|key| self.report.keep(&from.at, key))
+                .and_then(|key| self.service(key))
+            else {
+                continue;
+            };
+            self.report.warn(&from.at, format!("only what `{}` lists under `volumes` is shared: add the paths of its image's VOLUMEs there", other.key));
+            let targets: BTreeSet<&str> = entries.iter().map(|entry| entry.node["target"].str()).collect();
+            for mut entry in self.entries(other, seen) {
+                entry.read_only |= read_only;
+                let is_shared =
+                    entry.node["type"].str() != "tmpfs" && !targets.contains(entry.node["target"].str());
+                entries.extend(is_shared.then_some(entry));
+            }
+        }
+        entries
+    }
+
     fn add_mount(&mut self, mounts: &mut Mounts, at: &Location, target: &str, mount: Mount) {
         if !target.starts_with('/') {
             return self.report.error(
@@ -79,6 +138,7 @@ impl Converter<'_> {
             Mount {
                 mut volume,
                 mut options,
+                data,
             },
             target,
         ) = (mount, files::join("/", target));
@@ -96,6 +156,7 @@ impl Converter<'_> {
         options["name"] = json!(name);
         options["mountPath"] = json!(target);
         mounts.volumes.insert(name, volume);
+        mounts.data.extend(data);
         if mounts
             .by_target
             .insert(target.clone(), options.clone())
@@ -108,8 +169,13 @@ impl Converter<'_> {
         }
     }
 
-    fn volume_entry(&mut self, service: &Service<'_>, entry: &Node, mounts: &mut Mounts) -> Option<Mount> {
-        let read_only = entry["read_only"].is_true();
+    fn volume_entry(
+        &mut self,
+        service: &Service<'_>,
+        listed: Entry<'_>,
+        mounts: &mut Mounts,
+    ) -> Option<Mount> {
+        let (entry, read_only) = (listed.node, listed.read_only);
         let mut mount = match (entry["type"].text().unwrap_or("volume"), entry["source"].filled()) {
             (_, Some(source)) if source.contains("{{") => self.refuse(
                 entry,
@@ -118,14 +184,11 @@ impl Converter<'_> {
             ("volume", Some(key)) => {
                 let claim = self.claim(&entry.at, key)?;
                 mounts.writes_local_volume |= claim.is_local && !read_only;
-                Mount {
-                    volume: json!({"persistentVolumeClaim": {"claimName": claim.name}}),
-                    options: json!({"subPath": entry["volume"]["subpath"].filled()}),
-                }
+                Mount::of_claim(claim, entry["volume"]["subpath"].filled())
             }
-            ("volume", None) => self.anonymous(service, entry)?,
-            ("bind", Some(path)) if path.starts_with('/') => host_path(path, entry),
-            ("bind", Some(_)) => self.copied(service, entry)?,
+            ("volume", None) => self.anonymous(listed.owner, entry)?,
+            ("bind", Some(path)) if path.starts_with('/') => self.node_path(service, listed),
+            ("bind", Some(_)) => self.project_path(service, listed)?,
             ("bind", None) => self.refuse(entry, "`source` is missing: add it")?,
             ("tmpfs", _) => Mount::memory(units::size(entry["tmpfs"]["size"].str()).ok().as_deref()),
             _ => self.refuse(entry, "this type is not supported: write volume, bind or tmpfs")?,
@@ -141,8 +204,12 @@ impl Converter<'_> {
         None
     }
 
-    /// The container's own layer serves as an anonymous volume, with the image's content, unless it is read-only or hidden.
+    /// Replicas must not share an anonymous volume, so only a single one gets a claim. For others the container's own layer serves,
+    /// with the image's content, unless it is read-only or hidden.
     fn anonymous(&mut self, service: &Service<'_>, entry: &Node) -> Option<Mount> {
+        if service.is_single() {
+            return Some(Mount::of_claim(self.anonymous_claim(service, entry), None));
+        }
         self.report.spend(&entry.at, service.node["volumes"].weight())?;
         let is_above = |other: &Node| {
             entry["target"]
@@ -158,11 +225,12 @@ impl Converter<'_> {
             return Some(Mount {
                 volume: json!({"emptyDir": {}}),
                 options: json!({}),
+                data: None,
             });
         }
         self.report.warn(
             &entry.at,
-            "an anonymous volume ends with its container: name it to keep its data",
+            "the anonymous volume of a replica ends with its container: name it to keep its data",
         );
         None
     }
@@ -180,17 +248,5 @@ impl Converter<'_> {
             }
         }
         Mount::memory(size.as_deref())
-    }
-}
-
-fn host_path(path: &str, entry: &Node) -> Mount {
-    let propagation = match entry["bind"]["propagation"].str() {
-        "shared" | "rshared" => Some("Bidirectional"),
-        "slave" | "rslave" => Some("HostToContainer"),
-        _ => None,
-    };
-    Mount {
-        volume: json!({"hostPath": {"path": path}}),
-        options: json!({"mountPropagation": propagation}),
     }
 }

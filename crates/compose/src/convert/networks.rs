@@ -19,7 +19,6 @@ pub(super) fn keys<'a>(service: &Service<'a>) -> BTreeSet<&'a str> {
 impl Converter<'_> {
     /// Adds the service's policy, and returns the labels of its networks.
     pub(super) fn networks(&mut self, service: &Service<'_>, published: &[Port<'_>]) -> Vec<String> {
-        self.check_network_mode(service);
         if service.uses_host_network() {
             return Vec::new();
         }
@@ -75,13 +74,19 @@ impl Converter<'_> {
         format!("network.skep.io/{name}")
     }
 
-    fn check_network_mode(&mut self, service: &Service<'_>) {
+    pub(super) fn check_network_mode(&mut self, service: &Service<'_>) {
         let mode = &service.node["network_mode"];
         match mode.str() {
             "" => {}
-            _ if service.node["networks"].keys().next().is_some() => self.report.error(&mode.at, "excludes `networks`: keep one of them"),
+            _ if service.node["networks"].keys().next().is_some() => self
+                .report
+                .error(&mode.at, "excludes `networks`: keep one of them"),
             "host" | "none" | "bridge" | "default" => {}
-            other => self.report.error(&mode.at, format!("`{other}` is not supported: write host or none, or put containers that share a network into one pod of a manifest")),
+            other if other.starts_with("service:") || other.starts_with("container:") => {}
+            other => self.report.error(
+                &mode.at,
+                format!("`{other}` is not supported: write host, none or service:NAME"),
+            ),
         }
     }
 }

@@ -11,7 +11,7 @@ use skep_api::{
 };
 
 use super::{Converter, Requirement, Service, Stack, ports::Published, volumes::Claim};
-use crate::Location;
+use crate::{Adopted, Location, Upload};
 
 /// Fields that mean something when they are empty.
 const MEANINGFUL: [&str; 2] = ["emptyDir", "namespaceSelector"];
@@ -23,12 +23,20 @@ pub(super) struct Output {
     objects: Vec<Json>,
     indexes: BTreeMap<(Kind, String), usize>,
     pub(super) requirements: Vec<Requirement>,
+    pub(super) adopted: Vec<Adopted>,
+    pub(super) uploads: Vec<Upload>,
+    pub(super) mounts_folder: bool,
     pub(super) published: Published,
     /// By the keys of their volumes.
     pub(super) claims: BTreeMap<String, Claim>,
 }
 
 impl Output {
+    pub(super) fn has_claim(&self, name: &str) -> bool {
+        self.indexes
+            .contains_key(&(Kind::PersistentVolumeClaim, name.to_owned()))
+    }
+
     pub(super) fn into_stack(mut self) -> Stack {
         self.objects.sort_by_key(|object| {
             (
@@ -39,6 +47,9 @@ impl Output {
         Stack {
             objects: self.objects,
             requirements: self.requirements,
+            adopted: self.adopted,
+            uploads: self.uploads,
+            mounts_folder: self.mounts_folder,
         }
     }
 }

@@ -5,11 +5,21 @@ use std::{collections::BTreeMap, net::IpAddr};
 use serde_json::{Value as Json, json};
 use skep_api::{
     names,
-    stack::{SERVICE, STACK, object_name},
+    stack::{CONTAINER_OPTIONS, SERVICE, STACK, object_name},
 };
 
-use super::{Converter, Service, discovery::Names, mounts::Mounts, output::flag, placement, security};
+use super::{
+    Converter, STAYS_WITH, Service,
+    discovery::Names,
+    homes,
+    output::flag,
+    placement, security,
+    sharing::{self, Pod},
+};
 use crate::{Report, node::Node};
+
+/// In `extra_hosts`, it stands for the address of the machine.
+pub(super) const HOST_GATEWAY: &str = "host-gateway";
 
 impl Converter<'_> {
     /// The label selector of a service's pods.
@@ -18,40 +28,89 @@ impl Converter<'_> {
     }
 
     /// The template. Adds the objects for the service's ports and networks.
-    pub(super) fn template(&mut self, service: &Service<'_>, names: &Names<'_>, mounts: &Mounts) -> Json {
-        let node = service.node;
-        let published = self.publish(service);
-        let mut labels = self.selector(service)["matchLabels"].take();
-        for label in self
-            .networks(service, &published)
-            .into_iter()
-            .chain(names.labels(service))
-        {
+    pub(super) fn template(&mut self, pod: &Pod<'_>, names: &Names<'_>, is_job: bool) -> Json {
+        let host = pod.host();
+        let published = self.publish(host);
+        let mut labels = self.selector(host)["matchLabels"].take();
+        let of_names = pod.services().flat_map(|service| names.labels(service));
+        for label in self.networks(host, &published).into_iter().chain(of_names) {
             labels[label] = "true".into();
         }
-        let mut container = self.container(service, &published);
-        container["volumeMounts"] = mounts.by_target.values().cloned().collect();
-        let mut spec = self.pod_spec(service);
-        spec["containers"] = json!([container]);
-        spec["volumes"] = mounts.volumes.values().cloned().collect();
-        let annotations = annotations(&[&node["labels"], &node["annotations"]], self.report);
-        json!({"metadata": {"labels": labels, "annotations": annotations}, "spec": spec})
+        let (mut containers, mut volumes, mut options) = (Vec::new(), BTreeMap::new(), BTreeMap::new());
+        for (service, mounts) in &pod.members {
+            self.check_network_mode(service);
+            let ports = if service.key == host.key {
+                &published[..]
+            } else {
+                &[]
+            };
+            let mut container = self.container(service, ports);
+            container["volumeMounts"] = mounts.by_target.values().cloned().collect();
+            containers.push(container);
+            volumes.extend(&mounts.volumes);
+            options.insert(&service.name, self.options(service, host, is_job));
+            warn_of_traefik(&service.node["labels"], self.report);
+            warn_of_traefik(&service.node["deploy"]["labels"], self.report);
+        }
+        let home = pod
+            .home
+            .iter()
+            .map(|claim| json!({"name": "home", "persistentVolumeClaim": {"claimName": claim}}));
+        let mut spec = self.pod_spec(pod);
+        spec["containers"] = containers.into();
+        spec["volumes"] = volumes.into_values().cloned().chain(home).collect();
+        // The container has all labels, also those that are no valid annotations.
+        let mut all = annotations(&[&host.node["labels"]], &mut Report::default());
+        for (key, value) in annotations(&[&host.node["annotations"]], self.report)
+            .as_object()
+            .into_iter()
+            .flatten()
+        {
+            all[key] = value.clone();
+        }
+        all[CONTAINER_OPTIONS] = json!(options).to_string().into();
+        all[STAYS_WITH] = json!(homes::reason(pod));
+        json!({"metadata": {"labels": labels, "annotations": all}, "spec": spec})
     }
 
-    fn pod_spec(&mut self, service: &Service<'_>) -> Json {
+    /// True if a service of the pod shares this kind of namespace (`pid` or `ipc`) with the node; and with the pod's others.
+    fn shares(&mut self, pod: &Pod<'_>, kind: &str) -> (Option<bool>, Option<bool>) {
+        let (mut with_node, mut with_pod) = (false, false);
+        for mode in pod.services().map(|service| &service.node[kind]) {
+            match (mode.str(), sharing::named(self.project, mode.str())) {
+                ("" | "private" | "shareable", _) => {}
+                ("host", _) => with_node = true,
+                (_, Some(Ok(key))) if pod.services().any(|member| member.key == key) => with_pod = true,
+                _ => self.report.error(
+                    &mode.at,
+                    "write host, or name the service that `network_mode` names",
+                ),
+            }
+        }
+        (flag(with_node), flag(with_pod && !with_node))
+    }
+
+    fn pod_spec(&mut self, pod: &Pod<'_>) -> Json {
+        let service = pod.host();
         let (node, selector) = (service.node, self.selector(service));
+        let grace = pod
+            .services()
+            .map(|member| member.node["stop_grace_period"].seconds().unwrap_or(10));
+        let ((host_pid, shares_pid), (host_ipc, _)) = (self.shares(pod, "pid"), self.shares(pod, "ipc"));
         json!({
-            "terminationGracePeriodSeconds": node["stop_grace_period"].seconds().unwrap_or(10),
+            "terminationGracePeriodSeconds": grace.max(),
+            "automountServiceAccountToken": false,
             // Variables such as REDIS_PORT=tcp://… would override the defaults of images.
             "enableServiceLinks": false,
             "hostname": hostname(&node["hostname"], self.report),
             "hostAliases": host_aliases(&node["extra_hosts"], self.report),
             "hostNetwork": flag(service.uses_host_network()),
-            "hostPID": shares_with_host(&node["pid"], self.report),
-            "hostIPC": shares_with_host(&node["ipc"], self.report),
+            "hostPID": host_pid,
+            "shareProcessNamespace": shares_pid,
+            "hostIPC": host_ipc,
             "dnsConfig": dns(node),
-            "securityContext": security::of_pod(node, self.report),
-            "schedulingGates": self.scheduling_gates(service),
+            "securityContext": security::of_pod(node),
+            "schedulingGates": self.scheduling_gates(pod),
             "affinity": placement::affinity(service, &selector, self.report),
             "topologySpreadConstraints": placement::spread(&node["deploy"]["placement"], &selector, self.report),
             "imagePullSecrets": self.pull_secrets(&node.at),
@@ -67,11 +126,18 @@ pub(super) fn annotations(sources: &[&Node], report: &mut Report) -> Json {
             Some(problem) => report.warn(&value.at, format!("ignored: the name {problem}")),
             None => annotations[key] = value.str().into(),
         }
-        if (key, value.str()) == ("traefik.enable", "true") {
-            report.warn(&value.at, "Traefik does not see these labels: write the routes in its configuration file, or as an Ingress");
-        }
     }
     annotations
+}
+
+/// Traefik asks the engine for a container's address, and the engine does not know that of a pod.
+fn warn_of_traefik(labels: &Node, report: &mut Report) {
+    let has_url = labels
+        .keys()
+        .any(|key| key.starts_with("traefik.") && key.ends_with(".server.url"));
+    if labels["traefik.enable"].str() == "true" && !has_url {
+        report.warn(&labels["traefik.enable"].at, "Traefik does not find the pod's address: under `labels`, add traefik.http.services.NAME.loadbalancer.server.url=http://SERVICE:PORT, or write an Ingress");
+    }
 }
 
 fn hostname(node: &Node, report: &mut Report) -> Option<String> {
@@ -102,28 +168,20 @@ fn host_aliases(hosts: &Node, report: &mut Report) -> Json {
         .collect()
 }
 
-fn host_alias(node: &Node, report: &mut Report) -> Option<(IpAddr, String)> {
+/// The host and the address in an item of `extra_hosts`.
+pub(super) fn host_entry(node: &Node) -> (&str, &str) {
     let (host, address) = node.str().split_once(['=', ':']).unwrap_or_default();
-    let address = address.trim_matches(['[', ']', ' ']);
+    (host, address.trim_matches(['[', ']', ' ']))
+}
+
+fn host_alias(node: &Node, report: &mut Report) -> Option<(IpAddr, String)> {
+    let (host, address) = host_entry(node);
     match address.parse::<IpAddr>() {
         Ok(address) => return Some((address, host.to_ascii_lowercase())),
-        Err(_) if address == "host-gateway" => report.error(
-            &node.at,
-            "`host-gateway` is not supported: write the machine's address",
-        ),
+        Err(_) if address == HOST_GATEWAY => {}
         Err(_) => report.error(&node.at, "write HOST=ADDRESS, such as db=10.0.0.5"),
     }
     None
-}
-
-fn shares_with_host(mode: &Node, report: &mut Report) -> Option<bool> {
-    if !matches!(mode.str(), "" | "host" | "private" | "shareable") {
-        report.error(
-            &mode.at,
-            "only `host` is supported: put containers that share a namespace into one pod of a manifest",
-        );
-    }
-    flag(mode.str() == "host")
 }
 
 fn dns(service: &Node) -> Json {

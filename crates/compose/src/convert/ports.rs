@@ -5,7 +5,7 @@ use std::{collections::BTreeMap, net::Ipv4Addr};
 use serde_json::{Value as Json, json};
 use skep_api::Kind;
 
-use super::{Converter, Service};
+use super::{Converter, Service, output::flag};
 use crate::{Report, node::Node, units};
 
 /// The most ports in one list, with ranges expanded.
@@ -78,6 +78,8 @@ impl Converter<'_> {
         ];
         for (suffix, ports, mut spec) in specs.into_iter().filter(|(_, ports, _)| !ports.is_empty()) {
             spec["ports"] = ports.into();
+            // Compose opens a port whatever the container's health.
+            spec["publishNotReadyAddresses"] = json!(flag(service.is_single() && !service.is_swarms()));
             spec["selector"] = self.selector(service)["matchLabels"].take();
             self.emit_for(
                 service,

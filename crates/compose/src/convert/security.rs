@@ -7,11 +7,11 @@ use super::output::flag;
 use crate::{Report, node::Node};
 
 pub(super) fn of_container(service: &Node, report: &mut Report) -> Json {
-    let node = &service["user"];
-    let (user, group) = node.str().split_once(':').unwrap_or((node.str(), ""));
+    let ids = Some(service["user"].str()).filter(|_| named_user(service).is_none());
+    let (user, group) = user_and_group(ids.unwrap_or_default());
     let mut context = json!({
-        "runAsUser": id(user, node, report),
-        "runAsGroup": id(group, node, report),
+        "runAsUser": id(user),
+        "runAsGroup": id(group),
         "privileged": flag(service["privileged"].is_true()),
         "readOnlyRootFilesystem": flag(service["read_only"].is_true()),
         "capabilities": {"add": service["cap_add"].texts(), "drop": service["cap_drop"].texts()},
@@ -47,24 +47,39 @@ pub(super) fn of_container(service: &Node, report: &mut Report) -> Json {
     context
 }
 
-pub(super) fn of_pod(service: &Node, report: &mut Report) -> Json {
+pub(super) fn of_pod(service: &Node) -> Json {
     let groups = service["group_add"]
         .items()
         .iter()
-        .filter_map(|group| id(group.str(), group, report));
+        .filter_map(|group| id(group.str()));
     let sysctls = service["sysctls"]
         .entries()
         .map(|(name, value)| json!({"name": name, "value": value.str()}));
     json!({"supplementalGroups": groups.collect::<Json>(), "sysctls": sysctls.collect::<Json>()})
 }
 
-fn id(name: &str, node: &Node, report: &mut Report) -> Option<u32> {
-    match name {
-        "" => None,
-        "root" => Some(0),
-        _ => {
-            let id = name.parse().map_err(|_| format!("users and groups are numbers here: write that of `{name}` in the image's /etc/passwd or /etc/group"));
-            report.keep(&node.at, id)
-        }
+/// `user`, if it has a name that only the image knows.
+pub(super) fn named_user(service: &Node) -> Option<&str> {
+    let (user, group) = user_and_group(service["user"].str());
+    let is_name = |part: &str| !part.is_empty() && id(part).is_none();
+    (is_name(user) || is_name(group)).then(|| service["user"].str())
+}
+
+/// The number of a user or group, unless the image has to tell it.
+pub(super) fn id(name: &str) -> Option<u32> {
+    if name == "root" {
+        Some(0)
+    } else {
+        name.parse().ok()
     }
+}
+
+/// True if `user` names somebody else than root.
+pub(super) fn is_unprivileged(service: &Node) -> bool {
+    let (user, _) = user_and_group(service["user"].str());
+    !user.is_empty() && id(user) != Some(0)
+}
+
+fn user_and_group(text: &str) -> (&str, &str) {
+    text.split_once(':').unwrap_or((text, ""))
 }

@@ -22,12 +22,6 @@ const SERVICE: &[Rule] = &[
         "set `default-ulimits` in the nodes' daemon.json",
     ),
     (
-        "init",
-        Warning,
-        "begin `entrypoint` with an init program such as tini",
-    ),
-    ("stop_signal", Warning, "set STOPSIGNAL in the image"),
-    (
         "devices device_cgroup_rules",
         Warning,
         "declare the device with `skep agent --device`, and reserve it under `generic_resources`",
@@ -105,11 +99,6 @@ const SERVICE: &[Rule] = &[
         "pods have no fixed addresses; remove it, and use the service's name",
     ),
     (
-        "volumes_from",
-        Error,
-        "list the same named volume under `volumes` of both services",
-    ),
-    (
         "volume_driver",
         Error,
         "write `driver` in the top-level `volumes`",
@@ -172,7 +161,10 @@ pub(super) fn service(node: &Node, report: &mut Report) {
         .iter()
         .filter(|mount| mount["bind"]["create_host_path"].is_false())
     {
-        report.warn(&mount.at, "a missing path is created as a directory: keep the service on its nodes with `placement.constraints`");
+        report.warn(
+            &mount.at,
+            "a missing path is created as a directory: create it before you deploy",
+        );
     }
 }
 

@@ -1,24 +1,63 @@
-//! Named volumes as claims: of a directory on a node, of a Docker volume driver, or of an existing Docker volume.
+//! Volumes as claims: of a directory on a node, of a Docker volume driver, or of an existing Docker volume.
 
 use serde_json::{Value as Json, json};
-use skep_api::{Kind, StorageDriver, well_known::COPY_FROM_IMAGE};
+use skep_api::{
+    Kind, NodeSelector, StorageDriver,
+    stack::{DOCKER_VOLUME, MOUNT_PATH, SERVICE, anonymous_claim},
+    well_known::{COPY_FROM_IMAGE, SELECTED_NODE},
+};
 
-use super::{Converter, Service, checked_name, pod};
-use crate::{Location, node::Node};
+use super::{
+    Converter, Service, checked_name,
+    homes::{Data, Place},
+    mounts::Mounts,
+    pod,
+};
+use crate::{Adopted, Location, Site, files, node::Node};
 
 const DOCKER: &str = StorageDriver::Docker.name();
 /// Claims need a size, Compose has none. The classes here do not enforce it.
 const SIZE: &str = "1Gi";
+/// For a claim of the cluster's default class, which may enforce it.
+const DEFAULT_CLASS_SIZE: &str = "10Gi";
 
-/// The claim for a named volume.
+/// The claim for a volume.
 #[derive(Clone)]
 pub(super) struct Claim {
     pub(super) name: String,
     /// True if the data is on one node.
     pub(super) is_local: bool,
+    /// Set unless all nodes reach the same data.
+    pub(super) data: Option<Data>,
 }
 
-impl Converter<'_> {
+impl Claim {
+    /// A claim on one node: that of its volume if it has one, else `node`.
+    pub(super) fn local(site: &Site, name: String, node: Option<&str>) -> Self {
+        let known = site.claims.get(&name).and_then(|claim| claim.node.as_deref());
+        let data = Data {
+            place: Place::Claim(name.clone()),
+            node: known.or(node).map(str::to_owned),
+        };
+        Self {
+            name,
+            is_local: true,
+            data: Some(data),
+        }
+    }
+}
+
+/// A Docker volume that a claim stands for, by name.
+#[derive(Clone, Copy)]
+struct Named<'a> {
+    volume: &'a str,
+    /// True if somebody else has created it.
+    is_adopted: bool,
+    /// The node that has it, if that is known.
+    node: Option<&'a str>,
+}
+
+impl<'a> Converter<'a> {
     /// The claim for a top-level volume, which is added at its first use.
     pub(super) fn claim(&mut self, at: &Location, key: &str) -> Option<Claim> {
         if key.contains('/') {
@@ -36,83 +75,257 @@ impl Converter<'_> {
         self.output.claims.get(key).cloned()
     }
 
-    fn new_claim(&mut self, key: &str, volume: &Node) -> Option<Claim> {
+    fn new_claim(&mut self, key: &str, volume: &'a Node) -> Option<Claim> {
         let given = volume["name"].filled().unwrap_or(key);
         let name = self.report.keep(&volume.at, checked_name(given))?;
         let uses = self.services.iter().flat_map(|service| {
             service.node["volumes"]
                 .items()
                 .iter()
-                .map(move |entry| (service, entry))
+                .map(move |entry| (*service, entry))
         });
         let uses: Vec<_> = uses.filter(|(_, entry)| entry["source"].str() == key).collect();
         let on_each_node = uses.iter().any(|(service, _)| service.is_global());
         let is_local = !on_each_node && !is_remote(volume);
-        let is_dockers = !is_local || volume["external"].is_true() || volume["driver_opts"].is_set();
-        for (service, entry) in uses.iter().filter(|_| is_dockers) {
-            self.check_docker_mount(service, entry, volume);
+        let named = self.named(key, &name, volume, &uses);
+        let is_dockers =
+            named.is_some() || !is_local || volume["external"].is_true() || volume["driver_opts"].is_set();
+        for (_, entry) in uses.iter().filter(|_| is_dockers) {
+            self.check_docker_mount(entry, volume);
         }
-        let modes = json!([if is_local {
-            "ReadWriteOnce"
-        } else {
-            "ReadWriteMany"
-        }]);
-        let mut spec = if volume["external"].is_true() {
-            self.docker_volume(volume, &name, given, &modes)
-        } else if is_dockers {
-            self.class(volume, &name, DOCKER, &driver_parameters(volume, is_local))
-        } else {
-            self.class(
-                volume,
-                &name,
-                StorageDriver::Local.name(),
-                &json!({"limit": "none"}),
-            )
-        };
-        spec["accessModes"] = modes;
-        spec["resources"] = json!({"requests": {"storage": SIZE}});
         let mut annotations = pod::annotations(&[&volume["labels"]], self.report);
         // Tells `my_data` from `my-data`, which must not share a claim.
         annotations["skep.io/compose-volume"] = given.into();
         if uses.iter().any(|(_, entry)| !entry["volume"]["nocopy"].is_true()) {
             annotations[COPY_FROM_IMAGE] = "true".into();
         }
-        self.emit(
-            &volume.at,
-            Kind::PersistentVolumeClaim,
-            &name,
-            json!({"metadata": {"annotations": annotations}, "spec": spec}),
+        let modes = json!([if is_local {
+            "ReadWriteOnce"
+        } else {
+            "ReadWriteMany"
+        }]);
+        let (site, body) = (
+            &self.options.site,
+            json!({"metadata": {"annotations": annotations}, "spec": {"accessModes": modes}}),
         );
-        Some(Claim { name, is_local })
+        if volume["external"].is_true() {
+            let is_placed = uses
+                .iter()
+                .any(|(service, _)| service.node["deploy"]["placement"]["constraints"].is_set());
+            let is_new = !site.claims.contains_key(&name);
+            let found = site
+                .node
+                .as_deref()
+                .filter(|_| is_local && is_new && !is_placed && site.volumes.contains(given));
+            if is_local && is_new && !is_placed && found.is_none() {
+                self.report.warn(&volume.at, "an external volume is on one node: deploy there, or name that node in `placement.constraints`");
+            }
+            self.external(volume, &name, given, found, body);
+            return Some(self.placed(name, volume, is_local, found));
+        }
+        if is_dockers {
+            self.of_docker(
+                &volume.at,
+                &name,
+                &driver_parameters(volume, is_local),
+                named,
+                body,
+            );
+        } else {
+            self.of_folder(&volume.at, &name, body);
+        }
+        Some(self.placed(name, volume, is_local, named.and_then(|named| named.node)))
     }
 
-    /// Adds a PersistentVolume for an existing Docker volume; returns the claim's reference to it.
-    fn docker_volume(&mut self, volume: &Node, claim: &str, handle: &str, modes: &Json) -> Json {
-        let name = format!("{}.{claim}", self.options.name);
+    fn placed(&self, name: String, volume: &Node, is_local: bool, node: Option<&str>) -> Claim {
+        if is_local {
+            return Claim::local(&self.options.site, name, node);
+        }
+        let data = (!is_remote(volume)).then(|| Data {
+            place: Place::PerNode(name.clone()),
+            node: None,
+        });
+        Claim { name, is_local, data }
+    }
+
+    /// The Docker volume of a top-level volume: the one that its claim has, that Compose or Swarm has left, or that the file names.
+    fn named(
+        &self,
+        key: &str,
+        claim: &str,
+        volume: &'a Node,
+        uses: &[(&Service<'_>, &Node)],
+    ) -> Option<Named<'a>> {
+        let site = &self.options.site;
+        if let Some(known) = site.claims.get(claim) {
+            return Some(Named {
+                volume: known.docker_volume.as_deref()?,
+                is_adopted: known.is_adopted,
+                node: None,
+            });
+        }
+        if site.is_restricted || volume["external"].is_true() {
+            return None;
+        }
+        let of_container = uses
+            .iter()
+            .find_map(|(service, entry)| self.former_volume(service, entry["target"].str()));
+        let scoped = format!("{}_{key}", self.project.name());
+        let left = site
+            .volumes
+            .get(volume["name"].filled().unwrap_or(&scoped))
+            .map(|volume| Named {
+                volume,
+                is_adopted: true,
+                node: site.node.as_deref(),
+            });
+        let is_whole = uses.iter().all(|(_, entry)| !entry["volume"]["subpath"].is_set());
+        let new = volume["name"].filled().filter(|_| is_whole).map(|volume| Named {
+            volume,
+            is_adopted: false,
+            node: None,
+        });
+        of_container.or(left).or(new)
+    }
+
+    /// The volume that a service's container had at a path under Compose or Swarm.
+    fn former_volume(&self, service: &Service<'_>, path: &str) -> Option<Named<'a>> {
+        let known = self.options.site.services.get(&service.name)?;
+        Some(Named {
+            volume: known.volumes.get(&files::join("/", path))?,
+            is_adopted: true,
+            node: known.node.as_deref(),
+        })
+    }
+
+    /// The claim for an anonymous volume of a single replica.
+    pub(super) fn anonymous_claim(&mut self, service: &Service<'_>, entry: &Node) -> Claim {
+        let path = files::join("/", entry["target"].str());
+        let name = anonymous_claim(&service.name, &path);
+        let named = self.former_volume(service, &path);
+        if !self.options.site.claims.contains_key(&name) && !self.output.has_claim(&name) {
+            let annotations =
+                json!({COPY_FROM_IMAGE: (!entry["volume"]["nocopy"].is_true()).then_some("true")});
+            let body =
+                json!({"metadata": {"annotations": annotations}, "spec": {"accessModes": ["ReadWriteOnce"]}});
+            match named {
+                Some(_) => self.of_docker(&entry.at, &name, &json!({}), named, body),
+                None => self.of_folder(&entry.at, &name, body),
+            }
+        }
+        Claim::local(&self.options.site, name, named.and_then(|named| named.node))
+    }
+
+    /// Adds claims for the volumes of the image that a service's former container had. The cluster mounts them.
+    pub(super) fn mount_adopted(&mut self, service: &Service<'_>, mounts: &Mounts) {
+        let site = &self.options.site;
+        let known = site.services.get(&service.name).filter(|_| service.is_single());
+        for path in known.into_iter().flat_map(|known| known.volumes.keys()) {
+            let name = anonymous_claim(&service.name, path);
+            if mounts.by_target.contains_key(path) || site.claims.contains_key(&name) {
+                continue;
+            }
+            let metadata = json!({"labels": {SERVICE: service.name}, "annotations": {MOUNT_PATH: path}});
+            let body = json!({"metadata": metadata, "spec": {"accessModes": ["ReadWriteOncePod"]}});
+            self.of_docker(
+                &service.node.at,
+                &name,
+                &json!({}),
+                self.former_volume(service, path),
+                body,
+            );
+        }
+    }
+
+    /// Adds a claim for a folder on one node.
+    pub(super) fn local_claim(&mut self, at: &Location, name: &str, annotations: Json) {
+        let mut body = json!({"spec": {"accessModes": ["ReadWriteOnce"]}});
+        body["metadata"]["annotations"] = annotations;
+        self.of_folder(at, name, body);
+    }
+
+    fn of_folder(&mut self, at: &Location, name: &str, mut claim: Json) {
+        let site = &self.options.site;
+        match site.claims.get(name) {
+            Some(known) if known.is_foreign => {}
+            None if site.is_restricted => {
+                let message = format!(
+                    "the claim {name} has {DEFAULT_CLASS_SIZE} of the default class, as you may not create classes: for another size, create it before you deploy"
+                );
+                self.report.warn(at, message);
+                claim["spec"]["resources"] = json!({"requests": {"storage": DEFAULT_CLASS_SIZE}});
+                self.emit(at, Kind::PersistentVolumeClaim, name, claim);
+            }
+            _ => {
+                let class =
+                    json!({"provisioner": StorageDriver::Local.name(), "parameters": {"limit": "none"}});
+                self.with_class(at, name, class, claim);
+            }
+        }
+    }
+
+    fn of_docker(
+        &mut self,
+        at: &Location,
+        name: &str,
+        parameters: &Json,
+        named: Option<Named<'_>>,
+        mut claim: Json,
+    ) {
+        let mut class = json!({"provisioner": DOCKER, "parameters": parameters});
+        if let Some(Named {
+            volume,
+            is_adopted,
+            node,
+        }) = named
+        {
+            class["metadata"]["annotations"][DOCKER_VOLUME] = volume.into();
+            class["reclaimPolicy"] = json!(is_adopted.then_some("Retain"));
+            claim["metadata"]["annotations"][DOCKER_VOLUME] = volume.into();
+            claim["metadata"]["annotations"][SELECTED_NODE] = json!(node);
+            if is_adopted && !self.options.site.claims.contains_key(name) {
+                self.output.adopted.push(Adopted {
+                    volume: volume.to_owned(),
+                    claim: name.to_owned(),
+                });
+            }
+        }
+        self.with_class(at, name, class, claim);
+    }
+
+    /// Adds a claim, and a StorageClass for it alone.
+    fn with_class(&mut self, at: &Location, name: &str, class: Json, mut claim: Json) {
+        let class_name = format!("{}.{name}", self.options.name);
+        self.emit(at, Kind::StorageClass, &class_name, class);
+        claim["spec"]["storageClassName"] = class_name.into();
+        claim["spec"]["resources"] = json!({"requests": {"storage": SIZE}});
+        self.emit(at, Kind::PersistentVolumeClaim, name, claim);
+    }
+
+    /// Adds a claim, and a PersistentVolume for an external Docker volume, which `node` has.
+    fn external(&mut self, volume: &Node, name: &str, handle: &str, node: Option<&str>, mut claim: Json) {
+        let volume_name = format!("{}.{name}", self.options.name);
         let spec = json!({
-            "accessModes": modes,
+            "accessModes": claim["spec"]["accessModes"],
             "capacity": {"storage": SIZE},
-            "claimRef": {"namespace": self.options.name, "name": claim},
+            "claimRef": {"namespace": self.options.name, "name": name},
             "csi": {"driver": DOCKER, "volumeHandle": handle},
+            "nodeAffinity": {"required": node.map(|node| NodeSelector::of_names(vec![node.to_owned()]))},
             "persistentVolumeReclaimPolicy": "Retain",
         });
-        self.emit(&volume.at, Kind::PersistentVolume, &name, json!({"spec": spec}));
-        json!({"storageClassName": "", "volumeName": name})
-    }
-
-    /// Adds a StorageClass; returns the claim's reference to it.
-    fn class(&mut self, volume: &Node, claim: &str, provisioner: &str, parameters: &Json) -> Json {
-        let name = format!("{}.{claim}", self.options.name);
         self.emit(
             &volume.at,
-            Kind::StorageClass,
-            &name,
-            json!({"provisioner": provisioner, "parameters": parameters}),
+            Kind::PersistentVolume,
+            &volume_name,
+            json!({"spec": spec}),
         );
-        json!({"storageClassName": name})
+        claim["spec"]["storageClassName"] = "".into();
+        claim["spec"]["volumeName"] = volume_name.into();
+        claim["spec"]["resources"] = json!({"requests": {"storage": SIZE}});
+        self.emit(&volume.at, Kind::PersistentVolumeClaim, name, claim);
     }
 
-    fn check_docker_mount(&mut self, service: &Service<'_>, entry: &Node, volume: &Node) {
+    fn check_docker_mount(&mut self, entry: &Node, volume: &Node) {
         if let Some(subpath) = entry["volume"].get("subpath") {
             self.report.error(
                 &subpath.at,
@@ -124,13 +337,6 @@ impl Converter<'_> {
             self.report.error(
                 &device.at,
                 "a relative path means nothing on the nodes: write an absolute one",
-            );
-        }
-        let is_placed = service.is_global() || service.node["deploy"]["placement"]["constraints"].is_set();
-        if volume["external"].is_true() && !is_placed {
-            self.report.warn(
-                &entry.at,
-                "an external volume is on one node: name that node in `placement.constraints`",
             );
         }
     }

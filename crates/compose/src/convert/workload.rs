@@ -1,36 +1,29 @@
 //! Chooses the kind of workload for a service, and assembles it.
 
 use serde_json::{Value as Json, json};
-use skep_api::Kind;
+use skep_api::{Kind, stack::Restart};
 
 use super::{
     Converter, RUNS_ONCE, SPEC_HASH, Service,
     container::SLOT,
     discovery::Names,
     output::{hash, remove_empty},
-    pod, update,
+    pod, restart,
+    sharing::Pod,
+    update,
 };
-use crate::node::Node;
-
-/// When a container that has ended is started again.
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum Restart {
-    Always,
-    /// At most this many times, if there is a limit.
-    OnFailure(Option<u32>),
-    Never,
-}
 
 impl Converter<'_> {
-    /// Adds a service's workload, and the objects that its pods need.
-    pub(super) fn workload(&mut self, service: &Service<'_>, names: &Names<'_>) {
-        let mounts = self.mounts(service);
-        let template = self.template(service, names, &mounts);
-        let restart = self
-            .report
-            .keep(&service.node["restart"].at, restart(service.node))
-            .unwrap_or(Restart::Always);
-        let kind = self.kind(service, restart, &template, mounts.writes_local_volume);
+    /// Adds a pod's workload, and the objects for its network.
+    pub(super) fn workload(&mut self, pod: &Pod<'_>, names: &Names<'_>) {
+        let service = pod.host();
+        let never_restarts = restart::stated(service.node) == Ok(Some(Restart::Never));
+        let is_job = self.runs_to_completion(service)
+            || never_restarts && !service.is_global() && pod.members.len() == 1;
+        let template = self.template(pod, names, is_job);
+        let restart = self.restart(service);
+        let writes_local_volume = pod.members.iter().any(|(_, mounts)| mounts.writes_local_volume);
+        let kind = self.kind(service, is_job, &template, writes_local_volume);
         let annotations = pod::annotations(&[&service.node["deploy"]["labels"]], self.report);
         let mut workload = json!({"metadata": {"annotations": annotations}, "spec": {"template": template}});
         if kind == Kind::Job {
@@ -42,14 +35,14 @@ impl Converter<'_> {
         self.emit_for(service, kind, &service.name, workload);
     }
 
-    fn runs_to_completion(&self, service: &Service<'_>) -> bool {
+    pub(super) fn runs_to_completion(&self, service: &Service<'_>) -> bool {
         service.node["deploy"]["mode"].str().ends_with("-job") || self.is_awaited(service)
     }
 
     fn kind(
         &mut self,
         service: &Service<'_>,
-        restart: Restart,
+        is_job: bool,
         template: &Json,
         writes_local_volume: bool,
     ) -> Kind {
@@ -61,7 +54,7 @@ impl Converter<'_> {
             .any(|variable| variable["name"] == SLOT);
         // A StatefulSet never runs a pod beside its replacement, but it chooses the host names itself.
         let is_stateful = writes_local_volume && !service.starts_first() && spec["hostname"].is_null();
-        let kind = if self.runs_to_completion(service) || restart == Restart::Never && !service.is_global() {
+        let kind = if is_job {
             Kind::Job
         } else if service.is_global() {
             Kind::DaemonSet
@@ -92,6 +85,11 @@ impl Converter<'_> {
             Restart::OnFailure(attempts) => attempts,
             Restart::Always => service.node["deploy"]["restart_policy"]["max_attempts"].number(),
         });
+        if !self.runs_to_completion(service) {
+            // A drain moves the service; it does not end it.
+            let disrupted = json!([{"type": "DisruptionTarget", "status": "True"}]);
+            spec["podFailurePolicy"] = json!({"rules": [{"action": "Ignore", "onPodConditions": disrupted}]});
+        }
         remove_empty(spec);
         job["metadata"]["annotations"][SPEC_HASH] = hash(spec).into();
         if !self.runs_to_completion(service) {
@@ -102,9 +100,9 @@ impl Converter<'_> {
     fn long_running(&mut self, service: &Service<'_>, kind: Kind, restart: Restart, workload: &mut Json) {
         let (deploy, spec) = (&service.node["deploy"], &mut workload["spec"]);
         let policy = &deploy["restart_policy"];
-        if restart != Restart::Always || policy["max_attempts"].is_set() {
-            let message = "the container is restarted whenever it ends: write `deploy.mode: replicated-job` for a task that completes";
-            self.report.warn(&policy.or(&service.node["restart"]).at, message);
+        if restart == Restart::Always && policy["max_attempts"].is_set() {
+            self.report
+                .warn(&policy["max_attempts"].at, "ignored: add `condition: on-failure`");
         }
         if kind == Kind::DaemonSet && service.replicas().is_some() {
             self.report.error(
@@ -121,20 +119,5 @@ impl Converter<'_> {
             spec["ordinals"] = json!({"start": 1});
         }
         update::configure(service, kind, workload, self.report);
-    }
-}
-
-fn restart(service: &Node) -> Result<Restart, String> {
-    let policy = &service["deploy"]["restart_policy"];
-    match policy["condition"].or(&service["restart"]).str() {
-        "" | "any" | "always" | "unless-stopped" => Ok(Restart::Always),
-        "no" | "none" | "false" => Ok(Restart::Never),
-        "on-failure" => Ok(Restart::OnFailure(policy["max_attempts"].number())),
-        other => match other.strip_prefix("on-failure:").map(str::parse) {
-            Some(Ok(attempts)) => Ok(Restart::OnFailure(Some(attempts))),
-            _ => Err(format!(
-                "unknown value `{other}`: write always, unless-stopped, on-failure or no"
-            )),
-        },
     }
 }

@@ -4,8 +4,8 @@ use std::{
     env,
     fs::{self, File},
     io::{self, Read},
-    os::unix::fs::PermissionsExt,
     path::{Component, Path, PathBuf},
+    os::unix::fs::MetadataExt,
 };
 
 use anyhow::{Context as _, bail};
@@ -175,6 +175,7 @@ fn entry(path: &Path) -> io::Result<Entry> {
     }
     Ok(Entry::File {
         content: read_bounded(File::open(path)?)?,
-        executable: metadata.permissions().mode() & 0o100 != 0,
+        mode: metadata.mode() & 0o777,
+        owner: metadata.uid(),
     })
 }

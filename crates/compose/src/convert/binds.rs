@@ -1,0 +1,249 @@
+//! Bind mounts. An absolute path is that of a node. A relative one is a copy in a Secret if it is only read and small, else the
+//! path in the project's folder if a node has that, and else a claim.
+
+use std::collections::BTreeSet;
+
+use serde_json::json;
+use skep_api::{
+    stack::anonymous_claim,
+    well_known::{FROM_BACKUP, SELECTED_NODE},
+};
+
+use super::{
+    Converter, Service,
+    content::ProjectFile,
+    homes::{Data, Place},
+    mounts::{Entry, Mount},
+    volumes::Claim,
+};
+use crate::{Files, Folder, Project, Upload, files, node::Node};
+
+/// Label of a service: the paths that all nodes share, such as those of a network file system, separated by commas.
+const SHARED_PATHS: &str = "skep.io/shared-paths";
+
+/// Paths that every machine has, and that hold no data of a service.
+const OF_SYSTEM: [&str; 12] = [
+    "/dev",
+    "/proc",
+    "/sys",
+    "/boot",
+    "/lib/modules",
+    "/etc/localtime",
+    "/etc/timezone",
+    "/run/dbus",
+    "/run/udev",
+    "/var/run/dbus",
+    "/var/lib/docker",
+    "/tmp/.X11-unix",
+];
+/// The same, for a service that only reads them.
+const OF_SYSTEM_IF_READ: [&str; 7] = [
+    "/etc",
+    "/usr",
+    "/lib",
+    "/run",
+    "/var/run",
+    "/var/log",
+    "/var/lib/dbus",
+];
+
+/// The absolute paths that a service may write to, but for text files of the project: those pass for configuration.
+pub(super) fn written(project: &Project, files: &dyn Files) -> BTreeSet<String> {
+    let sources = binds(project)
+        .filter(|entry| !entry["read_only"].is_true())
+        .map(|entry| entry["source"].str());
+    sources
+        .filter(|source| source.starts_with('/') || !is_text_file(files, source))
+        .map(|source| files::join(project.directory(), source))
+        .collect()
+}
+
+fn binds(project: &Project) -> impl Iterator<Item = &Node> {
+    let services = project.root["services"].entries();
+    services
+        .flat_map(|(_, service)| service["volumes"].items())
+        .filter(|entry| entry["type"].str() == "bind")
+}
+
+fn is_text_file(files: &dyn Files, path: &str) -> bool {
+    matches!(files.read(path), Ok(Some(crate::Entry::File { content, .. })) if !content.is_empty() && !content.contains(&0))
+}
+
+impl Converter<'_> {
+    /// The mount of an absolute path. A single replica stays with it, unless every node has the same.
+    pub(super) fn node_path(&mut self, service: &Service<'_>, entry: Entry<'_>) -> Mount {
+        let path = entry.node["source"].str();
+        let only_read = entry.read_only && service.is_swarms() && !self.is_written(path);
+        let is_data = !service.is_global()
+            && !only_read
+            && !is_of_system(path, entry.read_only)
+            && !is_shared(service, path);
+        let is_replicated = service.replicas().is_some_and(|count| count > 1);
+        if is_data && is_replicated {
+            let message =
+                format!("each node has its own {path}: if all share it, name it in the label {SHARED_PATHS}");
+            self.report.warn(&entry.node.at, message);
+        }
+        let data = (is_data && !is_replicated).then(|| Data {
+            place: Place::Path(path.to_owned()),
+            node: None,
+        });
+        host_path(path, entry.node, data)
+    }
+
+    /// The mount of a relative path.
+    pub(super) fn project_path(&mut self, service: &Service<'_>, entry: Entry<'_>) -> Option<Mount> {
+        let (site, source) = (&self.options.site, entry.node["source"].str());
+        if let Some(root) = files::ancestors(source).find(|root| site.claims.contains_key(&claim_name(root)))
+        {
+            return Some(self.in_claim(entry.node, root, None));
+        }
+        let is_reachable = self.reaches_folder(service);
+        if let Some(copies) = self.configuration(service, entry, is_reachable) {
+            return Some(self.copied(service, entry.node, copies));
+        }
+        let (node, directory) = match &site.folder {
+            Folder::Elsewhere => return self.uploaded(service, entry.node),
+            Folder::On { node, path } => (Some(node.clone()), path.as_str()),
+            Folder::Unknown => (None, self.project.directory()),
+        };
+        let path = files::join(directory, source);
+        if service.is_global() {
+            self.report.warn(
+                &entry.node.at,
+                format!("each node has its own {path}: create it there"),
+            );
+        } else if node.is_none() {
+            let message = format!("{path} has to be on the service's node: `skep stack deploy` sees to that");
+            self.report.warn(&entry.node.at, message);
+        }
+        self.output.mounts_folder = true;
+        let place = Place::Path(path.clone());
+        Some(host_path(&path, entry.node, Some(Data { place, node })))
+    }
+
+    /// True if the service can run on the node of the project's folder without leaving anything behind.
+    fn reaches_folder(&self, service: &Service<'_>) -> bool {
+        let Folder::On { node, .. } = &self.options.site.folder else {
+            return false;
+        };
+        !service.is_swarms() && self.former_node(service).is_none_or(|former| former == node)
+    }
+
+    /// The files of a mount that a read-only copy serves best.
+    fn configuration(
+        &mut self,
+        service: &Service<'_>,
+        entry: Entry<'_>,
+        is_reachable: bool,
+    ) -> Option<Vec<ProjectFile>> {
+        let source = entry.node["source"].str();
+        if self.is_written(&files::join(self.project.directory(), source)) {
+            return None;
+        }
+        let is_uploaded = self.options.site.copy_to.is_some() && !service.is_swarms();
+        if !entry.read_only && (is_reachable || is_uploaded) {
+            return None;
+        }
+        let copies = self.read_tree(entry.node)?;
+        if is_reachable && copies.iter().any(ProjectFile::is_private) {
+            return None;
+        }
+        if !entry.read_only {
+            let message = format!(
+                "the container gets a read-only copy of {source}: add `:ro`, or write a named volume"
+            );
+            self.report.warn(&entry.node.at, message);
+        }
+        Some(copies)
+    }
+
+    /// True if a service writes at, above or below an absolute path.
+    fn is_written(&self, path: &str) -> bool {
+        let below = format!("{path}/");
+        files::ancestors(path).any(|above| self.written.contains(above))
+            || self
+                .written
+                .range(below.clone()..)
+                .next()
+                .is_some_and(|other| other.starts_with(&below))
+    }
+
+    /// A new claim for a path that no node has. It stands for the outermost path that the project mounts around it.
+    fn uploaded(&mut self, service: &Service<'_>, entry: &Node) -> Option<Mount> {
+        let is_mounted = |root: &&str| binds(self.project).any(|other| other["source"].str() == *root);
+        let source = entry["source"].str();
+        let root = files::ancestors(source)
+            .filter(is_mounted)
+            .last()
+            .unwrap_or(source);
+        let is_empty = match self.files.read(root) {
+            Ok(None) => true,
+            Ok(Some(crate::Entry::Directory(names))) => names.is_empty(),
+            _ => false,
+        };
+        let node = self.options.site.copy_to.as_deref().filter(|_| !is_empty);
+        let problem = if service.is_global() {
+            "write an absolute path that each node has, or add `:ro` for a copy of up to 1 MiB"
+        } else if !is_empty && node.is_none() {
+            "pass --copy-files to copy it into a volume once, or deploy on a node that has the project's folder"
+        } else {
+            return Some(self.in_claim(entry, root, node));
+        };
+        self.report.error(
+            &entry.at,
+            format!("{root} is on this machine, which is no node of the cluster: {problem}"),
+        );
+        None
+    }
+
+    /// The mount from the claim of a path at or above the entry's. With a node, the claim waits there for the files.
+    fn in_claim(&mut self, entry: &Node, root: &str, upload_to: Option<&str>) -> Mount {
+        let name = claim_name(root);
+        if !self.options.site.claims.contains_key(&name) && !self.output.has_claim(&name) {
+            let annotations = json!({FROM_BACKUP: upload_to.map(|_| "true"), SELECTED_NODE: upload_to});
+            self.local_claim(&entry.at, &name, annotations);
+            self.output.uploads.extend(upload_to.map(|_| Upload {
+                source: root.to_owned(),
+                claim: name.clone(),
+            }));
+        }
+        let below = &entry["source"].str()[root.len()..];
+        let claim = Claim::local(&self.options.site, name, upload_to);
+        Mount::of_claim(claim, Some(&format!("{}{below}", Upload::ENTRY)))
+    }
+}
+
+fn claim_name(source: &str) -> String {
+    anonymous_claim("files", source.strip_prefix('.').unwrap_or(source))
+}
+
+fn is_of_system(path: &str, read_only: bool) -> bool {
+    let is_socket = [".sock", ".socket"].iter().any(|suffix| path.ends_with(suffix));
+    is_socket
+        || matches!(path, "/" | "/run" | "/var/run")
+        || files::ancestors(path)
+            .any(|above| OF_SYSTEM.contains(&above) || read_only && OF_SYSTEM_IF_READ.contains(&above))
+}
+
+fn is_shared(service: &Service<'_>, path: &str) -> bool {
+    let label = service.node["deploy"]["labels"][SHARED_PATHS].or(&service.node["labels"][SHARED_PATHS]);
+    let mut shared = label
+        .str()
+        .split(',')
+        .map(|shared| shared.trim().trim_end_matches('/'));
+    shared.any(|shared| files::ancestors(path).any(|above| above == shared))
+}
+
+fn host_path(path: &str, entry: &Node, data: Option<Data>) -> Mount {
+    let propagation = match entry["bind"]["propagation"].str() {
+        "shared" | "rshared" => Some("Bidirectional"),
+        "slave" | "rslave" => Some("HostToContainer"),
+        _ => None,
+    };
+    Mount {
+        volume: json!({"hostPath": {"path": path}}),
+        options: json!({"mountPropagation": propagation}),
+        data,
+    }
+}

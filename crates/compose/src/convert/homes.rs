@@ -1,0 +1,173 @@
+//! Keeps services on the node of their data, and together if they share some.
+//!
+//! The scheduler keeps a pod with its claims. Paths of a node have none, and the first pods of two claims may land apart although a
+//! third needs both. So such pods get a *home*: an empty claim that they list without mounting it.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use serde_json::json;
+use skep_api::well_known::SELECTED_NODE;
+
+use super::{Converter, sharing::Pod};
+use crate::files;
+
+/// Data that only one node has.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) struct Data {
+    pub(super) place: Place,
+    /// That node, if it is known.
+    pub(super) node: Option<String>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Place {
+    /// A claim whose volume is on one node.
+    Claim(String),
+    /// A claim that is another volume on each node.
+    PerNode(String),
+    /// An absolute path.
+    Path(String),
+}
+
+impl Place {
+    fn describe(&self) -> String {
+        match self {
+            Self::Claim(name) | Self::PerNode(name) => format!("volume {name}"),
+            Self::Path(path) => path.clone(),
+        }
+    }
+}
+
+/// What keeps a pod on its node, for people.
+pub(super) fn reason(pod: &Pod<'_>) -> Option<String> {
+    let places: BTreeSet<&Place> = data(pod).map(|data| &data.place).collect();
+    let places: Vec<String> = places.into_iter().map(Place::describe).collect();
+    (!places.is_empty()).then(|| places.join(", "))
+}
+
+/// A global service runs on every node, whatever it finds there.
+fn data<'p>(pod: &'p Pod<'_>) -> impl Iterator<Item = &'p Data> {
+    let members = pod.members.iter().filter(|_| !pod.host().is_global());
+    members.flat_map(|(_, mounts)| &mounts.data)
+}
+
+fn home_name(pod: &Pod<'_>) -> String {
+    format!("{}-home", pod.host().name)
+}
+
+impl Converter<'_> {
+    /// Gives a home to the pods that need one, and adds these claims.
+    pub(super) fn give_homes(&mut self, pods: &mut [Pod<'_>]) {
+        let nodes: Vec<Option<String>> = pods.iter().map(|pod| self.node_of(pod)).collect();
+        for group in groups(pods) {
+            let known: BTreeSet<&String> = group.iter().filter_map(|index| nodes[*index].as_ref()).collect();
+            if known.len() <= 1 {
+                self.give_home(pods, &group, known.first().map(|node| node.as_str()));
+                continue;
+            }
+            let known: Vec<&str> = known.into_iter().map(String::as_str).collect();
+            for index in group {
+                let message = format!(
+                    "it shares data with other services, but theirs is on the nodes {}: each stays where it is until you move the data",
+                    known.join(" and ")
+                );
+                self.report.warn(&pods[index].host().node["volumes"].at, message);
+                self.give_home(pods, &[index], nodes[index].as_deref());
+            }
+        }
+    }
+
+    /// The node that a pod's data is known to be on.
+    fn node_of(&mut self, pod: &Pod<'_>) -> Option<String> {
+        let mut placed = data(pod).filter_map(|data| Some((data.node.as_deref()?, &data.place)));
+        let first = placed.next();
+        if let Some(((node, place), (other_node, other))) =
+            first.zip(placed.find(|(other, _)| first.is_some_and(|(node, _)| node != *other)))
+        {
+            let message = format!(
+                "{} is on node {node}, and {} on node {other_node}: move one of them",
+                place.describe(),
+                other.describe()
+            );
+            self.report.error(&pod.host().node["volumes"].at, message);
+        }
+        let home = self
+            .options
+            .site
+            .claims
+            .get(&home_name(pod))
+            .and_then(|home| home.node.as_deref());
+        let has_unclaimed = data(pod).any(|data| !matches!(data.place, Place::Claim(_)));
+        let former = self.former_node(pod.host()).filter(|_| has_unclaimed);
+        first.map(|(node, _)| node).or(home).or(former).map(str::to_owned)
+    }
+
+    fn give_home(&mut self, pods: &mut [Pod<'_>], group: &[usize], known: Option<&str>) {
+        let site = &self.options.site;
+        let members = || group.iter().map(|index| &pods[*index]);
+        let places: BTreeSet<&Place> = members().flat_map(data).map(|data| &data.place).collect();
+        let has_unclaimed = places.iter().any(|place| !matches!(place, Place::Claim(_)));
+        if !has_unclaimed && (group.len() == 1 || places.len() == 1) {
+            return;
+        }
+        let settled = members().find(|pod| site.claims.contains_key(&home_name(pod)));
+        let first = settled
+            .or(members().min_by_key(|pod| pod.host().key))
+            .expect("a group has a pod");
+        let (name, at) = (home_name(first), &first.host().node.at);
+        // As under Compose, a path means that of the machine where the command is run.
+        let is_placed = members().any(|pod| pod.host().node["deploy"]["placement"]["constraints"].is_set());
+        let has_path = places.iter().any(|place| matches!(place, Place::Path(_)));
+        let node = known.or(site.node.as_deref().filter(|_| has_path && !is_placed));
+        match site.claims.get(&name).map(|home| home.node.as_deref()) {
+            None => self.local_claim(at, &name, json!({SELECTED_NODE: node})),
+            Some(Some(home)) if known.is_some_and(|known| known != home) => {
+                let message = format!(
+                    "its data has been on node {home}: deploy there; or move the data, remove the stack, and delete the claim {name}"
+                );
+                self.report.error(at, message);
+            }
+            Some(_) => {}
+        }
+        for index in group {
+            pods[*index].home = Some(name.clone());
+        }
+    }
+}
+
+/// The indexes of the pods with data, in groups that are linked by a claim, or by a path in or at another's.
+fn groups(pods: &[Pod<'_>]) -> Vec<Vec<usize>> {
+    let all = || {
+        pods.iter()
+            .enumerate()
+            .flat_map(|(index, pod)| data(pod).map(move |data| (index, &data.place)))
+    };
+    let holders: BTreeMap<&Place, usize> = all().map(|(index, place)| (place, index)).collect();
+    let mut group_of: Vec<usize> = (0..pods.len()).collect();
+    for (index, place) in all() {
+        let linked = match place {
+            Place::Path(path) => files::ancestors(path)
+                .map(|above| Place::Path(above.to_owned()))
+                .collect(),
+            other => vec![other.clone()],
+        };
+        for other in linked.iter().filter_map(|place| holders.get(place)) {
+            let (from, to) = (group_of[index], group_of[*other]);
+            if from != to {
+                group_of
+                    .iter_mut()
+                    .filter(|group| **group == from)
+                    .for_each(|group| *group = to);
+            }
+        }
+    }
+    let mut groups: BTreeMap<usize, Vec<usize>> = BTreeMap::new();
+    for (index, _) in pods
+        .iter()
+        .enumerate()
+        .filter(|(_, pod)| data(pod).next().is_some())
+    {
+        groups.entry(group_of[index]).or_default().push(index);
+    }
+    groups.into_values().collect()
+}

@@ -1,0 +1,86 @@
+//! What the cluster and the client's machine have already. It decides where a stack's data is.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+/// Where a stack is deployed. The default knows no cluster.
+#[derive(Clone, Debug, Default)]
+pub struct Site {
+    /// Where the project's folder is.
+    pub folder: Folder,
+    /// The node that the client runs on.
+    pub node: Option<String>,
+    /// The Docker volumes of that node.
+    pub volumes: BTreeSet<String>,
+    /// The claims in the stack's namespace, by name.
+    pub claims: BTreeMap<String, KnownClaim>,
+    /// The services that run under skep, or have containers of Compose or Swarm, by the names of their objects.
+    pub services: BTreeMap<String, KnownService>,
+    /// The node that is to get a copy of the project's files which the nodes do not have.
+    pub copy_to: Option<String>,
+    /// True if the user may create nothing outside the namespace.
+    pub is_restricted: bool,
+}
+
+/// Where the nodes find the relative paths of a project.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub enum Folder {
+    /// Presumably where the client finds them.
+    #[default]
+    Unknown,
+    /// On a node.
+    On {
+        /// The node's name.
+        node: String,
+        /// The absolute path there.
+        path: String,
+    },
+    /// The client's machine is no node.
+    Elsewhere,
+}
+
+/// A claim that exists.
+#[derive(Clone, Debug, Default)]
+pub struct KnownClaim {
+    /// The node of its data, if that is on one node.
+    pub node: Option<String>,
+    /// The name of its volume in the engine, if it was created for a given one.
+    pub docker_volume: Option<String>,
+    /// True if its volume stays when it is deleted.
+    pub is_adopted: bool,
+    /// True if the stack has no StorageClass for it: it is used as it is.
+    pub is_foreign: bool,
+}
+
+/// A service that has run before.
+#[derive(Clone, Debug, Default)]
+pub struct KnownService {
+    /// The node of its only pod or container.
+    pub node: Option<String>,
+    /// The Docker volumes of its container under Compose or Swarm, by path.
+    pub volumes: BTreeMap<String, String>,
+    /// True if it is restarted whenever it ends, whatever its `restart` says.
+    pub always_restarts: bool,
+}
+
+/// A path of the project that has to be copied into a new claim.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Upload {
+    /// The path, relative to the project's directory.
+    pub source: String,
+    /// The claim's name. It waits for an archive that has the path as [`Upload::ENTRY`].
+    pub claim: String,
+}
+
+impl Upload {
+    /// The name of the file or directory in its claim.
+    pub const ENTRY: &str = "content";
+}
+
+/// A Docker volume that a stack takes over.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Adopted {
+    /// Its name in the engine.
+    pub volume: String,
+    /// The name of its claim.
+    pub claim: String,
+}
