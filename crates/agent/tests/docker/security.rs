@@ -73,7 +73,7 @@ async fn user_and_groups_are_the_ones_asked_for() {
     let engine = Engine::new().await;
     let spec = ContainerSpec {
         user: "1234:2345".to_owned(),
-        groups: vec![3000, 4000],
+        groups: vec!["3000".to_owned(), "4000".to_owned()],
         ..engine.script("id -u; id -g; id -G")
     };
     assert_eq!(engine.output_of(&spec).await, "1234\n2345\n2345 3000 4000\n");

@@ -1,10 +1,10 @@
 //! The objects that services become.
 
 use expect_test::expect_file;
-use serde_json::json;
-use skep_api::yaml;
+use serde_json::{Value, json};
+use skep_api::{stack::CONTAINER_OPTIONS, yaml};
 
-use crate::{compose, web};
+use crate::{Fixture, compose, web};
 
 const EVERYTHING: &str = include_str!("everything.yaml");
 
@@ -91,4 +91,100 @@ fn placeholders_name_the_stack_and_the_service() {
     let keys =
         r#"environment: ['A={{.Service.Name}} {{ index .Service.Labels "com.docker.stack.namespace" }}']"#;
     assert_eq!(web(keys).container()["env"][0]["value"], "shop_web shop");
+}
+
+fn options(project: &Fixture, service: &str) -> Value {
+    let workload = project.object("Deployment", service);
+    let text = workload["spec"]["template"]["metadata"]["annotations"][CONTAINER_OPTIONS].as_str();
+    serde_json::from_str::<Value>(text.unwrap()).unwrap()[service].take()
+}
+
+#[test]
+fn a_missing_restart_means_what_it_does_to_the_program_that_the_file_is_for() {
+    let restart = |project: &Fixture| options(project, "web")["restart"].take();
+    assert_eq!(restart(&web("")), "never");
+    assert_eq!(restart(&web("restart: 'on-failure:3'")), json!({"onFailure": 3}));
+    assert!(restart(&web("restart: unless-stopped")).is_null());
+    assert!(restart(&web("deploy: {replicas: 1}")).is_null());
+    let mixed = compose("services: {web: {image: a}, db: {image: b, deploy: {replicas: 1}}}");
+    assert_eq!(restart(&mixed), json!({"onFailure": null}));
+}
+
+#[test]
+fn only_swarm_restarts_an_unhealthy_container() {
+    let (of_compose, of_swarm) = (
+        web("healthcheck: {test: ping}").container(),
+        web("healthcheck: {test: ping}, deploy: {replicas: 1}").container(),
+    );
+    assert!(of_compose["livenessProbe"].is_null() && of_compose["readinessProbe"].is_object());
+    assert!(of_swarm["livenessProbe"].is_object());
+    assert_eq!(
+        options(&web("healthcheck: {retries: 9}"), "web")["imageHealth"],
+        json!({"retries": 9})
+    );
+    assert!(options(&web("healthcheck: {disable: true}"), "web")["imageHealth"].is_null());
+}
+
+#[test]
+fn the_engine_resolves_names_of_users_and_groups() {
+    let named = web("user: '1000:staff', group_add: [video, 44]");
+    assert!(named.container()["securityContext"].is_null());
+    let options = options(&named, "web");
+    assert_eq!(
+        (&options["user"], &options["groups"]),
+        (&json!("1000:staff"), &json!(["video"]))
+    );
+}
+
+#[test]
+fn services_that_share_a_network_share_a_pod() {
+    let project = compose(
+        "services:
+          vpn: {image: a, container_name: gate}
+          app: {image: b, network_mode: 'container:gate', pid: 'service:vpn', depends_on: [vpn, db]}
+          db: {image: c}
+          ui: {image: d, depends_on: [app]}",
+    );
+    let pod = &project.object("Deployment", "vpn")["spec"]["template"];
+    assert_eq!(pod["spec"]["containers"][1]["name"], "app");
+    assert_eq!(pod["spec"]["shareProcessNamespace"], true);
+    assert_eq!(
+        pod["spec"]["schedulingGates"],
+        json!([{"name": "started.skep.io/db"}])
+    );
+    assert_eq!(pod["metadata"]["labels"]["name.skep.io/app"], "true");
+    let ui = project.object("Deployment", "ui");
+    assert_eq!(
+        ui["spec"]["template"]["spec"]["schedulingGates"],
+        json!([{"name": "started.skep.io/vpn"}])
+    );
+    assert_eq!(project.report(), "");
+}
+
+#[test]
+fn a_shared_pod_never_waits_for_itself() {
+    let project = compose(
+        "services:
+          vpn: {image: a}
+          db: {image: c, depends_on: [vpn]}
+          app: {image: b, network_mode: 'service:vpn', depends_on: [db]}",
+    );
+    assert!(project.object("Deployment", "vpn")["spec"]["template"]["spec"]["schedulingGates"].is_null());
+    assert!(project.report().contains("depends_on.db: not waited for"));
+}
+
+#[test]
+fn long_names_stay_apart() {
+    let long = "post-process-forwarder-".repeat(3);
+    let objects = compose(format!(
+        "services: {{{long}a: {{image: a}}, {long}b: {{image: b}}}}"
+    ))
+    .objects();
+    assert_eq!(
+        objects
+            .iter()
+            .filter(|object| object["kind"] == "Deployment")
+            .count(),
+        2
+    );
 }

@@ -3,18 +3,20 @@
 
 mod bad_input;
 mod converting;
+mod data;
 mod loading;
 
 use std::collections::BTreeMap;
 
 use serde_json::Value;
-use skep_compose::{Input, Options, Report, Source, Stack};
+use skep_compose::{Input, Options, Report, Site, Source, Stack};
 
 /// Files and variables of the stack `shop`.
 #[derive(Default)]
 struct Fixture {
     input: Input,
     files: BTreeMap<String, Vec<u8>>,
+    site: Site,
 }
 
 fn compose(text: impl AsRef<[u8]>) -> Fixture {
@@ -56,6 +58,7 @@ impl Fixture {
     fn convert(&self, report: &mut Report) -> Option<Stack> {
         let options = Options {
             name: "shop".to_owned(),
+            site: self.site.clone(),
             ..Options::default()
         };
         let project = skep_compose::load(&self.input, &self.files, report)?;

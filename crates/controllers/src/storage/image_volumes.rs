@@ -126,7 +126,7 @@ pub(crate) fn mount_claims(state: &State, pod: &mut Pod) {
         };
         pod.spec.volumes.push(Volume {
             name,
-            persistent_volume_claim: Some(source.into()),
+            persistent_volume_claim: Some(source),
             ..Volume::default()
         });
     }
