@@ -1,7 +1,7 @@
 //! From a [`Project`] to the objects of a [`Stack`]. Each module converts one group of a service's keys.
 
-mod build;
 mod binds;
+mod build;
 mod container;
 mod content;
 mod dependencies;

@@ -8,7 +8,7 @@ use skep_compose::Build;
 use skep_registry::Engine;
 use tokio::{io::AsyncWriteExt, process::Command};
 
-use super::inventory::text;
+use super::{docker, inventory::text};
 
 /// Image label: a deployment has built it.
 const BUILT: &str = "skep.io/built";
@@ -31,14 +31,17 @@ pub(super) struct LocalImage {
 impl Builder {
     /// `None` without the program, or if its engine does not answer.
     pub(super) async fn find() -> Option<Self> {
-        docker(&["version"]).await?;
-        let host = docker(&["context", "inspect", "--format={{.Endpoints.docker.Host}}"]).await;
+        docker::run(&["version"]).await.ok()?;
+        let host = docker::run(&["context", "inspect", "--format={{.Endpoints.docker.Host}}"])
+            .await
+            .ok();
         let engine = host.map_or_else(Engine::from_env, |host| Engine::new(host.trim()));
         Some(Self { engine })
     }
 
     pub(super) async fn inspect(&self, image: &str) -> Option<LocalImage> {
-        let found: Value = serde_json::from_str(&docker(&["image", "inspect", "--", image]).await?).ok()?;
+        let found: Value =
+            serde_json::from_str(&docker::run(&["image", "inspect", "--", image]).await.ok()?).ok()?;
         let has = |label: &&str| found[0]["Config"]["Labels"][label].is_string();
         Some(LocalImage {
             id: text(&found[0]["Id"]).split_once(':')?.1.to_owned(),
@@ -48,7 +51,7 @@ impl Builder {
 
     /// True if the image's registry has it.
     pub(super) async fn pull(&self, image: &str) -> bool {
-        docker(&["pull", "--quiet", "--", image]).await.is_some()
+        docker::run(&["pull", "--quiet", "--", image]).await.is_ok()
     }
 
     /// Progress goes to standard error.
@@ -78,18 +81,4 @@ impl Builder {
         );
         sent.context("cannot pass `dockerfile_inline` to docker")
     }
-}
-
-/// The output of a command that succeeds.
-async fn docker(arguments: &[&str]) -> Option<String> {
-    let output = Command::new("docker")
-        .args(arguments)
-        .kill_on_drop(true)
-        .output()
-        .await
-        .ok()?;
-    output
-        .status
-        .success()
-        .then(|| String::from_utf8_lossy(&output.stdout).into_owned())
 }

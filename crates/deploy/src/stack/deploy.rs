@@ -12,11 +12,11 @@ use skep_client::{
     reads,
     writes::{Written, write_options},
 };
-use skep_compose::{Report, Requirement, Stack};
+use skep_compose::{Report, Requirement, Stack, Upload};
 use skep_proto::{ApplyRequest, Validation, WriteResponse, WriteResult};
 
 use super::{
-    Building,
+    Building, Survey,
     inventory::{self, CONTENT, Item, NETWORK, STORAGE, WORKLOADS},
     plan::{self, Step},
     running,
@@ -32,6 +32,8 @@ const CONCURRENCY: usize = 16;
 pub struct DeployOptions {
     /// Removes the services that the stack no longer has.
     pub prune: bool,
+    /// Stops what Compose or Swarm runs of the project.
+    pub adopt: bool,
     /// Reports only warnings.
     pub quiet: bool,
     /// Reports what would be done, and changes nothing.
@@ -53,26 +55,45 @@ impl DeployOptions {
     }
 }
 
-/// Creates or updates a stack.
+/// Creates or updates a stack that was converted for this survey. `upload` fills a claim that waits for files of the project.
 ///
 /// # Errors
 /// If the server refuses an object, foreign objects are in the way, or the services do not come up.
 pub async fn deploy(
     ctx: &Context,
     stack: &str,
-    converted: Stack,
+    (survey, converted): (&Survey, Stack),
     options: DeployOptions,
+    upload: impl AsyncFn(&Upload) -> anyhow::Result<()>,
 ) -> anyhow::Result<()> {
     let wanted: Vec<Item> = converted
         .objects
         .into_iter()
         .map(Item::new)
         .collect::<Result<_, _>>()?;
-    let deploy = Deploy { options, ctx, stack };
+    let deploy = Deploy {
+        options,
+        ctx,
+        stack,
+        survey,
+    };
     let live = deploy.live(&wanted).await?;
     check_requirements(ctx, stack, &converted.requirements, &live)?;
+    survey.announce(ctx, &converted.adopted, options)?;
     let staying = deploy.staying(&wanted, &live).await?;
     deploy.apply_all(&wanted, &live).await?;
+    if converted.mounts_folder && !options.dry_run {
+        survey.note_folder(ctx, stack).await?;
+    }
+    for files in &converted.uploads {
+        if !options.dry_run {
+            upload(files).await?;
+        }
+        options.report(
+            ctx,
+            &format!("{} copied into claim {}", files.source, files.claim),
+        )?;
+    }
     deploy.start(&wanted, &staying).await?;
     deploy.prune(&wanted, &live).await?;
     deploy.collect_content(&wanted, &live).await?;
@@ -87,6 +108,7 @@ struct Deploy<'a> {
     options: DeployOptions,
     ctx: &'a Context,
     stack: &'a str,
+    survey: &'a Survey,
 }
 
 impl Deploy<'_> {
@@ -123,6 +145,9 @@ impl Deploy<'_> {
             .map_ok(drop)
             .try_collect::<()>()
             .await?;
+        if self.options.adopt {
+            self.survey.adopt(self.ctx, self.stack).await?;
+        }
         // Policies are in place before pods exist, and a Job is replaced before its dependents look at it.
         let (others, workloads) = steps.split_at(steps.partition_point(|(item, _)| !item.is_any(&WORKLOADS)));
         let (cluster_wide, others) =

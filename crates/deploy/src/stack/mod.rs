@@ -1,8 +1,11 @@
 //! Stacks from Compose files. A stack is the objects with its label, in the namespace of its name.
 
+mod adoption;
 mod builder;
 mod control;
 mod deploy;
+mod docker;
+mod former;
 mod images;
 pub mod inventory;
 mod one_off;
@@ -11,10 +14,13 @@ mod remove;
 mod running;
 mod services;
 pub mod status;
+mod survey;
 mod wait;
 
+pub use adoption::hand_back;
 pub use deploy::{DeployOptions, deploy};
 pub use images::{Building, provide_images};
 pub use one_off::OneOff;
 pub use remove::{RemoveOptions, remove};
 pub use services::Services;
+pub use survey::Survey;

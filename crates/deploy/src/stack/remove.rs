@@ -1,7 +1,7 @@
 //! Removes the objects of a stack. Volumes stay unless asked, and so do objects that others have added.
 
 use futures::future::try_join_all;
-use skep_api::Kind;
+use skep_api::{Kind, stack::DOCKER_VOLUME};
 use skep_client::{Context, discovery, errors};
 
 use super::inventory::{self, CONTENT, Item, NETWORK, STORAGE, WORKLOADS};
@@ -9,7 +9,7 @@ use super::inventory::{self, CONTENT, Item, NETWORK, STORAGE, WORKLOADS};
 /// How [`remove`] works.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct RemoveOptions {
-    /// Also erases the data of the volumes, except external ones.
+    /// Also erases the data of the volumes, except those that skep did not create.
     pub volumes: bool,
     /// Does not wait until the objects are gone.
     pub detach: bool,
@@ -29,7 +29,9 @@ pub async fn remove(ctx: &Context, stack: &str, options: RemoveOptions) -> anyho
     delete(options, ctx, &own, &WORKLOADS).await?;
     delete(options, ctx, &own, &[NETWORK, CONTENT].concat()).await?;
     if options.volumes {
-        for kind in STORAGE {
+        delete(options, ctx, &own, &[Kind::PersistentVolumeClaim]).await?;
+        own.extend(adopted_volumes(ctx, &own).await?);
+        for kind in [Kind::PersistentVolume, Kind::StorageClass] {
             delete(options, ctx, &own, &[kind]).await?;
         }
     }
@@ -40,8 +42,13 @@ pub async fn remove(ctx: &Context, stack: &str, options: RemoveOptions) -> anyho
     });
     let (volumes, foreign): (Vec<&Item>, Vec<&Item>) = remaining.iter().partition(|item| item.is_in(stack));
     for volume in volumes {
+        let verb = if volume.annotation(DOCKER_VOLUME).is_some() {
+            "removes"
+        } else {
+            "erases"
+        };
         ctx.print(&format!(
-            "{} kept: `skep stack rm --volumes {stack}` erases it\n",
+            "{} kept: `skep stack rm --volumes {stack}` {verb} it\n",
             volume.id
         ))?;
     }
@@ -53,6 +60,24 @@ pub async fn remove(ctx: &Context, stack: &str, options: RemoveOptions) -> anyho
         None if remaining.is_empty() => delete(options, ctx, &own, &[Kind::Namespace]).await,
         None => Ok(()),
     }
+}
+
+/// The objects that stand for adopted Docker volumes. Deleting them leaves the data.
+async fn adopted_volumes(ctx: &Context, own: &[Item]) -> anyhow::Result<Vec<Item>> {
+    let classes = own
+        .iter()
+        .filter(|item| item.id.kind == Kind::StorageClass && item.object["reclaimPolicy"] == "Retain");
+    let classes: Vec<&str> = classes.map(|class| class.id.name.as_str()).collect();
+    if classes.is_empty() {
+        return Ok(Vec::new());
+    }
+    let mut volumes = inventory::list(ctx, &[Kind::PersistentVolume], "", "").await?;
+    volumes.retain(|volume| classes.contains(&inventory::text(&volume.object["spec"]["storageClassName"])));
+    for volume in &volumes {
+        let name = inventory::text(&volume.object["spec"]["csi"]["volumeHandle"]);
+        ctx.print(&format!("Docker volume {name} kept: skep did not create it\n"))?;
+    }
+    Ok(volumes)
 }
 
 async fn delete(options: RemoveOptions, ctx: &Context, own: &[Item], kinds: &[Kind]) -> anyhow::Result<()> {
@@ -81,11 +106,12 @@ async fn remaining(ctx: &Context, stack: &str) -> anyhow::Result<Vec<Item>> {
         .filter(|kind| kind.namespaced() && *kind != Kind::Event)
         .collect();
     let mut all = inventory::list(ctx, &kinds, stack, "").await?;
-    let is_derived = |item: &Item| item.is_in(stack) || item.object["metadata"]["ownerReferences"].is_array();
+    let is_owned = |item: &Item| item.object["metadata"]["ownerReferences"].is_array();
+    let is_derived = |item: &Item| item.is_in(stack) || is_owned(item);
     all.retain(|item| {
         !item.is_deleting()
             && !IN_EVERY_NAMESPACE.contains(&(item.id.kind, item.id.name.as_str()))
-            && (item.is_any(&STORAGE) || !is_derived(item))
+            && (item.is_any(&STORAGE) && !is_owned(item) || !is_derived(item))
     });
     Ok(all)
 }

@@ -2,20 +2,23 @@
 
 use serde_json::Value;
 use skep_api::{
-    Kind,
+    Kind, ObjectMeta,
     rollout::ROLLED_BACK,
-    stack::{SERVICE, StartCondition},
+    stack::{ContainerOptions, IMAGE_VOLUMES, Lifetime, SERVICE, StartCondition, anonymous_claim},
 };
 use skep_client::Context;
-use skep_compose::RUNS_ONCE;
+use skep_compose::{RUNS_ONCE, STAYS_WITH};
 
-use super::inventory::{self, Item, WORKLOADS, items, text};
+use super::{
+    inventory::{self, Item, WORKLOADS, items, text},
+    running,
+};
 
 /// The services of a stack, by name.
 pub async fn read(ctx: &Context, stack: &str) -> anyhow::Result<Vec<Service>> {
     let kinds = [&WORKLOADS[..], &[Kind::Pod, Kind::Service]].concat();
     let all = inventory::of_stack(ctx, &kinds, stack).await?;
-    let service = |workload: &Item| {
+    let service = |(workload, index): (&Item, usize)| {
         let own = |kind| {
             all.iter()
                 .filter(|item| item.id.kind == kind && item.label(SERVICE) == Some(&workload.id.name))
@@ -24,13 +27,22 @@ pub async fn read(ctx: &Context, stack: &str) -> anyhow::Result<Vec<Service>> {
         };
         Service {
             workload: workload.clone(),
+            index,
             pods: own(Kind::Pod),
-            published: own(Kind::Service),
+            published: if index == 0 {
+                own(Kind::Service)
+            } else {
+                Vec::new()
+            },
         }
     };
     let mut services: Vec<Service> = all
         .iter()
         .filter(|item| item.is_any(&WORKLOADS))
+        .flat_map(|workload| {
+            (0..items(&workload.object["spec"]["template"]["spec"]["containers"]).count())
+                .map(move |index| (workload, index))
+        })
         .map(service)
         .collect();
     if services.is_empty() {
@@ -44,6 +56,8 @@ pub async fn read(ctx: &Context, stack: &str) -> anyhow::Result<Vec<Service>> {
 pub struct Service {
     /// The workload that runs it.
     pub workload: Item,
+    /// The place of its container in the pods: services that share a network share their pods.
+    index: usize,
     /// The pods of the workload.
     pub pods: Vec<Item>,
     /// The Services of its published ports.
@@ -64,16 +78,54 @@ pub enum Phase {
 impl Service {
     /// The name in the Compose file.
     pub fn name(&self) -> &str {
-        &self.workload.id.name
+        text(&self.container()["name"])
     }
 
     /// The container in the template of its pods.
     pub fn container(&self) -> &Value {
-        &self.workload.object["spec"]["template"]["spec"]["containers"][0]
+        &self.workload.object["spec"]["template"]["spec"]["containers"][self.index]
     }
 
     fn count(&self, part: &str, field: &str) -> u64 {
         self.workload.object[part][field].as_u64().unwrap_or(0)
+    }
+
+    /// The status of its container in a pod.
+    pub fn status_in<'a>(&self, pod: &'a Item) -> &'a Value {
+        let mut statuses = items(&pod.object["status"]["containerStatuses"]);
+        statuses
+            .find(|status| status["name"] == self.name())
+            .unwrap_or(&Value::Null)
+    }
+
+    /// The state of a service whose containers have all ended for good, in pods of the current template.
+    fn end(&self) -> Option<(Phase, String)> {
+        let (_, wanted) = self.replicas();
+        let pods = || self.pods.iter().filter(|pod| !pod.is_deleting());
+        let updated = self
+            .count("status", "updatedReplicas")
+            .max(self.count("status", "updatedNumberScheduled"));
+        let is_current =
+            self.is_observed() && wanted > 0 && updated >= wanted && pods().count() as u64 == wanted;
+        if !is_current || !pods().all(running::has_ended) {
+            return None;
+        }
+        let states = || pods().map(|pod| &self.status_in(pod)["state"]);
+        if let Some(code) =
+            states().find_map(|state| state["terminated"]["exitCode"].as_i64().filter(|code| *code != 0))
+        {
+            return Some((
+                Phase::Failed,
+                format!("exited with code {code}, and its `restart` leaves it so"),
+            ));
+        }
+        if states().all(|state| state.is_null() || state["terminated"].is_object()) {
+            return Some((Phase::Up, "completed".to_owned()));
+        }
+        // Another container of its pods has ended, so they are not ready.
+        pods()
+            .all(|pod| self.status_in(pod)["ready"] == true)
+            .then(|| (Phase::Up, "running".to_owned()))
     }
 
     /// The replicas that are available or have completed, and the wanted ones.
@@ -91,8 +143,14 @@ impl Service {
 
     /// The phase, and a description of it.
     pub fn state(&self) -> (Phase, String) {
-        if super::running::is_stopped(&self.workload) {
+        if running::is_stopped(&self.workload) {
             return (Phase::Up, "stopped".to_owned());
+        }
+        if let Some(end) = self
+            .end()
+            .filter(|_| self.workload.annotation(ROLLED_BACK).is_none())
+        {
+            return end;
         }
         if let Some(failure) = self.failure() {
             return (Phase::Failed, failure);
@@ -164,7 +222,7 @@ impl Service {
         self.pods
             .iter()
             .filter(|pod| !pod.is_deleting())
-            .find_map(obstacle)
+            .find_map(|pod| obstacle(pod, self.status_in(pod)))
     }
 
     /// The published ports, such as `192.168.1.5:8080->80/tcp`; `*` stands for the nodes' addresses.
@@ -203,8 +261,12 @@ fn message(condition: &Value) -> String {
     text(&condition["message"]).to_owned()
 }
 
-/// Why a pod is not ready, if there is more to say than that it is starting.
-pub fn obstacle(pod: &Item) -> Option<String> {
+/// Why a pod with this status of a container is not ready, if there is more to say than that it is starting.
+pub fn obstacle(pod: &Item, container: &Value) -> Option<String> {
+    let has_succeeded = container["state"]["terminated"]["exitCode"] == 0 || container.is_null();
+    if has_succeeded && running::has_ended(pod) {
+        return Some("Completed".to_owned());
+    }
     let gates = items(&pod.object["spec"]["schedulingGates"])
         .filter_map(|gate| StartCondition::of_gate(text(&gate["name"])));
     let awaited: Vec<String> = gates
@@ -217,7 +279,6 @@ pub fn obstacle(pod: &Item) -> Option<String> {
         return (unscheduled["reason"] != "SchedulingGated")
             .then(|| format!("pending: {}", message(unscheduled)));
     }
-    let container = &pod.object["status"]["containerStatuses"][0];
     let state = &container["state"];
     if let Some(code) = state["terminated"]["exitCode"].as_i64().filter(|code| *code != 0) {
         return Some(format!("exited with code {code}"));
@@ -227,4 +288,35 @@ pub fn obstacle(pod: &Item) -> Option<String> {
     }
     (state["running"].is_object() && container["ready"] != true)
         .then(|| "waiting for its health check".to_owned())
+}
+
+/// The data that keeps a pod's successors on its node; empty if they may run anywhere.
+pub fn stays_with(pod: &Item) -> String {
+    let mut data: Vec<String> = pod
+        .annotation(STAYS_WITH)
+        .map(str::to_owned)
+        .into_iter()
+        .collect();
+    let meta: ObjectMeta = serde_json::from_value(pod.object["metadata"].clone()).unwrap_or_default();
+    let reported = pod
+        .condition(IMAGE_VOLUMES, "True")
+        .and_then(|condition| serde_json::from_str(text(&condition["message"])).ok());
+    let reported: Value = reported.unwrap_or_default();
+    for container in items(&pod.object["spec"]["containers"]) {
+        let name = text(&container["name"]);
+        if ContainerOptions::of(&meta, name).is_none_or(|options| options.image_volumes != Lifetime::Stack) {
+            continue;
+        }
+        let mounts =
+            items(&container["volumeMounts"]).map(|mount| (text(&mount["name"]), text(&mount["mountPath"])));
+        let mounted = mounts
+            .filter(|(volume, path)| *volume == anonymous_claim(name, path))
+            .map(|(_, path)| path);
+        data.extend(
+            mounted
+                .chain(items(&reported[name]).map(text))
+                .map(|path| format!("the image's volume {path}")),
+        );
+    }
+    data.join(", ")
 }

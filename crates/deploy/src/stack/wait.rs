@@ -8,7 +8,7 @@ use skep_client::Context;
 use tokio::time::{Instant, sleep};
 
 use super::{
-    inventory::{Item, WORKLOADS},
+    inventory::{Item, WORKLOADS, items, text},
     status::{self, Phase, Service},
 };
 
@@ -27,15 +27,22 @@ pub(super) async fn until_up(
     let (start, mut shown) = (Instant::now(), BTreeMap::new());
     loop {
         let (services, mut waiting) = (status::read(ctx, stack).await?, Vec::new());
-        for Item { id, .. } in wanted.iter().filter(|item| item.is_any(&WORKLOADS)) {
-            let service = services.iter().find(|service| service.workload.id == *id);
+        let workloads = wanted.iter().filter(|item| item.is_any(&WORKLOADS));
+        let containers = workloads.flat_map(|item| {
+            items(&item.object["spec"]["template"]["spec"]["containers"])
+                .map(move |container| (&item.id, text(&container["name"])))
+        });
+        for (id, name) in containers {
+            let service = services
+                .iter()
+                .find(|service| service.workload.id == *id && service.name() == name);
             let (phase, line) = progress(service.with_context(|| format!("{id} has been deleted"))?);
             match phase {
                 Phase::Up => {}
                 Phase::Waiting => waiting.push(line.clone()),
-                Phase::Failed => bail!("{line}\n  see `skep stack logs {stack} {}`", id.name),
+                Phase::Failed => bail!("{line}\n  see `skep stack logs {stack} {name}`"),
             }
-            if !quiet && shown.insert(&id.name, line.clone()).as_ref() != Some(&line) {
+            if !quiet && shown.insert(name, line.clone()).as_ref() != Some(&line) {
                 ctx.print(&format!("{line}\n"))?;
             }
         }

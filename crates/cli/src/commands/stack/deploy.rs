@@ -5,9 +5,9 @@ use std::time::Duration;
 use clap::{ArgAction, Args};
 use skep_client::Context;
 use skep_compose::Options;
-use skep_deploy::stack::{self, Building, DeployOptions};
+use skep_deploy::stack::{self, Building, DeployOptions, Survey};
 
-use super::{FileArgs, registry_auth, stack_name};
+use super::{FileArgs, registry_auth, stack_name, upload};
 use crate::duration;
 
 /// Arguments of `skep stack deploy`.
@@ -27,6 +27,12 @@ pub(super) struct DeployArgs {
     /// Remove services that the files no longer have; their volumes stay
     #[arg(long)]
     prune: bool,
+    /// Stop the project's containers of Compose, or the services of the Swarm stack, and go on with their data
+    #[arg(long)]
+    adopt: bool,
+    /// From a machine that is no node: copy the folders that services write to into volumes on a node, once
+    #[arg(long, value_name = "NODE", num_args = 0..=1, require_equals = true, default_missing_value = "")]
+    copy_files: Option<String>,
     /// Build the images of services with `build`, also those that exist
     #[arg(long)]
     build: bool,
@@ -62,8 +68,13 @@ pub(super) async fn run(args: &DeployArgs, ctx: &Context) -> anyhow::Result<()> 
         },
         ..Options::default()
     };
+    let name = stack_name(&options.name)
+        .map_err(|problem| anyhow::anyhow!("the stack's name `{}` {problem}", options.name))?;
+    let survey = Survey::of(ctx, &name, &loaded.project, args.copy_files.as_deref()).await?;
+    options.site.clone_from(&survey.site);
     let how = DeployOptions {
         prune: args.prune,
+        adopt: args.adopt,
         quiet: args.quiet,
         dry_run: args.dry_run,
         building: match (args.build, args.no_build) {
@@ -79,5 +90,6 @@ pub(super) async fn run(args: &DeployArgs, ctx: &Context) -> anyhow::Result<()> 
         options.images = stack::provide_images(ctx, &builds, how).await?;
     }
     let converted = loaded.convert(&options)?;
-    stack::deploy(ctx, &options.name, converted, how).await
+    let upload = async |files: &_| upload::run(ctx, &name, loaded.project.directory(), files).await;
+    stack::deploy(ctx, &name, (&survey, converted), how, upload).await
 }

@@ -7,7 +7,7 @@ use serde_json::Value;
 use skep_api::{Kind, Time, stack::STACK};
 use skep_client::Context;
 use skep_deploy::stack::{
-    inventory::{self, Item, WORKLOADS, text},
+    inventory::{self, Item, WORKLOADS, items, text},
     status,
 };
 
@@ -79,14 +79,16 @@ pub(super) async fn pods(args: &ListArgs, ctx: &Context) -> anyhow::Result<()> {
     let services = status::read(ctx, &args.stack).await?;
     let rows = services
         .iter()
-        .flat_map(|service| service.pods.iter().map(|pod| pod_row(service.name(), pod)));
+        .flat_map(|service| service.pods.iter().map(|pod| pod_row(service, pod)));
     args.format.print(
-        ["name", "service", "image", "node", "restarts", "age", "state"],
+        [
+            "name", "service", "image", "node", "restarts", "age", "state", "data",
+        ],
         rows,
     )
 }
 
-fn pod_row(service: &str, pod: &Item) -> [String; 7] {
+fn pod_row(service: &status::Service, pod: &Item) -> [String; 8] {
     let (spec, status) = (&pod.object["spec"], &pod.object["status"]);
     let now = Time::from(jiff::Timestamp::now());
     let created = text(&pod.object["metadata"]["creationTimestamp"])
@@ -95,19 +97,23 @@ fn pod_row(service: &str, pod: &Item) -> [String; 7] {
     let state = if pod.is_deleting() {
         Some("Terminating".to_owned())
     } else {
-        status::obstacle(pod)
+        status::obstacle(pod, service.status_in(pod))
     };
     [
         pod.id.name.clone(),
-        service.to_owned(),
-        text(&spec["containers"][0]["image"]).to_owned(),
+        service.name().to_owned(),
+        items(&spec["containers"])
+            .find(|container| container["name"] == service.name())
+            .map_or("", |container| text(&container["image"]))
+            .to_owned(),
         text(&spec["nodeName"]).to_owned(),
-        status["containerStatuses"][0]["restartCount"]
+        service.status_in(pod)["restartCount"]
             .as_u64()
             .unwrap_or(0)
             .to_string(),
         duration::human(now.since(created)),
         state.unwrap_or_else(|| status["phase"].as_str().unwrap_or("Pending").to_owned()),
+        status::stays_with(pod),
     ]
 }
 

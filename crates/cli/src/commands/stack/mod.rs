@@ -8,6 +8,7 @@ mod logs;
 mod project;
 mod registry_auth;
 mod remove;
+mod upload;
 
 use std::{path::PathBuf, process::ExitCode};
 

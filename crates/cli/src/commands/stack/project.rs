@@ -4,8 +4,8 @@ use std::{
     env,
     fs::{self, File},
     io::{self, Read},
-    path::{Component, Path, PathBuf},
     os::unix::fs::MetadataExt,
+    path::{Component, Path, PathBuf},
 };
 
 use anyhow::{Context as _, bail};

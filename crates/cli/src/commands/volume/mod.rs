@@ -14,6 +14,7 @@ use skep_api::{Kind, Node, Resource};
 use skep_client::{Context, ResourceId, errors::if_permitted, live, reads};
 use skep_proto::{VolumeOperation, VolumeStart, exec_input::Input};
 
+pub(super) use self::restore::fill;
 use super::exec::stream::PodStream;
 
 /// Arguments of `skep volume`.

@@ -50,24 +50,24 @@ pub(super) async fn run(args: &RestoreArgs, ctx: &Context) -> anyhow::Result<()>
     let id = claim_id(ctx, &args.claim);
     let content = file::verify(&args.file).await?;
     prepare(args, &id, &content, ctx).await?;
-    wait(ctx, &id, |claim| !claim.spec.volume_name.is_empty()).await?;
-    upload(&args.file, &id, ctx).await.with_context(|| {
+    fill(ctx, &id, &args.file).await.with_context(|| {
         format!("claim {} still waits for its backup (repeat the command; with --replace for another size or node)", id.name)
     })?;
-    wait(ctx, &id, |claim| claim.status.phase == ClaimPhase::Bound).await?;
-    live::merge(
-        ctx,
-        &id,
-        "",
-        json!({ "metadata": { "annotations": { FROM_BACKUP: null, SELECTED_NODE: null } } }),
-    )
-    .await?;
     output::write(&format!(
         "claim {} restored: {} files, {}\n",
         id.name,
         content.files,
         output::size(content.bytes)
     ))
+}
+
+/// Uploads an archive into a claim that waits for one.
+pub(crate) async fn fill(ctx: &Context, id: &ResourceId, archive: &Path) -> anyhow::Result<()> {
+    wait(ctx, id, |claim| !claim.spec.volume_name.is_empty()).await?;
+    upload(archive, id, ctx).await?;
+    wait(ctx, id, |claim| claim.status.phase == ClaimPhase::Bound).await?;
+    let patch = json!({ "metadata": { "annotations": { FROM_BACKUP: null, SELECTED_NODE: null } } });
+    live::merge(ctx, id, "", patch).await.map(drop)
 }
 
 /// Makes the claim wait for a backup, unless it does since an earlier attempt.

@@ -1,0 +1,144 @@
+//! Takes a project over from Compose or Swarm, and hands it back. The stack's namespace remembers what was stopped.
+
+use anyhow::{Context as _, bail, ensure};
+use serde_json::{Value, json};
+use skep_api::Kind;
+use skep_client::{Context, ResourceId, errors, live, reads};
+use skep_compose::{Adopted, Folder};
+
+use super::{
+    DeployOptions, RemoveOptions, Survey,
+    former::{self, Former, Undo},
+    remove,
+    survey::FOLDER,
+};
+
+/// Namespace annotation: a list of [`Undo`], as JSON.
+const ADOPTED: &str = "skep.io/adopted";
+
+impl Survey {
+    /// Says what a deployment takes over.
+    ///
+    /// # Errors
+    /// If that still runs, and is not to be stopped.
+    pub(super) fn announce(
+        &self,
+        ctx: &Context,
+        adopted: &[Adopted],
+        options: DeployOptions,
+    ) -> anyhow::Result<()> {
+        for Adopted { volume, claim } in adopted {
+            ctx.note(format_args!(
+                "Docker volume {volume} becomes claim {claim}, with its data; skep never erases it"
+            ));
+        }
+        let running = self.running();
+        if self.is_deployed && !options.adopt {
+            for former in running {
+                ctx.warn(format_args!(
+                    "{} runs beside the stack: --adopt stops it",
+                    former.title
+                ));
+            }
+            return Ok(());
+        }
+        let started_in = self.former.iter().find_map(|former| former.directory.as_ref());
+        if let (Some(other), Folder::On { path, .. }) = (started_in, &self.site.folder)
+            && other != path
+        {
+            ctx.warn(format_args!(
+                "the project was started in {other}, but its relative paths now lead to {path}"
+            ));
+        }
+        for former in &running {
+            ctx.note(format_args!(
+                "{} is to be stopped, and kept for the way back",
+                former.title
+            ));
+        }
+        ensure!(
+            running.is_empty() || options.adopt || options.dry_run,
+            "the project is running, and nothing was changed: pass --adopt to take it over, or give the stack another name"
+        );
+        Ok(())
+    }
+
+    /// Stops what the stack replaces.
+    pub(super) async fn adopt(&self, ctx: &Context, stack: &str) -> anyhow::Result<()> {
+        let running = self.running();
+        if running.is_empty() {
+            return Ok(());
+        }
+        // An interrupted adoption has seen them as they were.
+        let mut record = record(ctx, stack).await?;
+        let new = running.iter().filter_map(|former| former.undo.clone());
+        let new: Vec<Undo> = new
+            .filter(|undo| record.iter().all(|known| known.id() != undo.id()))
+            .collect();
+        record.extend(new);
+        annotate(ctx, stack, ADOPTED, serde_json::to_string(&record)?.into()).await?;
+        ctx.note(format_args!(
+            "stopping them; `skep stack rm --hand-back {stack}` starts them again"
+        ));
+        former::stop(&running).await
+    }
+
+    /// Notes the folder that the stack mounts, for deployments from other machines.
+    pub(super) async fn note_folder(&self, ctx: &Context, stack: &str) -> anyhow::Result<()> {
+        match &self.site.folder {
+            Folder::On { node, path } if self.site.node.as_ref() == Some(node) => {
+                annotate(ctx, stack, FOLDER, format!("{node}:{path}").into()).await
+            }
+            _ => Ok(()),
+        }
+    }
+
+    fn running(&self) -> Vec<&Former> {
+        self.former
+            .iter()
+            .filter(|former| former.undo.is_some())
+            .collect()
+    }
+}
+
+/// Removes a stack, and starts what its adoption has stopped, on the data as it is now.
+///
+/// # Errors
+/// If the stack has adopted nothing that the local engine has; then it stays.
+pub async fn hand_back(ctx: &Context, stack: &str) -> anyhow::Result<()> {
+    let record = record(ctx, stack).await?;
+    if record.is_empty() {
+        bail!("stack {stack} has stopped nothing of Compose or Swarm: leave out --hand-back");
+    }
+    for undo in &record {
+        undo.check().await.with_context(|| {
+            format!("stack {stack} stays: run this where it was adopted; or remove it without --hand-back, and start the project as before")
+        })?;
+    }
+    remove(ctx, stack, RemoveOptions::default()).await?;
+    for undo in &record {
+        undo.apply().await?;
+    }
+    match annotate(ctx, stack, ADOPTED, Value::Null).await {
+        Err(error) if !errors::is_not_found(&error) => Err(error),
+        _ => ctx.print(&format!("stack {stack} handed back\n")),
+    }
+}
+
+async fn record(ctx: &Context, stack: &str) -> anyhow::Result<Vec<Undo>> {
+    let namespace = reads::find(ctx, &ResourceId::new(Kind::Namespace, "", stack))
+        .await?
+        .unwrap_or_default();
+    let text = namespace["metadata"]["annotations"][ADOPTED]
+        .as_str()
+        .unwrap_or("[]");
+    serde_json::from_str(text)
+        .with_context(|| format!("the annotation {ADOPTED} of namespace {stack} is damaged: remove it"))
+}
+
+async fn annotate(ctx: &Context, stack: &str, key: &str, value: Value) -> anyhow::Result<()> {
+    let patch = json!({"metadata": {"annotations": {key: value}}});
+    live::merge(ctx, &ResourceId::new(Kind::Namespace, "", stack), "", patch)
+        .await
+        .map(drop)
+}

@@ -1,0 +1,283 @@
+//! Finds out, before a conversion, where a stack's data is: in the cluster, and on the client's machine if that is a node.
+
+use std::{
+    collections::BTreeMap,
+    net::{IpAddr, UdpSocket},
+};
+
+use anyhow::{Context as _, bail, ensure};
+use skep_api::{
+    Kind, Node, PersistentVolume, PersistentVolumeClaim, Pod, ReclaimPolicy, RestartPolicy,
+    stack::{CONTAINER_OPTIONS, DOCKER_VOLUME, SERVICE, STACK, member_name},
+    well_known::{FROM_BACKUP, SELECTED_NODE},
+};
+use skep_client::{Context, ResourceId, errors::if_permitted, live, reads};
+use skep_compose::{Folder, KnownClaim, KnownService, Project, Site};
+
+use super::{
+    docker,
+    former::{self, Former},
+    inventory,
+};
+
+/// Namespace annotation: the project's folder that the stack mounts, as `NODE:PATH`.
+pub(super) const FOLDER: &str = "skep.io/project-folder";
+
+/// What a deployment meets.
+#[derive(Clone, Debug, Default)]
+pub struct Survey {
+    /// For the conversion.
+    pub site: Site,
+    /// What Compose or Swarm has of the project's services.
+    pub(super) former: Vec<Former>,
+    /// True if the stack has pods.
+    pub(super) is_deployed: bool,
+}
+
+impl Survey {
+    /// `copy_to` is the node for a copy of the project's files; an empty name leaves the choice.
+    ///
+    /// # Errors
+    /// If the server or the local engine fails, or Swarm has data on a machine that is no node.
+    pub async fn of(
+        ctx: &Context,
+        stack: &str,
+        project: &Project,
+        copy_to: Option<&str>,
+    ) -> anyhow::Result<Self> {
+        let (selector, id) = (
+            format!("{},{SERVICE}", inventory::selector(stack)),
+            ResourceId::new(Kind::Namespace, "", stack),
+        );
+        let (nodes, volumes, claims, pods, namespace) = tokio::join!(
+            reads::list::<Node>(ctx),
+            reads::list::<PersistentVolume>(ctx),
+            live::list_as::<PersistentVolumeClaim>(ctx, stack, ""),
+            live::list_as::<Pod>(ctx, stack, &selector),
+            reads::find(ctx, &id),
+        );
+        let (nodes, volumes, pods) = (
+            if_permitted(nodes)?.unwrap_or_default(),
+            if_permitted(volumes)?,
+            pods?,
+        );
+        let node = nodes
+            .iter()
+            .find(|node| is_this_machine(node))
+            .map(|node| node.metadata.name.clone());
+        let namespace = namespace?.unwrap_or_default();
+        let recorded = namespace["metadata"]["annotations"][FOLDER].as_str();
+        let mut site = Site {
+            folder: folder(ctx, node.as_deref(), project, recorded),
+            node,
+            is_restricted: volumes.is_none(),
+            claims: known_claims(stack, &claims?, &volumes.unwrap_or_default()),
+            services: known_services(&pods),
+            ..Site::default()
+        };
+        site.copy_to = copy_to.map(|name| target(name, &site, &nodes)).transpose()?;
+        let mut survey = Self {
+            site,
+            former: Vec::new(),
+            is_deployed: !pods.is_empty(),
+        };
+        if survey.site.node.is_some() {
+            survey.ask_engine(ctx, project, &nodes).await?;
+        }
+        Ok(survey)
+    }
+
+    async fn ask_engine(&mut self, ctx: &Context, project: &Project, nodes: &[Node]) -> anyhow::Result<()> {
+        let (host, volumes, former) = tokio::join!(
+            docker::run(&["context", "inspect", "--format={{.Endpoints.docker.Host}}"]),
+            docker::run(&["volume", "ls", "--quiet"]),
+            former::find(project),
+        );
+        let volumes = match volumes {
+            Ok(_) if host.is_ok_and(|host| !host.starts_with("unix://")) => {
+                Err(anyhow::anyhow!("docker uses another machine's engine"))
+            }
+            other => other,
+        };
+        match volumes {
+            Ok(names) => self.site.volumes = names.lines().map(str::to_owned).collect(),
+            Err(_) if self.is_deployed => return Ok(()),
+            Err(error) => {
+                ctx.warn(format_args!(
+                    "containers and volumes of Compose are not looked for: {error}"
+                ));
+                return Ok(());
+            }
+        }
+        let document = project.document();
+        let wanted: Vec<String> = document["services"]
+            .as_object()
+            .into_iter()
+            .flatten()
+            .map(|(key, _)| member_name(key))
+            .collect();
+        self.former = former?;
+        self.former.retain(|former| wanted.contains(&former.service));
+        // The pods have gone on with data of their own.
+        for former in self.former.iter().filter(|_| !self.is_deployed) {
+            let node = node_of(ctx, former, &self.site, nodes)?;
+            self.site
+                .services
+                .entry(former.service.clone())
+                .or_insert_with(|| KnownService {
+                    node,
+                    volumes: former.volumes.clone(),
+                    always_restarts: false,
+                });
+        }
+        Ok(())
+    }
+}
+
+/// A container has the boot id of its machine, but not its addresses.
+fn is_this_machine(node: &Node) -> bool {
+    let boot = std::fs::read_to_string("/proc/sys/kernel/random/boot_id").unwrap_or_default();
+    let mut addresses = node
+        .status
+        .addresses
+        .iter()
+        .filter_map(|known| known.address.parse::<IpAddr>().ok());
+    !boot.is_empty()
+        && node.status.node_info.boot_id == boot.trim()
+        && addresses.any(|address| UdpSocket::bind((address, 0)).is_ok())
+}
+
+/// A stack keeps the folder that it mounts, also when it is deployed from another machine.
+fn folder(ctx: &Context, here: Option<&str>, project: &Project, recorded: Option<&str>) -> Folder {
+    let on = |node: &str, path: &str| Folder::On {
+        node: node.to_owned(),
+        path: path.to_owned(),
+    };
+    match (recorded.and_then(|text| text.split_once(':')), here) {
+        (Some((node, path)), here) if here != Some(node) => {
+            ctx.warn(format_args!("the stack keeps its folder {path} on node {node}: only small read-only files are taken from here"));
+            on(node, path)
+        }
+        (Some((node, path)), _) if path != project.directory() => {
+            ctx.warn(format_args!(
+                "the stack has used the folder {path}, and now gets the data in {}",
+                project.directory()
+            ));
+            on(node, project.directory())
+        }
+        (_, Some(node)) => on(node, project.directory()),
+        (_, None) => Folder::Elsewhere,
+    }
+}
+
+/// The claims that have their data, or will have without the client.
+fn known_claims(
+    stack: &str,
+    claims: &[PersistentVolumeClaim],
+    volumes: &[PersistentVolume],
+) -> BTreeMap<String, KnownClaim> {
+    let volumes: BTreeMap<&str, &PersistentVolume> = volumes
+        .iter()
+        .map(|volume| (volume.metadata.name.as_str(), volume))
+        .collect();
+    let known = |claim: &PersistentVolumeClaim| {
+        let (meta, class) = (&claim.metadata, claim.spec.class());
+        let volume = volumes.get(claim.spec.volume_name.as_str());
+        let is_own = meta.labels.get(STACK).is_some_and(|owner| owner == stack);
+        let is_empty =
+            meta.annotations.contains_key(FROM_BACKUP) && volume.is_none_or(|volume| !volume.is_usable());
+        let selected = meta.annotations.get(SELECTED_NODE).filter(|_| volume.is_none());
+        let known = KnownClaim {
+            node: volume
+                .and_then(|volume| volume.home())
+                .map(str::to_owned)
+                .or(selected.cloned()),
+            docker_volume: meta.annotations.get(DOCKER_VOLUME).cloned(),
+            is_adopted: volume
+                .is_some_and(|volume| volume.spec.persistent_volume_reclaim_policy == ReclaimPolicy::Retain),
+            is_foreign: !is_own || !(class.is_empty() || class == format!("{stack}.{}", meta.name)),
+        };
+        (!(meta.is_deleting() || is_own && is_empty)).then(|| (meta.name.clone(), known))
+    };
+    claims.iter().filter_map(known).collect()
+}
+
+fn known_services(pods: &[Pod]) -> BTreeMap<String, KnownService> {
+    let mut services: BTreeMap<String, KnownService> = BTreeMap::new();
+    let placed = pods
+        .iter()
+        .filter(|pod| !pod.spec.node_name.is_empty() && !pod.metadata.is_deleting());
+    for (pod, container) in
+        placed.flat_map(|pod| pod.spec.containers.iter().map(move |container| (pod, container)))
+    {
+        let service = services
+            .entry(container.name.clone())
+            .or_insert_with(|| KnownService {
+                node: Some(pod.spec.node_name.clone()),
+                always_restarts: pod.spec.restart_policy == RestartPolicy::Always
+                    && !pod.metadata.annotations.contains_key(CONTAINER_OPTIONS),
+                ..KnownService::default()
+            });
+        service.node.take_if(|node| *node != pod.spec.node_name);
+    }
+    services
+}
+
+/// The node for a copy: the named one, one that has data of the stack, or any that takes pods.
+fn target(name: &str, site: &Site, nodes: &[Node]) -> anyhow::Result<String> {
+    if !name.is_empty() {
+        let is_known = nodes.is_empty()
+            || nodes
+                .iter()
+                .any(|node| node.metadata.name == name && node.serves_volumes());
+        ensure!(
+            is_known,
+            "--copy-files: there is no ready node {name}: see `skep get nodes`"
+        );
+        return Ok(name.to_owned());
+    }
+    let with_data = site.claims.values().find_map(|claim| claim.node.clone());
+    let open = nodes
+        .iter()
+        .filter(|node| node.serves_volumes() && !node.spec.unschedulable);
+    let any = open
+        .min_by_key(|node| node.spec.taints.len())
+        .map(|node| node.metadata.name.clone());
+    with_data
+        .or(any)
+        .context("--copy-files: no node is known to be ready: name one, as in --copy-files=NODE")
+}
+
+/// The node that has the data of a container or of a service of Swarm.
+fn node_of(ctx: &Context, former: &Former, site: &Site, nodes: &[Node]) -> anyhow::Result<Option<String>> {
+    let Some(host) = former.hosts.first() else {
+        return Ok(site.node.clone());
+    };
+    let here = std::fs::read_to_string("/proc/sys/kernel/hostname").unwrap_or_default();
+    let named = nodes
+        .iter()
+        .map(|node| &node.metadata.name)
+        .find(|name| name.eq_ignore_ascii_case(host));
+    let node = if host == here.trim() {
+        site.node.as_ref()
+    } else {
+        named
+    };
+    if former.volumes.is_empty() {
+        return Ok(node.filter(|_| former.hosts.len() == 1).cloned());
+    }
+    let Some(node) = node else {
+        bail!(
+            "{} has its volumes on {host}, and no node has that name: let that machine join first",
+            former.title
+        );
+    };
+    if former.hosts.len() > 1 {
+        ctx.warn(format_args!(
+            "{} has volumes on {}: unless it is global, it goes on with those of {host}",
+            former.title,
+            former.hosts.join(", ")
+        ));
+    }
+    Ok(Some(node.clone()))
+}
