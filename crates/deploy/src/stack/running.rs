@@ -50,14 +50,13 @@ pub(super) fn has_ended(pod: &Item) -> bool {
         let options = ContainerOptions::of(&typed.metadata, name).unwrap_or_default();
         code.is_number() && !options.restart.allows(*code == 0, restarts)
     };
-    let is_held = typed
-        .spec
-        .scheduling_gates
-        .iter()
-        .any(|gate| gate.name == COMPLETED);
     !typed.is_terminal()
         && !pod.is_deleting()
-        && (is_held || items(&pod.object["status"]["containerStatuses"]).any(is_over))
+        && (is_held(&pod.object) || items(&pod.object["status"]["containerStatuses"]).any(is_over))
+}
+
+fn is_held(pod: &Value) -> bool {
+    items(&pod["spec"]["schedulingGates"]).any(|gate| gate["name"] == COMPLETED)
 }
 
 /// True if the service is stopped, or one of its pods has ended.
@@ -135,6 +134,18 @@ pub(super) async fn revive(ctx: &Context, stack: &str, services: &[&Service]) ->
         {
             Err(error) if !errors::is_not_found(&error) => return Err(error),
             _ => {}
+        }
+        // Until its gate is open, the successor looks like a pod that has ended.
+        let selector = format!("{SERVICE}={}", set.label(SERVICE).unwrap_or_default());
+        for pod in inventory::list(ctx, &[Kind::Pod], stack, &selector)
+            .await?
+            .iter()
+            .filter(|pod| is_held(&pod.object))
+        {
+            live::follow(ctx, &pod.id, async |pod| {
+                Ok(pod.is_none_or(|pod| !is_held(pod)).then_some(()))
+            })
+            .await?;
         }
     }
     Ok(())
