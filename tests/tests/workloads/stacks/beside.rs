@@ -1,0 +1,268 @@
+//! One project under Docker Compose and under skep: what its programs and their user observe. Then skep adopts Compose's.
+
+use std::{
+    fs,
+    os::unix::fs::PermissionsExt,
+    process::{Command, Stdio},
+};
+
+use skep_tests::{Cluster, Engine, Outcome, WEB_V1, assert_contains, assert_refused, eventually, words};
+
+use super::{SOON, rows};
+
+const COMPOSE: &str = concat!(
+    env!("CARGO_MANIFEST_DIR"),
+    "/../target/compose/bin/docker-compose"
+);
+
+const IMAGE: &str = r#"
+FROM WEB
+RUN mkdir -p /etc /state /data && echo app:x:1234:1234::/:/bin/sh >>/etc/passwd && echo seeded >/state/first && chown -R 1234 /state /data
+VOLUME /state
+HEALTHCHECK --interval=1s --retries=100 CMD test -e /data/ready
+ENTRYPOINT ["sh", "-c"]
+"#;
+
+const FILE: &str = r#"
+volumes: {data: {}}
+services:
+  db:
+    image: state
+    user: app
+    restart: always
+    init: true
+    stop_grace_period: 1s
+    environment: [VERSION]
+    labels: {backup: daily}
+    extra_hosts: ['machine:host-gateway']
+    volumes: ['data:/data', './key:/key:ro']
+    command: ['echo >>/data/starts; httpd -p 8080 -h /data; sleep 1; echo ready >/data/ready; until rm /data/crash; do sleep 0.2; done 2>&-; exit 1']
+  side:
+    image: WEB
+    network_mode: service:db
+    restart: always
+    stop_grace_period: 0s
+    entrypoint: [sleep, '9999']
+  seed:
+    image: WEB
+    depends_on: {db: {condition: service_healthy}}
+    volumes: ['./out:/out', 'data:/data:ro']
+    entrypoint: [sh, -c, 'cat /data/ready >>/out/seeded']
+  lone:
+    image: WEB
+    stop_grace_period: 0s
+    volumes: ['./out:/out']
+    entrypoint: [sh, -c, 'echo start >>/out/lone; until rm /out/crash; do sleep 0.2; done 2>&-; exit 1']
+"#;
+
+/// A folder with the project, and the program that runs it.
+#[derive(Clone, Copy)]
+struct Project<'a> {
+    cluster: &'a Cluster,
+    name: &'a str,
+    is_skeps: bool,
+}
+
+impl Project<'_> {
+    fn create(self) -> Self {
+        let folder = self.cluster.path(self.name);
+        fs::create_dir(&folder).unwrap();
+        fs::write(folder.join("compose.yaml"), FILE.replace("WEB", WEB_V1)).unwrap();
+        fs::write(folder.join("key"), "private").unwrap();
+        fs::set_permissions(folder.join("key"), fs::Permissions::from_mode(0o600)).unwrap();
+        self
+    }
+
+    /// The program, on the node's machine and in the folder.
+    fn command(self) -> Command {
+        let (engine, skep) = (&self.cluster.engine, self.cluster.command(&[]));
+        let mut command = engine.command(if self.is_skeps {
+            skep.get_program()
+        } else {
+            COMPOSE.as_ref()
+        });
+        command
+            .args(self.is_skeps.then_some("stack"))
+            .env("SKEP_CONFIG", self.cluster.path("config"))
+            .env("DOCKER_HOST", engine.host())
+            .current_dir(self.cluster.path(self.name))
+            .stdin(Stdio::null());
+        command
+    }
+
+    fn run(self, line: &str, version: &str) -> Outcome {
+        Outcome::from(
+            self.command()
+                .args(words(line))
+                .env("VERSION", version)
+                .output()
+                .unwrap(),
+        )
+    }
+
+    fn ok(self, line: &str) -> Outcome {
+        let outcome = self.run(line, "2");
+        assert_eq!(outcome.code, 0, "{line}: {outcome:?}");
+        outcome
+    }
+
+    /// Deploys it, and waits until `seed` has run this often.
+    fn up(self, version: &str, seeded: usize) {
+        let outcome = self.run(if self.is_skeps { "up" } else { "up --detach" }, version);
+        assert_eq!(outcome.code, 0, "{outcome:?}");
+        eventually("the seed has run", SOON, || {
+            (self.read("seeded").lines().count() >= seeded).then_some(())
+        });
+    }
+
+    fn try_shell(self, service: &str, line: &str) -> Option<String> {
+        let mut command = self.command();
+        command
+            .args(["exec", "-T"])
+            .args(self.is_skeps.then_some(self.name));
+        let outcome = Outcome::from(command.args([service, "sh", "-c", line]).output().unwrap());
+        (outcome.code == 0).then_some(outcome.stdout)
+    }
+
+    fn shell(self, service: &str, line: &str) -> String {
+        eventually(&format!("{service} runs {line}"), SOON, || {
+            self.try_shell(service, line)
+        })
+    }
+
+    fn read(self, name: &str) -> String {
+        fs::read_to_string(self.cluster.path(self.name).join("out").join(name)).unwrap_or_default()
+    }
+
+    fn observe(self) -> Vec<(&'static str, String)> {
+        self.up("1", 1);
+        let mut seen = vec![
+            ("order", self.read("seeded")),
+            ("user", self.shell("db", "id -u")),
+            ("mode", self.shell("db", "stat -Lc %a /key")),
+            ("init", self.shell("db", "grep -c init /proc/1/comm || true")),
+            ("gateway", self.shell("db", "grep -c machine /etc/hosts")),
+            (
+                "Kubernetes",
+                self.shell("db", "env | grep KUBERNETES; ls /var/run/secrets 2>&-; true"),
+            ),
+            (
+                "shared network",
+                self.shell("side", "wget -qO- http://127.0.0.1:8080/ready"),
+            ),
+            (
+                "name",
+                self.shell("lone", &format!("wget -qO- http://{}-db-1:8080/ready", self.name)),
+            ),
+        ];
+        self.shell("lone", "touch /out/crash");
+        eventually("lone has ended", SOON, || {
+            self.try_shell("lone", "true").is_none().then_some(())
+        });
+        self.shell("db", "echo row | tee /state/rows >/data/rows; touch /data/crash");
+        let state = "cat /state/first /state/rows /data/rows || true";
+        seen.push((
+            "crash",
+            self.shell("db", &format!("[ $(wc -l </data/starts) = 2 ] && {{ {state}; }}")),
+        ));
+        seen.push(("runs", format!("{:?}", [self.read("seeded"), self.read("lone")])));
+        self.up("2", 2);
+        seen.push((
+            "update",
+            self.shell("db", &format!("[ $VERSION = 2 ] && {{ {state}; }}")),
+        ));
+        seen.push((
+            "started again",
+            self.shell("lone", "[ $(wc -l </out/lone) -gt 1 ] && cat /out/lone"),
+        ));
+        seen
+    }
+}
+
+#[test]
+fn a_project_behaves_as_under_compose_and_moves_both_ways_with_its_data() {
+    let cluster = &Cluster::start_on(Engine::own("beside", 52));
+    let (engine, recipe) = (&cluster.engine, cluster.path("image"));
+    fs::create_dir(&recipe).unwrap();
+    fs::write(recipe.join("Dockerfile"), IMAGE.replace("WEB", WEB_V1)).unwrap();
+    engine.docker_lines(&[
+        "build",
+        "--quiet",
+        "--network=none",
+        "--tag=state",
+        recipe.to_str().unwrap(),
+    ]);
+    let project = |name, is_skeps| Project {
+        cluster,
+        name,
+        is_skeps,
+    };
+    let (ours, theirs) = (project("ours", true).create(), project("theirs", false).create());
+
+    let (seen, expected) = std::thread::scope(|scope| {
+        let expected = scope.spawn(|| theirs.observe());
+        (ours.observe(), expected.join().unwrap())
+    });
+    assert_eq!(seen, expected);
+    assert!(
+        expected.contains(&("update", "seeded\nrow\nrow\n".to_owned())),
+        "{expected:?}"
+    );
+    assert_eq!(
+        engine
+            .docker_lines(&["ps", "--quiet", "--filter=label=backup=daily"])
+            .len(),
+        2
+    );
+    assert_eq!(
+        rows(cluster, "ps", "ours", "service=db")[0]["data"],
+        "volume data, the image's volume /state"
+    );
+    assert_contains(&ours.ok("up --detach=false").stdout, "seed: 0/1 completed");
+
+    ours.ok("rm --volumes ours");
+    let volumes = || engine.docker_lines(&["volume", "ls", "--quiet"]);
+    eventually("only Compose's volumes are left", SOON, || {
+        (volumes().len() == 2).then_some(())
+    });
+
+    let adopted = project("theirs", true);
+    assert_refused(&adopted.run("deploy", "2"), "pass --adopt");
+    assert!(cluster.object("namespace/theirs").is_null());
+    assert_contains(
+        &adopted.ok("deploy --adopt --detach=false").stderr,
+        "Docker volume theirs_data becomes claim data",
+    );
+    assert!(theirs.try_shell("db", "true").is_none());
+    let append = "echo later | tee -a /state/rows >>/data/rows; cat /state/rows /data/rows";
+    assert_eq!(adopted.shell("db", append), "row\nlater\nrow\nlater\n");
+
+    adopted.ok("rm --hand-back theirs");
+    assert_contains(
+        &adopted.ok("rm --volumes theirs").stdout,
+        "Docker volume theirs_data kept",
+    );
+    assert_eq!(
+        theirs.shell("db", "cat /state/rows /data/rows"),
+        "row\nlater\nrow\nlater\n"
+    );
+    let policy = [
+        "inspect",
+        "--format={{.HostConfig.RestartPolicy.Name}}",
+        "theirs-db-1",
+    ];
+    assert_eq!(engine.docker_lines(&policy), ["always"]);
+    theirs.ok("down --timeout=0");
+
+    // Outside the node's network namespace, the client is on another machine.
+    let from_afar = |line: &str| {
+        let mut command = cluster.command(&words(line));
+        Outcome::from(command.current_dir(cluster.path("ours")).output().unwrap())
+    };
+    assert_refused(&from_afar("stack deploy"), "pass --copy-files");
+    let before = ours.read("seeded");
+    let copied = from_afar("stack deploy --copy-files --detach=false");
+    assert_eq!(copied.code, 0, "{copied:?}");
+    assert_eq!(ours.shell("lone", "cat /out/seeded"), format!("{before}ready\n"));
+    assert_eq!(ours.read("seeded"), before);
+}
