@@ -44,23 +44,20 @@ fn mistakes_in_a_service_are_located_and_explained() {
         compose.yaml:2:31: error: services.web.ports: port 80 is already published by `web`: choose another one
         compose.yaml:2:40: error: services.web.ports: more than the limit of 1024 ports: write `network_mode: host` instead
         compose.yaml:2:11: error: services.web.ports: the old pod holds this port of its node, so the new one cannot start first: write `order: stop-first`, or publish it without `mode: host` and address
+        compose.yaml:2:23: warning: services.web.volumes: /data has to be on the service's node: `skep stack deploy` sees to that
         compose.yaml:2:13: error: services.web.volumes: unknown volume `dta`: did you mean `data`?
-        compose.yaml:2:23: error: services.web.volumes: ./data has no files to copy to the nodes: correct the path, or write a named volume for data, or an absolute path on the nodes
         compose.yaml:2:36: error: services.web.volumes: `c` is not an absolute path in the container: begin it with `/`
         compose.yaml:2:13: error: services.web.volumes: `C:\data` is a Windows path: write a named volume, or a path on the nodes
         compose.yaml:2:14: error: services.web.networks.back: unknown network `back`: declare it under the top-level `networks`
         compose.yaml:2:31: error: services.web.secrets: unknown secret `key`: declare it under the top-level `secrets`
         compose.yaml:2:50: error: services.web.depends_on.db: unknown service `db`: define it under `services`
         compose.yaml:2:3: error: services.web.env_file: ./missing.env does not exist: create it, or correct the path
-        compose.yaml:2:3: error: services.web.user: users and groups are numbers here: write that of `postgres` in the image's /etc/passwd or /etc/group
-        compose.yaml:2:19: error: services.web.volumes_from: not supported: list the same named volume under `volumes` of both services
-        compose.yaml:2:39: error: services.web.network_mode: `service:vpn` is not supported: write host or none, or put containers that share a network into one pod of a manifest
+        compose.yaml:2:39: error: services.web.network_mode: there is no service `vpn` in this stack: define it under `services`
         compose.yaml:2:17: error: services.web.healthcheck.test: write [CMD, program, argument…], [CMD-SHELL, line] or [NONE]
         compose.yaml:2:38: error: services.web.deploy.placement.constraints: `node.role = manager` is not a constraint: write it like node.labels.disk == ssd, or with !=
         compose.yaml:2:13: error: services.web.cap_add: `FLY` is not a capability: write one such as NET_ADMIN
         compose.yaml:2:3: error: services.web.command: has a no-break space, as web pages do: replace it by a blank, or write the command as a list
         compose.yaml:2:3: warning: services.web.build: only `skep stack deploy` builds: build the image web, and copy it with `skep image push web`
-        compose.yaml:2:13: warning: services.web.init: ignored: begin `entrypoint` with an init program such as tini
         compose.yaml:2:35: warning: the variable A is not set, and is taken as empty: set it in .env, or write `$$` for a dollar sign
     "#]].assert_eq(&cases.map(|keys| web(keys).report()).concat());
 }

@@ -108,6 +108,17 @@ spec:
       storage: 1Gi
   storageClassName: shop.backup
 ---
+apiVersion: v1
+data:
+  site: hello
+immutable: true
+kind: ConfigMap
+metadata:
+  labels:
+    skep.io/stack: shop
+  name: site-a51dbcca09
+  namespace: shop
+---
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
@@ -136,17 +147,6 @@ spec:
   policyTypes:
   - Ingress
   - Egress
----
-apiVersion: v1
-data:
-  site: hello
-immutable: true
-kind: ConfigMap
-metadata:
-  labels:
-    skep.io/stack: shop
-  name: site-a51dbcca09
-  namespace: shop
 ---
 apiVersion: v1
 kind: Service
@@ -249,6 +249,9 @@ spec:
   serviceName: my-db
   template:
     metadata:
+      annotations:
+        skep.io/container-options: "{\"my-db\":{\"imageVolumes\":\"stack\",\"restart\":{\"onFailure\":null}}}"
+        skep.io/stays-with: volume data
       labels:
         name.skep.io/my-db: "true"
         name.skep.io/sql: "true"
@@ -256,10 +259,17 @@ spec:
         skep.io/service: my-db
         skep.io/stack: shop
     spec:
+      automountServiceAccountToken: false
       containers:
       - image: registry.internal/app:1
         imagePullPolicy: IfNotPresent
-        livenessProbe:
+        name: my-db
+        ports:
+        - containerPort: 5432
+          hostIP: "127.0.0.1"
+          hostPort: 5432
+          protocol: TCP
+        readinessProbe:
           exec:
             command:
             - /bin/sh
@@ -268,19 +278,13 @@ spec:
           failureThreshold: 3
           periodSeconds: 10
           timeoutSeconds: 30
-        name: my-db
-        ports:
-        - containerPort: 5432
-          hostIP: "127.0.0.1"
-          hostPort: 5432
-          protocol: TCP
         startupProbe:
           exec:
             command:
             - /bin/sh
             - -c
             - pg_isready
-          failureThreshold: 91
+          failureThreshold: 2147483647
           periodSeconds: 1
           timeoutSeconds: 30
         volumeMounts:
@@ -347,6 +351,7 @@ spec:
   template:
     metadata:
       annotations:
+        skep.io/container-options: "{\"web\":{\"imageHealth\":{\"restarts\":true},\"imageVolumes\":\"pod\",\"labels\":{\"team\":\"shop\"}}}"
         team: shop
       labels:
         name.skep.io/web: "true"
@@ -368,6 +373,7 @@ spec:
                 operator: In
                 values:
                 - amd64
+      automountServiceAccountToken: false
       containers:
       - args:
         - echo $$(date) $$HOME
