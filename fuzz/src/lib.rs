@@ -54,7 +54,7 @@ pub const TARGETS: [Target; 19] = [
 ];
 
 /// A Compose file, then after NUL bytes its `.env` and `other.yaml`. A refusal has a reason, and the merged file that
-/// `skep stack config` prints gives the same objects.
+/// `skep stack config` prints is printed the same again.
 pub fn compose(bytes: &[u8]) {
     let mut parts = bytes.split(|byte| *byte == 0).map(<[u8]>::to_vec);
     let first = parts.next().unwrap_or_default();
@@ -70,7 +70,7 @@ pub fn compose(bytes: &[u8]) {
             ..Input::default()
         };
         let project = skep_compose::load(&input, &files, report)?;
-        let stack = skep_compose::convert(
+        skep_compose::convert(
             &project,
             &Options {
                 name,
@@ -79,15 +79,15 @@ pub fn compose(bytes: &[u8]) {
             &files,
             report,
         )?;
-        Some((project.document(), stack.objects))
+        Some(project.document())
     };
     let mut report = Report::default();
     let converted = convert(first, &mut report);
     assert_eq!(converted.is_none(), report.failed(), "{report}");
-    if let Some((document, objects)) = converted {
+    if let Some(document) = converted {
         // It may exceed a limit that the short forms did not.
         let again = convert(yaml::to_string(&document).into(), &mut report);
-        assert!(again.is_none_or(|(_, again)| again == objects), "{document}");
+        assert!(again.is_none_or(|again| again == document), "{document}");
     }
 }
 

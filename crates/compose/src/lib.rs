@@ -18,6 +18,6 @@ pub use convert::{
     CONTAINER_NAME, NO_ENTRYPOINT, Options, RUNS_ONCE, Requirement, SPEC_HASH, STAYS_WITH, Stack, convert,
 };
 pub use files::{Entry, FILE_BYTES_MAX, Files};
-pub use load::{Input, Project, Source, Variables, load, split_command};
+pub use load::{Input, Project, Source, Variables, load, split_command, variables};
 pub use report::{Diagnostic, Location, Report, Severity};
 pub use site::{Adopted, Folder, KnownClaim, KnownService, Site, Upload};

@@ -12,6 +12,8 @@ pub(crate) struct Node {
     pub(crate) at: Location,
     pub(crate) value: Value,
     pub(crate) tag: Option<Tag>,
+    /// What Compose makes of a text, if that differs: the number of an unquoted `1.10`, or a path that is not in normal form.
+    pub(crate) reading: Option<Box<Json>>,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -42,6 +44,7 @@ impl Node {
             at: at.clone(),
             value,
             tag: None,
+            reading: None,
         }
     }
 
@@ -105,6 +108,13 @@ impl Node {
         match &self.value {
             Value::List(items) => items,
             _ => &[],
+        }
+    }
+
+    pub(crate) fn items_mut(&mut self) -> &mut [Self] {
+        match &mut self.value {
+            Value::List(items) => items,
+            _ => &mut [],
         }
     }
 
@@ -179,11 +189,16 @@ impl Node {
             Value::Null => Json::Null,
             Value::Bool(flag) => (*flag).into(),
             Value::Number(number) => (*number).into(),
-            Value::Text(text) => text.replace('$', "$$").into(),
+            Value::Text(text) => self.reading.as_deref().cloned().unwrap_or_else(|| escaped(text)),
             Value::List(items) => items.iter().map(Self::to_json).collect(),
             Value::Map(_) => self.entries().map(|(key, node)| (key, node.to_json())).collect(),
         }
     }
+}
+
+/// A text in a Compose document.
+pub(crate) fn escaped(text: &str) -> Json {
+    text.replace('$', "$$").into()
 }
 
 impl Index<&str> for Node {

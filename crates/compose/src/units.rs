@@ -18,13 +18,55 @@ pub(crate) fn count(text: &str) -> Result<u32, String> {
     count.ok_or_else(|| format!("`{text}` is not a whole number from 0 to {COUNT_MAX}"))
 }
 
+/// A duration such as `1m30s` or `1d`; a bare number counts seconds.
 pub(crate) fn duration(text: &str) -> Result<Duration, String> {
-    let duration = Some(skep_api::duration::parse(text)?).filter(|duration| *duration <= DURATION_MAX);
+    let seconds = text.parse::<u64>().ok().map(|seconds| seconds as f64 * 1e9);
+    let nanos = seconds.or_else(|| nanos(text));
+    let nanos = nanos.ok_or_else(|| format!("`{text}` is not a duration such as 30s, 5m or 1h30m"))?;
+    let duration = Some(Duration::from_nanos(nanos.round() as u64));
+    let duration = duration.filter(|duration| *duration <= DURATION_MAX);
     duration.ok_or_else(|| format!("`{text}` is longer than the limit of a year"))
 }
 
-/// A size as a quantity. Docker's units are binary: `512m` is `512Mi`.
-pub(crate) fn size(text: &str) -> Result<String, String> {
+fn nanos(mut text: &str) -> Option<f64> {
+    let is_numeric = |c: char| c.is_ascii_digit() || c == '.';
+    let mut total = None;
+    while !text.is_empty() {
+        let (number, rest) = text.split_at(text.find(|c| !is_numeric(c))?);
+        let (unit, rest) = rest.split_at(rest.find(is_numeric).unwrap_or(rest.len()));
+        let factor = match unit {
+            "ns" => 1.0,
+            "us" | "µs" => 1e3,
+            "ms" => 1e6,
+            "s" => 1e9,
+            "m" => 60e9,
+            "h" => 3600e9,
+            "d" => 24.0 * 3600e9,
+            "w" => 7.0 * 24.0 * 3600e9,
+            _ => return None,
+        };
+        *total.get_or_insert(0.0) += number.parse::<f64>().ok()? * factor;
+        text = rest;
+    }
+    total
+}
+
+/// A duration as Compose prints it: `500ms`, `1m30s`, `1h0m0s`.
+pub(crate) fn duration_text(duration: Duration) -> String {
+    let seconds = Duration::new(duration.as_secs() % 60, duration.subsec_nanos());
+    let (hours, minutes) = (duration.as_secs() / 3600, duration.as_secs() / 60 % 60);
+    let exact = format!("{}.{:09}", seconds.as_secs(), seconds.subsec_nanos());
+    let exact = exact.trim_end_matches('0').trim_end_matches('.');
+    match (hours, minutes) {
+        (0, 0) if duration.is_zero() => "0s".to_owned(),
+        (0, 0) => format!("{seconds:?}"),
+        (0, _) => format!("{minutes}m{exact}s"),
+        _ => format!("{hours}h{minutes}m{exact}s"),
+    }
+}
+
+/// The bytes of a size, which may have a fraction. Docker's units are binary.
+pub(crate) fn bytes(text: &str) -> Result<f64, String> {
     let wrong = || format!("`{text}` is not a size such as 512m or 2g");
     let lower = text.to_ascii_lowercase();
     let number = lower.trim_end_matches(|c: char| c.is_ascii_alphabetic());
@@ -36,7 +78,12 @@ pub(crate) fn size(text: &str) -> Result<String, String> {
         "t" | "tb" | "ti" | "tib" => 4,
         _ => return Err(wrong()),
     };
-    let bytes = scaled(number.trim_end(), 1024_f64.powi(power)).ok_or_else(wrong)?;
+    scaled(number.trim_end(), 1024_f64.powi(power)).ok_or_else(wrong)
+}
+
+/// A size as a quantity: `512m` is `512Mi`.
+pub(crate) fn size(text: &str) -> Result<String, String> {
+    let bytes = bytes(text)?.round() as u64;
     let mut units = [(30, "Gi"), (20, "Mi"), (10, "Ki")].into_iter();
     let (shift, unit) = units
         .find(|(shift, _)| bytes > 0 && bytes.trailing_zeros() >= *shift)
@@ -46,16 +93,16 @@ pub(crate) fn size(text: &str) -> Result<String, String> {
 
 /// A number of processors as a quantity.
 pub(crate) fn cpus(text: &str) -> Result<String, String> {
-    match scaled(text, 1000.0) {
+    match scaled(text, 1000.0).map(|millis| millis.round() as u64) {
         Some(millis) if millis.is_multiple_of(1000) => Ok((millis / 1000).to_string()),
         Some(millis) => Ok(format!("{millis}m")),
         None => Err(format!("`{text}` is not a number of processors such as 0.5 or 2")),
     }
 }
 
-fn scaled(number: &str, factor: f64) -> Option<u64> {
+fn scaled(number: &str, factor: f64) -> Option<f64> {
     let value = number.parse::<f64>().ok()? * factor;
-    (0.0..1e15).contains(&value).then(|| value.round() as u64)
+    (0.0..1e15).contains(&value).then_some(value)
 }
 
 pub(crate) fn mode(text: &str) -> Result<u32, String> {

@@ -89,7 +89,9 @@ impl Responder {
             reply::code(&query, Code::Refused, out);
             return Step::Answered;
         }
-        let begun = match self.core.cluster.lookup(&name, wanted) {
+        let cluster = &self.core.cluster;
+        let in_stack = || cluster.lookup_in_stack(&self.client, &name, wanted);
+        let begun = match cluster.lookup(&name, wanted).map(|found| found.or_else(in_stack)) {
             Err(_) => {
                 reply::code(&query, Code::Failed, out);
                 return Step::Answered;

@@ -192,6 +192,15 @@ impl Cluster for Known {
         names::Names::new(planner.facts(), planner.settings()).lookup(name, wanted)
     }
 
+    fn lookup_in_stack(&self, client: &Client, name: &str, wanted: RecordType) -> Option<Answer> {
+        let planner = self.planner.read_locked();
+        names::Names::new(planner.facts(), planner.settings()).lookup_in_stack(
+            &client.namespace,
+            name,
+            wanted,
+        )
+    }
+
     async fn answered(&self, client: &Client, name: &str, addresses: &[IpAddr], keep: Duration) {
         if !self.has_policies() {
             return;

@@ -48,16 +48,36 @@ impl<'a> Converter<'a> {
             self.add_links(&mut names, service);
         }
         for (object, name) in &names.0 {
-            let spellings: Vec<&str> = name.spellings.iter().map(String::as_str).collect();
+            let forms = self.forms(object, name);
             let spec = self.service_spec(object, name);
             self.emit(
                 name.at,
                 Kind::Service,
                 object,
-                json!({"metadata": {"annotations": {COMPOSE_NAME: spellings.join(",")}}, "spec": spec}),
+                json!({"metadata": {"annotations": {COMPOSE_NAME: forms.join(",")}}, "spec": spec}),
             );
         }
         names
+    }
+
+    /// What the cluster's DNS makes Docker's names of: spellings, the beginnings of container names, and networks after a dot.
+    fn forms(&self, object: &str, name: &Name<'_>) -> Vec<String> {
+        let (project, mut more) = (self.project.name(), BTreeSet::new());
+        for holder in &name.holders {
+            if holder.name == object && !holder.node["container_name"].is_set() {
+                more.extend(['-', '_'].map(|joint| format!("{project}{joint}{}{joint}", holder.key)));
+            }
+            for key in networks::keys(holder) {
+                let network = &self.project.root["networks"][key];
+                more.insert(match network["name"].filled() {
+                    Some(name) => format!(".{name}"),
+                    None if network["external"].is_true() => format!(".{key}"),
+                    None => format!(".{project}_{key}"),
+                });
+            }
+        }
+        let forms = name.spellings.iter().chain(&more);
+        forms.map(|form| form.to_ascii_lowercase()).collect()
     }
 
     fn add_aliases(&mut self, names: &mut Names<'a>, service: &'a Service<'a>) {

@@ -1,19 +1,25 @@
 //! From files to a [`Project`]: each file is parsed, interpolated and normalized; then `extends`, `include`, the merge of
 //! several files, profiles and `env_file` are resolved.
 
+mod consistency;
+mod document;
 mod dotenv;
 mod environment;
 mod interpolate;
 mod merge;
 mod name;
 mod normalize;
+mod print;
 mod references;
+mod scalars;
 mod schema;
 mod short;
+mod words;
 mod yaml;
 
 use std::collections::{BTreeMap, BTreeSet};
 
+pub use self::environment::variables;
 use crate::{Files, Location, Report, files, node::Node};
 
 const SERVICES_MAX: usize = 500;
@@ -41,7 +47,7 @@ pub struct Input {
     pub directory: String,
     /// Compose files; later ones override earlier ones.
     pub sources: Vec<Source>,
-    /// Files of variables; without any, `.env` is read if it exists.
+    /// Files of variables; without any, `.env` is read if it exists, unless `COMPOSE_DISABLE_ENV_FILE` is set.
     pub env_files: Vec<Source>,
     /// The environment, which overrides these files.
     pub variables: Variables,
@@ -83,11 +89,6 @@ impl Project {
             .entries()
             .filter_map(|(_, service)| service["image"].text())
     }
-
-    /// The project as one Compose document.
-    pub fn document(&self) -> serde_json::Value {
-        self.root.to_json()
-    }
 }
 
 /// Splits a line into words, as a `command` is.
@@ -100,20 +101,9 @@ pub fn split_command(line: &str) -> Result<Vec<String>, String> {
 
 /// Loads a project; `None` if the report has an error.
 pub fn load(input: &Input, files: &dyn Files, report: &mut Report) -> Option<Project> {
-    let mut loader = Loader {
-        files,
-        report,
-        profiles: input.profiles.clone(),
-        disabled: BTreeSet::new(),
-        including: Vec::new(),
-    };
-    let mut variables = loader.variables(
-        &input.env_files,
-        Scope {
-            directory: ".",
-            variables: &input.variables,
-        },
-    )?;
+    let mut variables = variables(&input.variables, &input.env_files, files, report)?;
+    let mut loader = Loader::new(files, report);
+    loader.profiles.clone_from(&input.profiles);
     let chosen_name = name::chosen(input, &variables);
     let name = name::normal(chosen_name.as_deref(), &input.directory);
     variables.insert(name::VARIABLE.to_owned(), name.clone());
@@ -123,14 +113,14 @@ pub fn load(input: &Input, files: &dyn Files, report: &mut Report) -> Option<Pro
     {
         loader.profiles = profiles.split(',').map(|name| name.trim().to_owned()).collect();
     }
-    let root = loader.project(
+    let mut root = loader.project(
         &input.sources,
         Scope {
             directory: ".",
             variables: &variables,
         },
     )?;
-    let disabled = loader.disabled;
+    let disabled = loader.finish(&mut root);
     let file = Location::of_file(input.sources.first().map_or("", |source| &source.name));
     match root["services"].keys().count() {
         0 if disabled.is_empty() => report.error(&file, "there are no services: write them under `services`"),
@@ -162,12 +152,20 @@ struct Loader<'a> {
     files: &'a dyn Files,
     report: &'a mut Report,
     profiles: Vec<String>,
-    disabled: BTreeSet<String>,
     /// The chain of `include`s that is being loaded.
     including: Vec<String>,
 }
 
-impl Loader<'_> {
+impl<'a> Loader<'a> {
+    fn new(files: &'a dyn Files, report: &'a mut Report) -> Self {
+        Self {
+            files,
+            report,
+            profiles: Vec::new(),
+            including: Vec::new(),
+        }
+    }
+
     fn project(&mut self, sources: &[Source], scope: Scope<'_>) -> Option<Node> {
         let mut root = Node::default();
         for source in sources {
@@ -176,17 +174,25 @@ impl Loader<'_> {
             self.include(&mut file, scope)?;
             merge::merge(&mut root, file);
         }
-        merge::remove_resets(&mut root);
-        let mut services = root.take("services");
-        if let Some(services) = services.map_mut() {
-            services.retain(|name, service| self.enable(name, service));
-            for service in services.values_mut() {
-                self.resolve_build(service, scope);
-                self.resolve_environment(service, scope);
+        merge::finish(&mut root);
+        let services = root.get_mut("services").and_then(Node::map_mut);
+        for service in services.into_iter().flat_map(BTreeMap::values_mut) {
+            if self.is_enabled(service) {
+                self.resolve(service, scope);
             }
         }
-        root.insert("services", services);
         Some(root)
+    }
+
+    /// Completes the services, and removes those whose profiles are not enabled. Returns their names.
+    fn finish(&self, root: &mut Node) -> BTreeSet<String> {
+        let Some(services) = root.get_mut("services").and_then(Node::map_mut) else {
+            return BTreeSet::new();
+        };
+        let disabled = services.extract_if(.., |_, service| !self.is_enabled(service));
+        let disabled = disabled.map(|(name, _)| name).collect();
+        services.values_mut().for_each(environment::fold_files);
+        disabled
     }
 
     /// The normalized documents of a file, merged.
@@ -214,18 +220,9 @@ impl Loader<'_> {
         })
     }
 
-    /// Applies the profiles to a service; false if it is left out.
-    fn enable(&mut self, name: &str, service: &mut Node) -> bool {
-        let own = service.take("profiles");
-        let own = own.texts();
-        let enabled = own.is_empty()
-            || self
-                .profiles
-                .iter()
-                .any(|profile| profile == "*" || own.contains(&profile.as_str()));
-        if !enabled {
-            self.disabled.insert(name.to_owned());
-        }
-        enabled
+    fn is_enabled(&self, service: &Node) -> bool {
+        let own = service["profiles"].texts();
+        let enables = |profile: &String| profile == "*" || own.contains(&profile.as_str());
+        own.is_empty() || self.profiles.iter().any(enables)
     }
 }

@@ -5,15 +5,18 @@ use std::mem;
 use serde_json::json;
 
 use super::{
-    Scope,
+    Scope, scalars,
     schema::{self, Fields, Shape},
     short,
 };
 use crate::{
     Report, files,
-    node::{Node, Tag, Value},
+    node::{Node, Tag, Value, escaped},
     units,
 };
+
+/// What each port of a range is charged: documents list them one by one.
+const PORT_BYTES: usize = 256;
 
 pub(super) fn document(node: &mut Node, scope: Scope<'_>, report: &mut Report) {
     if node.get("apiVersion").is_some() {
@@ -50,17 +53,18 @@ impl Normalizer<'_> {
     fn value(&mut self, node: &mut Node, shape: Shape) -> Result<(), String> {
         match shape {
             Shape::Any => {}
-            Shape::Text => node.value = Value::Text(scalar(node)?),
+            Shape::Text => _ = text(node)?,
             Shape::Bool => node.value = Value::Bool(units::boolean(&scalar(node)?)?),
-            Shape::Count => node.value = Value::Number(units::count(&scalar(node)?)?),
+            Shape::Count => node.value = Value::Number(units::count(&read(node)?)?),
+            Shape::Whole => node.value = whole(&read(node)?)?,
+            Shape::Decimal => decimal(text(node)?)?,
+            Shape::Duration => _ = units::duration(text(node)?)?,
+            Shape::Size => _ = units::bytes(text(node)?)?,
+            Shape::Ports => self.ports(node)?,
             Shape::Mode if node.number().is_some_and(|mode| mode <= 0o777) => {}
             Shape::Mode => node.value = Value::Number(units::mode(&scalar(node)?)?),
             Shape::Context if short::is_remote(node.str()) => {}
-            Shape::Path | Shape::Context => node.value = Value::Text(self.path(&scalar(node)?)?),
-            Shape::Checked(problem) => {
-                node.value = Value::Text(scalar(node)?);
-                return problem(node.str()).map_or(Ok(()), Err);
-            }
+            Shape::Path | Shape::Context => self.path(node)?,
             Shape::OneOf(known) => {
                 node.value = Value::Text(scalar(node)?.to_ascii_lowercase());
                 if !known.contains(&node.str()) {
@@ -70,10 +74,20 @@ impl Normalizer<'_> {
                 }
             }
             Shape::List(item) => self.list(node, *item)?,
-            Shape::Pairs => self.mapping(node, Shape::Text)?,
+            Shape::Pairs | Shape::Environment => self.pairs(node, matches!(shape, Shape::Environment))?,
             Shape::Named(item) => self.mapping(node, *item)?,
             Shape::Record(fields) => self.record(node, fields)?,
-            Shape::Required(inner) => self.value(node, *inner)?,
+            Shape::Required(inner) | Shape::Kept(inner) => self.value(node, *inner)?,
+            Shape::Either(single, other) => {
+                self.value(node, if node.map().is_none() { *single } else { *other })?;
+            }
+            Shape::Ignored(inner) => self.ignored(node, *inner),
+            Shape::Warned(warning, inner) => {
+                if let Some(message) = node.text().and_then(warning) {
+                    self.report.warn(&node.at, message);
+                }
+                self.value(node, *inner)?;
+            }
             Shape::Short(expand, long) => {
                 if let Some(text) = node.scalar() {
                     node.value = Value::of_json(&node.at, expand(&text)?);
@@ -84,7 +98,56 @@ impl Normalizer<'_> {
         Ok(())
     }
 
-    fn path(&self, path: &str) -> Result<String, String> {
+    /// Normalizes a value if it has its shape, and leaves it as it is otherwise.
+    fn ignored(&mut self, node: &mut Node, shape: Shape) {
+        // The limit of swap may be "none".
+        if self.report.spend(&node.at, node.weight()).is_none()
+            || matches!(shape, Shape::Size) && node.str() == "-1"
+        {
+            node.reading = None;
+            return;
+        }
+        let (mut copy, report, scope) = (node.clone(), &mut Report::default(), self.scope);
+        Normalizer { scope, report }.node(&mut copy, shape, &node.at.field);
+        for diagnostic in report.diagnostics() {
+            self.report.warn(&diagnostic.at, &diagnostic.message);
+        }
+        if !report.failed() {
+            *node = copy;
+        }
+    }
+
+    fn ports(&mut self, node: &mut Node) -> Result<(), String> {
+        let count = units::ports(text(node)?)?.len();
+        self.report.spend(&node.at, count * PORT_BYTES);
+        Ok(())
+    }
+
+    fn pairs(&mut self, node: &mut Node, warns: bool) -> Result<(), String> {
+        let field = node.at.field.clone();
+        for (key, item) in node.map_mut().into_iter().flatten() {
+            let Some(value) = item.reading.take().map(|value| scalars::text(&value)) else {
+                continue;
+            };
+            if warns && value != item.str() {
+                // The message leaves the value out, which may be a password.
+                item.at.field = format!("{field}.{key}").into();
+                self.report.warn(&item.at, "Compose rewrites this number, boolean or date, and so does skep: put it in quotes to keep it as it is written");
+            }
+            item.value = Value::Text(value);
+        }
+        self.mapping(node, Shape::Text)
+    }
+
+    fn path(&self, node: &mut Node) -> Result<(), String> {
+        let written = text(node)?.to_owned();
+        let path = self.resolved(&written)?;
+        node.reading = (written.starts_with('/') && written != path).then(|| escaped(&written).into());
+        node.value = Value::Text(path);
+        Ok(())
+    }
+
+    fn resolved(&self, path: &str) -> Result<String, String> {
         let Some(rest) = path.strip_prefix('~') else {
             return Ok(files::join(self.scope.directory, path));
         };
@@ -133,8 +196,7 @@ impl Normalizer<'_> {
         let map = node
             .map_mut()
             .ok_or("expected a mapping: write `key: value` lines, with a space after the colon")?;
-        map.retain(|key, _| !key.starts_with("x-"));
-        for (key, item) in map {
+        for (key, item) in map.iter_mut().filter(|(key, _)| !key.starts_with("x-")) {
             match schema::keys(fields).find(|(known, _)| known == key) {
                 Some(("source", _)) if is_bind => self.node(item, Shape::Path, &field),
                 Some((_, shape)) => self.node(item, shape, &format!("{field}.{key}")),
@@ -158,6 +220,32 @@ fn scalar(node: &Node) -> Result<String, String> {
     })
 }
 
+/// Makes a scalar a text, as it is written.
+fn text(node: &mut Node) -> Result<&str, String> {
+    (node.value, node.reading) = (Value::Text(scalar(node)?), None);
+    Ok(node.str())
+}
+
+/// A scalar as Compose reads it: `010` is 8.
+fn read(node: &mut Node) -> Result<String, String> {
+    node.reading
+        .take()
+        .map_or_else(|| scalar(node), |value| Ok(scalars::text(&value)))
+}
+
+fn whole(text: &str) -> Result<Value, String> {
+    let number = text
+        .parse::<i64>()
+        .map_err(|_| format!("`{text}` is not a whole number"))?;
+    Ok(u32::try_from(number).map_or_else(|_| Value::Text(number.to_string()), Value::Number))
+}
+
+fn decimal(text: &str) -> Result<(), String> {
+    units::cpus(text)
+        .map(drop)
+        .map_err(|_| format!("`{text}` is not a number such as 0.5 or 2"))
+}
+
 /// `KEY=value`, or `KEY` alone.
 fn pair(item: &Node) -> Result<(String, Node), String> {
     let text = scalar(item).map_err(|_| {
@@ -172,8 +260,24 @@ fn pair(item: &Node) -> Result<(String, Node), String> {
     })
 }
 
-/// Rewrites `external: {name: …}`, and `extra_hosts` as a mapping.
+/// Rewrites `external: {name: …}`, `extra_hosts` as a mapping, and `depends_on` as a list.
 fn rewrite_alternatives(record: &mut Node) {
+    if let Some(list) = record
+        .get_mut("depends_on")
+        .filter(|list| !list.items().is_empty())
+    {
+        // Spelled out, as they override those of an earlier file.
+        let defaults = json!({"condition": "service_started", "required": true});
+        let long = |item: &Node| {
+            Some((
+                item.scalar()?,
+                Node::new(&item.at, Value::of_json(&item.at, defaults.clone())),
+            ))
+        };
+        if let Some(map) = list.items().iter().map(long).collect() {
+            list.value = Value::Map(map);
+        }
+    }
     if let Some(name) = record["external"].get("name").cloned() {
         record.insert("external", Node::new(&name.at, Value::Bool(true)));
         record.insert("name", name);

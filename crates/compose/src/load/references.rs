@@ -78,23 +78,18 @@ impl Loader<'_> {
         Some(base)
     }
 
-    /// Adds the definitions of the projects that a file includes.
+    /// Adds the definitions of the projects that a file includes. Its own are merged over them.
     pub(super) fn include(&mut self, file: &mut Node, scope: Scope<'_>) -> Option<()> {
         for include in file.take("include").items() {
             let project = self.included(include, scope)?;
             for section in ["services", "networks", "volumes", "secrets", "configs"] {
                 for (name, node) in project[section].entries() {
                     let own = file.map_mut()?.entry(section.to_owned()).or_default();
-                    match own.get(name).filter(|own| own.to_json() != node.to_json()) {
-                        Some(own) => self.report.error(
-                            &own.at,
-                            format!(
-                                "is also defined in the included {}: rename one of them",
-                                node.at.file
-                            ),
-                        ),
-                        None => own.insert(name, node.clone()),
+                    let mut merged = node.clone();
+                    if own.get(name).is_some() {
+                        merge(&mut merged, own.take(name));
                     }
+                    own.insert(name, merged);
                 }
             }
         }

@@ -3,10 +3,10 @@
 use serde_json::{Value as Json, json};
 
 use self::Shape::{
-    Any, Bool, Checked, Context, Count, List, Mode, Named, OneOf, Pairs, Path, Record, Required, Short, Text,
+    Any, Bool, Context, Count, Decimal, Duration, Either, Environment, Ignored, Kept, List, Mode, Named,
+    OneOf, Pairs, Path, Ports, Record, Required, Short, Size, Text, Warned, Whole,
 };
 use super::short;
-use crate::units;
 
 /// What a value may be.
 #[derive(Clone, Copy)]
@@ -16,19 +16,26 @@ pub(super) enum Shape {
     Text,
     Bool,
     Count,
+    /// An integer, which may be negative.
+    Whole,
+    Decimal,
+    Duration,
+    Size,
+    /// A port, or a range of ports.
+    Ports,
     /// Permission bits.
     Mode,
     /// A path relative to the Compose file.
     Path,
     /// A path, or the URL of a repository or an archive.
     Context,
-    /// A text for which the function finds no problem.
-    Checked(fn(&str) -> Option<String>),
     OneOf(&'static [&'static str]),
     /// A single scalar stands for a list of one.
     List(&'static Shape),
     /// A mapping of texts, or a list of `KEY=value`.
     Pairs,
+    /// Pairs in which a missing value differs from an empty one.
+    Environment,
     /// A mapping with the user's keys, or a list of these keys.
     Named(&'static Shape),
     /// A mapping with these keys; those of one shape are separated by spaces.
@@ -37,6 +44,26 @@ pub(super) enum Shape {
     Required(&'static Shape),
     /// A scalar is a short form, which the function expands.
     Short(fn(&str) -> Result<Json, String>, &'static Shape),
+    /// A scalar for which the function may have a warning.
+    Warned(fn(&str) -> Option<String>, &'static Shape),
+    /// A scalar of the first shape, or a mapping of the second.
+    Either(&'static Shape, &'static Shape),
+    /// A key whose zero or empty value is printed, as it differs from the default.
+    Kept(&'static Shape),
+    /// A key that skep does not honour: mistakes in it are only warned of.
+    Ignored(&'static Shape),
+}
+
+impl Shape {
+    /// The shape of the long form, for shapes that only add a rule to it.
+    pub(super) fn inner(self) -> Option<Self> {
+        match self {
+            Required(inner) | Short(_, inner) | Warned(_, inner) | Kept(inner) | Ignored(inner) => {
+                Some(*inner)
+            }
+            _ => None,
+        }
+    }
 }
 
 pub(super) type Fields = &'static [(&'static str, Shape)];
@@ -48,13 +75,9 @@ pub(super) fn keys(fields: Fields) -> impl Iterator<Item = (&'static str, Shape)
         .flat_map(|(keys, shape)| keys.split(' ').map(|key| (key, *shape)))
 }
 
-const DURATION: Shape = Checked(|text| units::duration(text).err());
-const SIZE: Shape = Checked(|text| units::size(text).err());
-const CPUS: Shape = Checked(|text| units::cpus(text).err());
-const PORTS: Shape = Checked(|text| units::ports(text).err());
 const TEXTS: Shape = List(&Text);
 const GRANTS: Shape = List(&Short(|source| Ok(json!({"source": source})), &GRANT));
-const COMMAND: Shape = Short(short::command, &TEXTS);
+const COMMAND: Shape = Kept(&Warned(short::command_warning, &Short(short::command, &TEXTS)));
 
 pub(super) const FILE: Shape = Record(&[
     ("version name", Text),
@@ -77,9 +100,22 @@ const INCLUDE: Shape = Record(&[
 
 const NETWORK: Shape = Record(&[
     ("name driver", Text),
-    ("external internal attachable enable_ipv4 enable_ipv6", Bool),
+    ("external internal attachable", Bool),
+    ("enable_ipv4 enable_ipv6", Kept(&Bool)),
     ("driver_opts labels", Pairs),
-    ("ipam", Any),
+    ("ipam", Ignored(&IPAM)),
+]);
+
+const IPAM: Shape = Record(&[
+    ("driver", Text),
+    ("options", Pairs),
+    (
+        "config",
+        List(&Record(&[
+            ("subnet gateway ip_range", Text),
+            ("aux_addresses", Pairs),
+        ])),
+    ),
 ]);
 
 const VOLUME: Shape = Record(&[
@@ -101,13 +137,15 @@ const SERVICE: Shape = Record(&[
         Text,
     ),
     ("network_mode pid ipc platform runtime stop_signal", Text),
-    ("privileged read_only stdin_open tty init attach", Bool),
+    ("privileged read_only stdin_open tty", Bool),
+    ("init attach", Kept(&Bool)),
     ("oom_kill_disable use_api_socket", Bool),
     ("cap_add cap_drop group_add security_opt profiles tmpfs", TEXTS),
     ("dns dns_opt dns_search links external_links volumes_from", TEXTS),
     ("build", Short(|context| Ok(json!({"context": context})), &BUILD)),
     ("command entrypoint", COMMAND),
-    ("environment labels annotations sysctls", Pairs),
+    ("environment", Environment),
+    ("labels annotations sysctls", Pairs),
     (
         "env_file label_file",
         List(&Short(|path| Ok(json!({"path": path})), &ENV_FILE)),
@@ -122,44 +160,69 @@ const SERVICE: Shape = Record(&[
     ("networks", Named(&ATTACHMENT)),
     ("extra_hosts", TEXTS),
     ("ports expose", List(&Short(short::port, &PORT))),
-    ("volumes", List(&Short(short::mount, &MOUNT))),
+    (
+        "volumes",
+        List(&Warned(short::mount_warning, &Short(short::mount, &MOUNT))),
+    ),
     ("secrets configs", GRANTS),
     ("post_start pre_stop", List(&HOOK)),
     ("gpus", List(&Short(|count| Ok(json!({"count": count})), &DEVICE))),
-    ("scale", Count),
-    ("cpus", CPUS),
-    ("mem_limit mem_reservation shm_size", SIZE),
-    ("stop_grace_period", DURATION),
-    ("develop logging ulimits devices device_cgroup_rules", Any),
+    ("scale", Kept(&Count)),
+    ("cpus", Decimal),
+    ("mem_limit mem_reservation shm_size", Size),
+    ("stop_grace_period", Kept(&Duration)),
     (
-        "cpu_count cpu_percent cpu_shares cpu_quota cpu_period cpuset",
-        Any,
+        "logging",
+        Ignored(&Record(&[("driver", Text), ("options", Pairs)])),
+    ),
+    ("ulimits", ULIMITS),
+    ("devices", Ignored(&List(&Short(short::device, &HOST_DEVICE)))),
+    ("device_cgroup_rules", Ignored(&TEXTS)),
+    ("develop", Ignored(&Record(&[("watch", List(&WATCH))]))),
+    ("cpu_count cpu_shares cpu_quota cpu_period", Ignored(&Whole)),
+    (
+        "cpu_rt_period cpu_rt_runtime oom_score_adj pids_limit",
+        Ignored(&Whole),
+    ),
+    ("cpu_percent", Ignored(&Decimal)),
+    ("mem_swappiness memswap_limit", Ignored(&Size)),
+    (
+        "cpuset cgroup cgroup_parent domainname mac_address",
+        Ignored(&Text),
     ),
     (
-        "cpu_rt_period cpu_rt_runtime blkio_config cgroup cgroup_parent",
-        Any,
+        "uts userns_mode isolation pull_refresh_after volume_driver",
+        Ignored(&Text),
     ),
-    (
-        "mem_swappiness memswap_limit oom_score_adj pids_limit storage_opt",
-        Any,
-    ),
-    ("domainname mac_address uts userns_mode isolation", Any),
-    ("credential_spec provider models pull_refresh_after", Any),
-    ("volume_driver", Any),
+    ("storage_opt", Ignored(&Pairs)),
+    ("blkio_config credential_spec provider models", Any),
+]);
+
+const ULIMITS: Shape = Ignored(&Named(&Either(&Whole, &Record(&[("soft hard", Whole)]))));
+
+const HOST_DEVICE: Shape = Record(&[("source target permissions", Text)]);
+
+const WATCH: Shape = Record(&[
+    ("path", Path),
+    ("action target", Text),
+    ("include ignore", TEXTS),
+    ("initial_sync", Bool),
+    ("exec", HOOK),
 ]);
 
 const BUILD: Shape = Record(&[
     ("context", Context),
     ("dockerfile dockerfile_inline target network isolation", Text),
     ("provenance sbom", Text),
-    ("args labels ssh", Pairs),
+    ("args", Environment),
+    ("labels ssh", Pairs),
     ("additional_contexts", Named(&Context)),
     ("tags platforms cache_from cache_to no_cache_filter", TEXTS),
     ("entitlements extra_hosts", TEXTS),
     ("no_cache pull privileged", Bool),
-    ("shm_size", SIZE),
+    ("shm_size", Size),
     ("secrets", GRANTS),
-    ("ulimits", Any),
+    ("ulimits", ULIMITS),
 ]);
 
 const ENV_FILE: Shape = Record(&[
@@ -179,24 +242,30 @@ const DEPENDENCY: Shape = Record(&[
             "service_completed_successfully",
         ]),
     ),
-    ("required restart", Bool),
+    ("required", Kept(&Bool)),
+    ("restart", Bool),
 ]);
 
 const HEALTHCHECK: Shape = Record(&[
     ("test", Short(|line| Ok(json!(["CMD-SHELL", line])), &TEXTS)),
-    ("interval timeout start_period start_interval", DURATION),
-    ("retries", Count),
+    ("interval timeout start_period start_interval", Kept(&Duration)),
+    ("retries", Kept(&Count)),
     ("disable", Bool),
 ]);
 
 const ATTACHMENT: Shape = Record(&[
     ("aliases", TEXTS),
-    ("ipv4_address ipv6_address link_local_ips mac_address", Any),
-    ("interface_name driver_opts priority gw_priority", Any),
+    (
+        "ipv4_address ipv6_address mac_address interface_name",
+        Ignored(&Text),
+    ),
+    ("link_local_ips", Ignored(&TEXTS)),
+    ("driver_opts", Ignored(&Pairs)),
+    ("priority gw_priority", Ignored(&Whole)),
 ]);
 
 const PORT: Shape = Record(&[
-    ("target", Required(&PORTS)),
+    ("target", Required(&Ports)),
     ("published host_ip name app_protocol", Text),
     ("protocol", OneOf(&["tcp", "udp", "sctp"])),
     ("mode", OneOf(&["ingress", "host"])),
@@ -215,14 +284,14 @@ const MOUNT: Shape = Record(&[
         Record(&[
             ("propagation", OneOf(short::PROPAGATIONS)),
             ("recursive selinux", Text),
-            ("create_host_path", Bool),
+            ("create_host_path", Kept(&Bool)),
         ]),
     ),
     (
         "volume",
         Record(&[("nocopy", Bool), ("subpath", Text), ("labels", Pairs)]),
     ),
-    ("tmpfs", Record(&[("size", SIZE), ("mode", Any)])),
+    ("tmpfs", Record(&[("size", Size), ("mode", Ignored(&Whole))])),
     ("image", Any),
 ]);
 
@@ -234,7 +303,8 @@ const GRANT: Shape = Record(&[
 
 const HOOK: Shape = Record(&[
     ("command", Required(&COMMAND)),
-    ("user working_dir environment", Any),
+    ("user working_dir", Text),
+    ("environment", Environment),
     ("privileged", Bool),
 ]);
 
@@ -244,7 +314,7 @@ const DEPLOY: Shape = Record(&[
         OneOf(&["replicated", "global", "replicated-job", "global-job"]),
     ),
     ("endpoint_mode", OneOf(&["vip", "dnsrr"])),
-    ("replicas", Count),
+    ("replicas", Kept(&Count)),
     ("labels", Pairs),
     ("update_config rollback_config", UPDATE),
     (
@@ -256,18 +326,18 @@ const DEPLOY: Shape = Record(&[
 ]);
 
 const UPDATE: Shape = Record(&[
-    ("parallelism", Count),
-    ("delay monitor", DURATION),
+    ("parallelism", Kept(&Count)),
+    ("delay monitor", Duration),
     ("failure_action", OneOf(&["pause", "continue", "rollback"])),
-    ("max_failure_ratio", Text),
+    ("max_failure_ratio", Decimal),
     ("order", OneOf(&["stop-first", "start-first"])),
 ]);
 
-const LIMITS: Shape = Record(&[("cpus", CPUS), ("memory", SIZE), ("pids", Any)]);
+const LIMITS: Shape = Record(&[("cpus", Decimal), ("memory", Size), ("pids", Ignored(&Whole))]);
 
 const RESERVATIONS: Shape = Record(&[
-    ("cpus", CPUS),
-    ("memory", SIZE),
+    ("cpus", Decimal),
+    ("memory", Size),
     ("devices", List(&DEVICE)),
     (
         "generic_resources",
@@ -279,7 +349,14 @@ const RESOURCE: Shape = Record(&[("kind", Required(&Text)), ("value", Required(&
 
 const DEVICE: Shape = Record(&[
     ("capabilities device_ids", TEXTS),
-    ("count driver", Text),
+    (
+        "count",
+        Short(
+            |count| Ok(json!(if count == "-1" { "all" } else { count })),
+            &Text,
+        ),
+    ),
+    ("driver", Text),
     ("options", Pairs),
 ]);
 
@@ -288,8 +365,8 @@ const RESTART: Shape = Record(&[
         "condition",
         OneOf(&["any", "on-failure", "none", "always", "unless-stopped", "no"]),
     ),
-    ("delay window", DURATION),
-    ("max_attempts", Count),
+    ("delay window", Kept(&Duration)),
+    ("max_attempts", Kept(&Count)),
 ]);
 
 const PLACEMENT: Shape = Record(&[

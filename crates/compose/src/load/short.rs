@@ -1,10 +1,11 @@
-//! Expands the short forms of commands, ports and mounts.
+//! Expands the short forms of commands, ports, mounts and devices.
 
 use serde_json::{Value as Json, json};
 
+use super::words;
+
 pub(super) const PROPAGATIONS: &[&str] = &["private", "rprivate", "shared", "rshared", "slave", "rslave"];
 
-/// Splits a command into words as a shell does, without running one.
 pub(super) fn command(text: &str) -> Result<Json, String> {
     if text.contains('\u{a0}') {
         return Err(
@@ -12,9 +13,26 @@ pub(super) fn command(text: &str) -> Result<Json, String> {
                 .to_owned(),
         );
     }
-    let words =
-        shlex::split(text).ok_or("a quote is not closed: close it, or write the command as a list")?;
-    Ok(json!(words))
+    Ok(json!(words::split(text)?.words))
+}
+
+pub(super) fn command_warning(text: &str) -> Option<String> {
+    let dropped = words::split(text).ok()?.dropped;
+    let operator = dropped.split(|c| !";&|<>".contains(c)).next()?;
+    (!dropped.is_empty()).then(|| {
+        format!("the command ends before `{operator}`, as with Compose: write [sh, -c, '…'] to have a shell run all of it")
+    })
+}
+
+/// `SOURCE[:TARGET[:PERMISSIONS]]`
+pub(super) fn device(text: &str) -> Result<Json, String> {
+    let (source, target, permissions) = match text.split(':').collect::<Vec<_>>()[..] {
+        [source] => (source, source, "rwm"),
+        [source, target] => (source, target, "rwm"),
+        [source, target, permissions] => (source, target, permissions),
+        _ => return Err(format!("`{text}` is not a device: write SOURCE:TARGET")),
+    };
+    Ok(json!({"source": source, "target": target, "permissions": permissions}))
 }
 
 /// True for a build context that is no path.
@@ -25,8 +43,8 @@ pub(super) fn is_remote(context: &str) -> bool {
 
 /// `[[IP:]PUBLISHED:]TARGET[/PROTOCOL]`
 pub(super) fn port(text: &str) -> Result<Json, String> {
-    let (ports, protocol) = text.split_once('/').unwrap_or((text, "tcp"));
-    let mut parts = ports.rsplitn(3, ':');
+    let (ports, protocol) = text.split_once('/').unzip();
+    let mut parts = ports.unwrap_or(text).rsplitn(3, ':');
     let mut next = || parts.next().filter(|part| !part.is_empty());
     let (target, published, host_ip) = (next(), next(), next());
     Ok(json!({
@@ -47,7 +65,7 @@ pub(super) fn mount(text: &str) -> Result<Json, String> {
                 "`{drive}:{path}` is a Windows path: write a named volume, or a path on the nodes"
             ));
         }
-        [target] => return Ok(json!({"type": "volume", "target": target})),
+        [target] => return Ok(json!({"type": "volume", "target": target, "volume": {}})),
         [source, target] if !source.is_empty() => (source, target, "rw"),
         [source, target, options] if !source.is_empty() => (source, target, options),
         _ => {
@@ -61,20 +79,33 @@ pub(super) fn mount(text: &str) -> Result<Json, String> {
     } else {
         "volume"
     };
-    let mut mount = json!({"type": kind, "source": source, "target": target});
+    let mut mount = json!({"type": kind, "source": source, "target": target, kind: {}});
     for option in options.split(',') {
         match option {
-            "ro" => mount["read_only"] = true.into(),
+            "ro" | "rw" => mount["read_only"] = json!((option == "ro").then_some(true)),
             "nocopy" => mount["volume"]["nocopy"] = true.into(),
             "z" | "Z" => mount["bind"]["selinux"] = option.into(),
-            "rw" | "cached" | "delegated" | "consistent" => {}
             _ if PROPAGATIONS.contains(&option) => mount["bind"]["propagation"] = option.into(),
-            _ => {
-                return Err(format!(
-                    "unknown option `{option}`: write ro, rw, nocopy, or a propagation such as rslave"
-                ));
-            }
+            _ => {}
         }
     }
     Ok(mount)
+}
+
+pub(super) fn mount_warning(text: &str) -> Option<String> {
+    let known = [
+        "ro",
+        "rw",
+        "nocopy",
+        "z",
+        "Z",
+        "cached",
+        "delegated",
+        "consistent",
+    ];
+    let mut options = text.split(':').nth(2).filter(|_| mount(text).is_ok())?.split(',');
+    let unknown = options.find(|option| !known.contains(option) && !PROPAGATIONS.contains(option))?;
+    Some(format!(
+        "the option `{unknown}` is ignored, as with Compose: write ro, rw, nocopy, or a propagation such as rslave"
+    ))
 }

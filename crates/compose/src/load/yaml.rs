@@ -1,10 +1,11 @@
-//! Parses YAML into [`Node`]s, resolving aliases and `<<`. Scalars keep their spelling: `22:22`, `no` and `1.10` are text.
+//! Parses YAML into [`Node`]s, resolving aliases and `<<`. Scalars keep their spelling, beside Compose's reading of them.
 
 use std::{borrow::Cow, collections::BTreeMap};
 
 use serde_saphyr::granit_parser::{self as granit, Event, Marker, Parser, ScalarStyle, StrInput};
 use skep_api::yaml;
 
+use super::scalars;
 use crate::{
     FILE_BYTES_MAX, Location, Report,
     node::{Node, Tag, Value},
@@ -103,9 +104,17 @@ impl<'a> Reader<'a> {
         self.check_depth(at, depth)?;
         self.report.spend(at, size_of::<Node>())?;
         let (anchor, tag) = (event.anchor_id(), self.report.keep(at, tag(event.tag()))?);
+        let is_quoted = event.tag().is_some_and(|tag| tag.suffix() == "str");
+        let mut reading = None;
         let value = match event {
             Event::Alias(anchor) => return self.alias(anchor, at, depth),
-            Event::Scalar(text, ScalarStyle::Plain, ..) => plain(text),
+            Event::Scalar(text, ScalarStyle::Plain, ..) if !is_quoted => {
+                let value = plain(text);
+                if let Value::Text(text) = &value {
+                    reading = scalars::read(text).map(Box::new);
+                }
+                value
+            }
             Event::Scalar(text, ..) => Value::Text(text.into_owned()),
             Event::SequenceStart(..) => self.list(depth + 1)?,
             Event::MappingStart(..) => self.map(depth + 1)?,
@@ -113,6 +122,7 @@ impl<'a> Reader<'a> {
         };
         let node = Node {
             tag,
+            reading,
             ..Node::new(at, value)
         };
         if let Some(anchor) = anchor {

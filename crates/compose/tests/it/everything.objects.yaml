@@ -33,7 +33,7 @@ apiVersion: v1
 kind: Service
 metadata:
   annotations:
-    skep.io/compose-name: my_db
+    skep.io/compose-name: my_db,-my_db-,._back,_my_db_
   labels:
     skep.io/stack: shop
   name: my-db
@@ -48,7 +48,7 @@ apiVersion: v1
 kind: Service
 metadata:
   annotations:
-    skep.io/compose-name: sql
+    skep.io/compose-name: sql,._back
   labels:
     skep.io/stack: shop
   name: sql
@@ -63,7 +63,7 @@ apiVersion: v1
 kind: Service
 metadata:
   annotations:
-    skep.io/compose-name: web
+    skep.io/compose-name: web,-web-,._back,._default,_web_
   labels:
     skep.io/stack: shop
   name: web

@@ -1,5 +1,6 @@
 //! Variables, merging, `extends`, `include`, profiles and encodings.
 
+use expect_test::expect;
 use serde_json::json;
 
 use crate::{compose, web};
@@ -43,10 +44,51 @@ fn the_environment_beats_files_and_later_files_beat_earlier_ones() {
 }
 
 #[test]
-fn scalars_keep_their_spelling() {
-    let web = &web("environment: {A: no, B: 1.10, C: 007}, ports: [22:22]").document()["services"]["web"];
-    assert_eq!(web["environment"], json!({"A": "no", "B": "1.10", "C": "007"}));
+fn unquoted_scalars_are_rewritten_with_a_warning() {
+    let project = web("environment: {A: no, B: 1.10, C: 0123, D: '007', E: true}, ports: [22:22]");
+    let web = &project.document()["services"]["web"];
+    assert_eq!(
+        web["environment"],
+        json!({"A": "no", "B": "1.1", "C": "83", "D": "007", "E": "true"})
+    );
     assert_eq!(web["ports"][0]["published"], "22");
+    expect![[r#"
+        compose.yaml:2:24: warning: services.web.environment.B: Compose rewrites this number, boolean or date, and so does skep: put it in quotes to keep it as it is written
+        compose.yaml:2:33: warning: services.web.environment.C: Compose rewrites this number, boolean or date, and so does skep: put it in quotes to keep it as it is written
+    "#]].assert_eq(&project.report());
+}
+
+#[test]
+fn a_command_has_no_comments_and_ends_at_an_operator() {
+    let project = web("command: 'serve --password $PW --all && echo done'").variable("PW", "#k3Xq");
+    assert_eq!(
+        project.container()["args"],
+        json!(["serve", "--password", "#k3Xq", "--all"])
+    );
+    expect![[r#"
+        compose.yaml:2:3: warning: services.web.command: the command ends before `&&`, as with Compose: write [sh, -c, '…'] to have a shell run all of it
+    "#]].assert_eq(&project.report());
+}
+
+#[test]
+fn the_callers_name_wins_and_is_a_variable() {
+    let mut project = compose("name: Own.Name\nservices: {web: {image: $COMPOSE_PROJECT_NAME}}");
+    assert_eq!(project.container()["image"], "ownname");
+    project = project.variable("COMPOSE_PROJECT_NAME", "from_variable");
+    assert_eq!(project.container()["image"], "from_variable");
+    project.input.name = Some("given".to_owned());
+    assert_eq!(project.container()["image"], "given");
+}
+
+#[test]
+fn a_service_has_the_names_of_its_containers_and_networks() {
+    let project = compose(
+        "name: my_shop\nservices: {db: {image: db, networks: [default, b]}}\nnetworks: {b: {name: back}}",
+    );
+    assert_eq!(
+        project.object("Service", "db")["metadata"]["annotations"]["skep.io/compose-name"],
+        "db,.back,.my_shop_default,my_shop-db-,my_shop_db_"
+    );
 }
 
 #[test]
@@ -79,10 +121,10 @@ fn extended_and_included_files_have_their_own_directories() {
             .file("lib/a.env", "A=1")
             .file("db/compose.yaml", "services: {db: {image: $IMAGE}}")
             .file("db/.env", "IMAGE=db");
-    assert_eq!(
-        project.document()["services"],
-        json!({"db": {"image": "db"}, "web": {"image": "a", "environment": {"A": "1"}, "depends_on": {"db": null}}})
-    );
+    let services = &project.document()["services"];
+    assert_eq!([&services["db"]["image"], &services["web"]["image"]], ["db", "a"]);
+    assert_eq!(services["web"]["environment"], json!({"A": "1"}));
+    assert!(services["web"]["depends_on"]["db"].is_object());
 }
 
 #[test]

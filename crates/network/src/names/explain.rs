@@ -42,7 +42,7 @@ impl Names<'_> {
         let mut attempts = Vec::new();
         for candidate in candidates {
             let attempt = if asks_cluster {
-                self.attempt(candidate, wanted)
+                self.attempt(conf, candidate, wanted)
             } else {
                 Attempt::elsewhere(candidate, format!("the pod asks {}", conf.nameservers.join(", ")))
             };
@@ -55,8 +55,8 @@ impl Names<'_> {
         attempts
     }
 
-    fn attempt(self, name: String, wanted: &[RecordType]) -> Attempt {
-        let normal = normal(&name);
+    fn attempt(self, conf: &ResolvConf, name: String, wanted: &[RecordType]) -> Attempt {
+        let normal = self.in_own_stack(conf, normal(&name));
         let Some(parsed) = self.parse(&normal) else {
             return Attempt::elsewhere(name, "not a name of the cluster".to_owned());
         };
@@ -78,6 +78,19 @@ impl Names<'_> {
             }
         }
         attempt
+    }
+
+    /// The full name for one of the pod's own stack, which needs no search domain; any other name as it is.
+    fn in_own_stack(self, conf: &ResolvConf, name: String) -> String {
+        let services = format!(".svc.{}", self.settings.domain);
+        let namespace = conf
+            .searches
+            .first()
+            .and_then(|first| first.strip_suffix(&services));
+        match namespace.and_then(|namespace| self.own_service(namespace, &name)) {
+            Some(key) if self.parse(&name).is_none() => format!("{}.{}{services}", key.name, key.namespace),
+            _ => name,
+        }
     }
 
     /// Why a cluster name has these records, or none.

@@ -74,7 +74,7 @@ impl<'a> Names<'a> {
     }
 
     /// The records of a name, those of the wanted type among them; `None` if it does not exist.
-    fn at(self, parsed: Name<'_>, name: &str, wanted: RecordType) -> Option<Answer> {
+    pub(super) fn at(self, parsed: Name<'_>, name: &str, wanted: RecordType) -> Option<Answer> {
         match parsed {
             // Beyond the specification, as CoreDNS: programs find their peers so.
             Name::Service(key) if wanted == RecordType::Srv => {
@@ -208,7 +208,7 @@ impl Record {
 
 impl RecordType {
     /// True if a query for this type matches `data`.
-    fn includes(self, data: &Data) -> bool {
+    pub(super) fn includes(self, data: &Data) -> bool {
         self == Self::Any || self == data.record_type()
     }
 }

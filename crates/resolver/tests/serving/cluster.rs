@@ -90,6 +90,10 @@ impl Cluster for TestNames {
         Names::new(&self.facts, &self.settings).lookup(name, wanted)
     }
 
+    fn lookup_in_stack(&self, client: &Client, name: &str, wanted: RecordType) -> Option<Answer> {
+        Names::new(&self.facts, &self.settings).lookup_in_stack(&client.namespace, name, wanted)
+    }
+
     async fn answered(&self, client: &Client, name: &str, addresses: &[IpAddr], _keep: Duration) {
         let addresses = addresses.iter().map(ToString::to_string).collect();
         self.told

@@ -50,10 +50,10 @@ services:
         "/www/open",
     ]);
     up(cluster, "shop", &[], &both);
-    assert_eq!(
-        shell(cluster, "shop", "app", "wget -qO- http://my_db:8080/version").stdout,
-        "v1"
-    );
+    for name in ["my_db", "my_db.", "shop-my_db-1", "my_db.shop_default"] {
+        let line = format!("wget -qO- http://{name}:8080/version");
+        assert_eq!(shell(cluster, "shop", "app", &line).stdout, "v1", "{name}");
+    }
 
     assert!(up(cluster, "shop", &[], DB).stderr.contains("--prune removes it"));
     up(cluster, "shop", &["--prune"], DB);

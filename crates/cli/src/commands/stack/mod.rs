@@ -1,6 +1,7 @@
 //! `skep stack`: deploys Compose files. A stack is the objects with its label, in the namespace of its name.
 
 mod control;
+mod config;
 mod deploy;
 mod exec;
 mod list;
@@ -18,7 +19,6 @@ use skep_api::{names, stack::object_name};
 use skep_client::Context;
 
 pub(super) use self::project::ProjectArgs;
-use crate::output;
 
 /// Arguments of `skep stack`.
 #[derive(Args, Debug)]
@@ -65,7 +65,7 @@ enum StackCommand {
     #[command(visible_aliases = ["remove", "down"])]
     Rm(remove::RemoveArgs),
     /// Print Compose files merged, with their variables replaced
-    Config(FileArgs),
+    Config(config::ConfigArgs),
 }
 
 /// Compose files, with Docker's flag for them.
@@ -105,9 +105,7 @@ pub(crate) async fn run(args: StackArgs, ctx: &Context) -> anyhow::Result<ExitCo
         StackCommand::Restart(args) => args.restart(ctx).await?,
         StackCommand::Scale(args) => args.scale(ctx).await?,
         StackCommand::Rm(args) => return Ok(remove::run(&args, ctx).await),
-        StackCommand::Config(args) => output::write(&output::yaml(
-            &args.project.load(&args.files, None)?.project.document(),
-        )?)?,
+        StackCommand::Config(args) => config::run(&args)?,
     }
     Ok(ExitCode::SUCCESS)
 }

@@ -8,17 +8,25 @@ use std::{
     path::{Component, Path, PathBuf},
 };
 
-use anyhow::{Context as _, bail};
+use anyhow::{Context as _, bail, ensure};
 use clap::Args;
 use skep_api::stack::object_name;
-use skep_compose::{Entry, FILE_BYTES_MAX, Files, Input, Options, Project, Report, Source, Stack};
+use skep_compose::{Entry, FILE_BYTES_MAX, Files, Input, Options, Project, Report, Source, Stack, Variables};
 
 /// In their order of preference.
 const DEFAULT_FILES: [&str; 4] = [
     "compose.yaml",
     "compose.yml",
-    "docker-compose.yaml",
     "docker-compose.yml",
+    "docker-compose.yaml",
+];
+
+/// In their order of preference, whichever default file there is.
+const OVERRIDE_FILES: [&str; 4] = [
+    "compose.override.yml",
+    "compose.override.yaml",
+    "docker-compose.override.yml",
+    "docker-compose.override.yaml",
 ];
 
 /// How Compose files are read; to be flattened into a command's arguments.
@@ -50,20 +58,29 @@ impl ProjectArgs {
     /// If a file cannot be read or is invalid.
     pub(crate) fn load(&self, files: &[PathBuf], name: Option<&str>) -> anyhow::Result<Loaded> {
         let given = self.project_directory.as_deref();
-        let files = if files.is_empty() {
-            default_files(given.unwrap_or(Path::new("")))?
-        } else {
-            files.to_vec()
+        let mut variables: Variables = env::vars_os()
+            .filter_map(|(name, value)| name.into_string().ok().zip(value.into_string().ok()))
+            .collect();
+        let env_files = match variables.get("COMPOSE_ENV_FILES") {
+            Some(list) if self.env_file.is_empty() => sources(&paths(list, ","))?,
+            _ => sources(&self.env_file)?,
         };
-        let directory = Directory(Path::new(".").join(given.or(files[0].parent()).unwrap_or(Path::new(""))));
-        let variables =
-            env::vars_os().filter_map(|(name, value)| name.into_string().ok().zip(value.into_string().ok()));
+        let mut files = files.to_vec();
+        if files.is_empty() {
+            // The variables here may name the files, and win over those beside them.
+            let start = given.unwrap_or(Path::new(""));
+            variables = variables_in(start, &variables, &env_files)?;
+            files = default_files(start, &variables)?;
+        }
+        let first = files.iter().find(|path| *path != Path::new("-"));
+        let directory = given.or(first.and_then(|path| path.parent()));
+        let directory = Directory(Path::new(".").join(directory.unwrap_or(Path::new(""))));
         let input = Input {
             name: name.map(str::to_owned),
             directory: absolute(&directory.0)?.to_string_lossy().into_owned(),
             sources: sources(&files)?,
-            env_files: sources(&self.env_file)?,
-            variables: variables.collect(),
+            env_files,
+            variables,
             profiles: self.profile.clone(),
         };
         let project = reported(|report| skep_compose::load(&input, &directory, report))?;
@@ -85,6 +102,14 @@ impl Loaded {
             Some(_) => Ok(()),
             None => self.convert(options).map(drop),
         }
+    }
+
+    /// Checks that the project's names refer to something.
+    pub(super) fn check_references(&self) -> anyhow::Result<()> {
+        reported(|report| {
+            self.project.check(report);
+            (!report.failed()).then_some(())
+        })
     }
 
     /// Converts the project.
@@ -118,20 +143,64 @@ fn reported<T>(step: impl FnOnce(&mut Report) -> Option<T>) -> anyhow::Result<T>
     result.context("the Compose file has errors")
 }
 
-/// The first default file, and its override file if there is one.
-fn default_files(directory: &Path) -> anyhow::Result<Vec<PathBuf>> {
-    let Some(first) = DEFAULT_FILES
-        .iter()
-        .map(|name| directory.join(name))
-        .find(|path| path.exists())
-    else {
-        bail!("there is no compose.yaml or docker-compose.yml here: name the file with -c");
+fn variables_in(
+    directory: &Path,
+    environment: &Variables,
+    env_files: &[Source],
+) -> anyhow::Result<Variables> {
+    // Warnings are printed when the project is loaded.
+    let (files, mut report) = (Directory(directory.to_owned()), Report::default());
+    let variables = skep_compose::variables(environment, env_files, &files, &mut report);
+    variables.filter(|_| !report.failed()).with_context(|| {
+        eprint!("{report}");
+        "the file of variables has errors"
+    })
+}
+
+/// The files in `COMPOSE_FILE`, or else the default file and its override file in the nearest directory from `start` upwards.
+fn default_files(start: &Path, variables: &Variables) -> anyhow::Result<Vec<PathBuf>> {
+    let filled = |name| {
+        variables
+            .get(name)
+            .map(String::as_str)
+            .filter(|text| !text.is_empty())
     };
-    let overrides = ["override.yaml", "override.yml"].map(|extension| first.with_extension(extension));
-    Ok([first]
-        .into_iter()
-        .chain(overrides.into_iter().find(|path| path.exists()))
-        .collect())
+    if let Some(list) = filled("COMPOSE_FILE") {
+        let files = paths(list, filled("COMPOSE_PATH_SEPARATOR").unwrap_or(":"));
+        ensure!(
+            !files.is_empty(),
+            "COMPOSE_FILE names no file: correct it, or unset it"
+        );
+        return Ok(files);
+    }
+    let whole = absolute(start)?;
+    for directory in [start].into_iter().chain(whole.ancestors().skip(1)) {
+        if let Some(first) = preferred(directory, DEFAULT_FILES) {
+            return Ok([first]
+                .into_iter()
+                .chain(preferred(directory, OVERRIDE_FILES))
+                .collect());
+        }
+    }
+    bail!(
+        "there is no compose.yaml or docker-compose.yml here or in a parent directory: name the file with -c"
+    )
+}
+
+fn preferred(directory: &Path, names: [&str; 4]) -> Option<PathBuf> {
+    let paths = names.into_iter().map(|name| directory.join(name));
+    let mut existing = paths.filter(|path| path.exists());
+    let first = existing.next()?;
+    for other in existing {
+        let (other, first) = (other.display(), first.display());
+        eprintln!("{other}: warning: not read, as there is {first} too: remove one of them");
+    }
+    Some(first)
+}
+
+fn paths(list: &str, separator: &str) -> Vec<PathBuf> {
+    let names = list.split(separator).filter(|name| !name.is_empty());
+    names.map(PathBuf::from).collect()
 }
 
 fn sources(paths: &[PathBuf]) -> anyhow::Result<Vec<Source>> {
