@@ -1,6 +1,6 @@
-//! Benchmarks on one engine: a rolling update and a stack against Swarm, and a Job against a loop of `docker run`.
+//! Benchmarks on one engine: a rolling update against Swarm, a stack against Swarm and Compose, and a Job against a loop of `docker run`.
 
-use std::fs;
+use std::{array, fs};
 
 use serde_json::{Map, Value, json};
 use skep_tests::{Cluster, SLEEPER, WEB_V1, WEB_V2, as_soon_as, manifest};
@@ -24,9 +24,17 @@ pub(crate) fn rollout(report: &mut Report, rounds: usize, replicas: usize) {
 }
 
 pub(crate) fn stack(report: &mut Report, rounds: usize, services: usize) {
-    let row = format!("{services} services from deploy to healthy, against Swarm");
-    let times = compare(&row, rounds, services, [skep_stack, swarm_stack]);
-    report.add(Row::new("stack", row, times, "s", 0.6));
+    let row = format!("{services} services from deploy to healthy");
+    let [ours, swarm, compose] = compare(&row, rounds, services, [skep_stack, swarm_stack, compose_stack]);
+    for (name, peer, aim) in [("Swarm", swarm, 0.6), ("docker compose up --wait", compose, 1.0)] {
+        report.add(Row::new(
+            "stack",
+            format!("{row}, against {name}"),
+            [ours, peer],
+            "s",
+            aim,
+        ));
+    }
 }
 
 pub(crate) fn job(report: &mut Report, rounds: usize, pods: usize) {
@@ -35,11 +43,17 @@ pub(crate) fn job(report: &mut Report, rounds: usize, pods: usize) {
     report.add(Row::new("job", row, times, "s", 1.1));
 }
 
-fn compare(row: &str, rounds: usize, size: usize, [ours, peer]: [Contender; 2]) -> [f64; 2] {
+/// The first contender is skep.
+fn compare<const N: usize>(row: &str, rounds: usize, size: usize, contenders: [Contender; N]) -> [f64; N] {
     eprintln!("{row}");
     let cluster = beside_swarm();
-    let times = interleaved(rounds, &[("skep", ours), ("peer", peer)], |(name, run)| {
-        let seconds = run(&cluster, size);
+    let times = interleaved(rounds, &array::from_fn(|index| index), |&index| {
+        let seconds = contenders[index](&cluster, size);
+        let name = if index == 0 {
+            "skep".to_owned()
+        } else {
+            format!("peer {index}")
+        };
         eprintln!("  {name}: {seconds:.1} s");
         wait_until_empty(&cluster);
         [seconds]
@@ -133,6 +147,16 @@ fn swarm_stack(cluster: &Cluster, services: usize) -> f64 {
             .is_empty()
             .then_some(())
     });
+    seconds
+}
+
+fn compose_stack(cluster: &Cluster, services: usize) -> f64 {
+    let compose = format!(
+        "docker-compose --progress quiet -p bench -f '{}'",
+        compose_file(cluster, services)
+    );
+    let seconds = timed(|| shell(cluster, &format!("{compose} up --wait")));
+    shell(cluster, &format!("{compose} down"));
     seconds
 }
 

@@ -5,6 +5,7 @@ mod beside;
 mod config;
 mod examples;
 mod lifecycle;
+mod verbs;
 
 use std::time::Duration;
 
