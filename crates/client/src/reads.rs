@@ -1,10 +1,14 @@
 //! Reads objects, lists and tables from the server, page by page.
 
-use serde_json::Value;
-use skep_api::{Kind, Resource, Time, convert::value_from_struct};
-use skep_grpc::history_client::HistoryClient;
+use serde_json::{Value, json};
+use skep_api::{
+    Kind, Resource, Time,
+    convert::{struct_from_value, value_from_struct},
+};
+use skep_grpc::{access_client::AccessClient, history_client::HistoryClient};
 use skep_proto::{
-    GetRequest, ListRequest, ListResponse, PastGetRequest, PastListRequest, TableResponse, WatchRequest,
+    AccessReview, GetRequest, ListRequest, ListResponse, PastGetRequest, PastListRequest, TableResponse,
+    WatchRequest,
 };
 
 use crate::{
@@ -237,4 +241,16 @@ pub async fn describe(ctx: &Context, id: &ResourceId) -> anyhow::Result<String> 
         managed_fields: false,
     };
     Ok(ctx.client().await?.describe(request).await?.into_inner().text)
+}
+
+/// The status of a review of the caller, such as a `SelfSubjectAccessReview`.
+///
+/// # Errors
+/// If the server refuses.
+pub async fn review(ctx: &Context, kind: &str, spec: Value) -> anyhow::Result<Value> {
+    let object = struct_from_value(json!({ "kind": kind, "spec": spec }));
+    let answer = AccessClient::new(ctx.connection().await?)
+        .review(AccessReview { object })
+        .await?;
+    Ok(value_from_struct(answer.into_inner().object.unwrap_or_default())["status"].take())
 }

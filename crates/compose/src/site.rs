@@ -19,6 +19,8 @@ pub struct Site {
     pub copy_to: Option<String>,
     /// True if the user may create nothing outside the namespace.
     pub is_restricted: bool,
+    /// True if the user may open ports at 127.0.0.1 of all nodes.
+    pub opens_localhost: bool,
 }
 
 /// Where the nodes find the relative paths of a project.

@@ -1,10 +1,10 @@
-//! Ports of the node that lead to pods, on the node's own loopback.
+//! Ports of the node that lead to pods or Services, on the node's own loopback.
 //!
 //! Rules redirect packets that come from elsewhere, but none can leave 127.0.0.1: the agent accepts these connections itself and
 //! passes them on. Its sockets also show whether another program has the port.
 
 use std::{
-    collections::{BTreeMap, HashMap},
+    collections::{BTreeMap, BTreeSet, HashMap},
     io,
     net::{Ipv4Addr, SocketAddr},
     sync::{Arc, Mutex},
@@ -12,6 +12,7 @@ use std::{
 };
 
 use skep_api::{Pod, Protocol};
+use skep_network::facts::number;
 use skep_sys::Locked;
 use tokio::{
     net::{TcpListener, TcpStream, UdpSocket},
@@ -30,9 +31,14 @@ const UDP_IDLE_TIMEOUT: Duration = Duration::from_secs(90);
 const DATAGRAM_BYTES_MAX: usize = 64 * 1024;
 const DATAGRAMS_QUEUED: usize = 64;
 
-/// The open ports, by the uid of their pod.
+/// The open ports.
 #[derive(Debug, Default)]
-pub(super) struct HostPorts(Mutex<BTreeMap<String, JoinSet<()>>>);
+pub(super) struct HostPorts {
+    /// By the uid of their pod.
+    of_pods: Mutex<BTreeMap<String, JoinSet<()>>>,
+    /// By protocol and target, whose port is also that of the node. Locked while any port is being opened.
+    of_services: tokio::sync::Mutex<BTreeMap<(u8, SocketAddr), JoinSet<()>>>,
+}
 
 /// A port of the node that leads to one of a pod.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -56,7 +62,14 @@ impl HostPorts {
             return Ok(());
         }
         let mut doors = JoinSet::new();
+        let mut of_services = self.of_services.lock().await;
         for port in ports {
+            // A pod cannot start without its port; a Service has the node's other addresses.
+            let wanted = (number(port.protocol), port.at.port());
+            close_where(&mut of_services, |(protocol, target)| {
+                (*protocol, target.port()) == wanted
+            })
+            .await;
             let target = SocketAddr::from((address, port.port));
             let opened = open(&port, target, &mut doors).await;
             opened.map_err(|error| {
@@ -68,13 +81,44 @@ impl HostPorts {
         Ok(())
     }
 
+    /// Has 127.0.0.1 lead to exactly these addresses of Services. A port that another program has is tried again at the next call.
+    pub(super) async fn serve(&self, wanted: &BTreeSet<(u8, SocketAddr)>) {
+        let mut served = self.of_services.lock().await;
+        close_where(&mut served, |key| !wanted.contains(key)).await;
+        for key @ (protocol, target) in wanted {
+            let known = [Protocol::Tcp, Protocol::Udp]
+                .into_iter()
+                .find(|known| number(*known) == *protocol);
+            let Some(protocol) = known.filter(|_| !served.contains_key(key)) else {
+                continue;
+            };
+            let (port, mut doors) = (target.port(), JoinSet::new());
+            let at = (Ipv4Addr::LOCALHOST, port).into();
+            match open(&HostPort { protocol, at, port }, *target, &mut doors).await {
+                Ok(()) => drop(served.insert(*key, doors)),
+                Err(error) => tracing::debug!(%at, %error, "a Service does not get this port"),
+            }
+        }
+    }
+
     /// Closes the ports of a pod, and the connections through them.
     pub(super) fn close(&self, uid: &str) {
         drop(self.lock(|open| open.remove(uid)));
     }
 
     fn lock<T>(&self, work: impl FnOnce(&mut BTreeMap<String, JoinSet<()>>) -> T) -> T {
-        work(&mut self.0.locked())
+        work(&mut self.of_pods.locked())
+    }
+}
+
+/// Returns once the sockets are closed.
+async fn close_where<K: Ord>(open: &mut BTreeMap<K, JoinSet<()>>, is_over: impl Fn(&K) -> bool) {
+    let (over, kept): (BTreeMap<_, _>, _) = std::mem::take(open)
+        .into_iter()
+        .partition(|(key, _)| is_over(key));
+    *open = kept;
+    for mut doors in over.into_values() {
+        doors.shutdown().await;
     }
 }
 
@@ -250,6 +294,27 @@ mod tests {
             .open(&pod("web", "TCP", port, 80), Ipv4Addr::LOCALHOST)
             .await;
         opened.unwrap();
+    }
+
+    #[tokio::test]
+    async fn a_service_has_a_port_while_no_program_or_pod_wants_it() {
+        let service = TcpListener::bind("127.0.0.2:0").await.unwrap();
+        let (target, ports) = (service.local_addr().unwrap(), HostPorts::default());
+        let (at, wanted) = (
+            ("127.0.0.1", target.port()),
+            [(number(Protocol::Tcp), target)].into(),
+        );
+        let other = TcpListener::bind(at).await.unwrap();
+        ports.serve(&wanted).await;
+        drop(other);
+        assert!(TcpStream::connect(at).await.is_err());
+        ports.serve(&wanted).await;
+        let _client = TcpStream::connect(at).await.unwrap();
+        service.accept().await.unwrap();
+
+        let mut pod = pod("web", "TCP", target.port(), 80);
+        pod.spec.containers[0].ports[0].host_ip = at.0.to_owned();
+        ports.open(&pod, Ipv4Addr::LOCALHOST).await.unwrap();
     }
 
     #[tokio::test]

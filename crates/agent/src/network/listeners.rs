@@ -1,4 +1,5 @@
 //! Tells the planner on which of the Services' ports programs of the machine listen, and reports these conflicts as events.
+//! Opens those that Services want at 127.0.0.1.
 
 use std::{collections::BTreeSet, time::Duration};
 
@@ -45,6 +46,8 @@ impl Listeners {
             self.timer.set(LOOK_EVERY.saturating_sub(looked.elapsed()));
         }
         self.wanted = wanted;
+        let at_localhost = handles.network.planner().at_localhost();
+        handles.network.ports.serve(&at_localhost).await;
         self.report(&handles.config, &handles.outbox, &handles.network);
     }
 

@@ -43,6 +43,12 @@ impl Service {
             .find(|exposure| exposure.reason() == condition.reason)
     }
 
+    /// True if it asks for its ports at 127.0.0.1 of the nodes too.
+    pub fn wants_localhost(&self) -> bool {
+        let value = self.metadata.annotations.get(crate::stack::LOCALHOST);
+        value.is_some_and(|value| value == "true")
+    }
+
     /// The labels of the ports that it has at the nodes' addresses even where a program of the machine listens. Earlier
     /// releases gave a Service all its ports in this way, and wrote no condition [`Exposure::OVERRIDES`].
     pub fn overriding_ports(&self) -> BTreeSet<String> {

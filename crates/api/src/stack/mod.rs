@@ -16,6 +16,9 @@ pub const SERVICE: &str = "skep.io/service";
 /// Docker's forms of them.
 pub const COMPOSE_NAME: &str = "skep.io/compose-name";
 
+/// Service annotation, `true`: its ports at the nodes' addresses are open at their 127.0.0.1 too, as those that Docker publishes.
+pub const LOCALHOST: &str = "skep.io/localhost";
+
 /// Claim annotation: the path of an image's `VOLUME` whose data it holds. With the label [`SERVICE`] and without an owner, it is
 /// mounted there in each new pod of that service.
 pub const MOUNT_PATH: &str = "skep.io/mount-path";

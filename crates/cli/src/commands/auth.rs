@@ -5,13 +5,8 @@ use std::process::ExitCode;
 use clap::{Args, Subcommand};
 use serde::Deserialize;
 use serde_json::{Value, json};
-use skep_api::{
-    Kind, PolicyRule,
-    convert::{struct_from_value, value_from_struct},
-};
-use skep_client::Context;
-use skep_grpc::access_client::AccessClient;
-use skep_proto::AccessReview;
+use skep_api::{Kind, PolicyRule};
+use skep_client::{Context, reads::review};
 
 use crate::{
     args::queries,
@@ -137,15 +132,6 @@ async fn can_i(args: &CanI, ctx: &Context, namespace: &str) -> anyhow::Result<bo
         output::write(if allowed { "yes\n" } else { "no\n" })?;
     }
     Ok(allowed)
-}
-
-/// The status of a review.
-async fn review(ctx: &Context, kind: &str, spec: Value) -> anyhow::Result<Value> {
-    let object = struct_from_value(json!({ "kind": kind, "spec": spec }));
-    let answer = AccessClient::new(ctx.connection().await?)
-        .review(AccessReview { object })
-        .await?;
-    Ok(value_from_struct(answer.into_inner().object.unwrap_or_default())["status"].take())
 }
 
 impl ResourceName {

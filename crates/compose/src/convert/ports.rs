@@ -3,7 +3,7 @@
 use std::{collections::BTreeMap, net::Ipv4Addr};
 
 use serde_json::{Value as Json, json};
-use skep_api::Kind;
+use skep_api::{Kind, stack::LOCALHOST};
 
 use super::{Converter, Service, output::flag};
 use crate::{Report, node::Node, units};
@@ -81,11 +81,13 @@ impl Converter<'_> {
             // Compose opens a port whatever the container's health.
             spec["publishNotReadyAddresses"] = json!(flag(service.is_single() && !service.is_swarms()));
             spec["selector"] = self.selector(service)["matchLabels"].take();
+            let at_localhost = self.options.site.opens_localhost && spec["type"] == "LoadBalancer";
+            let annotations = at_localhost.then(|| json!({LOCALHOST: "true"}));
             self.emit_for(
                 service,
                 Kind::Service,
                 &format!("{}-{suffix}", service.name),
-                json!({"spec": spec}),
+                json!({"metadata": {"annotations": annotations}, "spec": spec}),
             );
         }
         ports

@@ -90,9 +90,22 @@ fn a_privilege_needs_an_administrator_or_the_grant_that_the_refusal_names() {
     };
     let own = |spec: &str| certificate(OWN_CA, spec);
     let external = service("externalIPs: [10.244.1.7], ports: [{port: 80}]");
+    let annotated = "name: web, annotations: {skep.io/localhost: 'true'}";
+    let at_localhost = object(
+        "v1",
+        "Service",
+        annotated,
+        "type: LoadBalancer, ports: [{port: 5432}]",
+    );
     let acme = "https://127.0.0.1:8443/x";
     for (object, field, setting, value) in [
         (balancer(22), "spec.ports[0].port", "ports", "20-25"),
+        (
+            at_localhost,
+            "metadata.annotations[skep.io/localhost]",
+            "ports",
+            "5432",
+        ),
         (external, "spec.externalIPs[0]", "addresses", "10.244.1.0/24"),
         (
             ingress("", &rule("bank.example.com", "/login")),

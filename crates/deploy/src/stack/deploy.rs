@@ -5,7 +5,11 @@ use std::time::Duration;
 use anyhow::bail;
 use futures::{StreamExt, TryStreamExt, stream};
 use serde_json::Value;
-use skep_api::{Kind, convert::struct_from_value, stack::SERVICE};
+use skep_api::{
+    Kind,
+    convert::struct_from_value,
+    stack::{LOCALHOST, SERVICE},
+};
 use skep_client::{
     Context, ResourceId,
     errors::about,
@@ -80,6 +84,14 @@ pub async fn deploy(
     let live = deploy.live(&wanted).await?;
     check_requirements(ctx, stack, &converted.requirements, &live)?;
     survey.announce(ctx, &converted.adopted, options)?;
+    for old in live.iter().filter(|old| old.annotation(LOCALHOST).is_some()) {
+        if !survey.site.opens_localhost && wanted.iter().any(|item| item.id == old.id) {
+            ctx.warn(format_args!(
+                "{} is no longer at 127.0.0.1: only an administrator's deployment opens ports there",
+                old.id
+            ));
+        }
+    }
     let staying = deploy.staying(&wanted, &live).await?;
     deploy.apply_all(&wanted, &live).await?;
     if converted.mounts_folder && !options.dry_run {

@@ -21,6 +21,8 @@ const PROJECT: &str = "com.docker.compose.project";
 const DIRECTORY: &str = "com.docker.compose.project.working_dir";
 /// A constraint that no node of Swarm meets.
 const NOWHERE: &str = "node.labels.skep.io.adopted==true";
+/// How often a container is started while its port is in use.
+const STARTS_MAX: usize = 50;
 /// The interval of checks whether Swarm's tasks have ended.
 const POLL: Duration = Duration::from_millis(200);
 
@@ -231,7 +233,7 @@ impl Undo {
             Self::Container { id, restart, ran } => {
                 docker::run(&["update", &format!("--restart={restart}"), "--", id]).await?;
                 if *ran {
-                    docker::run(&["start", "--", id]).await?;
+                    start(id).await?;
                 }
                 Ok(())
             }
@@ -239,5 +241,19 @@ impl Undo {
                 .await
                 .map(drop),
         }
+    }
+}
+
+/// The agent closes a Service's ports a moment after the Service has gone.
+async fn start(id: &str) -> anyhow::Result<()> {
+    let mut starts = 1;
+    loop {
+        match docker::run(&["start", "--", id]).await {
+            Err(error) if starts < STARTS_MAX && error.to_string().contains("address already in use") => {
+                starts += 1
+            }
+            result => return result.map(drop),
+        }
+        tokio::time::sleep(POLL).await;
     }
 }

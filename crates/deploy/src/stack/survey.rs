@@ -6,6 +6,7 @@ use std::{
 };
 
 use anyhow::{Context as _, bail, ensure};
+use serde_json::json;
 use skep_api::{
     Kind, Node, PersistentVolume, PersistentVolumeClaim, Pod, ReclaimPolicy, RestartPolicy,
     stack::{CONTAINER_OPTIONS, DOCKER_VOLUME, SERVICE, STACK, member_name},
@@ -49,7 +50,9 @@ impl Survey {
             format!("{},{SERVICE}", inventory::selector(stack)),
             ResourceId::new(Kind::Namespace, "", stack),
         );
-        let (nodes, volumes, claims, pods, namespace) = tokio::join!(
+        let everywhere = json!({"resourceAttributes": {"verb": "create", "resource": "services"}});
+        let (access, nodes, volumes, claims, pods, namespace) = tokio::join!(
+            reads::review(ctx, "SelfSubjectAccessReview", everywhere),
             reads::list::<Node>(ctx),
             reads::list::<PersistentVolume>(ctx),
             live::list_as::<PersistentVolumeClaim>(ctx, stack, ""),
@@ -71,6 +74,7 @@ impl Survey {
             folder: folder(ctx, node.as_deref(), project, recorded),
             node,
             is_restricted: volumes.is_none(),
+            opens_localhost: if_permitted(access)?.is_some_and(|access| access["allowed"] == true),
             claims: known_claims(stack, &claims?, &volumes.unwrap_or_default()),
             services: known_services(&pods),
             ..Site::default()

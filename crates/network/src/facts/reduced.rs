@@ -3,7 +3,8 @@
 use skep_api::{
     AddressPool, ConditionStatus, ConfigMap, EgressPolicy, Endpoint, EndpointSlice, Ingress, IngressClass,
     Namespace, NetworkPolicy, Node, NodeCondition, NodeConditionType, NodeSpec, NodeStatus, Object,
-    ObjectMeta, Pod, PodStatus, Secret, Service, ServiceSpec, stack::COMPOSE_NAME,
+    ObjectMeta, Pod, PodStatus, Secret, Service, ServiceSpec,
+    stack::{COMPOSE_NAME, LOCALHOST},
 };
 
 use super::pods::{PodMtls, named_ports, reduced_spec};
@@ -146,8 +147,10 @@ fn reduced_pod(pod: &Pod) -> Pod {
 fn reduced_service(service: &Service) -> Service {
     let mut metadata = labelled(&service.metadata);
     metadata.labels.retain(|key, _| key.starts_with(SERVICE_LABELS));
-    if let Some((key, name)) = service.metadata.annotations.get_key_value(COMPOSE_NAME) {
-        metadata.annotations.insert(key.clone(), name.clone());
+    for key in [COMPOSE_NAME, LOCALHOST] {
+        if let Some(value) = service.metadata.annotations.get(key) {
+            metadata.annotations.insert(key.to_owned(), value.clone());
+        }
     }
     Service {
         metadata,

@@ -1,7 +1,7 @@
 //! Ports that both a Service and a program of the machine want. Rules redirect packets before a socket sees them, so the program
 //! itself would notice nothing.
 
-use std::collections::BTreeSet;
+use std::{collections::BTreeSet, net::SocketAddr};
 
 use skep_api::{Node, ObjectKey, Service, ServicePort};
 
@@ -28,6 +28,23 @@ impl Planner {
         self.own_frontends()
             .map(|frontend| (frontend.protocol, frontend.port))
             .collect()
+    }
+
+    /// The Services that are to answer at 127.0.0.1 too: each protocol, with the cluster IP and the port.
+    pub fn at_localhost(&self) -> BTreeSet<(u8, SocketAddr)> {
+        let target = |frontend: Frontend| {
+            let key = self.facts.services_behind(frontend).next()?;
+            let service = self
+                .facts
+                .get::<Service>(key)
+                .filter(|service| service.wants_localhost())?;
+            frontends(service)
+                .into_iter()
+                .find(|(one, door, _)| *one == frontend && *door == Door::LoadBalancer)?;
+            let address = SocketAddr::new(service.spec.cluster_ip.parse().ok()?, frontend.port);
+            Some((frontend.protocol, address))
+        };
+        self.facts.frontends_at(None).filter_map(target).collect()
     }
 
     /// Sets the ports on which programs of the machine listen, other than on loopback.

@@ -316,6 +316,20 @@ fn a_program_of_the_machine_keeps_its_port_unless_the_service_overrides_it() {
 }
 
 #[test]
+fn only_a_service_that_asks_for_it_is_at_localhost() {
+    let mut node = shop(json!({}));
+    let mut service = at_nodes(&[2222, 7443], Some(""));
+    node.set(&service);
+    assert_eq!(node.planner.at_localhost(), [].into());
+    service.meta_mut().annotations = [(skep_api::stack::LOCALHOST.to_owned(), "true".to_owned())].into();
+    node.set(&service);
+    assert_eq!(
+        node.planner.at_localhost(),
+        [(TCP, "10.96.0.20:2222".parse().unwrap())].into()
+    );
+}
+
+#[test]
 fn a_port_of_skep_is_served_at_the_cluster_ip_alone() {
     let mut node = shop(json!({}));
     node.set(&at_nodes(&[7443, 8080], None));

@@ -8,7 +8,7 @@ use std::{
 
 use skep_tests::{Cluster, Engine, Outcome, WEB_V1, assert_contains, assert_refused, eventually, words};
 
-use super::{SOON, rows};
+use super::{SOON, get, rows};
 
 const COMPOSE: &str = concat!(
     env!("CARGO_MANIFEST_DIR"),
@@ -34,6 +34,7 @@ services:
     stop_grace_period: 1s
     environment: [VERSION]
     labels: {backup: daily}
+    ports: ['PORT:8080']
     extra_hosts: ['machine:host-gateway']
     volumes: ['data:/data', './key:/key:ro']
     command: ['echo >>/data/starts; httpd -p 8080 -h /data; sleep 1; echo ready >/data/ready; until rm /data/crash; do sleep 0.2; done 2>&-; exit 1']
@@ -67,10 +68,26 @@ impl Project<'_> {
     fn create(self) -> Self {
         let folder = self.cluster.path(self.name);
         fs::create_dir(&folder).unwrap();
-        fs::write(folder.join("compose.yaml"), FILE.replace("WEB", WEB_V1)).unwrap();
+        fs::write(
+            folder.join("compose.yaml"),
+            FILE.replace("WEB", WEB_V1).replace("PORT", self.port()),
+        )
+        .unwrap();
         fs::write(folder.join("key"), "private").unwrap();
         fs::set_permissions(folder.join("key"), fs::Permissions::from_mode(0o600)).unwrap();
         self
+    }
+
+    fn port(self) -> &'static str {
+        if self.name == "ours" { "8001" } else { "8002" }
+    }
+
+    /// What the published port answers at 127.0.0.1.
+    fn published(self) -> String {
+        let url = format!("http://127.0.0.1:{}/ready", self.port());
+        eventually(&url, SOON, || {
+            Some(get(self.cluster, &url)).filter(|text| !text.is_empty())
+        })
     }
 
     /// The program, on the node's machine and in the folder.
@@ -138,6 +155,7 @@ impl Project<'_> {
         self.up("1", 1);
         let mut seen = vec![
             ("order", self.read("seeded")),
+            ("port", self.published()),
             ("user", self.shell("db", "id -u")),
             ("mode", self.shell("db", "stat -Lc %a /key")),
             ("init", self.shell("db", "grep -c init /proc/1/comm || true")),
@@ -236,6 +254,7 @@ fn a_project_behaves_as_under_compose_and_moves_both_ways_with_its_data() {
     assert!(theirs.try_shell("db", "true").is_none());
     let append = "echo later | tee -a /state/rows >>/data/rows; cat /state/rows /data/rows";
     assert_eq!(adopted.shell("db", append), "row\nlater\nrow\nlater\n");
+    assert_eq!(adopted.published(), "ready\n");
 
     adopted.ok("rm --hand-back theirs");
     assert_contains(
@@ -246,6 +265,7 @@ fn a_project_behaves_as_under_compose_and_moves_both_ways_with_its_data() {
         theirs.shell("db", "cat /state/rows /data/rows"),
         "row\nlater\nrow\nlater\n"
     );
+    assert_eq!(theirs.published(), "ready\n");
     let policy = [
         "inspect",
         "--format={{.HostConfig.RestartPolicy.Name}}",

@@ -1,7 +1,7 @@
 //! `skep stack`: deploys Compose files. A stack is the objects with its label, in the namespace of its name.
 
-mod control;
 mod config;
+mod control;
 mod deploy;
 mod exec;
 mod list;

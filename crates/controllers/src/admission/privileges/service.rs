@@ -11,6 +11,9 @@ use crate::outside::answers_at_nodes;
 /// Ports below this one are for the machine's own services, as in Linux.
 const UNPRIVILEGED_PORT_MIN: i32 = 1024;
 
+/// The field that opens ports at 127.0.0.1.
+pub(super) const LOCALHOST_FIELD: &str = "metadata.annotations[skep.io/localhost]";
+
 pub(super) fn privileges(state: &State, service: &Service) -> Vec<Privilege> {
     let mut privileges = Vec::new();
     if answers_at_nodes(state, service) {
@@ -28,6 +31,19 @@ pub(super) fn privileges(state: &State, service: &Service) -> Vec<Privilege> {
                 why,
             ));
         }
+    }
+    // Whatever its type: a pool may go, and leave the Service at the nodes' addresses.
+    for port in service.spec.ports.iter().filter(|_| service.wants_localhost()) {
+        let why = format!(
+            "the Service gets what programs of the nodes send to port {} of 127.0.0.1",
+            port.label()
+        );
+        privileges.push(Privilege::new(
+            Setting::Ports,
+            &port.port.to_string(),
+            LOCALHOST_FIELD,
+            why,
+        ));
     }
     let ports: Rc<BTreeSet<String>> = Rc::new(service.spec.ports.iter().map(ServicePort::label).collect());
     // Any address may be that of a node, a pod or a host outside, now or later.

@@ -43,7 +43,9 @@ fn problem(state: &State, hosts: &Hosts<'_>, object: &Object) -> Option<String> 
         _ => None,
     };
     unserved.or_else(|| {
-        let first = ungranted(state, hosts, object).into_iter().next()?;
+        // Each stack that an administrator deploys has its ports at 127.0.0.1.
+        let mut privileges = ungranted(state, hosts, object).into_iter();
+        let first = privileges.find(|one| one.field != service::LOCALHOST_FIELD)?;
         Some(format!(
             "{}: {}; {}",
             first.field,
