@@ -29,6 +29,10 @@ pub struct ContainerSpec {
     pub init: bool,
     /// Empty: the image's.
     pub stop_signal: String,
+    /// Soft and hard limits of its processes, by name.
+    pub ulimits: BTreeMap<String, [i64; 2]>,
+    /// The most processes and threads; 0: the engine's default.
+    pub pids_limit: u32,
     /// Empty if it shares another container's network.
     pub hostname: String,
     /// Its network.

@@ -31,6 +31,10 @@ pub(crate) fn apply_options(
     spec.labels.extend(labels);
     spec.groups.extend(options.groups);
     spec.init = options.init;
+    spec.ulimits = options.ulimits;
+    spec.ulimits
+        .retain(|name, _| ContainerOptions::ULIMITS.contains(&name.as_str()));
+    spec.pids_limit = options.pids_limit;
     spec.stop_signal = options.stop_signal;
 
     let health = options.image_health.map(|own| own.over(&image.health));
@@ -116,6 +120,13 @@ mod tests {
             json!({"backup": "daily", label::POD_UID: "other", "com.docker.compose.project": "shop"});
         let spec = applied(json!({"labels": labels}), &ImageInfo::default());
         assert_eq!(Vec::from_iter(spec.labels.keys()), ["backup"]);
+    }
+
+    #[test]
+    fn a_container_cannot_choose_its_priority() {
+        let ulimits = json!({"nofile": [10, 20], "rtprio": [99, 99], "nice": [40, 40]});
+        let spec = applied(json!({"ulimits": ulimits}), &ImageInfo::default());
+        assert_eq!(spec.ulimits, [("nofile".to_owned(), [10, 20])].into());
     }
 
     #[test]

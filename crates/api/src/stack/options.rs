@@ -9,7 +9,7 @@ use crate::{ObjectMeta, is_default};
 /// Pod annotation: [`ContainerOptions`] by the names of the containers, as JSON.
 pub const CONTAINER_OPTIONS: &str = "skep.io/container-options";
 
-/// The settings of one container. None grants more than its image could ask for.
+/// The settings of one container. None reaches beyond the container and the limits of its pod.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
 pub struct ContainerOptions {
@@ -28,6 +28,12 @@ pub struct ContainerOptions {
     /// Takes the place of the image's `STOPSIGNAL`.
     #[serde(skip_serializing_if = "is_default")]
     pub stop_signal: String,
+    /// Soft and hard limits of its processes, -1 for none. Only those of [`Self::ULIMITS`] count.
+    #[serde(skip_serializing_if = "is_default")]
+    pub ulimits: BTreeMap<String, [i64; 2]>,
+    /// The most processes and threads; 0 for the engine's default.
+    #[serde(skip_serializing_if = "is_default")]
+    pub pids_limit: u32,
     /// Host names that lead to the node.
     #[serde(skip_serializing_if = "is_default")]
     pub node_aliases: Vec<String>,
@@ -96,6 +102,9 @@ pub struct HealthCheck {
 }
 
 impl ContainerOptions {
+    /// The limits that a container may choose. Others, such as `rtprio`, would let it take time from other pods.
+    pub const ULIMITS: [&str; 6] = ["core", "fsize", "memlock", "nofile", "nproc", "stack"];
+
     /// The options of a pod's containers, by name; none without the annotation.
     ///
     /// # Errors

@@ -1,9 +1,11 @@
 //! The settings of a service for which a pod has no fields.
 
+use std::collections::BTreeMap;
+
 use skep_api::stack::{ContainerOptions, Lifetime, Restart};
 
 use super::{Converter, Service, health, pod, security};
-use crate::node::Node;
+use crate::{Report, node::Node};
 
 impl Converter<'_> {
     /// `host` is the service whose pod it runs in.
@@ -16,6 +18,7 @@ impl Converter<'_> {
         let node = service.node;
         let labels = node["labels"].entries();
         let groups = node["group_add"].texts().into_iter();
+        let pids = node["deploy"]["resources"]["limits"]["pids"].or(&node["pids_limit"]);
         let is_guest = service.key != host.key;
         ContainerOptions {
             user: security::named_user(node).unwrap_or_default().to_owned(),
@@ -28,6 +31,8 @@ impl Converter<'_> {
                 .collect(),
             init: node["init"].is_true(),
             stop_signal: node["stop_signal"].str().to_owned(),
+            ulimits: ulimits(&node["ulimits"], self.report),
+            pids_limit: pids.scalar().and_then(|text| text.parse().ok()).unwrap_or(0),
             node_aliases: node_aliases(&node["extra_hosts"]),
             restart: if is_job {
                 Restart::Always
@@ -48,4 +53,32 @@ fn node_aliases(hosts: &Node) -> Vec<String> {
     let entries = hosts.items().iter().map(pod::host_entry);
     let of_node = entries.filter(|(_, address)| *address == pod::HOST_GATEWAY);
     of_node.map(|(host, _)| host.to_ascii_lowercase()).collect()
+}
+
+fn ulimits(limits: &Node, report: &mut Report) -> BTreeMap<String, [i64; 2]> {
+    let mut chosen = BTreeMap::new();
+    for (name, limit) in limits.entries() {
+        let number = |key| {
+            limit[key]
+                .or(limit)
+                .scalar()?
+                .parse::<i64>()
+                .ok()
+                .filter(|number| *number >= -1)
+        };
+        let pair = number("soft").zip(number("hard"));
+        // -1 is the greatest.
+        match pair.filter(|(soft, hard)| soft.cast_unsigned() <= hard.cast_unsigned()) {
+            _ if !ContainerOptions::ULIMITS.contains(&name) => {
+                let known = ContainerOptions::ULIMITS.join(", ");
+                report.warn(&limit.at, format!("ignored: only {known} can be set here; write others under `default-ulimits` in the nodes' daemon.json"));
+            }
+            Some(pair) => drop(chosen.insert(name.to_owned(), pair.into())),
+            None => report.warn(
+                &limit.at,
+                "ignored: write a number, or `soft` and a `hard` that is no smaller; -1 for no limit",
+            ),
+        }
+    }
+    chosen
 }

@@ -17,11 +17,6 @@ const SERVICE: &[Rule] = &[
         "the agent keeps and rotates the logs; read them with `skep stack logs`",
     ),
     (
-        "ulimits",
-        Warning,
-        "set `default-ulimits` in the nodes' daemon.json",
-    ),
-    (
         "devices device_cgroup_rules",
         Warning,
         "declare the device with `skep agent --device`, and reserve it under `generic_resources`",
@@ -57,9 +52,9 @@ const SERVICE: &[Rule] = &[
         "write `memory` under `deploy.resources`",
     ),
     (
-        "pids_limit deploy.resources.limits.pids blkio_config storage_opt",
+        "blkio_config storage_opt",
         Warning,
-        "only `cpus` and `memory` can be limited",
+        "only `cpus`, `memory` and `pids` can be limited",
     ),
     (
         "cgroup cgroup_parent uts userns_mode isolation",

@@ -7,7 +7,7 @@ use bollard::{
     models::{
         ContainerCreateBody, DeviceMapping, DeviceRequest, EndpointIpamConfig, EndpointSettings,
         HealthConfig, HostConfig, HostConfigLogConfig, Mount as EngineMount, MountBindOptions,
-        MountBindOptionsPropagationEnum, MountType, NetworkingConfig, PortBinding,
+        MountBindOptionsPropagationEnum, MountType, NetworkingConfig, PortBinding, ResourcesUlimits,
     },
     query_parameters::CreateContainerOptionsBuilder,
 };
@@ -133,6 +133,8 @@ fn host_config(spec: &ContainerSpec) -> HostConfig {
         extra_hosts: list(&spec.extra_hosts),
         group_add: list(&spec.groups),
         init: spec.init.then_some(true),
+        ulimits: list(&Vec::from_iter(spec.ulimits.iter().map(ulimit))),
+        pids_limit: (spec.pids_limit > 0).then_some(spec.pids_limit.into()),
         ipc_mode: text(&spec.ipc_mode),
         pid_mode: text(&spec.pid_mode),
         privileged: Some(spec.privileged),
@@ -251,4 +253,12 @@ fn text(text: &str) -> Option<String> {
 
 fn list<T: Clone>(list: &[T]) -> Option<Vec<T>> {
     (!list.is_empty()).then(|| list.to_vec())
+}
+
+fn ulimit((name, [soft, hard]): (&String, &[i64; 2])) -> ResourcesUlimits {
+    ResourcesUlimits {
+        name: Some(name.clone()),
+        soft: Some(*soft),
+        hard: Some(*hard),
+    }
 }
