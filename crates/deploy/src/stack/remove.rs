@@ -29,6 +29,9 @@ pub async fn remove(ctx: &Context, stack: &str, options: RemoveOptions) -> anyho
     delete(options, ctx, &own, &WORKLOADS).await?;
     delete(options, ctx, &own, &[NETWORK, CONTENT].concat()).await?;
     if options.volumes {
+        // A pod that has just started may have got claims for its image's volumes meanwhile.
+        own.retain(|item| item.id.kind != Kind::PersistentVolumeClaim);
+        own.extend(inventory::of_stack(ctx, &[Kind::PersistentVolumeClaim], stack).await?);
         delete(options, ctx, &own, &[Kind::PersistentVolumeClaim]).await?;
         own.extend(adopted_volumes(ctx, &own).await?);
         for kind in [Kind::PersistentVolume, Kind::StorageClass] {

@@ -1,6 +1,6 @@
 //! A run: an engine container that belongs to a container of the pod.
 
-use std::borrow::Cow;
+use std::{borrow::Cow, collections::BTreeMap};
 
 use serde::de::DeserializeOwned;
 use skep_api::{ResourceRequirements, Time, stack::HealthCheck};
@@ -62,12 +62,6 @@ impl Run {
         let run = Self {
             id: container.id.clone(),
             attempt: labels.attempt,
-            crashes: container
-                .labels
-                .get(CRASHES_LABEL)
-                .and_then(|text| text.parse().ok())
-                .unwrap_or(0),
-            sandbox: container.labels.get(SANDBOX_LABEL).cloned().unwrap_or_default(),
             joined: container.network == ContainerNetwork::Shared,
             hash: labels.spec_hash.clone(),
             image: container
@@ -75,13 +69,9 @@ impl Run {
                 .get(IMAGE_LABEL)
                 .unwrap_or(&container.image)
                 .clone(),
-            resources: document(container, RESOURCES_LABEL),
             image_id: container.image_id.clone(),
             state: container.state.clone(),
-            termination_message: String::new(),
-            health_check: document(container, label::HEALTH_CHECK),
-            image_volumes: document(container, label::IMAGE_VOLUMES).unwrap_or_default(),
-            ended_unseen: false,
+            ..Self::labelled(&container.labels)
         };
         let name = if labels.kind == ContainerKind::Holder {
             HOLDER
@@ -89,6 +79,18 @@ impl Run {
             &labels.container_name
         };
         (name.to_owned(), run)
+    }
+
+    /// What the agent has noted of a run in the labels of its container.
+    pub(crate) fn labelled(labels: &BTreeMap<String, String>) -> Self {
+        Self {
+            crashes: document(labels, CRASHES_LABEL).unwrap_or(0),
+            sandbox: labels.get(SANDBOX_LABEL).cloned().unwrap_or_default(),
+            resources: document(labels, RESOURCES_LABEL),
+            health_check: document(labels, label::HEALTH_CHECK),
+            image_volumes: document(labels, label::IMAGE_VOLUMES).unwrap_or_default(),
+            ..Self::default()
+        }
     }
 
     /// The container with the probes that apply to this run.
@@ -156,6 +158,6 @@ impl Run {
 }
 
 /// The value of a label that holds JSON.
-fn document<T: DeserializeOwned>(container: &Container, label: &str) -> Option<T> {
-    serde_json::from_str(container.labels.get(label)?).ok()
+fn document<T: DeserializeOwned>(labels: &BTreeMap<String, String>, label: &str) -> Option<T> {
+    serde_json::from_str(labels.get(label)?).ok()
 }

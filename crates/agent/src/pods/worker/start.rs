@@ -37,15 +37,13 @@ pub(super) async fn container(job: &Job, name: &str, attempt: u32, crashes: u32)
     let container = job.container(name);
     let run = Run {
         attempt,
-        crashes,
-        sandbox: job.sandbox.clone(),
         joined: matches!(spec.network, NetworkMode::Host | NetworkMode::Container(_)),
         hash: hash(&spec),
         image: container
             .map(|container| container.image.clone())
             .unwrap_or_default(),
         resources: container.map(|container| container.resources.clone()),
-        ..Run::default()
+        ..Run::labelled(&spec.labels)
     };
     create_and_start(job, name, spec, run).await
 }
