@@ -15,7 +15,7 @@ use skep_client::{Context, ResourceId, live, reads};
 pub use workload::Workload;
 
 /// Template annotation: a new value changes the template, and so starts a rollout.
-const RESTARTED_AT: &str = "kubectl.kubernetes.io/restartedAt";
+pub(crate) const RESTARTED_AT: &str = "kubectl.kubernetes.io/restartedAt";
 
 /// Has all pods of a workload replaced; false if it has been restarted at this `time` already.
 ///

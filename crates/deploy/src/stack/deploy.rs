@@ -70,11 +70,12 @@ pub async fn deploy(
     options: DeployOptions,
     upload: impl AsyncFn(&Upload) -> anyhow::Result<()>,
 ) -> anyhow::Result<()> {
-    let wanted: Vec<Item> = converted
+    let mut wanted: Vec<Item> = converted
         .objects
         .into_iter()
         .map(Item::new)
         .collect::<Result<_, _>>()?;
+    wanted.iter_mut().for_each(|item| survey.restore(item));
     let deploy = Deploy {
         options,
         ctx,

@@ -5,6 +5,7 @@ mod builder;
 mod control;
 mod deploy;
 mod docker;
+mod earlier;
 mod former;
 mod images;
 pub mod inventory;

@@ -16,9 +16,9 @@ use skep_client::{Context, ResourceId, errors::if_permitted, live, reads};
 use skep_compose::{Folder, KnownClaim, KnownService, Project, Site};
 
 use super::{
-    docker,
+    docker, earlier,
     former::{self, Former},
-    inventory,
+    inventory::{self, Item, WORKLOADS},
 };
 
 /// Namespace annotation: the project's folder that the stack mounts, as `NODE:PATH`.
@@ -31,6 +31,8 @@ pub struct Survey {
     pub site: Site,
     /// What Compose or Swarm has of the project's services.
     pub(super) former: Vec<Former>,
+    /// The workloads that keep the pods of an earlier version.
+    pub(super) earlier: Vec<Item>,
     /// True if the stack has pods.
     pub(super) is_deployed: bool,
 }
@@ -51,12 +53,13 @@ impl Survey {
             ResourceId::new(Kind::Namespace, "", stack),
         );
         let everywhere = json!({"resourceAttributes": {"verb": "create", "resource": "services"}});
-        let (access, nodes, volumes, claims, pods, namespace) = tokio::join!(
+        let (access, nodes, volumes, claims, pods, workloads, namespace) = tokio::join!(
             reads::review(ctx, "SelfSubjectAccessReview", everywhere),
             reads::list::<Node>(ctx),
             reads::list::<PersistentVolume>(ctx),
             live::list_as::<PersistentVolumeClaim>(ctx, stack, ""),
             live::list_as::<Pod>(ctx, stack, &selector),
+            inventory::list(ctx, &WORKLOADS, stack, &selector),
             reads::find(ctx, &id),
         );
         let (nodes, volumes, pods) = (
@@ -83,6 +86,7 @@ impl Survey {
         let mut survey = Self {
             site,
             former: Vec::new(),
+            earlier: workloads?.into_iter().filter(earlier::is_earlier).collect(),
             is_deployed: !pods.is_empty(),
         };
         if survey.site.node.is_some() {

@@ -3,6 +3,7 @@
 
 mod beside;
 mod config;
+mod earlier;
 mod examples;
 mod lifecycle;
 mod verbs;

@@ -22,7 +22,7 @@ pub(super) fn run(args: &ConfigArgs) -> anyhow::Result<()> {
         .files
         .project
         .load(&args.files.files, args.stack.as_deref())?;
-    loaded.check_references()?;
+    loaded.check()?;
     let text = match args.format.as_str() {
         "json" => output::json(&loaded.project.json_document())?,
         _ => output::yaml(&loaded.project.document())?,

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use clap::{ArgAction, Args};
 use skep_client::Context;
-use skep_compose::Options;
+use skep_compose::{Options, Site};
 use skep_deploy::stack::{self, Building, DeployOptions, Survey};
 
 use super::{FileArgs, registry_auth, stack_name, upload};
@@ -30,6 +30,9 @@ pub(super) struct DeployArgs {
     /// Stop the project's containers of Compose, or the services of the Swarm stack, and go on with their data
     #[arg(long)]
     adopt: bool,
+    /// Replace the pods that skep 0.4 or an earlier one has deployed, even if their services are unchanged
+    #[arg(long)]
+    renew: bool,
     /// From a machine that is no node: copy the folders that services write to into volumes on a node, once
     #[arg(long, value_name = "NODE", num_args = 0..=1, require_equals = true, default_missing_value = "")]
     copy_files: Option<String>,
@@ -70,7 +73,7 @@ pub(super) async fn run(args: &DeployArgs, ctx: &Context) -> anyhow::Result<()> 
     };
     let name = stack_name(&options.name)
         .map_err(|problem| anyhow::anyhow!("the stack's name `{}` {problem}", options.name))?;
-    let survey = Survey::of(ctx, &name, &loaded.project, args.copy_files.as_deref()).await?;
+    let mut survey = Survey::of(ctx, &name, &loaded.project, args.copy_files.as_deref()).await?;
     options.site.clone_from(&survey.site);
     let how = DeployOptions {
         prune: args.prune,
@@ -86,9 +89,19 @@ pub(super) async fn run(args: &DeployArgs, ctx: &Context) -> anyhow::Result<()> 
     };
     let builds = loaded.project.builds();
     if !builds.is_empty() {
-        loaded.check(&options)?;
+        if loaded.convert_silently(&options).is_none() {
+            // Prints the errors, before anything is built.
+            loaded.convert(&options)?;
+        }
         options.images = stack::provide_images(ctx, &builds, how).await?;
     }
+    let mut plain = Options {
+        site: Site::default(),
+        ..options.clone()
+    };
+    plain.images.retain(|_, _| args.build);
+    survey.keep_unchanged(ctx, || (!args.renew).then(|| loaded.convert_silently(&plain))?);
+    options.site.clone_from(&survey.site);
     let converted = loaded.convert(&options)?;
     let upload = async |files: &_| upload::run(ctx, &name, loaded.project.directory(), files).await;
     stack::deploy(ctx, &name, (&survey, converted), how, upload).await

@@ -96,16 +96,13 @@ impl Loaded {
         object_name(self.project.chosen_name().unwrap_or(&directory))
     }
 
-    /// Fails as [`Self::convert`] would, but is silent otherwise.
-    pub(super) fn check(&self, options: &Options) -> anyhow::Result<()> {
-        match skep_compose::convert(&self.project, options, &self.directory, &mut Report::default()) {
-            Some(_) => Ok(()),
-            None => self.convert(options).map(drop),
-        }
+    /// Converts the project, if it can, and prints nothing.
+    pub(super) fn convert_silently(&self, options: &Options) -> Option<Stack> {
+        skep_compose::convert(&self.project, options, &self.directory, &mut Report::default())
     }
 
     /// Checks that the project's names refer to something.
-    pub(super) fn check_references(&self) -> anyhow::Result<()> {
+    pub(super) fn check(&self) -> anyhow::Result<()> {
         reported(|report| {
             self.project.check(report);
             (!report.failed()).then_some(())

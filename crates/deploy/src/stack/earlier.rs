@@ -1,0 +1,117 @@
+//! Services that version 0.4 or an earlier one has deployed. Their pods keep nothing outside the volumes of their file, and
+//! today's conversion would replace every one of them. So they stay as they are until their file changes.
+
+use serde_json::{Value, json};
+use skep_api::{
+    Kind, PodTemplateSpec,
+    admit::{self, Validation},
+    stack::{CONTAINER_OPTIONS, anonymous_claim},
+    well_known::OF_JOB,
+};
+use skep_client::Context;
+use skep_compose::{SPEC_HASH, STAYS_WITH, Stack};
+
+use super::{
+    Survey,
+    inventory::{Item, items, text},
+    running::STOPPED,
+};
+use crate::rollout::RESTARTED_AT;
+
+/// True for a workload of an earlier version, unless a deployment would replace it anyway.
+pub(super) fn is_earlier(workload: &Item) -> bool {
+    workload.object["spec"]["template"]["metadata"]["annotations"][CONTAINER_OPTIONS].is_null()
+        && !workload.is_deleting()
+        && workload.condition("Failed", "True").is_none()
+}
+
+impl Survey {
+    /// Chooses the workloads of an earlier version that keep their pods. `plain` converts the project without regard to the
+    /// cluster, as those versions did; `None` keeps none.
+    pub fn keep_unchanged(&mut self, ctx: &Context, plain: impl FnOnce() -> Option<Stack>) {
+        if self.earlier.is_empty() {
+            return;
+        }
+        let objects = plain().into_iter().flat_map(|stack| stack.objects);
+        let wanted: Vec<Item> = objects.filter_map(|object| Item::new(object).ok()).collect();
+        self.earlier.retain(|old| {
+            wanted
+                .iter()
+                .any(|new| new.id == old.id && is_unchanged(old, new))
+        });
+        let names: Vec<&str> = self.earlier.iter().map(|old| old.id.name.as_str()).collect();
+        for name in &names {
+            if let Some(service) = self.site.services.get_mut(*name) {
+                service.always_restarts = false;
+            }
+        }
+        if !names.is_empty() {
+            ctx.warn(format_args!(
+                "left as an earlier skep deployed them: {}. They may move away from their paths, and what they have outside volumes ends with their containers: save that, and deploy with --renew",
+                names.join(", ")
+            ));
+        }
+    }
+
+    /// Gives a wanted workload the pods that it is to keep.
+    pub(super) fn restore(&self, wanted: &mut Item) {
+        let Some(old) = self.earlier.iter().find(|old| old.id == wanted.id) else {
+            return;
+        };
+        if let Some(hash) = old.annotation(SPEC_HASH) {
+            wanted.object["metadata"]["annotations"][SPEC_HASH] = hash.into();
+            wanted.object["spec"] = old.object["spec"].clone();
+        } else {
+            wanted.object["spec"]["template"] = old.object["spec"]["template"].clone();
+        }
+    }
+}
+
+fn is_unchanged(old: &Item, new: &Item) -> bool {
+    let Ok(decoded) = admit::decode(new.object.clone(), Validation::Strict) else {
+        return false;
+    };
+    let (old_spec, new_spec) = (&old.object["spec"], &json!(decoded.object)["spec"]);
+    let counts = ["completions", "parallelism", "backoffLimit"];
+    (old.id.kind != Kind::Job || counts.iter().all(|key| old_spec[key] == new_spec[key]))
+        && essence(&old_spec["template"]).is_some_and(|old| Some(old) == essence(&new_spec["template"]))
+}
+
+/// A template without the parts in which the versions differ for one file.
+fn essence(template: &Value) -> Option<Value> {
+    let mut template: PodTemplateSpec = serde_json::from_value(template.clone()).ok()?;
+    let (meta, spec) = (&mut template.metadata, &mut template.spec);
+    meta.annotations
+        .retain(|key, _| ![CONTAINER_OPTIONS, STAYS_WITH, RESTARTED_AT].contains(&key.as_str()));
+    meta.labels.retain(|key, _| !OF_JOB.contains(&key.as_str()));
+    spec.automount_service_account_token = None;
+    spec.node_selector.remove(STOPPED);
+    let volumes = json!(std::mem::take(&mut spec.volumes));
+    let mut mounts = Vec::new();
+    for container in &mut spec.containers {
+        container.readiness_probe = container
+            .liveness_probe
+            .take()
+            .or(container.readiness_probe.take());
+        if let Some(probe) = &mut container.startup_probe {
+            probe.failure_threshold = 0;
+        }
+        for mut mount in std::mem::take(&mut container.volume_mounts) {
+            let name = std::mem::take(&mut mount.name);
+            let mut source = items(&volumes).find(|volume| volume["name"] == name)?.clone();
+            let is_anonymous = source["emptyDir"] == json!({})
+                || text(&source["persistentVolumeClaim"]["claimName"])
+                    == anonymous_claim(&container.name, &mount.mount_path);
+            source["name"].take();
+            if let Some(Value::Array(files)) = source.pointer_mut("/secret/items") {
+                // Private files were readable for all.
+                files
+                    .iter_mut()
+                    .filter(|file| text(&file["key"]).starts_with("file-"))
+                    .for_each(|file| drop(file["mode"].take()));
+            }
+            mounts.extend((!is_anonymous).then(|| json!([mount, source])));
+        }
+    }
+    Some(json!([template, mounts]))
+}
