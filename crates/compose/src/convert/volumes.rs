@@ -293,8 +293,16 @@ impl<'a> Converter<'a> {
         self.with_class(at, name, class, claim);
     }
 
+    /// True for a claim that exists, if the user cannot see what belongs to it.
+    fn is_used_as_it_is(&self, claim: &str) -> bool {
+        self.options.site.is_restricted && self.options.site.claims.contains_key(claim)
+    }
+
     /// Adds a claim, and a StorageClass for it alone.
     fn with_class(&mut self, at: &Location, name: &str, class: Json, mut claim: Json) {
+        if self.is_used_as_it_is(name) {
+            return;
+        }
         let class_name = format!("{}.{name}", self.options.name);
         self.emit(at, Kind::StorageClass, &class_name, class);
         claim["spec"]["storageClassName"] = class_name.into();
@@ -304,6 +312,9 @@ impl<'a> Converter<'a> {
 
     /// Adds a claim, and a PersistentVolume for an external Docker volume, which `node` has.
     fn external(&mut self, volume: &Node, name: &str, handle: &str, node: Option<&str>, mut claim: Json) {
+        if self.is_used_as_it_is(name) {
+            return;
+        }
         let volume_name = format!("{}.{name}", self.options.name);
         let spec = json!({
             "accessModes": claim["spec"]["accessModes"],

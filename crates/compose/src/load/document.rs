@@ -27,7 +27,7 @@ impl Project {
                 set_default(deploy, "placement", json!({}));
             }
             for rule in values(service, "/develop/watch") {
-                set_default(rule, "exec", json!({"command": null}));
+                set_default(&mut rule["exec"], "command", Json::Null);
             }
         }
         document

@@ -207,7 +207,15 @@ const WATCH: Shape = Record(&[
     ("action target", Text),
     ("include ignore", TEXTS),
     ("initial_sync", Bool),
-    ("exec", HOOK),
+    (
+        "exec",
+        Record(&[
+            ("command", COMMAND),
+            ("user working_dir", Text),
+            ("environment", Environment),
+            ("privileged", Bool),
+        ]),
+    ),
 ]);
 
 const BUILD: Shape = Record(&[

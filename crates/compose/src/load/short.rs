@@ -65,6 +65,8 @@ pub(super) fn mount(text: &str) -> Result<Json, String> {
                 "`{drive}:{path}` is a Windows path: write a named volume, or a path on the nodes"
             ));
         }
+        // Compose prints these without `volume`.
+        [target] if target.len() <= 2 => return Ok(json!({"type": "volume", "target": target})),
         [target] => return Ok(json!({"type": "volume", "target": target, "volume": {}})),
         [source, target] if !source.is_empty() => (source, target, "rw"),
         [source, target, options] if !source.is_empty() => (source, target, options),

@@ -192,8 +192,9 @@ fn known_claims(
         let (meta, class) = (&claim.metadata, claim.spec.class());
         let volume = volumes.get(claim.spec.volume_name.as_str());
         let is_own = meta.labels.get(STACK).is_some_and(|owner| owner == stack);
-        let is_empty =
-            meta.annotations.contains_key(FROM_BACKUP) && volume.is_none_or(|volume| !volume.is_usable());
+        // Not every user sees volumes.
+        let is_usable = volume.map_or(!claim.spec.volume_name.is_empty(), |volume| volume.is_usable());
+        let is_empty = meta.annotations.contains_key(FROM_BACKUP) && !is_usable;
         let selected = meta.annotations.get(SELECTED_NODE).filter(|_| volume.is_none());
         let known = KnownClaim {
             node: volume
