@@ -68,9 +68,13 @@ fn unmounted(spec: &ContainerSpec, image: &ImageInfo) -> Vec<String> {
         let targets = spec.mounts.iter().map(|mount| &mount.target);
         targets
             .chain(spec.volumes.iter().map(|volume| &volume.target))
-            .any(|target| target == path)
+            .any(|target| target.trim_end_matches('/') == path)
     };
-    let mut paths: Vec<String> = image.volumes.iter().map(|path| absolute(path)).collect();
+    let paths = image
+        .volumes
+        .iter()
+        .map(|path| absolute(path.trim_end_matches('/')));
+    let mut paths: Vec<String> = paths.filter(|path| !path.is_empty()).collect();
     paths.sort();
     paths.dedup();
     paths.retain(|path| !is_mounted(path));

@@ -35,6 +35,8 @@ fn a_plain_container_is_described_in_full() {
             groups: [],
             init: false,
             stop_signal: "",
+            ulimits: {},
+            pids_limit: 0,
             hostname: "web",
             network: Bridge {
                 network: "skep",
