@@ -47,6 +47,8 @@ pub struct KnownClaim {
     pub node: Option<String>,
     /// The name of its volume in the engine, if it was created for a given one.
     pub docker_volume: Option<String>,
+    /// The service whose image's `VOLUME` it holds.
+    pub image_volume_of: Option<String>,
     /// True if its volume stays when it is deleted.
     pub is_adopted: bool,
     /// True if the stack has no StorageClass for it: it is used as it is.

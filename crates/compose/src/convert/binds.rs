@@ -142,7 +142,8 @@ impl Converter<'_> {
             return None;
         }
         let is_uploaded = self.options.site.copy_to.is_some() && !service.is_swarms();
-        if !entry.read_only && (is_reachable || is_uploaded) {
+        let writes = |other: &Node| other["source"].str() == source && !other["read_only"].is_true();
+        if (is_reachable || is_uploaded) && binds(self.project).any(writes) {
             return None;
         }
         let copies = self.read_tree(entry.node)?;

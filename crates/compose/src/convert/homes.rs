@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde_json::json;
 use skep_api::well_known::SELECTED_NODE;
 
-use super::{Converter, sharing::Pod};
+use super::{Converter, Service, ports, sharing::Pod};
 use crate::files;
 
 /// Data that only one node has.
@@ -27,13 +27,15 @@ pub(super) enum Place {
     PerNode(String),
     /// An absolute path.
     Path(String),
+    /// A port at a single address, such as 127.0.0.1.
+    Address(String),
 }
 
 impl Place {
     fn describe(&self) -> String {
         match self {
             Self::Claim(name) | Self::PerNode(name) => format!("volume {name}"),
-            Self::Path(path) => path.clone(),
+            Self::Path(text) | Self::Address(text) => text.clone(),
         }
     }
 }
@@ -52,7 +54,11 @@ fn data<'p>(pod: &'p Pod<'_>) -> impl Iterator<Item = &'p Data> {
 }
 
 fn home_name(pod: &Pod<'_>) -> String {
-    format!("{}-home", pod.host().name)
+    home_of(pod.host())
+}
+
+fn home_of(service: &Service<'_>) -> String {
+    format!("{}-home", service.name)
 }
 
 impl Converter<'_> {
@@ -75,6 +81,19 @@ impl Converter<'_> {
                 self.give_home(pods, &[index], nodes[index].as_deref());
             }
         }
+    }
+
+    /// A port at one address belongs to the machine where the command is run, as a path does.
+    pub(super) fn address(&self, service: &Service<'_>) -> Option<Data> {
+        let site = &self.options.site;
+        let has_machine = site.node.is_some() || site.claims.contains_key(&home_of(service));
+        let mut ports = service.node["ports"].items().iter();
+        let text =
+            ports.find_map(|port| Some(format!("{}:{}", ports::host_ip(port)?, port["published"].str())))?;
+        (has_machine && service.is_single() && !service.is_swarms()).then_some(Data {
+            place: Place::Address(text),
+            node: None,
+        })
     }
 
     /// The node that a pod's data is known to be on.
@@ -117,7 +136,9 @@ impl Converter<'_> {
         let (name, at) = (home_name(first), &first.host().node.at);
         // As under Compose, a path means that of the machine where the command is run.
         let is_placed = members().any(|pod| pod.host().node["deploy"]["placement"]["constraints"].is_set());
-        let has_path = places.iter().any(|place| matches!(place, Place::Path(_)));
+        let has_path = places
+            .iter()
+            .any(|place| matches!(place, Place::Path(_) | Place::Address(_)));
         let node = known.or(site.node.as_deref().filter(|_| has_path && !is_placed));
         match site.claims.get(&name).map(|home| home.node.as_deref()) {
             None => self.local_claim(at, &name, json!({SELECTED_NODE: node})),

@@ -16,7 +16,7 @@ pub(super) struct Mounts {
     pub(super) by_target: BTreeMap<String, Json>,
     /// True if the container writes to a named volume that lives on one node.
     pub(super) writes_local_volume: bool,
-    /// What it mounts that only one node has.
+    /// What it uses that only one node has.
     pub(super) data: Vec<Data>,
 }
 
@@ -64,6 +64,7 @@ impl<'a> Converter<'a> {
             }
         }
         self.mount_adopted(service, &mounts);
+        mounts.data.extend(self.address(service));
         for (key, kind, directory) in [
             ("secrets", Kind::Secret, "/run/secrets"),
             ("configs", Kind::ConfigMap, "/"),

@@ -40,11 +40,24 @@ impl Converter<'_> {
                 self.restart(service)
             },
             image_health: health::check(service, self.report).filter(|check| check.test.is_empty()),
-            image_volumes: if host.is_single() {
-                Lifetime::Stack
-            } else {
+            image_volumes: self.image_volumes(service, host),
+        }
+    }
+
+    /// As under Compose, a service that gets more replicas keeps its data in one of them.
+    fn image_volumes(&mut self, service: &Service<'_>, host: &Service<'_>) -> Lifetime {
+        let mut claims = self.options.site.claims.iter();
+        let held = claims.find(|(_, claim)| claim.image_volume_of.as_ref() == Some(&service.name));
+        match held {
+            Some((claim, _)) if host.is_global() || host.starts_first() => {
+                let message = format!(
+                    "its image's volume now starts empty in each pod, and the data stays in claim {claim}: leave out `start-first` and `global` to go on with it"
+                );
+                self.report.warn(&service.node.at, message);
                 Lifetime::Pod
-            },
+            }
+            None if !host.is_single() => Lifetime::Pod,
+            _ => Lifetime::Stack,
         }
     }
 }

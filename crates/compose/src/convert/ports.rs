@@ -22,11 +22,16 @@ pub(super) struct Port<'a> {
     node: &'a Node,
 }
 
+/// The one address at which an item of `ports` is open.
+pub(super) fn host_ip(port: &Node) -> Option<&str> {
+    port["host_ip"]
+        .filled()
+        .filter(|ip| !matches!(*ip, "0.0.0.0" | "::"))
+}
+
 impl Port<'_> {
     fn host_ip(&self) -> Option<&str> {
-        self.node["host_ip"]
-            .filled()
-            .filter(|ip| !matches!(*ip, "0.0.0.0" | "::"))
+        host_ip(self.node)
     }
 
     /// True if only the pod's node may connect, which every policy allows.

@@ -3,7 +3,7 @@
 use serde_json::{Value as Json, json};
 use skep_api::{
     Kind, NodeSelector, StorageDriver,
-    stack::{DOCKER_VOLUME, MOUNT_PATH, SERVICE, anonymous_claim},
+    stack::{DOCKER_VOLUME, MOUNT_PATH, SERVICE, anonymous_claim, member_name},
     well_known::{COPY_FROM_IMAGE, SELECTED_NODE},
 };
 
@@ -76,8 +76,16 @@ impl<'a> Converter<'a> {
     }
 
     fn new_claim(&mut self, key: &str, volume: &'a Node) -> Option<Claim> {
-        let given = volume["name"].filled().unwrap_or(key);
+        let given = self.own_name(key, volume).unwrap_or(key);
         let name = self.report.keep(&volume.at, checked_name(given))?;
+        let claims = &self.options.site.claims;
+        if !claims.contains_key(&name) && claims.contains_key(&member_name(key)) {
+            let message = format!(
+                "with this name it is another volume: its data so far stays in claim {}",
+                member_name(key)
+            );
+            self.report.warn(&volume.at, message);
+        }
         let uses = self.services.iter().flat_map(|service| {
             service.node["volumes"]
                 .items()
@@ -137,6 +145,15 @@ impl<'a> Converter<'a> {
         Some(self.placed(name, volume, is_local, named.and_then(|named| named.node)))
     }
 
+    /// A volume's `name`, unless that is only what Compose calls it anyway, as in the output of `config`.
+    fn own_name(&self, key: &str, volume: &'a Node) -> Option<&'a str> {
+        let name = volume["name"].filled()?;
+        let has_claim = |name| self.options.site.claims.contains_key(&member_name(name));
+        let project = name.strip_suffix(key).and_then(|start| start.strip_suffix('_'));
+        let is_implied = project.is_some_and(|project| project == self.project.name() || has_claim(key));
+        (!is_implied || has_claim(name) || volume["external"].is_true()).then_some(name)
+    }
+
     fn placed(&self, name: String, volume: &Node, is_local: bool, node: Option<&str>) -> Claim {
         if is_local {
             return Claim::local(&self.options.site, name, node);
@@ -180,11 +197,14 @@ impl<'a> Converter<'a> {
                 node: site.node.as_deref(),
             });
         let is_whole = uses.iter().all(|(_, entry)| !entry["volume"]["subpath"].is_set());
-        let new = volume["name"].filled().filter(|_| is_whole).map(|volume| Named {
-            volume,
-            is_adopted: false,
-            node: None,
-        });
+        let new = self
+            .own_name(key, volume)
+            .filter(|_| is_whole)
+            .map(|volume| Named {
+                volume,
+                is_adopted: false,
+                node: None,
+            });
         of_container.or(left).or(new)
     }
 

@@ -21,11 +21,12 @@ fn a_file_with_most_keys() {
 
 #[test]
 fn the_merged_file_gives_the_same_objects() {
-    let project = compose(EVERYTHING);
-    assert_eq!(
-        compose(yaml::to_string(&project.document())).objects(),
-        project.objects()
-    );
+    let mut project = compose(EVERYTHING);
+    project.input.name = Some("shop".to_owned());
+    let mut document = project.document();
+    // A config's object is called what Compose calls the config.
+    assert_eq!(document["configs"]["site"]["name"].take(), "shop_site");
+    assert_eq!(compose(yaml::to_string(&document)).objects(), project.objects());
 }
 
 #[test]

@@ -269,3 +269,66 @@ fn a_restricted_user_needs_no_class() {
     );
     assert!(project.report().contains("of the default class"));
 }
+
+#[test]
+fn a_file_that_one_service_writes_is_no_copy_for_its_readers() {
+    let file =
+        "services: {a: {image: a, volumes: ['./state:/s']}, b: {image: b, volumes: ['./state:/s:ro']}}";
+    let project = compose(file).file("./state", "text").on_node();
+    assert_eq!(project.sources("b"), ["/srv/shop/state", "a-home"]);
+}
+
+#[test]
+fn a_port_at_one_address_keeps_its_service_on_the_machine() {
+    let project = || web("ports: ['127.0.0.1:8080:80']");
+    assert_eq!(project().on_node().sources("web"), ["web-home"]);
+    assert_eq!(
+        project().elsewhere().with_claim("web-home", "a").sources("web"),
+        ["web-home"]
+    );
+    assert!(project().elsewhere().sources("web").is_empty());
+}
+
+#[test]
+fn a_volume_that_gets_its_name_of_compose_keeps_its_claim() {
+    let named = |name: &str| {
+        compose(format!(
+            "{{services: {{web: {{image: a, volumes: ['data:/d']}}}}, volumes: {{data: {{name: {name}}}}}}}"
+        ))
+        .with_claim("data", "a")
+    };
+    assert_eq!(named("old_data").sources("web"), ["data"]);
+    assert_eq!(
+        named("old_data").with_claim("old-data", "a").sources("web"),
+        ["old-data"]
+    );
+    assert!(
+        named("rows")
+            .report()
+            .contains("its data so far stays in claim data")
+    );
+}
+
+#[test]
+fn an_images_volume_stays_with_a_service_that_gets_more_replicas() {
+    let holding = |keys: &str| {
+        let mut project = web(keys);
+        let claim = KnownClaim {
+            image_volume_of: Some("web".to_owned()),
+            ..KnownClaim::default()
+        };
+        project.site.claims.insert("web-state".to_owned(), claim);
+        project
+    };
+    let lasts = |project: Fixture| {
+        json!(project.objects())
+            .to_string()
+            .contains(r#"imageVolumes\":\"stack"#)
+    };
+    assert!(lasts(holding("scale: 2")) && !lasts(web("scale: 2")));
+    assert!(
+        holding("deploy: {mode: global}")
+            .report()
+            .contains("the data stays in claim web-state")
+    );
+}

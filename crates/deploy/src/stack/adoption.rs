@@ -9,6 +9,7 @@ use skep_compose::{Adopted, Folder};
 use super::{
     DeployOptions, RemoveOptions, Survey,
     former::{self, Former, Undo},
+    inventory::{Item, STORAGE},
     remove,
     survey::FOLDER,
 };
@@ -20,11 +21,11 @@ impl Survey {
     /// Says what a deployment takes over.
     ///
     /// # Errors
-    /// If that still runs, and is not to be stopped.
+    /// If that still runs and is not to be stopped, or the stack has other data than it.
     pub(super) fn announce(
         &self,
         ctx: &Context,
-        adopted: &[Adopted],
+        (wanted, adopted): (&[Item], &[Adopted]),
         options: DeployOptions,
     ) -> anyhow::Result<()> {
         for Adopted { volume, claim } in adopted {
@@ -42,6 +43,7 @@ impl Survey {
             }
             return Ok(());
         }
+        self.check_volumes(ctx, wanted)?;
         let started_in = self.former.iter().find_map(|former| former.directory.as_ref());
         if let (Some(other), Folder::On { path, .. }) = (started_in, &self.site.folder)
             && other != path
@@ -60,6 +62,34 @@ impl Survey {
             running.is_empty() || options.adopt || options.dry_run,
             "the project is running, and nothing was changed: pass --adopt to take it over, or give the stack another name"
         );
+        Ok(())
+    }
+
+    /// Names the volumes that the stack would not go on with.
+    fn check_volumes(&self, ctx: &Context, wanted: &[Item]) -> anyhow::Result<()> {
+        let claims = &self.site.claims;
+        let is_taken = |volume: &String| {
+            claims
+                .values()
+                .any(|claim| claim.docker_volume.as_ref() == Some(volume))
+                || wanted
+                    .iter()
+                    .any(|item| item.is_any(&STORAGE) && item.mentions(volume))
+        };
+        for former in &self.former {
+            for (path, volume) in former.volumes.iter().filter(|(_, volume)| !is_taken(volume)) {
+                let (title, runs) = (&former.title, former.undo.is_some());
+                ensure!(
+                    claims.is_empty() || !runs,
+                    "{title} has its {path} in the Docker volume {volume}, but the stack has data of its own, and nothing was changed: give the stack another name, or remove it first with `skep stack rm --volumes`"
+                );
+                if claims.is_empty() {
+                    ctx.warn(format_args!(
+                        "{path} of {title} is not taken over: its data stays in the Docker volume {volume}"
+                    ));
+                }
+            }
+        }
         Ok(())
     }
 
@@ -93,7 +123,7 @@ impl Survey {
         }
     }
 
-    fn running(&self) -> Vec<&Former> {
+    pub(super) fn running(&self) -> Vec<&Former> {
         self.former
             .iter()
             .filter(|former| former.undo.is_some())

@@ -4,12 +4,7 @@ use std::time::Duration;
 
 use anyhow::bail;
 use futures::{StreamExt, TryStreamExt, stream};
-use serde_json::Value;
-use skep_api::{
-    Kind,
-    convert::struct_from_value,
-    stack::{LOCALHOST, SERVICE},
-};
+use skep_api::{Kind, convert::struct_from_value, stack::SERVICE};
 use skep_client::{
     Context, ResourceId,
     errors::about,
@@ -23,7 +18,7 @@ use super::{
     Building, Survey,
     inventory::{self, CONTENT, Item, NETWORK, STORAGE, WORKLOADS},
     plan::{self, Step},
-    running,
+    ports, running,
     status::{self, Service},
     wait,
 };
@@ -84,15 +79,7 @@ pub async fn deploy(
     };
     let live = deploy.live(&wanted).await?;
     check_requirements(ctx, stack, &converted.requirements, &live)?;
-    survey.announce(ctx, &converted.adopted, options)?;
-    for old in live.iter().filter(|old| old.annotation(LOCALHOST).is_some()) {
-        if !survey.site.opens_localhost && wanted.iter().any(|item| item.id == old.id) {
-            ctx.warn(format_args!(
-                "{} is no longer at 127.0.0.1: only an administrator's deployment opens ports there",
-                old.id
-            ));
-        }
-    }
+    survey.announce(ctx, (&wanted, &converted.adopted), options)?;
     let staying = deploy.staying(&wanted, &live).await?;
     deploy.apply_all(&wanted, &live).await?;
     if converted.mounts_folder && !options.dry_run {
@@ -147,6 +134,9 @@ impl Deploy<'_> {
             .map(|item| Ok((item, plan::step(self.stack, item, live)?)));
         let steps: Vec<_> = steps.collect::<anyhow::Result<_>>()?;
         if self.options.dry_run {
+            if self.survey.running().is_empty() {
+                ports::warn(self.ctx, &self.survey.site, wanted, live);
+            }
             return self.predict_all(&steps, live).await;
         }
         let (namespace, steps) = steps.split_at(1);
@@ -161,6 +151,7 @@ impl Deploy<'_> {
         if self.options.adopt {
             self.survey.adopt(self.ctx, self.stack).await?;
         }
+        ports::warn(self.ctx, &self.survey.site, wanted, live);
         // Policies are in place before pods exist, and a Job is replaced before its dependents look at it.
         let (others, workloads) = steps.split_at(steps.partition_point(|(item, _)| !item.is_any(&WORKLOADS)));
         let (cluster_wide, others) =
@@ -315,7 +306,7 @@ impl Deploy<'_> {
             });
         }
         for item in old {
-            if !users.iter().any(|user| mentions(&user.object, &item.id.name)) {
+            if !users.iter().any(|user| user.mentions(&item.id.name)) {
                 self.delete(item).await?;
             }
         }
@@ -342,14 +333,6 @@ fn outcome(written: &Written, old: Option<&Item>) -> &'static str {
         WriteResult::Unchanged => "unchanged",
         _ if rolls => "configured, restarts",
         WriteResult::Configured | WriteResult::Unspecified => "configured",
-    }
-}
-
-fn mentions(value: &Value, name: &str) -> bool {
-    match value {
-        Value::Array(items) => items.iter().any(|item| mentions(item, name)),
-        Value::Object(fields) => fields.values().any(|field| mentions(field, name)),
-        other => other == name,
     }
 }
 

@@ -69,6 +69,11 @@ impl Item {
         kinds.contains(&self.id.kind)
     }
 
+    /// True if any of its values is this text.
+    pub(super) fn mentions(&self, name: &str) -> bool {
+        mentions(&self.object, name)
+    }
+
     /// True once its deletion has begun.
     pub fn is_deleting(&self) -> bool {
         self.object["metadata"]["deletionTimestamp"].is_string()
@@ -161,4 +166,12 @@ pub fn items(value: &Value) -> impl Iterator<Item = &Value> {
 /// A text; empty for other values.
 pub fn text(value: &Value) -> &str {
     value.as_str().unwrap_or_default()
+}
+
+fn mentions(value: &Value, name: &str) -> bool {
+    match value {
+        Value::Array(items) => items.iter().any(|item| mentions(item, name)),
+        Value::Object(fields) => fields.values().any(|field| mentions(field, name)),
+        other => other == name,
+    }
 }

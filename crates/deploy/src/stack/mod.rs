@@ -11,6 +11,7 @@ mod images;
 pub mod inventory;
 mod one_off;
 mod plan;
+mod ports;
 mod remove;
 mod running;
 mod services;

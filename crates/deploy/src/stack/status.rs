@@ -111,12 +111,10 @@ impl Service {
             return None;
         }
         let states = || pods().map(|pod| &self.status_in(pod)["state"]);
-        if let Some(code) =
-            states().find_map(|state| state["terminated"]["exitCode"].as_i64().filter(|code| *code != 0))
-        {
+        if let Some(failure) = states().find_map(failure) {
             return Some((
                 Phase::Failed,
-                format!("exited with code {code}, and its `restart` leaves it so"),
+                format!("{failure}, and its `restart` leaves it so"),
             ));
         }
         if states().all(|state| state.is_null() || state["terminated"].is_object()) {
@@ -280,8 +278,8 @@ pub fn obstacle(pod: &Item, container: &Value) -> Option<String> {
             .then(|| format!("pending: {}", message(unscheduled)));
     }
     let state = &container["state"];
-    if let Some(code) = state["terminated"]["exitCode"].as_i64().filter(|code| *code != 0) {
-        return Some(format!("exited with code {code}"));
+    if let Some(failure) = failure(state) {
+        return Some(failure);
     }
     if let Some(why) = state["waiting"]["message"].as_str() {
         return Some(format!("{}: {why}", text(&state["waiting"]["reason"])));
@@ -319,4 +317,15 @@ pub fn stays_with(pod: &Item) -> String {
         );
     }
     data.join(", ")
+}
+
+/// How a container in this state has failed. One that the engine could not start has a message instead of a log.
+fn failure(state: &Value) -> Option<String> {
+    let ended = &state["terminated"];
+    let code = ended["exitCode"].as_i64().filter(|code| *code != 0)?;
+    let why = text(&ended["message"])
+        .lines()
+        .next()
+        .map(|line| format!(" ({})", line.escape_debug()));
+    Some(format!("exited with code {code}{}", why.unwrap_or_default()))
 }

@@ -1,7 +1,7 @@
 //! Finds out, before a conversion, where a stack's data is: in the cluster, and on the client's machine if that is a node.
 
 use std::{
-    collections::BTreeMap,
+    collections::{BTreeMap, BTreeSet},
     net::{IpAddr, UdpSocket},
 };
 
@@ -9,7 +9,7 @@ use anyhow::{Context as _, bail, ensure};
 use serde_json::json;
 use skep_api::{
     Kind, Node, PersistentVolume, PersistentVolumeClaim, Pod, ReclaimPolicy, RestartPolicy,
-    stack::{CONTAINER_OPTIONS, DOCKER_VOLUME, SERVICE, STACK, member_name},
+    stack::{CONTAINER_OPTIONS, DOCKER_VOLUME, MOUNT_PATH, SERVICE, STACK, member_name},
     well_known::{FROM_BACKUP, SELECTED_NODE},
 };
 use skep_client::{Context, ResourceId, errors::if_permitted, live, reads};
@@ -126,6 +126,9 @@ impl Survey {
             .collect();
         self.former = former?;
         self.former.retain(|former| wanted.contains(&former.service));
+        if nodes.len() > 1 && !self.is_deployed && !self.former.is_empty() {
+            warn_of_local_images(ctx, project).await;
+        }
         // The pods have gone on with data of their own.
         for former in self.former.iter().filter(|_| !self.is_deployed) {
             let node = node_of(ctx, former, &self.site, nodes)?;
@@ -139,6 +142,19 @@ impl Survey {
                 });
         }
         Ok(())
+    }
+}
+
+/// A service without data may move to a node that cannot pull its image.
+async fn warn_of_local_images(ctx: &Context, project: &Project) {
+    let builds = project.builds();
+    let mut images: BTreeSet<&str> = project.images().collect();
+    images.retain(|image| builds.iter().all(|build| build.image != *image));
+    for image in images {
+        let digests = docker::run(&["image", "inspect", "--format={{len .RepoDigests}}", "--", image]).await;
+        if digests.is_ok_and(|count| count.trim() == "0") {
+            ctx.warn(format_args!("the image {image} is from no registry: if other nodes lack it, run `skep image push {image}` first"));
+        }
     }
 }
 
@@ -202,6 +218,11 @@ fn known_claims(
                 .map(str::to_owned)
                 .or(selected.cloned()),
             docker_volume: meta.annotations.get(DOCKER_VOLUME).cloned(),
+            image_volume_of: meta
+                .annotations
+                .get(MOUNT_PATH)
+                .and(meta.labels.get(SERVICE))
+                .cloned(),
             is_adopted: volume
                 .is_some_and(|volume| volume.spec.persistent_volume_reclaim_policy == ReclaimPolicy::Retain),
             is_foreign: !is_own || !(class.is_empty() || class == format!("{stack}.{}", meta.name)),

@@ -249,6 +249,10 @@ fn a_project_behaves_as_under_compose_and_moves_both_ways_with_its_data() {
 
     let adopted = project("theirs", true);
     assert_refused(&adopted.run("deploy", "2"), "pass --adopt");
+    assert_contains(
+        &adopted.ok("deploy --dry-run second").stderr,
+        "port 8002 of this machine is in use",
+    );
     assert!(cluster.object("namespace/theirs").is_null());
     assert_contains(
         &adopted.ok("deploy --adopt --detach=false").stderr,
