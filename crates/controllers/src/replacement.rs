@@ -11,6 +11,7 @@ use skep_state::{Change, State};
 use crate::{
     Replicated,
     pods::{is_active, replaced_until},
+    storage::holds_image_volume,
 };
 
 /// How long a mark for replacement lasts without a renewal.
@@ -34,7 +35,9 @@ pub fn replaceable<'a>(state: &'a State, pod: &Pod) -> Option<Replicated<'a>> {
     let mut claims = pod
         .claims()
         .filter_map(|key| state.get::<PersistentVolumeClaim>(&key));
-    if claims.any(|claim| claim.spec.access_modes == [AccessMode::ReadWriteOnce]) {
+    if claims.any(|claim| claim.spec.access_modes == [AccessMode::ReadWriteOnce])
+        || holds_image_volume(state, pod)
+    {
         return None;
     }
     Replicated::owning(state, pod)

@@ -13,6 +13,7 @@ use crate::{
     owners::controller_of,
     pods::{dependents, is_active, is_replaced},
     replacement::replaceable,
+    storage::holds_image_volume,
 };
 
 /// How long a pod must have been ready before it is moved.
@@ -48,6 +49,9 @@ pub(super) fn check<'a>(state: &'a State, pod: &Pod, now: Time) -> Result<Replic
         .volumes
         .iter()
         .try_for_each(|volume| stays(pod, volume))?;
+    if holds_image_volume(state, pod) {
+        return Err("the data of its image's volume is on its node".to_owned());
+    }
     let after = annotations.get(well_known::REBALANCE_AFTER);
     if let Some(after) = after
         .and_then(|after| after.parse::<Time>().ok())

@@ -62,9 +62,7 @@ impl Controller for ImageVolumeController {
         let Some(pod) = pod.filter(|_| creation::is_open(ctx.state, &key.namespace)) else {
             return result;
         };
-        let paths: Option<BTreeMap<String, Vec<String>>> =
-            report(pod).and_then(|text| serde_json::from_str(text).ok());
-        for (container, paths) in paths.unwrap_or_default() {
+        for (container, paths) in reported(pod) {
             for path in paths.iter().take(PATHS_MAX) {
                 match record(ctx.state, pod, &container, path) {
                     Ok(change) => result.changes.extend(change),
@@ -132,6 +130,17 @@ pub(crate) fn mount_claims(state: &State, pod: &mut Pod) {
     }
 }
 
+/// True if the pod has an image's volume of its service. A successor gets that only if it is created after this pod's end has begun.
+pub(crate) fn holds_image_volume(state: &State, pod: &Pod) -> bool {
+    let mut claims = pod
+        .claims()
+        .filter_map(|key| state.get::<PersistentVolumeClaim>(&key));
+    claims.any(|claim| claim.metadata.annotations.contains_key(MOUNT_PATH))
+        || reported(pod)
+            .keys()
+            .any(|container| lifetime(pod, container) == Lifetime::Stack)
+}
+
 /// True if an active pod mounts the claim, or is the one that its volume was created in.
 fn is_held(state: &State, new: &Pod, claim: &PersistentVolumeClaim, container: &str, path: &str) -> bool {
     let mut labels = new.metadata.labels.clone();
@@ -147,6 +156,12 @@ fn is_held(state: &State, new: &Pod, claim: &PersistentVolumeClaim, container: &
 
 fn report(pod: &Pod) -> Option<&str> {
     Condition::find(&pod.status.conditions, IMAGE_VOLUMES).map(|condition| condition.message.as_str())
+}
+
+/// The paths of the images' volumes that the node has created for the pod, by container.
+fn reported(pod: &Pod) -> BTreeMap<String, Vec<String>> {
+    let paths = report(pod).and_then(|text| serde_json::from_str(text).ok());
+    paths.unwrap_or_default()
 }
 
 /// A pod that is no replica of a service has no successor.

@@ -19,7 +19,7 @@ use skep_state::{Change, State, StateEvent, Verb};
 pub(crate) use self::{
     claim::ClaimController,
     ephemeral::EphemeralController,
-    image_volumes::{ImageVolumeController, mount_claims},
+    image_volumes::{ImageVolumeController, holds_image_volume, mount_claims},
     placement::Restriction,
     snapshot::SnapshotController,
     volume::VolumeController,

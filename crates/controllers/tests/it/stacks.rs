@@ -5,6 +5,7 @@ use skep_api::{
     Condition, ConditionStatus, Deployment, PersistentVolume, PersistentVolumeClaim, Pod, ReplicaSet,
     stack::{COMPLETED, CONTAINER_OPTIONS, IMAGE_VOLUMES, SERVICE, anonymous_claim},
 };
+use skep_controllers::replaceable;
 use skep_state::Propagation;
 
 use crate::sim::{Sim, manifest};
@@ -56,6 +57,18 @@ fn an_images_volume_goes_to_the_successor_and_not_to_a_further_replica() {
     assert!(claims_of_pods(&sim).is_empty());
     replace(&mut sim, &first);
     assert_eq!(claims_of_pods(&sim), [anonymous_claim("db", "/state")]);
+}
+
+#[test]
+fn a_drain_starts_no_replacement_beside_a_pod_with_an_images_volume() {
+    let mut sim = service("db", &json!({"imageVolumes": "stack"}));
+    let starts_first = |sim: &Sim| replaceable(&sim.state, sim.pods()[0]).is_some();
+    let first = first_pod(&sim);
+    assert!(starts_first(&sim));
+    report_volume(&mut sim, &first);
+    assert!(!starts_first(&sim));
+    replace(&mut sim, &first);
+    assert!(sim.pods()[0].is_ready() && !starts_first(&sim));
 }
 
 #[test]
