@@ -250,7 +250,7 @@ async fn start(id: &str) -> anyhow::Result<()> {
     loop {
         match docker::run(&["start", "--", id]).await {
             Err(error) if starts < STARTS_MAX && error.to_string().contains("address already in use") => {
-                starts += 1
+                starts += 1;
             }
             result => return result.map(drop),
         }

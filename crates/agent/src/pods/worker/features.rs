@@ -1,5 +1,6 @@
-//! Fits a container to the features of the node's engine: its runtimes, SELinux, and recursively read-only mounts.
+//! Fits a container to the features of the node's engine: its runtimes, its limits, SELinux, and recursively read-only mounts.
 
+use nix::sys::resource::{Resource, getrlimit, setrlimit};
 use skep_api::{Kind, Object, ObjectKey};
 
 use super::{execute::Job, outcome::Problem};
@@ -16,6 +17,17 @@ pub(super) async fn fit(job: &Job, name: &str, spec: &mut ContainerSpec) -> Resu
         Problem::new(NO_RUNTIME, message)
     };
     spec.runtime = handler(job).map_err(no_runtime)?;
+    for (kind, limits) in &mut spec.ulimits {
+        if let Some(most) = ceiling(kind, limits[1].cast_unsigned()) {
+            *limits = limits.map(|limit| limit.cast_unsigned().min(most).cast_signed());
+            job.note(
+                name,
+                true,
+                "UlimitLowered",
+                format!("the ulimit {kind} is {most}: this machine allows no more"),
+            );
+        }
+    }
     let is_label = |option: &String| option.starts_with("label=");
     let has_label = spec.security_opt.iter().any(is_label);
     if spec.runtime.is_empty() && spec.recursive_read_only.is_empty() && !has_label {
@@ -49,6 +61,21 @@ pub(super) async fn fit(job: &Job, name: &str, spec: &mut ContainerSpec) -> Resu
     Ok(())
 }
 
+/// The hard limit of the machine's programs, if it cannot be raised to the wanted one: the engine would not start the container.
+fn ceiling(kind: &str, wanted: u64) -> Option<u64> {
+    let resource = match kind {
+        "core" => Resource::RLIMIT_CORE,
+        "fsize" => Resource::RLIMIT_FSIZE,
+        "memlock" => Resource::RLIMIT_MEMLOCK,
+        "nofile" => Resource::RLIMIT_NOFILE,
+        "nproc" => Resource::RLIMIT_NPROC,
+        "stack" => Resource::RLIMIT_STACK,
+        _ => return None,
+    };
+    let (soft, hard) = getrlimit(resource).ok()?;
+    (wanted > hard && setrlimit(resource, soft, wanted).is_err()).then_some(hard)
+}
+
 /// The handler of the pod's RuntimeClass; empty without one.
 fn handler(job: &Job) -> Result<String, String> {
     let name = job.desired.pod.spec.runtime_class_name.as_deref();
@@ -62,5 +89,17 @@ fn handler(job: &Job) -> Result<String, String> {
     {
         Some(Object::RuntimeClass(class)) => Ok(class.handler.clone()),
         _ => Err(format!("RuntimeClass {name:?} not found")),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn open_files_have_a_ceiling_on_every_machine() {
+        let (_, hard) = getrlimit(Resource::RLIMIT_NOFILE).unwrap();
+        assert_eq!(ceiling("nofile", u64::MAX), Some(hard));
+        assert_eq!(ceiling("nofile", hard), None);
     }
 }
