@@ -39,7 +39,7 @@ def compare(compose: str, skep: str, folder: Path, case: dict[str, Any]) -> list
 
     def run(*command: str, text: str = "") -> tuple[Any, str, str]:
         done = subprocess.run(
-            [*command, "--format", form], cwd=folder / case.get("in", ""), env=variables, input=text, capture_output=True, text=True
+            [*command, "--format", form], cwd=folder / case.get("in", ""), env=variables, input=text, capture_output=True, text=True, check=False
         )
         assert done.returncode in (0, 1) or command[0] == compose, done.stderr
         parse = json.loads if form == "json" else yaml.safe_load

@@ -4,12 +4,13 @@ import json
 import sys
 from random import Random
 
-SCALARS = """0123 089 1.10 1.0 .5 -0 +1 1e3 1e7 0.00001 1_000 0x1F 0o17 0b11 12345678901234567890123 True FALSE yes no ~ 1:30 2001-2-3
-2001-02-03T04:05:06.70+01:00 1.2.3 -x '0123' "" $A ${B:-b} ${U:-${A}} ${E-e} ${E:+e} $$A a$ ${COMPOSE_PROJECT_NAME}""".split()
-WORDS = r"""a,-b,#c,d#e,'f g',"h i",'',"j\nk","l\.m",'n\o',p\ q,\"r,$$s,$$(t u),`v w`,&&,>,2>&1,x;y,|,"&",é""".split(",")
+SCALARS = ["0123", "089", "1.10", "1.0", ".5", "-0", "+1", "1e3", "1e7", "0.00001", "1_000", "0x1F", "0o17",
+           "0b11", "12345678901234567890123", "True", "FALSE", "yes", "no", "~", "1:30", "2001-2-3", "2001-02-03T04:05:06.70+01:00", "1.2.3",
+           "-x", "'0123'", '""', "$A", "${B:-b}", "${U:-${A}}", "${E-e}", "${E:+e}", "$$A", "a$", "${COMPOSE_PROJECT_NAME}"]
+WORDS = [r"a", r"-b", r"#c", r"d#e", r"'f g'", r'"h i"', r"''", r'"j\nk"', r'"l\.m"', r"'n\o'", r"p\ q", r'\"r', r"$$s", r"$$(t u)", r"`v w`", r"&&", r">", r"2>&1", r"x;y", r"|", r'"&"', r"é"]
 VALUES = ["a", "a b", "a #b", "a#b", " #a", "'$A \\n'", '"$A\\t\\$A\\\\"', '"a\nb"', "'a\\\\'", "'a\\'b'", "${U:-u}", "$$A", '"a" # b', "", "$OWN"]
-DURATIONS = "0s 1s 90s 1500ms 1h 1m30s 250us 1.5h 2d".split()
-SIZES = "1000 64m 1.5g 0.3G 512kb 2GiB".split()
+DURATIONS = ["0s", "1s", "90s", "1500ms", "1h", "1m30s", "250us", "1.5h", "2d"]
+SIZES = ["1000", "64m", "1.5g", "0.3G", "512kb", "2GiB"]
 
 # The values of a service's keys, in YAML's flow style. Of a tuple, several are chosen for a list.
 KEYS: dict[str, list[str] | tuple[str, ...]] = {
