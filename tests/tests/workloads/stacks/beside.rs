@@ -31,7 +31,7 @@ services:
     user: app
     restart: always
     init: true
-    ulimits: {nofile: {soft: 100, hard: 200}, core: 0}
+    ulimits: {nofile: 200, fsize: {soft: 1024000, hard: 2048000}}
     pids_limit: 77
     stop_grace_period: 1s
     environment: [VERSION]
@@ -159,7 +159,7 @@ impl Project<'_> {
             ("order", self.read("seeded")),
             ("port", self.published()),
             ("user", self.shell("db", "id -u")),
-            ("limits", self.shell("db", "ulimit -Sn; ulimit -Hn; ulimit -Hc; cd /sys/fs/cgroup; cat pids.max pids/pids.max 2>&-; true")),
+            ("limits", self.shell("db", "ulimit -Hn; ulimit -Sf; ulimit -Hf; cd /sys/fs/cgroup; cat pids.max pids/pids.max 2>&-; true")),
             ("mode", self.shell("db", "stat -Lc %a /key")),
             ("init", self.shell("db", "grep -c init /proc/1/comm || true")),
             ("gateway", self.shell("db", "grep -c machine /etc/hosts")),
