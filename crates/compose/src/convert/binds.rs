@@ -186,6 +186,12 @@ impl Converter<'_> {
         let node = self.options.site.copy_to.as_deref().filter(|_| !is_empty);
         let problem = if service.is_global() {
             "write an absolute path that each node has, or add `:ro` for a copy of up to 1 MiB"
+        } else if !is_empty && node.is_none() && self.options.site.is_restricted {
+            let message = format!(
+                "your rights do not cover the nodes' folders, such as {root}: pass --copy-files=NODE to copy it into a volume once, or ask an administrator to deploy"
+            );
+            self.report.error(&entry.at, message);
+            return None;
         } else if !is_empty && node.is_none() {
             "pass --copy-files to copy it into a volume once, or deploy on a node that has the project's folder"
         } else {

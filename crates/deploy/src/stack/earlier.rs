@@ -9,7 +9,7 @@ use skep_api::{
     well_known::OF_JOB,
 };
 use skep_client::Context;
-use skep_compose::{SPEC_HASH, STAYS_WITH, Stack};
+use skep_compose::{STAYS_WITH, Stack};
 
 use super::{
     Survey,
@@ -53,14 +53,13 @@ impl Survey {
         }
     }
 
-    /// Gives a wanted workload the pods that it is to keep.
+    /// Gives a wanted workload the pods that it is to keep. Nothing of a Job can be changed, so that becomes the existing one.
     pub(super) fn restore(&self, wanted: &mut Item) {
         let Some(old) = self.earlier.iter().find(|old| old.id == wanted.id) else {
             return;
         };
-        if let Some(hash) = old.annotation(SPEC_HASH) {
-            wanted.object["metadata"]["annotations"][SPEC_HASH] = hash.into();
-            wanted.object["spec"] = old.object["spec"].clone();
+        if old.id.kind == Kind::Job {
+            wanted.object = old.object.clone();
         } else {
             wanted.object["spec"]["template"] = old.object["spec"]["template"].clone();
         }

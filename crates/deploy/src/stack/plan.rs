@@ -33,7 +33,8 @@ pub(super) fn step<'a>(stack: &str, wanted: &Item, live: &'a [Item]) -> anyhow::
             old.id
         );
     }
-    if old.is_any(&STORAGE) || old.id.kind == Kind::Namespace {
+    let is_itself = wanted.object["metadata"].get("uid").is_some();
+    if is_itself || old.is_any(&STORAGE) || old.id.kind == Kind::Namespace {
         return Ok(Step::Keep);
     }
     if !old.is_in(stack) {
