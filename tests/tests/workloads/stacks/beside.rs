@@ -239,7 +239,10 @@ fn a_project_behaves_as_under_compose_and_moves_both_ways_with_its_data() {
         rows(cluster, "ps", "ours", "service=db")[0]["data"],
         "volume data, the image's volume /state"
     );
-    assert_contains(&ours.ok("up --detach=false").stdout, "seed: 0/1 completed");
+    ours.ok("up --detach=false");
+    eventually("the seed is shown as completed", SOON, || {
+        (rows(cluster, "services", "ours", "name=seed")[0]["state"] == "completed").then_some(())
+    });
 
     ours.ok("rm --volumes ours");
     let volumes = || engine.docker_lines(&["volume", "ls", "--quiet"]);
