@@ -28,7 +28,7 @@ const FLAGS: [(&str, &str); 17] = [
 /// An image that a project builds.
 #[derive(Clone, Debug)]
 pub struct Build {
-    /// Its name in the engine.
+    /// The image's tag in the local engine.
     pub image: String,
     /// The name is a service's `image`, not the default: a registry may have it.
     pub is_named: bool,
@@ -40,9 +40,9 @@ pub struct Build {
     pub arguments: Vec<String>,
     /// The working directory of that command.
     pub directory: String,
-    /// Its standard input.
+    /// The inline Dockerfile, for the command's standard input.
     pub input: String,
-    /// Its further variables, which hold secrets.
+    /// Environment variables with the build's secrets.
     pub variables: BTreeMap<String, String>,
 }
 

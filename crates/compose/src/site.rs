@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 /// Where a stack is deployed. The default knows no cluster.
 #[derive(Clone, Debug, Default)]
 pub struct Site {
-    /// Where the project's folder is.
+    /// The node and path behind relative bind mounts.
     pub folder: Folder,
     /// The node that the client runs on.
     pub node: Option<String>,
@@ -83,7 +83,7 @@ impl Upload {
 /// A Docker volume that a stack takes over.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Adopted {
-    /// Its name in the engine.
+    /// The Docker volume's name.
     pub volume: String,
     /// The name of its claim.
     pub claim: String,

@@ -57,7 +57,7 @@ pub struct Options {
     pub registry_auth: Option<Json>,
     /// By the names of services in the files: the images that they run instead of their `image`, because they were built.
     pub images: BTreeMap<String, String>,
-    /// What is there already.
+    /// The claims, pods and Docker volumes that exist before the deployment.
     pub site: Site,
 }
 

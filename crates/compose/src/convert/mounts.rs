@@ -16,7 +16,7 @@ pub(super) struct Mounts {
     pub(super) by_target: BTreeMap<String, Json>,
     /// True if the container writes to a named volume that lives on one node.
     pub(super) writes_local_volume: bool,
-    /// What it uses that only one node has.
+    /// The claims, paths and addresses that tie the container to one node.
     pub(super) data: Vec<Data>,
 }
 

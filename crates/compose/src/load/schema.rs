@@ -50,7 +50,7 @@ pub(super) enum Shape {
     Either(&'static Shape, &'static Shape),
     /// A key whose zero or empty value is printed, as it differs from the default.
     Kept(&'static Shape),
-    /// A key that skep does not honour: mistakes in it are only warned of.
+    /// A key whose mistakes are only warned of: skep does not honour it, or released versions did not.
     Ignored(&'static Shape),
 }
 

@@ -27,7 +27,7 @@ const PATHS_MAX: usize = 64;
 /// Claims need a size. Docker's volumes have none, so this one is small enough for any quota.
 const SIZE_BYTES: i64 = 1 << 20;
 
-/// Its keys are those of pods.
+/// Creates a claim and a persistent volume for each image volume that a pod reports.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct ImageVolumeController;
 

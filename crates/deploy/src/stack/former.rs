@@ -45,7 +45,7 @@ pub(super) struct Former {
     flags: Vec<String>,
 }
 
-/// What an adoption has changed.
+/// A container or service that `--adopt` has stopped, with the settings to restore.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub(super) enum Undo {
