@@ -2,11 +2,21 @@
 
 use std::time::Duration;
 
+const UNITS: [(&str, f64); 4] = [("ms", 0.001), ("s", 1.0), ("m", 60.0), ("h", 3600.0)];
+
 /// Parses a duration such as `300ms`, `90s`, `1m30s`, `2h` or `0`; a bare number counts seconds.
 ///
 /// # Errors
 /// The message says how durations are written.
 pub fn parse(text: &str) -> Result<Duration, String> {
+    parse_with(text, &[])
+}
+
+/// As [`parse`], with more units, each with its length in seconds.
+///
+/// # Errors
+/// The message says how durations are written.
+pub fn parse_with(text: &str, more: &[(&str, f64)]) -> Result<Duration, String> {
     let wrong = || format!("`{text}` is not a duration such as 30s, 5m or 1h30m");
     if let Ok(secs) = text.parse::<u64>() {
         return Ok(Duration::from_secs(secs));
@@ -24,7 +34,8 @@ pub fn parse(text: &str) -> Result<Duration, String> {
         let unit = rest
             .find(|c: char| c.is_ascii_digit() || c == '.')
             .unwrap_or(rest.len());
-        total += number * seconds_in(&rest[..unit]).ok_or_else(wrong)?;
+        let known = UNITS.iter().chain(more).find(|(name, _)| *name == &rest[..unit]);
+        total += number * known.ok_or_else(wrong)?.1;
         rest = &rest[unit..];
     }
     Duration::try_from_secs_f64(total).map_err(|_| wrong())
@@ -36,16 +47,6 @@ pub fn parse_age(text: &str) -> Option<Duration> {
         Some(days) => Some(Duration::from_hours(24) * days.parse().ok()?),
         None => parse(text).ok().filter(|_| text.ends_with(char::is_alphabetic)),
     }
-}
-
-fn seconds_in(unit: &str) -> Option<f64> {
-    Some(match unit {
-        "ms" => 0.001,
-        "s" => 1.0,
-        "m" => 60.0,
-        "h" => 3600.0,
-        _ => return None,
-    })
 }
 
 /// Formats a duration in at most two units, as tables show it: `45s`, `2m30s`, `12m`, `3h5m`, `2d3h`, `400d`, `3y`.

@@ -20,35 +20,16 @@ pub(crate) fn count(text: &str) -> Result<u32, String> {
 
 /// A duration such as `1m30s` or `1d`; a bare number counts seconds.
 pub(crate) fn duration(text: &str) -> Result<Duration, String> {
-    let seconds = text.parse::<u64>().ok().map(|seconds| seconds as f64 * 1e9);
-    let nanos = seconds.or_else(|| nanos(text));
-    let nanos = nanos.ok_or_else(|| format!("`{text}` is not a duration such as 30s, 5m or 1h30m"))?;
-    let duration = Some(Duration::from_nanos(nanos.round() as u64));
+    let more = [
+        ("ns", 1e-9),
+        ("us", 1e-6),
+        ("µs", 1e-6),
+        ("d", 86_400.0),
+        ("w", 604_800.0),
+    ];
+    let duration = Some(skep_api::duration::parse_with(text, &more)?);
     let duration = duration.filter(|duration| *duration <= DURATION_MAX);
     duration.ok_or_else(|| format!("`{text}` is longer than the limit of a year"))
-}
-
-fn nanos(mut text: &str) -> Option<f64> {
-    let is_numeric = |c: char| c.is_ascii_digit() || c == '.';
-    let mut total = None;
-    while !text.is_empty() {
-        let (number, rest) = text.split_at(text.find(|c| !is_numeric(c))?);
-        let (unit, rest) = rest.split_at(rest.find(is_numeric).unwrap_or(rest.len()));
-        let factor = match unit {
-            "ns" => 1.0,
-            "us" | "µs" => 1e3,
-            "ms" => 1e6,
-            "s" => 1e9,
-            "m" => 60e9,
-            "h" => 3600e9,
-            "d" => 24.0 * 3600e9,
-            "w" => 7.0 * 24.0 * 3600e9,
-            _ => return None,
-        };
-        *total.get_or_insert(0.0) += number.parse::<f64>().ok()? * factor;
-        text = rest;
-    }
-    total
 }
 
 /// A duration as Compose prints it: `500ms`, `1m30s`, `1h0m0s`.
