@@ -1,4 +1,15 @@
-//! Labels, annotations and ports with a meaning to skep.
+//! Labels, annotations, names and ports with a meaning to skep.
+
+use crate::{Kind, ServiceAccount};
+
+/// The ConfigMap with the certificate of the cluster's CA.
+pub const ROOT_CA: &str = "kube-root-ca.crt";
+
+/// The objects that the cluster creates in each namespace.
+pub const IN_EVERY_NAMESPACE: [(Kind, &str); 2] = [
+    (Kind::ServiceAccount, ServiceAccount::DEFAULT),
+    (Kind::ConfigMap, ROOT_CA),
+];
 
 /// The port at which pods find each node's kubelet. Nothing listens there, so it is open to nobody else.
 pub const KUBELET_PORT: u16 = 10250;

@@ -2,13 +2,19 @@
 
 use std::{collections::BTreeMap, time::Duration};
 
-use skep_api::{Condition, ConditionStatus, Kind, Namespace, Object, ObjectKey, Resource};
+use skep_api::{
+    Condition, ConditionStatus, Kind, Namespace, Object, ObjectKey, Resource, well_known::IN_EVERY_NAMESPACE,
+};
 use skep_state::{Change, DeleteOptions, State, StateEvent};
 
 use crate::{Context, Controller, Reconciled, pods::status_change};
 
 /// The finalizer that is removed once the contents are gone.
 const CONTENTS: &str = "kubernetes";
+
+/// How long the contents stay after the deletion of their namespace, as in Kubernetes. `kubectl delete -f` of a manifest that
+/// begins with its namespace counts on that: it fails for each object that is gone before its turn.
+const GRACE: Duration = Duration::from_secs(5);
 
 /// The most objects deleted in one pass; the next one continues.
 const OBJECTS_PER_PASS_MAX: usize = 500;
@@ -66,6 +72,10 @@ impl Controller for NamespaceController {
         let Some(namespace) = going(ctx.state, key) else {
             return result;
         };
+        result.again_in = grace_left(ctx, namespace);
+        if result.again_in.is_some() {
+            return result;
+        }
         let mut contents = contents(ctx.state, &key.name).peekable();
         if contents.peek().is_none() {
             // Other finalizers may keep the namespace, whose conditions would then name contents that are gone.
@@ -95,6 +105,18 @@ impl Controller for NamespaceController {
         }
         result
     }
+}
+
+/// The rest of [`GRACE`], unless the namespace has only what the cluster has put there, or the clock was set back.
+fn grace_left(ctx: &Context<'_>, namespace: &Namespace) -> Option<Duration> {
+    let deleted = namespace.metadata.deletion_timestamp?;
+    let left = deleted.plus(GRACE).since(ctx.now);
+    let is_users = |object: &Object| {
+        object.kind() != Kind::Event
+            && !IN_EVERY_NAMESPACE.contains(&(object.kind(), object.meta().name.as_str()))
+    };
+    let lasts = !left.is_zero() && deleted <= ctx.now;
+    (lasts && contents(ctx.state, &namespace.metadata.name).any(is_users)).then_some(left)
 }
 
 fn changes_finalizers(event: &StateEvent) -> bool {

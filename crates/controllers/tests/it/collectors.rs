@@ -96,7 +96,9 @@ fn namespace_goes_after_its_contents() {
     sim.advance(5);
     assert!(sim.state.list::<Event>(Some("shop")).count() > 0);
     sim.delete::<Namespace>("shop", Propagation::Background);
-    sim.settle();
+    sim.advance(4);
+    assert!(sim.pods().iter().all(|pod| !pod.metadata.is_deleting()));
+    sim.advance(1);
     let shop = ObjectKey::cluster("shop");
     assert!(
         sim.state.get::<Namespace>(&shop).is_some(),
@@ -116,6 +118,17 @@ fn namespace_goes_after_its_contents() {
             .all(|kind| sim.state.objects(kind, Some("shop")).next().is_none())
     );
     assert_eq!(sim.get::<Deployment>("web").status.available_replicas, 1);
+}
+
+#[test]
+fn namespace_without_objects_of_users_goes_at_once() {
+    let mut sim = Sim::new();
+    sim.create(namespace("shop"));
+    sim.create(config_map("kube-root-ca.crt").namespace("shop"));
+    sim.settle();
+    sim.delete::<Namespace>("shop", Propagation::Background);
+    sim.settle();
+    assert!(sim.find::<Namespace>("shop").is_none());
 }
 
 #[test]

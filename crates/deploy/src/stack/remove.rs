@@ -1,7 +1,7 @@
 //! Removes the objects of a stack. Volumes stay unless asked, and so do objects that others have added.
 
 use futures::future::try_join_all;
-use skep_api::{Kind, stack::DOCKER_VOLUME};
+use skep_api::{Kind, stack::DOCKER_VOLUME, well_known::IN_EVERY_NAMESPACE};
 use skep_client::{Context, discovery, errors};
 
 use super::inventory::{self, CONTENT, Item, NETWORK, STORAGE, WORKLOADS};
@@ -94,12 +94,6 @@ async fn delete(options: RemoveOptions, ctx: &Context, own: &[Item], kinds: &[Ki
     }
     Ok(())
 }
-
-/// Objects that the cluster creates in each namespace.
-const IN_EVERY_NAMESPACE: [(Kind, &str); 2] = [
-    (Kind::ServiceAccount, "default"),
-    (Kind::ConfigMap, "kube-root-ca.crt"),
-];
 
 /// The objects that deleting the namespace would take along, without those that controllers derive from others.
 async fn remaining(ctx: &Context, stack: &str) -> anyhow::Result<Vec<Item>> {

@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
-use skep_api::{ConfigMap, Kind, Namespace, ObjectKey};
+use skep_api::{ConfigMap, Kind, Namespace, ObjectKey, well_known::ROOT_CA};
 use skep_controllers::ServiceRanges;
 use skep_state::{Change, State};
 
@@ -18,8 +18,6 @@ use crate::{
         standard_objects,
     },
 };
-
-const ROOT_CA: &str = "kube-root-ca.crt";
 
 /// The most changes in a log entry.
 const BATCH: usize = 128;
