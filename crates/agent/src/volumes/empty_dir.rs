@@ -13,6 +13,8 @@ use super::{
 const MODE: u32 = 0o777;
 /// New files inherit the folder's group.
 const SET_GID: u32 = 0o2000;
+/// Only its owner may remove a file. The default of a tmpfs, which a kubelet and Docker keep; Ruby refuses a `/tmp` without it.
+const STICKY: u32 = 0o1000;
 
 pub(super) fn set_up(
     path: &Path,
@@ -41,7 +43,12 @@ pub(super) fn set_up(
         return Ok(());
     }
     ownership::give(path, fs_group)?;
-    let mode = if fs_group.is_some() { MODE | SET_GID } else { MODE };
+    let sticky = if source.medium == StorageMedium::Memory {
+        STICKY
+    } else {
+        0
+    };
+    let mode = MODE | sticky | fs_group.map_or(0, |_| SET_GID);
     fs::set_permissions(path, fs::Permissions::from_mode(mode))
         .map_err(|error| VolumeError::io("open up", path, &error))
 }

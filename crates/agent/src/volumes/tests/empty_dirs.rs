@@ -49,7 +49,7 @@ fn a_folder_in_memory_holds_as_much_as_it_may() {
         statfs(&path).expect("a file system").filesystem_type(),
         TMPFS_MAGIC
     );
-    assert_eq!(mode(&path), 0o777);
+    assert_eq!(mode(&path), 0o1777);
     fs::write(path.join("small"), vec![0; 32 << 10]).expect("it fits");
     let error = fs::write(path.join("big"), vec![0; 64 << 10]).expect_err("it does not fit");
     assert_eq!(error.kind(), std::io::ErrorKind::StorageFull);
