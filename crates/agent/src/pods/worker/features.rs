@@ -1,7 +1,10 @@
 //! Fits a container to the features of the node's engine: its runtimes, its limits, SELinux, and recursively read-only mounts.
 
+use std::sync::Mutex;
+
 use nix::sys::resource::{Resource, getrlimit, setrlimit};
 use skep_api::{Kind, Object, ObjectKey};
+use skep_sys::Locked;
 
 use super::{execute::Job, outcome::Problem};
 use crate::runtime::ContainerSpec;
@@ -63,6 +66,7 @@ pub(super) async fn fit(job: &Job, name: &str, spec: &mut ContainerSpec) -> Resu
 
 /// The hard limit of the machine's programs, if it cannot be raised to the wanted one: the engine would not start the container.
 fn ceiling(kind: &str, wanted: u64) -> Option<u64> {
+    static ATTEMPT: Mutex<()> = Mutex::new(());
     let resource = match kind {
         "core" => Resource::RLIMIT_CORE,
         "fsize" => Resource::RLIMIT_FSIZE,
@@ -72,8 +76,14 @@ fn ceiling(kind: &str, wanted: u64) -> Option<u64> {
         "stack" => Resource::RLIMIT_STACK,
         _ => return None,
     };
+    // The kernel answers only to an attempt. The agent's own limit is put back, by one thread at a time.
+    let _alone = ATTEMPT.locked();
     let (soft, hard) = getrlimit(resource).ok()?;
-    (wanted > hard && setrlimit(resource, soft, wanted).is_err()).then_some(hard)
+    if wanted <= hard {
+        return None;
+    }
+    let raised = setrlimit(resource, soft, wanted).and_then(|()| setrlimit(resource, soft, hard));
+    raised.is_err().then_some(hard)
 }
 
 /// The handler of the pod's RuntimeClass; empty without one.
@@ -101,5 +111,7 @@ mod tests {
         let (_, hard) = getrlimit(Resource::RLIMIT_NOFILE).unwrap();
         assert_eq!(ceiling("nofile", u64::MAX), Some(hard));
         assert_eq!(ceiling("nofile", hard), None);
+        ceiling("nofile", hard + 1);
+        assert_eq!(getrlimit(Resource::RLIMIT_NOFILE).unwrap().1, hard);
     }
 }
