@@ -54,7 +54,7 @@ pub const TARGETS: [Target; 19] = [
 ];
 
 /// A Compose file, then after NUL bytes its `.env` and `other.yaml`. A refusal has a reason, and the merged file that
-/// `skep stack config` prints is printed the same again.
+/// `skep stack config` prints gives the same file and the same objects again.
 pub fn compose(bytes: &[u8]) {
     let mut parts = bytes.split(|byte| *byte == 0).map(<[u8]>::to_vec);
     let first = parts.next().unwrap_or_default();
@@ -63,6 +63,7 @@ pub fn compose(bytes: &[u8]) {
     let convert = |content, report: &mut Report| {
         let name = "shop".to_owned();
         let input = Input {
+            name: Some(name.clone()),
             sources: vec![Source {
                 name: name.clone(),
                 content,
@@ -70,7 +71,7 @@ pub fn compose(bytes: &[u8]) {
             ..Input::default()
         };
         let project = skep_compose::load(&input, &files, report)?;
-        skep_compose::convert(
+        let stack = skep_compose::convert(
             &project,
             &Options {
                 name,
@@ -79,15 +80,16 @@ pub fn compose(bytes: &[u8]) {
             &files,
             report,
         )?;
-        Some(project.document())
+        Some((project.document(), stack.objects))
     };
     let mut report = Report::default();
     let converted = convert(first, &mut report);
     assert_eq!(converted.is_none(), report.failed(), "{report}");
-    if let Some(document) = converted {
-        // It may exceed a limit that the short forms did not.
-        let again = convert(yaml::to_string(&document).into(), &mut report);
-        assert!(again.is_none_or(|again| again == document), "{document}");
+    // The long forms may exceed a limit that the short ones did not.
+    if let Some(first) = converted
+        && let Some(again) = convert(yaml::to_string(&first.0).into(), &mut report)
+    {
+        assert_eq!(again, first);
     }
 }
 

@@ -1,6 +1,6 @@
 //! Settings of Docker's containers that a pod's spec has no fields for.
 
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, time::Duration};
 
 use serde::{Deserialize, Serialize};
 
@@ -152,16 +152,31 @@ impl HealthCheck {
         }
     }
 
-    /// The probes, by the names of their fields in a container; none if there is no command.
-    pub fn probes(&self) -> Option<serde_json::Value> {
-        let check = self.clone().over(&Self {
+    fn with_defaults(&self) -> Self {
+        self.clone().over(&Self {
             interval_seconds: 30,
             timeout_seconds: 30,
             // Docker waits 5 s, or a whole interval.
             start_interval_seconds: 1,
             retries: 3,
             ..Self::default()
-        });
+        })
+    }
+
+    /// The time from its start after which Docker calls a container unhealthy that has passed no check, however long each takes.
+    pub fn deadline(&self) -> Duration {
+        let check = self.with_defaults();
+        let attempt = check.interval_seconds.saturating_add(check.timeout_seconds);
+        Duration::from_secs(
+            attempt
+                .saturating_mul(check.retries)
+                .saturating_add(check.start_period_seconds),
+        )
+    }
+
+    /// The probes, by the names of their fields in a container; none if there is no command.
+    pub fn probes(&self) -> Option<serde_json::Value> {
+        let check = self.with_defaults();
         let words: Vec<&str> = check.test.iter().map(String::as_str).collect();
         let command = match words.split_first().filter(|(_, rest)| !rest.is_empty())? {
             (&"CMD", rest) => rest.to_vec(),

@@ -13,9 +13,6 @@ impl Converter<'_> {
                 "only `skep stack deploy` builds: build the image {image}, and copy it with `skep image push {image}`"
             );
             self.report.warn(&node["build"].at, message);
-        } else if node["image"].filled().is_none() {
-            self.report
-                .error(&node.at, "`image` is missing: add it, or `build`");
         }
         image
     }

@@ -6,7 +6,7 @@ use serde_json::{Value as Json, json};
 use skep_api::names;
 
 use super::{
-    Converter, Service, health,
+    Converter, Service,
     output::flag,
     ports::{self, Port},
     resources, security,
@@ -45,8 +45,7 @@ impl Converter<'_> {
         ports.dedup_by(|port, first| {
             !port.is_host_port() && (port.target, &port.protocol) == (first.target, &first.protocol)
         });
-        let probes = health::check(service, self.report).and_then(|check| check.probes());
-        let probes = probes.unwrap_or_default();
+        let probes = self.probes(service).unwrap_or_default();
         json!({
             "name": service.name,
             "image": image,

@@ -35,13 +35,21 @@ impl Converter<'_> {
     /// The mount for an entry of a service's `secrets` or `configs`.
     pub(super) fn granted(&mut self, kind: Kind, grant: &Node) -> Option<Mount> {
         let source = grant["source"].str();
-        let definition = self.definition(
-            &grant.at,
-            if kind == Kind::Secret { "secret" } else { "config" },
-            source,
-        )?;
+        let section = if kind == Kind::Secret {
+            "secrets"
+        } else {
+            "configs"
+        };
+        let definition = self.project.root[section].get(source)?;
         unsupported::content(definition, self.report);
-        let (at, key) = (&definition.at, definition["name"].filled().unwrap_or(source));
+        // The output of `config` names each as Compose would anyway.
+        let is_own = |name: &&str| {
+            definition["external"].is_true() || *name != format!("{}_{source}", self.project.name())
+        };
+        let (at, key) = (
+            &definition.at,
+            definition["name"].filled().filter(is_own).unwrap_or(source),
+        );
         let mut name = self.report.keep(at, checked_name(key))?;
         match self.report.keep(at, self.content(definition))? {
             None => self.output.requirements.push(Requirement {

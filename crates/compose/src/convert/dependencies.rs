@@ -1,82 +1,76 @@
-//! `depends_on`: the order of the services, cycles, and the scheduling gates that make pods wait.
+//! `depends_on` and `links`: the scheduling gates that make pods wait.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::{Value as Json, json};
 use skep_api::stack::StartCondition;
 
 use super::{Converter, Service, sharing::Pod};
-use crate::{Project, Report, node::Node};
+use crate::node::Node;
 
-/// The services, each after its dependencies. Reports cycles and missing services.
-pub(super) fn in_order<'a>(
-    project: &Project,
-    services: &'a [Service<'a>],
-    report: &mut Report,
-) -> Vec<&'a Service<'a>> {
-    let mut search = Search {
-        project,
-        services,
-        report,
-        path: Vec::new(),
-        seen: BTreeSet::new(),
-        ordered: Vec::new(),
-    };
-    services.iter().for_each(|service| search.visit(service));
-    search.ordered
+/// The dependencies between the services of a project, and between their pods.
+pub(super) struct Dependencies<'a> {
+    /// The services whose completion another one waits for.
+    awaited: BTreeSet<&'a str>,
+    /// By `depends_on`. Services that share a pod can make a cycle of pods without one of services.
+    stated: Closure<'a>,
+    /// By `depends_on` and `links`.
+    linked: Closure<'a>,
 }
 
-/// A depth-first search.
-struct Search<'a, 'r> {
-    project: &'r Project,
-    /// Sorted by key.
-    services: &'a [Service<'a>],
-    report: &'r mut Report,
-    path: Vec<&'a str>,
-    seen: BTreeSet<&'a str>,
-    ordered: Vec<&'a Service<'a>>,
+/// The transitive closure of a relation between pods, which are named by the keys of their hosts.
+struct Closure<'a> {
+    indexes: BTreeMap<&'a str, usize>,
+    reached: Vec<Vec<bool>>,
 }
 
-impl<'a> Search<'a, '_> {
-    fn visit(&mut self, service: &'a Service<'a>) {
-        if !self.seen.insert(service.key) {
-            return;
+impl<'a> Dependencies<'a> {
+    pub(super) fn of(services: &BTreeMap<&'a str, Service<'a>>) -> Self {
+        let all = services
+            .values()
+            .flat_map(|service| service.node["depends_on"].entries());
+        let awaited = all.filter(|(_, dependency)| condition(dependency) == StartCondition::Completed);
+        Self {
+            awaited: awaited.map(|(key, _)| key).collect(),
+            stated: Closure::of(services, |node| node["depends_on"].keys().collect()),
+            linked: Closure::of(services, |node| {
+                node["depends_on"].keys().chain(links(node)).collect()
+            }),
         }
-        self.path.push(service.key);
-        for (key, dependency) in service.node["depends_on"].entries() {
-            if let Some(start) = self.path.iter().position(|earlier| *earlier == key) {
-                let cycle = self.path[start..].join(" -> ");
-                self.report.error(
-                    &dependency.at,
-                    format!("cycle {cycle} -> {key}: remove one of these dependencies"),
-                );
-            } else if let Ok(index) = self.services.binary_search_by_key(&key, |other| other.key) {
-                self.visit(&self.services[index]);
-            } else {
-                self.missing(key, dependency);
-            }
-        }
-        self.path.pop();
-        self.ordered.push(service);
     }
 
-    fn missing(&mut self, key: &str, dependency: &Node) {
-        let at = &dependency.at;
-        if dependency["required"].is_false() {
-            self.report.warn(
-                at,
-                format!("`{key}` is not part of the stack, and is not waited for"),
-            );
-        } else if self.project.disabled.contains(key) {
-            self.report.error(
-                at,
-                format!("the profile of `{key}` is not enabled: pass --profile, or write `required: false`"),
-            );
-        } else {
-            let known = self.services.iter().map(|service| service.key);
-            self.report
-                .unknown(at, "service", key, known, "define it under `services`");
+    /// True if another service waits for this one to complete.
+    pub(super) fn is_awaited(&self, service: &Service<'_>) -> bool {
+        self.awaited.contains(service.key)
+    }
+}
+
+impl<'a> Closure<'a> {
+    fn of(services: &BTreeMap<&'a str, Service<'a>>, needs: fn(&Node) -> Vec<&str>) -> Self {
+        let indexes: BTreeMap<&str, usize> = services.keys().copied().zip(0..).collect();
+        let mut edges = vec![Vec::new(); services.len()];
+        for service in services.values() {
+            let needed = needs(service.node)
+                .into_iter()
+                .filter_map(|key| services.get(key));
+            edges[indexes[service.host]].extend(needed.map(|other| indexes[other.host]));
         }
+        let reached_from = |start: usize| {
+            let (mut reached, mut pending) = (vec![false; edges.len()], vec![start]);
+            while let Some(index) = pending.pop() {
+                if !std::mem::replace(&mut reached[index], true) {
+                    pending.extend(&edges[index]);
+                }
+            }
+            reached
+        };
+        let reached = (0..edges.len()).map(reached_from).collect();
+        Self { indexes, reached }
+    }
+
+    /// True if the pod of one service is, or depends on, that of the other.
+    fn leads(&self, from: &Service<'_>, to: &Service<'_>) -> bool {
+        self.reached[self.indexes[from.host]][self.indexes[to.host]]
     }
 }
 
@@ -88,62 +82,70 @@ fn condition(dependency: &Node) -> StartCondition {
     }
 }
 
-impl Converter<'_> {
+/// The keys of the services that only `links` names.
+fn links(service: &Node) -> impl Iterator<Item = &str> {
+    let keys = service["links"]
+        .items()
+        .iter()
+        .filter_map(|link| link.str().split(':').next());
+    keys.filter(|key| service["depends_on"].get(key).is_none())
+}
+
+impl<'a> Converter<'a> {
     pub(super) fn scheduling_gates(&mut self, pod: &Pod<'_>) -> Vec<Json> {
-        let (host, mut gates) = (pod.host(), Vec::new());
-        for (key, dependency) in pod
-            .services()
-            .flat_map(|service| service.node["depends_on"].entries())
-        {
-            let Some(other) = self.service(key).and_then(|other| self.service(other.host)) else {
-                continue;
-            };
-            let condition = condition(dependency);
-            if dependency["restart"].is_true() {
-                self.report.warn(
-                    &dependency["restart"].at,
-                    "ignored: use `skep stack restart` after the dependency's update",
-                );
+        let mut awaited = Vec::new();
+        for service in pod.services() {
+            for (key, dependency) in service.node["depends_on"].entries() {
+                let other = self.awaited(service, key, dependency);
+                awaited.extend(other.map(|other| (other, condition(dependency))));
             }
-            if self.awaits(other, host, &mut BTreeSet::new()) {
-                if other.key != host.key || condition != StartCondition::Started {
-                    let message = format!(
-                        "not waited for, as the containers in the pod of `{}` start together: let the program retry",
-                        host.key
-                    );
-                    self.report.warn(&dependency.at, message);
-                }
-                continue;
-            }
-            let gate = json!({"name": condition.gate(&other.name)});
-            if other.replicas() != Some(0) && !gates.contains(&gate) {
-                gates.push(gate);
-            }
+            // Links in a cycle keep their aliases, and give no order.
+            let linked = links(service.node).filter_map(|key| self.host_of(key));
+            let linked = linked.filter(|other| !self.dependencies.linked.leads(other, service));
+            awaited.extend(linked.map(|other| (other, StartCondition::Started)));
         }
-        gates
+        let running = awaited
+            .into_iter()
+            .filter(|(other, _)| other.replicas() != Some(0));
+        let mut seen = BTreeSet::new();
+        running
+            .map(|(other, condition)| condition.gate(&other.name))
+            .filter(|gate| seen.insert(gate.clone()))
+            .map(|gate| json!({"name": gate}))
+            .collect()
     }
 
-    /// True if the pod of one host is, or depends on, that of the other. Without shared pods that would be a cycle of services.
-    fn awaits(&self, from: &Service<'_>, to: &Service<'_>, seen: &mut BTreeSet<String>) -> bool {
-        if from.key == to.key {
-            return true;
+    /// The host of the pod that an entry of `depends_on` waits for, if it can.
+    fn awaited(&mut self, service: &Service<'_>, key: &str, dependency: &Node) -> Option<&'a Service<'a>> {
+        let Some(other) = self.host_of(key) else {
+            if dependency["required"].is_false() {
+                let message = format!("`{key}` is not part of the stack, and is not waited for");
+                self.report.warn(&dependency.at, message);
+            }
+            return None;
+        };
+        if dependency["restart"].is_true() {
+            self.report.warn(
+                &dependency["restart"].at,
+                "ignored: use `skep stack restart` after the dependency's update",
+            );
         }
-        if self.services.iter().all(|service| service.host == service.key)
-            || !seen.insert(from.key.to_owned())
-        {
-            return false;
+        if !self.dependencies.stated.leads(other, service) {
+            return Some(other);
         }
-        let members = self.services.iter().filter(|service| service.host == from.key);
-        members
-            .flat_map(|member| member.node["depends_on"].keys())
-            .filter_map(|key| self.service(self.service(key)?.host))
-            .any(|next| self.awaits(next, to, seen))
+        // A cycle of services has its error already.
+        let is_lost = other.key != service.host || condition(dependency) != StartCondition::Started;
+        if is_lost && !self.report.failed() {
+            let message = format!(
+                "not waited for, as the containers in the pod of `{}` start together: let the program retry",
+                service.host
+            );
+            self.report.warn(&dependency.at, message);
+        }
+        None
     }
 
-    /// True if another service waits for this one to complete.
-    pub(super) fn is_awaited(&self, service: &Service<'_>) -> bool {
-        self.services
-            .iter()
-            .any(|other| condition(&other.node["depends_on"][service.key]) == StartCondition::Completed)
+    fn host_of(&self, key: &str) -> Option<&'a Service<'a>> {
+        self.service(self.service(key)?.host)
     }
 }

@@ -98,15 +98,10 @@ impl<'a> Converter<'a> {
     fn add_links(&mut self, names: &mut Names<'a>, service: &'a Service<'a>) {
         for link in service.node["links"].items() {
             let (key, alias) = link.str().split_once(':').unwrap_or((link.str(), link.str()));
-            match self.services.iter().find(|other| other.key == key) {
-                Some(other) => self.add_name(names, alias, &link.at, other),
-                None => self.report.unknown(
-                    &link.at,
-                    "service",
-                    key,
-                    self.project.root["services"].keys(),
-                    "define it under `services`",
-                ),
+            self.project
+                .check_reference("service", key, &link.at, self.report);
+            if let Some(other) = self.service(key) {
+                self.add_name(names, alias, &link.at, other);
             }
         }
     }

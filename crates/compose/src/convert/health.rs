@@ -1,9 +1,23 @@
 //! `healthcheck`. Under Compose an unhealthy container runs on; under Swarm it is restarted.
 
+use serde_json::Value as Json;
 use skep_api::stack::HealthCheck;
 
-use super::Service;
+use super::{Converter, Service};
 use crate::Report;
+
+impl Converter<'_> {
+    /// The probes of a check that the file states in full. Notes its deadline.
+    pub(super) fn probes(&mut self, service: &Service<'_>) -> Option<Json> {
+        let check = check(service, self.report)?;
+        let probes = check.probes()?;
+        if !check.restarts {
+            let deadlines = &mut self.output.health_deadlines;
+            deadlines.insert(service.name.clone(), check.deadline());
+        }
+        Some(probes)
+    }
+}
 
 /// The service's check, which has no command if the image is to give it; `None` if it is disabled.
 pub(super) fn check(service: &Service<'_>, report: &mut Report) -> Option<HealthCheck> {

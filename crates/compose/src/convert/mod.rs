@@ -25,13 +25,16 @@ mod update;
 mod volumes;
 mod workload;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
 
 use serde_json::{Value as Json, json};
 use skep_api::{Kind, names, stack::member_name};
 
 pub use self::hints::{CONTAINER_NAME, NO_ENTRYPOINT};
-use self::output::Output;
+use self::{dependencies::Dependencies, output::Output};
 use crate::{Adopted, Files, Location, Project, Report, Site, Upload, node::Node};
 
 /// Job annotation: a hash of its spec. Jobs are immutable, so one with another hash has to be replaced.
@@ -75,6 +78,8 @@ pub struct Stack {
     pub uploads: Vec<Upload>,
     /// True if pods mount paths in the project's folder on a node.
     pub mounts_folder: bool,
+    /// By the names of containers that stay when they are unhealthy: how long Docker lets their health check fail.
+    pub health_deadlines: BTreeMap<String, Duration>,
 }
 
 /// An object that has to exist in the stack's namespace.
@@ -101,17 +106,21 @@ pub fn convert(
     if let Some(problem) = names::dns_label(&options.name) {
         report.error(&at, format!("the stack's name `{}` {problem}", options.name));
     }
-    let services = services(project, report);
+    let by_key = services(project, report);
     if report.failed() {
         return None;
     }
-    let services = dependencies::in_order(project, &services, report);
+    project.check_stated(report);
+    let order = project.start_order(report).into_iter();
+    let services: Vec<&Service<'_>> = order.map(|key| &by_key[key]).collect();
     let mut converter = Converter {
         project,
         options,
         files,
         report,
         services: &services,
+        by_key: &by_key,
+        dependencies: Dependencies::of(&by_key),
         written: binds::written(project, files),
         output: Output::default(),
     };
@@ -134,7 +143,10 @@ struct Converter<'a> {
     options: &'a Options,
     files: &'a dyn Files,
     report: &'a mut Report,
+    /// Each after its dependencies.
     services: &'a [&'a Service<'a>],
+    by_key: &'a BTreeMap<&'a str, Service<'a>>,
+    dependencies: Dependencies<'a>,
     /// The absolute paths of the machine that a service may write to.
     written: BTreeSet<String>,
     output: Output,
@@ -151,31 +163,28 @@ struct Service<'a> {
     host: &'a str,
 }
 
-fn services<'a>(project: &'a Project, report: &mut Report) -> Vec<Service<'a>> {
-    let mut services: Vec<Service<'_>> = Vec::new();
+fn services<'a>(project: &'a Project, report: &mut Report) -> BTreeMap<&'a str, Service<'a>> {
+    let (mut services, mut keys) = (BTreeMap::new(), BTreeMap::new());
     for (key, node) in project.root["services"].entries() {
         let name = report.keep(&node.at, checked_name(key)).unwrap_or_default();
-        if let Some(other) = services
-            .iter()
-            .find(|other| other.name == name && !name.is_empty())
-        {
+        if let Some(other) = keys.insert(name.clone(), key).filter(|_| !name.is_empty()) {
             report.error(
                 &node.at,
-                format!(
-                    "`{key}` and `{}` both become `{name}`: rename one of them",
-                    other.key
-                ),
+                format!("`{key}` and `{other}` both become `{name}`: rename one of them"),
             );
         }
         let host = report
             .keep(&node["network_mode"].at, sharing::host(project, key))
             .unwrap_or(key);
-        services.push(Service {
+        services.insert(
             key,
-            name,
-            node,
-            host,
-        });
+            Service {
+                key,
+                name,
+                node,
+                host,
+            },
+        );
     }
     services
 }
@@ -196,27 +205,12 @@ fn checked_name(key: &str) -> Result<String, String> {
 
 impl<'a> Converter<'a> {
     fn service(&self, key: &str) -> Option<&'a Service<'a>> {
-        self.services.iter().copied().find(|service| service.key == key)
+        self.by_key.get(key)
     }
 
     /// The node that a service has run on.
     fn former_node(&self, service: &Service<'_>) -> Option<&'a str> {
         self.options.site.services.get(&service.name)?.node.as_deref()
-    }
-
-    /// The top-level definition of a `network`, `volume`, `secret` or `config`.
-    fn definition(&mut self, at: &Location, what: &str, key: &str) -> Option<&'a Node> {
-        let section = &self.project.root[format!("{what}s").as_str()];
-        if section.get(key).is_none() {
-            self.report.unknown(
-                at,
-                what,
-                key,
-                section.keys(),
-                &format!("declare it under the top-level `{what}s`"),
-            );
-        }
-        section.get(key)
     }
 }
 

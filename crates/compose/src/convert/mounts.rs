@@ -183,7 +183,7 @@ impl<'a> Converter<'a> {
                 "placeholders work under `environment` only: write a fixed source",
             )?,
             ("volume", Some(key)) => {
-                let claim = self.claim(&entry.at, key)?;
+                let claim = self.claim(key)?;
                 mounts.writes_local_volume |= claim.is_local && !read_only;
                 Mount::of_claim(claim, entry["volume"]["subpath"].filled())
             }

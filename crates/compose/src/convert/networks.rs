@@ -23,7 +23,7 @@ impl Converter<'_> {
             return Vec::new();
         }
         let keys = keys(service);
-        let labels: Vec<String> = keys.iter().map(|key| self.network_label(service, key)).collect();
+        let labels: Vec<String> = keys.iter().map(|key| self.network_label(key)).collect();
         let is_internal = keys
             .iter()
             .all(|key| self.project.root["networks"][key]["internal"].is_true());
@@ -49,10 +49,7 @@ impl Converter<'_> {
     }
 
     /// The label has Docker's name of the network, under which other stacks can join it.
-    fn network_label(&mut self, service: &Service<'_>, key: &str) -> String {
-        if key != "default" {
-            self.definition(&service.node["networks"][key].at, "network", key);
-        }
+    fn network_label(&mut self, key: &str) -> String {
         let network = &self.project.root["networks"][key];
         unsupported::network(network, self.report);
         let name = match network["name"].filled() {
@@ -77,11 +74,7 @@ impl Converter<'_> {
     pub(super) fn check_network_mode(&mut self, service: &Service<'_>) {
         let mode = &service.node["network_mode"];
         match mode.str() {
-            "" => {}
-            _ if service.node["networks"].keys().next().is_some() => self
-                .report
-                .error(&mode.at, "excludes `networks`: keep one of them"),
-            "host" | "none" | "bridge" | "default" => {}
+            "" | "host" | "none" | "bridge" | "default" => {}
             other if other.starts_with("service:") || other.starts_with("container:") => {}
             other => self.report.error(
                 &mode.at,

@@ -1,6 +1,6 @@
 //! Collects the objects: adds their metadata, removes empty fields, and validates them as the server will.
 
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, time::Duration};
 
 use serde_json::{Value as Json, json};
 use sha2::{Digest, Sha256};
@@ -26,6 +26,7 @@ pub(super) struct Output {
     pub(super) adopted: Vec<Adopted>,
     pub(super) uploads: Vec<Upload>,
     pub(super) mounts_folder: bool,
+    pub(super) health_deadlines: BTreeMap<String, Duration>,
     pub(super) published: Published,
     /// By the keys of their volumes.
     pub(super) claims: BTreeMap<String, Claim>,
@@ -50,6 +51,7 @@ impl Output {
             adopted: self.adopted,
             uploads: self.uploads,
             mounts_folder: self.mounts_folder,
+            health_deadlines: self.health_deadlines,
         }
     }
 }

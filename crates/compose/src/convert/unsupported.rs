@@ -145,12 +145,6 @@ const CONTENT: &[Rule] = &[(
 
 pub(super) fn service(node: &Node, report: &mut Report) {
     apply(SERVICE, node, report);
-    if let Some(links) = node.get("links") {
-        report.warn(
-            &links.at,
-            "only its aliases are kept: write `depends_on` to order starts",
-        );
-    }
     for mount in node["volumes"]
         .items()
         .iter()

@@ -59,16 +59,9 @@ struct Named<'a> {
 
 impl<'a> Converter<'a> {
     /// The claim for a top-level volume, which is added at its first use.
-    pub(super) fn claim(&mut self, at: &Location, key: &str) -> Option<Claim> {
-        if key.contains('/') {
-            self.report.error(
-                at,
-                format!("`{key}` is not a volume's name: begin a path with `./` or `/`"),
-            );
-            return None;
-        }
+    pub(super) fn claim(&mut self, key: &str) -> Option<Claim> {
         if !self.output.claims.contains_key(key) {
-            let volume = self.definition(at, "volume", key)?;
+            let volume = self.project.root["volumes"].get(key)?;
             let claim = self.new_claim(key, volume)?;
             self.output.claims.insert(key.to_owned(), claim);
         }

@@ -36,7 +36,7 @@ impl Converter<'_> {
     }
 
     pub(super) fn runs_to_completion(&self, service: &Service<'_>) -> bool {
-        service.node["deploy"]["mode"].str().ends_with("-job") || self.is_awaited(service)
+        service.node["deploy"]["mode"].str().ends_with("-job") || self.dependencies.is_awaited(service)
     }
 
     fn kind(

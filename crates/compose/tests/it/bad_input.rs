@@ -84,7 +84,7 @@ fn mistakes_in_a_file_are_located_and_explained() {
         compose.yaml:1:18: warning: services.web.build: only `skep stack deploy` builds: build the image web, and copy it with `skep image push web`
         compose.yaml:1:12: error: services.a_b: `a_b` and `a-b` both become `a-b`: rename one of them
         compose.yaml:2:18: error: volumes.a-b: something else also becomes the PersistentVolumeClaim `a-b`: rename one of them
-        compose.yaml:1:39: error: services.a.depends_on.b: the profile of `b` is not enabled: pass --profile, or write `required: false`
+        compose.yaml:1:39: error: services.a.depends_on.b: the profile of `b` is not enabled: pass --profile, or write `required: false` under `depends_on`
     "#]].assert_eq(&cases.map(|text| compose(text).report()).concat());
 }
 

@@ -1,8 +1,11 @@
 //! The objects that services become.
 
+use std::time::Duration;
+
 use expect_test::expect_file;
 use serde_json::{Value, json};
 use skep_api::{stack::CONTAINER_OPTIONS, yaml};
+use skep_compose::Report;
 
 use crate::{Fixture, compose, web};
 
@@ -23,10 +26,9 @@ fn a_file_with_most_keys() {
 fn the_merged_file_gives_the_same_objects() {
     let mut project = compose(EVERYTHING);
     project.input.name = Some("shop".to_owned());
-    let mut document = project.document();
-    // A config's object is called what Compose calls the config.
-    assert_eq!(document["configs"]["site"]["name"].take(), "shop_site");
-    assert_eq!(compose(yaml::to_string(&document)).objects(), project.objects());
+    let mut merged = compose(yaml::to_string(&project.document()));
+    merged.input.name.clone_from(&project.input.name);
+    assert_eq!(merged.objects(), project.objects());
 }
 
 #[test]
@@ -172,6 +174,39 @@ fn a_shared_pod_never_waits_for_itself() {
     );
     assert!(project.object("Deployment", "vpn")["spec"]["template"]["spec"]["schedulingGates"].is_null());
     assert!(project.report().contains("depends_on.db: not waited for"));
+}
+
+#[test]
+fn links_order_the_starts_unless_they_form_a_cycle() {
+    let project = compose(
+        "services:
+          db: {image: a}
+          web: {image: b, links: ['db:store', admin]}
+          admin: {image: c, links: [db], depends_on: {web: {}, db: {condition: service_healthy}}}",
+    );
+    let gates =
+        |name| project.object("Deployment", name)["spec"]["template"]["spec"]["schedulingGates"].take();
+    assert_eq!(gates("web"), json!([{"name": "started.skep.io/db"}]));
+    assert_eq!(
+        gates("admin"),
+        json!([{"name": "healthy.skep.io/db"}, {"name": "started.skep.io/web"}])
+    );
+    assert_eq!(project.report(), "");
+}
+
+#[test]
+fn a_health_check_has_a_deadline_unless_it_restarts_its_container() {
+    let deadlines = |keys| {
+        let stack = web(keys).convert(&mut Report::default()).unwrap();
+        Vec::from_iter(stack.health_deadlines.values().map(Duration::as_secs))
+    };
+    assert_eq!(deadlines("healthcheck: {test: ping}"), [180]);
+    assert_eq!(
+        deadlines("healthcheck: {test: ping, start_period: 1m, interval: 5s, timeout: 2s, retries: 2}"),
+        [74]
+    );
+    assert!(deadlines("healthcheck: {test: ping}, deploy: {replicas: 1}").is_empty());
+    assert!(deadlines("healthcheck: {retries: 1}").is_empty());
 }
 
 #[test]

@@ -1,6 +1,6 @@
 //! Stops, starts, restarts and scales the services of a stack.
 
-use std::time::Duration;
+use std::{collections::BTreeMap, time::Duration};
 
 use anyhow::{anyhow, bail};
 use skep_api::{Kind, Node, duration};
@@ -183,7 +183,14 @@ impl Services<'_> {
     async fn wait_for(&self, services: &[&Service], wait: Option<Duration>) -> anyhow::Result<()> {
         let Some(timeout) = wait else { return Ok(()) };
         let workloads: Vec<Item> = services.iter().map(|service| service.workload.clone()).collect();
-        wait::until_up(self.ctx, self.stack, &workloads, timeout, false).await
+        wait::until_up(
+            self.ctx,
+            self.stack,
+            (&workloads, &BTreeMap::new()),
+            timeout,
+            false,
+        )
+        .await
     }
 
     /// On standard error: the output of a one-off command stays its own.

@@ -98,7 +98,8 @@ pub async fn deploy(
     deploy.prune(&wanted, &live).await?;
     deploy.collect_content(&wanted, &live).await?;
     if let Some(timeout) = options.wait.filter(|_| !options.dry_run) {
-        wait::until_up(ctx, stack, &wanted, timeout, options.quiet).await?;
+        let deadlines = &converted.health_deadlines;
+        wait::until_up(ctx, stack, (&wanted, deadlines), timeout, options.quiet).await?;
         options.report(ctx, &format!("stack {stack} is up"))?;
     }
     Ok(())

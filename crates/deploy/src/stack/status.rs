@@ -98,16 +98,22 @@ impl Service {
             .unwrap_or(&Value::Null)
     }
 
-    /// The state of a service whose containers have all ended for good, in pods of the current template.
-    fn end(&self) -> Option<(Phase, String)> {
+    /// The pods, once all that are wanted exist and have the current template; none before.
+    pub(super) fn current_pods(&self) -> Vec<&Item> {
         let (_, wanted) = self.replicas();
-        let pods = || self.pods.iter().filter(|pod| !pod.is_deleting());
+        let pods: Vec<&Item> = self.pods.iter().filter(|pod| !pod.is_deleting()).collect();
         let updated = self
             .count("status", "updatedReplicas")
             .max(self.count("status", "updatedNumberScheduled"));
-        let is_current =
-            self.is_observed() && wanted > 0 && updated >= wanted && pods().count() as u64 == wanted;
-        if !is_current || !pods().all(running::has_ended) {
+        let is_current = self.is_observed() && updated >= wanted && pods.len() as u64 == wanted;
+        if is_current { pods } else { Vec::new() }
+    }
+
+    /// The state of a service whose containers have all ended for good, in pods of the current template.
+    fn end(&self) -> Option<(Phase, String)> {
+        let current = self.current_pods();
+        let pods = || current.iter().copied();
+        if current.is_empty() || !pods().all(running::has_ended) {
             return None;
         }
         let states = || pods().map(|pod| &self.status_in(pod)["state"]);

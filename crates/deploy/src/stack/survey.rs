@@ -82,6 +82,11 @@ impl Survey {
             services: known_services(&pods),
             ..Site::default()
         };
+        if let (Some(_), Folder::On { node, path }) = (copy_to, &site.folder) {
+            ctx.warn(format_args!(
+                "--copy-files copies nothing new: the stack mounts the project's folder {path} on node {node}"
+            ));
+        }
         site.copy_to = copy_to.map(|name| target(name, &site, &nodes)).transpose()?;
         let mut survey = Self {
             site,

@@ -17,14 +17,16 @@ const POLL_MIN: Duration = Duration::from_millis(50);
 const POLL_MAX: Duration = Duration::from_secs(1);
 
 /// Waits for the workloads among `wanted`, and reports a line whenever the state of one changes. A `timeout` of 0 is none.
+/// `deadlines` limit how long the containers of a service may fail their health check.
 pub(super) async fn until_up(
     ctx: &Context,
     stack: &str,
-    wanted: &[Item],
+    (wanted, deadlines): (&[Item], &BTreeMap<String, Duration>),
     timeout: Duration,
     quiet: bool,
 ) -> anyhow::Result<()> {
     let (start, mut shown) = (Instant::now(), BTreeMap::new());
+    let mut unready = Unready::default();
     loop {
         let (services, mut waiting) = (status::read(ctx, stack).await?, Vec::new());
         let workloads = wanted.iter().filter(|item| item.is_any(&WORKLOADS));
@@ -36,7 +38,16 @@ pub(super) async fn until_up(
             let service = services
                 .iter()
                 .find(|service| service.workload.id == *id && service.name() == name);
-            let (phase, line) = progress(service.with_context(|| format!("{id} has been deleted"))?);
+            let service = service.with_context(|| format!("{id} has been deleted"))?;
+            let (phase, line) = progress(service);
+            if let Some(deadline) = deadlines.get(name)
+                && let Some(pod) = unready.longer_than(*deadline, service)
+            {
+                bail!(
+                    "{name} is unhealthy: it has failed its health check for {}, and goes on running\n  see `skep describe pod {pod} -n {stack}`",
+                    duration::human(*deadline)
+                );
+            }
             match phase {
                 Phase::Up => {}
                 Phase::Waiting => waiting.push(line.clone()),
@@ -57,6 +68,27 @@ pub(super) async fn until_up(
             );
         }
         sleep((start.elapsed() / 30).clamp(POLL_MIN, POLL_MAX)).await;
+    }
+}
+
+/// Since when containers have been seen to run without being ready, by their ids. The nodes' clocks may differ from this one.
+#[derive(Default)]
+struct Unready(BTreeMap<String, Instant>);
+
+impl Unready {
+    /// Takes note of a service's containers, and returns the pod of one that has been unready for longer.
+    fn longer_than<'a>(&mut self, deadline: Duration, service: &'a Service) -> Option<&'a str> {
+        let mut overdue = None;
+        for pod in service.current_pods() {
+            let status = service.status_in(pod);
+            let id = text(&status["containerID"]);
+            if status["ready"] == true || !status["state"]["running"].is_object() {
+                self.0.remove(id);
+            } else if self.0.entry(id.to_owned()).or_insert_with(Instant::now).elapsed() > deadline {
+                overdue = Some(pod.id.name.as_str());
+            }
+        }
+        overdue
     }
 }
 
