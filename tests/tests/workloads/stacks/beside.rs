@@ -1,19 +1,10 @@
 //! One project under Docker Compose and under skep: what its programs and their user observe. Then skep adopts Compose's.
 
-use std::{
-    fs,
-    os::unix::fs::PermissionsExt,
-    process::{Command, Stdio},
-};
+use std::{fs, os::unix::fs::PermissionsExt};
 
 use skep_tests::{Cluster, Engine, Outcome, WEB_V1, assert_contains, assert_refused, eventually, words};
 
-use super::{SOON, get, rows};
-
-const COMPOSE: &str = concat!(
-    env!("CARGO_MANIFEST_DIR"),
-    "/../target/compose/bin/docker-compose"
-);
+use super::{SOON, get, project::Project, rows};
 
 const IMAGE: &str = r#"
 FROM WEB
@@ -58,14 +49,6 @@ services:
     entrypoint: [sh, -c, 'echo start >>/out/lone; until rm /out/crash; do sleep 0.2; done 2>&-; exit 1']
 "#;
 
-/// A folder with the project, and the program that runs it.
-#[derive(Clone, Copy)]
-struct Project<'a> {
-    cluster: &'a Cluster,
-    name: &'a str,
-    is_skeps: bool,
-}
-
 impl Project<'_> {
     fn create(self) -> Self {
         let folder = self.cluster.path(self.name);
@@ -92,39 +75,6 @@ impl Project<'_> {
         })
     }
 
-    /// The program, on the node's machine and in the folder.
-    fn command(self) -> Command {
-        let (engine, skep) = (&self.cluster.engine, self.cluster.command(&[]));
-        let mut command = engine.command(if self.is_skeps {
-            skep.get_program()
-        } else {
-            COMPOSE.as_ref()
-        });
-        command
-            .args(self.is_skeps.then_some("stack"))
-            .env("SKEP_CONFIG", self.cluster.path("config"))
-            .env("DOCKER_HOST", engine.host())
-            .current_dir(self.cluster.path(self.name))
-            .stdin(Stdio::null());
-        command
-    }
-
-    fn run(self, line: &str, version: &str) -> Outcome {
-        Outcome::from(
-            self.command()
-                .args(words(line))
-                .env("VERSION", version)
-                .output()
-                .unwrap(),
-        )
-    }
-
-    fn ok(self, line: &str) -> Outcome {
-        let outcome = self.run(line, "2");
-        assert_eq!(outcome.code, 0, "{line}: {outcome:?}");
-        outcome
-    }
-
     /// Deploys it, and waits until `seed` has run this often.
     fn up(self, version: &str, seeded: usize) {
         let outcome = self.run(if self.is_skeps { "up" } else { "up --detach" }, version);
@@ -132,25 +82,6 @@ impl Project<'_> {
         eventually("the seed has run", SOON, || {
             (self.read("seeded").lines().count() >= seeded).then_some(())
         });
-    }
-
-    fn try_shell(self, service: &str, line: &str) -> Option<String> {
-        let mut command = self.command();
-        command
-            .args(["exec", "-T"])
-            .args(self.is_skeps.then_some(self.name));
-        let outcome = Outcome::from(command.args([service, "sh", "-c", line]).output().unwrap());
-        (outcome.code == 0).then_some(outcome.stdout)
-    }
-
-    fn shell(self, service: &str, line: &str) -> String {
-        eventually(&format!("{service} runs {line}"), SOON, || {
-            self.try_shell(service, line)
-        })
-    }
-
-    fn read(self, name: &str) -> String {
-        fs::read_to_string(self.cluster.path(self.name).join("out").join(name)).unwrap_or_default()
     }
 
     fn observe(self) -> Vec<(&'static str, String)> {

@@ -2,10 +2,12 @@
 #![expect(clippy::unwrap_used, reason = "tests say what they expect by unwrapping it")]
 
 mod beside;
+mod beside_verbs;
 mod config;
 mod earlier;
 mod examples;
 mod lifecycle;
+mod project;
 mod verbs;
 
 use std::time::Duration;

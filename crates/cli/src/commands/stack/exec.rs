@@ -64,7 +64,7 @@ pub(super) struct RunArgs {
     #[arg(long, value_name = "DURATION", value_parser = duration::parse, default_value = "15m")]
     wait_timeout: Duration,
     /// Command and arguments [default: those of the service]
-    #[arg(value_name = "COMMAND", trailing_var_arg = true)]
+    #[arg(value_name = "COMMAND", trailing_var_arg = true, allow_hyphen_values = true)]
     command: Vec<String>,
 }
 
