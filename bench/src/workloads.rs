@@ -141,7 +141,11 @@ fn swarm_stack(cluster: &Cluster, services: usize) -> f64 {
             .docker_lines(&["stack", "deploy", "--resolve-image=never", "-c", &file, "bench"]);
         wait_for_containers(cluster, "--filter health=healthy", services);
     });
-    docker(cluster, "stack rm bench");
+    // Docker 28 refuses to remove the network while tasks still end.
+    as_soon_as("the stack is removed", LIMIT, || {
+        let removal = cluster.engine.docker(&["stack", "rm", "bench"]);
+        removal.status.success().then_some(())
+    });
     as_soon_as("the stack's network is gone", LIMIT, || {
         docker(cluster, "network ls -q --filter name=bench_")
             .is_empty()

@@ -1,7 +1,7 @@
 //! Benchmark: `skep ingress` against nginx, in turns on one core. The client (wrk) and the backend (nginx) share another core.
 
 use std::{
-    env, fs,
+    fs,
     io::Write,
     net::{Ipv4Addr, TcpStream},
     path::Path,
@@ -15,7 +15,7 @@ use prost::Message;
 use serde_json::{Value, json};
 use skep_api::convert;
 use skep_proto::NetworkFacts;
-use skep_tests::as_soon_as;
+use skep_tests::{as_soon_as, skep_binary};
 
 use super::{
     cores::{Core, Process},
@@ -156,8 +156,7 @@ fn nginx_proxy() -> String {
 
 /// Starts the proxy, and sends it the objects as an agent does.
 fn skep(objects: [Value; 4]) -> Process {
-    let program = env::current_exe().expect("its own path").with_file_name("skep");
-    let mut command = Core::Server.command(program);
+    let mut command = Core::Server.command(skep_binary());
     let mut proxy = Process::start(command.arg("ingress").stdin(Stdio::piped()).stdout(Stdio::null()));
     let facts = NetworkFacts {
         snapshot: true,
