@@ -4,7 +4,7 @@ use skep_api::{Ingress, IngressClass, Kind, ObjectKey, Resource};
 use skep_state::{State, StateEvent};
 
 use super::{foreign, nodes};
-use crate::{Context, Controller, Reconciled, events, pods::versions};
+use crate::{Context, Controller, EventNote, Reconciled, events, pods::versions};
 
 const NAME: &str = "ingress-status-controller";
 
@@ -25,6 +25,7 @@ impl Controller for IngressController {
         match versions::<Ingress>(event) {
             Some((_, after)) => after.map(Resource::key).into_iter().collect(),
             None if event.kind == Kind::IngressClass || nodes::concerns(event) => self.all(state),
+            None if nodes::may_take_from_ingresses(state, event) => self.all(state),
             None => Vec::new(),
         }
     }
@@ -48,7 +49,16 @@ impl Controller for IngressController {
                     .events
                     .extend((!events::is_recorded(ctx.state, &note)).then_some(note));
             }
-            (true, _) => *addresses = nodes::serving(ctx.state),
+            (true, _) => {
+                *addresses = nodes::serving(ctx.state);
+                let note = nodes::taken_from_ingresses(ctx.state).map(|(port, holder)| {
+                    let message = format!("port {port} of the nodes belongs to Service {holder}: give that another port, or add an AddressPool");
+                    EventNote::warning(ingress, NAME, "PortTaken", message)
+                });
+                result
+                    .events
+                    .extend(note.filter(|note| !events::is_recorded(ctx.state, note)));
+            }
             (false, Some(_)) => {}
             (false, None) => addresses.retain(|one| !nodes::has_address(ctx.state, &one.ip)),
         }

@@ -2,8 +2,11 @@
 
 use std::{collections::BTreeSet, net::IpAddr};
 
-use skep_api::{LoadBalancerIngress, Node, NodeAddressType, NodeCondition, NodeConditionType, PortStatus};
-use skep_state::{State, StateEvent};
+use skep_api::{
+    Exposure, LoadBalancerIngress, Node, NodeAddressType, NodeCondition, NodeConditionType, ObjectKey,
+    PortStatus, Protocol, Service,
+};
+use skep_state::{Claim, State, StateEvent};
 
 use super::listed;
 use crate::pods::versions;
@@ -17,11 +20,13 @@ pub(super) fn addresses(state: &State) -> BTreeSet<IpAddr> {
     addresses_of(|| state.list(None))
 }
 
-/// As [`addresses`], of the nodes that serve Ingresses, with their ports where these are not 80 and 443.
+/// As [`addresses`], of the nodes that serve Ingresses, with their ports where these are not 80 and 443. A port that a Service
+/// holds does not count: its connections never reach the proxy.
 pub(super) fn serving(state: &State) -> Vec<LoadBalancerIngress> {
     let ports = |node: &Node| {
         let ingress = node.status.ingress.as_ref()?;
-        let ports = [ingress.http_port, ingress.https_port];
+        let ports =
+            [ingress.http_port, ingress.https_port].map(|port| holder(state, port).map_or(port, |_| 0));
         (ports != [0, 0]).then_some(ports)
     };
     let all: BTreeSet<[i32; 2]> = state.list::<Node>(None).filter_map(ports).collect();
@@ -36,6 +41,30 @@ pub(super) fn serving(state: &State) -> Vec<LoadBalancerIngress> {
         found.extend(addresses);
     }
     found
+}
+
+/// A port of the nodes' proxies that a Service holds, and that Service.
+pub(super) fn taken_from_ingresses(state: &State) -> Option<(i32, &ObjectKey)> {
+    let serving = state
+        .list::<Node>(None)
+        .filter_map(|node| node.status.ingress.as_ref());
+    let mut ports = serving.flat_map(|ingress| [ingress.http_port, ingress.https_port]);
+    ports.find_map(|port| Some((port, holder(state, port)?)))
+}
+
+/// True if the event is about a Service with a port of the nodes' proxies.
+pub(super) fn may_take_from_ingresses(state: &State, event: &StateEvent) -> bool {
+    let (before, after) = versions::<Service>(event).unwrap_or_default();
+    let balancers = before
+        .into_iter()
+        .chain(after)
+        .filter(|service| service.exposure() == Some(Exposure::Nodes));
+    let mut ports = balancers.flat_map(|service| &service.spec.ports);
+    ports.any(|port| serve_ingresses_at(state, port.port))
+}
+
+fn holder(state: &State, port: i32) -> Option<&ObjectKey> {
+    state.holder(Claim::NodePort(Protocol::Tcp, u16::try_from(port).ok()?))
 }
 
 /// True if a node has the address.

@@ -211,6 +211,31 @@ fn a_service_overrides_the_machines_ports_only_by_a_grant_or_since_an_earlier_re
 }
 
 #[test]
+fn an_ingress_has_no_address_while_a_service_holds_its_port() {
+    let mut sim = cluster();
+    sim.create(balanced("edge", 80));
+    sim.settle();
+    sim.status::<Node>("a", |node| {
+        node.status.ingress = Some(NodeIngress {
+            http_port: 80,
+            ..NodeIngress::default()
+        });
+    });
+    let mut ingress = Ingress::default();
+    (ingress.metadata.name, ingress.metadata.namespace) = ("shop".to_owned(), "default".to_owned());
+    sim.create(ingress);
+    sim.settle();
+    let addresses = |sim: &Sim| sim.get::<Ingress>("shop").status.load_balancer.ingress.len();
+    assert_eq!(addresses(&sim), 0);
+    let mut events = sim.state.list::<skep_api::Event>(None);
+    assert!(events.any(|event| event.reason == "PortTaken" && event.involved_object.name == "shop"));
+    drop(events);
+    sim.delete::<Service>("edge", Propagation::Background);
+    sim.settle();
+    assert_eq!(addresses(&sim), 1);
+}
+
+#[test]
 fn the_addresses_of_an_ingress_are_withdrawn_when_it_goes_to_another_controller() {
     let mut sim = cluster();
     sim.status::<Node>("a", |node| {
