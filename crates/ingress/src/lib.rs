@@ -6,8 +6,10 @@
 mod annotations;
 mod block;
 mod certificates;
+mod client_certificates;
 mod cluster;
 mod facts;
+mod passwords;
 mod proxy;
 mod report;
 mod routes;

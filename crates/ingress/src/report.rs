@@ -52,7 +52,7 @@ pub struct Notice {
     pub name: String,
     /// Its uid.
     pub uid: String,
-    /// The reason of the event: `Conflict`, `Refused`, `Ignored`, `Backend`, `Certificate` or `Class`.
+    /// The reason of the event: `Conflict`, `Refused`, `Ignored`, `Backend`, `Certificate`, `Passwords`, `Class` or `RequestFailed`.
     pub reason: String,
     /// The problem and its solution.
     pub message: String,
@@ -106,6 +106,9 @@ pub struct Access {
     pub request_id: String,
     /// The `User-Agent`, truncated to 256 bytes.
     pub user_agent: String,
+    /// Why the proxy has refused the request, or got no answer from an endpoint; left out otherwise.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub cause: String,
 }
 
 /// Truncates a text to at most `max` bytes, at a character boundary.

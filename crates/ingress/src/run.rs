@@ -25,6 +25,7 @@ use crate::{
     report::{LogFile, Report, Reporter},
     routes::Router,
     server::{Listener, Listeners, Notice, Shutdown, Successor, Threads, take_over},
+    upstream::Spool,
 };
 
 /// The interval at which counters are written, and occupied addresses are retried.
@@ -50,7 +51,7 @@ pub struct Options {
     /// The address for HTTPS.
     pub https: SocketAddr,
     /// A Unix socket through which a successor takes over the listening sockets. With it, the proxy continues when its input
-    /// ends; without it, it exits.
+    /// ends; without it, it exits. Long request bodies are kept in its folder, or else in the temporary one.
     pub socket: Option<PathBuf>,
     /// The file of the access log; without it, requests are reported.
     pub access_log: Option<PathBuf>,
@@ -134,7 +135,9 @@ impl RunningProxy {
     ) -> Result<Self, Error> {
         let access_log = options.access_log.clone();
         let access_log = access_log.map(|path| Reporter::start(LogFile::new(path)));
+        let folder = options.socket.as_deref().and_then(Path::parent);
         let proxy = Arc::new(Proxy {
+            spool: Spool::new(folder.map_or_else(std::env::temp_dir, Path::to_owned)),
             router,
             reporter,
             access_log: access_log.transpose().map_err(Error::Threads)?,
@@ -277,6 +280,9 @@ impl RunningProxy {
         for host in self.proxy.router.hosts() {
             for traffic in host.routes().filter_map(|route| route.take_traffic()) {
                 self.proxy.reporter.tell(&Report::Traffic(traffic));
+            }
+            for notice in host.routes().filter_map(|route| route.take_failure()) {
+                self.proxy.reporter.tell(&Report::Notice(notice));
             }
         }
     }

@@ -47,8 +47,8 @@ impl From<TlsStream<TcpStream>> for Socket {
 
 impl Socket {
     /// Prepends bytes to the connection's input.
-    pub(crate) fn with_early(self, early: Bytes) -> Self {
-        Self { early, ..self }
+    pub(crate) fn unread(&mut self, bytes: &[u8]) {
+        self.early = [bytes, &self.early].concat().into();
     }
 }
 

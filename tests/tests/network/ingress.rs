@@ -14,7 +14,7 @@ use std::{
 
 use nix::sched::{CloneFlags, setns};
 use rustls::{ClientConfig, ClientConnection, RootCertStore, StreamOwned, pki_types::CertificateDer};
-use skep_tests::{Cluster, Daemon, Host, Lan, LanCluster, WEB_V1, WEB_V2, eventually};
+use skep_tests::{Cluster, Daemon, Host, Lan, LanCluster, WEB_V1, WEB_V2, eventually, words};
 
 const SOON: Duration = Duration::from_secs(60);
 
@@ -127,6 +127,31 @@ fn pod(app: &str, image: &str, script: &str) -> String {
     )
 }
 
+/// The secret of a password reaches the proxy, and so does a Service that stands for an address.
+fn logins_and_names_outside(cluster: &Cluster, answers: &impl Fn(&str, &str, &str, &str)) {
+    let pod = cluster.object("pod/web");
+    let address = pod["status"]["podIP"].as_str().expect("an address");
+    for line in [
+        &format!("create service externalname device --external-name {address}"),
+        "create ingress device --rule device.test/*=device:8080",
+        "create ingress closed --rule closed.test/*=web:80 --annotation nginx.ingress.kubernetes.io/auth-type=basic --annotation nginx.ingress.kubernetes.io/auth-secret=users",
+    ] {
+        cluster.ok(&words(line));
+    }
+    answers("device.test", "/version", "200", "\r\n\r\nv1");
+    answers("closed.test", "/version", "503", "guard");
+    cluster.ok(&words(
+        "create secret generic users --from-literal=auth=ann:{PLAIN}one",
+    ));
+    answers("closed.test", "/version", "401", "www-authenticate: Basic");
+    answers(
+        "closed.test\r\nauthorization: Basic YW5uOm9uZQ==",
+        "/version",
+        "200",
+        "\r\n\r\nv1",
+    );
+}
+
 #[test]
 fn requests_go_where_ingresses_say() {
     let lan = Lan::new();
@@ -206,6 +231,8 @@ fn requests_go_where_ingresses_say() {
         let text = cluster.ok(&["describe", "ingress", "web"]);
         (text.contains(&address) && text.contains("Requests since")).then_some(())
     });
+
+    logins_and_names_outside(&cluster, &answers);
 
     cluster.ok(&["delete", "ingress", "--all"]);
     eventually("nobody listens any more", SOON, || {

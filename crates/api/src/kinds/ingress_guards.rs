@@ -2,15 +2,7 @@
 //!
 //! Vendors are many and add annotations with each release, so a guard is recognized by the words of its key.
 
-use crate::Ingress;
-
-/// Options of ingress-nginx that restrict access and are not implemented, besides those with the prefix `auth-`.
-const NGINX_MISSING: &str = "configuration-snippet enable-modsecurity enable-owasp-core-rules global-rate-limit \
-    limit-connections modsecurity-snippet proxy-ssl-secret proxy-ssl-verify satisfy server-snippet ssl-passthrough";
-
-/// Options of ingress-nginx with the words of a guard that are implemented, or restrict nothing.
-const NGINX_KNOWN: &str =
-    "allowlist-source-range denylist-source-range enable-global-auth limit-whitelist whitelist-source-range";
+use crate::{AuthUrl, HeaderDirective, Ingress, OptionSupport};
 
 /// Domains of programs that read Ingresses without serving them.
 const BYSTANDERS: &str = "argoproj.io cert-manager.io checksum external-dns.alpha.kubernetes.io fluxcd.io \
@@ -51,20 +43,28 @@ impl Ingress {
     }
 }
 
-/// True for the key of a guard that ingress-nginx has and skep lacks.
-fn is_missing_option(key: &str) -> bool {
-    key.strip_prefix(Ingress::OPTION)
-        .is_some_and(|name| name.starts_with("auth-") || is_listed(NGINX_MISSING, name))
+/// For an option that ingress-nginx has or may get: true if it is a guard that skep lacks, at least with this value.
+fn is_missing_option(name: &str, value: &str) -> Option<bool> {
+    match name {
+        "auth-type" => Some(value != "basic"),
+        "auth-url" => Some(AuthUrl::parse(value).is_err()),
+        "configuration-snippet" | "auth-snippet" => Some(HeaderDirective::parse_all(value).is_err()),
+        _ => {
+            let known = Ingress::support(name).map(|support| support == OptionSupport::MissingGuard);
+            known.or(name.starts_with("auth-").then_some(true))
+        }
+    }
 }
 
-fn is_unknown_guard(key: &str, value: &str) -> bool {
-    let value = value.trim().to_ascii_lowercase();
+fn is_unknown_guard(key: &str, stated: &str) -> bool {
+    let value = stated.trim().to_ascii_lowercase();
     let is_off = is_listed("false off", &value);
     if value.is_empty() {
         return false;
     }
-    if is_missing_option(key) {
-        return !is_off;
+    let option = key.strip_prefix(Ingress::OPTION);
+    if let Some(is_missing) = option.and_then(|name| is_missing_option(name, stated.trim())) {
+        return is_missing && !is_off;
     }
     let (domain, name) = key.split_once('/').unwrap_or(("", key));
     let words = words(name);
@@ -77,8 +77,8 @@ fn is_unknown_guard(key: &str, value: &str) -> bool {
     if BYSTANDERS.split_whitespace().any(is_within) || has(HARMLESS) && !has("auth* source-range* internal") {
         return false;
     }
-    if key.starts_with(Ingress::OPTION) {
-        return !is_off && !is_listed(NGINX_KNOWN, name) && has(WORDS);
+    if option.is_some() {
+        return !is_off && has(WORDS);
     }
     if has("public-unauthenticated") {
         return value != "true";
@@ -160,7 +160,8 @@ mod tests {
             ingress.pomerium.io/allow_public_unauthenticated_access=false ingress.cilium.io/tls-passthrough=enabled
             service.beta.kubernetes.io/load-balancer-source-ranges example.com/basicAuth example.com/ipAllowList
             example.com/require-authentication=true example.com/allow-anonymous=false auth.example.com/enabled=true auth-url
-            nginx.ingress.kubernetes.io/auth-url nginx.ingress.kubernetes.io/satisfy
+            nginx.ingress.kubernetes.io/auth-url nginx.ingress.kubernetes.io/auth-type=digest nginx.ingress.kubernetes.io/auth-new
+            nginx.ingress.kubernetes.io/configuration-snippet=return; nginx.ingress.kubernetes.io/proxy-ssl-secret
             nginx.ingress.kubernetes.io/whitelist-source-ranges";
         let missed: Vec<_> = guards(annotations).into_iter().filter(|(_, is)| !is).collect();
         assert_eq!(missed, []);
@@ -179,7 +180,8 @@ mod tests {
             policies.kyverno.io/last-applied-patches kubectl.kubernetes.io/last-applied-configuration
             nginx.ingress.kubernetes.io/whitelist-source-range nginx.ingress.kubernetes.io/cors-allow-origin
             nginx.ingress.kubernetes.io/limit-rps nginx.ingress.kubernetes.io/enable-modsecurity=false
-            nginx.ingress.kubernetes.io/enable-global-auth=false";
+            nginx.ingress.kubernetes.io/enable-global-auth=false nginx.ingress.kubernetes.io/auth-type=basic
+            nginx.ingress.kubernetes.io/auth-url=http://a/b";
         let mistaken: Vec<_> = guards(annotations).into_iter().filter(|(_, is)| *is).collect();
         assert_eq!(mistaken, []);
     }

@@ -12,6 +12,7 @@ pub(crate) struct Affinity {
     pub(crate) enabled: bool,
     name: String,
     path: String,
+    domain: Option<String>,
     max_age: Option<u32>,
     same_site: Option<String>,
     secure: bool,
@@ -23,6 +24,7 @@ impl Default for Affinity {
             enabled: false,
             name: "INGRESSCOOKIE".to_owned(),
             path: "/".to_owned(),
+            domain: None,
             max_age: None,
             same_site: None,
             secure: false,
@@ -37,6 +39,7 @@ impl Affinity {
             "affinity" => return Err(AnnotationError::Value("write cookie".to_owned())),
             "session-cookie-name" => self.name = text(value)?,
             "session-cookie-path" => self.path = text(value)?,
+            "session-cookie-domain" => self.domain = Some(text(value)?),
             "session-cookie-max-age" | "session-cookie-expires" => {
                 self.max_age = Some(values::number(value)?);
             }
@@ -55,6 +58,9 @@ impl Affinity {
     /// The cookie that names this endpoint.
     pub(crate) fn cookie(&self, endpoint: u64, is_https: bool) -> Option<HeaderValue> {
         let mut text = format!("{}={endpoint:016x}; Path={}; HttpOnly", self.name, self.path);
+        if let Some(domain) = &self.domain {
+            write!(text, "; Domain={domain}").ok()?;
+        }
         if let Some(seconds) = self.max_age {
             write!(text, "; Max-Age={seconds}").ok()?;
         }
@@ -79,7 +85,7 @@ fn text(value: &str) -> Result<String, AnnotationError> {
 }
 
 /// The value of a cookie of a request.
-pub(super) fn cookie<'a>(headers: &'a HeaderMap, name: &str) -> Option<&'a str> {
+pub(crate) fn cookie<'a>(headers: &'a HeaderMap, name: &str) -> Option<&'a str> {
     headers
         .get_all(COOKIE)
         .iter()
@@ -98,8 +104,12 @@ mod tests {
         let mut affinity = Affinity::default();
         assert!(affinity.set("session-cookie-name", "route").is_ok());
         assert!(affinity.set("session-cookie-name", "a; b").is_err());
+        assert!(affinity.set("session-cookie-domain", ".a.com").is_ok());
         let set = affinity.cookie(0xab, true).unwrap();
-        assert_eq!(set, "route=00000000000000ab; Path=/; HttpOnly; Secure");
+        assert_eq!(
+            set,
+            "route=00000000000000ab; Path=/; HttpOnly; Domain=.a.com; Secure"
+        );
         let mut headers = HeaderMap::new();
         headers.append(COOKIE, HeaderValue::from_static("theme=dark"));
         headers.append(COOKIE, HeaderValue::from_static("a=b; route=00000000000000ab"));

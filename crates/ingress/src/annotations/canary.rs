@@ -32,12 +32,7 @@ impl Canary {
     pub(super) fn set(&mut self, name: &str, value: &str) -> Result<(), AnnotationError> {
         match name {
             "canary" => self.enabled = values::flag(value)?,
-            "canary-by-header" => {
-                let header = value.parse::<HeaderName>();
-                self.header = Some(
-                    header.map_err(|_| AnnotationError::Value("write the name of a header".to_owned()))?,
-                );
-            }
+            "canary-by-header" => self.header = Some(values::header_name(value)?),
             "canary-by-header-value" => self.header_value = Some(value.to_owned()),
             "canary-by-cookie" => self.cookie = Some(value.to_owned()),
             "canary-weight" => self.weight = values::number(value)?,

@@ -10,6 +10,9 @@ use http::{
 
 use super::{AnnotationError, values};
 
+/// Allows each origin by its name, so that unlike with `*` browsers send credentials.
+const ANY_ORIGIN: &str = "$http_origin";
+
 /// CORS settings.
 #[derive(Debug)]
 pub(crate) struct Cors {
@@ -47,6 +50,15 @@ impl Cors {
                 values::header(value)?;
                 let origins = value.split(',').map(|origin| origin.trim().to_owned());
                 self.origins = origins.filter(|origin| !origin.is_empty()).collect();
+                if self
+                    .origins
+                    .iter()
+                    .any(|origin| origin.contains('$') && origin != ANY_ORIGIN)
+                {
+                    return Err(AnnotationError::Value(format!(
+                        "write origins, * or {ANY_ORIGIN}"
+                    )));
+                }
                 if self.origins.iter().any(|origin| origin == "*") {
                     self.origins.clear();
                 }
@@ -94,7 +106,7 @@ impl Cors {
             return false;
         };
         self.origins.iter().any(|allowed| match allowed.split_once('*') {
-            None => allowed == origin,
+            None => allowed == origin || allowed == ANY_ORIGIN,
             // `https://*.example.com` stands for one label.
             Some((start, end)) => origin
                 .strip_prefix(start)

@@ -2,22 +2,36 @@
 //! restricts access is invalid, unknown or another controller's, the routes are not served, instead of being served without the restriction.
 
 mod affinity;
+mod auth;
 mod canary;
 mod cors;
-mod known;
+mod headers;
 mod limits;
+mod protocol;
+mod retries;
+mod template;
+#[cfg(test)]
+mod tests;
 mod values;
+mod warning;
 
-use std::{collections::BTreeSet, time::Duration};
+use std::{collections::BTreeSet, net::IpAddr, time::Duration};
 
-pub(crate) use affinity::Affinity;
+pub(crate) use affinity::{Affinity, cookie};
+pub(crate) use auth::{Auth, ClientCertificates, External, Requirement};
 pub(crate) use canary::Canary;
 pub(crate) use cors::Cors;
-use http::{HeaderValue, StatusCode};
+pub(crate) use headers::HeaderRule;
+use http::StatusCode;
 pub(crate) use limits::Limiter;
-use skep_api::{Cidr, Ingress};
+pub(crate) use protocol::Protocol;
+use retries::Retries;
+use skep_api::{Cidr, Ingress, OptionSupport, names};
+pub(crate) use template::{Template, Variable};
+use warning::AnnotationError;
+pub(crate) use warning::Warning;
 
-use crate::block;
+use crate::{block, routes::Rewrite};
 
 /// Asks for an access log, on an Ingress or on a class.
 pub(crate) const ACCESS_LOG: &str = "skep.io/access-log";
@@ -25,8 +39,7 @@ pub(crate) const ACCESS_LOG: &str = "skep.io/access-log";
 /// Options of all routes of an Ingress.
 #[derive(Debug)]
 pub(crate) struct Options {
-    /// The rewritten path; `$1` stands for the first capture group.
-    pub(crate) rewrite: Option<String>,
+    pub(crate) rewrite: Option<Rewrite>,
     /// Paths are regular expressions.
     pub(crate) regex: bool,
     /// Redirect from HTTP to HTTPS if the host has a certificate.
@@ -35,6 +48,23 @@ pub(crate) struct Options {
     pub(crate) force_https_redirect: bool,
     /// The maximum length of a request body.
     pub(crate) body_max: Option<u64>,
+    /// True if a body is read to its end before an endpoint is asked.
+    pub(crate) buffers_requests: bool,
+    pub(crate) retries: Retries,
+    /// Requests with the same value of this go to the same endpoint.
+    pub(crate) hash_by: Option<Template>,
+    /// The service for error pages, and for all requests while the route's has no endpoints.
+    pub(crate) error_service: Option<String>,
+    /// The statuses that get its pages.
+    pub(crate) error_pages: Vec<StatusCode>,
+    /// True if responses of endpoints get them too, and not only the proxy's own.
+    pub(crate) intercepts_errors: bool,
+    pub(crate) auth: Auth,
+    /// True if TLS connections go to an endpoint as they are.
+    pub(crate) passes_through: bool,
+    pub(crate) headers: Vec<HeaderRule>,
+    /// Clients to which no rate limit applies.
+    pub(crate) unlimited: Vec<Cidr>,
     /// The connect timeout for endpoints.
     pub(crate) connect_timeout: Duration,
     /// The timeout between two reads from the client's body.
@@ -48,14 +78,13 @@ pub(crate) struct Options {
     /// Denied clients.
     pub(crate) denied: Vec<Cidr>,
     /// The redirect for `/`.
-    pub(crate) app_root: Option<HeaderValue>,
+    pub(crate) app_root: Option<Template>,
     /// The redirect for all requests, and its status.
-    pub(crate) redirect: Option<HeaderValue>,
-    pub(crate) redirect_status: StatusCode,
+    pub(crate) redirect: Option<(StatusCode, Template)>,
     /// The `Host` header sent to endpoints.
-    pub(crate) upstream_host: Option<HeaderValue>,
+    pub(crate) upstream_host: Option<Template>,
     /// The `X-Forwarded-Prefix` header sent to endpoints.
-    pub(crate) forwarded_prefix: Option<HeaderValue>,
+    pub(crate) forwarded_prefix: Option<Template>,
     pub(crate) cors: Cors,
     pub(crate) affinity: Affinity,
     pub(crate) canary: Canary,
@@ -68,34 +97,6 @@ pub(crate) struct Options {
     burst: u32,
 }
 
-/// The protocol of endpoints.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub(crate) enum Protocol {
-    Http,
-    /// TLS; the endpoint's certificate is not checked.
-    Https,
-    /// HTTP/2 without TLS, as gRPC uses it.
-    Http2,
-    /// HTTP/2 with TLS.
-    Http2Tls,
-}
-
-/// An annotation that has no effect.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct Warning {
-    /// See [`crate::Notice::reason`].
-    pub(crate) reason: &'static str,
-    pub(crate) message: String,
-}
-
-/// Why an annotation was rejected.
-enum AnnotationError {
-    /// Its value is invalid; describes valid ones.
-    Value(String),
-    /// It is unknown.
-    Name,
-}
-
 impl Default for Options {
     fn default() -> Self {
         Self {
@@ -104,6 +105,16 @@ impl Default for Options {
             https_redirect: true,
             force_https_redirect: false,
             body_max: Some(1 << 20),
+            buffers_requests: true,
+            retries: Retries::default(),
+            hash_by: None,
+            error_service: None,
+            error_pages: Vec::new(),
+            intercepts_errors: true,
+            auth: Auth::default(),
+            passes_through: false,
+            headers: Vec::new(),
+            unlimited: Vec::new(),
             connect_timeout: Duration::from_secs(5),
             send_timeout: Duration::from_secs(60),
             read_timeout: Duration::from_secs(60),
@@ -112,7 +123,6 @@ impl Default for Options {
             denied: Vec::new(),
             app_root: None,
             redirect: None,
-            redirect_status: StatusCode::MOVED_PERMANENTLY,
             upstream_host: None,
             forwarded_prefix: None,
             cors: Cors::default(),
@@ -133,31 +143,24 @@ impl Options {
         let unknown_guards: BTreeSet<&str> = ingress.unknown_guards().collect();
         let (mut options, mut warnings) = (Self::default(), Vec::new());
         options.access_log = annotations.get(ACCESS_LOG).is_some_and(|value| value == "true");
-        for (full, value) in annotations {
-            let unknown = || "skep does not know it".to_owned();
-            let (is_guard, problem) = match full.strip_prefix(Ingress::OPTION) {
-                _ if unknown_guards.contains(full.as_str()) => (true, unknown()),
-                None => continue,
-                Some(name) => match options.set(name, value.trim()) {
-                    Ok(()) => continue,
-                    Err(AnnotationError::Value(right)) => {
-                        (known::is_guard(name), format!("`{value}`: {right}"))
-                    }
-                    Err(AnnotationError::Name) if known::is_harmless(name, value) => continue,
-                    Err(AnnotationError::Name) => (false, unknown()),
-                },
+        let mut of_auth = Auth::read(ingress).map(|auth| options.auth = auth).err();
+        for (key, value) in annotations {
+            let name = key.strip_prefix(Ingress::OPTION);
+            let error = match name {
+                Some(name) if of_auth.as_ref().is_some_and(|(wrong, _)| *wrong == name) => {
+                    of_auth.take().map(|(_, error)| error)
+                }
+                Some(name) => options.set(name, value.trim(), ingress).err(),
+                None => None,
             };
-            let (reason, effect) = if is_guard {
-                ("Refused", "its routes are not served, as it guards them")
-            } else {
-                ("Ignored", "it has no effect")
-            };
-            let message = format!("annotation {full}: {problem}: {effect}");
-            if is_guard {
-                options.refused.get_or_insert_with(|| message.clone());
-            }
-            warnings.push(Warning { reason, message });
+            let is_missing_guard = unknown_guards.contains(key.as_str());
+            let error = error.or(is_missing_guard.then_some(AnnotationError::Name));
+            let support = name.and_then(Ingress::support);
+            warnings
+                .extend(error.and_then(|error| Warning::of(key, value, error, support, is_missing_guard)));
         }
+        let refusal = warnings.iter().find(|warning| warning.reason == "Refused");
+        options.refused = refusal.map(|warning| warning.message.clone());
         (options, warnings)
     }
 
@@ -169,18 +172,46 @@ impl Options {
         }
     }
 
-    /// True if the routes do not admit every request.
-    pub(crate) fn is_guarded(&self) -> bool {
-        self.refused.is_some()
-            || !self.allowed.is_empty()
-            || !self.denied.is_empty()
-            || !self.limits.is_empty()
+    /// The options of a route that only redirects.
+    pub(crate) fn redirecting(status: StatusCode, target: Template) -> Self {
+        Self {
+            redirect: Some((status, target)),
+            ..Self::default()
+        }
     }
 
-    /// Applies an annotation. They are sorted by name, so `limit-burst-multiplier` precedes the limits.
-    fn set(&mut self, name: &str, value: &str) -> Result<(), AnnotationError> {
+    /// True if the routes do not admit every request.
+    pub(crate) fn is_guarded(&self) -> bool {
+        !self.allowed.is_empty() || !self.denied.is_empty() || self.guards_requests()
+    }
+
+    /// True if it has a guard that needs more than the client's address.
+    pub(crate) fn guards_requests(&self) -> bool {
+        self.refused.is_some()
+            || !self.limits.is_empty()
+            || self.auth.is_required()
+            || self.auth.certificates.is_some()
+    }
+
+    /// True if the lists of addresses let this one in.
+    pub(crate) fn admits(&self, client: IpAddr) -> bool {
+        (self.allowed.is_empty() || block::is_listed(&self.allowed, client))
+            && !block::is_listed(&self.denied, client)
+    }
+
+    /// Applies an annotation. They are sorted by name, so `limit-burst-multiplier` precedes the limits, and a redirect its code.
+    fn set(&mut self, name: &str, value: &str, ingress: &Ingress) -> Result<(), AnnotationError> {
         match name {
-            "rewrite-target" => self.rewrite = (!value.is_empty()).then(|| value.to_owned()),
+            "rewrite-target" if value.is_empty() => {}
+            "rewrite-target" => {
+                let (rewrite, problem) = Rewrite::read(value);
+                self.rewrite = Some(rewrite);
+                problem.map_or(Ok(()), |problem| Err(AnnotationError::Partly(problem)))?;
+            }
+            "ssl-passthrough" => {
+                self.passes_through = values::flag(value)?;
+                self.protocol = self.protocol.or(self.passes_through.then_some(Protocol::Https));
+            }
             "use-regex" => self.regex = values::flag(value)?,
             "ssl-redirect" => self.https_redirect = values::flag(value)?,
             "force-ssl-redirect" => self.force_https_redirect = values::flag(value)?,
@@ -193,15 +224,53 @@ impl Options {
                 self.allowed = block::list(value).map_err(AnnotationError::Value)?;
             }
             "denylist-source-range" => self.denied = block::list(value).map_err(AnnotationError::Value)?,
-            "app-root" => self.app_root = Some(values::header(value)?),
-            "permanent-redirect" => self.redirect = Some(values::header(value)?),
-            "permanent-redirect-code" => self.redirect_status = values::redirect(value)?,
-            "temporal-redirect" => {
-                self.redirect = Some(values::header(value)?);
-                self.redirect_status = StatusCode::FOUND;
+            "limit-allowlist" | "limit-whitelist" => {
+                self.unlimited = block::list(value).map_err(AnnotationError::Value)?;
             }
-            "upstream-vhost" => self.upstream_host = Some(values::header(value)?),
-            "x-forwarded-prefix" => self.forwarded_prefix = Some(values::header(value)?),
+            "app-root" => self.app_root = Some(values::template(value)?),
+            "permanent-redirect" => {
+                self.redirect = Some((StatusCode::MOVED_PERMANENTLY, values::template(value)?));
+            }
+            "temporal-redirect" => self.redirect = Some((StatusCode::FOUND, values::template(value)?)),
+            "permanent-redirect-code" | "temporal-redirect-code" => {
+                let (status, is_stated) = (
+                    values::redirect(value)?,
+                    ingress.option(name.trim_end_matches("-code")).is_some(),
+                );
+                if let Some(redirect) = self.redirect.as_mut().filter(|_| is_stated) {
+                    redirect.0 = status;
+                }
+            }
+            "upstream-vhost" => self.upstream_host = Some(values::template(value)?),
+            "x-forwarded-prefix" => self.forwarded_prefix = Some(values::template(value)?),
+            "upstream-hash-by" => self.hash_by = Some(values::template(value)?),
+            "proxy-request-buffering" => self.buffers_requests = values::flag(value)?,
+            "configuration-snippet" if ["false", "off"].contains(&value) => {}
+            "configuration-snippet" => self.headers = HeaderRule::read_all(value)?,
+            "default-backend" => self.error_service = Some(value.to_owned()),
+            "custom-http-errors" if ingress.option("default-backend").is_none() => {
+                return Err(AnnotationError::Value(
+                    "name the Service with the pages in default-backend".to_owned(),
+                ));
+            }
+            "custom-http-errors" => self.error_pages = values::error_statuses(value)?,
+            "disable-proxy-intercept-errors" => self.intercepts_errors = !values::flag(value)?,
+            "enable-access-log" => self.access_log |= values::flag(value)?,
+            // The hosts of both are those of `Ingress::aliases`.
+            "from-to-www-redirect" => values::either(value, "true", "false").map(drop)?,
+            "server-alias" => {
+                let problem = |alias: &str| {
+                    Some(format!(
+                        "`{alias}` {}",
+                        names::host_pattern(&alias.to_ascii_lowercase())?
+                    ))
+                };
+                values::items(value)
+                    .find_map(problem)
+                    .map_or(Ok(()), |problem| Err(AnnotationError::Partly(problem)))?;
+            }
+            _ if Auth::reads(name) && Ingress::support(name) == Some(OptionSupport::Guard) => {}
+            _ if name.starts_with("proxy-next-upstream") => self.retries.set(name, value)?,
             "limit-burst-multiplier" => self.burst = values::number(value)?,
             "limit-rps" => self.limit(values::number(value)?, Duration::from_secs(1)),
             "limit-rpm" => self.limit(values::number(value)?, Duration::from_secs(60)),
@@ -221,115 +290,6 @@ impl Options {
                 period / requests,
                 requests.saturating_mul(self.burst),
             ));
-        }
-    }
-}
-
-impl Protocol {
-    fn read(text: &str) -> Result<Self, AnnotationError> {
-        match text.to_ascii_uppercase().as_str() {
-            "HTTP" | "AUTO_HTTP" => Ok(Self::Http),
-            "HTTPS" => Ok(Self::Https),
-            "GRPC" => Ok(Self::Http2),
-            "GRPCS" => Ok(Self::Http2Tls),
-            _ => Err(AnnotationError::Value(
-                "write HTTP, HTTPS, GRPC or GRPCS".to_owned(),
-            )),
-        }
-    }
-
-    /// The protocol for the `appProtocol` of a service's port.
-    pub(crate) fn of_port(app_protocol: &str) -> Option<Self> {
-        match app_protocol {
-            "https" | "HTTPS" => Some(Self::Https),
-            "kubernetes.io/h2c" | "h2c" | "grpc" => Some(Self::Http2),
-            _ => None,
-        }
-    }
-
-    pub(crate) fn is_tls(self) -> bool {
-        matches!(self, Self::Https | Self::Http2Tls)
-    }
-
-    pub(crate) fn is_http2(self) -> bool {
-        matches!(self, Self::Http2 | Self::Http2Tls)
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    const PREFIX: &str = Ingress::OPTION;
-
-    fn read(annotations: &[(&str, &str)]) -> (Options, Vec<String>) {
-        let mut ingress = Ingress::default();
-        ingress.metadata.annotations = annotations
-            .iter()
-            .map(|(name, value)| (format!("{PREFIX}{name}"), (*value).to_owned()))
-            .collect();
-        let (options, warnings) = Options::read(&ingress);
-        let warnings = warnings
-            .into_iter()
-            .map(|warning| format!("{}: {}", warning.reason, warning.message.replace(PREFIX, "")))
-            .collect();
-        (options, warnings)
-    }
-
-    #[test]
-    fn options_are_read_as_ingress_nginx_reads_them() {
-        let (options, warnings) = read(&[
-            ("backend-protocol", "grpc"),
-            ("limit-burst-multiplier", "2"),
-            ("limit-rps", "10"),
-            ("permanent-redirect", "https://b.com"),
-            ("permanent-redirect-code", "308"),
-            ("proxy-body-size", "8m"),
-            ("proxy-buffering", "on"),
-            ("proxy-read-timeout", "3600"),
-            ("ssl-redirect", "false"),
-            ("whitelist-source-range", "10.0.0.0/8,192.168.0.0/16"),
-        ]);
-        assert_eq!(warnings, [""; 0]);
-        assert_eq!(options.protocol, Some(Protocol::Http2));
-        assert_eq!(options.redirect_status, 308);
-        assert_eq!(options.body_max, Some(8 << 20));
-        assert_eq!(options.read_timeout, Duration::from_secs(3600));
-        assert_eq!((options.allowed.len(), options.limits.len()), (2, 1));
-        assert!(!options.https_redirect && options.refused.is_none());
-    }
-
-    #[test]
-    fn unknown_guards_close_the_routes_and_other_annotations_do_not() {
-        let (options, warnings) = read(&[
-            ("auth-url", "http://auth/check"),
-            ("custom-http-errors", "404"),
-            ("enable-modsecurity", "false"),
-            ("proxy-body-size", "much"),
-        ]);
-        assert!(options.refused.unwrap().contains("auth-url"));
-        assert_eq!(options.body_max, Some(1 << 20));
-        assert_eq!(
-            warnings,
-            [
-                "Refused: annotation auth-url: skep does not know it: its routes are not served, as it guards them",
-                "Ignored: annotation custom-http-errors: skep does not know it: it has no effect",
-                "Ignored: annotation proxy-body-size: `much`: write a size such as 8m: it has no effect",
-            ]
-        );
-    }
-
-    #[test]
-    fn a_guard_with_a_wrong_value_closes_the_routes() {
-        for (name, value) in [
-            ("whitelist-source-range", "office"),
-            ("limit-rps", "few"),
-            ("force-ssl-redirect", "yes please"),
-            ("cors-allow-origin", "a\nb"),
-        ] {
-            let (options, warnings) = read(&[(name, value)]);
-            assert!(options.refused.is_some(), "{name}");
-            assert_eq!(warnings.len(), 1, "{name}");
         }
     }
 }

@@ -2,10 +2,10 @@
 
 use std::time::Duration;
 
-use http::{HeaderValue, StatusCode};
-use skep_api::duration;
+use http::{HeaderName, HeaderValue, StatusCode};
+use skep_api::{HeaderDirective, duration};
 
-use super::AnnotationError;
+use super::{AnnotationError, Template};
 
 /// The longest timeout: ten years stand for "never", and can be added to any instant.
 const TIMEOUT_MAX: Duration = Duration::from_secs(10 * 365 * 24 * 3600);
@@ -53,6 +53,49 @@ pub(super) fn size(value: &str) -> Result<Option<u64>, AnnotationError> {
 
 pub(super) fn header(value: &str) -> Result<HeaderValue, AnnotationError> {
     HeaderValue::from_str(value).map_err(|_| AnnotationError::Value("it is no value of a header".to_owned()))
+}
+
+pub(super) fn header_name(name: &str) -> Result<HeaderName, AnnotationError> {
+    name.parse()
+        .map_err(|_| AnnotationError::Value(format!("`{name}` is not the name of a header")))
+}
+
+pub(super) fn header_names(value: &str) -> Result<Vec<HeaderName>, AnnotationError> {
+    if items(value).count() > HeaderDirective::HEADERS_MAX {
+        return Err(AnnotationError::Value(format!(
+            "write at most {} names",
+            HeaderDirective::HEADERS_MAX
+        )));
+    }
+    items(value).map(header_name).collect()
+}
+
+/// The value of a header, with nginx's variables.
+pub(super) fn template(value: &str) -> Result<Template, AnnotationError> {
+    header(value)?;
+    Template::parse(value).map_err(AnnotationError::Value)
+}
+
+/// True for the first of two words, false for the second.
+pub(super) fn either(value: &str, first: &str, second: &str) -> Result<bool, AnnotationError> {
+    let is_known = value == first || value == second;
+    is_known
+        .then(|| value == first)
+        .ok_or_else(|| AnnotationError::Value(format!("write {first} or {second}")))
+}
+
+pub(super) fn error_statuses(value: &str) -> Result<Vec<StatusCode>, AnnotationError> {
+    let status = |item: &str| {
+        item.parse::<StatusCode>()
+            .ok()
+            .filter(|status| (300..600).contains(&status.as_u16()))
+    };
+    let statuses: Option<_> = items(value).map(status).collect();
+    statuses.ok_or_else(|| AnnotationError::Value("write statuses such as 404,503".to_owned()))
+}
+
+pub(super) fn items(value: &str) -> impl Iterator<Item = &str> {
+    value.split(',').map(str::trim).filter(|item| !item.is_empty())
 }
 
 pub(super) fn redirect(value: &str) -> Result<StatusCode, AnnotationError> {

@@ -5,20 +5,22 @@ use std::{
     sync::Arc,
 };
 
+use http::StatusCode;
 use regex_lite::Regex;
-use skep_api::{IngressBackend, ObjectKey, PathType};
+use skep_api::{IngressBackend, IngressServiceBackend, ObjectKey, PathType, Service, ServiceBackendPort};
 
 use super::{
+    guards::Guards,
     locations::{self, Locations},
     rules::Rules,
     secrets::Secrets,
     services::Services,
 };
 use crate::{
-    annotations::{Options, Warning},
+    annotations::{Options, Template, Warning},
     certificates,
     routes::{Counters, Host, Location, Route},
-    upstream::Upstream,
+    upstream::{Endpoints, Upstream},
 };
 
 /// Problems by Ingress.
@@ -29,6 +31,7 @@ pub(super) struct HostBuilder<'a> {
     name: &'a str,
     services: &'a mut Services,
     secrets: &'a Secrets,
+    guards: Guards<'a>,
     /// The counters of its previous routes.
     counters: HashMap<(ObjectKey, Box<str>), Arc<Counters>>,
     /// By namespace and path: a canary gets no requests of another namespace.
@@ -61,6 +64,7 @@ impl<'a> HostBuilder<'a> {
             name,
             services,
             secrets,
+            guards: Guards::new(name, secrets, &[]),
             counters: counters.collect(),
             canaries: BTreeMap::new(),
             further: Vec::new(),
@@ -82,10 +86,13 @@ impl<'a> HostBuilder<'a> {
         let is_regex_host = others
             .iter()
             .any(|rules| paths(rules, self.name).any(|(path, ..)| locations::asks_for_regex(rules, path)));
-        for rules in others {
+        self.guards = Guards::new(self.name, self.secrets, &others);
+        self.host.client_check = self.guards.client_check();
+        for rules in &others {
             self.add_certificate(rules);
             self.add_routes(rules, is_regex_host);
         }
+        others.into_iter().for_each(|rules| self.add_alias(rules));
         for (location, route) in self.further {
             // A path of its own comes first.
             drop(self.host.add(location, &route));
@@ -151,7 +158,7 @@ impl<'a> HostBuilder<'a> {
             };
             match Locations::of(rules, path, path_type, is_regex_host) {
                 Ok(locations) => {
-                    route.pattern = captures(rules, &locations.main);
+                    route.pattern = captures(&locations.main);
                     self.add_route(route, locations);
                 }
                 Err(error) => self.add_unreadable(rules, route, &error),
@@ -167,9 +174,38 @@ impl<'a> HostBuilder<'a> {
         }
     }
 
+    /// Makes the host another name of one of this Ingress, if that asks for it and the name is vacant.
+    fn add_alias(&mut self, rules: &Rules) {
+        let Some(alias) = rules.aliases.iter().find(|alias| alias.name == self.name) else {
+            return;
+        };
+        let is_vacant = !self.host.has_rules && self.host.fallback.is_none();
+        if !is_vacant || self.host.alias.as_ref().is_some_and(|other| *other != alias.host) {
+            // Several Ingresses of a host may each ask for the redirect.
+            if self.host.has_rules || !alias.redirects {
+                let message = format!(
+                    "host `{}` is served otherwise: it does not lead to `{}`",
+                    self.name, alias.host
+                );
+                self.warnings
+                    .push((rules.key.clone(), warning("Conflict", message)));
+            }
+        } else if alias.redirects {
+            let target = Template::lenient(&format!("$scheme://{}$request_uri", alias.host)).0;
+            let options = Options::redirecting(StatusCode::PERMANENT_REDIRECT, target);
+            let nowhere = Arc::new(Upstream::new(ServiceBackendPort::default()));
+            self.host.fallback = Some(Arc::new(self.plain_route(rules, "", Arc::new(options), nowhere)));
+        } else {
+            self.host.alias = Some(alias.host.clone());
+        }
+    }
+
     fn add_route(&mut self, route: Route, locations: Locations) {
         let route = Arc::new(route);
         let Err(taken) = self.host.add(locations.main, &route) else {
+            if route.options.passes_through && (self.host.passthrough.is_none() || &*route.path == "/") {
+                self.host.passthrough = Some(Arc::clone(&route));
+            }
             let further = locations.further.into_iter();
             self.further
                 .extend(further.map(|location| (location, Arc::clone(&route))));
@@ -212,19 +248,55 @@ impl<'a> HostBuilder<'a> {
             canary.is_used = true;
             (Arc::clone(&canary.options), Arc::clone(&canary.upstream))
         });
-        let options = &rules.options;
-        let counters = self.counters.get(&(rules.key.clone(), path.into()));
+        let (options, passwords) = match self.guards.of(rules, &mut self.warnings) {
+            Ok(passwords) => (Arc::clone(&rules.options), passwords),
+            Err(why) => (Arc::new(Options::closed(&why)), None),
+        };
+        let [errors, login] = option_backends(rules)
+            .map(|backend| backend.map(|(service, port)| self.services.upstream(&service, &port)));
+        let outside = || {
+            let external = rules.options.auth.external.as_ref()?;
+            let upstream = Upstream::new(ServiceBackendPort::default());
+            upstream.replace(Endpoints::named(external.host.as_ref()?, external.port));
+            Some(Arc::new(upstream))
+        };
         Some(Route {
+            redirects_to_https: options.force_https_redirect || options.https_redirect && has_certificate,
+            service: backend.service.clone()?,
+            error_upstream: errors,
+            login_upstream: login.or_else(outside),
+            passwords,
+            client_check: self.host.client_check.clone(),
+            canary,
+            ..self.plain_route(rules, path, options, upstream)
+        })
+    }
+
+    fn plain_route(
+        &self,
+        rules: &Rules,
+        path: &str,
+        options: Arc<Options>,
+        upstream: Arc<Upstream>,
+    ) -> Route {
+        let counters = self.counters.get(&(rules.key.clone(), path.into()));
+        Route {
             ingress: rules.key.clone(),
+            ingress_uid: rules.uid.as_str().into(),
             host: self.name.into(),
             path: path.into(),
             pattern: None,
-            redirects_to_https: options.force_https_redirect || options.https_redirect && has_certificate,
-            options: Arc::clone(options),
+            redirects_to_https: false,
+            options,
+            service: IngressServiceBackend::default(),
             upstream,
-            canary,
+            error_upstream: None,
+            login_upstream: None,
+            passwords: None,
+            client_check: None,
+            canary: None,
             counters: counters.cloned().unwrap_or_default(),
-        })
+        }
     }
 
     fn upstream(&mut self, rules: &Rules, backend: &IngressBackend) -> Option<Arc<Upstream>> {
@@ -256,10 +328,27 @@ fn paths<'a>(rules: &'a Rules, host: &str) -> impl Iterator<Item = (&'a str, Pat
         })
 }
 
-/// The pattern whose groups `rewrite-target` refers to.
-fn captures(rules: &Rules, location: &Location) -> Option<Regex> {
+/// The services of `default-backend` and of `auth-url`, with their ports.
+pub(super) fn option_backends(rules: &Rules) -> [Option<(ObjectKey, ServiceBackendPort)>; 2] {
+    let options = &rules.options;
+    let login = options.auth.external.as_ref().and_then(|external| {
+        let port = ServiceBackendPort {
+            number: external.port.into(),
+            ..ServiceBackendPort::default()
+        };
+        Some((Service::of_host(external.host.as_ref()?)?, port))
+    });
+    let errors = options.error_service.as_ref();
+    [
+        errors.map(|name| (rules.sibling(name), ServiceBackendPort::default())),
+        login,
+    ]
+}
+
+/// The pattern whose groups the variables `$1` to `$9` are.
+fn captures(location: &Location) -> Option<Regex> {
     match location {
-        Location::Pattern(_, pattern) if rules.options.rewrite.is_some() => Some(pattern.clone()),
+        Location::Pattern(_, pattern) => Some(pattern.clone()),
         _ => None,
     }
 }

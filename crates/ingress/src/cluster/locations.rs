@@ -77,7 +77,7 @@ pub(super) fn asks_for_regex(rules: &Rules, path: &str) -> bool {
             .options
             .rewrite
             .as_ref()
-            .is_some_and(|target| target != path)
+            .is_some_and(|rewrite| rewrite.text != path)
 }
 
 /// A location with all that a pattern could match which cannot be compiled: whatever begins with its literal start.

@@ -1,6 +1,7 @@
 //! Builds routes from objects, incrementally: only hosts and services that depend on a changed object are updated.
 
 mod classes;
+mod guards;
 mod host;
 mod locations;
 mod rules;
@@ -104,7 +105,7 @@ impl Cluster {
                 let services = self.services.put_slice(&slice);
                 self.touched.extend(services.into_iter().map(Dependency::Service));
             }
-            Object::Secret(secret) if secret.data.contains_key("tls.crt") => {
+            Object::Secret(secret) => {
                 self.touched.insert(Dependency::Secret(secret.metadata.key()));
                 self.secrets.put(*secret);
             }
@@ -140,7 +141,11 @@ impl Cluster {
 
     /// Updates the routes after changes, and returns new problems.
     pub(crate) fn settle(&mut self) -> Vec<Notice> {
-        let touched = mem::take(&mut self.touched);
+        let mut touched = mem::take(&mut self.touched);
+        let aliases = self
+            .services
+            .aliases(|service| touched.contains(&Dependency::Service(service.clone())));
+        touched.extend(aliases.into_iter().map(Dependency::Service));
         let mut affected: BTreeSet<ObjectKey> = BTreeSet::new();
         let mut hosts: BTreeSet<String> = BTreeSet::new();
         for need in &touched {
@@ -310,6 +315,9 @@ impl Cluster {
                 warnings.extend(problem.map(|problem| warning("Backend", problem)));
             }
         }
+        let others = host::option_backends(rules).into_iter().flatten();
+        let problems = others.filter_map(|(service, port)| self.services.problem(&service, &port));
+        warnings.extend(problems.map(|problem| warning("Backend", problem)));
         warnings
     }
 }

@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeSet, sync::Arc};
 
-use skep_api::{Ingress, IngressBackend, IngressSpec, ObjectKey, PathCompiler, Time};
+use skep_api::{Ingress, IngressAlias, IngressBackend, IngressSpec, ObjectKey, PathCompiler, Time};
 
 use crate::annotations::{Options, Warning};
 
@@ -14,6 +14,11 @@ pub(super) struct Rules {
     pub(super) age: (Option<Time>, ObjectKey),
     pub(super) class: Option<String>,
     pub(super) spec: IngressSpec,
+    pub(super) aliases: Vec<IngressAlias>,
+    /// True if it has an option for client certificates, valid or not.
+    pub(super) asks_for_certificates: bool,
+    /// All that it sends requests to.
+    services: BTreeSet<ObjectKey>,
     pub(super) compiler: PathCompiler,
     pub(super) options: Arc<Options>,
     pub(super) warnings: Vec<Warning>,
@@ -33,6 +38,12 @@ impl Rules {
         let key = ingress.metadata.key();
         let (options, warnings) = Options::read(&ingress);
         let class = ingress.class().map(str::to_owned);
+        let (aliases, services) = (ingress.aliases(), ingress.services());
+        let is_off = ingress.option("auth-tls-verify-client").map(str::trim) == Some("off");
+        let asks_for_certificates = !is_off
+            && ingress
+                .option("auth-tls-secret")
+                .is_some_and(|name| !name.trim().is_empty());
         let mut spec = ingress.spec;
         for rule in &mut spec.rules {
             rule.host.make_ascii_lowercase();
@@ -44,6 +55,9 @@ impl Rules {
             age: (ingress.metadata.creation_timestamp, key.clone()),
             uid: ingress.metadata.uid,
             class,
+            aliases,
+            asks_for_certificates,
+            services,
             compiler: PathCompiler::of(&spec),
             key,
             spec,
@@ -54,24 +68,31 @@ impl Rules {
 
     /// Its dependencies.
     pub(super) fn needs(&self) -> BTreeSet<Dependency> {
-        let paths = self.spec.rules.iter().filter_map(|rule| rule.http.as_ref());
-        let backends = paths
-            .flat_map(|http| &http.paths)
-            .map(|path| &path.backend)
-            .chain(&self.spec.default_backend);
-        let services = backends.filter_map(|backend| Some(Dependency::Service(self.service(backend)?)));
+        let services = self.services.iter().cloned().map(Dependency::Service);
         let secrets = self.spec.tls.iter().filter(|tls| !tls.secret_name.is_empty());
-        let secrets = secrets.map(|tls| Dependency::Secret(self.sibling(&tls.secret_name)));
+        let auth = &self.options.auth;
+        let logins = auth.basic.iter().map(|basic| &basic.secret);
+        let logins = logins.chain(auth.certificates.as_ref().map(|options| &options.secret));
+        let secrets = secrets
+            .map(|tls| self.sibling(&tls.secret_name))
+            .chain(logins.cloned())
+            .map(Dependency::Secret);
         let hosts = self.hosts().into_iter().map(Dependency::Host);
         hosts.chain(services).chain(secrets).collect()
     }
 
-    /// The hosts of its rules and certificates; the empty host if it has no rules.
+    /// The hosts of its rules, certificates and aliases; the empty host if it has no rules.
     pub(super) fn hosts(&self) -> BTreeSet<String> {
         let of_rules = self.spec.rules.iter().map(|rule| &rule.host);
         let of_tls = self.spec.tls.iter().flat_map(|tls| &tls.hosts);
         let every = self.spec.rules.is_empty().then(String::new);
-        of_rules.chain(of_tls).cloned().chain(every).collect()
+        let aliases = self.aliases.iter().map(|alias| &alias.name);
+        of_rules
+            .chain(of_tls)
+            .chain(aliases)
+            .cloned()
+            .chain(every)
+            .collect()
     }
 
     /// The service of a backend.
@@ -94,7 +115,7 @@ impl Rules {
     }
 
     /// An object of the same namespace.
-    fn sibling(&self, name: &str) -> ObjectKey {
+    pub(super) fn sibling(&self, name: &str) -> ObjectKey {
         ObjectKey::new(&self.key.namespace, name)
     }
 }

@@ -1,21 +1,35 @@
-//! TLS secrets, parsed on first use.
+//! The secrets of certificates, passwords and authorities, parsed on first use.
 
 use std::{cell::OnceCell, collections::HashMap, sync::Arc};
 
 use rustls::sign::CertifiedKey;
 use skep_api::{ObjectKey, Secret};
 
-use crate::certificates;
+use crate::{certificates, client_certificates::Authorities, passwords::Passwords};
 
-type Read = Result<Arc<CertifiedKey>, String>;
+type Read<T> = Result<Arc<T>, String>;
 
 /// All secrets, by name.
 #[derive(Default)]
-pub(super) struct Secrets(HashMap<ObjectKey, (Secret, OnceCell<Read>)>);
+pub(super) struct Secrets(HashMap<ObjectKey, Entry>);
+
+struct Entry {
+    secret: Secret,
+    certificate: OnceCell<Read<CertifiedKey>>,
+    authorities: OnceCell<Read<Authorities>>,
+    /// As a file, and as a map.
+    passwords: [OnceCell<Read<Passwords>>; 2],
+}
 
 impl Secrets {
     pub(super) fn put(&mut self, secret: Secret) {
-        self.0.insert(secret.metadata.key(), (secret, OnceCell::new()));
+        let entry = Entry {
+            secret,
+            certificate: OnceCell::new(),
+            authorities: OnceCell::new(),
+            passwords: Default::default(),
+        };
+        self.0.insert(entry.secret.metadata.key(), entry);
     }
 
     pub(super) fn remove(&mut self, key: &ObjectKey) {
@@ -26,12 +40,46 @@ impl Secrets {
     ///
     /// # Errors
     /// Says why there is none.
-    pub(super) fn certificate(&self, key: &ObjectKey) -> Read {
-        let (secret, read) = self
+    pub(super) fn certificate(&self, key: &ObjectKey) -> Read<CertifiedKey> {
+        let entry = self
             .0
             .get(key)
-            .ok_or_else(|| format!("secret {key} of type kubernetes.io/tls does not exist"))?;
-        let read = read.get_or_init(|| certificates::read(secret));
+            .filter(|entry| entry.secret.data.contains_key("tls.crt"));
+        let entry = entry.ok_or_else(|| format!("secret {key} of type kubernetes.io/tls does not exist"))?;
+        let read = entry
+            .certificate
+            .get_or_init(|| certificates::read(&entry.secret));
+        read.clone().map_err(|error| format!("secret {key}: {error}"))
+    }
+
+    /// The authorities in a secret.
+    ///
+    /// # Errors
+    /// Says why there are none.
+    pub(super) fn authorities(&self, key: &ObjectKey) -> Read<Authorities> {
+        let entry = self
+            .0
+            .get(key)
+            .ok_or_else(|| format!("secret {key} does not exist, or has no `ca.crt`"))?;
+        let read = entry
+            .authorities
+            .get_or_init(|| Authorities::read(&entry.secret).map(Arc::new));
+        read.clone().map_err(|error| format!("secret {key}: {error}"))
+    }
+
+    /// The users in a secret.
+    ///
+    /// # Errors
+    /// Says why there are none.
+    pub(super) fn passwords(&self, key: &ObjectKey, is_map: bool) -> Read<Passwords> {
+        let missing = || {
+            format!(
+                "secret {key} does not exist, or has no passwords: put the output of `htpasswd -nB USER` under its key `auth`"
+            )
+        };
+        let entry = self.0.get(key).ok_or_else(missing)?;
+        let read = entry.passwords[usize::from(is_map)]
+            .get_or_init(|| Passwords::read(&entry.secret, is_map).map(Arc::new));
         read.clone().map_err(|error| format!("secret {key}: {error}"))
     }
 }

@@ -7,7 +7,7 @@ use std::{
 };
 
 use skep_api::{
-    AddressType, EndpointSlice, ObjectKey, Protocol as Transport, Service, ServiceBackendPort, ServiceType,
+    AddressType, EndpointSlice, IntOrString, ObjectKey, Protocol as Transport, Service, ServiceBackendPort,
     SessionAffinity,
 };
 
@@ -24,11 +24,13 @@ pub(super) struct Services {
     /// The service of a slice.
     service_of: HashMap<ObjectKey, ObjectKey>,
     upstreams: HashMap<ObjectKey, Vec<Arc<Upstream>>>,
+    /// The services that those of the type ExternalName stand for.
+    targets: HashMap<ObjectKey, ObjectKey>,
 }
 
 /// The relevant fields of a service.
 struct Ports {
-    is_external: bool,
+    external_name: Option<String>,
     by_client: bool,
     ports: Vec<Port>,
 }
@@ -36,6 +38,8 @@ struct Ports {
 struct Port {
     name: Box<str>,
     number: i32,
+    /// Its `targetPort`, if that is a number.
+    target: Option<i32>,
     protocol: Option<Protocol>,
 }
 
@@ -60,21 +64,40 @@ impl Services {
             .iter()
             .filter(|port| port.protocol == Transport::Tcp);
         let ports = Ports {
-            is_external: service.spec.r#type == ServiceType::ExternalName,
+            external_name: service.external_name().map(str::to_owned),
             by_client: service.spec.session_affinity == SessionAffinity::ClientIP,
             ports: ports
                 .map(|port| Port {
                     name: port.name.as_str().into(),
                     number: port.port,
+                    target: match port.target_port {
+                        Some(IntOrString::Int(number @ 1..)) => Some(number),
+                        _ => None,
+                    },
                     protocol: port.app_protocol.as_deref().and_then(Protocol::of_port),
                 })
                 .collect(),
         };
-        self.services.insert(service.metadata.key(), ports);
+        let key = service.metadata.key();
+        self.remove(&key);
+        self.targets.extend(
+            service
+                .external_name()
+                .and_then(Service::of_host)
+                .map(|target| (key.clone(), target)),
+        );
+        self.services.insert(key, ports);
     }
 
     pub(super) fn remove(&mut self, key: &ObjectKey) {
         self.services.remove(key);
+        self.targets.remove(key);
+    }
+
+    /// The services of the type ExternalName that stand for one of the chosen ones.
+    pub(super) fn aliases(&self, is_chosen: impl Fn(&ObjectKey) -> bool) -> Vec<ObjectKey> {
+        let chosen = self.targets.iter().filter(|(_, target)| is_chosen(target));
+        chosen.map(|(alias, _)| alias.clone()).collect()
     }
 
     /// Inserts a slice, and returns the services that it belongs or belonged to.
@@ -106,7 +129,7 @@ impl Services {
         Some(service)
     }
 
-    /// A port of a service, shared between all routes that use it.
+    /// A port of a service, shared between all routes that use it. A port without name and number is its first one.
     pub(super) fn upstream(&mut self, service: &ObjectKey, port: &ServiceBackendPort) -> Arc<Upstream> {
         let known = self.upstreams.entry(service.clone()).or_default();
         if let Some(upstream) = known.iter().find(|upstream| upstream.port == *port) {
@@ -140,31 +163,63 @@ impl Services {
     }
 
     fn endpoints(&self, service: &ObjectKey, upstream: &Upstream) -> Endpoints {
-        let problem = |text: String| Endpoints {
-            problem: Some(text),
+        let found = self.find(service, &upstream.port, &upstream.endpoints().list, true);
+        found.unwrap_or_else(|problem| Endpoints {
+            problem: Some(problem),
             ..Endpoints::default()
+        })
+    }
+
+    /// One alias is followed: admission has checked where that leads, but not where another namespace's does.
+    fn find(
+        &self,
+        service: &ObjectKey,
+        wanted: &ServiceBackendPort,
+        known: &[Arc<Endpoint>],
+        follows: bool,
+    ) -> Result<Endpoints, String> {
+        let found = self
+            .services
+            .get(service)
+            .ok_or_else(|| format!("service {service} does not exist"))?;
+        let no_port = || match wanted.name.as_str() {
+            "" => format!("service {service} has no TCP port {}", wanted.number),
+            name => format!("service {service} has no TCP port `{name}`"),
         };
-        let Some(found) = self.services.get(service) else {
-            return problem(format!("service {service} does not exist"));
+        let port = found.port(wanted);
+        let Some(name) = &found.external_name else {
+            let port = port.ok_or_else(no_port)?;
+            let list = self.members(service, &port.name, known);
+            return Ok(Endpoints {
+                list,
+                by_client: found.by_client,
+                protocol: port.protocol,
+                ..Endpoints::default()
+            });
         };
-        if found.is_external {
-            return problem(format!(
-                "service {service} is an alias of a name outside the cluster: use a service with EndpointSlices of its own"
+        if !follows {
+            return Err(format!(
+                "service {service} is an alias too: name the host that it stands for"
             ));
         }
-        let Some(port) = found.port(&upstream.port) else {
-            let wanted = match upstream.port.name.as_str() {
-                "" => upstream.port.number.to_string(),
-                name => format!("`{name}`"),
-            };
-            return problem(format!("service {service} has no TCP port {wanted}"));
+        // An alias need not list its ports.
+        let number = port.map_or(wanted.number, |port| port.target.unwrap_or(port.number));
+        let number = u16::try_from(number)
+            .ok()
+            .filter(|number| *number > 0)
+            .ok_or_else(no_port)?;
+        let mut endpoints = match self.targets.get(service) {
+            Some(target) => {
+                let port = ServiceBackendPort {
+                    number: number.into(),
+                    ..ServiceBackendPort::default()
+                };
+                self.find(target, &port, known, false)?
+            }
+            None => Endpoints::named(name, number),
         };
-        Endpoints {
-            list: self.members(service, &port.name, &upstream.endpoints().list),
-            by_client: found.by_client,
-            protocol: port.protocol,
-            problem: None,
-        }
+        endpoints.protocol = port.and_then(|port| port.protocol).or(endpoints.protocol);
+        Ok(endpoints)
     }
 
     /// The ready endpoints; without any, those that still serve while they terminate. Existing endpoints are reused.
@@ -196,7 +251,7 @@ impl Services {
             .into_iter()
             .map(|address| match known.get(&address) {
                 Some(endpoint) => Arc::clone(endpoint),
-                None => Arc::new(Endpoint::new(address)),
+                None => Arc::new(Endpoint::new(address, None)),
             })
             .collect()
     }
@@ -205,7 +260,7 @@ impl Services {
 impl Ports {
     fn port(&self, wanted: &ServiceBackendPort) -> Option<&Port> {
         self.ports.iter().find(|port| match wanted.name.as_str() {
-            "" => port.number == wanted.number,
+            "" => port.number == wanted.number || wanted.number == 0,
             name => *port.name == *name,
         })
     }

@@ -1,23 +1,27 @@
 //! Records a request for the counters of its route and the access log.
 
 use std::{
+    net::IpAddr,
     sync::Arc,
     time::{Instant, SystemTime, UNIX_EPOCH},
 };
 
-use http::{HeaderMap, StatusCode, header::USER_AGENT};
+use http::{Request, StatusCode, header::USER_AGENT};
 
-use super::{Proxy, RouteQuery, forwarded::Origin};
+use super::{Proxy, forwarded::Origin};
 use crate::{
     report::{Access, Report, cut},
     routes::Route,
     server::Client,
+    upstream::{Progress, Upload},
 };
 
 /// A request in progress. It is counted and logged on drop.
 pub(crate) struct Entry {
     proxy: Arc<Proxy>,
-    client: Arc<Client>,
+    pub(super) client: Arc<Client>,
+    /// That of the request's body, if it has one.
+    pub(super) progress: Option<Arc<Progress>>,
     started: Instant,
     pub(super) route: Option<Arc<Route>>,
     pub(super) status: StatusCode,
@@ -27,11 +31,12 @@ pub(crate) struct Entry {
 }
 
 impl Entry {
-    pub(super) fn new(proxy: &Arc<Proxy>, client: &Arc<Client>) -> Self {
+    pub(crate) fn new(proxy: &Arc<Proxy>, client: &Arc<Client>) -> Self {
         client.begin();
         Self {
             proxy: Arc::clone(proxy),
             client: Arc::clone(client),
+            progress: None,
             started: Instant::now(),
             route: None,
             // nginx's status for clients that disconnect before the response.
@@ -42,31 +47,52 @@ impl Entry {
     }
 
     /// Prepares the entry of the access log.
-    pub(super) fn log(&mut self, asked: &RouteQuery<'_>, origin: &Origin) {
-        let since_epoch = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
-        let path = asked.uri.path_and_query().map_or("/", |path| path.as_str());
+    pub(super) fn log(&mut self, request: &Request<Upload>, host: &str, origin: Origin) {
+        let path = request.uri().path_and_query().map_or("/", |path| path.as_str());
+        let agent = request
+            .headers()
+            .get(USER_AGENT)
+            .and_then(|value| value.to_str().ok());
         self.access = Some(Box::new(Access {
-            time_millis: u64::try_from(since_epoch.as_millis()).unwrap_or(u64::MAX),
-            client: origin.client.to_string(),
-            method: asked.method.to_string(),
-            host: cut(asked.host, 256).to_owned(),
+            method: request.method().to_string(),
+            host: cut(host, 256).to_owned(),
             path: cut(path, 1024).to_owned(),
-            user_agent: cut(text(asked.headers), 256).to_owned(),
-            ..Access::default()
+            user_agent: cut(agent.unwrap_or_default(), 256).to_owned(),
+            ..access(origin.client)
         }));
+    }
+
+    /// Logs a request that the HTTP library has refused. Its Ingress is not known, so only the log of a class has it.
+    pub(crate) fn log_unreadable(mut self, error: &hyper::Error) {
+        self.status = if error.is_parse_too_large() {
+            StatusCode::REQUEST_HEADER_FIELDS_TOO_LARGE
+        } else {
+            StatusCode::BAD_REQUEST
+        };
+        let cause = format!("The request cannot be read: {error}.");
+        let wanted = self.proxy.router.general().access_log;
+        self.access = wanted.then(|| {
+            Box::new(Access {
+                cause,
+                ..access(self.client.address)
+            })
+        });
     }
 }
 
-fn text(headers: &HeaderMap) -> &str {
-    headers
-        .get(USER_AGENT)
-        .and_then(|value| value.to_str().ok())
-        .unwrap_or_default()
+fn access(client: IpAddr) -> Access {
+    let since_epoch = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
+    Access {
+        time_millis: u64::try_from(since_epoch.as_millis()).unwrap_or(u64::MAX),
+        client: client.to_string(),
+        ..Access::default()
+    }
 }
 
 impl Drop for Entry {
     fn drop(&mut self) {
-        self.client.end();
+        self.client
+            .end(self.progress.as_ref().is_none_or(|progress| progress.is_read()));
         let time = self.started.elapsed();
         if let Some(route) = &self.route {
             route.counters.count(self.status, self.bytes, time);

@@ -12,6 +12,9 @@ const HOST: HeaderName = HeaderName::from_static("x-forwarded-host");
 const PORT: HeaderName = HeaderName::from_static("x-forwarded-port");
 const PROTO: HeaderName = HeaderName::from_static("x-forwarded-proto");
 const SCHEME: HeaderName = HeaderName::from_static("x-forwarded-scheme");
+const SHORT_SCHEME: HeaderName = HeaderName::from_static("x-scheme");
+const ORIGINAL_FOR: HeaderName = HeaderName::from_static("x-original-forwarded-for");
+const ORIGINAL_HOST: HeaderName = HeaderName::from_static("x-original-forwarded-host");
 const REAL_IP: HeaderName = HeaderName::from_static("x-real-ip");
 
 /// The origin of a request.
@@ -58,6 +61,13 @@ impl Origin {
 
     /// Sets the headers for the endpoint.
     pub(crate) fn describe(&self, headers: &mut HeaderMap, client: &Client, authority: &HeaderValue) {
+        // As in ingress-nginx, what the client claims is passed on under other names.
+        for (name, original) in [(FOR, ORIGINAL_FOR), (HOST, ORIGINAL_HOST)] {
+            match headers.get(name).cloned() {
+                Some(claimed) => headers.insert(original, claimed),
+                None => headers.remove(original),
+            };
+        }
         if !self.is_trusted {
             remove_forged(headers);
         }
@@ -79,6 +89,7 @@ impl Origin {
             },
         );
         let proto = HeaderValue::from_static(if self.is_https { "https" } else { "http" });
+        headers.insert(SHORT_SCHEME, proto.clone());
         for (name, value) in [
             (HOST, authority.clone()),
             (PORT, client.port.into()),
@@ -108,7 +119,7 @@ fn is_forged(name: &HeaderName) -> bool {
 }
 
 /// Removes headers that only trusted proxies may set, also spelled with underscores, which some servers treat as hyphens.
-fn remove_forged(headers: &mut HeaderMap) {
+pub(super) fn remove_forged(headers: &mut HeaderMap) {
     if headers.keys().any(is_forged) {
         let forged: Vec<_> = headers.keys().filter(|name| is_forged(name)).cloned().collect();
         for name in forged {
@@ -167,7 +178,9 @@ mod tests {
                 "x-forwarded-port: 80",
                 "x-forwarded-proto: http",
                 "x-forwarded-scheme: http",
+                "x-original-forwarded-for: 10.0.0.1",
                 "x-real-ip: 203.0.113.9",
+                "x-scheme: http",
             ]
         );
     }
@@ -190,7 +203,10 @@ mod tests {
                 "x-forwarded-port: 80",
                 "x-forwarded-proto: https",
                 "x-forwarded-scheme: https",
+                "x-original-forwarded-for: 1.1.1.1, 198.51.100.7, 10.0.0.2",
+                "x-original-forwarded-host: b.com",
                 "x-real-ip: 198.51.100.7",
+                "x-scheme: https",
             ]
         );
     }

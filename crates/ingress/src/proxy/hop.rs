@@ -6,6 +6,7 @@ use http::{
 };
 
 const KEEP_ALIVE: HeaderName = HeaderName::from_static("keep-alive");
+const PROXY: HeaderName = HeaderName::from_static("proxy");
 const PROXY_CONNECTION: HeaderName = HeaderName::from_static("proxy-connection");
 const HTTP2_SETTINGS: HeaderName = HeaderName::from_static("http2-settings");
 
@@ -25,6 +26,8 @@ pub(super) fn strip_request(headers: &mut HeaderMap) {
     strip(headers);
     headers.remove(EXPECT);
     headers.remove(HTTP2_SETTINGS);
+    // CGI programs would take it for the variable HTTP_PROXY (httpoxy).
+    headers.remove(PROXY);
     if takes_trailers {
         headers.insert(TE, HeaderValue::from_static("trailers"));
     }
@@ -37,14 +40,15 @@ pub(super) fn strip_answer(headers: &mut HeaderMap) {
 
 /// Joins the `Cookie` fields of a request: HTTP/2 has one for each cookie, HTTP/1.1 one for all (RFC 9113, 8.2.3).
 pub(super) fn join_cookies(headers: &mut HeaderMap) {
-    let fields = headers.get_all(COOKIE);
-    if fields.iter().nth(1).is_none() {
-        return;
+    if headers.get_all(COOKIE).iter().nth(1).is_some() {
+        headers.insert(COOKIE, joined(headers, &COOKIE, b"; "));
     }
-    let fields: Vec<&[u8]> = fields.iter().map(HeaderValue::as_bytes).collect();
-    if let Ok(joined) = HeaderValue::from_bytes(&fields.join(b"; ".as_slice())) {
-        headers.insert(COOKIE, joined);
-    }
+}
+
+/// All values of a header as one; empty without any.
+pub(super) fn joined(headers: &HeaderMap, name: &HeaderName, separator: &[u8]) -> HeaderValue {
+    let fields: Vec<&[u8]> = headers.get_all(name).iter().map(HeaderValue::as_bytes).collect();
+    HeaderValue::from_bytes(&fields.join(separator)).expect("it was made of values")
 }
 
 fn strip(headers: &mut HeaderMap) {

@@ -1,51 +1,56 @@
 //! Handles requests: finds the route, forwards the request to an endpoint, and returns the response.
 
+mod attempts;
+mod client_certificate;
+mod direct;
+mod edits;
 mod entry;
 mod forwarded;
 mod gate;
 mod hop;
+mod login;
+mod passthrough;
 mod reply;
 mod send;
 mod upgrade;
+mod visit;
 
-use std::{
-    sync::{
-        Arc,
-        atomic::{AtomicBool, AtomicU16, Ordering::Relaxed},
-    },
-    time::Duration,
+use std::sync::{
+    Arc, OnceLock,
+    atomic::{AtomicBool, AtomicU16, Ordering::Relaxed},
 };
 
+pub(crate) use entry::Entry;
 pub(crate) use forwarded::value_of;
 use http::{
-    HeaderMap, HeaderValue, Method, Request, Response, StatusCode, Uri, Version,
-    header::{CONNECTION, CONTENT_TYPE, EXPECT, HOST, LOCATION, ORIGIN},
+    HeaderName, HeaderValue, Request, Response, StatusCode, Version,
+    header::{CONNECTION, HOST},
 };
-use hyper::body::{Body, Incoming};
+use hyper::body::Incoming;
+pub(crate) use passthrough::pass_through;
 pub(crate) use reply::Reply;
 use tokio_util::task::TaskTracker;
 
-use self::{entry::Entry, forwarded::Origin, gate::Direct};
+use self::{direct::Direct, forwarded::Origin, visit::Visit};
 use crate::{
     report::Reporter,
-    routes::{Route, Router, bare, path},
-    server::Client,
-    upstream::Pool,
+    routes::{Router, bare, path},
+    upstream::{Pool, Spool, Upload},
 };
 
 const CHALLENGES: &str = "/.well-known/acme-challenge/";
 
+const REQUEST_ID: HeaderName = HeaderName::from_static("x-request-id");
+
 /// The longest path, as in nginx: the time to match a pattern grows with it.
 const PATH_BYTES_MAX: usize = 8 << 10;
-
-/// How long the rest of an oversized body is read: many clients read the response only after sending the whole request.
-const DISCARDING: Duration = Duration::from_secs(5);
 
 /// State shared by all threads.
 #[derive(Debug)]
 pub(crate) struct Proxy {
     pub(crate) router: Arc<Router>,
     pub(crate) reporter: Reporter,
+    pub(crate) spool: Spool,
     /// The file of the access log, if there is one.
     pub(crate) access_log: Option<Reporter>,
     /// The port for redirects to HTTPS.
@@ -61,96 +66,61 @@ pub(crate) struct Worker {
     pub(crate) tasks: TaskTracker,
 }
 
-/// The parts of a request that select a route.
-struct RouteQuery<'a> {
-    method: &'a Method,
-    uri: &'a Uri,
-    headers: &'a HeaderMap,
-    /// In lower case, without port.
-    host: &'a str,
-    /// In its normal form.
-    path: &'a str,
-}
-
 /// Handles a request.
 pub(crate) async fn answer(
     worker: Arc<Worker>,
-    client: Arc<Client>,
+    mut entry: Entry,
     request: Request<Incoming>,
 ) -> Response<Reply> {
-    let mut entry = Entry::new(&worker.proxy, &client);
-    let version = request.version();
-    let (uri, authority) = (request.uri().clone(), authority(&request));
-    let Some((authority, host, path)) = authority.as_ref().and_then(|authority| {
-        Some((
-            authority,
-            bare(authority.to_str().ok()?),
-            path::normal(uri.path())?,
-        ))
-    }) else {
+    let request = request.map(Upload::new);
+    entry.progress = request.body().progress();
+    let (client, general) = (Arc::clone(&entry.client), worker.proxy.router.general());
+    let origin = Origin::of(request.headers(), &client, &general.trusted);
+    let (method, uri, version) = (request.method().clone(), request.uri().clone(), request.version());
+    let authority = authority(&request);
+    let host = authority
+        .as_ref()
+        .and_then(|authority| Some(bare(authority.to_str().ok()?)));
+    if general.access_log {
+        entry.log(&request, host.as_deref().unwrap_or_default(), origin);
+    }
+    let (Some(authority), Some(host), Some(path)) = (&authority, host, path::normal(uri.path())) else {
         let why = "The request has no valid host or path.";
-        return direct(Direct::refuse(StatusCode::BAD_REQUEST, why), entry);
+        return Direct::refuse(StatusCode::BAD_REQUEST, why).into_response(entry);
     };
     if path.len() > PATH_BYTES_MAX {
-        let why = "The path is too long.";
-        return direct(Direct::refuse(StatusCode::URI_TOO_LONG, why), entry);
-    }
-    let general = worker.proxy.router.general();
-    let origin = Origin::of(request.headers(), &client, &general.trusted);
-    let asked = RouteQuery {
-        method: request.method(),
-        uri: &uri,
-        headers: request.headers(),
-        host: &host,
-        path: &path,
-    };
-    if general.access_log {
-        entry.log(&asked, &origin);
+        return Direct::refuse(StatusCode::URI_TOO_LONG, "The path is too long.").into_response(entry);
     }
     let challenge = path.strip_prefix(CHALLENGES);
     if let Some(answer) = challenge.and_then(|token| general.challenges.get(token)) {
-        return direct(Direct::Text(StatusCode::OK, answer.clone()), entry);
+        return Direct::Text(answer.clone()).into_response(entry);
     }
     let Some(route) = worker.proxy.router.find(&host, &path) else {
         let why = "No Ingress has a path for this address.";
-        return direct(Direct::refuse(StatusCode::NOT_FOUND, why), entry);
+        return Direct::refuse(StatusCode::NOT_FOUND, why).into_response(entry);
     };
     entry.route = Some(Arc::clone(&route));
     if route.options.access_log && !general.access_log {
-        entry.log(&asked, &origin);
+        entry.log(&request, &host, origin);
     }
-    let preflight_origin = request
-        .headers()
-        .get(ORIGIN)
-        .filter(|_| route.options.cors.enabled)
-        .cloned();
-    let https_port = worker.proxy.https_port.load(Relaxed);
-    let mut response = match gate::check(&route, &asked, &origin, https_port) {
-        Some(answer) => {
-            let is_preflight = answer == Direct::Preflight;
-            let mut response = direct(answer, entry);
-            let cors = &route.options.cors;
-            cors.apply(preflight_origin.as_ref(), is_preflight, response.headers_mut());
-            response
-        }
-        None if is_too_long(&request, &route) => {
-            discard(request).await;
-            let why = "The body is longer than this address takes.";
-            direct(Direct::refuse(StatusCode::PAYLOAD_TOO_LARGE, why), entry)
-        }
-        None => {
-            let exchange = send::Exchange {
-                worker: &worker,
-                route: &route,
-                origin,
-                path: &path,
-            };
-            let mut response = exchange.run(&client, authority, request, entry).await;
-            let cors = &route.options.cors;
-            cors.apply(preflight_origin.as_ref(), false, response.headers_mut());
-            response
-        }
+    let id = request.headers().get(REQUEST_ID).cloned().unwrap_or_else(new_id);
+    if let Some(access) = &mut entry.access {
+        id.to_str().unwrap_or_default().clone_into(&mut access.request_id);
+    }
+    let visit = Visit {
+        worker: &worker,
+        client: &client,
+        origin,
+        route: &route,
+        method: &method,
+        uri: &uri,
+        authority,
+        host: &host,
+        path: &path,
+        id: &id,
+        groups: &OnceLock::new(),
     };
+    let mut response = visit.answer(request, entry).await;
     if worker.proxy.is_leaving.load(Relaxed) {
         close_after(&mut response, version);
     }
@@ -166,7 +136,7 @@ fn close_after(response: &mut Response<Reply>, version: Version) {
 }
 
 /// The authority of a request; optional in HTTP/1.0.
-fn authority(request: &Request<Incoming>) -> Option<HeaderValue> {
+fn authority(request: &Request<Upload>) -> Option<HeaderValue> {
     if let Some(authority) = request.uri().authority() {
         return HeaderValue::from_str(authority.as_str()).ok();
     }
@@ -178,47 +148,6 @@ fn authority(request: &Request<Incoming>) -> Option<HeaderValue> {
     }
 }
 
-fn is_too_long(request: &Request<Incoming>, route: &Route) -> bool {
-    let length = request.body().size_hint().lower();
-    route.options.body_max.is_some_and(|max| length > max)
-}
-
-/// Discards the body of a rejected request, unless the client waits for `100 Continue`.
-async fn discard(request: Request<Incoming>) {
-    if request.headers().contains_key(EXPECT) {
-        return;
-    }
-    let mut body = request.into_body();
-    let reading = async {
-        while let Some(Ok(_)) = std::future::poll_fn(|cx| std::pin::Pin::new(&mut body).poll_frame(cx)).await
-        {
-        }
-    };
-    // What is left after that is cut off.
-    let _ = tokio::time::timeout(DISCARDING, reading).await;
-}
-
-/// A response of the proxy itself.
-fn direct(answer: Direct, mut entry: Entry) -> Response<Reply> {
-    let (status, location, text) = match answer {
-        Direct::Text(StatusCode::OK, text) => (StatusCode::OK, None, text),
-        Direct::Text(status, why) => (status, None, format!("{status}\n{why}\n")),
-        Direct::Redirect(status, target) => (status, Some(target), String::new()),
-        Direct::Preflight => (StatusCode::NO_CONTENT, None, String::new()),
-    };
-    entry.status = status;
-    let has_text = !text.is_empty();
-    let mut response = Response::new(Reply::text(text, entry));
-    *response.status_mut() = status;
-    let headers = response.headers_mut();
-    if let Some(location) = location {
-        headers.insert(LOCATION, location);
-    }
-    if has_text {
-        headers.insert(
-            CONTENT_TYPE,
-            HeaderValue::from_static("text/plain; charset=utf-8"),
-        );
-    }
-    response
+fn new_id() -> HeaderValue {
+    HeaderValue::try_from(format!("{:032x}", rand::random::<u128>())).expect("digits and letters")
 }

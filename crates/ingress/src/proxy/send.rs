@@ -1,284 +1,260 @@
-//! Passes a request on to an endpoint, and to another one where the first cannot be reached.
-
-use std::{sync::Arc, time::Duration};
+//! Turns a client's request into that for a service.
 
 use http::{
-    HeaderName, HeaderValue, Request, Response, StatusCode, Uri, Version,
-    header::{CONNECTION, HOST, SET_COOKIE, TE, UPGRADE},
+    HeaderMap, HeaderName, HeaderValue, Method, Request, StatusCode, Uri, Version,
+    header::{ACCEPT, CONTENT_LENGTH, HOST, SET_COOKIE, TE},
     uri::{Authority, PathAndQuery, Scheme},
 };
-use hyper::{body::Incoming, upgrade::OnUpgrade};
+use hyper::body::Body;
+use skep_api::HeaderEffect;
 
-use super::{Reply, Worker, direct, entry::Entry, forwarded::Origin, gate::Direct, hop, upgrade};
+use super::{
+    REQUEST_ID,
+    attempts::{Attempts, Passed, Upgrade},
+    direct::Direct,
+    edits::{self, Edits},
+    entry::Entry,
+    forwarded, hop, upgrade,
+    visit::Visit,
+};
 use crate::{
-    annotations::Protocol,
-    routes::{Route, rewritten},
-    server::Client,
-    upstream::{Answer, Cause, Endpoint, EndpointChoice, Failure, Limits, Upload, Upstream},
+    annotations::{Protocol, Variable},
+    report::Access,
+    routes::Rewrite,
+    upstream::{Cause, EndpointChoice, Endpoints, Upload, Upstream},
 };
 
 const PREFIX: HeaderName = HeaderName::from_static("x-forwarded-prefix");
-const REQUEST_ID: HeaderName = HeaderName::from_static("x-request-id");
+const CODE: HeaderName = HeaderName::from_static("x-code");
 
-/// Endpoints that a request is tried at.
-const TRIES_MAX: usize = 3;
-
-/// The connect timeout while there are other endpoints to try, as a node may be lost.
-const CONNECT_FIRST: Duration = Duration::from_secs(1);
-
-/// A request and its route.
-pub(super) struct Exchange<'a> {
-    pub(super) worker: &'a Arc<Worker>,
-    pub(super) route: &'a Route,
-    pub(super) origin: Origin,
-    pub(super) path: &'a str,
-}
-
-/// A requested protocol upgrade.
-struct Upgrade {
-    protocol: HeaderValue,
-    client: OnUpgrade,
-}
-
-impl Exchange<'_> {
-    pub(super) async fn run(
-        &self,
-        client: &Client,
-        authority: &HeaderValue,
-        mut request: Request<Incoming>,
-        mut entry: Entry,
-    ) -> Response<Reply> {
+impl<'a> Visit<'a> {
+    /// Sends the request to the route's service. `changes` replace headers, after those that the proxy sets.
+    pub(super) async fn forward(
+        self,
+        mut request: Request<Upload>,
+        mut changes: Vec<(HeaderName, HeaderValue)>,
+        edits: &mut Edits,
+        access: Option<&mut Access>,
+    ) -> Result<Passed, Direct> {
         let options = &*self.route.options;
-        let upstream = self.upstream(&request);
-        let endpoints = upstream.endpoints();
+        let mut upstream = self.upstream(request.headers());
+        let mut endpoints = upstream.current().await;
+        if let Some(fallback) = self.error_upstream().filter(|_| endpoints.list.is_empty()) {
+            self.describe_error(StatusCode::SERVICE_UNAVAILABLE, request.headers_mut());
+            (upstream, endpoints) = (fallback, fallback.endpoints());
+        }
         let protocol = options.protocol.or(endpoints.protocol).unwrap_or(Protocol::Http);
         let cookie = options
             .affinity
             .enabled
             .then(|| options.affinity.endpoint(request.headers()));
-        let choice = match cookie {
-            Some(Some(id)) => EndpointChoice::Id(id),
-            _ if endpoints.by_client => EndpointChoice::Client(self.origin.client),
-            _ => EndpointChoice::Any,
-        };
+        let choice = self.choice(cookie.flatten(), &endpoints, request.headers());
         let upgrade = upgrade::wanted(request.version(), request.headers())
             .filter(|_| !protocol.is_http2())
             .map(|protocol| Upgrade {
                 protocol,
                 client: hyper::upgrade::on(&mut request),
             });
-        hop::strip_request(request.headers_mut());
-        self.origin.describe(request.headers_mut(), client, authority);
-        let id = request.headers_mut().entry(REQUEST_ID).or_insert_with(new_id);
-        if let Some(access) = &mut entry.access {
-            access.request_id = id.to_str().unwrap_or_default().to_owned();
+        // Variables stand for the headers that the client has sent.
+        for (name, template) in [
+            (HOST, &options.upstream_host),
+            (PREFIX, &options.forwarded_prefix),
+        ] {
+            if let Some(template) = template {
+                changes.insert(0, (name, self.header(template, request.headers())?));
+            }
         }
-        if self.address(&mut request, authority, protocol).is_none() {
-            let why = "The request has no valid host or path.";
-            return direct(Direct::refuse(StatusCode::BAD_REQUEST, why), entry);
+        let target = self.rewritten(request.headers())?;
+        self.introduce(request.headers_mut());
+        edits::replace(request.headers_mut(), changes);
+        address(&mut request, target, protocol).ok_or_else(invalid)?;
+        request.body_mut().limit(options.body_max);
+        if options.buffers_requests && !protocol.is_http2() && !request.body().is_end_stream() {
+            let buffering = request
+                .body_mut()
+                .buffer(&self.worker.proxy.spool, options.send_timeout);
+            match Box::pin(buffering).await {
+                Ok(None) => {}
+                Ok(Some(length)) => drop(request.headers_mut().insert(CONTENT_LENGTH, length.into())),
+                Err(Cause::TooLong) => {
+                    Box::pin(Upload::discard(request)).await;
+                    return Err(Cause::TooLong.into());
+                }
+                Err(cause) => return Err(cause.into()),
+            }
         }
-        let request = request.map(|body| Upload::new(body, options.body_max));
-        let (endpoint, answer) = self
-            .try_endpoints(upstream, choice, protocol, upgrade, request)
-            .await;
-        if let (Some(access), Some(endpoint)) = (&mut entry.access, &endpoint) {
+        let attempts = Attempts {
+            worker: self.worker,
+            options,
+            upstream,
+            protocol,
+            choice,
+            upgrade,
+        };
+        let (endpoint, answer) = attempts.send(request).await;
+        if let (Some(access), Some(endpoint)) = (access, &endpoint) {
             access.endpoint = endpoint.address.to_string();
         }
-        let mut response = match answer {
-            Ok(answer) => self.pass(answer, entry),
-            Err(answer) => return direct(answer, entry),
-        };
-        if let (Some(known), Some(endpoint)) = (cookie, endpoint)
+        if let (Some(known), Some(endpoint), true) = (cookie, endpoint, answer.is_ok())
             && known != Some(endpoint.id)
             && let Some(value) = options.affinity.cookie(endpoint.id, self.origin.is_https)
         {
-            response.headers_mut().append(SET_COOKIE, value);
+            edits.push(HeaderEffect::AddAlways, SET_COOKIE, value);
         }
-        response
+        answer
+    }
+
+    /// Replaces a response whose status is one of `custom-http-errors` by the page of the default backend, if that has one.
+    pub(super) async fn with_error_page(
+        self,
+        outcome: Result<Passed, Direct>,
+        headers: HeaderMap,
+        entry: &mut Entry,
+    ) -> Result<Passed, Direct> {
+        let options = &*self.route.options;
+        let status = outcome.as_ref().map_or_else(Direct::status, Passed::status);
+        let is_wanted =
+            options.error_pages.contains(&status) && (outcome.is_err() || options.intercepts_errors);
+        let Some(upstream) = self.error_upstream().filter(|_| is_wanted) else {
+            return outcome;
+        };
+        let method = if self.method == Method::HEAD {
+            Method::HEAD
+        } else {
+            Method::GET
+        };
+        let mut request = self.own_request(method, headers);
+        self.describe_error(status, request.headers_mut());
+        self.set_variables(request.headers_mut(), &[("x-original-uri", Variable::Target)]);
+        let Ok(page) = self.ask(upstream, Protocol::Http, request).await else {
+            return outcome;
+        };
+        if let Err(answer) = &outcome {
+            answer.explain(entry);
+        }
+        Ok(page)
+    }
+
+    /// A request of the proxy's own for `/`: the client's headers without a body, and the client's address.
+    pub(super) fn own_request(self, method: Method, mut headers: HeaderMap) -> Request<Upload> {
+        hop::strip_request(&mut headers);
+        hop::join_cookies(&mut headers);
+        forwarded::remove_forged(&mut headers);
+        let variables = [
+            ("host", Variable::Authority),
+            ("x-forwarded-for", Variable::Client),
+            ("x-request-id", Variable::RequestId),
+        ];
+        self.set_variables(&mut headers, &variables);
+        Upload::none(method, headers)
+    }
+
+    /// Sends a request of the proxy's own.
+    pub(super) async fn ask(
+        self,
+        upstream: &Upstream,
+        protocol: Protocol,
+        request: Request<Upload>,
+    ) -> Result<Passed, Direct> {
+        let (options, choice) = (&*self.route.options, EndpointChoice::Any);
+        let attempts = Attempts {
+            worker: self.worker,
+            options,
+            upstream,
+            protocol,
+            choice,
+            upgrade: None,
+        };
+        attempts.send(request).await.1
     }
 
     /// The service of the route, or that of its canary.
-    fn upstream(&self, request: &Request<Incoming>) -> &Upstream {
+    fn upstream(self, headers: &HeaderMap) -> &'a Upstream {
         let canary = self.route.canary.as_ref();
-        let taken = canary.filter(|(options, _)| options.canary.takes(request.headers(), rand::random()));
+        let taken = canary.filter(|(options, _)| options.canary.takes(headers, rand::random()));
         taken.map_or(&*self.route.upstream, |(_, upstream)| &**upstream)
     }
 
-    /// Rewrites host and path for the endpoint; `None` if the result is invalid.
-    fn address(
-        &self,
-        request: &mut Request<Incoming>,
-        authority: &HeaderValue,
-        protocol: Protocol,
-    ) -> Option<()> {
-        let options = &*self.route.options;
-        if let Some(prefix) = &options.forwarded_prefix {
-            request.headers_mut().insert(PREFIX, prefix.clone());
-        }
-        let host = options.upstream_host.as_ref().unwrap_or(authority);
-        let old = request.uri();
-        let path = match &options.rewrite {
-            Some(target) => {
-                let new = rewritten(target, self.route.pattern.as_ref(), self.path, old.query())?;
-                Some(PathAndQuery::try_from(new).ok()?)
-            }
-            None if protocol.is_http2() || old.authority().is_some() => old.path_and_query().cloned(),
-            None => None,
-        };
-        if protocol.is_http2() {
-            let mut parts = http::uri::Parts::default();
-            parts.scheme = Some(if protocol.is_tls() {
-                Scheme::HTTPS
-            } else {
-                Scheme::HTTP
-            });
-            parts.authority = Some(Authority::try_from(host.as_bytes()).ok()?);
-            parts.path_and_query = Some(path.unwrap_or_else(|| PathAndQuery::from_static("/")));
-            *request.uri_mut() = Uri::from_parts(parts).ok()?;
-            request.headers_mut().remove(HOST);
-            // gRPC servers refuse requests without it.
-            request
-                .headers_mut()
-                .insert(TE, HeaderValue::from_static("trailers"));
-        } else {
-            if let Some(path) = path {
-                *request.uri_mut() = Uri::from(path);
-            }
-            hop::join_cookies(request.headers_mut());
-            let host = host.clone();
-            request.headers_mut().insert(HOST, host);
-        }
-        *request.version_mut() = if protocol.is_http2() {
-            Version::HTTP_2
-        } else {
-            Version::HTTP_11
-        };
-        Some(())
+    /// The service of `default-backend`, while it has endpoints.
+    fn error_upstream(self) -> Option<&'a Upstream> {
+        let upstream = self.route.error_upstream.as_deref();
+        upstream.filter(|upstream| !upstream.endpoints().list.is_empty())
     }
 
-    /// The response of the first endpoint that accepted the request, or an error response.
-    async fn try_endpoints(
-        &self,
-        upstream: &Upstream,
-        choice: EndpointChoice,
-        protocol: Protocol,
-        upgrade: Option<Upgrade>,
-        mut request: Request<Upload>,
-    ) -> (Option<Arc<Endpoint>>, Result<UpstreamResponse, Direct>) {
-        let mut tried = Vec::new();
-        let mut problem = None;
-        while tried.len() < TRIES_MAX {
-            let Some(endpoint) = upstream.choose(choice, &tried) else {
-                break;
-            };
-            let mut limits = Limits::of(&self.route.options);
-            if upstream.endpoints().list.len() > tried.len() + 1 {
-                limits.connect = limits.connect.min(CONNECT_FIRST);
-            }
-            let sent = match &upgrade {
-                None => self
-                    .worker
-                    .pool
-                    .send(&endpoint, protocol, request, limits)
-                    .await
-                    .map(UpstreamResponse::Answer),
-                Some(wanted) => Box::pin(self.upgrade(wanted, &endpoint, protocol, request, limits)).await,
-            };
-            match sent {
-                Ok(answer) => return (Some(endpoint), Ok(answer)),
-                Err(Failure::Sent(cause)) => {
-                    let answer = self.failed(&cause, &endpoint);
-                    return (Some(endpoint), Err(answer));
-                }
-                Err(Failure::Unsent(unsent, cause)) => {
-                    request = *unsent;
-                    problem = Some(self.failed(&cause, &endpoint));
-                    endpoint.avoid();
-                    tried.push(endpoint);
-                }
-            }
+    fn choice(self, cookie: Option<u64>, endpoints: &Endpoints, headers: &HeaderMap) -> EndpointChoice {
+        match (cookie, &self.route.options.hash_by) {
+            (Some(id), _) => EndpointChoice::Id(id),
+            (None, Some(key)) => EndpointChoice::by(&self.expand(key, headers)),
+            (None, None) if endpoints.by_client => EndpointChoice::by(&self.origin.client),
+            (None, None) => EndpointChoice::Any,
         }
-        let none = || {
-            Direct::refuse(
-                StatusCode::SERVICE_UNAVAILABLE,
-                "The service has no endpoint that is ready.",
-            )
-        };
-        (tried.pop(), Err(problem.unwrap_or_else(none)))
     }
 
-    async fn upgrade(
-        &self,
-        wanted: &Upgrade,
-        endpoint: &Endpoint,
-        protocol: Protocol,
-        mut request: Request<Upload>,
-        limits: Limits,
-    ) -> Result<UpstreamResponse, Failure> {
-        let headers = request.headers_mut();
-        headers.insert(CONNECTION, HeaderValue::from_static("upgrade"));
-        headers.insert(UPGRADE, wanted.protocol.clone());
-        let client = wanted.client.clone();
-        let response = upgrade::send(self.worker, client, endpoint, protocol, request, limits).await?;
-        Ok(UpstreamResponse::Upgrade(response))
+    /// The target after `rewrite-target`; `None` without that.
+    pub(super) fn rewritten(self, headers: &HeaderMap) -> Result<Option<String>, Direct> {
+        let rewrite = self.route.options.rewrite.as_ref();
+        let apply = |rewrite: &Rewrite| rewrite.apply(|part| self.expand(part, headers), self.uri.query());
+        rewrite
+            .map(|rewrite| apply(rewrite).ok_or_else(invalid))
+            .transpose()
     }
 
-    /// The error response for a failure.
-    fn failed(&self, cause: &Cause, endpoint: &Endpoint) -> Direct {
-        tracing::debug!(
-            "ingress {}: endpoint {}: {cause}",
-            self.route.ingress,
-            endpoint.address
-        );
-        let (status, why) = match cause {
-            Cause::Connect(error) if error.kind() == std::io::ErrorKind::TimedOut => (
-                StatusCode::GATEWAY_TIMEOUT,
-                "No endpoint of the service took a connection in time.",
-            ),
-            Cause::Connect(_) => (
-                StatusCode::BAD_GATEWAY,
-                "No endpoint of the service takes connections.",
-            ),
-            Cause::Broken(_) => (
-                StatusCode::BAD_GATEWAY,
-                "The service broke off before it answered.",
-            ),
-            Cause::Silent => (StatusCode::GATEWAY_TIMEOUT, "The service did not answer in time."),
-            Cause::ClientSilent => (StatusCode::REQUEST_TIMEOUT, "The request paused for too long."),
-            Cause::TooLong => (
-                StatusCode::PAYLOAD_TOO_LARGE,
-                "The body is longer than this address takes.",
-            ),
-        };
-        Direct::refuse(status, why)
+    /// Replaces the headers of the client's connection by those that tell a service where the request comes from.
+    fn introduce(self, headers: &mut HeaderMap) {
+        hop::strip_request(headers);
+        self.origin.describe(headers, self.client, self.authority);
+        headers.insert(REQUEST_ID, self.id.clone());
+        headers.insert(HOST, self.authority.clone());
     }
 
-    fn pass(&self, answer: UpstreamResponse, mut entry: Entry) -> Response<Reply> {
-        let limit = self.route.options.read_timeout;
-        match answer {
-            UpstreamResponse::Answer(Answer { mut response, source }) => {
-                entry.status = response.status();
-                hop::strip_answer(response.headers_mut());
-                *response.version_mut() = Version::HTTP_11;
-                response.map(|body| Reply::endpoint(body, source, limit, self.worker, entry))
-            }
-            UpstreamResponse::Upgrade(mut response) => {
-                entry.status = response.status();
-                if response.status() != StatusCode::SWITCHING_PROTOCOLS {
-                    hop::strip_answer(response.headers_mut());
-                }
-                response.map(|body| Reply::other(body, entry))
-            }
-        }
+    /// Sets the headers by which a default backend chooses its page.
+    fn describe_error(self, status: StatusCode, headers: &mut HeaderMap) {
+        headers.insert(CODE, status.as_u16().into());
+        let variables = [
+            ("x-format", Variable::Header(ACCEPT)),
+            ("x-namespace", Variable::Namespace),
+            ("x-ingress-name", Variable::Ingress),
+            ("x-service-name", Variable::Service),
+            ("x-service-port", Variable::ServicePort),
+        ];
+        self.set_variables(headers, &variables);
     }
 }
 
-/// An endpoint's response.
-enum UpstreamResponse {
-    Answer(Answer),
-    Upgrade(Response<Incoming>),
+fn invalid() -> Direct {
+    Direct::refuse(StatusCode::BAD_REQUEST, "The request has no valid host or path.")
 }
 
-fn new_id() -> HeaderValue {
-    HeaderValue::try_from(format!("{:032x}", rand::random::<u128>())).expect("digits and letters")
+/// Writes host, target and version as the protocol has them; `None` if they are invalid.
+fn address(request: &mut Request<Upload>, target: Option<String>, protocol: Protocol) -> Option<()> {
+    let old = request.uri();
+    let path = match target {
+        Some(new) => Some(PathAndQuery::try_from(new).ok()?),
+        None if protocol.is_http2() || old.authority().is_some() => old.path_and_query().cloned(),
+        None => None,
+    };
+    if protocol.is_http2() {
+        let host = request.headers_mut().remove(HOST)?;
+        let mut parts = http::uri::Parts::default();
+        parts.scheme = Some(if protocol.is_tls() {
+            Scheme::HTTPS
+        } else {
+            Scheme::HTTP
+        });
+        parts.authority = Some(Authority::try_from(host.as_bytes()).ok()?);
+        parts.path_and_query = Some(path.unwrap_or_else(|| PathAndQuery::from_static("/")));
+        *request.uri_mut() = Uri::from_parts(parts).ok()?;
+        // gRPC servers refuse requests without it.
+        request
+            .headers_mut()
+            .insert(TE, HeaderValue::from_static("trailers"));
+        *request.version_mut() = Version::HTTP_2;
+    } else {
+        if let Some(path) = path {
+            *request.uri_mut() = Uri::from(path);
+        }
+        hop::join_cookies(request.headers_mut());
+        *request.version_mut() = Version::HTTP_11;
+    }
+    Some(())
 }

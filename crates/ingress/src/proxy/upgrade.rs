@@ -11,11 +11,7 @@ use std::{
 };
 
 use http::{HeaderMap, HeaderValue, Request, Response, StatusCode, Version, header::UPGRADE};
-use hyper::{
-    body::Incoming,
-    client::conn::http1::Builder,
-    upgrade::{OnUpgrade, Upgraded},
-};
+use hyper::{body::Incoming, client::conn::http1::Builder, upgrade::OnUpgrade};
 use hyper_util::rt::TokioIo;
 use skep_sys::Locked;
 use tokio::{
@@ -44,11 +40,8 @@ pub(super) async fn send(
     request: Request<Upload>,
     limits: Limits,
 ) -> Result<Response<Incoming>, Failure> {
-    let target = Target {
-        address: endpoint.address,
-        is_tls: protocol.is_tls(),
-    };
-    let socket = match connect(target, false, limits.connect).await {
+    let (target, address) = (Target::new(endpoint, protocol), endpoint.address);
+    let socket = match connect(&target, false, limits.connect).await {
         Ok(socket) => socket,
         Err(error) => return Err(Failure::Unsent(Box::new(request), Cause::Connect(error))),
     };
@@ -59,7 +52,7 @@ pub(super) async fn send(
         .map_err(broken)?;
     worker.tasks.spawn(async move {
         if let Err(error) = connection.with_upgrades().await {
-            tracing::debug!("connection to {}: {error}", target.address);
+            tracing::debug!("connection to {address}: {error}");
         }
     });
     let mut response = timeout(limits.read, sender.send_request(request))
@@ -70,7 +63,7 @@ pub(super) async fn send(
         let endpoint = hyper::upgrade::on(&mut response);
         worker.tasks.spawn(async move {
             if let Err(error) = tunnel(client, endpoint, limits.read).await {
-                tracing::debug!("connection to {}: {error}", target.address);
+                tracing::debug!("connection to {address}: {error}");
             }
         });
     }
@@ -79,12 +72,20 @@ pub(super) async fn send(
 
 async fn tunnel(client: OnUpgrade, endpoint: OnUpgrade, quiet_max: Duration) -> io::Result<()> {
     let (client, endpoint) = tokio::try_join!(client, endpoint).map_err(io::Error::other)?;
+    relay(TokioIo::new(client), TokioIo::new(endpoint), quiet_max).await
+}
+
+/// Copies bytes in both directions, until both have ended or neither has had any for `quiet_max`.
+pub(super) async fn relay(
+    client: impl AsyncRead + AsyncWrite + Unpin,
+    mut endpoint: impl AsyncRead + AsyncWrite + Unpin,
+    quiet_max: Duration,
+) -> io::Result<()> {
     let heard = Arc::new(Mutex::new(Instant::now()));
     let mut client = ActivityTracked {
-        io: TokioIo::new(client),
+        io: client,
         last: Arc::clone(&heard),
     };
-    let mut endpoint = TokioIo::new(endpoint);
     let mut copying = pin!(copy_bidirectional(&mut client, &mut endpoint));
     loop {
         let until = *heard.locked() + quiet_max;
@@ -103,13 +104,13 @@ async fn tunnel(client: OnUpgrade, endpoint: OnUpgrade, quiet_max: Duration) -> 
 }
 
 /// A connection that records the time of its last activity.
-struct ActivityTracked {
-    io: TokioIo<Upgraded>,
+struct ActivityTracked<T> {
+    io: T,
     last: Arc<Mutex<Instant>>,
 }
 
-impl ActivityTracked {
-    fn note<T>(&self, result: Poll<T>) -> Poll<T> {
+impl<T> ActivityTracked<T> {
+    fn note<R>(&self, result: Poll<R>) -> Poll<R> {
         if result.is_ready() {
             *self.last.locked() = Instant::now();
         }
@@ -117,7 +118,7 @@ impl ActivityTracked {
     }
 }
 
-impl AsyncRead for ActivityTracked {
+impl<T: AsyncRead + Unpin> AsyncRead for ActivityTracked<T> {
     fn poll_read(
         mut self: Pin<&mut Self>,
         cx: &mut Context<'_>,
@@ -128,7 +129,7 @@ impl AsyncRead for ActivityTracked {
     }
 }
 
-impl AsyncWrite for ActivityTracked {
+impl<T: AsyncWrite + Unpin> AsyncWrite for ActivityTracked<T> {
     fn poll_write(mut self: Pin<&mut Self>, cx: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
         let result = Pin::new(&mut self.io).poll_write(cx, bytes);
         self.note(result)

@@ -9,7 +9,7 @@ use std::{
 use regex_lite::Regex;
 use rustls::sign::CertifiedKey;
 
-use super::Route;
+use super::{ClientCheck, Route};
 
 /// Length and text of a path, in the order in which ingress-nginx tries them.
 type PatternOrder = Reverse<(usize, String)>;
@@ -25,8 +25,13 @@ pub(crate) struct Host {
     /// The default backend.
     pub(crate) fallback: Option<Arc<Route>>,
     pub(crate) certificate: Option<Arc<CertifiedKey>>,
+    pub(crate) client_check: Option<Arc<ClientCheck>>,
+    /// The route that gets all TLS connections, unopened.
+    pub(crate) passthrough: Option<Arc<Route>>,
     /// True if a rule names the host, and not only a TLS entry.
     pub(crate) has_rules: bool,
+    /// The host that it is another name of.
+    pub(crate) alias: Option<String>,
 }
 
 /// The paths that lead to a route.

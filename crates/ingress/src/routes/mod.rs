@@ -15,35 +15,60 @@ use std::{
 pub(crate) use host::{Host, Location};
 pub(crate) use name::bare;
 use regex_lite::Regex;
-pub(crate) use rewrite::rewritten;
+pub(crate) use rewrite::Rewrite;
 use rustls::{
     server::{ClientHello, ResolvesServerCert},
     sign::CertifiedKey,
 };
-use skep_api::{Cidr, ObjectKey};
+use skep_api::{Cidr, IngressServiceBackend, ObjectKey};
 use skep_sys::RwLocked;
 pub(crate) use traffic::Counters;
 
-use crate::{annotations::Options, certificates, upstream::Upstream};
+use crate::{
+    annotations::{ClientCertificates, Options},
+    certificates,
+    client_certificates::Authorities,
+    passwords::Passwords,
+    upstream::Upstream,
+};
 
 /// A route: a path of a host and its backend.
 #[derive(Debug)]
 pub(crate) struct Route {
     /// The Ingress that defines it.
     pub(crate) ingress: ObjectKey,
+    pub(crate) ingress_uid: Box<str>,
     /// The host of the rule; empty for all hosts.
     pub(crate) host: Box<str>,
     /// The path of the rule.
     pub(crate) path: Box<str>,
-    /// The path as a regular expression, for the groups of `rewrite-target`.
+    /// The path as a regular expression, for the variables `$1` to `$9`.
     pub(crate) pattern: Option<Regex>,
     /// Redirects HTTP to HTTPS.
     pub(crate) redirects_to_https: bool,
     pub(crate) options: Arc<Options>,
+    pub(crate) service: IngressServiceBackend,
     pub(crate) upstream: Arc<Upstream>,
+    /// That of `default-backend`.
+    pub(crate) error_upstream: Option<Arc<Upstream>>,
+    /// That of `auth-url`, unless it is on the request's host.
+    pub(crate) login_upstream: Option<Arc<Upstream>>,
+    /// That of its host.
+    pub(crate) client_check: Option<Arc<ClientCheck>>,
+    /// The users of basic authentication.
+    pub(crate) passwords: Option<Arc<Passwords>>,
     /// The canary: the options that select requests, and their backend.
     pub(crate) canary: Option<(Arc<Options>, Arc<Upstream>)>,
     pub(crate) counters: Arc<Counters>,
+}
+
+/// The check of client certificates for a host.
+#[derive(Debug)]
+pub(crate) struct ClientCheck {
+    /// As in its rules.
+    pub(crate) host: Box<str>,
+    pub(crate) options: Arc<ClientCertificates>,
+    pub(crate) authorities: Arc<Authorities>,
 }
 
 /// Global settings.
@@ -99,11 +124,15 @@ impl Router {
     /// path there, it is that host's default backend, or the one for all hosts.
     pub(crate) fn find(&self, host: &str, path: &str) -> Option<Arc<Route>> {
         let state = self.read();
-        let is_served = |host: &&Arc<Host>| host.has_rules || host.fallback.is_some();
-        let host = Arc::clone(state.of_name(host).find(is_served)?);
+        let host = state.serving(host)?;
         let last = state.hosts.get("").and_then(|all| all.fallback.clone());
         drop(state);
         host.find(path).or(host.fallback.as_ref()).cloned().or(last)
+    }
+
+    /// The host whose routes serve a name.
+    pub(crate) fn serving(&self, name: &str) -> Option<Arc<Host>> {
+        self.read().serving(name)
     }
 
     /// The host of this name in a rule, such as `*.example.com`.
@@ -136,6 +165,17 @@ impl Router {
 }
 
 impl State {
+    fn serving(&self, name: &str) -> Option<Arc<Host>> {
+        let is_served = |host: &&Arc<Host>| host.has_rules || host.fallback.is_some() || host.alias.is_some();
+        let host = self.of_name(name).find(is_served)?;
+        Some(Arc::clone(self.aliased(host).unwrap_or(host)))
+    }
+
+    /// The host that an alias stands for. It serves all of its paths: those of one Ingress alone would lack the guards of others.
+    fn aliased(&self, host: &Host) -> Option<&Arc<Host>> {
+        self.hosts.get(key(host.alias.as_ref()?))
+    }
+
     /// The hosts that match a name, the most specific first.
     fn of_name<'a>(&'a self, name: &'a str) -> impl Iterator<Item = &'a Arc<Host>> {
         let parent = name.find('.').map(|dot| &name[dot..]);
@@ -150,7 +190,11 @@ impl ResolvesServerCert for Router {
     fn resolve(&self, client: ClientHello<'_>) -> Option<Arc<CertifiedKey>> {
         let state = self.read();
         let name = bare(client.server_name().unwrap_or_default());
-        let certificate = state.of_name(&name).find_map(|host| host.certificate.as_ref());
+        let certificate = state.of_name(&name).find_map(|host| {
+            host.certificate
+                .as_ref()
+                .or_else(|| state.aliased(host)?.certificate.as_ref())
+        });
         Some(Arc::clone(certificate.unwrap_or(&state.general.certificate)))
     }
 }

@@ -2,6 +2,9 @@
 
 use std::{borrow::Cow, fmt::Write};
 
+/// The first of the last 256 characters, which are for private use, and here stand for single bytes.
+const RAW: u32 = 0x10_FF00;
+
 /// Decodes the path and removes empty, `.` and `..` segments; `None` if it leaves the root or is malformed.
 pub(crate) fn normal(path: &str) -> Option<Cow<'_, str>> {
     if is_normal(path) {
@@ -40,7 +43,7 @@ fn is_normal(path: &str) -> bool {
         })
 }
 
-/// Bytes that are no UTF-8 become replacement characters: routes are text.
+/// Routes are text, so a byte that is no UTF-8 becomes a character from [`RAW`] on.
 fn decode(path: &str) -> Option<String> {
     let (mut bytes, mut rest) = (Vec::with_capacity(path.len()), path.as_bytes());
     while let [first, others @ ..] = rest {
@@ -58,17 +61,49 @@ fn decode(path: &str) -> Option<String> {
         bytes.push(byte);
         rest = others;
     }
-    Some(String::from_utf8_lossy(&bytes).into_owned())
+    let raw = |byte: &u8| char::from_u32(RAW + u32::from(*byte)).expect("it is within the range");
+    let mut text = String::with_capacity(bytes.len());
+    for chunk in bytes.utf8_chunks() {
+        for sign in chunk.valid().chars() {
+            if u32::from(sign) < RAW {
+                text.push(sign);
+            } else {
+                text.extend(sign.encode_utf8(&mut [0; 4]).as_bytes().iter().map(raw));
+            }
+        }
+        text.extend(chunk.invalid().iter().map(raw));
+    }
+    Some(text)
 }
 
 /// Percent-encodes a path.
 pub(crate) fn encode(path: &str) -> String {
-    let mut encoded = String::with_capacity(path.len());
-    for byte in path.bytes() {
-        if byte.is_ascii_alphanumeric() || b"-._~!$&'()*+,;=:@/".contains(&byte) {
+    escape(path, b"-._~!$&'()*+,;=:@/")
+}
+
+/// Percent-encodes what a URL cannot have, in a text that may have escapes already.
+pub(crate) fn escape_rest(text: &str) -> String {
+    escape(text, b"-._~!$&'()*+,;=:@/%")
+}
+
+/// Percent-encodes a text as the value of a parameter.
+pub(crate) fn escape_all(text: &str) -> String {
+    escape(text, b"-._~")
+}
+
+fn escape(text: &str, kept: &[u8]) -> String {
+    let mut encoded = String::with_capacity(text.len());
+    let mut push = |byte: u8| {
+        if byte.is_ascii_alphanumeric() || kept.contains(&byte) {
             encoded.push(char::from(byte));
         } else {
             write!(encoded, "%{byte:02X}").expect("a string takes all text");
+        }
+    };
+    for sign in text.chars() {
+        match u32::from(sign).checked_sub(RAW) {
+            Some(byte) => push(byte as u8),
+            None => sign.encode_utf8(&mut [0; 4]).bytes().for_each(&mut push),
         }
     }
     encoded
@@ -109,6 +144,9 @@ mod tests {
     fn encoded_paths_are_decoded_to_the_same() {
         for path in ["/a b", "/100%", "/zürich/?", "/a/b:c@d"] {
             assert_eq!(normal(&encode(path)).as_deref(), Some(path));
+        }
+        for raw in ["/caf%E9", "/%F4%8F%BF%A9%C3"] {
+            assert_eq!(encode(&normal(raw).unwrap()), raw);
         }
     }
 }

@@ -1,14 +1,21 @@
 //! Traffic counters of routes.
 
 use std::{
-    sync::atomic::{AtomicU64, Ordering::Relaxed},
-    time::Duration,
+    sync::{
+        Mutex,
+        atomic::{AtomicU64, Ordering::Relaxed},
+    },
+    time::{Duration, Instant},
 };
 
 use http::StatusCode;
+use skep_sys::Locked;
 
 use super::Route;
-use crate::report::Traffic;
+use crate::report::{Notice, Traffic};
+
+/// The shortest time between two events about the failures of a route: each is a write to the cluster.
+const FAILURES_EVERY: Duration = Duration::from_secs(300);
 
 /// The traffic of a route since the last report. Kept when the routing table changes.
 #[derive(Debug, Default)]
@@ -16,9 +23,22 @@ pub(crate) struct Counters {
     answers: [AtomicU64; 5],
     bytes: AtomicU64,
     micros: AtomicU64,
+    failure: Mutex<Failure>,
+}
+
+#[derive(Debug, Default)]
+struct Failure {
+    /// The latest one since the last report.
+    latest: Option<String>,
+    reported_at: Option<Instant>,
 }
 
 impl Counters {
+    /// Notes what a client has got instead of the answer of a service, and why.
+    pub(crate) fn fail(&self, outcome: String) {
+        self.failure.locked().latest = Some(outcome);
+    }
+
     pub(crate) fn count(&self, status: StatusCode, bytes: u64, time: Duration) {
         let class = usize::from(status.as_u16() / 100).clamp(1, 5) - 1;
         self.answers[class].fetch_add(1, Relaxed);
@@ -29,6 +49,23 @@ impl Counters {
 }
 
 impl Route {
+    /// The latest failure since the last call, unless one was reported a short while ago.
+    pub(crate) fn take_failure(&self) -> Option<Notice> {
+        let mut failure = self.counters.failure.locked();
+        let is_due = failure
+            .reported_at
+            .is_none_or(|at| at.elapsed() >= FAILURES_EVERY);
+        let latest = failure.latest.take().filter(|_| is_due)?;
+        failure.reported_at = Some(Instant::now());
+        Some(Notice {
+            namespace: self.ingress.namespace.clone(),
+            name: self.ingress.name.clone(),
+            uid: self.ingress_uid.to_string(),
+            reason: "RequestFailed".to_owned(),
+            message: format!("a request for {}{} got {latest}", self.host, self.path),
+        })
+    }
+
     /// The traffic since the last call; `None` without requests.
     pub(crate) fn take_traffic(&self) -> Option<Traffic> {
         let counters = &self.counters;

@@ -2,13 +2,14 @@
 
 use std::{
     net::IpAddr,
-    sync::atomic::{AtomicUsize, Ordering::Relaxed},
+    sync::atomic::{AtomicBool, AtomicUsize, Ordering::Relaxed},
     time::Duration,
 };
 
 use http::HeaderValue;
 use tokio::time::sleep;
 
+use super::Session;
 use crate::proxy::value_of;
 
 /// The client's address, port and protocol, and its requests.
@@ -20,10 +21,14 @@ pub(crate) struct Client {
     /// The port of the proxy.
     pub(crate) port: u16,
     pub(crate) is_https: bool,
+    /// Set after the handshake.
+    pub(crate) tls: Option<Session>,
     /// Requests in progress.
     running: AtomicUsize,
     /// The total number of requests.
     requests: AtomicUsize,
+    /// For HTTP/1: true if no request is in progress, and all before have been read to their end.
+    is_between_requests: AtomicBool,
 }
 
 impl Client {
@@ -35,20 +40,29 @@ impl Client {
             name: value_of(address),
             port,
             is_https,
+            tls: None,
             running: AtomicUsize::new(0),
             requests: AtomicUsize::new(0),
+            is_between_requests: AtomicBool::new(true),
         }
     }
 
     /// Begins a request.
     pub(crate) fn begin(&self) {
+        self.is_between_requests.store(false, Relaxed);
         self.running.fetch_add(1, Relaxed);
         self.requests.fetch_add(1, Relaxed);
     }
 
-    /// Ends a request.
-    pub(crate) fn end(&self) {
-        self.running.fetch_sub(1, Relaxed);
+    /// Ends a request; `is_read` if nothing of its body is left on the connection.
+    pub(crate) fn end(&self, is_read: bool) {
+        let is_last = self.running.fetch_sub(1, Relaxed) == 1;
+        self.is_between_requests.store(is_last && is_read, Relaxed);
+    }
+
+    /// True if the bytes that were just read may begin a request; those of the next read do not.
+    pub(super) fn take_request_boundary(&self) -> bool {
+        self.is_between_requests.swap(false, Relaxed)
     }
 
     /// Resolves after an idle period.

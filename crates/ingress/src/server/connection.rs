@@ -12,15 +12,18 @@ use hyper::{
     service::service_fn,
 };
 use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
-use rustls::{ServerConfig, crypto::ring};
 use tokio::{net::TcpStream, time::timeout};
-use tokio_rustls::{TlsAcceptor, TlsStream};
+use tokio_rustls::TlsStream;
 
-use super::{Client, Shutdown};
+use super::{
+    Client, Shutdown,
+    lenient::Lenient,
+    tls::{Opened, Tls},
+};
 use crate::{
-    proxy::{Worker, answer},
-    routes::Router,
+    proxy::{Entry, Worker, answer, pass_through},
     socket::Socket,
+    upstream::HEADER_COUNT_MAX,
 };
 
 /// The maximum size of all headers of a request.
@@ -33,38 +36,31 @@ const IDLE_MAX: Duration = Duration::from_secs(75);
 
 const STREAMS_MAX: u32 = 128;
 
-/// TLS with the certificates of the routes.
-pub(super) fn tls(router: Arc<Router>) -> TlsAcceptor {
-    let mut config = ServerConfig::builder_with_provider(Arc::new(ring::default_provider()))
-        .with_safe_default_protocol_versions()
-        .expect("the provider has suites for all versions")
-        .with_no_client_auth()
-        .with_cert_resolver(router);
-    config.alpn_protocols = vec![b"h2".to_vec(), b"http/1.1".to_vec()];
-    // Sessions are resumed on any thread, and take no memory.
-    config.ticketer = ring::Ticketer::new().expect("the system gives random bytes");
-    TlsAcceptor::from(Arc::new(config))
-}
-
 /// Serves a connection until it ends.
 pub(super) async fn serve(
     worker: Arc<Worker>,
     shutdown: Shutdown,
     stream: TcpStream,
-    client: Client,
-    tls: Option<TlsAcceptor>,
+    mut client: Client,
+    tls: Option<Tls>,
 ) {
-    let client = Arc::new(client);
     let Some(tls) = tls else {
-        return serve_http1(worker, shutdown, stream.into(), client).await;
+        return serve_http1(worker, shutdown, stream.into(), Arc::new(client)).await;
     };
-    let stream = match timeout(HANDSHAKE_MAX, tls.accept(stream)).await {
-        Ok(Ok(stream)) => stream,
+    let stream = match timeout(HANDSHAKE_MAX, Box::pin(tls.open(stream))).await {
+        Ok(Ok(Opened::Terminated(stream, session))) => {
+            client.tls = Some(session);
+            *stream
+        }
+        Ok(Ok(Opened::Passed(stream, first, route))) => {
+            let passed = Box::pin(pass_through(&route, &client, stream, &first)).await;
+            return passed.unwrap_or_else(|error| tracing::debug!("{}: {error}", client.address));
+        }
         Ok(Err(error)) => return tracing::debug!("{}: TLS: {error}", client.address),
         Err(_) => return tracing::debug!("{}: TLS handshake timed out", client.address),
     };
     let is_http2 = stream.get_ref().1.alpn_protocol() == Some(b"h2");
-    let socket = TlsStream::from(stream).into();
+    let (socket, client) = (TlsStream::from(stream).into(), Arc::new(client));
     if is_http2 {
         serve_http2(worker, shutdown, socket, client).await;
     } else {
@@ -75,15 +71,17 @@ pub(super) async fn serve(
 async fn serve_http1(worker: Arc<Worker>, shutdown: Shutdown, socket: Socket, client: Arc<Client>) {
     let (for_requests, about) = (Arc::clone(&worker), Arc::clone(&client));
     let service = service_fn(move |request| {
-        let (worker, client) = (Arc::clone(&for_requests), Arc::clone(&about));
-        async move { Ok::<_, Infallible>(answer(worker, client, request).await) }
+        // The request begins before any more is read from the connection.
+        let (worker, entry) = (Arc::clone(&for_requests), Entry::new(&for_requests.proxy, &about));
+        async move { Ok::<_, Infallible>(answer(worker, entry, request).await) }
     });
     let mut connection = http1::Builder::new()
         .timer(TokioTimer::new())
         .header_read_timeout(IDLE_MAX)
         .max_header_size(HEADERS_MAX)
         .max_buf_size(2 * HEADERS_MAX)
-        .serve_connection(TokioIo::new(socket), service)
+        .max_headers(HEADER_COUNT_MAX)
+        .serve_connection(TokioIo::new(Lenient::new(socket, Arc::clone(&client))), service)
         .with_upgrades();
     let ended = tokio::select! {
         biased;
@@ -98,14 +96,12 @@ async fn serve_http1(worker: Arc<Worker>, shutdown: Shutdown, socket: Socket, cl
     if error.is_parse_version_h2()
         && let Some(parts) = connection.into_parts()
     {
-        let socket: Socket = parts.io.into_inner();
-        return Box::pin(serve_http2(
-            worker,
-            shutdown,
-            socket.with_early(parts.read_buf),
-            client,
-        ))
-        .await;
+        let mut socket = parts.io.into_inner().socket;
+        socket.unread(&parts.read_buf);
+        return Box::pin(serve_http2(worker, shutdown, socket, client)).await;
+    }
+    if error.is_parse() {
+        Entry::new(&worker.proxy, &client).log_unreadable(&error);
     }
     tracing::debug!("{}: {error}", client.address);
 }
@@ -113,8 +109,8 @@ async fn serve_http1(worker: Arc<Worker>, shutdown: Shutdown, socket: Socket, cl
 async fn serve_http2(worker: Arc<Worker>, shutdown: Shutdown, socket: Socket, client: Arc<Client>) {
     let about = Arc::clone(&client);
     let service = service_fn(move |request| {
-        let (worker, client) = (Arc::clone(&worker), Arc::clone(&about));
-        async move { Ok::<_, Infallible>(answer(worker, client, request).await) }
+        let (worker, entry) = (Arc::clone(&worker), Entry::new(&worker.proxy, &about));
+        async move { Ok::<_, Infallible>(answer(worker, entry, request).await) }
     });
     let mut connection = pin!(
         http2::Builder::new(TokioExecutor::new())

@@ -4,9 +4,11 @@
 mod client;
 mod connection;
 mod handover;
+mod lenient;
 mod listeners;
 mod shutdown;
 mod thread;
+mod tls;
 
 pub(crate) use client::Client;
 pub use handover::dismiss;
@@ -14,3 +16,4 @@ pub(crate) use handover::{Successor, take_over};
 pub(crate) use listeners::{Listener, Listeners};
 pub(crate) use shutdown::{Notice, Shutdown};
 pub(crate) use thread::Threads;
+pub(crate) use tls::Session;

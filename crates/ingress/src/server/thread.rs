@@ -20,10 +20,9 @@ use tokio::{
     sync::mpsc,
     time::sleep,
 };
-use tokio_rustls::TlsAcceptor;
 use tokio_util::task::TaskTracker;
 
-use super::{Client, Listener, Shutdown, connection, listeners::BACKLOG};
+use super::{Client, Listener, Shutdown, connection, listeners::BACKLOG, tls::Tls};
 use crate::{
     proxy::{Proxy, Worker},
     upstream::Pool,
@@ -60,7 +59,7 @@ struct Server {
     inboxes: Arc<[Inbox]>,
     worker: Arc<Worker>,
     shutdown: Shutdown,
-    tls: TlsAcceptor,
+    tls: Tls,
 }
 
 /// Counts a connection until it is dropped.
@@ -73,7 +72,7 @@ impl Threads {
     /// If threads cannot be started.
     pub(crate) fn start(count: usize, proxy: &Arc<Proxy>, shutdown: &Shutdown) -> io::Result<Self> {
         let tasks = TaskTracker::new();
-        let tls = connection::tls(Arc::clone(&proxy.router));
+        let tls = Tls::new(Arc::clone(&proxy.router));
         let (inboxes, assignments): (Vec<_>, Vec<_>) = (0..count)
             .map(|_| {
                 let (assignments, given) = mpsc::channel(1024);

@@ -21,7 +21,7 @@ static HTTP2: LazyLock<Arc<ClientConfig>> = LazyLock::new(|| config(b"h2"));
 ///
 /// # Errors
 /// Where the endpoint refuses, or takes too long.
-pub(crate) async fn connect(target: Target, is_http2: bool, limit: Duration) -> io::Result<Socket> {
+pub(crate) async fn connect(target: &Target, is_http2: bool, limit: Duration) -> io::Result<Socket> {
     let connecting = async {
         let stream = TcpStream::connect(target.address).await?;
         stream.set_nodelay(true)?;
@@ -29,7 +29,11 @@ pub(crate) async fn connect(target: Target, is_http2: bool, limit: Duration) -> 
             return Ok(Socket::from(stream));
         }
         let config = if is_http2 { &HTTP2 } else { &HTTP1 };
-        let name = ServerName::IpAddress(target.address.ip().into());
+        let name = target
+            .name
+            .as_ref()
+            .and_then(|name| ServerName::try_from(name.to_string()).ok());
+        let name = name.unwrap_or(ServerName::IpAddress(target.address.ip().into()));
         let stream = TlsConnector::from(Arc::clone(config))
             .connect(name, stream)
             .await?;

@@ -2,7 +2,7 @@
 
 use std::{
     hash::{DefaultHasher, Hash, Hasher},
-    net::{IpAddr, SocketAddr},
+    net::SocketAddr,
     sync::{
         Arc, LazyLock, RwLock,
         atomic::{AtomicU64, AtomicUsize, Ordering::Relaxed},
@@ -13,6 +13,7 @@ use std::{
 use skep_api::ServiceBackendPort;
 use skep_sys::RwLocked;
 
+use super::names::Name;
 use crate::annotations::Protocol;
 
 /// How long an unreachable endpoint is avoided while there are others.
@@ -24,6 +25,8 @@ pub(crate) struct Upstream {
     pub(crate) port: ServiceBackendPort,
     endpoints: RwLock<Arc<Endpoints>>,
     turn: AtomicUsize,
+    /// Held while its name is looked up.
+    looking_up: tokio::sync::Mutex<()>,
 }
 
 /// The endpoints of a port, and how they are selected.
@@ -37,12 +40,16 @@ pub(crate) struct Endpoints {
     pub(crate) protocol: Option<Protocol>,
     /// Why there are no endpoints.
     pub(crate) problem: Option<String>,
+    /// Their name, if they are outside the cluster.
+    pub(crate) name: Option<Name>,
 }
 
 /// An address and port, usually of a pod.
 #[derive(Debug)]
 pub(crate) struct Endpoint {
     pub(crate) address: SocketAddr,
+    /// The name by which it was found, if it is outside the cluster.
+    pub(super) name: Option<Arc<str>>,
     /// Its id in cookies.
     pub(crate) id: u64,
     /// Milliseconds of [`millis`] until which others are preferred.
@@ -56,8 +63,14 @@ pub(crate) enum EndpointChoice {
     Any,
     /// The endpoint with this id, or any if it is gone.
     Id(u64),
-    /// The same one for each request of this client.
-    Client(IpAddr),
+    /// The same one for each request with this hash (rendezvous hashing).
+    Hash(u64),
+}
+
+impl EndpointChoice {
+    pub(crate) fn by(key: &impl Hash) -> Self {
+        Self::Hash(hash(key))
+    }
 }
 
 impl Upstream {
@@ -66,12 +79,35 @@ impl Upstream {
             port,
             endpoints: RwLock::default(),
             turn: AtomicUsize::new(0),
+            looking_up: tokio::sync::Mutex::default(),
         }
     }
 
     /// The present endpoints.
     pub(crate) fn endpoints(&self) -> Arc<Endpoints> {
         Arc::clone(&self.endpoints.read_locked())
+    }
+
+    /// The endpoints, after their name has been looked up if that is due. Meanwhile other requests use the former addresses.
+    pub(crate) async fn current(&self) -> Arc<Endpoints> {
+        let known = self.endpoints();
+        if known.expired().is_some() && (known.list.is_empty() || self.looking_up.try_lock().is_ok()) {
+            Box::pin(self.look_up()).await;
+            return self.endpoints();
+        }
+        known
+    }
+
+    async fn look_up(&self) {
+        let _alone = self.looking_up.lock().await;
+        let known = self.endpoints();
+        let Some(name) = known.expired() else { return };
+        let found = name.look_up(&known).await;
+        let mut present = self.endpoints.write_locked();
+        // The Service may have changed meanwhile.
+        if Arc::ptr_eq(&present, &known) {
+            *present = Arc::new(found);
+        }
     }
 
     pub(crate) fn replace(&self, endpoints: Endpoints) {
@@ -85,10 +121,10 @@ impl Upstream {
         let is_left = |endpoint: &&Arc<Endpoint>| !tried.iter().any(|tried| tried.id == endpoint.id);
         let chosen = match choice {
             EndpointChoice::Id(id) => list.iter().filter(is_left).find(|endpoint| endpoint.id == id),
-            EndpointChoice::Client(client) => list
+            EndpointChoice::Hash(key) => list
                 .iter()
                 .filter(is_left)
-                .max_by_key(|endpoint| (!endpoint.is_avoided(), hash(&(client, endpoint.id)))),
+                .max_by_key(|endpoint| (!endpoint.is_avoided(), hash(&(key, endpoint.id)))),
             EndpointChoice::Any => None,
         };
         let by_turn = || {
@@ -103,9 +139,10 @@ impl Upstream {
 }
 
 impl Endpoint {
-    pub(crate) fn new(address: SocketAddr) -> Self {
+    pub(crate) fn new(address: SocketAddr, name: Option<Arc<str>>) -> Self {
         Self {
             address,
+            name,
             id: hash(&address),
             avoided_until: AtomicU64::new(0),
         }
@@ -144,7 +181,7 @@ mod tests {
         let upstream = Upstream::new(ServiceBackendPort::default());
         let list = ports
             .iter()
-            .map(|port| Arc::new(Endpoint::new(([10, 0, 0, 1], *port).into())))
+            .map(|port| Arc::new(Endpoint::new(([10, 0, 0, 1], *port).into(), None)))
             .collect();
         upstream.replace(Endpoints {
             list,
@@ -187,7 +224,7 @@ mod tests {
     fn a_client_keeps_its_endpoint_when_others_go() {
         let before = upstream(&[1, 2, 3, 4]);
         for last in 0..50 {
-            let client = EndpointChoice::Client([192, 168, 0, last].into());
+            let client = EndpointChoice::by(&last);
             let port = ports(&before, client, 1)[0];
             let rest: Vec<u16> = [1, 2, 3, 4]
                 .into_iter()

@@ -16,7 +16,10 @@ use hyper_util::rt::TokioIo;
 use skep_sys::Locked;
 use tokio::{sync::Notify, task::coop::unconstrained, time::sleep};
 
-use super::{Answer, Cause, Failure, Limits, Source, StepTimeout, Target, Upload, connect, upload::Watched};
+use super::{
+    Answer, Cause, Failure, HEADER_COUNT_MAX, Limits, Source, StepTimeout, Target, Upload, connect,
+    upload::Watched,
+};
 use crate::socket::Socket;
 
 /// The maximum idle time. Some servers close idle connections after 2 s, and a request sent at that moment would be lost.
@@ -50,14 +53,15 @@ impl Wire {
     ///
     /// # Errors
     /// Where the endpoint cannot be reached.
-    pub(super) async fn connect(target: Target, limits: Limits) -> io::Result<Box<Self>> {
+    pub(super) async fn connect(target: &Target, limits: Limits) -> io::Result<Box<Self>> {
         let socket = connect(target, false, limits.connect).await?;
         let (sender, connection) = Builder::new()
+            .max_headers(HEADER_COUNT_MAX)
             .handshake(TokioIo::new(socket))
             .await
             .map_err(io::Error::other)?;
         Ok(Box::new(Self {
-            target,
+            target: target.clone(),
             sender,
             connection: Some(connection),
             step_timeout: StepTimeout::new(limits.read),
@@ -135,10 +139,10 @@ fn drive(connection: &mut Option<Connection<TokioIo<Socket>, Upload>>, cx: &mut 
 
 impl Idle {
     /// An idle connection that is still open.
-    pub(super) async fn take(&self, target: Target) -> Option<Box<Wire>> {
+    pub(super) async fn take(&self, target: &Target) -> Option<Box<Wire>> {
         poll_fn(|cx| {
             loop {
-                let wire = self.wires().get_mut(&target).and_then(Vec::pop);
+                let wire = self.wires().get_mut(target).and_then(Vec::pop);
                 let Some(mut wire) = wire else {
                     return Poll::Ready(None);
                 };
@@ -162,7 +166,7 @@ impl Idle {
         if wires.is_empty() {
             self.first.notify_one();
         }
-        let kept = wires.entry(wire.target).or_default();
+        let kept = wires.entry(wire.target.clone()).or_default();
         if kept.len() < KEPT_MAX {
             kept.push(wire);
         }

@@ -51,7 +51,7 @@ pub(crate) struct Slot {
 impl Lanes {
     pub(super) async fn send(
         &self,
-        target: Target,
+        target: &Target,
         request: Request<Upload>,
         limits: Limits,
     ) -> Result<Answer, Failure> {
@@ -92,7 +92,7 @@ impl Lanes {
     }
 
     /// A connection with capacity for a request.
-    async fn sender(&self, target: Target, limit: Duration) -> io::Result<(SendRequest<Upload>, Slot)> {
+    async fn sender(&self, target: &Target, limit: Duration) -> io::Result<(SendRequest<Upload>, Slot)> {
         let lane = self.lane(target);
         let late = |_| io::Error::new(io::ErrorKind::TimedOut, "others wait for a connection as well");
         let mut connections = timeout(limit, lane.lock()).await.map_err(late)?;
@@ -113,12 +113,12 @@ impl Lanes {
         Ok((shared.sender.clone(), slot))
     }
 
-    fn lane(&self, target: Target) -> Lane {
+    fn lane(&self, target: &Target) -> Lane {
         let mut lanes = self.lanes.locked();
         if lanes.is_empty() {
             self.first.notify_one();
         }
-        Arc::clone(lanes.entry(target).or_default())
+        Arc::clone(lanes.entry(target.clone()).or_default())
     }
 
     pub(super) async fn tidy(&self) {
@@ -146,7 +146,7 @@ impl Lanes {
 }
 
 impl Shared {
-    async fn connect(target: Target, limit: Duration) -> io::Result<Self> {
+    async fn connect(target: &Target, limit: Duration) -> io::Result<Self> {
         let socket = connect(target, true, limit).await?;
         let (sender, connection) = Builder::new(TokioExecutor::new())
             .timer(TokioTimer::new())
@@ -154,9 +154,10 @@ impl Shared {
             .handshake(TokioIo::new(socket))
             .await
             .map_err(io::Error::other)?;
+        let address = target.address;
         tokio::spawn(async move {
             if let Err(error) = connection.await {
-                tracing::debug!("connection to {}: {error}", target.address);
+                tracing::debug!("connection to {address}: {error}");
             }
         });
         Ok(Self {

@@ -4,10 +4,12 @@ mod connect;
 mod endpoints;
 mod http1;
 mod http2;
+mod names;
+mod spool;
 mod step_timeout;
 mod upload;
 
-use std::{net::SocketAddr, time::Duration};
+use std::{net::SocketAddr, sync::Arc, time::Duration};
 
 pub(crate) use connect::connect;
 pub(crate) use endpoints::{Endpoint, EndpointChoice, Endpoints, Upstream};
@@ -15,16 +17,32 @@ use http::Request;
 pub(crate) use http1::{Idle, Wire};
 pub(crate) use http2::{Lanes, Slot};
 use hyper::body::Incoming;
+pub(crate) use spool::Spool;
 pub(crate) use step_timeout::StepTimeout;
-pub(crate) use upload::Upload;
+pub(crate) use upload::{Progress, Upload};
 
 use crate::annotations::{Options, Protocol};
 
+/// The most header lines of a message in HTTP/1.
+pub(crate) const HEADER_COUNT_MAX: usize = 500;
+
 /// The address and protocol of a connection.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(crate) struct Target {
     pub(crate) address: SocketAddr,
     pub(crate) is_tls: bool,
+    /// The name that TLS asks for.
+    name: Option<Arc<str>>,
+}
+
+impl Target {
+    pub(crate) fn new(endpoint: &Endpoint, protocol: Protocol) -> Self {
+        Self {
+            address: endpoint.address,
+            is_tls: protocol.is_tls(),
+            name: endpoint.name.clone(),
+        }
+    }
 }
 
 /// Timeouts.
@@ -55,6 +73,8 @@ pub(crate) enum Cause {
     Silent,
     #[error("the client paused too long within the request")]
     ClientSilent,
+    #[error("the body of the request is malformed or incomplete")]
+    ClientBroken,
     #[error("the request is longer than it may be")]
     TooLong,
 }
@@ -90,10 +110,7 @@ impl Pool {
         request: Request<Upload>,
         limits: Limits,
     ) -> Result<Answer, Failure> {
-        let target = Target {
-            address: endpoint.address,
-            is_tls: protocol.is_tls(),
-        };
+        let target = &Target::new(endpoint, protocol);
         if protocol.is_http2() {
             return match Box::pin(self.lanes.send(target, request, limits)).await {
                 // The endpoint has closed the connection meanwhile.

@@ -31,6 +31,8 @@ pub(crate) struct Proxy {
     pub(crate) end: CancellationToken,
     input: DuplexStream,
     reports: mpsc::UnboundedReceiver<Report>,
+    early: Vec<Report>,
+    revision: u64,
 }
 
 /// Where a proxy listens, and how it is found by the next one.
@@ -82,8 +84,10 @@ impl Proxy {
             end,
             input,
             reports,
+            early: Vec::new(),
+            revision: 0,
         };
-        proxy.write(true, objects).await;
+        proxy.write(true, 0, objects).await;
         (proxy.http, proxy.https) = proxy
             .report(|report| match report {
                 Report::Listening { http, https } => http.zip(https),
@@ -95,7 +99,23 @@ impl Proxy {
 
     /// Tells the proxy of objects as they are now.
     pub(crate) async fn put(&mut self, objects: &[Value]) {
-        self.write(false, objects).await;
+        self.write(false, 0, objects).await;
+    }
+
+    /// As [`Self::put`], and waits until the routes have changed. The notices meanwhile are kept for [`Self::report`].
+    pub(crate) async fn apply(&mut self, objects: &[Value]) {
+        self.revision += 1;
+        let revision = self.revision;
+        self.write(false, revision, objects).await;
+        let mut notices = Vec::new();
+        loop {
+            match self.report(Some).await {
+                Report::Applied(applied) if applied == revision => break,
+                notice @ Report::Notice(_) => notices.push(notice),
+                _ => {}
+            }
+        }
+        self.early = notices;
     }
 
     /// Ends the proxy's input, as an agent that exits does.
@@ -103,13 +123,14 @@ impl Proxy {
         self.input.shutdown().await.unwrap();
     }
 
-    async fn write(&mut self, snapshot: bool, objects: &[Value]) {
+    async fn write(&mut self, snapshot: bool, revision: u64, objects: &[Value]) {
         let upserts = objects
             .iter()
             .map(|object| convert::to_struct(&Object::from_value(object.clone()).unwrap()))
             .collect();
         let facts = NetworkFacts {
             snapshot,
+            revision,
             upserts,
             ..NetworkFacts::default()
         };
@@ -123,6 +144,9 @@ impl Proxy {
 
     /// The next report that the function takes.
     pub(crate) async fn report<T>(&mut self, take: impl Fn(Report) -> Option<T>) -> T {
+        if let Some(taken) = self.early.drain(..).find_map(&take) {
+            return taken;
+        }
         let next = async {
             loop {
                 let report = self.reports.recv().await.expect("the proxy runs");

@@ -26,7 +26,7 @@ const TLS: &str = "kubernetes.io/tls";
 
 /// The network-related fields of an object; `None` for objects that nodes do not need.
 ///
-/// The caller selects the TLS secrets that ingresses refer to. An object that is no longer needed, such as a ConfigMap that has
+/// The caller selects the secrets that ingresses refer to. An object that is no longer needed, such as a ConfigMap that has
 /// lost its label, counts as removed. Idempotent.
 pub fn reduced(object: &Object) -> Option<Object> {
     Some(match object {
@@ -36,7 +36,7 @@ pub fn reduced(object: &Object) -> Option<Object> {
         Object::Service(service) => reduced_service(service).into(),
         Object::EndpointSlice(slice) if !names_api_itself(slice) => reduced_slice(slice).into(),
         Object::Ingress(ingress) => reduced_ingress(ingress).into(),
-        Object::Secret(secret) if secret.r#type == TLS => reduced_secret(secret).into(),
+        Object::Secret(secret) => reduced_secret(secret)?.into(),
         Object::ConfigMap(map) if map.metadata.labels.contains_key(ACME_CHALLENGE) => reduced_map(map).into(),
         Object::IngressClass(class) => {
             let (metadata, spec) = (annotated(&class.metadata), class.spec.clone());
@@ -195,13 +195,21 @@ fn reduced_ingress(ingress: &Ingress) -> Ingress {
     }
 }
 
-fn reduced_secret(secret: &Secret) -> Secret {
-    Secret {
+/// All of a TLS secret; of any other, only passwords and authorities.
+fn reduced_secret(secret: &Secret) -> Option<Secret> {
+    let mut data = secret.data.clone();
+    if secret.r#type != TLS {
+        let keys: Vec<&str> = secret.passwords().map(|(key, _)| key).collect();
+        data.retain(|key, _| {
+            keys.binary_search(&key.as_str()).is_ok() || Secret::AUTHORITY_KEYS.contains(&key.as_str())
+        });
+    }
+    (secret.r#type == TLS || !data.is_empty()).then(|| Secret {
         metadata: named(&secret.metadata),
-        data: secret.data.clone(),
+        data,
         r#type: secret.r#type.clone(),
         ..Secret::default()
-    }
+    })
 }
 
 fn reduced_map(map: &ConfigMap) -> ConfigMap {

@@ -116,6 +116,9 @@ fn backend(state: &State, namespace: &str, backend: &IngressBackend) -> String {
         ServiceBackendPort { number, .. } => number.to_string(),
     };
     let service: Option<&Service> = state.get(&ObjectKey::new(namespace, name));
+    if let Some(external) = service.and_then(Service::external_name) {
+        return format!("{name}:{port} ({external})");
+    }
     let is_it = |one: &&ServicePort| one.name == port || one.port.to_string() == port;
     let found = match service.map(|service| (service, service.spec.ports.iter().find(is_it))) {
         None => format!("<error: service \"{name}\" not found>"),

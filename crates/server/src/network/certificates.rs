@@ -1,4 +1,4 @@
-//! Which secrets Ingresses name for TLS: agents get these and no others.
+//! Which secrets Ingresses name for TLS and for logins: agents get these and no others.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -58,5 +58,10 @@ fn secrets(ingress: &Ingress) -> BTreeSet<ObjectKey> {
     names
         .filter(|name| !name.is_empty())
         .map(|name| ObjectKey::new(&ingress.metadata.namespace, name))
+        .chain(
+            Ingress::SECRET_OPTIONS
+                .into_iter()
+                .filter_map(|option| ingress.secret(option)),
+        )
         .collect()
 }

@@ -360,6 +360,33 @@ mod tests {
     }
 
     #[test]
+    fn of_a_secret_with_passwords_agents_get_only_these() {
+        let (mut state, mut feed) = (state(), Feed::default());
+        // `$2y$`, `token` and `bob:x`.
+        let users = secret("users")
+            .data("ann", "JDJ5JA==")
+            .data("token", "dG9rZW4=")
+            .data("auth", "Ym9iOng=");
+        apply(&mut state, Change::create(users.build()));
+        let mut guarded = ingress("");
+        guarded.spec.ingress_class_name = Some("nginx".to_owned());
+        let annotations = &mut guarded.metadata.annotations;
+        annotations.insert(format!("{}auth-secret", Ingress::OPTION), "users".to_owned());
+        apply(&mut state, Change::create(guarded));
+        feed.follow(&state);
+        let objects = feed
+            .since(None, true)
+            .upserts
+            .into_iter()
+            .map(|one| convert::from_struct(one).unwrap());
+        let keys = objects.flat_map(|object| match object {
+            Object::Secret(secret) => secret.data.into_keys().collect(),
+            _ => Vec::new(),
+        });
+        assert_eq!(Vec::from_iter(keys), ["ann", "auth"]);
+    }
+
+    #[test]
     fn an_agent_that_missed_more_removals_than_are_remembered_is_told_everything() {
         let (mut state, mut feed, mut agent) = (state(), Feed::default(), Agent::default());
         feed.follow(&state);

@@ -23,6 +23,8 @@ pub(crate) enum Setting {
     Ca,
     /// The URLs of ACME directories.
     AcmeServers,
+    /// Host names and addresses that the Ingress proxy connects to; `*.example.com` stands for all below it.
+    Backends,
 }
 
 /// The grants of a namespace.
@@ -30,12 +32,13 @@ pub(crate) enum Setting {
 pub(crate) struct Grants<'a>(Option<&'a BTreeMap<String, String>>);
 
 impl Setting {
-    const EACH: [Self; 5] = [
+    const EACH: [Self; 6] = [
         Self::Ports,
         Self::Addresses,
         Self::Hosts,
         Self::Ca,
         Self::AcmeServers,
+        Self::Backends,
     ];
 
     pub(crate) const fn annotation(self) -> &'static str {
@@ -45,6 +48,7 @@ impl Setting {
             Self::Hosts => "skep.io/allow-hosts",
             Self::Ca => "skep.io/allow-ca",
             Self::AcmeServers => "skep.io/allow-acme-servers",
+            Self::Backends => "skep.io/allow-backends",
         }
     }
 
@@ -52,7 +56,7 @@ impl Setting {
         let is_within = || match self {
             Self::Ports => Some(ports(entry)?.contains(&value.parse().ok()?)),
             Self::Addresses => Some(entry.parse::<AddressRange>().ok()?.contains(value.parse().ok()?)),
-            Self::Hosts => Some(entry.starts_with("*.") && value.ends_with(&entry[1..])),
+            Self::Hosts | Self::Backends => Some(entry.starts_with("*.") && value.ends_with(&entry[1..])),
             Self::Ca | Self::AcmeServers => None,
         };
         entry == ALL || entry == value || is_within() == Some(true)
@@ -66,6 +70,10 @@ impl Setting {
             Self::Hosts => (
                 names::host_pattern(entry).is_none(),
                 "example.com or *.example.com",
+            ),
+            Self::Backends => (
+                names::host_pattern(entry).is_none() || entry.parse::<std::net::Ipv4Addr>().is_ok(),
+                "login.auth.svc.cluster.local, *.example.com or 192.0.2.7",
             ),
             Self::Ca => (matches!(entry, "true" | "false"), "true"),
             Self::AcmeServers => (entry.starts_with("https://"), "https://ca.example.com/directory"),

@@ -20,9 +20,9 @@ pub(super) struct Hosts<'a> {
 #[derive(Default)]
 struct Index<'a> {
     /// Namespaces by host; the empty host stands for rules without one.
-    owners: BTreeMap<&'a str, &'a str>,
+    owners: BTreeMap<String, &'a str>,
     /// The owners of the hosts directly below a domain.
-    below: BTreeMap<&'a str, BTreeSet<&'a str>>,
+    below: BTreeMap<String, BTreeSet<&'a str>>,
 }
 
 impl<'a> Hosts<'a> {
@@ -70,7 +70,7 @@ impl<'a> Index<'a> {
         let mut ingresses: Vec<&Ingress> = state.list(None).collect();
         ingresses.sort_by_cached_key(|one| (!serves(state, one), one.metadata.creation_timestamp));
         let mut index = Self::default();
-        for ingress in ingresses {
+        for &ingress in &ingresses {
             let of_rules = ingress.spec.rules.iter().map(|rule| rule.host.as_str());
             let of_rules = of_rules.filter(|host| !host.is_empty() || serves(state, ingress));
             let of_tls = ingress
@@ -80,12 +80,25 @@ impl<'a> Index<'a> {
                 .flat_map(|tls| &tls.hosts)
                 .map(String::as_str);
             for host in of_rules.chain(of_tls.filter(|host| !host.starts_with('*'))) {
-                let owner = *index.owners.entry(host).or_insert(&ingress.metadata.namespace);
-                if let Some((_, domain)) = host.split_once('.') {
-                    index.below.entry(domain).or_default().insert(owner);
-                }
+                index.add(host, ingress);
+            }
+        }
+        // The rules of a host come before an alias of the same name, however old that is.
+        for ingress in ingresses.into_iter().filter(|one| serves(state, one)) {
+            for alias in ingress.aliases() {
+                index.add(&alias.name, ingress);
             }
         }
         index
+    }
+
+    fn add(&mut self, host: &str, ingress: &'a Ingress) {
+        let owner = *self
+            .owners
+            .entry(host.to_owned())
+            .or_insert(&ingress.metadata.namespace);
+        if let Some((_, domain)) = host.split_once('.') {
+            self.below.entry(domain.to_owned()).or_default().insert(owner);
+        }
     }
 }

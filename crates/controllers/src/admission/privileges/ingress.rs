@@ -5,12 +5,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use skep_api::Ingress;
 use skep_state::State;
 
-use super::{Hosts, NAMED_MAX, Privilege, Setting, certificates, grants::ALL};
+use super::{Hosts, NAMED_MAX, Privilege, Setting, backends, certificates, grants::ALL};
 use crate::{certificates::wanted_by, outside::serves};
 
 pub(super) fn privileges(state: &State, hosts: &Hosts<'_>, ingress: &Ingress) -> Vec<Privilege> {
     let mut privileges = if serves(state, ingress) {
-        of_hosts(hosts, ingress)
+        [of_hosts(hosts, ingress), backends::of_ingress(state, ingress)].concat()
     } else {
         Vec::new()
     };
@@ -31,6 +31,19 @@ fn of_hosts(hosts: &Hosts<'_>, ingress: &Ingress) -> Vec<Privilege> {
     for (host, (index, uses)) in uses_by_host(ingress) {
         let privilege = hosts.for_rule(namespace, host, &format!("spec.rules[{index}].host"));
         privileges.extend(privilege.map(|privilege| privilege.used_for(uses)));
+    }
+    for alias in ingress.aliases() {
+        let option = if alias.redirects {
+            "from-to-www-redirect"
+        } else {
+            "server-alias"
+        };
+        let field = format!("metadata.annotations[{}{option}]", Ingress::OPTION);
+        let privilege = hosts.for_rule(namespace, &alias.name, &field);
+        privileges.extend(
+            privilege
+                .map(|privilege| privilege.used_for(BTreeSet::from([format!("alias of {}", alias.host)]))),
+        );
     }
     for (index, tls) in spec.tls.iter().enumerate() {
         for host in &tls.hosts {
@@ -72,6 +85,8 @@ fn uses_by_host(ingress: &Ingress) -> BTreeMap<&str, (usize, BTreeSet<String>)> 
         (is_regex, "regex"),
         (ingress.option("canary") != Some("true"), "routes"),
         (ingress.unknown_guards().next().is_some(), "closed"),
+        (is_set("auth-tls-secret"), "client certificates"),
+        (is_set("ssl-passthrough"), "passthrough"),
         (spec.default_backend.is_some(), "default backend"),
         (spec.tls.iter().any(|tls| tls.hosts.is_empty()), "certificate"),
     ];

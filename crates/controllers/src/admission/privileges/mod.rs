@@ -3,6 +3,7 @@
 //! A write may add a privilege if its author is an administrator, or if an annotation of the namespace grants it. An object keeps
 //! the privileges that it has, whoever updates it; [`warnings()`] names those that no annotation covers.
 
+mod backends;
 mod certificates;
 mod grants;
 mod hosts;
@@ -137,7 +138,11 @@ pub fn check(
 /// The privileges of an object that its namespace does not grant.
 fn ungranted(state: &State, hosts: &Hosts<'_>, object: &Object) -> Vec<Privilege> {
     let mut privileges = match object {
-        Object::Service(service) => service::privileges(state, service),
+        Object::Service(service) => {
+            let mut privileges = service::privileges(state, service);
+            privileges.extend(backends::of_service(state, service));
+            privileges
+        }
         Object::Ingress(ingress) => ingress::privileges(state, hosts, ingress),
         Object::Certificate(certificate) => certificates::of_certificate(state, hosts, certificate),
         Object::Issuer(issuer) => certificates::of_issuer(state, hosts, issuer),

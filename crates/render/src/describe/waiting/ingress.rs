@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use skep_api::{HttpIngressPath, Ingress, Node, ObjectKey, PathType, Protocol, Resource, Service, Time};
+use skep_api::{HttpIngressPath, Ingress, Node, PathType, Protocol, Resource, Service, Time};
 use skep_controllers::serves;
 use skep_state::{Claim, State};
 
@@ -18,9 +18,12 @@ pub(crate) fn ingress(state: &State, ingress: &Ingress, now: Time) -> Vec<String
     }
     let mut waits = nodes(state);
     waits.extend(taken(state, ingress));
-    for name in services(ingress) {
-        let key = ObjectKey::new(&ingress.metadata.namespace, name);
-        let service = state.get::<Service>(&key);
+    let own = ingress
+        .services()
+        .into_iter()
+        .filter(|key| key.namespace == ingress.metadata.namespace);
+    for key in own {
+        let (name, service) = (&key.name, state.get::<Service>(&key));
         let missing = service.map(|found| service::service(state, found, now));
         let missing = missing.into_iter().flatten();
         waits.extend(missing.map(|what| format!("service {name}, which waits for {what}")));
@@ -109,12 +112,4 @@ fn place(route: &HttpIngressPath) -> (bool, String) {
         path => path.to_owned(),
     };
     (route.path_type == PathType::Exact, path)
-}
-
-fn services(ingress: &Ingress) -> BTreeSet<&str> {
-    let backends = routes(ingress).map(|(_, route)| &route.backend);
-    let backends = backends.chain(&ingress.spec.default_backend);
-    backends
-        .filter_map(|backend| Some(backend.service.as_ref()?.name.as_str()))
-        .collect()
 }
