@@ -51,7 +51,10 @@ fn is_missing_option(name: &str, value: &str) -> Option<bool> {
         "configuration-snippet" | "auth-snippet" => Some(HeaderDirective::parse_all(value).is_err()),
         _ => {
             let known = Ingress::support(name).map(|support| support == OptionSupport::MissingGuard);
-            known.or(name.starts_with("auth-").then_some(true))
+            let is_login = |name: &str| name.starts_with("auth-");
+            known.or_else(|| {
+                (is_login(name) || Ingress::meant_option(name).is_some_and(is_login)).then_some(true)
+            })
         }
     }
 }
@@ -160,7 +163,7 @@ mod tests {
             ingress.pomerium.io/allow_public_unauthenticated_access=false ingress.cilium.io/tls-passthrough=enabled
             service.beta.kubernetes.io/load-balancer-source-ranges example.com/basicAuth example.com/ipAllowList
             example.com/require-authentication=true example.com/allow-anonymous=false auth.example.com/enabled=true auth-url
-            nginx.ingress.kubernetes.io/auth-url nginx.ingress.kubernetes.io/auth-type=digest nginx.ingress.kubernetes.io/auth-new
+            nginx.ingress.kubernetes.io/auth-url nginx.ingress.kubernetes.io/auth-type=digest nginx.ingress.kubernetes.io/auth-new nginx.ingress.kubernetes.io/auht-url
             nginx.ingress.kubernetes.io/configuration-snippet=return; nginx.ingress.kubernetes.io/proxy-ssl-secret
             nginx.ingress.kubernetes.io/whitelist-source-ranges";
         let missed: Vec<_> = guards(annotations).into_iter().filter(|(_, is)| !is).collect();

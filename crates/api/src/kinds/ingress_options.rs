@@ -71,4 +71,11 @@ impl Ingress {
         let row = rows.find(|(names, ..)| names.split(' ').any(|name| name == option));
         row.map(|(_, support, _)| *support)
     }
+
+    /// The option that an unknown name probably stands for.
+    pub fn meant_option(name: &str) -> Option<&'static str> {
+        let names = Self::OPTIONS.iter().flat_map(|(names, ..)| names.split(' '));
+        let near = names.filter(|other| other.len().abs_diff(name.len()) <= 3);
+        Self::support(name).map_or_else(|| crate::closest(name, near), |_| None)
+    }
 }

@@ -392,4 +392,26 @@ fn the_proxy_connects_beyond_a_namespace_only_with_a_grant() {
     assert!(write(&sim, false, &alias("nas.example.com")).is_err());
     grant(&mut sim, "backends", "*.example.com");
     assert_eq!(write(&sim, false, &alias("nas.example.com")), Ok(String::new()));
+    grant(&mut sim, "backends", "api.bank.svc.cluster.local");
+    assert_eq!(write(&sim, false, &alias("api.bank.svc")), Ok(String::new()));
+}
+
+#[test]
+fn a_misspelt_or_missing_option_is_named_at_the_write() {
+    let sim = cluster();
+    for (option, words) in [
+        ("auht-url", "answer 503: did you mean `auth-url`?"),
+        (
+            "rewrite-taget",
+            "no effect in skep: did you mean `rewrite-target`?",
+        ),
+        ("mirror-target", "no effect in skep: remove it"),
+    ] {
+        let annotated = ingress(
+            &format!("annotations: {{nginx.ingress.kubernetes.io/{option}: x}}"),
+            &rule("a.test", "/"),
+        );
+        let warned = write(&sim, true, &annotated).unwrap();
+        assert!(warned.ends_with(words), "{warned}");
+    }
 }

@@ -36,6 +36,16 @@ impl Protocol {
         }
     }
 
+    /// As `backend-protocol` has it.
+    pub(crate) fn name(self) -> &'static str {
+        match self {
+            Self::Http => "HTTP",
+            Self::Https => "HTTPS",
+            Self::Http2 => "GRPC",
+            Self::Http2Tls => "GRPCS",
+        }
+    }
+
     pub(crate) fn is_tls(self) -> bool {
         matches!(self, Self::Https | Self::Http2Tls)
     }

@@ -46,6 +46,8 @@ pub(crate) enum Variable {
     Authority,
     Port,
     Client,
+    /// The client's `X-Forwarded-For`, and then its address.
+    ForwardedFor,
     RequestId,
     Namespace,
     Ingress,
@@ -69,6 +71,7 @@ impl Variable {
             "http_host" | "best_http_host" => Self::Authority,
             "server_port" | "pass_port" => Self::Port,
             "remote_addr" | "binary_remote_addr" => Self::Client,
+            "proxy_add_x_forwarded_for" => Self::ForwardedFor,
             "req_id" | "request_id" => Self::RequestId,
             "namespace" => Self::Namespace,
             "ingress_name" => Self::Ingress,

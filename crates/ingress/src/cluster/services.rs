@@ -183,6 +183,7 @@ impl Services {
             .get(service)
             .ok_or_else(|| format!("service {service} does not exist"))?;
         let no_port = || match wanted.name.as_str() {
+            "" if wanted.number == 0 => format!("service {service} lists no TCP port: add one"),
             "" => format!("service {service} has no TCP port {}", wanted.number),
             name => format!("service {service} has no TCP port `{name}`"),
         };

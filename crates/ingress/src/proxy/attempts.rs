@@ -100,10 +100,14 @@ impl Attempts<'_> {
             match again.and_then(|again| Some((again, self.upstream.choose(self.choice, &tried).or(same)?))) {
                 Some(next) => (request, endpoint) = next,
                 None => {
-                    let place = endpoint.address;
+                    let place = format!(
+                        "endpoint {}, asked with backend-protocol {}",
+                        endpoint.address,
+                        self.protocol.name()
+                    );
                     return (
                         Some(endpoint),
-                        result.map_err(|cause| Direct::from(cause).at(format_args!("endpoint {place}"))),
+                        result.map_err(|cause| Direct::from(cause).at(place)),
                     );
                 }
             }

@@ -39,7 +39,9 @@ impl<'a> Visit<'a> {
         let options = &*self.route.options;
         let mut upstream = self.upstream(request.headers());
         let mut endpoints = upstream.current().await;
-        if let Some(fallback) = self.error_upstream().filter(|_| endpoints.list.is_empty()) {
+        if endpoints.list.is_empty()
+            && let Some(fallback) = self.error_upstream().await
+        {
             self.describe_error(StatusCode::SERVICE_UNAVAILABLE, request.headers_mut());
             (upstream, endpoints) = (fallback, fallback.endpoints());
         }
@@ -115,7 +117,12 @@ impl<'a> Visit<'a> {
         let status = outcome.as_ref().map_or_else(Direct::status, Passed::status);
         let is_wanted =
             options.error_pages.contains(&status) && (outcome.is_err() || options.intercepts_errors);
-        let Some(upstream) = self.error_upstream().filter(|_| is_wanted) else {
+        let upstream = if is_wanted {
+            self.error_upstream().await
+        } else {
+            None
+        };
+        let Some(upstream) = upstream else {
             return outcome;
         };
         let method = if self.method == Method::HEAD {
@@ -176,9 +183,9 @@ impl<'a> Visit<'a> {
     }
 
     /// The service of `default-backend`, while it has endpoints.
-    fn error_upstream(self) -> Option<&'a Upstream> {
-        let upstream = self.route.error_upstream.as_deref();
-        upstream.filter(|upstream| !upstream.endpoints().list.is_empty())
+    async fn error_upstream(self) -> Option<&'a Upstream> {
+        let upstream = self.route.error_upstream.as_deref()?;
+        (!upstream.current().await.list.is_empty()).then_some(upstream)
     }
 
     fn choice(self, cookie: Option<u64>, endpoints: &Endpoints, headers: &HeaderMap) -> EndpointChoice {

@@ -176,6 +176,12 @@ impl<'a> Visit<'a> {
             Variable::Authority => text(self.authority),
             Variable::Port => self.client.port.to_string().into(),
             Variable::Client => self.origin.client.to_string().into(),
+            Variable::ForwardedFor => {
+                let claimed = headers.get_all("x-forwarded-for").iter().map(text);
+                Vec::from_iter(claimed.chain([self.client.address.to_string().into()]))
+                    .join(", ")
+                    .into()
+            }
             Variable::RequestId => text(self.id),
             Variable::Namespace => route.ingress.namespace.as_str().into(),
             Variable::Ingress => route.ingress.name.as_str().into(),

@@ -82,7 +82,9 @@ impl Name {
             .filter(|host| host.parse::<IpAddr>().is_ok());
         let found = timeout(TIMEOUT, lookup_host((host.unwrap_or(&self.host), self.port))).await;
         let found = found.map_err(|_| "the node's resolver does not answer".to_owned())?;
-        let found = found.map_err(|error| format!("the node cannot resolve it: {error}"))?;
+        let found = found.map_err(|error| {
+            format!("the node cannot resolve it ({error}); a Service is written NAME.NAMESPACE.svc")
+        })?;
         let mut addresses: Vec<SocketAddr> = found.filter(|address| is_remote(address.ip())).collect();
         if addresses.iter().any(SocketAddr::is_ipv4) {
             addresses.retain(SocketAddr::is_ipv4);

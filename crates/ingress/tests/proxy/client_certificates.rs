@@ -8,7 +8,7 @@ use rustls::{
     ClientConfig,
     client::ResolvesClientCert,
     crypto::ring,
-    pki_types::{PrivateKeyDer, ServerName},
+    pki_types::{CertificateDer, PrivateKeyDer, ServerName, pem::PemObject},
     sign::{CertifiedKey, SingleCertAndKey},
 };
 use serde_json::{Value, json};
@@ -144,6 +144,38 @@ async fn a_host_admits_the_certificates_of_its_authority() {
         answer.contains("verify: FAILED:") && answer.contains("cert: -----BEGIN%20CERTIFICATE-----%0A"),
         "{answer}"
     );
+}
+
+#[tokio::test]
+async fn certificates_of_version_1_are_checked_too() {
+    const PEM: &str = include_str!("version_1.pem");
+    let end = PEM.find("-----END CERTIFICATE-----").unwrap();
+    let authority = format!("{}-----END CERTIFICATE-----\n", &PEM[..end]);
+    let mut secret = secret(&self::authority("unused"));
+    secret["data"] =
+        json!({"ca.crt": BASE64_STANDARD.encode(authority), "ca.crl": BASE64_STANDARD.encode(PEM)});
+    let objects = [
+        service("web", &[echo("web").await]),
+        vec![secret, ingress("a.com", "web", &[("auth-tls-secret", "ca")])],
+    ];
+    let proxy = Proxy::start(&objects.concat()).await;
+    let answer = async |certificate: &CertificateDer<'static>, key: PrivateKeyDer<'static>| {
+        let key = ring::default_provider()
+            .key_provider
+            .load_private_key(key)
+            .unwrap();
+        let identity = SingleCertAndKey::from(CertifiedKey::new(vec![certificate.clone()], key));
+        ask(proxy.https, ("a.com", "a.com"), Some(Arc::new(identity))).await
+    };
+    let certificates = Vec::from_iter(CertificateDer::pem_slice_iter(PEM.as_bytes()).flatten().skip(1));
+    let mut statuses = Vec::new();
+    for certificate in &certificates {
+        let key = PrivateKeyDer::from_pem_slice(PEM.as_bytes()).unwrap();
+        statuses.push(answer(certificate, key).await[9..12].to_owned());
+    }
+    assert_eq!(statuses, ["200", "400", "400", "400"]);
+    let other_key = KeyPair::generate().unwrap().serialize_der().try_into().unwrap();
+    assert_eq!(answer(&certificates[0], other_key).await, "");
 }
 
 #[tokio::test]

@@ -203,7 +203,8 @@ pub(crate) async fn ask_on(mut stream: impl AsyncRead + AsyncWrite + Unpin, requ
         _ => request.to_owned(),
     };
     let asking = async {
-        stream.write_all(text.as_bytes()).await.unwrap();
+        // A client learns only now that its TLS handshake was refused: the answer is then empty.
+        let _ = stream.write_all(text.as_bytes()).await;
         let mut answer = Vec::new();
         // A server may break off where it does not read all: what has come before counts.
         let _ = stream.read_to_end(&mut answer).await;

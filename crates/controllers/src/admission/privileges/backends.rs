@@ -7,6 +7,8 @@ use skep_state::State;
 use super::{Privilege, Setting};
 use crate::outside::serves;
 
+pub(super) const ALIAS_FIELD: &str = "spec.externalName";
+
 /// The host of `auth-url`, and the names that its Services of the type ExternalName stand for.
 pub(super) fn of_ingress(state: &State, ingress: &Ingress) -> Vec<Privilege> {
     let namespace = &ingress.metadata.namespace;
@@ -26,7 +28,7 @@ pub(super) fn of_ingress(state: &State, ingress: &Ingress) -> Vec<Privilege> {
 /// The name that a Service stands for, if an Ingress sends requests to it.
 pub(super) fn of_service(state: &State, service: &Service) -> Option<Privilege> {
     let (namespace, key) = (&service.metadata.namespace, service.key());
-    let privilege = beyond(namespace, service.external_name()?, "spec.externalName")?;
+    let privilege = beyond(namespace, service.external_name()?, ALIAS_FIELD)?;
     let mut ingresses = state.list::<Ingress>(Some(namespace));
     ingresses
         .any(|ingress| ingress.services().contains(&key) && serves(state, ingress))

@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeMap, ops::RangeInclusive};
 
-use skep_api::{AddressRange, FieldError, Namespace, Object, ObjectKey, Reason, names};
+use skep_api::{AddressRange, FieldError, Namespace, Object, ObjectKey, Reason, Service, names};
 use skep_state::State;
 
 use super::Request;
@@ -56,6 +56,9 @@ impl Setting {
         let is_within = || match self {
             Self::Ports => Some(ports(entry)?.contains(&value.parse().ok()?)),
             Self::Addresses => Some(entry.parse::<AddressRange>().ok()?.contains(value.parse().ok()?)),
+            Self::Backends if Service::of_host(entry).is_some_and(|service| service.name != "*") => {
+                Some(Service::of_host(entry) == Service::of_host(value))
+            }
             Self::Hosts | Self::Backends => Some(entry.starts_with("*.") && value.ends_with(&entry[1..])),
             Self::Ca | Self::AcmeServers => None,
         };

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use skep_api::Ingress;
+use skep_api::{Ingress, OptionSupport};
 use skep_state::State;
 
 use super::{Hosts, NAMED_MAX, Privilege, Setting, backends, certificates, grants::ALL};
@@ -106,15 +106,39 @@ fn uses_by_host(ingress: &Ingress) -> BTreeMap<&str, (usize, BTreeSet<String>)> 
     by_host
 }
 
-/// Warns of the guards that close the routes of an Ingress that skep serves.
-pub(super) fn guard_warnings(state: &State, ingress: &Ingress) -> Vec<String> {
+/// Warns of the guards that close the routes of an Ingress that skep serves, and of its options that have no effect.
+pub(super) fn annotation_warnings(state: &State, ingress: &Ingress) -> Vec<String> {
     if !serves(state, ingress) {
         return Vec::new();
     }
-    ingress.unknown_guards().take(NAMED_MAX).map(closed_by).collect()
+    let guards: BTreeSet<&str> = ingress.unknown_guards().collect();
+    let ignored = ingress.metadata.annotations.iter().filter_map(|(key, value)| {
+        let name = key
+            .strip_prefix(Ingress::OPTION)
+            .filter(|_| !guards.contains(key.as_str()))?;
+        let is_off = ["", "false", "off"].contains(&value.trim());
+        let is_ignored = !is_off && matches!(Ingress::support(name), None | Some(OptionSupport::Missing));
+        let remedy = || {
+            Ingress::meant_option(name)
+                .map_or("remove it".to_owned(), |meant| format!("did you mean `{meant}`?"))
+        };
+        is_ignored.then(|| format!("metadata.annotations[{key}]: has no effect in skep: {}", remedy()))
+    });
+    guards
+        .iter()
+        .copied()
+        .map(closed_by)
+        .chain(ignored)
+        .take(NAMED_MAX)
+        .collect()
 }
 
 pub(super) fn closed_by(key: &str) -> String {
+    if let Some(meant) = key.strip_prefix(Ingress::OPTION).and_then(Ingress::meant_option) {
+        return format!(
+            "metadata.annotations[{key}]: is unknown and looks like a guard, so the routes answer 503: did you mean `{meant}`?"
+        );
+    }
     format!(
         "metadata.annotations[{key}]: skep does not implement this guard, so the routes answer 503: remove it, or name the class \
          of a controller that does in spec.ingressClassName"

@@ -35,6 +35,9 @@ pub const KINDS: [Kind; 5] = [
 /// The most privileges that a refusal or the warnings of a write name.
 const NAMED_MAX: usize = 10;
 
+/// The beginning of the advice about a privilege.
+const REMEDY: &str = "an administrator allows it";
+
 /// The circumstances of a write.
 #[derive(Clone, Copy, Debug)]
 pub struct Request<'a> {
@@ -77,9 +80,7 @@ impl Privilege {
 
     fn remedy(&self, namespace: &str) -> String {
         let (value, annotation) = (self.value.escape_debug(), self.setting.annotation());
-        format!(
-            "an administrator allows it with `{value}` in the annotation {annotation} of namespace {namespace}"
-        )
+        format!("{REMEDY} with `{value}` in the annotation {annotation} of namespace {namespace}")
     }
 }
 
@@ -98,7 +99,7 @@ pub fn check(
         Object::Service(service) => {
             service::check_reserved(state, request, live, service).map(|()| Vec::new())?
         }
-        Object::Ingress(ingress) => ingress::guard_warnings(state, ingress),
+        Object::Ingress(ingress) => ingress::annotation_warnings(state, ingress),
         _ => Vec::new(),
     };
     let (hosts, namespace) = (Hosts::new(state), &new.meta().namespace);

@@ -3,7 +3,7 @@
 use skep_api::{Event, Kind, Object};
 use skep_state::State;
 
-use super::{Hosts, KINDS, ingress, service, ungranted};
+use super::{Hosts, KINDS, REMEDY, backends, ingress, service, ungranted};
 use crate::outside::serves;
 
 /// The reasons of agents' events about a Service and a program of their machine, with their meaning.
@@ -31,6 +31,8 @@ pub fn warnings(state: &State) -> Vec<String> {
             .filter_map(|event| port_conflict(state, event)),
     );
     lines.dedup();
+    // Only the first lines are shown, and a privilege breaks nothing.
+    lines.sort_by_key(|line| line.contains(REMEDY));
     lines
 }
 
@@ -43,9 +45,10 @@ fn problem(state: &State, hosts: &Hosts<'_>, object: &Object) -> Option<String> 
         _ => None,
     };
     unserved.or_else(|| {
-        // Each stack that an administrator deploys has its ports at 127.0.0.1.
+        // Each stack that an administrator deploys has its ports at 127.0.0.1, and an alias is named with its Ingress.
         let mut privileges = ungranted(state, hosts, object).into_iter();
-        let first = privileges.find(|one| one.field != service::LOCALHOST_FIELD)?;
+        let first = privileges
+            .find(|one| one.field != service::LOCALHOST_FIELD && one.field != backends::ALIAS_FIELD)?;
         Some(format!(
             "{}: {}; {}",
             first.field,

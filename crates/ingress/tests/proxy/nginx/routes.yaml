@@ -43,8 +43,9 @@ headers:
       add_header X-Always 2 always;
       proxy_set_header X-Route "$namespace/$service_name:$service_port $request_method";
       proxy_set_header X-Secret "";
+      proxy_set_header X-Path $proxy_add_x_forwarded_for;
   location: *snippet
-  requests: ["GET / | x-a: b | x-secret: c", GET /status/404, GET /status/302]
+  requests: ["GET / | x-a: b | x-secret: c | x-forwarded-for: 192.0.2.1", GET /status/404, GET /status/302]
 
 basic:
   annotations: {auth-type: basic, auth-secret: users, auth-realm: Staff only}

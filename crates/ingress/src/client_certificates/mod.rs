@@ -1,6 +1,8 @@
 //! Client certificates (`auth-tls-*`). As in nginx, the handshake takes any certificate whose key the client has; each request is
 //! then checked against the authorities of its host, so that a refusal is a response with a reason.
 
+mod version_1;
+
 use std::sync::Arc;
 
 use base64::{Engine as _, prelude::BASE64_STANDARD};
@@ -22,7 +24,11 @@ use x509_parser::{
 
 /// The authorities of a secret.
 #[derive(Debug)]
-pub(crate) struct Authorities(Arc<dyn ClientCertVerifier>);
+pub(crate) struct Authorities {
+    verifier: Arc<dyn ClientCertVerifier>,
+    certificates: Vec<CertificateDer<'static>>,
+    revoked: Vec<CertificateRevocationListDer<'static>>,
+}
 
 /// What is known of a client's certificate.
 #[derive(Debug)]
@@ -48,7 +54,8 @@ impl Authorities {
             value.unwrap_or_default()
         });
         let mut roots = RootCertStore::empty();
-        roots.add_parsable_certificates(CertificateDer::pem_slice_iter(&certificates).flatten());
+        let certificates = Vec::from_iter(CertificateDer::pem_slice_iter(&certificates).flatten());
+        roots.add_parsable_certificates(certificates.clone());
         if roots.is_empty() {
             return Err("`ca.crt` holds no certificate in PEM".to_owned());
         }
@@ -58,18 +65,26 @@ impl Authorities {
             .filter(|revoked| revoked.is_empty() == lists.is_empty());
         let builder =
             WebPkiClientVerifier::builder_with_provider(roots.into(), ring::default_provider().into());
-        let verifier = builder
-            .with_crls(revoked.ok_or("`ca.crl` holds no revocation list in PEM")?)
-            .build();
-        verifier.map(Self).map_err(|error| format!("`ca.crl`: {error}"))
+        let revoked = revoked.ok_or("`ca.crl` holds no revocation list in PEM")?;
+        let verifier = builder.with_crls(revoked.clone()).build();
+        let verifier = verifier.map_err(|error| format!("`ca.crl`: {error}"))?;
+        Ok(Self {
+            verifier,
+            certificates,
+            revoked,
+        })
     }
 
     /// Checks a chain, of which at most `depth` intermediate certificates count; `None` if it is empty.
     pub(crate) fn check(&self, chain: &[CertificateDer<'_>], depth: usize) -> Option<Verdict> {
         let (leaf, others) = chain.split_first()?;
-        let result = self
-            .0
-            .verify_client_cert(leaf, &others[..depth.min(others.len())], UnixTime::now());
+        let result = match version_1::parse(leaf) {
+            Some(leaf) => version_1::verify(&leaf, &self.certificates, &self.revoked),
+            None => self
+                .verifier
+                .verify_client_cert(leaf, &others[..depth.min(others.len())], UnixTime::now())
+                .map(drop),
+        };
         let parsed = x509_parser::parse_x509_certificate(leaf).ok();
         let names = parsed.map(|(_, parsed)| (written(parsed.subject()), written(parsed.issuer())));
         let (subject, issuer) = names.unwrap_or_default();
@@ -79,7 +94,7 @@ impl Authorities {
             lines.join("\n")
         );
         Some(Verdict {
-            result: result.map(drop),
+            result,
             subject,
             issuer,
             pem,
@@ -130,7 +145,7 @@ impl ClientCertVerifier for Authorities {
     }
 
     fn root_hint_subjects(&self) -> &[DistinguishedName] {
-        self.0.root_hint_subjects()
+        self.verifier.root_hint_subjects()
     }
 
     fn verify_client_cert(
@@ -148,7 +163,10 @@ impl ClientCertVerifier for Authorities {
         leaf: &CertificateDer<'_>,
         signed: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, Error> {
-        self.0.verify_tls12_signature(message, leaf, signed)
+        match version_1::parse(leaf) {
+            Some(leaf) => version_1::verify_handshake(&leaf, message, signed),
+            None => self.verifier.verify_tls12_signature(message, leaf, signed),
+        }
     }
 
     fn verify_tls13_signature(
@@ -157,10 +175,13 @@ impl ClientCertVerifier for Authorities {
         leaf: &CertificateDer<'_>,
         signed: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, Error> {
-        self.0.verify_tls13_signature(message, leaf, signed)
+        match version_1::parse(leaf) {
+            Some(leaf) => version_1::verify_handshake(&leaf, message, signed),
+            None => self.verifier.verify_tls13_signature(message, leaf, signed),
+        }
     }
 
     fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
-        self.0.supported_verify_schemes()
+        self.verifier.supported_verify_schemes()
     }
 }
