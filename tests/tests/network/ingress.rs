@@ -63,6 +63,25 @@ spec:
     http: {paths: [{path: '/below/(.*)', pathType: ImplementationSpecific, backend: {service: {name: web, port: {number: 80}}}}]}
 ";
 
+const GUESTS: &str = "
+apiVersion: v1
+kind: Service
+metadata: {name: device}
+spec: {type: ExternalName, externalName: ADDRESS}
+---
+apiVersion: networking.k8s.io/v1
+kind: Ingress
+metadata: {name: device}
+spec: {rules: [{host: device.test}], defaultBackend: {service: {name: device, port: {number: 8080}}}}
+---
+apiVersion: networking.k8s.io/v1
+kind: Ingress
+metadata:
+  name: closed
+  annotations: {nginx.ingress.kubernetes.io/auth-type: basic, nginx.ingress.kubernetes.io/auth-secret: users}
+spec: {rules: [{host: closed.test}], defaultBackend: {service: {name: web, port: {number: 80}}}}
+";
+
 /// Runs this in a network namespace.
 fn inside<T: Send>(namespace: &str, work: impl FnOnce() -> T + Send) -> T {
     let entered = || {
@@ -131,13 +150,7 @@ fn pod(app: &str, image: &str, script: &str) -> String {
 fn logins_and_names_outside(cluster: &Cluster, answers: &impl Fn(&str, &str, &str, &str)) {
     let pod = cluster.object("pod/web");
     let address = pod["status"]["podIP"].as_str().expect("an address");
-    for line in [
-        &format!("create service externalname device --external-name {address}"),
-        "create ingress device --rule device.test/*=device:8080",
-        "create ingress closed --rule closed.test/*=web:80 --annotation nginx.ingress.kubernetes.io/auth-type=basic --annotation nginx.ingress.kubernetes.io/auth-secret=users",
-    ] {
-        cluster.ok(&words(line));
-    }
+    cluster.apply(&GUESTS.replace("ADDRESS", address));
     answers("device.test", "/version", "200", "\r\n\r\nv1");
     answers("closed.test", "/version", "503", "guard");
     cluster.ok(&words(

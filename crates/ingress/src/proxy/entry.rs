@@ -91,8 +91,9 @@ fn access(client: IpAddr) -> Access {
 
 impl Drop for Entry {
     fn drop(&mut self) {
+        let is_read = self.progress.as_ref().is_none_or(|progress| progress.is_read());
         self.client
-            .end(self.progress.as_ref().is_none_or(|progress| progress.is_read()));
+            .end(is_read && self.status != StatusCode::SWITCHING_PROTOCOLS);
         let time = self.started.elapsed();
         if let Some(route) = &self.route {
             route.counters.count(self.status, self.bytes, time);

@@ -54,10 +54,10 @@ impl Client {
         self.requests.fetch_add(1, Relaxed);
     }
 
-    /// Ends a request; `is_read` if nothing of its body is left on the connection.
-    pub(crate) fn end(&self, is_read: bool) {
+    /// Ends a request; `next_follows` unless a part of its body, or another protocol, comes next on the connection.
+    pub(crate) fn end(&self, next_follows: bool) {
         let is_last = self.running.fetch_sub(1, Relaxed) == 1;
-        self.is_between_requests.store(is_last && is_read, Relaxed);
+        self.is_between_requests.store(is_last && next_follows, Relaxed);
     }
 
     /// True if the bytes that were just read may begin a request; those of the next read do not.

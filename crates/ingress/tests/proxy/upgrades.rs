@@ -57,7 +57,7 @@ async fn an_upgraded_connection_outlives_its_route() {
     ];
     let mut proxy = Proxy::start(&objects.concat()).await;
     let mut stream = connected(&proxy).await;
-    assert!(says_back(&mut stream, b"hello").await);
+    assert!(says_back(&mut stream, b"GET /\"not-http\"").await);
     proxy.put(&[ingress("a.com", "other", &[])]).await;
     while !proxy.ask("GET / a.com").await.starts_with("HTTP/1.1 503 ") {}
     assert!(says_back(&mut stream, &[7; 100_000]).await);
