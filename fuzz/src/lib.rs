@@ -89,8 +89,22 @@ pub fn compose(bytes: &[u8]) {
     if let Some(first) = converted
         && let Some(again) = convert(yaml::to_string(&first.0).into(), &mut report)
     {
-        assert_eq!(again, first);
+        assert_eq!(again.0, first.0);
+        if !is_for_either(&first.0) {
+            assert_eq!(again.1, first.1);
+        }
     }
+}
+
+/// True if a service may count as written for Swarm in only one of a file and its printed form: as by Compose, empty keys of
+/// `deploy` are left out, and `scale` is repeated there.
+fn is_for_either(document: &Value) -> bool {
+    let mut services = document["services"].as_object().into_iter().flatten();
+    services.any(|(_, service)| {
+        let deploy = service["deploy"].as_object();
+        deploy
+            .is_some_and(|deploy| !service["scale"].is_null() || deploy.keys().all(|key| key == "resources"))
+    })
 }
 
 /// A manifest of any kind, in YAML or JSON. What is admitted is admitted again as it was stored, and stays the same.
