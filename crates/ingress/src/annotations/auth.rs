@@ -47,7 +47,7 @@ pub(crate) struct External {
     pub(crate) headers: Vec<HeaderRule>,
     /// The headers of its response that go to the backend.
     pub(crate) response_headers: Vec<HeaderName>,
-    /// Where a client is sent instead of a 401.
+    /// The URL of the login page, which replaces a 401.
     pub(crate) sign_in: Option<Template>,
     /// True if its cookies also go with error responses.
     pub(crate) always_sets_cookie: bool,
@@ -62,7 +62,7 @@ pub(crate) struct ClientCertificates {
     /// The most intermediate certificates.
     pub(crate) depth: usize,
     pub(crate) subject: Option<Regex>,
-    /// Where a client without a valid one is sent.
+    /// The redirect for clients without a valid certificate.
     pub(crate) error_page: Option<Template>,
     /// True if services get the whole certificate.
     pub(crate) is_passed_on: bool,

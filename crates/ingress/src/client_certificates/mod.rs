@@ -30,7 +30,7 @@ pub(crate) struct Authorities {
     revoked: Vec<CertificateRevocationListDer<'static>>,
 }
 
-/// What is known of a client's certificate.
+/// The result of verifying a client certificate, with its names for the request headers.
 #[derive(Debug)]
 pub(crate) struct Verdict {
     pub(crate) result: Result<(), Error>,

@@ -17,7 +17,7 @@ pub(super) struct Rules {
     pub(super) aliases: Vec<IngressAlias>,
     /// True if it has an option for client certificates, valid or not.
     pub(super) asks_for_certificates: bool,
-    /// All that it sends requests to.
+    /// The Services of its backends and options.
     services: BTreeSet<ObjectKey>,
     pub(super) compiler: PathCompiler,
     pub(super) options: Arc<Options>,

@@ -41,7 +41,7 @@ pub(super) enum Opened {
     Passed(TcpStream, Vec<u8>, Arc<Route>),
 }
 
-/// What a handshake has shown of the client.
+/// The client's certificate chain from the TLS handshake, and its cached verification.
 #[derive(Debug)]
 pub(crate) struct Session {
     /// The host for which the client was asked for a certificate.
