@@ -27,6 +27,14 @@ pub fn from_struct(document: Struct) -> Result<Object, DecodeError> {
     Object::from_value(value_from_struct(document))
 }
 
+/// As [`from_struct`], also for a custom kind, which is [provisional](crate::Kind::provisional) then: not for a server's requests.
+///
+/// # Errors
+/// Names the first field that does not fit.
+pub fn any_from_struct(document: Struct) -> Result<Object, DecodeError> {
+    crate::object::from_stored(value_from_struct(document))
+}
+
 /// Converts a document to JSON; whole numbers become integers.
 pub fn value_from_struct(document: Struct) -> Value {
     Value::Object(document.into_fields())

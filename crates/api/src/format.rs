@@ -22,7 +22,7 @@ use crate::{
 };
 
 /// The newest format that this program supports.
-pub const NEWEST: u32 = 9;
+pub const NEWEST: u32 = 10;
 
 /// The oldest format that this program supports.
 pub const OLDEST: u32 = 1;
@@ -220,6 +220,7 @@ const SINCE: &[(u32, &[&str])] = &[
             "VolumeSnapshotClass.parameters",
         ],
     ),
+    (10, &["NodeIngress.gateways"]),
 ];
 
 /// A part of a document that needs a newer format.

@@ -221,7 +221,7 @@ impl<'de> Visitor<'de> for ObjectVisitor {
     }
 }
 
-fn from_stored(document: Value) -> Result<Object, DecodeError> {
+pub(crate) fn from_stored(document: Value) -> Result<Object, DecodeError> {
     let kind = match Object::kind_of(&document) {
         Err(DecodeError::UnknownKind { api_version, kind }) => {
             let namespaced = document["metadata"]["namespace"].is_string();

@@ -5,7 +5,10 @@
 
 use std::sync::Arc;
 
-use skep_api::{Kind, Object, custom::Definition};
+use skep_api::{
+    Kind, Object,
+    custom::{BUNDLED_SINCE, Definition},
+};
 
 use crate::{Refusal, State, Verb};
 
@@ -56,6 +59,14 @@ impl State {
             && let Some(kind) = self.catalog.defined_by(&resource.metadata.name)
         {
             self.catalog.remove(kind);
+            self.define_bundled();
+        }
+    }
+
+    /// Follows the format.
+    pub(crate) fn define_bundled(&mut self) {
+        if self.format() >= BUNDLED_SINCE {
+            self.catalog.add_bundled();
         }
     }
 

@@ -157,6 +157,7 @@ impl State {
             return Err(Refusal::Invalid(format!("the format is {number} already")));
         }
         self.format = format;
+        self.define_bundled();
         self.count_quotas_anew();
         // An outcome needs an object, although this change is about none.
         Ok(Applied {

@@ -214,6 +214,7 @@ impl Restore {
             (1, Read::Format(format)) => {
                 format.check()?;
                 self.state.format = format;
+                self.state.define_bundled();
             }
             (1.., Read::Object(object)) => self.state.insert(*object),
             (1.., Read::Request { id, outcomes }) => {

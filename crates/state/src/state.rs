@@ -31,7 +31,7 @@ pub struct State {
     pub(crate) format: Format,
     pub(crate) revision: u64,
     pub(crate) tables: Tables,
-    /// Derived from the CustomResourceDefinitions in `tables`. Every custom object has its definition here.
+    /// Derived from the CustomResourceDefinitions in `tables`, and from the format. Every custom object has its definition here.
     pub(crate) catalog: Catalog,
     pub(crate) indexes: Indexes,
     pub(crate) quotas: Quotas,

@@ -36,7 +36,7 @@ impl IngressConfig {
         NodeIngress {
             http_port: self.http.port().into(),
             https_port: self.https.port().into(),
-            message: String::new(),
+            ..NodeIngress::default()
         }
     }
 }

@@ -4,7 +4,7 @@ use std::{collections::BTreeMap, sync::Arc};
 
 use serde_json::Value;
 
-use super::Definition;
+use super::{Definition, bundled};
 use crate::{CustomResourceDefinition, DecodeError, Kind, Object};
 
 /// The most CustomResourceDefinitions of a cluster.
@@ -15,9 +15,22 @@ pub const DEFINITIONS_MAX: usize = 2000;
 pub struct Catalog(Arc<BTreeMap<Kind, Definition>>);
 
 impl Catalog {
-    /// Adds a definition; returns the one that it replaces.
+    /// Adds a definition, in place of bundled ones with its names; returns the one of its kind that it replaces.
     pub fn insert(&mut self, definition: Definition) -> Option<Definition> {
-        Arc::make_mut(&mut self.0).insert(definition.kind(), definition)
+        let all = Arc::make_mut(&mut self.0);
+        let before = all.remove(&definition.kind());
+        all.retain(|_, other| !other.shares_a_name(&definition) || !other.is_bundled());
+        all.insert(definition.kind(), definition);
+        before
+    }
+
+    /// Adds the bundled definitions whose names no installed one has.
+    pub fn add_bundled(&mut self) {
+        for definition in &*bundled::ALL {
+            if !self.definitions().any(|other| definition.shares_a_name(other)) {
+                self.insert(definition.clone());
+            }
+        }
     }
 
     /// Removes the definition of a kind.

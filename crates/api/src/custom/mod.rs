@@ -3,6 +3,7 @@
 //! Objects are stored without a version, and conversion changes only `apiVersion`, then prunes and defaults, unless the
 //! definition has a conversion webhook.
 
+mod bundled;
 mod catalog;
 mod check;
 mod definition;
@@ -11,6 +12,7 @@ mod object;
 mod prune;
 mod schema;
 
+pub use bundled::BUNDLED_SINCE;
 pub use catalog::{Catalog, DEFINITIONS_MAX};
 pub(crate) use check::{check, pattern};
 pub use definition::{Definition, version_priority};

@@ -217,6 +217,9 @@ pub struct NodeIngress {
     /// The port for HTTPS; 0 while it is not served.
     #[serde(skip_serializing_if = "is_default")]
     pub https_port: i32,
+    /// True while the proxy serves Gateways.
+    #[serde(skip_serializing_if = "is_default")]
+    pub gateways: bool,
     /// Why a port is not served, for people.
     #[serde(skip_serializing_if = "is_default")]
     pub message: String,

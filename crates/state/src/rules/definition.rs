@@ -60,6 +60,9 @@ fn check(
             "a cluster may have {DEFINITIONS_MAX} definitions: delete unused ones"
         ));
     }
+    // A bundled definition may have objects already.
+    let defined = state.catalog.defined_by(&resource.metadata.name);
+    let before = before.or_else(|| Some(state.catalog.definition(defined?)?.resource()));
     if before.is_some_and(|old| old.spec.scope != spec.scope || old.spec.names.kind != spec.names.kind) {
         return Err("spec.scope and spec.names.kind may not change".to_owned());
     }
