@@ -15,7 +15,7 @@ const MAY_USE: &[(&str, &str)] = &[
     ("access", "api state"),
     (
         "agent",
-        "alerts api dataplane exchange grpc http ingress mesh metrics network proto provenance \
+        "alerts api dataplane exchange gateway grpc http ingress mesh metrics network proto provenance \
 registry resolver sys trust upgrade",
     ),
     ("alerts", "api"),
@@ -30,7 +30,7 @@ provenance registry secrets server simulator sys trust upgrade",
     ),
     ("client", "api grpc proto sys trust"),
     ("compose", "api"),
-    ("controllers", "api scheduler standards state"),
+    ("controllers", "api gateway scheduler standards state"),
     ("dataplane", "network sys"),
     ("delta", ""),
     (
@@ -38,14 +38,15 @@ provenance registry secrets server simulator sys trust upgrade",
         "api bundle client compose exchange grpc proto registry sys",
     ),
     ("exchange", "api delta grpc proto registry sys trust"),
+    ("gateway", "api state"),
     ("grpc", "api proto"),
     ("history", "access api proto state store sys"),
     ("http", ""),
-    ("ingress", "api http proto sys"),
+    ("ingress", "api gateway http proto sys"),
     ("kustomize", "api"),
     ("mesh", "api dataplane network proto sys trust"),
     ("metrics", "alerts api proto standards state"),
-    ("network", "api proto"),
+    ("network", "api gateway proto"),
     ("policy", "api proto provenance registry state"),
     ("proto", "api"),
     ("provenance", "api registry"),
@@ -61,7 +62,7 @@ provenance registry secrets server simulator sys trust upgrade",
     ("secrets", "access api state sys"),
     (
         "server",
-        "access alerts api cel certificates controllers exchange grpc history http metrics network \
+        "access alerts api cel certificates controllers exchange gateway grpc history http metrics network \
 policy proto provenance providers registry render rest secrets simulator standards state \
 store sys trust upgrade",
     ),
@@ -104,8 +105,9 @@ const AGENT: &[&str] = &[
 ];
 
 /// Crates without side effects: the same input gives the same output.
-const PURE: [&str; 11] = [
+const PURE: [&str; 12] = [
     "proto",
+    "gateway",
     "access",
     "alerts",
     "standards",

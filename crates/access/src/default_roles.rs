@@ -32,6 +32,10 @@ const WORKLOADS: Resources = &[
     ("batch", "cronjobs jobs"),
     ("cert-manager.io", "certificates issuers"),
     ("events.k8s.io", "events"),
+    (
+        "gateway.networking.k8s.io",
+        "backendtlspolicies gateways grpcroutes httproutes referencegrants tcproutes tlsroutes udproutes",
+    ),
     ("networking.k8s.io", "ingresses networkpolicies"),
     ("policy", "poddisruptionbudgets"),
     ("skep.io", "egresspolicies"),
@@ -74,6 +78,7 @@ const INFRASTRUCTURE: Resources = &[
     ("", "nodes persistentvolumes"),
     ("apiextensions.k8s.io", "customresourcedefinitions"),
     ("cert-manager.io", "clusterissuers"),
+    ("gateway.networking.k8s.io", "gatewayclasses"),
     ("networking.k8s.io", "ingressclasses"),
     ("networking.k8s.io", "ipaddresses servicecidrs"),
     ("node.k8s.io", "runtimeclasses"),

@@ -26,6 +26,7 @@ pub mod events;
 mod failed_pods;
 mod forecast;
 mod garbage;
+mod gateway;
 pub mod incidents;
 mod job;
 mod manager;
@@ -115,7 +116,11 @@ pub fn all() -> Vec<Box<dyn Controller>> {
         Box::new(outside::AddressPoolController),
         Box::new(outside::IngressController),
         Box::new(outside::IngressClassController),
-        Box::new(certificates::IngressCertificateController),
+        Box::new(gateway::GatewayController),
+        Box::new(certificates::AnnotatedController(Kind::Ingress)),
+        Box::new(certificates::AnnotatedController(
+            skep_gateway::GatewayKind::Gateway.kind(),
+        )),
         Box::new(access::ServiceAccountController),
         Box::new(access::AggregationController),
     ]

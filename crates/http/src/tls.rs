@@ -67,14 +67,22 @@ impl Trust {
         Ok(self.builder()?.with_no_client_auth())
     }
 
+    /// The check of a server's certificate that [`Trust::client_config`] has.
+    ///
+    /// # Errors
+    /// If there is no CA to trust.
+    pub fn verifier(&self) -> Result<Arc<dyn ServerCertVerifier>, TrustError> {
+        let algorithms = ring::default_provider().signature_verification_algorithms;
+        Ok(Arc::new(Verifier::new(self, algorithms)?))
+    }
+
     fn builder(&self) -> Result<ConfigBuilder<ClientConfig, WantsClientCert>, TrustError> {
         let provider = Arc::new(ring::default_provider());
-        let verifier = Verifier::new(self, provider.signature_verification_algorithms)?;
         Ok(ClientConfig::builder_with_provider(provider)
             .with_safe_default_protocol_versions()
             .expect("the provider has suites for TLS 1.2 and 1.3")
             .dangerous()
-            .with_custom_certificate_verifier(Arc::new(verifier)))
+            .with_custom_certificate_verifier(self.verifier()?))
     }
 
     /// Runs the handshake, and verifies the other end as `host`.

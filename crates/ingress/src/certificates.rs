@@ -4,13 +4,15 @@ use std::sync::Arc;
 
 use base64::{Engine, prelude::BASE64_STANDARD};
 use rustls::{
+    ServerConfig,
     client::verify_server_name,
     crypto::ring,
     pki_types::{CertificateDer, PrivateKeyDer, ServerName, pem::PemObject},
-    server::ParsedCertificate,
+    server::{ParsedCertificate, ResolvesServerCert, danger::ClientCertVerifier},
     sign::CertifiedKey,
 };
 use skep_api::Secret;
+use skep_gateway::plan::KeyPair;
 
 /// Reads `tls.crt` and `tls.key`.
 ///
@@ -26,13 +28,23 @@ pub(crate) fn read(secret: &Secret) -> Result<Arc<CertifiedKey>, String> {
             .decode(text)
             .map_err(|error| format!("`{key}`: {error}"))
     };
-    let chain = CertificateDer::pem_slice_iter(&entry("tls.crt")?)
+    parse(&entry("tls.crt")?, &entry("tls.key")?)
+}
+
+/// As [`read`], for a certificate in a plan.
+pub(crate) fn of_pair(pair: &KeyPair) -> Result<Arc<CertifiedKey>, String> {
+    parse(pair.chain.as_bytes(), pair.key.as_bytes())
+        .map_err(|error| format!("secret {}: {error}", pair.secret))
+}
+
+fn parse(chain: &[u8], key: &[u8]) -> Result<Arc<CertifiedKey>, String> {
+    let chain = CertificateDer::pem_slice_iter(chain)
         .collect::<Result<Vec<_>, _>>()
         .map_err(|error| format!("`tls.crt` holds no certificate in PEM: {error}"))?;
     if chain.is_empty() {
         return Err("`tls.crt` holds no certificate in PEM".to_owned());
     }
-    let key = PrivateKeyDer::from_pem_slice(&entry("tls.key")?)
+    let key = PrivateKeyDer::from_pem_slice(key)
         .map_err(|error| format!("`tls.key` holds no private key in PEM: {error}"))?;
     CertifiedKey::from_der(chain, key, &ring::default_provider())
         .map(Arc::new)
@@ -41,15 +53,32 @@ pub(crate) fn read(secret: &Secret) -> Result<Arc<CertifiedKey>, String> {
 
 /// True if the certificate is valid for this host, or for names below it in the case of `*.example.com`.
 pub(crate) fn covers(certificate: &CertifiedKey, host: &str) -> bool {
+    certificate.end_entity_cert().is_ok_and(|leaf| is_for(leaf, host))
+}
+
+/// As [`covers`], for a certificate without its key.
+pub(crate) fn is_for(leaf: &CertificateDer<'_>, host: &str) -> bool {
     let name = host.replacen('*', "any", 1);
     let Ok(name) = ServerName::try_from(name.as_str()) else {
         return false;
     };
-    certificate
-        .end_entity_cert()
-        .and_then(ParsedCertificate::try_from)
+    ParsedCertificate::try_from(leaf)
         .and_then(|parsed| verify_server_name(&parsed, &name))
         .is_ok()
+}
+
+/// TLS for HTTP/2 and HTTP/1.1.
+pub(crate) fn server_config(
+    certificates: Arc<dyn ResolvesServerCert>,
+    clients: Arc<dyn ClientCertVerifier>,
+) -> ServerConfig {
+    let mut config = ServerConfig::builder_with_provider(Arc::new(ring::default_provider()))
+        .with_safe_default_protocol_versions()
+        .expect("the provider has suites for all versions")
+        .with_client_cert_verifier(clients)
+        .with_cert_resolver(certificates);
+    config.alpn_protocols = vec![b"h2".to_vec(), b"http/1.1".to_vec()];
+    config
 }
 
 /// A self-signed certificate, for clients that send no host name or an unknown one.

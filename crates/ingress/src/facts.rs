@@ -3,7 +3,8 @@
 use std::sync::Arc;
 
 use prost::Message;
-use skep_api::{Kind, ObjectKey, convert};
+use skep_api::{ObjectKey, convert};
+use skep_gateway::Plan;
 use skep_proto::NetworkFacts;
 use tokio::io::AsyncRead;
 use tokio_stream::StreamExt;
@@ -64,6 +65,11 @@ impl<R: AsyncRead + Unpin> Facts<R> {
         }
     }
 
+    /// See [`Cluster::take_failures`].
+    pub(crate) fn take_failures(&self) -> Vec<Notice> {
+        self.cluster.take_failures()
+    }
+
     /// `None` until the last part of a message.
     fn take(&mut self, facts: NetworkFacts) -> Option<Vec<Notice>> {
         if facts.snapshot {
@@ -71,13 +77,13 @@ impl<R: AsyncRead + Unpin> Facts<R> {
         }
         let cluster = self.next.as_mut().unwrap_or(&mut self.cluster);
         for document in facts.upserts {
-            match convert::from_struct(document) {
+            match convert::any_from_struct(document) {
                 Ok(object) => cluster.put(object),
                 Err(error) => tracing::warn!("cannot decode an object: {error}"),
             }
         }
         for removal in facts.removals {
-            if let Some(kind) = Kind::from_name(&removal.kind) {
+            if let Some(kind) = Plan::fact_kind(&removal.kind) {
                 cluster.remove(kind, &ObjectKey::new(removal.namespace, removal.name));
             }
         }

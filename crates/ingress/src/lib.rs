@@ -1,4 +1,4 @@
-//! The reverse proxy for Ingresses. It runs as a process of its own, and receives the objects that it needs from the agent.
+//! The reverse proxy for Ingresses and Gateways. It runs as a process of its own, and receives the objects that it needs from the agent.
 //!
 //! `cluster` turns objects into `routes`; `server` accepts connections, `proxy` answers requests, and `upstream` keeps the
 //! connections to endpoints. [`run`] puts them together.

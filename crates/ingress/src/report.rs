@@ -6,6 +6,8 @@ mod writer;
 use std::net::SocketAddr;
 
 use serde::{Deserialize, Serialize};
+use skep_api::ObjectKey;
+use skep_gateway::GatewayKind;
 
 pub(crate) use log::LogFile;
 pub(crate) use writer::Reporter;
@@ -32,7 +34,7 @@ pub enum Report {
     },
     /// The routes are those of this revision of the facts.
     Applied(u64),
-    /// A problem of an Ingress.
+    /// A problem of an Ingress, a Gateway or a route.
     Notice(Notice),
     /// The traffic of a route since its last report.
     Traffic(Traffic),
@@ -42,20 +44,42 @@ pub enum Report {
     Lost(u64),
 }
 
-/// A problem of an Ingress.
+/// A problem of an Ingress, a Gateway or a route.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Notice {
-    /// The namespace of the Ingress.
+    /// The kind of the object; left out for an Ingress.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub kind: Option<String>,
+    /// Its namespace.
     pub namespace: String,
     /// Its name.
     pub name: String,
     /// Its uid.
     pub uid: String,
-    /// The reason of the event: `Conflict`, `Refused`, `Ignored`, `Backend`, `Certificate`, `Passwords`, `Class` or `RequestFailed`.
+    /// The reason of the event: `Conflict`, `Refused`, `Ignored`, `Backend`, `Certificate`, `Passwords`, `Class`, `PortTaken` or `RequestFailed`.
     pub reason: String,
     /// The problem and its solution.
     pub message: String,
+}
+
+impl Notice {
+    pub(crate) fn about(
+        kind: Option<GatewayKind>,
+        key: &ObjectKey,
+        uid: &str,
+        reason: &str,
+        message: String,
+    ) -> Self {
+        Self {
+            kind: kind.map(|kind| kind.to_string()),
+            namespace: key.namespace.clone(),
+            name: key.name.clone(),
+            uid: uid.to_owned(),
+            reason: reason.to_owned(),
+            message,
+        }
+    }
 }
 
 /// The requests of a route since its last report.
@@ -98,7 +122,7 @@ pub struct Access {
     pub bytes: u64,
     /// The duration until the last byte, in microseconds.
     pub micros: u64,
-    /// `NAMESPACE/NAME` of the Ingress; empty if none matched.
+    /// `NAMESPACE/NAME` of the Ingress, or `KIND NAMESPACE/NAME` of a route of the Gateway API; empty if none matched.
     pub ingress: String,
     /// The endpoint that answered; empty for responses of the proxy itself.
     pub endpoint: String,
@@ -125,6 +149,7 @@ mod tests {
         let line = serde_json::to_string(&Report::Lost(3)).unwrap();
         assert_eq!(line, r#"{"lost":3}"#);
         let notice = Report::Notice(Notice {
+            kind: None,
             namespace: "shop".into(),
             name: "web".into(),
             uid: "u".into(),

@@ -24,7 +24,7 @@ use crate::{
     proxy::Proxy,
     report::{LogFile, Report, Reporter},
     routes::Router,
-    server::{Listener, Listeners, Notice, Shutdown, Successor, Threads, take_over},
+    server::{GatewaySockets, Listener, Listeners, Notice, Role, Shutdown, Successor, Threads, take_over},
     upstream::Spool,
 };
 
@@ -75,7 +75,7 @@ pub enum Error {
     },
 }
 
-/// Serves Ingresses until `end` resolves or another process takes over. The input consists of `NetworkFacts` messages, each with
+/// Serves Ingresses and Gateways until `end` resolves or another process takes over. The input consists of `NetworkFacts` messages, each with
 /// a big-endian length of four bytes; serving begins after the first complete snapshot. The output receives one [`Report`] a
 /// line.
 ///
@@ -97,7 +97,7 @@ pub async fn run(
     };
     let Some(news) = first else { return Ok(()) };
     let shutdown = Shutdown::default();
-    let running = RunningProxy::open(options, router, reporter, &shutdown).await?;
+    let mut running = RunningProxy::open(options, router, reporter, &shutdown).await?;
     running.tell(news);
     let is_replaced = running.serve(facts, &mut end).await?;
     running.close();
@@ -121,6 +121,7 @@ struct RunningProxy {
     proxy: Arc<Proxy>,
     threads: Threads,
     listeners: Arc<Mutex<Listeners>>,
+    gateway_sockets: GatewaySockets,
     /// Occupied addresses that were reported.
     unavailable: Mutex<HashSet<SocketAddr>>,
 }
@@ -145,6 +146,8 @@ impl RunningProxy {
             is_leaving: AtomicBool::new(false),
         });
         let threads = Threads::start(options.threads.max(1), &proxy, shutdown).map_err(Error::Threads)?;
+        let mut gateway_sockets = GatewaySockets::default();
+        gateway_sockets.follow(&proxy, &threads).await;
         let taken = match &options.socket {
             Some(path) => take_over(path).await.unwrap_or_else(|error| {
                 tracing::warn!("the previous proxy did not hand over its sockets: {error}");
@@ -157,6 +160,7 @@ impl RunningProxy {
             proxy,
             threads,
             listeners: Arc::default(),
+            gateway_sockets,
             unavailable: Mutex::default(),
         };
         let (http, https) = (taken.http, taken.https);
@@ -167,13 +171,14 @@ impl RunningProxy {
                 running.add(listener).await;
             }
         }
-        running.open_missing().await;
+        running.follow_ingresses().await;
+        running.tell_listening();
         Ok(running)
     }
 
     /// Serves until a successor takes over (true) or `end` resolves (false).
     async fn serve<R: AsyncRead + Unpin>(
-        &self,
+        &mut self,
         mut facts: Facts<R>,
         mut end: impl Future<Output = ()> + Unpin,
     ) -> Result<bool, Error> {
@@ -183,7 +188,8 @@ impl RunningProxy {
                 source,
             })
         });
-        let listener = self.options.socket.as_deref();
+        let path = self.options.socket.clone();
+        let listener = path.as_deref();
         let own = listener.and_then(file_id);
         let mut replaced = successor
             .transpose()?
@@ -194,7 +200,10 @@ impl RunningProxy {
         loop {
             tokio::select! {
                 news = facts.next(), if has_input => match news {
-                    Some(news) => self.tell(news),
+                    Some(news) => {
+                        self.follow().await;
+                        self.tell(news);
+                    }
                     None if replaced.is_none() => return Ok(false),
                     // The next agent starts a successor. Until then, the proxy continues.
                     None => has_input = false,
@@ -204,8 +213,11 @@ impl RunningProxy {
                     if !has_input && listener.and_then(file_id) != own {
                         return Ok(false);
                     }
-                    self.open_missing().await;
+                    self.follow().await;
                     self.tell_traffic();
+                    for notice in facts.take_failures() {
+                        self.proxy.reporter.tell(&Report::Notice(notice));
+                    }
                 }
                 () = is_replaced(&mut replaced) => return Ok(true),
                 () = &mut end => return Ok(false),
@@ -214,19 +226,34 @@ impl RunningProxy {
     }
 
     /// Closes the listening sockets once the queued connections are accepted. A successor has its own copies.
-    fn close(&self) {
+    fn close(&mut self) {
+        self.gateway_sockets = GatewaySockets::default();
         *self.listeners.locked() = Listeners::default();
     }
 
-    /// Opens missing sockets, and reports those that cannot be opened.
-    async fn open_missing(&self) {
+    /// Opens and closes sockets as the routes need them.
+    async fn follow(&mut self) {
+        self.gateway_sockets.follow(&self.proxy, &self.threads).await;
+        self.follow_ingresses().await;
+    }
+
+    /// Reports the sockets that cannot be opened.
+    async fn follow_ingresses(&self) {
         let listeners = self.listeners();
+        if !self.proxy.router.needs_ingress_ports() {
+            listeners.iter().for_each(|listener| listener.closed.cancel());
+            *self.listeners.locked() = Listeners::default();
+            if listeners.iter().next().is_some() {
+                self.tell_listening();
+            }
+            return;
+        }
         let wanted = [
-            (listeners.http, self.options.http, false),
-            (listeners.https, self.options.https, true),
+            (listeners.http, self.options.http, Role::Http),
+            (listeners.https, self.options.https, Role::Https),
         ];
-        for (_, address, is_https) in wanted.into_iter().filter(|(listener, _, _)| listener.is_none()) {
-            match Listener::open(address, is_https) {
+        for (_, address, role) in wanted.into_iter().filter(|(listener, _, _)| listener.is_none()) {
+            match Listener::open(address, role) {
                 Ok(listener) => self.add(listener).await,
                 Err(error) => self.tell_unavailable(address, &error),
             }
@@ -249,15 +276,16 @@ impl RunningProxy {
     }
 
     async fn add(&self, listener: Listener) {
-        if listener.is_https {
+        if listener.role == Role::Https {
             self.proxy.https_port.store(listener.address.port(), Relaxed);
         }
         self.threads.open(&listener).await;
-        let listeners = {
-            let mut listeners = self.listeners.locked();
-            listeners.add(listener);
-            listeners.clone()
-        };
+        self.listeners.locked().add(listener);
+        self.tell_listening();
+    }
+
+    fn tell_listening(&self) {
+        let listeners = self.listeners();
         let address = |listener: Option<Listener>| listener.map(|listener| listener.address);
         self.proxy.reporter.tell(&Report::Listening {
             http: address(listeners.http),

@@ -36,7 +36,8 @@ impl IngressConfig {
         NodeIngress {
             http_port: self.http.port().into(),
             https_port: self.https.port().into(),
-            ..NodeIngress::default()
+            gateways: true,
+            message: String::new(),
         }
     }
 }

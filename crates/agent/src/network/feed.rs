@@ -5,7 +5,8 @@ use std::{
     sync::Arc,
 };
 
-use skep_api::{Cidr, Kind, Object, ObjectKey, convert};
+use skep_api::{Cidr, Object, ObjectKey, convert};
+use skep_gateway::Plan;
 use skep_network::{Planner, settings::Settings};
 use skep_proto::{NetworkFacts, NetworkSettings, Removal};
 
@@ -58,7 +59,7 @@ impl NetworkManager {
             self.is_in_snapshot = true;
         }
         for document in message.upserts {
-            match convert::from_struct(document) {
+            match convert::any_from_struct(document) {
                 Ok(object) => {
                     planner.set(&object);
                     handles.ingress.put(&object);
@@ -76,7 +77,7 @@ impl NetworkManager {
             ..
         } in message.removals
         {
-            if let Some(kind) = Kind::from_name(&kind) {
+            if let Some(kind) = Plan::fact_kind(&kind) {
                 let key = ObjectKey::new(namespace, name);
                 planner.remove(kind, &key);
                 handles.ingress.remove(kind, &key);

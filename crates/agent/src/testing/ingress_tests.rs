@@ -61,7 +61,7 @@ async fn a_proxy_runs_while_there_is_an_ingress_and_servers_hear_what_it_says() 
     let expected = NodeIngress {
         http_port: 80,
         https_port: 0,
-        gateways: false,
+        gateways: true,
         message: "port 443: it is taken".to_owned(),
     };
     server

@@ -3,15 +3,15 @@
 //! There are neither keys nor connections here. `skep_certificates` reads secrets and signs; the leader does what [`next`] decides
 //! and writes the statuses and secrets that this module makes.
 
+mod annotated;
 mod content;
-mod ingress;
 mod issuer;
 mod next;
 mod secret;
 mod status;
 
+pub(crate) use annotated::{AnnotatedController, Applicant};
 pub use content::{Content, key_of, names};
-pub(crate) use ingress::{IngressCertificateController, wanted_by};
 pub use issuer::{AnyIssuer, OWN_CA, own_issuer};
 pub use next::{Found, Step, acme_names, check_issued, next};
 pub use secret::{TLS_SECRET, filled, labelled};

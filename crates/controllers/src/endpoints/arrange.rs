@@ -14,7 +14,7 @@ const ENDPOINTS_MAX: usize = 100;
 
 /// Endpoints that have the same ports.
 #[derive(Clone, Debug, PartialEq)]
-pub(super) struct Group {
+pub(crate) struct Group {
     pub address_type: AddressType,
     pub ports: Vec<EndpointPort>,
     pub endpoints: Vec<Endpoint>,
@@ -41,7 +41,7 @@ pub(super) fn add(
 }
 
 /// The slices of one owner.
-pub(super) struct Slices<'a> {
+pub(crate) struct Slices<'a> {
     pub state: &'a State,
     pub owner: OwnerReference,
     /// Of the owner.
@@ -56,7 +56,7 @@ pub(super) struct Slices<'a> {
 
 impl Slices<'_> {
     /// What to write so that the owner's slices hold these endpoints.
-    pub(super) fn changes(&self, groups: Vec<Group>) -> Vec<Change> {
+    pub(crate) fn changes(&self, groups: Vec<Group>) -> Vec<Change> {
         let mut labels = self.labels.clone();
         for (label, value) in [
             (EndpointSlice::SERVICE_NAME, self.meta.name.as_str()),

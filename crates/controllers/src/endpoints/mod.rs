@@ -9,6 +9,7 @@ mod legacy;
 mod mirror;
 mod slices;
 
+pub(crate) use arrange::{Group, Slices};
 pub(crate) use backends::Backend;
 pub(crate) use legacy::EndpointsController;
 pub(crate) use mirror::MirrorController;

@@ -34,7 +34,7 @@ pub(super) fn note(object: &impl Resource, component: &str, publisher: &str) -> 
 }
 
 /// A status update that fails if another controller has written in the meantime.
-pub(super) fn update_status(object: impl Into<Object>) -> Change {
+pub(crate) fn update_status(object: impl Into<Object>) -> Change {
     let object = object.into();
     Change {
         only_if: Precondition::of(&object),

@@ -12,8 +12,10 @@ mod vacancies;
 use skep_api::LoadBalancerIngress;
 
 pub(crate) use class::IngressClassController;
+pub(crate) use foreign::update_status;
 pub(crate) use ingress::IngressController;
 pub use ingress::serves;
+pub(crate) use nodes::concerns as concerns_nodes;
 pub(crate) use pool::AddressPoolController;
 pub(crate) use service::{LoadBalancerController, answers_at_nodes};
 pub(crate) use vacancies::Vacancies;

@@ -102,7 +102,7 @@ fn addresses_of<'a, I: Iterator<Item = &'a Node>>(all: impl Fn() -> I) -> BTreeS
 }
 
 /// True where the event may change [`addresses`] or [`serving`].
-pub(super) fn concerns(event: &StateEvent) -> bool {
+pub(crate) fn concerns(event: &StateEvent) -> bool {
     versions::<Node>(event).is_some_and(|(before, after)| before.map(facts) != after.map(facts))
 }
 

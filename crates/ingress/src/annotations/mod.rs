@@ -31,7 +31,11 @@ pub(crate) use template::{Template, Variable};
 use warning::AnnotationError;
 pub(crate) use warning::Warning;
 
-use crate::{block, routes::Rewrite};
+use crate::{
+    block,
+    routes::Rewrite,
+    upstream::{Endpoints, VerifiedTls},
+};
 
 /// Asks for an access log, on an Ingress or on a class.
 pub(crate) const ACCESS_LOG: &str = "skep.io/access-log";
@@ -73,6 +77,8 @@ pub(crate) struct Options {
     pub(crate) read_timeout: Duration,
     /// The protocol of the endpoints; defaults to the `appProtocol` of the service's port.
     pub(crate) protocol: Option<Protocol>,
+    /// The check of the endpoints' certificates, which also asks for TLS.
+    pub(crate) backend_tls: Option<VerifiedTls>,
     /// Allowed clients; all if empty.
     pub(crate) allowed: Vec<Cidr>,
     /// Denied clients.
@@ -119,6 +125,7 @@ impl Default for Options {
             send_timeout: Duration::from_secs(60),
             read_timeout: Duration::from_secs(60),
             protocol: None,
+            backend_tls: None,
             allowed: Vec::new(),
             denied: Vec::new(),
             app_root: None,
@@ -177,6 +184,26 @@ impl Options {
         Self {
             redirect: Some((status, target)),
             ..Self::default()
+        }
+    }
+
+    /// The options of a route of the Gateway API: bodies of any length are passed on as they come.
+    pub(crate) fn streaming(read_timeout: Duration) -> Self {
+        Self {
+            body_max: None,
+            buffers_requests: false,
+            send_timeout: read_timeout.max(Self::default().send_timeout),
+            read_timeout,
+            ..Self::default()
+        }
+    }
+
+    /// The protocol to speak to these endpoints.
+    pub(crate) fn protocol_for(&self, endpoints: &Endpoints) -> Protocol {
+        match self.protocol.or(endpoints.protocol).unwrap_or(Protocol::Http) {
+            Protocol::Http if self.backend_tls.is_some() => Protocol::Https,
+            Protocol::Http2 if self.backend_tls.is_some() => Protocol::Http2Tls,
+            protocol => protocol,
         }
     }
 

@@ -7,7 +7,7 @@ use std::{
 
 use http::StatusCode;
 use regex_lite::Regex;
-use skep_api::{IngressBackend, IngressServiceBackend, ObjectKey, PathType, Service, ServiceBackendPort};
+use skep_api::{IngressBackend, ObjectKey, PathType, Service, ServiceBackendPort};
 
 use super::{
     guards::Guards,
@@ -281,21 +281,10 @@ impl<'a> HostBuilder<'a> {
     ) -> Route {
         let counters = self.counters.get(&(rules.key.clone(), path.into()));
         Route {
-            ingress: rules.key.clone(),
-            ingress_uid: rules.uid.as_str().into(),
             host: self.name.into(),
             path: path.into(),
-            pattern: None,
-            redirects_to_https: false,
-            options,
-            service: IngressServiceBackend::default(),
-            upstream,
-            error_upstream: None,
-            login_upstream: None,
-            passwords: None,
-            client_check: None,
-            canary: None,
             counters: counters.cloned().unwrap_or_default(),
+            ..Route::plain(&rules.key, &rules.uid, options, upstream)
         }
     }
 

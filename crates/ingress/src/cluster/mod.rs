@@ -1,6 +1,7 @@
 //! Builds routes from objects, incrementally: only hosts and services that depend on a changed object are updated.
 
 mod classes;
+mod gateways;
 mod guards;
 mod host;
 mod locations;
@@ -18,9 +19,11 @@ use std::{
 
 use rustls::sign::CertifiedKey;
 use skep_api::{ConfigMap, Ingress, Kind, Object, ObjectKey};
+use skep_gateway::{Name, Plan};
 
 use self::{
     classes::Classes,
+    gateways::Gateways,
     host::{HostBuilder, Warnings, warning},
     rules::{Dependency, Rules},
     secrets::Secrets,
@@ -43,6 +46,7 @@ pub(crate) struct Cluster {
     router: Arc<Router>,
     classes: Classes,
     ingresses: HashMap<ObjectKey, Arc<Rules>>,
+    gateways: Gateways,
     services: Services,
     secrets: Secrets,
     challenges: HashMap<ObjectKey, (String, String)>,
@@ -67,6 +71,7 @@ impl Cluster {
             router,
             classes: Classes::default(),
             ingresses: HashMap::new(),
+            gateways: Gateways::default(),
             services: Services::default(),
             secrets: Secrets::default(),
             challenges: HashMap::new(),
@@ -110,7 +115,12 @@ impl Cluster {
                 self.secrets.put(*secret);
             }
             Object::ConfigMap(map) => self.put_challenge(&map),
-            _ => {}
+            Object::Node(node) => self.gateways.put_node(&node),
+            other => {
+                if let Some((name, plan)) = Plan::from_object(&other) {
+                    self.gateways.put(name, Some(plan));
+                }
+            }
         }
     }
 
@@ -135,6 +145,9 @@ impl Cluster {
                 self.touched.insert(Dependency::Secret(key.clone()));
             }
             Kind::ConfigMap => self.general_touched |= self.challenges.remove(key).is_some(),
+            _ if kind == Plan::kind() => Name::from_key(key)
+                .into_iter()
+                .for_each(|name| self.gateways.put(name, None)),
             _ => {}
         }
     }
@@ -168,6 +181,7 @@ impl Cluster {
         let made = hosts.into_iter().map(|name| self.make(name)).collect();
         let general = self.general(&touched);
         self.router.replace(made, general);
+        let mut notices = self.gateways.settle(&mut self.services, &self.router);
         // After the replacement, so that old routes have released their services.
         for need in &touched {
             if let Dependency::Service(service) = need {
@@ -175,7 +189,13 @@ impl Cluster {
             }
         }
         self.told.retain(|key, _| self.ingresses.contains_key(key));
-        affected.into_iter().flat_map(|key| self.news(&key)).collect()
+        notices.extend(affected.into_iter().flat_map(|key| self.news(&key)));
+        notices
+    }
+
+    /// The failures of the Gateways' routes that are due to be reported.
+    pub(crate) fn take_failures(&self) -> Vec<Notice> {
+        self.gateways.take_failures().collect()
     }
 
     fn put_ingress(&mut self, ingress: Ingress) {
@@ -279,13 +299,7 @@ impl Cluster {
         let notices: BTreeSet<Notice> = self
             .warnings(&rules)
             .into_iter()
-            .map(|warning| Notice {
-                namespace: key.namespace.clone(),
-                name: key.name.clone(),
-                uid: rules.uid.clone(),
-                reason: warning.reason.to_owned(),
-                message: warning.message,
-            })
+            .map(|warning| Notice::about(None, key, &rules.uid, warning.reason, warning.message))
             .collect();
         let told = self.told.insert(key.clone(), notices.clone()).unwrap_or_default();
         notices.difference(&told).cloned().collect()

@@ -38,6 +38,7 @@ struct Ports {
 struct Port {
     name: Box<str>,
     number: i32,
+    transport: Transport,
     /// Its `targetPort`, if that is a number.
     target: Option<i32>,
     protocol: Option<Protocol>,
@@ -46,7 +47,7 @@ struct Port {
 /// The relevant fields of an EndpointSlice.
 struct Slice {
     /// By the name of the service's port.
-    ports: Vec<(Box<str>, u16)>,
+    ports: Vec<(Box<str>, Transport, u16)>,
     endpoints: Vec<Member>,
 }
 
@@ -58,11 +59,7 @@ struct Member {
 
 impl Services {
     pub(super) fn put(&mut self, service: &Service) {
-        let ports = service
-            .spec
-            .ports
-            .iter()
-            .filter(|port| port.protocol == Transport::Tcp);
+        let ports = service.spec.ports.iter();
         let ports = Ports {
             external_name: service.external_name().map(str::to_owned),
             by_client: service.spec.session_affinity == SessionAffinity::ClientIP,
@@ -70,6 +67,7 @@ impl Services {
                 .map(|port| Port {
                     name: port.name.as_str().into(),
                     number: port.port,
+                    transport: port.protocol,
                     target: match port.target_port {
                         Some(IntOrString::Int(number @ 1..)) => Some(number),
                         _ => None,
@@ -131,11 +129,26 @@ impl Services {
 
     /// A port of a service, shared between all routes that use it. A port without name and number is its first one.
     pub(super) fn upstream(&mut self, service: &ObjectKey, port: &ServiceBackendPort) -> Arc<Upstream> {
+        self.upstream_for(service, port, Transport::Tcp)
+    }
+
+    /// As [`Self::upstream`], for a port of any protocol.
+    pub(super) fn upstream_for(
+        &mut self,
+        service: &ObjectKey,
+        port: &ServiceBackendPort,
+        transport: Transport,
+    ) -> Arc<Upstream> {
         let known = self.upstreams.entry(service.clone()).or_default();
-        if let Some(upstream) = known.iter().find(|upstream| upstream.port == *port) {
+        if let Some(upstream) = known
+            .iter()
+            .find(|upstream| upstream.port == *port && upstream.transport == transport)
+        {
             return Arc::clone(upstream);
         }
-        let upstream = Arc::new(Upstream::new(port.clone()));
+        let mut upstream = Upstream::new(port.clone());
+        upstream.transport = transport;
+        let upstream = Arc::new(upstream);
         known.push(Arc::clone(&upstream));
         upstream.replace(self.endpoints(service, &upstream));
         upstream
@@ -158,12 +171,19 @@ impl Services {
     /// Why a port of a service that a route uses can have no endpoints.
     pub(super) fn problem(&self, service: &ObjectKey, port: &ServiceBackendPort) -> Option<String> {
         let upstreams = self.upstreams.get(service)?;
-        let upstream = upstreams.iter().find(|upstream| upstream.port == *port)?;
+        let upstream = upstreams
+            .iter()
+            .find(|upstream| upstream.port == *port && upstream.transport == Transport::Tcp)?;
         upstream.endpoints().problem.clone()
     }
 
     fn endpoints(&self, service: &ObjectKey, upstream: &Upstream) -> Endpoints {
-        let found = self.find(service, &upstream.port, &upstream.endpoints().list, true);
+        let found = self.find(
+            service,
+            (&upstream.port, upstream.transport),
+            &upstream.endpoints().list,
+            true,
+        );
         found.unwrap_or_else(|problem| Endpoints {
             problem: Some(problem),
             ..Endpoints::default()
@@ -174,7 +194,7 @@ impl Services {
     fn find(
         &self,
         service: &ObjectKey,
-        wanted: &ServiceBackendPort,
+        (wanted, transport): (&ServiceBackendPort, Transport),
         known: &[Arc<Endpoint>],
         follows: bool,
     ) -> Result<Endpoints, String> {
@@ -187,10 +207,10 @@ impl Services {
             "" => format!("service {service} has no TCP port {}", wanted.number),
             name => format!("service {service} has no TCP port `{name}`"),
         };
-        let port = found.port(wanted);
+        let port = found.port(wanted, transport);
         let Some(name) = &found.external_name else {
             let port = port.ok_or_else(no_port)?;
-            let list = self.members(service, &port.name, known);
+            let list = self.members(service, port, known);
             return Ok(Endpoints {
                 list,
                 by_client: found.by_client,
@@ -215,7 +235,7 @@ impl Services {
                     number: number.into(),
                     ..ServiceBackendPort::default()
                 };
-                self.find(target, &port, known, false)?
+                self.find(target, (&port, transport), known, false)?
             }
             None => Endpoints::named(name, number),
         };
@@ -224,12 +244,15 @@ impl Services {
     }
 
     /// The ready endpoints; without any, those that still serve while they terminate. Existing endpoints are reused.
-    fn members(&self, service: &ObjectKey, port: &str, known: &[Arc<Endpoint>]) -> Vec<Arc<Endpoint>> {
+    fn members(&self, service: &ObjectKey, port: &Port, known: &[Arc<Endpoint>]) -> Vec<Arc<Endpoint>> {
         let slices = || self.slices.get(service).into_iter().flat_map(BTreeMap::values);
         let addresses = |takes: fn(&Member) -> bool| -> Vec<SocketAddr> {
             let mut addresses: Vec<_> = slices()
                 .filter_map(|slice| {
-                    let (_, number) = slice.ports.iter().find(|(name, _)| **name == *port)?;
+                    let (.., number) = slice
+                        .ports
+                        .iter()
+                        .find(|(name, transport, _)| *name == port.name && *transport == port.transport)?;
                     let members = slice.endpoints.iter().filter(move |member| takes(member));
                     Some(members.map(|member| SocketAddr::new(member.address, *number)))
                 })
@@ -259,11 +282,14 @@ impl Services {
 }
 
 impl Ports {
-    fn port(&self, wanted: &ServiceBackendPort) -> Option<&Port> {
-        self.ports.iter().find(|port| match wanted.name.as_str() {
-            "" => port.number == wanted.number || wanted.number == 0,
-            name => *port.name == *name,
-        })
+    fn port(&self, wanted: &ServiceBackendPort, transport: Transport) -> Option<&Port> {
+        self.ports
+            .iter()
+            .filter(|port| port.transport == transport)
+            .find(|port| match wanted.name.as_str() {
+                "" => port.number == wanted.number || wanted.number == 0,
+                name => *port.name == *name,
+            })
     }
 }
 
@@ -271,8 +297,11 @@ impl Slice {
     fn of(slice: &EndpointSlice) -> Self {
         let ports = slice.ports.iter().filter_map(|port| {
             let number = u16::try_from(port.port?).ok()?;
-            let is_tcp = port.protocol.unwrap_or_default() == Transport::Tcp;
-            is_tcp.then(|| (port.name.clone().unwrap_or_default().into(), number))
+            Some((
+                port.name.clone().unwrap_or_default().into(),
+                port.protocol.unwrap_or_default(),
+                number,
+            ))
         });
         let endpoints = slice.endpoints.iter().filter_map(|endpoint| {
             Some(Member {

@@ -18,7 +18,7 @@ use hyper::{
 use super::{Reply, Worker, direct::Direct, entry::Entry, hop, upgrade};
 use crate::{
     annotations::{Options, Protocol},
-    upstream::{Cause, Endpoint, EndpointChoice, Failure, Limits, Source, Upload, Upstream},
+    upstream::{Cause, Endpoint, EndpointChoice, Failure, Limits, Source, Target, Upload, Upstream},
 };
 
 /// The connect timeout while there are other endpoints to try, as a node may be lost.
@@ -130,11 +130,12 @@ impl Attempts<'_> {
         mut request: Request<Upload>,
         limits: Limits,
     ) -> Result<Passed, Failure> {
+        let target = &Target::new(endpoint, self.protocol, self.options.backend_tls.as_ref());
         let Some(wanted) = &self.upgrade else {
             let answer = self
                 .worker
                 .pool
-                .send(endpoint, self.protocol, request, limits)
+                .send(target, self.protocol, request, limits)
                 .await?;
             return Ok(Passed {
                 response: answer.response,
@@ -144,14 +145,7 @@ impl Attempts<'_> {
         let headers = request.headers_mut();
         headers.insert(CONNECTION, HeaderValue::from_static("upgrade"));
         headers.insert(UPGRADE, wanted.protocol.clone());
-        let sending = upgrade::send(
-            self.worker,
-            wanted.client.clone(),
-            endpoint,
-            self.protocol,
-            request,
-            limits,
-        );
+        let sending = upgrade::send(self.worker, wanted.client.clone(), target, request, limits);
         Ok(Passed {
             response: Box::pin(sending).await?,
             source: None,

@@ -103,7 +103,10 @@ impl Drop for Entry {
             access.bytes = self.bytes;
             access.micros = u64::try_from(time.as_micros()).unwrap_or(u64::MAX);
             if let Some(route) = &self.route {
-                access.ingress = route.ingress.to_string();
+                access.ingress = match route.kind {
+                    Some(kind) => format!("{kind} {}", route.ingress),
+                    None => route.ingress.to_string(),
+                };
             }
             match &self.proxy.access_log {
                 Some(file) => file.tell(&access),

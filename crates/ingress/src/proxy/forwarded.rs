@@ -106,7 +106,7 @@ pub(crate) fn value_of(address: IpAddr) -> HeaderValue {
     HeaderValue::try_from(address.to_string()).expect("an address is made of digits, letters and signs")
 }
 
-fn is_forged(name: &HeaderName) -> bool {
+pub(super) fn is_forged(name: &HeaderName) -> bool {
     let name = name.as_str();
     let is_like = |start: &str| {
         name.len() >= start.len()

@@ -2,11 +2,13 @@
 
 mod attempts;
 mod client_certificate;
+mod datagrams;
 mod direct;
 mod edits;
 mod entry;
 mod forwarded;
 mod gate;
+mod gateway;
 mod hop;
 mod login;
 mod passthrough;
@@ -20,6 +22,7 @@ use std::sync::{
     atomic::{AtomicBool, AtomicU16, Ordering::Relaxed},
 };
 
+pub(crate) use datagrams::relay_datagrams;
 pub(crate) use entry::Entry;
 pub(crate) use forwarded::value_of;
 use http::{
@@ -29,9 +32,10 @@ use http::{
 use hyper::body::Incoming;
 pub(crate) use passthrough::pass_through;
 pub(crate) use reply::Reply;
+use skep_gateway::RequestHead;
 use tokio_util::task::TaskTracker;
 
-use self::{direct::Direct, forwarded::Origin, visit::Visit};
+use self::{direct::Direct, forwarded::Origin, gateway::Chosen, visit::Visit};
 use crate::{
     report::Reporter,
     routes::{Router, bare, path},
@@ -81,7 +85,8 @@ pub(crate) async fn answer(
     let host = authority
         .as_ref()
         .and_then(|authority| Some(bare(authority.to_str().ok()?)));
-    if general.access_log {
+    let port = client.gateway.map(|id| worker.proxy.router.port(id));
+    if general.access_log || port.iter().flatten().any(|port| port.access_log) {
         entry.log(&request, host.as_deref().unwrap_or_default(), origin);
     }
     let (Some(authority), Some(host), Some(path)) = (&authority, host, path::normal(uri.path())) else {
@@ -95,7 +100,27 @@ pub(crate) async fn answer(
     if let Some(answer) = challenge.and_then(|token| general.challenges.get(token)) {
         return Direct::Text(answer.clone()).into_response(entry);
     }
-    let Some(route) = worker.proxy.router.find(&host, &path) else {
+    let head = RequestHead {
+        host: &host,
+        path: &path,
+        query: uri.query().unwrap_or_default(),
+        method: method.as_str(),
+        headers: request.headers(),
+    };
+    let rule = match port
+        .map(|port| gateway::find(port.as_deref(), &client, head))
+        .transpose()
+    {
+        Ok(rule) => rule,
+        Err(refusal) => return refusal.into_response(entry),
+    };
+    let chosen = rule.as_ref().map(|(rule, matched)| Chosen {
+        rule,
+        backend: rule.choose(),
+        matched: *matched,
+    });
+    let of_rule = chosen.map(|chosen| Arc::clone(&chosen.backend.route));
+    let Some(route) = of_rule.or_else(|| worker.proxy.router.find(&host, &path)) else {
         let why = "No Ingress has a path for this address.";
         return Direct::refuse(StatusCode::NOT_FOUND, why).into_response(entry);
     };
@@ -120,7 +145,10 @@ pub(crate) async fn answer(
         id: &id,
         groups: &OnceLock::new(),
     };
-    let mut response = visit.answer(request, entry).await;
+    let mut response = match chosen {
+        Some(chosen) => visit.answer_by_rule(chosen, request, entry).await,
+        None => visit.answer(request, entry).await,
+    };
     if worker.proxy.is_leaving.load(Relaxed) {
         close_after(&mut response, version);
     }

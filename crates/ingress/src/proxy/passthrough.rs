@@ -1,14 +1,15 @@
-//! `ssl-passthrough`: relays a TLS connection to an endpoint, which has the certificate.
+//! Relays a connection to an endpoint as it is: for `ssl-passthrough`, TLSRoutes and TCPRoutes.
 
 use std::{io, time::Duration};
 
-use tokio::{io::AsyncWriteExt, net::TcpStream};
+use tokio::io::AsyncWriteExt;
 
 use super::upgrade::relay;
 use crate::{
     annotations::Protocol,
     routes::Route,
     server::Client,
+    socket::Socket,
     upstream::{EndpointChoice, Target, connect},
 };
 
@@ -22,7 +23,7 @@ const QUIET_MIN: Duration = Duration::from_secs(600);
 pub(crate) async fn pass_through(
     route: &Route,
     client: &Client,
-    stream: TcpStream,
+    stream: Socket,
     first: &[u8],
 ) -> io::Result<()> {
     let options = &*route.options;
@@ -42,7 +43,7 @@ pub(crate) async fn pass_through(
         .filter(|_| tried.len() < options.retries.tries as usize)
     {
         match connect(
-            &Target::new(&endpoint, Protocol::Http),
+            &Target::new(&endpoint, Protocol::Http, None),
             false,
             options.connect_timeout,
         )

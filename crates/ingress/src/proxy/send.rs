@@ -45,7 +45,7 @@ impl<'a> Visit<'a> {
             self.describe_error(StatusCode::SERVICE_UNAVAILABLE, request.headers_mut());
             (upstream, endpoints) = (fallback, fallback.endpoints());
         }
-        let protocol = options.protocol.or(endpoints.protocol).unwrap_or(Protocol::Http);
+        let protocol = options.protocol_for(&endpoints);
         let cookie = options
             .affinity
             .enabled
@@ -207,7 +207,7 @@ impl<'a> Visit<'a> {
     }
 
     /// Replaces the headers of the client's connection by those that tell a service where the request comes from.
-    fn introduce(self, headers: &mut HeaderMap) {
+    pub(super) fn introduce(self, headers: &mut HeaderMap) {
         hop::strip_request(headers);
         self.origin.describe(headers, self.client, self.authority);
         headers.insert(REQUEST_ID, self.id.clone());
@@ -233,7 +233,11 @@ fn invalid() -> Direct {
 }
 
 /// Writes host, target and version as the protocol has them; `None` if they are invalid.
-fn address(request: &mut Request<Upload>, target: Option<String>, protocol: Protocol) -> Option<()> {
+pub(super) fn address(
+    request: &mut Request<Upload>,
+    target: Option<String>,
+    protocol: Protocol,
+) -> Option<()> {
     let old = request.uri();
     let path = match target {
         Some(new) => Some(PathAndQuery::try_from(new).ok()?),

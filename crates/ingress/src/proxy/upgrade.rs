@@ -20,10 +20,7 @@ use tokio::{
 };
 
 use super::Worker;
-use crate::{
-    annotations::Protocol,
-    upstream::{Cause, Endpoint, Failure, Limits, Target, Upload, connect},
-};
+use crate::upstream::{Cause, Failure, Limits, Target, Upload, connect};
 
 /// The requested protocol. An upgrade to HTTP/2 is ignored: such clients accept HTTP/1 too.
 pub(super) fn wanted(version: Version, headers: &HeaderMap) -> Option<HeaderValue> {
@@ -35,13 +32,12 @@ pub(super) fn wanted(version: Version, headers: &HeaderMap) -> Option<HeaderValu
 pub(super) async fn send(
     worker: &Arc<Worker>,
     client: OnUpgrade,
-    endpoint: &Endpoint,
-    protocol: Protocol,
+    target: &Target,
     request: Request<Upload>,
     limits: Limits,
 ) -> Result<Response<Incoming>, Failure> {
-    let (target, address) = (Target::new(endpoint, protocol), endpoint.address);
-    let socket = match connect(&target, false, limits.connect).await {
+    let address = target.address;
+    let socket = match connect(target, false, limits.connect).await {
         Ok(socket) => socket,
         Err(error) => return Err(Failure::Unsent(Box::new(request), Cause::Connect(error))),
     };

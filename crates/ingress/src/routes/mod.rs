@@ -1,6 +1,7 @@
 //! The routing table: routes by host and path, with certificates and options. Hosts are replaced atomically while requests are
 //! served.
 
+pub(crate) mod gateway;
 mod host;
 mod name;
 pub(crate) mod path;
@@ -21,9 +22,11 @@ use rustls::{
     sign::CertifiedKey,
 };
 use skep_api::{Cidr, IngressServiceBackend, ObjectKey};
+use skep_gateway::GatewayKind;
 use skep_sys::RwLocked;
 pub(crate) use traffic::Counters;
 
+use self::gateway::{Port, Ports, SocketId};
 use crate::{
     annotations::{ClientCertificates, Options},
     certificates,
@@ -35,7 +38,9 @@ use crate::{
 /// A route: a path of a host and its backend.
 #[derive(Debug)]
 pub(crate) struct Route {
-    /// The Ingress that defines it.
+    /// `None` if an Ingress defines it.
+    pub(crate) kind: Option<GatewayKind>,
+    /// The Ingress, or the route of the Gateway API, that defines it.
     pub(crate) ingress: ObjectKey,
     pub(crate) ingress_uid: Box<str>,
     /// The host of the rule; empty for all hosts.
@@ -60,6 +65,35 @@ pub(crate) struct Route {
     /// The canary: the options that select requests, and their backend.
     pub(crate) canary: Option<(Arc<Options>, Arc<Upstream>)>,
     pub(crate) counters: Arc<Counters>,
+}
+
+impl Route {
+    /// A route for all hosts and paths, without guards.
+    pub(crate) fn plain(
+        ingress: &ObjectKey,
+        uid: &str,
+        options: Arc<Options>,
+        upstream: Arc<Upstream>,
+    ) -> Self {
+        Self {
+            kind: None,
+            ingress: ingress.clone(),
+            ingress_uid: uid.into(),
+            host: Box::default(),
+            path: Box::default(),
+            pattern: None,
+            redirects_to_https: false,
+            options,
+            service: IngressServiceBackend::default(),
+            upstream,
+            error_upstream: None,
+            login_upstream: None,
+            passwords: None,
+            client_check: None,
+            canary: None,
+            counters: Arc::default(),
+        }
+    }
 }
 
 /// The check of client certificates for a host.
@@ -92,6 +126,8 @@ struct State {
     /// By name; `*.example.com` as `.example.com`, and all hosts as the empty name.
     hosts: HashMap<Box<str>, Arc<Host>>,
     general: Arc<General>,
+    ports: Arc<Ports>,
+    has_gateways: bool,
 }
 
 impl Default for General {
@@ -110,6 +146,8 @@ impl Default for Router {
         Self(RwLock::new(State {
             hosts: HashMap::new(),
             general: Arc::default(),
+            ports: Arc::default(),
+            has_gateways: false,
         }))
     }
 }
@@ -152,6 +190,27 @@ impl Router {
         if let Some(general) = general {
             state.general = Arc::new(general);
         }
+    }
+
+    /// The port of a Gateway that a socket serves.
+    pub(crate) fn port(&self, id: SocketId) -> Option<Arc<Port>> {
+        self.read().ports.get(&id).cloned()
+    }
+
+    /// The ports of all Gateways.
+    pub(crate) fn ports(&self) -> Arc<Ports> {
+        Arc::clone(&self.read().ports)
+    }
+
+    pub(crate) fn replace_ports(&self, ports: Ports, has_gateways: bool) {
+        let mut state = self.0.write_locked();
+        (state.ports, state.has_gateways) = (Arc::new(ports), has_gateways);
+    }
+
+    /// False while it has only Gateways, which may want the machine's ports for HTTP and HTTPS themselves.
+    pub(crate) fn needs_ingress_ports(&self) -> bool {
+        let state = self.read();
+        !state.has_gateways || !state.hosts.is_empty() || !state.general.challenges.is_empty()
     }
 
     /// All hosts.

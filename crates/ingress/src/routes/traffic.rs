@@ -57,13 +57,17 @@ impl Route {
             .is_none_or(|at| at.elapsed() >= FAILURES_EVERY);
         let latest = failure.latest.take().filter(|_| is_due)?;
         failure.reported_at = Some(Instant::now());
-        Some(Notice {
-            namespace: self.ingress.namespace.clone(),
-            name: self.ingress.name.clone(),
-            uid: self.ingress_uid.to_string(),
-            reason: "RequestFailed".to_owned(),
-            message: format!("a request for {}{} got {latest}", self.host, self.path),
-        })
+        let message = match self.kind {
+            Some(_) => format!("a client got {latest}"),
+            None => format!("a request for {}{} got {latest}", self.host, self.path),
+        };
+        Some(Notice::about(
+            self.kind,
+            &self.ingress,
+            &self.ingress_uid,
+            "RequestFailed",
+            message,
+        ))
     }
 
     /// The traffic since the last call; `None` without requests.

@@ -2,7 +2,10 @@
 
 use std::{
     net::IpAddr,
-    sync::atomic::{AtomicBool, AtomicUsize, Ordering::Relaxed},
+    sync::{
+        Arc,
+        atomic::{AtomicBool, AtomicUsize, Ordering::Relaxed},
+    },
     time::Duration,
 };
 
@@ -10,7 +13,10 @@ use http::HeaderValue;
 use tokio::time::sleep;
 
 use super::Session;
-use crate::proxy::value_of;
+use crate::{
+    proxy::value_of,
+    routes::gateway::{Identity, SocketId},
+};
 
 /// The client's address, port and protocol, and its requests.
 #[derive(Debug)]
@@ -18,11 +24,15 @@ pub(crate) struct Client {
     pub(crate) address: IpAddr,
     /// The address as the value of a header.
     pub(crate) name: HeaderValue,
-    /// The port of the proxy.
+    /// The port that it has connected to.
     pub(crate) port: u16,
     pub(crate) is_https: bool,
     /// Set after the handshake.
     pub(crate) tls: Option<Session>,
+    /// The socket, if it is a Gateway's.
+    pub(crate) gateway: Option<SocketId>,
+    /// The listener of the Gateway that has made the handshake.
+    pub(crate) listener: Option<Arc<Identity>>,
     /// Requests in progress.
     running: AtomicUsize,
     /// The total number of requests.
@@ -41,6 +51,8 @@ impl Client {
             port,
             is_https,
             tls: None,
+            gateway: None,
+            listener: None,
             running: AtomicUsize::new(0),
             requests: AtomicUsize::new(0),
             is_between_requests: AtomicBool::new(true),

@@ -13,7 +13,7 @@ use hyper::{
 };
 use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
 use tokio::{net::TcpStream, time::timeout};
-use tokio_rustls::TlsStream;
+use tokio_rustls::{TlsStream, server};
 
 use super::{
     Client, Shutdown,
@@ -29,7 +29,7 @@ use crate::{
 /// The maximum size of all headers of a request.
 const HEADERS_MAX: usize = 32 << 10;
 
-const HANDSHAKE_MAX: Duration = Duration::from_secs(10);
+pub(super) const HANDSHAKE_MAX: Duration = Duration::from_secs(10);
 
 /// The timeout for the headers of a request, since the end of the previous one.
 const IDLE_MAX: Duration = Duration::from_secs(75);
@@ -53,12 +53,22 @@ pub(super) async fn serve(
             *stream
         }
         Ok(Ok(Opened::Passed(stream, first, route))) => {
-            let passed = Box::pin(pass_through(&route, &client, stream, &first)).await;
+            let passed = Box::pin(pass_through(&route, &client, stream.into(), &first)).await;
             return passed.unwrap_or_else(|error| tracing::debug!("{}: {error}", client.address));
         }
         Ok(Err(error)) => return tracing::debug!("{}: TLS: {error}", client.address),
         Err(_) => return tracing::debug!("{}: TLS handshake timed out", client.address),
     };
+    serve_terminated(worker, shutdown, stream, client).await;
+}
+
+/// Serves the version of HTTP that the handshake has chosen.
+pub(super) async fn serve_terminated(
+    worker: Arc<Worker>,
+    shutdown: Shutdown,
+    stream: server::TlsStream<TcpStream>,
+    client: Client,
+) {
     let is_http2 = stream.get_ref().1.alpn_protocol() == Some(b"h2");
     let (socket, client) = (TlsStream::from(stream).into(), Arc::new(client));
     if is_http2 {
@@ -68,7 +78,12 @@ pub(super) async fn serve(
     }
 }
 
-async fn serve_http1(worker: Arc<Worker>, shutdown: Shutdown, socket: Socket, client: Arc<Client>) {
+pub(super) async fn serve_http1(
+    worker: Arc<Worker>,
+    shutdown: Shutdown,
+    socket: Socket,
+    client: Arc<Client>,
+) {
     let (for_requests, about) = (Arc::clone(&worker), Arc::clone(&client));
     let service = service_fn(move |request| {
         // The request begins before any more is read from the connection.

@@ -23,7 +23,7 @@ use tokio::{
     time::timeout,
 };
 
-use super::{Listener, Listeners};
+use super::{Listener, Listeners, Role};
 
 /// The timeout for an answer of the predecessor.
 const HANDOVER_TIMEOUT: Duration = Duration::from_secs(2);
@@ -97,7 +97,7 @@ pub async fn dismiss(path: &Path) -> io::Result<()> {
 fn send(stream: &UnixStream, listeners: &Listeners) -> io::Result<()> {
     let kinds: Vec<u8> = listeners
         .iter()
-        .map(|listener| u8::from(listener.is_https))
+        .map(|listener| u8::from(listener.role == Role::Https))
         .collect();
     let sockets: Vec<_> = listeners.iter().map(|listener| listener.socket.as_fd()).collect();
     let mut space = [MaybeUninit::uninit(); rustix::cmsg_space!(ScmRights(2))];
@@ -134,7 +134,10 @@ fn receive(stream: &UnixStream) -> io::Result<Listeners> {
     }
     let mut listeners = Listeners::default();
     for (socket, kind) in sockets.into_iter().zip(text) {
-        listeners.add(Listener::new(socket.into(), kind == 1)?);
+        listeners.add(Listener::new(
+            socket.into(),
+            if kind == 1 { Role::Https } else { Role::Http },
+        )?);
     }
     Ok(listeners)
 }
@@ -151,8 +154,8 @@ mod tests {
         let path = folder.path().join("ingress.sock");
         assert_eq!(take_over(&path).await.unwrap().iter().count(), 0);
         let mut listeners = Listeners::default();
-        for is_https in [false, true] {
-            listeners.add(Listener::open((Ipv4Addr::LOCALHOST, 0).into(), is_https).unwrap());
+        for role in [Role::Http, Role::Https] {
+            listeners.add(Listener::open((Ipv4Addr::LOCALHOST, 0).into(), role).unwrap());
         }
         let successor = Successor::listen(&path).unwrap();
         let waiting = TcpStream::connect(listeners.https.as_ref().unwrap().address).unwrap();

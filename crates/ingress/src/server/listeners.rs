@@ -4,6 +4,7 @@ use std::{io, net::SocketAddr, sync::Arc};
 
 use rustix::net::sockopt;
 use tokio::net::TcpSocket;
+use tokio_util::sync::CancellationToken;
 
 /// The backlog.
 pub(super) const BACKLOG: u32 = 4096;
@@ -16,10 +17,23 @@ const STUCK_MILLIS: u32 = 60_000;
 pub(crate) struct Listener {
     pub(crate) socket: Arc<std::net::TcpListener>,
     pub(crate) address: SocketAddr,
-    pub(crate) is_https: bool,
+    pub(crate) role: Role,
+    /// Has the threads accept what is queued, and drop their copies.
+    pub(crate) closed: CancellationToken,
 }
 
-/// The open sockets.
+/// The use of a socket.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Role {
+    /// Ingresses over HTTP.
+    Http,
+    /// Ingresses over HTTPS.
+    Https,
+    /// A port of a Gateway.
+    Gateway,
+}
+
+/// The open sockets for Ingresses.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Listeners {
     pub(crate) http: Option<Listener>,
@@ -31,31 +45,37 @@ impl Listener {
     ///
     /// # Errors
     /// Where the address is not free, or not this machine's.
-    pub(crate) fn open(address: SocketAddr, is_https: bool) -> io::Result<Self> {
+    pub(crate) fn open(address: SocketAddr, role: Role) -> io::Result<Self> {
         let socket = if address.is_ipv4() {
             TcpSocket::new_v4()
         } else {
             TcpSocket::new_v6()
         }?;
         socket.set_reuseaddr(true)?;
+        socket.bind(address)?;
+        Self::listen(socket, role)
+    }
+
+    /// Listens on a bound socket.
+    pub(super) fn listen(socket: TcpSocket, role: Role) -> io::Result<Self> {
         // Accepted connections have the options of the socket that they came by.
         sockopt::set_tcp_nodelay(&socket, true)?;
         sockopt::set_socket_keepalive(&socket, true)?;
         sockopt::set_tcp_user_timeout(&socket, STUCK_MILLIS)?;
-        socket.bind(address)?;
-        Self::new(socket.listen(BACKLOG)?.into_std()?, is_https)
+        Self::new(socket.listen(BACKLOG)?.into_std()?, role)
     }
 
     /// Wraps a listening socket.
     ///
     /// # Errors
     /// Where it is none.
-    pub(crate) fn new(socket: std::net::TcpListener, is_https: bool) -> io::Result<Self> {
+    pub(crate) fn new(socket: std::net::TcpListener, role: Role) -> io::Result<Self> {
         socket.set_nonblocking(true)?;
         Ok(Self {
             address: socket.local_addr()?,
             socket: Arc::new(socket),
-            is_https,
+            role,
+            closed: CancellationToken::new(),
         })
     }
 }
@@ -66,7 +86,7 @@ impl Listeners {
     }
 
     pub(crate) fn add(&mut self, listener: Listener) {
-        let place = if listener.is_https {
+        let place = if listener.role == Role::Https {
             &mut self.https
         } else {
             &mut self.http
@@ -83,7 +103,7 @@ mod tests {
 
     #[tokio::test]
     async fn accepted_connections_have_the_options_of_their_door() {
-        let listener = Listener::open((Ipv4Addr::LOCALHOST, 0).into(), false).unwrap();
+        let listener = Listener::open((Ipv4Addr::LOCALHOST, 0).into(), Role::Http).unwrap();
         listener.socket.set_nonblocking(false).unwrap();
         let _client = TcpStream::connect(listener.address).unwrap();
         let (accepted, _) = listener.socket.accept().unwrap();

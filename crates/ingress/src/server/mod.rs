@@ -3,6 +3,8 @@
 
 mod client;
 mod connection;
+mod gateway;
+mod gateway_sockets;
 mod handover;
 mod lenient;
 mod listeners;
@@ -11,9 +13,10 @@ mod thread;
 mod tls;
 
 pub(crate) use client::Client;
+pub(crate) use gateway_sockets::GatewaySockets;
 pub use handover::dismiss;
 pub(crate) use handover::{Successor, take_over};
-pub(crate) use listeners::{Listener, Listeners};
+pub(crate) use listeners::{Listener, Listeners, Role};
 pub(crate) use shutdown::{Notice, Shutdown};
 pub(crate) use thread::Threads;
 pub(crate) use tls::Session;

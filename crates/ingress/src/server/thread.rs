@@ -22,9 +22,10 @@ use tokio::{
 };
 use tokio_util::task::TaskTracker;
 
-use super::{Client, Listener, Shutdown, connection, listeners::BACKLOG, tls::Tls};
+use super::{Client, Listener, Role, Shutdown, connection, gateway, listeners::BACKLOG, tls::Tls};
 use crate::{
     proxy::{Proxy, Worker},
+    routes::gateway::SocketId,
     upstream::Pool,
 };
 
@@ -154,6 +155,7 @@ impl Server {
             let accepted = tokio::select! {
                 biased;
                 () = self.shutdown.started.cancelled() => break,
+                () = listener.closed.cancelled() => break,
                 accepted = socket.accept() => accepted,
             };
             match accepted {
@@ -191,15 +193,26 @@ impl Server {
 
     fn serve(self: &Arc<Self>, stream: TcpStream, peer: SocketAddr, listener: &Listener) {
         let counted = Counted::new(Arc::clone(&self.inboxes), self.index);
-        let client = Client::new(peer.ip(), listener.address.port(), listener.is_https);
-        let tls = listener.is_https.then(|| self.tls.clone());
-        let serving = connection::serve(
-            Arc::clone(&self.worker),
-            self.shutdown.clone(),
-            stream,
-            client,
-            tls,
-        );
+        let (worker, shutdown) = (Arc::clone(&self.worker), self.shutdown.clone());
+        if listener.role == Role::Gateway {
+            let id = SocketId {
+                address: listener.address,
+                is_udp: false,
+            };
+            let Some(port) = worker.proxy.router.port(id) else {
+                return;
+            };
+            let mut client = Client::new(peer.ip(), port.number, port.protocol().is_tls());
+            client.gateway = Some(id);
+            return self.spawn(gateway::serve(worker, shutdown, stream, client, port), counted);
+        }
+        let is_https = listener.role == Role::Https;
+        let client = Client::new(peer.ip(), listener.address.port(), is_https);
+        let tls = is_https.then(|| self.tls.clone());
+        self.spawn(connection::serve(worker, shutdown, stream, client, tls), counted);
+    }
+
+    fn spawn(&self, serving: impl Future<Output = ()> + Send + 'static, counted: Counted) {
         self.worker.tasks.spawn(async move {
             serving.await;
             drop(counted);

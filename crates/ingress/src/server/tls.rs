@@ -10,7 +10,7 @@ use rustls::{
     ServerConfig,
     crypto::ring,
     pki_types::CertificateDer,
-    server::{Accepted, Acceptor, NoClientAuth, NoServerSessionStorage, danger::ClientCertVerifier},
+    server::{Accepted, Acceptor, NoClientAuth, NoServerSessionStorage},
 };
 use skep_sys::Locked;
 use tokio::{
@@ -20,6 +20,7 @@ use tokio::{
 use tokio_rustls::server::{StartHandshake, TlsStream};
 
 use crate::{
+    certificates::server_config,
     client_certificates::{Authorities, Verdict},
     routes::{ClientCheck, Route, Router, bare},
 };
@@ -55,7 +56,7 @@ type Checked = (Arc<Authorities>, usize, Arc<Verdict>);
 
 impl Tls {
     pub(super) fn new(router: Arc<Router>) -> Self {
-        let mut usual = config(&router, Arc::new(NoClientAuth));
+        let mut usual = server_config(Arc::clone(&router) as _, Arc::new(NoClientAuth));
         // Sessions are resumed on any thread, and take no memory.
         usual.ticketer = ring::Ticketer::new().expect("the system gives random bytes");
         Self {
@@ -77,7 +78,8 @@ impl Tls {
         drop(bytes);
         let check = host.and_then(|host| host.client_check.clone());
         let config = check.as_ref().map_or(Arc::clone(&self.usual), |check| {
-            let mut asking = config(&self.router, Arc::clone(&check.authorities) as _);
+            let mut asking =
+                server_config(Arc::clone(&self.router) as _, Arc::clone(&check.authorities) as _);
             asking.session_storage = Arc::new(NoServerSessionStorage {});
             Arc::new(asking)
         });
@@ -98,18 +100,8 @@ impl Tls {
     }
 }
 
-fn config(router: &Arc<Router>, clients: Arc<dyn ClientCertVerifier>) -> ServerConfig {
-    let mut config = ServerConfig::builder_with_provider(Arc::new(ring::default_provider()))
-        .with_safe_default_protocol_versions()
-        .expect("the provider has suites for all versions")
-        .with_client_cert_verifier(clients)
-        .with_cert_resolver(Arc::clone(router) as _);
-    config.alpn_protocols = vec![b"h2".to_vec(), b"http/1.1".to_vec()];
-    config
-}
-
 /// The client's hello, and all bytes that were read for it.
-async fn read_hello(stream: &mut TcpStream) -> io::Result<(Accepted, Vec<u8>)> {
+pub(super) async fn read_hello(stream: &mut TcpStream) -> io::Result<(Accepted, Vec<u8>)> {
     let (mut acceptor, mut bytes) = (Acceptor::default(), Vec::new());
     while bytes.len() < HELLO_BYTES_MAX {
         let start = bytes.len();

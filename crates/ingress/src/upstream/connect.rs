@@ -28,15 +28,11 @@ pub(crate) async fn connect(target: &Target, is_http2: bool, limit: Duration) ->
         if !target.is_tls {
             return Ok(Socket::from(stream));
         }
-        let config = if is_http2 { &HTTP2 } else { &HTTP1 };
-        let name = target
-            .name
-            .as_ref()
-            .and_then(|name| ServerName::try_from(name.to_string()).ok());
-        let name = name.unwrap_or(ServerName::IpAddress(target.address.ip().into()));
-        let stream = TlsConnector::from(Arc::clone(config))
-            .connect(name, stream)
-            .await?;
+        let (config, name) = match &target.verified {
+            Some(verified) => verified.handshake(is_http2),
+            None => unverified(target, is_http2),
+        };
+        let stream = TlsConnector::from(config).connect(name, stream).await?;
         Ok(Socket::from(TlsStream::from(stream)))
     };
     timeout(limit, connecting)
@@ -44,7 +40,16 @@ pub(crate) async fn connect(target: &Target, is_http2: bool, limit: Duration) ->
         .unwrap_or_else(|_| Err(io::Error::new(io::ErrorKind::TimedOut, "no answer in time")))
 }
 
-/// Certificates of endpoints are not verified, as in ingress-nginx: hardly any is valid for an IP address.
+fn unverified(target: &Target, is_http2: bool) -> (Arc<ClientConfig>, ServerName<'static>) {
+    let name = target
+        .name
+        .as_ref()
+        .and_then(|name| ServerName::try_from(name.to_string()).ok());
+    let name = name.unwrap_or(ServerName::IpAddress(target.address.ip().into()));
+    (Arc::clone(if is_http2 { &HTTP2 } else { &HTTP1 }), name)
+}
+
+/// Without a policy, certificates of endpoints are not verified, as in ingress-nginx: hardly any is valid for an IP address.
 fn config(protocol: &[u8]) -> Arc<ClientConfig> {
     let mut config = Trust::Any.client_config().expect("no CA is needed");
     config.alpn_protocols = vec![protocol.to_vec()];

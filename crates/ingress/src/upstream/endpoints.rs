@@ -23,6 +23,7 @@ const AVOIDED: Duration = Duration::from_secs(5);
 #[derive(Debug)]
 pub(crate) struct Upstream {
     pub(crate) port: ServiceBackendPort,
+    pub(crate) transport: skep_api::Protocol,
     endpoints: RwLock<Arc<Endpoints>>,
     turn: AtomicUsize,
     /// Held while its name is looked up.
@@ -77,6 +78,7 @@ impl Upstream {
     pub(crate) fn new(port: ServiceBackendPort) -> Self {
         Self {
             port,
+            transport: skep_api::Protocol::Tcp,
             endpoints: RwLock::default(),
             turn: AtomicUsize::new(0),
             looking_up: tokio::sync::Mutex::default(),

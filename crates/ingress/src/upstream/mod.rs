@@ -8,6 +8,7 @@ mod names;
 mod spool;
 mod step_timeout;
 mod upload;
+mod verified_tls;
 
 use std::{net::SocketAddr, sync::Arc, time::Duration};
 
@@ -20,6 +21,7 @@ use hyper::body::Incoming;
 pub(crate) use spool::Spool;
 pub(crate) use step_timeout::StepTimeout;
 pub(crate) use upload::{Progress, Upload};
+pub(crate) use verified_tls::VerifiedTls;
 
 use crate::annotations::{Options, Protocol};
 
@@ -33,14 +35,16 @@ pub(crate) struct Target {
     pub(crate) is_tls: bool,
     /// The name that TLS asks for.
     name: Option<Arc<str>>,
+    verified: Option<VerifiedTls>,
 }
 
 impl Target {
-    pub(crate) fn new(endpoint: &Endpoint, protocol: Protocol) -> Self {
+    pub(crate) fn new(endpoint: &Endpoint, protocol: Protocol, verified: Option<&VerifiedTls>) -> Self {
         Self {
             address: endpoint.address,
             is_tls: protocol.is_tls(),
             name: endpoint.name.clone(),
+            verified: verified.cloned(),
         }
     }
 }
@@ -105,12 +109,11 @@ impl Pool {
     /// See [`Failure`].
     pub(crate) async fn send(
         &self,
-        endpoint: &Endpoint,
+        target: &Target,
         protocol: Protocol,
         request: Request<Upload>,
         limits: Limits,
     ) -> Result<Answer, Failure> {
-        let target = &Target::new(endpoint, protocol);
         if protocol.is_http2() {
             return match Box::pin(self.lanes.send(target, request, limits)).await {
                 // The endpoint has closed the connection meanwhile.

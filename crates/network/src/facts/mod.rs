@@ -138,6 +138,14 @@ impl Facts {
             .filter_map(|(key, object)| Some((key, K::from_object(object)?)))
     }
 
+    /// The keys of the [plans](skep_gateway::Plan) of the Gateway API.
+    pub fn plan_keys(&self) -> impl Iterator<Item = &ObjectKey> {
+        self.objects
+            .get(&skep_gateway::Plan::kind())
+            .into_iter()
+            .flat_map(BTreeMap::keys)
+    }
+
     /// True if the namespace exists.
     pub fn has_namespace(&self, name: &str) -> bool {
         self.get::<Namespace>(&ObjectKey::cluster(name)).is_some()

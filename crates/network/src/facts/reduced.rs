@@ -60,6 +60,7 @@ pub fn reduced(object: &Object) -> Option<Object> {
             }
             .into()
         }
+        Object::Custom(plan) if plan.kind == skep_gateway::Plan::kind() => object.clone(),
         _ => return None,
     })
 }

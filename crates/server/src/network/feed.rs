@@ -4,7 +4,8 @@
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
-use skep_api::{Kind, Object, ObjectKey, Struct, convert};
+use skep_api::{Kind, Object, ObjectKey, Struct, convert, custom::BUNDLED_SINCE};
+use skep_gateway::Plan;
 use skep_network::facts::{PROXY_NAME, reduced};
 use skep_proto::Removal;
 use skep_state::State;
@@ -65,10 +66,18 @@ impl Feed {
     /// Takes in a state; true where agents have to be told.
     pub(super) fn follow(&mut self, state: &State) -> bool {
         let before = self.last;
-        let names: BTreeSet<Name> = match state.changes_since(self.revision) {
-            Ok(events) => events.map(|event| (event.kind, (*event.key).clone())).collect(),
-            Err(_) => self.all(state),
-        };
+        let (mut names, mut plans) = (BTreeSet::new(), BTreeSet::new());
+        match state.changes_since(self.revision) {
+            Ok(events) => {
+                for event in events {
+                    plans.extend(skep_gateway::affected(state, event));
+                    // No object of the state may pass for a plan.
+                    names.extend((!event.kind.is_custom()).then(|| (event.kind, (*event.key).clone())));
+                }
+            }
+            Err(_) => (names, plans) = (self.all(state), BTreeSet::from_iter(skep_gateway::all(state))),
+        }
+        names.extend(plans.iter().map(|plan| (Plan::kind(), plan.to_key())));
         for name in names {
             self.look(state, name);
         }
@@ -86,7 +95,7 @@ impl Feed {
             let document = self
                 .documents
                 .get(name)
-                .filter(|_| with_secrets || name.0 != Kind::Secret)?;
+                .filter(|_| with_secrets || name.0 != Kind::Secret && name.0 != Plan::kind())?;
             document.content.clone()
         };
         let Some(told) = told.filter(|told| *told >= self.forgotten) else {
@@ -127,10 +136,9 @@ impl Feed {
     }
 
     fn put(&mut self, state: &State, name: Name) {
-        let object = state.object(name.0, &name.1);
-        let object = object.filter(|object| self.is_for_agents(object, &name.1));
-        let content = object.and_then(|object| for_agents(object));
-        let content = content.map(|object| convert::to_struct(&object));
+        let content = self
+            .content(state, &name)
+            .map(|object| convert::to_struct(&object));
         let known = self.documents.get(&name);
         let known_content = known.and_then(|known| known.content.as_ref());
         let is_same = match (known_content, &content) {
@@ -152,6 +160,18 @@ impl Feed {
         self.changes.insert(change, name.clone());
         self.documents.insert(name, Document { change, content });
         self.forget_removals();
+    }
+
+    fn content(&self, state: &State, (kind, key): &Name) -> Option<Object> {
+        if *kind == Plan::kind() {
+            let name = skep_gateway::Name::from_key(key).filter(|_| state.format() >= BUNDLED_SINCE)?;
+            return Some(Plan::of(state, &name)?.to_object(&name));
+        }
+        for_agents(
+            state
+                .object(*kind, key)
+                .filter(|object| self.is_for_agents(object, key))?,
+        )
     }
 
     /// Of secrets, those alone that a served Ingress names; and never one of the cluster's trust.

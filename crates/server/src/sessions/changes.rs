@@ -1,10 +1,11 @@
 //! Turns the reports of agents into changes and events.
 
 use skep_api::{
-    Condition, Event, EventType, Ingress, Kind, ObjectKey, ObjectMeta, ObjectReference, Pod, PodStatus,
-    Service, convert,
+    Condition, Event, EventType, Kind, ObjectKey, ObjectMeta, ObjectReference, Pod, PodStatus, Service,
+    convert,
 };
 use skep_controllers::EventNote;
+use skep_gateway::GatewayKind;
 use skep_proto::{EventReport, PodReport};
 use skep_state::{Change, DeleteOptions, State};
 
@@ -87,7 +88,8 @@ fn keep_foreign(stored: &Pod, mut status: PodStatus) -> PodStatus {
 
 /// The event for a report; `None` if it is about something that is not on this node.
 pub(super) fn note(state: &State, node: &str, report: EventReport) -> Option<EventNote> {
-    let kind = Kind::from_name(&report.kind)?;
+    let kind =
+        Kind::from_name(&report.kind).or_else(|| Some(GatewayKind::from_name(&report.kind)?.kind()))?;
     let key = ObjectKey::new(report.namespace, report.name);
     let mut uid = report.uid;
     let about_this_node = match kind {
@@ -101,7 +103,9 @@ pub(super) fn note(state: &State, node: &str, report: EventReport) -> Option<Eve
             .get::<Pod>(&key)
             .is_none_or(|pod| pod.spec.node_name == node),
         // All nodes serve it, and find the same.
-        Kind::Ingress => !is_told(state, &key, (&uid, &report.reason, &report.message)),
+        Kind::Ingress | Kind::Custom(_) => {
+            !is_told(state, kind, &key, (&uid, &report.reason, &report.message))
+        }
         _ => false,
     };
     about_this_node.then(|| EventNote {
@@ -127,10 +131,10 @@ pub(super) fn note(state: &State, node: &str, report: EventReport) -> Option<Eve
 }
 
 /// True where there is an event that says the same of the object, or no such object.
-fn is_told(state: &State, key: &ObjectKey, told: (&String, &String, &String)) -> bool {
-    let object = state.get::<Ingress>(key);
+fn is_told(state: &State, kind: Kind, key: &ObjectKey, told: (&String, &String, &String)) -> bool {
+    let object = state.object(kind, key);
     let mut events = state.list::<Event>(Some(key.namespace.as_str()));
-    object.is_none_or(|object| object.metadata.uid != *told.0)
+    object.is_none_or(|object| object.meta().uid != *told.0)
         || events.any(|event| (&event.involved_object.uid, &event.reason, &event.message) == told)
 }
 

@@ -17,7 +17,7 @@ pub(super) fn check(
     new: &Object,
 ) -> Result<Vec<String>, Failure> {
     let kind = new.kind();
-    if !privileges::KINDS.contains(&kind) {
+    if !privileges::kinds().contains(&kind) {
         return Ok(Vec::new());
     }
     // A binding within the namespace counts for neither: its subjects are the ones whom the boundary is for.

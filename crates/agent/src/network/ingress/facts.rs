@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use skep_api::{ConfigMap, IngressClass, Kind, Object, ObjectKey, convert};
+use skep_gateway::{GatewayKind, Name, Plan};
 use skep_network::facts::Facts;
 use skep_proto::{NetworkFacts, Removal};
 
@@ -14,6 +15,8 @@ const OBJECTS_MAX: usize = 1000;
 /// What has changed since the proxy was last told.
 #[derive(Default)]
 pub(super) struct Changes {
+    /// The name of this node: its proxy listens for Gateways at its address in the pod network.
+    node: String,
     /// Nothing is collected while there is no proxy.
     has_proxy: bool,
     objects: BTreeMap<(Kind, ObjectKey), Option<Object>>,
@@ -48,6 +51,13 @@ pub(super) struct News {
 }
 
 impl Changes {
+    pub(super) fn new(node: &str) -> Self {
+        Self {
+            node: node.to_owned(),
+            ..Self::default()
+        }
+    }
+
     /// True while there is something that the proxy was not told.
     pub(super) fn has_news(&self) -> bool {
         self.needs_resync || !self.objects.is_empty()
@@ -57,10 +67,18 @@ impl Changes {
         if !is_for_proxy(kind) {
             return;
         }
+        let key = key();
+        if self.is_other_node(kind, &key) {
+            return;
+        }
         self.is_doubtful |= decides(kind);
         if self.has_proxy && !self.needs_resync {
-            self.objects.insert((kind, key()), object.cloned());
+            self.objects.insert((kind, key), object.cloned());
         }
+    }
+
+    fn is_other_node(&self, kind: Kind, key: &ObjectKey) -> bool {
+        kind == Kind::Node && key.name != self.node
     }
 }
 
@@ -83,7 +101,9 @@ impl Ingress {
         let objects = std::mem::take(&mut changes.objects);
         if needs_resync {
             changes.has_proxy = true;
-            let all = facts.objects().filter(|object| is_for_proxy(object.kind()));
+            let all = facts.objects().filter(|object| {
+                is_for_proxy(object.kind()) && !changes.is_other_node(object.kind(), &object.key())
+            });
             return Wanted::Told(News {
                 is_snapshot: true,
                 revision: changes.revision,
@@ -114,20 +134,27 @@ impl Ingress {
 }
 
 fn is_for_proxy(kind: Kind) -> bool {
-    matches!(kind, Kind::Service | Kind::EndpointSlice | Kind::Secret) || decides(kind)
+    matches!(
+        kind,
+        Kind::Service | Kind::EndpointSlice | Kind::Secret | Kind::Node
+    ) || decides(kind)
 }
 
 /// True for kinds that decide whether there is something to serve.
 fn decides(kind: Kind) -> bool {
-    matches!(kind, Kind::Ingress | Kind::IngressClass | Kind::ConfigMap)
+    matches!(kind, Kind::Ingress | Kind::IngressClass | Kind::ConfigMap) || kind == Plan::kind()
 }
 
-/// True where skep serves an Ingress, or has to answer a certificate authority: of config maps, agents hear of no others.
+/// True where skep serves an Ingress or a Gateway, or has to answer a certificate authority: of config maps, agents hear of no others.
 fn has_work(facts: &Facts) -> bool {
     let classes = || facts.list::<IngressClass>(None).map(|(_, class)| class);
     let mut ingresses = facts.list::<skep_api::Ingress>(None);
     ingresses.any(|(_, ingress)| IngressClass::serves(ingress.class(), classes()))
         || facts.list::<ConfigMap>(None).next().is_some()
+        || facts
+            .plan_keys()
+            .filter_map(Name::from_key)
+            .any(|name| name.kind == GatewayKind::Gateway)
 }
 
 impl News {

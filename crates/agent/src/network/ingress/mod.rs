@@ -37,12 +37,13 @@ pub(crate) struct Ingress {
 impl Ingress {
     /// The proxy of the agent before this one goes on until there is a new one: the node's status does not change for it.
     pub(crate) fn new(config: &AgentConfig) -> Self {
+        let changes = Mutex::new(Changes::new(&config.node_name));
         let config = config
             .ingress
             .as_ref()
             .filter(|_| socket(&config.data_dir).exists());
         Self {
-            changes: Mutex::default(),
+            changes,
             has_changed: Notify::new(),
             status: Mutex::new(config.map(IngressConfig::status)),
         }

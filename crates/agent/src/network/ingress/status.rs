@@ -33,7 +33,7 @@ impl ProxyStatus {
         NodeIngress {
             http_port: port(self.http),
             https_port: port(self.https),
-            gateways: false,
+            gateways: true,
             message: troubles.join("; "),
         }
     }

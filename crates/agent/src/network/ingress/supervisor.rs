@@ -198,7 +198,7 @@ impl Supervisor {
 
 fn event(notice: Notice) -> EventReport {
     EventReport {
-        kind: "Ingress".to_owned(),
+        kind: notice.kind.unwrap_or_else(|| "Ingress".to_owned()),
         namespace: notice.namespace,
         name: notice.name,
         uid: notice.uid,

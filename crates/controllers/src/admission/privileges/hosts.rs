@@ -1,4 +1,5 @@
-//! The owners of hosts: a host belongs to the namespace of the oldest Ingress that names it.
+//! The owners of hosts: a host belongs to the namespace of the oldest Ingress that names it, or else to that of a Gateway
+//! with a listener for it.
 
 use std::{
     cell::OnceCell,
@@ -6,6 +7,7 @@ use std::{
 };
 
 use skep_api::Ingress;
+use skep_gateway::{Gateway, GatewayKind};
 use skep_state::State;
 
 use super::{Privilege, Setting, grants::ALL};
@@ -80,23 +82,33 @@ impl<'a> Index<'a> {
                 .flat_map(|tls| &tls.hosts)
                 .map(String::as_str);
             for host in of_rules.chain(of_tls.filter(|host| !host.starts_with('*'))) {
-                index.add(host, ingress);
+                index.add(host, &ingress.metadata.namespace);
             }
         }
         // The rules of a host come before an alias of the same name, however old that is.
         for ingress in ingresses.into_iter().filter(|one| serves(state, one)) {
             for alias in ingress.aliases() {
-                index.add(&alias.name, ingress);
+                index.add(&alias.name, &ingress.metadata.namespace);
+            }
+        }
+        for gateway in GatewayKind::Gateway
+            .list(state, None)
+            .filter_map(|object| Gateway::of(state, object))
+        {
+            for listener in gateway
+                .spec
+                .listeners
+                .iter()
+                .filter(|listener| !listener.hostname.is_empty())
+            {
+                index.add(&listener.hostname, &gateway.object.metadata.namespace);
             }
         }
         index
     }
 
-    fn add(&mut self, host: &str, ingress: &'a Ingress) {
-        let owner = *self
-            .owners
-            .entry(host.to_owned())
-            .or_insert(&ingress.metadata.namespace);
+    fn add(&mut self, host: &str, namespace: &'a str) {
+        let owner = *self.owners.entry(host.to_owned()).or_insert(namespace);
         if let Some((_, domain)) = host.split_once('.') {
             self.below.entry(domain.to_owned()).or_default().insert(owner);
         }

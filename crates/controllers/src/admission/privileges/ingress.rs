@@ -6,7 +6,7 @@ use skep_api::{Ingress, OptionSupport};
 use skep_state::State;
 
 use super::{Hosts, NAMED_MAX, Privilege, Setting, backends, certificates, grants::ALL};
-use crate::{certificates::wanted_by, outside::serves};
+use crate::{certificates::Applicant, outside::serves};
 
 pub(super) fn privileges(state: &State, hosts: &Hosts<'_>, ingress: &Ingress) -> Vec<Privilege> {
     let mut privileges = if serves(state, ingress) {
@@ -14,7 +14,7 @@ pub(super) fn privileges(state: &State, hosts: &Hosts<'_>, ingress: &Ingress) ->
     } else {
         Vec::new()
     };
-    for certificate in wanted_by(ingress, &mut Vec::new()).values() {
+    for certificate in Applicant::of_ingress(ingress).wanted(&mut Vec::new()).values() {
         for mut privilege in certificates::of_certificate(state, hosts, certificate) {
             let (name, field) = (&certificate.metadata.name, &privilege.field);
             privilege.why = format!("{field} of its Certificate {name}: {}", privilege.why);

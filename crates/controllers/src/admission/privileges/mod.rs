@@ -5,6 +5,7 @@
 
 mod backends;
 mod certificates;
+mod gateway;
 mod grants;
 mod hosts;
 mod ingress;
@@ -24,13 +25,17 @@ use self::hosts::Hosts;
 pub use self::warnings::warnings;
 
 /// The kinds that have privileges, or grant them.
-pub const KINDS: [Kind; 5] = [
-    Kind::Service,
-    Kind::Ingress,
-    Kind::Certificate,
-    Kind::Issuer,
-    Kind::Namespace,
-];
+pub fn kinds() -> [Kind; 6] {
+    let gateway = skep_gateway::GatewayKind::Gateway.kind();
+    [
+        Kind::Service,
+        Kind::Ingress,
+        Kind::Certificate,
+        Kind::Issuer,
+        Kind::Namespace,
+        gateway,
+    ]
+}
 
 /// The most privileges that a refusal or the warnings of a write name.
 const NAMED_MAX: usize = 10;
@@ -100,6 +105,21 @@ pub fn check(
             service::check_reserved(state, request, live, service).map(|()| Vec::new())?
         }
         Object::Ingress(ingress) => ingress::annotation_warnings(state, ingress),
+        Object::Custom(_) => {
+            let live = live
+                .and_then(|live| gateway::service_of(state, live))
+                .map(Object::from);
+            let own = gateway::service_of(state, new);
+            let checked = own.map_or(Ok(()), |own| {
+                service::check_reserved(state, request, live.as_ref(), &own)
+            });
+            let at_listeners = |error| FieldError {
+                field: "spec.listeners".to_owned(),
+                ..error
+            };
+            checked.map_err(|errors| Vec::from_iter(errors.into_iter().map(at_listeners)))?;
+            Vec::new()
+        }
         _ => Vec::new(),
     };
     let (hosts, namespace) = (Hosts::new(state), &new.meta().namespace);
@@ -147,6 +167,7 @@ fn ungranted(state: &State, hosts: &Hosts<'_>, object: &Object) -> Vec<Privilege
         Object::Ingress(ingress) => ingress::privileges(state, hosts, ingress),
         Object::Certificate(certificate) => certificates::of_certificate(state, hosts, certificate),
         Object::Issuer(issuer) => certificates::of_issuer(state, hosts, issuer),
+        Object::Custom(_) => gateway::privileges(state, hosts, object),
         _ => Vec::new(),
     };
     let grants = Grants::of(state, &object.meta().namespace);

@@ -3,7 +3,7 @@
 use skep_api::{Event, Kind, Object};
 use skep_state::State;
 
-use super::{Hosts, KINDS, REMEDY, backends, ingress, service, ungranted};
+use super::{Hosts, REMEDY, backends, ingress, kinds, service, ungranted};
 use crate::outside::serves;
 
 /// The reasons of agents' events about a Service and a program of their machine, with their meaning.
@@ -15,7 +15,11 @@ const PORT_CONFLICTS: [(&str, &str); 2] = [
 /// One line for each object with a privilege that its namespace does not grant, a port of skep or of a machine, or closed routes.
 pub fn warnings(state: &State) -> Vec<String> {
     let hosts = Hosts::new(state);
-    let objects = KINDS.into_iter().flat_map(|kind| state.objects(kind, None));
+    // The privileges of a Gateway are named with its Service and its Certificates.
+    let objects = kinds()
+        .into_iter()
+        .filter(|kind| !kind.is_custom())
+        .flat_map(|kind| state.objects(kind, None));
     let line = |object: &Object| {
         Some(format!(
             "{} {}: {}",
@@ -30,6 +34,7 @@ pub fn warnings(state: &State) -> Vec<String> {
             .list::<Event>(None)
             .filter_map(|event| port_conflict(state, event)),
     );
+    lines.extend(crate::gateway::warnings(state));
     lines.dedup();
     // Only the first lines are shown, and a privilege breaks nothing.
     lines.sort_by_key(|line| line.contains(REMEDY));

@@ -1,0 +1,67 @@
+//! Warnings for `skep status` about Gateways and routes. Some cannot be in a condition: no controller answers for a Gateway without a
+//! class, or for a route without a Gateway.
+
+use serde_json::Value;
+use skep_api::{CustomObject, ObjectKey};
+use skep_gateway::{CONTROLLER, Gateway, GatewayKind, Route};
+use skep_state::State;
+
+use super::conditions::listed;
+
+/// One line for each object that is not served as it is written.
+pub(crate) fn warnings(state: &State) -> Vec<String> {
+    let line = |name: skep_gateway::Name| {
+        let object = name.get(state)?;
+        let problem = match name.kind {
+            GatewayKind::Gateway => of_gateway(state, object),
+            GatewayKind::BackendTlsPolicy => of_entries(listed(object, "ancestors")),
+            _ => of_route(state, object),
+        };
+        Some(format!("{name}: {}", problem?))
+    };
+    skep_gateway::all(state).into_iter().filter_map(line).collect()
+}
+
+fn of_gateway(state: &State, gateway: &CustomObject) -> Option<String> {
+    let class = GatewayKind::GatewayClass.named(ObjectKey::cluster(gateway.text("spec.gatewayClassName")));
+    if class.get(state).is_none() {
+        return Some(format!(
+            "there is no GatewayClass {}: name the class `skep`, or install that controller",
+            class.key.name
+        ));
+    }
+    Gateway::of(state, gateway)?;
+    let of_listener = |status: &Value| {
+        Some(format!(
+            "listener {}: {}",
+            status["name"].as_str()?,
+            failed(status)?
+        ))
+    };
+    failed(gateway.field("status")?).or_else(|| listed(gateway, "listeners").iter().find_map(of_listener))
+}
+
+fn of_route(state: &State, route: &CustomObject) -> Option<String> {
+    let parents = listed(route, "parents");
+    let is_answered = route.field("spec.parentRefs")?.as_array()?.len() <= parents.len();
+    let missing = (!is_answered)
+        .then(|| Route::of(state, route)?.missing.into_iter().next())
+        .flatten();
+    missing
+        .map(|key| format!("its parent, Gateway {key}, does not exist"))
+        .or_else(|| of_entries(parents))
+}
+
+fn of_entries(entries: &[Value]) -> Option<String> {
+    entries
+        .iter()
+        .filter(|entry| entry["controllerName"] == CONTROLLER)
+        .find_map(failed)
+}
+
+fn failed(holder: &Value) -> Option<String> {
+    let mut conditions = holder["conditions"].as_array()?.iter();
+    let failed =
+        conditions.find(|condition| condition["status"] == "False" && condition["type"] != "Conflicted")?;
+    failed["message"].as_str().map(str::to_owned)
+}

@@ -1,0 +1,27 @@
+//! The Gateway API as functions of the cluster state. One resolution gives both the conditions that controllers write and the
+//! [`Plan`]s that servers send to the proxies, so status and traffic agree.
+//!
+//! Objects are custom objects, of the bundled definitions or of installed ones. Pure.
+
+mod affected;
+mod backend_tls;
+mod gateway;
+pub mod hostname;
+mod kind;
+mod listener;
+pub mod plan;
+mod references;
+mod route;
+mod rules;
+pub mod spec;
+mod table;
+
+pub use affected::{affected, all};
+pub use backend_tls::BackendTlsPolicy;
+pub use gateway::{CONTROLLER, Gateway, check_class};
+pub use kind::{GROUP, GatewayKind, Name};
+pub use listener::Listener;
+pub use plan::Plan;
+pub use references::Fault;
+pub use route::{Parent, Route};
+pub use table::{Precedence, RequestHead, Table};

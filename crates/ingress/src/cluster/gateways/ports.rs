@@ -1,0 +1,123 @@
+//! Builds the ports of a Gateway, with the TLS of its listeners.
+
+use std::{
+    collections::HashMap,
+    net::{IpAddr, SocketAddr},
+    sync::Arc,
+};
+
+use rustls::{
+    RootCertStore, ServerConfig,
+    crypto::ring,
+    pki_types::{CertificateDer, pem::PemObject},
+    server::{
+        ClientHello, NoClientAuth, ResolvesServerCert, WebPkiClientVerifier, danger::ClientCertVerifier,
+    },
+    sign::CertifiedKey,
+};
+use skep_api::ObjectKey;
+use skep_gateway::{
+    GatewayKind,
+    plan::{GatewayPlan, ListenerPlan, Protocol},
+};
+
+use super::Tables;
+use crate::{
+    certificates,
+    report::Notice,
+    routes::gateway::{Identity, Listener, Port, Ports, SocketId},
+};
+
+/// The certificates of a listener; at least one.
+#[derive(Debug)]
+struct Certificates(Vec<Arc<CertifiedKey>>);
+
+pub(super) fn of(
+    key: &ObjectKey,
+    plan: &GatewayPlan,
+    address: IpAddr,
+    tables: &mut Tables,
+    notices: &mut Vec<Notice>,
+) -> Ports {
+    let mut ports: HashMap<SocketId, Port> = HashMap::new();
+    for listener in &plan.listeners {
+        let mut problems = Vec::new();
+        let tls = server_config(listener, &mut problems);
+        notices.extend(problems.iter().map(|problem| {
+            let message = format!("listener {}: {problem}", listener.name);
+            Notice::about(Some(GatewayKind::Gateway), key, &plan.uid, "Certificate", message)
+        }));
+        let id = SocketId {
+            address: SocketAddr::new(address, listener.node_port),
+            is_udp: listener.protocol == Protocol::Udp,
+        };
+        let port = ports.entry(id).or_insert_with(|| Port {
+            gateway: key.clone(),
+            gateway_uid: plan.uid.clone(),
+            number: listener.port,
+            access_log: plan.access_log,
+            listeners: Vec::new(),
+        });
+        port.listeners.push(Listener {
+            identity: Arc::new(Identity {
+                name: format!("{key}/{}", listener.name),
+                protocol: listener.protocol,
+                client_authorities: listener.client_authorities.clone(),
+            }),
+            hostname: listener.hostname.clone(),
+            tls,
+            rules: tables.of(key, &listener.name),
+        });
+    }
+    ports.into_iter().map(|(id, port)| (id, Arc::new(port))).collect()
+}
+
+/// Each listener has ticket keys of its own, so that no session is resumed past another's check of clients.
+fn server_config(listener: &ListenerPlan, problems: &mut Vec<String>) -> Option<Arc<ServerConfig>> {
+    let read = listener.certificates.iter().map(certificates::of_pair);
+    let usable = Vec::from_iter(read.filter_map(|read| read.map_err(|problem| problems.push(problem)).ok()));
+    if usable.is_empty() {
+        return None;
+    }
+    let clients = client_verifier(listener.client_authorities.as_deref())
+        .map_err(|problem| problems.push(problem))
+        .ok()?;
+    let mut config = certificates::server_config(Arc::new(Certificates(usable)), clients);
+    config.ticketer = ring::Ticketer::new().expect("the system gives random bytes");
+    if listener.protocol != Protocol::Https {
+        config.alpn_protocols.clear();
+    }
+    Some(Arc::new(config))
+}
+
+fn client_verifier(authorities: Option<&str>) -> Result<Arc<dyn ClientCertVerifier>, String> {
+    let Some(pem) = authorities else {
+        return Ok(Arc::new(NoClientAuth));
+    };
+    let mut roots = RootCertStore::empty();
+    roots.add_parsable_certificates(CertificateDer::pem_slice_iter(pem.as_bytes()).flatten());
+    let builder =
+        WebPkiClientVerifier::builder_with_provider(Arc::new(roots), Arc::new(ring::default_provider()));
+    builder.build().map_err(|_| {
+        "no `ca.crt` of the clients' authorities holds a certificate: nobody is let in".to_owned()
+    })
+}
+
+impl ResolvesServerCert for Certificates {
+    /// Of those whose signature the client knows, the first for its host, or else the first.
+    fn resolve(&self, client: ClientHello<'_>) -> Option<Arc<CertifiedKey>> {
+        if let [only] = &self.0[..] {
+            return Some(Arc::clone(only));
+        }
+        let usable = || {
+            self.0
+                .iter()
+                .filter(|one| one.key.choose_scheme(client.signature_schemes()).is_some())
+        };
+        let host = client.server_name().unwrap_or_default();
+        usable()
+            .find(|one| certificates::covers(one, host))
+            .or_else(|| usable().next())
+            .cloned()
+    }
+}
