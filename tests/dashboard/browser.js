@@ -1,22 +1,12 @@
-// Drives Chromium and `skep` against the cluster of SKEP_CONFIG. docs/develop/dashboard.md lists the other variables.
+// Drives the dashboard in Chromium. docs/develop/dashboard.md lists the variables.
 
 /** @import { Page } from "playwright-core" */
 import assert from "node:assert/strict";
-import { execFile } from "node:child_process";
-import { promisify } from "node:util";
-import { chromium } from "playwright-core";
+import { launch } from "../browser/programs.js";
 
-const { SKEP = "skep", CHROMIUM, DASHBOARD_FILES, SCREENSHOTS } = process.env;
+const { DASHBOARD_FILES, SCREENSHOTS } = process.env;
 
-const run = async (/** @type {string} */ program, /** @type {string[]} */ args) =>
-  (await promisify(execFile)(program, args)).stdout.trim();
-
-export const browser = await chromium.launch({ executablePath: CHROMIUM ?? (await run("which", ["chromium"])) });
-
-/** @param {string} line arguments, separated by spaces */
-export function skep(line) {
-  return run(SKEP, line.split(" "));
-}
+export const browser = await launch();
 
 /**
  * Opens a link in a new profile. Script errors, violations of the content security policy and requests to other hosts fail.

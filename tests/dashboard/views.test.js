@@ -3,7 +3,8 @@
 /** @import { Page } from "playwright-core" */
 import assert from "node:assert/strict";
 import { after, describe, it } from "node:test";
-import { browser, follow, inspect, sees, skep, visit } from "./browser.js";
+import { skep } from "../browser/programs.js";
+import { browser, follow, inspect, sees, visit } from "./browser.js";
 
 const WEB_POD = /^web-\w+-\w+$/;
 

@@ -2,6 +2,8 @@
 #![expect(clippy::unwrap_used, reason = "tests say what they expect by unwrapping it")]
 
 use std::{
+    collections::BTreeSet,
+    ffi::OsStr,
     fs,
     os::unix::fs::{PermissionsExt, chown, symlink},
     path::Path,
@@ -10,7 +12,7 @@ use std::{
 
 use tempfile::TempDir;
 
-use crate::Engine;
+use crate::{Engine, kubernetes::in_repository};
 
 const POSTGRES_ID: u32 = 70;
 
@@ -62,6 +64,38 @@ pub fn make_redis(engine: &Engine, name: &str) {
 /// Makes `postgres:15-alpine` alone.
 pub fn make_postgres(engine: &Engine) {
     postgres().import(engine, "postgres:15-alpine", POSTGRES);
+}
+
+/// Makes an image of Debian's `python3` with the packages of `tests/browser/requirements.txt`: Django and gunicorn.
+pub fn make_django(engine: &Engine, name: &str) {
+    let packages = in_repository("target/django").canonicalize();
+    let packages = packages.expect("Django is installed: run ./dev test");
+    let root = python();
+    root.copy(&[&packages]);
+    root.directories(&["usr/lib/python3"]);
+    symlink(packages, root.0.path().join("usr/lib/python3/dist-packages")).unwrap();
+    root.import(engine, name, "exec python3");
+}
+
+fn python() -> Root {
+    let version = fs::read_link("/usr/bin/python3").unwrap();
+    let library = Path::new("/usr/lib").join(version);
+    let root = Root::new();
+    root.programs(&["/usr/bin/python3"]);
+    root.copy(&["/usr/share/zoneinfo/UTC"]);
+    let mut modules = entries(&library);
+    // Static libraries for embedding the interpreter: half of the size.
+    modules.retain(|path| !path.contains("/config-"));
+    root.copy(&modules);
+    root.libraries(&entries(&library.join("lib-dynload")));
+    root
+}
+
+fn entries(directory: &Path) -> Vec<String> {
+    let entries = fs::read_dir(directory).unwrap();
+    entries
+        .map(|entry| entry.unwrap().path().display().to_string())
+        .collect()
 }
 
 fn postgres() -> Root {
@@ -138,10 +172,11 @@ impl Root {
         fs::write(path, text).unwrap();
     }
 
-    fn copy(&self, paths: &[&str]) {
+    /// Keeps modification times, without which Python discards its compiled modules.
+    fn copy(&self, paths: &[impl AsRef<OsStr>]) {
         output(
             Command::new("cp")
-                .args(["-RLu", "--parents"])
+                .args(["-RLu", "--parents", "--preserve=timestamps"])
                 .args(paths)
                 .arg(self.0.path()),
         );
@@ -150,14 +185,8 @@ impl Root {
     /// Copies programs with their libraries, and links them into `/bin`.
     fn programs(&self, paths: &[&str]) {
         for path in paths {
-            let libraries = Command::new("ldd").arg(path).output().unwrap().stdout;
-            let libraries = str::from_utf8(&libraries).unwrap().split_whitespace();
-            self.copy(
-                &libraries
-                    .filter(|word| word.starts_with('/'))
-                    .chain([*path])
-                    .collect::<Vec<_>>(),
-            );
+            self.copy(&[path]);
+            self.libraries(&[path]);
             symlink(
                 path,
                 self.0
@@ -166,6 +195,19 @@ impl Root {
                     .join(Path::new(path).file_name().unwrap()),
             )
             .unwrap();
+        }
+    }
+
+    /// Copies the shared libraries that these files need.
+    fn libraries(&self, paths: &[impl AsRef<OsStr>]) {
+        let listing = Command::new("ldd").args(paths).output().unwrap().stdout;
+        let words = str::from_utf8(&listing).unwrap().split_whitespace();
+        // Of several files, `ldd` prints each name with a colon.
+        let libraries: BTreeSet<_> = words
+            .filter(|word| word.starts_with('/') && !word.ends_with(':'))
+            .collect();
+        if !libraries.is_empty() {
+            self.copy(&Vec::from_iter(libraries));
         }
     }
 
