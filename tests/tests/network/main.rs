@@ -3,6 +3,7 @@
 mod browser;
 mod certificates;
 mod gateway;
+mod gateway_api;
 mod ingress;
 mod load_balancer;
 mod mesh;

@@ -12,6 +12,7 @@ mod cron_jobs;
 mod daemon_sets;
 mod endpoints;
 mod events;
+mod gateways;
 mod huge_counts;
 mod invariants;
 mod job_counts;

@@ -1,0 +1,223 @@
+//! The conditions of Gateways and routes. The expected reasons are those that the Gateway API's conformance tests ask for.
+
+use serde_json::Value;
+use skep_api::{Node, NodeAddress, NodeAddressType, NodeIngress, Object, ObjectKey, admit::Validation, yaml};
+use skep_controllers::admission::privileges::{Request, check, warnings};
+use skep_gateway::GatewayKind;
+use skep_testkit::{namespace, service};
+
+use crate::sim::Sim;
+
+const HTTP: &str = "{name: http, port: 80, protocol: HTTP, hostname: '*.shop.test'}";
+
+fn object(sim: &Sim, kind: &str, metadata: &str, spec: &str) -> Object {
+    let text = format!(
+        "{{apiVersion: gateway.networking.k8s.io/v1, kind: {kind}, metadata: {{{metadata}}}, spec: {{{spec}}}}}"
+    );
+    sim.state
+        .decode(yaml::documents(&text).unwrap().remove(0), Validation::Strict)
+        .unwrap()
+        .object
+}
+
+fn add(sim: &mut Sim, kind: &str, metadata: &str, spec: &str) {
+    sim.create(object(sim, kind, metadata, spec));
+    sim.settle();
+}
+
+/// A node with a proxy, the Service `web` in two namespaces, and the Gateway `front`.
+fn cluster(listeners: &str) -> Sim {
+    let mut sim = Sim::new();
+    sim.status::<Node>("a", |node| {
+        node.status.addresses.push(NodeAddress {
+            r#type: NodeAddressType::InternalIP,
+            address: "10.0.0.1".to_owned(),
+        });
+        node.status.ingress = Some(NodeIngress {
+            gateways: true,
+            ..NodeIngress::default()
+        });
+    });
+    sim.create(namespace("other"));
+    for name in ["default", "other"] {
+        let mut web = service("web").port("", 80, 80).build();
+        name.clone_into(&mut web.metadata.namespace);
+        sim.create(web);
+    }
+    add(
+        &mut sim,
+        "Gateway",
+        "name: front",
+        &format!("gatewayClassName: skep, listeners: [{listeners}]"),
+    );
+    sim
+}
+
+/// The reasons of the conditions at a place in the status.
+fn reasons(sim: &Sim, kind: GatewayKind, (namespace, name): (&str, &str), place: &str) -> String {
+    let object = kind
+        .named(ObjectKey::new(namespace, name))
+        .get(&sim.state)
+        .unwrap();
+    let conditions = object
+        .field("status")
+        .unwrap()
+        .pointer(&format!("{place}/conditions"));
+    let conditions = conditions.and_then(Value::as_array).unwrap().iter();
+    Vec::from_iter(conditions.map(|condition| condition["reason"].as_str().unwrap())).join(" ")
+}
+
+#[test]
+fn a_listener_says_why_it_does_not_serve() {
+    let secure = |reference: &str| {
+        format!("{{name: b, port: 443, protocol: HTTPS, tls: {{certificateRefs: [{reference}]}}}}")
+    };
+    for (listener, expected) in [
+        (
+            "{name: b, port: 80, protocol: UDP}".to_owned(),
+            "Accepted ResolvedRefs Programmed NoConflicts",
+        ),
+        (
+            "{name: b, port: 81, protocol: FTP}".to_owned(),
+            "UnsupportedProtocol ResolvedRefs Invalid NoConflicts",
+        ),
+        (
+            "{name: b, port: 80, protocol: TCP}".to_owned(),
+            "ProtocolConflict ResolvedRefs Invalid ProtocolConflict",
+        ),
+        (
+            "{name: b, port: 81, protocol: HTTP, allowedRoutes: {kinds: [{kind: TCPRoute}]}}".to_owned(),
+            "Accepted InvalidRouteKinds Programmed NoConflicts",
+        ),
+        (
+            secure("{name: none}"),
+            "Accepted InvalidCertificateRef Invalid NoConflicts",
+        ),
+        (
+            secure("{name: none, namespace: other}"),
+            "Accepted RefNotPermitted Invalid NoConflicts",
+        ),
+    ] {
+        let sim = cluster(&format!("{HTTP}, {listener}"));
+        assert_eq!(
+            reasons(&sim, GatewayKind::Gateway, ("default", "front"), "/listeners/1"),
+            expected,
+            "{listener}"
+        );
+    }
+}
+
+#[test]
+fn a_route_says_why_it_is_not_served() {
+    let mut sim = cluster(HTTP);
+    assert_eq!(
+        reasons(&sim, GatewayKind::Gateway, ("default", "front"), ""),
+        "Accepted Programmed"
+    );
+    let backend = |fields: &str| format!("rules: [{{backendRefs: [{{{fields}}}]}}]");
+    let cases = [
+        (
+            "default",
+            "",
+            backend("name: web, port: 80"),
+            "Accepted ResolvedRefs",
+        ),
+        (
+            "other",
+            "",
+            backend("name: web, port: 80"),
+            "NotAllowedByListeners ResolvedRefs",
+        ),
+        (
+            "default",
+            "sectionName: none",
+            String::new(),
+            "NoMatchingParent ResolvedRefs",
+        ),
+        (
+            "default",
+            "port: 81",
+            String::new(),
+            "NoMatchingParent ResolvedRefs",
+        ),
+        (
+            "default",
+            "",
+            "hostnames: [shop.test]".to_owned(),
+            "NoMatchingListenerHostname ResolvedRefs",
+        ),
+        (
+            "default",
+            "",
+            backend("name: none, port: 80"),
+            "Accepted BackendNotFound",
+        ),
+        (
+            "default",
+            "",
+            backend("name: web, kind: Bucket"),
+            "Accepted InvalidKind",
+        ),
+        (
+            "default",
+            "",
+            "rules: [{matches: [{path: {type: RegularExpression, value: '('}}]}]".to_owned(),
+            "UnsupportedValue ResolvedRefs",
+        ),
+        (
+            "default",
+            "",
+            backend("name: web, namespace: other, port: 80"),
+            "Accepted RefNotPermitted",
+        ),
+    ];
+    for (index, (namespace, parent, rest, expected)) in cases.into_iter().enumerate() {
+        let spec = format!("parentRefs: [{{name: front, namespace: default, {parent}}}], {rest}");
+        add(
+            &mut sim,
+            "HTTPRoute",
+            &format!("name: r{index}, namespace: {namespace}"),
+            &spec,
+        );
+        assert_eq!(
+            reasons(
+                &sim,
+                GatewayKind::HttpRoute,
+                (namespace, &format!("r{index}")),
+                "/parents/0"
+            ),
+            expected,
+            "{spec}"
+        );
+    }
+    let grant = "from: [{group: gateway.networking.k8s.io, kind: HTTPRoute, namespace: default}], to: [{group: '', kind: Service}]";
+    add(&mut sim, "ReferenceGrant", "name: web, namespace: other", grant);
+    assert_eq!(
+        reasons(&sim, GatewayKind::HttpRoute, ("default", "r8"), "/parents/0"),
+        "Accepted ResolvedRefs"
+    );
+    add(&mut sim, "HTTPRoute", "name: lost", "parentRefs: [{name: none}]");
+    let line = "HTTPRoute default/lost: its parent, Gateway default/none, does not exist";
+    assert!(warnings(&sim.state).iter().any(|warning| warning == line));
+}
+
+#[test]
+fn a_gateway_needs_the_privileges_of_its_service() {
+    let sim = cluster(HTTP);
+    let is_allowed = |is_administrator, port: u16| {
+        let spec = format!("gatewayClassName: skep, listeners: [{{name: a, port: {port}, protocol: TCP}}]");
+        let request = Request {
+            is_administrator,
+            api_ports: &[],
+        };
+        check(
+            &sim.state,
+            request,
+            None,
+            &object(&sim, "Gateway", "name: own", &spec),
+        )
+        .is_ok()
+    };
+    assert!(is_allowed(false, 8080) && is_allowed(true, 22));
+    assert!(!is_allowed(false, 22) && !is_allowed(true, 7443));
+}
