@@ -205,6 +205,16 @@ fn what_clients_added_to_a_status_in_format_9_opens_whole() {
     assert_eq!(uncounted["failed"][0], "a");
 }
 
+#[test]
+fn routes_of_format_10_open_without_their_definitions() {
+    let cluster = opened(10);
+    assert_eq!(
+        cluster.object("httproute/shop")["spec"]["hostnames"][0],
+        "shop.test"
+    );
+    assert!(!cluster.ok(&["get", "crd"]).contains("gateway"));
+}
+
 /// Starts on the data folder of a `skep up`, which has to have the same objects as then: no fewer, and no new revisions or pods.
 fn opened(format: u32) -> Cluster {
     let mut cluster = Cluster::prepare(Engine::own("opened", 39));

@@ -177,7 +177,7 @@ fn proxies(state: &State) -> Vec<Endpoint> {
     }
     let endpoint = |node: &Node| {
         Some(Endpoint {
-            addresses: vec![node.spec.pod_cidr.parse::<Cidr>().ok()?.nth(1)?.to_string()],
+            addresses: vec![node.spec.pod_cidr.parse::<Cidr>().ok()?.address.to_string()],
             conditions: EndpointConditions {
                 ready: Some(true),
                 ..EndpointConditions::default()

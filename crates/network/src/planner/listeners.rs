@@ -5,7 +5,7 @@ use std::{collections::BTreeSet, net::SocketAddr};
 
 use skep_api::{Node, ObjectKey, Service, ServicePort};
 
-use super::Planner;
+use super::{Planner, gateway_of};
 use crate::facts::{Door, Frontend, frontends};
 
 /// IP protocol numbers with ports.
@@ -69,7 +69,10 @@ impl Planner {
         let is_listening = |frontend: &Frontend| self.listeners.contains(&(frontend.protocol, frontend.port));
         let conflict = |frontend: Frontend| {
             let key = self.facts.services_behind(frontend).next()?;
-            let service = self.facts.get::<Service>(key)?;
+            let service = self
+                .facts
+                .get::<Service>(key)
+                .filter(|_| !self.is_own_endpoint(key, frontend.port))?;
             let mut wanted = frontends(service)
                 .into_iter()
                 .filter(|(one, ..)| *one == frontend);
@@ -83,6 +86,18 @@ impl Planner {
             .filter(is_listening)
             .filter_map(conflict)
             .collect()
+    }
+
+    /// True if the Service's endpoint is this port of this node, as the proxy of a Gateway is: the listener is its own then.
+    fn is_own_endpoint(&self, service: &ObjectKey, port: u16) -> bool {
+        let address = self
+            .facts
+            .get::<Node>(&ObjectKey::cluster(&self.node))
+            .and_then(gateway_of);
+        self.facts.slices(service).iter().any(|slice| {
+            slice.ports.iter().any(|one| one.port == Some(port.into()))
+                && slice.endpoints.iter().any(|one| Some(one.address) == address)
+        })
     }
 
     fn own_frontends(&self) -> impl Iterator<Item = Frontend> {

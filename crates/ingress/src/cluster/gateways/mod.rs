@@ -61,7 +61,7 @@ impl Gateways {
 
     pub(super) fn put_node(&mut self, node: &Node) {
         let block = node.spec.pod_cidr.parse::<Cidr>().ok();
-        let address = block.and_then(|block| block.nth(1)).map(IpAddr::V4);
+        let address = block.map(|block| block.address);
         if mem::replace(&mut self.address, address) != address {
             for (key, (plan, _)) in &self.gateways {
                 let again = || Some(Plan::Gateway(plan.clone()));
