@@ -91,11 +91,17 @@ mod tests {
             let known = known.map(|(program, newest)| Known::new(program.to_owned(), 1, newest));
             (Member::new(id, id.to_string(), ""), known)
         };
-        let all = [server(1, Some(("0.9", 9))), server(2, Some(("0.1", 0)))];
+        let all = [
+            server(1, Some(("0.9", format::NEWEST))),
+            server(2, Some(("0.1", 0))),
+        ];
         let format = agreed(&all).unwrap();
         assert_eq!((format.number, &*format.program), (1, "0.1"));
         assert_eq!(agreed(&all[..1]).unwrap().number, format::NEWEST);
-        assert_eq!(agreed(&[server(1, Some(("0.9", 9))), server(2, None)]), None);
+        assert_eq!(
+            agreed(&[server(1, Some(("0.9", format::NEWEST))), server(2, None)]),
+            None
+        );
         assert_eq!(agreed(&[]), None);
     }
 }
