@@ -259,6 +259,7 @@ async fn backups_are_kept_though_those_before_are_dated_later() {
     let paths = || std::fs::read_dir(&dir).unwrap().map(|file| file.unwrap().path());
     let is_there = || paths().any(|path| inspect(&path, None).is_ok_and(|kept| kept.revision == 1));
     until("there is a backup of it", async || is_there()).await;
+    until("the oldest is removed", async || !ahead(1).exists()).await;
     store.shutdown().await;
     assert!(is_there(), "the one that was just written goes last");
     assert_eq!(paths().count(), 3);
