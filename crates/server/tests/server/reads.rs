@@ -160,89 +160,20 @@ async fn every_kind_is_listed() {
         .into_inner()
         .resources;
     let names: Vec<_> = resources.iter().map(|resource| resource.name.as_str()).collect();
-    assert_eq!(
-        names,
-        [
-            "configmaps",
-            "endpoints",
-            "events",
-            "limitranges",
-            "namespaces",
-            "nodes",
-            "persistentvolumeclaims",
-            "persistentvolumes",
-            "pods",
-            "podtemplates",
-            "replicationcontrollers",
-            "resourcequotas",
-            "secrets",
-            "serviceaccounts",
-            "services",
-            "addresspools",
-            "alertpolicies",
-            "apiservices",
-            "backendtlspolicies",
-            "certificates",
-            "certificatesigningrequests",
-            "clusterissuers",
-            "clusterrolebindings",
-            "clusterroles",
-            "controllerrevisions",
-            "cronjobs",
-            "csidrivers",
-            "csinodes",
-            "csistoragecapacities",
-            "customresourcedefinitions",
-            "daemonsets",
-            "deployments",
-            "egresspolicies",
-            "endpointslices",
-            "externalsecrets",
-            "flowschemas",
-            "gatewayclasses",
-            "gateways",
-            "grpcroutes",
-            "horizontalpodautoscalers",
-            "httproutes",
-            "imagepolicies",
-            "images",
-            "ingressclasses",
-            "ingresses",
-            "ipaddresses",
-            "issuers",
-            "jobs",
-            "leases",
-            "mutatingwebhookconfigurations",
-            "networkpolicies",
-            "nodepools",
-            "poddisruptionbudgets",
-            "podsecurityconfigurations",
-            "priorityclasses",
-            "prioritylevelconfigurations",
-            "referencegrants",
-            "replicasets",
-            "rolebindings",
-            "roles",
-            "runtimeclasses",
-            "scanreports",
-            "sealedsecrets",
-            "secretsources",
-            "servicecidrs",
-            "statefulsets",
-            "storageclasses",
-            "tcproutes",
-            "tlsroutes",
-            "udproutes",
-            "upgrades",
-            "validatingadmissionpolicies",
-            "validatingadmissionpolicybindings",
-            "validatingwebhookconfigurations",
-            "volumeattachments",
-            "volumesnapshotclasses",
-            "volumesnapshots",
-            "workloadtiers"
-        ]
-    );
+    let expected = "configmaps endpoints events limitranges namespaces nodes persistentvolumeclaims \
+        persistentvolumes pods podtemplates replicationcontrollers resourcequotas secrets \
+        serviceaccounts services addresspools alertpolicies apiservices backendtlspolicies certificates \
+        certificatesigningrequests clusterissuers clusterrolebindings clusterroles controllerrevisions \
+        cronjobs csidrivers csinodes csistoragecapacities customresourcedefinitions daemonsets \
+        deployments egresspolicies endpointslices externalsecrets flowschemas gatewayclasses gateways \
+        grpcroutes horizontalpodautoscalers httproutes imagepolicies images ingressclasses ingresses \
+        ipaddresses issuers jobs leases mutatingwebhookconfigurations networkpolicies nodepools \
+        poddisruptionbudgets podsecurityconfigurations priorityclasses prioritylevelconfigurations \
+        referencegrants replicasets rolebindings roles runtimeclasses scanreports sealedsecrets \
+        secretsources servicecidrs statefulsets storageclasses tcproutes tlsroutes udproutes upgrades \
+        validatingadmissionpolicies validatingadmissionpolicybindings validatingwebhookconfigurations \
+        volumeattachments volumesnapshotclasses volumesnapshots workloadtiers";
+    assert_eq!(names.join(" "), expected);
 }
 
 #[tokio::test]
