@@ -23,7 +23,7 @@ const TLS_BYTES_MAX: usize = 1 << 20;
 pub struct Gateway<'a> {
     /// The object.
     pub object: &'a CustomObject,
-    /// Its fields.
+    /// The parsed `spec`.
     pub spec: GatewaySpec,
     class: Result<(), Fault>,
 }
@@ -59,7 +59,7 @@ impl<'a> Gateway<'a> {
     /// Checks all but the listeners, and returns the addresses that it asks for.
     ///
     /// # Errors
-    /// It is not accepted.
+    /// The fault for the condition `Accepted`.
     pub fn check(&self) -> Result<Vec<IpAddr>, Fault> {
         self.class.clone()?;
         if self.spec.infrastructure.parameters_ref.is_some() {
@@ -82,7 +82,7 @@ impl<'a> Gateway<'a> {
         Ok(addresses)
     }
 
-    /// Its listeners, checked.
+    /// The listeners, with their conflicts and certificates resolved.
     pub fn listeners(&self, state: &State) -> Vec<Listener<'_>> {
         let mut room = TLS_BYTES_MAX;
         let listeners = self.spec.listeners.iter();

@@ -27,9 +27,9 @@ pub enum GatewayKind {
 /// Identifies an object of the Gateway API.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Name {
-    /// Its kind.
+    /// The kind within the group.
     pub kind: GatewayKind,
-    /// Its namespace and name.
+    /// Namespace and name; no namespace for a class.
     pub key: ObjectKey,
 }
 

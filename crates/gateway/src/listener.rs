@@ -13,7 +13,7 @@ use crate::{
 /// A listener, with the faults that its conditions report.
 #[derive(Debug)]
 pub struct Listener<'a> {
-    /// Its fields.
+    /// The entry of `spec.listeners`.
     pub spec: &'a ListenerSpec,
     /// For the condition `Accepted`.
     pub refusal: Option<Fault>,
