@@ -2,6 +2,8 @@
 //!
 //! The nodes that watch an address listen. If none announces it for a while, the first candidate does; each further one waits a
 //! little longer. If two announce it at the same time, the one with the higher [`Rank`] stops as soon as it hears the other.
+//!
+//! A move cuts connections, so a node keeps its address when a preferred one returns. Only a stale node is relieved.
 
 use std::{
     collections::BTreeMap,
@@ -21,7 +23,7 @@ const SILENCE: Duration = Duration::from_millis(1200);
 /// How much longer each further candidate waits.
 const STAGGER: Duration = Duration::from_millis(150);
 
-/// For how long a node of higher rank has to announce the address before it is relieved: clients may lose connections.
+/// For how long a stale node announces an address before one that has a server relieves it: it may be about to reconnect.
 const RELIEF: Duration = Duration::from_secs(10);
 
 /// The order of the nodes for an address: of those that announce it, the lowest one goes on.
@@ -84,7 +86,7 @@ struct Contest {
     is_announced: bool,
     /// When another node was last heard to announce the address, or this one began to listen.
     heard: Instant,
-    /// The node that was heard, and since when one of higher rank than this node is.
+    /// The node that was heard, and since when it is stale while this one is not.
     rival: Option<String>,
     relieved_from: Option<Instant>,
 }
@@ -147,7 +149,7 @@ impl Election {
             if contest.is_announced && precedes {
                 contradicts = true;
             } else {
-                contest.yield_to(from, precedes, now);
+                contest.yield_to(from, heartbeat.is_stale && !own.is_stale, now);
             }
         }
         contradicts
@@ -235,10 +237,10 @@ impl Contest {
     }
 
     /// Another node announces the address.
-    fn yield_to(&mut self, rival: &str, precedes: bool, now: Instant) {
+    fn yield_to(&mut self, rival: &str, relieves: bool, now: Instant) {
         (self.is_announced, self.heard) = (false, now);
         self.rival = Some(rival.to_owned());
-        self.relieved_from = precedes.then(|| self.relieved_from.unwrap_or(now));
+        self.relieved_from = relieves.then(|| self.relieved_from.unwrap_or(now));
     }
 
     /// The node that announced the address has stopped: the first candidate need not wait.

@@ -75,6 +75,11 @@ impl Lan {
         self.note(&format!("{name} is killed"));
     }
 
+    fn stand(&mut self, name: &str, standing: Standing) {
+        self.nodes.get_mut(name).unwrap().election.stand(standing, self.now);
+        self.note(&format!("{name} is {standing:?}"));
+    }
+
     fn learn(&mut self, object: &Object) {
         self.facts.set(object);
         for node in self.nodes.values_mut() {
@@ -118,7 +123,7 @@ impl Lan {
         let heartbeat = Heartbeat {
             run: 0,
             number: 0,
-            is_stale: false,
+            is_stale: self.nodes[from].election.standing() == Standing::Stale,
             is_release,
             addresses: addresses.to_vec(),
         };
@@ -177,7 +182,7 @@ fn web(policy: &str) -> [Object; 2] {
 const SECOND: Duration = Duration::from_secs(1);
 
 #[test]
-fn the_next_node_takes_over_and_is_relieved_later() {
+fn the_next_node_takes_over_and_keeps_the_address() {
     let mut lan = Lan::new(&["a", "b", "c"], &web("Cluster"));
     lan.run(5 * SECOND);
     let first = lan.announcers([192, 168, 0, 200].into())[0].to_owned();
@@ -189,9 +194,31 @@ fn the_next_node_takes_over_and_is_relieved_later() {
         1200 ms: b announces 192.168.0.200
         5000 ms: b is killed
         6150 ms: a announces 192.168.0.200
-        20150 ms: b announces 192.168.0.200
-        20200 ms: a stops 192.168.0.200
     "#]]);
+}
+
+#[test]
+fn a_node_that_was_unplugged_leaves_the_address_where_it_is() {
+    let mut lan = Lan::new(&["a", "b", "c"], &web("Cluster"));
+    lan.run(2 * SECOND);
+    lan.cut.insert("b".to_owned());
+    lan.stand("b", Standing::CutOff);
+    lan.run(5 * SECOND);
+    lan.cut.clear();
+    lan.stand("b", Standing::Ready);
+    lan.run(30 * SECOND);
+    lan.check(&expect![[r#""#]]);
+}
+
+#[test]
+fn a_node_without_a_server_is_relieved_and_does_not_get_the_address_back() {
+    let mut lan = Lan::new(&["a", "b"], &web("Cluster"));
+    lan.run(2 * SECOND);
+    lan.stand("b", Standing::Stale);
+    lan.run(15 * SECOND);
+    lan.stand("b", Standing::Ready);
+    lan.run(30 * SECOND);
+    lan.check(&expect![[r#""#]]);
 }
 
 #[test]
@@ -300,7 +327,7 @@ fn nodes_that_servers_have_lost_come_last() {
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(64))]
 
-    /// Whatever happens, in the end one node announces the address: the first one that lives.
+    /// Whatever happens, in the end one node announces the address, and goes on when the others return.
     #[test]
     fn one_node_announces_an_address(events in prop::collection::vec((0..5_usize, 0..3_u8, 0..4000_u64), 1..12)) {
         let names = ["a", "b", "c", "d", "e"];
@@ -317,8 +344,15 @@ proptest! {
         }
         lan.cut.clear();
         lan.run(12 * SECOND);
-        let candidates = &watches(&lan.facts)[&address].candidates;
-        let first = candidates.iter().find(|candidate| lan.nodes.contains_key(&candidate.node));
-        prop_assert_eq!(lan.announcers(address), first.map(|first| first.node.as_str()).into_iter().collect::<Vec<_>>());
+        let mut candidates = watches(&lan.facts).remove(&address).unwrap().candidates.into_iter();
+        prop_assert!(candidates.any(|candidate| lan.announcers(address) == [&candidate.node]), "{}", lan.log);
+        let settled = lan.log.clone();
+        for name in names {
+            if !lan.nodes.contains_key(name) {
+                lan.start(name);
+            }
+        }
+        lan.run(12 * SECOND);
+        prop_assert_eq!(lan.log, settled);
     }
 }
