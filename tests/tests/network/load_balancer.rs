@@ -30,6 +30,28 @@ spec:
   ports: [{port: 80, targetPort: 8080}]
 ";
 
+/// Two Services that share an address, as manifests for MetalLB write them.
+const SHARED: &str = "
+apiVersion: skep.io/v1
+kind: AddressPool
+metadata: {name: lan}
+spec: {addresses: [192.168.99.190-192.168.99.209]}
+---
+apiVersion: v1
+kind: Service
+metadata:
+  name: web
+  annotations: {metallb.io/loadBalancerIPs: 192.168.99.200, metallb.io/allow-shared-ip: web}
+spec: {type: LoadBalancer, selector: {app: web}, ports: [{port: 80, targetPort: 8080}]}
+---
+apiVersion: v1
+kind: Service
+metadata:
+  name: admin
+  annotations: {metallb.universe.tf/loadBalancerIPs: 192.168.99.200, metallb.universe.tf/allow-shared-ip: web}
+spec: {type: LoadBalancer, selector: {app: web}, ports: [{port: 81, targetPort: 8080}]}
+";
+
 struct Site {
     cluster: ControlPlane,
     machines: Vec<Machine>,
@@ -62,15 +84,23 @@ impl Site {
         })
     }
 
+    fn run_web(&self, node: usize) {
+    let node = &self.cluster.agents[node].name;
+    self.cluster.apply(&format!(
+        "{{apiVersion: v1, kind: Pod, metadata: {{name: web, labels: {{app: web}}}}, spec: {{nodeName: {node}, \
+         terminationGracePeriodSeconds: 1, containers: [{{name: main, image: '{WEB_V1}', imagePullPolicy: Never}}]}}}}"
+    ));
+    }
+
     /// A client at the switch gets the page within half a second.
-    fn answers(&self) -> bool {
+    fn answers(&self, port: u16) -> bool {
         let mut wget = self.lan.command(Path::new("timeout"));
         wget.args([
             "0.5",
             "busybox",
             "wget",
             "-qO-",
-            &format!("http://{ADDRESS}/version"),
+            &format!("http://{ADDRESS}:{port}/version"),
         ]);
         let output = wget.stdin(Stdio::null()).stderr(Stdio::null()).output();
         output.expect("busybox is installed").stdout == b"v1"
@@ -82,12 +112,8 @@ fn an_address_answers_and_moves_when_its_node_is_lost() {
     let site = Site::new();
     site.cluster.apply(BALANCER);
     let first = site.announcer();
-    let other = &site.cluster.agents[1 - first].name;
-    site.cluster.apply(&format!(
-        "{{apiVersion: v1, kind: Pod, metadata: {{name: web, labels: {{app: web}}}}, spec: {{nodeName: {other}, \
-         terminationGracePeriodSeconds: 1, containers: [{{name: main, image: '{WEB_V1}', imagePullPolicy: Never}}]}}}}"
-    ));
-    eventually("the address answers", SOON, || site.answers().then_some(()));
+    site.run_web(1 - first);
+    eventually("the address answers", SOON, || site.answers(80).then_some(()));
     let described = site.cluster.ok(&["describe", "service", "web"]);
     let announcer = &site.cluster.agents[first].name;
     assert!(
@@ -97,11 +123,25 @@ fn an_address_answers_and_moves_when_its_node_is_lost() {
 
     site.machines[first].cut();
     let lost = Instant::now();
-    as_soon_as("another node answers", SOON, || site.answers().then_some(()));
+    as_soon_as("another node answers", SOON, || site.answers(80).then_some(()));
     let took = lost.elapsed();
     println!("the address moved within {took:?}");
     assert!(took < TAKEOVER, "{took:?}");
     for _ in 0..10 {
-        assert!(site.answers(), "clients go on");
+        assert!(site.answers(80), "clients go on");
     }
+}
+
+#[test]
+fn two_services_answer_at_one_address_which_one_node_announces() {
+    let site = Site::new();
+    site.cluster.apply(SHARED);
+    site.run_web(0);
+    eventually("both ports answer", SOON, || (site.answers(80) && site.answers(81)).then_some(()));
+    let other = &site.cluster.agents[1 - site.announcer()].name;
+    let other = site.cluster.object(&format!("node/{other}"));
+    assert!(other["status"]["loadBalancerIPs"].is_null(), "{other}");
+
+    site.cluster.ok(&["delete", "service", "web"]);
+    eventually("only the other port answers", SOON, || (!site.answers(80) && site.answers(81)).then_some(()));
 }

@@ -24,11 +24,32 @@ pub struct AddressPool {
 pub struct AddressPoolSpec {
     /// Addresses, ranges such as `192.168.1.200-192.168.1.220`, and blocks such as `192.168.1.224/28`; nothing else may use them.
     pub addresses: Vec<String>,
-    /// False where only services get one that ask for it by `loadBalancerIP`; true where not stated.
+    /// False where only services get one that ask for it or for the pool; true where not stated.
     pub auto_assign: bool,
     /// The nodes that may answer for its addresses; all where left out.
     #[serde(skip_serializing_if = "is_default")]
     pub node_selector: Option<LabelSelector>,
+    /// The services that may have its addresses; all where left out. Pools that state it are used first.
+    #[serde(skip_serializing_if = "is_default")]
+    pub service_allocation: Option<ServiceAllocation>,
+}
+
+/// Reserves an address pool for some services.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(default, rename_all = "camelCase")]
+pub struct ServiceAllocation {
+    /// Of several pools for a service, the one with the lowest number is used first, and one without a number last.
+    #[serde(skip_serializing_if = "is_default")]
+    pub priority: i32,
+    /// The namespaces of the services, besides those of `namespaceSelectors`; all where both are left out.
+    #[serde(skip_serializing_if = "is_default")]
+    pub namespaces: Vec<String>,
+    /// Further namespaces: those that one of these selects.
+    #[serde(skip_serializing_if = "is_default")]
+    pub namespace_selectors: Vec<LabelSelector>,
+    /// Within the namespaces, the services that one of these selects; all where left out.
+    #[serde(skip_serializing_if = "is_default")]
+    pub service_selectors: Vec<LabelSelector>,
 }
 
 impl Default for AddressPoolSpec {
@@ -37,6 +58,7 @@ impl Default for AddressPoolSpec {
             addresses: Vec::new(),
             auto_assign: true,
             node_selector: None,
+            service_allocation: None,
         }
     }
 }

@@ -7,7 +7,7 @@ use crate::{Condition, ConditionStatus, Protocol, Service, ServicePort, ServiceT
 /// How a Service of type LoadBalancer is reached from outside. Its condition [`Exposure::CONDITION`] has this as its reason.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Exposure {
-    /// At an address of an [`AddressPool`](crate::AddressPool), which no other Service has.
+    /// At an address of an [`AddressPool`](crate::AddressPool), where no other Service has its ports.
     Pool,
     /// At the addresses of all nodes, where no other Service has its ports.
     Nodes,
@@ -20,6 +20,9 @@ impl Exposure {
     /// The condition of a Service at the nodes' addresses that lists the ports which it has even where a program of the machine
     /// listens: its message ends with their [labels](ServicePort::label).
     pub const OVERRIDES: &'static str = "OverridesMachinePorts";
+
+    /// The condition of a Service that offers to share its address of a pool. Its message states on which terms.
+    pub const SHAREABLE: &'static str = "AddressShareable";
 
     /// The reason of the condition.
     pub const fn reason(self) -> &'static str {

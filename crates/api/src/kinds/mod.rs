@@ -2,6 +2,7 @@
 
 mod address_pool;
 mod address_range;
+mod address_sharing;
 mod admission_policy;
 mod affinity;
 mod alert_policy;
@@ -81,6 +82,7 @@ mod workload_tier;
 
 pub use address_pool::*;
 pub use address_range::*;
+pub use address_sharing::*;
 pub use admission_policy::*;
 pub use affinity::*;
 pub use alert_policy::*;

@@ -1,7 +1,7 @@
 //! Address pools.
 
 use super::selector;
-use crate::{AddressPool, AddressRange, Reason, errors::Errors, names, path::Path};
+use crate::{AddressPool, AddressRange, Reason, ServiceAllocation, errors::Errors, names, path::Path};
 
 /// A pool has at most as many addresses as a block /16.
 const ADDRESSES_MAX: u128 = 1 << 16;
@@ -44,5 +44,22 @@ pub(crate) fn check(pool: &AddressPool, path: &Path<'_>, errors: &mut Errors) {
     }
     if let Some(wanted) = &pool.spec.node_selector {
         selector::check(wanted, &path.field("nodeSelector"), errors);
+    }
+    if let Some(allocation) = &pool.spec.service_allocation {
+        check_allocation(allocation, &path.field("serviceAllocation"), errors);
+    }
+}
+
+fn check_allocation(allocation: &ServiceAllocation, path: &Path<'_>, errors: &mut Errors) {
+    if allocation.priority < 0 {
+        errors.invalid(&path.field("priority"), "must not be negative".to_owned());
+    }
+    for (name, selectors) in [
+        ("namespaceSelectors", &allocation.namespace_selectors),
+        ("serviceSelectors", &allocation.service_selectors),
+    ] {
+        for (index, wanted) in selectors.iter().enumerate() {
+            selector::check(wanted, &path.field(name).index(index), errors);
+        }
     }
 }

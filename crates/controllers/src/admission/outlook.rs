@@ -9,6 +9,7 @@ use skep_api::{
 use skep_state::State;
 
 use super::{claim, limits, pod, pod_security, priority, rivals, tier, unheard};
+use crate::outside;
 
 /// Describes what the workload's pods get from their tier, and what would prevent them from running; empty for other kinds.
 ///
@@ -53,6 +54,7 @@ fn of_kind(state: &State, object: &Object) -> Result<Vec<String>, Vec<FieldError
         Object::Namespace(namespace) => return Ok(pod_security::of_namespace(state, namespace)),
         Object::PodSecurityConfiguration(one) => return Ok(pod_security::of_configuration(state, one)),
         Object::PersistentVolumeClaim(one) => return claim::check(state, one).map(|()| Vec::new()),
+        Object::Service(service) => return Ok(outside::service_warnings(state, service)),
         Object::WorkloadTier(tier) => return Ok(of_tier(state, tier)),
         Object::PriorityClass(class) => return Ok(second_default(state, class).into_iter().collect()),
         workload => match workload.pod_template() {

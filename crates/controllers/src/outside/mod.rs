@@ -1,13 +1,17 @@
 //! How Services and Ingresses are reached from outside the cluster.
 
 mod class;
+mod demand;
 mod foreign;
 mod ingress;
 mod metallb;
 mod nodes;
 mod pool;
+mod request;
 mod service;
+mod sharing;
 mod vacancies;
+mod warnings;
 
 use skep_api::LoadBalancerIngress;
 
@@ -17,8 +21,9 @@ pub(crate) use ingress::IngressController;
 pub use ingress::serves;
 pub(crate) use nodes::concerns as concerns_nodes;
 pub(crate) use pool::AddressPoolController;
-pub(crate) use service::{LoadBalancerController, answers_at_nodes};
+pub(crate) use service::{LoadBalancerController, answers_at_nodes, foreign_address};
 pub(crate) use vacancies::Vacancies;
+pub(crate) use warnings::service_warnings;
 
 /// Addresses as a status has them.
 fn listed(addresses: impl IntoIterator<Item = std::net::IpAddr>) -> Vec<LoadBalancerIngress> {

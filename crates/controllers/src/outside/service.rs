@@ -1,24 +1,31 @@
 //! The addresses of Services of type LoadBalancer.
 
-use std::net::IpAddr;
+use std::{net::IpAddr, time::Duration};
 
 use skep_api::{
-    AddressPool, Condition, ConditionStatus, Exposure, Kind, Namespace, ObjectKey, Protocol, Resource,
+    ADDRESS_SHARING_SINCE, AddressPool, Condition, ConditionStatus, Exposure, Kind, Namespace, ObjectKey, Protocol, Resource,
     Service, ServicePort, ServiceStatus, ServiceType, reserved_port,
 };
 use skep_state::{Claim, State, StateEvent};
 
 use super::{
+    demand::{Demand, Unmet},
     foreign, listed, metallb, nodes,
-    vacancies::{Vacancies, gives_by_itself, is_free, kept, pool_of},
+    request::{self, Request},
+    sharing,
+    vacancies::Vacancies,
 };
 use crate::{
     Context, Controller, EventNote, Reconciled,
     admission::privileges::{Grants, Setting},
+    events::is_recorded,
     pods::versions,
 };
 
 const NAME: &str = "service-lb-controller";
+
+/// How often a key that waits for a newer format is reconciled: no event tells of a raise.
+pub(super) const FORMAT_POLL: Duration = Duration::from_secs(30);
 
 /// Gives Services of type LoadBalancer an address of a pool, or those of all nodes where no pool has any to give.
 #[derive(Clone, Copy, Debug)]
@@ -50,7 +57,7 @@ impl Controller for LoadBalancerController {
                 .into_iter()
                 .collect();
             // An address or port may be free now that others wait for.
-            if before.is_some_and(holds_something) {
+            if before.is_some_and(|before| is_balanced(before) || has_node_ports(before)) {
                 keys.extend(balanced(state, |service| service.exposure().is_none()));
             }
             return keys;
@@ -61,7 +68,7 @@ impl Controller for LoadBalancerController {
             return balanced(state, |_| true);
         }
         if let Some((Some(before), Some(after))) = versions::<Namespace>(event)
-            && before.metadata.annotations != after.metadata.annotations
+            && (before.metadata.annotations != after.metadata.annotations || before.metadata.labels != after.metadata.labels)
         {
             return balanced(state, |service| service.metadata.namespace == after.metadata.name);
         }
@@ -93,19 +100,15 @@ impl Controller for LoadBalancerController {
             );
             result
                 .events
-                .extend((!crate::events::is_recorded(ctx.state, &note)).then_some(note));
+                .extend((!is_recorded(ctx.state, &note)).then_some(note));
         }
         let known = Condition::find(&service.status.conditions, Exposure::CONDITION);
         let publisher = foreign::of_service(service);
         let status = if is_ours && !is_metallbs && publisher.is_none() {
             let outcome = outcome(ctx, service);
-            if let Outcome::Pending(reason, message) = &outcome
-                && known.is_none_or(|known| known.message != *message)
-            {
-                result
-                    .events
-                    .push(EventNote::warning(service, NAME, reason, message));
-            }
+            result.events.extend(warnings(ctx.state, service, &outcome));
+            let awaits_format = ctx.state.format() < ADDRESS_SHARING_SINCE && service.sharing_key().is_some();
+            result.again_in = awaits_format.then_some(FORMAT_POLL);
             status(ctx, service, outcome)
         } else if known.is_some() && !service.metadata.is_deleting() {
             // It was ours.
@@ -114,7 +117,7 @@ impl Controller for LoadBalancerController {
                 Some(publisher) => result.events.push(foreign::note(service, NAME, publisher)),
                 None => status.load_balancer.ingress.clear(),
             }
-            let own = [Exposure::CONDITION, Exposure::OVERRIDES];
+            let own = [Exposure::CONDITION, Exposure::OVERRIDES, Exposure::SHAREABLE];
             status
                 .conditions
                 .retain(|condition| !own.contains(&condition.r#type.as_str()));
@@ -137,14 +140,37 @@ pub(crate) fn answers_at_nodes(state: &State, service: &Service) -> bool {
     let spec = &service.spec;
     spec.r#type == ServiceType::LoadBalancer
         && spec.load_balancer_class.is_none()
-        && spec.load_balancer_ip.is_empty()
         && !metallb::is_installed(state)
-        && kept(state, service).is_none()
-        && !state.list::<AddressPool>(None).any(gives_by_itself)
+        && matches!(Demand::of(state, service), Ok(Demand::Nodes))
 }
 
-fn holds_something(service: &Service) -> bool {
-    service.exposure().is_some() || service.spec.ports.iter().any(|port| port.node_port != 0)
+/// The address that a Service asks for, if only Services of other namespaces have it.
+pub(crate) fn foreign_address(state: &State, service: &Service) -> Option<IpAddr> {
+    let address = Request::of(service).ok()?.address?;
+    let holders: Vec<&Service> = state.services_at(address).collect();
+    (service.spec.r#type == ServiceType::LoadBalancer && sharing::is_foreign(service, &holders)).then_some(address)
+}
+
+/// The events that are news: why the Service has no address or not the requested one, and annotations without effect.
+fn warnings(state: &State, service: &Service, outcome: &Outcome) -> Vec<EventNote> {
+    let note = |reason: &str, message: &str| EventNote::warning(service, NAME, reason, message);
+    let ignored = request::ignored(service).into_iter();
+    let mut notes: Vec<_> = ignored.map(|line| note("AnnotationIgnored", &line)).collect();
+    if let (Outcome::Reached(..), Err(unmet)) = (outcome, Demand::requested(state, service)) {
+        notes.push(note(unmet.reason, &format!("{}; the Service stays where it is", unmet.message)));
+    }
+    notes.retain(|note| !is_recorded(state, note));
+    let known = Condition::find(&service.status.conditions, Exposure::CONDITION);
+    if let Outcome::Pending(reason, message) = outcome
+        && known.is_none_or(|known| known.message != *message)
+    {
+        notes.push(note(reason, message));
+    }
+    notes
+}
+
+fn has_node_ports(service: &Service) -> bool {
+    service.spec.ports.iter().any(|port| port.node_port != 0)
 }
 
 /// Services of type LoadBalancer.
@@ -179,6 +205,16 @@ fn status(ctx: &Context<'_>, service: &Service, outcome: Outcome) -> ServiceStat
         status
             .conditions
             .retain(|condition| condition.r#type != Exposure::OVERRIDES);
+    }
+    match sharing::terms(service).filter(|_| reason == Exposure::Pool.reason()) {
+        Some(terms) => {
+            let condition = Condition {
+                last_transition_time: Some(ctx.now),
+                ..Condition::new(Exposure::SHAREABLE, ConditionStatus::True, "SharingKey", terms)
+            };
+            Condition::set(&mut status.conditions, condition);
+        }
+        None => status.conditions.retain(|condition| condition.r#type != Exposure::SHAREABLE),
     }
     status
 }
@@ -217,44 +253,21 @@ fn overrides(ctx: &Context<'_>, service: &Service) -> Condition {
 }
 
 fn outcome(ctx: &Context<'_>, service: &Service) -> Outcome {
-    let state = ctx.state;
-    let from = |pool: &AddressPool, address: IpAddr| {
-        let message = format!("{address} is of AddressPool {}", pool.metadata.name);
-        Outcome::Reached(Exposure::Pool, vec![address], message)
+    let assignment = match Demand::of(ctx.state, service) {
+        Ok(Demand::Nodes) => return at_nodes(ctx.state, service),
+        Ok(Demand::Kept(address, pool)) => Ok((address, pool.metadata.name.clone())),
+        Ok(Demand::Address(..) | Demand::Pools(_)) => {
+            let vacancies = ctx.shared.vacancies.get_or_init(|| Vacancies::of(ctx.state));
+            let assignment = vacancies.get(&service.key());
+            assignment.expect("vacancies cover each demand on a pool in the same state").clone()
+        }
+        Err(unmet) => Err(unmet),
     };
-    if let Some((address, pool)) = kept(state, service) {
-        return from(pool, address);
-    }
-    let found = |address: IpAddr| Some((address, pool_of(state, address)?));
-    let asked = &service.spec.load_balancer_ip;
-    if !asked.is_empty() {
-        return match asked.parse().ok().and_then(found) {
-            Some((address, pool)) if is_free(state, address) => from(pool, address),
-            Some((address, _)) => Outcome::Pending("AddressTaken", taken(state, address)),
-            None => Outcome::Pending(
-                "AddressUnknown",
-                format!("{asked} is of no AddressPool: put it into one, or ask for another address"),
-            ),
-        };
-    }
-    if !state.list::<AddressPool>(None).any(gives_by_itself) {
-        return at_nodes(state, service);
-    }
-    let vacancies = ctx.shared.vacancies.get_or_init(|| Vacancies::of(state));
-    match vacancies.address_for(&service.key()).and_then(found) {
-        Some((address, pool)) => from(pool, address),
-        None => Outcome::Pending(
-            "NoFreeAddress",
-            "all addresses of the AddressPools are taken: add some, or delete Services of type LoadBalancer"
-                .to_owned(),
-        ),
-    }
-}
-
-fn taken(state: &State, address: IpAddr) -> String {
-    match state.holder(Claim::LoadBalancerIp(address)) {
-        Some(holder) => format!("{address} belongs to Service {holder}: ask for another address"),
-        None => format!("{address} is the address of a node: ask for another one"),
+    match assignment {
+        Ok((address, pool)) => {
+            Outcome::Reached(Exposure::Pool, vec![address], format!("{address} is of AddressPool {pool}"))
+        }
+        Err(Unmet { reason, message }) => Outcome::Pending(reason, message),
     }
 }
 

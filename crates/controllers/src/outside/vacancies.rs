@@ -1,70 +1,141 @@
-//! Which free address of the pools each Service gets that waits for one.
+//! Which address of the pools each Service gets that waits for one.
 
-use std::{collections::BTreeMap, net::IpAddr};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    net::IpAddr,
+};
 
-use skep_api::{AddressPool, Exposure, ObjectKey, Resource, Service, ServiceType};
-use skep_state::{Claim, State};
+use skep_api::{AddressPool, Exposure, Node, ObjectKey, Resource, Service, ServiceType};
+use skep_state::State;
 
-use super::{foreign, nodes};
+use super::{
+    demand::{Demand, Unmet},
+    foreign, sharing,
+};
 
-/// Addresses for the Services that wait for one at the same time, though all look at the same state: the first free one for the
-/// first of them by name, and so on.
+/// Addresses for the Services that wait for one at the same time, though all look at the same state. Those that ask for a certain
+/// address come first; otherwise the order is by age, then by name.
 #[derive(Debug, Default)]
-pub(crate) struct Vacancies(BTreeMap<ObjectKey, IpAddr>);
+pub(crate) struct Vacancies(BTreeMap<ObjectKey, Assignment>);
+
+/// An address, and the name of its pool.
+pub(super) type Assignment = Result<(IpAddr, String), Unmet>;
+
+/// The holders of addresses while they are handed out.
+struct Ledger<'a> {
+    state: &'a State,
+    holders: BTreeMap<IpAddr, Vec<&'a Service>>,
+    nodes: BTreeSet<IpAddr>,
+    /// The addresses that other load balancers have given to Services.
+    foreign: BTreeMap<IpAddr, &'a Service>,
+    /// By pool, the addresses that the search for a free one has not passed yet.
+    unseen: BTreeMap<&'a str, Box<dyn Iterator<Item = IpAddr> + 'a>>,
+}
 
 impl Vacancies {
     pub(super) fn of(state: &State) -> Self {
-        let services = state.list::<Service>(None);
-        let waiting = services.filter(|service| waits(service) && kept(state, service).is_none());
-        let waiting = waiting.map(Resource::key);
-        let pools = state
-            .list::<AddressPool>(None)
-            .filter(|pool| gives_by_itself(pool));
-        let addresses = pools.flat_map(|pool| pool.spec.ranges().collect::<Vec<_>>());
-        let addresses = addresses.flat_map(|range| range.addresses());
-        let free = addresses.filter(|address| is_free(state, *address));
-        Self(waiting.zip(free).collect())
+        let services = state.list::<Service>(None).filter(|service| is_ours(service));
+        let demands = services.filter_map(|service| Some((service, Demand::of(state, service).ok()?)));
+        let mut demands: Vec<_> = demands.collect();
+        demands.sort_by_key(|(service, demand)| (matches!(demand, Demand::Pools(_)), service.metadata.creation_timestamp));
+        let mut ledger = Ledger::of(state);
+        let assign = |(service, demand)| Some((Service::key(service), ledger.assign(service, demand)?));
+        Self(demands.into_iter().filter_map(assign).collect())
     }
 
-    pub(super) fn address_for(&self, service: &ObjectKey) -> Option<IpAddr> {
-        self.0.get(service).copied()
+    /// `None` for a Service that does not wait for an address of a pool.
+    pub(super) fn get(&self, service: &ObjectKey) -> Option<&Assignment> {
+        self.0.get(service)
     }
 }
 
-/// True for a pool whose addresses Services get that ask for none.
-pub(super) fn gives_by_itself(pool: &AddressPool) -> bool {
-    pool.spec.auto_assign && !pool.metadata.is_deleting() && pool.spec.ranges().next().is_some()
+impl<'a> Ledger<'a> {
+    fn of(state: &'a State) -> Self {
+        let nodes = state.list::<Node>(None).flat_map(|node| &node.status.addresses);
+        let mut ledger = Self {
+            state,
+            holders: BTreeMap::new(),
+            nodes: nodes.filter_map(|one| one.address.parse().ok()).collect(),
+            foreign: BTreeMap::new(),
+            unseen: BTreeMap::new(),
+        };
+        for service in state.list::<Service>(None).filter(|service| service.spec.r#type == ServiceType::LoadBalancer) {
+            let listed = service.status.load_balancer.ingress.iter();
+            for address in listed.filter_map(|one| one.ip.parse().ok()) {
+                if service.exposure() == Some(Exposure::Pool) {
+                    ledger.holders.entry(address).or_default().push(service);
+                } else if !is_ours(service) {
+                    ledger.foreign.insert(address, service);
+                }
+            }
+        }
+        ledger
+    }
+
+    fn assign(&mut self, service: &'a Service, demand: Demand<'a>) -> Option<Assignment> {
+        let found = match demand {
+            Demand::Kept(..) | Demand::Nodes => return None,
+            Demand::Address(address, pool) => match self.obstacle(service, address) {
+                Some(message) => Err(Unmet::new("AddressTaken", message)),
+                None => Ok((address, pool)),
+            },
+            Demand::Pools(pools) => self
+                .shared(service, &pools)
+                .or_else(|| pools.iter().find_map(|pool| Some((self.next_free(pool)?, *pool))))
+                .ok_or_else(|| exhausted(&pools)),
+        };
+        Some(found.map(|(address, pool)| {
+            self.holders.entry(address).or_default().push(service);
+            (address, pool.metadata.name.clone())
+        }))
+    }
+
+    fn obstacle(&self, service: &Service, address: IpAddr) -> Option<String> {
+        if self.nodes.contains(&address) {
+            return Some(format!("{address} is the address of a node: ask for another one"));
+        }
+        if let Some(holder) = self.foreign.get(&address) {
+            let holder = holder.key();
+            return Some(format!("another load balancer has given {address} to Service {holder}: ask for another address"));
+        }
+        sharing::obstacle(self.state, service, address, &self.others(service, address))
+    }
+
+    fn others(&self, service: &Service, address: IpAddr) -> Vec<&'a Service> {
+        let holders = self.holders.get(&address).into_iter().flatten().copied();
+        holders.filter(|holder| holder.key() != service.key()).collect()
+    }
+
+    /// An address of the Service's own namespace that it can share.
+    fn shared(&self, service: &Service, pools: &[&'a AddressPool]) -> Option<(IpAddr, &'a AddressPool)> {
+        service.sharing_key()?;
+        let mut fitting = self.holders.keys().copied().filter(|address| {
+            !sharing::is_foreign(service, &self.others(service, *address)) && self.obstacle(service, *address).is_none()
+        });
+        fitting.find_map(|address| Some((address, *pools.iter().find(|pool| pool.spec.contains(address))?)))
+    }
+
+    fn next_free(&mut self, pool: &'a AddressPool) -> Option<IpAddr> {
+        let unseen = self.unseen.entry(&pool.metadata.name);
+        let unseen = unseen.or_insert_with(|| Box::new(pool.spec.ranges().flat_map(|range| range.addresses())));
+        unseen.find(|address| {
+            !self.holders.contains_key(address) && !self.nodes.contains(address) && !self.foreign.contains_key(address)
+        })
+    }
 }
 
-/// True where neither a Service nor a node has the address.
-pub(super) fn is_free(state: &State, address: IpAddr) -> bool {
-    state.holder(Claim::LoadBalancerIp(address)).is_none() && !nodes::has_address(state, &address.to_string())
-}
-
-fn waits(service: &Service) -> bool {
+fn is_ours(service: &Service) -> bool {
     service.spec.r#type == ServiceType::LoadBalancer
         && service.spec.load_balancer_class.is_none()
-        && service.spec.load_balancer_ip.is_empty()
         && !service.metadata.is_deleting()
         && foreign::of_service(service).is_none()
 }
 
-/// The address that a Service has and may keep, with its pool.
-pub(super) fn kept<'a>(state: &'a State, service: &Service) -> Option<(IpAddr, &'a AddressPool)> {
-    if service.exposure() != Some(Exposure::Pool) {
-        return None;
-    }
-    let present = &service.status.load_balancer.ingress.first()?.ip;
-    let asked = &service.spec.load_balancer_ip;
-    let address = present
-        .parse()
-        .ok()
-        .filter(|_| asked.is_empty() || asked == present)?;
-    Some((address, pool_of(state, address)?))
-}
-
-/// The pool that an address belongs to.
-pub(super) fn pool_of(state: &State, address: IpAddr) -> Option<&AddressPool> {
-    let mut pools = state.list::<AddressPool>(None);
-    pools.find(|pool| !pool.metadata.is_deleting() && pool.spec.contains(address))
+fn exhausted(pools: &[&AddressPool]) -> Unmet {
+    let names: Vec<&str> = pools.iter().map(|pool| pool.metadata.name.as_str()).collect();
+    let message = format!(
+        "all addresses of AddressPool {} are taken: add some, or delete Services of type LoadBalancer",
+        names.join(", ")
+    );
+    Unmet::new("NoFreeAddress", message)
 }

@@ -18,6 +18,7 @@ mod invariants;
 mod job_counts;
 mod jobs;
 mod many;
+mod metallb;
 mod nodes;
 mod outside;
 mod owners;

@@ -13,7 +13,7 @@ use skep_testkit::{ServiceBuilder, service};
 use crate::sim::Sim;
 
 /// Three nodes with an address each.
-fn cluster() -> Sim {
+pub(crate) fn cluster() -> Sim {
     let mut sim = Sim::new();
     for (index, name) in ["a", "b", "c"].into_iter().enumerate() {
         sim.status::<Node>(name, |node| {
@@ -27,21 +27,21 @@ fn cluster() -> Sim {
     sim
 }
 
-fn pool(name: &str, addresses: &[&str]) -> AddressPool {
+pub(crate) fn pool(name: &str, addresses: &[&str]) -> AddressPool {
     let mut pool = AddressPool::default();
     pool.metadata.name = name.to_owned();
     pool.spec.addresses = addresses.iter().map(|text| (*text).to_owned()).collect();
     pool
 }
 
-fn balanced(name: &str, port: i32) -> ServiceBuilder {
+pub(crate) fn balanced(name: &str, port: i32) -> ServiceBuilder {
     service(name)
         .of_type(ServiceType::LoadBalancer)
         .port("", port, port)
 }
 
 /// Where each Service is reached, or why it is not.
-fn told(sim: &Sim) -> String {
+pub(crate) fn told(sim: &Sim) -> String {
     let mut text = String::new();
     for service in sim.state.list::<Service>(None) {
         let addresses = service.status.load_balancer.ingress.iter();
@@ -95,7 +95,7 @@ fn services_get_addresses_of_pools_and_keep_them() {
         asking at [] AddressUnknown: 192.168.2.7 is of no AddressPool: put it into one, or ask for another address
         one at [192.168.1.8] FromPool: 192.168.1.8 is of AddressPool office
         three at [192.168.1.9] FromPool: 192.168.1.9 is of AddressPool office
-        two at [] NoFreeAddress: all addresses of the AddressPools are taken: add some, or delete Services of type LoadBalancer
+        two at [] NoFreeAddress: all addresses of AddressPool office are taken: add some, or delete Services of type LoadBalancer
     "#]].assert_eq(&told(&sim));
     let status = sim.get::<AddressPool>("office").status;
     assert_eq!((status.assigned, status.free), (2, 1));

@@ -34,8 +34,8 @@ pub struct Candidate {
 /// An address that a few nodes watch.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Watch {
-    /// The Service that has the address.
-    pub service: ObjectKey,
+    /// The Services that have the address: several if they share it.
+    pub services: Vec<ObjectKey>,
     /// The nodes that watch it, the preferred one first.
     pub candidates: Vec<Candidate>,
 }
@@ -48,16 +48,21 @@ pub fn watches(facts: &Facts) -> BTreeMap<Ipv4Addr, Watch> {
     let nodes = Known::all(facts);
     let services = facts.list::<Service>(None);
     let pooled = services.filter(|(_, service)| service.exposure() == Some(Exposure::Pool));
-    let watch = |(key, service): (&ObjectKey, &Service)| {
-        let ingress = service.status.load_balancer.ingress.first()?;
-        let address = ingress.ip.parse().ok()?;
+    let mut holders: BTreeMap<Ipv4Addr, Vec<&Service>> = BTreeMap::new();
+    for (_, service) in pooled {
+        let ingress = service.status.load_balancer.ingress.first();
+        if let Some(address) = ingress.and_then(|ingress| ingress.ip.parse().ok()) {
+            holders.entry(address).or_default().push(service);
+        }
+    }
+    let watch = |(address, services): (Ipv4Addr, Vec<&Service>)| {
         let watch = Watch {
-            service: key.clone(),
-            candidates: candidates(facts, service, address, &nodes),
+            services: services.iter().map(|service| service.metadata.key()).collect(),
+            candidates: candidates(facts, &services, address, &nodes),
         };
-        Some((address, watch))
+        (address, watch)
     };
-    pooled.filter_map(watch).collect()
+    holders.into_iter().map(watch).collect()
 }
 
 /// A node that may take traffic of load balancers.
@@ -90,9 +95,9 @@ fn is_lost(node: &Node) -> bool {
     ready.is_some_and(|ready| ready.status == ConditionStatus::Unknown)
 }
 
-fn candidates(facts: &Facts, service: &Service, address: Ipv4Addr, nodes: &[Known<'_>]) -> Vec<Candidate> {
+fn candidates(facts: &Facts, services: &[&Service], address: Ipv4Addr, nodes: &[Known<'_>]) -> Vec<Candidate> {
     let selector = selector(facts, address);
-    let with_endpoints = nodes_with_endpoints(facts, service);
+    let with_endpoints = nodes_serving_all(facts, services);
     let mut ranked: Vec<_> = nodes
         .iter()
         .filter(|known| selector.is_none_or(|selector| selector.matches(&known.node.metadata.labels)))
@@ -114,6 +119,12 @@ fn selector(facts: &Facts, address: Ipv4Addr) -> Option<&LabelSelector> {
     let mut pools = facts.list::<AddressPool>(None).map(|(_, pool)| pool);
     let pool = pools.find(|pool| pool.spec.contains(address.into()))?;
     pool.spec.node_selector.as_ref()
+}
+
+/// The nodes that have endpoints for each Service that needs local ones. If no node has, the first Services are served.
+fn nodes_serving_all<'a>(facts: &'a Facts, services: &[&Service]) -> Option<BTreeSet<&'a str>> {
+    let each = services.iter().filter_map(|service| nodes_with_endpoints(facts, service));
+    each.reduce(|so_far, next| if so_far.is_disjoint(&next) { so_far } else { &so_far & &next })
 }
 
 /// The nodes that pass traffic from outside on to an endpoint, if not all do. Without any endpoint, every node refuses it.

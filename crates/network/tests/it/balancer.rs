@@ -254,6 +254,20 @@ fn an_address_follows_the_endpoints_if_the_policy_is_local() {
 }
 
 #[test]
+fn a_shared_address_is_announced_by_one_node_that_serves_all_its_services() {
+    let mut lan = Lan::new(&["a", "b", "c"], &web("Local"));
+    lan.learn(&balancer("mail", "192.168.0.200", "Local"));
+    lan.learn(&balancer("zone", "192.168.0.200", "Cluster"));
+    lan.learn(&slice("web", &["10.64.1.2@a", "10.64.3.2@c"]));
+    lan.learn(&slice("mail", &["10.64.2.3@b", "10.64.3.3@c"]));
+    lan.run(5 * SECOND);
+    assert_eq!(lan.announcers([192, 168, 0, 200].into()), ["c"]);
+    lan.learn(&slice("mail", &["10.64.2.3@b"]));
+    lan.run(5 * SECOND);
+    assert_eq!(lan.announcers([192, 168, 0, 200].into()), ["b"]);
+}
+
+#[test]
 fn addresses_are_spread_over_the_selected_nodes() {
     let pool =
         pool(json!({"addresses": ["192.168.0.0/24"], "nodeSelector": {"matchLabels": {"edge": "yes"}}}));

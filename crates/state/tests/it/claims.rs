@@ -105,6 +105,34 @@ fn an_address_of_a_pool_is_one_services_and_those_of_nodes_are_shared_port_by_po
 }
 
 #[test]
+fn services_with_one_sharing_key_have_an_address_port_by_port_from_format_10() {
+    let mut state = networked();
+    for (name, key, port) in [("a", "one", 80), ("b", "one", 443), ("c", "one", 80), ("d", "two", 25)] {
+        let balanced = service(name).of_type(ServiceType::LoadBalancer);
+        let mut balanced = balanced.port("", port, port).build();
+        balanced.metadata.annotations = [("metallb.io/allow-shared-ip".to_owned(), key.to_owned())].into();
+        state.accepted(Change::create(balanced));
+    }
+    let address = "192.168.1.9";
+    let joins = |state: &State, name: &str| exposed(state, name, Exposure::Pool, address);
+    state.accepted(joins(&state, "a"));
+    state.refused(joins(&state, "b"));
+    state.accepted(Change::new(Verb::Raise(Format::newest("test"))));
+    state.accepted(joins(&state, "b"));
+    state.refused(joins(&state, "c"));
+    state.refused(joins(&state, "d"));
+    let address = address.parse().unwrap();
+    assert_eq!(state.load_balancer_ips(address, address), 1);
+
+    let mut a: Service = now(&state, "a");
+    a.spec.ports[0].port = 443;
+    assert_eq!(
+        state.refused(Change::update(a)).to_string(),
+        "Service default/a cannot have port 443/TCP of the load balancer's address 192.168.1.9: it belongs to Service default/b"
+    );
+}
+
+#[test]
 fn who_has_what_follows_from_the_objects_after_a_restore_as_before() {
     let mut state = networked();
     state.accepted(Change::create(service("a").cluster_ip("10.96.0.7")));

@@ -121,8 +121,8 @@ impl Announcer {
     fn settle(&mut self) {
         self.election.decide(Instant::now().into_std());
         let announced = self.election.announced();
-        let announced: BTreeMap<Ipv4Addr, ObjectKey> = announced
-            .map(|(address, watch)| (address, watch.service.clone()))
+        let announced: BTreeMap<Ipv4Addr, &[ObjectKey]> = announced
+            .map(|(address, watch)| (address, watch.services.as_slice()))
             .collect();
         let before: BTreeSet<Ipv4Addr> = self.addresses.announced().collect();
         if announced.keys().eq(&before) {
@@ -134,21 +134,20 @@ impl Announcer {
             .collect();
         self.addresses.end(&ended);
         self.heartbeats.send(&self.election, &ended, true);
-        for (address, service) in &announced {
+        for (address, services) in &announced {
             if self.addresses.begin(*address) {
                 let node = &self.handles.config.node_name;
                 self.event(
-                    service,
+                    services,
                     false,
                     "Announced",
-                    format!("node {node} announces {address}"),
+                    &format!("node {node} announces {address}"),
                 );
             }
         }
+        let announced = announced.keys().map(ToString::to_string).collect();
         self.tell();
-        self.handles
-            .addresses
-            .set_announced(announced.keys().map(ToString::to_string).collect());
+        self.handles.addresses.set_announced(announced);
     }
 
     fn report(&self, conflict: &Conflict) {
@@ -163,10 +162,11 @@ impl Announcer {
             conflict.address,
             Heartbeats::PORT,
         );
-        self.event(&watch.service, true, "AddressConflict", message);
+        self.event(&watch.services, true, "AddressConflict", &message);
     }
 
-    fn event(&self, service: &ObjectKey, warning: bool, reason: &str, message: String) {
+    fn event(&self, services: &[ObjectKey], warning: bool, reason: &str, message: &str) {
+for service in services {
         tracing::info!(%service, reason, "{message}");
         self.handles.outbox.event(EventReport {
             kind: "Service".to_owned(),
@@ -174,10 +174,11 @@ impl Announcer {
             name: service.name.clone(),
             warning,
             reason: reason.to_owned(),
-            message,
+            message: message.to_owned(),
             time_millis: clock::now().as_millis(),
             ..EventReport::default()
         });
+}
     }
 }
 

@@ -6,7 +6,7 @@ use skep_api::{FieldError, Object, Protocol, Reason, Resource, Service, ServiceP
 use skep_state::State;
 
 use super::{Privilege, Request, Setting};
-use crate::outside::answers_at_nodes;
+use crate::outside::{answers_at_nodes, foreign_address};
 
 /// Ports below this one are for the machine's own services, as in Linux.
 const UNPRIVILEGED_PORT_MIN: i32 = 1024;
@@ -56,6 +56,14 @@ pub(super) fn privileges(state: &State, service: &Service) -> Vec<Privilege> {
             why,
         );
         privileges.push(privilege.used_for(Rc::clone(&ports)));
+    }
+    if let Some(address) = foreign_address(state, service) {
+        let field = service.metallb_annotation("loadBalancerIPs").map_or_else(
+            || "spec.loadBalancerIP".to_owned(),
+            |(key, _)| format!("metadata.annotations[{key}]"),
+        );
+        let why = format!("{address} belongs to a Service of another namespace");
+        privileges.push(Privilege::new(Setting::Addresses, &address.to_string(), &field, why));
     }
     privileges
 }
