@@ -10,7 +10,7 @@ use skep_state::{Claim, State, StateEvent};
 
 use super::{
     demand::{Demand, Unmet},
-    foreign, listed, metallb, nodes,
+    foreign, listed, metallb, nodes, proxy_ports,
     request::{self, Request},
     sharing,
     vacancies::Vacancies,
@@ -288,13 +288,6 @@ fn at_nodes(state: &State, service: &Service) -> Outcome {
     for port in &service.spec.ports {
         let number = u16::try_from(port.port).unwrap_or_default();
         let holder = state.holder(Claim::NodePort(port.protocol, number));
-        let is_tcp = port.protocol == Protocol::Tcp;
-        if holder.is_none() && is_tcp && nodes::serve_ingresses_at(state, port.port) {
-            let message = format!(
-                "port {number} of the nodes belongs to the proxy for Ingresses: choose another port, or add an AddressPool"
-            );
-            return Outcome::Pending("PortTaken", message);
-        }
         if let Some(holder) = holder.filter(|holder| **holder != key) {
             let protocol = if port.protocol == Protocol::Udp {
                 "UDP port"
@@ -306,6 +299,9 @@ fn at_nodes(state: &State, service: &Service) -> Outcome {
             );
             return Outcome::Pending("PortTaken", message);
         }
+    }
+    if let Some(message) = proxy_ports::conflict(state, service) {
+        return Outcome::Pending("PortTaken", message);
     }
     let addresses = nodes::addresses(state);
     if addresses.is_empty() {

@@ -7,6 +7,7 @@ use skep_api::{
     AddressPool, Exposure, Ingress, IngressClass, Node, NodeAddress, NodeAddressType, NodeIngress, Service,
     ServiceType,
 };
+use skep_controllers::admission;
 use skep_state::Propagation;
 use skep_testkit::{ServiceBuilder, service};
 
@@ -233,6 +234,36 @@ fn an_ingress_has_no_address_while_a_service_holds_its_port() {
     sim.delete::<Service>("edge", Propagation::Background);
     sim.settle();
     assert_eq!(addresses(&sim), 1);
+}
+
+#[test]
+fn a_service_that_is_created_again_is_warned_of_the_proxy_and_can_take_its_port_back() {
+    let mut sim = cluster();
+    let mut edge = balanced("edge", 80).build();
+    sim.create(edge.clone());
+    sim.settle();
+    sim.status::<Node>("a", |node| {
+        node.status.ingress = Some(NodeIngress {
+            http_port: 80,
+            ..NodeIngress::default()
+        });
+    });
+    let at_write = |sim: &Sim, service: &Service| admission::outlook(&sim.state, &service.clone().into()).unwrap();
+    assert_eq!(at_write(&sim, &sim.get("edge")), [""; 0]);
+    sim.delete::<Service>("edge", Propagation::Background);
+    sim.settle();
+    let warning = at_write(&sim, &edge).concat();
+    expect![[r#""#]].assert_eq(&warning);
+    sim.create(edge.clone());
+    sim.settle();
+    let in_status = admission::privileges::warnings(&sim.state);
+    assert_eq!(in_status, [format!("Service default/edge: {warning}")]);
+
+    edge.metadata.annotations = [("skep.io/take-ingress-ports".to_owned(), "true".to_owned())].into();
+    assert_eq!(at_write(&sim, &edge), [""; 0]);
+    sim.edit::<Service>("edge", |live| live.metadata.annotations = edge.metadata.annotations);
+    sim.settle();
+    assert!(told(&sim).starts_with("edge at [10.0.0.1 "), "{}", told(&sim));
 }
 
 #[test]

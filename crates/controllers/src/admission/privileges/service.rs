@@ -5,8 +5,8 @@ use std::{collections::BTreeSet, rc::Rc};
 use skep_api::{FieldError, Object, Protocol, Reason, Resource, Service, ServicePort, reserved_port};
 use skep_state::State;
 
-use super::{Privilege, Request, Setting};
-use crate::outside::{answers_at_nodes, foreign_address};
+use super::{Privilege, Request, Setting, grants::ALL};
+use crate::outside::{TAKE_INGRESS_PORTS, answers_at_nodes, foreign_address, takes_ingress_ports};
 
 /// Ports below this one are for the machine's own services, as in Linux.
 const UNPRIVILEGED_PORT_MIN: i32 = 1024;
@@ -57,15 +57,24 @@ pub(super) fn privileges(state: &State, service: &Service) -> Vec<Privilege> {
         );
         privileges.push(privilege.used_for(Rc::clone(&ports)));
     }
-    if let Some(address) = foreign_address(state, service) {
-        let field = service.metallb_annotation("loadBalancerIPs").map_or_else(
-            || "spec.loadBalancerIP".to_owned(),
-            |(key, _)| format!("metadata.annotations[{key}]"),
-        );
-        let why = format!("{address} belongs to a Service of another namespace");
-        privileges.push(Privilege::new(Setting::Addresses, &address.to_string(), &field, why));
-    }
+    privileges.extend(of_other_namespaces(state, service));
     privileges
+}
+
+/// What the Service takes that other namespaces use.
+fn of_other_namespaces(state: &State, service: &Service) -> impl Iterator<Item = Privilege> {
+    let annotation = |key: &str| format!("metadata.annotations[{key}]");
+    let address = foreign_address(state, service).map(|address| {
+        let stated = service.metallb_annotation("loadBalancerIPs");
+        let field = stated.map_or_else(|| "spec.loadBalancerIP".to_owned(), |(key, _)| annotation(key));
+        let why = format!("{address} belongs to a Service of another namespace");
+        Privilege::new(Setting::Addresses, &address.to_string(), &field, why)
+    });
+    let hosts = takes_ingress_ports(service).then(|| {
+        let why = "the Service may get the requests for the Ingresses of all namespaces".to_owned();
+        Privilege::new(Setting::Hosts, ALL, &annotation(TAKE_INGRESS_PORTS), why)
+    });
+    address.into_iter().chain(hosts)
 }
 
 /// Refuses skep's own ports, whoever asks for them.

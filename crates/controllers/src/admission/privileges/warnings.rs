@@ -4,7 +4,7 @@ use skep_api::{Event, Kind, Object};
 use skep_state::State;
 
 use super::{Hosts, REMEDY, backends, ingress, kinds, service, ungranted};
-use crate::outside::serves;
+use crate::outside::{serves, waits_for_proxy};
 
 /// The reasons of agents' events about a Service and a program of their machine, with their meaning.
 const PORT_CONFLICTS: [(&str, &str); 2] = [
@@ -45,7 +45,8 @@ fn problem(state: &State, hosts: &Hosts<'_>, object: &Object) -> Option<String> 
     let unserved = match object {
         Object::Service(one) => service::reserved(state, &[], one)
             .first()
-            .map(ToString::to_string),
+            .map(ToString::to_string)
+            .or_else(|| waits_for_proxy(state, one)),
         Object::Ingress(one) if serves(state, one) => one.unknown_guards().next().map(ingress::closed_by),
         _ => None,
     };
