@@ -80,6 +80,7 @@ const INFRASTRUCTURE: Resources = &[
     ("cert-manager.io", "clusterissuers"),
     ("gateway.networking.k8s.io", "gatewayclasses"),
     ("networking.k8s.io", "ingressclasses"),
+    ("metallb.io", "ipaddresspools l2advertisements"),
     ("networking.k8s.io", "ipaddresses servicecidrs"),
     ("node.k8s.io", "runtimeclasses"),
     ("scheduling.k8s.io", "priorityclasses"),

@@ -114,6 +114,7 @@ pub fn all() -> Vec<Box<dyn Controller>> {
         Box::new(endpoints::MirrorController),
         Box::new(outside::LoadBalancerController),
         Box::new(outside::AddressPoolController),
+        Box::new(outside::MetallbPoolController),
         Box::new(outside::IngressController),
         Box::new(outside::IngressClassController),
         Box::new(gateway::GatewayController),

@@ -69,7 +69,8 @@ impl State {
 
     /// The Services that have this address of a pool.
     pub fn services_at(&self, address: IpAddr) -> impl Iterator<Item = &Service> {
-        self.holders(Claim::LoadBalancerIp(address)).filter_map(|key| self.get(key))
+        self.holders(Claim::LoadBalancerIp(address))
+            .filter_map(|key| self.get(key))
     }
 
     /// How many addresses of load balancers there are from the first to the last address.
@@ -92,7 +93,8 @@ impl State {
         for claim in claims_of(Some(object)) {
             let is_new = !old.contains(&claim);
             let mut others = self.holders(claim).filter(|holder| **holder != key);
-            let taken = others.find_map(|holder| Some((holder, self.contested(claim, is_new, service, holder)?)));
+            let taken =
+                others.find_map(|holder| Some((holder, self.contested(claim, is_new, service, holder)?)));
             if let Some((holder, claim)) = taken {
                 return Err(Refusal::Taken {
                     kind: object.kind(),
@@ -122,7 +124,8 @@ impl State {
 
     fn holders(&self, claim: Claim) -> impl Iterator<Item = &ObjectKey> {
         let rows = self.indexes.claims.starting_at(claim);
-        rows.take_while(move |(found, _)| *found == claim).map(|(_, key)| key)
+        rows.take_while(move |(found, _)| *found == claim)
+            .map(|(_, key)| key)
     }
 }
 

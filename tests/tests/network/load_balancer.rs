@@ -32,10 +32,14 @@ spec:
 
 /// Two Services that share an address, as manifests for MetalLB write them.
 const SHARED: &str = "
-apiVersion: skep.io/v1
-kind: AddressPool
-metadata: {name: lan}
+{apiVersion: v1, kind: Namespace, metadata: {name: metallb-system}}
+---
+apiVersion: metallb.io/v1beta1
+kind: IPAddressPool
+metadata: {name: lan, namespace: metallb-system}
 spec: {addresses: [192.168.99.190-192.168.99.209]}
+---
+{apiVersion: metallb.io/v1beta1, kind: L2Advertisement, metadata: {name: lan, namespace: metallb-system}}
 ---
 apiVersion: v1
 kind: Service
@@ -85,8 +89,8 @@ impl Site {
     }
 
     fn run_web(&self, node: usize) {
-    let node = &self.cluster.agents[node].name;
-    self.cluster.apply(&format!(
+        let node = &self.cluster.agents[node].name;
+        self.cluster.apply(&format!(
         "{{apiVersion: v1, kind: Pod, metadata: {{name: web, labels: {{app: web}}}}, spec: {{nodeName: {node}, \
          terminationGracePeriodSeconds: 1, containers: [{{name: main, image: '{WEB_V1}', imagePullPolicy: Never}}]}}}}"
     ));
@@ -137,11 +141,15 @@ fn two_services_answer_at_one_address_which_one_node_announces() {
     let site = Site::new();
     site.cluster.apply(SHARED);
     site.run_web(0);
-    eventually("both ports answer", SOON, || (site.answers(80) && site.answers(81)).then_some(()));
+    eventually("both ports answer", SOON, || {
+        (site.answers(80) && site.answers(81)).then_some(())
+    });
     let other = &site.cluster.agents[1 - site.announcer()].name;
     let other = site.cluster.object(&format!("node/{other}"));
     assert!(other["status"]["loadBalancerIPs"].is_null(), "{other}");
 
     site.cluster.ok(&["delete", "service", "web"]);
-    eventually("only the other port answers", SOON, || (!site.answers(80) && site.answers(81)).then_some(()));
+    eventually("only the other port answers", SOON, || {
+        (!site.answers(80) && site.answers(81)).then_some(())
+    });
 }

@@ -54,6 +54,7 @@ fn of_kind(state: &State, object: &Object) -> Result<Vec<String>, Vec<FieldError
         Object::Namespace(namespace) => return Ok(pod_security::of_namespace(state, namespace)),
         Object::PodSecurityConfiguration(one) => return Ok(pod_security::of_configuration(state, one)),
         Object::PersistentVolumeClaim(one) => return claim::check(state, one).map(|()| Vec::new()),
+        Object::Custom(custom) => return Ok(outside::metallb_warnings(state, custom)),
         Object::Service(service) => return Ok(outside::service_warnings(state, service)),
         Object::WorkloadTier(tier) => return Ok(of_tier(state, tier)),
         Object::PriorityClass(class) => return Ok(second_default(state, class).into_iter().collect()),

@@ -29,7 +29,10 @@ pub(super) struct Unmet {
 
 impl Unmet {
     pub(super) fn new(reason: &'static str, message: impl Into<String>) -> Self {
-        Self { reason, message: message.into() }
+        Self {
+            reason,
+            message: message.into(),
+        }
     }
 }
 
@@ -37,10 +40,14 @@ impl<'a> Demand<'a> {
     /// As [`Self::requested`], but annotations that no pool can meet leave a Service where it is reached now: manifests for MetalLB
     /// run in clusters without its pools, too.
     pub(super) fn of(state: &'a State, service: &Service) -> Result<Self, Unmet> {
-        Self::requested(state, service).or_else(|unmet| match Self::meeting(state, service, Request::of_spec(service)) {
-            Ok(kept @ Self::Kept(..)) => Ok(kept),
-            Ok(Self::Nodes | Self::Pools(_)) if service.exposure() == Some(Exposure::Nodes) => Ok(Self::Nodes),
-            _ => Err(unmet),
+        Self::requested(state, service).or_else(|unmet| {
+            match Self::meeting(state, service, Request::of_spec(service)) {
+                Ok(kept @ Self::Kept(..)) => Ok(kept),
+                Ok(Self::Nodes | Self::Pools(_)) if service.exposure() == Some(Exposure::Nodes) => {
+                    Ok(Self::Nodes)
+                }
+                _ => Err(unmet),
+            }
         })
     }
 
@@ -53,7 +60,10 @@ impl<'a> Demand<'a> {
 
     fn meeting(state: &'a State, service: &Service, request: Request<'_>) -> Result<Self, Unmet> {
         let is_asked = |pool: &&AddressPool| request.pool.is_none_or(|name| name == pool.metadata.name);
-        let mut open: Vec<_> = pools(state).filter(is_asked).filter(|pool| is_open_to(state, pool, service)).collect();
+        let mut open: Vec<_> = pools(state)
+            .filter(is_asked)
+            .filter(|pool| is_open_to(state, pool, service))
+            .collect();
         let pool_of = |address: IpAddr| open.iter().copied().find(|pool| pool.spec.contains(address));
         if let Some(address) = held(service).filter(|held| request.address.is_none_or(|asked| asked == *held))
             && let Some(pool) = pool_of(address)
@@ -62,7 +72,9 @@ impl<'a> Demand<'a> {
             return Ok(Self::Kept(address, pool));
         }
         if let Some(name) = request.pool.filter(|_| open.is_empty()) {
-            return Err(pools(state).find(is_asked).map_or_else(|| unknown_pool(name), reserved));
+            return Err(pools(state)
+                .find(is_asked)
+                .map_or_else(|| unknown_pool(name), reserved));
         }
         if let Some(address) = request.address {
             let pool = pool_of(address).ok_or_else(|| outside_pools(state, address, request.pool))?;
@@ -70,10 +82,18 @@ impl<'a> Demand<'a> {
         }
         open.retain(|pool| pool.spec.auto_assign || request.pool.is_some());
         open.sort_by_key(|pool| {
-            let priority = pool.spec.service_allocation.as_ref().map(|allocation| allocation.priority);
+            let priority = pool
+                .spec
+                .service_allocation
+                .as_ref()
+                .map(|allocation| allocation.priority);
             (priority.is_none(), priority == Some(0), priority)
         });
-        Ok(if open.is_empty() { Self::Nodes } else { Self::Pools(open) })
+        Ok(if open.is_empty() {
+            Self::Nodes
+        } else {
+            Self::Pools(open)
+        })
     }
 }
 
@@ -84,14 +104,25 @@ fn pools(state: &State) -> impl Iterator<Item = &AddressPool> {
 
 fn held(service: &Service) -> Option<IpAddr> {
     let first = service.status.load_balancer.ingress.first()?;
-    first.ip.parse().ok().filter(|_| service.exposure() == Some(Exposure::Pool))
+    first
+        .ip
+        .parse()
+        .ok()
+        .filter(|_| service.exposure() == Some(Exposure::Pool))
 }
 
 fn is_open_to(state: &State, pool: &AddressPool, service: &Service) -> bool {
-    let Some(ServiceAllocation { namespaces, namespace_selectors, service_selectors, .. }) = &pool.spec.service_allocation else {
+    let Some(ServiceAllocation {
+        namespaces,
+        namespace_selectors,
+        service_selectors,
+        ..
+    }) = &pool.spec.service_allocation
+    else {
         return true;
     };
-    let selects = |selectors: &[LabelSelector], labels| selectors.iter().any(|selector| selector.matches(labels));
+    let selects =
+        |selectors: &[LabelSelector], labels| selectors.iter().any(|selector| selector.matches(labels));
     let namespace = state.get::<Namespace>(&ObjectKey::cluster(&service.metadata.namespace));
     let has_namespace = namespaces.is_empty() && namespace_selectors.is_empty()
         || namespaces.contains(&service.metadata.namespace)
@@ -100,12 +131,18 @@ fn is_open_to(state: &State, pool: &AddressPool, service: &Service) -> bool {
 }
 
 fn unknown_pool(name: &str) -> Unmet {
-    let message = format!("there is no AddressPool {}: create it, or ask for another pool", name.escape_debug());
+    let message = format!(
+        "there is no AddressPool {}: create it, or ask for another pool",
+        name.escape_debug()
+    );
     Unmet::new("PoolUnknown", message)
 }
 
 fn reserved(pool: &AddressPool) -> Unmet {
-    let message = format!("the serviceAllocation of AddressPool {} leaves this Service out", pool.metadata.name);
+    let message = format!(
+        "the serviceAllocation of AddressPool {} leaves this Service out",
+        pool.metadata.name
+    );
     Unmet::new("PoolReserved", message)
 }
 
@@ -114,7 +151,9 @@ fn outside_pools(state: &State, address: IpAddr, asked: Option<&str>) -> Unmet {
     let message = match (pools(state).find(|pool| pool.spec.contains(address)), asked) {
         (_, Some(name)) => format!("{address} is not of AddressPool {name}: ask for another address or pool"),
         (Some(pool), None) => return reserved(pool),
-        (None, None) => format!("{address} is of no AddressPool: put it into one, or ask for another address"),
+        (None, None) => {
+            format!("{address} is of no AddressPool: put it into one, or ask for another address")
+        }
     };
     Unmet::new("AddressUnknown", message)
 }

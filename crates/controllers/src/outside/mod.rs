@@ -21,6 +21,7 @@ pub(crate) use foreign::update_status;
 pub(crate) use ingress::IngressController;
 pub use ingress::serves;
 pub(crate) use nodes::concerns as concerns_nodes;
+pub(crate) use metallb::{MetallbPoolController, metallb_warnings};
 pub(crate) use pool::AddressPoolController;
 pub(crate) use proxy_ports::{TAKE_INGRESS_PORTS, takes_ingress_ports};
 pub(crate) use service::{LoadBalancerController, answers_at_nodes, foreign_address};

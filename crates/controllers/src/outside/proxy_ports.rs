@@ -19,10 +19,17 @@ pub(crate) fn takes_ingress_ports(service: &Service) -> bool {
 /// Why the proxy keeps the Service from the addresses of the nodes, and the remedies.
 pub(super) fn conflict(state: &State, service: &Service) -> Option<String> {
     let is_proxys = |port: u16| {
-        state.holder(Claim::NodePort(Protocol::Tcp, port)).is_none() && nodes::serve_ingresses_at(state, port.into())
+        state.holder(Claim::NodePort(Protocol::Tcp, port)).is_none()
+            && nodes::serve_ingresses_at(state, port.into())
     };
-    let tcp = service.spec.ports.iter().filter(|port| port.protocol == Protocol::Tcp);
-    let port = tcp.filter_map(|port| port.port.try_into().ok()).find(|port| is_proxys(*port))?;
+    let tcp = service
+        .spec
+        .ports
+        .iter()
+        .filter(|port| port.protocol == Protocol::Tcp);
+    let port = tcp
+        .filter_map(|port| port.port.try_into().ok())
+        .find(|port| is_proxys(*port))?;
     (!takes_ingress_ports(service)).then(|| {
         format!(
             "port {port} of the nodes belongs to the proxy for Ingresses: choose another port, add an AddressPool, or take it from \

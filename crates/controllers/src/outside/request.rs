@@ -23,14 +23,23 @@ impl<'a> Request<'a> {
         let pool = service.metallb_annotation(POOL).map(|(_, pool)| pool);
         let stated = Self::of_spec(service).address;
         let Some((key, list)) = service.metallb_annotation(ADDRESSES) else {
-            return Ok(Self { address: stated, pool });
+            return Ok(Self {
+                address: stated,
+                pool,
+            });
         };
-        let ipv4 = addresses(list).unwrap_or_default().into_iter().filter(IpAddr::is_ipv4);
+        let ipv4 = addresses(list)
+            .unwrap_or_default()
+            .into_iter()
+            .filter(IpAddr::is_ipv4);
         match (&ipv4.collect::<Vec<_>>()[..], stated) {
             (&[address], Some(stated)) if address != stated => Err(format!(
                 "the annotation {key} asks for {address}, and spec.loadBalancerIP for {stated}: remove one of them"
             )),
-            (&[address], _) => Ok(Self { address: Some(address), pool }),
+            (&[address], _) => Ok(Self {
+                address: Some(address),
+                pool,
+            }),
             _ => Err(format!(
                 "the annotation {key} is `{}`: write one address of IPv4",
                 list.escape_debug()
@@ -50,10 +59,15 @@ impl<'a> Request<'a> {
 /// One line for each of MetalLB's annotations that has no effect, or only in part.
 pub(super) fn ignored(service: &Service) -> Vec<String> {
     let line = |(key, value): (&String, &String)| {
-        let name = METALLB_PREFIXES.into_iter().find_map(|prefix| key.strip_prefix(prefix))?;
+        let name = METALLB_PREFIXES
+            .into_iter()
+            .find_map(|prefix| key.strip_prefix(prefix))?;
         let effective = service.metallb_annotation(name).map_or("", |(_, value)| value);
         let why = if !HONOURED.contains(&name) {
-            format!("has no effect: of MetalLB's annotations, skep honours {}", HONOURED.join(", "))
+            format!(
+                "has no effect: of MetalLB's annotations, skep honours {}",
+                HONOURED.join(", ")
+            )
         } else if service.spec.r#type != ServiceType::LoadBalancer {
             "has no effect: the Service is not of type LoadBalancer".to_owned()
         } else if value != effective {

@@ -3,8 +3,8 @@
 use std::{net::IpAddr, time::Duration};
 
 use skep_api::{
-    ADDRESS_SHARING_SINCE, AddressPool, Condition, ConditionStatus, Exposure, Kind, Namespace, ObjectKey, Protocol, Resource,
-    Service, ServicePort, ServiceStatus, ServiceType, reserved_port,
+    ADDRESS_SHARING_SINCE, AddressPool, Condition, ConditionStatus, Exposure, Kind, Namespace, ObjectKey,
+    Protocol, Resource, Service, ServicePort, ServiceStatus, ServiceType, reserved_port,
 };
 use skep_state::{Claim, State, StateEvent};
 
@@ -68,7 +68,8 @@ impl Controller for LoadBalancerController {
             return balanced(state, |_| true);
         }
         if let Some((Some(before), Some(after))) = versions::<Namespace>(event)
-            && (before.metadata.annotations != after.metadata.annotations || before.metadata.labels != after.metadata.labels)
+            && (before.metadata.annotations != after.metadata.annotations
+                || before.metadata.labels != after.metadata.labels)
         {
             return balanced(state, |service| service.metadata.namespace == after.metadata.name);
         }
@@ -148,7 +149,8 @@ pub(crate) fn answers_at_nodes(state: &State, service: &Service) -> bool {
 pub(crate) fn foreign_address(state: &State, service: &Service) -> Option<IpAddr> {
     let address = Request::of(service).ok()?.address?;
     let holders: Vec<&Service> = state.services_at(address).collect();
-    (service.spec.r#type == ServiceType::LoadBalancer && sharing::is_foreign(service, &holders)).then_some(address)
+    (service.spec.r#type == ServiceType::LoadBalancer && sharing::is_foreign(service, &holders))
+        .then_some(address)
 }
 
 /// The events that are news: why the Service has no address or not the requested one, and annotations without effect.
@@ -157,7 +159,10 @@ fn warnings(state: &State, service: &Service, outcome: &Outcome) -> Vec<EventNot
     let ignored = request::ignored(service).into_iter();
     let mut notes: Vec<_> = ignored.map(|line| note("AnnotationIgnored", &line)).collect();
     if let (Outcome::Reached(..), Err(unmet)) = (outcome, Demand::requested(state, service)) {
-        notes.push(note(unmet.reason, &format!("{}; the Service stays where it is", unmet.message)));
+        notes.push(note(
+            unmet.reason,
+            &format!("{}; the Service stays where it is", unmet.message),
+        ));
     }
     notes.retain(|note| !is_recorded(state, note));
     let known = Condition::find(&service.status.conditions, Exposure::CONDITION);
@@ -214,7 +219,9 @@ fn status(ctx: &Context<'_>, service: &Service, outcome: Outcome) -> ServiceStat
             };
             Condition::set(&mut status.conditions, condition);
         }
-        None => status.conditions.retain(|condition| condition.r#type != Exposure::SHAREABLE),
+        None => status
+            .conditions
+            .retain(|condition| condition.r#type != Exposure::SHAREABLE),
     }
     status
 }
@@ -259,14 +266,18 @@ fn outcome(ctx: &Context<'_>, service: &Service) -> Outcome {
         Ok(Demand::Address(..) | Demand::Pools(_)) => {
             let vacancies = ctx.shared.vacancies.get_or_init(|| Vacancies::of(ctx.state));
             let assignment = vacancies.get(&service.key());
-            assignment.expect("vacancies cover each demand on a pool in the same state").clone()
+            assignment
+                .expect("vacancies cover each demand on a pool in the same state")
+                .clone()
         }
         Err(unmet) => Err(unmet),
     };
     match assignment {
-        Ok((address, pool)) => {
-            Outcome::Reached(Exposure::Pool, vec![address], format!("{address} is of AddressPool {pool}"))
-        }
+        Ok((address, pool)) => Outcome::Reached(
+            Exposure::Pool,
+            vec![address],
+            format!("{address} is of AddressPool {pool}"),
+        ),
         Err(Unmet { reason, message }) => Outcome::Pending(reason, message),
     }
 }

@@ -11,17 +11,27 @@ use crate::admission::privileges::{Grants, Setting};
 ///
 /// Anybody can write a sharing key, so the address of another namespace takes a grant too. Admission cannot see to that alone: the
 /// other namespace may get the address after the write.
-pub(super) fn obstacle(state: &State, service: &Service, address: IpAddr, holders: &[&Service]) -> Option<String> {
+pub(super) fn obstacle(
+    state: &State,
+    service: &Service,
+    address: IpAddr,
+    holders: &[&Service],
+) -> Option<String> {
     let first = holders.first()?;
     let belongs = |holder: &Service| format!("{address} belongs to Service {}", holder.key());
     if service.sharing_key().is_none() {
         return Some(format!("{}: ask for another address", belongs(first)));
     }
     if state.format() < ADDRESS_SHARING_SINCE {
-        return Some(format!("{}: sharing it needs all servers at format {ADDRESS_SHARING_SINCE}", belongs(first)));
+        return Some(format!(
+            "{}: sharing it needs all servers at format {ADDRESS_SHARING_SINCE}",
+            belongs(first)
+        ));
     }
     let namespace = &service.metadata.namespace;
-    if is_foreign(service, holders) && !Grants::of(state, namespace).allows(Setting::Addresses, &address.to_string()) {
+    if is_foreign(service, holders)
+        && !Grants::of(state, namespace).allows(Setting::Addresses, &address.to_string())
+    {
         return Some(format!(
             "{}: to share it, an administrator lists it in the annotation {} of namespace {namespace}",
             belongs(first),
@@ -54,7 +64,9 @@ pub(super) fn terms(service: &Service) -> Option<String> {
     let is_local = service.spec.external_traffic_policy == Some(TrafficPolicy::Local);
     let policy = if is_local { "Local" } else { "Cluster" };
     let selector = &service.spec.selector;
-    Some(format!("key {key:?}, externalTrafficPolicy {policy}, selector {selector:?}"))
+    Some(format!(
+        "key {key:?}, externalTrafficPolicy {policy}, selector {selector:?}"
+    ))
 }
 
 fn is_edited(service: &Service) -> bool {

@@ -37,7 +37,12 @@ impl Vacancies {
         let services = state.list::<Service>(None).filter(|service| is_ours(service));
         let demands = services.filter_map(|service| Some((service, Demand::of(state, service).ok()?)));
         let mut demands: Vec<_> = demands.collect();
-        demands.sort_by_key(|(service, demand)| (matches!(demand, Demand::Pools(_)), service.metadata.creation_timestamp));
+        demands.sort_by_key(|(service, demand)| {
+            (
+                matches!(demand, Demand::Pools(_)),
+                service.metadata.creation_timestamp,
+            )
+        });
         let mut ledger = Ledger::of(state);
         let assign = |(service, demand)| Some((Service::key(service), ledger.assign(service, demand)?));
         Self(demands.into_iter().filter_map(assign).collect())
@@ -59,7 +64,10 @@ impl<'a> Ledger<'a> {
             foreign: BTreeMap::new(),
             unseen: BTreeMap::new(),
         };
-        for service in state.list::<Service>(None).filter(|service| service.spec.r#type == ServiceType::LoadBalancer) {
+        for service in state
+            .list::<Service>(None)
+            .filter(|service| service.spec.r#type == ServiceType::LoadBalancer)
+        {
             let listed = service.status.load_balancer.ingress.iter();
             for address in listed.filter_map(|one| one.ip.parse().ok()) {
                 if service.exposure() == Some(Exposure::Pool) {
@@ -96,7 +104,9 @@ impl<'a> Ledger<'a> {
         }
         if let Some(holder) = self.foreign.get(&address) {
             let holder = holder.key();
-            return Some(format!("another load balancer has given {address} to Service {holder}: ask for another address"));
+            return Some(format!(
+                "another load balancer has given {address} to Service {holder}: ask for another address"
+            ));
         }
         sharing::obstacle(self.state, service, address, &self.others(service, address))
     }
@@ -110,16 +120,20 @@ impl<'a> Ledger<'a> {
     fn shared(&self, service: &Service, pools: &[&'a AddressPool]) -> Option<(IpAddr, &'a AddressPool)> {
         service.sharing_key()?;
         let mut fitting = self.holders.keys().copied().filter(|address| {
-            !sharing::is_foreign(service, &self.others(service, *address)) && self.obstacle(service, *address).is_none()
+            !sharing::is_foreign(service, &self.others(service, *address))
+                && self.obstacle(service, *address).is_none()
         });
         fitting.find_map(|address| Some((address, *pools.iter().find(|pool| pool.spec.contains(address))?)))
     }
 
     fn next_free(&mut self, pool: &'a AddressPool) -> Option<IpAddr> {
         let unseen = self.unseen.entry(&pool.metadata.name);
-        let unseen = unseen.or_insert_with(|| Box::new(pool.spec.ranges().flat_map(|range| range.addresses())));
+        let unseen =
+            unseen.or_insert_with(|| Box::new(pool.spec.ranges().flat_map(|range| range.addresses())));
         unseen.find(|address| {
-            !self.holders.contains_key(address) && !self.nodes.contains(address) && !self.foreign.contains_key(address)
+            !self.holders.contains_key(address)
+                && !self.nodes.contains(address)
+                && !self.foreign.contains_key(address)
         })
     }
 }

@@ -3,12 +3,12 @@
 use std::collections::BTreeSet;
 
 use expect_test::expect;
-use skep_api::{AddressPool, Namespace, Object, Service};
+use skep_api::{AddressPool, Namespace, Node, Object, Service, admit::Validation, yaml};
 use skep_controllers::admission::{
     outlook,
     privileges::{Request, check},
 };
-use skep_state::Propagation;
+use skep_state::{Change, DeleteOptions, Propagation};
 use skep_testkit::namespace;
 
 use crate::{
@@ -39,7 +39,10 @@ fn office() -> Sim {
 
 fn annotate(sim: &mut Sim, service: &str, key: &str, value: &str) {
     sim.edit::<Service>(service, |service| {
-        service.metadata.annotations.insert(key.to_owned(), value.to_owned());
+        service
+            .metadata
+            .annotations
+            .insert(key.to_owned(), value.to_owned());
     });
     sim.settle();
 }
@@ -61,13 +64,29 @@ fn annotations_ask_for_an_address_or_a_pool() {
     for (name, annotations, spec) in [
         ("any", "", ""),
         ("first", "metallb.io/loadBalancerIPs: 192.168.1.8", ""),
-        ("old-prefix", "metallb.universe.tf/loadBalancerIPs: 'fd00::1, 192.168.1.12'", ""),
+        (
+            "old-prefix",
+            "metallb.universe.tf/loadBalancerIPs: 'fd00::1, 192.168.1.12'",
+            "",
+        ),
         ("pool", "metallb.universe.tf/address-pool: spare", ""),
         ("pool-full", "metallb.io/address-pool: spare", ""),
-        ("pool-other", "metallb.io/address-pool: spare", "loadBalancerIP: 192.168.1.11"),
+        (
+            "pool-other",
+            "metallb.io/address-pool: spare",
+            "loadBalancerIP: 192.168.1.11",
+        ),
         ("pool-unknown", "metallb.io/address-pool: attic", ""),
-        ("twice", "metallb.io/loadBalancerIPs: 192.168.1.10", "loadBalancerIP: 192.168.1.11"),
-        ("two", "metallb.io/loadBalancerIPs: '192.168.1.10,192.168.1.11'", ""),
+        (
+            "twice",
+            "metallb.io/loadBalancerIPs: 192.168.1.10",
+            "loadBalancerIP: 192.168.1.11",
+        ),
+        (
+            "two",
+            "metallb.io/loadBalancerIPs: '192.168.1.10,192.168.1.11'",
+            "",
+        ),
     ] {
         sim.create(balancer(name, annotations, &format!("{}, {spec}", port(80))));
     }
@@ -113,8 +132,15 @@ fn annotations_without_effect_are_reported_at_the_write_and_as_events() {
     sim.create(service);
     sim.settle();
     let events = events(&mut sim);
-    assert!(warnings.iter().all(|warning| events.contains(warning)), "{events}");
-    let theirs = balancer("web", annotations, "ports: [{port: 80}], loadBalancerClass: example.com/lb");
+    assert!(
+        warnings.iter().all(|warning| events.contains(warning)),
+        "{events}"
+    );
+    let theirs = balancer(
+        "web",
+        annotations,
+        "ports: [{port: 80}], loadBalancerClass: example.com/lb",
+    );
     assert_eq!(outlook(&sim.state, &theirs).unwrap(), [""; 0]);
 }
 
@@ -124,12 +150,24 @@ fn services_share_an_address_with_one_key_distinct_ports_and_fitting_policies() 
     let other_key = "metallb.io/allow-shared-ip: other, metallb.io/loadBalancerIPs: 192.168.1.9";
     for (name, annotations, spec) in [
         ("a-tcp", SHARED, "selector: {app: dns}, ports: [{port: 53}]"),
-        ("b-udp", "metallb.universe.tf/allow-shared-ip: key", "selector: {app: dns}, ports: [{port: 53, protocol: UDP}]"),
+        (
+            "b-udp",
+            "metallb.universe.tf/allow-shared-ip: key",
+            "selector: {app: dns}, ports: [{port: 53, protocol: UDP}]",
+        ),
         ("c-port", SHARED, "selector: {app: dns}, ports: [{port: 53}]"),
         ("d-key", other_key, "selector: {app: dns}, ports: [{port: 1}]"),
         ("e-none", "", "loadBalancerIP: 192.168.1.9, ports: [{port: 2}]"),
-        ("f-pods", SHARED, "externalTrafficPolicy: Local, selector: {app: web}, ports: [{port: 3}]"),
-        ("g-local", SHARED, "externalTrafficPolicy: Local, selector: {app: dns}, ports: [{port: 4}]"),
+        (
+            "f-pods",
+            SHARED,
+            "externalTrafficPolicy: Local, selector: {app: web}, ports: [{port: 3}]",
+        ),
+        (
+            "g-local",
+            SHARED,
+            "externalTrafficPolicy: Local, selector: {app: dns}, ports: [{port: 4}]",
+        ),
     ] {
         sim.create(balancer(name, annotations, spec));
     }
@@ -159,7 +197,10 @@ fn the_address_of_another_namespace_takes_a_grant() {
     let mut sim = office();
     sim.create(namespace("bank"));
     let write = |sim: &Sim, service: &Object| {
-        let request = Request { is_administrator: false, api_ports: &[] };
+        let request = Request {
+            is_administrator: false,
+            api_ports: &[],
+        };
         check(&sim.state, request, None, service).map_err(|errors| errors[0].to_string())
     };
     let asking = balancer("asking", SHARED, &port(8080));
@@ -172,7 +213,8 @@ fn the_address_of_another_namespace_takes_a_grant() {
     sim.settle();
     expect![[r#""#]].assert_eq(&told(&sim));
     sim.edit::<Namespace>("default", |namespace| {
-        namespace.metadata.annotations = [("skep.io/allow-addresses".to_owned(), "192.168.1.9".to_owned())].into();
+        namespace.metadata.annotations =
+            [("skep.io/allow-addresses".to_owned(), "192.168.1.9".to_owned())].into();
     });
     assert_eq!(write(&sim, &asking), Ok(Vec::new()));
     sim.settle();
@@ -182,12 +224,20 @@ fn the_address_of_another_namespace_takes_a_grant() {
 #[test]
 fn an_address_that_another_load_balancer_has_given_is_not_given_again() {
     let mut sim = office();
-    sim.create(balancer("theirs", "", "ports: [{port: 80}], loadBalancerClass: example.com/lb"));
+    sim.create(balancer(
+        "theirs",
+        "",
+        "ports: [{port: 80}], loadBalancerClass: example.com/lb",
+    ));
     sim.status::<Service>("theirs", |theirs| {
         theirs.status.load_balancer.ingress = serde_json::from_str(r#"[{"ip": "192.168.1.8"}]"#).unwrap();
     });
     sim.create(balancer("any", "", &port(80)));
-    sim.create(balancer("asking", "metallb.io/loadBalancerIPs: 192.168.1.8", &port(80)));
+    sim.create(balancer(
+        "asking",
+        "metallb.io/loadBalancerIPs: 192.168.1.8",
+        &port(80),
+    ));
     sim.settle();
     expect![[r#""#]].assert_eq(&told(&sim));
 }
@@ -198,9 +248,17 @@ fn a_reserved_pool_serves_its_services_first_and_no_others() {
     sim.create(namespace("bank"));
     for (name, address, allocation) in [
         ("a-last", "192.168.2.1", "namespaces: [bank]"),
-        ("b-second", "192.168.2.2", "priority: 20, namespaceSelectors: [{matchLabels: {kubernetes.io/metadata.name: bank}}]"),
+        (
+            "b-second",
+            "192.168.2.2",
+            "priority: 20, namespaceSelectors: [{matchLabels: {kubernetes.io/metadata.name: bank}}]",
+        ),
         ("c-first", "192.168.2.3", "priority: 10, namespaces: [bank]"),
-        ("mail", "192.168.2.4-192.168.2.5", "serviceSelectors: [{matchLabels: {app: mail}}]"),
+        (
+            "mail",
+            "192.168.2.4-192.168.2.5",
+            "serviceSelectors: [{matchLabels: {app: mail}}]",
+        ),
     ] {
         sim.create(manifest(&format!(
             "{{apiVersion: skep.io/v1, kind: AddressPool, metadata: {{name: {name}}},
@@ -210,8 +268,207 @@ fn a_reserved_pool_serves_its_services_first_and_no_others() {
     for name in ["bank/s1", "bank/s2", "bank/s3", "bank/s4", "mail"] {
         sim.create(balancer(name, "", &port(80)));
     }
-    sim.create(balancer("by-address", "metallb.io/loadBalancerIPs: 192.168.2.5", &port(80)));
+    sim.create(balancer(
+        "by-address",
+        "metallb.io/loadBalancerIPs: 192.168.2.5",
+        &port(80),
+    ));
     sim.create(balancer("by-name", "metallb.io/address-pool: c-first", &port(80)));
     sim.settle();
     expect![[r#""#]].assert_eq(&told(&sim));
+}
+
+/// With the namespace `metallb-system`.
+fn migrated() -> Sim {
+    let mut sim = cluster();
+    sim.create(namespace("metallb-system"));
+    sim
+}
+
+/// Creates or replaces an object of MetalLB's, and returns the warnings for its author. `name` may be `NAMESPACE/NAME`.
+fn apply(sim: &mut Sim, kind: &str, name: &str, rest: &str) -> Vec<String> {
+    let (namespace, name) = name.split_once('/').unwrap_or(("metallb-system", name));
+    let text = format!(
+        "{{apiVersion: metallb.io/v1beta1, kind: {kind}, metadata: {{name: {name}, namespace: {namespace}, labels: {{site: {name}}}}}, {rest}}}"
+    );
+    let document = yaml::documents(&text).unwrap().remove(0);
+    let mut object = sim.state.decode(document, Validation::Strict).unwrap().object;
+    let warnings = outlook(&sim.state, &object).unwrap();
+    match sim.state.object(object.kind(), &object.key()) {
+        Some(live) => {
+            *object.meta_mut() = live.meta().clone();
+            sim.propose(Change::update(object)).unwrap();
+        }
+        None => sim.create(object),
+    }
+    sim.settle();
+    warnings
+}
+
+fn first_pool(sim: &Sim) -> Object {
+    let kind = sim.state.catalog().find("ipaddresspools").unwrap();
+    Object::clone(sim.state.objects(kind, None).next().unwrap())
+}
+
+#[test]
+fn an_ip_address_pool_gives_addresses_until_it_is_deleted() {
+    let mut sim = migrated();
+    let spec = "spec: {addresses: [192.168.1.255-192.168.2.2, 192.168.3.9/31], avoidBuggyIPs: true}";
+    assert_eq!(apply(&mut sim, "IPAddressPool", "lan", spec), [""; 0]);
+    let spare =
+        "spec: {addresses: [192.168.4.0/32], autoAssign: false, serviceAllocation: {namespaces: [default]}}";
+    apply(&mut sim, "IPAddressPool", "spare", spare);
+    assert_eq!(apply(&mut sim, "L2Advertisement", "all", ""), [""; 0]);
+    sim.create(balancer("web", "", &port(80)));
+    sim.create(balancer("mail", "metallb.io/address-pool: spare", &port(80)));
+    sim.advance(20);
+    expect![[r#""#]].assert_eq(&(told(&sim) + &events(&mut sim)));
+    let (lan, spare) = (
+        sim.get::<AddressPool>("lan").spec,
+        sim.get::<AddressPool>("spare").spec,
+    );
+    assert_eq!(
+        lan.addresses,
+        ["192.168.2.1-192.168.2.2", "192.168.3.8-192.168.3.9"]
+    );
+    assert_eq!(lan.node_selector, None);
+    assert!(!spare.auto_assign && spare.service_allocation.is_some());
+    let source = first_pool(&sim);
+    expect![[r#""#]].assert_eq(&source.to_value()["status"].to_string());
+    sim.propose(Change::delete(&source, DeleteOptions::default()))
+        .unwrap();
+    sim.settle();
+    assert!(told(&sim).contains("web at [10.0.0.1 "), "{}", told(&sim));
+}
+
+#[test]
+fn advertisements_select_the_nodes_that_announce() {
+    let mut sim = migrated();
+    let label = |sim: &mut Sim, name: &str, rack: &str| {
+        sim.edit::<Node>(name, |node| {
+            let labels = [("kubernetes.io/hostname", name), ("rack", rack)];
+            node.metadata
+                .labels
+                .extend(labels.map(|(key, value)| (key.to_owned(), value.to_owned())));
+        });
+        sim.settle();
+    };
+    for (name, rack) in [("a", "one"), ("b", "two"), ("c", "three")] {
+        label(&mut sim, name, rack);
+    }
+    let announcing = |sim: &Sim| {
+        let selector = sim
+            .get::<AddressPool>("lan")
+            .spec
+            .node_selector
+            .unwrap_or_default();
+        let nodes = sim
+            .state
+            .list::<Node>(None)
+            .filter(|node| selector.matches(&node.metadata.labels));
+        nodes.map(|node| node.metadata.name.clone()).collect::<String>()
+    };
+    apply(
+        &mut sim,
+        "IPAddressPool",
+        "lan",
+        "spec: {addresses: [192.168.1.8/30]}",
+    );
+    apply(
+        &mut sim,
+        "L2Advertisement",
+        "other",
+        "spec: {ipAddressPools: [attic]}",
+    );
+    sim.advance(20);
+    assert_eq!(announcing(&sim), "");
+    expect![[r#""#]].assert_eq(&events(&mut sim));
+    let by_name = "spec: {ipAddressPools: [lan], nodeSelectors: [{matchLabels: {rack: one}}]}";
+    apply(&mut sim, "L2Advertisement", "by-name", by_name);
+    assert_eq!(announcing(&sim), "a");
+    let by_label = "spec: {ipAddressPoolSelectors: [{matchLabels: {site: lan}}], nodeSelectors: [{matchLabels: {rack: two}}]}";
+    apply(&mut sim, "L2Advertisement", "by-label", by_label);
+    assert_eq!(announcing(&sim), "ab");
+    label(&mut sim, "c", "two");
+    assert_eq!(announcing(&sim), "abc");
+}
+
+#[test]
+fn what_is_not_honoured_of_pools_is_reported_and_takes_no_address_away() {
+    let mut sim = migrated();
+    sim.create(pool("office", &["192.168.9.9"]));
+    sim.create(balancer("web", "metallb.io/address-pool: lan", &port(80)));
+    let warnings = [
+        (
+            "L2Advertisement",
+            "all",
+            "spec: {interfaces: [eth1], serviceSelectors: []}",
+        ),
+        (
+            "IPAddressPool",
+            "lan",
+            "spec: {addresses: [192.168.1.8/30, 'fd00::/64']}",
+        ),
+        ("IPAddressPool", "lan", "spec: {addresses: [192.168.1.8-]}"),
+        ("IPAddressPool", "office", "spec: {addresses: [192.168.2.8/30]}"),
+    ]
+    .map(|(kind, name, spec)| apply(&mut sim, kind, name, spec))
+    .concat();
+    let events = events(&mut sim);
+    expect![[r#""#]].assert_eq(&events);
+    assert!(
+        warnings.len() == 3 && warnings.iter().all(|one| events.contains(one)),
+        "{warnings:?}"
+    );
+    assert!(told(&sim).starts_with("web at [192.168.1.8]"), "{}", told(&sim));
+    assert_eq!(sim.get::<AddressPool>("office").spec.addresses, ["192.168.9.9"]);
+}
+
+#[test]
+fn a_pool_in_another_namespace_takes_a_grant_of_all_addresses() {
+    let mut sim = migrated();
+    let warnings = apply(
+        &mut sim,
+        "IPAddressPool",
+        "default/lan",
+        "spec: {addresses: [192.168.1.8/30]}",
+    );
+    expect![[r#""#]].assert_eq(&warnings.concat());
+    for (grant, counts) in [("192.168.1.8", false), ("*", true), ("", false)] {
+        sim.edit::<Namespace>("default", |namespace| {
+            namespace.metadata.annotations =
+                [("skep.io/allow-addresses".to_owned(), grant.to_owned())].into();
+        });
+        sim.settle();
+        assert_eq!(sim.find::<AddressPool>("lan").is_some(), counts, "{grant}");
+    }
+}
+
+#[test]
+fn pools_are_left_to_a_metallb_that_runs_even_for_a_class_only() {
+    let mut sim = migrated();
+    apply(
+        &mut sim,
+        "IPAddressPool",
+        "lan",
+        "spec: {addresses: [192.168.1.8/30]}",
+    );
+    sim.create(balancer("web", "", &port(80)));
+    let mut controller = skep_testkit::deployment("metallb", 1).build();
+    let template = &mut controller.spec.template;
+    template
+        .metadata
+        .labels
+        .insert("component".into(), "controller".into());
+    template.spec.containers[0].args = vec!["--lb-class=metallb".to_owned()];
+    sim.create(controller);
+    sim.settle();
+    assert!(told(&sim).starts_with("web at [10.0.0.1 "), "{}", told(&sim));
+    assert_eq!(
+        apply(&mut sim, "L2Advertisement", "all", "spec: {interfaces: [eth1]}"),
+        [""; 0]
+    );
+    sim.delete::<skep_api::Deployment>("metallb", Propagation::Background);
+    sim.settle();
+    assert!(told(&sim).starts_with("web at [192.168.1.8]"), "{}", told(&sim));
 }

@@ -248,7 +248,8 @@ fn a_service_that_is_created_again_is_warned_of_the_proxy_and_can_take_its_port_
             ..NodeIngress::default()
         });
     });
-    let at_write = |sim: &Sim, service: &Service| admission::outlook(&sim.state, &service.clone().into()).unwrap();
+    let at_write =
+        |sim: &Sim, service: &Service| admission::outlook(&sim.state, &service.clone().into()).unwrap();
     assert_eq!(at_write(&sim, &sim.get("edge")), [""; 0]);
     sim.delete::<Service>("edge", Propagation::Background);
     sim.settle();
@@ -261,7 +262,9 @@ fn a_service_that_is_created_again_is_warned_of_the_proxy_and_can_take_its_port_
 
     edge.metadata.annotations = [("skep.io/take-ingress-ports".to_owned(), "true".to_owned())].into();
     assert_eq!(at_write(&sim, &edge), [""; 0]);
-    sim.edit::<Service>("edge", |live| live.metadata.annotations = edge.metadata.annotations);
+    sim.edit::<Service>("edge", |live| {
+        live.metadata.annotations = edge.metadata.annotations
+    });
     sim.settle();
     assert!(told(&sim).starts_with("edge at [10.0.0.1 "), "{}", told(&sim));
 }

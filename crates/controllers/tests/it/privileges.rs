@@ -98,7 +98,12 @@ fn a_privilege_needs_an_administrator_or_the_grant_that_the_refusal_names() {
         "type: LoadBalancer, ports: [{port: 5432}]",
     );
     let annotated = "name: web, annotations: {skep.io/take-ingress-ports: 'true'}";
-    let taking = object("v1", "Service", annotated, "type: LoadBalancer, ports: [{port: 8080}]");
+    let taking = object(
+        "v1",
+        "Service",
+        annotated,
+        "type: LoadBalancer, ports: [{port: 8080}]",
+    );
     let acme = "https://127.0.0.1:8443/x";
     for (object, field, setting, value) in [
         (balancer(22), "spec.ports[0].port", "ports", "20-25"),
@@ -108,7 +113,12 @@ fn a_privilege_needs_an_administrator_or_the_grant_that_the_refusal_names() {
             "ports",
             "5432",
         ),
-        (taking, "metadata.annotations[skep.io/take-ingress-ports]", "hosts", "*"),
+        (
+            taking,
+            "metadata.annotations[skep.io/take-ingress-ports]",
+            "hosts",
+            "*",
+        ),
         (external, "spec.externalIPs[0]", "addresses", "10.244.1.0/24"),
         (
             ingress("", &rule("bank.example.com", "/login")),

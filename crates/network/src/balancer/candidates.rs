@@ -95,7 +95,12 @@ fn is_lost(node: &Node) -> bool {
     ready.is_some_and(|ready| ready.status == ConditionStatus::Unknown)
 }
 
-fn candidates(facts: &Facts, services: &[&Service], address: Ipv4Addr, nodes: &[Known<'_>]) -> Vec<Candidate> {
+fn candidates(
+    facts: &Facts,
+    services: &[&Service],
+    address: Ipv4Addr,
+    nodes: &[Known<'_>],
+) -> Vec<Candidate> {
     let selector = selector(facts, address);
     let with_endpoints = nodes_serving_all(facts, services);
     let mut ranked: Vec<_> = nodes
@@ -123,8 +128,16 @@ fn selector(facts: &Facts, address: Ipv4Addr) -> Option<&LabelSelector> {
 
 /// The nodes that have endpoints for each Service that needs local ones. If no node has, the first Services are served.
 fn nodes_serving_all<'a>(facts: &'a Facts, services: &[&Service]) -> Option<BTreeSet<&'a str>> {
-    let each = services.iter().filter_map(|service| nodes_with_endpoints(facts, service));
-    each.reduce(|so_far, next| if so_far.is_disjoint(&next) { so_far } else { &so_far & &next })
+    let each = services
+        .iter()
+        .filter_map(|service| nodes_with_endpoints(facts, service));
+    each.reduce(|so_far, next| {
+        if so_far.is_disjoint(&next) {
+            so_far
+        } else {
+            &so_far & &next
+        }
+    })
 }
 
 /// The nodes that pass traffic from outside on to an endpoint, if not all do. Without any endpoint, every node refuses it.

@@ -76,7 +76,11 @@ impl Lan {
     }
 
     fn stand(&mut self, name: &str, standing: Standing) {
-        self.nodes.get_mut(name).unwrap().election.stand(standing, self.now);
+        self.nodes
+            .get_mut(name)
+            .unwrap()
+            .election
+            .stand(standing, self.now);
         self.note(&format!("{name} is {standing:?}"));
     }
 

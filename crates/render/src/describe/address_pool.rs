@@ -27,7 +27,11 @@ fn reservation(page: &mut Page, allocation: &ServiceAllocation) {
     page.heading(0, "Service Allocation");
     page.field(1, "Priority", allocation.priority.to_string());
     page.field_if(1, "Namespaces", allocation.namespaces.join(", "));
-    page.field_if(1, "Namespace Selectors", selectors(&allocation.namespace_selectors));
+    page.field_if(
+        1,
+        "Namespace Selectors",
+        selectors(&allocation.namespace_selectors),
+    );
     page.field_if(1, "Service Selectors", selectors(&allocation.service_selectors));
 }
 

@@ -107,7 +107,12 @@ fn an_address_of_a_pool_is_one_services_and_those_of_nodes_are_shared_port_by_po
 #[test]
 fn services_with_one_sharing_key_have_an_address_port_by_port_from_format_10() {
     let mut state = networked();
-    for (name, key, port) in [("a", "one", 80), ("b", "one", 443), ("c", "one", 80), ("d", "two", 25)] {
+    for (name, key, port) in [
+        ("a", "one", 80),
+        ("b", "one", 443),
+        ("c", "one", 80),
+        ("d", "two", 25),
+    ] {
         let balanced = service(name).of_type(ServiceType::LoadBalancer);
         let mut balanced = balanced.port("", port, port).build();
         balanced.metadata.annotations = [("metallb.io/allow-shared-ip".to_owned(), key.to_owned())].into();

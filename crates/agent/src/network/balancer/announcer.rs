@@ -166,19 +166,19 @@ impl Announcer {
     }
 
     fn event(&self, services: &[ObjectKey], warning: bool, reason: &str, message: &str) {
-for service in services {
-        tracing::info!(%service, reason, "{message}");
-        self.handles.outbox.event(EventReport {
-            kind: "Service".to_owned(),
-            namespace: service.namespace.clone(),
-            name: service.name.clone(),
-            warning,
-            reason: reason.to_owned(),
-            message: message.to_owned(),
-            time_millis: clock::now().as_millis(),
-            ..EventReport::default()
-        });
-}
+        for service in services {
+            tracing::info!(%service, reason, "{message}");
+            self.handles.outbox.event(EventReport {
+                kind: "Service".to_owned(),
+                namespace: service.namespace.clone(),
+                name: service.name.clone(),
+                warning,
+                reason: reason.to_owned(),
+                message: message.to_owned(),
+                time_millis: clock::now().as_millis(),
+                ..EventReport::default()
+            });
+        }
     }
 }
 

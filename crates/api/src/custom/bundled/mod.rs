@@ -18,7 +18,7 @@ use crate::{
 /// The first format with bundled definitions. A replica refuses objects of a kind that it lacks, so another kind needs another format.
 pub const BUNDLED_SINCE: u32 = 10;
 
-const FILES: [&str; 1] = [include_str!("gateway.yaml")];
+const FILES: [&str; 2] = [include_str!("gateway.yaml"), include_str!("metallb.yaml")];
 
 pub(super) static ALL: LazyLock<Vec<Definition>> =
     LazyLock::new(|| FILES.into_iter().flat_map(read).collect());
@@ -41,6 +41,7 @@ struct Entry {
     versions: Vec<String>,
     description: String,
     columns: Vec<CustomResourceColumnDefinition>,
+    optional_spec: bool,
     spec: Value,
     status: Value,
 }
@@ -56,9 +57,12 @@ fn read(text: &str) -> Vec<Definition> {
 impl Entry {
     fn resource(self, group: &str, categories: &[String]) -> CustomResourceDefinition {
         let has_status = !self.status.is_null();
-        let mut schema = json!({ "type": "object", "description": self.description, "required": ["spec"], "properties": {
+        let mut schema = json!({ "type": "object", "description": self.description, "properties": {
             "apiVersion": { "type": "string" }, "kind": { "type": "string" }, "metadata": { "type": "object" }, "spec": self.spec,
         } });
+        if !self.optional_spec {
+            schema["required"] = json!(["spec"]);
+        }
         if has_status {
             schema["properties"]["status"] = self.status;
         }

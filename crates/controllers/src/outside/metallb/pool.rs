@@ -1,0 +1,84 @@
+//! Translates an IPAddressPool into an AddressPool.
+
+use std::net::{IpAddr, Ipv4Addr};
+
+use serde::Deserialize;
+use skep_api::{AddressPool, AddressRange, CustomObject, ServiceAllocation, validate};
+
+const HONOURED: [&str; 4] = ["addresses", "autoAssign", "avoidBuggyIPs", "serviceAllocation"];
+
+#[derive(Default, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+struct Spec {
+    addresses: Vec<String>,
+    auto_assign: Option<bool>,
+    #[serde(rename = "avoidBuggyIPs")]
+    avoid_buggy_ips: bool,
+    service_allocation: Option<ServiceAllocation>,
+}
+
+pub(super) struct Translation {
+    /// Without a node selector; `None` if it would be invalid.
+    pub(super) pool: Option<AddressPool>,
+    pub(super) problems: Vec<String>,
+}
+
+pub(super) fn translate(source: &CustomObject) -> Translation {
+    let mut problems = super::ignored_fields(source, &HONOURED);
+    let pool = super::spec(source).and_then(|spec| pool(&source.metadata.name, spec, &mut problems));
+    problems.extend(
+        pool.as_ref()
+            .err()
+            .map(|why| format!("{why}; this version of the pool is not used")),
+    );
+    Translation {
+        pool: pool.ok(),
+        problems,
+    }
+}
+
+fn pool(name: &str, spec: Spec, problems: &mut Vec<String>) -> Result<AddressPool, String> {
+    let mut pool = AddressPool::default();
+    name.clone_into(&mut pool.metadata.name);
+    pool.spec.auto_assign = spec.auto_assign.unwrap_or(true);
+    pool.spec.service_allocation = spec.service_allocation;
+    for (index, entry) in spec.addresses.into_iter().enumerate() {
+        if entry.contains(':') {
+            problems.push(format!(
+                "spec.addresses[{index}]: `{entry}` is left out: Services have addresses of IPv4"
+            ));
+        } else {
+            pool.spec.addresses.push(whole_block(&entry).unwrap_or(entry));
+        }
+    }
+    if let Some(error) = validate::object(&pool.clone().into()).first() {
+        return Err(error.to_string());
+    }
+    if spec.avoid_buggy_ips {
+        pool.spec.addresses = pool.spec.ranges().flat_map(without_buggy).collect();
+    }
+    if pool.spec.addresses.is_empty() {
+        return Err("spec.avoidBuggyIPs: leaves no address".to_owned());
+    }
+    Ok(pool)
+}
+
+/// MetalLB takes `192.168.1.240/24` for `192.168.1.0/24`.
+fn whole_block(entry: &str) -> Option<String> {
+    let (address, prefix) = entry.split_once('/')?;
+    let host_bits = 32_u32.checked_sub(prefix.parse().ok()?)?;
+    let mask = u32::MAX.checked_shl(host_bits).unwrap_or(0);
+    let first = address.parse::<Ipv4Addr>().ok()? & Ipv4Addr::from_bits(mask);
+    Some(format!("{first}/{prefix}"))
+}
+
+/// The parts of a range between the addresses that end in 0 or 255.
+fn without_buggy(range: AddressRange) -> Vec<String> {
+    let is_buggy =
+        |address: &IpAddr| matches!(address, IpAddr::V4(address) if matches!(address.octets()[3], 0 | 255));
+    let addresses: Vec<IpAddr> = range.addresses().collect();
+    let parts = addresses.split(is_buggy);
+    parts
+        .filter_map(|part| Some(format!("{}-{}", part.first()?, part.last()?)))
+        .collect()
+}
