@@ -91,7 +91,17 @@ fn annotations_ask_for_an_address_or_a_pool() {
         sim.create(balancer(name, annotations, &format!("{}, {spec}", port(80))));
     }
     sim.settle();
-    expect![[r#""#]].assert_eq(&told(&sim));
+    expect![[r#"
+        any at [192.168.1.9] FromPool: 192.168.1.9 is of AddressPool office
+        first at [192.168.1.8] FromPool: 192.168.1.8 is of AddressPool office
+        old-prefix at [192.168.1.12] FromPool: 192.168.1.12 is of AddressPool office
+        pool at [192.168.2.1] FromPool: 192.168.2.1 is of AddressPool spare
+        pool-full at [] NoFreeAddress: all addresses of AddressPool spare are taken: add some, or delete Services of type LoadBalancer
+        pool-other at [] AddressUnknown: 192.168.1.11 is not of AddressPool spare: ask for another address or pool
+        pool-unknown at [] PoolUnknown: there is no AddressPool attic: create it, or ask for another pool
+        twice at [] InvalidAnnotation: the annotation metallb.io/loadBalancerIPs asks for 192.168.1.10, and spec.loadBalancerIP for 192.168.1.11: remove one of them
+        two at [] InvalidAnnotation: the annotation metallb.io/loadBalancerIPs is `192.168.1.10,192.168.1.11`: write one address of IPv4
+    "#]].assert_eq(&told(&sim));
 }
 
 #[test]
@@ -102,7 +112,11 @@ fn services_swap_their_addresses_by_annotations() {
     sim.settle();
     annotate(&mut sim, "a", "metallb.io/loadBalancerIPs", "192.168.1.9");
     annotate(&mut sim, "b", "metallb.io/loadBalancerIPs", "192.168.1.8");
-    expect![[r#""#]].assert_eq(&told(&sim));
+    expect![[r#"
+        a at [192.168.1.9] FromPool: 192.168.1.9 is of AddressPool office
+        b at [192.168.1.8] FromPool: 192.168.1.8 is of AddressPool office
+    "#]]
+    .assert_eq(&told(&sim));
 }
 
 #[test]
@@ -115,10 +129,19 @@ fn an_annotation_that_no_pool_can_meet_leaves_a_service_where_it_is() {
     sim.create(balancer("pooled", "", &port(80)));
     sim.settle();
     annotate(&mut sim, "pooled", "metallb.io/loadBalancerIPs", "192.168.2.2");
-    expect![[r#""#]].assert_eq(&(told(&sim) + &events(&mut sim)));
+    expect![[r#"
+        nodes at [10.0.0.1 10.0.0.2 10.0.0.3] NodeAddresses: there is no AddressPool with addresses to give: all nodes answer
+        pooled at [192.168.1.8] FromPool: 192.168.1.8 is of AddressPool office
+        nodes PoolUnknown: there is no AddressPool attic: create it, or ask for another pool; the Service stays where it is
+        pooled AddressUnknown: 192.168.2.2 is of no AddressPool: put it into one, or ask for another address; the Service stays where it is
+    "#]].assert_eq(&(told(&sim) + &events(&mut sim)));
     sim.create(pool("attic", &["192.168.2.1-192.168.2.2"]));
     sim.settle();
-    expect![[r#""#]].assert_eq(&told(&sim));
+    expect![[r#"
+        nodes at [192.168.2.1] FromPool: 192.168.2.1 is of AddressPool attic
+        pooled at [192.168.2.2] FromPool: 192.168.2.2 is of AddressPool attic
+    "#]]
+    .assert_eq(&told(&sim));
 }
 
 #[test]
@@ -128,7 +151,10 @@ fn annotations_without_effect_are_reported_at_the_write_and_as_events() {
         metallb.universe.tf/address-pool: attic, metallb.io/loadBalancerIPs: '192.168.1.9,fd00::9'";
     let service = balancer("web", annotations, &port(80));
     let warnings = outlook(&sim.state, &service).unwrap();
-    expect![[r#""#]].assert_eq(&warnings.join("\n"));
+    expect![[r#"
+        metadata.annotations[metallb.io/ip-allocated-from-pool]: has no effect: of MetalLB's annotations, skep honours loadBalancerIPs, address-pool, allow-shared-ip
+        metadata.annotations[metallb.io/loadBalancerIPs]: has an address of IPv6, which is left out: Services have addresses of IPv4
+        metadata.annotations[metallb.universe.tf/address-pool]: has no effect: metallb.io/address-pool takes precedence"#]].assert_eq(&warnings.join("\n"));
     sim.create(service);
     sim.settle();
     let events = events(&mut sim);
@@ -172,7 +198,15 @@ fn services_share_an_address_with_one_key_distinct_ports_and_fitting_policies() 
         sim.create(balancer(name, annotations, spec));
     }
     sim.settle();
-    expect![[r#""#]].assert_eq(&told(&sim));
+    expect![[r#"
+        a-tcp at [192.168.1.9] FromPool: 192.168.1.9 is of AddressPool office
+        b-udp at [192.168.1.9] FromPool: 192.168.1.9 is of AddressPool office
+        c-port at [] AddressTaken: 192.168.1.9 belongs to Service default/a-tcp, and cannot be shared: both have port 53/TCP
+        d-key at [] AddressTaken: 192.168.1.9 belongs to Service default/a-tcp, and cannot be shared: they do not have the same key in the annotation metallb.io/allow-shared-ip
+        e-none at [] AddressTaken: 192.168.1.9 belongs to Service default/a-tcp: ask for another address
+        f-pods at [] AddressTaken: 192.168.1.9 belongs to Service default/a-tcp, and cannot be shared: they select different pods, and one has externalTrafficPolicy Local
+        g-local at [192.168.1.9] FromPool: 192.168.1.9 is of AddressPool office
+    "#]].assert_eq(&told(&sim));
     assert_eq!(sim.get::<AddressPool>("office").status.assigned, 1);
     sim.delete::<Service>("a-tcp", Propagation::Background);
     sim.settle();
@@ -187,7 +221,10 @@ fn the_service_that_is_edited_leaves_a_shared_address() {
     sim.create(balancer("young", SHARED, &port(443)));
     sim.settle();
     annotate(&mut sim, "old", "metallb.io/allow-shared-ip", "renamed");
-    expect![[r#""#]].assert_eq(&told(&sim));
+    expect![[r#"
+        old at [] AddressTaken: 192.168.1.9 belongs to Service default/young, and cannot be shared: they do not have the same key in the annotation metallb.io/allow-shared-ip
+        young at [192.168.1.9] FromPool: 192.168.1.9 is of AddressPool office
+    "#]].assert_eq(&told(&sim));
     annotate(&mut sim, "young", "metallb.io/allow-shared-ip", "renamed");
     assert_eq!(told(&sim).matches("at [192.168.1.9]").count(), 2);
 }
@@ -207,11 +244,15 @@ fn the_address_of_another_namespace_takes_a_grant() {
     assert_eq!(write(&sim, &asking), Ok(Vec::new()), "nobody has the address yet");
     sim.create(balancer("bank/vault", SHARED, &port(443)));
     sim.settle();
-    expect![[r#""#]].assert_eq(&write(&sim, &asking).unwrap_err());
+    expect!["metadata.annotations[metallb.io/loadBalancerIPs]: 192.168.1.9 belongs to a Service of another namespace; an administrator allows it with `192.168.1.9` in the annotation skep.io/allow-addresses of namespace default"].assert_eq(&write(&sim, &asking).unwrap_err());
     sim.create(asking.clone());
     sim.create(balancer("keyed", "metallb.io/allow-shared-ip: key", &port(8081)));
     sim.settle();
-    expect![[r#""#]].assert_eq(&told(&sim));
+    expect![[r#"
+        vault at [192.168.1.9] FromPool: 192.168.1.9 is of AddressPool office
+        asking at [] AddressTaken: 192.168.1.9 belongs to Service bank/vault: to share it, an administrator lists it in the annotation skep.io/allow-addresses of namespace default
+        keyed at [192.168.1.8] FromPool: 192.168.1.8 is of AddressPool office
+    "#]].assert_eq(&told(&sim));
     sim.edit::<Namespace>("default", |namespace| {
         namespace.metadata.annotations =
             [("skep.io/allow-addresses".to_owned(), "192.168.1.9".to_owned())].into();
@@ -239,7 +280,11 @@ fn an_address_that_another_load_balancer_has_given_is_not_given_again() {
         &port(80),
     ));
     sim.settle();
-    expect![[r#""#]].assert_eq(&told(&sim));
+    expect![[r#"
+        any at [192.168.1.9] FromPool: 192.168.1.9 is of AddressPool office
+        asking at [] AddressTaken: another load balancer has given 192.168.1.8 to Service default/theirs: ask for another address
+        theirs at [192.168.1.8]
+    "#]].assert_eq(&told(&sim));
 }
 
 #[test]
@@ -275,7 +320,16 @@ fn a_reserved_pool_serves_its_services_first_and_no_others() {
     ));
     sim.create(balancer("by-name", "metallb.io/address-pool: c-first", &port(80)));
     sim.settle();
-    expect![[r#""#]].assert_eq(&told(&sim));
+    expect![[r#"
+        s1 at [192.168.2.3] FromPool: 192.168.2.3 is of AddressPool c-first
+        s2 at [192.168.2.2] FromPool: 192.168.2.2 is of AddressPool b-second
+        s3 at [192.168.2.1] FromPool: 192.168.2.1 is of AddressPool a-last
+        s4 at [192.168.1.8] FromPool: 192.168.1.8 is of AddressPool office
+        by-address at [] PoolReserved: the serviceAllocation of AddressPool mail leaves this Service out
+        by-name at [] PoolReserved: the serviceAllocation of AddressPool c-first leaves this Service out
+        mail at [192.168.2.4] FromPool: 192.168.2.4 is of AddressPool mail
+    "#]]
+    .assert_eq(&told(&sim));
 }
 
 /// With the namespace `metallb-system`.
@@ -322,7 +376,11 @@ fn an_ip_address_pool_gives_addresses_until_it_is_deleted() {
     sim.create(balancer("web", "", &port(80)));
     sim.create(balancer("mail", "metallb.io/address-pool: spare", &port(80)));
     sim.advance(20);
-    expect![[r#""#]].assert_eq(&(told(&sim) + &events(&mut sim)));
+    expect![[r#"
+        mail at [192.168.4.0] FromPool: 192.168.4.0 is of AddressPool spare
+        web at [192.168.2.1] FromPool: 192.168.2.1 is of AddressPool lan
+    "#]]
+    .assert_eq(&(told(&sim) + &events(&mut sim)));
     let (lan, spare) = (
         sim.get::<AddressPool>("lan").spec,
         sim.get::<AddressPool>("spare").spec,
@@ -334,7 +392,8 @@ fn an_ip_address_pool_gives_addresses_until_it_is_deleted() {
     assert_eq!(lan.node_selector, None);
     assert!(!spare.auto_assign && spare.service_allocation.is_some());
     let source = first_pool(&sim);
-    expect![[r#""#]].assert_eq(&source.to_value()["status"].to_string());
+    expect![[r#"{"assignedIPv4":1,"assignedIPv6":0,"availableIPv4":3,"availableIPv6":0}"#]]
+        .assert_eq(&source.to_value()["status"].to_string());
     sim.propose(Change::delete(&source, DeleteOptions::default()))
         .unwrap();
     sim.settle();
@@ -382,7 +441,10 @@ fn advertisements_select_the_nodes_that_announce() {
     );
     sim.advance(20);
     assert_eq!(announcing(&sim), "");
-    expect![[r#""#]].assert_eq(&events(&mut sim));
+    expect![[r#"
+        lan NotAdvertised: no node announces its addresses: add an L2Advertisement for it; skep has no BGP
+    "#]]
+    .assert_eq(&events(&mut sim));
     let by_name = "spec: {ipAddressPools: [lan], nodeSelectors: [{matchLabels: {rack: one}}]}";
     apply(&mut sim, "L2Advertisement", "by-name", by_name);
     assert_eq!(announcing(&sim), "a");
@@ -415,7 +477,13 @@ fn what_is_not_honoured_of_pools_is_reported_and_takes_no_address_away() {
     .map(|(kind, name, spec)| apply(&mut sim, kind, name, spec))
     .concat();
     let events = events(&mut sim);
-    expect![[r#""#]].assert_eq(&events);
+    expect![[r#"
+        all NotHonoured: spec.interfaces: is not implemented by skep, and has no effect
+        lan NotHonoured: spec.addresses[0]: `192.168.1.8-` must be an address, a range such as 192.168.1.200-192.168.1.220, or a block such as 192.168.1.224/28; this version of the pool is not used
+        lan NotHonoured: spec.addresses[1]: `fd00::/64` is left out: Services have addresses of IPv4
+        office NameTaken: there is another AddressPool office: rename one of them
+        web PoolUnknown: there is no AddressPool lan: create it, or ask for another pool
+    "#]].assert_eq(&events);
     assert!(
         warnings.len() == 3 && warnings.iter().all(|one| events.contains(one)),
         "{warnings:?}"
@@ -433,7 +501,7 @@ fn a_pool_in_another_namespace_takes_a_grant_of_all_addresses() {
         "default/lan",
         "spec: {addresses: [192.168.1.8/30]}",
     );
-    expect![[r#""#]].assert_eq(&warnings.concat());
+    expect!["it has no effect in namespace default: move it to metallb-system, or an administrator writes `*` in the namespace's annotation skep.io/allow-addresses"].assert_eq(&warnings.concat());
     for (grant, counts) in [("192.168.1.8", false), ("*", true), ("", false)] {
         sim.edit::<Namespace>("default", |namespace| {
             namespace.metadata.annotations =

@@ -254,7 +254,7 @@ fn a_service_that_is_created_again_is_warned_of_the_proxy_and_can_take_its_port_
     sim.delete::<Service>("edge", Propagation::Background);
     sim.settle();
     let warning = at_write(&sim, &edge).concat();
-    expect![[r#""#]].assert_eq(&warning);
+    expect!["the Service gets no address, as port 80 of the nodes belongs to the proxy for Ingresses: choose another port, add an AddressPool, or take it from skep's Ingresses with the annotation skep.io/take-ingress-ports=true"].assert_eq(&warning);
     sim.create(edge.clone());
     sim.settle();
     let in_status = admission::privileges::warnings(&sim.state);
@@ -263,7 +263,7 @@ fn a_service_that_is_created_again_is_warned_of_the_proxy_and_can_take_its_port_
     edge.metadata.annotations = [("skep.io/take-ingress-ports".to_owned(), "true".to_owned())].into();
     assert_eq!(at_write(&sim, &edge), [""; 0]);
     sim.edit::<Service>("edge", |live| {
-        live.metadata.annotations = edge.metadata.annotations
+        live.metadata.annotations = edge.metadata.annotations;
     });
     sim.settle();
     assert!(told(&sim).starts_with("edge at [10.0.0.1 "), "{}", told(&sim));

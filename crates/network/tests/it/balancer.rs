@@ -211,7 +211,13 @@ fn a_node_that_was_unplugged_leaves_the_address_where_it_is() {
     lan.cut.clear();
     lan.stand("b", Standing::Ready);
     lan.run(30 * SECOND);
-    lan.check(&expect![[r#""#]]);
+    lan.check(&expect![[r#"
+        1200 ms: b announces 192.168.0.200
+        2000 ms: b is CutOff
+        2050 ms: b stops 192.168.0.200
+        3350 ms: a announces 192.168.0.200
+        7000 ms: b is Ready
+    "#]]);
 }
 
 #[test]
@@ -222,7 +228,13 @@ fn a_node_without_a_server_is_relieved_and_does_not_get_the_address_back() {
     lan.run(15 * SECOND);
     lan.stand("b", Standing::Ready);
     lan.run(30 * SECOND);
-    lan.check(&expect![[r#""#]]);
+    lan.check(&expect![[r#"
+        1200 ms: b announces 192.168.0.200
+        2000 ms: b is Stale
+        12400 ms: a announces 192.168.0.200
+        12400 ms: b stops 192.168.0.200
+        17000 ms: b is Ready
+    "#]]);
 }
 
 #[test]
