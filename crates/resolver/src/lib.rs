@@ -2,9 +2,10 @@
 //! connection tracking and policies, and the resolver knows which pod sends them.
 //!
 //! Cluster names are answered from memory ([`Cluster::lookup`]); others are forwarded to the machine's name servers or to those
-//! configured for a domain, and cached.
+//! configured for a domain, and cached. [`client`] offers the same wire format to those who ask a name server themselves.
 
 mod answering;
+pub mod client;
 mod cluster;
 mod place;
 mod resolver;

@@ -33,7 +33,7 @@ pub(super) async fn ask(server: SocketAddr, question: &Question) -> io::Result<R
 }
 
 /// Uses a socket, and thereby a random source port, for each query, which makes answers hard to forge.
-async fn over_udp(server: SocketAddr, asked: &[u8]) -> io::Result<Vec<u8>> {
+pub(crate) async fn over_udp(server: SocketAddr, asked: &[u8]) -> io::Result<Vec<u8>> {
     let any: IpAddr = match server {
         SocketAddr::V4(_) => Ipv4Addr::UNSPECIFIED.into(),
         SocketAddr::V6(_) => Ipv6Addr::UNSPECIFIED.into(),
@@ -51,7 +51,7 @@ async fn over_udp(server: SocketAddr, asked: &[u8]) -> io::Result<Vec<u8>> {
     }
 }
 
-async fn over_tcp(server: SocketAddr, asked: &[u8]) -> io::Result<Vec<u8>> {
+pub(crate) async fn over_tcp(server: SocketAddr, asked: &[u8]) -> io::Result<Vec<u8>> {
     let mut stream = TcpStream::connect(server).await?;
     tcp::write(&mut stream, asked).await?;
     let answer = tcp::read(&mut stream).await?;

@@ -9,6 +9,7 @@ mod routes;
 mod server;
 
 pub use domains::DomainServers;
+pub(crate) use exchange::{over_tcp, over_udp};
 pub(crate) use forwarder::Forwarder;
 pub use forwarder::MachineServers;
 pub(crate) use question::Question;

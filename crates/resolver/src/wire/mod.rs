@@ -1,6 +1,7 @@
 //! Encoding of DNS messages (RFC 1035, 6891). Answers of other name servers are relayed unchanged, and truncated if they are too
 //! long: a message stays valid without its last records, as compressed names refer only to earlier ones.
 
+pub(crate) mod message;
 mod name;
 mod query;
 mod record;
@@ -30,6 +31,8 @@ pub(crate) const UDP_SIZE: u16 = 1232;
 pub(crate) mod flags {
     pub(crate) const RESPONSE: u8 = 0x80;
     pub(super) const OPCODE: u8 = 0x78;
+    /// The opcode of dynamic updates.
+    pub(super) const UPDATE: u8 = 5 << 3;
     pub(super) const AUTHORITATIVE: u8 = 0x04;
     pub(crate) const TRUNCATED: u8 = 0x02;
     pub(crate) const RECURSION_DESIRED: u8 = 0x01;

@@ -30,8 +30,9 @@ pub(crate) fn answers(asked: &[u8], message: &[u8]) -> bool {
     if message.len() < HEADER || message[..2] != asked[..2] || message[2] & flags::RESPONSE == 0 {
         return false;
     }
-    // A server that does not understand the message need not repeat the question.
+    // A server that does not understand the message need not repeat the question, nor any server the zone of an update.
     is_malformed(message)
+        || asked[2] & flags::OPCODE == flags::UPDATE
         || record::end_of_question(message).is_some_and(|end| {
             let question = asked.get(HEADER..end).unwrap_or_default();
             message[HEADER..end].eq_ignore_ascii_case(question)
