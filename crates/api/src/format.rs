@@ -220,7 +220,7 @@ const SINCE: &[(u32, &[&str])] = &[
             "VolumeSnapshotClass.parameters",
         ],
     ),
-    (10, &["AddressPoolSpec.serviceAllocation", "NodeIngress.gateways"]),
+    (10, &["AcmeSolver.dns01", "AddressPoolSpec.serviceAllocation", "NodeIngress.gateways"]),
 ];
 
 /// A part of a document that needs a newer format.

@@ -4,7 +4,7 @@ use serde_json::{Map, Value};
 
 use super::{
     Validation,
-    unimplemented::{Foreign, classify},
+    unimplemented::{Foreign, alternative, classify},
 };
 use crate::{
     FieldError, Quantity, Reason, Time, convert,
@@ -173,7 +173,7 @@ impl Checker {
             Some(Foreign::NotImplemented) => (
                 Reason::NotImplemented,
                 "is not implemented by skep",
-                String::new(),
+                alternative(&shape.name).to_owned(),
             ),
             None => return self.unknown(&path, &hint(name, shape)),
         };

@@ -86,7 +86,19 @@ const NOT_IMPLEMENTED: &[(&str, &[&str])] = &[
             "enableDurationFeature",
         ],
     ),
-    ("AcmeSolver", &["dns01"]),
+    (
+        "AcmeDns01",
+        &[
+            "acmeDNS",
+            "akamai",
+            "azureDNS",
+            "cloudDNS",
+            "cloudflare",
+            "digitalocean",
+            "route53",
+            "webhook",
+        ],
+    ),
     ("AcmeHttp01", &["gatewayHTTPRoute"]),
     (
         "CaIssuer",
@@ -114,6 +126,16 @@ pub(super) fn classify(owner: &str, name: &str, value: &Value) -> Option<Foreign
     };
     let harmless = is_empty(value) || changes_nothing(owner, name, value);
     Some(if harmless { Foreign::Harmless } else { class })
+}
+
+/// What to use instead of the unimplemented fields of the type `owner`, as the end of a message.
+pub(super) fn alternative(owner: &str) -> &'static str {
+    match owner {
+        "AcmeDns01" => {
+            "; use rfc2136, or a hook: a program on the servers that writes the record at any DNS provider"
+        }
+        _ => "",
+    }
 }
 
 fn lists(table: &[(&str, &[&str])], owner: &str, name: &str) -> bool {

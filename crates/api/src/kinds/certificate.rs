@@ -6,7 +6,8 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    Condition, ObjectMeta, Time, default, errors::Errors, is_default, kind::Rules, path::Path, validate,
+    AcmeDns01, Condition, ObjectMeta, Time, default, errors::Errors, is_default, kind::Rules, path::Path,
+    validate,
 };
 
 /// A certificate that is kept in a secret and renewed before it expires.
@@ -306,9 +307,12 @@ pub struct AcmeSolver {
     /// By an answer over HTTP at the name itself.
     #[serde(skip_serializing_if = "is_default")]
     pub http01: Option<AcmeHttp01>,
+    /// By a record in the DNS; the only way for wildcards.
+    #[serde(skip_serializing_if = "is_default")]
+    pub dns01: Option<AcmeDns01>,
 }
 
-/// The certificates that a solver is for.
+/// The names that a solver is for: every stated field has to match.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, rename_all = "camelCase")]
 pub struct AcmeSolverSelector {
@@ -402,6 +406,7 @@ impl Rules for Issuer {
 
     fn validate(&self, root: &Path<'_>, errors: &mut Errors) {
         validate::issuer::check(&self.spec, &root.field("spec"), errors);
+        validate::dns01::forbid_hooks(&self.spec, &root.field("spec"), errors);
     }
 }
 

@@ -2,7 +2,7 @@
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 
-use super::{certificate, meta};
+use super::{certificate, dns01, meta};
 use crate::{AcmeIssuer, AcmeSolver, IssuerSpec, errors::Errors, path::Path};
 
 /// Checks the spec of an issuer of either kind, which is found at `path`.
@@ -95,8 +95,11 @@ fn ca_bundle(issuer: &AcmeIssuer, path: &Path<'_>, errors: &mut Errors) {
 }
 
 fn solver(solver: &AcmeSolver, path: &Path<'_>, errors: &mut Errors) {
-    let Some(http01) = &solver.http01 else {
-        return errors.required(path, "needs http01, such as `http01: {}`");
+    let http01 = match (&solver.http01, &solver.dns01) {
+        (Some(http01), None) => http01,
+        (None, Some(settings)) => return dns01::check(solver, settings, path, errors),
+        (None, None) => return errors.required(path, "needs http01 or dns01, such as `http01: {}`"),
+        (Some(_), Some(_)) => return errors.invalid(path, "has http01 and dns01; write a solver for each"),
     };
     let Some(ingress) = &http01.ingress else { return };
     let named = [

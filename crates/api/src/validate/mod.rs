@@ -13,6 +13,7 @@ mod container;
 pub(crate) mod cron_job;
 pub(crate) mod daemon_set;
 pub(crate) mod definition;
+pub(crate) mod dns01;
 pub(crate) mod endpoints;
 mod env;
 pub(crate) mod event;

@@ -731,10 +731,10 @@ fn an_issuer_signs_in_one_way() {
         document(
             Kind::Issuer,
             "{acme: {server: 'http://a', email: a, caBundle: eA==, skipTLSVerify: true, externalAccountBinding: {},
-              solvers: [{dns01: {route53: {}}}, {http01: {ingress: {class: a, name: b}}}]}}",
+              solvers: [{dns01: {route53: {region: a}}}, {http01: {ingress: {class: a, name: b}}}]}}",
         ),
         &expect![[r#"
-            spec.acme.solvers[0].dns01: is not implemented by skep
+            spec.acme.solvers[0].dns01.route53: is not implemented by skep; use rfc2136, or a hook: a program on the servers that writes the record at any DNS provider
             spec.acme.server: `http://a` is not an address that begins with https://
             spec.acme.email: `a` is not an e-mail address such as admin@example.com
             spec.acme.privateKeySecretRef.name: is missing
@@ -743,6 +743,51 @@ fn an_issuer_signs_in_one_way() {
             spec.acme.externalAccountBinding.keyID: is missing
             spec.acme.externalAccountBinding.keySecretRef.name: is missing
             spec.acme.solvers[1].http01.ingress: has several of class, ingressClassName and name; only one of them may be set"#]],
+    );
+}
+
+#[test]
+fn a_dns01_solver_has_one_provider_and_only_a_cluster_issuer_a_hook() {
+    let issuer = |kind, solvers: &str| {
+        let acme = format!("server: 'https://a', privateKeySecretRef: {{name: a}}, solvers: [{solvers}]");
+        document(kind, &format!("{{acme: {{{acme}}}}}"))
+    };
+    for server in [
+        "ns.a.com",
+        "NS.a.com.:",
+        "192.0.2.1:5353",
+        "[2001:db8::1]",
+        "[2001:db8::1]:53",
+    ] {
+        admitted(issuer(
+            Kind::Issuer,
+            &format!("{{dns01: {{rfc2136: {{nameserver: '{server}'}}}}}}"),
+        ));
+    }
+    let hook = "{selector: {dnsZones: [a.com]}, dns01: {hook: {program: /bin/dns}}}";
+    admitted(issuer(Kind::ClusterIssuer, hook));
+    refused(
+        issuer(Kind::Issuer, hook),
+        &expect![
+            "spec.acme.solvers[0].dns01.hook: runs a program on the servers, which only a ClusterIssuer may: ask an administrator for one"
+        ],
+    );
+    refused(
+        issuer(
+            Kind::ClusterIssuer,
+            "{dns01: {route53: {}}}, {dns01: {hook: {program: dns}}}, {http01: {}, dns01: {}},
+             {dns01: {rfc2136: {nameserver: '2001:db8::1', tsigAlgorithm: sha256, tsigKeyName: a..b}}}",
+        ),
+        &expect![[r#"
+            spec.acme.solvers[0].dns01: needs rfc2136, or a hook: a program on the servers that writes the record at any DNS provider
+            spec.acme.solvers[1].dns01.hook.program: must be an absolute path without `..`
+            spec.acme.solvers[1].selector: needs dnsZones or dnsNames: the names for which certificates may have the hook run
+            spec.acme.solvers[2]: has http01 and dns01; write a solver for each
+            spec.acme.solvers[3].dns01.rfc2136.nameserver: must be a host with an optional port, such as ns1.example.com, 192.0.2.1:53 or [2001:db8::1]:53
+            spec.acme.solvers[3].dns01.rfc2136.tsigAlgorithm: is not supported: write one of HMACMD5, HMACSHA1, HMACSHA256, HMACSHA512
+            spec.acme.solvers[3].dns01.rfc2136.tsigKeyName: is not a DNS name: write the key's name as the name server has it
+            spec.acme.solvers[3].dns01.rfc2136.tsigSecretSecretRef.name: is missing
+            spec.acme.solvers[3].dns01.rfc2136.tsigSecretSecretRef.key: is missing"#]],
     );
 }
 

@@ -8,6 +8,7 @@ mod content;
 mod issuer;
 mod next;
 mod secret;
+mod solver;
 mod status;
 
 pub(crate) use annotated::{AnnotatedController, Applicant};
@@ -15,6 +16,7 @@ pub use content::{Content, key_of, names};
 pub use issuer::{AnyIssuer, OWN_CA, own_issuer};
 pub use next::{Found, Step, acme_names, check_issued, next};
 pub use secret::{TLS_SECRET, filled, labelled};
+pub use solver::{Challenge, challenge};
 pub use status::{failed, issued, issuer_status, issuing, next_try, status};
 
 /// The component of events about certificates.

@@ -3,8 +3,7 @@
 use std::collections::BTreeSet;
 
 use skep_api::{
-    AcmeIssuer, AcmeSolver, Certificate, CertificateSpec, ObjectKey, Secret, Time, X509Subject,
-    names as texts,
+    AcmeIssuer, Certificate, CertificateSpec, ObjectKey, Secret, Time, X509Subject, names as texts,
 };
 use skep_state::State;
 
@@ -13,6 +12,7 @@ use super::{
     content::names,
     issuer::reference,
     secret::{TLS_SECRET, holder, is_issued_for},
+    solver::challenge,
     status::next_try,
 };
 
@@ -200,25 +200,13 @@ fn not_for_acme(certificate: &Certificate, acme: &AcmeIssuer) -> Option<String> 
         ));
     }
     for name in acme_names(spec) {
-        if name.starts_with('*') {
-            return Some(format!(
-                "ACME servers want to see a record in the DNS for {name}, which skep does not write: name the hosts one by one, {other}"
-            ));
-        }
         if name.parse::<std::net::IpAddr>().is_err() && texts::host_pattern(&name).is_some() {
             return Some(format!(
                 "ACME servers give certificates for hosts only, and spec.commonName `{name}` is none: remove it, {other}"
             ));
         }
-        let is_solved = acme.solvers.is_empty()
-            || acme
-                .solvers
-                .iter()
-                .any(|solver| solves(solver, certificate, &name));
-        if !is_solved {
-            return Some(format!(
-                "no solver of the issuer is for {name}: add one without a selector, {other}"
-            ));
+        if let Err(problem) = challenge(acme, certificate, &name) {
+            return Some(format!("{problem}, {other}"));
         }
     }
     None
@@ -228,24 +216,4 @@ fn not_for_acme(certificate: &Certificate, acme: &AcmeIssuer) -> Option<String> 
 pub fn acme_names(spec: &CertificateSpec) -> BTreeSet<String> {
     let common_name = Some(spec.common_name.clone()).filter(|name| !name.is_empty());
     names(spec).into_iter().chain(common_name).collect()
-}
-
-fn solves(solver: &AcmeSolver, certificate: &Certificate, name: &str) -> bool {
-    let Some(selector) = &solver.selector else {
-        return true;
-    };
-    let labels = &certificate.metadata.labels;
-    let is_labelled = selector
-        .match_labels
-        .iter()
-        .all(|(key, value)| labels.get(key) == Some(value));
-    let in_zone = |zone: &String| {
-        name == zone
-            || name
-                .strip_suffix(zone.as_str())
-                .is_some_and(|rest| rest.ends_with('.'))
-    };
-    let is_any = selector.dns_names.is_empty() && selector.dns_zones.is_empty();
-    let is_named = selector.dns_names.iter().any(|one| one == name) || selector.dns_zones.iter().any(in_zone);
-    is_labelled && (is_any || is_named)
 }

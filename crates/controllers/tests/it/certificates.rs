@@ -8,8 +8,8 @@ use skep_api::{
     Secret, Time, admit, yaml,
 };
 use skep_controllers::certificates::{
-    AnyIssuer, Content, Found, Step, check_issued, failed, filled, issued, issuer_status, labelled, next,
-    next_try, status,
+    AnyIssuer, Challenge, Content, Found, Step, challenge, check_issued, failed, filled, issued,
+    issuer_status, labelled, next, next_try, status,
 };
 use skep_state::Propagation;
 
@@ -249,7 +249,7 @@ spec: {{acme: {{server: 'https://acme.example.com', privateKeySecretRef: {{name:
     blocked(
         &acme("dnsNames: ['*.a.com']", ""),
         &expect![
-            "NotSupported: ACME servers want to see a record in the DNS for *.a.com, which skep does not write: name the hosts one by one, or name another issuer"
+            "NotSupported: the wildcard *.a.com needs a dns01 solver, and the issuer has none for it: add one, or name another issuer"
         ],
     );
     blocked(
@@ -264,13 +264,60 @@ spec: {{acme: {{server: 'https://acme.example.com', privateKeySecretRef: {{name:
             "{selector: {dnsZones: [a.com]}, http01: {}}",
         ),
         &expect![
-            "NotSupported: no solver of the issuer is for b.com: add one without a selector, or name another issuer"
+            "NotSupported: no solver of the issuer is for b.com: add one whose selector matches, or name another issuer"
         ],
     );
     blocked(
         &acme("dnsNames: [a.com]", ""),
         &expect!["IssuerNotReady: Issuer le is not ready: it is being looked at"],
     );
+}
+
+#[test]
+fn the_most_specific_solver_that_can_prove_a_name_is_chosen() {
+    let manifests = "
+apiVersion: cert-manager.io/v1
+kind: Certificate
+metadata: {name: web, labels: {team: a}}
+spec: {secretName: web, issuerRef: {name: le}, dnsNames: [a.com]}
+---
+apiVersion: cert-manager.io/v1
+kind: Issuer
+metadata: {name: le}
+spec:
+  acme:
+    server: https://acme.example.com
+    privateKeySecretRef: {name: le}
+    solvers:
+    - dns01: {rfc2136: {nameserver: any}}
+    - {selector: {matchLabels: {team: b}, dnsNames: [a.com]}, dns01: {rfc2136: {nameserver: other-team}}}
+    - {selector: {dnsZones: [a.com]}, dns01: {rfc2136: {nameserver: zone}}}
+    - {selector: {dnsZones: [a.com]}, dns01: {rfc2136: {nameserver: later}}}
+    - {selector: {dnsZones: [b.a.com]}, dns01: {rfc2136: {nameserver: subzone}}}
+    - {selector: {dnsZones: [b.a.com], matchLabels: {team: a}}, http01: {}}
+    - {selector: {dnsNames: [www.b.a.com]}, dns01: {rfc2136: {nameserver: name}}}
+    - {selector: {dnsNames: [c.com], dnsZones: [d.com]}, dns01: {rfc2136: {nameserver: both}}}
+";
+    let [Object::Certificate(web), Object::Issuer(issuer)] = &objects(manifests)[..] else {
+        unreachable!("they have these kinds")
+    };
+    let chosen = |name| match challenge(issuer.spec.acme.as_ref().unwrap(), web, name) {
+        Ok(Challenge::Dns01(dns01)) => dns01.rfc2136.as_ref().unwrap().nameserver.as_str(),
+        Ok(Challenge::Http01) => "http",
+        Err(_) => "none",
+    };
+    for (name, solver) in [
+        ("a.com", "zone"),
+        ("*.a.com", "zone"),
+        ("aa.com", "any"),
+        ("b.a.com", "http"),
+        ("*.b.a.com", "subzone"),
+        ("www.b.a.com", "name"),
+        ("c.com", "any"),
+        ("192.0.2.1", "none"),
+    ] {
+        assert_eq!(chosen(name), solver, "{name}");
+    }
 }
 
 #[test]

@@ -105,6 +105,13 @@ fn a_privilege_needs_an_administrator_or_the_grant_that_the_refusal_names() {
         "type: LoadBalancer, ports: [{port: 8080}]",
     );
     let acme = "https://127.0.0.1:8443/x";
+    let updating = object(
+        "cert-manager.io/v1",
+        "Issuer",
+        "name: own",
+        "acme: {server: 'https://acme-v02.api.letsencrypt.org/directory', privateKeySecretRef: {name: key},
+          solvers: [{dns01: {rfc2136: {nameserver: '192.0.2.1:53'}}}]}",
+    );
     for (object, field, setting, value) in [
         (balancer(22), "spec.ports[0].port", "ports", "20-25"),
         (
@@ -211,6 +218,12 @@ fn a_privilege_needs_an_administrator_or_the_grant_that_the_refusal_names() {
             "*",
         ),
         (acme_issuer(acme), "spec.acme.server", "acme-servers", acme),
+        (
+            updating,
+            "spec.acme.solvers[0].dns01.rfc2136.nameserver",
+            "name-servers",
+            "192.0.2.1:53",
+        ),
     ] {
         let mut sim = cluster();
         let refusal = write(&sim, false, &object).expect_err(field);

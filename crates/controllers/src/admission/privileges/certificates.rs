@@ -1,8 +1,12 @@
-//! The privileges of Certificates and Issuers: the cluster's CA beyond a namespace's own names, and calls to ACME servers.
+//! The privileges of Certificates and Issuers: the cluster's CA beyond a namespace's own names, and calls to ACME servers and
+//! name servers.
 
 use std::{collections::BTreeSet, net::IpAddr, time::Duration};
 
-use skep_api::{Certificate, CertificateSpec, Issuer, Kind, Namespace, ObjectKey, Service, duration};
+use skep_api::{
+    AcmeIssuer, AcmeSolver, Certificate, CertificateSpec, Issuer, Kind, Namespace, ObjectKey, Service,
+    duration,
+};
 use skep_state::State;
 
 use super::{Hosts, Privilege, Setting};
@@ -53,7 +57,7 @@ pub(super) fn of_issuer(state: &State, hosts: &Hosts<'_>, issuer: &Issuer) -> Ve
     let Some(acme) = &issuer.spec.acme else {
         return Vec::new();
     };
-    let mut privileges = Vec::new();
+    let mut privileges = of_name_servers(acme);
     if !PUBLIC_ACME_SERVERS.contains(&acme.server.as_str()) {
         let why = "the cluster's servers call this address from their own machines".to_owned();
         privileges.push(Privilege::new(
@@ -78,6 +82,17 @@ pub(super) fn of_issuer(state: &State, hosts: &Hosts<'_>, issuer: &Issuer) -> Ve
         }
     }
     privileges
+}
+
+fn of_name_servers(acme: &AcmeIssuer) -> Vec<Privilege> {
+    let privilege = |(index, solver): (usize, &AcmeSolver)| {
+        let server = &solver.dns01.as_ref()?.rfc2136.as_ref()?.nameserver;
+        let field = format!("spec.acme.solvers[{index}].dns01.rfc2136.nameserver");
+        let why =
+            "the cluster's servers send DNS messages to this address from their own machines".to_owned();
+        Some(Privilege::new(Setting::NameServers, server, &field, why))
+    };
+    acme.solvers.iter().enumerate().filter_map(privilege).collect()
 }
 
 /// The names for which clients may accept the certificate, with their fields.

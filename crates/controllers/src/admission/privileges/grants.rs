@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeMap, ops::RangeInclusive};
 
-use skep_api::{AddressRange, FieldError, Namespace, Object, ObjectKey, Reason, Service, names};
+use skep_api::{AcmeRfc2136, AddressRange, FieldError, Namespace, Object, ObjectKey, Reason, Service, names};
 use skep_state::State;
 
 use super::Request;
@@ -23,6 +23,8 @@ pub(crate) enum Setting {
     Ca,
     /// The URLs of ACME directories.
     AcmeServers,
+    /// The name servers of `rfc2136` solvers, as Issuers write them.
+    NameServers,
     /// Host names and addresses that the Ingress proxy connects to; `*.example.com` stands for all below it.
     Backends,
 }
@@ -32,12 +34,13 @@ pub(crate) enum Setting {
 pub(crate) struct Grants<'a>(Option<&'a BTreeMap<String, String>>);
 
 impl Setting {
-    const EACH: [Self; 6] = [
+    const EACH: [Self; 7] = [
         Self::Ports,
         Self::Addresses,
         Self::Hosts,
         Self::Ca,
         Self::AcmeServers,
+        Self::NameServers,
         Self::Backends,
     ];
 
@@ -48,6 +51,7 @@ impl Setting {
             Self::Hosts => "skep.io/allow-hosts",
             Self::Ca => "skep.io/allow-ca",
             Self::AcmeServers => "skep.io/allow-acme-servers",
+            Self::NameServers => "skep.io/allow-name-servers",
             Self::Backends => "skep.io/allow-backends",
         }
     }
@@ -60,7 +64,7 @@ impl Setting {
                 Some(Service::of_host(entry) == Service::of_host(value))
             }
             Self::Hosts | Self::Backends => Some(entry.starts_with("*.") && value.ends_with(&entry[1..])),
-            Self::Ca | Self::AcmeServers => None,
+            Self::Ca | Self::AcmeServers | Self::NameServers => None,
         };
         entry == ALL || entry == value || is_within() == Some(true)
     }
@@ -80,6 +84,7 @@ impl Setting {
             ),
             Self::Ca => (matches!(entry, "true" | "false"), "true"),
             Self::AcmeServers => (entry.starts_with("https://"), "https://ca.example.com/directory"),
+            Self::NameServers => (is_name_server(entry), "ns1.example.com or 192.0.2.1:53"),
         };
         (!is_valid && entry != ALL).then_some(example)
     }
@@ -134,6 +139,14 @@ pub(super) fn check(
     } else {
         Err(errors)
     }
+}
+
+fn is_name_server(entry: &str) -> bool {
+    let server = AcmeRfc2136 {
+        nameserver: entry.to_owned(),
+        ..AcmeRfc2136::default()
+    };
+    server.address().is_some()
 }
 
 fn ports(entry: &str) -> Option<RangeInclusive<u16>> {
