@@ -22,7 +22,7 @@ registry resolver sys trust upgrade",
     ("api", ""),
     ("bundle", "delta provenance registry sys"),
     ("cel", "api"),
-    ("certificates", "api controllers http"),
+    ("certificates", "api controllers http network resolver sys"),
     (
         "cli",
         "agent api bundle client compose deploy exchange grpc ingress kustomize metrics proto \

@@ -7,7 +7,7 @@ use skep_client::text::read_text;
 use skep_server::{AccessConfig, AuditConfig, AuditPolicy, OidcConfig, ServerConfig};
 use skep_trust::Bundle;
 
-use crate::secret_args::SecretSourceArgs;
+use crate::{dns01_args::Dns01Args, secret_args::SecretSourceArgs};
 
 const HEADING: &str = "Access";
 
@@ -54,6 +54,8 @@ pub(crate) struct AccessArgs {
     audit_log_maxbackup: u32,
     #[command(flatten)]
     secrets: SecretSourceArgs,
+    #[command(flatten)]
+    dns01: Dns01Args,
 }
 
 impl AccessArgs {
@@ -75,6 +77,7 @@ impl AccessArgs {
             backups: self.audit_log_maxbackup,
         });
         config.secret_sources = self.secrets.sources();
+        self.dns01.apply(config);
         config.access = AccessConfig {
             token_file: self.token_auth_file.clone(),
             oidc,

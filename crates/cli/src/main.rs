@@ -9,6 +9,7 @@ mod args;
 mod cli;
 mod commands;
 mod daemon;
+mod dns01_args;
 mod failures;
 mod flags;
 mod history_args;

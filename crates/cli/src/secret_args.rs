@@ -27,7 +27,7 @@ impl SecretSourceArgs {
 }
 
 /// The path need not exist: a server starts also while a source's disk is not mounted.
-fn absolute(text: &str) -> Result<PathBuf, &'static str> {
+pub(crate) fn absolute(text: &str) -> Result<PathBuf, &'static str> {
     let path = PathBuf::from(text);
     let is_plain = path.is_absolute() && path.components().all(|part| part != Component::ParentDir);
     is_plain

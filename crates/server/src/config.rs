@@ -3,6 +3,7 @@
 use std::{net::SocketAddr, ops::RangeInclusive, path::PathBuf, sync::Arc, time::Duration};
 
 use skep_access::oidc::OidcConfig;
+use skep_certificates::acme::dns01;
 use skep_controllers::{Rebalancing, Scoring};
 use skep_history::Retention;
 use skep_providers::config::AutoscalingConfig;
@@ -40,6 +41,8 @@ pub struct ServerConfig {
     pub autoscaling: AutoscalingConfig,
     /// The folders and programs that SecretSources may use.
     pub secret_sources: LocalSources,
+    /// The hooks and resolvers for ACME's dns-01 challenges.
+    pub dns01: dns01::Settings,
     /// Bounds of the history of past states; nothing is recorded if `None`.
     pub history: Option<Retention>,
     /// Periodic backups of the state; none if `None`.
@@ -129,6 +132,7 @@ impl ServerConfig {
             rebalancing: Rebalancing::default(),
             autoscaling: AutoscalingConfig::default(),
             secret_sources: LocalSources::default(),
+            dns01: dns01::Settings::default(),
             history: None,
             backups: None,
             controllers: true,

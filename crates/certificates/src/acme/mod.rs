@@ -1,12 +1,15 @@
-//! Certificates from an ACME server (RFC 8555), which looks itself whether a host is ours: over HTTP, at port 80.
+//! Certificates from an ACME server (RFC 8555), which checks that a name is ours: over HTTP at port 80, or by a record in the DNS.
 
 mod account;
+pub mod dns01;
 mod http;
 mod order;
+mod proofs;
+mod signer;
 
-pub use account::{Binding, Login, login, register};
-pub use instant_acme::Account;
+pub use account::{Account, Binding, Login, login};
 pub use order::{Answer, Answers, order};
+pub use proofs::Proofs;
 
 /// An ACME server, and how it is reached.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -41,15 +44,41 @@ pub enum AcmeError {
         /// What the server has found.
         why: String,
     },
-    /// The server does not offer to look over HTTP.
-    #[error("the ACME server does not confirm {0} over HTTP, and skep knows no other way")]
-    NoHttp(String),
+    /// The server has not found the record that the name servers have shown to us.
+    #[error(
+        "{host} could not be confirmed: {why}; the ACME server has to see the zone that the solver writes to: check the domain's NS records and DNSSEC"
+    )]
+    UnconfirmedRecord {
+        /// The name.
+        host: String,
+        /// What the server has found.
+        why: String,
+    },
+    /// The server does not offer the challenge of the solver.
+    #[error(
+        "the ACME server offers no {challenge} challenge for {host}: give the issuer another solver for it"
+    )]
+    NotOffered {
+        /// The name.
+        host: String,
+        /// `http-01` or `dns-01`.
+        challenge: &'static str,
+    },
+    /// The issuer has no solver for a name.
+    #[error("{0}")]
+    NoSolver(String),
+    /// A record could not be brought to the name servers.
+    #[error(transparent)]
+    Dns(#[from] dns01::DnsError),
+    /// The external account binding cannot be read.
+    #[error("{0}")]
+    Binding(String),
     /// The nodes could not be told what to answer.
     #[error("the answer for the ACME server could not be given to the nodes: {0}")]
     Unanswered(String),
     /// The key of the account is not one of ours.
     #[error(
-        "the account's key is not an ECDSA key of 256 bits: delete the secret, and a new account is made"
+        "the account's key is neither ECDSA of 256 bits nor RSA of 2048 to 4096: delete the secret, and a new account is made"
     )]
     AccountKey,
     /// The server's CA cannot be read.

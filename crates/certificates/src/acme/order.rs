@@ -1,13 +1,19 @@
 //! Orders of certificates.
 
-use std::{collections::BTreeSet, time::Duration};
+use std::time::Duration;
 
 use async_trait::async_trait;
 use instant_acme::{
-    Account, AuthorizationStatus, ChallengeType, Identifier, NewOrder, Order, OrderStatus, RetryPolicy,
+    AuthorizationStatus, ChallengeType, Identifier, NewOrder, Order, OrderStatus, RetryPolicy,
 };
 
-use super::{AcmeError, Server, told};
+use super::{
+    Account, AcmeError, Proofs, Server,
+    dns01::Records,
+    proofs::{Proof, domain},
+    signer::sha256,
+    told,
+};
 
 /// How long the server may take to look at the hosts, and to sign.
 const ORDER_TIMEOUT: Duration = Duration::from_secs(120);
@@ -28,28 +34,41 @@ pub trait Answers: Send + Sync {
     async fn publish(&self, answers: &[Answer]) -> Result<(), String>;
 }
 
-/// Orders a certificate for these hosts with a request in DER; returns it in PEM, followed by those of the CAs.
+/// An order, and how its names are proven.
+struct Ordering<'a> {
+    server: &'a Server,
+    account: &'a Account,
+    proofs: &'a Proofs,
+    order: Order,
+}
+
+/// Orders a certificate for the names of `proofs` with a request in DER; returns it in PEM, followed by those of the CAs.
 ///
 /// # Errors
-/// If the server does not confirm a host, cannot be reached, or refuses.
+/// If a record cannot be written, or the server does not confirm a name, cannot be reached, or refuses.
 pub async fn order(
     server: &Server,
     account: &Account,
-    hosts: &BTreeSet<String>,
+    proofs: &Proofs,
     csr: &[u8],
     answers: &dyn Answers,
 ) -> Result<String, AcmeError> {
     let failure = |error: instant_acme::Error| server.failure(&error);
-    let identifiers: Vec<Identifier> = hosts.iter().map(|host| identifier(host)).collect();
-    let mut order = account
-        .new_order(&NewOrder::new(&identifiers))
-        .await
-        .map_err(failure)?;
-    let open = open(server, &mut order).await?;
-    if !open.is_empty() {
-        answers.publish(&open).await.map_err(AcmeError::Unanswered)?;
-        confirm(server, &mut order).await?;
-    }
+    let locks = proofs.lock(account.id()).await;
+    let identifiers: Vec<Identifier> = proofs.0.keys().map(|host| identifier(host)).collect();
+    let order = account.client.new_order(&NewOrder::new(&identifiers)).await;
+    let mut ordering = Ordering {
+        server,
+        account,
+        proofs,
+        order: order.map_err(failure)?,
+    };
+    let mut records = Records::default();
+    let authorized = ordering.authorize(answers, &mut records).await;
+    records.remove().await;
+    drop(locks);
+    authorized?;
+    let order = &mut ordering.order;
     order.finalize_csr(csr).await.map_err(failure)?;
     order.poll_certificate(&patience()).await.map_err(failure)
 }
@@ -66,72 +85,113 @@ fn patience() -> RetryPolicy {
         .timeout(ORDER_TIMEOUT)
 }
 
-/// The answers for the hosts that the server has not confirmed lately.
-async fn open(server: &Server, order: &mut Order) -> Result<Vec<Answer>, AcmeError> {
-    let mut answers = Vec::new();
-    let mut authorizations = order.authorizations();
-    while let Some(authorization) = authorizations.next().await {
-        let mut authorization = authorization.map_err(|error| server.failure(&error))?;
-        if authorization.status == AuthorizationStatus::Valid {
-            continue;
+impl<'a> Ordering<'a> {
+    /// Proves the names that the server has not confirmed lately.
+    async fn authorize(&mut self, answers: &dyn Answers, records: &mut Records) -> Result<(), AcmeError> {
+        let open = self.open().await?;
+        if open.is_empty() {
+            return Ok(());
         }
-        let host = authorization.identifier().to_string();
-        let challenge = authorization.challenge(ChallengeType::Http01);
-        let challenge = challenge.ok_or(AcmeError::NoHttp(host))?;
-        answers.push(Answer {
-            token: challenge.token.clone(),
-            text: challenge.key_authorization().as_str().to_owned(),
-        });
+        let mut over_http = Vec::new();
+        for (host, proof, token) in open {
+            let text = self.account.key_authorization(&token);
+            match proof {
+                Proof::Http01 => over_http.push(Answer { token, text }),
+                Proof::Dns01(solver) => records.add(solver, domain(&host), sha256(&text)).await?,
+            }
+        }
+        if !over_http.is_empty() {
+            answers.publish(&over_http).await.map_err(AcmeError::Unanswered)?;
+        }
+        records.propagated().await?;
+        self.confirm().await
     }
-    Ok(answers)
+
+    /// The names that need a proof, with their challenges' tokens, in alphabetical order.
+    async fn open(&mut self) -> Result<Vec<(String, &'a Proof, String)>, AcmeError> {
+        let mut open = Vec::new();
+        let mut authorizations = self.order.authorizations();
+        while let Some(authorization) = authorizations.next().await {
+            let authorization = authorization.map_err(|error| self.server.failure(&error))?;
+            if authorization.status == AuthorizationStatus::Valid {
+                continue;
+            }
+            let host = authorization.identifier().to_string();
+            let proof = proof_of(self.server, self.proofs, &host)?;
+            let (r#type, challenge) = challenge_type(proof);
+            let Some(offered) = authorization.challenges.iter().find(|one| one.r#type == r#type) else {
+                return Err(AcmeError::NotOffered { host, challenge });
+            };
+            open.push((host, proof, offered.token.clone()));
+        }
+        open.sort_by(|one, other| one.0.cmp(&other.0));
+        Ok(open)
+    }
+
+    /// Asks the server to look, and waits until it has.
+    async fn confirm(&mut self) -> Result<(), AcmeError> {
+        let server = self.server;
+        let mut authorizations = self.order.authorizations();
+        while let Some(authorization) = authorizations.next().await {
+            let mut authorization = authorization.map_err(|error| server.failure(&error))?;
+            if authorization.status != AuthorizationStatus::Pending {
+                continue;
+            }
+            let proof = proof_of(server, self.proofs, &authorization.identifier().to_string())?;
+            if let Some(mut challenge) = authorization.challenge(challenge_type(proof).0) {
+                challenge
+                    .set_ready()
+                    .await
+                    .map_err(|error| server.failure(&error))?;
+            }
+        }
+        match self.order.poll_ready(&patience()).await {
+            Ok(OrderStatus::Ready) => Ok(()),
+            outcome => {
+                let unconfirmed = self.unconfirmed().await;
+                Err(unconfirmed.unwrap_or_else(|| match outcome {
+                    Err(error) => server.failure(&error),
+                    Ok(status) => AcmeError::Server {
+                        server: server.directory.clone(),
+                        why: format!("the order is {status:?}"),
+                    },
+                }))
+            }
+        }
+    }
+
+    /// The first name that the server has not confirmed, and why.
+    async fn unconfirmed(&mut self) -> Option<AcmeError> {
+        let mut authorizations = self.order.authorizations();
+        while let Some(authorization) = authorizations.next().await {
+            let mut authorization = authorization.ok()?;
+            let state = authorization.refresh().await.ok()?;
+            for challenge in &state.challenges {
+                let Some(problem) = &challenge.error else { continue };
+                let (host, why) = (state.identifier().to_string(), told(problem));
+                return Some(match challenge.r#type {
+                    ChallengeType::Dns01 => AcmeError::UnconfirmedRecord { host, why },
+                    _ => AcmeError::Unconfirmed { host, why },
+                });
+            }
+        }
+        None
+    }
 }
 
-/// Asks the server to look, and waits until it has.
-async fn confirm(server: &Server, order: &mut Order) -> Result<(), AcmeError> {
-    let mut authorizations = order.authorizations();
-    while let Some(authorization) = authorizations.next().await {
-        let mut authorization = authorization.map_err(|error| server.failure(&error))?;
-        if authorization.status != AuthorizationStatus::Pending {
-            continue;
-        }
-        if let Some(mut challenge) = authorization.challenge(ChallengeType::Http01) {
-            challenge
-                .set_ready()
-                .await
-                .map_err(|error| server.failure(&error))?;
-        }
-    }
-    match order.poll_ready(&patience()).await {
-        Ok(OrderStatus::Ready) => Ok(()),
-        outcome => {
-            let unconfirmed = unconfirmed(order).await;
-            Err(unconfirmed.unwrap_or_else(|| match outcome {
-                Err(error) => server.failure(&error),
-                Ok(status) => AcmeError::Server {
-                    server: server.directory.clone(),
-                    why: format!("the order is {status:?}"),
-                },
-            }))
-        }
-    }
+/// No record is written for a name that only the server has named.
+fn proof_of<'a>(server: &Server, proofs: &'a Proofs, host: &str) -> Result<&'a Proof, AcmeError> {
+    // Some servers ask for a wildcard's domain, without marking it as one.
+    let proof = proofs.0.get(host).or_else(|| proofs.0.get(&format!("*.{host}")));
+    proof.ok_or_else(|| AcmeError::Server {
+        server: server.directory.clone(),
+        why: format!("it asks for a proof of {host}, which was not ordered"),
+    })
 }
 
-/// The first host that the server has not confirmed, and why.
-async fn unconfirmed(order: &mut Order) -> Option<AcmeError> {
-    let mut authorizations = order.authorizations();
-    while let Some(authorization) = authorizations.next().await {
-        let mut authorization = authorization.ok()?;
-        let state = authorization.refresh().await.ok()?;
-        let problem = state
-            .challenges
-            .iter()
-            .find_map(|challenge| challenge.error.as_ref());
-        if let Some(problem) = problem {
-            return Some(AcmeError::Unconfirmed {
-                host: state.identifier().to_string(),
-                why: told(problem),
-            });
-        }
+fn challenge_type(proof: &Proof) -> (ChallengeType, &'static str) {
+    match proof {
+        Proof::Http01 => (ChallengeType::Http01, "http-01"),
+        Proof::Dns01(_) => (ChallengeType::Dns01, "dns-01"),
     }
-    None
 }

@@ -154,6 +154,7 @@ impl Handles {
             network: self.network.clone(),
             streams: self.streams.clone(),
             secret_sources: config.secret_sources.clone(),
+            dns01: config.dns01.clone(),
         }
     }
 

@@ -23,6 +23,7 @@ pub(crate) mod upgrade;
 use std::{convert::Infallible, future::pending, sync::Arc};
 
 use futures::future::{BoxFuture, select_all};
+use skep_certificates::acme::dns01;
 use skep_secrets::LocalSources;
 
 pub(crate) use self::{
@@ -54,6 +55,7 @@ pub(crate) struct Leader {
     pub network: Arc<Network>,
     pub streams: Arc<Streams>,
     pub secret_sources: LocalSources,
+    pub dns01: dns01::Settings,
 }
 
 impl Leader {
@@ -96,7 +98,10 @@ impl Leader {
     async fn run_tasks(&self) -> Infallible {
         let (runner, replica) = (&self.runner, &self.membership.replica);
         let tasks: [BoxFuture<'_, Infallible>; _] = [
-            Box::pin(async { runner.run(Certificates::start(self.network.clone()).await).await }),
+            Box::pin(async {
+                let certificates = Certificates::start(self.network.clone(), self.dns01.clone()).await;
+                runner.run(certificates).await
+            }),
             runner.run(SecretSync::new(&self.streams, self.secret_sources.clone())),
             runner.run(Checks::new(self.streams.clone())),
             runner.run(Extensions(self.streams.clone())),

@@ -1,17 +1,19 @@
 //! Issuers that ask an ACME server: their accounts, and orders.
 
-use std::{collections::BTreeSet, sync::Arc};
+use std::sync::Arc;
 
 use base64::{
     Engine,
     prelude::{BASE64_STANDARD, BASE64_URL_SAFE_NO_PAD},
 };
+use skep_access::is_cluster_key;
 use skep_api::{
-    AcmeIssuer, AcmeIssuerStatus, OPAQUE_SECRET, ObjectKey, ObjectMeta, Secret, SecretKeySelector,
+    AcmeIssuer, AcmeIssuerStatus, Certificate, OPAQUE_SECRET, ObjectKey, ObjectMeta, PrivateKeyAlgorithm,
+    PrivateKeyEncoding, Secret, SecretKeySelector,
 };
 use skep_certificates::{
-    KEY,
-    acme::{self, Account, Binding, Login, Server},
+    KEY, PrivateKey,
+    acme::{self, Account, Binding, Login, Proofs, Server, dns01::Dns01},
     entry,
 };
 use skep_controllers::certificates::AnyIssuer;
@@ -33,11 +35,12 @@ pub(super) async fn enter(
     let spec = issuer.spec().acme.as_ref().ok_or("it names no ACME server")?;
     let server = server(spec)?;
     let account = match account_key(state, issuer, spec)? {
-        Some(key) => login(&server, issuer, spec, &key).await?,
+        Some(key) => login(state, &server, issuer, spec, &key).await?,
         None => {
-            let binding = binding(state, issuer, spec)?;
-            let registered = acme::register(&server, &spec.email, binding.as_ref()).await;
-            let (account, key) = registered.map_err(|error| error.to_string())?;
+            let key =
+                PrivateKey::generate(PrivateKeyAlgorithm::ECDSA, 256).map_err(|error| error.to_string())?;
+            let key = key.pem(PrivateKeyEncoding::PKCS8);
+            let account = login(state, &server, issuer, spec, &key).await?;
             keep(replica, state, issuer, spec, &key).await?;
             account
         }
@@ -48,15 +51,16 @@ pub(super) async fn enter(
     })
 }
 
-/// Orders a certificate for these hosts.
+/// Orders a certificate for the names of a Certificate.
 ///
 /// # Errors
 /// Says what to do.
 pub(super) async fn order(
     network: &Arc<Network>,
+    dns01: &Arc<Dns01>,
     state: &State,
     issuer: AnyIssuer<'_>,
-    hosts: &BTreeSet<String>,
+    certificate: &Certificate,
     request: &[u8],
 ) -> Result<String, String> {
     let spec = issuer.spec().acme.as_ref().ok_or("it names no ACME server")?;
@@ -68,9 +72,14 @@ pub(super) async fn order(
             spec.private_key_secret_ref.name
         )
     })?;
-    let account = login(&server, issuer, spec, &key).await?;
+    let secret = |name: &str| {
+        let secret = state.get::<Secret>(&issuer.secret(state, name));
+        secret.filter(|secret| !is_cluster_key(secret))
+    };
+    let proofs = Proofs::new(dns01, spec, certificate, secret).map_err(|error| error.to_string())?;
+    let account = login(state, &server, issuer, spec, &key).await?;
     let answers = OnNodes::new(network);
-    let ordered = acme::order(&server, &account, hosts, request, &answers).await;
+    let ordered = acme::order(&server, &account, &proofs, request, &answers).await;
     answers.withdraw().await;
     ordered.map_err(|error| error.to_string())
 }
@@ -89,17 +98,18 @@ fn server(spec: &AcmeIssuer) -> Result<Server, String> {
 }
 
 async fn login(
+    state: &State,
     server: &Server,
     issuer: AnyIssuer<'_>,
     spec: &AcmeIssuer,
     key: &str,
 ) -> Result<Account, String> {
     let known = issuer.status().acme.clone().unwrap_or_default();
-    let is_told = known.last_registered_email == spec.email;
     let login = Login {
         key,
-        uri: &known.uri,
-        new_email: (!is_told).then_some(spec.email.as_str()),
+        email: &spec.email,
+        is_email_new: known.last_registered_email != spec.email,
+        binding: binding(state, issuer, spec),
     };
     acme::login(server, login)
         .await

@@ -6,7 +6,9 @@ use skep_api::{
     Certificate, CertificateSpec, CertificateStatus, ObjectKey, PrivateKeyAlgorithm,
     PrivateKeyRotationPolicy, Secret, Time,
 };
-use skep_certificates::{Authority, Issued, KEY, PrivateKey, csr, entry, read, self_signed};
+use skep_certificates::{
+    Authority, Issued, KEY, PrivateKey, acme::dns01::Dns01, csr, entry, read, self_signed,
+};
 use skep_controllers::{
     EventNote,
     certificates::{
@@ -26,6 +28,7 @@ const ATTEMPTS: u32 = 8;
 /// Does what a Certificate needs now; returns when it needs something again.
 pub(super) async fn look(
     network: &Arc<Network>,
+    dns01: &Arc<Dns01>,
     key: &ObjectKey,
     is_changed: bool,
 ) -> Result<Option<Time>, Failure> {
@@ -44,7 +47,7 @@ pub(super) async fn look(
     let found = find(&state, &certificate);
     let step = next(&state, &certificate, found.as_ref(), now());
     if let Step::Issue(why) = &step {
-        return issue(network, &state, &certificate, found.as_ref(), why).await;
+        return issue(network, dns01, &state, &certificate, found.as_ref(), why).await;
     }
     let status = status(&certificate, found.as_ref(), &step, now());
     let mut changes = Vec::new();
@@ -93,6 +96,7 @@ pub(super) fn authority(state: &State, issuer: AnyIssuer<'_>) -> Result<Authorit
 
 async fn issue(
     network: &Arc<Network>,
+    dns01: &Arc<Dns01>,
     state: &State,
     certificate: &Certificate,
     found: Option<&Found<'_>>,
@@ -106,7 +110,7 @@ async fn issue(
         let note = EventNote::normal(certificate, COMPONENT, "Issuing", why);
         record::write(&network.replica, vec![change], &[note]).await?;
     }
-    let outcome = match make(network, state, certificate, issuer, found).await {
+    let outcome = match make(network, dns01, state, certificate, issuer, found).await {
         Ok((entries, content)) => store(&network.replica, certificate, entries)
             .await
             .map(|()| content),
@@ -144,6 +148,7 @@ fn with_status(certificate: &Certificate, status: CertificateStatus) -> Change {
 /// The entries of the secret, and what its certificate says.
 async fn make(
     network: &Arc<Network>,
+    dns01: &Arc<Dns01>,
     state: &State,
     certificate: &Certificate,
     issuer: AnyIssuer<'_>,
@@ -156,10 +161,9 @@ async fn make(
         None => new_key(spec).await?,
     };
     let issued = if issuer.spec().acme.is_some() {
-        let hosts = acme_names(spec);
-        let names: Vec<String> = hosts.iter().cloned().collect();
+        let names = Vec::from_iter(acme_names(spec));
         let request = csr(&names, &spec.common_name, &key).map_err(text)?;
-        let chain = acme::order(network, state, issuer, &hosts, &request).await?;
+        let chain = acme::order(network, dns01, state, issuer, certificate, &request).await?;
         Issued { chain, ca: None }
     } else if issuer.spec().ca.is_some() {
         authority(state, issuer)?.sign(spec, &key, now()).map_err(text)?

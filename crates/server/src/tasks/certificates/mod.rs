@@ -13,6 +13,7 @@ mod wakes;
 use std::{sync::Arc, time::Duration};
 
 use skep_api::{Kind, ObjectKey};
+use skep_certificates::acme::dns01::{Dns01, Settings};
 
 use self::wakes::Changed;
 use crate::{
@@ -26,15 +27,17 @@ use crate::{
 
 pub(super) struct Certificates {
     network: Arc<Network>,
+    dns01: Arc<Dns01>,
     changed: Changed,
 }
 
 impl Certificates {
     /// Removes the answers to ACME challenges that an earlier leader has left.
-    pub(super) async fn start(network: Arc<Network>) -> Self {
+    pub(super) async fn start(network: Arc<Network>, dns01: Settings) -> Self {
         answers::clear(&network.replica).await;
         Self {
             network,
+            dns01: Dns01::new(dns01),
             changed: Changed::default(),
         }
     }
@@ -54,7 +57,9 @@ impl Task for Certificates {
     async fn reconcile(&self, name: (Kind, ObjectKey)) -> Result<Again, Failure> {
         let is_changed = self.changed.take(&name);
         let again_at = match name {
-            (Kind::Certificate, key) => certificate::look(&self.network, &key, is_changed).await?,
+            (Kind::Certificate, key) => {
+                certificate::look(&self.network, &self.dns01, &key, is_changed).await?
+            }
             (kind, key) => issuer::look(&self.network.replica, kind, &key).await?,
         };
         Ok(again_at.map_or(Again::OnChange, Again::At))

@@ -59,13 +59,22 @@ impl Woken {
         let is_changed = event.before.as_ref().map(generation) != event.after.as_ref().map(generation);
         match event.kind {
             Kind::Certificate if is_changed => self.wake(event.kind, (*event.key).clone(), true),
+            // Labels select solvers.
+            Kind::Certificate if labels(event.before.as_deref()) != labels(event.after.as_deref()) => {
+                self.wake(event.kind, (*event.key).clone(), false);
+            }
             Kind::Issuer | Kind::ClusterIssuer => {
                 if is_changed {
                     self.wake(event.kind, (*event.key).clone(), true);
                 }
                 self.wake_certificates(state, event.kind, &event.key, is_changed);
             }
-            Kind::Secret => self.wake_for_secret(state, &event.key),
+            Kind::Secret => {
+                self.wake_for_secret(state, &event.key);
+                if data(event.before.as_deref()) != data(event.after.as_deref()) {
+                    self.wake_for_tsig_key(state, &event.key);
+                }
+            }
             Kind::IngressClass => {
                 for (kind, issuer) in issuers(state) {
                     if issuer.spec().acme.is_some() {
@@ -100,6 +109,17 @@ impl Woken {
         }
     }
 
+    /// A corrected key is tried at once.
+    fn wake_for_tsig_key(&mut self, state: &State, secret: &ObjectKey) {
+        for (kind, issuer) in issuers(state) {
+            let solvers = issuer.spec().acme.iter().flat_map(|acme| &acme.solvers);
+            let mut servers = solvers.filter_map(|solver| solver.dns01.as_ref()?.rfc2136.as_ref());
+            if servers.any(|server| issuer.secret(state, &server.tsig_secret_secret_ref.name) == *secret) {
+                self.wake_certificates(state, kind, &issuer.meta().key(), true);
+            }
+        }
+    }
+
     fn wake_certificates(&mut self, state: &State, kind: Kind, issuer: &ObjectKey, is_changed: bool) {
         let namespace = Some(issuer.namespace.as_str()).filter(|_| kind == Kind::Issuer);
         let certificates = state.list::<Certificate>(namespace);
@@ -110,6 +130,17 @@ impl Woken {
         for certificate in certificates.filter(is_of) {
             self.wake(Kind::Certificate, certificate.key(), is_changed);
         }
+    }
+}
+
+fn labels(object: Option<&Object>) -> Option<&BTreeMap<String, String>> {
+    object.map(|object| &object.meta().labels)
+}
+
+fn data(object: Option<&Object>) -> Option<&BTreeMap<String, String>> {
+    match object? {
+        Object::Secret(secret) => Some(&secret.data),
+        _ => None,
     }
 }
 
