@@ -22,7 +22,7 @@ use crate::{
 };
 
 /// The newest format that this program supports.
-pub const NEWEST: u32 = 10;
+pub const NEWEST: u32 = 11;
 
 /// The oldest format that this program supports.
 pub const OLDEST: u32 = 1;
@@ -220,7 +220,8 @@ const SINCE: &[(u32, &[&str])] = &[
             "VolumeSnapshotClass.parameters",
         ],
     ),
-    (10, &["AcmeSolver.dns01", "AddressPoolSpec.serviceAllocation", "NodeIngress.gateways"]),
+    (10, &["NodeIngress.gateways"]),
+    (11, &["AcmeSolver.dns01", "AddressPoolSpec.serviceAllocation"]),
 ];
 
 /// A part of a document that needs a newer format.

@@ -5,10 +5,7 @@
 
 use std::sync::Arc;
 
-use skep_api::{
-    Kind, Object,
-    custom::{BUNDLED_SINCE, Definition},
-};
+use skep_api::{Kind, Object, custom::Definition};
 
 use crate::{Refusal, State, Verb};
 
@@ -65,9 +62,7 @@ impl State {
 
     /// Follows the format.
     pub(crate) fn define_bundled(&mut self) {
-        if self.format() >= BUNDLED_SINCE {
-            self.catalog.add_bundled();
-        }
+        self.catalog.add_bundled(self.format());
     }
 
     fn defined(&self, kind: Kind) -> Kind {

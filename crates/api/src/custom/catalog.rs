@@ -24,9 +24,9 @@ impl Catalog {
         before
     }
 
-    /// Adds the bundled definitions whose names no installed one has.
-    pub fn add_bundled(&mut self) {
-        for definition in &*bundled::ALL {
+    /// Adds the bundled definitions of a format whose names no installed one has.
+    pub fn add_bundled(&mut self, format: u32) {
+        for definition in bundled::of_format(format) {
             if !self.definitions().any(|other| definition.shares_a_name(other)) {
                 self.insert(definition.clone());
             }

@@ -42,7 +42,7 @@ impl Definition {
 
     /// True if it is part of the program, and no object of the cluster.
     pub fn is_bundled(&self) -> bool {
-        let mut bundled = bundled::ALL.iter();
+        let mut bundled = bundled::of_format(crate::format::NEWEST);
         bundled.any(|one| Arc::ptr_eq(&one.resource, &self.resource))
     }
 

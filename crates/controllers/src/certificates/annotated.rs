@@ -6,7 +6,7 @@ use serde::de::DeserializeOwned;
 use serde_json::Value;
 use skep_api::{
     Certificate, CertificatePrivateKey, CertificateSpec, EventType, Ingress, IngressTls, IssuerReference,
-    Kind, Object, ObjectKey, ObjectMeta, OwnerReference, Resource, custom::BUNDLED_SINCE, validate,
+    Kind, Object, ObjectKey, ObjectMeta, OwnerReference, Resource, custom::GATEWAYS_SINCE, validate,
 };
 use skep_gateway::{plan::Protocol, spec::GatewaySpec};
 use skep_state::{Change, DeleteOptions, State, StateEvent};
@@ -69,7 +69,7 @@ impl Controller for AnnotatedController {
 
     fn reconcile(&self, ctx: &Context<'_>, key: &ObjectKey) -> Reconciled {
         let mut result = Reconciled::default();
-        let is_served = self.0 == Kind::Ingress || ctx.state.format() >= BUNDLED_SINCE;
+        let is_served = self.0 == Kind::Ingress || ctx.state.format() >= GATEWAYS_SINCE;
         let object = ctx
             .state
             .object(self.0, key)

@@ -9,7 +9,7 @@ mod warnings;
 
 use std::time::Duration;
 
-use skep_api::{ObjectKey, custom::BUNDLED_SINCE};
+use skep_api::{ObjectKey, custom::GATEWAYS_SINCE};
 use skep_gateway::{GatewayKind, Name};
 use skep_state::{State, StateEvent};
 
@@ -50,7 +50,7 @@ impl Controller for GatewayController {
 
     fn reconcile(&self, ctx: &Context<'_>, key: &ObjectKey) -> Reconciled {
         let mut result = Reconciled::default();
-        let Some(name) = Name::from_key(key).filter(|_| ctx.state.format() >= BUNDLED_SINCE) else {
+        let Some(name) = Name::from_key(key).filter(|_| ctx.state.format() >= GATEWAYS_SINCE) else {
             return result;
         };
         let Some(object) = name.get(ctx.state) else {

@@ -4,7 +4,7 @@
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
-use skep_api::{Kind, Object, ObjectKey, Struct, convert, custom::BUNDLED_SINCE};
+use skep_api::{Kind, Object, ObjectKey, Struct, convert, custom::GATEWAYS_SINCE};
 use skep_gateway::Plan;
 use skep_network::facts::{PROXY_NAME, reduced};
 use skep_proto::Removal;
@@ -164,7 +164,7 @@ impl Feed {
 
     fn content(&self, state: &State, (kind, key): &Name) -> Option<Object> {
         if *kind == Plan::kind() {
-            let name = skep_gateway::Name::from_key(key).filter(|_| state.format() >= BUNDLED_SINCE)?;
+            let name = skep_gateway::Name::from_key(key).filter(|_| state.format() >= GATEWAYS_SINCE)?;
             return Some(Plan::of(state, &name)?.to_object(&name));
         }
         for_agents(

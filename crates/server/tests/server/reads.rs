@@ -167,7 +167,8 @@ async fn every_kind_is_listed() {
         cronjobs csidrivers csinodes csistoragecapacities customresourcedefinitions daemonsets \
         deployments egresspolicies endpointslices externalsecrets flowschemas gatewayclasses gateways \
         grpcroutes horizontalpodautoscalers httproutes imagepolicies images ingressclasses ingresses \
-        ipaddresses issuers jobs leases mutatingwebhookconfigurations networkpolicies nodepools \
+        ipaddresses ipaddresspools issuers jobs l2advertisements \
+        leases mutatingwebhookconfigurations networkpolicies nodepools \
         poddisruptionbudgets podsecurityconfigurations priorityclasses prioritylevelconfigurations \
         referencegrants replicasets rolebindings roles runtimeclasses scanreports sealedsecrets \
         secretsources servicecidrs statefulsets storageclasses tcproutes tlsroutes udproutes upgrades \

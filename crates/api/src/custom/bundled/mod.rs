@@ -15,13 +15,31 @@ use crate::{
     CustomResourceValidation, ObjectMeta, ResourceScope, Shared, yaml,
 };
 
-/// The first format with bundled definitions. A replica refuses objects of a kind that it lacks, so another kind needs another format.
-pub const BUNDLED_SINCE: u32 = 10;
+/// The first format with the kinds of the Gateway API.
+pub const GATEWAYS_SINCE: u32 = 10;
 
-const FILES: [&str; 2] = [include_str!("gateway.yaml"), include_str!("metallb.yaml")];
+/// The first format with MetalLB's kinds.
+pub const METALLB_SINCE: u32 = 11;
 
-pub(super) static ALL: LazyLock<Vec<Definition>> =
-    LazyLock::new(|| FILES.into_iter().flat_map(read).collect());
+/// A replica refuses objects of a kind that it lacks, so another kind needs another format.
+const FILES: [(u32, &str); 2] = [
+    (GATEWAYS_SINCE, include_str!("gateway.yaml")),
+    (METALLB_SINCE, include_str!("metallb.yaml")),
+];
+
+static ALL: LazyLock<[(u32, Vec<Definition>); 2]> =
+    LazyLock::new(|| FILES.map(|(since, text)| (since, read(text))));
+
+/// The definitions that a format has.
+pub(super) fn of_format(format: u32) -> impl Iterator<Item = &'static Definition> {
+    let files = (format >= GATEWAYS_SINCE)
+        .then(|| ALL.iter())
+        .into_iter()
+        .flatten();
+    files
+        .filter(move |(since, _)| *since <= format)
+        .flat_map(|(_, definitions)| definitions)
+}
 
 #[derive(Deserialize)]
 struct File {
@@ -112,8 +130,8 @@ mod tests {
 
     #[test]
     fn bundled_definitions_would_pass_admission() {
-        assert!(!ALL.is_empty());
-        for definition in &*ALL {
+        assert_eq!([9, 10, 11].map(|format| of_format(format).count()), [0, 9, 11]);
+        for definition in of_format(crate::format::NEWEST) {
             let document = crate::Object::from(definition.resource().clone()).to_value();
             let decoded = admit::decode(document, Validation::Strict).map(|decoded| decoded.warnings);
             assert_eq!(decoded, Ok(Vec::new()), "{}", definition.kind());

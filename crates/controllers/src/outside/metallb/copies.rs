@@ -4,7 +4,7 @@ use std::{collections::BTreeSet, time::Duration};
 
 use serde_json::json;
 use skep_api::{
-    AddressPool, CustomObject, EventType, Kind, Namespace, Node, Object, ObjectKey, custom::BUNDLED_SINCE,
+    AddressPool, CustomObject, EventType, Kind, Namespace, Node, Object, ObjectKey, custom::METALLB_SINCE,
     validate,
 };
 use skep_state::{Change, DeleteOptions, State, StateEvent};
@@ -54,7 +54,7 @@ impl Controller for MetallbPoolController {
 
     fn reconcile(&self, ctx: &Context<'_>, _: &ObjectKey) -> Reconciled {
         let (state, mut result) = (ctx.state, Reconciled::default());
-        if state.format() < BUNDLED_SINCE {
+        if state.format() < METALLB_SINCE {
             result.again_in = Some(FORMAT_POLL);
             return result;
         }
