@@ -3,7 +3,7 @@
 use crate::{Service, ServicePort, TrafficPolicy};
 
 /// The first format in which several Services may have one address of a pool.
-pub const ADDRESS_SHARING_SINCE: u32 = 10;
+pub const ADDRESS_SHARING_SINCE: u32 = 11;
 
 /// The prefixes of MetalLB's annotations. The first takes precedence.
 pub const METALLB_PREFIXES: [&str; 2] = ["metallb.io/", "metallb.universe.tf/"];
