@@ -8,7 +8,7 @@ mod proofs;
 mod signer;
 
 pub use account::{Account, Binding, Login, login};
-pub use order::{Answer, Answers, order};
+pub use order::{Answer, Answers, Signing, order};
 pub use proofs::Proofs;
 
 /// An ACME server, and how it is reached.

@@ -15,7 +15,7 @@ use super::{
     told,
 };
 
-/// How long the server may take to look at the hosts, and to sign.
+/// How long the server may take to look at the hosts.
 const ORDER_TIMEOUT: Duration = Duration::from_secs(120);
 
 /// What `http://HOST/.well-known/acme-challenge/TOKEN` has to answer.
@@ -34,6 +34,26 @@ pub trait Answers: Send + Sync {
     async fn publish(&self, answers: &[Answer]) -> Result<(), String>;
 }
 
+/// An order whose names are proven, and whose request the server has. Some servers take hours to sign.
+pub struct Signing {
+    server: Server,
+    order: Order,
+}
+
+impl Signing {
+    /// The certificate in PEM, followed by those of the CAs; `None` if it is not signed within `limit`, and can be asked for again.
+    ///
+    /// # Errors
+    /// If the server cannot be reached, or refuses.
+    pub async fn collect(&mut self, limit: Duration) -> Result<Option<String>, AcmeError> {
+        match self.order.poll_certificate(&patience(limit)).await {
+            Ok(chain) => Ok(Some(chain)),
+            Err(instant_acme::Error::Timeout(_)) => Ok(None),
+            Err(error) => Err(self.server.failure(&error)),
+        }
+    }
+}
+
 /// An order, and how its names are proven.
 struct Ordering<'a> {
     server: &'a Server,
@@ -42,7 +62,7 @@ struct Ordering<'a> {
     order: Order,
 }
 
-/// Orders a certificate for the names of `proofs` with a request in DER; returns it in PEM, followed by those of the CAs.
+/// Orders a certificate for the names of `proofs` with a request in DER.
 ///
 /// # Errors
 /// If a record cannot be written, or the server does not confirm a name, cannot be reached, or refuses.
@@ -52,7 +72,7 @@ pub async fn order(
     proofs: &Proofs,
     csr: &[u8],
     answers: &dyn Answers,
-) -> Result<String, AcmeError> {
+) -> Result<Signing, AcmeError> {
     let failure = |error: instant_acme::Error| server.failure(&error);
     let locks = proofs.lock(account.id()).await;
     let identifiers: Vec<Identifier> = proofs.0.keys().map(|host| identifier(host)).collect();
@@ -68,9 +88,9 @@ pub async fn order(
     records.remove().await;
     drop(locks);
     authorized?;
-    let order = &mut ordering.order;
+    let (server, mut order) = (server.clone(), ordering.order);
     order.finalize_csr(csr).await.map_err(failure)?;
-    order.poll_certificate(&patience()).await.map_err(failure)
+    Ok(Signing { server, order })
 }
 
 fn identifier(host: &str) -> Identifier {
@@ -78,11 +98,11 @@ fn identifier(host: &str) -> Identifier {
         .map_or_else(|_| Identifier::Dns(host.to_owned()), Identifier::Ip)
 }
 
-fn patience() -> RetryPolicy {
+fn patience(limit: Duration) -> RetryPolicy {
     RetryPolicy::new()
         .initial_delay(Duration::from_millis(500))
         .backoff(1.5)
-        .timeout(ORDER_TIMEOUT)
+        .timeout(limit)
 }
 
 impl<'a> Ordering<'a> {
@@ -145,7 +165,7 @@ impl<'a> Ordering<'a> {
                     .map_err(|error| server.failure(&error))?;
             }
         }
-        match self.order.poll_ready(&patience()).await {
+        match self.order.poll_ready(&patience(ORDER_TIMEOUT)).await {
             Ok(OrderStatus::Ready) => Ok(()),
             outcome => {
                 let unconfirmed = self.unconfirmed().await;

@@ -129,7 +129,14 @@ impl World {
         )?;
         let key = PrivateKey::generate(PrivateKeyAlgorithm::ECDSA, 256).unwrap();
         let request = csr(&Vec::from_iter(acme_names(&certificate.spec)), "", &key).unwrap();
-        let chain = acme::order(&self.pebble.server, &self.account, &proofs, &request, &NoNodes).await?;
+        let mut signing =
+            acme::order(&self.pebble.server, &self.account, &proofs, &request, &NoNodes).await?;
+        assert_eq!(
+            signing.collect(Duration::ZERO).await?,
+            None,
+            "an order outlasts a wait that is too short"
+        );
+        let chain = signing.collect(Duration::from_secs(60)).await?.unwrap();
         let entries = Issued { chain, ca: None }.entries(&key.pem(PrivateKeyEncoding::PKCS8));
         let content = read(&filled(&certificate, None, entries), None).unwrap();
         Ok(Vec::from_iter(content.names).join(" "))

@@ -16,6 +16,8 @@ pub enum Challenge<'a> {
 /// How closely a selector matches; the fields are in the order of their precedence.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 struct Specificity {
+    /// True if the name is in only one of two stated lists. cert-manager takes no such solver; skep does, as the last resort.
+    is_partial: Reverse<bool>,
     is_named: bool,
     zone_labels: usize,
     match_labels: usize,
@@ -62,7 +64,7 @@ pub fn challenge<'a>(
     }
 }
 
-/// `None` unless every part of the selector matches.
+/// `None` unless the labels match, and one of the stated lists has the name.
 fn specificity(selector: &AcmeSolverSelector, certificate: &Certificate, name: &str) -> Option<Specificity> {
     let labels = &certificate.metadata.labels;
     let mut wanted = selector.match_labels.iter();
@@ -70,10 +72,10 @@ fn specificity(selector: &AcmeSolverSelector, certificate: &Certificate, name: &
     let is_named = selector.dns_names.iter().any(|one| one == name);
     let zones = selector.dns_zones.iter();
     let zone_labels = zones.filter_map(|zone| labels_of_zone(zone, name)).max();
-    let matches = is_labelled
-        && (is_named || selector.dns_names.is_empty())
+    let is_whole = (is_named || selector.dns_names.is_empty())
         && (zone_labels.is_some() || selector.dns_zones.is_empty());
-    matches.then(|| Specificity {
+    (is_labelled && (is_whole || is_named || zone_labels.is_some())).then(|| Specificity {
+        is_partial: Reverse(!is_whole),
         is_named,
         zone_labels: zone_labels.unwrap_or_default(),
         match_labels: selector.match_labels.len(),

@@ -13,7 +13,7 @@ use skep_api::{
 };
 use skep_certificates::{
     KEY, PrivateKey,
-    acme::{self, Account, Binding, Login, Proofs, Server, dns01::Dns01},
+    acme::{self, Account, Binding, Login, Proofs, Server, Signing, dns01::Dns01},
     entry,
 };
 use skep_controllers::certificates::AnyIssuer;
@@ -62,7 +62,7 @@ pub(super) async fn order(
     issuer: AnyIssuer<'_>,
     certificate: &Certificate,
     request: &[u8],
-) -> Result<String, String> {
+) -> Result<Signing, String> {
     let spec = issuer.spec().acme.as_ref().ok_or("it names no ACME server")?;
     let server = server(spec)?;
     let key = account_key(state, issuer, spec)?;

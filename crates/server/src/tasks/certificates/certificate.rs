@@ -6,9 +6,7 @@ use skep_api::{
     Certificate, CertificateSpec, CertificateStatus, ObjectKey, PrivateKeyAlgorithm,
     PrivateKeyRotationPolicy, Secret, Time,
 };
-use skep_certificates::{
-    Authority, Issued, KEY, PrivateKey, acme::dns01::Dns01, csr, entry, read, self_signed,
-};
+use skep_certificates::{Authority, Issued, KEY, PrivateKey, csr, entry, read, self_signed};
 use skep_controllers::{
     EventNote,
     certificates::{
@@ -19,7 +17,11 @@ use skep_controllers::{
 use skep_state::{Change, Refusal, State};
 use tonic::Status;
 
-use super::{acme, record};
+use super::{
+    acme,
+    orders::{self, Order, Orders},
+    record,
+};
 use crate::{blocking::long, clock::now, failure::Failure, network::Network, replica::Replica};
 
 /// The most attempts to write a secret that others change at the same time.
@@ -28,11 +30,12 @@ const ATTEMPTS: u32 = 8;
 /// Does what a Certificate needs now; returns when it needs something again.
 pub(super) async fn look(
     network: &Arc<Network>,
-    dns01: &Arc<Dns01>,
+    orders: &Orders,
     key: &ObjectKey,
     is_changed: bool,
 ) -> Result<Option<Time>, Failure> {
     let state = network.replica.read(false).await?;
+    let waiting = orders.take(key);
     let Some(stored) = state
         .get::<Certificate>(key)
         .filter(|one| !one.metadata.is_deleting())
@@ -47,7 +50,16 @@ pub(super) async fn look(
     let found = find(&state, &certificate);
     let step = next(&state, &certificate, found.as_ref(), now());
     if let Step::Issue(why) = &step {
-        return issue(network, dns01, &state, &certificate, found.as_ref(), why).await;
+        let waiting = waiting.filter(|order| order.is_for(&certificate));
+        return issue(
+            network,
+            (orders, waiting),
+            &state,
+            &certificate,
+            found.as_ref(),
+            why,
+        )
+        .await;
     }
     let status = status(&certificate, found.as_ref(), &step, now());
     let mut changes = Vec::new();
@@ -96,7 +108,7 @@ pub(super) fn authority(state: &State, issuer: AnyIssuer<'_>) -> Result<Authorit
 
 async fn issue(
     network: &Arc<Network>,
-    dns01: &Arc<Dns01>,
+    (orders, waiting): (&Orders, Option<Order>),
     state: &State,
     certificate: &Certificate,
     found: Option<&Found<'_>>,
@@ -105,13 +117,14 @@ async fn issue(
     let issuer = AnyIssuer::of(state, certificate).expect("next has found it");
     let (algorithm, _) = key_of(&certificate.spec);
     // Both take a while.
-    if issuer.spec().acme.is_some() || algorithm == PrivateKeyAlgorithm::RSA {
+    if waiting.is_none() && (issuer.spec().acme.is_some() || algorithm == PrivateKeyAlgorithm::RSA) {
         let change = with_status(certificate, issuing(certificate, why, now()));
         let note = EventNote::normal(certificate, COMPONENT, "Issuing", why);
         record::write(&network.replica, vec![change], &[note]).await?;
     }
-    let outcome = match make(network, dns01, state, certificate, issuer, found).await {
-        Ok((entries, content)) => store(&network.replica, certificate, entries)
+    let outcome = match make(network, (orders, waiting), state, certificate, issuer, found).await {
+        Ok(None) => return Ok(Some(now().plus(orders::PAUSE))),
+        Ok(Some((entries, content))) => store(&network.replica, certificate, entries)
             .await
             .map(|()| content),
         Err(why) => Err(why),
@@ -145,36 +158,43 @@ fn with_status(certificate: &Certificate, status: CertificateStatus) -> Change {
     })
 }
 
-/// The entries of the secret, and what its certificate says.
+/// The entries of the secret, and what its certificate says; `None` while an ACME server has not signed.
 async fn make(
     network: &Arc<Network>,
-    dns01: &Arc<Dns01>,
+    (orders, waiting): (&Orders, Option<Order>),
     state: &State,
     certificate: &Certificate,
     issuer: AnyIssuer<'_>,
     found: Option<&Found<'_>>,
-) -> Result<(BTreeMap<String, String>, Content), String> {
+) -> Result<Option<(BTreeMap<String, String>, Content)>, String> {
     let spec = &certificate.spec;
     let text = |error: skep_certificates::Error| error.to_string();
-    let key = match found.and_then(|found| kept_key(spec, found)) {
-        Some(key) => key,
-        None => new_key(spec).await?,
-    };
-    let issued = if issuer.spec().acme.is_some() {
-        let names = Vec::from_iter(acme_names(spec));
-        let request = csr(&names, &spec.common_name, &key).map_err(text)?;
-        let chain = acme::order(network, dns01, state, issuer, certificate, &request).await?;
-        Issued { chain, ca: None }
-    } else if issuer.spec().ca.is_some() {
-        authority(state, issuer)?.sign(spec, &key, now()).map_err(text)?
+    let (key, issued) = if issuer.spec().acme.is_some() {
+        let order = if let Some(order) = waiting {
+            order
+        } else {
+            let key = next_key(spec, found).await?;
+            let request = csr(&Vec::from_iter(acme_names(spec)), &spec.common_name, &key).map_err(text)?;
+            let signing = acme::order(network, &orders.dns01, state, issuer, certificate, &request).await?;
+            Order::new(certificate, key, signing)
+        };
+        let Some((key, chain)) = orders.collect(certificate.metadata.key(), order).await? else {
+            return Ok(None);
+        };
+        (key, Issued { chain, ca: None })
     } else {
-        self_signed(spec, &key, now()).map_err(text)?
+        let key = next_key(spec, found).await?;
+        let issued = match issuer.spec().ca {
+            Some(_) => authority(state, issuer)?.sign(spec, &key, now()),
+            None => self_signed(spec, &key, now()),
+        };
+        (key, issued.map_err(text)?)
     };
     let encoding = spec.private_key.as_ref().and_then(|key| key.encoding);
     let entries = issued.entries(&key.pem(encoding.unwrap_or_default()));
     let content = read(&filled(certificate, None, entries.clone()), None).map_err(text)?;
     check_issued(spec, &content, now())?;
-    Ok((entries, content))
+    Ok(Some((entries, content)))
 }
 
 /// The present key, if it stays.
@@ -189,7 +209,10 @@ fn kept_key(spec: &CertificateSpec, found: &Found<'_>) -> Option<PrivateKey> {
     PrivateKey::from_pem(&text).ok()
 }
 
-async fn new_key(spec: &CertificateSpec) -> Result<PrivateKey, String> {
+async fn next_key(spec: &CertificateSpec, found: Option<&Found<'_>>) -> Result<PrivateKey, String> {
+    if let Some(key) = found.and_then(|found| kept_key(spec, found)) {
+        return Ok(key);
+    }
     let (algorithm, bits) = key_of(spec);
     let made = tokio::task::spawn_blocking(move || PrivateKey::generate(algorithm, bits)).await;
     made.expect("it does not panic")

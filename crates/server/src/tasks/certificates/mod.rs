@@ -7,6 +7,7 @@ mod acme;
 mod answers;
 mod certificate;
 mod issuer;
+mod orders;
 mod record;
 mod wakes;
 
@@ -15,7 +16,7 @@ use std::{sync::Arc, time::Duration};
 use skep_api::{Kind, ObjectKey};
 use skep_certificates::acme::dns01::{Dns01, Settings};
 
-use self::wakes::Changed;
+use self::{orders::Orders, wakes::Changed};
 use crate::{
     failure::Failure,
     network::Network,
@@ -27,7 +28,7 @@ use crate::{
 
 pub(super) struct Certificates {
     network: Arc<Network>,
-    dns01: Arc<Dns01>,
+    orders: Orders,
     changed: Changed,
 }
 
@@ -37,7 +38,7 @@ impl Certificates {
         answers::clear(&network.replica).await;
         Self {
             network,
-            dns01: Dns01::new(dns01),
+            orders: Orders::new(Dns01::new(dns01)),
             changed: Changed::default(),
         }
     }
@@ -58,7 +59,7 @@ impl Task for Certificates {
         let is_changed = self.changed.take(&name);
         let again_at = match name {
             (Kind::Certificate, key) => {
-                certificate::look(&self.network, &self.dns01, &key, is_changed).await?
+                certificate::look(&self.network, &self.orders, &key, is_changed).await?
             }
             (kind, key) => issuer::look(&self.network.replica, kind, &key).await?,
         };
