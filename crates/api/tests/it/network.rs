@@ -553,9 +553,9 @@ fn paths_may_be_regular_expressions() {
         ]],
     );
     refused(
-        with("/(?!api)"),
+        with("/.*(?!api)"),
         &expect![
-            "spec.rules[0].http.paths[0].path: `/(?!api)` is not a regular expression: look-around is not supported"
+            "spec.rules[0].http.paths[0].path: `/.*(?!api)` is not a regular expression: look-around is not supported"
         ],
     );
 }

@@ -6,8 +6,7 @@ use std::{
 };
 
 use http::StatusCode;
-use regex_lite::Regex;
-use skep_api::{IngressBackend, ObjectKey, PathType, Service, ServiceBackendPort};
+use skep_api::{IngressBackend, ObjectKey, PathPattern, PathType, Service, ServiceBackendPort};
 
 use super::{
     guards::Guards,
@@ -335,7 +334,7 @@ pub(super) fn option_backends(rules: &Rules) -> [Option<(ObjectKey, ServiceBacke
 }
 
 /// The pattern whose groups the variables `$1` to `$9` are.
-fn captures(location: &Location) -> Option<Regex> {
+fn captures(location: &Location) -> Option<PathPattern> {
     match location {
         Location::Pattern(_, pattern) => Some(pattern.clone()),
         _ => None,

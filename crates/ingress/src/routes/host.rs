@@ -6,8 +6,8 @@ use std::{
     sync::Arc,
 };
 
-use regex_lite::Regex;
 use rustls::sign::CertifiedKey;
+use skep_api::PathPattern;
 
 use super::{ClientCheck, Route};
 
@@ -21,7 +21,7 @@ pub(crate) struct Host {
     prefixes: HashMap<String, Arc<Route>>,
     /// The lengths of the prefixes.
     lengths: BTreeSet<usize>,
-    patterns: BTreeMap<PatternOrder, (Regex, Arc<Route>)>,
+    patterns: BTreeMap<PatternOrder, (PathPattern, Arc<Route>)>,
     /// The default backend.
     pub(crate) fallback: Option<Arc<Route>>,
     pub(crate) certificate: Option<Arc<CertifiedKey>>,
@@ -42,7 +42,7 @@ pub(crate) enum Location {
     /// The paths that begin with this prefix.
     Prefix(String),
     /// The paths that match the pattern, which was compiled from this text.
-    Pattern(String, Regex),
+    Pattern(String, PathPattern),
 }
 
 impl Host {
@@ -85,7 +85,7 @@ impl Host {
         // In nginx, `$` matches before a final line break too.
         let line = path.strip_suffix('\n');
         let matches =
-            |pattern: &Regex| pattern.is_match(path) || line.is_some_and(|line| pattern.is_match(line));
+            |pattern: &PathPattern| pattern.is_match(path) || line.is_some_and(|line| pattern.is_match(line));
         self.patterns
             .iter()
             .take_while(|(Reverse((longer, _)), _)| *longer > length)

@@ -15,13 +15,12 @@ use std::{
 
 pub(crate) use host::{Host, Location};
 pub(crate) use name::bare;
-use regex_lite::Regex;
 pub(crate) use rewrite::Rewrite;
 use rustls::{
     server::{ClientHello, ResolvesServerCert},
     sign::CertifiedKey,
 };
-use skep_api::{Cidr, IngressServiceBackend, ObjectKey};
+use skep_api::{Cidr, IngressServiceBackend, ObjectKey, PathPattern};
 use skep_gateway::GatewayKind;
 use skep_sys::RwLocked;
 pub(crate) use traffic::Counters;
@@ -48,7 +47,7 @@ pub(crate) struct Route {
     /// The path of the rule.
     pub(crate) path: Box<str>,
     /// The path as a regular expression, for the variables `$1` to `$9`.
-    pub(crate) pattern: Option<Regex>,
+    pub(crate) pattern: Option<PathPattern>,
     /// Redirects HTTP to HTTPS.
     pub(crate) redirects_to_https: bool,
     pub(crate) options: Arc<Options>,

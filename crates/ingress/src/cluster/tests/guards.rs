@@ -103,7 +103,7 @@ fn a_guarded_pattern_that_cannot_be_compiled_closes_the_paths_that_begin_like_it
         &[("use-regex", "true")],
         rules("a.com", &[("/", "Prefix", 1)]),
     );
-    let paths = [("/admin/(?!help)", ANY, 2), ("/large/(a{999}){999}", ANY, 2)];
+    let paths = [("/admin/.*(?!help)", ANY, 2), ("/large/(a{999}){999}", ANY, 2)];
     table.ingress("office", &[OFFICE, ("use-regex", "true")], rules("a.com", &paths));
     table.settle();
     let targets = ["a.com/admin/x", "a.com/large/a", "a.com/x"].map(|request| table.target(request));
