@@ -30,8 +30,8 @@ pub trait Dataplane: Send + Sync + 'static {
     /// The machine's own networks by interface, without those of clusters and engines.
     async fn networks(&self) -> Result<Vec<(String, Cidr)>, Error>;
 
-    /// The ports on which programs of the machine listen, other than on loopback.
-    async fn listeners(&self) -> io::Result<Ports>;
+    /// The ports on which programs of the machine listen, other than on loopback and at the address `except`.
+    async fn listeners(&self, except: Option<IpAddr>) -> io::Result<Ports>;
 
     /// Listens on an address of the prepared node; `None` if the network carries no real connections.
     async fn listen(&self, address: SocketAddr) -> io::Result<Option<TcpListener>>;

@@ -89,8 +89,8 @@ impl Dataplane for Kernel {
         self.wait(|_| networks::all()).await
     }
 
-    async fn listeners(&self) -> io::Result<Ports> {
-        tokio::task::spawn_blocking(crate::listeners::all).await?
+    async fn listeners(&self, except: Option<IpAddr>) -> io::Result<Ports> {
+        tokio::task::spawn_blocking(move || crate::listeners::all(except)).await?
     }
 
     async fn listen(&self, address: SocketAddr) -> io::Result<Option<TcpListener>> {

@@ -3,7 +3,7 @@
 use std::{
     fs::File,
     io::{self, BufRead, BufReader},
-    net::{Ipv4Addr, Ipv6Addr},
+    net::{IpAddr, Ipv4Addr, Ipv6Addr},
 };
 
 use skep_network::Ports;
@@ -15,8 +15,8 @@ const UDP: u8 = 17;
 const LISTEN: &str = "0A";
 const UNCONNECTED: &str = "07";
 
-/// The TCP and UDP ports with a listener that other machines reach over IPv4.
-pub(crate) fn all() -> io::Result<Ports> {
+/// The TCP and UDP ports with a listener that other machines reach over IPv4, but not at `except`.
+pub(crate) fn all(except: Option<IpAddr>) -> io::Result<Ports> {
     let mut ports = Ports::new();
     for (table, protocol) in [("tcp", TCP), ("tcp6", TCP), ("udp", UDP), ("udp6", UDP)] {
         let file = match File::open(format!("/proc/thread-self/net/{table}")) {
@@ -30,7 +30,11 @@ pub(crate) fn all() -> io::Result<Ports> {
             let (local, state) = (fields.nth(1), fields.nth(1));
             match (protocol, state) {
                 (TCP, Some(LISTEN)) | (UDP, Some(UNCONNECTED)) => {
-                    ports.extend(local.and_then(reachable_port).map(|port| (protocol, port)));
+                    ports.extend(
+                        local
+                            .and_then(|local| reachable_port(local, except))
+                            .map(|port| (protocol, port)),
+                    );
                 }
                 // Listeners precede the connections, of which there may be very many.
                 (TCP, _) => break,
@@ -42,7 +46,7 @@ pub(crate) fn all() -> io::Result<Ports> {
 }
 
 /// Reads `ADDRESS:PORT` in hexadecimal; the address consists of 32-bit words in the machine's byte order.
-fn reachable_port(local: &str) -> Option<u16> {
+fn reachable_port(local: &str, except: Option<IpAddr>) -> Option<u16> {
     let (address, port) = local.split_once(':')?;
     let mut bytes = Vec::new();
     for start in (0..address.len()).step_by(8) {
@@ -59,7 +63,7 @@ fn reachable_port(local: &str) -> Option<u16> {
     };
     u16::from_str_radix(port, 16)
         .ok()
-        .filter(|_| !address.is_loopback())
+        .filter(|_| !address.is_loopback() && except != Some(address.into()))
 }
 
 #[cfg(test)]
@@ -72,7 +76,13 @@ mod tests {
     fn listeners_count_unless_they_are_on_loopback() {
         let [open, local] = ["0.0.0.0:0", "127.0.0.1:0"].map(|address| TcpListener::bind(address).unwrap());
         let datagrams = UdpSocket::bind("0.0.0.0:0").unwrap();
-        let ports = all().unwrap();
+        let ports = all(None).unwrap();
+        let except = Some(Ipv4Addr::UNSPECIFIED.into());
+        assert!(
+            !all(except)
+                .unwrap()
+                .contains(&(TCP, open.local_addr().unwrap().port()))
+        );
         assert!(ports.contains(&(TCP, open.local_addr().unwrap().port())));
         assert!(ports.contains(&(UDP, datagrams.local_addr().unwrap().port())));
         assert!(!ports.contains(&(TCP, local.local_addr().unwrap().port())));

@@ -130,7 +130,7 @@ impl Dataplane for Memory {
         Ok(Vec::new())
     }
 
-    async fn listeners(&self) -> io::Result<Ports> {
+    async fn listeners(&self, _: Option<IpAddr>) -> io::Result<Ports> {
         Ok(Ports::new())
     }
 

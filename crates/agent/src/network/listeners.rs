@@ -37,7 +37,8 @@ impl Listeners {
         let is_due = self.looked.is_none_or(|looked| looked.elapsed() >= LOOK_EVERY);
         if !wanted.is_empty() && (is_due || wanted != self.wanted) {
             self.looked = Some(Instant::now());
-            match handles.network.dataplane.listeners().await {
+            let own = handles.network.planner().own_address();
+            match handles.network.dataplane.listeners(own).await {
                 Ok(listeners) => set(&handles.network, &handles.ingress, listeners),
                 Err(error) => tracing::warn!(%error, "cannot read the ports on which the machine listens"),
             }

@@ -1,7 +1,10 @@
 //! Ports that both a Service and a program of the machine want. Rules redirect packets before a socket sees them, so the program
 //! itself would notice nothing.
 
-use std::{collections::BTreeSet, net::SocketAddr};
+use std::{
+    collections::BTreeSet,
+    net::{IpAddr, SocketAddr},
+};
 
 use skep_api::{Node, ObjectKey, Service, ServicePort};
 
@@ -69,10 +72,7 @@ impl Planner {
         let is_listening = |frontend: &Frontend| self.listeners.contains(&(frontend.protocol, frontend.port));
         let conflict = |frontend: Frontend| {
             let key = self.facts.services_behind(frontend).next()?;
-            let service = self
-                .facts
-                .get::<Service>(key)
-                .filter(|_| !self.is_own_endpoint(key, frontend.port))?;
+            let service = self.facts.get::<Service>(key)?;
             let mut wanted = frontends(service)
                 .into_iter()
                 .filter(|(one, ..)| *one == frontend);
@@ -88,16 +88,9 @@ impl Planner {
             .collect()
     }
 
-    /// True if the Service's endpoint is this port of this node, as the proxy of a Gateway is: the listener is its own then.
-    fn is_own_endpoint(&self, service: &ObjectKey, port: u16) -> bool {
-        let address = self
-            .facts
-            .get::<Node>(&ObjectKey::cluster(&self.node))
-            .and_then(gateway_of);
-        self.facts.slices(service).iter().any(|slice| {
-            slice.ports.iter().any(|one| one.port == Some(port.into()))
-                && slice.endpoints.iter().any(|one| Some(one.address) == address)
-        })
+    /// The node's address in the pod network. The sockets there are skep's own, such as those of Gateways, and no conflict.
+    pub fn own_address(&self) -> Option<IpAddr> {
+        gateway_of(self.facts.get::<Node>(&ObjectKey::cluster(&self.node))?)
     }
 
     fn own_frontends(&self) -> impl Iterator<Item = Frontend> {
