@@ -7,6 +7,7 @@ pub(crate) mod fields;
 mod pods;
 mod policy;
 mod request;
+mod share;
 mod status;
 mod step;
 mod steps;
@@ -16,12 +17,16 @@ use crate::{Kind, ObjectMeta};
 pub use pods::{has_failed, problem};
 pub use policy::{Policy, Strategy};
 pub use request::Request;
+pub use share::TrafficShare;
 pub use status::{CheckStatus, RolloutPhase, RolloutStatus};
 pub use step::{Check, HttpCheck, Measurement, PrometheusCheck, Step};
 pub(crate) use steps::document;
 
 /// The format of the state that introduced [`RolloutStatus`].
 pub const FORMAT: u32 = 4;
+
+/// The first format with [`Step::Traffic`]: an older leader would ignore all steps of a list that has one.
+pub const TRAFFIC_SINCE: u32 = 11;
 
 /// The kinds that have rollouts.
 pub const KINDS: [Kind; 3] = [Kind::Deployment, Kind::StatefulSet, Kind::DaemonSet];

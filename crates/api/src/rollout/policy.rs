@@ -99,6 +99,22 @@ impl Policy {
             .filter(|_| status.is_leaving_stable())
     }
 
+    /// True if steps, not the number of pods, say how much traffic the new pods get.
+    pub fn shifts_traffic(&self) -> bool {
+        self.steps.iter().any(|step| matches!(step, Step::Traffic(_)))
+    }
+
+    /// The percentage of the last [`Step::Traffic`] that is done, 0 before the first; `None` without such steps, and after all steps.
+    pub fn traffic(&self, status: &RolloutStatus) -> Option<u8> {
+        self.step(status).filter(|_| self.shifts_traffic())?;
+        let mut done = self.steps[..usize::from(status.step)].iter().rev();
+        let last = done.find_map(|step| match step {
+            Step::Traffic(percent) => Some(*percent),
+            _ => None,
+        });
+        Some(last.unwrap_or(0))
+    }
+
     /// True if the old pods stay until the last step is done.
     pub fn is_blue_green(&self) -> bool {
         matches!(self.strategy, Strategy::BlueGreen { .. })

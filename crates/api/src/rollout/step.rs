@@ -9,6 +9,8 @@ use crate::{IntOrString, duration::human};
 pub enum Step {
     /// This many pods get the new template; a percentage is rounded up.
     Pods(IntOrString),
+    /// The new pods get this percentage of what Gateways and Ingresses send to the workload's Services.
+    Traffic(u8),
     /// Waits for this time, or until a person promotes.
     Pause(Option<Duration>),
     /// Repeats a measurement.
@@ -74,7 +76,7 @@ pub struct PrometheusCheck {
 impl Step {
     /// True for the steps that a person can skip: pauses and checks.
     pub fn is_gate(&self) -> bool {
-        !matches!(self, Self::Pods(_) | Self::Switch)
+        !matches!(self, Self::Pods(_) | Self::Traffic(_) | Self::Switch)
     }
 }
 
@@ -82,6 +84,7 @@ impl fmt::Display for Step {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Pods(share) => write!(f, "pods: {share}"),
+            Self::Traffic(percent) => write!(f, "traffic: {percent}%"),
             Self::Pause(None) => f.write_str("pause: manual"),
             Self::Pause(Some(time)) => write!(f, "pause: {}", human(*time)),
             Self::Check(check) => match &check.measurement {

@@ -72,10 +72,14 @@ fn gates(value: Option<&Value>, path: &Path<'_>, errors: &mut Errors) -> Vec<Ste
         .and_then(|value| list(value, path, errors))
         .unwrap_or_default();
     if let Some(index) = steps.iter().position(|step| !step.is_gate()) {
-        errors.forbidden(
-            &path.index(index).field("pods"),
-            "is a canary step: blue/green starts all new pods at once",
-        );
+        let (field, why) = match steps[index] {
+            Step::Traffic(_) => (
+                "traffic",
+                "is a canary step: blue/green moves all traffic at once",
+            ),
+            _ => ("pods", "is a canary step: blue/green starts all new pods at once"),
+        };
+        errors.forbidden(&path.index(index).field(field), why);
     }
     steps
 }
@@ -111,7 +115,7 @@ fn list(value: &Value, path: &Path<'_>, errors: &mut Errors) -> Option<Vec<Step>
 }
 
 fn step(value: &Value, path: &Path<'_>, errors: &mut Errors) -> Option<Step> {
-    const KINDS: [&str; 5] = ["pods", "pause", "http", "prometheus", "job"];
+    const KINDS: [&str; 6] = ["pods", "traffic", "pause", "http", "prometheus", "job"];
     let single = value.as_object().filter(|entries| entries.len() == 1);
     let Some((kind, value)) = single.and_then(|entries| entries.iter().next()) else {
         errors.invalid(
@@ -123,6 +127,7 @@ fn step(value: &Value, path: &Path<'_>, errors: &mut Errors) -> Option<Step> {
     let path = &path.field(kind);
     match kind.as_str() {
         "pods" => reported(fields::share(value), path, errors).map(Step::Pods),
+        "traffic" => reported(percent(value), path, errors).map(Step::Traffic),
         "pause" => reported(pause(value), path, errors),
         "http" => check(value, &["port", "path", "status", "contains"], http, path, errors),
         "prometheus" => check(
@@ -140,6 +145,15 @@ fn step(value: &Value, path: &Path<'_>, errors: &mut Errors) -> Option<Step> {
             None
         }
     }
+}
+
+fn percent(value: &Value) -> Read<u8> {
+    let percent = value
+        .as_str()
+        .and_then(|text| text.strip_suffix('%')?.parse().ok());
+    percent
+        .filter(|percent| *percent <= 100)
+        .ok_or_else(|| format!("{value} is no share of the traffic: write 0% to 100%"))
 }
 
 fn pause(value: &Value) -> Read<Step> {

@@ -62,7 +62,7 @@ fn every_wrong_step_is_named_by_its_path() {
         metadata.annotations[skep.io/canary][1].pods: `99999999999` is neither a number of pods nor a percentage up to 100%
         metadata.annotations[skep.io/canary][2].puase: is not a known step; did you mean `pause`?
         metadata.annotations[skep.io/canary][3].pause: `18446744073709551615` is longer than the limit of 720h; `manual` waits for a person
-        metadata.annotations[skep.io/canary][4]: should be a mapping with exactly one of pods, pause, http, prometheus, job
+        metadata.annotations[skep.io/canary][4]: should be a mapping with exactly one of pods, traffic, pause, http, prometheus, job
         metadata.annotations[skep.io/canary][5].http.url: is not a known field; write one of port, path, status, contains, count, interval, failureLimit
         metadata.annotations[skep.io/canary][5].http.count: 0 is not a whole number from 1 to 1000
         metadata.annotations[skep.io/canary][5].http.interval: must be at least 1s

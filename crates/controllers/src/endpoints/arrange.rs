@@ -4,6 +4,7 @@ use std::{cmp::Reverse, collections::BTreeMap};
 
 use skep_api::{
     AddressType, Endpoint, EndpointPort, EndpointSlice, Kind, Object, ObjectMeta, OwnerReference, Resource,
+    rollout::TrafficShare,
 };
 use skep_state::{Change, DeleteOptions, State};
 
@@ -52,6 +53,8 @@ pub(crate) struct Slices<'a> {
     pub labels: BTreeMap<String, String>,
     /// True keeps one empty slice while there are no endpoints, by which readers tell "none" from "not known yet".
     pub has_placeholder: bool,
+    /// The canary among the endpoints.
+    pub share: Option<TrafficShare>,
 }
 
 impl Slices<'_> {
@@ -83,11 +86,9 @@ impl Slices<'_> {
             for (slice, endpoints) in same.into_iter().zip(kept) {
                 if endpoints.is_empty() {
                     present.push(slice);
-                } else if endpoints != slice.endpoints || slice.metadata.labels != labels {
-                    let mut slice = slice.clone();
-                    slice.endpoints = endpoints;
-                    slice.metadata.labels.clone_from(&labels);
-                    changes.push(Change::update(slice));
+                } else {
+                    let ports = group.ports.clone();
+                    changes.extend(self.update(slice, ports, endpoints, &labels));
                 }
             }
             fresh.extend(new.into_iter().map(|endpoints| Group {
@@ -96,7 +97,7 @@ impl Slices<'_> {
                 address_type: group.address_type,
             }));
         }
-        fresh.retain(|group| !Self::reuse(group, &mut present, &labels, &mut changes));
+        fresh.retain(|group| !self.reuse(group, &mut present, &labels, &mut changes));
         let names = fresh_names(self.state, Kind::EndpointSlice, self.meta, fresh.len());
         let fresh = fresh.into_iter().zip(names);
         changes.extend(fresh.map(|(group, name)| Change::create(self.slice(group, name, &labels))));
@@ -108,6 +109,7 @@ impl Slices<'_> {
 
     /// Puts the group into one of the `unused` slices, which saves a write; false if none has its address type.
     fn reuse(
+        &self,
         group: &Group,
         unused: &mut Vec<&EndpointSlice>,
         labels: &BTreeMap<String, String>,
@@ -119,13 +121,28 @@ impl Slices<'_> {
         else {
             return false;
         };
-        let before = unused.remove(index);
-        let mut slice = before.clone();
-        slice.ports.clone_from(&group.ports);
-        slice.endpoints.clone_from(&group.endpoints);
-        slice.metadata.labels.clone_from(labels);
-        changes.extend((slice != *before).then(|| Change::update(slice)));
+        let (ports, endpoints) = (group.ports.clone(), group.endpoints.clone());
+        changes.extend(self.update(unused.remove(index), ports, endpoints, labels));
         true
+    }
+
+    /// `None` if the slice is like that already.
+    fn update(
+        &self,
+        before: &EndpointSlice,
+        ports: Vec<EndpointPort>,
+        endpoints: Vec<Endpoint>,
+        labels: &BTreeMap<String, String>,
+    ) -> Option<Change> {
+        let mut slice = EndpointSlice {
+            metadata: before.metadata.clone(),
+            address_type: before.address_type,
+            endpoints,
+            ports,
+        };
+        slice.metadata.labels.clone_from(labels);
+        TrafficShare::note(self.share.as_ref(), &mut slice);
+        (slice != *before).then(|| Change::update(slice))
     }
 
     fn present(&self) -> Vec<&EndpointSlice> {
@@ -152,12 +169,14 @@ impl Slices<'_> {
             owner_references: vec![self.owner.clone()],
             ..ObjectMeta::default()
         };
-        EndpointSlice {
+        let mut slice = EndpointSlice {
             metadata,
             address_type: group.address_type,
             endpoints: group.endpoints,
             ports: group.ports,
-        }
+        };
+        TrafficShare::note(self.share.as_ref(), &mut slice);
+        slice
     }
 }
 

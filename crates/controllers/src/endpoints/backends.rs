@@ -10,7 +10,7 @@ use skep_state::{State, StateEvent};
 
 use crate::{
     pods::versions,
-    rollout::{Traffic, switched},
+    rollout::{Traffic, share, switched},
 };
 
 /// Changes of readiness alone wait so long for others, for each endpoint of the Service.
@@ -96,8 +96,8 @@ pub(super) fn concerned(state: &State, event: &StateEvent) -> Vec<ObjectKey> {
         let differs = after.is_some() && before.map(wanted) != after.map(wanted);
         return differs.then(|| (*event.key).clone()).into_iter().collect();
     }
-    if event.kind == Kind::Deployment {
-        return switched(state, event);
+    if skep_api::rollout::KINDS.contains(&event.kind) {
+        return [switched(state, event), share::shifted(state, event)].concat();
     }
     if let Some((before, after)) = versions::<Node>(event) {
         let moved = before.and_then(zone) != after.and_then(zone);

@@ -87,6 +87,7 @@ impl Controller for MirrorController {
             manager: MANAGER,
             labels: endpoints.metadata.labels.clone(),
             has_placeholder: false,
+            share: None,
         };
         let groups = if is_wanted {
             mirrored(endpoints)

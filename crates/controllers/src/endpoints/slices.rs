@@ -10,7 +10,7 @@ use super::{
     arrange::{self, Slices},
     backends::{Backend, concerned, rest, selecting_service, zone},
 };
-use crate::{Context, Controller, Reconciled};
+use crate::{Context, Controller, Reconciled, rollout::share};
 
 /// Its name in the label that says who looks after a slice.
 const MANAGER: &str = "endpointslice-controller.k8s.io";
@@ -49,6 +49,7 @@ impl Controller for EndpointSliceController {
         };
         let backends = Backend::all(ctx.state, service);
         result.rest = rest(backends.len());
+        let share = share::of(ctx.state, backends.iter().map(|backend| backend.pod));
         let mut groups = Vec::new();
         for backend in backends {
             let endpoint = endpoint(ctx.state, service, &backend);
@@ -65,6 +66,7 @@ impl Controller for EndpointSliceController {
             manager: MANAGER,
             labels,
             has_placeholder: true,
+            share,
         };
         result.changes = slices.changes(groups);
         result

@@ -208,6 +208,7 @@ fn slices(state: &State, service: &Service, endpoints: Vec<Endpoint>) -> Vec<Cha
         manager: NAME,
         labels: Default::default(),
         has_placeholder: false,
+        share: None,
     };
     slices.changes(vec![group])
 }

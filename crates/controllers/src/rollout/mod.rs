@@ -9,6 +9,7 @@ mod config;
 mod health;
 mod job;
 mod pass;
+pub(crate) mod share;
 mod spec;
 mod traffic;
 

@@ -181,7 +181,7 @@ impl Pass<'_, '_> {
                     format!("waiting until {}", began.plus(*time).whole_secs()),
                 )
             }
-            Step::Pods(_) | Step::Switch | Step::Pause(_) => Verdict::Done,
+            Step::Pods(_) | Step::Traffic(_) | Step::Switch | Step::Pause(_) => Verdict::Done,
             Step::Check(check) => self.within_deadline(measured(check, &self.status.check), check.interval),
             Step::Job(template) => {
                 let verdict = job::run(

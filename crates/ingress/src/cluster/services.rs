@@ -1,19 +1,19 @@
 //! Services and EndpointSlices, combined into the endpoints of ports.
 
 use std::{
-    collections::{BTreeMap, HashMap},
+    collections::{BTreeMap, HashMap, HashSet},
     net::{IpAddr, SocketAddr},
     sync::Arc,
 };
 
 use skep_api::{
     AddressType, EndpointSlice, IntOrString, ObjectKey, Protocol as Transport, Service, ServiceBackendPort,
-    SessionAffinity,
+    SessionAffinity, rollout::TrafficShare,
 };
 
 use crate::{
     annotations::Protocol,
-    upstream::{Endpoint, Endpoints, Upstream},
+    upstream::{Canary, Endpoint, Endpoints, Upstream},
 };
 
 /// All services, and the ports that routes use.
@@ -49,6 +49,7 @@ struct Slice {
     /// By the name of the service's port.
     ports: Vec<(Box<str>, Transport, u16)>,
     endpoints: Vec<Member>,
+    share: Option<Box<TrafficShare>>,
 }
 
 struct Member {
@@ -210,8 +211,9 @@ impl Services {
         let port = found.port(wanted, transport);
         let Some(name) = &found.external_name else {
             let port = port.ok_or_else(no_port)?;
-            let list = self.members(service, port, known);
+            let mut list = self.members(service, port, known);
             return Ok(Endpoints {
+                canary: self.canary(service, &mut list),
                 list,
                 by_client: found.by_client,
                 protocol: port.protocol,
@@ -241,6 +243,25 @@ impl Services {
         };
         endpoints.protocol = port.and_then(|port| port.protocol).or(endpoints.protocol);
         Ok(endpoints)
+    }
+
+    /// Moves the endpoints of a rollout's canary to the start of the list.
+    fn canary(&self, service: &ObjectKey, list: &mut [Arc<Endpoint>]) -> Option<Canary> {
+        let shares = Vec::from_iter(
+            self.slices
+                .get(service)?
+                .values()
+                .filter_map(|slice| slice.share.as_deref()),
+        );
+        let percent = shares.first()?.percent;
+        let addresses = shares.iter().flat_map(|share| &share.addresses);
+        let addresses: HashSet<IpAddr> = addresses.filter_map(|address| address.parse().ok()).collect();
+        let is_canary = |endpoint: &Arc<Endpoint>| addresses.contains(&endpoint.address.ip());
+        list.sort_by_key(|endpoint| !is_canary(endpoint));
+        Some(Canary {
+            count: list.partition_point(is_canary),
+            percent,
+        })
     }
 
     /// The ready endpoints; without any, those that still serve while they terminate. Existing endpoints are reused.
@@ -313,6 +334,7 @@ impl Slice {
         Self {
             ports: ports.collect(),
             endpoints: endpoints.collect(),
+            share: TrafficShare::of(slice).map(Box::new),
         }
     }
 }

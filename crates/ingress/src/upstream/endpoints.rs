@@ -35,6 +35,8 @@ pub(crate) struct Upstream {
 pub(crate) struct Endpoints {
     /// The available endpoints.
     pub(crate) list: Vec<Arc<Endpoint>>,
+    /// Those of them that a rollout gives a share of their own.
+    pub(crate) canary: Option<Canary>,
     /// `sessionAffinity: ClientIP`.
     pub(crate) by_client: bool,
     /// The protocol according to the service's `appProtocol`.
@@ -43,6 +45,13 @@ pub(crate) struct Endpoints {
     pub(crate) problem: Option<String>,
     /// Their name, if they are outside the cluster.
     pub(crate) name: Option<Name>,
+}
+
+/// The first `count` endpoints get `percent` of the traffic.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Canary {
+    pub(crate) count: usize,
+    pub(crate) percent: u8,
 }
 
 /// An address and port, usually of a pod.
@@ -119,7 +128,32 @@ impl Upstream {
     /// Selects an endpoint other than those tried already.
     pub(crate) fn choose(&self, choice: EndpointChoice, tried: &[Arc<Endpoint>]) -> Option<Arc<Endpoint>> {
         let endpoints = self.endpoints();
-        let list = &endpoints.list;
+        let Some(Canary { count, percent }) = endpoints.canary else {
+            return self.among(&endpoints.list, choice, tried);
+        };
+        let (canary, stable) = endpoints.list.split_at(count);
+        let has = |list: &[Arc<Endpoint>], id| list.iter().any(|endpoint| endpoint.id == id);
+        let is_canary = match choice {
+            EndpointChoice::Id(id) if has(stable, id) => false,
+            EndpointChoice::Id(id) if has(canary, id) => percent > 0,
+            EndpointChoice::Hash(key) => key % 100 < percent.into(),
+            _ => rand::random_range(0..100) < percent,
+        };
+        let [first, second] = if is_canary {
+            [canary, stable]
+        } else {
+            [stable, canary]
+        };
+        self.among(first, choice, tried)
+            .or_else(|| self.among(second, choice, tried))
+    }
+
+    fn among(
+        &self,
+        list: &[Arc<Endpoint>],
+        choice: EndpointChoice,
+        tried: &[Arc<Endpoint>],
+    ) -> Option<Arc<Endpoint>> {
         let is_left = |endpoint: &&Arc<Endpoint>| !tried.iter().any(|tried| tried.id == endpoint.id);
         let chosen = match choice {
             EndpointChoice::Id(id) => list.iter().filter(is_left).find(|endpoint| endpoint.id == id),
@@ -210,6 +244,31 @@ mod tests {
         assert_eq!(ports(&upstream, EndpointChoice::Any, 4), [2; 4]);
         upstream.choose(EndpointChoice::Any, &[]).unwrap().avoid();
         assert_eq!(ports(&upstream, EndpointChoice::Any, 4).len(), 4);
+    }
+
+    #[test]
+    fn a_canary_gets_its_share_whatever_its_size() {
+        let upstream = upstream(&[1, 2]);
+        let list = upstream.endpoints().list.clone();
+        let canaries = |percent, choice: &dyn Fn(u32) -> EndpointChoice| {
+            let (list, canary) = (list.clone(), Some(Canary { count: 1, percent }));
+            upstream.replace(Endpoints {
+                list,
+                canary,
+                ..Endpoints::default()
+            });
+            (0..10_000)
+                .filter(|client| ports(&upstream, choice(*client), 1) == [1])
+                .count()
+        };
+        for choice in [|_| EndpointChoice::Any, |client: u32| EndpointChoice::by(&client)] {
+            assert_eq!((canaries(0, &choice), canaries(100, &choice)), (0, 10_000));
+            assert!((750..1250).contains(&canaries(10, &choice)));
+        }
+        let cookie = |_| EndpointChoice::Id(list[0].id);
+        assert_eq!((canaries(1, &cookie), canaries(0, &cookie)), (10_000, 0));
+        let last_resort = upstream.choose(EndpointChoice::Any, &list[1..]);
+        assert_eq!(last_resort.unwrap().id, list[0].id);
     }
 
     #[test]

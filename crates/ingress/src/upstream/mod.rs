@@ -13,7 +13,7 @@ mod verified_tls;
 use std::{net::SocketAddr, sync::Arc, time::Duration};
 
 pub(crate) use connect::connect;
-pub(crate) use endpoints::{Endpoint, EndpointChoice, Endpoints, Upstream};
+pub(crate) use endpoints::{Canary, Endpoint, EndpointChoice, Endpoints, Upstream};
 use http::Request;
 pub(crate) use http1::{Idle, Wire};
 pub(crate) use http2::{Lanes, Slot};

@@ -174,6 +174,13 @@ fn reduced_slice(slice: &EndpointSlice) -> EndpointSlice {
     metadata
         .labels
         .retain(|key, _| key == EndpointSlice::SERVICE_NAME);
+    let share = slice
+        .metadata
+        .annotations
+        .get_key_value(skep_api::rollout::TrafficShare::ANNOTATION);
+    metadata
+        .annotations
+        .extend(share.map(|(key, value)| (key.clone(), value.clone())));
     let endpoints = slice.endpoints.iter().map(|endpoint| Endpoint {
         addresses: endpoint.addresses.iter().take(1).cloned().collect(),
         target_ref: None,

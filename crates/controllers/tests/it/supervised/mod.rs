@@ -6,6 +6,7 @@ mod canary;
 mod checks;
 mod config;
 mod rollback;
+mod traffic;
 
 use std::collections::BTreeMap;
 
