@@ -30,9 +30,9 @@ impl Visit<'_> {
                 .body_mut()
                 .buffer(&self.worker.proxy.spool, self.route.options.send_timeout)
                 .await?;
-            request
-                .headers_mut()
-                .extend(length.map(|length| (CONTENT_LENGTH, length.into())));
+            if let Some(length) = length {
+                request.headers_mut().insert(CONTENT_LENGTH, length.into());
+            }
         }
         for route in routes {
             let (Some(mut copy), Ok(permit)) = (Upload::copy(request), ROOM.try_acquire()) else {
