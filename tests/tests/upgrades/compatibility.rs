@@ -215,6 +215,19 @@ fn routes_of_format_10_open_without_their_definitions() {
     assert!(!cluster.ok(&["get", "crd"]).contains("gateway"));
 }
 
+#[test]
+fn shared_addresses_and_solvers_of_format_11_open_whole() {
+    let cluster = opened(11);
+    let services = cluster.ok(&["get", "services", "-n", "metallb-system"]);
+    assert_eq!(services.matches("192.0.2.9").count(), 2, "{services}");
+    assert_eq!(
+        cluster.object("addresspool/office")["spec"]["serviceAllocation"]["namespaces"][0],
+        "metallb-system"
+    );
+    let solver = &cluster.object("clusterissuer/wildcards")["spec"]["acme"]["solvers"][0];
+    assert_eq!(solver["dns01"]["rfc2136"]["nameserver"], "ns.invalid");
+}
+
 /// Starts on the data folder of a `skep up`, which has to have the same objects as then: no fewer, and no new revisions or pods.
 fn opened(format: u32) -> Cluster {
     let mut cluster = Cluster::prepare(Engine::own("opened", 39));
