@@ -25,7 +25,7 @@ registry resolver sys trust upgrade",
     ("certificates", "api controllers http network resolver sys"),
     (
         "cli",
-        "agent api bundle client compose deploy exchange grpc ingress kustomize metrics proto \
+        "agent api bundle client compose deploy exchange gateway grpc ingress kustomize metrics proto \
 provenance registry secrets server simulator sys trust upgrade",
     ),
     ("client", "api grpc proto sys trust"),
@@ -54,7 +54,7 @@ provenance registry secrets server simulator sys trust upgrade",
     ("registry", "api http sys"),
     (
         "render",
-        "alerts api controllers history metrics policy proto standards state trust",
+        "alerts api controllers gateway history metrics policy proto standards state trust",
     ),
     ("resolver", "network sys"),
     ("rest", "access api grpc http proto state sys"),

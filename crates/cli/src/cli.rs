@@ -99,7 +99,7 @@ pub(crate) enum Command {
     Completion(commands::completion::CompletionArgs),
     /// Show and change the client's config file
     Config(commands::config::ConfigArgs),
-    /// Print the manifests for a Compose file
+    /// Print the manifests for a Compose file, or the routes for Ingresses
     Convert(commands::convert::ConvertArgs),
     /// Exclude nodes from scheduling
     Cordon(commands::cordon::CordonArgs),

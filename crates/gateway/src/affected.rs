@@ -7,9 +7,10 @@ use skep_state::{State, StateEvent};
 use crate::{
     BackendTlsPolicy, Gateway,
     GatewayKind::{self, BackendTlsPolicy as Policy, GatewayClass, ReferenceGrant},
-    Name,
+    Name, chains,
     kind::custom,
-    spec::{self, GrantSpec, RouteHead},
+    route::parent_keys,
+    spec::{self, GrantSpec},
 };
 
 /// All objects that have conditions or a plan.
@@ -28,7 +29,8 @@ pub fn affected(state: &State, event: &StateEvent) -> Vec<Name> {
         let versions = [&event.before, &event.after].map(|object| object.as_deref().and_then(custom));
         let [before, after] = versions.map(|object| object.map(|object| object.field("spec")));
         for object in versions.into_iter().flatten() {
-            found.extend(parents(object).filter(|_| kind.is_route()));
+            let parents = parent_keys(object).filter(|_| kind.is_route());
+            found.extend(parents.map(|key| GatewayKind::Gateway.named(key)));
             if before != after {
                 found.extend(dependents(state, kind, object));
             }
@@ -103,22 +105,22 @@ fn dependents(state: &State, kind: GatewayKind, object: &CustomObject) -> Vec<Na
                 .flat_map(|(service, _)| routes_to(state, &service));
             routes.chain(policies(Some(&object.metadata.namespace))).collect()
         }
-        _ => names(state, [Policy], None, |policy| {
-            BackendTlsPolicy::of(policy).is_some_and(|policy| {
-                policy
-                    .targets()
-                    .any(|(service, _)| mentions(object, &service.name))
-            })
-        }),
+        _ => {
+            let mut found = names(state, [Policy], None, |policy| {
+                BackendTlsPolicy::of(policy).is_some_and(|policy| {
+                    policy
+                        .targets()
+                        .any(|(service, _)| mentions(object, &service.name))
+                })
+            });
+            if chains::leads_to_a_gateway(state, object) {
+                found.extend(
+                    parent_keys(object).flat_map(|key| routes_to(state, &Gateway::service_key(&key))),
+                );
+            }
+            found
+        }
     }
-}
-
-fn parents(route: &CustomObject) -> impl Iterator<Item = Name> {
-    let parents = spec::of::<RouteHead>(route)
-        .unwrap_or_default()
-        .parent_refs
-        .into_iter();
-    parents.map(|parent| GatewayKind::Gateway.named(parent.key(&route.metadata.namespace)))
 }
 
 fn names(
@@ -137,7 +139,11 @@ fn names(
 
 fn backend_facts(object: &Object) -> Option<impl PartialEq + use<'_>> {
     match object {
-        Object::Service(service) => Some((&service.spec.ports, service.external_name())),
+        Object::Service(service) => Some((
+            &service.spec.ports,
+            service.external_name(),
+            service.metadata.controller(),
+        )),
         _ => None,
     }
 }

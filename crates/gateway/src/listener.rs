@@ -23,6 +23,7 @@ pub struct Listener<'a> {
     pub unresolved: Option<Fault>,
     certificates: Vec<KeyPair>,
     client_authorities: Option<String>,
+    suggested_authorities: Option<String>,
 }
 
 impl<'a> Listener<'a> {
@@ -51,6 +52,7 @@ impl<'a> Listener<'a> {
             unresolved: None,
             certificates: Vec::new(),
             client_authorities: None,
+            suggested_authorities: None,
         };
         if spec.protocol().is_some_and(Protocol::is_terminated) {
             listener.unresolved = listener.resolve_tls(referrer, gateway, room).err();
@@ -86,6 +88,7 @@ impl<'a> Listener<'a> {
             node_port: u16::try_from(port.node_port).ok().filter(|port| *port != 0)?,
             certificates: self.certificates,
             client_authorities: self.client_authorities,
+            suggested_authorities: self.suggested_authorities,
         })
     }
 
@@ -115,7 +118,10 @@ impl<'a> Listener<'a> {
                     .get_or_insert(Fault::new("NoValidCACertificate", &fault.message));
             })?;
             take(authorities.len())?;
-            self.client_authorities = (!validation.is_insecure()).then_some(authorities);
+            match validation.is_insecure() {
+                true => self.suggested_authorities = Some(authorities),
+                false => self.client_authorities = Some(authorities),
+            }
         }
         let references = &self.spec.tls.certificate_refs;
         let mut fault = references

@@ -57,6 +57,9 @@ pub struct ListenerPlan {
     pub certificates: Vec<KeyPair>,
     /// In PEM; clients need a certificate of one of these.
     pub client_authorities: Option<String>,
+    /// In PEM; clients are asked for a certificate of one of these, and let in with any or none.
+    #[serde(default)]
+    pub suggested_authorities: Option<String>,
 }
 
 /// The protocol of a listener, with its mode of TLS.

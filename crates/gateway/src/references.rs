@@ -5,7 +5,7 @@ use skep_api::{ConfigMap, ObjectKey, Secret, Service};
 use skep_state::State;
 
 use crate::{
-    GROUP, GatewayKind, backend_tls,
+    GROUP, GatewayKind, backend_tls, chains,
     plan::{KeyPair, Target},
     spec::{self, GrantSpec, Reference},
 };
@@ -63,6 +63,7 @@ impl Referrer<'_> {
             );
             return Err(Fault::new("InvalidKind", message));
         }
+        chains::check(self.state, service).map_err(|message| Fault::new("InvalidKind", message))?;
         let (transport, label) = match self.kind {
             GatewayKind::UdpRoute => (skep_api::Protocol::Udp, "UDP"),
             _ => (skep_api::Protocol::Tcp, "TCP"),

@@ -193,6 +193,19 @@ pub(crate) struct RuleSpec {
     pub(crate) others: BTreeMap<String, Value>,
 }
 
+impl RuleSpec {
+    /// Its backends and mirrors.
+    pub(crate) fn references(&self) -> impl Iterator<Item = &Reference> {
+        let of_backends = self.backend_refs.iter().flat_map(|backend| &backend.filters);
+        let filters = self.filters.iter().chain(of_backends);
+        let mirrors = filters.map(|filter| &filter.request_mirror.backend_ref);
+        let backends = self.backend_refs.iter().map(|backend| &backend.reference);
+        backends
+            .chain(mirrors)
+            .filter(|reference| !reference.name.is_empty())
+    }
+}
+
 #[derive(Debug, Default, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
 pub(crate) struct Timeouts {

@@ -18,11 +18,13 @@ Examples:
   skep can-reach pod/shop/web-0 10.0.0.7:53/udp
   skep can-reach 192.168.1.20 service/shop/web:80
   skep can-reach 192.168.1.20 node/n1:30080
+  skep can-reach 192.168.1.20 https://shop.example.com/cart
+  skep can-reach 192.168.1.20 gateway/front:5432
   skep can-reach pod/web-0 api.example.com:443")]
 pub(crate) struct CanReachArgs {
     /// Who connects: pod/NAME, pod/NAMESPACE/NAME, node/NAME or an IP address
     from: String,
-    /// To whom: pod/NAME:PORT, service/NAME:PORT, node/NAME:PORT, an IP address or a DNS name; ports have numbers or names
+    /// To whom: pod/NAME:PORT, service/NAME:PORT, gateway/NAME:PORT, node/NAME:PORT, an IP address, a DNS name or a URL; ports have numbers or names
     to: String,
 }
 

@@ -54,7 +54,12 @@ fn of_kind(state: &State, object: &Object) -> Result<Vec<String>, Vec<FieldError
         Object::Namespace(namespace) => return Ok(pod_security::of_namespace(state, namespace)),
         Object::PodSecurityConfiguration(one) => return Ok(pod_security::of_configuration(state, one)),
         Object::PersistentVolumeClaim(one) => return claim::check(state, one).map(|()| Vec::new()),
-        Object::Custom(custom) => return Ok(outside::metallb_warnings(state, custom)),
+        Object::Custom(custom) => {
+            let of_metallb = outside::metallb_warnings(state, custom).into_iter();
+            return Ok(of_metallb
+                .chain(skep_gateway::circle_warning(state, custom))
+                .collect());
+        }
         Object::Service(service) => return Ok(outside::service_warnings(state, service)),
         Object::WorkloadTier(tier) => return Ok(of_tier(state, tier)),
         Object::PriorityClass(class) => return Ok(second_default(state, class).into_iter().collect()),

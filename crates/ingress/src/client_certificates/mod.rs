@@ -53,13 +53,18 @@ impl Authorities {
                 .and_then(|value| BASE64_STANDARD.decode(value).ok());
             value.unwrap_or_default()
         });
+        Self::of_pem(&certificates, &lists)
+    }
+
+    /// As [`Self::read`], from the two texts.
+    pub(crate) fn of_pem(certificates: &[u8], lists: &[u8]) -> Result<Self, String> {
         let mut roots = RootCertStore::empty();
-        let certificates = Vec::from_iter(CertificateDer::pem_slice_iter(&certificates).flatten());
+        let certificates = Vec::from_iter(CertificateDer::pem_slice_iter(certificates).flatten());
         roots.add_parsable_certificates(certificates.clone());
         if roots.is_empty() {
             return Err("`ca.crt` holds no certificate in PEM".to_owned());
         }
-        let revoked: Result<Vec<_>, _> = CertificateRevocationListDer::pem_slice_iter(&lists).collect();
+        let revoked: Result<Vec<_>, _> = CertificateRevocationListDer::pem_slice_iter(lists).collect();
         let revoked = revoked
             .ok()
             .filter(|revoked| revoked.is_empty() == lists.is_empty());

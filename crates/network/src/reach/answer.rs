@@ -42,6 +42,10 @@ pub enum Reason {
         /// The node of the proxy.
         node: String,
     },
+    /// The listener and rule of a Gateway that take the connection; or that none is asked.
+    Routed(String),
+    /// Why a Gateway does not pass it on.
+    NotRouted(String),
     /// The client has no certificate, and this pod refuses plaintext.
     Plaintext(ObjectKey),
     /// There is no such object.
@@ -96,7 +100,7 @@ impl Reason {
     fn allows(&self) -> bool {
         match self {
             Self::Policies { verdict, .. } => !matches!(verdict, Verdict::Refused(_)),
-            Self::Itself(_) | Self::OwnNode(_) | Self::Proxy { .. } => true,
+            Self::Itself(_) | Self::OwnNode(_) | Self::Proxy { .. } | Self::Routed(_) => true,
             _ => false,
         }
     }
@@ -116,6 +120,7 @@ impl fmt::Display for Reason {
                 f,
                 "Ingress {ingress} has the host: requests continue from node {node}"
             ),
+            Self::Routed(text) | Self::NotRouted(text) => f.write_str(text),
             Self::Plaintext(pod) => write!(
                 f,
                 "{pod} accepts mutual TLS only ({}=strict), and the connection would be plaintext",

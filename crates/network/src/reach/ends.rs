@@ -22,6 +22,8 @@ pub enum Server {
     Pod(ObjectKey),
     /// The endpoints of a service.
     Service(ObjectKey),
+    /// The routes of a Gateway.
+    Gateway(ObjectKey),
     /// A node: its processes, and the services that have ports of all nodes.
     Node(String),
     /// An IP address.
@@ -77,7 +79,36 @@ impl Client {
 }
 
 impl Destination {
-    /// Reads `pod/NAME:PORT`, `service/NAME:PORT`, `node/NAME:PORT`, `IP:PORT` or `HOST:PORT`; names of pods and services may
+    /// As [`Self::parse`], also for a URL, whose path and query come with it.
+    ///
+    /// # Errors
+    /// Says what is wrong.
+    pub fn parse_with_target(text: &str, namespace: &str) -> Result<(Self, Option<String>), ParseEndError> {
+        let Some((scheme, rest)) = text.split_once("://") else {
+            return Ok((Self::parse(text, namespace)?, None));
+        };
+        let port = match scheme {
+            "http" => 80,
+            "https" => 443,
+            _ => {
+                let (text, problem) = (
+                    text.to_owned(),
+                    "no URL of http or https; write HOST:PORT for other protocols",
+                );
+                return Err(ParseEndError { text, problem });
+            }
+        };
+        let rest = rest.split('#').next().unwrap_or_default();
+        let (authority, target) = rest.split_at(rest.find(['/', '?']).unwrap_or(rest.len()));
+        let mut to = Self::parse(authority, namespace)?;
+        to.port.get_or_insert(Port::Number(port));
+        Ok((
+            to,
+            Some(format!("/{}", target.strip_prefix('/').unwrap_or(target))),
+        ))
+    }
+
+    /// Reads `pod/NAME:PORT`, `service/NAME:PORT`, `gateway/NAME:PORT`, `node/NAME:PORT`, `IP:PORT` or `HOST:PORT`; names of pods and services may
     /// have their namespace and a slash before them, and `/udp` or `/sctp` may follow the port, which is a number or a name.
     ///
     /// # Errors
@@ -110,7 +141,7 @@ impl Destination {
                 (Some(port), protocol)
             }
         };
-        let wrong = "no destination; write pod/NAME, service/NAME, node/NAME, an IP address or a host name";
+        let wrong = "no destination; write pod/NAME, service/NAME, gateway/NAME, node/NAME, an IP address or a host name";
         let server = server(who, namespace).ok_or_else(|| error(wrong))?;
         Ok(Self {
             server,
@@ -125,6 +156,7 @@ impl fmt::Display for Server {
         match self {
             Self::Pod(key) => write!(f, "Pod {key}"),
             Self::Service(key) => write!(f, "Service {key}"),
+            Self::Gateway(key) => write!(f, "Gateway {key}"),
             Self::Node(name) => write!(f, "Node {name}"),
             Self::Address(address) => address.fmt(f),
             Self::Host(name) => f.write_str(name),
@@ -159,7 +191,7 @@ fn server(text: &str, namespace: &str) -> Option<Server> {
         return Some(match text.parse() {
             Ok(address) => Server::Address(address),
             Err(_) if text.is_empty() => return None,
-            Err(_) => Server::Host(text.to_owned()),
+            Err(_) => Server::Host(text.to_ascii_lowercase()),
         });
     };
     if matches!(kind, "node" | "nodes" | "no") {
@@ -170,6 +202,7 @@ fn server(text: &str, namespace: &str) -> Option<Server> {
     match kind {
         "pod" | "pods" | "po" => Some(Server::Pod(key)),
         "service" | "services" | "svc" => Some(Server::Service(key)),
+        "gateway" | "gateways" | "gtw" => Some(Server::Gateway(key)),
         _ => None,
     }
 }

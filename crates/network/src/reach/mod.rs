@@ -3,6 +3,7 @@
 mod answer;
 mod cuts;
 mod ends;
+mod gateway;
 mod ingress;
 mod names;
 mod through;
@@ -14,6 +15,7 @@ pub use ends::{Client, Destination, ParseEndError, Port, Server};
 use std::net::IpAddr;
 
 use skep_api::{Kind, Node, ObjectKey, PolicyType, Protocol};
+use skep_gateway::{GatewayKind, Trace};
 
 use self::through::Way;
 use crate::{
@@ -28,12 +30,17 @@ use crate::{
 ///
 /// A connection to a service is allowed if it is allowed to each of its endpoints.
 pub fn can_reach(facts: &Facts, from: &Client, to: &Destination) -> Answer {
+    can_reach_by(facts, from, to, &[])
+}
+
+/// As [`can_reach`], with the ways through Gateways for [`Destination::question`]. All have to be open, and that of an Ingress too.
+pub fn can_reach_by(facts: &Facts, from: &Client, to: &Destination, traces: &[Trace]) -> Answer {
     let client = match from {
         Client::Pod(key) => End::of_pod(facts, key),
         Client::Node(name) => End::of_node(facts, name),
         Client::Address(address) => Ok(End::at(facts, *address)),
     };
-    match client.and_then(|client| connect(facts, client, to)) {
+    match client.and_then(|client| connect(facts, client, to, traces)) {
         Ok(answer) | Err(answer) => answer,
     }
 }
@@ -100,12 +107,27 @@ fn node_at(facts: &Facts, address: IpAddr) -> Option<&str> {
 }
 
 /// An answer that is an error stands before policies are asked.
-fn connect(facts: &Facts, client: End<'_>, to: &Destination) -> Result<Answer, Answer> {
-    if let Some(answer) = ingress::Host::find(facts, to).and_then(|host| host.judge(facts, client)) {
-        return Ok(answer);
+fn connect(facts: &Facts, client: End<'_>, to: &Destination, traces: &[Trace]) -> Result<Answer, Answer> {
+    let of_ingress = ingress::Host::find(facts, to).and_then(|host| host.judge(facts, client));
+    if of_ingress.is_some() || !traces.is_empty() {
+        let serving = traces
+            .iter()
+            .filter(|trace| trace.is_listening || of_ingress.is_none());
+        let of_gateways = Vec::from_iter(serving)
+            .into_iter()
+            .map(|trace| gateway::judge(facts, client, to, trace));
+        let answers = of_ingress.into_iter().chain(of_gateways);
+        return Ok(Vec::from_iter(answers.flat_map(|answer| answer.reasons)).into());
     }
     let server = match &to.server {
         Server::Service(key) => return Way::of_service(facts, key, to)?.judge(facts, client),
+        Server::Gateway(_) if matches!(to.port, Some(Port::Name(_))) => {
+            return Err(Reason::NotRouted("write the port of the listener as a number".to_owned()).into());
+        }
+        Server::Gateway(key) => {
+            let name = GatewayKind::Gateway.named(key.clone());
+            return Err(Reason::NotRouted(format!("skep serves no {name}")).into());
+        }
         Server::Pod(key) => End::of_pod(facts, key)?,
         Server::Node(name) => End::of_node(facts, name)?,
         Server::Address(address) => End::at(facts, *address),

@@ -263,10 +263,10 @@ fn ends_that_cannot_be_read_are_explained() {
         format!("{error}\n")
     });
     expect![[r#"
-        `deployment/web:80` is no destination; write pod/NAME, service/NAME, node/NAME, an IP address or a host name
+        `deployment/web:80` is no destination; write pod/NAME, service/NAME, gateway/NAME, node/NAME, an IP address or a host name
         `pod/web:0` is without a valid port; write 1 to 65535, or a port's name, after the colon
         `pod/web:80/icmp` is of no known protocol; write tcp, udp or sctp after the port
-        `` is no destination; write pod/NAME, service/NAME, node/NAME, an IP address or a host name
+        `` is no destination; write pod/NAME, service/NAME, gateway/NAME, node/NAME, an IP address or a host name
     "#]]
     .assert_eq(&errors.concat());
 }

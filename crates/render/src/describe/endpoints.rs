@@ -2,7 +2,10 @@
 
 use std::collections::BTreeSet;
 
-use skep_api::{Endpoint, EndpointAddress, EndpointPort, EndpointSlice, Endpoints, Service, ServicePort};
+use skep_api::{
+    Endpoint, EndpointAddress, EndpointPort, EndpointSlice, Endpoints, Service, ServicePort,
+    rollout::TrafficShare,
+};
 use skep_state::State;
 
 use super::{labels, names, page::Page};
@@ -36,6 +39,17 @@ pub(super) fn of_service(state: &State, service: &Service) -> BTreeSet<String> {
     ready
         .filter_map(|endpoint| endpoint.addresses.first().cloned())
         .collect()
+}
+
+/// As [`listed`] for a port, with the share of a canary: `…; 10% to 10.244.0.8`.
+pub(super) fn behind_proxy(state: &State, service: &Service, port: &ServicePort) -> String {
+    let all = listed(&of_port(state, service, port));
+    let shares = Vec::from_iter(slices(state, service).filter_map(TrafficShare::of));
+    let Some(percent) = shares.first().map(|share| share.percent) else {
+        return all;
+    };
+    let canaries = shares.into_iter().flat_map(|share| share.addresses).collect();
+    format!("{all}; {percent}% to the canary {}", listed(&canaries))
 }
 
 fn slices<'a>(state: &'a State, service: &'a Service) -> impl Iterator<Item = &'a EndpointSlice> {

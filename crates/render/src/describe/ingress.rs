@@ -123,7 +123,7 @@ fn backend(state: &State, namespace: &str, backend: &IngressBackend) -> String {
     let found = match service.map(|service| (service, service.spec.ports.iter().find(is_it))) {
         None => format!("<error: service \"{name}\" not found>"),
         Some((_, None)) => format!("<error: service \"{name}\" has no port {port}>"),
-        Some((service, Some(port))) => endpoints::listed(&endpoints::of_port(state, service, port)),
+        Some((service, Some(port))) => endpoints::behind_proxy(state, service, port),
     };
     format!("{name}:{port} ({found})")
 }

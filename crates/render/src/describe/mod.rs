@@ -19,6 +19,7 @@ mod page;
 mod plain;
 mod pod;
 mod policy;
+mod route;
 mod runtime_security;
 mod service;
 mod sets;
@@ -35,6 +36,7 @@ use std::collections::BTreeMap;
 use page::Page;
 use skep_api::{Kind, Object, ObjectMeta, Time};
 use skep_controllers::{Evictions, Replicated, Settings};
+use skep_gateway::GatewayKind;
 use skep_proto::{RouteTraffic, TopRow};
 use skep_state::State;
 
@@ -132,6 +134,9 @@ pub fn describe_with_usage(
             None => custom::any(&mut page, state, object),
         },
     }
+    if let Object::Custom(custom) = object {
+        route::served(&mut page, state, custom, now);
+    }
     if let Some(row) = usage {
         usage::usage(&mut page, row);
     }
@@ -162,6 +167,7 @@ pub fn related(kind: Kind) -> &'static [Kind] {
         Kind::AddressPool => &[Kind::Service],
         Kind::WorkloadTier => &[Kind::Deployment, Kind::ReplicaSet],
         Kind::NodePool => &[Kind::Node],
+        _ if GatewayKind::of(kind).is_some_and(GatewayKind::is_route) => related(Kind::Ingress),
         _ => &[],
     }
 }

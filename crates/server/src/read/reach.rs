@@ -7,7 +7,7 @@ use skep_api::{
 use skep_network::{
     facts::Facts,
     names::Names,
-    reach::{self, Answer, Client, Destination},
+    reach::{self, Answer, Client, Destination, Reason},
 };
 use skep_proto::{CanReachRequest, CanReachResponse};
 use skep_state::State;
@@ -36,7 +36,7 @@ pub(crate) fn can_reach(replica: &Replica, request: &CanReachRequest) -> Result<
     };
     let from = Client::parse(&request.from, namespace)
         .map_err(|error| Failure::BadRequest(format!("from: {error}")))?;
-    let to = Destination::parse(&request.to, namespace)
+    let (to, target) = Destination::parse_with_target(&request.to, namespace)
         .map_err(|error| Failure::BadRequest(format!("to: {error}")))?;
     let (state, settings) = (replica.view(), names::settings(replica));
     let client = match &from {
@@ -47,7 +47,22 @@ pub(crate) fn can_reach(replica: &Replica, request: &CanReachRequest) -> Result<
     let answer = long(|| {
         let facts = facts_of(&state, &KINDS);
         let found = to.resolved(Names::new(&facts, &settings), &names::conf(&client, &settings));
-        let answers = found.map(|all| all.into_iter().map(|to| reach::can_reach(&facts, &from, &to)));
+        let judge = |to: Destination| {
+            let traces = to
+                .question(target.as_deref())
+                .map(|question| skep_gateway::trace(&state, question));
+            let mut answer = reach::can_reach_by(&facts, &from, &to, &traces.unwrap_or_default());
+            let is_proxied = |reason: &Reason| matches!(reason, Reason::Proxy { .. } | Reason::Routed(_));
+            if target.is_some() && answer.allowed && !answer.reasons.iter().any(is_proxied) {
+                let note = format!(
+                    "no Ingress or Gateway has {}: only the connection is judged, not who answers",
+                    to.server
+                );
+                answer.reasons.push(Reason::Routed(note));
+            }
+            answer
+        };
+        let answers = found.map(|all| all.into_iter().map(judge));
         answers.map_or_else(Some, Answer::of_all)
     });
     let answer = answer.ok_or_else(|| Failure::Internal("a name leads nowhere".to_owned()))?;

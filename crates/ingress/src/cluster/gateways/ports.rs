@@ -24,6 +24,7 @@ use skep_gateway::{
 use super::Tables;
 use crate::{
     certificates,
+    client_certificates::Authorities,
     report::Notice,
     routes::gateway::{Identity, Listener, Port, Ports, SocketId},
 };
@@ -79,7 +80,7 @@ fn server_config(listener: &ListenerPlan, problems: &mut Vec<String>) -> Option<
     if usable.is_empty() {
         return None;
     }
-    let clients = client_verifier(listener.client_authorities.as_deref())
+    let clients = client_verifier(listener)
         .map_err(|problem| problems.push(problem))
         .ok()?;
     let mut config = certificates::server_config(Arc::new(Certificates(usable)), clients);
@@ -90,8 +91,11 @@ fn server_config(listener: &ListenerPlan, problems: &mut Vec<String>) -> Option<
     Some(Arc::new(config))
 }
 
-fn client_verifier(authorities: Option<&str>) -> Result<Arc<dyn ClientCertVerifier>, String> {
-    let Some(pem) = authorities else {
+fn client_verifier(listener: &ListenerPlan) -> Result<Arc<dyn ClientCertVerifier>, String> {
+    if let Some(pem) = &listener.suggested_authorities {
+        return Ok(Arc::new(Authorities::of_pem(pem.as_bytes(), &[])?));
+    }
+    let Some(pem) = &listener.client_authorities else {
         return Ok(Arc::new(NoClientAuth));
     };
     let mut roots = RootCertStore::empty();
