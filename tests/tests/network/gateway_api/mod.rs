@@ -1,24 +1,27 @@
 //! A Gateway on a real machine, as a client on its network sees it.
 
+mod backends;
+mod convert;
+mod stories;
+
 use std::{fs, path::Path, time::Duration};
 
-use skep_tests::{Cluster, Host, Lan, WEB_V1, eventually, words};
+use skep_tests::{Cluster, Host, Lan, WEB_V2, assert_contains, eventually, manifest, words};
 
 const SOON: Duration = Duration::from_secs(60);
 
 const SERVICE: &str = "{apiVersion: v1, kind: Service, metadata: {name: web}, spec: {selector: {app: web}, ports: [{port: 80, targetPort: 8080}]}}";
+
+const CANARY: &str = "skep.io/canary=[{pods: 50%}, {pause: manual}, {traffic: 90%}, {pause: manual}]";
 
 #[test]
 fn requests_go_where_routes_say() {
     let lan = Lan::new();
     let machine = lan.machine(0);
     let address = machine.address();
-    let cluster = Cluster::start_on_with(machine.engine, &["--pod-network", "skep"]);
-    cluster.apply(&format!(
-        "{{apiVersion: v1, kind: Pod, metadata: {{name: web, labels: {{app: web}}}}, spec: {{\
-         terminationGracePeriodSeconds: 1, containers: [{{name: main, image: '{WEB_V1}', imagePullPolicy: Never}}]}}}}"
-    ));
-    cluster.apply(include_str!("gateway_api.yaml"));
+    let mut cluster = Cluster::start_on_with(machine.engine, &["--pod-network", "skep"]);
+    cluster.apply(&manifest::web("web", 1, ""));
+    cluster.apply(include_str!("shop.yaml"));
     let authority = cluster.path("ca.crt");
     let answers = |request: &str, parts: &[&str]| {
         let mut curl = lan.command(Path::new("curl"));
@@ -56,6 +59,46 @@ fn requests_go_where_routes_say() {
         let table = cluster.ok(&words("get gateways"));
         (table.contains(&address) && table.contains("True")).then_some(())
     });
+
+    let versions = |least: usize, most: usize| {
+        let mut curl = lan.command(Path::new("curl"));
+        curl.args(words(&format!(
+            "-s -m 5 --noproxy * --connect-to ::{address}: http://shop.test/version?[1-100]"
+        )));
+        eventually(
+            &format!("{least} to {most} of 100 requests reach the canary"),
+            SOON,
+            || {
+                let answers = String::from_utf8(curl.output().unwrap().stdout).unwrap();
+                let [old, new] = ["v1", "v2"].map(|version| answers.matches(version).count());
+                (old + new == 100 && (least..=most).contains(&new)).then_some(())
+            },
+        );
+    };
+    cluster.ok(&[
+        "annotate",
+        "deployment/web",
+        "skep.io/min-healthy-time=1s",
+        CANARY,
+    ]);
+    cluster.ok(&["set", "image", "deployment/web", &format!("main={WEB_V2}")]);
+    cluster.ok(&words(
+        "wait deployment/web --for=jsonpath={.status.rollout.phase}=Paused --timeout=2m",
+    ));
+    versions(0, 0);
+    cluster.ok(&words("rollout promote deployment/web"));
+    versions(75, 99);
+    assert_contains(
+        &cluster.ok(&words("describe httproute shop")),
+        "90% to the canary",
+    );
+    cluster.ok(&words("rollout abort deployment/web"));
+    versions(0, 0);
+
+    cluster.kill();
+    answers("http://shop.test/version", &["\r\n\r\nv1"]);
+    cluster.up_and_wait();
+    answers("http://other.test:9000/version", &["\r\n\r\nv1"]);
 
     cluster.ok(&words("delete gateway front"));
     eventually("its Service and its Certificate are gone", SOON, || {
