@@ -58,20 +58,23 @@ pub(crate) fn run(report: &mut Report, rounds: usize) {
             unshare(CloneFlags::CLONE_NEWNET).expect("the benchmark runs as root");
             let up = Command::new("ip").args(["link", "set", "lo", "up"]).status();
             assert!(up.expect("iproute2 is installed").success());
-            compare(report, rounds, folder.path());
+            for hosts in [1, 1000] {
+                compare(report, rounds, folder.path(), hosts);
+            }
         });
     });
+    super::routes::run(report, rounds * 6);
 }
 
-fn compare(report: &mut Report, rounds: usize, folder: &Path) {
+fn compare(report: &mut Report, rounds: usize, folder: &Path, hosts: usize) {
     let made = rcgen::generate_simple_self_signed(["shop.test".to_owned()]).expect("a certificate");
     let (certificate, key) = (made.cert.pem(), made.signing_key.serialize_pem());
     fs::write(folder.join("tls.pem"), format!("{certificate}{key}")).expect("the folder takes files");
     let page = format!("server {{ listen {BACKEND}; return 200 {}; }}", "x".repeat(1000));
     let _backend = nginx(folder, "backend", Core::Client, &page);
     let proxies = [
-        (skep(objects(&certificate, &key)), SKEP),
-        (nginx(folder, "proxy", Core::Server, &nginx_proxy()), NGINX),
+        (skep(objects(&certificate, &key, hosts)), SKEP),
+        (nginx(folder, "proxy", Core::Server, &nginx_proxy(hosts)), NGINX),
     ];
     for port in SKEP.into_iter().chain(NGINX).chain([BACKEND]) {
         as_soon_as(&format!("port {port} is open"), SOON, || {
@@ -83,7 +86,7 @@ fn compare(report: &mut Report, rounds: usize, folder: &Path) {
             ("kept alive", "Accept: */*"),
             ("new connections", "Connection: close"),
         ] {
-            eprintln!("ingress: {scheme}, {connections}");
+            eprintln!("ingress: {hosts} routes, {scheme}, {connections}");
             let [ours, peer] = warmed_up(rounds, &proxies, |(proxy, ports)| {
                 measure(
                     folder,
@@ -93,7 +96,7 @@ fn compare(report: &mut Report, rounds: usize, folder: &Path) {
                 )
             });
             let row = |what, figure: usize, unit| {
-                let row = format!("{scheme}, {connections}: {what}, against nginx");
+                let row = format!("{hosts} routes, {scheme}, {connections}: {what}, against nginx");
                 Row::new("ingress", row, [ours[figure], peer[figure]], unit, 1.0)
             };
             report.add_at_least(row("requests", 0, "1/s"));
@@ -107,7 +110,18 @@ fn compare(report: &mut Report, rounds: usize, folder: &Path) {
 fn measure(folder: &Path, proxy: &Process, url: &str, header: &str) -> [f64; 3] {
     let before = cpu_seconds(proxy.pid());
     let mut wrk = Core::Client.command("wrk");
-    wrk.args(["-t1", "-c32", "-d1s", "-s", "summary.lua", "-H", header, url]);
+    wrk.args([
+        "-t1",
+        "-c32",
+        "-d1s",
+        "-s",
+        "summary.lua",
+        "-H",
+        header,
+        "-H",
+        "Host: h0.test",
+        url,
+    ]);
     wrk.env("OPENSSL_CONF", folder.join("openssl.cnf"));
     let output = wrk.current_dir(folder).stderr(Stdio::inherit()).output();
     let cpu = cpu_seconds(proxy.pid()) - before;
@@ -136,13 +150,12 @@ fn nginx(folder: &Path, name: &str, core: Core, servers: &str) -> Process {
 }
 
 /// Sets the same headers as skep.
-fn nginx_proxy() -> String {
+fn nginx_proxy(hosts: usize) -> String {
     let [http, https] = NGINX;
-    format!(
-        "upstream web {{ server 127.0.0.1:{BACKEND}; keepalive 64; keepalive_requests 100000000; }}
-         server {{
-           listen {http}; listen {https} ssl;
-           ssl_certificate tls.pem; ssl_certificate_key tls.pem; ssl_protocols TLSv1.2 TLSv1.3;
+    let server = |number: usize| {
+        format!(
+        "server {{
+           listen {http}; listen {https} ssl; server_name h{number}.test;
            location / {{
              proxy_pass http://web; proxy_http_version 1.1; proxy_set_header Connection ''; proxy_set_header Host $host;
              proxy_set_header X-Request-ID $request_id; proxy_set_header X-Real-IP $remote_addr;
@@ -152,10 +165,16 @@ fn nginx_proxy() -> String {
            }}
          }}"
     )
+    };
+    format!(
+        "upstream web {{ server 127.0.0.1:{BACKEND}; keepalive 64; keepalive_requests 100000000; }}
+         ssl_certificate tls.pem; ssl_certificate_key tls.pem; ssl_protocols TLSv1.2 TLSv1.3; server_names_hash_max_size 8192; {}",
+        String::from_iter((0..hosts).map(server))
+    )
 }
 
 /// Starts the proxy, and sends it the objects as an agent does.
-fn skep(objects: [Value; 4]) -> Process {
+fn skep(objects: Vec<Value>) -> Process {
     let mut command = Core::Server.command(skep_binary());
     let mut proxy = Process::start(command.arg("ingress").stdin(Stdio::piped()).stdout(Stdio::null()));
     let facts = NetworkFacts {
@@ -173,10 +192,10 @@ fn skep(objects: [Value; 4]) -> Process {
     proxy
 }
 
-fn objects(certificate: &str, key: &str) -> [Value; 4] {
+fn objects(certificate: &str, key: &str, hosts: usize) -> Vec<Value> {
     let named = |name: &str| json!({ "name": name, "namespace": "shop", "labels": { "kubernetes.io/service-name": "web" } });
     let backend = json!({ "service": { "name": "web", "port": { "number": 80 } } });
-    [
+    let mut objects = vec![
         json!({ "apiVersion": "v1", "kind": "Service", "metadata": named("web"), "spec": { "ports": [{ "port": 80 }] } }),
         json!({
             "apiVersion": "discovery.k8s.io/v1", "kind": "EndpointSlice", "metadata": named("web-a"), "addressType": "IPv4",
@@ -186,15 +205,21 @@ fn objects(certificate: &str, key: &str) -> [Value; 4] {
             "apiVersion": "v1", "kind": "Secret", "metadata": named("cert"), "type": "kubernetes.io/tls",
             "data": { "tls.crt": BASE64_STANDARD.encode(certificate), "tls.key": BASE64_STANDARD.encode(key) },
         }),
+    ];
+    // The first also has a rule without a host, for the certificate of clients that name none.
+    objects.extend((0..hosts).map(|number| {
+        let names = [format!("h{number}.test")].into_iter().chain((number == 0).then(String::new));
+        let rules = names.map(|host| json!({ "host": host, "http": { "paths": [{ "path": "/", "pathType": "Prefix", "backend": backend }] } }));
         json!({
             "apiVersion": "networking.k8s.io/v1", "kind": "Ingress",
             "metadata": {
-                "name": "web", "namespace": "shop", "annotations": { "nginx.ingress.kubernetes.io/ssl-redirect": "false" },
+                "name": format!("h{number}"), "namespace": "shop", "annotations": { "nginx.ingress.kubernetes.io/ssl-redirect": "false" },
             },
             "spec": {
                 "tls": [{ "secretName": "cert" }],
-                "rules": [{ "http": { "paths": [{ "path": "/", "pathType": "Prefix", "backend": backend }] } }],
+                "rules": Vec::from_iter(rules),
             },
-        }),
-    ]
+        })
+    }));
+    objects
 }

@@ -4,6 +4,7 @@ mod cores;
 pub(crate) mod dns;
 pub(crate) mod ingress;
 pub(crate) mod mesh;
+mod routes;
 pub(crate) mod services;
 mod site;
 pub(crate) mod traffic;

@@ -96,21 +96,29 @@ impl Site {
 
     /// Creates Services with the numbers below `count`, whose endpoints do not exist.
     pub(super) fn add_services(&self, count: usize) {
-        objects::create(&self.runtime, &self.api, (0..count).map(service));
+        self.create((0..count).map(service));
         let slices =
             (0..count).map(|number| slice(number, (number * ENDPOINTS..).take(ENDPOINTS).map(endpoint)));
-        objects::create(&self.runtime, &self.api, slices);
+        self.create(slices);
+    }
+
+    pub(super) fn create(&self, documents: impl Iterator<Item = Value>) {
+        objects::create(&self.runtime, &self.api, documents);
     }
 
     /// Replaces the endpoints of a Service.
     pub(super) fn set_endpoints(&self, number: usize, addresses: impl IntoIterator<Item = Ipv4Addr>) {
+        self.update(slice(number, addresses));
+    }
+
+    pub(super) fn update(&self, document: Value) {
         let request = UpdateRequest {
-            object: convert::struct_from_value(slice(number, addresses)),
+            object: convert::struct_from_value(document),
             options: None,
         };
         self.runtime
             .block_on(self.api.clone().update(request))
-            .expect("the slice exists");
+            .expect("the object exists");
     }
 
     /// Points Service 0 at a pod, and waits until another pod reaches it: the kernel then has all earlier changes.
