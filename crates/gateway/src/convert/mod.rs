@@ -169,7 +169,10 @@ impl<'a> Writer<'a> {
             let mut schemes = hosts.schemes(host);
             if hosts.has_certificate(host) && site.options.redirects_to_https() {
                 schemes = &["https"];
-                let upgrade = |rule: &Value| json!({ "matches": rule["matches"], "filters": [options::redirect(json!({ "scheme": "https", "statusCode": 308 }))] });
+                let filters = site
+                    .options
+                    .around(options::redirect(json!({ "scheme": "https", "statusCode": 308 })));
+                let upgrade = |rule: &Value| json!({ "matches": rule["matches"], "filters": filters });
                 let upgrades = Vec::from_iter(rules.iter().map(upgrade));
                 self.route(
                     GatewayKind::HttpRoute,

@@ -59,9 +59,25 @@ impl<'a> Options<'a> {
         options.add_headers(notes);
         options.filters.extend(cors(ingress));
         options.redirect = fixed_redirect(ingress, notes);
+        let has_own_path = options
+            .redirect
+            .as_ref()
+            .is_some_and(|filter| !filter["requestRedirect"]["path"].is_null());
+        if has_own_path || ingress.option("app-root").is_some() {
+            notes.add(ingress, "its redirect keeps the query of the request");
+        }
         options.lost_guards.sort_unstable();
         options.lost_guards.dedup();
         options
+    }
+
+    /// The filters of a rule that only redirects: its response has the headers of the others.
+    pub(super) fn around(&self, redirect: Value) -> Vec<Value> {
+        let headers = self
+            .filters
+            .iter()
+            .filter(|filter| filter["type"] == "ResponseHeaderModifier");
+        headers.cloned().chain([redirect]).collect()
     }
 
     /// For a host with a certificate.

@@ -33,7 +33,7 @@ impl Writer<'_> {
         let (ingress, mut rules) = (site.options.ingress, Vec::new());
         if let Some(root) = ingress.option("app-root") {
             match options::redirect_to(root, 302) {
-                Some(filter) => rules.push(json!({ "matches": [{ "path": { "type": "Exact", "value": "/" } }], "filters": [filter] })),
+                Some(filter) => rules.push(json!({ "matches": [{ "path": { "type": "Exact", "value": "/" } }], "filters": site.options.around(filter) })),
                 None => self.notes.add(ingress, "app-root does not carry over: a redirect has no variables, query or fragment"),
             }
         }

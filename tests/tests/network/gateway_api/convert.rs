@@ -14,7 +14,7 @@ const ADDRESS: &str = "192.168.99.100";
 
 /// Arguments of curl, and the status that both answer with.
 const REQUESTS: [(&str, u16); 17] = [
-    ("https://shop.test/?a", 302),
+    ("https://shop.test/", 302),
     ("https://shop.test/page?a=b", 200),
     ("http://shop.test/page?a=b", 308),
     ("https://shop.test/cart", 200),
@@ -55,6 +55,7 @@ fn converted_ingresses_answer_as_before() {
     expect![[r"
         warning: Ingress default/blog: the path /api becomes case-sensitive, and matches whole segments only
         warning: Ingress default/private: its rules answer 500, as these guards do not carry over: nginx.ingress.kubernetes.io/allowlist-source-range. Keep the Ingress, or remove the filter NotConverted to serve everybody
+        warning: Ingress default/shop: its redirect keeps the query of the request
         warning: Ingress default/shop: nginx.ingress.kubernetes.io/proxy-body-size does not carry over: bodies have no limit
         warning: Ingress default/through: backend.test is served by TLS only: requests in plain HTTP get 404
         warning: Ingress default/wide: *.wide.test also takes names with more labels
