@@ -19,7 +19,7 @@ pub(super) struct Hosts {
 
 #[derive(Default)]
 struct Host {
-    /// Which of the Gateways has it, from 0.
+    /// The index of its Gateway.
     gateway: usize,
     namespaces: BTreeSet<String>,
     secret: Option<ObjectKey>,

@@ -69,6 +69,7 @@ pub fn ingresses(ingresses: &[Ingress], services: &[Service], gateway: &ObjectKe
         hosts: &hosts,
         objects: hosts.objects(&mains, &mut notes),
         names: BTreeSet::new(),
+        closed: closed_hosts(&all),
         taken: BTreeMap::new(),
         merged: BTreeSet::new(),
         notes,
@@ -85,12 +86,33 @@ pub fn ingresses(ingresses: &[Ingress], services: &[Service], gateway: &ObjectKe
     writer.finish()
 }
 
+/// The hosts that are closed as a whole. Patterns and string prefixes match other paths as routes, so a guarded path could fall to an
+/// open rule of another Ingress.
+fn closed_hosts(all: &[Options<'_>]) -> BTreeSet<String> {
+    let (mut guarded, mut inexact) = (BTreeSet::new(), BTreeSet::new());
+    for options in all {
+        let (ingress, is_guarded) = (options.ingress, !options.lost_guards.is_empty());
+        for host in hosts::of_rules(ingress) {
+            let is_loose = |path: &HttpIngressPath| {
+                path.path_type == PathType::ImplementationSpecific && path.path.len() > 1
+            };
+            if ingress.has_regex_paths() || is_guarded && rules::paths(ingress, &host).any(is_loose) {
+                inexact.insert(host.clone());
+            }
+            guarded.extend(is_guarded.then_some(host));
+        }
+    }
+    &guarded & &inexact
+}
+
 struct Writer<'a> {
     services: BTreeMap<ObjectKey, &'a Service>,
     canaries: &'a [&'a Ingress],
     hosts: &'a Hosts,
     objects: Vec<Value>,
     names: BTreeSet<ObjectKey>,
+    /// See [`closed_hosts`].
+    closed: BTreeSet<String>,
     /// The owner of each path, by host, exactness and path.
     taken: BTreeMap<(String, bool, String), ObjectKey>,
     /// The hosts and paths of canaries that have found their Ingress.
@@ -308,4 +330,44 @@ fn document(kind: GatewayKind, key: &ObjectKey, spec: Value) -> Value {
     let mut document = json!({ "apiVersion": format!("{GROUP}/v1"), "kind": kind.as_str(), "metadata": { "name": key.name, "namespace": key.namespace } });
     document["spec"] = spec;
     document
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn ingress(name: &str, options: &[&str], path: &str, r#type: &str) -> Ingress {
+        let annotations = options
+            .iter()
+            .map(|option| (format!("{}{option}", Ingress::OPTION), json!("true")));
+        let path = json!({ "path": path, "pathType": r#type, "backend": { "service": { "name": name, "port": { "number": 80 } } } });
+        let metadata = json!({ "name": name, "namespace": "shop", "annotations": serde_json::Map::from_iter(annotations) });
+        let spec = json!({ "rules": [{ "host": "shop.test", "http": { "paths": [path] } }] });
+        serde_json::from_value(json!({ "metadata": metadata, "spec": spec })).unwrap()
+    }
+
+    #[test]
+    fn no_guarded_path_falls_to_an_open_route() {
+        for (guarded, closes_host) in [
+            (ingress("admin", &["limit-rps"], "/admin", "Prefix"), false),
+            (
+                ingress("admin", &["limit-rps"], "/admin", "ImplementationSpecific"),
+                true,
+            ),
+            (
+                ingress(
+                    "admin",
+                    &["limit-rps", "use-regex"],
+                    "/admin/(?!help)",
+                    "ImplementationSpecific",
+                ),
+                true,
+            ),
+        ] {
+            let both = [guarded, ingress("web", &[], "/", "Prefix")];
+            let objects = ingresses(&both, &[], &ObjectKey::new("shop", "front")).objects;
+            let web = objects.iter().find(|object| object["metadata"]["name"] == "web");
+            assert_eq!(web.unwrap().to_string().contains("NotConverted"), closes_host);
+        }
+    }
 }

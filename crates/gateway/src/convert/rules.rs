@@ -73,6 +73,9 @@ impl Writer<'_> {
         if lost.is_empty() && self.hosts.asks_for_certificates(&site.host) {
             lost.push("auth-tls-secret of its host");
         }
+        if lost.is_empty() && self.closed.contains(&site.host) {
+            lost.push("those of another Ingress of its host, whose paths could fall to these rules");
+        }
         if options::is_on(ingress, "force-ssl-redirect") && !self.hosts.has_certificate(&site.host) {
             lost.push("force-ssl-redirect without a certificate");
         }
