@@ -25,7 +25,7 @@ pub const PORT: u16 = 53;
 /// A name server, and how it is reached.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct NameServer {
-    /// Its address.
+    /// IP address and port.
     pub address: SocketAddr,
     /// False for UDP, with TCP only after a truncated response.
     pub is_tcp: bool,

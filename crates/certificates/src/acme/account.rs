@@ -27,7 +27,7 @@ pub struct Binding {
     pub key: Vec<u8>,
 }
 
-/// What finds an account, or registers it.
+/// The credentials for the look-up or registration of an account.
 #[derive(Clone, Debug)]
 pub struct Login<'a> {
     /// Its key in PEM: ECDSA P-256 or RSA.

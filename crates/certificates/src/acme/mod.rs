@@ -41,7 +41,7 @@ pub enum AcmeError {
     Unconfirmed {
         /// The host.
         host: String,
-        /// What the server has found.
+        /// The server's error for the challenge.
         why: String,
     },
     /// The server has not found the record that the name servers have shown to us.
@@ -51,7 +51,7 @@ pub enum AcmeError {
     UnconfirmedRecord {
         /// The name.
         host: String,
-        /// What the server has found.
+        /// The server's error for the challenge.
         why: String,
     },
     /// The server does not offer the challenge of the solver.

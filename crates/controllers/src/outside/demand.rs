@@ -7,10 +7,10 @@ use skep_state::State;
 
 use super::{request::Request, sharing};
 
-/// Where a Service's address comes from.
+/// The source of a Service's address.
 #[derive(Debug)]
 pub(super) enum Demand<'a> {
-    /// It has this address, and keeps it.
+    /// The Service's present address.
     Kept(IpAddr, &'a AddressPool),
     /// It asks for this address.
     Address(IpAddr, &'a AddressPool),

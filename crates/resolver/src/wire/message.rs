@@ -40,7 +40,7 @@ pub enum RecordType {
 pub enum TxtChange {
     /// Adds it.
     Add {
-        /// How long it may be cached.
+        /// The record's TTL.
         ttl_secs: u32,
     },
     /// Deletes it.

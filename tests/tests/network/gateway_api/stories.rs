@@ -107,7 +107,7 @@ struct Stage<'a> {
     backends: &'a Backends,
     commands: Commands,
     class: &'static str,
-    /// How long a line may take to come true.
+    /// The timeout of each line.
     limit: Duration,
 }
 

@@ -84,13 +84,13 @@ pub enum DnsError {
     /// The hook cannot be started, fails or hangs.
     #[error("`{} {action} {name}.` {why}; an administrator can try the hook on the leading server", .program.display())]
     Hook {
-        /// Its path.
+        /// The hook's path.
         program: PathBuf,
         /// `present` or `cleanup`.
         action: &'static str,
         /// The record's name.
         name: String,
-        /// How it has ended.
+        /// The exit status with the last line of standard error, or the timeout.
         why: String,
     },
     /// The record was written, and does not show.
