@@ -7,6 +7,7 @@ use skep_api::{Kind, Object, ObjectKey};
 
 use crate::{
     claims::Claims,
+    hosts::Hosts,
     selection::{Selection, is_unmanaged},
     storage::Storage,
     tallies::{PodGroup, Tallies},
@@ -24,6 +25,7 @@ pub(crate) struct Indexes {
     pub(crate) selection: Selection,
     tallies: Tallies,
     pub(crate) claims: Claims,
+    pub(crate) hosts: Hosts,
     pub(crate) storage: Storage,
 }
 
@@ -62,6 +64,7 @@ impl Indexes {
         self.selection.follow(key, before, after);
         self.tallies.follow(before, after);
         self.claims.follow(key, before, after);
+        self.hosts.follow(key, before, after);
         self.storage.follow(key, before, after);
     }
 

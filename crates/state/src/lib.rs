@@ -10,6 +10,7 @@ mod copies;
 mod custom;
 mod format;
 mod history;
+mod hosts;
 mod indexes;
 mod json_len;
 mod msgpack;

@@ -55,7 +55,8 @@ fn filter(level: &str) -> anyhow::Result<Targets> {
     let directives = match level.parse::<LevelFilter>() {
         Ok(_) => {
             let own: Vec<_> = OWN.iter().map(|name| format!("{name}={level}")).collect();
-            format!("warn,openraft=off,{}", own.join(","))
+            // rustls warns of each malformed handshake, so any client could fill the log.
+            format!("warn,openraft=off,rustls=error,{}", own.join(","))
         }
         // An empty directive would mean everything.
         Err(_) => level
