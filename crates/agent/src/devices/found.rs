@@ -51,12 +51,13 @@ pub(crate) fn has_hook(root: &Path) -> bool {
     PROGRAMS.iter().any(|dir| root.join(dir).join(HOOK).is_file())
 }
 
-/// Reads the driver's files; false if an id is missing in them.
+/// Reads the driver's files; false if they, or an id in them, are missing.
 fn of_driver(dir: &Path) -> (Vec<Gpu>, bool) {
     let entries = fs::read_dir(dir).into_iter().flatten().flatten();
     let mut places: Vec<_> = entries.map(|entry| entry.path()).collect();
     places.sort();
-    let mut all_known = true;
+    // The folder is missing in WSL and in system containers.
+    let mut all_known = !places.is_empty();
     let mut gpus = Vec::new();
     for place in places {
         let text = fs::read_to_string(place.join("information")).unwrap_or_default();

@@ -20,7 +20,7 @@ use crate::{
     engine::EngineState,
     images::gc,
     node::{Events, NodeHealth, NodeIdentity, Roster},
-    runtime::{Runtime, RuntimeError},
+    runtime::{EngineInfo, Runtime, RuntimeError},
     volumes::Volumes,
 };
 
@@ -80,7 +80,7 @@ impl Evictor {
     /// Measures now; returns the threshold for which a pod has to be evicted, if any.
     pub(crate) fn look(&mut self) -> Option<Shortage> {
         let engine = self.engine.borrow().clone();
-        let root = engine.info.as_ref().map(|info| info.root.as_path());
+        let root = engine.info.as_ref().map(EngineInfo::image_folder);
         let config = &self.handles.config;
         let levels = levels::measure(&config.data_dir, root);
         let verdict = self.thresholds.look(&config.eviction, &levels, clock::now());
@@ -121,7 +121,12 @@ impl Evictor {
         reclaim: &mpsc::Sender<gc::Reclaim>,
     ) -> Result<Option<Eviction>, RuntimeError> {
         self.say(&short);
-        let root = self.engine.borrow().info.as_ref().map(|info| info.root.clone());
+        let root = self
+            .engine
+            .borrow()
+            .info
+            .as_ref()
+            .map(|info| info.image_folder().to_owned());
         let data_dir = self.handles.config.data_dir.clone();
         let on_disk = |short: &Shortage| OnDisk::of(short.signal, &data_dir, root.as_deref());
         let mut short = short;

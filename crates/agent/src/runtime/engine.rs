@@ -1,6 +1,10 @@
 //! Types for the engine itself, its networks and images.
 
-use std::{collections::BTreeMap, net::Ipv4Addr, path::PathBuf};
+use std::{
+    collections::BTreeMap,
+    net::Ipv4Addr,
+    path::{Path, PathBuf},
+};
 
 use super::ContainerId;
 
@@ -13,6 +17,8 @@ pub struct EngineInfo {
     pub version: String,
     /// Its data folder.
     pub root: PathBuf,
+    /// The folder of its images and writable layers, if that is another one.
+    pub image_root: Option<PathBuf>,
     /// Names of its runtimes, such as `runc` and `nvidia`.
     pub runtimes: Vec<String>,
     /// True if it gives containers SELinux labels.
@@ -21,6 +27,13 @@ pub struct EngineInfo {
     pub has_recursive_read_only: bool,
     /// True if containers start much faster with [`super::ContainerSpec::network_disabled`].
     pub has_slow_network_setup: bool,
+}
+
+impl EngineInfo {
+    /// A folder on the disk that images fill.
+    pub fn image_folder(&self) -> &Path {
+        self.image_root.as_deref().unwrap_or(&self.root)
+    }
 }
 
 /// The bridge network for pods.

@@ -22,7 +22,10 @@ const CGROUPS: &str = "/sys/fs/cgroup";
 const UNIT_PROPERTIES: &str = "/run/systemd/system.control";
 
 pub(super) async fn ensure(client: &Client, pod_uid: &str, spec: CgroupSpec) -> Result<String, RuntimeError> {
-    let (limits, name) = (Limits::of(spec), name(pod_uid));
+    let components = client.version().await.map_err(error::from)?.components;
+    let mut components = components.iter().flatten();
+    let is_curved = components.any(|one| has_weight_curve(&one.name, &one.version));
+    let (limits, name) = (Limits::of(spec, is_curved), name(pod_uid));
     let made = match client.info().await.map_err(error::from)?.cgroup_driver {
         Some(Driver::SYSTEMD) => make_slice(&name, &limits).await,
         Some(Driver::CGROUPFS) => make_folders(Path::new(CGROUPS), &name, &limits),
@@ -63,14 +66,30 @@ struct Limits {
 }
 
 impl Limits {
-    fn of(spec: CgroupSpec) -> Self {
+    fn of(spec: CgroupSpec, is_curved: bool) -> Self {
         Self {
             shares: spec.cpu_shares,
-            weight: 1 + (spec.cpu_shares - 2) * 9999 / 262_142,
+            weight: weight(spec.cpu_shares, is_curved),
             quota: quota(spec.cpu_limit_millis),
             memory_bytes: memory(spec.memory_limit_bytes),
         }
     }
+}
+
+/// True for a component of the engine that converts shares by a curve: runc since 1.3.2.
+fn has_weight_curve(name: &str, version: &str) -> bool {
+    let numbers = version.split(|letter: char| !letter.is_ascii_digit());
+    let numbers = numbers.filter_map(|number| number.parse::<u32>().ok());
+    name == "runc" && numbers.take(3).ge([1, 3, 2])
+}
+
+/// The weight that the runtime gives a container with these shares. The curve maps the default shares to the default weight.
+fn weight(shares: i64, is_curved: bool) -> i64 {
+    if !is_curved {
+        return 1 + (shares - 2) * 9999 / 262_142;
+    }
+    let log = (shares as f64).log2();
+    (10_f64.powf((log - 1.0) * (log + 126.0) / 612.0).ceil() as i64).clamp(1, 10_000)
 }
 
 fn is_v2(root: &Path) -> bool {
@@ -193,5 +212,20 @@ fn unless_missing(result: io::Result<()>) -> io::Result<()> {
     match result {
         Err(failure) if failure.kind() == io::ErrorKind::NotFound => Ok(()),
         other => other,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_weight_is_the_one_that_the_engines_runc_gives_a_container() {
+        let weights = |version| {
+            [2, 102, 1024, 2048, 262_144].map(|shares| weight(shares, has_weight_curve("runc", version)))
+        };
+        assert_eq!(weights("1.1.5+ds1"), [1, 4, 39, 79, 10_000]);
+        assert_eq!(weights("1.3.3"), [1, 17, 100, 174, 10_000]);
+        assert!(!has_weight_curve("containerd", "2.1.5"));
     }
 }

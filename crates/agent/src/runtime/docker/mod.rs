@@ -9,6 +9,7 @@ mod create;
 mod error;
 mod events;
 mod exec;
+mod flavour;
 mod frames;
 mod hijack;
 mod holder_image;
@@ -86,16 +87,13 @@ impl Default for Docker {
 #[async_trait]
 impl Runtime for Docker {
     async fn info(&self) -> Result<EngineInfo, RuntimeError> {
-        let version = self
-            .client()
-            .await?
-            .version()
-            .await
-            .map_err(error::from)?
-            .version
-            .unwrap_or_default();
+        let version = self.client().await?.version().await.map_err(error::from)?;
+        flavour::check(&version)?;
+        let version = version.version.unwrap_or_default();
         let info = self.client().await?.info().await.map_err(error::from)?;
         let has_selinux = confinement::has(&info, "selinux");
+        let image_root =
+            flavour::image_root(&info, || std::fs::read_to_string(flavour::CONTAINERD_CONFIG).ok());
         let root = PathBuf::from(info.docker_root_dir.unwrap_or_default());
         *self.root.locked() = Some(root.clone());
         let api = self.client().await?.client_version();
@@ -106,6 +104,7 @@ impl Runtime for Docker {
             has_slow_network_setup: network::has_slow_setup(&version),
             version,
             root,
+            image_root: image_root.filter(|folder| folder.is_dir()),
             has_selinux,
             has_recursive_read_only: (api.major_version, api.minor_version) >= RECURSIVE_READ_ONLY_SINCE,
             runtimes,
