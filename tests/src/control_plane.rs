@@ -246,6 +246,22 @@ impl ControlPlane {
         index
     }
 
+    /// Starts `skep up`, as a line of `skep invite` says, and lists it among the agents. Only the first writes the client's config.
+    pub fn add_up(&mut self, host: &dyn Host, engine: &str, line: &str) -> usize {
+        let index = self.agents.len();
+        let name = self.agent_name(index);
+        let own_config = self.path(&format!("{name}.config")).display().to_string();
+        let mut args = Vec::from_iter(line.split_whitespace().skip(1));
+        args.extend(["--node-name", &name, "--docker-host", engine]);
+        args.extend(["--config", &own_config].into_iter().filter(|_| index > 0));
+        let args = args.into_iter().map(str::to_owned).collect();
+        self.engines.push(engine.to_owned());
+        self.agents
+            .push(Daemon::new(name.clone(), self.path(&name), args));
+        self.start_agent(index, host);
+        index
+    }
+
     /// Restarts a server with the command line that it would have as a service.
     pub fn start_server(&mut self, index: usize, host: &dyn Host) {
         let config = self.config();
@@ -454,7 +470,10 @@ impl Drop for ControlPlane {
         }
         end_proxies(self.dir.path());
         for (agent, engine) in self.agents.iter().zip(&self.engines) {
-            remove_node(engine, &agent.name);
+            // A witness has no engine.
+            if !engine.is_empty() {
+                remove_node(engine, &agent.name);
+            }
             reset(&agent.data_dir());
         }
         unmount_below(self.dir.path());

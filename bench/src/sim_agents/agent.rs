@@ -113,6 +113,7 @@ impl SimAgent {
         let mut client = NodeClient::new(channel);
         let (up, messages) = mpsc::channel(16);
         let hello = Hello {
+            server_name: String::new(),
             node_name: self.name.clone(),
             version: env!("CARGO_PKG_VERSION").to_owned(),
             node: Some(self.node()),

@@ -52,7 +52,7 @@ pub use config::{
 };
 pub use devices::{Gpu, parse_cpu_list};
 pub use error::AgentError;
-pub use node::identity::remembered_node_name;
+pub use node::{Uplink, identity::remembered_node_name};
 use runtime::Docker;
 pub use skep_resolver::DomainServers;
 use tokio_util::sync::CancellationToken;

@@ -36,9 +36,11 @@ pub(crate) async fn run(handles: Arc<Handles>, host: Host, node: watch::Receiver
             agent.handles.health.changed.notify_one();
         }
     };
+    let has_server = !agent.handles.config.server_name.is_empty();
     tokio::select! {
-        never = agent.keep_orders(&orders) => match never {},
-        never = skep_upgrade::follow(&host, &agent, received) => match never {},
+        never = agent.keep_orders(&orders), if !has_server => match never {},
+        never = skep_upgrade::follow(&host, &agent, received), if !has_server => match never {},
+        never = skep_upgrade::accompany(&host, &agent), if has_server => match never {},
         () = reporting => {}
     }
 }

@@ -138,6 +138,10 @@ pub(crate) enum Command {
     Ingress(commands::ingress::IngressArgs),
     /// Run `up`, `server` or `agent` as a systemd service
     Install(commands::install::InstallArgs),
+    /// Print the line that lets another machine join
+    Invite(commands::invite::InviteArgs),
+    /// Show or set one address that leads to any server
+    ApiAddress(commands::api_address::ApiAddressArgs),
     /// Add, change and remove labels
     Label(commands::label::LabelArgs),
     /// Print the logs of containers
@@ -200,7 +204,7 @@ pub(crate) enum Command {
     Tree(commands::tree::TreeArgs),
     /// Include nodes in scheduling again
     Uncordon(commands::cordon::CordonArgs),
-    /// Run a single-machine cluster
+    /// Run a cluster on this machine, or join one
     Up(Box<commands::up::UpArgs>),
     /// Print the versions of client and server
     Version(commands::version::VersionArgs),
@@ -222,11 +226,12 @@ pub(crate) enum Command {
 
 /// Commands by heading of the help. A test compares it with [`Command`].
 const GROUPS: [(&str, &[&str]); 7] = [
-    ("Start", &["up", "server", "agent", "install", "reset"]),
+    ("Start", &["up", "invite", "server", "agent", "install", "reset"]),
     (
         "Cluster commands",
         &[
             "member",
+            "api-address",
             "node",
             "site",
             "upgrade",
@@ -468,7 +473,8 @@ mod tests {
         for line in [
             "create secret docker-registry p",
             "server --init --join a --token t",
-            "server --join a",
+            "server --init --witness",
+            "up --role server",
             "agent --taint gpu",
             "create deployment web",
             "patch pod a",

@@ -25,6 +25,9 @@ use crate::{
     target::Target,
 };
 
+/// The socket of a server with the default data folder: root on its machine needs no config.
+const LOCAL_SOCKET: &str = "/var/lib/skep/skep.sock";
+
 /// The largest response that is accepted, in bytes.
 pub const MESSAGE_BYTES_MAX: usize = 256 << 20;
 
@@ -108,6 +111,14 @@ impl Context {
         };
         context.namespace = context.choose_namespace()?;
         Ok(context)
+    }
+
+    /// The same, with the config as it is in its file now, and a new connection.
+    ///
+    /// # Errors
+    /// If the config cannot be read.
+    pub fn reloaded(&self) -> anyhow::Result<Self> {
+        Self::new(self.options.clone(), self.reporter.clone())
     }
 
     /// The timeout of a request; `None` for none.
@@ -265,6 +276,9 @@ impl Context {
                     &UserEntry::default(),
                 )
             };
+        }
+        if config.contexts.is_empty() && Path::new(LOCAL_SOCKET).exists() {
+            return Ok(Target::socket(Path::new(LOCAL_SOCKET)));
         }
         if config.contexts.is_empty() {
             bail!("no cluster is configured: run `skep up` on this machine first, or name one with --server");

@@ -2,14 +2,14 @@
 
 use std::{
     io,
-    net::{IpAddr, SocketAddr},
+    net::{IpAddr, Ipv4Addr, SocketAddr},
 };
 
 use async_trait::async_trait;
 use skep_network::{Cidr, Ports, links::Peer, rules::Change};
 use tokio::{net::TcpListener, sync::mpsc};
 
-use crate::Error;
+use crate::{Echoes, Error};
 
 /// The network of one node. All calls are idempotent.
 #[async_trait]
@@ -35,6 +35,13 @@ pub trait Dataplane: Send + Sync + 'static {
 
     /// Listens on an address of the prepared node; `None` if the network carries no real connections.
     async fn listen(&self, address: SocketAddr) -> io::Result<Option<TcpListener>>;
+
+    /// Opens a socket for echoes with this identifier, from an address of the prepared node; `None` if the network carries no
+    /// real packets.
+    ///
+    /// # Errors
+    /// If the node lacks the address, or the process may not open raw sockets.
+    fn echoes(&self, from: Ipv4Addr, id: u16) -> io::Result<Option<Echoes>>;
 
     /// Replaces the routes to other nodes.
     async fn set_peers(&self, peers: &[Peer]) -> Result<(), Error>;

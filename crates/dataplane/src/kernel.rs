@@ -2,7 +2,7 @@
 
 use std::{
     io,
-    net::{IpAddr, SocketAddr},
+    net::{IpAddr, Ipv4Addr, SocketAddr},
     sync::{Arc, Mutex},
 };
 
@@ -12,7 +12,7 @@ use skep_sys::Locked;
 use tokio::{net::TcpListener, sync::mpsc};
 
 use crate::{
-    Dataplane, Error, Interface, NodeNetwork, Notice, Stale, connections, events,
+    Dataplane, Echoes, Error, Interface, NodeNetwork, Notice, Stale, connections, events,
     filter::Filter,
     firewalld, iptables,
     links::{
@@ -95,6 +95,10 @@ impl Dataplane for Kernel {
 
     async fn listen(&self, address: SocketAddr) -> io::Result<Option<TcpListener>> {
         TcpListener::bind(address).await.map(Some)
+    }
+
+    fn echoes(&self, from: Ipv4Addr, id: u16) -> io::Result<Option<Echoes>> {
+        Echoes::open(from, id).map(Some)
     }
 
     async fn set_peers(&self, peers: &[Peer]) -> Result<(), Error> {

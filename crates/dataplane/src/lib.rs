@@ -4,6 +4,7 @@
 pub mod arp;
 mod connections;
 mod dataplane;
+mod echo;
 mod error;
 mod events;
 mod filter;
@@ -22,6 +23,7 @@ mod sockets;
 
 pub use connections::{Conntrack, Translated};
 pub use dataplane::{Dataplane, Interface, NodeNetwork, Notice, Stale};
+pub use echo::Echoes;
 pub use error::Error;
 pub use kernel::Kernel;
 pub use memory::Memory;

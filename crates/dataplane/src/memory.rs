@@ -3,7 +3,7 @@
 use std::{
     collections::BTreeMap,
     io,
-    net::{IpAddr, SocketAddr},
+    net::{IpAddr, Ipv4Addr, SocketAddr},
     sync::{Mutex, MutexGuard},
 };
 
@@ -15,7 +15,7 @@ use tokio::{
     sync::{mpsc, oneshot},
 };
 
-use crate::{Dataplane, Error, Interface, NodeNetwork, Notice, Stale};
+use crate::{Dataplane, Echoes, Error, Interface, NodeNetwork, Notice, Stale};
 
 /// Notices that may wait for the agent.
 const NOTICES_MAX: usize = 16;
@@ -135,6 +135,10 @@ impl Dataplane for Memory {
     }
 
     async fn listen(&self, _: SocketAddr) -> io::Result<Option<TcpListener>> {
+        Ok(None)
+    }
+
+    fn echoes(&self, _: Ipv4Addr, _: u16) -> io::Result<Option<Echoes>> {
         Ok(None)
     }
 

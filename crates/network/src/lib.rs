@@ -4,6 +4,7 @@
 pub mod balancer;
 pub mod facts;
 pub mod links;
+pub mod liveness;
 pub mod mesh;
 pub mod names;
 mod planner;

@@ -22,6 +22,7 @@ pub struct ServerConfig {
     /// The Unix socket to serve on, mode 0600. A stale socket is replaced.
     pub socket: PathBuf,
     /// An additional loopback address to serve on, port 0 for any; with TLS, and in plaintext for calls with a token.
+    /// It may have the port of [`ClusterConfig::listen`].
     pub listen: Option<SocketAddr>,
     /// The bearer token that calls over TCP must carry (`authorization: Bearer TOKEN`).
     pub token: String,
@@ -53,12 +54,31 @@ pub struct ServerConfig {
     pub heartbeat: Option<Duration>,
     /// Membership of a multi-server cluster; `None` for a single server on one machine.
     pub cluster: Option<ClusterConfig>,
+    /// Votes, but hands the leadership on and serves no agents.
+    pub is_witness: bool,
+    /// Addresses, `host:port`, at which to look for the other servers while none answers at its known one.
+    pub hints: Vec<String>,
     /// The network between machines: TCP, or a simulated one.
     pub wire: Wire,
     /// Notified when the server's key needs its passphrase.
     pub locked: Option<Arc<Notify>>,
     /// The process that an upgrade restarts; without it, the server takes no part in upgrades.
     pub host: Option<skep_upgrade::Host>,
+    /// Opens a single server for other machines; without it, that is refused.
+    pub open: Option<OpenHook>,
+}
+
+/// Restarts a single server with a [`ClusterConfig`].
+#[derive(Clone)]
+pub struct OpenHook(pub Arc<OpenFn>);
+
+/// Takes the address that an administrator has asked for, which may be empty; returns the reason if it refuses.
+type OpenFn = dyn Fn(&str) -> Result<(), String> + Send + Sync;
+
+impl std::fmt::Debug for OpenHook {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str("OpenHook")
+    }
 }
 
 /// How a cluster's network is set up. Each server must be told the same.
@@ -140,6 +160,9 @@ impl ServerConfig {
             cluster: None,
             locked: None,
             host: None,
+            open: None,
+            is_witness: false,
+            hints: Vec::new(),
             wire: Wire::default(),
         }
     }

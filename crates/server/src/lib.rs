@@ -44,9 +44,10 @@ mod webhooks;
 mod write;
 
 pub use audit::AuditConfig;
-pub use config::{AccessConfig, Begin, ClusterConfig, NetworkConfig, ServerConfig};
+pub use config::{AccessConfig, Begin, ClusterConfig, NetworkConfig, OpenHook, ServerConfig};
 pub use error::ServerError;
-pub use network::{MachineNetwork, check_ranges};
+pub use identity::server_name_in;
+pub use network::{MachineNetwork, check_ranges, free_ranges};
 pub use offline::{Kept, Recovered, check_home, holds_cluster, inspect, recover, restore, seal_home, survey};
 pub use run::{Ready, Running, run};
 pub use seal::{Opener, key_file, label_of};

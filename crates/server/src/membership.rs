@@ -2,6 +2,7 @@
 
 use std::{sync::Arc, time::Instant};
 
+use skep_api::{Exposure, Service};
 use skep_trust::Tls;
 use tokio::sync::watch;
 
@@ -18,8 +19,20 @@ pub(crate) struct Membership {
     pub tls: Tls,
     /// The URLs at which it answers.
     pub addresses: Vec<String>,
+    pub is_witness: bool,
     pub started: Instant,
     pub departure: Departure,
+}
+
+impl Membership {
+    /// The `host:port` that leads to any server: that of the Service `kubernetes`, if it has an address of a pool.
+    pub(crate) fn api_address(&self) -> Option<String> {
+        let state = self.replica.view();
+        let service = state.get::<Service>(&Service::api_key())?;
+        let announced = service.status.load_balancer.ingress.first()?;
+        let port = service.spec.ports.first()?.port;
+        (service.exposure() == Some(Exposure::Pool)).then(|| format!("{}:{port}", announced.ip))
+    }
 }
 
 /// Notifies the server that it has been removed and has to end.

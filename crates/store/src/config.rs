@@ -15,9 +15,11 @@ pub struct StoreConfig {
     pub start: Start,
     /// Connections to the other servers; `None` for a single server.
     pub transport: Option<Arc<dyn Transport>>,
-    /// Heartbeat interval of a leader; followers start an election after about seven intervals without one. A single server
-    /// sends none.
+    /// Heartbeat interval of a leader; followers start an election after about seven intervals without one. Timeouts grow
+    /// while disks or links are slower than this. A single server sends none.
     pub heartbeat: Duration,
+    /// Transfers the leadership to another voter whenever it has it.
+    pub is_witness: bool,
     /// Periodic backups; disabled if `None`.
     pub backups: Option<BackupConfig>,
     /// A snapshot is taken once this many entries were logged since the last one.
@@ -66,6 +68,7 @@ impl StoreConfig {
             start: Start::Init,
             transport: None,
             heartbeat: Duration::from_millis(100),
+            is_witness: false,
             backups: None,
             snapshot_entries: 20_000,
             snapshot_bytes: 16 * 1024 * 1024,

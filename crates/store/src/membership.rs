@@ -7,7 +7,7 @@ use std::{
 
 use futures::future::BoxFuture;
 use openraft::{
-    ChangeMembers, Instant as _,
+    ChangeMembers,
     async_runtime::watch::WatchReceiver,
     errors::{ChangeMembershipError, ClientWriteError, RaftError},
 };
@@ -412,7 +412,7 @@ impl Inner {
             let heard = metrics.heartbeat.as_ref()?.get(&id)?.as_ref()?;
             let matched = metrics.replication.as_ref()?.get(&id)?.as_ref();
             let matched = matched.map_or(0, |id| id.index + 1);
-            (heard.elapsed() < SILENCE_MAX).then_some(end.saturating_sub(matched))
+            (self.peers.pace.since(**heard) < SILENCE_MAX).then_some(end.saturating_sub(matched))
         };
         view.members
             .iter()

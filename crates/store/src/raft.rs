@@ -10,7 +10,7 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
 use skep_state::{Entry, Outcome, TooNew};
 use skep_sys::Locked;
 
-use crate::member::Place;
+use crate::{member::Place, pace::PacedRuntime};
 
 openraft::declare_raft_types!(
     pub(crate) Types:
@@ -18,6 +18,7 @@ openraft::declare_raft_types!(
         R = Vec<Vec<Outcome>>,
         Node = Place,
         LeaderId = LeaderId<u64, u64>,
+        AsyncRuntime = PacedRuntime,
 );
 
 pub(crate) type LogId = alias::LogIdOf<Types>;

@@ -33,6 +33,7 @@ use crate::{
     leadership::{Leadership, View, describe, view_of},
     log::{Log, open_log, unreadable},
     machine::{Machine, Shared},
+    pace::{self, Pace},
     peers::{Incoming, Manage, Network, Peers},
     raft::{Raft, SnapshotMeta, Types},
     reads::{self, Waiting},
@@ -40,6 +41,7 @@ use crate::{
     sequence::Sequencer,
     snapshot::{Head, Snapshots},
     vault::Seal,
+    witness,
 };
 
 /// How often opening a locked folder is tried.
@@ -127,7 +129,13 @@ impl Store {
         let sending = Arc::new(Sequencer::new());
         let shared = Arc::new(Shared::new(state, head.numbers, sending.by()));
         let snapshots = Arc::new(snapshots);
-        let peers = Arc::new(Peers::new(identity.clone(), config.transport.clone()));
+        let pace = Pace::new(config.heartbeat);
+        let log = log.paced(pace.clone());
+        let peers = Arc::new(Peers::new(
+            identity.clone(),
+            config.transport.clone(),
+            pace.clone(),
+        ));
         let machine = Machine::new(identity.clone(), shared.clone(), snapshots.clone(), head.meta);
         let network = Network {
             me: config.member.id,
@@ -142,9 +150,11 @@ impl Store {
             network,
             log.clone(),
             machine,
-        )
-        .await
-        .map_err(|fatal| OpenError::Start(describe(&fatal)))?;
+        );
+        let raft = pace
+            .scope(raft)
+            .await
+            .map_err(|fatal| OpenError::Start(describe(&fatal)))?;
         start(&raft, &config, &identity).await?;
         let kept = Components {
             log,
@@ -336,6 +346,13 @@ impl Store {
         if inner.peers.any() {
             tasks.spawn(reads::answer_reads(Arc::downgrade(&inner), line));
             tasks.spawn(announce(Arc::downgrade(&inner)));
+            tasks.spawn(pace::keep_heartbeats(
+                Arc::downgrade(&inner),
+                inner.peers.pace.clone(),
+            ));
+            if inner.config.is_witness {
+                tasks.spawn(witness::decline_leadership(Arc::downgrade(&inner)));
+            }
             tasks.spawn(disk_pressure::transfer_leadership_when_full(
                 Arc::downgrade(&inner),
                 inner.short_of_space.clone(),

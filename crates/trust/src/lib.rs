@@ -20,6 +20,7 @@ mod proof;
 mod random;
 mod renew;
 mod seal;
+mod search;
 mod signed;
 mod tls;
 mod token;

@@ -47,6 +47,10 @@ impl Wire {
         Self(Some(network))
     }
 
+    pub(crate) fn is_real(&self) -> bool {
+        self.0.is_none()
+    }
+
     /// Connects to `host:port`.
     ///
     /// # Errors

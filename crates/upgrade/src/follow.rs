@@ -63,14 +63,21 @@ pub async fn follow(
     }
 }
 
+/// For a daemon in the process of another one, which follows the orders: a trial has to find both ready.
+pub async fn accompany(host: &Host, daemon: &impl Daemon) -> Infallible {
+    while host.record().trial.is_some() {
+        host.set_companion_ready(daemon.is_ready().await);
+        sleep(PROBE_INTERVAL).await;
+    }
+    std::future::pending().await
+}
+
 /// The supervisor ends this process if it takes too long.
 async fn pass_trial(host: &Host, daemon: &impl Daemon) {
     let mut ready_since = None;
     while let Some(trial) = host.record().trial {
         sleep(PROBE_INTERVAL).await;
-        ready_since = daemon
-            .is_ready()
-            .await
+        ready_since = (daemon.is_ready().await && !host.awaits_companion())
             .then(|| ready_since.unwrap_or_else(Instant::now));
         if ready_since
             .is_some_and(|since: Instant| since.elapsed().as_secs() >= trial.min_ready_seconds.into())

@@ -2,7 +2,10 @@
 
 use std::{
     io,
-    sync::{Arc, Mutex},
+    sync::{
+        Arc, Mutex,
+        atomic::{AtomicBool, Ordering},
+    },
 };
 
 use skep_api::{MachineUpgrade, UpgradeStep};
@@ -28,6 +31,8 @@ struct Shared {
     record: Mutex<Option<Record>>,
     report: watch::Sender<Option<MachineUpgrade>>,
     restart: Notify,
+    /// True while the process has a second daemon that is not ready.
+    awaits_companion: AtomicBool,
 }
 
 impl Host {
@@ -40,6 +45,7 @@ impl Host {
             report: watch::Sender::new(record.as_ref().and_then(|record| record.report.clone())),
             record: Mutex::new(record),
             restart: Notify::new(),
+            awaits_companion: AtomicBool::new(false),
         };
         Self {
             shared: Arc::new(shared),
@@ -81,11 +87,22 @@ impl Host {
         self.shared.handover.restart()
     }
 
-    pub(crate) fn request_restart(&self) {
+    /// Makes [`Host::restart_requested`] return.
+    pub fn request_restart(&self) {
         self.shared.restart.notify_one();
     }
 
-    pub(crate) fn needs_passphrase(&self) -> bool {
+    /// Says whether a second daemon of the process is ready; until it is, no trial passes. See [`accompany`](crate::accompany).
+    pub fn set_companion_ready(&self, is_ready: bool) {
+        self.shared.awaits_companion.store(!is_ready, Ordering::Relaxed);
+    }
+
+    pub(crate) fn awaits_companion(&self) -> bool {
+        self.shared.awaits_companion.load(Ordering::Relaxed)
+    }
+
+    /// True if the daemon would wait for a passphrase after a restart.
+    pub fn needs_passphrase(&self) -> bool {
         (self.needs_passphrase)()
     }
 

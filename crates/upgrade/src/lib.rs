@@ -14,8 +14,8 @@ mod programs;
 mod record;
 mod supervise;
 
-pub use follow::{Daemon, follow};
+pub use follow::{Daemon, accompany, follow};
 pub use host::Host;
 pub use launch::launch;
-pub use machine::{MANUAL_INSTALL, Machine, Role};
+pub use machine::{MANUAL_INSTALL, Machine, Role, SERVER_NAME_ANNOTATION};
 pub use plan::{Cluster, order, plan, rollback_obstacle};

@@ -11,9 +11,12 @@ use skep_api::{
 pub const MANUAL_INSTALL: &str =
     "run `tar xf BUNDLE install.sh && sh install.sh BUNDLE` there and restart skep";
 
+/// Names, on a node, the server in the same process. The node is upgraded with that server, and has no turn of its own.
+pub const SERVER_NAME_ANNOTATION: &str = "skep.io/server-name";
+
 const MESSAGE_CHARS_MAX: usize = 300;
 
-/// The daemon of a machine. `skep up` counts as a node.
+/// The daemon of a machine. `skep up` counts as a server if it runs one that others can join, else as a node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Role {
     /// `skep server`.

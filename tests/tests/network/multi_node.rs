@@ -6,7 +6,7 @@ use std::{
 };
 
 use serde_json::Value;
-use skep_tests::{ControlPlane, LanCluster, SLEEPER, eventually, manifest};
+use skep_tests::{ControlPlane, LanCluster, SLEEPER, as_soon_as, eventually, manifest};
 
 const SOON: Duration = Duration::from_secs(120);
 
@@ -229,4 +229,40 @@ fn machines_on_one_link_reach_each_other_without_vxlan_also_at_a_new_address() {
             .output();
         assert_eq!(devices.expect("iproute2 is installed").stdout, b"");
     }
+}
+
+#[test]
+fn a_machine_whose_cable_is_pulled_gets_no_connections_after_seconds() {
+    let mut site = start(&[]);
+    all_reach_all(&site);
+    let has_logged = |site: &LanCluster, reason: &str| {
+        (0..2)
+            .all(|agent| site.cluster.agents[agent].log().contains(reason))
+            .then_some(())
+    };
+    // An agent that is down is no dead node.
+    site.cluster.agents[2].kill();
+    for machine in (0..2).cycle().take(20) {
+        assert!(reads(&site, machine, "http://web/version"));
+    }
+    assert_eq!(has_logged(&site, "PeerUnreachable"), None);
+
+    site.machines[2].cut();
+    let start = std::time::Instant::now();
+    as_soon_as("the others avoid the machine", SOON, || {
+        has_logged(&site, "PeerUnreachable")
+    });
+    eprintln!("avoided after {:?}", start.elapsed());
+    assert!(
+        start.elapsed() < Duration::from_secs(10),
+        "long before the servers notice"
+    );
+    for machine in (0..2).cycle().take(20) {
+        assert!(reads(&site, machine, "http://web/version"));
+    }
+
+    site.machines[2].mend();
+    eventually("the others use it again", SOON, || {
+        has_logged(&site, "PeerReachable")
+    });
 }

@@ -4,6 +4,7 @@ mod crash_recovery;
 mod dashboard;
 mod failover;
 mod fleet;
+mod growth;
 mod idle;
 mod monitoring;
 mod node_identity;

@@ -53,19 +53,21 @@ impl Host for SlowDisk {
 }
 
 #[test]
-fn with_a_longer_heartbeat_interval_a_lost_leader_is_replaced() {
+fn a_lost_leader_is_replaced_with_default_settings() {
     let mut cluster = ControlPlane::new();
     let disk = SlowDisk::build(&cluster.path(""));
     for _ in 0..3 {
-        cluster.add_server(&disk, &["--heartbeat-interval=700ms"]);
+        cluster.add_server(&disk, &[]);
     }
     cluster.wait_for_voters(3);
     let leader = cluster.leader();
 
     fs::write(&disk.switch, "").expect("the folder takes files");
     cluster.servers[leader].kill();
+    let start = std::time::Instant::now();
     eventually("a write succeeds", Duration::from_secs(120), || {
         let label = ["label", "namespace/default", "written=yes", "--overwrite"];
         (cluster.skep(&label).code == 0).then_some(())
     });
+    eprintln!("failover: {:?}", start.elapsed());
 }

@@ -14,6 +14,7 @@ use std::{
 
 use skep_api::{ResourceList, Taint};
 use skep_resolver::DomainServers;
+use skep_sys::file::{Durability, Mode, replace};
 use skep_trust::Wire;
 
 pub(crate) use self::{devices::shared_ids, signal::Pressure};
@@ -58,6 +59,8 @@ pub struct AgentConfig {
     pub power_off_command: Option<String>,
     /// The process that an upgrade restarts; without it, the agent takes no part in upgrades.
     pub host: Option<skep_upgrade::Host>,
+    /// The name of a server in the same process that follows the orders of upgrades; empty if the agent does.
+    pub server_name: String,
     /// A program and its arguments that call [`crate::check_checkpoint`] for the folder that is appended. If empty, a damaged
     /// checkpoint may end the agent twice before it is set aside.
     pub checkpoint_check: Vec<String>,
@@ -115,6 +118,7 @@ impl Default for AgentConfig {
             provider_id: String::new(),
             power_off_command: None,
             host: None,
+            server_name: String::new(),
             checkpoint_check: Vec::new(),
             system_reserved: ResourceList::new(),
             devices: Vec::new(),
@@ -224,6 +228,15 @@ impl TlsFiles {
     /// True once the node has joined a cluster, even if its files cannot be read now.
     pub fn has_joined(&self) -> bool {
         !matches!(skep_trust::Credentials::load(&self.dir), Ok(None))
+    }
+
+    /// Stores the known servers, each as `host:port`.
+    ///
+    /// # Errors
+    /// If the file cannot be written.
+    pub fn remember_servers(&self, servers: &[String]) -> std::io::Result<()> {
+        let text: String = servers.iter().map(|server| format!("{server}\n")).collect();
+        replace(&self.servers(), text, Mode::Umask, Durability::Synced)
     }
 
     /// The file with the known servers, one per line.

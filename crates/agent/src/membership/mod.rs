@@ -6,7 +6,7 @@ mod join;
 mod renew;
 mod servers;
 
-use std::sync::Arc;
+use std::{net::Ipv4Addr, sync::Arc};
 
 pub(crate) use servers::Servers;
 use skep_trust::{Connector, Credentials, Identity, Tls, Token, TrustError, Wire};
@@ -51,7 +51,7 @@ impl Membership {
             join_token: join_token.as_deref().map(str::parse).transpose()?,
             tls: Tls::default(),
             wire: config.wire.clone(),
-            servers: Servers::new(addresses, files.servers()),
+            servers: Servers::new(addresses, files.clone()),
             renew: Notify::new(),
             clock: ClusterClock::default(),
         };
@@ -74,6 +74,12 @@ impl Membership {
 
     pub(crate) fn servers(&self) -> &Servers {
         &self.servers
+    }
+
+    /// Asks for servers on the link of the address `from`. True if one answers at an unknown address, which is dialled next.
+    pub(crate) async fn search(&self, cluster_id: &str, from: Option<Ipv4Addr>) -> bool {
+        let found = self.wire.search(cluster_id, &self.servers.all(), from).await;
+        self.servers.add_found(found)
     }
 
     fn check(&self, credentials: &Credentials) -> Result<(), AgentError> {

@@ -1,16 +1,14 @@
 //! The known servers: configured ones, and those learned from the cluster, which are kept in a file.
 
 use std::{
-    fs, io,
-    path::{Path, PathBuf},
+    fs,
     sync::{Mutex, MutexGuard},
 };
 
 use rand::seq::SliceRandom;
-use skep_sys::{
-    Locked,
-    file::{Durability, Mode, replace},
-};
+use skep_sys::Locked;
+
+use crate::config::TlsFiles;
 
 /// The most servers that are remembered.
 const SERVERS_MAX: usize = 32;
@@ -20,7 +18,7 @@ const SERVERS_MAX: usize = 32;
 pub(crate) struct Servers {
     /// Configured servers.
     named: Vec<String>,
-    file: PathBuf,
+    files: TlsFiles,
     list: Mutex<List>,
 }
 
@@ -35,14 +33,14 @@ struct List {
 
 impl Servers {
     /// The configured servers and those in the file.
-    pub(crate) fn new(named: &[String], file: PathBuf) -> Self {
-        let heard_of = fs::read_to_string(&file).unwrap_or_default();
+    pub(crate) fn new(named: &[String], files: TlsFiles) -> Self {
+        let heard_of = fs::read_to_string(files.servers()).unwrap_or_default();
         let heard_of: Vec<String> = heard_of.lines().map(|line| line.trim().to_owned()).collect();
         let mut all = union(&heard_of, named);
         all.shuffle(&mut rand::rng());
         Self {
             named: named.to_vec(),
-            file,
+            files,
             list: Mutex::new(List {
                 all,
                 next: 0,
@@ -81,12 +79,24 @@ impl Servers {
             return;
         }
         list.take(union(servers, &self.named));
-        match keep(&self.file, servers) {
+        match self.files.remember_servers(servers) {
             Ok(()) => list.kept = servers.to_vec(),
             Err(error) => {
-                tracing::warn!(%error, "cannot keep the list of servers in {}", self.file.display());
+                tracing::warn!(%error, "cannot keep the list of servers in {}", self.files.dir.display());
             }
         }
+    }
+
+    /// Adds servers that have answered a search, in place of those of earlier searches. True if one is new: it is the current one.
+    pub(crate) fn add_found(&self, found: impl IntoIterator<Item = String>) -> bool {
+        let mut list = self.lock();
+        let found = Vec::from_iter(found);
+        let Some(new) = found.iter().find(|server| !list.all.contains(server)) else {
+            return false;
+        };
+        list.all = union(&union(&list.kept, &self.named), &found);
+        list.next = list.all.iter().position(|server| server == new).unwrap_or(0);
+        true
     }
 
     fn lock(&self) -> MutexGuard<'_, List> {
@@ -119,17 +129,17 @@ fn is_same(some: &[String], others: &[String]) -> bool {
     some.len() == others.len() && some.iter().all(|server| others.contains(server))
 }
 
-fn keep(file: &Path, servers: &[String]) -> io::Result<()> {
-    let text: String = servers.iter().map(|server| format!("{server}\n")).collect();
-    replace(file, text, Mode::Umask, Durability::Synced)
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
 
     fn servers(named: &[&str], dir: &tempfile::TempDir) -> Servers {
-        Servers::new(&strings(named), dir.path().join("servers"))
+        Servers::new(
+            &strings(named),
+            TlsFiles {
+                dir: dir.path().to_owned(),
+            },
+        )
     }
 
     fn strings(list: &[&str]) -> Vec<String> {
@@ -163,6 +173,16 @@ mod tests {
         servers(&["a:1"], &dir).learn(&strings(&["b:1", "c:1"]));
         assert_eq!(sorted(&servers(&["a:1"], &dir)), ["a:1", "b:1", "c:1"]);
         assert_eq!(sorted(&servers(&[], &dir)), ["b:1", "c:1"]);
+    }
+
+    #[test]
+    fn servers_that_are_found_displace_only_those_found_before() {
+        let dir = tempfile::tempdir().unwrap();
+        let servers = servers(&["a:1"], &dir);
+        assert!(servers.add_found(strings(&["b:1"])));
+        assert!(!servers.add_found(strings(&["a:1", "b:1"])));
+        assert!(servers.add_found(strings(&["a:1", "c:1"])));
+        assert_eq!(servers.all(), ["c:1", "a:1"]);
     }
 
     #[test]

@@ -11,8 +11,8 @@ use std::{
 };
 
 use futures::{StreamExt, stream};
-use skep_api::Service;
-use skep_dataplane::{Dataplane, NodeNetwork};
+use skep_api::{Exposure, Service};
+use skep_dataplane::NodeNetwork;
 use skep_grpc::node_client::NodeClient;
 use skep_proto::ApiChunk;
 use tokio::{
@@ -23,11 +23,15 @@ use tokio::{
 };
 use tokio_util::{io::ReaderStream, task::AbortOnDropHandle};
 
+use super::Network;
 use crate::node::{Connection, link::Upstream};
 
 /// With all tunnels, their flow-control windows stay below that of the connection, which also carries heartbeats.
 const CONNECTIONS_MAX: usize = 240;
 const CONNECTIONS_PER_POD_MAX: usize = 64;
+
+/// For all clients outside the cluster together, so that pods keep their share.
+const CONNECTIONS_FROM_OUTSIDE_MAX: usize = 128;
 
 const CHUNK_BYTES: usize = 16 << 10;
 
@@ -43,11 +47,11 @@ pub(super) struct ApiProxy {
 impl ApiProxy {
     /// Listens on the first address of the node's pod CIDR; `None` in a simulated network.
     pub(super) async fn start(
-        dataplane: &dyn Dataplane,
+        network: &Arc<Network>,
         node: &NodeNetwork,
         upstream: watch::Receiver<Upstream>,
     ) -> io::Result<Option<Self>> {
-        let listen = |port| dataplane.listen(SocketAddr::new(node.pods.address, port));
+        let listen = |port| network.dataplane.listen(SocketAddr::new(node.pods.address, port));
         let listener = match listen(Service::API_TARGET_PORT).await {
             Err(error) if error.kind() == io::ErrorKind::AddrInUse => listen(0).await,
             listener => listener,
@@ -57,28 +61,44 @@ impl ApiProxy {
         };
         Ok(Some(Self {
             address: listener.local_addr()?,
-            _task: AbortOnDropHandle::new(tokio::spawn(accept(listener, node.clone(), upstream))),
+            _task: AbortOnDropHandle::new(tokio::spawn(accept(
+                listener,
+                network.clone(),
+                node.clone(),
+                upstream,
+            ))),
         }))
     }
 }
 
-async fn accept(listener: TcpListener, node: NodeNetwork, upstream: watch::Receiver<Upstream>) {
+async fn accept(
+    listener: TcpListener,
+    network: Arc<Network>,
+    node: NodeNetwork,
+    upstream: watch::Receiver<Upstream>,
+) {
     let mut relays = JoinSet::new();
-    let mut quotas = BTreeMap::<IpAddr, Arc<Semaphore>>::new();
+    let mut quotas = BTreeMap::<Option<IpAddr>, Arc<Semaphore>>::new();
     loop {
         let Ok((stream, peer)) = listener.accept().await else {
             tokio::time::sleep(ACCEPT_PAUSE).await;
             continue;
         };
-        // A server that listens on loopback must not become reachable for other machines.
+        // A server that listens on loopback must not become reachable for other machines unless somebody asks for it.
         let is_local = node.pods.contains(peer.ip()) || peer.ip() == node.address;
-        let Some(connection) = upstream.borrow().connection.clone().filter(|_| is_local) else {
+        let is_admitted = is_local || is_announced(&network);
+        let Some(connection) = upstream.borrow().connection.clone().filter(|_| is_admitted) else {
             continue;
         };
         while relays.try_join_next().is_some() {}
+        let (client, limit) = if is_local {
+            (Some(peer.ip()), CONNECTIONS_PER_POD_MAX)
+        } else {
+            (None, CONNECTIONS_FROM_OUTSIDE_MAX)
+        };
         let quota = quotas
-            .entry(peer.ip())
-            .or_insert_with(|| Semaphore::new(CONNECTIONS_PER_POD_MAX).into());
+            .entry(client)
+            .or_insert_with(|| Semaphore::new(limit).into());
         let permit = Arc::clone(quota).try_acquire_owned().ok();
         let Some(permit) = permit.filter(|_| relays.len() < CONNECTIONS_MAX) else {
             tracing::debug!(%peer, "too many connections to the API");
@@ -91,6 +111,12 @@ async fn accept(listener: TcpListener, node: NodeNetwork, upstream: watch::Recei
             drop(permit);
         });
     }
+}
+
+/// True if the service has an address of a pool.
+fn is_announced(network: &Network) -> bool {
+    let exposure = network.look(|facts| facts.get::<Service>(&Service::api_key())?.exposure());
+    exposure == Some(Exposure::Pool)
 }
 
 async fn relay(stream: TcpStream, peer: SocketAddr, connection: Connection) -> io::Result<()> {

@@ -135,6 +135,7 @@ impl NetworkManager {
         for member in self.members.values() {
             planner.add_pod(&member.pod, member.interface.address);
         }
+        planner.avoid(self.handles.network.planner().avoided().clone());
         *self.handles.network.change() = planner;
         (self.is_prepared, self.has_rules) = (false, false);
     }

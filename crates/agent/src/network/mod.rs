@@ -14,6 +14,7 @@ mod listeners;
 mod manager;
 pub(crate) mod mesh;
 mod overlap;
+mod probes;
 mod refusals;
 mod resolver;
 mod sweep;
@@ -36,6 +37,7 @@ use tokio::sync::{Notify, mpsc, oneshot, watch};
 pub(crate) use self::{
     begun::has_begun,
     manager::{Handles, NetworkManager},
+    probes::probe_nodes,
     refusals::Refusals,
     sweep::sweep_connections,
 };
@@ -84,6 +86,8 @@ enum Command {
     Remember(Vec<Object>, Option<NetworkSettings>),
     /// Give pods addresses of this block.
     Begin(String),
+    /// Avoid the endpoints on these nodes.
+    Avoid(BTreeSet<String>),
     /// Let a pod in.
     Admit(Member, Reply),
     /// A pod could not be connected: try again.

@@ -3,14 +3,27 @@
 
 use std::net::{IpAddr, Ipv4Addr};
 
-use super::interfaces::{Interfaces, Local};
+use super::interfaces::{Interfaces, Local, source_for};
 use crate::config::NodeIp;
 
 /// The node's address, and the interface that has it.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Uplink {
-    pub(crate) address: Ipv4Addr,
-    pub(crate) interface: String,
+pub struct Uplink {
+    /// The address.
+    pub address: Ipv4Addr,
+    /// The interface's name.
+    pub interface: String,
+}
+
+impl Uplink {
+    /// The one that a node would have now, with a server at this address; `None` if the machine lacks it.
+    pub fn find(wanted: &NodeIp, server: Option<IpAddr>) -> Option<Self> {
+        let hints = Hints {
+            route: server.and_then(source_for),
+            ..Hints::default()
+        };
+        choose(wanted, &Interfaces::read()?, &hints).ok()?
+    }
 }
 
 /// Evidence for the address at which other machines of the cluster reach this one.

@@ -16,6 +16,7 @@ mod pod_addresses;
 mod power;
 mod roster;
 
+pub use address::Uplink;
 pub(crate) use events::{Events, Note};
 pub(crate) use facts::MachineFacts;
 pub(crate) use health::{NodeHealth, Pressures};

@@ -52,6 +52,8 @@ const HOME: &[&str] = &[
     "new-ca.",
     "member.",
     "cluster.",
+    "joining",
+    "machine.",
 ];
 
 /// Files that identify a data folder.

@@ -204,7 +204,7 @@ impl Parts {
 
     pub(super) fn session(&self) -> Arc<session::Handles> {
         handles!(self => session::Handles {
-            config, identity, health, outbox, link, checkpoint, network, alerts;
+            config, identity, health, machine, outbox, link, checkpoint, network, alerts;
             machine_monitor: self.machine_monitor(),
             tunnel: self.tunnel(),
         })

@@ -141,6 +141,7 @@ impl Parts {
             config, identity, machine, addresses, events, outbox, link, checkpoint, network, ingress;
             leftovers: self.leftovers(),
         });
+        spawn(tasks, "node probes", network::probe_nodes(handles.clone()));
         spawn(tasks, "network", NetworkManager::new(handles, commands).run());
         spawn(tasks, "connection sweep", sweep_connections(self.network.clone()));
         if let Some(config) = self.config.ingress.clone() {

@@ -29,7 +29,7 @@ use crate::{
     error::{AgentError, with_causes},
     membership::Membership,
     network::Network,
-    node::{Link, NodeHealth, NodeIdentity, Outbox, link::Answer},
+    node::{Link, Machine, NodeHealth, NodeIdentity, Outbox, link::Answer},
     status::{self, MachineMonitor},
 };
 
@@ -50,6 +50,7 @@ pub(crate) struct Handles {
     pub(crate) config: Arc<AgentConfig>,
     pub(crate) identity: Arc<NodeIdentity>,
     pub(crate) health: Arc<NodeHealth>,
+    pub(crate) machine: Arc<Machine>,
     pub(crate) outbox: Arc<Outbox>,
     pub(crate) link: Arc<Link>,
     pub(crate) checkpoint: Arc<Checkpoint>,
@@ -158,6 +159,9 @@ impl Session {
                 membership.session_failed();
             }
             self.dialer.advance();
+            if reconnect.has_tried_all() && self.search().await {
+                continue;
+            }
             let jitter: f64 = rand::rng().random_range(0.5..1.0);
             tokio::time::sleep(pause.mul_f64(jitter)).await;
         }
@@ -200,6 +204,17 @@ impl Session {
         }
     }
 
+    /// Looks for the servers on the node's link, as their addresses may have changed. True if there is a new one to dial.
+    async fn search(&self) -> bool {
+        let Some(membership) = &self.membership else {
+            return false;
+        };
+        let cluster_id = self.handles.identity.recorded_cluster();
+        membership
+            .search(&cluster_id, self.handles.machine.address())
+            .await
+    }
+
     fn hello(&mut self) -> AgentMessage {
         let hello = Hello {
             node_name: self.handles.config.node_name.clone(),
@@ -207,6 +222,7 @@ impl Session {
             node: Some(self.node.borrow_and_update().clone()),
             network: self.handles.config.connects_pods(),
             format: skep_api::format::NEWEST,
+            server_name: self.handles.config.server_name.clone(),
         };
         AgentMessage {
             message: Some(Up::Hello(hello)),

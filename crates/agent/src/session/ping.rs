@@ -8,6 +8,7 @@ use std::{
 
 use prost::Message;
 use skep_api::{DnsPolicy, Pod};
+use skep_dataplane::Echoes;
 use skep_network::mesh::PROXY_MARK;
 use skep_proto::{PingResponse, PingTask, Timing, tunnel_up::Message as Up};
 use socket2::{Domain, Protocol, Socket, Type};
@@ -77,19 +78,13 @@ async fn round_trip(network: &PodNetwork, task: &PingTask) -> io::Result<Duratio
     socket.connect(target).await.map(|_stream| start.elapsed())
 }
 
-/// An ICMP echo (RFC 792) whose identifier is random, and whose sequence number is 0.
 async fn echo(network: &PodNetwork, target: SocketAddr) -> io::Result<Duration> {
-    const REQUEST: u16 = 0x0800;
-    // Small enough for the checksum to have no carry.
-    let id = rand::random::<u16>() >> 1;
-    let request = [REQUEST, !(REQUEST + id), id, 0].map(u16::to_be_bytes).concat();
-    let reply = [0, !id, id, 0].map(u16::to_be_bytes).concat();
-    let socket = open(network, target, Type::RAW, Protocol::ICMPV4)?;
-    Ok(
-        exchange(socket, target, &request, |packet| packet.ends_with(&reply))
-            .await?
-            .0,
-    )
+    let (socket, id) = (
+        open(network, target, Type::RAW, Protocol::ICMPV4)?,
+        rand::random(),
+    );
+    let is_reply = |packet: &[u8]| Echoes::is_reply(packet, id);
+    Ok(exchange(socket, target, &Echoes::request(id), is_reply).await?.0)
 }
 
 /// Asks the pod's first name server for an A record (RFC 1035).

@@ -59,6 +59,11 @@ impl Reconnect {
         }
     }
 
+    /// True if the last failure has completed a round of all servers.
+    pub(super) fn has_tried_all(&self) -> bool {
+        self.failures.is_multiple_of(self.targets)
+    }
+
     /// True for the first failure of each server, and now and then after that: a node may be cut off for weeks.
     pub(super) fn should_log(&self) -> bool {
         self.failures <= self.targets || self.failures.is_multiple_of(LOG_EVERY)

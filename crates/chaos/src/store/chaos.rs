@@ -49,7 +49,8 @@ impl Chaos {
                 40..55 => self.cut().await,
                 55..70 => self.heal().await,
                 70..85 => self.change_weather().await,
-                85..92 => self.transfer().await,
+                85..90 => self.transfer().await,
+                90..92 => self.renumber().await,
                 _ => self.change_members().await,
             };
             note!("chaos: {what}");
@@ -68,6 +69,7 @@ impl Chaos {
         });
         drop(servers);
         while self.restart().await == "restart" {}
+        self.servers.read().await.reunite().await;
     }
 
     /// Statistics of the failures.
@@ -107,6 +109,22 @@ impl Chaos {
         };
         self.servers.write().await.run(id).await;
         "restart"
+    }
+
+    /// A power cut, after which every server that ran has a new address.
+    async fn renumber(&mut self) -> &'static str {
+        let mut servers = self.servers.write().await;
+        let up = servers.up();
+        for id in &up {
+            servers.crash(*id);
+            servers.renumber(*id);
+        }
+        for id in up {
+            servers.run(id).await;
+        }
+        drop(servers);
+        self.servers.read().await.reunite().await;
+        "renumber"
     }
 
     async fn cut(&mut self) -> &'static str {

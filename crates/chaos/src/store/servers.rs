@@ -1,13 +1,14 @@
 //! The servers. After a crash, only what their disk had made durable remains.
 
 use std::{
-    collections::BTreeMap,
+    collections::{BTreeMap, BTreeSet},
     fs,
     path::{Path, PathBuf},
     sync::Arc,
     time::Duration,
 };
 
+use futures::future::join_all;
 use skep_state::Change;
 use skep_store::{Member, Store, StoreConfig};
 use skep_testkit::namespace;
@@ -20,11 +21,16 @@ use crate::{
     world::{entry, until},
 };
 
+/// The number of the server that hands the lead on.
+const WITNESS: u64 = 3;
+
 /// The servers by number.
 pub(super) struct Servers {
     pub(super) net: Net,
     root: PathBuf,
     servers: BTreeMap<u64, Server>,
+    /// How often a server has got a new address.
+    moves: u32,
 }
 
 /// A running server, as clients see it.
@@ -52,6 +58,7 @@ impl Servers {
             net: Net::default(),
             root: root.to_owned(),
             servers: BTreeMap::new(),
+            moves: 0,
         };
         servers.add(&member(1));
         servers.run(1).await;
@@ -125,6 +132,23 @@ impl Servers {
             alive.end();
             self.net.hang_up(&server.member.address);
         }
+    }
+
+    /// Gives a stopped server an address that no server had yet.
+    pub(super) fn renumber(&mut self, id: u64) {
+        self.moves += 1;
+        self.servers.get_mut(&id).unwrap().member.address = format!("moved-{}:7443", self.moves);
+    }
+
+    /// Lets the running servers look for each other, as after a search on their link.
+    pub(super) async fn reunite(&self) {
+        let addresses = self
+            .up()
+            .into_iter()
+            .map(|id| self.servers[&id].member.address.clone());
+        let addresses: BTreeSet<String> = addresses.collect();
+        let stores = self.stores();
+        join_all(stores.iter().map(|store| store.meet_at(addresses.clone()))).await;
     }
 
     /// The store of a running server.
@@ -204,6 +228,7 @@ impl Servers {
 fn settings(config: StoreConfig) -> StoreConfig {
     StoreConfig {
         snapshot_entries: 150,
+        is_witness: config.member.id == WITNESS,
         heartbeat: Duration::from_millis(60),
         disk_delay: Some(Arc::new(|| {
             let micros = if random::permille(20) { 0..200_000 } else { 0..2000 };

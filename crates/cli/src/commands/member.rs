@@ -20,7 +20,7 @@ that disk is destroyed, or a passphrase guarded it, make another CA: skep ca rot
 Examples:
   skep member list
   skep member remove lost-machine        remove a server that will not return
-  skep member promote witness            make a learner a voter
+  skep member promote spare              make a learner a voter
   skep member transfer b                 transfer the leadership to b")]
 pub(crate) struct MemberArgs {
     #[command(subcommand)]
@@ -59,7 +59,7 @@ pub(crate) async fn run(args: MemberArgs, ctx: &Context) -> anyhow::Result<ExitC
         Action::List => {
             let listed = client.list(ListMembersRequest {}).await?.into_inner();
             output::write(&(table(&listed.members) + &outlook(&listed)))?;
-            remember(ctx, &listed.members)?;
+            remember(ctx, &listed)?;
         }
         Action::Remove(named) => {
             let request = request(&named.member);
@@ -111,17 +111,17 @@ fn request(member: &str) -> MemberRequest {
 
 fn done(ctx: &Context, answer: &ListMembersResponse, what: &str) -> anyhow::Result<()> {
     output::write(&format!("{what}\n"))?;
-    remember(ctx, &answer.members)
+    remember(ctx, answer)
 }
 
 /// Updates the server addresses in the config, so that the client can fail over.
-fn remember(ctx: &Context, members: &[MemberInfo]) -> anyhow::Result<()> {
-    let servers = members.iter().filter(|member| !member.address.is_empty());
-    ctx.remember_servers(
-        servers
-            .map(|member| format!("https://{}", member.address))
-            .collect(),
-    )
+pub(super) fn remember(ctx: &Context, listed: &ListMembersResponse) -> anyhow::Result<()> {
+    let members = listed.members.iter().map(|member| &member.address);
+    let servers = [&listed.api_address]
+        .into_iter()
+        .chain(members)
+        .filter(|address| !address.is_empty());
+    ctx.remember_servers(servers.map(|address| format!("https://{address}")).collect())
 }
 
 /// The newest state format that the server's program supports; empty if it does not answer.
@@ -132,8 +132,11 @@ fn known(member: &MemberInfo) -> String {
     }
 }
 
-/// Describes what an upgrade in progress is waiting for.
+/// Describes what the cluster, or an upgrade in progress, is waiting for.
 fn outlook(listed: &ListMembersResponse) -> String {
+    if listed.members.iter().all(|member| member.lag.is_none()) {
+        return "\nNo leader answers. If the servers' addresses have changed, start each with --join and another one's new address.\n".to_owned();
+    }
     let format = listed.format;
     let ahead = |member: &MemberInfo| member.newest_format > format;
     let behind = listed.members.iter().filter(|member| !ahead(member));
@@ -154,11 +157,12 @@ fn table(members: &[MemberInfo]) -> String {
     for member in members {
         let role = match (member.leads, member.voter) {
             (true, _) => "leader",
+            (_, true) if member.witness => "witness",
             (_, true) => "voter",
             _ => "learner",
         };
         let (status, lag) = match member.lag {
-            _ if member.leads => ("Ready", String::new()),
+            Some(_) if member.leads => ("Ready", String::new()),
             Some(lag) => ("Ready", lag.to_string()),
             None => ("Unreachable", "<unknown>".to_owned()),
         };
@@ -197,6 +201,7 @@ mod tests {
                 "0.1.0".to_owned()
             },
             newest_format: [2, 2, 0, 1][usize::try_from(id).unwrap() - 1],
+            witness: id == 2,
         };
         let members = [
             member(1, true, true, Some(0)),
@@ -207,7 +212,7 @@ mod tests {
         expect![[r"
             NAME   ID   ADDRESS         ROLE      STATUS        LAG         VERSION   FORMAT
             s1     1    10.0.0.1:7443   leader    Ready                     0.1.0     2
-            s2     2    10.0.0.2:7443   voter     Ready         3           0.1.0     2
+            s2     2    10.0.0.2:7443   witness   Ready         3           0.1.0     2
             s3     3    10.0.0.3:7443   voter     Unreachable   <unknown>             
             s4     4    10.0.0.4:7443   learner   Ready         0           0.1.0     1
         "]]
@@ -215,6 +220,7 @@ mod tests {
         let listed = |format| ListMembersResponse {
             members: members.to_vec(),
             format,
+            api_address: String::new(),
         };
         expect![[r"
 

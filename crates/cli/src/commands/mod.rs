@@ -3,6 +3,7 @@
 pub(crate) mod advise;
 pub(crate) mod agent;
 pub(crate) mod annotate;
+pub(crate) mod api_address;
 pub(crate) mod api_resources;
 pub(crate) mod apply;
 pub(crate) mod attach;
@@ -37,6 +38,7 @@ pub(crate) mod get;
 pub(crate) mod image;
 pub(crate) mod ingress;
 pub(crate) mod install;
+pub(crate) mod invite;
 pub(crate) mod label;
 pub(crate) mod logs;
 pub(crate) mod member;
@@ -123,6 +125,8 @@ pub(crate) async fn run(command: Command, ctx: &Context) -> anyhow::Result<ExitC
         Command::Get(args) => get::run(*args, ctx).await,
         Command::Image(args) => Box::pin(image::run(*args, ctx)).await,
         Command::Ingress(args) => ingress::run(args).await,
+        Command::ApiAddress(args) => api_address::run(args, ctx).await,
+        Command::Invite(args) => invite::run(args, ctx).await,
         Command::Install(args) => install::run(&args),
         Command::Label(args) => label::run(args, label::Field::Labels, ctx).await,
         Command::Logs(args) => logs::run(*args, ctx).await,

@@ -9,7 +9,7 @@ mod unlock;
 
 use std::{net::SocketAddr, path::PathBuf, process::ExitCode, time::Duration};
 
-use clap::{ArgGroup, Args, Subcommand};
+use clap::{Args, Subcommand};
 use run::{PORT, with_port};
 use skep_client::Context;
 
@@ -43,7 +43,7 @@ Examples:
   skep server lock                         require a passphrase at each start
   skep server unlock                       enter the passphrase
 
-A server that is a member already ignores --init and --join, so the same command line works for every start.
+A server that is a member already ignores --init and the token, so the same command line works for every start.
 --init writes the administrator's config to the file that --config or SKEP_CONFIG names, else to ~/.skep/config."
 )]
 pub(crate) struct ServerArgs {
@@ -76,13 +76,12 @@ struct HereArgs {
 }
 
 #[derive(Args, Clone, Debug)]
-#[command(group(ArgGroup::new("given-token").args(["token", "token_file"]).multiple(true)))]
 struct RunArgs {
     /// Create a new cluster
     #[arg(long, conflicts_with = "join")]
     init: bool,
-    /// Join the cluster of these servers, HOST:PORT
-    #[arg(long, value_name = "ADDRESS", value_delimiter = ',', value_parser = server_address, requires = "given-token")]
+    /// Join the cluster of these servers, HOST:PORT; a member looks for the others there if they have moved
+    #[arg(long, value_name = "ADDRESS", value_delimiter = ',', value_parser = server_address)]
     join: Vec<String>,
     /// Join token; other users of this machine can read it in the process list
     #[arg(long, env = "SKEP_TOKEN", hide_env_values = true)]
@@ -107,19 +106,15 @@ struct RunArgs {
     /// Stay a learner (without a vote) until promoted
     #[arg(long)]
     learner: bool,
-    /// Interval between the leader's heartbeats; longer for slow disks or links, the same for all servers [default: 100ms]
+    /// Vote, but hand the lead on, and serve no agents: the third server of two machines
+    #[arg(long, conflicts_with_all = ["init", "learner"])]
+    witness: bool,
+    /// Interval between the leader's heartbeats, the same for all servers; timeouts grow by themselves on slow disks or links [default: 100ms]
     #[arg(long, value_name = "DURATION", value_parser = heartbeat_interval)]
     heartbeat_interval: Option<Duration>,
-    /// Address range of the pods, a /24 for each node; the same for all servers
-    #[arg(long, value_name = "CIDR", default_value = "10.244.0.0/16")]
-    pod_cidr: String,
     /// How the network is set up; the same for all servers.
     #[command(flatten)]
     network: NetworkArgs,
-    /// How long pods without a toleration of their own stay on a lost node, or never to keep them there; the same for all
-    /// servers
-    #[arg(long, value_name = "SECONDS", value_parser = Eviction::parse, default_value = "30")]
-    eviction_seconds: Eviction,
     /// Scheduling and rebalancing; the same for all servers.
     #[command(flatten)]
     policy: PolicyArgs,
@@ -138,22 +133,6 @@ struct RunArgs {
         hide_env_values = true
     )]
     log_level: String,
-}
-
-/// When pods are evicted from a lost node; `None` for never.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-struct Eviction(Option<Duration>);
-
-impl Eviction {
-    fn parse(text: &str) -> Result<Self, String> {
-        if text == "never" {
-            return Ok(Self(None));
-        }
-        let seconds = text.parse().map(Duration::from_secs);
-        seconds
-            .map(|seconds| Self(Some(seconds)))
-            .map_err(|_| "write a number of seconds, or never".to_owned())
-    }
 }
 
 /// Parses the address of a server, and adds the default port.
@@ -189,10 +168,14 @@ pub(crate) async fn run(mut args: ServerArgs, ctx: &Context) -> anyhow::Result<E
     match args.action {
         None => {
             args.run.daemon.prepare(&args.run.data_dir);
+            let has_joined = args.run.data_dir.join(MEMBER_FILE).exists();
             if let Some(file) = &args.run.token_file {
-                let has_joined = args.run.data_dir.join(MEMBER_FILE).exists();
                 args.run.token = daemon::read_token(file, has_joined)?;
             }
+            anyhow::ensure!(
+                has_joined || args.run.join.is_empty() || args.run.token.is_some(),
+                "--join needs --token or --token-file: `skep token create --role server` on a server makes one"
+            );
             run::run(&args.run, ctx.config_path()).await
         }
         Some(Action::Leave(here)) => leave::run(&here).await,

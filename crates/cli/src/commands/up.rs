@@ -1,4 +1,4 @@
-//! `skep up`: runs server and agent in one process, as a single-machine cluster.
+//! `skep up`: runs server and agent in one process, as a cluster of one machine or as a part of a larger one.
 
 use std::{net::SocketAddr, path::PathBuf, process::ExitCode};
 
@@ -6,8 +6,8 @@ use clap::Args;
 use skep_client::Context;
 
 use crate::{
-    access_args::AccessArgs, daemon::DaemonArgs, history_args::HistoryArgs, network_args::NetworkArgs,
-    node_args::NodeArgs, policy_args::PolicyArgs, recovery_args::RecoveryArgs, up,
+    access_args::AccessArgs, commands::server::server_address, daemon::DaemonArgs, history_args::HistoryArgs,
+    network_args::NetworkArgs, node_args::NodeArgs, policy_args::PolicyArgs, recovery_args::RecoveryArgs, up,
 };
 
 /// Arguments of `skep up`.
@@ -21,6 +21,8 @@ Examples:
 The client's config is written to the file that --config or SKEP_CONFIG names, else to ~/.skep/config.
 Ctrl-C stops skep; containers keep running, and the next `skep up` adopts them.
 
+`skep invite` prints the line for another machine. A machine that has joined remembers its part: `skep up` is enough there.
+
 To remove everything, stop skep and run `skep reset`.")]
 pub(crate) struct UpArgs {
     /// Data folder
@@ -29,14 +31,26 @@ pub(crate) struct UpArgs {
     /// Loopback address to listen on in addition to the Unix socket, port 0 for any; none for the socket alone
     #[arg(long, value_name = "ADDRESS", default_value = "127.0.0.1:7443", value_parser = up::listen::parse)]
     pub(crate) listen: up::listen::Listen,
+    /// Join the cluster of these servers, HOST:PORT, as `skep invite` says; a member looks for them there if they have moved
+    #[arg(long, value_name = "ADDRESS", value_delimiter = ',', value_parser = server_address)]
+    pub(crate) join: Vec<String>,
+    /// What this machine runs in the cluster that it joins [default: node]
+    #[arg(long, value_enum, requires = "join")]
+    pub(crate) role: Option<up::Role>,
+    /// Join token; other users of this machine can read it in the process list
+    #[arg(long, env = "SKEP_TOKEN", hide_env_values = true)]
+    pub(crate) token: Option<String>,
+    /// File with the join token
+    #[arg(long, value_name = "FILE")]
+    pub(crate) token_file: Option<PathBuf>,
+    /// Let other machines reach the server at this address, HOST or HOST:PORT [default: the node's, once the cluster is open]
+    #[arg(long, value_name = "ADDRESS")]
+    pub(crate) advertise: Option<String>,
     #[command(flatten)]
     daemon: DaemonArgs,
     /// Describes this machine as a node.
     #[command(flatten)]
     pub(crate) node: NodeArgs,
-    /// Address range of the pods; each node gets a /24 of it
-    #[arg(long, value_name = "CIDR", default_value = "10.244.0.0/16")]
-    pub(crate) pod_cidr: String,
     /// How the network is set up.
     #[command(flatten)]
     pub(crate) network: NetworkArgs,

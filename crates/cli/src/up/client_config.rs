@@ -13,6 +13,9 @@ use skep_trust::KeyPairFile;
 /// Name of cluster, user and context.
 const NAME: &str = "skep";
 
+/// Interval between requests for a certificate while there is no quorum.
+const QUORUM_PAUSE: Duration = Duration::from_secs(1);
+
 /// The context of the new cluster.
 pub(super) struct Written {
     /// Its name.
@@ -42,7 +45,16 @@ pub(super) async fn write(path: &Path, ready: &Ready, token: &str) -> Option<Wri
 async fn over_tls(socket: &Path, token: &str) -> anyhow::Result<(ClusterEntry, UserEntry)> {
     let mut trust = TrustClient::new(Target::socket(socket).channel(Duration::from_secs(30)).await?);
     let key = KeyPairFile::generate();
-    let (mut cluster, user) = entries(trust.issue_user(admin_request(&key)).await?.get_ref(), &key);
+    let issued = loop {
+        match trust.issue_user(admin_request(&key)).await {
+            // The other servers may start later.
+            Err(status) if status.code() == tonic::Code::Unavailable => {
+                tokio::time::sleep(QUORUM_PAUSE).await;
+            }
+            issued => break issued?,
+        }
+    };
+    let (mut cluster, user) = entries(issued.get_ref(), &key);
     cluster.set_socket(Some(socket));
     Ok((
         cluster,

@@ -24,8 +24,7 @@ pub(crate) fn parse(text: &str) -> Result<Listen, String> {
     };
     if !address.ip().is_loopback() {
         return Err(
-            "other machines need `skep server`; `skep up` serves loopback addresses only: \
-                    127.0.0.1:PORT or [::1]:PORT"
+            "write a loopback address, 127.0.0.1:PORT or [::1]:PORT; `skep invite` or --advertise opens the cluster for other machines"
                 .to_owned(),
         );
     }

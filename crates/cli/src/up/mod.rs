@@ -1,59 +1,155 @@
-//! Runs server and agent in one process.
+//! Runs server and agent in one process: as a single machine, or with the role that the machine has in a larger cluster.
 
+mod advertised;
 pub(crate) mod checks;
 mod client_config;
 mod greeting;
+mod join;
 pub(crate) mod listen;
 pub(crate) mod logging;
 pub(crate) mod naming;
 pub(crate) mod networks;
 pub(crate) mod notify;
 pub(crate) mod parts;
+mod plan;
 mod readiness;
+mod record;
 mod token;
 
 use std::{
     fs::DirBuilder,
     os::unix::fs::DirBuilderExt,
     path::{Path, PathBuf},
+    time::Duration,
 };
 
-use anyhow::{Context as _, bail};
-use skep_agent::{AgentConfig, ServerAddress};
-use skep_server::ServerConfig;
+use anyhow::Context as _;
+use skep_agent::{AgentConfig, ServerAddress, TlsFiles};
+use skep_server::{Ready, ServerConfig};
+use skep_upgrade::Host;
 
-use crate::{commands::up::UpArgs, daemon};
+pub(crate) use self::record::Role;
+use self::{join::Line, parts::Parts, record::Record};
+use crate::{
+    commands::{server::run::has_left, up::UpArgs},
+    daemon,
+};
 
-/// Runs server and agent until a signal; writes the client's config once the server answers.
+/// How long the start waits for the client's config, which needs a quorum.
+const CONFIG_WAIT: Duration = Duration::from_secs(5);
+
+/// Runs the machine's server and agent until a signal; writes the client's config once the server answers.
 ///
 /// # Errors
-/// If the data folder cannot be used, the server does not start, or a part fails.
+/// If the data folder cannot be used, the cluster refuses the machine, the server does not start, or a part fails.
 pub(crate) async fn run(args: &UpArgs, config_path: &Path) -> anyhow::Result<()> {
     logging::start(&args.log_level)?;
     args.node.check()?;
     let data_dir = data_dir(&args.data_dir)?;
     let host = daemon::launch(&data_dir).await?;
-    check_cluster(&data_dir)?;
-    let token = token::load_or_make(&data_dir.join("token"))?;
+    let before = Record::load(&data_dir)?;
+    let line = Line::pending(args, &before, &data_dir)?;
+    let mut agent = agent_config(args, &data_dir, host.clone())?;
+    let record = plan::record(args, before.clone(), line.as_ref(), &agent.node_ip, &data_dir)?;
+    let joined = Record {
+        token_id: line
+            .as_ref()
+            .map_or(record.token_id.as_str(), |line| line.token.id())
+            .to_owned(),
+        ..record.clone()
+    };
+    if record.role.is_some() {
+        let own = record.advertised.iter().map(|own| own.address.clone());
+        agent.server = ServerAddress::Tls {
+            addresses: own.chain(args.join.iter().cloned()).collect(),
+            files: TlsFiles::in_data_dir(&agent.data_dir),
+            join_token: None,
+        };
+    }
+    if record.role != Some(Role::Witness) {
+        checks::warn_of_missing_rights(&args.docker_host);
+    }
+    if !record.has_server() {
+        if let Some(line) = &line {
+            line.join_as_node(&args.join, &agent, &data_dir).await?;
+        }
+        joined.save(&data_dir)?;
+        return run_node(agent).await;
+    }
     let server = ServerConfig {
-        host: Some(host.clone()),
-        ..server_config(args, &data_dir, &token)
+        token: token::load_or_make(&data_dir.join("token"))?,
+        ..plan::server(args, &record, line.as_ref(), &agent, &data_dir)
     };
-    networks::check(&server, &server.data_dir)?;
-    let agent = AgentConfig {
-        host: Some(host),
-        ..agent_config(args, &data_dir)?
+    record.save(&data_dir)?;
+    match run_server(server, agent, &joined, (&data_dir, config_path)).await {
+        Err(error) if has_left(&error) => stay_as_node(joined, &data_dir, &host),
+        // The machine has not joined.
+        ended if line.is_some() && !skep_server::holds_cluster(&data_dir.join("server"))? => {
+            before.save(&data_dir).and(ended)
+        }
+        ended => ended,
+    }
+}
+
+async fn run_node(agent: AgentConfig) -> anyhow::Result<()> {
+    tracing::info!(node = agent.node_name, "skep is up, as a node of its cluster");
+    let parts = Parts::agent(agent);
+    notify::ready();
+    parts.watch(async |_: &Ready| {}).await
+}
+
+/// Runs the server and, unless it is a witness, the agent. `record` is saved once the server is a member.
+async fn run_server(
+    server: ServerConfig,
+    mut agent: AgentConfig,
+    record: &Record,
+    (data_dir, config_path): (&Path, &Path),
+) -> anyhow::Result<()> {
+    if let (Some(cluster), Some(host)) = (&server.cluster, &server.host) {
+        agent.server_name.clone_from(&cluster.name);
+        host.set_companion_ready(server.is_witness);
+        tokio::spawn(futures::future::OptionFuture::from(
+            record.advertised.clone().map(|own| own.follow(host.clone())),
+        ));
+    }
+    let (token, config_path, is_witness) = (server.token.clone(), config_path.to_owned(), server.is_witness);
+    let parts = if is_witness {
+        Parts::server(server)
+    } else {
+        Parts::start(server, agent.clone())
     };
-    checks::warn_of_missing_rights(&args.docker_host);
-    let parts = parts::Parts::start(server, agent.clone());
-    parts
-        .watch(async |ready| {
-            let context = client_config::write(config_path, ready, &token).await;
-            greeting::print(ready, &agent, context.as_ref());
-            notify::ready();
+    let up = async move |ready: &Ready| {
+        if let Err(error) = record.save(data_dir) {
+            tracing::warn!("{error:#}");
+        }
+        if !is_witness {
             tokio::spawn(readiness::tell(ready.socket.clone(), agent.node_name.clone()));
-        })
-        .await
+        }
+        let ready = ready.clone();
+        let greeted = tokio::spawn(async move {
+            let context = client_config::write(&config_path, &ready, &token).await;
+            greeting::print(&ready, &agent, context.as_ref());
+        });
+        drop(tokio::time::timeout(CONFIG_WAIT, greeted).await);
+        notify::ready();
+    };
+    parts.watch(up).await
+}
+
+/// After the machine's server has left the cluster, its node goes on.
+fn stay_as_node(record: Record, data_dir: &Path, host: &Host) -> anyhow::Result<()> {
+    if record.role == Some(Role::Witness) {
+        tracing::info!("this witness has left its cluster");
+        return Ok(());
+    }
+    let node = Record {
+        role: Some(Role::Node),
+        token_id: record.token_id,
+        ..Record::default()
+    };
+    node.save(data_dir)?;
+    tracing::info!("this machine's server has left the cluster: it goes on as a node");
+    Err(host.restart()).context("cannot restart")
 }
 
 /// The absolute path of the data folder, which is created if it is missing.
@@ -75,46 +171,12 @@ pub(crate) fn data_dir(path: &Path) -> anyhow::Result<PathBuf> {
     Ok(path)
 }
 
-/// Checks that the cluster of this machine's pods still exists: otherwise the agent would attach to a new, empty one.
-fn check_cluster(data_dir: &Path) -> anyhow::Result<()> {
-    let (server, agent) = (data_dir.join("server"), data_dir.join("agent"));
-    // The agent starts after the server has answered: if its folder exists, there was a cluster.
-    if !agent.exists() || skep_server::holds_cluster(&server)? {
-        return Ok(());
-    }
-    bail!(
-        "{} holds what a cluster runs on this machine, and {} nothing of that cluster: where that is a mount, mount it; or \
-         restore a copy (`skep snapshot restore FILE --data-dir {}`); to start over, take the old cluster off this machine \
-         first (`skep reset --data-dir {}`)",
-        agent.display(),
-        server.display(),
-        data_dir.display(),
-        data_dir.display()
-    )
-}
-
-fn server_config(args: &UpArgs, data_dir: &Path, token: &str) -> ServerConfig {
-    let mut config = ServerConfig {
-        data_dir: data_dir.join("server"),
-        socket: data_dir.join("skep.sock"),
-        listen: args.address(),
-        token: token.to_owned(),
-        pod_cidr: args.pod_cidr.clone(),
-        ..ServerConfig::new("")
-    };
-    args.network.apply(&mut config);
-    args.policy.apply(&mut config);
-    args.access.apply(&mut config);
-    args.history.apply(&mut config);
-    args.recovery.apply(&mut config);
-    config
-}
-
-fn agent_config(args: &UpArgs, data_dir: &Path) -> anyhow::Result<AgentConfig> {
+fn agent_config(args: &UpArgs, data_dir: &Path, host: Host) -> anyhow::Result<AgentConfig> {
     let mut config = AgentConfig {
         data_dir: data_dir.join("agent"),
         server: ServerAddress::Unix(data_dir.join("skep.sock")),
         docker_host: args.docker_host.clone(),
+        host: Some(host),
         ..AgentConfig::default()
     };
     args.node.apply(&mut config);
@@ -134,20 +196,6 @@ mod tests {
         let made = data_dir(&folder.path().join("a/b")).unwrap();
         assert_eq!(made.metadata().unwrap().permissions().mode() & 0o777, 0o700);
         assert!(made.is_absolute());
-    }
-
-    #[test]
-    fn a_cluster_whose_state_is_gone_is_not_begun_anew() {
-        let folder = tempfile::tempdir().unwrap();
-        check_cluster(folder.path()).unwrap();
-        std::fs::create_dir_all(folder.path().join("server")).unwrap();
-        check_cluster(folder.path()).unwrap();
-        std::fs::create_dir_all(folder.path().join("agent")).unwrap();
-        let error = check_cluster(folder.path()).unwrap_err().to_string();
-        assert!(
-            error.contains("mount it") && error.contains("snapshot restore"),
-            "{error}"
-        );
     }
 
     #[test]

@@ -1,9 +1,9 @@
 //! Runs server and agent together: if one ends, both do.
 
-use std::{future::Future, sync::Arc, time::Duration};
+use std::{future::Future, path::PathBuf, sync::Arc, time::Duration};
 
 use anyhow::{Context, anyhow};
-use skep_agent::AgentConfig;
+use skep_agent::{AgentConfig, ServerAddress};
 use skep_server::{Ready, ServerConfig, ServerError};
 use skep_upgrade::Host;
 use tokio::{
@@ -13,7 +13,7 @@ use tokio::{
 };
 use tokio_util::sync::CancellationToken;
 
-use super::notify;
+use super::{join::certify_own_node, notify};
 
 /// Timeout for the parts to end.
 const DRAIN: Duration = Duration::from_secs(20);
@@ -66,7 +66,7 @@ impl Parts {
             agent: Some(agent),
             ..Self::none(None)
         };
-        parts.start_agent();
+        parts.start_agent(None);
         parts
     }
 
@@ -80,22 +80,28 @@ impl Parts {
         }
     }
 
-    fn start_agent(&mut self) {
-        if let Some(agent) = self.agent.take() {
-            let shutdown = self.shutdown.clone();
-            self.add(
-                "agent",
-                async move { Ok(skep_agent::run(agent, shutdown).await?) },
-            );
-        }
+    /// `socket` is that of the server in this process.
+    fn start_agent(&mut self, socket: Option<PathBuf>) {
+        let Some(agent) = self.agent.take() else { return };
+        let shutdown = self.shutdown.clone();
+        self.add("agent", async move {
+            if let (Some(socket), ServerAddress::Tls { files, .. }) = (socket, &agent.server) {
+                let certified = certify_own_node(socket, agent.node_name.clone(), files.clone());
+                match shutdown.run_until_cancelled(certified).await {
+                    Some(certified) => certified?,
+                    None => return Ok(()),
+                }
+            }
+            Ok(skep_agent::run(agent, shutdown).await?)
+        });
     }
 
     fn add(&mut self, name: &'static str, part: impl Future<Output = anyhow::Result<()>> + Send + 'static) {
         self.tasks.spawn(async move { (name, part.await) });
     }
 
-    /// Calls `up` once the server answers, and ends all parts after a signal or when one ends by itself. For an upgrade,
-    /// ends them and restarts the process.
+    /// Calls `up` once the server answers, and ends all parts after a signal or when one ends by itself. If the host asks
+    /// for it, ends them and restarts the process.
     ///
     /// # Errors
     /// The error of a part that ended by itself, or if a part does not end in time.
@@ -107,7 +113,7 @@ impl Parts {
         let outcome = loop {
             tokio::select! {
                 Ok(told) = told(&mut ready), if up.is_some() => {
-                    self.start_agent();
+                    self.start_agent(Some(told.socket.clone()));
                     if let Some(up) = up.take() {
                         up(&told).await;
                     }
@@ -132,7 +138,7 @@ impl Parts {
 
     /// systemd is not told: the service stays active, with the same main process.
     async fn restart(&mut self, host: &Host, signals: &mut Signals) -> anyhow::Result<()> {
-        tracing::info!("skep restarts with another program, its containers go on running");
+        tracing::info!("skep restarts, its containers go on running");
         self.shutdown.cancel();
         let drained = tokio::select! {
             biased;

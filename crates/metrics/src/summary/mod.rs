@@ -118,6 +118,9 @@ pub struct Cost {
 pub struct StoreHealth {
     /// Healthy if the leader reaches them.
     pub servers: Health,
+    /// The same for those that vote; none without a quorum.
+    #[serde(default)]
+    pub voters: Health,
     /// The duration of a linearizable read; `None` without a quorum.
     pub read_millis: Option<f64>,
 }

@@ -49,6 +49,9 @@ impl Display for Summary {
         writeln!(f, "Ingress: {}", self.ingresses.line("with TLS", "without TLS"))?;
         self.write_security(f)?;
         writeln!(f, "\nStore: {}", or(self.store.as_ref(), "not checked"))?;
+        if let Some(tolerance) = self.store.as_ref().and_then(StoreHealth::tolerance) {
+            writeln!(f, "Fault tolerance: {tolerance}")?;
+        }
         for incident in &self.incidents {
             writeln!(f, "Controllers: {incident}")?;
         }
@@ -177,6 +180,22 @@ impl Display for Utilization {
         }
         self.requested
             .map_or(Ok(()), |requested| write!(f, " ({requested}% requested)"))
+    }
+}
+
+impl StoreHealth {
+    /// How many more servers may fail, or what would let one; `None` if the voters are not known.
+    fn tolerance(&self) -> Option<String> {
+        let Health { total, failing, .. } = self.voters;
+        let spare = (total.checked_sub(1)? / 2).saturating_sub(failing);
+        Some(match (total, spare) {
+            (1, _) => "none with one server; `skep invite --role server` adds two".to_owned(),
+            (2, _) => {
+                "none, as both servers are needed; `skep invite --role witness` adds a third vote".to_owned()
+            }
+            (_, 0) => "none until an unreachable server is back or replaced".to_owned(),
+            _ => format!("{} may fail", counted(spare, "server")),
+        })
     }
 }
 

@@ -1,6 +1,9 @@
 //! Selects the endpoints for a port of a service.
 
-use std::{collections::BTreeMap, net::IpAddr};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    net::IpAddr,
+};
 
 use skep_api::{Node, ObjectKey, Service, ServicePort, TrafficDistribution};
 
@@ -27,6 +30,8 @@ pub(crate) struct Place<'a> {
     pub(crate) zone: &'a str,
     /// The port of the node's API proxy.
     pub(crate) api_port: u16,
+    /// The nodes that do not answer the client's.
+    pub(crate) unreachable: &'a BTreeSet<String>,
 }
 
 impl Backends {
@@ -41,7 +46,11 @@ impl Backends {
             .filter(|(_, endpoint)| endpoint.node.as_deref() == Some(place.node));
         let local = usable(here.map(|(target, endpoint)| (*target, *endpoint)));
         Self {
-            all: targets(&nearest(all, service.spec.traffic_distribution, place)),
+            all: targets(&nearest(
+                reachable(all, place),
+                service.spec.traffic_distribution,
+                place,
+            )),
             local: targets(&local),
         }
     }
@@ -105,6 +114,21 @@ fn usable<'a>(endpoints: impl Iterator<Item = (Target, &'a Endpoint)>) -> Vec<(T
         endpoint.conditions.is_serving() && endpoint.conditions.is_terminating()
     };
     others.into_iter().filter(answers).collect()
+}
+
+/// Without the endpoints on unreachable nodes, unless they are the last ones: the probes may be wrong.
+fn reachable<'a>(
+    mut endpoints: Vec<(Target, &'a Endpoint)>,
+    place: Place<'_>,
+) -> Vec<(Target, &'a Endpoint)> {
+    let is_reachable = |(_, endpoint): &(Target, &Endpoint)| {
+        let node = endpoint.node.as_deref();
+        node.is_none_or(|node| !place.unreachable.contains(node))
+    };
+    if endpoints.iter().any(is_reachable) {
+        endpoints.retain(is_reachable);
+    }
+    endpoints
 }
 
 /// The endpoints on the client's node or in its zone, if the service or topology hints prefer them; all if there are none.

@@ -51,6 +51,8 @@ pub struct Planner {
     settings: Settings,
     facts: Facts,
     api_port: u16,
+    /// The nodes whose endpoints are avoided.
+    unreachable: BTreeSet<String>,
     /// The ports on which programs of the machine listen.
     listeners: Ports,
     /// The node's own pods by uid.
@@ -93,6 +95,7 @@ impl Planner {
             settings,
             facts: Facts::default(),
             api_port: Service::API_TARGET_PORT,
+            unreachable: BTreeSet::new(),
             listeners: Ports::new(),
             pods: BTreeMap::new(),
             planned: Planned::default(),
@@ -181,6 +184,26 @@ impl Planner {
     pub fn set_api_port(&mut self, port: u16) {
         self.touch(&Service::api_key());
         self.api_port = port;
+    }
+
+    /// Sends no new connections to endpoints on these nodes, as long as a service has others.
+    pub fn avoid(&mut self, nodes: BTreeSet<String>) {
+        let changed = &self.unreachable ^ &nodes;
+        let is_affected = |key: &&ObjectKey| {
+            let endpoints = self.facts.slices(key).iter().flat_map(|slice| &slice.endpoints);
+            endpoints
+                .filter_map(|endpoint| endpoint.node.as_deref())
+                .any(|node| changed.contains(node))
+        };
+        let services = self.facts.list::<Service>(None).map(|(key, _)| key);
+        let affected: Vec<ObjectKey> = services.filter(is_affected).cloned().collect();
+        affected.iter().for_each(|key| self.touch(key));
+        self.unreachable = nodes;
+    }
+
+    /// The nodes of [`Planner::avoid`].
+    pub fn avoided(&self) -> &BTreeSet<String> {
+        &self.unreachable
     }
 
     /// True if other nodes have pods with mutual TLS, and [`Planner::set_mesh_proxy`] was not called.
@@ -306,6 +329,7 @@ impl Planner {
             node: &self.node,
             zone: node.map_or("", zone),
             api_port: self.api_port,
+            unreachable: &self.unreachable,
         }
     }
 

@@ -103,6 +103,7 @@ impl<'a> Way<'a> {
             node,
             zone: "",
             api_port: Service::API_TARGET_PORT,
+            unreachable: &std::collections::BTreeSet::new(),
         };
         let backends = Backends::of(facts, self.service, self.port, place);
         if backends.all.is_empty() {

@@ -201,6 +201,24 @@ fn traffic_stays_near_where_that_is_preferred_and_possible() {
 }
 
 #[test]
+fn endpoints_on_unreachable_nodes_are_avoided_unless_they_are_the_last() {
+    let mut node = shop(json!({}));
+    node.set(&slice("web", &["10.64.2.2@b", "10.64.3.2@c"]));
+    let all = node.fates(CLIENT, "10.96.0.20", TCP, 80);
+    for (avoided, expected) in [
+        (&["b"][..], "10.64.3.2:8080"),
+        (&["b", "c"], &all),
+        (&["c"], "10.64.2.2:8080"),
+        (&[], &all),
+    ] {
+        node.planner
+            .avoid(avoided.iter().map(|name| (*name).to_owned()).collect());
+        node.follow();
+        assert_eq!(node.fates(CLIENT, "10.96.0.20", TCP, 80), expected, "{avoided:?}");
+    }
+}
+
+#[test]
 fn a_client_keeps_its_endpoint_until_that_goes() {
     let mut node = shop(json!({"sessionAffinity": "ClientIP"}));
     let first = node.fates(CLIENT, "10.96.0.20", TCP, 80);

@@ -13,7 +13,7 @@ use crate::membership::Membership;
 /// Timeout for a server's answer.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// The version and formats of a server's program.
+/// The version and formats of a server's program, and its role.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Known {
     /// The program's version.
@@ -22,6 +22,7 @@ pub(crate) struct Known {
     pub oldest: u32,
     /// The newest supported format.
     pub newest: u32,
+    pub is_witness: bool,
 }
 
 impl Known {
@@ -31,6 +32,7 @@ impl Known {
             program: env!("CARGO_PKG_VERSION").to_owned(),
             oldest: format::OLDEST,
             newest: format::NEWEST,
+            is_witness: false,
         }
     }
 
@@ -40,13 +42,17 @@ impl Known {
             program,
             oldest: oldest.max(1),
             newest: newest.max(1),
+            is_witness: false,
         }
     }
 }
 
 impl From<InfoResponse> for Known {
     fn from(info: InfoResponse) -> Self {
-        Self::new(info.version, info.oldest_format, info.newest_format)
+        Self {
+            is_witness: info.witness,
+            ..Self::new(info.version, info.oldest_format, info.newest_format)
+        }
     }
 }
 
@@ -64,7 +70,10 @@ pub(crate) async fn known_to_all(membership: &Membership) -> Vec<(Member, Option
 pub(crate) async fn known_to(membership: &Membership, status: &MemberStatus) -> Option<Known> {
     let member = &status.member;
     if member.id == membership.replica.store.server_id() {
-        return Some(Known::here());
+        return Some(Known {
+            is_witness: membership.is_witness,
+            ..Known::here()
+        });
     }
     if status.reached.is_none() && !status.leads {
         return None;

@@ -6,9 +6,9 @@ use skep_api::Time;
 use skep_grpc::trust_server::Trust;
 use skep_proto::{
     AuthorityInfo, CertStatusRequest, CertStatusResponse, CreateTokenRequest, CreateTokenResponse,
-    IssueUserRequest, ListTokensRequest, ListTokensResponse, RenewResponse, RevokeCertificateRequest,
-    RevokeCertificateResponse, RevokeTokenRequest, RevokeTokenResponse, RotateCaRequest, RotateCaResponse,
-    revoke_certificate_request::Which,
+    IssueNodeRequest, IssueUserRequest, ListTokensRequest, ListTokensResponse, RenewResponse,
+    RevokeCertificateRequest, RevokeCertificateResponse, RevokeTokenRequest, RevokeTokenResponse,
+    RotateCaRequest, RotateCaResponse, revoke_certificate_request::Which,
 };
 use skep_trust::{CaHash, Identity, Validity};
 use tonic::{Request, Response, Status};
@@ -20,8 +20,8 @@ use crate::{
     join::{
         authorities::{self, Authorities},
         held,
-        machines::wrong,
-        revoked, servers, tokens, users,
+        machines::{issue_node, wrong},
+        revoked, servers_for_clients, tokens, users,
     },
     membership::Membership,
 };
@@ -38,7 +38,7 @@ impl Trust for TrustService {
     ) -> Result<Response<CreateTokenResponse>, Status> {
         if self.0.identity.is_none() {
             return Err(Status::unimplemented(
-                "no machine can join the single server of `skep up`",
+                "no machine can join the single server of `skep up` yet: open it with `skep invite`",
             ));
         }
         let authorities = self.authorities().await?;
@@ -89,8 +89,15 @@ impl Trust for TrustService {
         Ok(Response::new(RenewResponse {
             certificate_pem,
             ca_bundle_pem: authorities.trusted(now())?.to_pem(),
-            servers: servers(&self.0),
+            servers: servers_for_clients(&self.0),
         }))
+    }
+
+    async fn issue_node(
+        &self,
+        request: Request<IssueNodeRequest>,
+    ) -> Result<Response<RenewResponse>, Status> {
+        issue_node(&self.0, request.into_inner()).await.map(Response::new)
     }
 
     async fn revoke_certificate(

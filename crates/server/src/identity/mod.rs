@@ -78,7 +78,7 @@ impl ServerIdentity {
                     tracing::info!(
                         id = record.id,
                         name = record.name,
-                        "this machine is a server of a cluster already: --init and --join do nothing"
+                        "this machine is a server of a cluster already: it goes on as that"
                     );
                 }
                 record.resume(&folder, &config.name, &address)?
@@ -241,6 +241,12 @@ pub(crate) fn member_of(folder: &Path) -> Result<Member, ServerError> {
         ))
     })?;
     Ok(Member::new(record.id, record.name, record.address))
+}
+
+/// The name of the server that a home folder belongs to.
+pub fn server_name_in(folder: &Path) -> Option<String> {
+    let record = Record::load(folder).ok()??;
+    record.entered.then_some(record.name)
 }
 
 /// Records that the server of this home folder is a member.

@@ -158,6 +158,14 @@ pub(super) fn check_newcomer(state: &State, node: &str, key: &[u8], now: Time) -
     )))
 }
 
+/// True if a certificate is recorded for the node.
+pub(super) fn is_recorded(state: &State, node: &str) -> bool {
+    state
+        .get::<Node>(&ObjectKey::cluster(node))
+        .and_then(noted)
+        .is_some()
+}
+
 /// Records on a node's object which certificate it was issued. If the node does not exist yet, it will report the
 /// certificate itself.
 ///

@@ -1,7 +1,9 @@
 //! Admits machines and renews their certificates.
 
 use skep_api::names;
-use skep_proto::{JoinRequest, JoinResponse, JoinRole as WireRole, RejoinRequest, RenewResponse};
+use skep_proto::{
+    IssueNodeRequest, JoinRequest, JoinResponse, JoinRole as WireRole, RejoinRequest, RenewResponse,
+};
 use skep_state::State;
 use skep_store::Member;
 use skep_trust::{Certificate, Identity, JoinRole, Token, TrustError, Validity, key_of_csr, verify_proof};
@@ -51,6 +53,23 @@ pub(crate) async fn join(membership: &Membership, request: JoinRequest) -> Resul
         servers: issued.servers,
         cluster_id: membership.replica.store.cluster_id().to_owned(),
     })
+}
+
+/// Issues a node's certificate without a token. A node that has never had one keeps its pods: it ran beside a single server.
+pub(crate) async fn issue_node(
+    membership: &Membership,
+    request: IssueNodeRequest,
+) -> Result<RenewResponse, Status> {
+    let IssueNodeRequest { csr_pem, name } = request;
+    check_name(&name)?;
+    let state = membership.replica.read(false).await?;
+    if held::is_recorded(&state, &name) {
+        held::check_newcomer(&state, &name, &key_of_csr(&csr_pem).map_err(wrong)?, now())?;
+    }
+    let identity = Identity::Node { name };
+    let issued = issue(membership, &identity, &csr_pem, &[]).await?;
+    note_given(&membership.replica, &identity, &issued).await?;
+    Ok(issued)
 }
 
 /// A server's token admits no agents, and vice versa.

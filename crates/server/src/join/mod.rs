@@ -14,7 +14,7 @@ pub(crate) mod users;
 
 pub(crate) use authorities::{Authorities, CA_SECRET, KEY as CA_KEY, found};
 pub(crate) use held::{CERTIFICATE_ANNOTATION, check_own, expiries, own as own_certificate, shown_by_node};
-pub(crate) use own::{found_single, renew_credentials};
+pub(crate) use own::{adopt_ca, found_single, renew_credentials};
 pub(crate) use revoked::{REVOKED_TYPE, Revoked, check as check_revoked, check_issued, revoke_identity};
 use skep_api::Secret;
 use skep_grpc::status;
@@ -63,6 +63,15 @@ pub(crate) fn servers(membership: &Membership) -> Vec<String> {
     let members = members.borrow();
     let addresses = members.iter().map(|member| &member.address);
     addresses.filter(|address| !address.is_empty()).cloned().collect()
+}
+
+/// The addresses for a client's config, of which kubectl uses only the first: that of the API if there is one, else this
+/// server's.
+pub(crate) fn servers_for_clients(membership: &Membership) -> Vec<String> {
+    let own = membership.identity.as_ref().map(|home| home.member().address);
+    let mut servers = servers(membership);
+    servers.sort_by_key(|server| Some(server) != own.as_ref());
+    membership.api_address().into_iter().chain(servers).collect()
 }
 
 /// A join token for machines that the server orders itself.

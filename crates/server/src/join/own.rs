@@ -29,9 +29,14 @@ const LOOK_AGAIN: Duration = Duration::from_secs(20);
 /// Gives a single server a CA if it has none, and a certificate, which is kept in memory only.
 pub(crate) async fn found_single(membership: &Membership) -> Result<(), Failure> {
     super::found(&membership.replica, &Ca::create(now())).await?;
+    adopt_ca(membership);
+    Ok(())
+}
+
+/// Issues this server's certificate under the CA of the state, unless it is of that one already.
+pub(crate) fn adopt_ca(membership: &Membership) {
     // The server starts without TLS rather than not at all; `renew_credentials` retries and warns.
     drop(bring_up_to_date(membership, &membership.replica.state(), 0.0));
-    Ok(())
 }
 
 /// Applies changes of the CA, and renews this server's certificate in time, until the server ends.
@@ -201,6 +206,8 @@ fn own_names(membership: &Membership) -> Vec<String> {
             .filter(|address| address.parse::<std::net::IpAddr>().is_ok())
             .or(first),
     );
+    let announced = membership.api_address();
+    names.extend(announced.and_then(|address| Some(address.rsplit_once(':')?.0.to_owned())));
     names
 }
 

@@ -4,7 +4,7 @@ use std::{future::pending, io, net::SocketAddr, sync::Arc, time::Duration};
 
 use hyper_util::server::graceful::{GracefulShutdown, Watcher};
 use skep_trust::{Certificate, Identity, Io, Listener, Stream};
-use tokio::{net::TcpListener, sync::watch};
+use tokio::sync::watch;
 use tokio_rustls::TlsAcceptor;
 use tonic::service::Routes;
 
@@ -15,6 +15,7 @@ use super::{
     connection_limit,
     gateway::{Gateway, Phase},
     revocable::Revocable,
+    sockets::NetworkSockets,
 };
 use crate::{
     authorize::{Revalidator, watch_revocations},
@@ -52,22 +53,27 @@ struct NetworkListener {
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Encryption {
     Required,
+    /// For clients on loopback.
     Optional,
 }
 
 /// Serves until the server ends, then completes the calls in progress.
-pub(crate) async fn serve_network(
-    handlers: Arc<Handlers>,
-    loopback: Option<TcpListener>,
-    tls: Option<Listener>,
-    routes: Routes,
-) {
+pub(crate) async fn serve_network(handlers: Arc<Handlers>, sockets: NetworkSockets, routes: Routes) {
     let (revoked, revocations) = watch::channel(0);
     let listener = Arc::new(NetworkListener::new(&handlers, routes, revocations));
     let connections = GracefulShutdown::new();
+    let encryption = if sockets.is_shared {
+        Encryption::Optional
+    } else {
+        Encryption::Required
+    };
     tokio::join!(
-        listener.listen(tls, Encryption::Required, &connections),
-        listener.listen(loopback.map(Listener::Tcp), Encryption::Optional, &connections),
+        listener.listen(sockets.tls, encryption, &connections),
+        listener.listen(
+            sockets.loopback.map(Listener::Tcp),
+            Encryption::Optional,
+            &connections
+        ),
         listener.accept_tunneled(&connections),
         watch_revocations(&handlers.replica, revoked),
     );
@@ -98,7 +104,12 @@ impl NetworkListener {
         connections: &GracefulShutdown,
     ) {
         let Some(listener) = listener else { return };
-        let serve = |stream, peer| {
+        let serve = |stream, peer: SocketAddr| {
+            let encryption = if peer.ip().to_canonical().is_loopback() {
+                encryption
+            } else {
+                Encryption::Required
+            };
             self.clone()
                 .serve(stream, peer, encryption, connections.watcher())
         };

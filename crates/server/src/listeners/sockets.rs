@@ -11,8 +11,15 @@ use crate::{ServerConfig, ServerError};
 /// The server's listening sockets.
 pub(crate) struct Listeners {
     pub local: Local,
+    pub network: NetworkSockets,
+}
+
+/// The TCP sockets.
+pub(crate) struct NetworkSockets {
     pub loopback: Option<TcpListener>,
     pub tls: Option<Listener>,
+    /// The socket for TLS has the port of the loopback address, and takes its plaintext connections too.
+    pub is_shared: bool,
 }
 
 /// The Unix socket.
@@ -28,26 +35,35 @@ impl Listeners {
     /// # Errors
     /// If one is in use or not usable.
     pub(crate) async fn open(local: Local, config: &ServerConfig) -> Result<Self, ServerError> {
-        Ok(Self {
-            local,
-            loopback: bind(config.listen).await?,
+        let shares_port = |loopback: SocketAddr| {
+            let cluster = config.cluster.as_ref();
+            loopback.port() != 0 && cluster.is_some_and(|cluster| cluster.listen.port() == loopback.port())
+        };
+        let is_shared = config.listen.is_some_and(shares_port);
+        let network = NetworkSockets {
+            loopback: bind(config.listen.filter(|_| !is_shared)).await?,
             tls: listen(config).await?,
-        })
+            is_shared,
+        };
+        Ok(Self { local, network })
     }
 
     /// The TCP address: for TLS, or else loopback.
     pub(crate) fn address(&self) -> Option<SocketAddr> {
-        self.tls
+        self.network
+            .tls
             .as_ref()
             .and_then(|listener| listener.local_addr().ok())
-            .or_else(|| self.loopback.as_ref().and_then(local))
+            .or_else(|| self.network.loopback.as_ref().and_then(local))
     }
 
     /// The addresses for clients; `advertised` is the TLS address for other machines.
     pub(crate) fn addresses(&self, config: &ServerConfig, advertised: Option<&str>) -> Vec<String> {
         let socket = format!("unix://{}", config.socket.display());
-        let loopback = self.loopback.as_ref().and_then(local);
-        let loopback = loopback.map(|address| format!("http://{address}"));
+        let loopback = self.network.loopback.as_ref().and_then(local);
+        let loopback = loopback
+            .or(config.listen)
+            .map(|address| format!("http://{address}"));
         let advertised = advertised.map(|address| format!("https://{address}"));
         std::iter::once(socket)
             .chain(loopback)

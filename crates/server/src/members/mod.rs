@@ -5,6 +5,7 @@ mod clock;
 mod enter;
 pub(crate) mod leave;
 mod removed;
+mod search;
 
 use futures::future::join_all;
 pub(crate) use removed::watch_removal;
@@ -14,14 +15,15 @@ use skep_store::{MemberStatus, MembershipError, Role};
 pub(crate) use self::{
     clock::follow_clocks,
     enter::{VOTERS_MAX, enter, request_admission, silent_rivals},
+    search::stay_in_touch,
 };
 use crate::{failure::Failure, format, membership::Membership, replica::Replica};
 
 pub(crate) async fn list(membership: &Membership) -> ListMembersResponse {
     let info = |status: MemberStatus| async move {
         let known = format::known_to(membership, &status).await;
-        let (version, newest_format) = known
-            .map(|known| (known.program, known.newest))
+        let (version, newest_format, witness) = known
+            .map(|known| (known.program, known.newest, known.is_witness))
             .unwrap_or_default();
         MemberInfo {
             id: status.member.id,
@@ -32,12 +34,14 @@ pub(crate) async fn list(membership: &Membership) -> ListMembersResponse {
             lag: status.reached,
             version,
             newest_format,
+            witness,
         }
     };
     let members = membership.replica.store.members().await;
     ListMembersResponse {
         members: join_all(members.into_iter().map(info)).await,
         format: membership.replica.view().format(),
+        api_address: membership.api_address().unwrap_or_default(),
     }
 }
 
@@ -54,6 +58,20 @@ pub(crate) async fn named(replica: &Replica, name: &str) -> Result<MemberStatus,
             known.join(", ")
         ))
     })
+}
+
+/// The number of the server with this name or number, which is to lead.
+pub(crate) async fn heir(membership: &Membership, name: &str) -> Result<u64, Failure> {
+    let status = named(&membership.replica, name).await?;
+    if format::known_to(membership, &status)
+        .await
+        .is_some_and(|known| known.is_witness)
+    {
+        return Err(Failure::BadRequest(format!(
+            "server {name} is a witness, and would hand the lead on: name another one"
+        )));
+    }
+    Ok(status.member.id)
 }
 
 /// Refuses a voter beyond the useful number.

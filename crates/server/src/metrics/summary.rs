@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use skep_metrics::{Summary, summary::StoreHealth};
+use skep_store::{MemberStatus, Role};
 use tokio::time::{Instant, timeout};
 
 use crate::{blocking::long, clock::now, join, replica::Replica, usage::Usage};
@@ -30,11 +31,19 @@ pub(super) async fn store_health(replica: &Replica) -> StoreHealth {
         let start = Instant::now();
         replica.read(false).await.ok()?;
         let read_millis = Some(start.elapsed().as_secs_f64() * 1000.0);
-        let members = replica.store.roll_call().await.ok()?.into_iter();
-        let servers = members
-            .map(|status| (status.member.name, status.leads || status.reached.is_some()))
-            .collect();
-        Some(StoreHealth { servers, read_millis })
+        let members = replica.store.roll_call().await.ok()?;
+        let answers = |status: &MemberStatus| status.leads || status.reached.is_some();
+        let voters = members.iter().filter(|status| status.role == Role::Voter);
+        Some(StoreHealth {
+            servers: members
+                .iter()
+                .map(|status| (status.member.name.clone(), answers(status)))
+                .collect(),
+            voters: voters
+                .map(|status| (status.member.name.clone(), answers(status)))
+                .collect(),
+            read_millis,
+        })
     };
     timeout(STORE_TIMEOUT, check)
         .await
@@ -46,7 +55,7 @@ pub(super) async fn store_health(replica: &Replica) -> StoreHealth {
                 servers: members
                     .map(|member| (member.name, member.id == replica.store.server_id()))
                     .collect(),
-                read_millis: None,
+                ..StoreHealth::default()
             }
         })
 }

@@ -15,7 +15,7 @@ use std::{
 
 pub(crate) use progress::Follower;
 pub(crate) use ranges::service_ranges;
-pub use ranges::{MachineNetwork, check_ranges};
+pub use ranges::{MachineNetwork, check_ranges, free_ranges};
 pub(crate) use requests::requests_for;
 use skep_api::convert;
 use skep_network::facts::NO_INGRESS;

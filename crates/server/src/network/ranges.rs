@@ -46,11 +46,7 @@ pub fn check_ranges(config: &ServerConfig, machine: &[MachineNetwork]) -> Result
         let Some(taken) = machine.iter().find(|network| network.block.overlaps(wanted)) else {
             continue;
         };
-        let is_free = |block: &Cidr| {
-            !block.overlaps(other) && !machine.iter().any(|network| network.block.overlaps(*block))
-        };
-        let free = usual.iter().filter_map(|block| block.parse().ok()).find(is_free);
-        let remedy = free.map_or_else(
+        let remedy = first_free(usual, Some(other), machine).map_or_else(
             || format!("choose others with {flag}"),
             |free| format!("choose others, such as {flag} {free}"),
         );
@@ -60,6 +56,25 @@ pub fn check_ranges(config: &ServerConfig, machine: &[MachineNetwork]) -> Result
         )));
     }
     Ok(())
+}
+
+/// Blocks for pods and for Services that the machine has no network in, as far as there are any. A block that is given stays.
+pub fn free_ranges(
+    pods: Option<Cidr>,
+    services: Option<Cidr>,
+    machine: &[MachineNetwork],
+) -> (Option<Cidr>, Option<Cidr>) {
+    let pods = pods.or_else(|| first_free(&FOR_PODS, services, machine));
+    (
+        pods,
+        services.or_else(|| first_free(&FOR_SERVICES, pods, machine)),
+    )
+}
+
+fn first_free(blocks: &[&str], other: Option<Cidr>, machine: &[MachineNetwork]) -> Option<Cidr> {
+    let taken = || machine.iter().map(|network| network.block).chain(other);
+    let mut blocks = blocks.iter().filter_map(|block| block.parse::<Cidr>().ok());
+    blocks.find(|block| !taken().any(|taken| taken.overlaps(*block)))
 }
 
 /// The first of these that does not overlap the pods' addresses is taken where nothing else is said: all servers that are told the

@@ -20,5 +20,6 @@ pub(crate) fn info(membership: &Membership) -> InfoResponse {
         format: state.format(),
         oldest_format: format::OLDEST,
         newest_format: format::NEWEST,
+        witness: membership.is_witness,
     }
 }

@@ -33,7 +33,7 @@ use crate::{
     identity::{self, ServerIdentity},
     join,
     listeners::{self, Listeners, Local},
-    members::{follow_clocks, request_admission, watch_removal},
+    members::{follow_clocks, request_admission, stay_in_touch, watch_removal},
     membership::{Departure, Membership},
     network::{feed_network, service_ranges},
     peers::{Channels, PeerTransport},
@@ -49,6 +49,9 @@ const DRAIN: Duration = Duration::from_secs(5);
 
 /// Timeout for transferring the leadership at shutdown.
 const HANDOVER_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// Timeout for recording a new address at the start.
+const ADDRESS_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The addresses of a started server.
 #[derive(Clone, Debug)]
@@ -119,6 +122,7 @@ async fn serve(
         peers,
         tls: home.as_ref().map(|home| home.tls.clone()).unwrap_or_default(),
         addresses: listeners.addresses(&config, advertised.as_deref()),
+        is_witness: config.is_witness,
         started,
         departure: Departure::default(),
     });
@@ -227,6 +231,7 @@ fn store_config(
 ) -> StoreConfig {
     let mut store = StoreConfig::new(&config.data_dir);
     store.heartbeat = config.heartbeat.unwrap_or(store.heartbeat);
+    store.is_witness = config.is_witness;
     store.backups = config.backups;
     if let (Some(home), Some(peers)) = (home, peers) {
         store.member = home.member();
@@ -327,6 +332,7 @@ impl Server<'_> {
     }
 
     async fn parts(&self, listeners: Listeners, queue: ReportQueue, journal: Option<Arc<Journal>>) -> Parts {
+        let listening = listeners.address();
         let mut parts = self.listen(listeners).await;
         let Handles {
             replica,
@@ -338,7 +344,11 @@ impl Server<'_> {
             "own-certificate",
             join::renew_credentials(membership.clone()),
         ));
-        if self.home.is_some() {
+        if let (Some(_), Some(listening)) = (self.home, listening) {
+            parts.spawn(part(
+                "search",
+                search(membership.clone(), self.config.clone(), listening),
+            ));
             parts.spawn(part("agent-config", refresh_greeting(sessions.clone())));
             parts.spawn(part("heartbeats", report_heartbeats(self.handles.agents.clone())));
             parts.spawn(part("usage-sharing", share_usage(self.handles.usage.clone())));
@@ -365,14 +375,14 @@ impl Server<'_> {
     async fn listen(&self, sockets: Listeners) -> Parts {
         let mut parts = Parts::new();
         let handlers = Arc::new(self.handles.handlers());
-        let services = routes::for_clients(&self.handles, &handlers.dashboard).await;
+        let services = routes::for_clients(&self.handles, self.config, &handlers.dashboard).await;
         let local = services.clone().add_service(SealServer::new(self.seal.clone()));
         parts.spawn(part(
             "unix-socket",
             listeners::serve_local(handlers.clone(), sockets.local, local),
         ));
         let services = routes::with_machines(&self.handles, services);
-        let served = listeners::serve_network(handlers, sockets.loopback, sockets.tls, services);
+        let served = listeners::serve_network(handlers, sockets.network, services);
         parts.spawn(part("network-listeners", served));
         parts
     }
@@ -399,10 +409,22 @@ impl Server<'_> {
             join::found(&self.handles.replica, &ca)
                 .await
                 .map_err(bootstrap_failed)?;
+            // A single server that is opened has a CA already. No agent may hear of the provisional one.
+            join::adopt_ca(&self.handles.membership);
             home.forget_new_ca()?;
         }
+        // A server that is alone records its new address at once, and configs that are written next should have it.
+        let (mut members, own) = (self.handles.replica.store.peers(), home.member());
+        let recorded = members.wait_for(|members| members.len() > 1 || members.contains(&own));
+        drop(tokio::time::timeout(ADDRESS_TIMEOUT, recorded).await);
+        self.handles.sessions.greeting.refresh(&self.handles.membership);
         Ok(())
     }
+}
+
+async fn search(membership: Arc<Membership>, config: ServerConfig, listening: SocketAddr) {
+    let search = stay_in_touch(&membership, &config.wire, listening, &config.hints);
+    membership.replica.shutdown.run_until_cancelled(search).await;
 }
 
 async fn keep_time(membership: Arc<Membership>, folder: PathBuf, wire: Wire) {

@@ -16,6 +16,7 @@ use tonic::service::Routes;
 
 use super::handles::Handles;
 use crate::{
+    ServerConfig,
     dashboard::{Dashboard, DashboardService},
     grpc::{
         AccessService, ClusterService, ImagePeerService, JoinService, MembersService, MeshService,
@@ -33,7 +34,11 @@ const MESSAGE_BYTES_MAX: usize = 16 * 1024 * 1024;
 const JOIN_MESSAGE_BYTES_MAX: usize = 64 * 1024;
 
 /// The services for clients and agents, the same on every listener.
-pub(crate) async fn for_clients(handles: &Handles, dashboard: &Arc<Dashboard>) -> Routes {
+pub(crate) async fn for_clients(
+    handles: &Handles,
+    config: &ServerConfig,
+    dashboard: &Arc<Dashboard>,
+) -> Routes {
     let cluster = ClusterServer::new(handles.cluster_service()).max_decoding_message_size(MESSAGE_BYTES_MAX);
     let node = NodeServer::new(NodeService {
         sessions: handles.sessions.clone(),
@@ -49,6 +54,11 @@ pub(crate) async fn for_clients(handles: &Handles, dashboard: &Arc<Dashboard>) -
         .register_encoded_file_descriptor_set(tonic_health::pb::FILE_DESCRIPTOR_SET)
         .build_v1()
         .expect("the descriptors are those that were compiled in");
+    let members = MembersService {
+        membership: handles.membership.clone(),
+        open: config.open.clone(),
+        direct_routes: config.network.direct_routes,
+    };
     Routes::new(cluster)
         .add_service(node)
         .add_service(NodesServer::new(NodesService(handles.agents.clone())))
@@ -73,7 +83,7 @@ pub(crate) async fn for_clients(handles: &Handles, dashboard: &Arc<Dashboard>) -
         .add_service(UpgradesServer::new(UpgradesService(handles.upgrader.clone())))
         .add_service(SealingKeysServer::new(SealingKeysService::new(&handles.replica)))
         .add_service(ImagesServer::new(images::hub(&handles.images)))
-        .add_service(MembersServer::new(MembersService(handles.membership.clone())))
+        .add_service(MembersServer::new(members))
         .add_service(health)
         .add_service(reflection)
 }

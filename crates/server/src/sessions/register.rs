@@ -8,6 +8,7 @@ use skep_policy::{mesh, older_agents};
 use skep_proto::Hello;
 use skep_state::{Change, Refusal, State};
 use skep_trust::Certificate;
+use skep_upgrade::SERVER_NAME_ANNOTATION;
 use tonic::Status;
 
 use super::{
@@ -48,6 +49,10 @@ pub(super) fn reported_node(hello: &Hello) -> Result<Node, Failure> {
     node.metadata
         .annotations
         .extend(mesh::pod_network_annotation(hello));
+    if names::dns_subdomain(&hello.server_name).is_none() {
+        let annotations = &mut node.metadata.annotations;
+        annotations.insert(SERVER_NAME_ANNOTATION.to_owned(), hello.server_name.clone());
+    }
     if node.metadata.name != hello.node_name {
         return Err(invalid(
             "metadata.name",
@@ -145,7 +150,11 @@ fn changes(state: &State, reported: &Node) -> Vec<Change> {
     };
     let mut changes = Vec::new();
     let mut changed = metadata_change(state, stored, reported);
-    for key in [older_agents::ANNOTATION, mesh::POD_NETWORK_ANNOTATION] {
+    for key in [
+        older_agents::ANNOTATION,
+        mesh::POD_NETWORK_ANNOTATION,
+        SERVER_NAME_ANNOTATION,
+    ] {
         let has_it = |node: &Node| node.metadata.annotations.contains_key(key);
         if has_it(stored) && !has_it(reported) {
             let node = changed.get_or_insert_with(|| stored.clone());

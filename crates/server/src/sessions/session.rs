@@ -70,6 +70,9 @@ pub(crate) async fn converse(
     let Some(Up::Hello(hello)) = first.and_then(|message| message.message) else {
         return Err(Failure::BadRequest("the first message must be hello".to_owned()).into());
     };
+    if sessions.membership.is_witness {
+        return Err(Failure::Unavailable("this server is a witness: dial another one".to_owned()).into());
+    }
     let mut node = reported_node(&hello)?;
     let identity = caller.as_ref().and_then(|caller| caller.identity.as_ref());
     check_own_node(identity, &node.metadata.name)?;

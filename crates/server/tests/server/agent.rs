@@ -77,6 +77,7 @@ impl Agent {
             format: skep_api::format::NEWEST,
             node: convert::struct_from_value(node),
             network: behaviour == Behaviour::Networks,
+            server_name: String::new(),
         };
         up.send(AgentMessage {
             message: Some(Up::Hello(hello)),

@@ -7,7 +7,7 @@ use skep_sys::Locked;
 use tokio::sync::Notify;
 
 use super::Log;
-use crate::raft::Types;
+use crate::{pace::Delay, raft::Types};
 
 /// Appends in the log's buffer that are not durable yet.
 #[derive(Default)]
@@ -37,7 +37,7 @@ impl Log {
             if callbacks.is_empty() {
                 continue;
             }
-            let result = self.durably(|_| Ok(())).await;
+            let result = self.measured(Delay::Flush, |_| Ok(())).await;
             for callback in callbacks {
                 callback.io_completed(match &result {
                     Ok(()) => Ok(()),

@@ -32,6 +32,7 @@ use crate::{
     blocking::in_place,
     config::DiskDelay,
     folder::Folder,
+    pace::{Delay, Pace},
     raft::{LogEntry, LogId, Types, Vote},
     vault::{Seal, VaultError},
 };
@@ -53,6 +54,7 @@ pub(crate) struct Log {
     appends: Arc<Appends>,
     growth: Arc<Growth>,
     delay: Option<DiskDelay>,
+    pace: Option<Arc<Pace>>,
 }
 
 /// The log's growth since the last snapshot.
@@ -130,12 +132,21 @@ impl Log {
             growth: Arc::default(),
             appends: Arc::default(),
             delay: None,
+            pace: None,
         })
     }
 
     /// Adds a simulated disk delay.
     pub(crate) fn delayed(self, delay: Option<DiskDelay>) -> Self {
         Self { delay, ..self }
+    }
+
+    /// Reports the duration of flushes.
+    pub(crate) fn paced(self, pace: Arc<Pace>) -> Self {
+        Self {
+            pace: Some(pace),
+            ..self
+        }
     }
 
     /// Flushes and closes the files; every later use fails.
@@ -251,6 +262,20 @@ impl Log {
         Ok(LogEntry::new(id.0, payload.open(&self.seal, id.0)?))
     }
 
+    /// As [`Self::durably`], and reports how long it took.
+    async fn measured<T>(
+        &self,
+        delay: Delay,
+        work: impl FnOnce(&mut RaftLog<LogTypes>) -> io::Result<T>,
+    ) -> io::Result<()> {
+        let start = tokio::time::Instant::now();
+        self.durably(work).await?;
+        if let Some(pace) = &self.pace {
+            pace.observe(delay, start.elapsed());
+        }
+        Ok(())
+    }
+
     /// Changes the log and waits until the change is durable.
     async fn durably<T>(&self, work: impl FnOnce(&mut RaftLog<LogTypes>) -> io::Result<T>) -> io::Result<()> {
         self.with(|file| work(file).map(drop))?;
@@ -334,7 +359,7 @@ impl RaftLogStorage<Types> for Log {
 
     async fn save_vote(&mut self, vote: &Vote) -> io::Result<()> {
         let vote = VoteRecord(*vote);
-        self.durably(|file| file.save_vote(vote)).await
+        self.measured(Delay::OwnVote, |file| file.save_vote(vote)).await
     }
 
     async fn append<I>(&mut self, entries: I, callback: IOFlushed<Types>) -> io::Result<()>

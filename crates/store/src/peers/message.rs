@@ -33,6 +33,8 @@ pub(crate) enum Request {
     Manage(Manage),
     /// Asks for the identity of the answering server. Older versions refuse this request.
     Who,
+    /// States the sender's present address, and asks for those of the others. Older versions refuse this request.
+    Greet(Member),
 }
 
 /// A chunk of a snapshot file.
@@ -75,6 +77,8 @@ pub(crate) enum Reply {
     Refused(String),
     /// The answering server, as it describes itself.
     Who(Member),
+    /// The answering server, and the addresses at which it reaches the others.
+    Greet(Member, Vec<String>),
 }
 
 /// The answer to a chunk of a snapshot.

@@ -1,6 +1,7 @@
 //! Requests to the other servers, and the answers to theirs.
 
 mod incoming;
+mod measured;
 pub(crate) mod message;
 mod network;
 mod serve;
@@ -12,12 +13,18 @@ use std::{
     time::Duration,
 };
 
+use futures::FutureExt;
 pub(crate) use incoming::Incoming;
 pub(crate) use message::{Envelope, Manage, Reply, Request};
 pub(crate) use network::Network;
 use skep_sys::{Locked, RwLocked};
 
-use crate::{Lane, Member, Transport, TransportError, identity::StoreIdentity};
+use self::measured::Measured;
+use crate::{
+    Lane, Member, Transport, TransportError,
+    identity::StoreIdentity,
+    pace::{Delay, Pace},
+};
 
 /// Sends requests to the other servers, by their numbers.
 pub(crate) struct Peers {
@@ -25,6 +32,9 @@ pub(crate) struct Peers {
     transport: Option<Arc<dyn Transport>>,
     /// The last known members; a server may have moved since a connection to it was opened.
     known: RwLock<BTreeMap<u64, Member>>,
+    /// Present addresses that the log lacks, by the server's number and its address in the log.
+    moved: RwLock<BTreeMap<u64, (String, String)>>,
+    pub(crate) pace: Arc<Pace>,
     /// The ids of the folders from which the servers answered.
     marks: Mutex<BTreeMap<u64, u64>>,
 }
@@ -46,11 +56,17 @@ pub(crate) enum AskError {
 }
 
 impl Peers {
-    pub(crate) fn new(identity: Arc<StoreIdentity>, transport: Option<Arc<dyn Transport>>) -> Self {
+    pub(crate) fn new(
+        identity: Arc<StoreIdentity>,
+        transport: Option<Arc<dyn Transport>>,
+        pace: Arc<Pace>,
+    ) -> Self {
         Self {
             identity,
             transport,
             known: RwLock::default(),
+            moved: RwLock::default(),
+            pace,
             marks: Mutex::default(),
         }
     }
@@ -63,6 +79,34 @@ impl Peers {
     pub(crate) fn learn(&self, members: &[Member]) {
         let known = members.iter().map(|member| (member.id, member.clone())).collect();
         *self.known.write_locked() = known;
+        let is_logged =
+            |id: u64, address: &str| members.iter().any(|one| one.id == id && one.address == address);
+        self.moved
+            .write_locked()
+            .retain(|id, (logged, _)| is_logged(*id, logged));
+    }
+
+    /// Reaches a server at another address until the log has a new one.
+    pub(crate) fn redirect(&self, logged: &Member, present: String) {
+        let addresses = (logged.address.clone(), present);
+        self.moved.write_locked().insert(logged.id, addresses);
+    }
+
+    /// The address at which a server of the log is reached.
+    pub(crate) fn address_of(&self, logged: &Member) -> String {
+        self.moved_to(logged).unwrap_or_else(|| logged.address.clone())
+    }
+
+    /// The addresses at which all servers are reached.
+    pub(crate) fn addresses(&self) -> Vec<String> {
+        let known = self.known.read_locked().clone();
+        known.values().map(|member| self.address_of(member)).collect()
+    }
+
+    fn moved_to(&self, member: &Member) -> Option<String> {
+        let moved = self.moved.read_locked();
+        let (logged, present) = moved.get(&member.id)?;
+        (*logged == member.address).then(|| present.clone())
     }
 
     /// The known member with this number.
@@ -89,14 +133,48 @@ impl Peers {
         request: &Request,
         limit: Duration,
     ) -> Result<Reply, AskError> {
+        let moved = self
+            .moved_to(to)
+            .map(|address| Member::new(to.id, &to.name, address));
+        self.send(lane, moved.as_ref().unwrap_or(to), request, limit)
+            .await
+    }
+
+    /// As [`Self::ask`], at exactly the given address.
+    pub(crate) async fn ask_there(
+        &self,
+        to: &Member,
+        request: &Request,
+        limit: Duration,
+    ) -> Result<Reply, AskError> {
+        self.send(Lane::Talk, to, request, limit).await
+    }
+
+    async fn send(
+        &self,
+        lane: Lane,
+        to: &Member,
+        request: &Request,
+        limit: Duration,
+    ) -> Result<Reply, AskError> {
         let Some(transport) = &self.transport else {
             return Err(AskError::Unreachable(format!(
                 "there is no way to server {}",
                 to.id
             )));
         };
+        let delay = match request {
+            Request::Append(append) if append.entries.is_empty() => Some(Delay::Heartbeat(to.id)),
+            Request::Vote(_) | Request::PreVote(_) => Some(Delay::Vote(to.id)),
+            _ => None,
+        };
         let request = message::encode(&Envelope::new(&self.identity, to.id), request);
-        let answer = match tokio::time::timeout(limit, transport.call(to, lane, request, limit)).await {
+        let call = transport.call(to, lane, request, limit);
+        let call = match delay {
+            Some(delay) => Measured::new(call, self.pace.clone(), delay).left_future(),
+            None => call.right_future(),
+        };
+        let answer = match tokio::time::timeout(limit, call).await {
             Ok(Ok(answer)) => answer,
             Ok(Err(TransportError::Unreachable(why))) => return Err(AskError::Unreachable(why)),
             Ok(Err(TransportError::Lost(why))) => return Err(AskError::Lost(why)),

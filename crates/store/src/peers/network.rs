@@ -41,6 +41,8 @@ use crate::{
 /// Timeout of an append. A follower's disk may be slow; heartbeats are sent separately.
 const APPEND_LIMIT: Duration = Duration::from_secs(5);
 const PROBE_LIMIT: Duration = Duration::from_secs(1);
+/// The longest time that is measured for a vote; the library gives up earlier.
+const VOTE_LIMIT: Duration = Duration::from_secs(3);
 const CHUNK_LIMIT: Duration = Duration::from_secs(10);
 /// Timeout for verifying and installing a snapshot.
 const INSTALL_LIMIT: Duration = Duration::from_secs(60);
@@ -216,10 +218,10 @@ impl RaftNetworkV2<Types> for Peer {
     async fn vote(
         &mut self,
         request: VoteRequest<Types>,
-        option: RPCOption,
+        _: RPCOption,
     ) -> Result<VoteResponse<Types>, RPCError<Types>> {
         match self
-            .ask(&Request::Vote(request), RPCTypes::Vote, option.hard_ttl())
+            .ask(&Request::Vote(request), RPCTypes::Vote, VOTE_LIMIT)
             .await?
         {
             Reply::Vote(response) => Ok(response),
@@ -230,10 +232,10 @@ impl RaftNetworkV2<Types> for Peer {
     async fn pre_vote(
         &mut self,
         request: VoteRequest<Types>,
-        option: RPCOption,
+        _: RPCOption,
     ) -> Result<VoteResponse<Types>, RPCError<Types>> {
         match self
-            .ask(&Request::PreVote(request), RPCTypes::Vote, option.hard_ttl())
+            .ask(&Request::PreVote(request), RPCTypes::Vote, VOTE_LIMIT)
             .await?
         {
             Reply::Vote(response) => Ok(response),
@@ -261,13 +263,10 @@ impl RaftNetworkV2<Types> for Peer {
     async fn transfer_leader(
         &mut self,
         request: TransferLeaderRequest<Types>,
-        option: RPCOption,
+        _: RPCOption,
     ) -> Result<TransferLeaderResponse<Types>, RPCError<Types>> {
         let request = Request::TransferLeader(request);
-        match self
-            .ask(&request, RPCTypes::TransferLeader, option.hard_ttl())
-            .await?
-        {
+        match self.ask(&request, RPCTypes::TransferLeader, VOTE_LIMIT).await? {
             Reply::TransferLeader(response) => Ok(response),
             _ => Err(nonsense()),
         }

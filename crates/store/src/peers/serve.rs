@@ -71,6 +71,11 @@ impl Inner {
                 self.check_member(from)?;
                 Ok(Reply::Manage(self.answer_manage(manage).await))
             }
+            Request::Greet(member) if member.id == from => {
+                self.check_member(from)?;
+                Ok(self.answer_greeting(member).await)
+            }
+            Request::Greet(_) => Err("a server states only its own address".to_owned()),
             Request::Who => Ok(Reply::Who(self.config.member.clone())),
         }
     }

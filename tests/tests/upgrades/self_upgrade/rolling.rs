@@ -1,7 +1,7 @@
 //! Several servers and nodes.
 
 use serde_json::Value;
-use skep_tests::{ControlPlane, Engine, Loopback, assert_contains, eventually, manifest};
+use skep_tests::{ControlPlane, Engine, Lan, Loopback, assert_contains, eventually, manifest};
 
 use super::{
     SOON, WAIT_FOR_WEB,
@@ -61,6 +61,39 @@ fn a_failing_node_rolls_all_back_and_a_sound_release_reaches_all_in_order() {
         Some(0),
         "the supervisor forwards the signal"
     );
+}
+
+#[test]
+fn machines_that_are_server_and_node_restart_once_and_go_back_together() {
+    let lan = Lan::new();
+    let machines = [0, 1].map(|index| lan.empty_machine(index));
+    let mut cluster = ControlPlane::in_lan(&lan);
+    cluster.add_up(&machines[0], &machines[0].engine.host(), "skep up");
+    cluster.wait_for_node(0, "True");
+    let line = cluster.ok(&["invite", "--role", "server"]);
+    cluster.add_up(&machines[1], &machines[1].engine.host(), &line);
+    cluster.wait_for_node(1, "True");
+
+    // The leader is the last to restart.
+    let fails_at_leader = format!("[[ $* = *{}* ]] && exit 1", cluster.agents[0].name);
+    cluster.ok(&["member", "transfer", &cluster.agents[0].name]);
+    let broken = bundle(&cluster.config(), "broken", &fails_at_leader);
+    let outcome = cluster.skep(&["upgrade", &broken, "--min-ready=0s"]);
+    assert!(
+        outcome.code == 1 && outcome.stdout.contains("Reverted"),
+        "{outcome:?}"
+    );
+    assert_eq!(releases(&cluster), ["installed"; 2]);
+
+    let starts = cluster.path("starts");
+    let sound = bundle(
+        &cluster.config(),
+        "sound",
+        &format!("echo $1 >>'{}'", starts.display()),
+    );
+    cluster.ok(&["upgrade", &sound, "--min-ready=1s"]);
+    assert_eq!(releases(&cluster), ["sound"; 2]);
+    assert_eq!(std::fs::read_to_string(starts).unwrap().matches("up").count(), 2);
 }
 
 #[test]

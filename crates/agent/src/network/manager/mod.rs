@@ -165,6 +165,7 @@ impl NetworkManager {
                 self.members.insert(member.pod.metadata.uid.clone(), member);
                 self.waiting.push(reply);
             }
+            Command::Avoid(nodes) => self.handles.network.change().avoid(nodes),
             Command::Repair(member) => self.cut_off.push(member),
             Command::Resolved {
                 uid,

@@ -48,7 +48,7 @@ impl NetworkManager {
             .as_ref()
             .is_none_or(|proxy| proxy.address.ip() != node.pods.address)
         {
-            match ApiProxy::start(&*network.dataplane, node, self.handles.link.upstream()).await {
+            match ApiProxy::start(network, node, self.handles.link.upstream()).await {
                 Ok(proxy) => self.api_proxy = proxy,
                 Err(error) => tracing::warn!(%error, "cannot listen for pods' connections to the API"),
             }

@@ -196,7 +196,7 @@ impl NodeIdentity {
     }
 
     /// The cluster of the folder's pods; empty before the first contact with a server.
-    fn recorded_cluster(&self) -> String {
+    pub(crate) fn recorded_cluster(&self) -> String {
         self.lock().cluster_id.clone()
     }
 

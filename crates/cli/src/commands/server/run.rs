@@ -12,7 +12,7 @@ use crate::up::{data_dir, logging, networks, notify, parts::Parts};
 
 mod admin_config;
 
-pub(super) const PORT: u16 = 7443;
+pub(crate) const PORT: u16 = 7443;
 
 /// Runs the server until a signal, or until it is removed from its cluster.
 ///
@@ -52,7 +52,7 @@ pub(super) async fn run(args: &RunArgs, config_path: &Path) -> anyhow::Result<Ex
     }
 }
 
-fn has_left(error: &anyhow::Error) -> bool {
+pub(crate) fn has_left(error: &anyhow::Error) -> bool {
     matches!(error.downcast_ref::<ServerError>(), Some(ServerError::Left))
 }
 
@@ -60,8 +60,8 @@ fn config(args: &RunArgs, folder: &Path) -> ServerConfig {
     let mut config = ServerConfig {
         data_dir: folder.join("server"),
         socket: folder.join("skep.sock"),
-        pod_cidr: args.pod_cidr.clone(),
-        eviction: args.eviction_seconds.0,
+        is_witness: args.witness,
+        hints: args.join.clone(),
         cluster: Some(cluster(args, folder.to_owned())),
         ..ServerConfig::new("")
     };
@@ -70,6 +70,7 @@ fn config(args: &RunArgs, folder: &Path) -> ServerConfig {
     args.access.apply(&mut config);
     args.history.apply(&mut config);
     args.recovery.apply(&mut config);
+    config.history.take_if(|_| args.witness);
     config.heartbeat = args.heartbeat_interval;
     config
 }
@@ -99,7 +100,7 @@ fn server_name(args: &RunArgs) -> String {
 }
 
 /// Adds the default port if only the host is given; an IPv6 address gets brackets.
-pub(super) fn with_port(address: &str, port: u16) -> String {
+pub(crate) fn with_port(address: &str, port: u16) -> String {
     if address.parse::<std::net::Ipv6Addr>().is_ok() {
         return format!("[{address}]:{port}");
     }
@@ -122,17 +123,6 @@ mod tests {
         for wrong in ["bad addr", "", "a:x", "a:0", ":7443", "https://a:7443"] {
             assert!(server_address(wrong).is_err(), "{wrong}");
         }
-    }
-
-    #[test]
-    fn pods_of_a_lost_node_leave_after_a_while_or_never() {
-        use super::super::Eviction;
-        assert_eq!(
-            Eviction::parse("5"),
-            Ok(Eviction(Some(std::time::Duration::from_secs(5))))
-        );
-        assert_eq!(Eviction::parse("never"), Ok(Eviction(None)));
-        assert!(Eviction::parse("soon").unwrap_err().contains("or never"));
     }
 
     #[test]

@@ -66,7 +66,10 @@ impl<'a> Hosts<'a> {
     fn has_foreign_below(&self, domain: &str, namespace: &str) -> bool {
         let of_ingresses = self.state.ingress_hosts_below(domain);
         let of_ingresses = of_ingresses.map(|(host, key)| (host, key.namespace.as_str()));
-        let of_gateways = self.listeners().iter().map(|(host, owner)| (host.as_str(), *owner));
+        let of_gateways = self
+            .listeners()
+            .iter()
+            .map(|(host, owner)| (host.as_str(), *owner));
         let is_below = |host: &str| host.split_once('.').is_some_and(|(_, rest)| rest == domain);
         of_ingresses
             .chain(of_gateways.filter(|(host, _)| is_below(host)))
@@ -76,7 +79,9 @@ impl<'a> Hosts<'a> {
 
     fn owner(&self, host: &str) -> Option<&'a str> {
         let state = self.state;
-        let ingresses = state.ingresses_naming(host).filter_map(|key| state.get::<Ingress>(key));
+        let ingresses = state
+            .ingresses_naming(host)
+            .filter_map(|key| state.get::<Ingress>(key));
         let claims = ingresses.filter_map(|one| Some((naming(state, one, host)?, &one.metadata)));
         let strongest = claims.min_by(|(one, of_one), (other, of_other)| {
             (one, of_one.creation_timestamp).cmp(&(other, of_other.creation_timestamp))
@@ -107,8 +112,8 @@ fn naming(state: &State, ingress: &Ingress, host: &str) -> Option<Naming> {
     let is_served = serves(state, ingress);
     let has_rule = ingress.spec.rules.iter().any(|rule| rule.host == host);
     let mut of_tls = ingress.spec.tls.iter().flat_map(|tls| &tls.hosts);
-    let is_stated =
-        has_rule && (is_served || !host.is_empty()) || !host.starts_with('*') && of_tls.any(|one| one == host);
+    let is_stated = has_rule && (is_served || !host.is_empty())
+        || !host.starts_with('*') && of_tls.any(|one| one == host);
     match (is_stated, is_served) {
         (true, true) => Some(Naming::Served),
         (true, false) => Some(Naming::Unserved),

@@ -32,7 +32,7 @@ pub(crate) fn holds_format(state: &State) -> bool {
     find(state).is_some_and(|upgrade| upgrade.status.phase.is_in_progress())
 }
 
-/// Runs until the server ends. The server of `skep up` restarts on the orders of its node.
+/// Runs until the server ends. A single server restarts on the orders of its node.
 pub(crate) async fn run(upgrader: Arc<Upgrader>, host: Host) {
     let (orders, own_orders) = watch::channel(UpgradeOrder::default());
     let server = Server(upgrader.clone());

@@ -5,7 +5,7 @@ use std::time::Duration;
 use skep_api::{MachineUpgrade, Node, Object, Upgrade, UpgradePhase, UpgradeStatus};
 use skep_state::{Change, Precondition};
 use skep_store::Role;
-use skep_upgrade::{Cluster, Machine};
+use skep_upgrade::{Cluster, Machine, SERVER_NAME_ANNOTATION};
 
 use crate::{clock::now, membership::Membership};
 
@@ -43,11 +43,9 @@ pub(super) async fn update(
 async fn plan(membership: &Membership, upgrade: &Upgrade) -> UpgradeStatus {
     let mut machines = servers(membership, upgrade).await;
     let (state, now) = (membership.replica.view(), now());
-    machines.extend(
-        state
-            .list::<Node>(None)
-            .map(|node| Machine::node(upgrade, node, now)),
-    );
+    let has_own_process = |node: &&Node| !node.metadata.annotations.contains_key(SERVER_NAME_ANNOTATION);
+    let nodes = state.list::<Node>(None).filter(has_own_process);
+    machines.extend(nodes.map(|node| Machine::node(upgrade, node, now)));
     let cluster = Cluster {
         machines: &machines,
         format: state.format(),

@@ -7,6 +7,7 @@ mod idempotence;
 mod members;
 mod net;
 mod servers;
+mod sites;
 
 use std::time::Duration;
 

@@ -1,0 +1,82 @@
+//! Probes the other nodes, so that Services avoid the endpoints of an unreachable one long before the servers notice.
+
+use std::{collections::BTreeSet, net::Ipv4Addr, sync::Arc};
+
+use skep_dataplane::Echoes;
+use skep_network::liveness::{Liveness, ROUND};
+use tokio::time::sleep;
+
+use super::{Command, Handles};
+
+/// The most nodes that an event names.
+const NAMED_MAX: usize = 5;
+
+/// Runs as long as the agent.
+pub(crate) async fn probe_nodes(handles: Arc<Handles>) {
+    let network = &handles.network;
+    let (mut liveness, mut avoided) = (Liveness::default(), BTreeSet::new());
+    let mut socket: Option<(Ipv4Addr, Echoes)> = None;
+    let mut known = network.known();
+    known.mark_changed();
+    loop {
+        let is_idle = liveness.source().is_none();
+        if (is_idle || known.has_changed().unwrap_or(false)) && known.changed().await.is_ok() {
+            network.look(|facts| liveness.watch(facts, &handles.config.node_name));
+        }
+        socket.take_if(|(from, _)| liveness.source() != Some(*from));
+        if let (None, Some(from)) = (&socket, liveness.source()) {
+            match network.dataplane.echoes(from, rand::random()) {
+                Ok(Some(echoes)) => socket = Some((from, echoes)),
+                Ok(None) => return std::future::pending().await,
+                // The address is set when the node's network is prepared.
+                Err(error) => tracing::debug!(%error, "cannot probe the other nodes yet"),
+            }
+        }
+        if let Some((_, echoes)) = &socket {
+            liveness.round().into_iter().for_each(|node| echoes.send(node));
+        }
+        let unreachable = liveness.unreachable();
+        if unreachable != avoided {
+            network.command(Command::Avoid(unreachable.clone())).await;
+            report(&handles, &avoided, &unreachable);
+            avoided = unreachable;
+        }
+        match &socket {
+            Some((_, echoes)) => listen(echoes, &mut liveness).await,
+            None => sleep(ROUND).await,
+        }
+    }
+}
+
+/// Takes in replies for a round.
+async fn listen(echoes: &Echoes, liveness: &mut Liveness) {
+    let replies = async {
+        loop {
+            liveness.hear(echoes.reply().await);
+        }
+    };
+    // The replies are polled first, so a process that was held up reads them before it judges.
+    drop(tokio::time::timeout(ROUND, replies).await);
+}
+
+fn report(handles: &Handles, before: &BTreeSet<String>, after: &BTreeSet<String>) {
+    let lost = "no answer over the pod network, so Services here prefer the endpoints of other nodes";
+    for (nodes, warning, reason, meaning) in [
+        (after - before, true, "PeerUnreachable", lost),
+        (
+            before - after,
+            false,
+            "PeerReachable",
+            "no longer avoided by Services here",
+        ),
+    ] {
+        if nodes.is_empty() {
+            continue;
+        }
+        let mut names = Vec::from_iter(nodes.iter().take(NAMED_MAX).cloned());
+        names.extend((nodes.len() > NAMED_MAX).then(|| format!("{} more", nodes.len() - NAMED_MAX)));
+        let message = format!("{}: {meaning}", names.join(", "));
+        tracing::info!(reason, "{message}");
+        handles.events.node(warning, reason, message);
+    }
+}

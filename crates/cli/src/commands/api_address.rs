@@ -1,0 +1,151 @@
+//! `skep api-address`: one address that leads to any server, as that of a load balancer for the Service `kubernetes`.
+
+use std::{net::Ipv4Addr, process::ExitCode, time::Duration};
+
+use anyhow::{bail, ensure};
+use clap::Args;
+use serde_json::json;
+use skep_api::{AddressPool, Kind, Node, Service};
+use skep_client::{Context, ResourceId, live, reads, writes};
+use skep_grpc::members_client::MembersClient;
+use skep_proto::{DeleteRequest, ListMembersRequest, ListMembersResponse, Validation};
+use tokio::time::{Instant, sleep};
+
+use super::member::remember;
+use crate::output;
+
+/// The pool for an address that no other pool has.
+const POOL: &str = "skep-api";
+
+/// Timeout for the Service to get or lose its address.
+const TIMEOUT: Duration = Duration::from_secs(20);
+const POLL_INTERVAL: Duration = Duration::from_millis(200);
+
+/// Arguments of `skep api-address`.
+#[derive(Args, Debug)]
+#[command(after_help = "\
+Examples:
+  skep api-address 192.168.1.10            an unused address on the nodes' link
+  skep api-address                         print it
+  skep api-address none
+
+One node announces the address, and another takes over when it is lost. Configs that skep writes from then on name it.")]
+pub(crate) struct ApiAddressArgs {
+    /// An IPv4 address, or none
+    #[arg(value_parser = parse)]
+    address: Option<Wanted>,
+}
+
+#[derive(Clone, Copy, Debug)]
+struct Wanted(Option<Ipv4Addr>);
+
+fn parse(text: &str) -> Result<Wanted, &'static str> {
+    match text.parse::<Ipv4Addr>() {
+        Ok(address) if !address.is_unspecified() && !address.is_loopback() => Ok(Wanted(Some(address))),
+        _ if text == "none" => Ok(Wanted(None)),
+        _ => Err("write an unused IPv4 address of the nodes' network, or none"),
+    }
+}
+
+/// Prints, sets or removes the address.
+///
+/// # Errors
+/// If a node has the address, or the server cannot be reached or refuses.
+pub(crate) async fn run(args: ApiAddressArgs, ctx: &Context) -> anyhow::Result<ExitCode> {
+    let listed = match args.address {
+        Some(Wanted(wanted)) => set(ctx, wanted).await?,
+        None => list(ctx).await?,
+    };
+    match listed.api_address.as_str() {
+        "" => output::write("none\n")?,
+        address => output::write(&format!("https://{address}\n"))?,
+    }
+    Ok(ExitCode::SUCCESS)
+}
+
+async fn set(ctx: &Context, wanted: Option<Ipv4Addr>) -> anyhow::Result<ListMembersResponse> {
+    let pool = ResourceId::new(Kind::AddressPool, "", POOL);
+    let spec = match wanted {
+        Some(address) => {
+            provide(ctx, address, &pool).await?;
+            json!({ "type": "LoadBalancer", "loadBalancerIP": address, "allocateLoadBalancerNodePorts": false })
+        }
+        None => {
+            json!({ "type": "ClusterIP", "loadBalancerIP": null, "allocateLoadBalancerNodePorts": null, "externalTrafficPolicy": null })
+        }
+    };
+    // The address is about to go, and this command may be using it.
+    let before = list(ctx).await?;
+    let direct = ListMembersResponse {
+        api_address: String::new(),
+        ..before
+    };
+    remember(ctx, &direct)?;
+    let ctx = &ctx.reloaded()?;
+    let key = Service::api_key();
+    let service = ResourceId::new(Kind::Service, &key.namespace, key.name);
+    live::merge(ctx, &service, "", json!({ "spec": spec })).await?;
+    let listed = wait_for(ctx, wanted).await?;
+    if wanted.is_none() {
+        let request = DeleteRequest {
+            r#ref: Some(pool.to_ref()),
+            ..DeleteRequest::default()
+        };
+        writes::delete_if_present(ctx, request).await?;
+    } else {
+        // The config's first server stays the first while it is listed.
+        ctx.remember_servers(vec![format!("https://{}", listed.api_address)])?;
+        remember(&ctx.reloaded()?, &listed)?;
+    }
+    Ok(listed)
+}
+
+/// Makes sure that a pool has the address.
+async fn provide(ctx: &Context, address: Ipv4Addr, own: &ResourceId) -> anyhow::Result<()> {
+    for node in reads::list::<Node>(ctx).await? {
+        let is_taken = node
+            .status
+            .addresses
+            .iter()
+            .any(|one| one.address == address.to_string());
+        ensure!(
+            !is_taken,
+            "{address} is the address of node {}: choose one that no machine has",
+            node.metadata.name
+        );
+    }
+    let pools = reads::list::<AddressPool>(ctx).await?;
+    if pools.iter().any(|pool| pool.spec.contains(address.into())) {
+        return Ok(());
+    }
+    let spec = json!({ "addresses": [address], "autoAssign": false });
+    if pools.iter().any(|pool| pool.metadata.name == POOL) {
+        return live::merge(ctx, own, "", json!({ "spec": spec })).await.map(drop);
+    }
+    let kind = Kind::AddressPool;
+    let pool = json!({ "apiVersion": kind.api_version(), "kind": kind.as_str(), "metadata": { "name": POOL }, "spec": spec });
+    let options = writes::write_options(Validation::Strict, false);
+    writes::create(ctx, pool, options).await.map(drop)
+}
+
+async fn wait_for(ctx: &Context, wanted: Option<Ipv4Addr>) -> anyhow::Result<ListMembersResponse> {
+    let deadline = Instant::now() + TIMEOUT;
+    while Instant::now() < deadline {
+        let listed = list(ctx).await?;
+        if listed
+            .api_address
+            .rsplit_once(':')
+            .and_then(|(host, _)| host.parse().ok())
+            == wanted
+        {
+            return Ok(listed);
+        }
+        sleep(POLL_INTERVAL).await;
+    }
+    bail!("the address has not changed: `skep describe service kubernetes -n default` says why")
+}
+
+async fn list(ctx: &Context) -> anyhow::Result<ListMembersResponse> {
+    let mut client = MembersClient::new(ctx.connection().await?);
+    Ok(client.list(ListMembersRequest {}).await?.into_inner())
+}

@@ -1,0 +1,127 @@
+//! Finds the servers of a cluster on the local network, by UDP broadcast, after their addresses have changed.
+//!
+//! A server answers on the number of its TCP port. An answer proves nothing: it is an address to try with mutual TLS.
+
+use std::{
+    collections::BTreeSet,
+    convert::Infallible,
+    io,
+    net::{IpAddr, Ipv4Addr, SocketAddr},
+    time::Duration,
+};
+
+use sha2::{Digest, Sha256};
+use tokio::{net::UdpSocket, time::timeout};
+
+use crate::Wire;
+
+/// How long answers are waited for.
+const ANSWER_TIME: Duration = Duration::from_millis(500);
+
+/// The most addresses that a search returns.
+const FOUND_MAX: usize = 16;
+
+/// The pause after a failed receive.
+const ERROR_PAUSE: Duration = Duration::from_millis(100);
+
+/// Both are equally long, so that a forged sender gains nothing.
+const QUESTION: &str = "skep?";
+const ANSWER: &str = "skep!";
+
+impl Wire {
+    /// The addresses, `host:port`, from which servers of the cluster answer. They are asked on the ports of their `known`
+    /// addresses, on the link that has this machine's address `from`; else on that of the default route.
+    pub async fn search(
+        &self,
+        cluster_id: &str,
+        known: &[String],
+        from: Option<Ipv4Addr>,
+    ) -> BTreeSet<String> {
+        let is_loopback = |known: &&String| {
+            known
+                .parse()
+                .is_ok_and(|known: SocketAddr| known.ip().is_loopback())
+        };
+        let remote = known.iter().filter(|known| !is_loopback(known));
+        let ports: BTreeSet<u16> = remote
+            .filter_map(|known| known.rsplit_once(':')?.1.parse().ok())
+            .collect();
+        let mut found = BTreeSet::new();
+        if self.is_real() && !ports.is_empty() {
+            let targets = ports.into_iter().map(|port| (Ipv4Addr::BROADCAST, port).into());
+            let from = from.unwrap_or(Ipv4Addr::UNSPECIFIED);
+            // Without a link nobody is found.
+            drop(timeout(ANSWER_TIME, ask(cluster_id, from, targets.collect(), &mut found)).await);
+        }
+        found
+    }
+
+    /// Answers searches for a server that listens on this TCP address; on loopback there are none.
+    ///
+    /// # Errors
+    /// If the UDP port is taken.
+    pub async fn answer_searches(&self, cluster_id: &str, listening: SocketAddr) -> io::Result<Infallible> {
+        if !self.is_real() || listening.ip().is_loopback() {
+            return std::future::pending().await;
+        }
+        // Broadcasts reach no socket that is bound to an address.
+        let socket = UdpSocket::bind((Ipv4Addr::UNSPECIFIED, listening.port())).await?;
+        Ok(answer(cluster_id, socket).await)
+    }
+}
+
+async fn ask(
+    cluster_id: &str,
+    from: Ipv4Addr,
+    targets: Vec<SocketAddr>,
+    found: &mut BTreeSet<String>,
+) -> io::Result<()> {
+    let socket = UdpSocket::bind((IpAddr::V4(from), 0)).await?;
+    socket.set_broadcast(true)?;
+    for target in targets {
+        socket.send_to(&datagram(QUESTION, cluster_id), target).await?;
+    }
+    let (expected, mut buffer) = (datagram(ANSWER, cluster_id), [0; 64]);
+    while found.len() < FOUND_MAX {
+        let (length, server) = socket.recv_from(&mut buffer).await?;
+        if buffer[..length] == expected {
+            found.insert(server.to_string());
+        }
+    }
+    Ok(())
+}
+
+async fn answer(cluster_id: &str, socket: UdpSocket) -> Infallible {
+    let (question, answer) = (datagram(QUESTION, cluster_id), datagram(ANSWER, cluster_id));
+    let mut buffer = [0; 64];
+    loop {
+        match socket.recv_from(&mut buffer).await {
+            Ok((length, from)) if buffer[..length] == question => drop(socket.send_to(&answer, from).await),
+            Ok(_) => {}
+            Err(_) => tokio::time::sleep(ERROR_PAUSE).await,
+        }
+    }
+}
+
+fn datagram(word: &str, cluster_id: &str) -> Vec<u8> {
+    [word.as_bytes(), &Sha256::digest(cluster_id)[..16]].concat()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn only_a_server_of_the_same_cluster_answers() {
+        let mut servers = Vec::new();
+        for cluster_id in ["theirs", "ours"] {
+            let socket = UdpSocket::bind((Ipv4Addr::LOCALHOST, 0)).await.unwrap();
+            servers.push(socket.local_addr().unwrap());
+            tokio::spawn(answer(cluster_id, socket));
+        }
+        let mut found = BTreeSet::new();
+        let asked = ask("ours", Ipv4Addr::LOCALHOST, servers.clone(), &mut found);
+        assert!(timeout(ANSWER_TIME, asked).await.is_err());
+        assert_eq!(found, BTreeSet::from([servers[1].to_string()]));
+    }
+}

@@ -1,0 +1,225 @@
+//! From one machine to several: invitations, a witness, one address for the API, and a site that is renumbered.
+
+use std::time::Duration;
+
+use skep_tests::{
+    ControlPlane, Host, Lan, Machine, Outcome, assert_contains, eventually, kubernetes::Tool, manifest,
+    skep_binary,
+};
+
+const SOON: Duration = Duration::from_secs(120);
+
+/// The fields are dropped in this order: processes, their engines, the network.
+struct Site {
+    cluster: ControlPlane,
+    machines: Vec<Machine>,
+    lan: Lan,
+}
+
+impl Site {
+    /// The first machine runs `skep up` with a pod; the others run nothing.
+    fn start(machines: u8, prepare_first: &str) -> Self {
+        let lan = Lan::new();
+        let machines = Vec::from_iter((0..machines).map(|index| lan.machine(index)));
+        shell(&machines[0], prepare_first);
+        let mut cluster = ControlPlane::in_lan(&lan);
+        cluster.add_up(&machines[0], &machines[0].engine.host(), "skep up");
+        cluster.wait_for_node(0, "True");
+        cluster.apply(&manifest::sleepers("first", 1));
+        cluster.ok(&["rollout", "status", "deployment/first", "--timeout=120s"]);
+        Self {
+            cluster,
+            machines,
+            lan,
+        }
+    }
+
+    fn join(&mut self, machine: usize, line: &str) {
+        let machine = &self.machines[machine];
+        let index = self.cluster.add_up(machine, &machine.engine.host(), line);
+        self.cluster.wait_for_node(index, "True");
+    }
+
+    /// Runs a line that the second machine has to refuse, without becoming a part of any cluster.
+    fn refusal(&self, line: &str) -> String {
+        let folder = tempfile::tempdir().expect("a folder");
+        let mut command = self.machines[1].command(&skep_binary());
+        command
+            .args(line.split_whitespace().skip(1))
+            .arg("--data-dir")
+            .arg(folder.path());
+        let outcome = Outcome::from(command.output().expect("skep is built"));
+        assert_ne!(outcome.code, 0, "{line}");
+        assert!(!folder.path().join("agent").exists() && !folder.path().join("member.json").exists());
+        outcome.stderr
+    }
+
+    fn tolerance(&self, expected: &str) {
+        eventually(expected, SOON, || {
+            let status = self.cluster.skep(&["status"]).stdout;
+            status
+                .contains(&format!("Fault tolerance: {expected}"))
+                .then_some(())
+        });
+    }
+
+    /// kubectl at the switch, with the config that skep has written.
+    fn kubectl_lists_nodes(&self) {
+        let kubectl =
+            Tool::new("kubectl", &self.cluster.config()).command(&["get", "nodes", "--request-timeout=3s"]);
+        eventually("kubectl lists the nodes", SOON, || {
+            let mut command = self.lan.command(kubectl.get_program().as_ref());
+            command.args(kubectl.get_args());
+            command.envs(
+                kubectl
+                    .get_envs()
+                    .filter_map(|(name, value)| Some((name, value?))),
+            );
+            command
+                .output()
+                .expect("kubectl is installed")
+                .status
+                .success()
+                .then_some(())
+        });
+    }
+}
+
+fn shell(machine: &Machine, script: &str) {
+    let status = machine.engine.command("sh").args(["-ec", script]).status();
+    assert!(status.expect("iproute2 is installed").success(), "{script}");
+}
+
+#[test]
+fn three_commands_make_three_servers_that_outlast_a_loss_and_new_addresses() {
+    let mut site = Site::start(3, "");
+    let containers = site.cluster.containers_of("app=first");
+    site.tolerance("none with one server");
+
+    let line = site.cluster.ok(&["invite", "--role", "server"]);
+    assert!(
+        line.starts_with("skep up --join 192.168.99.1:7443 --role server --token skep1."),
+        "{line}"
+    );
+    site.join(1, &line);
+    site.join(2, &line);
+    site.cluster.wait_for_voters(3);
+    site.tolerance("1 server may fail");
+    assert_eq!(site.cluster.containers_of("app=first"), containers);
+
+    assert_contains(
+        &site.cluster.skep(&["api-address", "192.168.99.2"]).stderr,
+        "is the address of node",
+    );
+    assert_eq!(
+        site.cluster.ok(&["api-address", "192.168.99.200"]),
+        "https://192.168.99.200:443\n"
+    );
+    site.kubectl_lists_nodes();
+    for machine in &site.machines {
+        machine.cut();
+        site.kubectl_lists_nodes();
+        machine.mend();
+    }
+
+    for (machine, number) in site.machines.iter().zip(1..) {
+        let (old, new) = (
+            format!("192.168.99.{number}/24"),
+            format!("192.168.99.1{number}/24"),
+        );
+        shell(
+            machine,
+            &format!("ip addr del {old} dev eth0; ip addr add {new} dev eth0"),
+        );
+    }
+    eventually("servers and nodes have their new addresses", SOON, || {
+        let listed = [&["member", "list"][..], &["get", "nodes", "-o", "wide"]]
+            .map(|args| site.cluster.skep(args).stdout);
+        let has_moved =
+            |listed: &String| (1..=3).all(|number| listed.contains(&format!("192.168.99.1{number}")));
+        listed.iter().all(has_moved).then_some(())
+    });
+    site.cluster.wait_for_voters(3);
+    site.kubectl_lists_nodes();
+    assert_eq!(site.cluster.ok(&["api-address", "none"]), "none\n");
+    assert_eq!(site.cluster.ok(&["get", "addresspools", "-o", "name"]), "");
+}
+
+#[test]
+fn two_machines_and_a_witness_outlast_the_loss_of_a_machine() {
+    let mut site = Site::start(2, "");
+    let line = site.cluster.ok(&["invite", "--role", "server", "--uses", "1"]);
+    site.join(1, &line);
+    site.tolerance("none, as both servers are needed");
+    let line = site.cluster.ok(&["invite", "--role", "witness"]);
+    let witness = site.cluster.add_up(&site.lan, "", &line);
+    let names = Vec::from_iter(site.cluster.agents.iter().map(|daemon| daemon.name.clone()));
+    site.tolerance("1 server may fail");
+    assert_contains(&site.cluster.member(&names[witness]), "witness");
+    assert_eq!(
+        site.cluster.ok(&["get", "nodes", "-o", "name"]).lines().count(),
+        2
+    );
+    assert_contains(
+        &site.cluster.skep(&["member", "transfer", &names[witness]]).stderr,
+        "is a witness",
+    );
+
+    site.cluster.agents[0].kill();
+    eventually("the other machine leads", SOON, || {
+        site.cluster.member(&names[1]).contains("leader").then_some(())
+    });
+    site.cluster.ok(&["create", "configmap", "written"]);
+    site.tolerance("none until");
+
+    site.cluster.start_agent(0, &site.machines[0]);
+    site.tolerance("1 server may fail");
+    site.cluster.ok(&["member", "remove", &names[1]]);
+    eventually("the machine goes on as a node", SOON, || {
+        let annotations = &site.cluster.object(&format!("node/{}", names[1]))["metadata"]["annotations"];
+        (annotations.is_object() && annotations["skep.io/server-name"].is_null()).then_some(())
+    });
+    assert!(site.cluster.agents[1].is_running());
+}
+
+#[test]
+fn free_ranges_are_chosen_and_a_bad_line_changes_nothing() {
+    let mut site = Site::start(2, "ip addr add 10.244.7.1/24 dev eth0");
+    let line = site.cluster.ok(&["invite"]);
+    assert_contains(&line, "--pod-cidr=10.200.0.0/16");
+
+    assert_contains(&site.refusal(&line[..line.len() - 9]), "cut off");
+    assert_contains(
+        &site.refusal(line.split("--token").next().expect("a start")),
+        "--join needs --token",
+    );
+    let short = site.cluster.ok(&["invite", "--lifetime", "1s"]);
+    let id = short.rsplit('.').nth(1).expect("a token");
+    eventually("the token expires", SOON, || {
+        (!site.cluster.ok(&["token", "list"]).contains(id)).then_some(())
+    });
+    assert_contains(&site.refusal(&short), "has expired");
+    assert_contains(
+        &site.refusal(&line.replace("--token", "--role server --token")),
+        "lets no server in",
+    );
+    shell(&site.machines[1], "ip addr add 10.200.3.1/24 dev eth0");
+    assert_contains(
+        &site.refusal(&line),
+        "addresses of 10.200.3.0/24, which is this machine's network at eth0",
+    );
+    shell(&site.machines[1], "ip addr del 10.200.3.1/24 dev eth0");
+    site.join(1, &line);
+
+    // The node hears of its server's new address from nobody.
+    shell(
+        &site.machines[0],
+        "ip addr flush dev eth0; ip addr add 192.168.99.77/24 dev eth0",
+    );
+    site.cluster.agents[1].stop();
+    site.cluster.start_agent(1, &site.machines[1]);
+    eventually("the node finds its server", SOON, || {
+        let known = std::fs::read_to_string(site.cluster.agents[1].data_dir().join("agent/identity/servers"));
+        (known.ok()? == "192.168.99.77:7443\n").then_some(())
+    });
+}
