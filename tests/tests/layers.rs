@@ -15,7 +15,7 @@ const MAY_USE: &[(&str, &str)] = &[
     ("access", "api state"),
     (
         "agent",
-        "alerts api dataplane exchange gateway grpc http ingress mesh metrics network proto provenance \
+        "alerts api dataplane exchange gateway grpc http ingress metrics netd network proto provenance \
 registry resolver sys trust upgrade",
     ),
     ("alerts", "api"),
@@ -25,7 +25,7 @@ registry resolver sys trust upgrade",
     ("certificates", "api controllers http network resolver sys"),
     (
         "cli",
-        "agent api bundle client compose deploy exchange gateway grpc ingress kustomize metrics proto \
+        "agent api bundle client compose deploy exchange gateway grpc ingress kustomize metrics netd proto \
 provenance registry secrets server simulator sys trust upgrade",
     ),
     ("client", "api grpc proto sys trust"),
@@ -46,6 +46,7 @@ provenance registry secrets server simulator sys trust upgrade",
     ("kustomize", "api"),
     ("mesh", "api dataplane network proto sys trust"),
     ("metrics", "alerts api proto standards state"),
+    ("netd", "api dataplane http mesh network proto resolver sys trust"),
     ("network", "api gateway proto"),
     ("policy", "api proto provenance registry state"),
     ("proto", "api"),

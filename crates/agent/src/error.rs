@@ -2,13 +2,9 @@
 
 use std::path::PathBuf;
 
-use crate::runtime::RuntimeError;
+pub(crate) use skep_sys::with_causes;
 
-/// An error and its causes, in one line.
-pub(crate) fn with_causes(error: &dyn std::error::Error) -> String {
-    let causes = std::iter::successors(error.source(), |cause| cause.source());
-    causes.fold(error.to_string(), |text, cause| format!("{text}: {cause}"))
-}
+use crate::runtime::RuntimeError;
 
 /// Why an agent ended. An unavailable engine or server never ends it; the agent waits for them.
 #[derive(Debug, thiserror::Error)]

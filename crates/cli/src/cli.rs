@@ -136,6 +136,9 @@ pub(crate) enum Command {
     /// Serve Ingresses; the agent starts it
     #[command(hide = true)]
     Ingress(commands::ingress::IngressArgs),
+    /// Serve names, mutual TLS and announced addresses; the agent starts it
+    #[command(hide = true)]
+    Netd(commands::netd::NetdArgs),
     /// Run `up`, `server` or `agent` as a systemd service
     Install(commands::install::InstallArgs),
     /// Print the line that lets another machine join

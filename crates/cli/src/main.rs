@@ -47,7 +47,7 @@ fn main() -> ExitCode {
         Ok(cli) => cli,
         Err(error) => return usage(&error),
     };
-    if cli.command.is_daemon() || matches!(cli.command, Command::Ingress(_)) {
+    if cli.command.is_daemon() || matches!(cli.command, Command::Ingress(_) | Command::Netd(_)) {
         daemon::abort_on_panic();
     }
     let outcome = runtime(&cli.command)
@@ -70,7 +70,7 @@ fn refuse_huge_pages() {
 /// Client commands use a single thread, daemons a few.
 fn runtime(command: &Command) -> std::io::Result<tokio::runtime::Runtime> {
     let mut builder = match command {
-        command if command.is_daemon() => {
+        command if command.is_daemon() || matches!(command, Command::Netd(_)) => {
             let mut builder = tokio::runtime::Builder::new_multi_thread();
             builder
                 .worker_threads(daemon_threads())

@@ -230,6 +230,7 @@ impl NodeArgs {
             https: self.ingress_https,
             ..IngressConfig::default()
         });
+        config.netd_program = Some(IngressConfig::default().program);
         config.domain_servers.clone_from(&self.domain_servers);
         config.pods_max = self.max_pods;
         config.metrics_interval = self.metrics_interval;
@@ -563,6 +564,7 @@ mod tests {
         let config = config("").unwrap();
         let expected = AgentConfig {
             ingress: Some(IngressConfig::default()),
+            netd_program: Some("/proc/self/exe".into()),
             checkpoint_check: CHECKPOINT_CHECK.map(str::to_owned).into(),
             registry_listen: Some(([127, 0, 0, 1], 7450).into()),
             log_dir: Some("/var/log".into()),

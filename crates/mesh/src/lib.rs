@@ -2,7 +2,7 @@
 //!
 //! A [`Proxy`] has its sockets in a pod's network namespace, where the rules of [`skep_network::mesh`] divert TCP connections to
 //! it. It connects to the original destination, learns from the node's connection tracking which endpoint a Service has chosen,
-//! and starts TLS if that pod has a proxy, too. The agent provides facts and certificates through [`Cluster`].
+//! and starts TLS if that pod has a proxy, too. The caller provides facts and certificates through [`Cluster`].
 
 mod error;
 mod exchange;

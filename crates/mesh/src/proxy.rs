@@ -16,6 +16,7 @@ use tokio::{
     sync::{OwnedSemaphorePermit, Semaphore, watch},
     task::JoinSet,
 };
+use tokio_util::{sync::CancellationToken, task::AbortOnDropHandle};
 
 use crate::{
     Cluster, Error,
@@ -34,7 +35,8 @@ const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 /// The proxy of a pod or of a node's processes. Dropping it resets its connections.
 pub struct Proxy {
     workload: Arc<Workload>,
-    _listeners: JoinSet<()>,
+    listeners: Vec<AbortOnDropHandle<()>>,
+    stop: CancellationToken,
 }
 
 /// The state that the proxies of a node share.
@@ -70,19 +72,28 @@ impl Proxy {
             policy: watch::Sender::new(policy),
             flows: Flows::new(Instant::now()),
         });
-        let mut tasks = JoinSet::new();
-        if let Some(listener) = listeners.inbound {
-            tasks.spawn(accept(listener, Direction::Inbound, Arc::clone(&workload)));
-        }
-        tasks.spawn(accept(
-            listeners.outbound,
-            Direction::Outbound,
-            Arc::clone(&workload),
-        ));
+        let stop = CancellationToken::new();
+        let inbound = listeners.inbound.map(|listener| (listener, Direction::Inbound));
+        let sockets = inbound
+            .into_iter()
+            .chain([(listeners.outbound, Direction::Outbound)]);
+        let tasks =
+            sockets.map(|(listener, direction)| accept(listener, direction, workload.clone(), stop.clone()));
         Self {
+            listeners: tasks.map(tokio::spawn).map(AbortOnDropHandle::new).collect(),
             workload,
-            _listeners: tasks,
+            stop,
         }
+    }
+
+    /// Leaves new connections to another process that has the same sockets.
+    pub fn stop_listening(&self) {
+        self.stop.cancel();
+    }
+
+    /// True once it has stopped listening and its last connection has ended.
+    pub fn has_ended(&self) -> bool {
+        self.listeners.iter().all(AbortOnDropHandle::is_finished)
     }
 
     /// Also resets the plaintext connections that the policy does not accept.
@@ -125,11 +136,11 @@ impl Node {
 
 impl Listeners {
     /// Listens in a pod's namespace at the usual ports, or at others if the pod uses or declares those. Returns the inbound and
-    /// the outbound port, too. Blocks.
+    /// the outbound listener. Blocks.
     ///
     /// # Errors
     /// If the namespace cannot be entered, or has no free port.
-    pub fn of_pod(namespace: &Namespace, declared: &[i32]) -> io::Result<(Self, [u16; 2])> {
+    pub fn of_pod(namespace: &Namespace, declared: &[i32]) -> io::Result<[TcpListener; 2]> {
         let listen = |address, usual: u16| {
             let at = |port| {
                 let socket = namespace.run(TcpSocket::new_v4)??;
@@ -147,23 +158,22 @@ impl Listeners {
         };
         let inbound = listen(Ipv4Addr::UNSPECIFIED, INBOUND_PORT)?;
         let outbound = listen(Ipv4Addr::LOCALHOST, OUTBOUND_PORT)?;
-        let ports = [inbound.local_addr()?.port(), outbound.local_addr()?.port()];
-        Ok((
-            Self {
-                inbound: Some(inbound),
-                outbound,
-            },
-            ports,
-        ))
+        Ok([inbound, outbound])
     }
 }
 
-async fn accept(listener: TcpListener, direction: Direction, workload: Arc<Workload>) {
+async fn accept(
+    listener: TcpListener,
+    direction: Direction,
+    workload: Arc<Workload>,
+    stop: CancellationToken,
+) {
     let mut connections = JoinSet::new();
     loop {
         let accepted = tokio::select! {
             biased;
             Some(_) = connections.join_next() => continue,
+            () = stop.cancelled() => break,
             accepted = listener.accept() => accepted,
         };
         let Ok((stream, _)) = accepted else {
@@ -179,6 +189,7 @@ async fn accept(listener: TcpListener, direction: Direction, workload: Arc<Workl
             }
         });
     }
+    connections.join_all().await;
 }
 
 async fn serve(

@@ -13,7 +13,7 @@ use crate::{Error, Node, flows::Flows};
 /// How long a connection waits for a certificate or for the address of a pod that has just started.
 const PROPAGATION: Duration = Duration::from_secs(5);
 
-/// The agent's side of one proxy.
+/// The facts and certificates of one proxy.
 pub trait Cluster: Send + Sync + 'static {
     /// The identity of the proxy.
     fn id(&self) -> &SpiffeId;

@@ -15,6 +15,6 @@ mod upstream;
 mod wire;
 
 pub use cluster::{Client, Cluster};
-pub use place::Place;
+pub use place::{Place, Sockets};
 pub use resolver::{Error, Resolver, Serving, Settings};
 pub use upstream::{DomainServers, MachineServers};

@@ -25,10 +25,13 @@ pub enum Place<'a> {
     Interface(&'a str),
 }
 
-/// The two sockets of a DNS server.
-pub(crate) struct Sockets {
-    pub(crate) udp: UdpSocket,
-    pub(crate) tcp: TcpListener,
+/// The two sockets of a DNS server, non-blocking.
+#[derive(Debug)]
+pub struct Sockets {
+    /// For most queries.
+    pub udp: UdpSocket,
+    /// For long answers.
+    pub tcp: TcpListener,
 }
 
 impl Sockets {
@@ -60,7 +63,7 @@ impl Sockets {
                 socket.set_freebind_v4(true)?;
             }
             if kind == Type::STREAM {
-                // Connections of an agent that has just ended must not keep the next one away.
+                // Connections of a resolver that has just ended must not keep the next one away.
                 socket.set_reuse_address(true)?;
             }
             socket.bind(&address.into())?;

@@ -10,7 +10,7 @@ use tokio::{
     net::{TcpListener, UdpSocket},
     sync::Semaphore,
 };
-use tokio_util::task::AbortOnDropHandle;
+use tokio_util::{sync::CancellationToken, task::AbortOnDropHandle};
 
 use crate::{
     Client, Cluster, DomainServers, Place,
@@ -45,7 +45,10 @@ pub struct Settings {
 
 /// Answers one client until it is dropped. Its sockets keep the client's network namespace alive.
 pub struct Serving {
-    _udp: AbortOnDropHandle<()>,
+    udp: AbortOnDropHandle<()>,
+    /// For the answers to forwarded queries.
+    _socket: Arc<UdpSocket>,
+    stop: CancellationToken,
     _tcp: AbortOnDropHandle<()>,
 }
 
@@ -86,7 +89,40 @@ impl Resolver {
     /// # Errors
     /// Where the resolver cannot listen there.
     pub fn serve(&self, client: Client, place: Place<'_>) -> Result<Serving, Error> {
-        let failed = |source: io::Error| match source.kind() {
+        self.serve_at(client, self.open(place)?)
+    }
+
+    /// Opens the sockets for a client.
+    ///
+    /// # Errors
+    /// Where the resolver cannot listen there.
+    pub fn open(&self, place: Place<'_>) -> Result<Sockets, Error> {
+        Sockets::open(place, self.address).map_err(|source| self.failed(source))
+    }
+
+    /// As [`Self::serve`], with sockets that this process or another one has opened.
+    ///
+    /// # Errors
+    /// If the runtime cannot watch the sockets.
+    pub fn serve_at(&self, client: Client, sockets: Sockets) -> Result<Serving, Error> {
+        let udp = Arc::new(UdpSocket::from_std(sockets.udp).map_err(|source| self.failed(source))?);
+        let tcp = TcpListener::from_std(sockets.tcp).map_err(|source| self.failed(source))?;
+        let stop = CancellationToken::new();
+        let desk = Arc::new(Responder {
+            core: self.core.clone(),
+            client,
+            slots: Arc::new(Semaphore::new(FORWARDED_MAX)),
+        });
+        Ok(Serving {
+            udp: AbortOnDropHandle::new(tokio::spawn(udp::serve(desk.clone(), udp.clone()))),
+            _tcp: AbortOnDropHandle::new(tokio::spawn(tcp::serve(desk, tcp, stop.clone()))),
+            _socket: udp,
+            stop,
+        })
+    }
+
+    fn failed(&self, source: io::Error) -> Error {
+        match source.kind() {
             io::ErrorKind::AddrInUse => Error::Taken {
                 address: self.address.ip(),
             },
@@ -94,18 +130,14 @@ impl Resolver {
                 address: self.address,
                 source,
             },
-        };
-        let sockets = Sockets::open(place, self.address).map_err(failed)?;
-        let udp = UdpSocket::from_std(sockets.udp).map_err(failed)?;
-        let tcp = TcpListener::from_std(sockets.tcp).map_err(failed)?;
-        let desk = Arc::new(Responder {
-            core: self.core.clone(),
-            client,
-            slots: Arc::new(Semaphore::new(FORWARDED_MAX)),
-        });
-        Ok(Serving {
-            _udp: AbortOnDropHandle::new(tokio::spawn(udp::serve(desk.clone(), udp))),
-            _tcp: AbortOnDropHandle::new(tokio::spawn(tcp::serve(desk, tcp))),
-        })
+        }
+    }
+}
+
+impl Serving {
+    /// Leaves new queries and connections to another process that has the same sockets. Pending ones are still answered.
+    pub fn stop_listening(&self) {
+        self.udp.abort();
+        self.stop.cancel();
     }
 }

@@ -8,6 +8,7 @@ use tokio::{
     task::JoinSet,
     time::{sleep, timeout},
 };
+use tokio_util::sync::CancellationToken;
 
 use crate::answering::{Responder, Step, Transport};
 
@@ -20,21 +21,25 @@ const IDLE: Duration = Duration::from_secs(10);
 /// The pause after a failed `accept`, usually because of too many open files.
 const AFTER_FAILURE: Duration = Duration::from_millis(100);
 
-/// Answers for ever.
-pub(crate) async fn serve(desk: Arc<Responder>, listener: TcpListener) {
+/// Accepts connections until `stop`, and returns after the last one.
+pub(crate) async fn serve(desk: Arc<Responder>, listener: TcpListener, stop: CancellationToken) {
     let mut connections = JoinSet::new();
     loop {
         while connections.try_join_next().is_some() {}
         if connections.len() >= CONNECTIONS_MAX {
             connections.join_next().await;
         }
-        match listener.accept().await {
+        let Some(accepted) = stop.run_until_cancelled(listener.accept()).await else {
+            break;
+        };
+        match accepted {
             Ok((stream, _)) => {
                 connections.spawn(converse(desk.clone(), stream));
             }
             Err(_) => sleep(AFTER_FAILURE).await,
         }
     }
+    connections.join_all().await;
 }
 
 async fn converse(desk: Arc<Responder>, mut stream: TcpStream) {

@@ -20,8 +20,7 @@ enum Waiting {
 }
 
 /// Answers for ever.
-pub(crate) async fn serve(desk: Arc<Responder>, socket: UdpSocket) {
-    let socket = Arc::new(socket);
+pub(crate) async fn serve(desk: Arc<Responder>, socket: Arc<UdpSocket>) {
     while socket.readable().await.is_ok() {
         if answer_waiting(&desk, &socket) == Waiting::Perhaps {
             tokio::task::yield_now().await;

@@ -2,8 +2,10 @@
 //! and [`Locked`] takes mutexes. `clippy.toml` bans the raw calls elsewhere.
 
 mod backoff;
+mod error;
 pub mod file;
 mod lock;
 
 pub use backoff::Backoff;
+pub use error::with_causes;
 pub use lock::{Locked, RwLocked};

@@ -96,6 +96,21 @@ impl Site {
     ));
     }
 
+    /// The hardware address that answers an ARP request for the address.
+    fn holder(&self) -> Option<String> {
+        let script = format!(
+            "busybox arping -f -w 3 -I \"$(ip -o route get {ADDRESS} | sed 's/.* dev //; s/ .*//')\" {ADDRESS}"
+        );
+        let output = self
+            .lan
+            .command(Path::new("sh"))
+            .args(["-c", &script])
+            .output()
+            .expect("a shell runs");
+        let text = String::from_utf8_lossy(&output.stdout);
+        Some(text.split_once('[')?.1.split_once(']')?.0.to_owned())
+    }
+
     /// A client at the switch gets the page within half a second.
     fn answers(&self, port: u16) -> bool {
         let mut wget = self.lan.command(Path::new("timeout"));
@@ -134,6 +149,35 @@ fn an_address_answers_and_moves_when_its_node_is_lost() {
     for _ in 0..10 {
         assert!(site.answers(80), "clients go on");
     }
+}
+
+#[test]
+fn an_address_stays_at_its_node_while_the_agent_restarts() {
+    let mut site = Site::new();
+    site.cluster.apply(BALANCER);
+    let first = site.announcer();
+    site.run_web(1 - first);
+    eventually("the address answers", SOON, || site.answers(80).then_some(()));
+    let holder = site.holder();
+    assert!(holder.is_some());
+    let stays = |site: &Site| {
+        // Longer than another node would wait.
+        let begin = Instant::now();
+        while begin.elapsed() < TAKEOVER {
+            assert_eq!(site.holder(), holder);
+        }
+        eventually("the address answers", SOON, || site.answers(80).then_some(()));
+    };
+    site.cluster.agents[first].kill();
+    stays(&site);
+    site.cluster.start_agent(first, &site.machines[first]);
+    stays(&site);
+
+    site.cluster.agents[first].stop();
+    eventually("a node without an agent gives the address up", SOON * 2, || {
+        site.holder().filter(|now| Some(now) != holder.as_ref())
+    });
+    eventually("the address answers", SOON, || site.answers(80).then_some(()));
 }
 
 #[test]

@@ -49,6 +49,8 @@ pub struct AgentConfig {
     pub pod_network: PodNetwork,
     /// Where the node serves Ingresses, which it can where the agent connects pods.
     pub ingress: Option<IngressConfig>,
+    /// The program `skep`, for `skep netd`. Without it, names, mutual TLS and announced addresses end with the agent.
+    pub netd_program: Option<PathBuf>,
     /// Domains whose names pods look up at name servers of their own.
     pub domain_servers: Vec<DomainServers>,
     /// The most pods on the node.
@@ -113,6 +115,7 @@ impl Default for AgentConfig {
             node_ip: NodeIp::default(),
             pod_network: PodNetwork::default(),
             ingress: None,
+            netd_program: None,
             domain_servers: Vec::new(),
             pods_max: 110,
             provider_id: String::new(),

@@ -64,6 +64,9 @@ impl NetworkManager {
                     planner.set(&object);
                     handles.ingress.put(&object);
                     checkpoint.put_fact(&object);
+                    if !self.is_in_snapshot {
+                        handles.network.netd.put(object);
+                    }
                 }
                 Err(error) => {
                     tracing::warn!(%error, "cannot decode a network object; is the server newer?");
@@ -82,6 +85,7 @@ impl NetworkManager {
                 planner.remove(kind, &key);
                 handles.ingress.remove(kind, &key);
                 checkpoint.remove_fact(kind, &key);
+                handles.network.netd.remove(kind, key);
             }
         }
         if message.more {
@@ -92,6 +96,7 @@ impl NetworkManager {
             planner.end_snapshot();
             checkpoint.end_facts();
         }
+        handles.network.netd.commit(&planner, is_snapshot);
         drop(planner);
         self.know(message.revision);
         handles.ingress.know(message.revision, is_snapshot);
@@ -106,6 +111,7 @@ impl NetworkManager {
         planner.begin_snapshot();
         facts.iter().for_each(|object| planner.set(object));
         planner.end_snapshot();
+        self.handles.network.netd.commit(&planner, true);
         drop(planner);
         self.handles.ingress.know(0, true);
         // Others follow the facts by it.
@@ -126,6 +132,7 @@ impl NetworkManager {
         let mut planner = self.handles.network.change();
         planner.begin_snapshot();
         planner.end_snapshot();
+        self.handles.network.netd.commit(&planner, true);
     }
 
     /// Begins anew with the present settings and pods.

@@ -4,7 +4,6 @@
 //! its rules stand; the gate, a program that containers begin with, holds their commands back until then.
 
 mod api_proxy;
-pub(crate) mod balancer;
 mod begun;
 mod drain;
 mod feed;
@@ -12,11 +11,10 @@ mod host_ports;
 pub(crate) mod ingress;
 mod listeners;
 mod manager;
-pub(crate) mod mesh;
+pub(crate) mod netd;
 mod overlap;
 mod probes;
 mod refusals;
-mod resolver;
 mod sweep;
 mod timer;
 
@@ -38,10 +36,9 @@ pub(crate) use self::{
     begun::has_begun,
     manager::{Handles, NetworkManager},
     probes::probe_nodes,
-    refusals::Refusals,
     sweep::sweep_connections,
 };
-use self::{drain::Revisions, host_ports::HostPorts, mesh::Mesh, resolver::Names};
+use self::{drain::Revisions, host_ports::HostPorts, netd::Netd};
 use crate::{config::AgentConfig, error::with_causes, spec::service_links};
 
 /// The capacity of the manager's queue; senders wait while it is full.
@@ -56,8 +53,7 @@ pub(crate) struct Network {
     planner: Arc<RwLock<Planner>>,
     revisions: Revisions,
     ports: HostPorts,
-    names: Names,
-    pub(crate) mesh: Mesh,
+    pub(crate) netd: Netd,
     commands: mpsc::Sender<Command>,
     /// Uids of pods that have gone and whose rules are to go.
     gone: Mutex<BTreeSet<String>>,
@@ -110,12 +106,10 @@ impl Network {
     pub(crate) fn new(config: &AgentConfig, dataplane: Arc<dyn Dataplane>) -> (Self, Commands) {
         let (commands, receiver) = mpsc::channel(COMMANDS_MAX);
         let planner = Planner::new(&config.node_name, feed::settings(None, ""));
-        let planner = Arc::new(RwLock::new(planner));
         let network = Self {
-            names: Names::new(&planner, commands.clone(), config.domain_servers.clone()),
-            mesh: Mesh::new(Arc::clone(&planner)),
+            netd: Netd::new(config),
             dataplane,
-            planner,
+            planner: Arc::new(RwLock::new(planner)),
             revisions: Revisions::default(),
             ports: HostPorts::default(),
             commands,
@@ -180,16 +174,14 @@ impl Network {
     /// # Errors
     /// What the kernel says. The manager tries again while the pod is there.
     pub(crate) async fn connect(&self, member: &Member) -> Result<(), String> {
-        self.names
-            .end_before(&member.pod.metadata.uid, member.interface.pid);
         let answers_inside = member.interface.resolver.is_some();
         if answers_inside {
             // Its names are there before its processes are.
-            self.names.serve(member).await?;
+            self.netd.serve(member).await?;
         }
         match self.attach(member).await {
             Ok(()) if answers_inside => Ok(()),
-            Ok(()) => self.names.serve(member).await,
+            Ok(()) => self.netd.serve(member).await,
             // Whoever waits for the process hears of its end from the engine.
             Err(skep_dataplane::Error::Gone(_)) => Ok(()),
             Err(error) => {
@@ -201,22 +193,18 @@ impl Network {
 
     /// A pod gets no interface before its proxy for mutual TLS, if it needs one.
     async fn attach(&self, member: &Member) -> Result<(), skep_dataplane::Error> {
-        self.mesh
-            .enter(&member.pod, &member.interface)
-            .await
-            .map_err(mesh_error)?;
+        self.netd.protect(member).await.map_err(mesh_error)?;
         self.dataplane.attach(&member.interface).await
     }
 
     /// Connects a pod again that has lost its interface.
     async fn reconnect(&self, member: &Member) -> Result<(), skep_dataplane::Error> {
         self.attach(member).await?;
-        if member.interface.resolver.is_none() {
-            // Its questions came in by the interface that is gone.
-            self.names.end(&member.pod.metadata.uid);
-            if let Err(error) = self.names.serve(member).await {
-                tracing::warn!(error, pod = %member.pod.metadata.key(), "cannot serve DNS for the pod");
-            }
+        // Its questions came in by the interface that is gone.
+        if member.interface.resolver.is_none()
+            && let Err(error) = self.netd.serve(member).await
+        {
+            tracing::warn!(error, pod = %member.pod.metadata.key(), "cannot serve DNS for the pod");
         }
         Ok(())
     }
@@ -226,7 +214,7 @@ impl Network {
     /// # Errors
     /// Why it cannot, in words.
     pub(crate) async fn serve_node(&self, node_name: &str) -> Result<(), String> {
-        self.names.serve_node(node_name).await
+        self.netd.serve_node(node_name).await
     }
 
     /// Opens the node's ports that lead to a pod, on the node itself.
@@ -245,8 +233,7 @@ impl Network {
     /// Nothing of a pod runs any more: its address may be another's next.
     pub(crate) fn leave(&self, uid: &str) {
         self.ports.close(uid);
-        self.names.end(uid);
-        self.mesh.leave(uid);
+        self.netd.leave(uid);
         self.gone.locked().insert(uid.to_owned());
         self.is_gone.notify_one();
     }
@@ -309,7 +296,7 @@ impl Network {
     }
 }
 
-fn mesh_error(error: skep_mesh::Error) -> skep_dataplane::Error {
+fn mesh_error(error: String) -> skep_dataplane::Error {
     skep_dataplane::Error::Kernel {
         doing: "set up mutual TLS".to_owned(),
         source: std::io::Error::other(error),

@@ -92,13 +92,6 @@ impl Machine {
             was_guessed,
         })
     }
-
-    /// Waits until the node's address is another than `known`.
-    pub(crate) async fn address_differs(&self, known: Option<Ipv4Addr>) {
-        let mut facts = self.subscribe();
-        // The sender lives as long as this does.
-        drop(facts.wait_for(|facts| facts.address() != known).await);
-    }
 }
 
 impl Server {

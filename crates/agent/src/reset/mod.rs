@@ -81,7 +81,7 @@ pub struct Found {
     pub persistent: Option<PathBuf>,
     /// Foreign files and mounts in the folder, which are kept.
     pub strangers: Vec<PathBuf>,
-    /// Processes that serve Ingresses, also without an agent.
+    /// Processes that serve Ingresses, names and mutual TLS, also without an agent.
     pub proxies: Vec<i32>,
     /// Whose network in the kernel goes: `CLUSTER/NODE` of the folder.
     pub owners: BTreeSet<String>,
@@ -176,7 +176,7 @@ impl Reset {
         }
         if !found.proxies.is_empty() {
             proxies::end(&self.data_dir).await.map_err(ResetError::Left)?;
-            told("the proxy for Ingresses ended".to_owned());
+            told("the proxies ended".to_owned());
         }
         for owner in &found.owners {
             let gone = Kernel::new().tear_down(owner).await;

@@ -1,4 +1,4 @@
-//! The proxies for Ingresses of a data folder: they go on without an agent, and have its path on their command line.
+//! The proxies for Ingresses and the netd of a data folder: they go on without an agent, and have its path on their command line.
 
 use std::{fs, path::Path, time::Duration};
 
@@ -21,7 +21,9 @@ pub(super) fn running(data_dir: &Path) -> Vec<i32> {
 }
 
 fn is_proxy(id: i32, data_dir: &Path) -> bool {
-    let sockets = [data_dir.to_owned(), data_dir.join("agent")].map(|folder| socket(&folder));
+    let sockets = [data_dir.to_owned(), data_dir.join("agent")]
+        .map(|folder| [socket(&folder), skep_netd::socket(&folder)])
+        .concat();
     let line = fs::read(format!("/proc/{id}/cmdline")).unwrap_or_default();
     let words: Vec<&str> = line
         .split(|byte| *byte == 0)
@@ -29,7 +31,7 @@ fn is_proxy(id: i32, data_dir: &Path) -> bool {
         .collect();
     let has_socket =
         |pair: &[&str]| pair[0] == "--socket" && sockets.iter().any(|socket| *socket == Path::new(pair[1]));
-    words.get(1) == Some(&"ingress") && words.windows(2).any(has_socket)
+    matches!(words.get(1), Some(&("ingress" | "netd"))) && words.windows(2).any(has_socket)
 }
 
 /// Ends them at once: there are no pods any more that could answer.
@@ -44,9 +46,7 @@ pub(super) async fn end(data_dir: &Path) -> Result<(), Vec<String>> {
             return Ok(());
         }
         if begin.elapsed() > EXIT_TIMEOUT {
-            let left = left
-                .iter()
-                .map(|id| format!("the proxy for Ingresses is left: process {id}"));
+            let left = left.iter().map(|id| format!("a proxy is left: process {id}"));
             return Err(left.collect());
         }
         for id in left {

@@ -106,8 +106,10 @@ async fn remove_unused_network(parts: &Parts) {
     let is_there = match parts.addresses.bridge() {
         Bridge::Untried | Bridge::Failed(_) => false,
         Bridge::Ready => parts.addresses.borrowed_network().is_none(),
-        // The proxy for Ingresses goes on, and reaches the pods of other nodes.
-        Bridge::Replaced | Bridge::ReplacementFailed(_) => parts.ingress.status().is_none(),
+        // The proxy for Ingresses and announced addresses go on, and lead to the pods of other nodes.
+        Bridge::Replaced | Bridge::ReplacementFailed(_) => {
+            parts.ingress.status().is_none() && parts.addresses.announced().is_empty()
+        }
     };
     if !is_there {
         return;
@@ -120,6 +122,8 @@ async fn remove_unused_network(parts: &Parts) {
             return Ok(());
         }
         if parts.config.connects_pods() {
+            // Without its socket, netd ends.
+            drop(std::fs::remove_file(skep_netd::socket(&parts.config.data_dir)));
             return parts.network.tear_down(&parts.identity.owner()).await;
         }
         let removed = parts.runtime.remove_network(&parts.addresses.bridge_name()).await;

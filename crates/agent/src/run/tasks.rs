@@ -21,7 +21,7 @@ use crate::{
     images::{exchange, gc, registry},
     local,
     membership::Membership,
-    network::{self, Commands, NetworkManager, balancer, ingress, mesh, sweep_connections},
+    network::{self, Commands, NetworkManager, ingress, netd, sweep_connections},
     node::NodeIdentity,
     pods::{manager::Manager, probe::Prober},
     runtime::Runtime,
@@ -89,7 +89,7 @@ pub(super) async fn start(
     let attached = exchange::attach(config, machine, link, exchange, membership.as_deref());
     spawn(tasks, "image exchange", attached);
     if config.connects_pods() {
-        parts.spawn_network(tasks, commands, membership.clone());
+        parts.spawn_network(tasks, commands, membership.as_deref());
     }
     spawn(tasks, "session", session.run());
     spawn(tasks, "manager", manager.run(assignments, engine_news, evictions));
@@ -136,7 +136,7 @@ pub(super) async fn start(
 }
 
 impl Parts {
-    fn spawn_network(&self, tasks: &mut Tasks, commands: Commands, membership: Option<Arc<Membership>>) {
+    fn spawn_network(&self, tasks: &mut Tasks, commands: Commands, membership: Option<&Membership>) {
         let handles = handles!(self => network::Handles {
             config, identity, machine, addresses, events, outbox, link, checkpoint, network, ingress;
             leftovers: self.leftovers(),
@@ -149,11 +149,16 @@ impl Parts {
                 handles!(self => ingress::Handles { config, health, events, outbox, network, ingress });
             spawn(tasks, "ingress", ingress::supervise(handles, config));
         }
-        let handles =
-            handles!(self => balancer::Handles { config, machine, addresses, outbox, link, network });
-        spawn(tasks, "load balancer", balancer::run(handles, membership));
-        let handles = handles!(self => mesh::Handles { config, events, link, checkpoint, network });
-        spawn(tasks, "mesh", mesh::run(handles));
+        let handles = handles!(self => netd::Handles {
+            config, machine, addresses, events, outbox, link, checkpoint, network
+        });
+        let tls = membership.map(|membership| membership.tls().clone());
+        spawn(
+            tasks,
+            "mesh certificates",
+            netd::renew_certificates(handles.clone()),
+        );
+        spawn(tasks, "netd", netd::supervise(handles, tls.unwrap_or_default()));
     }
 
     fn spawn_membership(&self, tasks: &mut Tasks, membership: Arc<Membership>) {

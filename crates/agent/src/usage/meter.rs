@@ -121,7 +121,7 @@ impl<'a> Meter<'a> {
             let pod = pods.entry(&run.pod_uid).or_insert_with(|| PodUsage {
                 uid: run.pod_uid.clone(),
                 volume_bytes: disk.volumes.get(&run.pod_uid).copied().unwrap_or(0),
-                flows: self.handles.network.mesh.flows(&run.pod_uid),
+                flows: self.handles.network.netd.flows(&run.pod_uid),
                 ..PodUsage::default()
             });
             pod.network = pod.network.or(latest.network());

@@ -42,6 +42,7 @@ pub(crate) mod invite;
 pub(crate) mod label;
 pub(crate) mod logs;
 pub(crate) mod member;
+pub(crate) mod netd;
 mod new_container;
 pub(crate) mod node;
 pub(crate) mod patch;
@@ -125,6 +126,7 @@ pub(crate) async fn run(command: Command, ctx: &Context) -> anyhow::Result<ExitC
         Command::Get(args) => get::run(*args, ctx).await,
         Command::Image(args) => Box::pin(image::run(*args, ctx)).await,
         Command::Ingress(args) => ingress::run(args).await,
+        Command::Netd(args) => netd::run(args).await,
         Command::ApiAddress(args) => api_address::run(args, ctx).await,
         Command::Invite(args) => invite::run(args, ctx).await,
         Command::Install(args) => install::run(&args),

@@ -26,6 +26,7 @@ const OWN: &[&str] = &[
     "skep_exchange",
     "skep_registry",
     "skep_mesh",
+    "skep_netd",
     "skep_cli",
 ];
 
@@ -41,6 +42,8 @@ pub(crate) fn start(level: &str) -> anyhow::Result<()> {
             std::io::stderr().is_terminal()
                 && std::env::var_os("NO_COLOR").is_none_or(|value| value.is_empty()),
         )
+        // Once nobody reads standard error, reporting that there would panic.
+        .log_internal_errors(false)
         .with_target(false);
     tracing_subscriber::registry()
         .with(events)

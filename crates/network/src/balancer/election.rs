@@ -155,6 +155,13 @@ impl Election {
         contradicts
     }
 
+    /// Goes on announcing the addresses that the previous process of this node has won, as far as it still may.
+    pub fn resume(&mut self, addresses: &[Ipv4Addr]) {
+        for (address, contest) in &mut self.contests {
+            contest.is_announced |= addresses.contains(address) && contest.due(self.standing).is_some();
+        }
+    }
+
     /// Begins to announce the addresses that no other node does.
     pub fn decide(&mut self, now: Instant) {
         for contest in self.contests.values_mut() {

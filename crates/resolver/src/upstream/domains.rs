@@ -8,7 +8,7 @@ use std::{
 const DNS_PORT: u16 = 53;
 
 /// The name servers of a domain and all names below it, written `corp.example=10.0.0.1,10.0.0.2:5353`.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 pub struct DomainServers {
     /// The domain, in lower case, without a final dot.
     pub domain: String,

@@ -3,6 +3,7 @@
 #![expect(clippy::unwrap_used, reason = "a test that fails says where")]
 
 mod identities;
+mod restarts;
 mod site;
 mod sockets;
 
@@ -25,7 +26,10 @@ fn a_labelled_namespace_has_mutual_tls() {
     identities::nodes_get_the_certificates_of_their_own_pods_only(&site);
     identities::a_certificate_counts_only_at_the_address_of_its_pod(&site);
     identities::certificates_follow_a_new_ca(&site);
-    an_agent_restarts_without_a_server(&mut site);
+    restarts::nothing_is_lost_when_agents_end_and_start(&mut site);
+    restarts::a_replaced_process_follows_the_strict_mode(&mut site);
+    restarts::a_netd_that_crashes_is_started_again(&site);
+    restarts::an_agent_starts_without_a_server(&mut site);
     removing_the_label_breaks_nothing(&site);
 }
 
@@ -171,21 +175,6 @@ spec:
     until("the policy is gone", || {
         site.client.echo(site.web.port(PERMISSIVE)).is_ok()
     });
-}
-
-fn an_agent_restarts_without_a_server(site: &mut Site) {
-    site.cluster.agents[1].stop();
-    assert!(
-        site.outsider.echo(site.web.port(ECHO)).is_err(),
-        "plaintext passes without an agent"
-    );
-    site.cluster.servers[0].stop();
-    site.cluster.start_agent(1, &site.machines[1]);
-    until("the agent serves from its checkpoint", || {
-        site.is_encrypted() == Some(true)
-    });
-    site.cluster.start_server(0, &site.machines[0]);
-    site.cluster.wait_for_voters(1);
 }
 
 fn removing_the_label_breaks_nothing(site: &Site) {

@@ -159,7 +159,7 @@ pub(crate) fn ready(cluster: &ControlPlane, machine: &Machine, namespace: &str, 
 
 fn end(pid: u32, address: &str) -> End {
     End {
-        namespace: Namespace::of_process(pid).unwrap(),
+        namespace: Namespace::of_process(pid).unwrap().into(),
         address: address.parse().unwrap(),
     }
 }

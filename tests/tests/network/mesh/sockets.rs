@@ -4,6 +4,7 @@ use std::{
     fs::File,
     io::{self, Read, Write},
     net::{IpAddr, Shutdown, SocketAddr, TcpListener, TcpStream},
+    sync::Arc,
     thread,
     time::Duration,
 };
@@ -19,8 +20,9 @@ const GREETING_BYTES: usize = 15;
 const TIMEOUT: Duration = Duration::from_secs(30);
 
 /// A pod or a machine.
+#[derive(Clone)]
 pub(crate) struct End {
-    pub(crate) namespace: Namespace,
+    pub(crate) namespace: Arc<Namespace>,
     pub(crate) address: IpAddr,
 }
 

@@ -4,7 +4,7 @@ use std::{net::Ipv4Addr, sync::Arc, time::Duration};
 
 use skep_dataplane::{Error, NodeNetwork};
 
-use super::{NetworkManager, REPAIR_EVERY};
+use super::NetworkManager;
 use crate::{
     engine::leftovers,
     network::{api_proxy::ApiProxy, mesh_error, overlap},
@@ -35,7 +35,7 @@ impl NetworkManager {
             overlap::report(&self.handles.events, &self.handles.network, &node).await;
         }
         self.start_api_proxy(&node).await;
-        self.handles.network.mesh.prepare(node.pods.address);
+        self.handles.network.netd.prepare(node.pods.address);
         self.is_prepared = true;
         Ok(())
     }
@@ -58,21 +58,19 @@ impl NetworkManager {
         }
     }
 
-    /// Starts the proxies for mutual TLS that the facts call for.
+    /// Starts the proxy for mutual TLS of the node's own processes, if the facts call for it.
     pub(super) async fn follow_mesh(&mut self, block: &str) -> Result<(), Error> {
         let network = &self.handles.network;
-        if !network.mesh.reconcile().await {
-            self.repair.set(REPAIR_EVERY);
+        if !network.planner().lacks_mesh_proxy() {
+            return Ok(());
         }
-        if network.planner().lacks_mesh_proxy() {
-            let gateway = self.node(block).pods.address;
-            let started = network
-                .mesh
-                .start_node_proxy(&*network.dataplane, &self.handles.config.node_name);
-            if let Some(port) = started.await.map_err(mesh_error)? {
-                network.change().set_mesh_proxy(gateway, port);
-            }
+        // A simulated network carries no connections.
+        if let Ok(None) = network.dataplane.listen((Ipv4Addr::LOCALHOST, 0).into()).await {
+            return Ok(());
         }
+        let port = network.netd.start_node_proxy().await.map_err(mesh_error)?;
+        let gateway = self.node(block).pods.address;
+        network.change().set_mesh_proxy(gateway, port);
         Ok(())
     }
 

@@ -3,51 +3,46 @@
 use std::{
     collections::{BTreeMap, BTreeSet},
     net::Ipv4Addr,
-    sync::Arc,
-    time::Duration,
 };
 
-use skep_api::ObjectKey;
+use skep_api::{ObjectKey, Service};
 use skep_network::balancer::{Election, INTERVAL, Standing, watches};
-use skep_proto::EventReport;
+use skep_sys::Locked;
 use tokio::{
     sync::watch,
     time::{Instant, MissedTickBehavior, interval, sleep_until},
 };
 
 use super::{
-    Handles,
+    Balancer,
     addresses::{Addresses, Conflict},
     change,
     heartbeats::Heartbeats,
 };
-use crate::{
-    clock,
-    membership::Membership,
-    node::{Bridge, link::LinkState},
-};
+use crate::{Subject, node::Node};
 
 /// Without a server for longer than this, the node leaves addresses to others.
-const STALE_AFTER: Duration = Duration::from_secs(30);
+const STALE_AFTER_SECONDS: u64 = 30;
 
-pub(super) struct Announcer {
-    handles: Arc<Handles>,
-    known: watch::Receiver<u64>,
+pub(super) struct Announcer<'a> {
+    balancer: &'a Balancer,
+    node: &'a Node,
+    known: watch::Receiver<()>,
     election: Election,
     addresses: Addresses,
-    heartbeats: Heartbeats,
+    heartbeats: Heartbeats<'a>,
 }
 
-impl Announcer {
-    pub(super) fn new(handles: Arc<Handles>, membership: Option<Arc<Membership>>, own: Ipv4Addr) -> Self {
-        let mut known = handles.network.known();
-        known.mark_changed();
+impl<'a> Announcer<'a> {
+    pub(super) fn new(balancer: &'a Balancer, own: Ipv4Addr) -> Self {
+        let node = &*balancer.node;
         Self {
-            known,
-            election: Election::new(&handles.config.node_name),
+            balancer,
+            node,
+            known: node.changes.subscribe(),
+            election: Election::new(&node.name),
             addresses: Addresses::new(own),
-            heartbeats: Heartbeats::new(membership, own),
-            handles,
+            heartbeats: Heartbeats::new(&balancer.tls, &node.sockets, own),
         }
     }
 
@@ -55,6 +50,11 @@ impl Announcer {
         let mut tick = interval(INTERVAL);
         tick.set_missed_tick_behavior(MissedTickBehavior::Delay);
         let mut looked = Instant::now();
+        self.look();
+        self.tick();
+        self.election
+            .resume(&std::mem::take(&mut *self.balancer.announced.locked()));
+        self.settle();
         loop {
             let due = self.election.due();
             tokio::select! {
@@ -77,7 +77,18 @@ impl Announcer {
 
     /// Looks at who watches which address.
     fn look(&mut self) {
-        let watches = self.handles.network.look(watches);
+        let mut watches = watches(&self.node.known().facts);
+        if self.node.state().agent_lost.is_some() {
+            // The agent itself relays connections to the API.
+            let of_api = watches
+                .values_mut()
+                .filter(|watch| watch.services.contains(&Service::api_key()));
+            of_api.for_each(|watch| {
+                watch
+                    .candidates
+                    .retain(|candidate| candidate.node != self.node.name);
+            });
+        }
         self.election.watch(watches, Instant::now().into_std());
         self.addresses
             .watch(self.election.watched().map(|(address, _)| address));
@@ -98,16 +109,17 @@ impl Announcer {
 
     fn standing(&mut self) -> Standing {
         let is_connected = self.addresses.is_connected(self.heartbeats.peers());
-        if self.handles.addresses.bridge() != Bridge::Replaced {
+        let state = self.node.state();
+        if !state.is_ready() {
             return Standing::NotReady;
         }
-        if !self.heartbeats.open() || !is_connected {
+        if !self.heartbeats.open() || !is_connected || state.is_abandoned() {
             return Standing::CutOff;
         }
-        match self.handles.link.state() {
-            LinkState::CutOff { since, .. } if clock::now().since(since) >= STALE_AFTER => Standing::Stale,
-            _ => Standing::Ready,
+        if state.standing.offline_seconds >= STALE_AFTER_SECONDS {
+            return Standing::Stale;
         }
+        Standing::Ready
     }
 
     /// Tells the nodes that watch the announced addresses.
@@ -136,7 +148,7 @@ impl Announcer {
         self.heartbeats.send(&self.election, &ended, true);
         for (address, services) in &announced {
             if self.addresses.begin(*address) {
-                let node = &self.handles.config.node_name;
+                let node = &self.node.name;
                 self.event(
                     services,
                     false,
@@ -145,9 +157,9 @@ impl Announcer {
                 );
             }
         }
-        let announced = announced.keys().map(ToString::to_string).collect();
+        let announced = announced.keys().copied().collect();
         self.tell();
-        self.handles.addresses.set_announced(announced);
+        self.balancer.set_announced(announced);
     }
 
     fn report(&self, conflict: &Conflict) {
@@ -167,24 +179,18 @@ impl Announcer {
 
     fn event(&self, services: &[ObjectKey], warning: bool, reason: &str, message: &str) {
         for service in services {
-            tracing::info!(%service, reason, "{message}");
-            self.handles.outbox.event(EventReport {
-                kind: "Service".to_owned(),
-                namespace: service.namespace.clone(),
-                name: service.name.clone(),
-                warning,
-                reason: reason.to_owned(),
-                message: message.to_owned(),
-                time_millis: clock::now().as_millis(),
-                ..EventReport::default()
-            });
+            let subject = Subject::Service(service.namespace.clone(), service.name.clone());
+            self.node.event(subject, warning, reason, message.to_owned());
         }
     }
 }
 
-/// An agent that ends does not let others wait.
-impl Drop for Announcer {
+/// A process that ends without a successor does not let other nodes wait.
+impl Drop for Announcer<'_> {
     fn drop(&mut self) {
+        if self.node.state().is_replaced {
+            return;
+        }
         let announced: Vec<Ipv4Addr> = self.addresses.announced().collect();
         self.heartbeats.send(&self.election, &announced, true);
     }

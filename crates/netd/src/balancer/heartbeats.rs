@@ -1,4 +1,4 @@
-//! Heartbeats between the agents of nodes: signed datagrams.
+//! Heartbeats between nodes: signed datagrams.
 //!
 //! Only machines of the cluster can sign one, and a recorded one is not accepted again. So whoever can merely send packets to the
 //! nodes can neither stop an address from moving nor take it away.
@@ -6,23 +6,25 @@
 use std::{
     collections::{BTreeMap, BTreeSet},
     net::{IpAddr, Ipv4Addr, UdpSocket as StdSocket},
-    sync::Arc,
+    os::fd::AsFd,
+    time::SystemTime,
 };
 
+use skep_api::Time;
 use skep_network::balancer::{Election, Heartbeat, Runs};
-use skep_trust::Identity;
+use skep_trust::{Identity, Tls};
 use tokio::net::UdpSocket;
 
-use crate::{clock, membership::Membership};
+use crate::sockets::{Group, Sockets};
 
 /// The longest datagram: the most addresses, a certificate and a signature.
 const BYTES_MAX: usize = 4096;
 
-pub(super) struct Heartbeats {
-    /// A machine without certificates is a cluster of its own.
-    membership: Option<Arc<Membership>>,
+pub(super) struct Heartbeats<'a> {
+    tls: &'a Tls,
+    sockets: &'a Sockets,
     own: Ipv4Addr,
-    socket: Option<UdpSocket>,
+    socket: Option<(UdpSocket, Group)>,
     has_warned: bool,
     /// Names of the other candidates, by address.
     peers: BTreeMap<Ipv4Addr, String>,
@@ -33,13 +35,14 @@ pub(super) struct Heartbeats {
     pub(super) is_stale: bool,
 }
 
-impl Heartbeats {
+impl<'a> Heartbeats<'a> {
     /// The UDP port of every node.
     pub(super) const PORT: u16 = 7445;
 
-    pub(super) fn new(membership: Option<Arc<Membership>>, own: Ipv4Addr) -> Self {
+    pub(super) fn new(tls: &'a Tls, sockets: &'a Sockets, own: Ipv4Addr) -> Self {
         Self {
-            membership,
+            tls,
+            sockets,
             own,
             socket: None,
             has_warned: false,
@@ -68,9 +71,14 @@ impl Heartbeats {
             return true;
         }
         let open = || {
-            let socket = StdSocket::bind((self.own, Self::PORT))?;
+            let name = format!("heartbeats {}", self.own);
+            let socket = match self.sockets.take(&name) {
+                Some([socket]) => socket.into(),
+                None => StdSocket::bind((self.own, Self::PORT))?,
+            };
             socket.set_nonblocking(true)?;
-            UdpSocket::from_std(socket)
+            let group = self.sockets.keep(name, &[socket.as_fd()])?;
+            UdpSocket::from_std(socket).map(|socket| (socket, group))
         };
         match open() {
             Ok(socket) => self.socket = Some(socket),
@@ -85,7 +93,7 @@ impl Heartbeats {
 
     /// Waits for the next heartbeat of another node.
     pub(super) async fn next(&mut self) -> (String, Heartbeat) {
-        let (Some(socket), Some(membership)) = (&self.socket, &self.membership) else {
+        let Some((socket, _)) = &self.socket else {
             return std::future::pending().await;
         };
         let mut buffer = [0; BYTES_MAX];
@@ -99,7 +107,7 @@ impl Heartbeats {
             let Some(peer) = self.peers.get(&from) else {
                 continue;
             };
-            let verified = membership.tls().verify(&buffer[..length], clock::now());
+            let verified = self.tls.verify(&buffer[..length], now());
             let Ok((Identity::Node { name }, message)) = verified else {
                 tracing::debug!(%from, "a heartbeat was refused");
                 continue;
@@ -115,7 +123,7 @@ impl Heartbeats {
     /// Tells the nodes that watch these addresses that this one announces them, or does not any more. What cannot be sent is
     /// lost: the next heartbeat follows.
     pub(super) fn send(&mut self, election: &Election, addresses: &[Ipv4Addr], is_release: bool) {
-        let (Some(socket), Some(membership)) = (&self.socket, &self.membership) else {
+        let Some((socket, _)) = &self.socket else {
             return;
         };
         for addresses in addresses.chunks(Heartbeat::ADDRESSES_MAX) {
@@ -132,11 +140,16 @@ impl Heartbeats {
                 is_release,
                 addresses: addresses.to_vec(),
             };
-            if let Some(signed) = membership.tls().sign(&heartbeat.encode()) {
+            if let Some(signed) = self.tls.sign(&heartbeat.encode()) {
                 for other in others {
                     drop(socket.try_send_to(&signed, (other, Self::PORT).into()));
                 }
             }
         }
     }
+}
+
+fn now() -> Time {
+    let since_epoch = SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default();
+    Time::from_millis(0).plus(since_epoch)
 }

@@ -1,7 +1,7 @@
 //! The health checks of Services with `externalTrafficPolicy: Local`: balancers outside of the cluster ask which nodes have
 //! endpoints.
 
-use std::{collections::BTreeMap, future::ready, io, net::Ipv4Addr, sync::Arc, time::Duration};
+use std::{collections::BTreeMap, future::ready, io, net::Ipv4Addr, os::fd::AsFd, sync::Arc, time::Duration};
 
 use bytes::Bytes;
 use http::{Response, StatusCode, header};
@@ -9,15 +9,15 @@ use http_body_util::Full;
 use serde_json::json;
 use skep_api::{ObjectKey, Service};
 use skep_http::Limits;
-use skep_network::balancer::local_endpoints;
+use skep_network::{balancer::local_endpoints, facts::Facts};
 use tokio::{
     net::TcpListener,
     task::JoinSet,
     time::{Instant, timeout},
 };
 
-use super::{Handles, change};
-use crate::{network::Network, node::Bridge};
+use super::change;
+use crate::{node::Node, sockets::Group};
 
 /// For each port.
 const LIMITS: Limits = Limits {
@@ -29,21 +29,21 @@ const LIMITS: Limits = Limits {
 /// The interval at which a port that another program has is tried again.
 const RETRY_EVERY: Duration = Duration::from_secs(5);
 
-/// Serves the health check ports of all Services, as long as the agent runs.
-pub(super) async fn serve(handles: Arc<Handles>) {
-    let mut known = handles.network.known();
+/// Serves the health check ports of all Services, for ever.
+pub(super) async fn serve(node: &Arc<Node>) {
+    let mut known = node.changes.subscribe();
     let mut ports: BTreeMap<u16, (ObjectKey, JoinSet<()>)> = BTreeMap::new();
     let mut refused: BTreeMap<u16, ObjectKey> = BTreeMap::new();
     loop {
         let looked = Instant::now();
-        let wanted = wanted(&handles.network);
+        let wanted = wanted(&node.known().facts);
         ports.retain(|port, (service, _)| wanted.get(port) == Some(service));
         refused.retain(|port, service| wanted.get(port) == Some(service));
         for (port, service) in wanted {
             if ports.contains_key(&port) {
                 continue;
             }
-            match open(&handles, port, &service).await {
+            match open(node, port, &service).await {
                 Ok(server) => {
                     refused.remove(&port);
                     ports.insert(port, (service, server));
@@ -66,37 +66,34 @@ pub(super) async fn serve(handles: Arc<Handles>) {
 }
 
 /// The Services that have a port for health checks.
-fn wanted(network: &Network) -> BTreeMap<u16, ObjectKey> {
-    network.look(|facts| {
-        let services = facts.list::<Service>(None);
-        let checked = services.filter(|(_, service)| service.needs_health_check_port());
-        checked
-            .filter_map(|(key, service)| {
-                let port = u16::try_from(service.spec.health_check_node_port).ok()?;
-                (port != 0).then(|| (port, key.clone()))
-            })
-            .collect()
-    })
+pub(super) fn wanted(facts: &Facts) -> BTreeMap<u16, ObjectKey> {
+    let services = facts.list::<Service>(None);
+    let checked = services.filter(|(_, service)| service.needs_health_check_port());
+    checked
+        .filter_map(|(key, service)| {
+            let port = u16::try_from(service.spec.health_check_node_port).ok()?;
+            (port != 0).then(|| (port, key.clone()))
+        })
+        .collect()
 }
 
-async fn open(handles: &Arc<Handles>, port: u16, service: &ObjectKey) -> io::Result<JoinSet<()>> {
-    let listener = TcpListener::bind((Ipv4Addr::UNSPECIFIED, port)).await?;
+async fn open(node: &Arc<Node>, port: u16, service: &ObjectKey) -> io::Result<JoinSet<()>> {
+    let name = format!("health {port}");
+    let listener = match node.sockets.take(&name) {
+        Some([socket]) => TcpListener::from_std(socket.into())?,
+        None => TcpListener::bind((Ipv4Addr::UNSPECIFIED, port)).await?,
+    };
+    let group = node.sockets.keep(name, &[listener.as_fd()])?;
     let mut server = JoinSet::new();
-    server.spawn(accept(listener, Arc::clone(handles), service.clone()));
+    server.spawn(accept(listener, group, Arc::clone(node), service.clone()));
     Ok(server)
 }
 
-async fn accept(listener: TcpListener, handles: Arc<Handles>, service: ObjectKey) {
+async fn accept(listener: TcpListener, _group: Group, node: Arc<Node>, service: ObjectKey) {
     let served = skep_http::serve(listener, LIMITS, move |_| {
-        let node = &handles.config.node_name;
-        let count = handles
-            .network
-            .look(|facts| local_endpoints(facts, &service, node));
-        ready(answer(
-            &service,
-            count,
-            handles.addresses.bridge() == Bridge::Replaced,
-        ))
+        let count = local_endpoints(&node.known().facts, &service, &node.name);
+        let state = node.state();
+        ready(answer(&service, count, state.is_ready() && !state.is_abandoned()))
     });
     match served.await {}
 }

@@ -8,19 +8,19 @@ use std::{
 };
 
 use futures::future::join_all;
-use serde::{Deserialize, Serialize};
 use skep_api::mtls::SpiffeId;
 use skep_grpc::mesh_client::MeshClient;
+use skep_netd::{Certificate, Order};
 use skep_proto::MeshCertificateRequest;
 use skep_sys::{Backoff, Locked};
-use skep_trust::{Bundle, KeyPairFile, TrustError, WorkloadTls};
+use skep_trust::KeyPairFile;
 use tokio::{
     sync::Notify,
     time::{Instant, sleep, timeout},
 };
 use tonic::Status;
 
-use super::{Context, Handles};
+use super::Handles;
 use crate::node::{Connection, link::Upstream};
 
 /// By the monotonic clock: the node's date may be wrong.
@@ -38,40 +38,34 @@ const CALL_TIMEOUT: Duration = Duration::from_secs(15);
 #[derive(Default)]
 pub(super) struct Certificates {
     slots: Mutex<BTreeMap<SpiffeId, Arc<Slot>>>,
+    /// The slots of the identities that netd needs.
+    used: Mutex<Vec<Arc<Slot>>>,
     wanted: Notify,
 }
 
 /// The certificate of one identity; renewed while a reference to it is held.
-pub(super) struct Slot {
+struct Slot {
     id: SpiffeId,
     current: Mutex<Option<Current>>,
 }
 
 struct Current {
-    tls: WorkloadTls,
-    stored: Stored,
+    stored: Certificate,
     /// When it was issued, and the CAs that the session had announced; `None` for one from the checkpoint.
     issued: Option<(Instant, Arc<str>)>,
 }
 
-/// Key, chain and bundle are in PEM.
-#[derive(Clone, Serialize, Deserialize)]
-struct Stored {
-    id: String,
-    key: String,
-    chain: String,
-    bundle: String,
-}
-
 /// Runs for ever; without certificates, it sets no timer.
-pub(super) async fn keep(handles: &Handles, context: &Context) {
-    let (certificates, mut upstream) = (&context.certificates, handles.link.upstream());
+pub(crate) async fn renew_certificates(handles: Arc<Handles>) {
+    let netd = &handles.network.netd;
+    let (certificates, mut upstream) = (&netd.certificates, handles.link.upstream());
     certificates.restore(&handles.checkpoint.take_mesh());
-    context.changes.send_replace(());
+    let publish = || netd.send(&Order::Certificates(certificates.stored()));
+    publish();
     let (mut retry, mut pruned) = (Backoff::new(RETRY_MIN, RETRY_MAX), Instant::now());
     loop {
         let session = upstream.borrow_and_update().clone();
-        let renewed = renew_due(context, &handles.config.node_name, session).await;
+        let renewed = renew_due(certificates, &handles.config.node_name, session).await;
         let mut has_changed = renewed.contains(&true);
         // Without a server, a certificate that is needed again could not be replaced.
         if pruned.elapsed() >= CHECK_EVERY && handles.link.is_up() {
@@ -79,6 +73,7 @@ pub(super) async fn keep(handles: &Handles, context: &Context) {
             pruned = Instant::now();
         }
         if has_changed {
+            publish();
             handles.checkpoint.put_mesh(&certificates.stored());
         }
         let has_failed = renewed.contains(&false);
@@ -99,15 +94,14 @@ pub(super) async fn keep(handles: &Handles, context: &Context) {
 }
 
 /// Returns whether each renewal has succeeded.
-async fn renew_due(context: &Context, node: &str, session: Upstream) -> Vec<bool> {
+async fn renew_due(certificates: &Certificates, node: &str, session: Upstream) -> Vec<bool> {
     let (Some(connection), cas) = (&session.connection, &session.ca_bundle) else {
         return Vec::new();
     };
-    let renewals = context.certificates.due(cas).into_iter().map(|slot| async move {
+    let renewals = certificates.due(cas).into_iter().map(|slot| async move {
         let renewed = slot.renew(connection.clone(), node, Arc::clone(cas)).await;
-        match &renewed {
-            Ok(()) => context.changes.send_replace(()),
-            Err(status) => tracing::warn!(id = %slot.id, why = status.message(), "cannot get a certificate"),
+        if let Err(status) = &renewed {
+            tracing::warn!(id = %slot.id, why = status.message(), "cannot get a certificate");
         }
         renewed.is_ok()
     });
@@ -115,7 +109,15 @@ async fn renew_due(context: &Context, node: &str, session: Upstream) -> Vec<bool
 }
 
 impl Certificates {
-    pub(super) fn slot(&self, id: SpiffeId) -> Arc<Slot> {
+    /// Renews the certificates of these SPIFFE ids from now on, and no others.
+    pub(super) fn want(&self, ids: &[String]) {
+        let ids = ids.iter().filter_map(|id| SpiffeId::parse(id));
+        let slots = ids.map(|id| self.slot(id)).collect();
+        *self.used.locked() = slots;
+        self.wanted.notify_one();
+    }
+
+    fn slot(&self, id: SpiffeId) -> Arc<Slot> {
         let mut slots = self.slots.locked();
         let slot = slots.entry(id.clone()).or_insert_with(|| {
             Arc::new(Slot {
@@ -123,21 +125,7 @@ impl Certificates {
                 current: Mutex::default(),
             })
         });
-        self.wanted.notify_one();
         Arc::clone(slot)
-    }
-
-    pub(super) fn tls(&self, id: &SpiffeId) -> Option<WorkloadTls> {
-        Some(
-            self.slots
-                .locked()
-                .get(id)?
-                .current
-                .locked()
-                .as_ref()?
-                .tls
-                .clone(),
-        )
     }
 
     fn due(&self, cas: &str) -> Vec<Arc<Slot>> {
@@ -158,7 +146,7 @@ impl Certificates {
             > 0
     }
 
-    fn stored(&self) -> Vec<Stored> {
+    pub(super) fn stored(&self) -> Vec<Certificate> {
         let slots = self.slots.locked();
         slots
             .values()
@@ -168,13 +156,9 @@ impl Certificates {
 
     /// Unreadable certificates are requested again.
     fn restore(&self, document: &[u8]) {
-        for stored in serde_json::from_slice::<Vec<Stored>>(document).unwrap_or_default() {
-            if let (Some(id), Ok(tls)) = (SpiffeId::parse(&stored.id), stored.tls()) {
-                *self.slot(id).current.locked() = Some(Current {
-                    tls,
-                    stored,
-                    issued: None,
-                });
+        for stored in serde_json::from_slice::<Vec<Certificate>>(document).unwrap_or_default() {
+            if let (Some(id), Ok(_)) = (SpiffeId::parse(&stored.id), stored.tls()) {
+                *self.slot(id).current.locked() = Some(Current { stored, issued: None });
             }
         }
     }
@@ -198,31 +182,20 @@ impl Slot {
         let answer = answer
             .map_err(|_| Status::deadline_exceeded("the server does not answer"))??
             .into_inner();
-        let stored = Stored {
+        let stored = Certificate {
             id: self.id.to_string(),
             key: key.pem().to_string(),
             chain: answer.chain_pem,
             bundle: answer.ca_bundle_pem,
         };
-        let tls = stored
+        stored
             .tls()
             .map_err(|error| Status::internal(error.to_string()))?;
         *self.current.locked() = Some(Current {
-            tls,
             stored,
             issued: Some((Instant::now(), cas)),
         });
         Ok(())
-    }
-}
-
-impl Stored {
-    fn tls(&self) -> Result<WorkloadTls, TrustError> {
-        WorkloadTls::new(
-            &KeyPairFile::from_pem(&self.key)?,
-            &self.chain,
-            &Bundle::from_pem(&self.bundle)?,
-        )
     }
 }
 

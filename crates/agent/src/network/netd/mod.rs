@@ -1,0 +1,267 @@
+//! The agent's side of `skep netd`, the process that answers names, runs mutual TLS and announces addresses, also without an agent.
+//!
+//! [`Netd`] records what that process has to do, so that [`supervise`] can start one when it is first needed, and again after a
+//! crash.
+
+mod certificates;
+mod process;
+mod supervisor;
+
+use std::{collections::BTreeMap, net::IpAddr, sync::Mutex, time::Duration};
+
+use skep_api::{Kind, Object, ObjectKey, Pod};
+use skep_netd::{Asker, Call, MeshPod, Order, Process, line};
+use skep_network::Planner;
+use skep_proto::Flow;
+use skep_sys::Locked;
+use tokio::{
+    sync::{Notify, mpsc, oneshot},
+    time::timeout,
+};
+
+use self::certificates::Certificates;
+pub(crate) use self::{
+    certificates::renew_certificates,
+    supervisor::{Handles, supervise},
+};
+use super::Member;
+use crate::config::AgentConfig;
+
+/// Covers the start of the process and its takeover.
+const CALL_TIMEOUT: Duration = Duration::from_secs(45);
+
+/// The interface of programs on the node's own network.
+const LOOPBACK: &str = "lo";
+
+/// The orders for the node's netd.
+pub(crate) struct Netd {
+    state: Mutex<State>,
+    /// The process is needed, or the facts for it are complete.
+    wake: Notify,
+    certificates: Certificates,
+}
+
+#[derive(Default)]
+struct State {
+    is_needed: bool,
+    /// Lines for the running process.
+    orders: Option<mpsc::UnboundedSender<Vec<u8>>>,
+    /// The node's address in the pod CIDR.
+    gateway: Option<IpAddr>,
+    /// By the pod's uid, which is empty for the node's own network.
+    askers: BTreeMap<String, Asker>,
+    pods: BTreeMap<String, MeshPod>,
+    node_proxy: Option<Call>,
+    flows: BTreeMap<String, Vec<Flow>>,
+    number: u64,
+    /// Calls without an answer, by number.
+    waiting: BTreeMap<u64, (Call, oneshot::Sender<Result<u16, String>>)>,
+}
+
+impl Netd {
+    pub(super) fn new(config: &AgentConfig) -> Self {
+        let state = State {
+            // That of the previous agent would go on with old facts.
+            is_needed: skep_netd::socket(&config.data_dir).exists(),
+            ..State::default()
+        };
+        Self {
+            state: Mutex::new(state),
+            wake: Notify::new(),
+            certificates: Certificates::default(),
+        }
+    }
+
+    /// Passes on a changed fact. To be called while the planner is locked, as [`Self::remove`] and [`Self::commit`].
+    pub(super) fn put(&self, object: Object) {
+        let mut state = self.state.locked();
+        state.is_needed |= Order::is_balanced(&object);
+        if Order::wants(object.kind()) {
+            state.send(&Order::Put(object));
+        }
+    }
+
+    pub(super) fn remove(&self, kind: Kind, key: ObjectKey) {
+        if Order::wants(kind) {
+            let order = Order::Remove(kind.as_str().to_owned(), key.namespace, key.name);
+            self.state.locked().send(&order);
+        }
+    }
+
+    /// Ends a batch of changes; after a snapshot, passes on all facts.
+    pub(super) fn commit(&self, planner: &Planner, is_snapshot: bool) {
+        let mut state = self.state.locked();
+        match (&state.orders, is_snapshot) {
+            (Some(_), true) => state.send_facts(planner),
+            (Some(_), false) => state.send(&Order::Commit),
+            (None, _) => {
+                state.is_needed |= is_snapshot && skep_netd::has_balancers(planner.facts());
+                self.wake.notify_one();
+            }
+        }
+    }
+
+    /// Sets the node's address in the pod CIDR; required before any proxy starts.
+    pub(super) fn prepare(&self, gateway: IpAddr) {
+        self.state.locked().gateway = Some(gateway);
+    }
+
+    /// Answers the DNS queries of a pod from now on.
+    ///
+    /// # Errors
+    /// In words, if the server cannot listen for it.
+    pub(super) async fn serve(&self, member: &Member) -> Result<(), String> {
+        let (pod, interface) = (&member.pod, &member.interface);
+        let Some(process) = Process::of(interface.pid) else {
+            return Ok(());
+        };
+        self.answer(Asker {
+            uid: pod.metadata.uid.clone(),
+            namespace: pod.metadata.namespace.clone(),
+            name: pod.metadata.name.clone(),
+            searches: pod
+                .spec
+                .dns_config
+                .iter()
+                .flat_map(|config| config.searches.clone())
+                .collect(),
+            process: Some(process),
+            interface: interface.resolver.is_none().then(|| interface.name.clone()),
+        })
+        .await
+    }
+
+    /// Answers programs on the node's own network from now on.
+    ///
+    /// # Errors
+    /// As for a pod.
+    pub(super) async fn serve_node(&self, node_name: &str) -> Result<(), String> {
+        self.answer(Asker {
+            name: node_name.to_owned(),
+            interface: Some(LOOPBACK.to_owned()),
+            ..Asker::default()
+        })
+        .await
+    }
+
+    async fn answer(&self, asker: Asker) -> Result<(), String> {
+        self.state
+            .locked()
+            .askers
+            .insert(asker.uid.clone(), asker.clone());
+        self.call(Call::Answer(asker)).await.map(drop)
+    }
+
+    /// Diverts the connections of a pod while its namespace is labelled; has to succeed before the pod is connected.
+    pub(super) async fn protect(&self, member: &Member) -> Result<(), String> {
+        let Some(process) = Process::of(member.interface.pid) else {
+            return Ok(());
+        };
+        let pod = mesh_pod(&member.pod, process, member.interface.address, self.gateway()?);
+        self.state.locked().pods.insert(pod.uid.clone(), pod.clone());
+        self.call(Call::Protect(pod)).await.map(drop)
+    }
+
+    /// Starts the proxy of the node's processes, and returns its port on loopback.
+    pub(super) async fn start_node_proxy(&self) -> Result<u16, String> {
+        let gateway = self.gateway()?;
+        let port = self.call(Call::NodeProxy { gateway, port: 0 }).await?;
+        self.state.locked().node_proxy = Some(Call::NodeProxy { gateway, port });
+        Ok(port)
+    }
+
+    pub(super) fn leave(&self, uid: &str) {
+        let mut state = self.state.locked();
+        state.askers.remove(uid);
+        state.pods.remove(uid);
+        state.flows.remove(uid);
+        state.send(&Order::Leave(uid.to_owned()));
+    }
+
+    /// The traffic that a pod's proxy had counted at its last report.
+    pub(crate) fn flows(&self, uid: &str) -> Vec<Flow> {
+        self.state.locked().flows.get(uid).cloned().unwrap_or_default()
+    }
+
+    fn gateway(&self) -> Result<IpAddr, String> {
+        let gateway = self.state.locked().gateway;
+        gateway.ok_or_else(|| skep_dataplane::Error::Unprepared.to_string())
+    }
+
+    fn send(&self, order: &Order) {
+        self.state.locked().send(order);
+    }
+
+    async fn call(&self, call: Call) -> Result<u16, String> {
+        let (sender, answer) = oneshot::channel();
+        let number = {
+            let mut state = self.state.locked();
+            state.number += 1;
+            let number = state.number;
+            state.send(&Order::Call(number, call.clone()));
+            state.waiting.insert(number, (call, sender));
+            state.is_needed = true;
+            number
+        };
+        self.wake.notify_one();
+        let answer = timeout(CALL_TIMEOUT, answer).await;
+        self.state.locked().waiting.remove(&number);
+        match answer {
+            Ok(Ok(answer)) => answer,
+            _ => Err("skep netd does not answer; see the agent's log".to_owned()),
+        }
+    }
+}
+
+impl State {
+    fn send(&self, order: &Order) {
+        if let Some(orders) = &self.orders {
+            // The supervisor hears of the process's end.
+            drop(orders.send(line(order)));
+        }
+    }
+
+    fn send_facts(&self, planner: &Planner) {
+        self.send(&Order::Snapshot(planner.settings().clone()));
+        let objects = planner
+            .facts()
+            .objects()
+            .filter(|object| Order::wants(object.kind()));
+        objects.for_each(|object| self.send(&Order::Put(object)));
+        self.send(&Order::Commit);
+    }
+
+    /// Repeats all calls for a new process. Those that nobody waits for have the number 0.
+    fn send_calls(&self) {
+        let askers = self.askers.values().cloned().map(Call::Answer);
+        let pods = self.pods.values().cloned().map(Call::Protect);
+        let done = askers
+            .chain(pods)
+            .chain(self.node_proxy.clone())
+            .map(|call| (0, call));
+        let waiting = self
+            .waiting
+            .iter()
+            .map(|(number, (call, _))| (*number, call.clone()));
+        for (number, call) in done.chain(waiting) {
+            self.send(&Order::Call(number, call));
+        }
+    }
+}
+
+fn mesh_pod(pod: &Pod, process: Process, address: IpAddr, gateway: IpAddr) -> MeshPod {
+    let ports = pod
+        .spec
+        .lasting_containers()
+        .flat_map(|container| &container.ports);
+    MeshPod {
+        uid: pod.metadata.uid.clone(),
+        namespace: pod.metadata.namespace.clone(),
+        name: pod.metadata.name.clone(),
+        account: pod.spec.account_name().to_owned(),
+        process,
+        address,
+        gateway,
+        ports: ports.map(|port| port.container_port).collect(),
+    }
+}

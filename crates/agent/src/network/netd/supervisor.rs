@@ -1,0 +1,250 @@
+//! Starts netd, keeps it informed of the node, and acts on its reports.
+
+use std::{io, sync::Arc, time::Duration};
+
+use skep_netd::{Certificate, Config, Event, Order, Report, Standing, Subject, line};
+use skep_proto::EventReport;
+use skep_sys::{Backoff, Locked};
+use skep_trust::Tls;
+use tokio::{
+    sync::oneshot,
+    task::JoinSet,
+    time::{Instant, MissedTickBehavior, interval, sleep},
+};
+
+use super::{Netd, process::Running};
+use crate::{
+    checkpoint::Checkpoint,
+    clock,
+    config::AgentConfig,
+    network::{Command, Network, refusals::Refusals},
+    node::{Bridge, Events, Link, Machine, Outbox, PodAddresses, link::LinkState},
+};
+
+/// The wait before a process that has ended is started again; it doubles with each.
+const WAIT_MIN: Duration = Duration::from_millis(50);
+const WAIT_MAX: Duration = Duration::from_secs(10);
+
+/// A process that has run for so long has not failed at its start.
+const STABLE_AFTER: Duration = Duration::from_secs(60);
+
+/// The interval at which the node's standing is compared with what netd knows.
+const STANDING_EVERY: Duration = Duration::from_millis(400);
+
+/// The handles used by the supervisor and by certificate renewal.
+pub(crate) struct Handles {
+    pub(crate) config: Arc<AgentConfig>,
+    pub(crate) machine: Arc<Machine>,
+    pub(crate) addresses: Arc<PodAddresses>,
+    pub(crate) events: Arc<Events>,
+    pub(crate) outbox: Arc<Outbox>,
+    pub(crate) link: Arc<Link>,
+    pub(crate) checkpoint: Arc<Checkpoint>,
+    pub(crate) network: Arc<Network>,
+}
+
+struct Supervisor<'a> {
+    handles: &'a Handles,
+    netd: &'a Netd,
+    /// Empty on a machine without certificates.
+    tls: Tls,
+    warnings: Refusals,
+    /// Resolved names that wait for the rules.
+    allowing: JoinSet<u64>,
+}
+
+/// Keeps a netd running from the time that one is needed, for ever.
+pub(crate) async fn supervise(handles: Arc<Handles>, tls: Tls) {
+    let netd = &handles.network.netd;
+    let mut supervisor = Supervisor {
+        handles: &handles,
+        netd,
+        tls,
+        warnings: Refusals::default(),
+        allowing: JoinSet::new(),
+    };
+    let mut backoff = Backoff::new(WAIT_MIN, WAIT_MAX);
+    loop {
+        let started = Instant::now();
+        let how = match supervisor.start() {
+            Ok(None) => {
+                netd.wake.notified().await;
+                continue;
+            }
+            Ok(Some(running)) => supervisor.follow(running).await,
+            Err(error) => format!("cannot be started: {error}"),
+        };
+        netd.state.locked().orders = None;
+        handles.addresses.set_announced(Vec::new());
+        if started.elapsed() >= STABLE_AFTER {
+            backoff.reset();
+        }
+        let message = format!("skep netd, which serves names, mutual TLS and announced addresses, {how}");
+        tracing::warn!("{message}; starting it again");
+        handles.events.node(true, "NetdFailed", message);
+        sleep(backoff.next_delay()).await;
+    }
+}
+
+impl Supervisor<'_> {
+    /// `None` if no process is needed yet, or the facts for it are incomplete.
+    fn start(&self) -> io::Result<Option<Running>> {
+        let config = &self.handles.config;
+        if !self.netd.state.locked().is_needed || !self.handles.network.planner().facts().is_complete() {
+            return Ok(None);
+        }
+        let (running, orders) = Running::start(config.netd_program.as_deref(), &config.data_dir)?;
+        let standing = Order::Standing(self.standing());
+        let planner = self.handles.network.planner();
+        drop(orders.send(line(&Config {
+            node: config.node_name.clone(),
+            domains: config.domain_servers.clone(),
+            flows_every: config.metrics_interval / 2,
+            settings: planner.settings().clone(),
+        })));
+        let mut state = self.netd.state.locked();
+        state.orders = Some(orders);
+        let certificates = Order::Certificates(self.netd.certificates.stored());
+        for order in [standing, certificates].into_iter().chain(self.credentials()) {
+            state.send(&order);
+        }
+        state.send_facts(&planner);
+        state.send(&Order::Begin);
+        state.send_calls();
+        Ok(Some(running))
+    }
+
+    /// Returns how the process has failed.
+    async fn follow(&mut self, mut running: Running) -> String {
+        let (mut renewed, mut told) = (self.tls.changes(), None);
+        let mut tick = interval(STANDING_EVERY);
+        tick.set_missed_tick_behavior(MissedTickBehavior::Delay);
+        let how = loop {
+            tokio::select! {
+                report = running.next() => match report {
+                    Ok(report) => self.handle(report),
+                    Err(how) => break how,
+                },
+                Some(Ok(number)) = self.allowing.join_next() => self.netd.send(&Order::Allowed(number)),
+                () = renewed.changed() => self.credentials().iter().for_each(|order| self.netd.send(order)),
+                _ = tick.tick() => {
+                    let standing = self.standing();
+                    if told.replace(standing) != Some(standing) {
+                        self.netd.send(&Order::Standing(standing));
+                    }
+                }
+            }
+        };
+        self.allowing = JoinSet::new();
+        running.reap().await;
+        how
+    }
+
+    fn standing(&self) -> Standing {
+        let bridge = self.handles.addresses.bridge();
+        Standing {
+            address: self.handles.machine.address(),
+            is_ready: (bridge != Bridge::Untried).then_some(bridge == Bridge::Replaced),
+            offline_seconds: match self.handles.link.state() {
+                LinkState::CutOff { since, .. } => clock::now().since(since).as_secs(),
+                _ => 0,
+            },
+        }
+    }
+
+    fn credentials(&self) -> Option<Order> {
+        self.tls.with_credentials(|credentials| {
+            Order::Credentials(Certificate {
+                id: String::new(),
+                key: credentials.key().pem().to_string(),
+                chain: credentials.certificate_pem(),
+                bundle: credentials.bundle().to_pem(),
+            })
+        })
+    }
+
+    fn handle(&mut self, report: Report) {
+        match report {
+            Report::Done(number, result) => {
+                match (self.netd.state.locked().waiting.remove(&number), result) {
+                    (Some((_, caller)), result) => drop(caller.send(result)),
+                    (None, Err(error)) => tracing::warn!(error, "skep netd cannot serve a pod"),
+                    (None, Ok(_)) => {}
+                }
+            }
+            Report::Resolved {
+                number,
+                uid,
+                name,
+                addresses,
+                keep,
+            } => {
+                let (network, (reply, done)) = (Arc::clone(&self.handles.network), oneshot::channel());
+                self.allowing.spawn(async move {
+                    network
+                        .command(Command::Resolved {
+                            uid,
+                            name,
+                            addresses,
+                            keep,
+                            reply,
+                        })
+                        .await;
+                    drop(done.await);
+                    number
+                });
+            }
+            Report::Identities(ids) => self.netd.certificates.want(&ids),
+            Report::Announced(addresses) => {
+                let addresses = addresses.iter().map(ToString::to_string);
+                self.handles.addresses.set_announced(addresses.collect());
+            }
+            Report::Flows(usage) => {
+                let mut state = self.netd.state.locked();
+                if state.pods.contains_key(&usage.uid) {
+                    state.flows.insert(usage.uid, usage.flows);
+                }
+            }
+            Report::Event(event) => self.record(event),
+        }
+    }
+
+    /// Warnings of proxies are rate-limited.
+    fn record(&mut self, event: Event) {
+        let Event {
+            subject,
+            is_warning,
+            reason,
+            message,
+        } = event;
+        let (kind, namespace, name, uid) = match subject {
+            Subject::Service(namespace, name) => {
+                tracing::info!(service = %format_args!("{namespace}/{name}"), reason, "{message}");
+                ("Service", namespace, name, String::new())
+            }
+            Subject::Node => (
+                "Node",
+                String::new(),
+                self.handles.config.node_name.clone(),
+                String::new(),
+            ),
+            Subject::Pod(uid) => match self.netd.state.locked().pods.get(&uid) {
+                Some(pod) => ("Pod", pod.namespace.clone(), pod.name.clone(), uid),
+                None => return,
+            },
+        };
+        if kind == "Service" || self.warnings.is_news(&format!("{uid} {message}")) {
+            self.handles.outbox.event(EventReport {
+                kind: kind.to_owned(),
+                namespace,
+                name,
+                uid,
+                warning: is_warning,
+                reason,
+                message,
+                time_millis: clock::now().as_millis(),
+                ..EventReport::default()
+            });
+        }
+    }
+}

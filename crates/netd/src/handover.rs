@@ -1,0 +1,267 @@
+//! The handover from one netd to the next through a Unix socket, also between releases.
+//!
+//! The predecessor sends a big-endian length of four bytes and a [`Legacy`] as JSON, then one byte for each named group of sockets,
+//! with the descriptors attached. Both serve until the successor confirms with a byte, so a successor that fails costs nothing.
+
+use std::{
+    collections::BTreeMap,
+    fs::{self, File},
+    io::{self, IoSlice, IoSliceMut, Read, Write},
+    mem::MaybeUninit,
+    net::{IpAddr, Ipv4Addr},
+    os::{
+        fd::{AsFd, AsRawFd, OwnedFd},
+        unix::{
+            fs::{MetadataExt, PermissionsExt},
+            net::{UnixListener, UnixStream},
+        },
+    },
+    path::{Path, PathBuf},
+    time::Duration,
+};
+
+use rustix::net::{
+    RecvAncillaryBuffer, RecvAncillaryMessage, RecvFlags, SendAncillaryBuffer, SendAncillaryMessage,
+    SendFlags, recvmsg, sendmsg,
+};
+use serde::{Deserialize, Serialize};
+use skep_sys::file::{self, Durability};
+
+use crate::{
+    Asker, Certificate, MeshPod,
+    sockets::{GROUP_MAX, Group},
+};
+
+const SOCKET: &str = "netd.sock";
+
+/// For each step of the other side; the longest is the successor's start of all proxies.
+const TIMEOUT: Duration = Duration::from_secs(20);
+
+/// What a successor needs before its agent has admitted the pods again, which takes an engine that answers.
+#[derive(Default, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct Legacy {
+    pub(crate) askers: Vec<Asker>,
+    pub(crate) pods: Vec<MeshPod>,
+    /// The gateway of the node's own proxy, if it has one.
+    pub(crate) node_proxy: Option<IpAddr>,
+    pub(crate) certificates: Vec<Certificate>,
+    pub(crate) is_ready: bool,
+    pub(crate) announced: Vec<Ipv4Addr>,
+    /// The names of the groups of sockets, in the order in which they follow.
+    pub(crate) sockets: Vec<String>,
+}
+
+/// A handover that the successor has yet to confirm.
+pub(crate) struct Takeover {
+    pub(crate) legacy: Legacy,
+    pub(crate) sockets: BTreeMap<String, Vec<OwnedFd>>,
+    pub(crate) predecessor: Predecessor,
+}
+
+pub(crate) struct Predecessor(UnixStream);
+
+/// The socket at which a netd waits for its successor.
+pub(crate) struct Succession {
+    listener: tokio::net::UnixListener,
+    path: PathBuf,
+    id: Option<(u64, i64, i64)>,
+}
+
+/// The socket of the netd of an agent's folder. Without this file and without an agent, netd ends.
+pub fn socket(folder: &Path) -> PathBuf {
+    folder.join(SOCKET)
+}
+
+/// Asks the running netd for its state; `None` if none runs. Blocks.
+pub(crate) fn take_over(folder: &Path) -> io::Result<Option<Takeover>> {
+    use io::ErrorKind::{ConnectionRefused, NotFound};
+    let mut stream = match by_short_path(folder, SOCKET, UnixStream::connect) {
+        Err(error) if [ConnectionRefused, NotFound].contains(&error.kind()) => return Ok(None),
+        connected => connected?,
+    };
+    stream.set_read_timeout(Some(TIMEOUT))?;
+    let mut length = [0; 4];
+    stream.read_exact(&mut length)?;
+    let mut document = Vec::new();
+    (&stream)
+        .take(u32::from_be_bytes(length).into())
+        .read_to_end(&mut document)?;
+    let legacy: Legacy = serde_json::from_slice(&document)?;
+    let sockets = legacy
+        .sockets
+        .iter()
+        .map(|name| Ok((name.clone(), receive(&stream)?)));
+    Ok(Some(Takeover {
+        sockets: sockets.collect::<io::Result<_>>()?,
+        legacy,
+        predecessor: Predecessor(stream),
+    }))
+}
+
+/// Returns once the successor has confirmed. Blocks.
+pub(crate) fn hand_over(
+    mut stream: UnixStream,
+    mut legacy: Legacy,
+    sockets: &BTreeMap<String, Group>,
+) -> io::Result<()> {
+    stream.set_nonblocking(false)?;
+    stream.set_write_timeout(Some(TIMEOUT))?;
+    legacy.sockets = sockets.keys().cloned().collect();
+    let document = serde_json::to_vec(&legacy)?;
+    let length = u32::try_from(document.len()).map_err(io::Error::other)?;
+    stream.write_all(&length.to_be_bytes())?;
+    stream.write_all(&document)?;
+    sockets.values().try_for_each(|group| send(&stream, group))?;
+    // No timeout: a slow successor would serve beside this process for good, and one that ends closes the stream.
+    stream.read_exact(&mut [0])
+}
+
+impl Predecessor {
+    /// Lets it stop listening.
+    pub(crate) fn confirm(mut self) {
+        // It may have ended.
+        drop(self.0.write_all(b"."));
+    }
+}
+
+impl Succession {
+    /// Listens in place of a predecessor. The socket hands out private keys, so it gets its name once only its owner can connect.
+    pub(crate) fn listen(folder: &Path) -> io::Result<Self> {
+        let name = format!("{SOCKET}.new");
+        let (draft, path) = (folder.join(&name), socket(folder));
+        drop(fs::remove_file(&draft));
+        let listener = by_short_path(folder, &name, UnixListener::bind)?;
+        fs::set_permissions(&draft, fs::Permissions::from_mode(0o600))?;
+        file::rename(&draft, &path, Durability::Cached)?;
+        listener.set_nonblocking(true)?;
+        Ok(Self {
+            listener: listener.try_into()?,
+            id: file_id(&path),
+            path,
+        })
+    }
+
+    /// Waits for a process of the same user.
+    pub(crate) async fn successor(&self) -> io::Result<UnixStream> {
+        loop {
+            let (stream, _) = self.listener.accept().await?;
+            if stream.peer_cred()?.uid() == nix::unistd::geteuid().as_raw() {
+                return stream.into_std();
+            }
+        }
+    }
+
+    /// False if the file was removed or replaced, mostly with the agent's data folder: no successor can find this process.
+    pub(crate) fn is_reachable(&self) -> bool {
+        file_id(&self.path) == self.id
+    }
+}
+
+impl Drop for Succession {
+    fn drop(&mut self) {
+        if self.is_reachable() {
+            drop(fs::remove_file(&self.path));
+        }
+    }
+}
+
+/// The path of a Unix socket has at most 107 bytes; that of a data folder may have more.
+fn by_short_path<T>(folder: &Path, name: &str, open: fn(String) -> io::Result<T>) -> io::Result<T> {
+    let folder = File::open(folder)?;
+    open(format!("/proc/self/fd/{}/{name}", folder.as_raw_fd()))
+}
+
+/// Distinguishes a file from others that have its path later.
+fn file_id(path: &Path) -> Option<(u64, i64, i64)> {
+    let file = fs::metadata(path).ok()?;
+    Some((file.ino(), file.mtime(), file.mtime_nsec()))
+}
+
+fn send(stream: &UnixStream, group: &[OwnedFd]) -> io::Result<()> {
+    let sockets: Vec<_> = group.iter().map(AsFd::as_fd).collect();
+    let mut space = [MaybeUninit::uninit(); rustix::cmsg_space!(ScmRights(GROUP_MAX))];
+    let mut control = SendAncillaryBuffer::new(&mut space);
+    if !control.push(SendAncillaryMessage::ScmRights(&sockets)) {
+        return Err(io::Error::other("a group has too many sockets"));
+    }
+    sendmsg(stream, &[IoSlice::new(b".")], &mut control, SendFlags::NOSIGNAL)?;
+    Ok(())
+}
+
+fn receive(stream: &UnixStream) -> io::Result<Vec<OwnedFd>> {
+    let mut space = [MaybeUninit::uninit(); rustix::cmsg_space!(ScmRights(GROUP_MAX))];
+    let mut control = RecvAncillaryBuffer::new(&mut space);
+    recvmsg(
+        stream,
+        &mut [IoSliceMut::new(&mut [0])],
+        &mut control,
+        RecvFlags::CMSG_CLOEXEC,
+    )?;
+    match control.drain().next() {
+        Some(RecvAncillaryMessage::ScmRights(sockets)) => Ok(sockets.collect()),
+        _ => Err(io::Error::other("a group of sockets is missing")),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::net::UdpSocket;
+
+    use super::*;
+    use crate::{node::blocking, sockets::Sockets};
+
+    /// The result of the predecessor, and the takeover, which is confirmed or not.
+    async fn succeed(folder: &Path, sockets: &Sockets, confirms: bool) -> (io::Result<()>, Sockets) {
+        let (succession, groups) = (Succession::listen(folder).unwrap(), sockets.all());
+        let folder = folder.to_owned();
+        let predecessor = async {
+            let stream = succession.successor().await.unwrap();
+            blocking(move || hand_over(stream, Legacy::default(), &groups)).await
+        };
+        let successor = blocking(move || {
+            let (taken, inherited) = (take_over(&folder).unwrap().unwrap(), Sockets::default());
+            inherited.inherit(taken.sockets);
+            if confirms {
+                taken.predecessor.confirm();
+            }
+            inherited
+        });
+        tokio::join!(predecessor, successor)
+    }
+
+    #[tokio::test]
+    async fn a_successor_gets_each_socket_with_its_queue_in_a_folder_of_any_length() {
+        let root = tempfile::tempdir().unwrap();
+        let folder = root.path().join("long".repeat(40));
+        fs::create_dir(&folder).unwrap();
+        assert!(take_over(&folder).unwrap().is_none());
+        let sockets = Sockets::default();
+        let open = |number: u16| {
+            let socket = UdpSocket::bind("127.0.0.1:0").unwrap();
+            socket
+                .send_to(&number.to_be_bytes(), socket.local_addr().unwrap())
+                .unwrap();
+            sockets.keep(number.to_string(), &[socket.as_fd()]).unwrap()
+        };
+        let _groups: Vec<_> = (0..300).map(open).collect();
+        let (handed, inherited) = succeed(&folder, &sockets, true).await;
+        handed.unwrap();
+        for number in 0..300_u16 {
+            let ([socket], mut queued) = (inherited.take(&number.to_string()).unwrap(), [0; 2]);
+            UdpSocket::from(socket).recv(&mut queued).unwrap();
+            assert_eq!(queued, number.to_be_bytes());
+        }
+    }
+
+    #[tokio::test]
+    async fn a_successor_that_ends_before_it_confirms_has_not_taken_over() {
+        let folder = tempfile::tempdir().unwrap();
+        assert!(
+            succeed(folder.path(), &Sockets::default(), false)
+                .await
+                .0
+                .is_err()
+        );
+    }
+}

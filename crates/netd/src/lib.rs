@@ -1,0 +1,22 @@
+//! `skep netd`: the network services of a node that outlive its agent. It answers the DNS queries of pods, runs their proxies for
+//! mutual TLS, and announces the addresses of load balancers.
+//!
+//! The agent starts it and sends it [`Order`]s. Without an agent it goes on with the last facts. The next agent starts a successor,
+//! which takes over pods and listening sockets; the predecessor ends with its last connection.
+
+mod balancer;
+mod handover;
+mod mesh;
+mod names;
+mod node;
+mod process;
+mod protocol;
+mod run;
+mod sockets;
+
+pub use handover::socket;
+pub use process::Process;
+pub use protocol::{
+    Asker, Call, Certificate, Config, Event, MeshPod, Order, Report, Standing, Subject, has_balancers, line,
+};
+pub use run::run;
