@@ -47,6 +47,7 @@ pub mod stack;
 mod suggest;
 pub mod terminal;
 mod time;
+pub mod tunnels;
 pub mod validate;
 pub mod well_known;
 mod wire;

@@ -26,6 +26,9 @@ pub const POOL: &str = "skep.io/pool";
 /// Node annotation: the labels and taints that come from its pool.
 pub const POOL_APPLIED: &str = "skep.io/pool-applied";
 
+/// Node annotation: present if the container engine connects the node's pods.
+pub const POD_NETWORK: &str = "skep.io/pod-network";
+
 /// Node annotation: the newest format of its agent; absent if that is the server's.
 pub const AGENT_FORMAT: &str = "skep.io/agent-format";
 

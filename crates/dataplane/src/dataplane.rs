@@ -9,7 +9,7 @@ use async_trait::async_trait;
 use skep_network::{Cidr, Ports, links::Peer, rules::Change};
 use tokio::{net::TcpListener, sync::mpsc};
 
-use crate::{Echoes, Error};
+use crate::{Echoes, Error, node::Tag};
 
 /// The network of one node. All calls are idempotent.
 #[async_trait]
@@ -79,6 +79,13 @@ pub struct NodeNetwork {
     pub vxlan: bool,
     /// The address of the DNS resolver, for pods that cannot have it in their own namespace.
     pub resolver: Option<IpAddr>,
+}
+
+impl NodeNetwork {
+    /// The network identifier of the cluster's VXLAN packets.
+    pub fn vxlan_id(&self) -> u32 {
+        Tag::of(&self.owner).vxlan_id
+    }
 }
 
 /// The interface of a pod.

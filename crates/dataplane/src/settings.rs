@@ -53,6 +53,11 @@ pub(crate) fn without_ipv6(interface: &str) -> Result<(), Error> {
     set(&format!("ipv6/conf/{interface}/disable_ipv6"), "1")
 }
 
+/// Invalidates the routes that sockets and tunnels have cached.
+pub(crate) fn flush_route_cache() -> Result<(), Error> {
+    fs::write("/proc/sys/net/ipv4/route/flush", "1").doing("flush the route cache")
+}
+
 /// Writes a sysctl if its value differs, as some reset others when written. Ignores sysctls that the kernel does not have.
 fn set(name: &str, value: &str) -> Result<(), Error> {
     let file = Path::new("/proc/sys/net").join(name);

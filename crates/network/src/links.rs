@@ -3,6 +3,7 @@
 use std::net::IpAddr;
 
 use skep_api::Cidr;
+pub use skep_api::tunnels::VXLAN_PORT;
 
 use crate::rules::Name;
 

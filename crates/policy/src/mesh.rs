@@ -10,7 +10,7 @@ use skep_state::State;
 use crate::older_agents::older_format;
 
 /// Node annotation: present if the container engine connects the node's pods.
-pub const POD_NETWORK_ANNOTATION: &str = "skep.io/pod-network";
+pub const POD_NETWORK_ANNOTATION: &str = skep_api::well_known::POD_NETWORK;
 
 /// The first format whose servers and agents support mutual TLS.
 const SINCE: u32 = 6;

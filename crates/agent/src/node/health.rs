@@ -2,6 +2,7 @@
 
 use std::{collections::BTreeMap, sync::Mutex};
 
+use skep_api::tunnels::Tunnels;
 use skep_sys::Locked;
 use tokio::sync::Notify;
 
@@ -18,6 +19,8 @@ pub(crate) struct NodeHealth {
     troubles: Mutex<BTreeMap<String, String>>,
     /// Why no pod is started although the machine is healthy, by the reason of the node's condition.
     barred: Mutex<BTreeMap<&'static str, String>>,
+    /// `None` until the node's network is set up.
+    tunnels: Mutex<Option<Tunnels>>,
     /// Notified when the node's status has to be reported.
     pub(crate) changed: Notify,
 }
@@ -33,6 +36,20 @@ impl NodeHealth {
         let mut known = self.pressures.locked();
         if *known != pressures {
             *known = pressures;
+            self.changed.notify_one();
+        }
+    }
+
+    /// The state of the node's tunnels; `None` until its network is set up.
+    pub(crate) fn tunnels(&self) -> Option<Tunnels> {
+        self.tunnels.locked().clone()
+    }
+
+    /// Sets the state of the node's tunnels.
+    pub(crate) fn set_tunnels(&self, tunnels: Tunnels) {
+        let mut known = self.tunnels.locked();
+        if known.as_ref() != Some(&tunnels) {
+            *known = Some(tunnels);
             self.changed.notify_one();
         }
     }

@@ -138,7 +138,7 @@ pub(super) async fn start(
 impl Parts {
     fn spawn_network(&self, tasks: &mut Tasks, commands: Commands, membership: Option<&Membership>) {
         let handles = handles!(self => network::Handles {
-            config, identity, machine, addresses, events, outbox, link, checkpoint, network, ingress;
+            config, identity, machine, health, addresses, events, outbox, link, checkpoint, network, ingress;
             leftovers: self.leftovers(),
         });
         spawn(tasks, "node probes", network::probe_nodes(handles.clone()));

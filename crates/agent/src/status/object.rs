@@ -3,7 +3,7 @@
 use skep_api::{
     ConditionStatus, ContainerImage, Node, NodeAddress, NodeAddressType, NodeCondition, NodeConditionType,
     NodeIngress, NodeRuntimeHandler, NodeRuntimeHandlerFeatures, NodeStatus, StorageDriver, Struct, Time,
-    convert, node_label, well_known::HOSTNAME,
+    convert, node_label, tunnels::Tunnels, well_known::HOSTNAME,
 };
 
 use super::{conditions::conditions, reporter::Handles};
@@ -39,6 +39,7 @@ pub(super) struct NodeView<'a> {
     pub(super) ingress: Option<NodeIngress>,
     /// Addresses of load balancers that the node announces.
     pub(super) announced: Vec<String>,
+    pub(super) tunnels: Option<Tunnels>,
     pub(super) before: &'a [NodeCondition],
 }
 
@@ -58,6 +59,7 @@ pub(crate) fn hello(handles: &Handles, engine: &EngineState) -> Struct {
         images: &[],
         ingress: handles.ingress.status(),
         announced: Vec::new(),
+        tunnels: handles.health.tunnels(),
         before: &[],
     };
     let mut node = node(&view, clock::now());
@@ -94,6 +96,11 @@ pub(super) fn node(view: &NodeView<'_>, now: Time) -> Node {
     }
     for (key, value) in view.devices.gpu_labels() {
         node.metadata.labels.entry(key.to_owned()).or_insert(value);
+    }
+    if config.connects_pods() {
+        let report = view.tunnels.as_ref().map(Tunnels::to_annotation);
+        let annotations = &mut node.metadata.annotations;
+        annotations.insert(Tunnels::ANNOTATION.to_owned(), report.unwrap_or_default());
     }
     node.spec.taints.clone_from(&config.taints);
     let mut info = facts.info.clone();

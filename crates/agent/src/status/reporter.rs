@@ -114,6 +114,7 @@ impl Reporter {
             images: &self.images,
             ingress: self.handles.ingress.status(),
             announced: self.handles.addresses.announced(),
+            tunnels: self.handles.health.tunnels(),
             before,
         };
         let node = node(&view, clock::now());

@@ -51,6 +51,11 @@ impl Expressions<'_, '_> {
             Step::ToNode => self.is_local(2),
             Step::Limit { per_minute, burst } => self.limit(*per_minute, *burst),
             Step::Syn => self.syn(),
+            Step::Vxlan(id) => {
+                // After 8 bytes of UDP, and 4 of flags (RFC 7348, section 5).
+                self.payload(FIRST, (2, 12, 3));
+                self.compare(Comparison::Equal, &id.to_be_bytes()[1..]);
+            }
             Step::Marked(mark) => {
                 self.load_mark();
                 self.compare(Comparison::Equal, &mark.to_ne_bytes());

@@ -1,10 +1,13 @@
 //! Routes to the pods of other nodes, and the VXLAN device with static neighbours and forwarding entries.
 
-use std::{collections::BTreeMap, net::IpAddr};
+use std::{
+    collections::BTreeMap,
+    net::{IpAddr, Ipv4Addr},
+};
 
 use skep_network::{
     Cidr,
-    links::{Peer, Way},
+    links::{Peer, VXLAN_PORT, Way},
 };
 
 use super::{
@@ -12,8 +15,8 @@ use super::{
     link::Link,
     mac, offload,
     requests::{
-        NewLink, SourceCheck, bring_up, remove_link, set_forwarding, set_forwarding_entry, set_mtu,
-        set_neighbour, unset_forwarding_entry, unset_neighbour,
+        NewLink, SourceCheck, bring_up, change_device, remove_link, set_forwarding, set_forwarding_entry,
+        set_mtu, set_neighbour, unset_forwarding_entry, unset_neighbour,
     },
     routes::{self, unset_route, with_metric},
     set_route, socket,
@@ -23,9 +26,9 @@ use crate::{
     error::OperationContext,
     netlink::{Messages, Refusal, Socket},
     node::{Node, Tag},
+    settings,
 };
 
-const PORT: u16 = 8472;
 /// The prefix of the MAC addresses of VXLAN devices.
 const MACS: [u8; 2] = [0x02, 0x73];
 /// Messages sent at once.
@@ -57,6 +60,10 @@ impl Peers {
         let known = self.known.take();
         let doing = "set the routes to other nodes";
         let ways = PeerInterfaces::open(&mut socket, node, &wanted)?;
+        if let (None, Some(device)) = (&known, ways.vxlan) {
+            // The node's address may have changed, or the device is of an earlier release.
+            set_source(&mut socket, node, device)?;
+        }
         match &known {
             Some(known) => {
                 for peer in known.values().filter(|peer| wanted.get(&peer.pods) != Some(peer)) {
@@ -193,6 +200,25 @@ impl PeerInterfaces {
     }
 }
 
+/// Has the VXLAN device send from the node's address, the only one that other nodes accept. The kernel would take that of the
+/// route, which differs on a machine with several.
+fn set_source(socket: &mut Socket, node: &Node, device: u32) -> Result<(), Error> {
+    const LOCAL: u16 = 4;
+    let doing = "set the source address of the VXLAN device";
+    let own = addresses::all(socket).doing(doing)?;
+    let has = |wanted: Ipv4Addr| own.iter().any(|(_, address)| *address == wanted);
+    let source = match node.network.address {
+        IpAddr::V4(address) if !address.is_loopback() && has(address) => address,
+        _ => Ipv4Addr::UNSPECIFIED,
+    };
+    let change = change_device(device, Kind::Vxlan, |settings| {
+        settings.put(LOCAL, &source.octets())
+    });
+    socket.execute(change).doing(doing)?;
+    // Forwarding entries cache their source address together with their route.
+    settings::flush_route_cache()
+}
+
 fn make_vxlan(socket: &mut Socket, node: &Node) -> Result<u32, Error> {
     const ID: u16 = 1;
     const LEARNING: u16 = 7;
@@ -207,10 +233,10 @@ fn make_vxlan(socket: &mut Socket, node: &Node) -> Result<u32, Error> {
     let device = new.device(Kind::Vxlan, |settings| {
         settings.number(ID, id);
         settings.put(LEARNING, &[0]);
-        settings.put(DESTINATION_PORT, &PORT.to_be_bytes());
+        settings.put(DESTINATION_PORT, &VXLAN_PORT.to_be_bytes());
     });
     let doing = format!(
-        "make VXLAN device {} with id {id} and UDP port {PORT}",
+        "make VXLAN device {} with id {id} and UDP port {VXLAN_PORT}",
         node.tag.name
     );
     socket.execute(device).doing(&doing)?;
@@ -218,6 +244,7 @@ fn make_vxlan(socket: &mut Socket, node: &Node) -> Result<u32, Error> {
     let index = link
         .ok_or_else(|| Error::Gone(format!("interface {}", node.tag.name)))?
         .index;
+    set_source(socket, node, index)?;
     offload::turn_off(index).doing("turn off the checksum offload of the VXLAN device")?;
     let mut messages = Messages::default();
     set_forwarding(&mut messages, index, SourceCheck::Loose);

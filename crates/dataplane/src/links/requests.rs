@@ -79,6 +79,16 @@ impl NewLink<'_> {
     }
 }
 
+/// Changes settings of a device.
+pub(super) fn change_device(index: u32, kind: Kind, settings: impl FnOnce(&mut Attributes<'_>)) -> Messages {
+    Messages::one(NEW_LINK, 0, &link(index, 0), |attributes| {
+        attributes.nest(attribute::INFO, |info| {
+            info.text(attribute::INFO_KIND, kind.name());
+            info.nest(attribute::INFO_DATA, settings);
+        });
+    })
+}
+
 /// An interface with an invalid hardware address, which the kernel refuses.
 pub(super) fn invalid_link(kind: &str) -> Messages {
     Messages::one(NEW_LINK, CREATE | EXCLUSIVE, &link(0, 0), |attributes| {

@@ -8,3 +8,4 @@ mod links;
 mod matrix;
 mod rules;
 mod support;
+mod underlay;

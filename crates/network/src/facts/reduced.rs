@@ -5,6 +5,8 @@ use skep_api::{
     Namespace, NetworkPolicy, Node, NodeCondition, NodeConditionType, NodeSpec, NodeStatus, Object,
     ObjectMeta, Pod, PodStatus, Secret, Service, ServiceSpec,
     stack::{COMPOSE_NAME, LOCALHOST},
+    tunnels::{PUBLIC_ADDRESS, Tunnels},
+    well_known::POD_NETWORK,
 };
 
 use super::pods::{PodMtls, named_ports, reduced_spec};
@@ -100,8 +102,14 @@ fn reduced_namespace(namespace: &Namespace) -> Namespace {
 }
 
 fn reduced_node(node: &Node) -> Node {
+    let mut metadata = labelled(&node.metadata);
+    for key in [POD_NETWORK, PUBLIC_ADDRESS, Tunnels::ANNOTATION] {
+        if let Some(value) = node.metadata.annotations.get(key) {
+            metadata.annotations.insert(key.to_owned(), value.clone());
+        }
+    }
     Node {
-        metadata: labelled(&node.metadata),
+        metadata,
         spec: NodeSpec {
             pod_cidr: node.spec.pod_cidr.clone(),
             pod_cidrs: node.spec.pod_cidrs.clone(),

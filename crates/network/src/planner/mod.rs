@@ -17,6 +17,7 @@ mod policies;
 mod services;
 mod shared;
 mod sticky;
+mod underlay;
 
 pub(crate) use backends::{Backends, Place};
 pub use listeners::{PortConflict, Ports};
@@ -51,6 +52,8 @@ pub struct Planner {
     settings: Settings,
     facts: Facts,
     api_port: u16,
+    /// The cluster's VXLAN network identifier; there are no rules for packets between nodes without it.
+    vxlan_id: Option<u32>,
     /// The nodes whose endpoints are avoided.
     unreachable: BTreeSet<String>,
     /// The ports on which programs of the machine listen.
@@ -72,6 +75,7 @@ pub struct Planner {
 struct Planned {
     base: Part,
     pods: Part,
+    underlay: Part,
     policies: BTreeMap<String, Part>,
     groups: Groups,
     shared: InUse,
@@ -95,6 +99,7 @@ impl Planner {
             settings,
             facts: Facts::default(),
             api_port: Service::API_TARGET_PORT,
+            vxlan_id: None,
             unreachable: BTreeSet::new(),
             listeners: Ports::new(),
             pods: BTreeMap::new(),
@@ -186,6 +191,12 @@ impl Planner {
         self.api_port = port;
     }
 
+    /// Sets the network identifier of the cluster's VXLAN packets, which only its nodes may send.
+    pub fn set_vxlan_id(&mut self, id: u32) {
+        self.vxlan_id = Some(id);
+        self.has_new_nodes = true;
+    }
+
     /// Sends no new connections to endpoints on these nodes, as long as a service has others.
     pub fn avoid(&mut self, nodes: BTreeSet<String>) {
         let changed = &self.unreachable ^ &nodes;
@@ -273,6 +284,7 @@ impl Planner {
         }
         if self.has_new_nodes {
             self.planned.groups.find_nodes(&self.facts);
+            self.plan_underlay(&mut batch);
         }
         self.planned.groups.settle(&mut batch);
         self.meshed.plan(&mut batch);
@@ -282,6 +294,13 @@ impl Planner {
             changes: batch.finish(),
             peers: self.plan_peers(),
         }
+    }
+
+    fn plan_underlay(&mut self, batch: &mut Batch) {
+        let Some(id) = self.vxlan_id else { return };
+        let part = underlay::part(&self.facts, &self.settings, id);
+        batch.change(&self.planned.underlay, &part);
+        self.planned.underlay = part;
     }
 
     /// The other nodes, if one has changed.

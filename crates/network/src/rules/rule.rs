@@ -39,6 +39,8 @@ pub enum Step {
     ToNode,
     /// Matches the first packet of a TCP handshake; only after a match for TCP.
     Syn,
+    /// Matches VXLAN packets with this network identifier; only after a match for UDP.
+    Vxlan(u32),
     /// Matches packets of sockets with this mark.
     Marked(u32),
     /// Matches up to a rate limit.

@@ -175,6 +175,7 @@ impl Display for Step {
                 write!(f, "limit rate {per_minute}/minute burst {burst} packets")
             }
             Self::Syn => f.write_str("tcp flags & (syn | ack) == syn"),
+            Self::Vxlan(id) => write!(f, "@th,96,24 {id:#x}"),
             Self::Marked(mark) => write!(f, "meta mark {mark:#x}"),
             Self::SourceFromMark => f.write_str("snat to meta mark"),
             Self::Count => f.write_str("counter"),

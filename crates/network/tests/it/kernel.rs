@@ -254,7 +254,7 @@ impl Way<'_> {
                     None => false,
                 },
                 Step::Syn => true,
-                Step::Marked(_) => false,
+                Step::Marked(_) | Step::Vxlan(_) => false,
                 Step::SourceFromMark => unreachable!("only the tables of pods have it"),
                 Step::Masquerade => {
                     self.is_masqueraded = true;

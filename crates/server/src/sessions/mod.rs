@@ -10,6 +10,7 @@ mod node_status;
 mod references;
 mod register;
 mod session;
+mod tunnels;
 mod volumes;
 mod wakes;
 

@@ -3,6 +3,7 @@
 use serde_json::Value;
 use skep_api::{
     FieldError, Kind, Node, NodeSpec, Object, ObjectKey, ObjectMeta, Reason, convert, names, node_label,
+    tunnels::Tunnels,
 };
 use skep_policy::{mesh, older_agents};
 use skep_proto::Hello;
@@ -15,6 +16,7 @@ use super::{
     labels::{first_metadata, metadata_change},
     limits,
     node_status::{in_format, status_change},
+    tunnels,
 };
 use crate::{clock::now, failure::Failure, join, membership::Membership, stamp::stamp};
 
@@ -41,10 +43,12 @@ pub(super) fn reported_node(hello: &Hello) -> Result<Node, Failure> {
     let document = convert::value_from_struct(hello.node.clone().unwrap_or_default());
     limits::document(&document).map_err(|message| invalid("", message))?;
     let mut node = node_in(document).map_err(|message| invalid("", message))?;
+    let report = node.metadata.annotations.remove(Tunnels::ANNOTATION);
     // What these say is the cluster's to say.
     node.metadata
         .annotations
         .retain(|key, _| !node_label::is_ours(key));
+    tunnels::take_report(report.as_ref(), &mut node);
     node.metadata.annotations.extend(older_agents::annotation(hello));
     node.metadata
         .annotations
@@ -145,7 +149,9 @@ pub(super) async fn register(
 }
 
 fn changes(state: &State, reported: &Node) -> Vec<Change> {
-    let Some(stored) = state.get::<Node>(&reported.metadata.key()) else {
+    let stored = state.get::<Node>(&reported.metadata.key());
+    let reported = &tunnels::with(reported, tunnels::annotation(stored, reported));
+    let Some(stored) = stored else {
         return vec![Change::create(new_node(state, reported))];
     };
     let mut changes = Vec::new();
@@ -154,6 +160,7 @@ fn changes(state: &State, reported: &Node) -> Vec<Change> {
         older_agents::ANNOTATION,
         mesh::POD_NETWORK_ANNOTATION,
         SERVER_NAME_ANNOTATION,
+        Tunnels::ANNOTATION,
     ] {
         let has_it = |node: &Node| node.metadata.annotations.contains_key(key);
         if has_it(stored) && !has_it(reported) {

@@ -3,7 +3,7 @@
 use std::{sync::Arc, time::Duration};
 
 use futures::{StreamExt, stream::FuturesOrdered};
-use skep_api::{Kind, Node, NodeAddressType, convert};
+use skep_api::{Kind, Node, NodeAddressType, convert, tunnels::Tunnels};
 use skep_controllers::{EventNote, heartbeat, is_taken_for_lost};
 use skep_proto::{
     Ack, AgentMessage, ServerMessage, TellAgain, agent_message::Message as Up, server_message::Message,
@@ -24,6 +24,7 @@ use super::{
     limits,
     node_status::status_change,
     register::{node_in, register, reported_node},
+    tunnels,
     volumes::volume_change,
     wakes::{News, Sleeper},
 };
@@ -217,7 +218,10 @@ impl Session {
                 let value = convert::value_from_struct(document);
                 match limits::document(&value) {
                     Ok(size) => {
-                        self.node.status = node_in(value).map_err(Failure::BadRequest)?.status;
+                        let sent = node_in(value).map_err(Failure::BadRequest)?;
+                        let report = sent.metadata.annotations.get(Tunnels::ANNOTATION);
+                        tunnels::take_report(report, &mut self.node);
+                        self.node.status = sent.status;
                         bytes = size;
                     }
                     Err(why) => self.refuse("the node's status", &why),
@@ -288,7 +292,7 @@ impl Session {
         addresses::duplicates(state, &self.node)
     }
 
-    async fn heartbeat(&self, state: &State) -> Result<Option<Change>, Status> {
+    async fn heartbeat(&self, state: &State) -> Result<Vec<Change>, Status> {
         self.ask_after_lost_pods(state).await?;
         Ok(self.node_change(state)?)
     }
@@ -317,18 +321,21 @@ impl Session {
     }
 
     /// What to write so that the stored node is as the agent last reported it.
-    fn node_change(&self, state: &State) -> Result<Option<Change>, Failure> {
+    fn node_change(&self, state: &State) -> Result<Vec<Change>, Failure> {
         let key = self.node.metadata.key();
         let stored = state.get::<Node>(&key).ok_or_else(|| {
             Failure::Unavailable(format!("node \"{}\" was deleted: register again", key.name))
         })?;
         let status = status_change(stored, &self.node.status, state.format(), now());
-        Ok(status.map(|status| {
+        let status = status.map(|status| {
             Change::update_status(Node {
                 status,
                 ..stored.clone()
             })
-        }))
+        });
+        // After a conflict, the next heartbeat writes it.
+        let annotated = tunnels::change(stored, &self.node).map(Change::update);
+        Ok(annotated.into_iter().chain(status).collect())
     }
 }
 

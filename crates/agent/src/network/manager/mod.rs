@@ -8,6 +8,7 @@ use std::{
     time::Duration,
 };
 
+use skep_api::tunnels::Tunnels;
 use skep_dataplane::{Error, Notice};
 use skep_network::links::interface_of;
 use skep_proto::NetworkSettings;
@@ -26,7 +27,7 @@ use crate::{
     config::AgentConfig,
     engine::leftovers::Leftovers,
     error::with_causes,
-    node::{Bridge, Events, Link, Machine, NodeIdentity, Note, Outbox, PodAddresses},
+    node::{Bridge, Events, Link, Machine, NodeHealth, NodeIdentity, Note, Outbox, PodAddresses},
 };
 
 /// How often a pod that cannot be connected is tried again.
@@ -43,6 +44,7 @@ pub(crate) struct Handles {
     pub(crate) config: Arc<AgentConfig>,
     pub(crate) identity: Arc<NodeIdentity>,
     pub(crate) machine: Arc<Machine>,
+    pub(crate) health: Arc<NodeHealth>,
     pub(crate) addresses: Arc<PodAddresses>,
     pub(crate) events: Arc<Events>,
     pub(crate) outbox: Arc<Outbox>,
@@ -323,6 +325,7 @@ impl NetworkManager {
             dataplane.set_peers(peers).await?;
         }
         self.has_rules = true;
+        self.handles.health.set_tunnels(Tunnels::default());
         if let Some(revision) = self.unreported.take() {
             self.rules_applied(revision);
         }

@@ -34,6 +34,7 @@ impl NetworkManager {
             self.notices = Some(dataplane.notices().await?);
             overlap::report(&self.handles.events, &self.handles.network, &node).await;
         }
+        self.handles.network.change().set_vxlan_id(node.vxlan_id());
         self.start_api_proxy(&node).await;
         self.handles.network.netd.prepare(node.pods.address);
         self.is_prepared = true;

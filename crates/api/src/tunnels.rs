@@ -1,0 +1,46 @@
+//! The tunnels between nodes, as annotations of Nodes describe them.
+
+use std::net::Ipv4Addr;
+
+use serde::{Deserialize, Serialize};
+
+use crate::{ConditionStatus, Node, NodeCondition, NodeConditionType, well_known::POD_NETWORK};
+
+/// Node annotation, set by users: the address that the node has for other nodes, if NAT is between them.
+pub const PUBLIC_ADDRESS: &str = "skep.io/public-address";
+
+/// The UDP port of VXLAN.
+pub const VXLAN_PORT: u16 = 8472;
+
+/// What an agent reports of its node's tunnels. A node with a report sends VXLAN from its internal IP; agents of earlier releases
+/// report nothing, and leave the choice of the source address to the kernel.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+pub struct Tunnels {}
+
+impl Tunnels {
+    /// The Node annotation that holds the report as JSON. An agent that has just started sends it empty: the stored one stays.
+    pub const ANNOTATION: &str = "skep.io/tunnels";
+
+    /// The report of a node; `None` if it has no valid one.
+    pub fn of(node: &Node) -> Option<Self> {
+        serde_json::from_str(node.metadata.annotations.get(Self::ANNOTATION)?).ok()
+    }
+
+    /// The value of the annotation.
+    pub fn to_annotation(&self) -> String {
+        serde_json::to_string(self).unwrap_or_default()
+    }
+}
+
+/// The address in [`PUBLIC_ADDRESS`].
+pub fn public_address(node: &Node) -> Option<Ipv4Addr> {
+    node.metadata.annotations.get(PUBLIC_ADDRESS)?.parse().ok()
+}
+
+/// True if changes of the tunnels wait for this node: it is on skep's pod network, and is not lost.
+pub fn is_awaited(node: &Node) -> bool {
+    let ready = NodeCondition::find(&node.status.conditions, NodeConditionType::Ready);
+    !node.metadata.annotations.contains_key(POD_NETWORK)
+        && ready.is_none_or(|ready| ready.status != ConditionStatus::Unknown)
+}
