@@ -8,7 +8,7 @@ use std::{
 use skep_tests::{Cluster, Engine, as_soon_as, skep_binary};
 
 use crate::{
-    process::{cpu_seconds, resident_mib},
+    process::{agent_mib, cpu_seconds},
     report::{Report, Row},
     rounds::wait,
 };
@@ -46,7 +46,7 @@ pub(crate) fn run(report: &mut Report) {
     };
     add(
         "resident memory, against the bound",
-        resident_mib(cluster.pid()),
+        agent_mib(cluster.pid(), &cluster.path("")),
         45.0,
         "MiB",
     );

@@ -1,6 +1,8 @@
 //! Reads processor time and memory of a process from /proc.
 
-use std::fs;
+use std::{fs, path::Path};
+
+use skep_tests::companions;
 
 const TICKS_A_SECOND: f64 = 100.0;
 
@@ -22,11 +24,23 @@ pub(crate) fn cpu_seconds(pid: u32) -> f64 {
 
 /// Resident memory, in MiB.
 pub(crate) fn resident_mib(pid: u32) -> f64 {
+    status_mib(pid, "VmRSS:")
+}
+
+/// The resident memory of an agent, with the heap and stacks of the processes that it has started. They share its program's pages.
+pub(crate) fn agent_mib(pid: u32, folder: &Path) -> f64 {
+    let started = ["netd", "ingress"]
+        .into_iter()
+        .flat_map(|command| companions(folder, command));
+    resident_mib(pid) + started.map(|pid| status_mib(pid, "RssAnon:")).sum::<f64>()
+}
+
+fn status_mib(pid: u32, field: &str) -> f64 {
     let status = fs::read_to_string(format!("/proc/{pid}/status")).expect("it runs");
     let line = status
         .lines()
-        .find_map(|line| line.strip_prefix("VmRSS:"))
-        .expect("a resident size");
+        .find_map(|line| line.strip_prefix(field))
+        .expect("the field");
     let kib: f64 = line
         .trim()
         .trim_end_matches(" kB")

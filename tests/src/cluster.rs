@@ -319,18 +319,31 @@ pub(crate) fn reset(data_dir: &Path) {
     }
 }
 
-/// Ends the proxies for Ingresses of a folder's agents, which go on without these.
-pub(crate) fn end_proxies(dir: &Path) {
+/// The processes `skep COMMAND` that the agents of a folder have started, including replaced ones.
+///
+/// # Panics
+/// If `/proc` cannot be read.
+pub fn companions(dir: &Path, command: &str) -> Vec<u32> {
+    let folder = dir.canonicalize().unwrap_or_else(|_| dir.to_owned());
+    let (command, folder) = (format!("\0{command}\0"), format!("{}/", folder.display()));
     let processes = fs::read_dir("/proc").expect("the kernel's table").flatten();
-    for process in processes {
-        let line = fs::read(process.path().join("cmdline")).unwrap_or_default();
+    let pids = processes.filter_map(|process| process.file_name().to_str()?.parse().ok());
+    pids.filter(|pid| {
+        let line = fs::read(format!("/proc/{pid}/cmdline")).unwrap_or_default();
         let line = String::from_utf8_lossy(&line);
-        let is_ours = line.contains("\0ingress\0") && line.contains(&dir.display().to_string());
-        let pid = process.file_name().to_str().and_then(|name| name.parse().ok());
-        if let Some(pid) = pid.filter(|_| is_ours) {
-            // It may have ended by now.
-            let _ = kill(Pid::from_raw(pid), Signal::SIGKILL);
-        }
+        line.contains(&command) && line.contains(&folder)
+    })
+    .collect()
+}
+
+/// Ends the proxies of a folder's agents, which go on without these.
+pub(crate) fn end_proxies(dir: &Path) {
+    for pid in ["ingress", "netd"]
+        .into_iter()
+        .flat_map(|command| companions(dir, command))
+    {
+        // It may have ended by now.
+        let _ = kill(Pid::from_raw(pid.cast_signed()), Signal::SIGKILL);
     }
 }
 

@@ -1,4 +1,4 @@
-//! Benchmark: a pod's DNS queries for Services, answered by the agent, and by dnsmasq and unbound in the pod's network namespace.
+//! Benchmark: a pod's DNS queries for Services, answered by netd, and by dnsmasq and unbound in the pod's network namespace.
 
 use std::{
     fs,
@@ -31,14 +31,14 @@ pub(crate) fn run(report: &mut Report, rounds: usize) {
     eprintln!("dns: {SERVICES} names, {WINDOW} queries in flight, each server on one core");
     let site = Site::start();
     site.add_services(SERVICES);
-    let (agent, folder) = (site.agent(), site.cluster.path(""));
     let (pod, _) = site.pod("client");
-    Core::Server.pin_process(agent);
+    let (netd, folder) = (site.netd(), site.cluster.path(""));
+    Core::Server.pin_process(netd);
     let [ours, dnsmasq, unbound] = inside(pod, || {
         Core::Client.pin_thread();
         let (dnsmasq, unbound) = (dnsmasq(&folder), unbound(&folder));
         let servers = [
-            (RESOLVER, agent),
+            (RESOLVER, netd),
             (DNSMASQ, dnsmasq.pid()),
             (UNBOUND, unbound.pid()),
         ];

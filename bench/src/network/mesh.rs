@@ -1,4 +1,4 @@
-//! Benchmark: the cost of mutual TLS between two pods of one node, whose agent does the work of both proxies.
+//! Benchmark: the cost of mutual TLS between two pods of one node, whose netd does the work of both proxies.
 
 use std::{
     io::{Read, Write},

@@ -21,7 +21,6 @@ use super::{
     traffic::handshake_micros,
 };
 use crate::{
-    process::resident_mib,
     report::{Report, Row},
     rounds::{interleaved, median, timed, wait, warmed_up},
 };
@@ -46,8 +45,8 @@ pub(crate) fn run(report: &mut Report, rounds: usize, count: usize) {
         (&small, "idle".to_owned(), 20.0),
         (&large, format!("with {count} Services"), 60.0),
     ] {
-        let row = format!("resident memory of an agent, {what}, against the bound");
-        add(row, [resident_mib(site.agent()), bound], "MiB", 1.0);
+        let row = format!("resident memory of an agent and its netd, {what}, against the bound");
+        add(row, [site.memory_mib(), bound], "MiB", 1.0);
     }
 
     small.add_services(FEW);
@@ -84,7 +83,7 @@ pub(crate) fn run(report: &mut Report, rounds: usize, count: usize) {
 /// From the request that gives a Service these endpoints until the kernel reports the transaction.
 fn change_millis(site: &Site, service: usize, first: usize, endpoints: usize) -> f64 {
     wait(PAUSE);
-    let mut events = inside(site.agent(), rule_events).expect("the kernel has nftables");
+    let mut events = inside(site.cluster.agents[0].pid(), rule_events).expect("the kernel has nftables");
     1e3 * timed(|| {
         site.set_endpoints(service, (first..first + endpoints).map(endpoint));
         events.read_exact(&mut [0]).expect("the rules change");

@@ -58,9 +58,16 @@ impl Site {
         }
     }
 
-    /// The agent's process id.
-    pub(super) fn agent(&self) -> u32 {
-        self.cluster.agents[0].pid()
+    /// The resident memory of the agent and its netd.
+    pub(super) fn memory_mib(&self) -> f64 {
+        let agent = &self.cluster.agents[0];
+        crate::process::agent_mib(agent.pid(), &agent.data_dir())
+    }
+
+    /// The process that answers DNS queries; it runs once there is a pod.
+    pub(super) fn netd(&self) -> u32 {
+        let all = skep_tests::companions(&self.cluster.agents[0].data_dir(), "netd");
+        *all.first().expect("netd runs")
     }
 
     /// Starts an idle pod unless it runs; returns its process id and address.

@@ -13,6 +13,7 @@ use nix::{
     sys::signal::{Signal, kill},
     unistd::Pid,
 };
+use skep_tests::companions;
 
 use super::{
     site::{ECHO, Site, until},
@@ -44,14 +45,8 @@ fn service_address(site: &Site) -> [u8; 4] {
 
 /// The processes `skep netd` of a node, including replaced ones.
 fn netds(site: &Site, node: usize) -> Vec<i32> {
-    let folder = site.cluster.agents[node].data_dir().canonicalize().unwrap();
-    let start = format!("skep\0netd\0--socket\0{}/", folder.display());
-    let pids = fs::read_dir("/proc").unwrap().flatten();
-    let pids = pids.filter_map(|entry| entry.file_name().to_str()?.parse().ok());
-    pids.filter(|pid| {
-        fs::read(format!("/proc/{pid}/cmdline")).is_ok_and(|line| line.starts_with(start.as_bytes()))
-    })
-    .collect()
+    let pids = companions(&site.cluster.agents[node].data_dir(), "netd");
+    pids.into_iter().map(u32::cast_signed).collect()
 }
 
 /// Starts the agent, and returns once its netd has taken over.
