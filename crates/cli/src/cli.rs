@@ -145,6 +145,8 @@ pub(crate) enum Command {
     Invite(commands::invite::InviteArgs),
     /// Show or set one address that leads to any server
     ApiAddress(commands::api_address::ApiAddressArgs),
+    /// Encrypt the traffic of pods between nodes
+    Wireguard(commands::wireguard::WireguardArgs),
     /// Add, change and remove labels
     Label(commands::label::LabelArgs),
     /// Print the logs of containers
@@ -235,6 +237,7 @@ const GROUPS: [(&str, &[&str]); 7] = [
         &[
             "member",
             "api-address",
+            "wireguard",
             "node",
             "site",
             "upgrade",

@@ -6,7 +6,11 @@ use std::{
 };
 
 use async_trait::async_trait;
-use skep_network::{Cidr, Ports, links::Peer, rules::Change};
+use skep_network::{
+    Cidr, Device, Ports,
+    links::{Peer, Slot, WireguardPeer},
+    rules::Change,
+};
 use tokio::{net::TcpListener, sync::mpsc};
 
 use crate::{Echoes, Error, node::Tag};
@@ -20,6 +24,9 @@ pub trait Dataplane: Send + Sync + 'static {
 
     /// Creates `eth0` in a network namespace. A command that waits in the [gate](crate::gate) starts after that.
     async fn attach(&self, pod: &Interface) -> Result<(), Error>;
+
+    /// Gives a connected pod the MTU that new pods get, which depends on the uplink and on WireGuard.
+    async fn fit(&self, pod: &Interface) -> Result<(), Error>;
 
     /// Removes a pod's interface by its name on the node.
     async fn detach(&self, name: &str) -> Result<(), Error>;
@@ -45,6 +52,17 @@ pub trait Dataplane: Send + Sync + 'static {
 
     /// Replaces the routes to other nodes.
     async fn set_peers(&self, peers: &[Peer]) -> Result<(), Error>;
+
+    /// Creates or updates a WireGuard device. Sessions with unchanged peers go on.
+    async fn set_wireguard(
+        &self,
+        slot: Slot,
+        key: &PrivateKey,
+        peers: Vec<WireguardPeer>,
+    ) -> Result<Device, Error>;
+
+    /// Removes a WireGuard device and the routes through it.
+    async fn remove_wireguard(&self, slot: Slot) -> Result<(), Error>;
 
     /// Replaces all rules atomically.
     async fn replace_rules(&self, rules: Vec<Change>) -> Result<(), Error>;
@@ -87,6 +105,10 @@ impl NodeNetwork {
         Tag::of(&self.owner).vxlan_id
     }
 }
+
+/// The private key of a WireGuard device: any 32 random bytes, which the kernel clamps.
+#[derive(Clone)]
+pub struct PrivateKey(pub [u8; 32]);
 
 /// The interface of a pod.
 #[derive(Clone, Debug, PartialEq, Eq)]

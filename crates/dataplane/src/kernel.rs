@@ -7,18 +7,23 @@ use std::{
 };
 
 use async_trait::async_trait;
-use skep_network::{Cidr, Ports, links::Peer, rules::Change};
+use skep_network::{
+    Cidr, Device, Ports,
+    links::{Peer, Slot, WireguardPeer},
+    rules::Change,
+};
 use skep_sys::Locked;
 use tokio::{net::TcpListener, sync::mpsc};
 
 use crate::{
-    Dataplane, Echoes, Error, Interface, NodeNetwork, Notice, Stale, connections, events,
+    Dataplane, Echoes, Error, Interface, NodeNetwork, Notice, PrivateKey, Stale, connections, events,
     filter::Filter,
     firewalld, iptables,
     links::{
         self, networks,
         peers::{self, Peers},
         pods,
+        wireguard::Devices,
     },
     node::{Node, Tag},
 };
@@ -34,6 +39,7 @@ pub struct Kernel {
 pub(crate) struct Shared {
     node: Mutex<Option<Arc<Node>>>,
     peers: Mutex<Peers>,
+    wireguard: Mutex<Devices>,
     filter: Mutex<Option<Filter>>,
     /// Held while an interface is created: two callers may connect the same pod. The kernel serializes these calls anyway.
     interfaces: Mutex<()>,
@@ -71,7 +77,17 @@ impl Dataplane for Kernel {
         self.wait(move |shared| {
             let node = shared.node()?;
             let _alone = shared.interfaces.locked();
-            pods::attach(&node, &pod)
+            pods::attach(&node, &pod, shared.pod_mtu(&node))
+        })
+        .await
+    }
+
+    async fn fit(&self, pod: &Interface) -> Result<(), Error> {
+        let pod = pod.clone();
+        self.wait(move |shared| {
+            let node = shared.node()?;
+            let _alone = shared.interfaces.locked();
+            pods::fit(&pod, shared.pod_mtu(&node))
         })
         .await
     }
@@ -105,6 +121,32 @@ impl Dataplane for Kernel {
         let peers = peers.to_vec();
         self.wait(move |shared| shared.peers.locked().set(&*shared.node()?, &peers))
             .await
+    }
+
+    async fn set_wireguard(
+        &self,
+        slot: Slot,
+        key: &PrivateKey,
+        peers: Vec<WireguardPeer>,
+    ) -> Result<Device, Error> {
+        let key = key.clone();
+        self.wait(move |shared| {
+            let node = shared.node()?;
+            let (device, is_new) = shared.wireguard.locked().set(&node, slot, &key, &peers)?;
+            if is_new {
+                shared.peers.locked().forget();
+            }
+            Ok(device)
+        })
+        .await
+    }
+
+    async fn remove_wireguard(&self, slot: Slot) -> Result<(), Error> {
+        self.wait(move |shared| {
+            let node = shared.node()?;
+            shared.wireguard.locked().remove(&node.tag, slot)
+        })
+        .await
     }
 
     async fn replace_rules(&self, rules: Vec<Change>) -> Result<(), Error> {
@@ -153,6 +195,9 @@ impl Shared {
         for (name, _) in pods::all(&tag.name)? {
             pods::detach(&name)?;
         }
+        for slot in Slot::ALL {
+            Devices::default().remove(tag, slot)?;
+        }
         peers::remove_all(tag)?;
         Filter::open(&tag.name, tag.log_group())?.remove()?;
         iptables::withdraw(&tag.name)?;
@@ -160,6 +205,7 @@ impl Shared {
             firewalld::withdraw();
         }
         if self.node.locked().take_if(|node| node.tag == *tag).is_some() {
+            *self.wireguard.locked() = Devices::default();
             self.peers.locked().forget();
         }
         Ok(())
@@ -167,6 +213,19 @@ impl Shared {
 
     pub(crate) fn node(&self) -> Result<Arc<Node>, Error> {
         self.node.locked().clone().ok_or(Error::Unprepared)
+    }
+
+    fn pod_mtu(&self, node: &Node) -> u32 {
+        if self.wireguard.locked().is_empty() {
+            node.mtu
+        } else {
+            node.wireguard_mtu()
+        }
+    }
+
+    /// True if this WireGuard device should exist. Waits for a change in progress.
+    pub(crate) fn has_wireguard(&self, slot: Slot) -> bool {
+        self.wireguard.locked().has(slot)
     }
 
     fn filter<T>(&self, work: impl FnOnce(&mut Filter) -> Result<T, Error>) -> Result<T, Error> {

@@ -22,7 +22,7 @@ mod settings;
 mod sockets;
 
 pub use connections::{Conntrack, Translated};
-pub use dataplane::{Dataplane, Interface, NodeNetwork, Notice, Stale};
+pub use dataplane::{Dataplane, Interface, NodeNetwork, Notice, PrivateKey, Stale};
 pub use echo::Echoes;
 pub use error::Error;
 pub use kernel::Kernel;

@@ -8,14 +8,18 @@ use std::{
 };
 
 use async_trait::async_trait;
-use skep_network::{Cidr, Ports, links::Peer, rules::Change};
+use skep_network::{
+    Cidr, Device, Ports,
+    links::{Peer, Slot, WireguardPeer},
+    rules::Change,
+};
 use skep_sys::Locked;
 use tokio::{
     net::TcpListener,
     sync::{mpsc, oneshot},
 };
 
-use crate::{Dataplane, Echoes, Error, Interface, NodeNetwork, Notice, Stale};
+use crate::{Dataplane, Echoes, Error, Interface, NodeNetwork, Notice, PrivateKey, Stale};
 
 /// Notices that may wait for the agent.
 const NOTICES_MAX: usize = 16;
@@ -115,6 +119,10 @@ impl Dataplane for Memory {
         Ok(())
     }
 
+    async fn fit(&self, _: &Interface) -> Result<(), Error> {
+        self.prepared().map(drop)
+    }
+
     async fn detach(&self, name: &str) -> Result<(), Error> {
         self.lock().interfaces.remove(name);
         Ok(())
@@ -143,6 +151,17 @@ impl Dataplane for Memory {
     }
 
     async fn set_peers(&self, _: &[Peer]) -> Result<(), Error> {
+        self.prepared().map(drop)
+    }
+
+    async fn set_wireguard(&self, _: Slot, _: &PrivateKey, _: Vec<WireguardPeer>) -> Result<Device, Error> {
+        Err(Error::Missing {
+            feature: "WireGuard",
+            without: "encryption between nodes",
+        })
+    }
+
+    async fn remove_wireguard(&self, _: Slot) -> Result<(), Error> {
         self.prepared().map(drop)
     }
 

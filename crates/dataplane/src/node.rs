@@ -1,6 +1,7 @@
 //! The prepared node: kernel settings, addresses, MTU and the owner's tag.
 
 use sha2::{Digest, Sha256};
+use skep_network::links::Slot;
 
 use crate::{
     Error, NodeNetwork, connections,
@@ -12,6 +13,8 @@ use crate::{
 
 /// What VXLAN adds to each packet.
 const VXLAN_BYTES: u32 = 50;
+/// What WireGuard adds to each packet: 20 bytes of IPv4, 8 of UDP, a header of 16 and a tag of 16.
+const WIREGUARD_BYTES: u32 = 60;
 /// The MTU where the node has no uplink.
 const USUAL_MTU: u32 = 1500;
 
@@ -32,6 +35,11 @@ impl Tag {
         self.metric as u16
     }
 
+    /// The name of a WireGuard device, such as `skep-1a2b3c4d-a`.
+    pub(crate) fn wireguard(&self, slot: Slot) -> String {
+        format!("{}-{}", self.name, slot.letter())
+    }
+
     pub(crate) fn of(owner: &str) -> Self {
         let digest = Sha256::digest(owner.as_bytes());
         let cluster = Sha256::digest(owner.split('/').next().unwrap_or_default());
@@ -50,7 +58,7 @@ pub(crate) struct Node {
     pub(crate) tag: Tag,
     pub(crate) network: NodeNetwork,
     pub(crate) uplink: Option<Uplink>,
-    /// The MTU of the pods' interfaces.
+    /// The MTU of the pods' interfaces without WireGuard.
     pub(crate) mtu: u32,
 }
 
@@ -80,6 +88,12 @@ impl Node {
         }
         socket.execute(messages).doing(doing)?;
         Ok(node)
+    }
+
+    /// The MTU of WireGuard devices, and of the pods' interfaces while there is one.
+    pub(crate) fn wireguard_mtu(&self) -> u32 {
+        let uplink = self.uplink.map_or(USUAL_MTU, |uplink| uplink.mtu);
+        uplink.saturating_sub(WIREGUARD_BYTES)
     }
 
     /// An unreachable route for addresses without a pod, whose packets would otherwise leave through the uplink, and a route for

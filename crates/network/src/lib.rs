@@ -13,5 +13,5 @@ pub mod reach;
 pub mod rules;
 pub mod settings;
 
-pub use planner::{Plan, Planner, PortConflict, Ports};
+pub use planner::{Device, Observed, Pending, Plan, Planner, PortConflict, Ports};
 pub use skep_api::Cidr;

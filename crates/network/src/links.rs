@@ -1,9 +1,9 @@
 //! Routes to the pods of other nodes, and the names and MAC addresses of interfaces.
 
-use std::net::IpAddr;
+use std::net::{IpAddr, SocketAddrV4};
 
-use skep_api::Cidr;
-pub use skep_api::tunnels::VXLAN_PORT;
+pub use skep_api::tunnels::{VXLAN_PORT, WireguardKey};
+use skep_api::{Cidr, tunnels::WIREGUARD_PORTS};
 
 use crate::rules::Name;
 
@@ -31,6 +31,46 @@ pub enum Way {
     Vxlan(Mac),
     /// Without encapsulation: both nodes are on one link.
     Direct,
+    /// Encrypted by this WireGuard device.
+    Wireguard(Slot),
+}
+
+/// One of a node's two WireGuard devices. A device has a single key, so the next key gets the other device.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Slot {
+    /// The first.
+    A,
+    /// The second.
+    B,
+}
+
+/// Another node, as a WireGuard device knows it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct WireguardPeer {
+    /// Its public key.
+    pub key: WireguardKey,
+    /// Where packets go until the node has sent one; then the kernel answers to their source.
+    pub endpoint: SocketAddrV4,
+    /// Its pod CIDR: the only source addresses that are accepted from it.
+    pub pods: Cidr,
+}
+
+impl Slot {
+    /// Both.
+    pub const ALL: [Self; 2] = [Self::A, Self::B];
+
+    /// The UDP port of the device.
+    pub fn port(self) -> u16 {
+        WIREGUARD_PORTS[self as usize]
+    }
+
+    /// The suffix in the names of the device and its key file.
+    pub fn letter(self) -> char {
+        match self {
+            Self::A => 'a',
+            Self::B => 'b',
+        }
+    }
 }
 
 /// The name of a pod's interface on the node, derived from the pod's uid.

@@ -21,6 +21,8 @@ pub const ROUND: Duration = Duration::from_millis(400);
 /// Probes in a row without an answer after which a node is unreachable.
 const MISSES_MAX: u8 = 4;
 
+/// Probes in a row without an answer after which a node is silent, also if it has never answered.
+const SILENT_MISSES: u8 = 12;
 /// Answers in a row after which it is reachable again.
 const ANSWERS_MIN: u8 = 3;
 
@@ -99,6 +101,12 @@ impl Liveness {
             node.answers = node.answers.saturating_add(1);
             node.is_unreachable &= node.answers < ANSWERS_MIN;
         }
+    }
+
+    /// The names of the nodes that have not answered for some seconds, or ever.
+    pub fn silent(&self) -> BTreeSet<String> {
+        let nodes = self.nodes.values().filter(|node| node.misses >= SILENT_MISSES);
+        nodes.map(|node| node.name.clone()).collect()
     }
 
     /// The names of the nodes that have stopped answering.

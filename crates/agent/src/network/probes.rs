@@ -4,6 +4,7 @@ use std::{collections::BTreeSet, net::Ipv4Addr, sync::Arc};
 
 use skep_dataplane::Echoes;
 use skep_network::liveness::{Liveness, ROUND};
+use skep_sys::Locked;
 use tokio::time::sleep;
 
 use super::{Command, Handles};
@@ -35,6 +36,7 @@ pub(crate) async fn probe_nodes(handles: Arc<Handles>) {
         if let Some((_, echoes)) = &socket {
             liveness.round().into_iter().for_each(|node| echoes.send(node));
         }
+        *handles.silent.locked() = liveness.silent();
         let unreachable = liveness.unreachable();
         if unreachable != avoided {
             network.command(Command::Avoid(unreachable.clone())).await;

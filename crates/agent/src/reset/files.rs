@@ -22,6 +22,7 @@ const AGENT: &[&str] = &[
     "ingress.",
     "agent.sock",
     "agent.new",
+    "wireguard.",
     "identity",
     "checkpoint",
     "node.",

@@ -140,6 +140,7 @@ impl Parts {
         let handles = handles!(self => network::Handles {
             config, identity, machine, health, addresses, events, outbox, link, checkpoint, network, ingress;
             leftovers: self.leftovers(),
+            silent: Default::default(),
         });
         spawn(tasks, "node probes", network::probe_nodes(handles.clone()));
         spawn(tasks, "network", NetworkManager::new(handles, commands).run());

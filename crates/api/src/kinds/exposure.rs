@@ -86,7 +86,7 @@ pub fn reserved_port(protocol: Protocol, port: i32) -> Option<&'static str> {
         (Protocol::Tcp, 7443) => Some("the API"),
         (Protocol::Tcp, 7448) => Some("the transfer of images"),
         (Protocol::Udp, 7445) => Some("the heartbeats of load balancers"),
-        (Protocol::Udp, 8472) => Some("the pod network"),
+        (Protocol::Udp, 7446 | 7447 | 8472) => Some("the pod network"),
         _ => None,
     }
 }

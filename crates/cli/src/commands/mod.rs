@@ -76,6 +76,7 @@ pub(crate) mod version;
 pub(crate) mod volume;
 pub(crate) mod wait;
 pub(crate) mod what_if;
+pub(crate) mod wireguard;
 
 use std::process::ExitCode;
 
@@ -127,6 +128,7 @@ pub(crate) async fn run(command: Command, ctx: &Context) -> anyhow::Result<ExitC
         Command::Image(args) => Box::pin(image::run(*args, ctx)).await,
         Command::Ingress(args) => ingress::run(args).await,
         Command::Netd(args) => netd::run(args).await,
+        Command::Wireguard(args) => wireguard::run(args, ctx).await,
         Command::ApiAddress(args) => api_address::run(args, ctx).await,
         Command::Invite(args) => invite::run(args, ctx).await,
         Command::Install(args) => install::run(&args),

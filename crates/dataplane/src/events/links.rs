@@ -2,6 +2,8 @@
 
 use std::sync::Arc;
 
+use skep_network::links::Slot;
+
 use crate::{
     Notice,
     kernel::Shared,
@@ -58,7 +60,8 @@ impl LinkEvents {
 
     fn link_gone(&self, link: &Link) -> Option<Notice> {
         let tag = &self.node.tag.name;
-        if link.name == *tag {
+        let is_needed = |slot| link.name == self.node.tag.wireguard(slot) && self.shared.has_wireguard(slot);
+        if link.name == *tag || Slot::ALL.into_iter().any(is_needed) {
             return Some(Notice::NodeTouched);
         }
         let is_ours = link.alias.strip_prefix(tag)?.starts_with(' ');

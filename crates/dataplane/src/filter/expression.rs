@@ -1,5 +1,7 @@
 //! Encodes rules as nftables expressions, which load values into registers, compare them, and act.
 
+use std::net::IpAddr;
+
 use skep_network::{
     Cidr,
     rules::{ConnectionState, Field, Name, Step, Target, Test, Value, Verdict},
@@ -12,6 +14,8 @@ use crate::netlink::Attributes;
 const DECISION: u32 = 0;
 /// The first of the registers of four bytes.
 const FIRST: u32 = 8;
+/// A flag of NAT.
+const FULLY_RANDOM_PORT: u32 = 1 << 4;
 
 const VALUE: u16 = 1;
 const VERDICT: u16 = 2;
@@ -60,14 +64,17 @@ impl Expressions<'_, '_> {
                 self.load_mark();
                 self.compare(Comparison::Equal, &mark.to_ne_bytes());
             }
-            Step::SourceFromMark => self.source_from_mark(),
+            Step::SourceFromMark => {
+                self.load_mark();
+                self.translate_source(None);
+            }
+            Step::Source(address) => self.source(*address),
             Step::Count => self.expression("counter", |_| {}),
             Step::Remember(set) => self.remember(set),
             Step::Log(prefix) => self.log(prefix),
             Step::Redirect(target) => self.redirect(target),
             Step::Masquerade => self.expression("masq", |masquerade| {
                 const FLAGS: u16 = 1;
-                const FULLY_RANDOM_PORT: u32 = 1 << 4;
                 masquerade.big(FLAGS, FULLY_RANDOM_PORT);
             }),
             Step::Reset => self.reject(1, None),
@@ -157,13 +164,23 @@ impl Expressions<'_, '_> {
         });
     }
 
-    fn source_from_mark(&mut self) {
+    fn source(&mut self, address: IpAddr) {
+        let address = value_bytes(&Value::Address(address));
+        self.immediate(FIRST, |data| data.put(VALUE, &address));
+        self.translate_source(Some(FULLY_RANDOM_PORT));
+    }
+
+    /// Source NAT to the address in the first register.
+    fn translate_source(&mut self, flags: Option<u32>) {
         const KIND: u16 = 1;
         const SOURCE: u32 = 0;
         const FAMILY: u16 = 2;
         const ADDRESS: u16 = 3;
-        self.load_mark();
+        const FLAGS: u16 = 7;
         self.expression("nat", |nat| {
+            if let Some(flags) = flags {
+                nat.big(FLAGS, flags);
+            }
             nat.big(KIND, SOURCE);
             nat.big(FAMILY, libc::AF_INET as u32);
             nat.big(ADDRESS, FIRST);
@@ -245,16 +262,17 @@ impl Expressions<'_, '_> {
         const KEY: u16 = 2;
         const PROTOCOL: u32 = 16;
         const IN_INTERFACE: u32 = 6;
+        const OUT_INTERFACE: u32 = 7;
         let header = |base, offset| (base, offset, length(field));
         let bytes = match field {
             Field::Source => header(1, 12),
             Field::Destination => header(1, 16),
             Field::Port => header(2, 2),
-            Field::Protocol | Field::InInterface => {
-                let key = if field == Field::Protocol {
-                    PROTOCOL
-                } else {
-                    IN_INTERFACE
+            Field::Protocol | Field::InInterface | Field::OutInterface => {
+                let key = match field {
+                    Field::Protocol => PROTOCOL,
+                    Field::InInterface => IN_INTERFACE,
+                    _ => OUT_INTERFACE,
                 };
                 return self.expression("meta", |meta| {
                     meta.big(REGISTER, register);

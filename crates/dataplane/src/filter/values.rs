@@ -47,7 +47,7 @@ pub(super) fn length(field: Field) -> u32 {
         Field::Source | Field::Destination | Field::Random(_) => 4,
         Field::Protocol => 1,
         Field::Port => 2,
-        Field::InInterface => INTERFACE as u32,
+        Field::InInterface | Field::OutInterface => INTERFACE as u32,
     }
 }
 
@@ -68,7 +68,7 @@ pub(super) fn key_type(key: &[Field]) -> u32 {
             Field::Protocol => 12,
             Field::Port => 13,
             Field::Random(_) => 19,
-            Field::InInterface => 41,
+            Field::InInterface | Field::OutInterface => 41,
         };
         (all << BITS_OF_A_FIELD) | one
     })

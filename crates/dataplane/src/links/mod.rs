@@ -10,6 +10,7 @@ pub(crate) mod pods;
 mod requests;
 mod routes;
 mod uplink;
+pub(crate) mod wireguard;
 
 use std::net::IpAddr;
 

@@ -7,7 +7,7 @@ use std::{
 
 use skep_network::{
     Cidr,
-    links::{Peer, VXLAN_PORT, Way},
+    links::{Peer, Slot, VXLAN_PORT, Way},
 };
 
 use super::{
@@ -66,7 +66,7 @@ impl Peers {
         }
         match &known {
             Some(known) => {
-                for peer in known.values().filter(|peer| wanted.get(&peer.pods) != Some(peer)) {
+                for peer in known.values().filter(|peer| !wanted.contains_key(&peer.pods)) {
                     ways.remove(&mut socket, peer).doing(doing)?;
                 }
             }
@@ -87,6 +87,11 @@ impl Peers {
             let mut messages = Messages::default();
             batch.iter().for_each(|peer| ways.add(&mut messages, peer));
             socket.execute(messages).doing(doing)?;
+        }
+        // A route is replaced in one step, and its VXLAN entries go after it: no packet finds a gap.
+        let moved = new.iter().filter(|peer| !matches!(peer.way, Way::Vxlan(_)));
+        for before in moved.filter_map(|peer| known.get(&peer.pods)) {
+            ways.remove_entries(&mut socket, before).doing(doing)?;
         }
         self.known = Some(wanted);
         Ok(())
@@ -118,19 +123,19 @@ pub(crate) fn remove_all(tag: &Tag) -> Result<(), Error> {
 /// The interfaces that lead to other nodes.
 struct PeerInterfaces {
     vxlan: Option<u32>,
+    wireguard: BTreeMap<Slot, u32>,
     uplink: Option<u32>,
     metric: u32,
     source: IpAddr,
 }
 
 impl PeerInterfaces {
-    /// Creates the VXLAN device if a peer needs it.
+    /// Creates the VXLAN device if there is a peer: it may begin to send VXLAN before this node does.
     fn open(socket: &mut Socket, node: &Node, wanted: &BTreeMap<Cidr, Peer>) -> Result<Self, Error> {
-        let needed = wanted.values().any(|peer| matches!(peer.way, Way::Vxlan(_)));
+        let needed = node.network.vxlan && !wanted.is_empty();
         let there = Link::find(socket, &node.tag.name).doing("look for the VXLAN device")?;
         let vxlan = match there {
             None if needed => Some(make_vxlan(socket, node)?),
-            // Running pods keep their MTU, and learn of a smaller one by ICMP.
             Some(link) if link.mtu != node.mtu => {
                 socket
                     .execute(set_mtu(link.index, node.mtu))
@@ -139,8 +144,15 @@ impl PeerInterfaces {
             }
             there => there.map(|link| link.index),
         };
+        let mut wireguard = BTreeMap::new();
+        for slot in Slot::ALL {
+            let link =
+                Link::find(socket, &node.tag.wireguard(slot)).doing("look for the WireGuard devices")?;
+            wireguard.extend(link.map(|link| (slot, link.index)));
+        }
         Ok(Self {
             vxlan,
+            wireguard,
             uplink: node.uplink.map(|uplink| uplink.index),
             metric: node.tag.metric,
             source: node.network.pods.address,
@@ -150,8 +162,14 @@ impl PeerInterfaces {
     /// The other nodes that the kernel has routes to.
     fn found(&self, socket: &mut Socket) -> Result<Vec<Peer>, Refusal> {
         let peer = |route: Route| {
+            let slot = self
+                .wireguard
+                .iter()
+                .find(|(_, index)| route.device == Some(**index));
             let way = if route.device == self.vxlan {
                 Way::Vxlan(mac(MACS, route.to.address))
+            } else if let Some((slot, _)) = slot {
+                Way::Wireguard(*slot)
             } else {
                 Way::Direct
             };
@@ -174,7 +192,15 @@ impl PeerInterfaces {
     }
 
     fn remove(&self, socket: &mut Socket, peer: &Peer) -> Result<(), Refusal> {
-        unset_route(socket, &self.route(peer))?;
+        // A route goes with its device.
+        let route = self.route(peer);
+        if route.device.is_some() {
+            unset_route(socket, &route)?;
+        }
+        self.remove_entries(socket, peer)
+    }
+
+    fn remove_entries(&self, socket: &mut Socket, peer: &Peer) -> Result<(), Refusal> {
         if let (Way::Vxlan(mac), Some(device)) = (peer.way, self.vxlan) {
             gone_is_fine(socket.execute(unset_neighbour(device, peer.pods.address, mac)))?;
             gone_is_fine(socket.execute(unset_forwarding_entry(device, mac)))?;
@@ -187,12 +213,13 @@ impl PeerInterfaces {
             // The first address of a node's pods belongs to its VXLAN device.
             Way::Vxlan(_) => (peer.pods.address, self.vxlan),
             Way::Direct => (peer.node, self.uplink),
+            Way::Wireguard(slot) => (peer.pods.address, self.wireguard.get(&slot).copied()),
         };
         Route {
             to: peer.pods,
             via: Some(via),
             device,
-            on_link: matches!(peer.way, Way::Vxlan(_)),
+            on_link: peer.way != Way::Direct,
             source: Some(self.source),
             metric: self.metric,
             is_fallback: false,

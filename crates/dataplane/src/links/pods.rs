@@ -10,7 +10,8 @@ use super::{
     link::Link,
     mac,
     requests::{
-        NewLink, SourceCheck, bring_up, remove_link, set_address, set_alias, set_forwarding, set_neighbour,
+        NewLink, SourceCheck, bring_up, remove_link, set_address, set_alias, set_forwarding, set_mtu,
+        set_neighbour,
     },
     set_route, socket,
 };
@@ -38,20 +39,37 @@ fn gateway(pod: IpAddr) -> IpAddr {
     }
 }
 
-pub(crate) fn attach(node: &Node, pod: &Interface) -> Result<(), Error> {
+pub(crate) fn attach(node: &Node, pod: &Interface, mtu: u32) -> Result<(), Error> {
     let namespace = Namespace::of_process(pod.pid)?;
     let what = || format!("connect pod {} ({})", pod.address, pod.name);
     let mut on_node = socket()?;
     let mut in_pod = namespace
         .run(socket)
         .doing("enter the pod's network namespace")??;
-    let (outer, inner) = pair(node, pod, &namespace, &mut on_node, &mut in_pod)?;
+    let (outer, inner) = pair(pod, mtu, &namespace, &mut on_node, &mut in_pod)?;
     in_pod.execute(pod_side(pod, inner)).doing(what())?;
     settings::without_ipv6(&pod.name)?;
     on_node.execute(node_side(node, pod, outer)).doing(what())?;
     let mut messages = Messages::default();
     set_alias(&mut messages, inner, READY);
     in_pod.execute(messages).doing(what())
+}
+
+/// Sets the MTU of both ends, if the pod is connected.
+pub(crate) fn fit(pod: &Interface, mtu: u32) -> Result<(), Error> {
+    let doing = format!("set the MTU of pod {} ({})", pod.address, pod.name);
+    let mut on_node = socket()?;
+    let outer = Link::find(&mut on_node, &pod.name).doing(&doing)?;
+    let Some(outer) = outer.filter(|outer| outer.mtu != mtu) else {
+        return Ok(());
+    };
+    let mut in_pod = Namespace::of_process(pod.pid)?.run(socket).doing(&doing)??;
+    let inner = Link::find(&mut in_pod, INSIDE).doing(&doing)?;
+    if let Some(inner) = inner.filter(|inner| inner.peer == outer.index) {
+        gone_is_fine(in_pod.execute(set_mtu(inner.index, mtu))).doing(&doing)?;
+        gone_is_fine(on_node.execute(set_mtu(outer.index, mtu))).doing(&doing)?;
+    }
+    Ok(())
 }
 
 pub(crate) fn detach(name: &str) -> Result<(), Error> {
@@ -75,8 +93,8 @@ pub(crate) fn all(tag: &str) -> Result<Vec<(String, IpAddr)>, Error> {
 
 /// Finds or creates both ends, and returns their indexes.
 fn pair(
-    node: &Node,
     pod: &Interface,
+    mtu: u32,
     namespace: &Namespace,
     on_node: &mut Socket,
     in_pod: &mut Socket,
@@ -87,6 +105,7 @@ fn pair(
         Link::find(in_pod, INSIDE).doing(doing())?,
     ) {
         (Some(outer), Some(inner)) if outer.peer == inner.index && inner.peer == outer.index => {
+            fit(pod, mtu)?;
             return Ok((outer.index, inner.index));
         }
         (_, Some(_)) => {
@@ -102,12 +121,12 @@ fn pair(
     let outer = NewLink {
         name: &pod.name,
         mac: NODE_MAC,
-        mtu: node.mtu,
+        mtu,
     };
     let inner = NewLink {
         name: INSIDE,
         mac: mac(POD_MACS, pod.address),
-        mtu: node.mtu,
+        mtu,
     };
     on_node
         .execute(outer.pair(&inner, namespace.as_fd()))

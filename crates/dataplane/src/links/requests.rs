@@ -79,6 +79,14 @@ impl NewLink<'_> {
     }
 }
 
+/// A device without a hardware address or settings.
+pub(super) fn bare_device(name: &str, kind: &str) -> Messages {
+    Messages::one(NEW_LINK, CREATE | EXCLUSIVE, &link(0, 0), |attributes| {
+        attributes.text(attribute::NAME, name);
+        attributes.nest(attribute::INFO, |info| info.text(attribute::INFO_KIND, kind));
+    })
+}
+
 /// Changes settings of a device.
 pub(super) fn change_device(index: u32, kind: Kind, settings: impl FnOnce(&mut Attributes<'_>)) -> Messages {
     Messages::one(NEW_LINK, 0, &link(index, 0), |attributes| {

@@ -2,12 +2,14 @@
 
 mod answer;
 mod filter;
+mod generic;
 mod messages;
 mod refusal;
 mod socket;
 
 pub(crate) use answer::{Answer, answers, attributes, find, text, u32_of};
 pub(crate) use filter::{filter_header, filter_kind};
+pub(crate) use generic::open_family;
 pub(crate) use messages::{APPEND, Attributes, CREATE, DUMP, EXCLUSIVE, Messages, REPLACE};
 pub(crate) use refusal::Refusal;
 pub(crate) use socket::Socket;

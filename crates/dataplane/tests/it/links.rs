@@ -231,7 +231,7 @@ fn pods_of_two_nodes_reach_each_other_through_vxlan() {
 }
 
 #[test]
-fn the_vxlan_device_follows_the_mtu_of_the_uplink() {
+fn the_vxlan_device_and_running_pods_follow_the_mtu_of_the_uplink() {
     isolated(async {
         run(
             "ip link add uplink type veth peer name switch; ip addr add 192.0.2.1/24 dev uplink; ip link set uplink up",
@@ -244,6 +244,9 @@ fn the_vxlan_device_follows_the_mtu_of_the_uplink() {
         }];
         kernel.prepare(&network).await.unwrap();
         kernel.set_peers(&peers).await.unwrap();
+        let container = Container::idle();
+        let pod = container.interface("sk1", [10, 64, 1, 2]);
+        kernel.attach(&pod).await.unwrap();
         let mut notices = kernel.notices().await.unwrap();
         run("ip link set uplink mtu 1400");
         let notice = tokio::time::timeout(Duration::from_secs(30), notices.recv()).await;
@@ -251,6 +254,9 @@ fn the_vxlan_device_follows_the_mtu_of_the_uplink() {
         kernel.prepare(&network).await.unwrap();
         kernel.set_peers(&peers).await.unwrap();
         assert!(run("ip link show type vxlan").contains("mtu 1350"));
+        kernel.fit(&pod).await.unwrap();
+        assert!(run("ip link show sk1").contains("mtu 1350"));
+        assert!(container.inside(|| run("ip link show eth0")).contains("mtu 1350"));
     });
 }
 

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use serde::{Deserialize, Serialize};
 use skep_api::{
     AlertPolicy, Event, ImagePolicy, Namespace, Pod, ScanReport, Secret, SecurityLevel, Time,
-    VulnerabilitySeverity, mtls::Mode,
+    VulnerabilitySeverity, mtls::Mode, tunnels::Encryption,
 };
 use skep_standards::Policy;
 use skep_state::State;
@@ -36,6 +36,8 @@ pub struct Security {
     pub strict_mtls: u64,
     /// That accept plain text too.
     pub permissive_mtls: u64,
+    /// The encryption of the pods' traffic between nodes, in words; empty from a server of an earlier release.
+    pub node_traffic: String,
     /// With an AlertPolicy.
     pub watched: u64,
     /// The number of alerts among the events that the cluster keeps.
@@ -55,6 +57,7 @@ impl Security {
                 .list::<Secret>(None)
                 .filter(|one| one.is_overdue(now))
                 .count() as u64,
+            node_traffic: Encryption::of(state.get(&Encryption::key())).describe(state.list(None)),
             ..Self::default()
         };
         security.count_images(state);
@@ -118,7 +121,7 @@ impl Security {
     }
 
     /// The lines after that of the network policies, by label.
-    pub(super) fn lines(&self) -> [(&'static str, String); 5] {
+    pub(super) fn lines(&self) -> [(&'static str, String); 6] {
         let mut pods = self.coverage(
             &[
                 ("Restricted profile enforced", self.restricted),
@@ -136,6 +139,10 @@ impl Security {
         if self.alerts > 0 {
             alerts += &format!("; {}", counted(self.alerts, "recent alert"));
         }
+        let between_nodes = match self.node_traffic.as_str() {
+            "" => Encryption::default().describe([]),
+            words => words.to_owned(),
+        };
         [
             ("Pod security", pods),
             (
@@ -155,6 +162,7 @@ impl Security {
                     "off",
                 ),
             ),
+            ("Pod traffic between nodes", between_nodes),
             ("Runtime alerts", alerts),
             ("Secrets", format!("{} due for rotation", self.overdue_secrets)),
         ]

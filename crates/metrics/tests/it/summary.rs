@@ -60,6 +60,7 @@ fn every_line_comes_from_the_state() {
           Pod security: not enforced
           Image policy: not enforced
           Mutual TLS: off
+          Pod traffic between nodes: not encrypted
           Runtime alerts: off
           Secrets: 0 due for rotation
           Certificates: the first expires in 30d: certificate default/web

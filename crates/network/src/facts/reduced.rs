@@ -5,7 +5,7 @@ use skep_api::{
     Namespace, NetworkPolicy, Node, NodeCondition, NodeConditionType, NodeSpec, NodeStatus, Object,
     ObjectMeta, Pod, PodStatus, Secret, Service, ServiceSpec,
     stack::{COMPOSE_NAME, LOCALHOST},
-    tunnels::{PUBLIC_ADDRESS, Tunnels},
+    tunnels::{Encryption, PUBLIC_ADDRESS, Tunnels},
     well_known::POD_NETWORK,
 };
 
@@ -95,18 +95,33 @@ fn reduced_namespace(namespace: &Namespace) -> Namespace {
     let mut metadata = labelled(&namespace.metadata);
     let name = metadata.name.clone();
     metadata.labels.insert(NAMESPACE_NAME.to_owned(), name);
-    Namespace {
+    let mut reduced = Namespace {
         metadata,
         ..Namespace::default()
+    };
+    if namespace.metadata.key() == Encryption::key() {
+        Encryption::of(Some(namespace)).write(&mut reduced);
     }
+    reduced
 }
 
 fn reduced_node(node: &Node) -> Node {
     let mut metadata = labelled(&node.metadata);
-    for key in [POD_NETWORK, PUBLIC_ADDRESS, Tunnels::ANNOTATION] {
+    for key in [POD_NETWORK, PUBLIC_ADDRESS] {
         if let Some(value) = node.metadata.annotations.get(key) {
             metadata.annotations.insert(key.to_owned(), value.clone());
         }
+    }
+    if let Some(report) = Tunnels::of(node) {
+        // The rest is for servers and people.
+        let report = Tunnels {
+            wireguard: report.wireguard,
+            enforced: report.enforced,
+            ..Tunnels::default()
+        };
+        metadata
+            .annotations
+            .insert(Tunnels::ANNOTATION.to_owned(), report.to_annotation());
     }
     Node {
         metadata,

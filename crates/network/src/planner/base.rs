@@ -52,7 +52,7 @@ pub(super) const TCP: u8 = 6;
 /// The priorities of nftables' named hooks, and one after the filters of other programs.
 const RAW: i32 = -300;
 const DSTNAT: i32 = -100;
-const SRCNAT: i32 = 100;
+pub(super) const SRCNAT: i32 = 100;
 const LATE: i32 = 10;
 
 /// The permanent chains, sets and maps.

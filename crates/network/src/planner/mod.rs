@@ -18,10 +18,12 @@ mod services;
 mod shared;
 mod sticky;
 mod underlay;
+mod wireguard;
 
 pub(crate) use backends::{Backends, Place};
 pub use listeners::{PortConflict, Ports};
 pub(crate) use peers::{address as address_of, gateway as gateway_of};
+pub use wireguard::{Device, Observed, Pending};
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -29,7 +31,10 @@ use std::{
     time::{Duration, Instant},
 };
 
-use skep_api::{Kind, Node, Object, ObjectKey, Pod, Resource, Service, well_known, well_known::KUBELET_PORT};
+use skep_api::{
+    Kind, Node, Object, ObjectKey, Pod, Resource, Service, tunnels::Encryption, well_known,
+    well_known::KUBELET_PORT,
+};
 
 use self::{
     groups::Groups,
@@ -54,6 +59,7 @@ pub struct Planner {
     api_port: u16,
     /// The cluster's VXLAN network identifier; there are no rules for packets between nodes without it.
     vxlan_id: Option<u32>,
+    observed: Observed,
     /// The nodes whose endpoints are avoided.
     unreachable: BTreeSet<String>,
     /// The ports on which programs of the machine listen.
@@ -100,6 +106,7 @@ impl Planner {
             facts: Facts::default(),
             api_port: Service::API_TARGET_PORT,
             vxlan_id: None,
+            observed: Observed::default(),
             unreachable: BTreeSet::new(),
             listeners: Ports::new(),
             pods: BTreeMap::new(),
@@ -298,7 +305,7 @@ impl Planner {
 
     fn plan_underlay(&mut self, batch: &mut Batch) {
         let Some(id) = self.vxlan_id else { return };
-        let part = underlay::part(&self.facts, &self.settings, id);
+        let part = underlay::part(self, id);
         batch.change(&self.planned.underlay, &part);
         self.planned.underlay = part;
     }
@@ -308,7 +315,7 @@ impl Planner {
         if !std::mem::take(&mut self.has_new_nodes) {
             return None;
         }
-        let peers = Some(peers::all(&self.facts, &self.node, &self.settings));
+        let peers = Some(self.routes());
         if self.planned.peers == peers {
             return None;
         }
@@ -439,6 +446,7 @@ impl Planner {
 
     /// The labels of a namespace count for its pods.
     fn change_namespace(&mut self, name: &str, change: impl FnOnce(&mut Facts)) {
+        self.has_new_nodes |= name == Encryption::key().name;
         for (_, pod) in self.facts.pods(Some(name)) {
             self.planned.groups.remove(&self.facts, name, pod);
         }

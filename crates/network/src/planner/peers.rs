@@ -10,12 +10,14 @@ use crate::{
     settings::Settings,
 };
 
-/// All other nodes with a pod CIDR, except nodes on the same machine, which need no route.
-pub(super) fn all(facts: &Facts, node: &str, settings: &Settings) -> Vec<Peer> {
+/// All other nodes with a pod CIDR, each with its route in plain text. Nodes on the same machine need no route.
+pub(super) fn all<'a>(facts: &'a Facts, node: &str, settings: &Settings) -> Vec<(&'a Node, Peer)> {
     let own = facts.get::<Node>(&ObjectKey::cluster(node)).and_then(address);
     let others = facts.list::<Node>(None).map(|(_, other)| other);
     let others = others.filter(|other| other.metadata.name != node && address(other) != own);
-    others.filter_map(|other| peer(other, settings)).collect()
+    others
+        .filter_map(|other| Some((other, peer(other, settings)?)))
+        .collect()
 }
 
 fn peer(node: &Node, settings: &Settings) -> Option<Peer> {

@@ -1,21 +1,22 @@
-//! The rules for packets between nodes: only the cluster's nodes may send it VXLAN.
+//! The rules for packets between nodes: only the cluster's nodes may send it VXLAN, and nobody while encryption is enforced.
 
 use std::net::IpAddr;
 
 use skep_api::{
-    Node,
+    Cidr, Node, ObjectKey,
     tunnels::{Tunnels, VXLAN_PORT, is_awaited, public_address},
 };
 
 use super::{
-    base::{rule, verdict, within},
+    Planner,
+    base::{SRCNAT, rule, verdict, within},
     part::Part,
     peers::address,
 };
 use crate::{
     facts::Facts,
+    links::INTERFACE_PREFIX,
     rules::{ChainType, Field, Hook, HookPoint, Rule, SetKind, Step, Test, Value, Verdict},
-    settings::Settings,
 };
 
 /// The addresses from which nodes send.
@@ -23,13 +24,45 @@ const NODES: &str = "nodes";
 /// Decides on VXLAN packets with the cluster's network identifier.
 const FROM_VXLAN: &str = "from-vxlan";
 const UDP: u8 = 17;
+const FILTER: (ChainType, i32) = (ChainType::Filter, 0);
 
-/// The rules for the cluster's VXLAN packets; those of other networks at the same port are left alone.
+/// The rules for packets between nodes.
+pub(super) fn part(planner: &Planner, vxlan_id: u32) -> Part {
+    let (facts, settings, encryption) = (&planner.facts, &planner.settings, planner.encryption());
+    let mut part = Part::default();
+    check_vxlan(&mut part, vxlan_id);
+    if encryption.is_enforced() {
+        part.chain(FROM_VXLAN.into(), vec![refuse([])]);
+        refuse_plain_text(&mut part, settings.pods);
+    } else {
+        accept_nodes(&mut part, facts, settings.pods);
+    }
+    let own = facts.get::<Node>(&ObjectKey::cluster(&planner.node));
+    let block = own.and_then(|own| Cidr::parse_lenient(&own.spec.pod_cidr));
+    let has_tunnels = !settings.direct_routes || !encryption.generations().is_empty();
+    if let Some(block) = block.filter(|block| has_tunnels && block.address.is_ipv4()) {
+        translate_source(&mut part, settings.pods, block);
+    }
+    part
+}
+
+/// Selects the cluster's VXLAN packets; those of other networks at the same port are left alone.
 ///
 /// They are checked after destination NAT, which may lead to the port. Forwarded ones are checked too: masquerading would give
 /// them the address of this node.
-pub(super) fn part(facts: &Facts, settings: &Settings, vxlan_id: u32) -> Part {
-    let mut part = Part::default();
+fn check_vxlan(part: &mut Part, id: u32) {
+    let own = rule([
+        Step::Test(Field::Protocol, Test::Is(Value::Protocol(UDP))),
+        Step::Test(Field::Port, Test::Is(Value::Port(VXLAN_PORT))),
+        Step::Vxlan(id),
+        verdict(Verdict::Goto(FROM_VXLAN.into())),
+    ]);
+    base(part, "vxlan-input", HookPoint::Input, FILTER, vec![own.clone()]);
+    base(part, "vxlan-forward", HookPoint::Forward, FILTER, vec![own]);
+}
+
+/// While an agent of an earlier release may send from any address of its machine, only pods are refused.
+fn accept_nodes(part: &mut Part, facts: &Facts, pods: Cidr) {
     let kind = SetKind {
         key: vec![Field::Source],
         data: None,
@@ -41,35 +74,68 @@ pub(super) fn part(facts: &Facts, settings: &Settings, vxlan_id: u32) -> Part {
     for source in sources.flatten().filter(IpAddr::is_ipv4) {
         part.element(NODES, vec![Value::Address(source)], None);
     }
-    let are_sources_known = nodes().all(|node| Tunnels::of(node).is_some() || !is_awaited(node));
-    part.chain(FROM_VXLAN.into(), from_vxlan(settings, are_sources_known));
-    for (name, at) in [
-        ("vxlan-input", HookPoint::Input),
-        ("vxlan-forward", HookPoint::Forward),
-    ] {
-        let hook = Hook {
-            r#type: ChainType::Filter,
-            at,
-            priority: 0,
-        };
-        let own = rule([
-            Step::Test(Field::Protocol, Test::Is(Value::Protocol(UDP))),
-            Step::Test(Field::Port, Test::Is(Value::Port(VXLAN_PORT))),
-            Step::Vxlan(vxlan_id),
-            verdict(Verdict::Goto(FROM_VXLAN.into())),
-        ]);
-        part.chains.insert(name.into(), (Some(hook), vec![own]));
-    }
-    part
+    let from_node = rule([within(&[Field::Source], NODES), verdict(Verdict::Accept)]);
+    let from_others = if nodes().all(|node| Tunnels::of(node).is_some() || !is_awaited(node)) {
+        refuse([])
+    } else {
+        refuse([Step::Test(Field::Source, Test::Within(pods))])
+    };
+    part.chain(FROM_VXLAN.into(), vec![from_node, from_others]);
 }
 
-/// While an agent of an earlier release may send from any address of its machine, only pods are refused.
-fn from_vxlan(settings: &Settings, are_sources_known: bool) -> Vec<Rule> {
-    let from_node = rule([within(&[Field::Source], NODES), verdict(Verdict::Accept)]);
-    let mut refuse = rule([Step::Count, verdict(Verdict::Drop)]);
-    if !are_sources_known {
-        let from_pod = Step::Test(Field::Source, Test::Within(settings.pods));
-        refuse.0.insert(0, from_pod);
+/// Packets from pods arrive, and packets to pods leave, only by skep's interfaces and loopback. Those to a node without a route
+/// would otherwise take the default route.
+fn refuse_plain_text(part: &mut Part, pods: Cidr) {
+    for (name, at, interface, pod) in [
+        (
+            "plain-input",
+            HookPoint::Prerouting,
+            Field::InInterface,
+            Field::Source,
+        ),
+        (
+            "plain-output",
+            HookPoint::Postrouting,
+            Field::OutInterface,
+            Field::Destination,
+        ),
+    ] {
+        let accept = |field, test| rule([Step::Test(field, test), verdict(Verdict::Accept)]);
+        let rules = vec![
+            accept(interface, Test::Prefix(INTERFACE_PREFIX)),
+            accept(interface, Test::Is(Value::Interface("lo".into()))),
+            refuse([Step::Test(pod, Test::Within(pods))]),
+        ];
+        base(part, name, at, FILTER, rules);
     }
-    vec![from_node, refuse]
+}
+
+/// Gives connections from outside to the pods of other nodes the first address of this node's block, before they are masqueraded:
+/// the kernel ends a masqueraded connection when its route moves to another interface.
+fn translate_source(part: &mut Part, pods: Cidr, block: Cidr) {
+    let to_other_node = rule([
+        Step::Redirected,
+        Step::Test(Field::Source, Test::Outside(pods)),
+        Step::Test(Field::Destination, Test::Within(pods)),
+        Step::Test(Field::Destination, Test::Outside(block)),
+        Step::Source(block.address),
+    ]);
+    let order = (ChainType::Nat, SRCNAT - 1);
+    base(
+        part,
+        "to-tunnel",
+        HookPoint::Postrouting,
+        order,
+        vec![to_other_node],
+    );
+}
+
+fn refuse<const N: usize>(matches: [Step; N]) -> Rule {
+    let steps = matches.into_iter().chain([Step::Count, verdict(Verdict::Drop)]);
+    Rule(steps.collect())
+}
+
+fn base(part: &mut Part, name: &str, at: HookPoint, (r#type, priority): (ChainType, i32), rules: Vec<Rule>) {
+    let hook = Hook { r#type, at, priority };
+    part.chains.insert(name.into(), (Some(hook), rules));
 }

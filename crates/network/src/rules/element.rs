@@ -17,6 +17,8 @@ pub enum Field {
     Port,
     /// The input interface.
     InInterface,
+    /// The output interface.
+    OutInterface,
     /// A random number below this one, drawn for each packet.
     Random(u32),
 }

@@ -60,6 +60,8 @@ pub enum Step {
     Redirect(Target),
     /// Source NAT to the address of the output interface, with a random port.
     Masquerade,
+    /// Source NAT to this address, with a random port.
+    Source(IpAddr),
     /// Source NAT to the address whose octets are the bytes of the packet's mark.
     SourceFromMark,
     /// Rejects with a TCP reset; only after a match for TCP.

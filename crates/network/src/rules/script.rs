@@ -113,6 +113,7 @@ impl Display for Field {
             Self::Protocol => f.write_str("meta l4proto"),
             Self::Port => f.write_str("th dport"),
             Self::InInterface => f.write_str("iifname"),
+            Self::OutInterface => f.write_str("oifname"),
             Self::Random(below) => write!(f, "numgen random mod {below}"),
         }
     }
@@ -177,6 +178,7 @@ impl Display for Step {
             Self::Syn => f.write_str("tcp flags & (syn | ack) == syn"),
             Self::Vxlan(id) => write!(f, "@th,96,24 {id:#x}"),
             Self::Marked(mark) => write!(f, "meta mark {mark:#x}"),
+            Self::Source(address) => write!(f, "snat to {address} fully-random"),
             Self::SourceFromMark => f.write_str("snat to meta mark"),
             Self::Count => f.write_str("counter"),
             Self::Remember(set) => write!(f, "update @{set} {{ ip saddr }}"),

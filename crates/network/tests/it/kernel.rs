@@ -256,7 +256,7 @@ impl Way<'_> {
                 Step::Syn => true,
                 Step::Marked(_) | Step::Vxlan(_) => false,
                 Step::SourceFromMark => unreachable!("only the tables of pods have it"),
-                Step::Masquerade => {
+                Step::Masquerade | Step::Source(_) => {
                     self.is_masqueraded = true;
                     return Next::Chain(Some(End::Accept));
                 }
@@ -301,6 +301,7 @@ impl Way<'_> {
             Field::Protocol => Value::Protocol(self.packet.protocol),
             Field::Port => Value::Port(self.packet.port),
             Field::InInterface => Value::Interface(self.packet.interface.as_str().into()),
+            Field::OutInterface => unreachable!("routes are not modelled"),
             Field::Random(below) => Value::Number(rand::random_range(0..below)),
         }
     }

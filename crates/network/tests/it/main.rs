@@ -17,3 +17,4 @@ mod properties;
 mod reach;
 mod script;
 mod services;
+mod wireguard;

@@ -38,7 +38,7 @@ fn check(objects: &[Object], expected: &ExpectFile) {
 }
 
 /// Has `nft` check a script in a network namespace of its own.
-fn ask_nft(script: &str) {
+pub(crate) fn ask_nft(script: &str) {
     let mut nft = Command::new("unshare")
         .args(["--map-root-user", "--net", "nft", "--check", "--file", "-"])
         .stdin(Stdio::piped())

@@ -3,7 +3,9 @@
 use std::collections::BTreeMap;
 
 use skep_api::{
-    Node, NodeCondition, NodeIngress, Pod, Quantity, Resource as _, ResourceList, Taint, Time, well_known,
+    Node, NodeCondition, NodeIngress, Pod, Quantity, Resource as _, ResourceList, Taint, Time,
+    tunnels::{Encryption, Tunnels},
+    well_known,
 };
 use skep_controllers::Evictions;
 use skep_state::State;
@@ -38,11 +40,29 @@ pub(super) fn node(page: &mut Page, state: &State, node: &Node, evictions: &Evic
     system_info(page, node);
     page.field_if(0, "PodCIDR", &node.spec.pod_cidr);
     page.field_if(0, "PodCIDRs", node.spec.pod_cidrs.join(","));
+    page.field_if(0, "WireGuard", wireguard(state, node));
     let pods = lookup::pods_on(state, &node.metadata.name);
     evicted(page, &pods, evictions);
     pod_table(page, node, &pods, now);
     allocated(page, node, &pods);
     by_tier(page, node, &pods);
+}
+
+/// Empty while WireGuard is off.
+fn wireguard(state: &State, node: &Node) -> String {
+    let encryption = Encryption::of(state.get(&Encryption::key()));
+    match Tunnels::of(node) {
+        _ if encryption.generations().is_empty() => String::new(),
+        None => "not available: the agent is of an earlier release, or has --pod-network engine".to_owned(),
+        Some(report) if !report.problem.is_empty() => report.problem,
+        Some(report) => match report.sends {
+            Some(generation) if report.enforced => {
+                format!("encrypts with the key of {generation}; refuses plain text")
+            }
+            Some(generation) => format!("encrypts with the key of {generation}; accepts plain text"),
+            None => "sends plain text to some nodes".to_owned(),
+        },
+    }
 }
 
 /// `HTTP at port 80, HTTPS at port 443`.

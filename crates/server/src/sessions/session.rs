@@ -92,6 +92,7 @@ pub(crate) async fn converse(
             .annotations
             .insert(SERVER_ANNOTATION.to_owned(), server);
     }
+    tunnels::drop_foreign_keys(sessions.replica.view().list(None), &mut node);
     register(&sessions.membership, &node, caller.as_deref()).await?;
     let follower = hello.network.then(|| sessions.network.progress.enter_node());
     let (down, messages) = mpsc::channel(WAITING_MAX);
@@ -221,6 +222,7 @@ impl Session {
                         let sent = node_in(value).map_err(Failure::BadRequest)?;
                         let report = sent.metadata.annotations.get(Tunnels::ANNOTATION);
                         tunnels::take_report(report, &mut self.node);
+                        tunnels::drop_foreign_keys(state.list(None), &mut self.node);
                         self.node.status = sent.status;
                         bytes = size;
                     }

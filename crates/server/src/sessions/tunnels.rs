@@ -17,6 +17,25 @@ pub(super) fn take_report(sent: Option<&String>, reported: &mut Node) {
     annotations.insert(Tunnels::ANNOTATION.to_owned(), report);
 }
 
+/// Takes keys that other nodes have published out of a report. With a copy, a node would divert the packets for their pods.
+pub(super) fn drop_foreign_keys<'a>(nodes: impl Iterator<Item = &'a Node>, reported: &mut Node) {
+    let Some(mut report) = Tunnels::of(reported).filter(|report| !report.wireguard.is_empty()) else {
+        return;
+    };
+    for other in nodes.filter(|other| other.metadata.name != reported.metadata.name) {
+        for taken in Tunnels::of(other).unwrap_or_default().wireguard.values() {
+            if report.wireguard.values().any(|own| own.key == taken.key) {
+                report.wireguard.retain(|_, own| own.key != taken.key);
+                let owner = &other.metadata.name;
+                report.problem =
+                    format!("its WireGuard key is that of node {owner}: run `skep reset`, and join again");
+            }
+        }
+    }
+    let annotations = &mut reported.metadata.annotations;
+    annotations.insert(Tunnels::ANNOTATION.to_owned(), report.to_annotation());
+}
+
 /// The annotation that the node should have; `stored` is `None` for a new node, which has no tunnels yet.
 pub(super) fn annotation(stored: Option<&Node>, reported: &Node) -> Option<String> {
     let report = reported.metadata.annotations.get(Tunnels::ANNOTATION)?;
@@ -58,6 +77,21 @@ mod tests {
         assert_eq!(change(&stored, &sent(Some(""))), None);
         assert_eq!(change(&stored, &sent(Some("no report"))), None);
         assert_eq!(change(&stored, &sent(None)), Some(Node::default()));
+    }
+
+    #[test]
+    fn a_node_cannot_publish_the_key_of_another() {
+        let report = format!(
+            r#"{{"wireguard": {{"1": {{"key": "{}=", "port": 7446}}}}}}"#,
+            "A".repeat(43)
+        );
+        let (mut owner, mut thief) = (sent(Some(&report)), sent(Some(&report)));
+        owner.metadata.name = "owner".to_owned();
+        let stored = [owner.clone()];
+        drop_foreign_keys(stored.iter(), &mut owner);
+        drop_foreign_keys(stored.iter(), &mut thief);
+        let keys = |node| Tunnels::of(node).map(|report| report.wireguard.len());
+        assert_eq!((keys(&owner), keys(&thief)), (Some(1), Some(0)));
     }
 
     #[test]

@@ -19,6 +19,7 @@ mod secrets;
 mod signer;
 mod standard_objects;
 pub(crate) mod upgrade;
+mod wireguard;
 
 use std::{convert::Infallible, future::pending, sync::Arc};
 
@@ -42,6 +43,7 @@ use self::{
     pod_api::PodApi,
     secrets::SecretSync,
     signer::Signer,
+    wireguard::Wireguard,
 };
 use crate::{images::Images, membership::Membership, network::Network, streams::Streams};
 
@@ -110,6 +112,7 @@ impl Leader {
             runner.run(Provisioning(self.autoscaling.clone())),
             runner.run(NodeAutoscaling(self.autoscaling.clone())),
             runner.run(PodApi(replica.clone())),
+            runner.run(Wireguard(replica.clone())),
         ];
         select_all(tasks).await.0
     }

@@ -1,19 +1,21 @@
 //! The task that serializes all changes of the node's rules and routes.
 
+mod keys;
 mod node;
+mod wireguard;
 
 use std::{
     collections::{BTreeMap, BTreeSet},
-    sync::Arc,
+    sync::{Arc, Mutex},
     time::Duration,
 };
 
-use skep_api::tunnels::Tunnels;
 use skep_dataplane::{Error, Notice};
 use skep_network::links::interface_of;
 use skep_proto::NetworkSettings;
 use tokio::{sync::mpsc, time::Instant};
 
+use self::wireguard::Wireguard;
 use super::{
     Command, Commands, Member, Network, Reply,
     api_proxy::ApiProxy,
@@ -53,6 +55,8 @@ pub(crate) struct Handles {
     pub(crate) network: Arc<Network>,
     pub(crate) ingress: Arc<Ingress>,
     pub(crate) leftovers: Arc<Leftovers>,
+    /// The nodes that do not answer probes.
+    pub(crate) silent: Mutex<BTreeSet<String>>,
 }
 
 /// Applies orders and the kernel's notices to the planner, and its plans to the dataplane.
@@ -85,6 +89,7 @@ pub(crate) struct NetworkManager {
     unreported: Option<u64>,
     refusals: Refusals,
     listeners: Listeners,
+    wireguard: Wireguard,
     api_proxy: Option<ApiProxy>,
     retry: Retry,
     repair: Timer,
@@ -113,6 +118,7 @@ impl NetworkManager {
             unreported: None,
             refusals: Refusals::default(),
             listeners: Listeners::default(),
+            wireguard: Wireguard::default(),
             api_proxy: None,
             retry: Retry::default(),
             repair: Timer::default(),
@@ -136,6 +142,7 @@ impl NetworkManager {
                 () = self.retry.timer.expired() => {}
                 () = self.repair.expired() => {}
                 () = self.listeners.timer.expired() => {}
+                () = self.wireguard.due() => {}
                 () = self.bridges.expired() => self.has_checked_leftovers = false,
                 () = self.keep.expired() => self.handles.checkpoint.keep_facts(),
                 () = self.claims.expired() => self.unclaimed.clear(),
@@ -311,6 +318,7 @@ impl NetworkManager {
         self.listeners.follow(&self.handles).await;
         let dataplane = Arc::clone(&self.handles.network.dataplane);
         let builds = std::mem::take(&mut self.has_rules);
+        self.wireguard.follow(&self.handles, &self.members, !builds).await;
         let plan = {
             let mut planner = self.handles.network.change();
             if builds { planner.plan() } else { planner.whole() }
@@ -325,7 +333,7 @@ impl NetworkManager {
             dataplane.set_peers(peers).await?;
         }
         self.has_rules = true;
-        self.handles.health.set_tunnels(Tunnels::default());
+        self.wireguard.report(&self.handles);
         if let Some(revision) = self.unreported.take() {
             self.rules_applied(revision);
         }

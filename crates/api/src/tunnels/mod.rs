@@ -1,9 +1,16 @@
-//! The tunnels between nodes, as annotations of Nodes describe them.
+//! The tunnels between nodes, as annotations describe them: each Node has its [`Tunnels`], and the cluster its [`Encryption`].
 
-use std::net::Ipv4Addr;
+mod encryption;
+mod key;
+
+use std::{collections::BTreeMap, net::Ipv4Addr};
 
 use serde::{Deserialize, Serialize};
 
+pub use self::{
+    encryption::{Encryption, Generation},
+    key::{Listener, WireguardKey},
+};
 use crate::{ConditionStatus, Node, NodeCondition, NodeConditionType, well_known::POD_NETWORK};
 
 /// Node annotation, set by users: the address that the node has for other nodes, if NAT is between them.
@@ -12,11 +19,27 @@ pub const PUBLIC_ADDRESS: &str = "skep.io/public-address";
 /// The UDP port of VXLAN.
 pub const VXLAN_PORT: u16 = 8472;
 
+/// The UDP ports of WireGuard: a node has two devices while keys are rotated.
+pub const WIREGUARD_PORTS: [u16; 2] = [7446, 7447];
+
 /// What an agent reports of its node's tunnels. A node with a report sends VXLAN from its internal IP; agents of earlier releases
 /// report nothing, and leave the choice of the source address to the kernel.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
-pub struct Tunnels {}
+pub struct Tunnels {
+    /// The node's WireGuard devices.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub wireguard: BTreeMap<Generation, Listener>,
+    /// The generation that carries the node's packets to all other nodes; `None` while some go in plain text.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub sends: Option<Generation>,
+    /// True if the node refuses plain text.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub enforced: bool,
+    /// Why the node does not reach the wanted state, and what to do.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub problem: String,
+}
 
 impl Tunnels {
     /// The Node annotation that holds the report as JSON. An agent that has just started sends it empty: the stored one stays.

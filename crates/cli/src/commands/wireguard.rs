@@ -1,0 +1,155 @@
+//! `skep wireguard`: switches the encryption between nodes on and off, and rotates its keys.
+
+use std::{process::ExitCode, time::Duration};
+
+use anyhow::{bail, ensure};
+use clap::{Args, ValueEnum};
+use serde_json::json;
+use skep_api::{
+    Kind, Namespace, Node, Time,
+    tunnels::{Encryption, Generation, Tunnels, is_awaited},
+};
+use skep_client::{Context, ResourceId, live, reads};
+use skep_grpc::members_client::MembersClient;
+use skep_proto::ListMembersRequest;
+use tokio::time::{Instant, sleep};
+
+use super::ca::now;
+use crate::output;
+
+/// Timeout for all nodes to follow.
+const TIMEOUT: Duration = Duration::from_secs(120);
+const POLL_INTERVAL: Duration = Duration::from_millis(500);
+
+/// Arguments of `skep wireguard`.
+#[derive(Args, Debug)]
+#[command(after_help = "\
+Examples:
+  skep wireguard on                        needs UDP 7446 and 7447 between the nodes
+  skep wireguard                           print the state
+Connections go on through each change. The command waits for all nodes; the change goes on if it is interrupted.")]
+pub(crate) struct WireguardArgs {
+    /// What to change
+    action: Option<Action>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+enum Action {
+    /// Encrypt, and refuse plain text once all nodes do
+    On,
+    /// Send plain text again
+    Off,
+    /// Replace the keys of all nodes now; skep does every 30 days
+    Rotate,
+}
+
+/// Changes the setting if asked to, and prints the state.
+///
+/// # Errors
+/// If a machine cannot follow, or the server cannot be reached or refuses.
+pub(crate) async fn run(args: WireguardArgs, ctx: &Context) -> anyhow::Result<ExitCode> {
+    if let Some(action) = args.action {
+        change(ctx, action).await?;
+        wait(ctx).await?;
+    }
+    let (encryption, nodes) = read(ctx).await?;
+    output::write(&format!("{}\n", encryption.describe(&nodes)))?;
+    for problem in problems(&nodes) {
+        output::write(&format!("{problem}\n"))?;
+    }
+    Ok(ExitCode::SUCCESS)
+}
+
+async fn change(ctx: &Context, action: Action) -> anyhow::Result<()> {
+    let (present, nodes) = read(ctx).await?;
+    let wanted = match action {
+        Action::Off => None,
+        Action::On if present.wanted.is_some() => return Ok(()),
+        Action::On => {
+            check_releases(ctx, &nodes).await?;
+            // While it is being switched off, the nodes still have keys.
+            Some(present.settled.unwrap_or_else(new_generation))
+        }
+        Action::Rotate => {
+            ensure!(
+                present.wanted.is_some(),
+                "WireGuard is off: run `skep wireguard on`"
+            );
+            ensure!(
+                present.is_settled(),
+                "the last change has not ended: {}",
+                present.describe(&nodes)
+            );
+            Some(new_generation())
+        }
+    };
+    let patch = json!({ "metadata": { "annotations": { Encryption::WANTED: wanted } } });
+    live::merge(ctx, &namespace(), "", patch).await.map(drop)
+}
+
+/// A server of an earlier release would not pass the setting on to its agents.
+async fn check_releases(ctx: &Context, nodes: &[Node]) -> anyhow::Result<()> {
+    let mut client = MembersClient::new(ctx.connection().await?);
+    let members = client.list(ListMembersRequest {}).await?.into_inner().members;
+    ensure!(
+        members.iter().all(|member| member.version == members[0].version),
+        "all servers have to answer, and run the same release: see `skep member list`"
+    );
+    match nodes
+        .iter()
+        .find(|node| is_awaited(node) && Tunnels::of(node).is_none())
+    {
+        Some(node) => bail!(
+            "node {} or its server runs a release without WireGuard: upgrade it",
+            node.metadata.name
+        ),
+        None => Ok(()),
+    }
+}
+
+async fn wait(ctx: &Context) -> anyhow::Result<()> {
+    let deadline = Instant::now() + TIMEOUT;
+    loop {
+        let (encryption, nodes) = read(ctx).await?;
+        let mut reports = nodes
+            .iter()
+            .filter(|node| is_awaited(node))
+            .filter_map(Tunnels::of);
+        // A node that is cut off has its problem printed, and holds nothing up.
+        let is_cut_off = |report: &Tunnels| report.enforced && !report.problem.is_empty();
+        if encryption.is_settled() && reports.all(|report| encryption.is_done(&report) || is_cut_off(&report))
+        {
+            return Ok(());
+        }
+        let problems = problems(nodes.iter().filter(|node| encryption.waits_for(node)));
+        if (encryption.wanted.is_some() && !problems.is_empty()) || Instant::now() >= deadline {
+            let lines = [encryption.describe(&nodes)].into_iter().chain(problems);
+            bail!(
+                "{}\nThe change goes on once these nodes follow.",
+                Vec::from_iter(lines).join("\n")
+            );
+        }
+        sleep(POLL_INTERVAL).await;
+    }
+}
+
+fn problems<'a>(nodes: impl IntoIterator<Item = &'a Node>) -> Vec<String> {
+    let problem = |node: &Node| {
+        let problem = Tunnels::of(node)?.problem;
+        (!problem.is_empty()).then(|| format!("node {}: {problem}", node.metadata.name))
+    };
+    nodes.into_iter().filter_map(problem).collect()
+}
+
+async fn read(ctx: &Context) -> anyhow::Result<(Encryption, Vec<Node>)> {
+    let namespace: Namespace = live::get_as(ctx, &namespace()).await?;
+    Ok((Encryption::of(Some(&namespace)), reads::list(ctx).await?))
+}
+
+fn namespace() -> ResourceId {
+    ResourceId::new(Kind::Namespace, "", Encryption::key().name)
+}
+
+fn new_generation() -> Generation {
+    Time::from_millis(now().as_millis()).to_string()
+}

@@ -1,0 +1,161 @@
+//! Chooses between plain text and the node's WireGuard devices, for each other node.
+//!
+//! A route moves to the wanted way only when the receiver is known to accept it, so no packet is lost in a transition.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    net::{IpAddr, SocketAddrV4},
+};
+
+use skep_api::{
+    Namespace, Node,
+    tunnels::{Encryption, Generation, Listener, Tunnels, WireguardKey, is_awaited, public_address},
+};
+
+use super::{Planner, peers};
+use crate::links::{Peer, Slot, Way, WireguardPeer};
+
+/// What the node has observed of its tunnels.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Observed {
+    /// The node's WireGuard devices.
+    pub devices: BTreeMap<Generation, Device>,
+    /// The nodes that the present routes do not reach, such as those behind NAT. Nothing is lost by moving their routes.
+    pub silent: BTreeSet<String>,
+}
+
+/// A WireGuard device of the node.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Device {
+    /// Which one it is.
+    pub slot: Slot,
+    /// Its public key.
+    pub key: WireguardKey,
+    /// The peers that have completed a handshake, and so know that key.
+    pub connected: BTreeSet<WireguardKey>,
+}
+
+/// Another node whose route has yet to move to the wanted way.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Pending {
+    /// Its name.
+    pub node: String,
+    /// True if both nodes have the wanted keys, and only the handshake is missing.
+    pub lacks_handshake: bool,
+}
+
+impl Device {
+    /// What other nodes need to know.
+    pub fn listener(&self) -> Listener {
+        Listener {
+            key: self.key,
+            port: self.slot.port(),
+        }
+    }
+}
+
+impl Planner {
+    /// The cluster's setting for WireGuard.
+    pub fn encryption(&self) -> Encryption {
+        Encryption::of(self.facts.get::<Namespace>(&Encryption::key()))
+    }
+
+    /// True if a node or [`Planner::encryption`] may have changed since the last plan.
+    pub fn has_new_nodes(&self) -> bool {
+        self.has_new_nodes
+    }
+
+    /// The other nodes that have a key of this generation.
+    pub fn wireguard_peers(&self, generation: &Generation) -> Vec<WireguardPeer> {
+        let peer = |(node, plain): (&Node, Peer)| {
+            let Listener { key, port } = *Tunnels::of(node)?.wireguard.get(generation)?;
+            let IpAddr::V4(internal) = plain.node else {
+                return None;
+            };
+            let endpoint = SocketAddrV4::new(public_address(node).unwrap_or(internal), port);
+            let pods = plain.pods;
+            Some(WireguardPeer { key, endpoint, pods })
+        };
+        self.plain_peers().filter_map(peer).collect()
+    }
+
+    /// Takes in the state of the node's tunnels.
+    pub fn observe(&mut self, observed: Observed) {
+        self.has_new_nodes |= self.observed != observed;
+        self.observed = observed;
+    }
+
+    /// The nodes that this one still has to reach by the wanted way.
+    pub fn pending(&self) -> Vec<Pending> {
+        let encryption = self.encryption();
+        if encryption.is_settled() {
+            return Vec::new();
+        }
+        let pending = |(node, plain): (&Node, Peer)| {
+            let ways = self.ways(&encryption, node, plain.way);
+            (is_awaited(node) && ways.chosen() != ways.wanted).then(|| Pending {
+                node: node.metadata.name.clone(),
+                lacks_handshake: matches!(ways.wanted, Some(Way::Wireguard(_))),
+            })
+        };
+        self.plain_peers().filter_map(pending).collect()
+    }
+
+    /// The routes to other nodes. While encryption is enforced, a node without a key has none.
+    pub(super) fn routes(&self) -> Vec<Peer> {
+        let encryption = self.encryption();
+        let route = |(node, plain): (&Node, Peer)| {
+            let way = self.ways(&encryption, node, plain.way).chosen()?;
+            Some(Peer { way, ..plain })
+        };
+        self.plain_peers().filter_map(route).collect()
+    }
+
+    fn plain_peers(&self) -> impl Iterator<Item = (&Node, Peer)> {
+        peers::all(&self.facts, &self.node, &self.settings).into_iter()
+    }
+
+    fn ways(&self, encryption: &Encryption, node: &Node, plain: Way) -> Ways {
+        let report = Tunnels::of(node).unwrap_or_default();
+        let ends = |generation| {
+            self.observed
+                .devices
+                .get(generation)
+                .zip(report.wireguard.get(generation))
+        };
+        let way = |generation: Option<_>| match generation {
+            None => Some(plain),
+            Some(generation) => ends(generation).map(|(own, _)| Way::Wireguard(own.slot)),
+        };
+        let is_ready = match &encryption.wanted {
+            None => !report.enforced,
+            Some(wanted) => {
+                ends(wanted).is_some_and(|(own, other)| own.connected.contains(&other.key))
+                    || self.observed.silent.contains(&node.metadata.name)
+            }
+        };
+        Ways {
+            wanted: way(encryption.wanted.as_ref()),
+            settled: way(encryption.settled.as_ref()),
+            is_ready,
+        }
+    }
+}
+
+/// The ways to one node; `None` where either side lacks the key.
+struct Ways {
+    wanted: Option<Way>,
+    settled: Option<Way>,
+    /// True if the route may move to the wanted way.
+    is_ready: bool,
+}
+
+impl Ways {
+    fn chosen(&self) -> Option<Way> {
+        if self.is_ready {
+            self.wanted.or(self.settled)
+        } else {
+            self.settled.or(self.wanted)
+        }
+    }
+}
