@@ -519,6 +519,12 @@ impl Daemon {
         self.dir.join("data")
     }
 
+    /// Kills the process and those that would outlive it, as a power cut does.
+    pub fn kill_with_companions(&mut self) {
+        self.kill();
+        end_proxies(&self.dir);
+    }
+
     /// Kills the process, as in a crash.
     pub fn kill(&mut self) {
         if let Some(mut process) = self.process.take() {

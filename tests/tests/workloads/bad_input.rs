@@ -203,7 +203,7 @@ fn a_new_cluster_leaves_the_addresses_of_the_machines_networks_alone() {
     let output = Command::new("unshare")
         .args(["--net", "sh", "-c", script])
         .arg(skep.get_program())
-        .args(["up", "--data-dir"])
+        .args(["up", "--pod-cidr", "10.244.0.0/16", "--data-dir"])
         .arg(cluster.path("data"))
         .env("SKEP_CONFIG", cluster.path("config"))
         .output()

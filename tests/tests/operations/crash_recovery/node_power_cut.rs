@@ -126,7 +126,7 @@ fn cut_and_start_alone(site: &mut Site, ends: bool) {
     let mut before = site.running();
     before.retain(|name, _| stay.iter().any(|pod| pod["metadata"]["name"] == **name));
     site.disk.cut();
-    site.cluster.agents[0].kill();
+    site.cluster.agents[0].kill_with_companions();
     site.cluster.servers[0].kill();
     if ends {
         site.engine.docker_lines(&["kill", &before["files"]]);
