@@ -128,8 +128,16 @@ skep status | grep 'between nodes: encrypted with WireGuard$'
 skep describe node c | grep 'refuses plain text'
 check_encrypted "switched on"
 
+skep ipv6 on fd00:1::/64
+# shellcheck disable=SC2086 # the four numbers of the address
+for node in b c; do ip[$node-6]=$(printf 'fd00:1::%x%02x:%x%02x' ${ip[$node]//./ }); done
+eventually pings a b-6
+eventually pings a c-6
+say "IPv6 passes the tunnels"
+
 before=$(keys)
 skep wireguard rotate
+pings a b-6 || fail "IPv6 does not follow a rotation"
 [ "$(keys)" != "$before" ] || fail "the keys are the same"
 check_encrypted "rotated"
 
@@ -173,3 +181,5 @@ for node in a b c; do
   has_mtu "$node" 1450 || fail "the MTU of pod $node"
 done
 downloads a b
+eventually pings a b-6
+say "IPv6 is back in VXLAN"

@@ -147,6 +147,8 @@ pub(crate) enum Command {
     ApiAddress(commands::api_address::ApiAddressArgs),
     /// Encrypt the traffic of pods between nodes
     Wireguard(commands::wireguard::WireguardArgs),
+    /// Give pods and Services IPv6 addresses too
+    Ipv6(commands::ipv6::Ipv6Args),
     /// Add, change and remove labels
     Label(commands::label::LabelArgs),
     /// Print the logs of containers
@@ -238,6 +240,7 @@ const GROUPS: [(&str, &[&str]); 7] = [
             "member",
             "api-address",
             "wireguard",
+            "ipv6",
             "node",
             "site",
             "upgrade",

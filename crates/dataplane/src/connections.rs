@@ -2,7 +2,7 @@
 //! have to be removed.
 
 use std::{
-    net::{IpAddr, SocketAddr, SocketAddrV4},
+    net::{SocketAddr, SocketAddrV4},
     sync::Mutex,
 };
 
@@ -12,7 +12,7 @@ use skep_sys::Locked;
 use crate::{
     Error, Stale,
     error::OperationContext,
-    links::gone_is_fine,
+    links::{self, gone_is_fine},
     netlink::{DUMP, Messages, Refusal, Socket, filter_header, filter_kind, find},
 };
 
@@ -79,7 +79,7 @@ impl Conntrack {
 /// Removes stale entries, and returns their number.
 pub(crate) fn forget(stale: &[Stale]) -> Result<u64, Error> {
     let mut socket = open()?;
-    let question = || Messages::one(GET, DUMP, &filter_header(libc::AF_INET, 0), |_| {});
+    let question = || Messages::one(GET, DUMP, &filter_header(libc::AF_UNSPEC, 0), |_| {});
     let read = |body: &[u8]| {
         Connection::parse(body)
             .filter(|found| stale.iter().any(|stale| found.is_stale(stale)))
@@ -88,8 +88,8 @@ pub(crate) fn forget(stale: &[Stale]) -> Result<u64, Error> {
     let found = socket.ask(question, read).doing("list connections")?;
     for batch in found.chunks(BATCH) {
         let mut messages = Messages::default();
-        for (original, id) in batch {
-            messages.add(REMOVE, 0, &filter_header(libc::AF_INET, 0), |attributes| {
+        for (family, original, id) in batch {
+            messages.add(REMOVE, 0, &filter_header((*family).into(), 0), |attributes| {
                 attributes.nest_after(ORIGINAL, original, |_| {});
                 attributes.put(ID, id);
             });
@@ -124,8 +124,8 @@ struct Connection {
     asked: SocketAddr,
     /// The destination after NAT.
     server: SocketAddr,
-    /// The kernel's key for the entry: the original tuple and its id.
-    name: (Vec<u8>, Vec<u8>),
+    /// The kernel's key for the entry: its family, the original tuple and its id.
+    name: (u8, Vec<u8>, Vec<u8>),
 }
 
 impl Connection {
@@ -134,7 +134,7 @@ impl Connection {
         let original = find(attributes, ORIGINAL)?;
         let (protocol, client, asked) = ends(original)?;
         let (_, server, _) = ends(find(attributes, REPLY)?)?;
-        let name = (original.to_vec(), find(attributes, ID)?.to_vec());
+        let name = (body[0], original.to_vec(), find(attributes, ID)?.to_vec());
         Some(Self {
             protocol,
             client,
@@ -159,11 +159,12 @@ fn ends(direction: &[u8]) -> Option<(u8, SocketAddr, SocketAddr)> {
     let addresses = find(direction, ADDRESSES)?;
     let protocol = find(direction, PROTOCOL)?;
     let end = |address: u16, port: u16| {
-        let address: [u8; 4] = find(addresses, address)?.try_into().ok()?;
+        // Those of IPv6 follow the two attributes for IPv4.
+        let address = links::address(find(addresses, address).or_else(|| find(addresses, address + 2))?)?;
         let port = find(protocol, port)
             .and_then(<[u8]>::first_chunk)
             .map_or(0, |port| u16::from_be_bytes(*port));
-        Some(SocketAddr::new(IpAddr::from(address), port))
+        Some(SocketAddr::new(address, port))
     };
     Some((*find(protocol, 1)?.first()?, end(1, 2)?, end(2, 3)?))
 }

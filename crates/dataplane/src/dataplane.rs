@@ -7,7 +7,7 @@ use std::{
 
 use async_trait::async_trait;
 use skep_network::{
-    Cidr, Device, Ports,
+    Cidr, Device, IpFamily, Ipv6Prefix, Ports,
     links::{Peer, Slot, WireguardPeer},
     rules::Change,
 };
@@ -22,10 +22,14 @@ pub trait Dataplane: Send + Sync + 'static {
     /// again after [`Notice::NodeTouched`].
     async fn prepare(&self, node: &NodeNetwork) -> Result<(), Error>;
 
+    /// Why the node cannot have IPv6, or not with this prefix, and the remedy. Needs no [`Dataplane::prepare`].
+    async fn ipv6_obstacle(&self, node: &NodeNetwork, prefix: Option<Ipv6Prefix>) -> Option<String>;
+
     /// Creates `eth0` in a network namespace. A command that waits in the [gate](crate::gate) starts after that.
     async fn attach(&self, pod: &Interface) -> Result<(), Error>;
 
-    /// Gives a connected pod the MTU that new pods get, which depends on the uplink and on WireGuard.
+    /// Gives a connected pod the MTU that new pods get, which depends on the uplink and on WireGuard, and adds or removes its
+    /// IPv6 address.
     async fn fit(&self, pod: &Interface) -> Result<(), Error>;
 
     /// Removes a pod's interface by its name on the node.
@@ -64,11 +68,11 @@ pub trait Dataplane: Send + Sync + 'static {
     /// Removes a WireGuard device and the routes through it.
     async fn remove_wireguard(&self, slot: Slot) -> Result<(), Error>;
 
-    /// Replaces all rules atomically.
-    async fn replace_rules(&self, rules: Vec<Change>) -> Result<(), Error>;
+    /// Replaces all rules of a family atomically.
+    async fn replace_rules(&self, family: IpFamily, rules: Vec<Change>) -> Result<(), Error>;
 
     /// Applies changes of rules atomically.
-    async fn change_rules(&self, changes: Vec<Change>) -> Result<(), Error>;
+    async fn change_rules(&self, family: IpFamily, changes: Vec<Change>) -> Result<(), Error>;
 
     /// Removes stale connections from connection tracking, and returns their number.
     async fn forget_connections(&self, stale: Vec<Stale>) -> Result<u64, Error>;
@@ -97,9 +101,16 @@ pub struct NodeNetwork {
     pub vxlan: bool,
     /// The address of the DNS resolver, for pods that cannot have it in their own namespace.
     pub resolver: Option<IpAddr>,
+    /// With it, the three blocks have counterparts of IPv6.
+    pub ipv6: Option<Ipv6Prefix>,
 }
 
 impl NodeNetwork {
+    /// The IPv6 counterpart of the node's pod CIDR.
+    pub(crate) fn ipv6_pods(&self) -> Option<Cidr> {
+        Some(self.ipv6?.block(self.pods))
+    }
+
     /// The network identifier of the cluster's VXLAN packets.
     pub fn vxlan_id(&self) -> u32 {
         Tag::of(&self.owner).vxlan_id
@@ -117,8 +128,10 @@ pub struct Interface {
     pub name: String,
     /// The process whose network namespace gets it.
     pub pid: u32,
-    /// The pod's address.
+    /// The pod's address of IPv4.
     pub address: IpAddr,
+    /// It also gets the IPv6 counterpart, if the node has IPv6.
+    pub ipv6: bool,
     /// The address at which the DNS resolver answers within the namespace.
     pub resolver: Option<IpAddr>,
 }

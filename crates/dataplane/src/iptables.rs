@@ -5,9 +5,14 @@
 use std::{fs, io, process::Command};
 
 use nix::sys::socket::SockProtocol;
-use skep_network::Cidr;
+use skep_network::{Cidr, IpFamily};
 
-use crate::{Error, error::OperationContext, filter::has_chain, netlink::Socket};
+use crate::{
+    Error,
+    error::OperationContext,
+    filter::{family_number, has_chain},
+    netlink::Socket,
+};
 
 pub(crate) const TABLE: &str = "filter";
 pub(crate) const DOCKER_USER: &str = "DOCKER-USER";
@@ -15,7 +20,7 @@ pub(crate) const FORWARD: &str = "FORWARD";
 
 /// Accepts packets from and to pods.
 pub(crate) fn accept(owner: &str, pods: Cidr) -> Result<(), Error> {
-    for program in programs()? {
+    for program in programs(IpFamily::of(pods.address))? {
         let (mut verb, mut chain, mut rules) = ("-I", DOCKER_USER, program.rules(DOCKER_USER)?);
         if rules.is_empty() {
             (verb, chain, rules) = ("-A", FORWARD, program.rules(FORWARD)?);
@@ -34,8 +39,8 @@ pub(crate) fn accept(owner: &str, pods: Cidr) -> Result<(), Error> {
 }
 
 /// Removes an owner's rules.
-pub(crate) fn withdraw(owner: &str) -> Result<(), Error> {
-    for program in programs()? {
+pub(crate) fn withdraw(owner: &str, family: IpFamily) -> Result<(), Error> {
+    for program in programs(family)? {
         for chain in [DOCKER_USER, FORWARD] {
             for line in program.rules(chain)?.lines().filter(|line| line.contains(owner)) {
                 let words = line.split_whitespace().skip(2);
@@ -73,19 +78,23 @@ fn is_same(line: &str, rule: &[String]) -> bool {
 struct Program(&'static str);
 
 /// Checks over netlink first, because running `iptables-legacy` creates its tables.
-fn programs() -> Result<Vec<Program>, Error> {
+fn programs(family: IpFamily) -> Result<Vec<Program>, Error> {
+    let (with_nft, with_legacy, names) = match family {
+        IpFamily::IPv4 => ("iptables-nft", "iptables-legacy", "ip_tables_names"),
+        IpFamily::IPv6 => ("ip6tables-nft", "ip6tables-legacy", "ip6_tables_names"),
+    };
     let mut programs = Vec::new();
     let mut socket = Socket::open(SockProtocol::NetlinkNetFilter).doing("open a netlink socket")?;
     let mut has = |chain| {
-        has_chain(&mut socket, libc::NFPROTO_IPV4, TABLE, chain)
+        has_chain(&mut socket, family_number(family), TABLE, chain)
             .doing(format_args!("look for the chain {chain}"))
     };
     if has(DOCKER_USER)? || has(FORWARD)? && is_installed() {
-        programs.push(Program("iptables-nft"));
+        programs.push(Program(with_nft));
     }
-    let legacy = fs::read_to_string("/proc/thread-self/net/ip_tables_names").unwrap_or_default();
+    let legacy = fs::read_to_string(format!("/proc/thread-self/net/{names}")).unwrap_or_default();
     if legacy.lines().any(|table| table == TABLE) {
-        programs.push(Program("iptables-legacy"));
+        programs.push(Program(with_legacy));
     }
     Ok(programs)
 }
@@ -117,7 +126,9 @@ impl Program {
         let run = |program: &str| Command::new(program).args(["-w", "10"]).args(arguments).output();
         let output = match run(self.0) {
             // Older systems have one only.
-            Err(error) if error.kind() == io::ErrorKind::NotFound => run("iptables"),
+            Err(error) if error.kind() == io::ErrorKind::NotFound => {
+                run(self.0.split('-').next().unwrap_or_default())
+            }
             output => output,
         };
         output.doing(format_args!(

@@ -8,7 +8,7 @@ use std::{
 
 use async_trait::async_trait;
 use skep_network::{
-    Cidr, Device, Ports,
+    Cidr, Device, IpFamily, Ipv6Prefix, Ports,
     links::{Peer, Slot, WireguardPeer},
     rules::Change,
 };
@@ -18,7 +18,7 @@ use tokio::{net::TcpListener, sync::mpsc};
 use crate::{
     Dataplane, Echoes, Error, Interface, NodeNetwork, Notice, PrivateKey, Stale, connections, events,
     filter::Filter,
-    firewalld, iptables,
+    firewalld, iptables, ipv6,
     links::{
         self, networks,
         peers::{self, Peers},
@@ -40,7 +40,8 @@ pub(crate) struct Shared {
     node: Mutex<Option<Arc<Node>>>,
     peers: Mutex<Peers>,
     wireguard: Mutex<Devices>,
-    filter: Mutex<Option<Filter>>,
+    /// By family.
+    filters: [Mutex<Option<Filter>>; 2],
     /// Held while an interface is created: two callers may connect the same pod. The kernel serializes these calls anyway.
     interfaces: Mutex<()>,
 }
@@ -72,11 +73,18 @@ impl Dataplane for Kernel {
         self.wait(move |shared| shared.prepare(&network)).await
     }
 
+    async fn ipv6_obstacle(&self, network: &NodeNetwork, prefix: Option<Ipv6Prefix>) -> Option<String> {
+        let network = network.clone();
+        let found = self.wait(move |_| Ok(ipv6::obstacle(&Node::of(&network)?, prefix)));
+        // The same error keeps the node from being prepared.
+        found.await.unwrap_or_default()
+    }
+
     async fn attach(&self, pod: &Interface) -> Result<(), Error> {
         let pod = pod.clone();
         self.wait(move |shared| {
-            let node = shared.node()?;
             let _alone = shared.interfaces.locked();
+            let node = shared.node()?;
             pods::attach(&node, &pod, shared.pod_mtu(&node))
         })
         .await
@@ -85,9 +93,9 @@ impl Dataplane for Kernel {
     async fn fit(&self, pod: &Interface) -> Result<(), Error> {
         let pod = pod.clone();
         self.wait(move |shared| {
-            let node = shared.node()?;
             let _alone = shared.interfaces.locked();
-            pods::fit(&pod, shared.pod_mtu(&node))
+            let node = shared.node()?;
+            pods::fit(&node, &pod, shared.pod_mtu(&node))
         })
         .await
     }
@@ -149,13 +157,13 @@ impl Dataplane for Kernel {
         .await
     }
 
-    async fn replace_rules(&self, rules: Vec<Change>) -> Result<(), Error> {
-        self.wait(move |shared| shared.filter(|filter| filter.replace(&rules)))
+    async fn replace_rules(&self, family: IpFamily, rules: Vec<Change>) -> Result<(), Error> {
+        self.wait(move |shared| shared.filter(family, |filter| filter.replace(&rules)))
             .await
     }
 
-    async fn change_rules(&self, changes: Vec<Change>) -> Result<(), Error> {
-        self.wait(move |shared| shared.filter(|filter| filter.change(&changes)))
+    async fn change_rules(&self, family: IpFamily, changes: Vec<Change>) -> Result<(), Error> {
+        self.wait(move |shared| shared.filter(family, |filter| filter.change(&changes)))
             .await
     }
 
@@ -175,20 +183,48 @@ impl Dataplane for Kernel {
 
 impl Shared {
     fn prepare(&self, network: &NodeNetwork) -> Result<(), Error> {
-        let node = Node::prepare(network)?;
-        let mut filter = self.filter.locked();
-        let mut open = match filter.take() {
-            Some(filter) if filter.name() == node.tag.name => filter,
-            _ => Filter::open(&node.tag.name, node.tag.log_group())?,
-        };
-        let accepted = iptables::accept(&node.tag.name, network.cluster);
-        accepted.map_err(|error| open.missing().unwrap_or(error))?;
-        *filter = Some(open);
-        drop(filter);
-        firewalld::trust();
+        let node = Node::of(network)?;
+        let tag = &node.tag;
+        for (family, filter) in IpFamily::ALL.into_iter().zip(&self.filters) {
+            let mut filter = filter.locked();
+            if filter.as_ref().is_none_or(|filter| filter.name() != tag.name) {
+                *filter = Some(Filter::open(family, &tag.name, tag.log_group())?);
+            }
+        }
+        // Routes to the pods of other nodes are removed on purpose below.
         self.peers.locked().forget();
+        self.remove_stale_ipv6(&node)?;
+        node.prepare()?;
+        let ipv6 = network.ipv6.map(|prefix| prefix.block(network.cluster));
+        for pods in [network.cluster].into_iter().chain(ipv6) {
+            let accepted = iptables::accept(&tag.name, pods);
+            self.filter(IpFamily::of(pods.address), |filter| {
+                accepted.map_err(|error| filter.missing().unwrap_or(error))
+            })?;
+        }
+        firewalld::trust();
         *self.node.locked() = Some(Arc::new(node));
         Ok(())
+    }
+
+    /// Removes what is left of another prefix. The pods are cut off before their rules go.
+    fn remove_stale_ipv6(&self, node: &Node) -> Result<(), Error> {
+        let (tag, wanted) = (&node.tag, node.network.ipv6);
+        let has_rules = self.filter(IpFamily::IPv6, Filter::exists).unwrap_or(false);
+        if !(has_rules && wanted.is_none() || peers::has_other_ipv6(tag, wanted)?) {
+            return Ok(());
+        }
+        let _alone = self.interfaces.locked();
+        // Pods that are connected from now on get no address.
+        if let Some(known) = &mut *self.node.locked() {
+            Arc::make_mut(known).network.ipv6 = None;
+        }
+        for (name, _) in pods::all(&tag.name)? {
+            ipv6::disable(&name)?;
+        }
+        peers::remove_routes(tag, IpFamily::IPv6)?;
+        self.filter(IpFamily::IPv6, Filter::remove)?;
+        iptables::withdraw(&tag.name, IpFamily::IPv6)
     }
 
     fn tear_down(&self, tag: &Tag) -> Result<(), Error> {
@@ -199,8 +235,14 @@ impl Shared {
             Devices::default().remove(tag, slot)?;
         }
         peers::remove_all(tag)?;
-        Filter::open(&tag.name, tag.log_group())?.remove()?;
-        iptables::withdraw(&tag.name)?;
+        for family in IpFamily::ALL {
+            let mut filter = Filter::open(family, &tag.name, tag.log_group())?;
+            // The kernel may have no IPv6.
+            if family == IpFamily::IPv4 || filter.exists().unwrap_or(false) {
+                filter.remove()?;
+                iptables::withdraw(&tag.name, family)?;
+            }
+        }
         if !links::has_owners()? {
             firewalld::withdraw();
         }
@@ -228,18 +270,30 @@ impl Shared {
         self.wireguard.locked().has(slot)
     }
 
-    fn filter<T>(&self, work: impl FnOnce(&mut Filter) -> Result<T, Error>) -> Result<T, Error> {
-        work(self.filter.locked().as_mut().ok_or(Error::Unprepared)?)
+    fn filter<T>(
+        &self,
+        family: IpFamily,
+        work: impl FnOnce(&mut Filter) -> Result<T, Error>,
+    ) -> Result<T, Error> {
+        work(
+            self.filters[family as usize]
+                .locked()
+                .as_mut()
+                .ok_or(Error::Unprepared)?,
+        )
     }
 
-    /// The netlink port of the socket that changes rules.
-    pub(crate) fn filter_port(&self) -> Result<u32, Error> {
-        self.filter(|filter| filter.port())
+    /// The netlink ports of the sockets that change rules.
+    pub(crate) fn filter_ports(&self) -> Result<Vec<u32>, Error> {
+        let port = |family| self.filter(family, |filter| filter.port());
+        IpFamily::ALL.into_iter().map(port).collect()
     }
 
-    /// True if the table is unchanged. Waits for a change in progress.
+    /// True if the tables are unchanged. Waits for a change in progress.
     pub(crate) fn rules_stand(&self) -> bool {
-        self.filter(Filter::stands).unwrap_or(false)
+        let stands = |family| self.filter(family, Filter::stands).unwrap_or(false);
+        let has_ipv6 = self.node().is_ok_and(|node| node.network.ipv6.is_some());
+        stands(IpFamily::IPv4) && (!has_ipv6 || stands(IpFamily::IPv6))
     }
 
     /// True if there should be a route to this pod CIDR. False while routes are being changed, because routes are then removed on

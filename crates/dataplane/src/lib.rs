@@ -11,6 +11,7 @@ mod filter;
 mod firewalld;
 pub mod gate;
 mod iptables;
+mod ipv6;
 mod kernel;
 mod links;
 mod listeners;

@@ -9,7 +9,7 @@ use std::{
 
 use async_trait::async_trait;
 use skep_network::{
-    Cidr, Device, Ports,
+    Cidr, Device, IpFamily, Ipv6Prefix, Ports,
     links::{Peer, Slot, WireguardPeer},
     rules::Change,
 };
@@ -113,6 +113,10 @@ impl Dataplane for Memory {
         Ok(())
     }
 
+    async fn ipv6_obstacle(&self, _: &NodeNetwork, _: Option<Ipv6Prefix>) -> Option<String> {
+        None
+    }
+
     async fn attach(&self, pod: &Interface) -> Result<(), Error> {
         let mut state = self.prepared()?;
         state.interfaces.insert(pod.name.clone(), pod.clone());
@@ -165,12 +169,12 @@ impl Dataplane for Memory {
         self.prepared().map(drop)
     }
 
-    async fn replace_rules(&self, _: Vec<Change>) -> Result<(), Error> {
+    async fn replace_rules(&self, _: IpFamily, _: Vec<Change>) -> Result<(), Error> {
         self.prepared()?.replaced += 1;
         Ok(())
     }
 
-    async fn change_rules(&self, _: Vec<Change>) -> Result<(), Error> {
+    async fn change_rules(&self, _: IpFamily, _: Vec<Change>) -> Result<(), Error> {
         self.prepared().map(drop)
     }
 

@@ -11,7 +11,7 @@ use std::{
 };
 
 use nix::sched::{CloneFlags, setns};
-use skep_network::rules::Change;
+use skep_network::{IpFamily, rules::Change};
 
 use crate::{Error, error::OperationContext, filter::Filter};
 
@@ -60,7 +60,7 @@ impl Namespace {
     }
 
     fn filter(&self) -> Result<Filter, Error> {
-        self.run(|| Filter::open(TABLE, 0))
+        self.run(|| Filter::open(IpFamily::IPv4, TABLE, 0))
             .doing("enter the pod's network namespace")?
     }
 
@@ -76,6 +76,13 @@ impl Namespace {
                 .unwrap_or_else(|panic| panic::resume_unwind(panic))
                 .map_err(io::Error::from)
         })
+    }
+}
+
+/// From a file such as `/run/netns/NAME`.
+impl From<File> for Namespace {
+    fn from(file: File) -> Self {
+        Self(file)
     }
 }
 

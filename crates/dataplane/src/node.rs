@@ -6,6 +6,7 @@ use skep_network::links::Slot;
 use crate::{
     Error, NodeNetwork, connections,
     error::OperationContext,
+    ipv6,
     links::{self, Kind, LOOPBACK, Route, Uplink, set_address, set_route},
     netlink::Messages,
     settings,
@@ -63,31 +64,41 @@ pub(crate) struct Node {
 }
 
 impl Node {
-    pub(crate) fn prepare(network: &NodeNetwork) -> Result<Self, Error> {
-        connections::load()?;
-        settings::apply()?;
-        let doing = "prepare the node's network";
-        let mut socket = links::socket()?;
-        Kind::Veth.check(&mut socket)?;
-        let uplink =
-            Uplink::find(&mut socket, network.address).doing("look for the interface to other nodes")?;
+    /// Reads the uplink, and changes nothing.
+    pub(crate) fn of(network: &NodeNetwork) -> Result<Self, Error> {
+        let uplink = Uplink::find(&mut links::socket()?, network.address);
+        let uplink = uplink.doing("look for the interface to other nodes")?;
         let mtu = uplink.map_or(USUAL_MTU, |uplink| uplink.mtu);
-        let node = Self {
+        Ok(Self {
             tag: Tag::of(&network.owner),
             network: network.clone(),
             uplink,
             mtu: if network.vxlan { mtu - VXLAN_BYTES } else { mtu },
-        };
+        })
+    }
+
+    pub(crate) fn prepare(&self) -> Result<(), Error> {
+        connections::load()?;
+        settings::apply()?;
+        let mut socket = links::socket()?;
+        Kind::Veth.check(&mut socket)?;
         let mut messages = Messages::default();
-        set_address(&mut messages, LOOPBACK, network.pods.address, true);
-        node.routes()
-            .iter()
-            .for_each(|route| set_route(&mut messages, route));
-        if let Some(resolver) = network.resolver {
+        set_address(&mut messages, LOOPBACK, self.network.pods.address, true);
+        if let Some(pods) = self.network.ipv6_pods() {
+            ipv6::forward()?;
+            set_address(&mut messages, LOOPBACK, pods.address, true);
+        }
+        self.routes().for_each(|route| set_route(&mut messages, &route));
+        if let Some(resolver) = self.network.resolver {
             set_address(&mut messages, LOOPBACK, resolver, false);
         }
-        socket.execute(messages).doing(doing)?;
-        Ok(node)
+        socket.execute(messages).doing("prepare the node's network")
+    }
+
+    /// The MTU of the VXLAN device, which carries IPv6 also where IPv4 has direct routes.
+    pub(crate) fn vxlan_mtu(&self) -> u32 {
+        let uplink = self.uplink.map_or(USUAL_MTU, |uplink| uplink.mtu);
+        uplink.saturating_sub(VXLAN_BYTES)
     }
 
     /// The MTU of WireGuard devices, and of the pods' interfaces while there is one.
@@ -99,7 +110,7 @@ impl Node {
     /// An unreachable route for addresses without a pod, whose packets would otherwise leave through the uplink, and a route for
     /// the service CIDR, so that processes of the node reach Services without a default route. The latter is a fallback: the
     /// machine's own networks may overlap the service CIDR.
-    fn routes(&self) -> [Route; 2] {
+    fn routes(&self) -> impl Iterator<Item = Route> {
         let route = |to, device, source, is_fallback| Route {
             to,
             via: None,
@@ -114,5 +125,11 @@ impl Node {
             route(pods, None, None, false),
             route(self.network.services, Some(LOOPBACK), Some(pods.address), true),
         ]
+        .into_iter()
+        .chain(
+            self.network
+                .ipv6_pods()
+                .map(|pods| route(pods, None, None, false)),
+        )
     }
 }

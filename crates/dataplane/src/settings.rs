@@ -48,9 +48,9 @@ fn raise(name: &str, least: usize) -> Result<(), Error> {
     }
 }
 
-/// Turns IPv6 off on an interface: link-local addresses would be a way past all rules.
-pub(crate) fn without_ipv6(interface: &str) -> Result<(), Error> {
-    set(&format!("ipv6/conf/{interface}/disable_ipv6"), "1")
+/// Sets an IPv6 setting of an interface.
+pub(crate) fn set_ipv6(interface: &str, name: &str, value: &str) -> Result<(), Error> {
+    set(&format!("ipv6/conf/{interface}/{name}"), value)
 }
 
 /// Invalidates the routes that sockets and tunnels have cached.

@@ -3,7 +3,7 @@
 use std::{
     collections::HashSet,
     io::{self, Write},
-    net::SocketAddr,
+    net::{Ipv4Addr, Ipv6Addr, SocketAddr},
     os::unix::fs::MetadataExt,
     path::{Path, PathBuf},
     sync::{
@@ -50,6 +50,8 @@ pub struct Options {
     pub http: SocketAddr,
     /// The address for HTTPS.
     pub https: SocketAddr,
+    /// For an address `0.0.0.0`, also listens on its port of all IPv6 addresses.
+    pub ipv6: bool,
     /// A Unix socket through which a successor takes over the listening sockets. With it, the proxy continues when its input
     /// ends; without it, it exits. Long request bodies are kept in its folder, or else in the temporary one.
     pub socket: Option<PathBuf>,
@@ -121,6 +123,8 @@ struct RunningProxy {
     proxy: Arc<Proxy>,
     threads: Threads,
     listeners: Arc<Mutex<Listeners>>,
+    /// Not handed over.
+    ipv6: Mutex<Listeners>,
     gateway_sockets: GatewaySockets,
     /// Occupied addresses that were reported.
     unavailable: Mutex<HashSet<SocketAddr>>,
@@ -148,20 +152,22 @@ impl RunningProxy {
         let threads = Threads::start(options.threads.max(1), &proxy, shutdown).map_err(Error::Threads)?;
         let mut gateway_sockets = GatewaySockets::default();
         gateway_sockets.follow(&proxy, &threads).await;
-        let taken = match &options.socket {
-            Some(path) => take_over(path).await.unwrap_or_else(|error| {
-                tracing::warn!("the previous proxy did not hand over its sockets: {error}");
-                Listeners::default()
-            }),
-            None => Listeners::default(),
-        };
         let running = Self {
             options,
             proxy,
             threads,
             listeners: Arc::default(),
+            ipv6: Mutex::default(),
             gateway_sockets,
             unavailable: Mutex::default(),
+        };
+        running.follow_ipv6().await;
+        let taken = match &running.options.socket {
+            Some(path) => take_over(path).await.unwrap_or_else(|error| {
+                tracing::warn!("the previous proxy did not hand over its sockets: {error}");
+                Listeners::default()
+            }),
+            None => Listeners::default(),
         };
         let (http, https) = (taken.http, taken.https);
         for (listener, wanted) in [(http, running.options.http), (https, running.options.https)] {
@@ -228,6 +234,7 @@ impl RunningProxy {
     /// Closes the listening sockets once the queued connections are accepted. A successor has its own copies.
     fn close(&mut self) {
         self.gateway_sockets = GatewaySockets::default();
+        *self.ipv6.locked() = Listeners::default();
         *self.listeners.locked() = Listeners::default();
     }
 
@@ -235,6 +242,28 @@ impl RunningProxy {
     async fn follow(&mut self) {
         self.gateway_sockets.follow(&self.proxy, &self.threads).await;
         self.follow_ingresses().await;
+        self.follow_ipv6().await;
+    }
+
+    async fn follow_ipv6(&self) {
+        if !self.options.ipv6 || !self.proxy.router.needs_ingress_ports() {
+            let listeners = std::mem::take(&mut *self.ipv6.locked());
+            return listeners.iter().for_each(|listener| listener.closed.cancel());
+        }
+        for (ipv4, role) in [(self.options.http, Role::Http), (self.options.https, Role::Https)] {
+            let is_open = self.ipv6.locked().iter().any(|listener| listener.role == role);
+            if is_open || ipv4.ip() != Ipv4Addr::UNSPECIFIED {
+                continue;
+            }
+            let address = SocketAddr::from((Ipv6Addr::UNSPECIFIED, ipv4.port()));
+            match Listener::open_ipv6(address, role) {
+                Ok(listener) => {
+                    self.threads.open(&listener).await;
+                    self.ipv6.locked().add(listener);
+                }
+                Err(error) => self.tell_unavailable(address, &error),
+            }
+        }
     }
 
     /// Reports the sockets that cannot be opened.

@@ -8,7 +8,7 @@ use std::{
     fs::{self, File},
     io::{self, IoSlice, IoSliceMut, Read, Write},
     mem::MaybeUninit,
-    net::{IpAddr, Ipv4Addr},
+    net::IpAddr,
     os::{
         fd::{AsFd, AsRawFd, OwnedFd},
         unix::{
@@ -47,7 +47,7 @@ pub(crate) struct Legacy {
     pub(crate) node_proxy: Option<IpAddr>,
     pub(crate) certificates: Vec<Certificate>,
     pub(crate) is_ready: bool,
-    pub(crate) announced: Vec<Ipv4Addr>,
+    pub(crate) announced: Vec<IpAddr>,
     /// The names of the groups of sockets, in the order in which they follow.
     pub(crate) sockets: Vec<String>,
 }

@@ -155,7 +155,7 @@ pub enum Report {
     /// The SPIFFE ids of all proxies that need a certificate.
     Identities(Vec<String>),
     /// All addresses that the node announces.
-    Announced(Vec<Ipv4Addr>),
+    Announced(Vec<IpAddr>),
     /// The counted traffic of a pod: uid and flows.
     Flows(#[serde(with = "protobuf")] Box<PodUsage>),
     /// Something for the cluster's events.

@@ -14,4 +14,4 @@ pub mod rules;
 pub mod settings;
 
 pub use planner::{Device, Observed, Pending, Plan, Planner, PortConflict, Ports};
-pub use skep_api::Cidr;
+pub use skep_api::{Cidr, IpFamily, Ipv6Prefix};

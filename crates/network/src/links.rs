@@ -16,7 +16,7 @@ pub type Mac = [u8; 6];
 /// The route to another node's pods.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Peer {
-    /// The node's pod CIDR.
+    /// The node's pod CIDR; a node with two has two routes.
     pub pods: Cidr,
     /// The node's IP address.
     pub node: IpAddr,
@@ -51,8 +51,8 @@ pub struct WireguardPeer {
     pub key: WireguardKey,
     /// Where packets go until the node has sent one; then the kernel answers to their source.
     pub endpoint: SocketAddrV4,
-    /// Its pod CIDR: the only source addresses that are accepted from it.
-    pub pods: Cidr,
+    /// Its pod CIDRs, that of IPv4 first: the only source addresses that are accepted from it.
+    pub pods: Vec<Cidr>,
 }
 
 impl Slot {

@@ -16,8 +16,14 @@ pub(crate) struct Apiserver {
 
 impl Apiserver {
     pub(crate) fn start() -> Self {
+        Self::with_ranges("")
+    }
+
+    /// With these ranges of cluster IPs; empty for the usual one.
+    pub(crate) fn with_ranges(ranges: &str) -> Self {
         let mut command = Command::new(in_repository("tests/apiserver"));
         command
+            .env("SERVICE_RANGES", ranges)
             .arg(in_repository("target/kubernetes"))
             .args(["sh", "-c", "echo $APISERVER_KUBECONFIG; cat"]);
         let mut script = command

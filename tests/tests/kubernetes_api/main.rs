@@ -53,6 +53,19 @@ fn kube_apiserver_follows_the_same_rules_of_writes() {
 }
 
 #[test]
+fn services_get_their_ip_families() {
+    let cluster = ControlPlane::on_loopback(1);
+    cluster.ok(&["ipv6", "on", "fd00:1::/64"]);
+    Shell::new("kubectl", &cluster.config()).check("families.txt");
+}
+
+#[test]
+fn kube_apiserver_gives_the_same_ip_families() {
+    let kubernetes = Apiserver::with_ranges("10.96.0.0/16,fd00:1::a60:0/112");
+    Shell::new("kubectl", kubernetes.kubeconfig()).check("families.txt");
+}
+
+#[test]
 fn generated_documents_get_the_answers_of_kube_apiserver() {
     let (kubernetes, skep) = (Apiserver::start(), ControlPlane::on_loopback(1));
     let python = Tool::at(in_repository("target/python/bin/python"), &skep.config());

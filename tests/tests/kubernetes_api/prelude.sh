@@ -91,3 +91,18 @@ life_cycle() {
   http DELETE "$selected" -o /dev/null
   living
 }
+
+# families COMMAND...: the policy, families and kinds of addresses of the Service that a write returns, or the field that it refuses.
+families() {
+  "$@" -o jsonpath='{.spec.ipFamilyPolicy} {.spec.ipFamilies[*]} / {.spec.clusterIP} / {.spec.clusterIPs[*]}' 2>&1 |
+    sed -E '/^Warning/d; s/^The Service.* is invalid: *(\* )?//; /^$/d; s/^(\* )?(spec\.[a-zA-Z]*).*/refused: \2/; s/clusterIPs$/clusterIP/; s/10\.[0-9.]+/v4/g; s/fd00:[0-9a-f:]+/v6/g' | sed -n 1p
+  echo
+}
+
+# service NAME FIELDS: creates a Service with a selector and a port.
+service() {
+  echo "{apiVersion: v1, kind: Service, metadata: {name: $1}, spec: {selector: {a: b}, ports: [{port: 80}], $2}}" | sed '1i---' | families kubectl create -f -
+}
+
+# change NAME FIELDS: patches the spec of a Service.
+change() { families kubectl patch "service/$1" --type=merge -p "{\"spec\": {$2}}"; }

@@ -25,7 +25,7 @@ use std::{
     time::Duration,
 };
 
-use skep_api::{Object, Pod, Service};
+use skep_api::{Ipv6Prefix, Object, Pod, Service};
 use skep_dataplane::{Dataplane, Interface};
 use skep_network::{Planner, facts::Facts, links::interface_of, names::ResolvConf};
 use skep_proto::{NetworkFacts, NetworkSettings};
@@ -39,7 +39,12 @@ pub(crate) use self::{
     sweep::sweep_connections,
 };
 use self::{drain::Revisions, host_ports::HostPorts, netd::Netd};
-use crate::{config::AgentConfig, error::with_causes, spec::service_links};
+use crate::{
+    config::AgentConfig,
+    error::with_causes,
+    node::MachineFacts,
+    spec::{PodIpv6, service_links},
+};
 
 /// The capacity of the manager's queue; senders wait while it is full.
 const COMMANDS_MAX: usize = 64;
@@ -62,6 +67,23 @@ pub(crate) struct Network {
     is_touched: Notify,
     /// Established connections may have become stale.
     rules_changed: Notify,
+    /// `None` until the first rules stand.
+    ipv6: watch::Sender<Option<Ipv6>>,
+}
+
+/// Which pods of the node have IPv6.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Ipv6 {
+    prefix: Option<Ipv6Prefix>,
+    /// The namespaces with mutual TLS, whose proxies carry IPv4 only.
+    except: BTreeSet<String>,
+}
+
+impl Ipv6 {
+    fn prefix_of(&self, pod: &Pod) -> Option<Ipv6Prefix> {
+        self.prefix
+            .filter(|_| !self.except.contains(&pod.metadata.namespace))
+    }
 }
 
 /// A pod that the network lets in.
@@ -117,6 +139,7 @@ impl Network {
             is_gone: Notify::new(),
             is_touched: Notify::new(),
             rules_changed: Notify::new(),
+            ipv6: watch::Sender::default(),
         };
         (network, Commands(receiver))
     }
@@ -158,6 +181,7 @@ impl Network {
                 name: interface_of(&pod.metadata.uid).to_string(),
                 pid: u32::try_from(pid).unwrap_or(0),
                 address: address.into(),
+                ipv6: false,
                 resolver: (!has_dns_server).then_some(resolver),
             },
             pod: Arc::clone(pod),
@@ -194,7 +218,54 @@ impl Network {
     /// A pod gets no interface before its proxy for mutual TLS, if it needs one.
     async fn attach(&self, member: &Member) -> Result<(), skep_dataplane::Error> {
         self.netd.protect(member).await.map_err(mesh_error)?;
-        self.dataplane.attach(&member.interface).await
+        let interface = self.interface(member);
+        self.dataplane.attach(&interface).await?;
+        // The manager fits only pods that are connected.
+        if self.interface(member) == interface {
+            Ok(())
+        } else {
+            self.fit(member).await
+        }
+    }
+
+    /// A pod's interface as it should be now.
+    fn interface(&self, member: &Member) -> Interface {
+        let prefix = self
+            .ipv6
+            .borrow()
+            .as_ref()
+            .and_then(|ipv6| ipv6.prefix_of(&member.pod));
+        Interface {
+            ipv6: prefix.is_some(),
+            ..member.interface.clone()
+        }
+    }
+
+    /// Brings the MTU and the IPv6 address of a connected pod up to date.
+    async fn fit(&self, member: &Member) -> Result<(), skep_dataplane::Error> {
+        match self.dataplane.fit(&self.interface(member)).await {
+            Err(skep_dataplane::Error::Gone(_)) => Ok(()),
+            fitted => fitted,
+        }
+    }
+
+    /// What a pod has of IPv6; `None` until the first rules stand, and on an engine's network.
+    pub(crate) fn ipv6_of(&self, pod: &Pod, machine: &MachineFacts) -> Option<PodIpv6> {
+        self.ipv6.borrow().as_ref().map(|ipv6| PodIpv6 {
+            prefix: ipv6.prefix_of(pod),
+            host: machine.ipv6.filter(|_| ipv6.prefix.is_some()),
+        })
+    }
+
+    /// Follows the changes of [`Self::ipv6_of`].
+    pub(crate) fn ipv6_changes(&self) -> watch::Receiver<Option<Ipv6>> {
+        self.ipv6.subscribe()
+    }
+
+    /// True if the node has IPv6; before the first rules, if the cluster has.
+    fn has_ipv6(&self) -> bool {
+        let known = self.ipv6.borrow().as_ref().map(|ipv6| ipv6.prefix);
+        known.unwrap_or_else(|| self.planner().facts().ipv6()).is_some()
     }
 
     /// Connects a pod again that has lost its interface.

@@ -1,6 +1,10 @@
 //! Reads the facts about the machine: resources, system, address, name servers.
 
-use std::{fs, net::Ipv4Addr, path::Path};
+use std::{
+    fs,
+    net::{Ipv4Addr, Ipv6Addr},
+    path::Path,
+};
 
 use nix::{
     sys::utsname::uname,
@@ -11,7 +15,7 @@ use skep_network::names::ResolvConf;
 
 use super::{
     address::{self, Hints, Uplink},
-    interfaces::Interfaces,
+    interfaces::{Interfaces, lasting_address},
 };
 use crate::{config::AgentConfig, gauges::disk, spec::Dns};
 
@@ -30,6 +34,8 @@ pub(crate) struct MachineFacts {
     /// The model as the firmware reports it, such as `t3.large` or `PowerEdge-R640`; empty if unknown.
     pub(crate) instance_type: String,
     pub(crate) uplink: Option<Uplink>,
+    /// The uplink's global IPv6 address.
+    pub(crate) ipv6: Option<Ipv6Addr>,
     /// Set while the machine lacks the configured address or interface.
     pub(crate) address_error: Option<String>,
     pub(crate) memory_bytes: u64,
@@ -69,6 +75,9 @@ impl MachineFacts {
             info: system_info(config, woken.and_then(|uplink| interfaces.mac(&uplink.interface))),
             host_name: crate::config::host_name(),
             instance_type: instance_type(&line(config.system_root.join(PRODUCT))),
+            ipv6: uplink
+                .as_ref()
+                .and_then(|uplink| lasting_address(&read("/proc/net/if_inet6")?, &uplink.interface)),
             uplink,
             address_error: chosen.err(),
             memory_bytes,

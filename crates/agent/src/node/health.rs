@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeMap, sync::Mutex};
 
-use skep_api::tunnels::Tunnels;
+use skep_api::{Ipv6Prefix, tunnels::Tunnels};
 use skep_sys::Locked;
 use tokio::sync::Notify;
 
@@ -45,13 +45,34 @@ impl NodeHealth {
         self.tunnels.locked().clone()
     }
 
-    /// Sets the state of the node's tunnels.
+    /// Sets the state of the node's tunnels, other than that of IPv6.
     pub(crate) fn set_tunnels(&self, tunnels: Tunnels) {
+        self.change_tunnels(|known| Tunnels {
+            ipv6: known.ipv6,
+            no_ipv6: known.no_ipv6,
+            ..tunnels
+        });
+    }
+
+    /// Sets the cluster's prefix that the node has followed, and what keeps it from IPv6; true if that is news.
+    pub(crate) fn set_ipv6(&self, prefix: Option<Ipv6Prefix>, obstacle: &str) -> bool {
+        let ipv6 = prefix.map(|prefix| prefix.to_string()).unwrap_or_default();
+        self.change_tunnels(|known| Tunnels {
+            ipv6,
+            no_ipv6: obstacle.to_owned(),
+            ..known
+        })
+    }
+
+    fn change_tunnels(&self, change: impl FnOnce(Tunnels) -> Tunnels) -> bool {
         let mut known = self.tunnels.locked();
-        if known.as_ref() != Some(&tunnels) {
-            *known = Some(tunnels);
+        let new = Some(change(known.clone().unwrap_or_default()));
+        let is_news = *known != new;
+        if is_news {
+            *known = new;
             self.changed.notify_one();
         }
+        is_news
     }
 
     /// Sets or clears the engine error for a pod.

@@ -88,6 +88,21 @@ pub(super) fn source_for(machine: IpAddr) -> Option<IpAddr> {
     Some(socket.local_addr().ok()?.ip())
 }
 
+/// The lowest lasting global address of an interface, from the text of `/proc/net/if_inet6`.
+pub(super) fn lasting_address(table: &str, interface: &str) -> Option<Ipv6Addr> {
+    /// Temporary, failed the check for duplicates, deprecated, tentative.
+    const UNFIT: u32 = 0x01 | 0x08 | 0x20 | 0x40;
+    let address = |line: &str| match Vec::from_iter(line.split_whitespace())[..] {
+        [address, _, _, "00", flags, name]
+            if name == interface && u32::from_str_radix(flags, 16).ok()? & UNFIT == 0 =>
+        {
+            u128::from_str_radix(address, 16).ok().map(Ipv6Addr::from_bits)
+        }
+        _ => None,
+    };
+    table.lines().filter_map(address).min()
+}
+
 /// The interface of the default route with the lowest metric, from `/proc/net/route`.
 fn default_interface(routes: &str) -> Option<&str> {
     let defaults = routes.lines().skip(1).filter_map(|line| {
@@ -110,5 +125,15 @@ mod tests {
             docker0\t000011AC\t00000000\t0001\t0\t0\t0\t0000FFFF\t0\t0\t0\n";
         assert_eq!(default_interface(routes), Some("eth0"));
         assert_eq!(default_interface(""), None);
+    }
+
+    #[test]
+    fn the_node_has_neither_a_temporary_nor_a_link_local_address() {
+        let table = "20010db8000000000000000000000001 02 40 00 01     eth0\n\
+                     fe800000000000000000000000000001 02 40 20 80     eth0\n\
+                     20010db8000000000000000000000003 02 40 00 00     eth0\n\
+                     20010db8000000000000000000000002 03 40 00 80     eth1\n";
+        assert_eq!(lasting_address(table, "eth0"), "2001:db8::3".parse().ok());
+        assert_eq!(lasting_address(table, "eth2"), None);
     }
 }

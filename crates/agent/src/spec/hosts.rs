@@ -1,19 +1,17 @@
 //! The text of a pod's `/etc/hosts`. Tools know by its first line that the node manages it.
 
-use std::net::Ipv4Addr;
-
 use skep_api::Pod;
 
 use super::{network::hostname, unconnected::full_hostname};
 
-/// `localhost` is IPv4 only: pods have no other address, and some clients would try `::1` alone.
+/// `localhost` is IPv4 only: a pod may have no other address, and some clients would try `::1` alone.
 const LOOPBACK: &str = "127.0.0.1\tlocalhost\n::1\tip6-localhost ip6-loopback\n";
 
 /// For a pod with a network of its own. `domain` is the cluster's, where its names are answered.
-pub(crate) fn hosts_file(pod: &Pod, address: Ipv4Addr, domain: Option<&str>) -> String {
+pub(crate) fn hosts_file(pod: &Pod, addresses: &[String], domain: Option<&str>) -> String {
     let full = domain.and_then(|domain| full_hostname(pod, domain));
     let names: Vec<String> = full.into_iter().chain([hostname(pod)]).collect();
-    let own = line(&address.to_string(), &names);
+    let own: String = addresses.iter().map(|address| line(address, &names)).collect();
     format!(
         "# Kubernetes-managed hosts file.\n{LOOPBACK}{own}{}",
         aliases(pod)

@@ -28,6 +28,8 @@ pub struct Facts {
     pub host_ip: String,
     /// The pod's address; `None` on the node's network (then it is `host_ip`) or where it has none yet.
     pub pod_address: Option<Ipv4Addr>,
+    /// The second addresses of both.
+    pub ipv6: super::PodIpv6,
     /// What a container without limits may use at most.
     pub allocatable: ResourceList,
     /// Variables with the addresses of the services of the pod's namespace.

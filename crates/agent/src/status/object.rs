@@ -175,8 +175,14 @@ fn addresses(NodeView { facts, host_ip, .. }: &NodeView<'_>) -> Vec<NodeAddress>
         .address_error
         .as_ref()
         .map_or_else(|| host_ip.clone(), |_| String::new());
+    // Servers leave it out while the cluster has no IPv6.
+    let ipv6 = facts
+        .ipv6
+        .filter(|_| !address.is_empty())
+        .map(|address| address.to_string());
     let all = [
         (NodeAddressType::InternalIP, &address),
+        (NodeAddressType::InternalIP, &ipv6.unwrap_or_default()),
         (NodeAddressType::Hostname, &facts.host_name),
     ];
     let reported = all.into_iter().filter(|(_, address)| !address.is_empty());

@@ -6,7 +6,7 @@ use std::{
     str::FromStr,
 };
 
-use crate::AddressPoolSpec;
+use crate::{AddressPoolSpec, IpFamily};
 
 /// IP addresses of one family, from a first to a last one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -108,6 +108,11 @@ impl AddressPoolSpec {
     /// Its ranges, without invalid entries.
     pub fn ranges(&self) -> impl Iterator<Item = AddressRange> {
         self.addresses.iter().filter_map(|entry| entry.parse().ok())
+    }
+
+    /// Its ranges of one family.
+    pub fn ranges_of(&self, family: IpFamily) -> impl Iterator<Item = AddressRange> {
+        self.ranges().filter(move |range| family.has(range.first))
     }
 
     /// True if the address belongs to the pool.

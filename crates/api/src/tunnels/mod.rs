@@ -39,6 +39,12 @@ pub struct Tunnels {
     /// Why the node does not reach the wanted state, and what to do.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub problem: String,
+    /// The [prefix](crate::Ipv6Prefix) that the node has followed; empty while the cluster has none.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub ipv6: String,
+    /// Why the node's pods cannot have IPv6, and what to do.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub no_ipv6: String,
 }
 
 impl Tunnels {

@@ -1,9 +1,9 @@
 //! Address pools.
 
 use super::selector;
-use crate::{AddressPool, AddressRange, Reason, ServiceAllocation, errors::Errors, names, path::Path};
+use crate::{AddressPool, AddressRange, ServiceAllocation, errors::Errors, names, path::Path};
 
-/// A pool has at most as many addresses as a block /16.
+/// A pool has at most as many addresses of IPv4 as a block /16.
 const ADDRESSES_MAX: u128 = 1 << 16;
 
 /// Checks a pool, whose spec is found at `path`.
@@ -22,11 +22,6 @@ pub(crate) fn check(pool: &AddressPool, path: &Path<'_>, errors: &mut Errors) {
                 continue;
             }
         };
-        if range.first().is_ipv6() {
-            let message = format!("`{text}` is not implemented by skep: services have addresses of IPv4");
-            errors.push(&path, Reason::NotImplemented, message);
-            continue;
-        }
         let overlaps = |other: &AddressRange| other.contains(range.first()) || range.contains(other.first());
         if let Some((_, other)) = ranges.iter().find(|(other, _)| overlaps(other)) {
             errors.invalid(&path, format!("`{text}` has addresses that `{other}` has too"));
@@ -35,7 +30,11 @@ pub(crate) fn check(pool: &AddressPool, path: &Path<'_>, errors: &mut Errors) {
         errors.about(&path, text, ends.into_iter().flatten().next());
         ranges.push((range, text));
     }
-    let total: u128 = ranges.iter().map(|(range, _)| range.count()).sum();
+    let total: u128 = ranges
+        .iter()
+        .filter(|(range, _)| range.first().is_ipv4())
+        .map(|(range, _)| range.count())
+        .sum();
     if total > ADDRESSES_MAX {
         errors.invalid(
             &list,

@@ -270,14 +270,13 @@ fn fields_of_a_service_fit_its_type() {
     );
     refused(
         service(
-            "{ports: [{port: 80}], clusterIP: 10.96.0.7, clusterIPs: [10.96.0.8, 'fd00::1'], ipFamilies: [IPv4, IPv6],
+            "{ports: [{port: 80}], clusterIP: 10.96.0.7, clusterIPs: [10.96.0.8, 10.96.0.9], ipFamilies: [IPv4, IPv6],
               ipFamilyPolicy: RequireDualStack, sessionAffinity: ClientIP, sessionAffinityConfig: {clientIP: {timeoutSeconds: 0}}}",
         ),
         &expect![[r#"
             spec.clusterIPs[0]: must be clusterIP, which is `10.96.0.7`
-            spec.clusterIPs[1]: `fd00::1` is not implemented by skep: services have one address, of IPv4
-            spec.ipFamilies[1]: `IPv6` is not implemented by skep: services have one address, of IPv4
-            spec.ipFamilyPolicy: `RequireDualStack` is not implemented by skep: services have one address, of IPv4; PreferDualStack takes what there is
+            spec.clusterIPs: must be one address, or one of IPv4 and one of IPv6
+            spec.clusterIPs[1]: `10.96.0.9` is not of IPv6, as ipFamilies[1] says
             spec.sessionAffinityConfig.clientIP.timeoutSeconds: 0 is not between 1 and 86400"#]],
     );
 }
@@ -639,7 +638,6 @@ fn classes_and_pools_are_sound() {
         ),
         &expect![[r#"
             spec.addresses[1]: `10.1.1.1` has addresses that `10.0.0.0/8` has too
-            spec.addresses[2]: `fd00::/64` is not implemented by skep: services have addresses of IPv4
             spec.addresses[3]: `10.0.0.9-10.0.0.1` must be an address, a range such as 192.168.1.200-192.168.1.220, or a block such as 192.168.1.224/28
             spec.addresses[4]: `127.0.0.1` may not be used: it is an unspecified, loopback, link-local, broadcast or multicast address
             spec.addresses: has 16777218 addresses, 65536 are allowed

@@ -18,6 +18,9 @@ pub(crate) struct IngressArgs {
     /// Where to serve TLS
     #[arg(long, value_name = "ADDRESS", default_value = "0.0.0.0:443")]
     https: SocketAddr,
+    /// For 0.0.0.0, also listen on all IPv6 addresses
+    #[arg(long)]
+    ipv6: bool,
     /// Take over from the proxy that has this Unix socket, and pass on to the next one by it
     #[arg(long, value_name = "PATH")]
     socket: Option<PathBuf>,
@@ -54,6 +57,7 @@ pub(crate) async fn run(args: IngressArgs) -> anyhow::Result<ExitCode> {
     let options = Options {
         http: args.http,
         https: args.https,
+        ipv6: args.ipv6,
         socket: args.socket,
         access_log: args.access_log,
         threads,

@@ -39,12 +39,14 @@ pub(crate) mod image;
 pub(crate) mod ingress;
 pub(crate) mod install;
 pub(crate) mod invite;
+pub(crate) mod ipv6;
 pub(crate) mod label;
 pub(crate) mod logs;
 pub(crate) mod member;
 pub(crate) mod netd;
 mod new_container;
 pub(crate) mod node;
+mod node_network;
 pub(crate) mod patch;
 pub(crate) mod ping;
 pub(crate) mod plan;
@@ -128,6 +130,7 @@ pub(crate) async fn run(command: Command, ctx: &Context) -> anyhow::Result<ExitC
         Command::Image(args) => Box::pin(image::run(*args, ctx)).await,
         Command::Ingress(args) => ingress::run(args).await,
         Command::Netd(args) => netd::run(args).await,
+        Command::Ipv6(args) => ipv6::run(args, ctx).await,
         Command::Wireguard(args) => wireguard::run(args, ctx).await,
         Command::ApiAddress(args) => api_address::run(args, ctx).await,
         Command::Invite(args) => invite::run(args, ctx).await,

@@ -1,25 +1,21 @@
 //! `skep wireguard`: switches the encryption between nodes on and off, and rotates its keys.
 
-use std::{process::ExitCode, time::Duration};
+use std::process::ExitCode;
 
 use anyhow::{bail, ensure};
 use clap::{Args, ValueEnum};
-use serde_json::json;
 use skep_api::{
-    Kind, Namespace, Node, Time,
+    Node, Time,
     tunnels::{Encryption, Generation, Tunnels, is_awaited},
 };
-use skep_client::{Context, ResourceId, live, reads};
-use skep_grpc::members_client::MembersClient;
-use skep_proto::ListMembersRequest;
+use skep_client::Context;
 use tokio::time::{Instant, sleep};
 
-use super::ca::now;
+use super::{
+    ca::now,
+    node_network::{self, POLL_INTERVAL, TIMEOUT, check_releases},
+};
 use crate::output;
-
-/// Timeout for all nodes to follow.
-const TIMEOUT: Duration = Duration::from_secs(120);
-const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
 /// Arguments of `skep wireguard`.
 #[derive(Args, Debug)]
@@ -66,7 +62,7 @@ async fn change(ctx: &Context, action: Action) -> anyhow::Result<()> {
         Action::Off => None,
         Action::On if present.wanted.is_some() => return Ok(()),
         Action::On => {
-            check_releases(ctx, &nodes).await?;
+            check_releases(ctx, &nodes, "WireGuard").await?;
             // While it is being switched off, the nodes still have keys.
             Some(present.settled.unwrap_or_else(new_generation))
         }
@@ -83,28 +79,7 @@ async fn change(ctx: &Context, action: Action) -> anyhow::Result<()> {
             Some(new_generation())
         }
     };
-    let patch = json!({ "metadata": { "annotations": { Encryption::WANTED: wanted } } });
-    live::merge(ctx, &namespace(), "", patch).await.map(drop)
-}
-
-/// A server of an earlier release would not pass the setting on to its agents.
-async fn check_releases(ctx: &Context, nodes: &[Node]) -> anyhow::Result<()> {
-    let mut client = MembersClient::new(ctx.connection().await?);
-    let members = client.list(ListMembersRequest {}).await?.into_inner().members;
-    ensure!(
-        members.iter().all(|member| member.version == members[0].version),
-        "all servers have to answer, and run the same release: see `skep member list`"
-    );
-    match nodes
-        .iter()
-        .find(|node| is_awaited(node) && Tunnels::of(node).is_none())
-    {
-        Some(node) => bail!(
-            "node {} or its server runs a release without WireGuard: upgrade it",
-            node.metadata.name
-        ),
-        None => Ok(()),
-    }
+    node_network::set(ctx, Encryption::WANTED, wanted).await
 }
 
 async fn wait(ctx: &Context) -> anyhow::Result<()> {
@@ -134,20 +109,12 @@ async fn wait(ctx: &Context) -> anyhow::Result<()> {
 }
 
 fn problems<'a>(nodes: impl IntoIterator<Item = &'a Node>) -> Vec<String> {
-    let problem = |node: &Node| {
-        let problem = Tunnels::of(node)?.problem;
-        (!problem.is_empty()).then(|| format!("node {}: {problem}", node.metadata.name))
-    };
-    nodes.into_iter().filter_map(problem).collect()
+    node_network::problems(nodes, |report| report.problem)
 }
 
 async fn read(ctx: &Context) -> anyhow::Result<(Encryption, Vec<Node>)> {
-    let namespace: Namespace = live::get_as(ctx, &namespace()).await?;
-    Ok((Encryption::of(Some(&namespace)), reads::list(ctx).await?))
-}
-
-fn namespace() -> ResourceId {
-    ResourceId::new(Kind::Namespace, "", Encryption::key().name)
+    let (namespace, nodes) = node_network::read(ctx).await?;
+    Ok((Encryption::of(Some(&namespace)), nodes))
 }
 
 fn new_generation() -> Generation {

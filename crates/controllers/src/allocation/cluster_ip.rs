@@ -1,106 +1,136 @@
 //! Virtual IPs.
 
-use std::net::Ipv4Addr;
+use std::net::IpAddr;
 
-use skep_api::{FieldError, IpFamily, IpFamilyPolicy, ObjectKey, Reason, Service, ServiceSpec};
+use skep_api::{Cidr, FieldError, IpFamily, Ipv6Prefix, ObjectKey, Reason, Service};
 use skep_state::Claim;
 
-use super::{Allocation, ServiceRanges};
+use super::{Allocation, ServiceRanges, families};
 
 /// Of the lowest addresses, so many at least and at most are kept for people to choose from; in between a sixteenth of all, as in
 /// Kubernetes.
 const RESERVED: (u64, u64) = (16, 256);
 
+/// The virtual IPs of one family, numbered alike in both.
+#[derive(Clone, Copy)]
+struct Range {
+    ipv4: Cidr,
+    /// `None` for IPv4.
+    prefix: Option<Ipv6Prefix>,
+}
+
+impl Range {
+    fn block(self) -> Cidr {
+        self.prefix.map_or(self.ipv4, |prefix| prefix.block(self.ipv4))
+    }
+
+    fn size(self) -> u64 {
+        self.ipv4.blocks(32)
+    }
+
+    fn nth(self, place: u64) -> Option<IpAddr> {
+        let address = self.ipv4.nth(place)?.into();
+        Some(self.prefix.map_or(address, |prefix| prefix.address(address)))
+    }
+
+    fn place(self, address: IpAddr) -> Option<u64> {
+        let counterpart = self.prefix.map_or(address, |prefix| prefix.ipv4(address));
+        self.ipv4
+            .place(counterpart)
+            .filter(|_| self.block().contains(address))
+    }
+}
+
 impl Allocation<'_> {
-    pub(super) fn cluster_ip(&mut self, key: &ObjectKey, spec: &mut ServiceSpec) -> Result<(), FieldError> {
-        families(spec)?;
+    pub(super) fn cluster_ips(&mut self, key: &ObjectKey, service: &mut Service) -> Result<(), FieldError> {
+        let ipv6 = Ipv6Prefix::of(self.state.get(&Ipv6Prefix::key()));
+        let spec = &mut service.spec;
         if spec.cluster_ip.is_empty() {
             spec.cluster_ip = spec.cluster_ips.first().cloned().unwrap_or_default();
+        } else if spec.cluster_ips.first() != Some(&spec.cluster_ip) {
+            spec.cluster_ips = vec![spec.cluster_ip.clone()];
         }
-        if spec.cluster_ip.is_empty() {
-            let address = self.free_ips().next().ok_or_else(|| {
-                let all = self.ranges.cluster_ips;
-                let message = format!("no address is left of {all}: delete Services that nobody needs");
-                FieldError::new("spec.clusterIP", Reason::Forbidden, message)
-            })?;
-            spec.cluster_ip = address.to_string();
-        } else if spec.cluster_ip != Service::HEADLESS {
-            self.check_ip(key, &spec.cluster_ip)?;
+        let live = self.state.get::<Service>(key).map(|live| &live.spec);
+        families::complete(service, live, ipv6.is_some())?;
+        if service.is_headless() {
+            return Ok(());
         }
-        self.given.extend(spec.cluster_ip.parse().map(Claim::ClusterIp));
-        spec.cluster_ips = vec![spec.cluster_ip.clone()];
+        let spec = &mut service.spec;
+        for (index, family) in spec.ip_families.iter().enumerate() {
+            let range = Range {
+                ipv4: self.ranges.cluster_ips,
+                prefix: ipv6.filter(|_| *family == IpFamily::IPv6),
+            };
+            let field = ["spec.clusterIP", "spec.clusterIPs[1]"][index.min(1)];
+            match spec.cluster_ips.get(index) {
+                Some(asked) => self.check_ip(range, key, asked, field)?,
+                None => spec.cluster_ips.push(self.choose_ip(range, field)?.to_string()),
+            }
+            self.given
+                .extend(spec.cluster_ips[index].parse().map(Claim::ClusterIp));
+        }
+        spec.cluster_ip.clone_from(&spec.cluster_ips[0]);
         Ok(())
     }
 
-    fn check_ip(&self, key: &ObjectKey, asked: &str) -> Result<(), FieldError> {
-        let all = self.ranges.cluster_ips;
+    fn choose_ip(&self, range: Range, field: &str) -> Result<IpAddr, FieldError> {
+        self.free_ips(range).next().ok_or_else(|| {
+            let all = range.block();
+            let message = format!("no address is left of {all}: delete Services that nobody needs");
+            FieldError::new(field, Reason::Forbidden, message)
+        })
+    }
+
+    fn check_ip(&self, range: Range, key: &ObjectKey, asked: &str, field: &str) -> Result<(), FieldError> {
         let claim = asked.parse().map(Claim::ClusterIp).ok();
         if claim.is_some_and(|claim| self.state.holder(claim) == Some(key)) {
             return Ok(());
         }
-        let place = asked.parse().ok().and_then(|address| all.place(address));
+        let place = asked.parse().ok().and_then(|address| range.place(address));
         let why = match place {
             Some(ServiceRanges::RESOLVER) if *key != ServiceRanges::resolver_key() => {
                 "is where pods ask for names".to_owned()
             }
-            Some(place) if (1..all.blocks(32) - 1).contains(&place) => {
+            Some(place) if (1..range.size() - 1).contains(&place) => {
                 match claim.and_then(|claim| self.taken(claim, key)) {
                     Some(why) => why,
                     None => return Ok(()),
                 }
             }
-            _ => format!("is no address for Services of this cluster, which are those of {all}"),
+            _ => format!(
+                "is no address for Services of this cluster, which are those of {}",
+                range.block()
+            ),
         };
-        let free = self.low_ips().next().or_else(|| self.free_ips().next());
+        let free = self.low_ips(range).next().or_else(|| self.free_ips(range).next());
         let free = free.map_or_else(String::new, |address| format!("; {address} is free"));
-        let message = format!("{asked} {why}{free}");
-        Err(FieldError::new("spec.clusterIP", Reason::Invalid, message))
+        Err(FieldError::new(
+            field,
+            Reason::Invalid,
+            format!("{asked} {why}{free}"),
+        ))
     }
 
     /// Free addresses, for Services that ask for none.
-    fn free_ips(&self) -> impl Iterator<Item = Ipv4Addr> {
-        let size = self.ranges.cluster_ips.blocks(32);
+    fn free_ips(&self, range: Range) -> impl Iterator<Item = IpAddr> {
+        let size = range.size();
         let reserved = (size / 16).clamp(RESERVED.0, RESERVED.1);
         // The first and the last address of a block mean the block itself, elsewhere.
-        self.usable(self.places(1..size.saturating_sub(1), reserved.min(size) - 1))
+        self.usable(
+            range,
+            self.places(1..size.saturating_sub(1), reserved.min(size) - 1),
+        )
     }
 
     /// Free addresses for people to choose from.
-    fn low_ips(&self) -> impl Iterator<Item = Ipv4Addr> {
-        let size = self.ranges.cluster_ips.blocks(32);
-        self.usable(1..size.saturating_sub(1).min(RESERVED.1))
+    fn low_ips(&self, range: Range) -> impl Iterator<Item = IpAddr> {
+        self.usable(range, 1..range.size().saturating_sub(1).min(RESERVED.1))
     }
 
-    fn usable(&self, places: impl Iterator<Item = u64>) -> impl Iterator<Item = Ipv4Addr> {
+    fn usable(&self, range: Range, places: impl Iterator<Item = u64>) -> impl Iterator<Item = IpAddr> {
         places
             .filter(|place| *place != ServiceRanges::RESOLVER)
-            .filter_map(|place| self.ranges.cluster_ips.nth(place))
-            .filter(|address| self.is_free(Claim::ClusterIp((*address).into())))
+            .filter_map(move |place| range.nth(place))
+            .filter(|address| self.is_free(Claim::ClusterIp(*address)))
     }
-}
-
-/// The cluster has addresses of one family.
-fn families(spec: &mut ServiceSpec) -> Result<(), FieldError> {
-    let only = "the cluster has IPv4 addresses only";
-    let refused = |field: &str, what: &str| {
-        Err(FieldError::new(
-            field,
-            Reason::NotSupported,
-            format!("{only}: {what}"),
-        ))
-    };
-    let policy = spec.ip_family_policy.unwrap_or_default();
-    if policy == IpFamilyPolicy::RequireDualStack {
-        return refused("spec.ipFamilyPolicy", "write PreferDualStack or SingleStack");
-    }
-    let is_wish = policy == IpFamilyPolicy::PreferDualStack && spec.ip_families.contains(&IpFamily::IPv4);
-    if spec.ip_families.contains(&IpFamily::IPv6) && !is_wish {
-        return refused("spec.ipFamilies", "write IPv4, or nothing");
-    }
-    if spec.cluster_ips.len() > 1 {
-        return refused("spec.clusterIPs", "ask for one address");
-    }
-    spec.ip_family_policy = Some(policy);
-    spec.ip_families = vec![IpFamily::IPv4];
-    Ok(())
 }

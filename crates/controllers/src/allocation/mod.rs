@@ -3,6 +3,7 @@
 //! The state refuses what another Service has got meanwhile: then the caller tries again with the state as it is by then.
 
 mod cluster_ip;
+mod families;
 mod node_port;
 
 use std::{
@@ -62,7 +63,7 @@ impl<'a> Allocation<'a> {
         let key = service.metadata.key();
         let mut errors = Vec::new();
         if service.spec.r#type != ServiceType::ExternalName {
-            errors.extend(self.cluster_ip(&key, &mut service.spec).err());
+            errors.extend(self.cluster_ips(&key, service).err());
         }
         self.node_ports(&key, service, &mut errors);
         if errors.is_empty() { Ok(()) } else { Err(errors) }
@@ -278,7 +279,6 @@ mod tests {
         let (state, ranges) = (state([]), Settings::default().services);
         let mut wish = service("web").build();
         wish.spec.ip_family_policy = Some(IpFamilyPolicy::PreferDualStack);
-        wish.spec.ip_families = vec![IpFamily::IPv4, IpFamily::IPv6];
         Allocation::new(&state, &ranges, 0).complete(&mut wish).unwrap();
         assert_eq!(wish.spec.ip_families, [IpFamily::IPv4]);
         wish.spec.ip_family_policy = Some(IpFamilyPolicy::RequireDualStack);

@@ -51,8 +51,8 @@ pub(crate) struct Slices<'a> {
     pub manager: &'static str,
     /// What each of them has besides.
     pub labels: BTreeMap<String, String>,
-    /// True keeps one empty slice while there are no endpoints, by which readers tell "none" from "not known yet".
-    pub has_placeholder: bool,
+    /// Each of these has one empty slice while it has no endpoints, by which readers tell "none" from "not known yet".
+    pub placeholders: Vec<AddressType>,
     /// The canary among the endpoints.
     pub share: Option<TrafficShare>,
 }
@@ -69,12 +69,14 @@ impl Slices<'_> {
         }
         let mut present = self.present();
         let (mut fresh, mut changes) = (Vec::new(), Vec::new());
-        if groups.is_empty() && self.has_placeholder {
-            fresh.push(Group {
-                address_type: AddressType::IPv4,
-                ports: Vec::new(),
-                endpoints: Vec::new(),
-            });
+        for &address_type in &self.placeholders {
+            if groups.iter().all(|group| group.address_type != address_type) {
+                fresh.push(Group {
+                    address_type,
+                    ports: Vec::new(),
+                    endpoints: Vec::new(),
+                });
+            }
         }
         for group in groups {
             let is_same = |slice: &&EndpointSlice| {

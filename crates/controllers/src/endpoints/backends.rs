@@ -154,6 +154,7 @@ fn facts(pod: &Pod) -> impl PartialEq + use<'_> {
     let meta = &pod.metadata;
     (
         &pod.status.pod_ip,
+        &pod.status.pod_ips,
         pod.is_ready(),
         meta.is_deleting(),
         &meta.labels,

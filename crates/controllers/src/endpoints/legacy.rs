@@ -105,8 +105,12 @@ fn endpoints(service: &Service, mut backends: Vec<Backend<'_>>) -> Endpoints {
     }
     let mut subsets: Vec<EndpointSubset> = Vec::new();
     for backend in backends {
+        // Endpoints have the primary family only.
+        let Some(ip) = backend.pod.ip_of(service.families()[0]) else {
+            continue;
+        };
         let address = EndpointAddress {
-            ip: backend.pod.status.pod_ip.clone(),
+            ip: ip.clone(),
             hostname: backend.hostname(service).unwrap_or_default(),
             node_name: Some(backend.pod.spec.node_name.clone()),
             target_ref: Some(backend.reference()),

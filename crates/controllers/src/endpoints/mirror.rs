@@ -86,7 +86,7 @@ impl Controller for MirrorController {
             meta: &endpoints.metadata,
             manager: MANAGER,
             labels: endpoints.metadata.labels.clone(),
-            has_placeholder: false,
+            placeholders: Vec::new(),
             share: None,
         };
         let groups = if is_wanted {

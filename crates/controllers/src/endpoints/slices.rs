@@ -1,8 +1,8 @@
 //! EndpointSlices of Services with a selector.
 
 use skep_api::{
-    AddressType, Endpoint, EndpointConditions, EndpointHints, EndpointSlice, ForNode, ForZone, Kind, Node,
-    ObjectKey, OwnerReference, Resource, Service, TrafficDistribution,
+    AddressType, Endpoint, EndpointConditions, EndpointHints, EndpointSlice, ForNode, ForZone, IpFamily,
+    Kind, Node, ObjectKey, OwnerReference, Resource, Service, TrafficDistribution,
 };
 use skep_state::{State, StateEvent};
 
@@ -51,9 +51,13 @@ impl Controller for EndpointSliceController {
         result.rest = rest(backends.len());
         let share = share::of(ctx.state, backends.iter().map(|backend| backend.pod));
         let mut groups = Vec::new();
-        for backend in backends {
-            let endpoint = endpoint(ctx.state, service, &backend);
-            arrange::add(&mut groups, AddressType::IPv4, backend.ports, endpoint);
+        for backend in &backends {
+            for &family in service.families() {
+                if let Some(address) = backend.pod.ip_of(family) {
+                    let endpoint = endpoint(ctx.state, service, backend, address);
+                    arrange::add(&mut groups, address_type(family), backend.ports.clone(), endpoint);
+                }
+            }
         }
         let mut labels = service.metadata.labels.clone();
         if service.is_headless() {
@@ -65,7 +69,7 @@ impl Controller for EndpointSliceController {
             meta: &service.metadata,
             manager: MANAGER,
             labels,
-            has_placeholder: true,
+            placeholders: service.families().iter().copied().map(address_type).collect(),
             share,
         };
         result.changes = slices.changes(groups);
@@ -84,7 +88,14 @@ pub(super) fn service_of(event: &StateEvent, manager: &str) -> Option<ObjectKey>
     Some(ObjectKey::new(&event.key.namespace, service))
 }
 
-fn endpoint(state: &State, service: &Service, backend: &Backend<'_>) -> Endpoint {
+fn address_type(family: IpFamily) -> AddressType {
+    match family {
+        IpFamily::IPv4 => AddressType::IPv4,
+        IpFamily::IPv6 => AddressType::IPv6,
+    }
+}
+
+fn endpoint(state: &State, service: &Service, backend: &Backend<'_>, address: &str) -> Endpoint {
     let pod = backend.pod;
     let node = &pod.spec.node_name;
     let zone = state
@@ -92,7 +103,7 @@ fn endpoint(state: &State, service: &Service, backend: &Backend<'_>) -> Endpoint
         .and_then(zone)
         .cloned();
     Endpoint {
-        addresses: vec![pod.status.pod_ip.clone()],
+        addresses: vec![address.to_owned()],
         conditions: EndpointConditions {
             ready: Some(backend.is_ready(service)),
             serving: Some(pod.is_ready() && !backend.standby),

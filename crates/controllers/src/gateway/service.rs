@@ -207,7 +207,7 @@ fn slices(state: &State, service: &Service, endpoints: Vec<Endpoint>) -> Vec<Cha
         meta: &service.metadata,
         manager: NAME,
         labels: Default::default(),
-        has_placeholder: false,
+        placeholders: Vec::new(),
         share: None,
     };
     slices.changes(vec![group])

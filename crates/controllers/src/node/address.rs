@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use skep_api::{Cidr, Node};
+use skep_api::{Cidr, Ipv6Prefix, Node, well_known::POD_NETWORK};
 
 use super::{NAME, taints};
 use crate::{Context, EventNote, Reconciled};
@@ -36,6 +36,19 @@ pub(super) fn assign(ctx: &Context<'_>, node: &mut Node, result: &mut Reconciled
                 .events
                 .push(EventNote::warning(node, NAME, "CIDRNotAvailable", message));
         }
+    }
+}
+
+/// Lists the IPv6 counterpart of the node's block while the cluster has IPv6. An engine's bridge has IPv4 only.
+pub(super) fn follow_ipv6(ctx: &Context<'_>, node: &mut Node) {
+    let Ok(block) = Cidr::parse_ipv4(&node.spec.pod_cidr) else {
+        return;
+    };
+    let prefix = Ipv6Prefix::of(ctx.state.get(&Ipv6Prefix::key()));
+    let prefix = prefix.filter(|_| !node.metadata.annotations.contains_key(POD_NETWORK));
+    node.spec.pod_cidrs.truncate(1);
+    if let Some(prefix) = prefix {
+        node.spec.pod_cidrs = vec![block.to_string(), prefix.block(block).to_string()];
     }
 }
 

@@ -13,7 +13,7 @@ pub use eviction::is_taken_for_lost;
 pub use lease::{LEASE_NAMESPACE, with_renewal};
 pub use outages::Outages;
 pub use outlook::Evictions;
-use skep_api::{Kind, Node, ObjectKey, Pod, Resource, TaintEffect};
+use skep_api::{Ipv6Prefix, Kind, Namespace, Node, ObjectKey, Pod, Resource, TaintEffect};
 use skep_state::{Change, Precondition, State, StateEvent};
 
 use crate::{Context, Controller, EventNote, Reconciled, pods::versions};
@@ -46,6 +46,11 @@ impl Controller for NodeController {
             let moved = before.map(|pod| (&pod.spec.node_name, pod.metadata.is_deleting()))
                 != after.map(|pod| (&pod.spec.node_name, pod.metadata.is_deleting()));
             return node.filter(|_| moved).into_iter().collect();
+        }
+        if let Some((before, after)) = versions::<Namespace>(event)
+            && Ipv6Prefix::of(before) != Ipv6Prefix::of(after)
+        {
+            return self.all(state);
         }
         match (event.kind, &event.after) {
             (Kind::Node, Some(_)) => vec![(*event.key).clone()],
@@ -83,6 +88,7 @@ impl Controller for NodeController {
             return result;
         }
         address::assign(ctx, &mut wanted, &mut result);
+        address::follow_ipv6(ctx, &mut wanted);
         taints::follow_conditions(ctx, &mut wanted);
         if drives_pods_out(&wanted) && !drives_pods_out(node) && taints::is_not_ready(&wanted) {
             let message = format!("Node {} status is now: NodeNotReady", key.name);

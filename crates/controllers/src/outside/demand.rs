@@ -2,7 +2,9 @@
 
 use std::net::IpAddr;
 
-use skep_api::{AddressPool, Exposure, LabelSelector, Namespace, ObjectKey, Service, ServiceAllocation};
+use skep_api::{
+    AddressPool, Exposure, IpFamily, LabelSelector, Namespace, ObjectKey, Service, ServiceAllocation,
+};
 use skep_state::State;
 
 use super::{request::Request, sharing};
@@ -37,11 +39,21 @@ impl Unmet {
 }
 
 impl<'a> Demand<'a> {
+    /// For each family of the Service, the primary one first. The second counts only if the first is served by a pool.
+    pub(super) fn all(state: &'a State, service: &Service) -> Vec<(IpFamily, Result<Self, Unmet>)> {
+        let families = service.families().iter();
+        let mut all = Vec::from_iter(families.map(|&family| (family, Self::of(state, service, family))));
+        if matches!(all[0].1, Ok(Self::Nodes) | Err(_)) {
+            all.truncate(1);
+        }
+        all
+    }
+
     /// As [`Self::requested`], but annotations that no pool can meet leave a Service where it is reached now: manifests for MetalLB
     /// run in clusters without its pools, too.
-    pub(super) fn of(state: &'a State, service: &Service) -> Result<Self, Unmet> {
-        Self::requested(state, service).or_else(|unmet| {
-            match Self::meeting(state, service, Request::of_spec(service)) {
+    pub(super) fn of(state: &'a State, service: &Service, family: IpFamily) -> Result<Self, Unmet> {
+        Self::requested(state, service, family).or_else(|unmet| {
+            match Self::meeting(state, service, family, Request::of_spec(service, family)) {
                 Ok(kept @ Self::Kept(..)) => Ok(kept),
                 Ok(Self::Nodes | Self::Pools(_)) if service.exposure() == Some(Exposure::Nodes) => {
                     Ok(Self::Nodes)
@@ -53,19 +65,30 @@ impl<'a> Demand<'a> {
 
     /// # Errors
     /// If the request is invalid, or no pool that is open to the Service can meet it.
-    pub(super) fn requested(state: &'a State, service: &Service) -> Result<Self, Unmet> {
-        let request = Request::of(service).map_err(|message| Unmet::new("InvalidAnnotation", message))?;
-        Self::meeting(state, service, request)
+    pub(super) fn requested(state: &'a State, service: &Service, family: IpFamily) -> Result<Self, Unmet> {
+        let request =
+            Request::of(service, family).map_err(|message| Unmet::new("InvalidAnnotation", message))?;
+        Self::meeting(state, service, family, request)
     }
 
-    fn meeting(state: &'a State, service: &Service, request: Request<'_>) -> Result<Self, Unmet> {
+    fn meeting(
+        state: &'a State,
+        service: &Service,
+        family: IpFamily,
+        request: Request<'_>,
+    ) -> Result<Self, Unmet> {
         let is_asked = |pool: &&AddressPool| request.pool.is_none_or(|name| name == pool.metadata.name);
         let mut open: Vec<_> = pools(state)
             .filter(is_asked)
             .filter(|pool| is_open_to(state, pool, service))
             .collect();
-        let pool_of = |address: IpAddr| open.iter().copied().find(|pool| pool.spec.contains(address));
-        if let Some(address) = held(service).filter(|held| request.address.is_none_or(|asked| asked == *held))
+        let pool_of = |address: IpAddr| {
+            open.iter()
+                .copied()
+                .find(|pool| family.has(address) && pool.spec.contains(address))
+        };
+        if let Some(address) =
+            held(service, family).filter(|held| request.address.is_none_or(|asked| asked == *held))
             && let Some(pool) = pool_of(address)
             && !sharing::has_to_leave(state, service, address)
         {
@@ -79,6 +102,13 @@ impl<'a> Demand<'a> {
         if let Some(address) = request.address {
             let pool = pool_of(address).ok_or_else(|| outside_pools(state, address, request.pool))?;
             return Ok(Self::Address(address, pool));
+        }
+        open.retain(|pool| pool.spec.ranges_of(family).next().is_some());
+        if let Some(name) = request.pool.filter(|_| open.is_empty()) {
+            let message = format!(
+                "AddressPool {name} has no addresses of {family:?}: add some, or ask for another pool"
+            );
+            return Err(Unmet::new("NoFreeAddress", message));
         }
         open.retain(|pool| pool.spec.auto_assign || request.pool.is_some());
         open.sort_by_key(|pool| {
@@ -102,13 +132,12 @@ fn pools(state: &State) -> impl Iterator<Item = &AddressPool> {
     pools.filter(|pool| !pool.metadata.is_deleting() && pool.spec.ranges().next().is_some())
 }
 
-fn held(service: &Service) -> Option<IpAddr> {
-    let first = service.status.load_balancer.ingress.first()?;
-    first
-        .ip
-        .parse()
-        .ok()
-        .filter(|_| service.exposure() == Some(Exposure::Pool))
+fn held(service: &Service, family: IpFamily) -> Option<IpAddr> {
+    let listed = service.status.load_balancer.ingress.iter();
+    let held = listed
+        .filter_map(|one| one.ip.parse().ok())
+        .find(|address| family.has(*address));
+    held.filter(|_| service.exposure() == Some(Exposure::Pool))
 }
 
 fn is_open_to(state: &State, pool: &AddressPool, service: &Service) -> bool {

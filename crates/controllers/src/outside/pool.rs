@@ -1,6 +1,6 @@
 //! How many addresses of each AddressPool are taken.
 
-use skep_api::{AddressPool, AddressPoolStatus, Kind, ObjectKey, Resource, Service};
+use skep_api::{AddressPool, AddressPoolStatus, AddressRange, Kind, ObjectKey, Resource, Service};
 use skep_state::{Change, State, StateEvent};
 
 use crate::{Context, Controller, Reconciled, pods::versions};
@@ -39,16 +39,7 @@ impl Controller for AddressPoolController {
         let Some(pool) = ctx.state.get::<AddressPool>(key) else {
             return result;
         };
-        let (mut all, mut assigned) = (0_u128, 0);
-        for range in pool.spec.ranges() {
-            all = all.saturating_add(range.count());
-            assigned += ctx.state.load_balancer_ips(range.first(), range.last());
-        }
-        let free = all.saturating_sub(assigned as u128);
-        let status = AddressPoolStatus {
-            assigned: i32::try_from(assigned).unwrap_or(i32::MAX),
-            free: i32::try_from(free).unwrap_or(i32::MAX),
-        };
+        let status = usage(ctx.state, pool.spec.ranges());
         if status != pool.status {
             result.changes.push(Change::update_status(AddressPool {
                 status,
@@ -56,5 +47,19 @@ impl Controller for AddressPoolController {
             }));
         }
         result
+    }
+}
+
+/// The taken and the free addresses of these ranges.
+pub(super) fn usage(state: &State, ranges: impl Iterator<Item = AddressRange>) -> AddressPoolStatus {
+    let (mut all, mut assigned) = (0_u128, 0);
+    for range in ranges {
+        all = all.saturating_add(range.count());
+        assigned += state.load_balancer_ips(range.first(), range.last());
+    }
+    let free = all.saturating_sub(assigned as u128);
+    AddressPoolStatus {
+        assigned: i32::try_from(assigned).unwrap_or(i32::MAX),
+        free: i32::try_from(free).unwrap_or(i32::MAX),
     }
 }

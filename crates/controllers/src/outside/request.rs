@@ -2,7 +2,7 @@
 
 use std::net::IpAddr;
 
-use skep_api::{METALLB_PREFIXES, Service, ServiceType};
+use skep_api::{IpFamily, METALLB_PREFIXES, Service, ServiceType};
 
 const ADDRESSES: &str = "loadBalancerIPs";
 const POOL: &str = "address-pool";
@@ -17,22 +17,26 @@ pub(super) struct Request<'a> {
 }
 
 impl<'a> Request<'a> {
+    /// The request for one of the Service's families.
+    ///
     /// # Errors
     /// A message, if the annotation with the addresses is invalid or contradicts `loadBalancerIP`.
-    pub(super) fn of(service: &'a Service) -> Result<Self, String> {
+    pub(super) fn of(service: &'a Service, family: IpFamily) -> Result<Self, String> {
         let pool = service.metallb_annotation(POOL).map(|(_, pool)| pool);
-        let stated = Self::of_spec(service).address;
+        let stated = Self::of_spec(service, family).address;
         let Some((key, list)) = service.metallb_annotation(ADDRESSES) else {
             return Ok(Self {
                 address: stated,
                 pool,
             });
         };
-        let ipv4 = addresses(list)
-            .unwrap_or_default()
-            .into_iter()
-            .filter(IpAddr::is_ipv4);
-        match (&ipv4.collect::<Vec<_>>()[..], stated) {
+        let listed = addresses(list).unwrap_or_default();
+        let is_usable = listed
+            .iter()
+            .any(|address| service.families().contains(&IpFamily::of(*address)));
+        let own = listed.into_iter().filter(|address| family.has(*address));
+        match (&own.collect::<Vec<_>>()[..], stated) {
+            ([], address) if is_usable => Ok(Self { address, pool }),
             (&[address], Some(stated)) if address != stated => Err(format!(
                 "the annotation {key} asks for {address}, and spec.loadBalancerIP for {stated}: remove one of them"
             )),
@@ -41,16 +45,22 @@ impl<'a> Request<'a> {
                 pool,
             }),
             _ => Err(format!(
-                "the annotation {key} is `{}`: write one address of IPv4",
+                "the annotation {key} is `{}`: write one address of {family:?}",
                 list.escape_debug()
             )),
         }
     }
 
     /// The request without the annotations.
-    pub(super) fn of_spec(service: &Service) -> Self {
+    pub(super) fn of_spec(service: &Service, family: IpFamily) -> Self {
         Self {
-            address: service.spec.load_balancer_ip.parse().ok(),
+            // One of a family that the Service lacks is reported as being of no pool.
+            address: service
+                .spec
+                .load_balancer_ip
+                .parse()
+                .ok()
+                .filter(|address| family.has(*address) || !service.families().contains(&family.other())),
             pool: None,
         }
     }
@@ -72,8 +82,12 @@ pub(super) fn ignored(service: &Service) -> Vec<String> {
             "has no effect: the Service is not of type LoadBalancer".to_owned()
         } else if value != effective {
             format!("has no effect: {}{name} takes precedence", METALLB_PREFIXES[0])
-        } else if name == ADDRESSES && addresses(value)?.iter().any(IpAddr::is_ipv6) {
-            "has an address of IPv6, which is left out: Services have addresses of IPv4".to_owned()
+        } else if name == ADDRESSES
+            && let lacking = service.families()[0].other()
+            && !service.families().contains(&lacking)
+            && addresses(value)?.iter().any(|address| lacking.has(*address))
+        {
+            format!("has an address of {lacking:?}, which is left out: it is not in the Service's ipFamilies")
         } else {
             return None;
         };

@@ -3,8 +3,8 @@
 use std::{net::IpAddr, time::Duration};
 
 use skep_api::{
-    ADDRESS_SHARING_SINCE, AddressPool, Condition, ConditionStatus, Exposure, Kind, Namespace, ObjectKey,
-    Protocol, Resource, Service, ServicePort, ServiceStatus, ServiceType, reserved_port,
+    ADDRESS_SHARING_SINCE, AddressPool, Condition, ConditionStatus, Exposure, IpFamily, Kind, Namespace,
+    ObjectKey, Protocol, Resource, Service, ServicePort, ServiceStatus, ServiceType, reserved_port,
 };
 use skep_state::{Claim, State, StateEvent};
 
@@ -58,7 +58,10 @@ impl Controller for LoadBalancerController {
                 .collect();
             // An address or port may be free now that others wait for.
             if before.is_some_and(|before| is_balanced(before) || has_node_ports(before)) {
-                keys.extend(balanced(state, |service| service.exposure().is_none()));
+                keys.extend(balanced(state, |service| {
+                    service.exposure().is_none()
+                        || service.status.load_balancer.ingress.len() < service.families().len()
+                }));
             }
             return keys;
         }
@@ -142,15 +145,21 @@ pub(crate) fn answers_at_nodes(state: &State, service: &Service) -> bool {
     spec.r#type == ServiceType::LoadBalancer
         && spec.load_balancer_class.is_none()
         && !metallb::is_installed(state)
-        && matches!(Demand::of(state, service), Ok(Demand::Nodes))
+        && matches!(
+            Demand::of(state, service, service.families()[0]),
+            Ok(Demand::Nodes)
+        )
 }
 
 /// The address that a Service asks for, if only Services of other namespaces have it.
 pub(crate) fn foreign_address(state: &State, service: &Service) -> Option<IpAddr> {
-    let address = Request::of(service).ok()?.address?;
-    let holders: Vec<&Service> = state.services_at(address).collect();
-    (service.spec.r#type == ServiceType::LoadBalancer && sharing::is_foreign(service, &holders))
-        .then_some(address)
+    let families = service.families().iter();
+    let mut asked = families.filter_map(|&family| Request::of(service, family).ok()?.address);
+    let is_foreign =
+        |address: &IpAddr| sharing::is_foreign(service, &Vec::from_iter(state.services_at(*address)));
+    asked
+        .find(is_foreign)
+        .filter(|_| service.spec.r#type == ServiceType::LoadBalancer)
 }
 
 /// The events that are news: why the Service has no address or not the requested one, and annotations without effect.
@@ -158,7 +167,9 @@ fn warnings(state: &State, service: &Service, outcome: &Outcome) -> Vec<EventNot
     let note = |reason: &str, message: &str| EventNote::warning(service, NAME, reason, message);
     let ignored = request::ignored(service).into_iter();
     let mut notes: Vec<_> = ignored.map(|line| note("AnnotationIgnored", &line)).collect();
-    if let (Outcome::Reached(..), Err(unmet)) = (outcome, Demand::requested(state, service)) {
+    if let (Outcome::Reached(..), Err(unmet)) =
+        (outcome, Demand::requested(state, service, service.families()[0]))
+    {
         notes.push(note(
             unmet.reason,
             &format!("{}; the Service stays where it is", unmet.message),
@@ -259,27 +270,35 @@ fn overrides(ctx: &Context<'_>, service: &Service) -> Condition {
     }
 }
 
+/// The primary family decides; the message says why a second one has no address.
 fn outcome(ctx: &Context<'_>, service: &Service) -> Outcome {
-    let assignment = match Demand::of(ctx.state, service) {
-        Ok(Demand::Nodes) => return at_nodes(ctx.state, service),
-        Ok(Demand::Kept(address, pool)) => Ok((address, pool.metadata.name.clone())),
-        Ok(Demand::Address(..) | Demand::Pools(_)) => {
-            let vacancies = ctx.shared.vacancies.get_or_init(|| Vacancies::of(ctx.state));
-            let assignment = vacancies.get(&service.key());
-            assignment
-                .expect("vacancies cover each demand on a pool in the same state")
-                .clone()
+    let (mut addresses, mut messages) = (Vec::new(), Vec::new());
+    for (family, demand) in Demand::all(ctx.state, service) {
+        let assignment = match demand {
+            Ok(Demand::Nodes) if addresses.is_empty() => return at_nodes(ctx.state, service),
+            Ok(Demand::Nodes) => Err(Unmet::new("NoFreeAddress", "no AddressPool has any to give")),
+            Ok(Demand::Kept(address, pool)) => Ok((address, pool.metadata.name.clone())),
+            Ok(Demand::Address(..) | Demand::Pools(_)) => {
+                let vacancies = ctx.shared.vacancies.get_or_init(|| Vacancies::of(ctx.state));
+                let assignment = vacancies.get(service.key(), family);
+                assignment
+                    .expect("vacancies cover each demand on a pool in the same state")
+                    .clone()
+            }
+            Err(unmet) => Err(unmet),
+        };
+        match assignment {
+            Ok((address, pool)) => {
+                addresses.push(address);
+                messages.push(format!("{address} is of AddressPool {pool}"));
+            }
+            Err(Unmet { reason, message }) if addresses.is_empty() => {
+                return Outcome::Pending(reason, message);
+            }
+            Err(Unmet { message, .. }) => messages.push(format!("no address of {family:?}: {message}")),
         }
-        Err(unmet) => Err(unmet),
-    };
-    match assignment {
-        Ok((address, pool)) => Outcome::Reached(
-            Exposure::Pool,
-            vec![address],
-            format!("{address} is of AddressPool {pool}"),
-        ),
-        Err(Unmet { reason, message }) => Outcome::Pending(reason, message),
     }
+    Outcome::Reached(Exposure::Pool, addresses, messages.join("; "))
 }
 
 /// Its ports at the addresses of all nodes, where no other Service has them.
@@ -314,7 +333,8 @@ fn at_nodes(state: &State, service: &Service) -> Outcome {
     if let Some(message) = proxy_ports::conflict(state, service) {
         return Outcome::Pending("PortTaken", message);
     }
-    let addresses = nodes::addresses(state);
+    let mut addresses = nodes::addresses(state);
+    addresses.retain(|address| service.families().contains(&IpFamily::of(*address)));
     if addresses.is_empty() {
         return Outcome::Pending("NoNodes", "no node has an address yet".to_owned());
     }

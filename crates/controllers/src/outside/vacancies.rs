@@ -5,7 +5,7 @@ use std::{
     net::IpAddr,
 };
 
-use skep_api::{AddressPool, Exposure, Node, ObjectKey, Resource, Service, ServiceType};
+use skep_api::{AddressPool, Exposure, IpFamily, Node, ObjectKey, Resource, Service, ServiceType};
 use skep_state::State;
 
 use super::{
@@ -16,7 +16,7 @@ use super::{
 /// Addresses for the Services that wait for one at the same time, though all look at the same state. Those that ask for a certain
 /// address come first; otherwise the order is by age, then by name.
 #[derive(Debug, Default)]
-pub(crate) struct Vacancies(BTreeMap<ObjectKey, Assignment>);
+pub(crate) struct Vacancies(BTreeMap<(ObjectKey, IpFamily), Assignment>);
 
 /// An address, and the name of its pool.
 pub(super) type Assignment = Result<(IpAddr, String), Unmet>;
@@ -29,28 +29,36 @@ struct Ledger<'a> {
     /// The addresses that other load balancers have given to Services.
     foreign: BTreeMap<IpAddr, &'a Service>,
     /// By pool, the addresses that the search for a free one has not passed yet.
-    unseen: BTreeMap<&'a str, Box<dyn Iterator<Item = IpAddr> + 'a>>,
+    unseen: BTreeMap<(&'a str, IpFamily), Box<dyn Iterator<Item = IpAddr> + 'a>>,
 }
 
 impl Vacancies {
     pub(super) fn of(state: &State) -> Self {
         let services = state.list::<Service>(None).filter(|service| is_ours(service));
-        let demands = services.filter_map(|service| Some((service, Demand::of(state, service).ok()?)));
+        let demands = services.flat_map(|service| {
+            let all = Demand::all(state, service).into_iter();
+            all.filter_map(move |(family, demand)| Some((service, family, demand.ok()?)))
+        });
         let mut demands: Vec<_> = demands.collect();
-        demands.sort_by_key(|(service, demand)| {
+        demands.sort_by_key(|(service, _, demand)| {
             (
                 matches!(demand, Demand::Pools(_)),
                 service.metadata.creation_timestamp,
             )
         });
         let mut ledger = Ledger::of(state);
-        let assign = |(service, demand)| Some((Service::key(service), ledger.assign(service, demand)?));
+        let assign = |(service, family, demand)| {
+            Some((
+                (Service::key(service), family),
+                ledger.assign(service, family, demand)?,
+            ))
+        };
         Self(demands.into_iter().filter_map(assign).collect())
     }
 
     /// `None` for a Service that does not wait for an address of a pool.
-    pub(super) fn get(&self, service: &ObjectKey) -> Option<&Assignment> {
-        self.0.get(service)
+    pub(super) fn get(&self, service: ObjectKey, family: IpFamily) -> Option<&Assignment> {
+        self.0.get(&(service, family))
     }
 }
 
@@ -80,7 +88,7 @@ impl<'a> Ledger<'a> {
         ledger
     }
 
-    fn assign(&mut self, service: &'a Service, demand: Demand<'a>) -> Option<Assignment> {
+    fn assign(&mut self, service: &'a Service, family: IpFamily, demand: Demand<'a>) -> Option<Assignment> {
         let found = match demand {
             Demand::Kept(..) | Demand::Nodes => return None,
             Demand::Address(address, pool) => match self.obstacle(service, address) {
@@ -88,8 +96,12 @@ impl<'a> Ledger<'a> {
                 None => Ok((address, pool)),
             },
             Demand::Pools(pools) => self
-                .shared(service, &pools)
-                .or_else(|| pools.iter().find_map(|pool| Some((self.next_free(pool)?, *pool))))
+                .shared(service, family, &pools)
+                .or_else(|| {
+                    pools
+                        .iter()
+                        .find_map(|pool| Some((self.next_free(pool, family)?, *pool)))
+                })
                 .ok_or_else(|| exhausted(&pools)),
         };
         Some(found.map(|(address, pool)| {
@@ -117,19 +129,25 @@ impl<'a> Ledger<'a> {
     }
 
     /// An address of the Service's own namespace that it can share.
-    fn shared(&self, service: &Service, pools: &[&'a AddressPool]) -> Option<(IpAddr, &'a AddressPool)> {
+    fn shared(
+        &self,
+        service: &Service,
+        family: IpFamily,
+        pools: &[&'a AddressPool],
+    ) -> Option<(IpAddr, &'a AddressPool)> {
         service.sharing_key()?;
         let mut fitting = self.holders.keys().copied().filter(|address| {
-            !sharing::is_foreign(service, &self.others(service, *address))
+            family.has(*address)
+                && !sharing::is_foreign(service, &self.others(service, *address))
                 && self.obstacle(service, *address).is_none()
         });
         fitting.find_map(|address| Some((address, *pools.iter().find(|pool| pool.spec.contains(address))?)))
     }
 
-    fn next_free(&mut self, pool: &'a AddressPool) -> Option<IpAddr> {
-        let unseen = self.unseen.entry(&pool.metadata.name);
-        let unseen =
-            unseen.or_insert_with(|| Box::new(pool.spec.ranges().flat_map(|range| range.addresses())));
+    fn next_free(&mut self, pool: &'a AddressPool, family: IpFamily) -> Option<IpAddr> {
+        let unseen = self.unseen.entry((&pool.metadata.name, family));
+        let unseen = unseen
+            .or_insert_with(|| Box::new(pool.spec.ranges_of(family).flat_map(|range| range.addresses())));
         unseen.find(|address| {
             !self.holders.contains_key(address)
                 && !self.nodes.contains(address)

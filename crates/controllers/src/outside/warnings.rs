@@ -9,7 +9,7 @@ use super::{answers_at_nodes, metallb, proxy_ports, request};
 pub(crate) fn service_warnings(state: &State, service: &Service) -> Vec<String> {
     let mut warnings = request::ignored(service);
     if service.spec.r#type == ServiceType::LoadBalancer {
-        warnings.extend(request::Request::of(service).err());
+        warnings.extend(request::Request::of(service, service.families()[0]).err());
     }
     if !warnings.is_empty() && (service.spec.load_balancer_class.is_some() || metallb::is_installed(state)) {
         warnings.clear();

@@ -5,7 +5,7 @@
 use std::collections::BTreeMap;
 
 use skep_api::{
-    Kind, Object, ObjectKey, Pod,
+    IpFamily, Kind, Object, ObjectKey, Pod,
     rollout::{CANARY, Policy, RolloutPhase, RolloutStatus, TrafficShare},
 };
 use skep_state::{State, StateEvent};
@@ -42,7 +42,10 @@ pub(crate) fn of<'a>(state: &'a State, pods: impl Iterator<Item = &'a Pod> + Clo
     let limited = Vec::from_iter(own.filter(|pod| status.is_new(pod) == is_new));
     // A late rollback must not send everything to the few stable pods that are left.
     let is_most = limited.len() * 2 > pods.count();
-    let addresses = limited.into_iter().map(|pod| pod.status.pod_ip.clone()).collect();
+    let addresses = limited
+        .into_iter()
+        .flat_map(|pod| IpFamily::ALL.map(|family| pod.ip_of(family)));
+    let addresses = addresses.flatten().cloned().collect();
     (is_new || !is_most).then_some(TrafficShare { percent, addresses })
 }
 

@@ -105,6 +105,31 @@ fn annotations_ask_for_an_address_or_a_pool() {
 }
 
 #[test]
+fn each_family_gets_an_address_of_a_pool_that_has_it() {
+    let mut sim = office();
+    sim.create(pool("six", &["fd00::8/127"]));
+    let (both, six) = (
+        "ipFamilyPolicy: RequireDualStack, ipFamilies: [IPv4, IPv6]",
+        "ipFamilies: [IPv6]",
+    );
+    for (name, annotations, families) in [
+        ("a-asks", "metallb.io/loadBalancerIPs: 'fd00::9'", both),
+        ("b-six", "", six),
+        ("c-late", "", both),
+        ("d-wrong-pool", "metallb.io/address-pool: office", six),
+    ] {
+        sim.create(balancer(name, annotations, &format!("{}, {families}", port(80))));
+    }
+    sim.settle();
+    expect![[r#"
+        a-asks at [192.168.1.8 fd00::9] FromPool: 192.168.1.8 is of AddressPool office; fd00::9 is of AddressPool six
+        b-six at [fd00::8] FromPool: fd00::8 is of AddressPool six
+        c-late at [192.168.1.9] FromPool: 192.168.1.9 is of AddressPool office; no address of IPv6: all addresses of AddressPool six are taken: add some, or delete Services of type LoadBalancer
+        d-wrong-pool at [] NoFreeAddress: AddressPool office has no addresses of IPv6: add some, or ask for another pool
+    "#]].assert_eq(&told(&sim));
+}
+
+#[test]
 fn services_swap_their_addresses_by_annotations() {
     let mut sim = office();
     sim.create(balancer("a", "", &port(80)));
@@ -153,7 +178,7 @@ fn annotations_without_effect_are_reported_at_the_write_and_as_events() {
     let warnings = outlook(&sim.state, &service).unwrap();
     expect![[r#"
         metadata.annotations[metallb.io/ip-allocated-from-pool]: has no effect: of MetalLB's annotations, skep honours loadBalancerIPs, address-pool, allow-shared-ip
-        metadata.annotations[metallb.io/loadBalancerIPs]: has an address of IPv6, which is left out: Services have addresses of IPv4
+        metadata.annotations[metallb.io/loadBalancerIPs]: has an address of IPv6, which is left out: it is not in the Service's ipFamilies
         metadata.annotations[metallb.universe.tf/address-pool]: has no effect: metallb.io/address-pool takes precedence"#]].assert_eq(&warnings.join("\n"));
     sim.create(service);
     sim.settle();
@@ -480,12 +505,11 @@ fn what_is_not_honoured_of_pools_is_reported_and_takes_no_address_away() {
     expect![[r#"
         all NotHonoured: spec.interfaces: is not implemented by skep, and has no effect
         lan NotHonoured: spec.addresses[0]: `192.168.1.8-` must be an address, a range such as 192.168.1.200-192.168.1.220, or a block such as 192.168.1.224/28; this version of the pool is not used
-        lan NotHonoured: spec.addresses[1]: `fd00::/64` is left out: Services have addresses of IPv4
         office NameTaken: there is another AddressPool office: rename one of them
         web PoolUnknown: there is no AddressPool lan: create it, or ask for another pool
     "#]].assert_eq(&events);
     assert!(
-        warnings.len() == 3 && warnings.iter().all(|one| events.contains(one)),
+        warnings.len() == 2 && warnings.iter().all(|one| events.contains(one)),
         "{warnings:?}"
     );
     assert!(told(&sim).starts_with("web at [192.168.1.8]"), "{}", told(&sim));

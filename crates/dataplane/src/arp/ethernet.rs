@@ -27,23 +27,26 @@ impl Ethernet {
     ///
     /// # Errors
     /// If the interfaces cannot be listed.
-    pub fn find(wanted: Ipv4Addr, node: Ipv4Addr) -> io::Result<Option<Self>> {
+    pub fn find(wanted: IpAddr, node: Ipv4Addr) -> io::Result<Option<Self>> {
         let all: Vec<InterfaceAddress> = getifaddrs()?.collect();
         let addresses = all.iter().filter_map(|entry| Some((subnet(entry)?, entry)));
         let suitable = addresses.filter(|((address, block), _)| {
-            *address == node || block.prefix < 32 && block.contains(wanted.into())
+            *address == IpAddr::V4(node)
+                || block.prefix < if wanted.is_ipv4() { 32 } else { 128 } && block.contains(wanted)
         });
         // That of the smallest subnet with the address; the node's address counts as the largest one.
-        let best = suitable.max_by_key(|((_, block), _)| {
-            if block.contains(wanted.into()) {
-                block.prefix
-            } else {
-                0
-            }
-        });
+        let best = suitable.max_by_key(
+            |((_, block), _)| {
+                if block.contains(wanted) { block.prefix } else { 0 }
+            },
+        );
         Ok(best.and_then(|((address, _), entry)| {
             let link = link_of(&all, &entry.interface_name)?;
             let mac = link.addr().filter(|mac| *mac != [0; 6])?;
+            let address = match address {
+                IpAddr::V4(address) => address,
+                IpAddr::V6(_) => node,
+            };
             Some(Self { link, mac, address })
         }))
     }
@@ -70,17 +73,22 @@ pub fn gateway() -> Option<Ipv4Addr> {
     default_gateway(&fs::read_to_string("/proc/thread-self/net/route").ok()?)
 }
 
-/// An IPv4 address of an interface that is up, with its subnet.
-fn subnet(entry: &InterfaceAddress) -> Option<(Ipv4Addr, Cidr)> {
+/// An address of an interface that is up, with its subnet.
+fn subnet(entry: &InterfaceAddress) -> Option<(IpAddr, Cidr)> {
     let is_up = entry.flags.contains(InterfaceFlags::IFF_UP);
     let is_usable = is_up && !entry.flags.contains(InterfaceFlags::IFF_LOOPBACK);
-    let address = entry.address.filter(|_| is_usable)?.as_sockaddr_in()?.ip();
-    let mask = entry.netmask?.as_sockaddr_in()?.ip().to_bits();
-    let block = Cidr {
-        address: IpAddr::V4((address.to_bits() & mask).into()),
-        prefix: u8::try_from(mask.count_ones()).unwrap_or(32),
+    let (address, mask) = (entry.address.filter(|_| is_usable)?, entry.netmask?);
+    let (address, prefix) = match (address.as_sockaddr_in(), address.as_sockaddr_in6()) {
+        (Some(own), _) => (
+            own.ip().into(),
+            mask.as_sockaddr_in()?.ip().to_bits().count_ones(),
+        ),
+        (_, own) => (
+            own?.ip().into(),
+            mask.as_sockaddr_in6()?.ip().to_bits().count_ones(),
+        ),
     };
-    Some((address, block))
+    Some((address, Cidr::new(address, prefix as u8)?))
 }
 
 fn link_of(all: &[InterfaceAddress], name: &str) -> Option<LinkAddr> {

@@ -1,5 +1,6 @@
-//! Announces IPv4 addresses on a local network that no interface has: ARP, by packet sockets.
+//! Announces addresses on a local network that no interface has: ARP and neighbor discovery, by packet sockets.
 
+mod discovery;
 mod ethernet;
 mod packet;
 mod socket;

@@ -1,8 +1,10 @@
 //! ARP packets (RFC 826) as Ethernet frames.
 
-use std::net::Ipv4Addr;
+use std::net::{IpAddr, Ipv4Addr};
 
 use skep_network::links::Mac;
+
+use super::discovery;
 
 /// The length of a frame, without padding.
 const BYTES: usize = 42;
@@ -21,7 +23,7 @@ pub enum Operation {
     Reply,
 }
 
-/// An ARP packet.
+/// An ARP packet, or its counterpart for IPv6.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Packet {
     /// What it does.
@@ -29,16 +31,16 @@ pub struct Packet {
     /// Who sends it.
     pub sender: Mac,
     /// The address that the sender says it has.
-    pub from: Ipv4Addr,
+    pub from: IpAddr,
     /// For whom it is; zero in requests.
     pub receiver: Mac,
     /// The address that is asked for, or that the receiver has.
-    pub to: Ipv4Addr,
+    pub to: IpAddr,
 }
 
 impl Packet {
     /// Asks who has an address.
-    pub fn request(sender: Mac, from: Ipv4Addr, to: Ipv4Addr) -> Self {
+    pub fn request(sender: Mac, from: IpAddr, to: IpAddr) -> Self {
         Self {
             operation: Operation::Request,
             sender,
@@ -49,15 +51,15 @@ impl Packet {
     }
 
     /// Tells everybody who has an address. Some machines heed only requests of this kind, others only replies. Linux heeds a
-    /// reply if it names the sender as the receiver.
-    pub fn gratuitous(sender: Mac, address: Ipv4Addr) -> [Self; 2] {
+    /// reply if it names the sender as the receiver. IPv6 has the reply only.
+    pub fn gratuitous(sender: Mac, address: IpAddr) -> impl Iterator<Item = Self> {
         let request = Self::request(sender, address, address);
         let reply = Self {
             operation: Operation::Reply,
             receiver: sender,
             ..request
         };
-        [request, reply]
+        address.is_ipv4().then_some(request).into_iter().chain([reply])
     }
 
     /// The answer to this request, of the machine that has the address.
@@ -78,7 +80,11 @@ impl Packet {
             Operation::Reply if self.from == self.to => (2, BROADCAST),
             Operation::Reply => (2, self.receiver),
         };
-        let (from, to) = (self.from.octets(), self.to.octets());
+        let (from, to) = match (self.from, self.to) {
+            (IpAddr::V4(from), IpAddr::V4(to)) => (from.octets(), to.octets()),
+            (IpAddr::V6(from), IpAddr::V6(to)) => return discovery::encode(self, from, to),
+            _ => return Vec::new(),
+        };
         let parts: [&[u8]; 8] = [
             &destination,
             &self.sender,
@@ -92,11 +98,20 @@ impl Packet {
         parts.concat()
     }
 
-    /// Reads an Ethernet frame; `None` if it is no ARP packet for IPv4.
+    /// Reads an Ethernet frame; `None` if it has another kind of packet.
     pub fn decode(frame: &[u8]) -> Option<Self> {
+        discovery::decode(frame).or_else(|| Self::decode_arp(frame))
+    }
+
+    fn decode_arp(frame: &[u8]) -> Option<Self> {
         let frame: &[u8; BYTES] = frame.first_chunk()?;
         let mac = |at: usize| frame[at..].first_chunk::<6>().copied();
-        let address = |at: usize| frame[at..].first_chunk::<4>().copied().map(Ipv4Addr::from);
+        let address = |at: usize| {
+            frame[at..]
+                .first_chunk::<4>()
+                .copied()
+                .map(|bytes| Ipv4Addr::from(bytes).into())
+        };
         let operation = match (&frame[12..20], &frame[20..22]) {
             (kind, [0, 1]) if kind == KIND => Operation::Request,
             (kind, [0, 2]) if kind == KIND => Operation::Reply,
@@ -118,11 +133,11 @@ mod tests {
 
     const A: Mac = [2, 0, 0, 0, 0, 0xa];
     const B: Mac = [2, 0, 0, 0, 0, 0xb];
-    const ADDRESS: Ipv4Addr = Ipv4Addr::new(192, 168, 0, 200);
+    const ADDRESS: IpAddr = IpAddr::V4(Ipv4Addr::new(192, 168, 0, 200));
 
     #[test]
     fn a_request_is_answered() {
-        let request = Packet::request(A, Ipv4Addr::new(192, 168, 0, 9), ADDRESS);
+        let request = Packet::request(A, [192, 168, 0, 9].into(), ADDRESS);
         let frame = request.encode();
         assert_eq!(frame.len(), BYTES);
         assert_eq!(Packet::decode(&frame), Some(request));

@@ -12,8 +12,8 @@ use crate::{
     node::Node,
 };
 
-/// Interfaces, IPv4 routes, IPv4 settings.
-pub(super) const GROUPS: [u32; 3] = [1, 7, 24];
+/// Interfaces, routes of both families, settings of both.
+pub(super) const GROUPS: [u32; 5] = [1, 7, 11, 24, 25];
 
 const NEW_LINK: u16 = 16;
 const LINK_GONE: u16 = 17;

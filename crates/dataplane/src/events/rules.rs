@@ -23,8 +23,8 @@ const COUNTED: u8 = 15;
 pub(super) struct RuleEvents {
     shared: Arc<Shared>,
     table: String,
-    /// The netlink port of the socket that changes our rules.
-    port: u32,
+    /// The netlink ports of the sockets that change our rules.
+    ports: Vec<u32>,
     touched: bool,
     firewall_touched: bool,
 }
@@ -32,7 +32,7 @@ pub(super) struct RuleEvents {
 impl RuleEvents {
     pub(super) fn new(shared: Arc<Shared>, table: &str) -> Result<Self, Error> {
         Ok(Self {
-            port: shared.filter_port()?,
+            ports: shared.filter_ports()?,
             shared,
             table: table.to_owned(),
             touched: false,
@@ -62,7 +62,7 @@ impl RuleEvents {
         }
         let attributes = event.body.get(4..)?;
         let table = find(attributes, TABLE).map(text)?;
-        self.touched |= table == self.table && event.port != self.port;
+        self.touched |= table == self.table && !self.ports.contains(&event.port);
         self.firewall_touched |= affects_exceptions(&self.table, &table, message, attributes);
         None
     }

@@ -3,8 +3,9 @@
 use std::time::Duration;
 
 use nix::errno::Errno;
+use skep_network::IpFamily;
 
-use super::batch::{FAMILY, NFTABLES};
+use super::{batch::NFTABLES, family_number};
 use crate::netlink::{DUMP, Messages, Refusal, Socket, attributes, filter_header, filter_kind, find};
 
 const GET_ELEMENTS: u16 = filter_kind(NFTABLES, 13);
@@ -17,15 +18,25 @@ pub(super) struct Remembered {
 }
 
 /// The elements of a set with a timeout; empty if the set does not exist.
-pub(super) fn read(socket: &mut Socket, table: &str, set: &str) -> Result<Vec<Remembered>, Refusal> {
+pub(super) fn read(
+    socket: &mut Socket,
+    family: IpFamily,
+    table: &str,
+    set: &str,
+) -> Result<Vec<Remembered>, Refusal> {
     const TABLE: u16 = 1;
     const SET: u16 = 2;
     const ELEMENTS: u16 = 3;
     let question = || {
-        Messages::one(GET_ELEMENTS, DUMP, &filter_header(FAMILY, 0), |attributes| {
-            attributes.text(TABLE, table);
-            attributes.text(SET, set);
-        })
+        Messages::one(
+            GET_ELEMENTS,
+            DUMP,
+            &filter_header(family_number(family), 0),
+            |attributes| {
+                attributes.text(TABLE, table);
+                attributes.text(SET, set);
+            },
+        )
     };
     let read = |body: &[u8]| {
         let elements = attributes(find(body.get(4..)?, ELEMENTS)?);

@@ -2,22 +2,21 @@
 
 use std::time::Duration;
 
-use skep_network::rules::{
-    ChainType, Change, Data, DataKind, Element, Field, Hook, HookPoint, Rule, SetKind,
+use skep_network::{
+    IpFamily,
+    rules::{ChainType, Change, Data, DataKind, Element, Field, Hook, HookPoint, Rule, SetKind},
 };
 
 use super::{
     affinity::Remembered,
     expression::{Expressions, put_verdict},
     table::Generation,
-    values::{key_bytes, key_length, key_type, target_bytes},
+    values::{family_number, key_bytes, key_length, key_type, target_bytes},
 };
 use crate::netlink::{APPEND, Attributes, CREATE, Messages, filter_header, filter_kind};
 
 /// The netfilter subsystem nftables.
 pub(crate) const NFTABLES: u8 = 10;
-/// The family `ip`.
-pub(super) const FAMILY: libc::c_int = 2;
 
 const BEGIN: u16 = 16;
 const END: u16 = 17;
@@ -44,6 +43,7 @@ const REMEMBERED: u32 = 1 << 18;
 
 /// A transaction for one table.
 pub(super) struct Batch<'a> {
+    family: IpFamily,
     table: &'a str,
     log_group: u16,
     messages: Messages,
@@ -52,7 +52,12 @@ pub(super) struct Batch<'a> {
 
 impl<'a> Batch<'a> {
     /// With a generation, the kernel refuses the transaction if the ruleset has changed since.
-    pub(super) fn new(table: &'a str, log_group: u16, generation: Option<Generation>) -> Self {
+    pub(super) fn new(
+        family: IpFamily,
+        table: &'a str,
+        log_group: u16,
+        generation: Option<Generation>,
+    ) -> Self {
         const GENERATION: u16 = 1;
         let mut messages = Messages::default();
         messages.add(BEGIN, 0, &filter_header(0, NFTABLES.into()), |attributes| {
@@ -61,6 +66,7 @@ impl<'a> Batch<'a> {
             }
         });
         Self {
+            family,
             table,
             log_group,
             messages,
@@ -95,6 +101,7 @@ impl<'a> Batch<'a> {
     pub(super) fn add(&mut self, change: &Change) {
         const CHAIN: u16 = 3;
         const SET: u16 = 2;
+        let family = self.family;
         match change {
             Change::AddChain(name, hook) => self.message(NEW_CHAIN, CREATE, |chain| {
                 chain.text(CHAIN, name);
@@ -106,7 +113,7 @@ impl<'a> Batch<'a> {
             Change::RemoveChain(name) => self.message(REMOVE_CHAIN, 0, |chain| chain.text(CHAIN, name)),
             Change::AddSet(name, kind) => self.message(NEW_SET, CREATE, |set| {
                 set.text(SET, name);
-                put_kind(set, kind);
+                put_kind(set, family, kind);
             }),
             Change::AddElements(name, elements) => self.elements(NEW_ELEMENTS, CREATE, name, elements),
             Change::RemoveElements(name, elements) => self.elements(REMOVE_ELEMENTS, 0, name, elements),
@@ -118,12 +125,17 @@ impl<'a> Batch<'a> {
         const CHAIN: u16 = 2;
         const EXPRESSIONS: u16 = 4;
         self.message(REMOVE_RULE, 0, |old| old.text(CHAIN, chain));
-        let log_group = self.log_group;
+        let (family, log_group) = (self.family, self.log_group);
         for rule in rules {
             self.message(NEW_RULE, CREATE | APPEND, |new| {
                 new.text(CHAIN, chain);
                 new.nest(EXPRESSIONS, |list| {
-                    Expressions { list, log_group }.add_all(&rule.0);
+                    Expressions {
+                        list,
+                        log_group,
+                        family,
+                    }
+                    .add_all(&rule.0);
                 });
             });
         }
@@ -175,7 +187,7 @@ impl<'a> Batch<'a> {
         self.messages.add(
             filter_kind(NFTABLES, kind),
             flags,
-            &filter_header(FAMILY, 0),
+            &filter_header(family_number(self.family), 0),
             |attributes| {
                 attributes.text(TABLE, table);
                 fill(attributes);
@@ -207,7 +219,7 @@ fn put_hook(chain: &mut Attributes<'_>, hook: Hook) {
     chain.text(TYPE, kind);
 }
 
-fn put_kind(set: &mut Attributes<'_>, kind: &SetKind) {
+fn put_kind(set: &mut Attributes<'_>, family: IpFamily, kind: &SetKind) {
     const FLAGS: u16 = 3;
     const KEY_TYPE: u16 = 4;
     const KEY_LENGTH: u16 = 5;
@@ -231,8 +243,8 @@ fn put_kind(set: &mut Attributes<'_>, kind: &SetKind) {
         0
     };
     set.big(FLAGS, map | timeout);
-    set.big(KEY_TYPE, key_type(&kind.key));
-    set.big(KEY_LENGTH, key_length(&kind.key));
+    set.big(KEY_TYPE, key_type(family, &kind.key));
+    set.big(KEY_LENGTH, key_length(family, &kind.key));
     if let [Field::InInterface | Field::Random(_)] = kind.key[..] {
         set.put(NOTES, &MACHINES_ORDER);
     }
@@ -242,8 +254,8 @@ fn put_kind(set: &mut Attributes<'_>, kind: &SetKind) {
         Some(DataKind::Verdict) => set.big(DATA_TYPE, VERDICT),
         Some(DataKind::Target) => {
             const TARGET: [Field; 2] = [Field::Destination, Field::Port];
-            set.big(DATA_TYPE, key_type(&TARGET));
-            set.big(DATA_LENGTH, key_length(&TARGET));
+            set.big(DATA_TYPE, key_type(family, &TARGET));
+            set.big(DATA_LENGTH, key_length(family, &TARGET));
         }
         None => {}
     }

@@ -3,11 +3,11 @@
 use std::net::IpAddr;
 
 use skep_network::{
-    Cidr,
+    Cidr, IpFamily,
     rules::{ConnectionState, Field, Name, Step, Target, Test, Value, Verdict},
 };
 
-use super::values::{length, value_bytes};
+use super::values::{family_number, length, value_bytes};
 use crate::netlink::Attributes;
 
 /// The verdict register.
@@ -33,6 +33,7 @@ pub(super) struct Expressions<'a, 'b> {
     pub(super) list: &'a mut Attributes<'b>,
     /// The NFLOG group of logged packets.
     pub(super) log_group: u16,
+    pub(super) family: IpFamily,
 }
 
 impl Expressions<'_, '_> {
@@ -78,7 +79,10 @@ impl Expressions<'_, '_> {
                 masquerade.big(FLAGS, FULLY_RANDOM_PORT);
             }),
             Step::Reset => self.reject(1, None),
-            Step::Unreachable => self.reject(0, Some(3)),
+            Step::Unreachable => {
+                // The codes for an unreachable port differ between ICMP and ICMPv6.
+                self.reject(0, Some(if self.family == IpFamily::IPv4 { 3 } else { 4 }));
+            }
             Step::Verdict(verdict) => self.immediate(DECISION, |data| put_verdict(data, verdict)),
         }
     }
@@ -177,12 +181,13 @@ impl Expressions<'_, '_> {
         const FAMILY: u16 = 2;
         const ADDRESS: u16 = 3;
         const FLAGS: u16 = 7;
+        let family = family_number(self.family) as u32;
         self.expression("nat", |nat| {
             if let Some(flags) = flags {
                 nat.big(FLAGS, flags);
             }
             nat.big(KIND, SOURCE);
-            nat.big(FAMILY, libc::AF_INET as u32);
+            nat.big(FAMILY, family);
             nat.big(ADDRESS, FIRST);
         });
     }
@@ -229,19 +234,21 @@ impl Expressions<'_, '_> {
         const FAMILY: u16 = 2;
         const ADDRESS: u16 = 3;
         const PORT: u16 = 5;
+        let after_address = FIRST + length(self.family, Field::Destination) / 4;
         match target {
             Target::One(address, port) => {
                 let address = value_bytes(&Value::Address(*address));
                 self.immediate(FIRST, |data| data.put(VALUE, &address));
-                self.immediate(FIRST + 1, |data| data.put(VALUE, &port.to_be_bytes()));
+                self.immediate(after_address, |data| data.put(VALUE, &port.to_be_bytes()));
             }
             Target::Mapped { key, map } => self.lookup(key, map, Some(FIRST)),
         }
+        let family = family_number(self.family) as u32;
         self.expression("nat", |nat| {
             nat.big(KIND, DESTINATION);
-            nat.big(FAMILY, libc::AF_INET as u32);
+            nat.big(FAMILY, family);
             nat.big(ADDRESS, FIRST);
-            nat.big(PORT, FIRST + 1);
+            nat.big(PORT, after_address);
         });
     }
 
@@ -263,8 +270,10 @@ impl Expressions<'_, '_> {
         const PROTOCOL: u32 = 16;
         const IN_INTERFACE: u32 = 6;
         const OUT_INTERFACE: u32 = 7;
-        let header = |base, offset| (base, offset, length(field));
+        let header = |base, offset| (base, offset, length(self.family, field));
         let bytes = match field {
+            Field::Source if self.family == IpFamily::IPv6 => header(1, 8),
+            Field::Destination if self.family == IpFamily::IPv6 => header(1, 24),
             Field::Source => header(1, 12),
             Field::Destination => header(1, 16),
             Field::Port => header(2, 2),
@@ -314,7 +323,7 @@ impl Expressions<'_, '_> {
         let mut register = FIRST;
         for field in key {
             self.load(*field, register);
-            register += length(*field).div_ceil(4);
+            register += length(self.family, *field).div_ceil(4);
         }
         self.expression("lookup", |lookup| {
             lookup.text(SET, set);

@@ -1,21 +1,37 @@
 //! Checks which required nftables features the kernel lacks.
 
-use std::time::Duration;
+use std::{net::Ipv6Addr, time::Duration};
 
 use nix::errno::Errno;
-use skep_network::rules::{ChainType, Change, Field, Hook, HookPoint, Rule, SetKind, Step, Target};
+use skep_network::{
+    IpFamily,
+    rules::{ChainType, Change, Field, Hook, HookPoint, Rule, SetKind, Step, Target},
+};
 
 use super::batch::Batch;
 use crate::{Error, netlink::Socket};
 
 /// The first missing feature, found by transactions that are validated and not committed.
-pub(super) fn missing(socket: &mut Socket) -> Option<Error> {
+pub(super) fn missing(socket: &mut Socket, family: IpFamily) -> Option<Error> {
     let services = "reaching pods through Services";
-    let nothing = "nftables (CONFIG_NF_TABLES_IPV4)";
+    let (nothing, routes, refusals, loopback) = match family {
+        IpFamily::IPv4 => (
+            "nftables (CONFIG_NF_TABLES_IPV4)",
+            "routes in nftables (CONFIG_NFT_FIB_IPV4)",
+            "refusals before routing (Linux 5.9, CONFIG_NFT_REJECT_IPV4)",
+            [127, 0, 0, 1].into(),
+        ),
+        IpFamily::IPv6 => (
+            "nftables (CONFIG_NF_TABLES_IPV6)",
+            "routes in nftables (CONFIG_NFT_FIB_IPV6)",
+            "refusals before routing (Linux 5.9, CONFIG_NFT_REJECT_IPV6)",
+            Ipv6Addr::LOCALHOST.into(),
+        ),
+    };
     let needed = [
         (None, nothing, "the network of pods"),
         (
-            Some(Step::Redirect(Target::One([127, 0, 0, 1].into(), 1))),
+            Some(Step::Redirect(Target::One(loopback, 1))),
             "NAT in nftables (CONFIG_NFT_NAT)",
             services,
         ),
@@ -27,11 +43,7 @@ pub(super) fn missing(socket: &mut Socket) -> Option<Error> {
             "random numbers in nftables (CONFIG_NFT_NUMGEN)",
             services,
         ),
-        (
-            Some(Step::ToNode),
-            "routes in nftables (CONFIG_NFT_FIB_IPV4)",
-            "reaching Services by node ports",
-        ),
+        (Some(Step::ToNode), routes, "reaching Services by node ports"),
         (
             Some(Step::Redirected),
             "connections in nftables (CONFIG_NFT_CT)",
@@ -44,7 +56,7 @@ pub(super) fn missing(socket: &mut Socket) -> Option<Error> {
         ),
         (
             Some(Step::Unreachable),
-            "refusals before routing (Linux 5.9, CONFIG_NFT_REJECT_IPV4)",
+            refusals,
             "refusing connections to Services without endpoints",
         ),
         (
@@ -57,15 +69,15 @@ pub(super) fn missing(socket: &mut Socket) -> Option<Error> {
         ),
     ];
     let mut lacks = |step: &Option<Step>| {
-        let checked = socket.execute(trial(step).only_check());
+        let checked = socket.execute(trial(family, step).only_check());
         checked.is_err_and(|refusal| refusal.errno != Errno::EPERM)
     };
     let (_, feature, without) = needed.into_iter().find(|(step, ..)| lacks(step))?;
     Some(Error::Missing { feature, without })
 }
 
-fn trial(step: &Option<Step>) -> Batch<'static> {
-    let mut batch = Batch::new("skep-trial", 0, None);
+fn trial(family: IpFamily, step: &Option<Step>) -> Batch<'static> {
+    let mut batch = Batch::new(family, "skep-trial", 0, None);
     batch.add_table();
     let Some(step) = step else {
         return batch;

@@ -12,9 +12,13 @@ use std::{collections::BTreeSet, mem};
 use batch::Batch;
 pub(crate) use batch::NFTABLES;
 use nix::{errno::Errno, sys::socket::SockProtocol};
-use skep_network::rules::{Change, Name, SetKind};
+use skep_network::{
+    IpFamily,
+    rules::{Change, Name, SetKind},
+};
 pub(crate) use table::has_chain;
 use table::{Generation, Table};
+pub(crate) use values::family_number;
 
 use crate::{
     Error,
@@ -30,6 +34,7 @@ const ATTEMPTS: usize = 20;
 /// The table of one owner.
 pub(crate) struct Filter {
     socket: Socket,
+    family: IpFamily,
     name: String,
     log_group: u16,
     /// The table as of the last change, and the kernel's generation after it.
@@ -39,9 +44,10 @@ pub(crate) struct Filter {
 }
 
 impl Filter {
-    pub(crate) fn open(name: &str, log_group: u16) -> Result<Self, Error> {
+    pub(crate) fn open(family: IpFamily, name: &str, log_group: u16) -> Result<Self, Error> {
         Ok(Self {
             socket: Socket::open(SockProtocol::NetlinkNetFilter).doing("open a netlink socket")?,
+            family,
             name: name.to_owned(),
             log_group,
             table: None,
@@ -60,17 +66,19 @@ impl Filter {
 
     /// The first feature that this kernel lacks.
     pub(crate) fn missing(&mut self) -> Option<Error> {
-        features::missing(&mut self.socket)
+        features::missing(&mut self.socket, self.family)
     }
 
     pub(crate) fn exists(&mut self) -> Result<bool, Error> {
-        let found = Table::find(&mut self.socket, &self.name).doing("look for packet filter rules")?;
+        let found =
+            Table::find(&mut self.socket, self.family, &self.name).doing("look for packet filter rules")?;
         Ok(found.is_some())
     }
 
     /// True if the table still is the one that was last changed.
     pub(crate) fn stands(&mut self) -> Result<bool, Error> {
-        let found = Table::find(&mut self.socket, &self.name).doing("look at the packet filter rules")?;
+        let found = Table::find(&mut self.socket, self.family, &self.name)
+            .doing("look at the packet filter rules")?;
         Ok(found.is_some() && found == self.table.as_ref().map(|(table, _)| *table))
     }
 
@@ -79,7 +87,8 @@ impl Filter {
     pub(crate) fn replace(&mut self, rules: &[Change]) -> Result<(), Error> {
         self.table = None;
         self.emptied.clear();
-        let there = Table::find(&mut self.socket, &self.name).doing("look for packet filter rules")?;
+        let there =
+            Table::find(&mut self.socket, self.family, &self.name).doing("look for packet filter rules")?;
         let done = match there {
             Some(_) => self.replace_at_once(rules),
             None => self.load(rules),
@@ -89,7 +98,7 @@ impl Filter {
         }
         let doing = "look at the packet filter rules";
         let generation = Generation::now(&mut self.socket).doing(doing)?;
-        let table = Table::find(&mut self.socket, &self.name).doing(doing)?;
+        let table = Table::find(&mut self.socket, self.family, &self.name).doing(doing)?;
         self.table = Some((table.ok_or_else(|| self.gone())?, generation));
         Ok(())
     }
@@ -116,7 +125,7 @@ impl Filter {
     /// Removes the table if it exists.
     pub(crate) fn remove(&mut self) -> Result<(), Error> {
         self.table = None;
-        let mut batch = Batch::new(&self.name, self.log_group, None);
+        let mut batch = Batch::new(self.family, &self.name, self.log_group, None);
         batch.remove_table();
         self.socket
             .execute(batch.finish())
@@ -124,7 +133,7 @@ impl Filter {
     }
 
     fn replace_at_once(&mut self, rules: &[Change]) -> Result<(), Refusal> {
-        let mut batch = Batch::new(&self.name, self.log_group, None);
+        let mut batch = Batch::new(self.family, &self.name, self.log_group, None);
         batch.remove_table();
         batch.add_table();
         for change in rules {
@@ -137,7 +146,7 @@ impl Filter {
                 },
             ) = change
             {
-                let clients = affinity::read(&mut self.socket, &self.name, set)?;
+                let clients = affinity::read(&mut self.socket, self.family, &self.name, set)?;
                 batch.remember(set, &clients, *timeout);
             }
         }
@@ -157,7 +166,7 @@ impl Filter {
         };
         let (last, first): (Vec<&Change>, Vec<&Change>) = rules.iter().partition(is_last);
         for part in first.chunks(PART).chain([last.as_slice()]) {
-            let mut batch = Batch::new(&self.name, self.log_group, None);
+            let mut batch = Batch::new(self.family, &self.name, self.log_group, None);
             batch.add_table();
             part.iter().for_each(|change| batch.add(change));
             self.socket.execute(batch.finish())?;
@@ -187,7 +196,7 @@ impl Filter {
         let mut refusal = Refusal::from(Errno::EAGAIN);
         for _ in 0..ATTEMPTS {
             let (table, generation) = self.table.ok_or_else(|| self.gone())?;
-            let mut batch = Batch::new(&self.name, self.log_group, Some(generation));
+            let mut batch = Batch::new(self.family, &self.name, self.log_group, Some(generation));
             for change in changes {
                 match change {
                     Change::RemoveChain(name) if only_empty => batch.set_rules(name, &[]),
@@ -216,7 +225,12 @@ impl Filter {
     }
 
     fn gone(&self) -> Error {
-        Error::Gone(format!("packet filter table ip {}", self.name))
+        let family = if self.family == IpFamily::IPv4 {
+            "ip"
+        } else {
+            "ip6"
+        };
+        Error::Gone(format!("packet filter table {family} {}", self.name))
     }
 }
 

@@ -1,8 +1,9 @@
 //! Handles of tables, and the generation of the ruleset.
 
 use nix::errno::Errno;
+use skep_network::IpFamily;
 
-use super::batch::{FAMILY, NFTABLES};
+use super::{batch::NFTABLES, family_number};
 use crate::netlink::{Messages, Refusal, Socket, filter_header, filter_kind, find};
 
 const GET_TABLE: u16 = filter_kind(NFTABLES, 1);
@@ -14,13 +15,18 @@ const GET_GENERATION: u16 = filter_kind(NFTABLES, 16);
 pub(super) struct Table(u64);
 
 impl Table {
-    pub(super) fn find(socket: &mut Socket, name: &str) -> Result<Option<Self>, Refusal> {
+    pub(super) fn find(socket: &mut Socket, family: IpFamily, name: &str) -> Result<Option<Self>, Refusal> {
         const NAME: u16 = 1;
         const HANDLE: u16 = 4;
         let question = || {
-            Messages::one(GET_TABLE, 0, &filter_header(FAMILY, 0), |attributes| {
-                attributes.text(NAME, name);
-            })
+            Messages::one(
+                GET_TABLE,
+                0,
+                &filter_header(family_number(family), 0),
+                |attributes| {
+                    attributes.text(NAME, name);
+                },
+            )
         };
         let read = |body: &[u8]| {
             let handle = find(body.get(4..)?, HANDLE)?.first_chunk()?;

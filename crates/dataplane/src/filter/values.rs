@@ -2,10 +2,21 @@
 
 use std::net::IpAddr;
 
-use skep_network::rules::{Field, Value};
+use skep_network::{
+    IpFamily,
+    rules::{Field, Value},
+};
 
 /// The length of an interface's name, filled up with zeros.
 pub(super) const INTERFACE: usize = 16;
+
+/// Netfilter's number for a family, which is that of sockets too.
+pub(crate) fn family_number(family: IpFamily) -> libc::c_int {
+    match family {
+        IpFamily::IPv4 => libc::NFPROTO_IPV4,
+        IpFamily::IPv6 => libc::NFPROTO_IPV6,
+    }
+}
 
 /// The bytes of one value.
 pub(super) fn value_bytes(value: &Value) -> Vec<u8> {
@@ -42,8 +53,9 @@ pub(super) fn target_bytes(address: IpAddr, port: u16) -> Vec<u8> {
 }
 
 /// The length of a field's values.
-pub(super) fn length(field: Field) -> u32 {
+pub(super) fn length(family: IpFamily, field: Field) -> u32 {
     match field {
+        Field::Source | Field::Destination if family == IpFamily::IPv6 => 16,
         Field::Source | Field::Destination | Field::Random(_) => 4,
         Field::Protocol => 1,
         Field::Port => 2,
@@ -52,18 +64,22 @@ pub(super) fn length(field: Field) -> u32 {
 }
 
 /// The length of a key of these fields.
-pub(super) fn key_length(key: &[Field]) -> u32 {
+pub(super) fn key_length(family: IpFamily, key: &[Field]) -> u32 {
     match key {
-        [field] => length(*field),
-        key => key.iter().map(|field| length(*field).next_multiple_of(4)).sum(),
+        [field] => length(family, *field),
+        key => key
+            .iter()
+            .map(|field| length(family, *field).next_multiple_of(4))
+            .sum(),
     }
 }
 
 /// The key type that `nft` shows; the kernel only stores it.
-pub(super) fn key_type(key: &[Field]) -> u32 {
+pub(super) fn key_type(family: IpFamily, key: &[Field]) -> u32 {
     const BITS_OF_A_FIELD: u32 = 6;
     key.iter().fold(0, |all, field| {
         let one = match field {
+            Field::Source | Field::Destination if family == IpFamily::IPv6 => 8,
             Field::Source | Field::Destination => 7,
             Field::Protocol => 12,
             Field::Port => 13,

@@ -13,11 +13,15 @@ const VIRTUAL: [&str; 3] = [INTERFACE_PREFIX, "docker", "br-"];
 /// The IPv4 networks, each with the name of its interface.
 pub(crate) fn all() -> Result<Vec<(String, Cidr)>, Error> {
     let addresses = getifaddrs().doing("list the machine's addresses")?;
-    let is_virtual = |name: &str| name == "lo" || VIRTUAL.iter().any(|prefix| name.starts_with(prefix));
     Ok(addresses
         .filter_map(network)
         .filter(|(name, _)| !is_virtual(name))
         .collect())
+}
+
+/// True for loopback, and for the interfaces of clusters and engines.
+pub(crate) fn is_virtual(name: &str) -> bool {
+    name == "lo" || VIRTUAL.iter().any(|prefix| name.starts_with(prefix))
 }
 
 fn network(interface: InterfaceAddress) -> Option<(String, Cidr)> {

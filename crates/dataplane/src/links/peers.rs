@@ -1,13 +1,13 @@
 //! Routes to the pods of other nodes, and the VXLAN device with static neighbours and forwarding entries.
 
 use std::{
-    collections::BTreeMap,
-    net::{IpAddr, Ipv4Addr},
+    collections::{BTreeMap, BTreeSet},
+    net::{IpAddr, Ipv4Addr, Ipv6Addr},
 };
 
 use skep_network::{
-    Cidr,
-    links::{Peer, Slot, VXLAN_PORT, Way},
+    Cidr, IpFamily, Ipv6Prefix,
+    links::{Mac, Peer, Slot, VXLAN_PORT, Way},
 };
 
 use super::{
@@ -24,6 +24,7 @@ use super::{
 use crate::{
     Error,
     error::OperationContext,
+    ipv6,
     netlink::{Messages, Refusal, Socket},
     node::{Node, Tag},
     settings,
@@ -105,7 +106,23 @@ pub(crate) fn remove_all(tag: &Tag) -> Result<(), Error> {
     if let Some(device) = Link::find(&mut socket, &tag.name).doing(doing)? {
         gone_is_fine(socket.execute(remove_link(device.index))).doing(doing)?;
     }
-    let routes = with_metric(&mut socket, tag.metric).doing(doing)?;
+    IpFamily::ALL
+        .into_iter()
+        .try_for_each(|family| remove_routes(tag, family))
+}
+
+/// True if the owner has IPv6 routes outside the wanted prefix.
+pub(crate) fn has_other_ipv6(tag: &Tag, wanted: Option<Ipv6Prefix>) -> Result<bool, Error> {
+    let routes = with_metric(&mut socket()?, tag.metric).doing("list the routes")?;
+    let is_wanted = |to: Cidr| to.address.is_ipv4() || wanted.is_some_and(|prefix| prefix.all().covers(to));
+    Ok(!routes.iter().all(|route| is_wanted(route.to)))
+}
+
+/// Removes the owner's routes of one family, and the node's addresses in that pod CIDR.
+pub(crate) fn remove_routes(tag: &Tag, family: IpFamily) -> Result<(), Error> {
+    let (mut socket, doing) = (socket()?, "remove the routes to other nodes");
+    let mut routes = with_metric(&mut socket, tag.metric).doing(doing)?;
+    routes.retain(|route| family.has(route.to.address));
     for route in &routes {
         unset_route(&mut socket, route).doing(doing)?;
     }
@@ -127,18 +144,22 @@ struct PeerInterfaces {
     uplink: Option<u32>,
     metric: u32,
     source: IpAddr,
+    prefix: Option<Ipv6Prefix>,
+    /// The forwarding entries in use: both families of a node share one.
+    macs: BTreeSet<Mac>,
 }
 
 impl PeerInterfaces {
     /// Creates the VXLAN device if there is a peer: it may begin to send VXLAN before this node does.
     fn open(socket: &mut Socket, node: &Node, wanted: &BTreeMap<Cidr, Peer>) -> Result<Self, Error> {
-        let needed = node.network.vxlan && !wanted.is_empty();
+        let prefix = node.network.ipv6;
+        let needed = node.network.vxlan && !wanted.is_empty() || prefix.is_some();
         let there = Link::find(socket, &node.tag.name).doing("look for the VXLAN device")?;
         let vxlan = match there {
             None if needed => Some(make_vxlan(socket, node)?),
-            Some(link) if link.mtu != node.mtu => {
+            Some(link) if link.mtu != node.vxlan_mtu() => {
                 socket
-                    .execute(set_mtu(link.index, node.mtu))
+                    .execute(set_mtu(link.index, node.vxlan_mtu()))
                     .doing("set the MTU of the VXLAN device")?;
                 Some(link.index)
             }
@@ -150,7 +171,20 @@ impl PeerInterfaces {
                 Link::find(socket, &node.tag.wireguard(slot)).doing("look for the WireGuard devices")?;
             wireguard.extend(link.map(|link| (slot, link.index)));
         }
+        if let (Some(prefix), Some(device)) = (prefix, vxlan) {
+            ipv6::enable(&node.tag.name)?;
+            wireguard
+                .keys()
+                .try_for_each(|slot| ipv6::enable(&node.tag.wireguard(*slot)))?;
+            route_services(socket, node, prefix, device).doing("set the route to Services of IPv6")?;
+        }
+        let mac = |peer: &Peer| match peer.way {
+            Way::Vxlan(mac) => Some(mac),
+            _ => None,
+        };
         Ok(Self {
+            prefix,
+            macs: wanted.values().filter_map(mac).collect(),
             vxlan,
             wireguard,
             uplink: node.uplink.map(|uplink| uplink.index),
@@ -186,7 +220,7 @@ impl PeerInterfaces {
     fn add(&self, messages: &mut Messages, peer: &Peer) {
         if let (Way::Vxlan(mac), Some(device)) = (peer.way, self.vxlan) {
             set_forwarding_entry(messages, device, mac, peer.node);
-            set_neighbour(messages, device, peer.pods.address, mac);
+            set_neighbour(messages, device, next_hop(peer), mac);
         }
         set_route(messages, &self.route(peer));
     }
@@ -202,29 +236,61 @@ impl PeerInterfaces {
 
     fn remove_entries(&self, socket: &mut Socket, peer: &Peer) -> Result<(), Refusal> {
         if let (Way::Vxlan(mac), Some(device)) = (peer.way, self.vxlan) {
-            gone_is_fine(socket.execute(unset_neighbour(device, peer.pods.address, mac)))?;
-            gone_is_fine(socket.execute(unset_forwarding_entry(device, mac)))?;
+            gone_is_fine(socket.execute(unset_neighbour(device, next_hop(peer), mac)))?;
+            if !self.macs.contains(&mac) {
+                gone_is_fine(socket.execute(unset_forwarding_entry(device, mac)))?;
+            }
         }
         Ok(())
     }
 
     fn route(&self, peer: &Peer) -> Route {
         let (via, device) = match peer.way {
-            // The first address of a node's pods belongs to its VXLAN device.
-            Way::Vxlan(_) => (peer.pods.address, self.vxlan),
+            Way::Vxlan(_) => (next_hop(peer), self.vxlan),
             Way::Direct => (peer.node, self.uplink),
-            Way::Wireguard(slot) => (peer.pods.address, self.wireguard.get(&slot).copied()),
+            Way::Wireguard(slot) => (next_hop(peer), self.wireguard.get(&slot).copied()),
         };
         Route {
             to: peer.pods,
             via: Some(via),
             device,
-            on_link: peer.way != Way::Direct,
-            source: Some(self.source),
+            on_link: peer.way != Way::Direct && via.is_ipv4(),
+            source: if via.is_ipv4() {
+                Some(self.source)
+            } else {
+                self.prefix.map(|prefix| prefix.address(self.source))
+            },
             metric: self.metric,
             is_fallback: false,
         }
     }
+}
+
+/// Stands for the other node's tunnel device: the first address of its pods. For IPv6 it is made link-local, as the kernel refuses
+/// a next hop that another device has a route to.
+fn next_hop(peer: &Peer) -> IpAddr {
+    match peer.pods.address {
+        IpAddr::V6(first) => {
+            Ipv6Addr::from_bits(0xfe80 << 112 | first.to_bits() & u128::from(u32::MAX)).into()
+        }
+        first @ IpAddr::V4(_) => first,
+    }
+}
+
+/// Lets processes of the node reach Services without a default route. An IPv6 route through loopback would reject them.
+fn route_services(socket: &mut Socket, node: &Node, prefix: Ipv6Prefix, device: u32) -> Result<(), Refusal> {
+    let route = Route {
+        to: prefix.block(node.network.services),
+        via: None,
+        device: Some(device),
+        on_link: false,
+        source: Some(prefix.address(node.network.pods.address)),
+        metric: node.tag.metric,
+        is_fallback: false,
+    };
+    let mut messages = Messages::default();
+    set_route(&mut messages, &route);
+    socket.execute(messages)
 }
 
 /// Has the VXLAN device send from the node's address, the only one that other nodes accept. The kernel would take that of the
@@ -239,7 +305,7 @@ fn set_source(socket: &mut Socket, node: &Node, device: u32) -> Result<(), Error
         _ => Ipv4Addr::UNSPECIFIED,
     };
     let change = change_device(device, Kind::Vxlan, |settings| {
-        settings.put(LOCAL, &source.octets())
+        settings.put(LOCAL, &source.octets());
     });
     socket.execute(change).doing(doing)?;
     // Forwarding entries cache their source address together with their route.
@@ -255,7 +321,7 @@ fn make_vxlan(socket: &mut Socket, node: &Node) -> Result<u32, Error> {
     let new = NewLink {
         name: &node.tag.name,
         mac: mac(MACS, node.network.pods.address),
-        mtu: node.mtu,
+        mtu: node.vxlan_mtu(),
     };
     let device = new.device(Kind::Vxlan, |settings| {
         settings.number(ID, id);

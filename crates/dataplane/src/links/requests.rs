@@ -181,7 +181,13 @@ fn change_address(
     const ADDRESS: u16 = 1;
     const LOCAL: u16 = 2;
     let [a, b, c, d] = device.to_ne_bytes();
-    let fixed = [family(address), host(address).prefix, 0, scope, a, b, c, d];
+    // An IPv6 address is not usable until the check for duplicates has ended.
+    let no_check = if address.is_ipv6() {
+        libc::IFA_F_NODAD as u8
+    } else {
+        0
+    };
+    let fixed = [family(address), host(address).prefix, no_check, scope, a, b, c, d];
     messages.add(kind, flags, &fixed, |attributes| {
         attributes.put(LOCAL, &bytes(address));
         attributes.put(ADDRESS, &bytes(address));

@@ -14,7 +14,7 @@ pub(crate) fn open_family(name: &str) -> Result<(Socket, u16), Refusal> {
     let mut socket = Socket::open(SockProtocol::NetlinkGeneric)?;
     let question = || {
         Messages::one(CONTROL, 0, &GET_FAMILY, |attributes| {
-            attributes.text(FAMILY_NAME, name)
+            attributes.text(FAMILY_NAME, name);
         })
     };
     let read = |body: &[u8]| {

@@ -1,13 +1,23 @@
 //! Addresses that are announced and that no interface has.
 
-use std::net::{Ipv4Addr, UdpSocket};
+use std::net::{IpAddr, UdpSocket};
 
 use skep_dataplane::arp::{Arp, Ethernet, Operation, Packet, gateway};
+use skep_network::IpFamily;
 
 use crate::support::{Container, isolated, run};
 
 #[test]
 fn another_machine_finds_an_address_that_is_announced() {
+    finds("192.168.0.200".parse().unwrap());
+}
+
+#[test]
+fn another_machine_finds_one_of_ipv6() {
+    finds("fd00::200".parse().unwrap());
+}
+
+fn finds(address: IpAddr) {
     isolated(async {
         let other = Container::idle();
         run(&format!(
@@ -19,15 +29,18 @@ fn another_machine_finds_an_address_that_is_announced() {
         other.inside(|| run("ip link set eth0 up && ip addr add 192.168.0.9/24 dev eth0"));
         assert_eq!(gateway(), Some([192, 168, 0, 9].into()));
 
-        let address = Ipv4Addr::new(192, 168, 0, 200);
+        run("ip addr add fd00::1/64 dev eth0 nodad");
+        other.inside(|| run("ip addr add fd00::9/64 dev eth0 nodad"));
+
         let ethernet = Ethernet::find(address, [192, 168, 0, 1].into()).unwrap().unwrap();
         assert_eq!(ethernet.mac, [2, 0, 0, 0, 0, 10]);
-        let arp = Arp::open(ethernet).unwrap();
+        let mut arp = Arp::open(ethernet, IpFamily::of(address)).unwrap();
+        arp.listen_for([address].into_iter()).unwrap();
         let received = ethernet.received().unwrap();
-        let neighbour = || other.inside(|| run("ip neigh show 192.168.0.200"));
+        let neighbour = || other.inside(|| run(&format!("ip neigh show {address}")));
 
         other.inside(|| {
-            let client = UdpSocket::bind("0.0.0.0:0").unwrap();
+            let client = UdpSocket::bind("[::]:0").unwrap();
             client.send_to(b"anybody?", (address, 9)).unwrap();
         });
         let request = loop {

@@ -1,5 +1,6 @@
 //! Packet filter rules in the real kernel, with connections that prove them.
 
+use skep_network::IpFamily;
 use std::{
     io::{Read, Write},
     net::{IpAddr, SocketAddr, TcpListener, TcpStream, UdpSocket},
@@ -222,7 +223,7 @@ fn rules_mean_what_they_say() {
             ),
         ]);
         rules.extend(policy("sk9"));
-        kernel.replace_rules(rules.clone()).await.unwrap();
+        kernel.replace_rules(IpFamily::IPv4, rules.clone()).await.unwrap();
         let first = run("nft list ruleset");
         let sorted = "nft list ruleset | sort";
         let lines = run(sorted);
@@ -296,7 +297,7 @@ fn rules_mean_what_they_say() {
             }
         "#]].assert_eq(&first);
         // The second time, the table is there.
-        kernel.replace_rules(rules).await.unwrap();
+        kernel.replace_rules(IpFamily::IPv4, rules).await.unwrap();
         assert_eq!(run(sorted), lines);
     });
 }
@@ -305,9 +306,9 @@ fn rules_mean_what_they_say() {
 fn pods_and_the_node_reach_a_service() {
     isolated(async {
         let (kernel, a, b) = pods().await;
-        kernel.replace_rules(services()).await.unwrap();
+        kernel.replace_rules(IpFamily::IPv4, services()).await.unwrap();
         kernel
-            .change_rules(service(TCP, 80, [10, 64, 1, 3]).to_vec())
+            .change_rules(IpFamily::IPv4, service(TCP, 80, [10, 64, 1, 3]).to_vec())
             .await
             .unwrap();
         let server = b.inside(|| TcpListener::bind("10.64.1.3:8080").unwrap());
@@ -336,11 +337,11 @@ fn clients_are_remembered_when_all_rules_are_replaced() {
                 vec![Rule(vec![Step::Remember("clients".into())])],
             ),
         ];
-        kernel.replace_rules(rules.clone()).await.unwrap();
+        kernel.replace_rules(IpFamily::IPv4, rules.clone()).await.unwrap();
         let server = b.inside(|| TcpListener::bind("10.64.1.3:8080").unwrap());
         a.inside(|| TcpStream::connect(server.local_addr().unwrap()).unwrap());
         run("nft add element $(nft list tables | cut -d ' ' -f 2,3) clients { 10.64.1.9 expires 1h30m }");
-        kernel.replace_rules(rules).await.unwrap();
+        kernel.replace_rules(IpFamily::IPv4, rules).await.unwrap();
         // Until the kernel's next tick, the new client has all of its three hours left.
         let remembered = run("nft list ruleset | sed 's/expires 3h/expires 2h/g' \
             | grep -o '10.64.1.[29] expires [0-9]*h' | sort");
@@ -354,25 +355,27 @@ fn a_batch_with_a_fault_changes_nothing() {
         let kernel = Kernel::new();
         kernel.prepare(&node(1, [127, 0, 0, 1])).await.unwrap();
         assert!(matches!(
-            kernel.change_rules(service(TCP, 80, SERVICE).to_vec()).await,
+            kernel
+                .change_rules(IpFamily::IPv4, service(TCP, 80, SERVICE).to_vec())
+                .await,
             Err(Error::Gone(_))
         ));
-        kernel.replace_rules(services()).await.unwrap();
+        kernel.replace_rules(IpFamily::IPv4, services()).await.unwrap();
         let before = run("nft list ruleset");
         let mut changes = service(TCP, 80, [10, 64, 1, 3]).to_vec();
         changes.push(Change::RemoveSet("nobody".into()));
-        let error = kernel.change_rules(changes).await.unwrap_err();
+        let error = kernel.change_rules(IpFamily::IPv4, changes).await.unwrap_err();
         assert_eq!(error.to_string(), "cannot change packet filter rules");
         assert_eq!(run("nft list ruleset"), before);
         // Others change rules of their own all the time.
         run("nft add table ip another");
         kernel
-            .change_rules(service(TCP, 80, [10, 64, 1, 3]).to_vec())
+            .change_rules(IpFamily::IPv4, service(TCP, 80, [10, 64, 1, 3]).to_vec())
             .await
             .unwrap();
         run("nft delete table ip another; nft flush ruleset");
         let gone = kernel
-            .change_rules(service(UDP, 80, [10, 64, 1, 3]).to_vec())
+            .change_rules(IpFamily::IPv4, service(UDP, 80, [10, 64, 1, 3]).to_vec())
             .await;
         assert!(matches!(gone, Err(Error::Gone(_))), "{gone:?}");
     });
@@ -385,10 +388,10 @@ fn a_chain_goes_once_nothing_refers_to_it() {
         kernel.prepare(&node(1, [127, 0, 0, 1])).await.unwrap();
         let mut rules = services();
         rules.extend(service(TCP, 80, [10, 64, 1, 3]));
-        kernel.replace_rules(rules).await.unwrap();
+        kernel.replace_rules(IpFamily::IPv4, rules).await.unwrap();
         // Older kernels refuse this also where the last reference goes in the same batch.
         kernel
-            .change_rules(vec![Change::RemoveChain("pick-1".into())])
+            .change_rules(IpFamily::IPv4, vec![Change::RemoveChain("pick-1".into())])
             .await
             .unwrap();
         assert!(run("nft list ruleset").contains("chain pick-1"));
@@ -397,10 +400,13 @@ fn a_chain_goes_once_nothing_refers_to_it() {
             data: None,
         };
         kernel
-            .change_rules(vec![Change::RemoveElements("services".into(), vec![service])])
+            .change_rules(
+                IpFamily::IPv4,
+                vec![Change::RemoveElements("services".into(), vec![service])],
+            )
             .await
             .unwrap();
-        kernel.change_rules(vec![]).await.unwrap();
+        kernel.change_rules(IpFamily::IPv4, vec![]).await.unwrap();
         assert!(!run("nft list ruleset").contains("chain pick-1"));
     });
 }
@@ -409,14 +415,14 @@ fn a_chain_goes_once_nothing_refers_to_it() {
 fn a_denied_pod_is_cut_off_and_logged() {
     isolated(async {
         let (kernel, a, b) = pods().await;
-        kernel.replace_rules(services()).await.unwrap();
+        kernel.replace_rules(IpFamily::IPv4, services()).await.unwrap();
         let mut notices = kernel.notices().await.unwrap();
         let server = b.inside(|| TcpListener::bind("10.64.1.3:8080").unwrap());
         let mut client = a.inside(|| TcpStream::connect("10.64.1.3:8080").unwrap());
         let (mut connection, from) = server.accept().unwrap();
         connection.set_read_timeout(TIMEOUT).unwrap();
 
-        kernel.change_rules(policy("ska")).await.unwrap();
+        kernel.change_rules(IpFamily::IPv4, policy("ska")).await.unwrap();
         client.write_all(b"1").unwrap();
         connection.read_exact(&mut [0]).unwrap();
         let to: SocketAddr = "10.64.1.3:8080".parse().unwrap();
@@ -443,9 +449,9 @@ fn a_denied_pod_is_cut_off_and_logged() {
 fn udp_leaves_an_endpoint_that_no_longer_serves() {
     isolated(async {
         let (kernel, a, b) = pods().await;
-        kernel.replace_rules(services()).await.unwrap();
+        kernel.replace_rules(IpFamily::IPv4, services()).await.unwrap();
         kernel
-            .change_rules(service(UDP, 53, [10, 64, 1, 3]).to_vec())
+            .change_rules(IpFamily::IPv4, service(UDP, 53, [10, 64, 1, 3]).to_vec())
             .await
             .unwrap();
         let old = b.inside(|| UdpSocket::bind("10.64.1.3:8080").unwrap());
@@ -463,7 +469,7 @@ fn udp_leaves_an_endpoint_that_no_longer_serves() {
             Change::RemoveElements("endpoints".into(), vec![gone]),
             Change::AddElements("endpoints".into(), vec![come]),
         ];
-        kernel.change_rules(change).await.unwrap();
+        kernel.change_rules(IpFamily::IPv4, change).await.unwrap();
         send();
         old.recv(&mut [0]).unwrap();
         let stale = |_, endpoint: SocketAddr| endpoint.ip() == IpAddr::from([10, 64, 1, 3]);
@@ -484,10 +490,10 @@ fn changes_by_others_are_noticed_and_our_own_are_not() {
     isolated(async {
         let (kernel, _a, b) = pods().await;
         let mut notices = kernel.notices().await.unwrap();
-        kernel.replace_rules(services()).await.unwrap();
+        kernel.replace_rules(IpFamily::IPv4, services()).await.unwrap();
         run("nft flush ruleset");
         assert_eq!(next(&mut notices).await, Notice::RulesTouched);
-        kernel.replace_rules(services()).await.unwrap();
+        kernel.replace_rules(IpFamily::IPv4, services()).await.unwrap();
         run("ip link delete ska");
         assert_eq!(next(&mut notices).await, Notice::InterfaceGone("ska".to_owned()));
         drop(b);
@@ -571,11 +577,11 @@ fn one_service_among_many_changes_quickly() {
         rules.extend((1..=SERVICES).flat_map(|port| service(TCP, port, [10, 64, 1, 3])));
         for _ in 0..2 {
             let start = std::time::Instant::now();
-            kernel.replace_rules(rules.clone()).await.unwrap();
+            kernel.replace_rules(IpFamily::IPv4, rules.clone()).await.unwrap();
             println!("{SERVICES} services: {:?}", start.elapsed());
             let start = std::time::Instant::now();
             kernel
-                .change_rules(service(UDP, 1, [10, 64, 1, 3]).to_vec())
+                .change_rules(IpFamily::IPv4, service(UDP, 1, [10, 64, 1, 3]).to_vec())
                 .await
                 .unwrap();
             println!("one more: {:?}", start.elapsed());

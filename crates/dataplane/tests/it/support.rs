@@ -51,6 +51,7 @@ pub(crate) fn node(number: u8, address: [u8; 4]) -> NodeNetwork {
         address: address.into(),
         vxlan: true,
         resolver: None,
+        ipv6: None,
     }
 }
 
@@ -92,6 +93,7 @@ impl Container {
             name: name.to_owned(),
             pid: self.child.id(),
             address: address.into(),
+            ipv6: true,
             resolver: Some([10, 96, 0, 10].into()),
         }
     }

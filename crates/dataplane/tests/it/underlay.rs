@@ -8,7 +8,7 @@ use std::{
 use serde_json::{Value, json};
 use skep_api::{Object, Pod, Resource};
 use skep_dataplane::{Dataplane, Kernel};
-use skep_network::{Planner, links::interface_of, settings::Settings};
+use skep_network::{IpFamily, Planner, links::interface_of, settings::Settings};
 
 use crate::support::{Container, block, block_on, isolated, node, run};
 
@@ -108,7 +108,7 @@ impl Machine {
         host.inside(|| {
             block_on(async {
                 kernel.prepare(&network).await.unwrap();
-                kernel.replace_rules(rules).await.unwrap();
+                kernel.replace_rules(IpFamily::IPv4, rules).await.unwrap();
                 kernel.attach(&interface).await.unwrap();
             });
         });
@@ -124,7 +124,7 @@ impl Machine {
         let (plan, kernel) = (self.planner.plan(), &self.kernel);
         self.host.inside(|| {
             block_on(async {
-                kernel.change_rules(plan.changes).await.unwrap();
+                kernel.change_rules(IpFamily::IPv4, plan.changes).await.unwrap();
                 if let Some(peers) = plan.peers {
                     kernel.set_peers(&peers).await.unwrap();
                 }

@@ -282,6 +282,10 @@ impl Services {
             // An endpoint may be in two slices while it moves from one to the other.
             addresses.sort_unstable();
             addresses.dedup();
+            // The pods of a dual-stack Service count once.
+            if addresses.first().is_some_and(SocketAddr::is_ipv4) {
+                addresses.retain(SocketAddr::is_ipv4);
+            }
             addresses
         };
         let mut addresses_now = addresses(|member| member.is_ready);

@@ -56,6 +56,19 @@ impl Listener {
         Self::listen(socket, role)
     }
 
+    /// Listens on a port of all IPv6 addresses. A successor opens its own socket beside this one.
+    ///
+    /// # Errors
+    /// If the port is not free.
+    pub(crate) fn open_ipv6(address: SocketAddr, role: Role) -> io::Result<Self> {
+        let socket = TcpSocket::new_v6()?;
+        sockopt::set_ipv6_v6only(&socket, true)?;
+        socket.set_reuseaddr(true)?;
+        socket.set_reuseport(true)?;
+        socket.bind(address)?;
+        Self::listen(socket, role)
+    }
+
     /// Listens on a bound socket.
     pub(super) fn listen(socket: TcpSocket, role: Role) -> io::Result<Self> {
         // Accepted connections have the options of the socket that they came by.

@@ -65,6 +65,7 @@ impl Proxy {
         let end = CancellationToken::new();
         let ended = end.clone();
         let options = Options {
+            ipv6: false,
             http: place.http,
             https: place.https,
             socket: place.socket,

@@ -3,13 +3,13 @@
 use std::{
     collections::{BTreeMap, btree_map::Entry},
     io,
-    net::Ipv4Addr,
+    net::{IpAddr, Ipv4Addr},
     time::Duration,
 };
 
 use futures::future::select_all;
 use skep_dataplane::arp::{Arp, Ethernet, Operation, Packet, gateway};
-use skep_network::{balancer::INTERVAL, links::Mac};
+use skep_network::{IpFamily, balancer::INTERVAL, links::Mac};
 use tokio::time::Instant;
 
 /// The first announcements follow each other quickly: packets get lost.
@@ -33,7 +33,7 @@ const CONFLICT_EVERY: Duration = Duration::from_secs(60);
 /// Another machine answers for an address too.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Conflict {
-    pub(super) address: Ipv4Addr,
+    pub(super) address: IpAddr,
     mac: Mac,
 }
 
@@ -44,13 +44,15 @@ impl Conflict {
     }
 }
 
+/// The index of an interface, and a family.
+type Place = (usize, IpFamily);
+
 pub(super) struct Addresses {
     node: Ipv4Addr,
-    /// By the index of their interface.
-    sockets: BTreeMap<usize, Arp>,
+    sockets: BTreeMap<Place, Arp>,
     /// The interface for each watched address.
-    watched: BTreeMap<Ipv4Addr, usize>,
-    announced: BTreeMap<Ipv4Addr, Announced>,
+    watched: BTreeMap<IpAddr, Place>,
+    announced: BTreeMap<IpAddr, Announced>,
     received: u64,
     heard: Instant,
     has_warned: bool,
@@ -77,16 +79,16 @@ impl Addresses {
     }
 
     /// Listens on the interfaces of these addresses.
-    pub(super) fn watch(&mut self, addresses: impl Iterator<Item = Ipv4Addr>) {
+    pub(super) fn watch(&mut self, addresses: impl Iterator<Item = IpAddr>) {
         let mut sockets = std::mem::take(&mut self.sockets);
         self.watched.clear();
         for address in addresses {
             let opened = Ethernet::find(address, self.node).map(|found| {
                 let ethernet = found?;
-                let index = ethernet.index();
+                let index = (ethernet.index(), IpFamily::of(address));
                 if let Entry::Vacant(socket) = self.sockets.entry(index) {
                     let known = sockets.remove(&index);
-                    socket.insert(known.map_or_else(|| Arp::open(ethernet), Ok).ok()?);
+                    socket.insert(known.map_or_else(|| Arp::open(ethernet, index.1), Ok).ok()?);
                 }
                 Some(index)
             });
@@ -97,6 +99,14 @@ impl Addresses {
                     tracing::warn!(%address, "no Ethernet interface can announce the address");
                 }
                 _ => {}
+            }
+        }
+        for (place, socket) in &mut self.sockets {
+            let own = self.watched.iter().filter(|(_, other)| *other == place);
+            if let Err(error) = socket.listen_for(own.map(|(address, _)| *address))
+                && !std::mem::replace(&mut self.has_warned, true)
+            {
+                tracing::warn!(%error, "cannot listen for requests for IPv6 addresses");
             }
         }
     }
@@ -121,19 +131,23 @@ impl Addresses {
         if self.heard.elapsed() >= PROBE_AFTER {
             for address in others.chain(gateway()) {
                 for arp in self.sockets.values() {
-                    arp.send(&Packet::request(arp.ethernet.mac, arp.ethernet.address, address));
+                    arp.send(&Packet::request(
+                        arp.ethernet.mac,
+                        arp.ethernet.address.into(),
+                        address.into(),
+                    ));
                 }
             }
         }
         self.heard.elapsed() < CUT_OFF_AFTER
     }
 
-    pub(super) fn announced(&self) -> impl Iterator<Item = Ipv4Addr> {
+    pub(super) fn announced(&self) -> impl Iterator<Item = IpAddr> {
         self.announced.keys().copied()
     }
 
     /// Announces an address from now on; false if it does already.
-    pub(super) fn begin(&mut self, address: Ipv4Addr) -> bool {
+    pub(super) fn begin(&mut self, address: IpAddr) -> bool {
         if self.announced.contains_key(&address) {
             return false;
         }
@@ -149,7 +163,7 @@ impl Addresses {
         true
     }
 
-    pub(super) fn end(&mut self, addresses: &[Ipv4Addr]) {
+    pub(super) fn end(&mut self, addresses: &[IpAddr]) {
         for address in addresses {
             self.announced.remove(address);
         }
@@ -203,7 +217,7 @@ impl Addresses {
         }
     }
 
-    async fn next(&self) -> (usize, io::Result<Packet>) {
+    async fn next(&self) -> (Place, io::Result<Packet>) {
         if self.sockets.is_empty() {
             return std::future::pending().await;
         }

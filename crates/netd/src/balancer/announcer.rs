@@ -2,7 +2,7 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
-    net::Ipv4Addr,
+    net::{IpAddr, Ipv4Addr},
 };
 
 use skep_api::{ObjectKey, Service};
@@ -125,7 +125,7 @@ impl<'a> Announcer<'a> {
     /// Tells the nodes that watch the announced addresses.
     fn tell(&mut self) {
         self.heartbeats.is_stale = self.election.standing() == Standing::Stale;
-        let announced: Vec<Ipv4Addr> = self.election.announced().map(|(address, _)| address).collect();
+        let announced: Vec<IpAddr> = self.election.announced().map(|(address, _)| address).collect();
         self.heartbeats.send(&self.election, &announced, false);
     }
 
@@ -133,14 +133,14 @@ impl<'a> Announcer<'a> {
     fn settle(&mut self) {
         self.election.decide(Instant::now().into_std());
         let announced = self.election.announced();
-        let announced: BTreeMap<Ipv4Addr, &[ObjectKey]> = announced
+        let announced: BTreeMap<IpAddr, &[ObjectKey]> = announced
             .map(|(address, watch)| (address, watch.services.as_slice()))
             .collect();
-        let before: BTreeSet<Ipv4Addr> = self.addresses.announced().collect();
+        let before: BTreeSet<IpAddr> = self.addresses.announced().collect();
         if announced.keys().eq(&before) {
             return;
         }
-        let ended: Vec<Ipv4Addr> = before
+        let ended: Vec<IpAddr> = before
             .into_iter()
             .filter(|address| !announced.contains_key(address))
             .collect();
@@ -191,7 +191,7 @@ impl Drop for Announcer<'_> {
         if self.node.state().is_replaced {
             return;
         }
-        let announced: Vec<Ipv4Addr> = self.addresses.announced().collect();
+        let announced: Vec<IpAddr> = self.addresses.announced().collect();
         self.heartbeats.send(&self.election, &announced, true);
     }
 }

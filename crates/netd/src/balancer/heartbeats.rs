@@ -122,11 +122,11 @@ impl<'a> Heartbeats<'a> {
 
     /// Tells the nodes that watch these addresses that this one announces them, or does not any more. What cannot be sent is
     /// lost: the next heartbeat follows.
-    pub(super) fn send(&mut self, election: &Election, addresses: &[Ipv4Addr], is_release: bool) {
+    pub(super) fn send(&mut self, election: &Election, addresses: &[IpAddr], is_release: bool) {
         let Some((socket, _)) = &self.socket else {
             return;
         };
-        for addresses in addresses.chunks(Heartbeat::ADDRESSES_MAX) {
+        for addresses in Heartbeat::batches(addresses) {
             let others = addresses.iter().flat_map(|address| election.others(*address));
             let others: BTreeSet<Ipv4Addr> = others.map(|candidate| candidate.address).collect();
             if others.is_empty() {

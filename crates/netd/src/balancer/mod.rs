@@ -9,7 +9,7 @@ mod health;
 mod heartbeats;
 
 use std::{
-    net::Ipv4Addr,
+    net::{IpAddr, Ipv4Addr},
     sync::{Arc, Mutex},
     time::Duration,
 };
@@ -29,7 +29,7 @@ pub(crate) struct Balancer {
     node: Arc<Node>,
     /// Empty on a machine without certificates, which is a cluster of its own.
     tls: Tls,
-    announced: Mutex<Vec<Ipv4Addr>>,
+    announced: Mutex<Vec<IpAddr>>,
 }
 
 impl Balancer {
@@ -56,12 +56,12 @@ impl Balancer {
         }
     }
 
-    pub(crate) fn announced(&self) -> Vec<Ipv4Addr> {
+    pub(crate) fn announced(&self) -> Vec<IpAddr> {
         self.announced.locked().clone()
     }
 
     /// Goes on announcing the addresses of a predecessor, without an election. To be called before [`Self::run`].
-    pub(crate) fn resume(&self, addresses: Vec<Ipv4Addr>) {
+    pub(crate) fn resume(&self, addresses: Vec<IpAddr>) {
         *self.announced.locked() = addresses;
     }
 
@@ -71,7 +71,7 @@ impl Balancer {
         watches(&known.facts).is_empty() && health::wanted(&known.facts).is_empty()
     }
 
-    fn set_announced(&self, addresses: Vec<Ipv4Addr>) {
+    fn set_announced(&self, addresses: Vec<IpAddr>) {
         self.announced.locked().clone_from(&addresses);
         self.node.report(Report::Announced(addresses));
     }

@@ -41,21 +41,21 @@ pub struct Watch {
 }
 
 /// Who watches each address that a Service has of an AddressPool.
-pub fn watches(facts: &Facts) -> BTreeMap<Ipv4Addr, Watch> {
+pub fn watches(facts: &Facts) -> BTreeMap<IpAddr, Watch> {
     if facts.list::<AddressPool>(None).next().is_none() {
         return BTreeMap::new();
     }
     let nodes = Known::all(facts);
     let services = facts.list::<Service>(None);
     let pooled = services.filter(|(_, service)| service.exposure() == Some(Exposure::Pool));
-    let mut holders: BTreeMap<Ipv4Addr, Vec<&Service>> = BTreeMap::new();
+    let mut holders: BTreeMap<IpAddr, Vec<&Service>> = BTreeMap::new();
     for (_, service) in pooled {
-        let ingress = service.status.load_balancer.ingress.first();
-        if let Some(address) = ingress.and_then(|ingress| ingress.ip.parse().ok()) {
+        let listed = service.status.load_balancer.ingress.iter();
+        for address in listed.filter_map(|ingress| ingress.ip.parse().ok()) {
             holders.entry(address).or_default().push(service);
         }
     }
-    let watch = |(address, services): (Ipv4Addr, Vec<&Service>)| {
+    let watch = |(address, services): (IpAddr, Vec<&Service>)| {
         let watch = Watch {
             services: services.iter().map(|service| service.metadata.key()).collect(),
             candidates: candidates(facts, &services, address, &nodes),
@@ -95,12 +95,7 @@ fn is_lost(node: &Node) -> bool {
     ready.is_some_and(|ready| ready.status == ConditionStatus::Unknown)
 }
 
-fn candidates(
-    facts: &Facts,
-    services: &[&Service],
-    address: Ipv4Addr,
-    nodes: &[Known<'_>],
-) -> Vec<Candidate> {
+fn candidates(facts: &Facts, services: &[&Service], address: IpAddr, nodes: &[Known<'_>]) -> Vec<Candidate> {
     let selector = selector(facts, address);
     let with_endpoints = nodes_serving_all(facts, services);
     let mut ranked: Vec<_> = nodes
@@ -120,9 +115,9 @@ fn candidates(
 }
 
 /// The nodes that the address's pool selects.
-fn selector(facts: &Facts, address: Ipv4Addr) -> Option<&LabelSelector> {
+fn selector(facts: &Facts, address: IpAddr) -> Option<&LabelSelector> {
     let mut pools = facts.list::<AddressPool>(None).map(|(_, pool)| pool);
-    let pool = pools.find(|pool| pool.spec.contains(address.into()))?;
+    let pool = pools.find(|pool| pool.spec.contains(address))?;
     pool.spec.node_selector.as_ref()
 }
 

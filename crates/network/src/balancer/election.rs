@@ -7,7 +7,7 @@
 
 use std::{
     collections::BTreeMap,
-    net::Ipv4Addr,
+    net::IpAddr,
     time::{Duration, Instant},
 };
 
@@ -37,7 +37,7 @@ pub struct Rank {
 
 impl Rank {
     /// The rank of a node that has a server.
-    pub fn of(node: &str, address: Ipv4Addr) -> Self {
+    pub fn of(node: &str, address: IpAddr) -> Self {
         Self {
             is_stale: false,
             hash: mixed(hash(format!("{address} {node}").as_bytes())),
@@ -75,7 +75,7 @@ pub enum Standing {
 pub struct Election {
     node: String,
     standing: Standing,
-    contests: BTreeMap<Ipv4Addr, Contest>,
+    contests: BTreeMap<IpAddr, Contest>,
 }
 
 #[derive(Clone, Debug)]
@@ -102,9 +102,9 @@ impl Election {
     }
 
     /// Takes in who watches which address; these are all addresses.
-    pub fn watch(&mut self, watches: BTreeMap<Ipv4Addr, Watch>, now: Instant) {
+    pub fn watch(&mut self, watches: BTreeMap<IpAddr, Watch>, now: Instant) {
         let mut before = std::mem::take(&mut self.contests);
-        let contest = |(address, watch): (Ipv4Addr, Watch)| {
+        let contest = |(address, watch): (IpAddr, Watch)| {
             let mut contest = Contest::new(watch, &self.node, now);
             let known = before.remove(&address);
             // One that becomes a candidate listens first.
@@ -156,7 +156,7 @@ impl Election {
     }
 
     /// Goes on announcing the addresses that the previous process of this node has won, as far as it still may.
-    pub fn resume(&mut self, addresses: &[Ipv4Addr]) {
+    pub fn resume(&mut self, addresses: &[IpAddr]) {
         for (address, contest) in &mut self.contests {
             contest.is_announced |= addresses.contains(address) && contest.due(self.standing).is_some();
         }
@@ -177,13 +177,13 @@ impl Election {
     }
 
     /// The addresses that the node announces.
-    pub fn announced(&self) -> impl Iterator<Item = (Ipv4Addr, &Watch)> {
+    pub fn announced(&self) -> impl Iterator<Item = (IpAddr, &Watch)> {
         let announced = self.contests.iter().filter(|(_, contest)| contest.is_announced);
         announced.map(|(address, contest)| (*address, &contest.watch))
     }
 
     /// The other nodes that watch an address.
-    pub fn others(&self, address: Ipv4Addr) -> impl Iterator<Item = &Candidate> {
+    pub fn others(&self, address: IpAddr) -> impl Iterator<Item = &Candidate> {
         let candidates = self.contests.get(&address).into_iter();
         candidates
             .flat_map(|contest| &contest.watch.candidates)
@@ -191,7 +191,7 @@ impl Election {
     }
 
     /// The addresses for which the node is a candidate.
-    pub fn watched(&self) -> impl Iterator<Item = (Ipv4Addr, &Watch)> {
+    pub fn watched(&self) -> impl Iterator<Item = (IpAddr, &Watch)> {
         let own = self
             .contests
             .iter()
@@ -209,7 +209,7 @@ impl Election {
         self.standing
     }
 
-    fn rank(&self, address: Ipv4Addr) -> Rank {
+    fn rank(&self, address: IpAddr) -> Rank {
         Rank::of(&self.node, address).stale(self.standing == Standing::Stale)
     }
 }

@@ -1,9 +1,10 @@
 //! What the node that announces addresses tells those that watch them.
 
-use std::net::Ipv4Addr;
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
-/// The version of the format, which a message begins with.
-const VERSION: u8 = 1;
+/// The version of the format, which a message begins with: for addresses of IPv4, and for any.
+const SHORT: u8 = 1;
+const LONG: u8 = 2;
 
 const IS_STALE: u8 = 1;
 const IS_RELEASE: u8 = 2;
@@ -20,25 +21,35 @@ pub struct Heartbeat {
     /// The sender does not announce the addresses any more.
     pub is_release: bool,
     /// Addresses that the sender announces, or has announced.
-    pub addresses: Vec<Ipv4Addr>,
+    pub addresses: Vec<IpAddr>,
 }
 
 /// The bytes are not a heartbeat that this version knows.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("not a heartbeat of version {VERSION}")]
+#[error("not a heartbeat of version {SHORT} or {LONG}")]
 pub struct InvalidHeartbeat;
 
 impl Heartbeat {
-    /// The most addresses in one message: it fits into a packet with its signature.
-    pub const ADDRESSES_MAX: usize = 100;
+    /// Splits addresses into messages that fit into a packet with their signature. Earlier releases read those of IPv4.
+    pub fn batches(addresses: &[IpAddr]) -> impl Iterator<Item = &[IpAddr]> {
+        let families = addresses.chunk_by(|one, next| one.is_ipv4() == next.is_ipv4());
+        families.flat_map(|same| same.chunks(if same[0].is_ipv4() { 100 } else { 25 }))
+    }
 
-    /// The message as bytes: version, flags, run, number, and four bytes for each address.
+    /// The message as bytes: version, flags, run, number, and 4 or 16 bytes for each address.
     pub fn encode(&self) -> Vec<u8> {
         let flags = (u8::from(self.is_stale) * IS_STALE) | (u8::from(self.is_release) * IS_RELEASE);
-        let mut bytes = vec![VERSION, flags];
+        let is_short = self.addresses.iter().all(IpAddr::is_ipv4);
+        let mut bytes = vec![if is_short { SHORT } else { LONG }, flags];
         bytes.extend(self.run.to_be_bytes());
         bytes.extend(self.number.to_be_bytes());
-        bytes.extend(self.addresses.iter().flat_map(Ipv4Addr::octets));
+        for address in &self.addresses {
+            match address {
+                IpAddr::V4(address) if is_short => bytes.extend(address.octets()),
+                IpAddr::V4(address) => bytes.extend(address.to_ipv6_mapped().octets()),
+                IpAddr::V6(address) => bytes.extend(address.octets()),
+            }
+        }
         bytes
     }
 
@@ -50,16 +61,20 @@ impl Heartbeat {
         let (&[version, flags], rest) = bytes.split_first_chunk().ok_or(InvalidHeartbeat)?;
         let (run, rest) = rest.split_first_chunk().ok_or(InvalidHeartbeat)?;
         let (number, rest) = rest.split_first_chunk().ok_or(InvalidHeartbeat)?;
-        let (addresses, excess) = rest.as_chunks::<4>();
-        if version != VERSION || !excess.is_empty() {
-            return Err(InvalidHeartbeat);
-        }
+        let addresses = match (version, rest.as_chunks::<4>(), rest.as_chunks::<16>()) {
+            (SHORT, (all, []), _) => all.iter().map(|one| Ipv4Addr::from(*one).into()).collect(),
+            (LONG, _, (all, [])) => all
+                .iter()
+                .map(|one| Ipv6Addr::from(*one).to_canonical())
+                .collect(),
+            _ => return Err(InvalidHeartbeat),
+        };
         Ok(Self {
             run: u64::from_be_bytes(*run),
             number: u64::from_be_bytes(*number),
             is_stale: flags & IS_STALE != 0,
             is_release: flags & IS_RELEASE != 0,
-            addresses: addresses.iter().copied().map(Ipv4Addr::from).collect(),
+            addresses,
         })
     }
 }
@@ -83,7 +98,28 @@ mod tests {
             let part = Heartbeat::decode(&bytes[..length]);
             assert!(part.is_err() || length == 18 || length == 22, "{length} bytes");
         }
-        let newer = [&[VERSION + 1], &bytes[1..]].concat();
+        let newer = [&[LONG + 1], &bytes[1..]].concat();
         assert_eq!(Heartbeat::decode(&newer), Err(InvalidHeartbeat));
+    }
+
+    #[test]
+    fn addresses_of_ipv6_have_messages_of_their_own() {
+        let addresses = [IpAddr::from([10, 0, 0, 1]), "fd00::1".parse().unwrap()];
+        let version = |addresses: &[IpAddr]| {
+            let sent = Heartbeat {
+                run: 1,
+                number: 2,
+                is_stale: false,
+                is_release: true,
+                addresses: addresses.to_vec(),
+            };
+            let bytes = sent.encode();
+            assert_eq!(Heartbeat::decode(&bytes), Ok(sent));
+            bytes[0]
+        };
+        assert_eq!(
+            Vec::from_iter(Heartbeat::batches(&addresses).map(version)),
+            [SHORT, LONG]
+        );
     }
 }

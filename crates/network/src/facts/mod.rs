@@ -19,7 +19,7 @@ use std::{
     net::IpAddr,
 };
 
-use skep_api::{Kind, Namespace, Object, ObjectKey, Resource, Service};
+use skep_api::{Ipv6Prefix, Kind, Namespace, Object, ObjectKey, Resource, Service};
 
 use self::{endpoints::Endpoints, frontend::Frontends, learned::Learned, pods::Pods};
 
@@ -204,9 +204,20 @@ impl Facts {
         self.pods.list(namespace)
     }
 
-    /// The pod that has this address.
+    /// The pod that has this address, of either family.
     pub fn pod_at(&self, address: IpAddr) -> Option<(&ObjectKey, &Pod)> {
-        self.pods.at(address)
+        self.pods.at(self.ipv4_of(address))
+    }
+
+    /// The cluster's prefix, while it has IPv6.
+    pub fn ipv6(&self) -> Option<Ipv6Prefix> {
+        Ipv6Prefix::of(self.get(&Ipv6Prefix::key()))
+    }
+
+    /// The IPv4 counterpart of one of the cluster's IPv6 addresses; any other stays.
+    pub(crate) fn ipv4_of(&self, address: IpAddr) -> IpAddr {
+        let prefix = address.is_ipv6().then(|| self.ipv6()).flatten();
+        prefix.map_or(address, |prefix| prefix.ipv4(address))
     }
 }
 

@@ -2,8 +2,8 @@
 
 use skep_api::{
     AddressPool, ConditionStatus, ConfigMap, EgressPolicy, Endpoint, EndpointSlice, Ingress, IngressClass,
-    Namespace, NetworkPolicy, Node, NodeCondition, NodeConditionType, NodeSpec, NodeStatus, Object,
-    ObjectMeta, Pod, PodStatus, Secret, Service, ServiceSpec,
+    Ipv6Prefix, Namespace, NetworkPolicy, Node, NodeCondition, NodeConditionType, NodeSpec, NodeStatus,
+    Object, ObjectMeta, Pod, PodStatus, Secret, Service, ServiceSpec,
     stack::{COMPOSE_NAME, LOCALHOST},
     tunnels::{Encryption, PUBLIC_ADDRESS, Tunnels},
     well_known::POD_NETWORK,
@@ -101,6 +101,12 @@ fn reduced_namespace(namespace: &Namespace) -> Namespace {
     };
     if namespace.metadata.key() == Encryption::key() {
         Encryption::of(Some(namespace)).write(&mut reduced);
+    }
+    if let Some(prefix) =
+        Ipv6Prefix::of(Some(namespace)).filter(|_| namespace.metadata.key() == Ipv6Prefix::key())
+    {
+        let annotations = &mut reduced.metadata.annotations;
+        annotations.insert(Ipv6Prefix::ANNOTATION.to_owned(), prefix.to_string());
     }
     reduced
 }

@@ -41,6 +41,13 @@ impl Policy {
     }
 }
 
+/// The namespaces with mutual TLS.
+pub fn namespaces(facts: &Facts) -> impl Iterator<Item = &String> {
+    let all = facts.list::<skep_api::Namespace>(None);
+    all.filter(|(_, namespace)| Mode::of(namespace).is_some())
+        .map(|(key, _)| &key.name)
+}
+
 pub(crate) fn mode(facts: &Facts, namespace: &str) -> Option<Mode> {
     Mode::of(facts.get(&ObjectKey::cluster(namespace))?)
 }

@@ -143,9 +143,13 @@ impl<'a> Names<'a> {
                 answer.additional = addresses(&parent, own);
             }
             Reached::Headless => {
+                let mut servers = std::collections::BTreeSet::new();
                 for endpoint in self.endpoints(service, Some(port)) {
                     let host = format!("{}.{parent}", endpoint.label());
-                    answer.records.push(server(endpoint.port, &host));
+                    // A pod with a host name and two addresses is one server.
+                    if servers.insert((endpoint.port, host.clone())) {
+                        answer.records.push(server(endpoint.port, &host));
+                    }
                     answer
                         .additional
                         .push(Record::new(&host, Data::Address(endpoint.address)));

@@ -5,7 +5,7 @@ use std::{
     net::IpAddr,
 };
 
-use skep_api::{Node, ObjectKey, Service, ServicePort, TrafficDistribution};
+use skep_api::{IpFamily, Node, ObjectKey, Service, ServicePort, TrafficDistribution};
 
 use super::gateway_of;
 use crate::facts::{Endpoint, Facts, number};
@@ -25,6 +25,8 @@ pub(crate) struct Backends {
 /// The client's location.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Place<'a> {
+    /// That of the client's connection.
+    pub(crate) family: IpFamily,
     pub(crate) node: &'a str,
     /// Empty if the node has none.
     pub(crate) zone: &'a str,
@@ -36,7 +38,7 @@ pub(crate) struct Place<'a> {
 
 impl Backends {
     pub(crate) fn of(facts: &Facts, service: &Service, port: &ServicePort, place: Place<'_>) -> Self {
-        let endpoints = endpoints(facts, &service.metadata.key(), port);
+        let endpoints = endpoints(facts, &service.metadata.key(), port, place.family);
         if endpoints.is_empty() && service.is_api() {
             return Self::api_proxy(facts, place);
         }
@@ -58,7 +60,8 @@ impl Backends {
     pub(super) fn api_proxy(facts: &Facts, place: Place<'_>) -> Self {
         let gateway = facts
             .get::<Node>(&ObjectKey::cluster(place.node))
-            .and_then(gateway_of);
+            .and_then(gateway_of)
+            .filter(|address| place.family.has(*address));
         let local = Vec::from_iter(gateway.map(|address| (address, place.api_port)));
         Self {
             all: local.clone(),
@@ -69,7 +72,7 @@ impl Backends {
 
 /// True if an endpoint is ready, or still serves while it terminates.
 pub(super) fn takes(facts: &Facts, service: &Service, port: &ServicePort, target: Target) -> bool {
-    let endpoints = endpoints(facts, &service.metadata.key(), port);
+    let endpoints = endpoints(facts, &service.metadata.key(), port, IpFamily::of(target.0));
     endpoints
         .get(&target)
         .is_some_and(|endpoint| endpoint.conditions.is_ready() || endpoint.conditions.is_serving())
@@ -80,6 +83,7 @@ fn endpoints<'a>(
     facts: &'a Facts,
     service: &ObjectKey,
     port: &ServicePort,
+    family: IpFamily,
 ) -> BTreeMap<Target, &'a Endpoint> {
     let mut found = BTreeMap::new();
     for slice in facts.slices(service) {
@@ -91,7 +95,7 @@ fn endpoints<'a>(
             for endpoint in slice
                 .endpoints
                 .iter()
-                .filter(|endpoint| endpoint.address.is_ipv4())
+                .filter(|endpoint| family.has(endpoint.address))
             {
                 let known = found.entry((endpoint.address, number)).or_insert(endpoint);
                 if endpoint.conditions.is_ready() {

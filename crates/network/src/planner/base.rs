@@ -1,8 +1,10 @@
 //! The permanent chains, sets and maps.
 
-use skep_api::Cidr;
+use std::net::Ipv6Addr;
 
-use super::part::Part;
+use skep_api::{Cidr, IpFamily};
+
+use super::{part::Part, stack::Stack};
 use crate::{
     links::INTERFACE_PREFIX,
     rules::{
@@ -10,7 +12,6 @@ use crate::{
         ConnectionState::{Established, Invalid, Related},
         DataKind, Field, Hook, HookPoint, Name, Rule, SetKind, Step, Test, Value, Verdict,
     },
-    settings::Settings,
 };
 
 /// The frontends of services, by address, protocol and port.
@@ -56,7 +57,7 @@ pub(super) const SRCNAT: i32 = 100;
 const LATE: i32 = 10;
 
 /// The permanent chains, sets and maps.
-pub(super) fn part(settings: &Settings) -> Part {
+pub(super) fn part(stack: Stack) -> Part {
     let mut part = Part::default();
     sets(&mut part);
     let mut base = |name: &str, r#type, at, priority, rules: Vec<Rule>| {
@@ -78,9 +79,9 @@ pub(super) fn part(settings: &Settings) -> Part {
         nat,
         HookPoint::Postrouting,
         SRCNAT,
-        masquerade(settings.pods),
+        masquerade(stack.pods),
     );
-    base("egress", filter, HookPoint::Forward, LATE, egress(settings.pods));
+    base("egress", filter, HookPoint::Forward, LATE, egress(stack.pods));
     base(
         "egress-to-node",
         filter,
@@ -96,9 +97,9 @@ pub(super) fn part(settings: &Settings) -> Part {
         restricted(Field::Destination, INGRESS),
     );
     part.chain(FROM_POD.into(), from_pod());
-    part.chain(DISPATCH_ALL.into(), all(settings.services));
+    part.chain(DISPATCH_ALL.into(), all(stack.services));
     part.chain(DISPATCH.into(), services());
-    part.chain(DISPATCH_NODE.into(), node_ports());
+    part.chain(DISPATCH_NODE.into(), node_ports(stack.family()));
     part.chain(REFUSE.into(), refuse());
     part
 }
@@ -182,9 +183,9 @@ fn services() -> Vec<Rule> {
 }
 
 /// Host ports and node ports, except on loopback addresses, from which the kernel does not route.
-fn node_ports() -> Vec<Rule> {
+fn node_ports(family: IpFamily) -> Vec<Rule> {
     use Field::{Destination, Port, Protocol};
-    let outside = || Step::Test(Destination, Test::Outside(loopback()));
+    let outside = || Step::Test(Destination, Test::Outside(loopback(family)));
     let redirect = |key: &[Field], map: &str| {
         Step::Redirect(crate::rules::Target::Mapped {
             key: key.to_vec(),
@@ -279,9 +280,10 @@ fn verdicts(key: &[Field], map: &str) -> Step {
     }
 }
 
-fn loopback() -> Cidr {
-    Cidr {
-        address: [127, 0, 0, 0].into(),
-        prefix: 8,
-    }
+fn loopback(family: IpFamily) -> Cidr {
+    let (address, prefix) = match family {
+        IpFamily::IPv4 => ([127, 0, 0, 0].into(), 8),
+        IpFamily::IPv6 => (Ipv6Addr::LOCALHOST.into(), 128),
+    };
+    Cidr { address, prefix }
 }

@@ -2,9 +2,9 @@
 
 use std::net::{IpAddr, SocketAddr};
 
-use skep_api::{Cidr, Node, ObjectKey, PolicyType, Service};
+use skep_api::{Cidr, IpFamily, Node, ObjectKey, PolicyType, Service};
 
-use super::{Planner, address_of, backends, gateway_of};
+use super::{Planner, address_in, backends, gateway_of};
 use crate::{
     facts::{Frontend, Pod, frontends, protocol_name},
     policy::{Party, Verdict, judge},
@@ -30,8 +30,9 @@ impl Planner {
             return backends::takes(&self.facts, service, port, (endpoint.ip(), endpoint.port()));
         }
         let mut pods = self.pods.values();
-        let is_ours =
-            self.settings.services.contains(frontend.ip()) || self.settings.pods.contains(endpoint.ip());
+        let endpoint = SocketAddr::new(self.facts.ipv4_of(endpoint.ip()), endpoint.port());
+        let is_ours = self.settings.services.contains(self.facts.ipv4_of(frontend.ip()))
+            || self.settings.pods.contains(endpoint.ip());
         !is_ours || pods.any(|pod| pod.is_behind(frontend, endpoint, protocol))
     }
 
@@ -88,12 +89,13 @@ impl Planner {
 
     fn party(&self, address: IpAddr) -> Party<'_> {
         let pod = self.facts.pod_at(address);
-        let may_be_node = pod.is_none() && self.settings.pods.contains(address);
+        let ipv4 = self.facts.ipv4_of(address);
+        let may_be_node = pod.is_none() && self.settings.pods.contains(ipv4);
         let mut nodes = self.facts.list::<Node>(None).map(|(_, node)| node);
-        let node = nodes.find(|node| may_be_node && gateway_of(node) == Some(address));
+        let node = nodes.find(|node| may_be_node && gateway_of(node) == Some(ipv4));
         Party {
             address: Some(address),
-            also: node.and_then(address_of),
+            also: node.and_then(|node| address_in(node, IpFamily::of(address))),
             pod,
             host: None,
         }
@@ -104,8 +106,8 @@ impl Planner {
         let node = self.facts.get::<Node>(&ObjectKey::cluster(&self.node));
         node.is_some_and(|node| {
             let block = Cidr::parse_lenient(&node.spec.pod_cidr);
-            let is_gateway =
-                block.is_some_and(|block| block.contains(address)) && self.facts.pod_at(address).is_none();
+            let is_gateway = block.is_some_and(|block| block.contains(self.facts.ipv4_of(address)))
+                && self.facts.pod_at(address).is_none();
             let mut addresses = node.status.addresses.iter();
             is_gateway || addresses.any(|own| own.address.parse() == Ok(address))
         })

@@ -1,13 +1,10 @@
 //! Sets of addresses that policies allow, updated incrementally as pods change.
 
-use std::{
-    collections::{BTreeMap, btree_map::Entry},
-    net::IpAddr,
-};
+use std::collections::{BTreeMap, btree_map::Entry};
 
 use skep_api::{Cidr, Node};
 
-use super::{address_of, gateway_of, part::Batch};
+use super::{address_in, part::Batch, stack::Stack};
 use crate::{
     facts::{Facts, Pod},
     policy::{Selection, is_within},
@@ -46,8 +43,12 @@ impl Members {
     }
 
     /// The keys that a pod adds.
-    fn keys_of(&self, facts: &Facts, namespace: &str, pod: &Pod) -> Vec<Key> {
-        let Some(address) = pod.address.filter(IpAddr::is_ipv4).map(Value::Address) else {
+    fn keys_of(&self, facts: &Facts, stack: Stack, namespace: &str, pod: &Pod) -> Vec<Key> {
+        let Some(address) = pod
+            .address
+            .and_then(|address| stack.of_pod(address))
+            .map(Value::Address)
+        else {
             return Vec::new();
         };
         match self {
@@ -92,25 +93,27 @@ impl Group {
         }
     }
 
-    fn fill(&mut self, facts: &Facts) {
+    fn fill(&mut self, facts: &Facts, stack: Stack) {
         for key in std::mem::take(&mut self.keys).into_keys() {
             self.touched.entry(key).or_insert(true);
         }
         let keys: Vec<Key> = match &self.members {
             Members::Hosts { namespace, names } => {
-                let addresses = facts.learned_for(namespace, names).filter(IpAddr::is_ipv4);
+                let addresses = facts
+                    .learned_for(namespace, names)
+                    .filter(|address| stack.has(*address));
                 addresses.map(|address| vec![Value::Address(address)]).collect()
             }
             Members::Nodes(block, except) => {
                 let is_in = |address| is_within(address, *block, except);
                 let nodes = facts.list::<Node>(None).map(|(_, node)| node);
-                let nodes = nodes.filter(|node| address_of(node).is_some_and(is_in));
-                let gateways = nodes.filter_map(gateway_of).filter(IpAddr::is_ipv4);
+                let nodes = nodes.filter(|node| address_in(node, stack.family()).is_some_and(is_in));
+                let gateways = nodes.filter_map(|node| stack.gateway_of(node));
                 gateways.map(|address| vec![Value::Address(address)]).collect()
             }
             members => {
                 let pods = facts.pods(members.namespace());
-                pods.flat_map(|(key, pod)| members.keys_of(facts, &key.namespace, pod))
+                pods.flat_map(|(key, pod)| members.keys_of(facts, stack, &key.namespace, pod))
                     .collect()
             }
         };
@@ -119,16 +122,26 @@ impl Group {
 }
 
 /// All sets of addresses that the policies of the node's pods need.
-#[derive(Clone, Debug, Default)]
-pub(super) struct Groups(BTreeMap<Name, Group>);
+#[derive(Clone, Debug)]
+pub(super) struct Groups {
+    stack: Stack,
+    all: BTreeMap<Name, Group>,
+}
 
 impl Groups {
+    pub(super) fn new(stack: Stack) -> Self {
+        Self {
+            stack,
+            all: BTreeMap::new(),
+        }
+    }
+
     /// Replaces the sets of a namespace's policies.
     pub(super) fn keep(&mut self, facts: &Facts, owner: &str, wanted: BTreeMap<Name, Members>) {
-        self.0
+        self.all
             .retain(|name, group| group.owner != owner || wanted.contains_key(name));
         for (name, members) in wanted {
-            let group = self.0.entry(name).or_insert_with(|| Group {
+            let group = self.all.entry(name).or_insert_with(|| Group {
                 owner: owner.to_owned(),
                 members: Members::Pods(Selection::nothing()),
                 keys: BTreeMap::new(),
@@ -136,45 +149,45 @@ impl Groups {
             });
             if group.members != members {
                 group.members = members;
-                group.fill(facts);
+                group.fill(facts, self.stack);
             }
         }
     }
 
     /// Adds a pod to the sets that it belongs to.
     pub(super) fn add(&mut self, facts: &Facts, namespace: &str, pod: &Pod) {
-        for group in self.0.values_mut() {
-            let keys = group.members.keys_of(facts, namespace, pod);
+        for group in self.all.values_mut() {
+            let keys = group.members.keys_of(facts, self.stack, namespace, pod);
             keys.into_iter().for_each(|key| group.add(key));
         }
     }
 
     /// Removes a pod, as it was before a change.
     pub(super) fn remove(&mut self, facts: &Facts, namespace: &str, pod: &Pod) {
-        for group in self.0.values_mut() {
-            let keys = group.members.keys_of(facts, namespace, pod);
+        for group in self.all.values_mut() {
+            let keys = group.members.keys_of(facts, self.stack, namespace, pod);
             keys.into_iter().for_each(|key| group.remove(key));
         }
     }
 
     /// Updates the sets of host names after pods of a namespace have resolved some.
     pub(super) fn resolve(&mut self, facts: &Facts, namespace: &str) {
-        let groups = self.0.values_mut().filter(|group| group.owner == namespace);
+        let groups = self.all.values_mut().filter(|group| group.owner == namespace);
         for group in groups.filter(|group| matches!(group.members, Members::Hosts { .. })) {
-            group.fill(facts);
+            group.fill(facts, self.stack);
         }
     }
 
     /// Fills the groups of nodes again: nodes have come, gone or changed their addresses.
     pub(super) fn find_nodes(&mut self, facts: &Facts) {
-        let groups = self.0.values_mut();
+        let groups = self.all.values_mut();
         let groups = groups.filter(|group| matches!(group.members, Members::Nodes(..)));
-        groups.for_each(|group| group.fill(facts));
+        groups.for_each(|group| group.fill(facts, self.stack));
     }
 
     /// Adds the changes since the last plan.
     pub(super) fn settle(&mut self, batch: &mut Batch) {
-        for (name, group) in &mut self.0 {
+        for (name, group) in &mut self.all {
             for (key, was_there) in std::mem::take(&mut group.touched) {
                 match (was_there, group.keys.contains_key(&key)) {
                     (false, true) => batch.add(name, key, None),

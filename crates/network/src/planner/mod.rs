@@ -16,6 +16,7 @@ mod pods;
 mod policies;
 mod services;
 mod shared;
+mod stack;
 mod sticky;
 mod underlay;
 mod wireguard;
@@ -23,6 +24,7 @@ mod wireguard;
 pub(crate) use backends::{Backends, Place};
 pub use listeners::{PortConflict, Ports};
 pub(crate) use peers::{address as address_of, gateway as gateway_of};
+pub(crate) use stack::address_in;
 pub use wireguard::{Device, Observed, Pending};
 
 use std::{
@@ -32,8 +34,8 @@ use std::{
 };
 
 use skep_api::{
-    Kind, Node, Object, ObjectKey, Pod, Resource, Service, tunnels::Encryption, well_known,
-    well_known::KUBELET_PORT,
+    IpFamily, Ipv6Prefix, Kind, Node, Object, ObjectKey, Pod, Resource, Service, tunnels::Encryption,
+    well_known, well_known::KUBELET_PORT,
 };
 
 use self::{
@@ -42,6 +44,7 @@ use self::{
     part::{Batch, Part},
     pods::LocalPod,
     shared::InUse,
+    stack::Stack,
 };
 use crate::{
     facts::{self, Facts, Frontend, frontends},
@@ -66,9 +69,10 @@ pub struct Planner {
     listeners: Ports,
     /// The node's own pods by uid.
     pods: BTreeMap<String, LocalPod>,
-    planned: Planned,
-    /// Services that may have changed since the last plan, with their rules as of that plan.
-    services: BTreeMap<ObjectKey, Part>,
+    /// That of IPv4, then that of IPv6 if the node has it.
+    tables: Vec<Table>,
+    /// The routes of the last plan.
+    peers: Option<Vec<Peer>>,
     /// Namespaces whose policies or local pods may have changed since the last plan.
     namespaces: BTreeSet<String>,
     /// True if a node may have changed since the last plan.
@@ -76,23 +80,42 @@ pub struct Planner {
     meshed: Meshed,
 }
 
-/// The state after the last plan, without the rules of services.
-#[derive(Clone, Debug, Default)]
-struct Planned {
+/// The rules of one family after the last plan, without those of services.
+#[derive(Clone, Debug)]
+struct Table {
+    stack: Stack,
     base: Part,
     pods: Part,
     underlay: Part,
     policies: BTreeMap<String, Part>,
     groups: Groups,
     shared: InUse,
-    peers: Option<Vec<Peer>>,
+    /// Services that may have changed since the last plan, with their rules as of that plan.
+    services: BTreeMap<ObjectKey, Part>,
+}
+
+impl Table {
+    fn new(stack: Stack) -> Self {
+        Self {
+            stack,
+            base: Part::default(),
+            pods: Part::default(),
+            underlay: Part::default(),
+            policies: BTreeMap::new(),
+            groups: Groups::new(stack),
+            shared: InUse::default(),
+            services: BTreeMap::new(),
+        }
+    }
 }
 
 /// Changes to apply to the node's network.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Plan {
-    /// Changes of the rules, to be applied atomically.
+    /// Changes of the rules for IPv4, to be applied atomically.
     pub changes: Vec<Change>,
+    /// The same for IPv6.
+    pub ipv6: Vec<Change>,
     /// All other nodes, if one has changed.
     pub peers: Option<Vec<Peer>>,
 }
@@ -102,6 +125,8 @@ impl Planner {
     pub fn new(node: &str, settings: Settings) -> Self {
         Self {
             node: node.to_owned(),
+            tables: vec![Table::new(Stack::new(&settings, None))],
+            peers: None,
             settings,
             facts: Facts::default(),
             api_port: Service::API_TARGET_PORT,
@@ -110,8 +135,6 @@ impl Planner {
             unreachable: BTreeSet::new(),
             listeners: Ports::new(),
             pods: BTreeMap::new(),
-            planned: Planned::default(),
-            services: BTreeMap::new(),
             namespaces: BTreeSet::new(),
             has_new_nodes: true,
             meshed: Meshed::default(),
@@ -160,7 +183,7 @@ impl Planner {
             }
             Object::Node(node) => {
                 self.has_new_nodes = true;
-                if node.metadata.name == self.node && zone(node) != self.place().zone {
+                if node.metadata.name == self.node && zone(node) != self.place(IpFamily::IPv4).zone {
                     self.touch_all();
                 }
                 self.touch(&Service::api_key());
@@ -202,6 +225,18 @@ impl Planner {
     pub fn set_vxlan_id(&mut self, id: u32) {
         self.vxlan_id = Some(id);
         self.has_new_nodes = true;
+    }
+
+    /// Plans rules and routes for IPv6 too, or no longer. The next plan has to be a [whole](Planner::whole) one.
+    pub fn set_ipv6(&mut self, prefix: Option<Ipv6Prefix>) {
+        self.tables.truncate(1);
+        let stack = prefix.map(|prefix| Stack::new(&self.settings, Some(prefix)));
+        self.tables.extend(stack.map(Table::new));
+    }
+
+    /// The prefix of [`Planner::set_ipv6`].
+    pub fn ipv6(&self) -> Option<Ipv6Prefix> {
+        self.tables.get(1)?.stack.prefix()
     }
 
     /// Sends no new connections to endpoints on these nodes, as long as a service has others.
@@ -268,46 +303,52 @@ impl Planner {
             }
         }
         for namespace in changed {
-            self.planned.groups.resolve(&self.facts, &namespace);
+            for table in &mut self.tables {
+                table.groups.resolve(&self.facts, &namespace);
+            }
         }
     }
 
     /// The changes since the last plan.
     pub fn plan(&mut self) -> Plan {
-        let mut batch = Batch::default();
-        let base = base::part(&self.settings);
-        batch.change(&self.planned.base, &base);
-        let shared = self.planned.shared.clone();
-        for (key, old) in std::mem::take(&mut self.services) {
-            let new = self.service(&key);
-            batch.change(&old, &new);
-            self.planned.shared.change(&old, &new);
-        }
-        self.planned.shared.settle(&shared, &mut batch);
-        let pods = pods::part(self.pods.values());
-        batch.change(&self.planned.pods, &pods);
-        for namespace in std::mem::take(&mut self.namespaces) {
-            self.plan_policies(&namespace, &mut batch);
-        }
-        if self.has_new_nodes {
-            self.planned.groups.find_nodes(&self.facts);
-            self.plan_underlay(&mut batch);
-        }
-        self.planned.groups.settle(&mut batch);
-        self.meshed.plan(&mut batch);
-        self.planned.base = base;
-        self.planned.pods = pods;
+        let mut tables = std::mem::take(&mut self.tables);
+        let mut batches = tables.iter_mut().map(|table| self.plan_table(table));
+        let (mut ipv4, ipv6) = (batches.next().unwrap_or_default(), batches.next());
+        self.tables = tables;
+        self.namespaces.clear();
+        self.meshed.plan(&mut ipv4);
         Plan {
-            changes: batch.finish(),
+            changes: ipv4.finish(),
+            ipv6: ipv6.unwrap_or_default().finish(),
             peers: self.plan_peers(),
         }
     }
 
-    fn plan_underlay(&mut self, batch: &mut Batch) {
-        let Some(id) = self.vxlan_id else { return };
-        let part = underlay::part(self, id);
-        batch.change(&self.planned.underlay, &part);
-        self.planned.underlay = part;
+    fn plan_table(&self, table: &mut Table) -> Batch {
+        let (mut batch, stack) = (Batch::default(), table.stack);
+        batch.replace(&mut table.base, base::part(stack));
+        let shared = table.shared.clone();
+        for (key, old) in std::mem::take(&mut table.services) {
+            let new = self.service(stack, &key);
+            batch.change(&old, &new);
+            table.shared.change(&old, &new);
+        }
+        table.shared.settle(&shared, &mut batch);
+        batch.replace(
+            &mut table.pods,
+            pods::part(&self.facts, stack, self.pods.values()),
+        );
+        for namespace in &self.namespaces {
+            self.plan_policies(table, namespace, &mut batch);
+        }
+        if self.has_new_nodes {
+            table.groups.find_nodes(&self.facts);
+            if let Some(id) = self.vxlan_id {
+                batch.replace(&mut table.underlay, underlay::part(self, stack, id));
+            }
+        }
+        table.groups.settle(&mut batch);
+        batch
     }
 
     /// The other nodes, if one has changed.
@@ -316,42 +357,46 @@ impl Planner {
             return None;
         }
         let peers = Some(self.routes());
-        if self.planned.peers == peers {
+        if self.peers == peers {
             return None;
         }
-        self.planned.peers.clone_from(&peers);
+        self.peers.clone_from(&peers);
         peers
     }
 
     /// All rules and routes, for a node without any. The next plan is relative to it.
     pub fn whole(&mut self) -> Plan {
-        self.planned = Planned::default();
+        self.peers = None;
         self.meshed.reset();
         self.has_new_nodes = true;
-        let services = self.facts.list::<Service>(None).map(|(key, _)| key.clone());
-        self.services = services.map(|key| (key, Part::default())).collect();
+        for table in &mut self.tables {
+            *table = Table::new(table.stack);
+            let services = self.facts.list::<Service>(None).map(|(key, _)| key.clone());
+            table.services = services.map(|key| (key, Part::default())).collect();
+        }
         self.namespaces = self.pods.values().map(|pod| pod.key.namespace.clone()).collect();
         self.plan()
     }
 
-    fn plan_policies(&mut self, namespace: &str, batch: &mut Batch) {
+    fn plan_policies(&self, table: &mut Table, namespace: &str, batch: &mut Batch) {
         let pods: Vec<&LocalPod> = self
             .pods
             .values()
             .filter(|pod| pod.key.namespace == namespace)
             .collect();
-        let (new, groups) = policies::part(&self.facts, namespace, &pods);
-        let old = self.planned.policies.remove(namespace).unwrap_or_default();
+        let (new, groups) = policies::part(&self.facts, table.stack, namespace, &pods);
+        let old = table.policies.remove(namespace).unwrap_or_default();
         batch.change(&old, &new);
-        self.planned.groups.keep(&self.facts, namespace, groups);
+        table.groups.keep(&self.facts, namespace, groups);
         if new != Part::default() {
-            self.planned.policies.insert(namespace.to_owned(), new);
+            table.policies.insert(namespace.to_owned(), new);
         }
     }
 
-    fn place(&self) -> Place<'_> {
+    fn place(&self, family: IpFamily) -> Place<'_> {
         let node = self.facts.get::<Node>(&ObjectKey::cluster(&self.node));
         Place {
+            family,
             node: &self.node,
             zone: node.map_or("", zone),
             api_port: self.api_port,
@@ -360,21 +405,23 @@ impl Planner {
     }
 
     /// The rules of a service, from the cached objects.
-    fn service(&self, key: &ObjectKey) -> Part {
+    fn service(&self, stack: Stack, key: &ObjectKey) -> Part {
         services::part(
             &self.facts,
             key,
-            self.place(),
-            self.settings.pods,
+            self.place(stack.family()),
+            stack.pods,
             &self.listeners,
         )
     }
 
     /// Records the old rules of a service before an object changes that they depend on.
     fn touch(&mut self, service: &ObjectKey) {
-        if !self.services.contains_key(service) {
-            let part = self.service(service);
-            self.services.insert(service.clone(), part);
+        for index in 0..self.tables.len() {
+            if !self.tables[index].services.contains_key(service) {
+                let part = self.service(self.tables[index].stack, service);
+                self.tables[index].services.insert(service.clone(), part);
+            }
         }
     }
 
@@ -429,7 +476,9 @@ impl Planner {
 
     fn change_pod(&mut self, key: &ObjectKey, change: impl FnOnce(&mut Facts)) {
         if let Some(pod) = self.facts.pod(key) {
-            self.planned.groups.remove(&self.facts, &key.namespace, pod);
+            for table in &mut self.tables {
+                table.groups.remove(&self.facts, &key.namespace, pod);
+            }
         }
         let before = self.facts.pod(key).and_then(|pod| pod.address);
         change(&mut self.facts);
@@ -440,7 +489,9 @@ impl Planner {
             self.meshed.update(&self.facts, &self.node, address);
         }
         if let Some(pod) = self.facts.pod(key) {
-            self.planned.groups.add(&self.facts, &key.namespace, pod);
+            for table in &mut self.tables {
+                table.groups.add(&self.facts, &key.namespace, pod);
+            }
         }
     }
 
@@ -448,11 +499,15 @@ impl Planner {
     fn change_namespace(&mut self, name: &str, change: impl FnOnce(&mut Facts)) {
         self.has_new_nodes |= name == Encryption::key().name;
         for (_, pod) in self.facts.pods(Some(name)) {
-            self.planned.groups.remove(&self.facts, name, pod);
+            for table in &mut self.tables {
+                table.groups.remove(&self.facts, name, pod);
+            }
         }
         change(&mut self.facts);
         for (_, pod) in self.facts.pods(Some(name)) {
-            self.planned.groups.add(&self.facts, name, pod);
+            for table in &mut self.tables {
+                table.groups.add(&self.facts, name, pod);
+            }
             if let Some(address) = pod.address {
                 self.meshed.update(&self.facts, &self.node, address);
             }

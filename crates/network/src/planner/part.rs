@@ -67,6 +67,12 @@ impl Batch {
         }
     }
 
+    /// Adds the difference to a part's new version, and keeps that.
+    pub(super) fn replace(&mut self, planned: &mut Part, new: Part) {
+        self.change(planned, &new);
+        *planned = new;
+    }
+
     fn change_sets(&mut self, old: &Part, new: &Part) {
         let added = new.sets.iter().filter(|(name, _)| !old.sets.contains_key(*name));
         self.new

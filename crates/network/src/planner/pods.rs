@@ -10,10 +10,12 @@ use skep_api::{Object, ObjectKey, Pod, PodPhase};
 use super::{
     base::{HOST_ADDRESSES, HOST_PORTS, INTERFACES, PODS, SELVES},
     part::Part,
+    stack::Stack,
 };
 use crate::{
-    facts::{number, reduced},
+    facts::{Facts, number, reduced},
     links::interface_of,
+    mesh,
     rules::{Data, Name, Value},
 };
 
@@ -32,7 +34,7 @@ pub(super) struct LocalPod {
 /// A port of the node that leads to a pod.
 #[derive(Clone, Debug)]
 struct HostPort {
-    /// `None` for all addresses.
+    /// `None` for all addresses; an unspecified one for all of its family.
     address: Option<IpAddr>,
     protocol: u8,
     port: u16,
@@ -48,7 +50,7 @@ impl LocalPod {
             let stated = Some(&port.host_ip).filter(|stated| !stated.is_empty());
             let address: Option<IpAddr> = stated.map(|stated| stated.parse()).transpose().ok()?;
             Some(HostPort {
-                address: address.filter(|address| !address.is_unspecified()),
+                address,
                 protocol: number(port.protocol),
                 port: u16::try_from(port.host_port).ok().filter(|port| *port != 0)?,
                 pod_port: port.container_port.try_into().ok()?,
@@ -66,11 +68,12 @@ impl LocalPod {
 }
 
 impl LocalPod {
-    /// True if a host port leads to this port of the pod.
+    /// True if a host port leads to this port of the pod, whose address is given as that of IPv4.
     pub(super) fn is_behind(&self, front: SocketAddr, port: SocketAddr, protocol: u8) -> bool {
         self.address == port.ip()
             && self.host_ports.iter().any(|host| {
-                host.address.is_none_or(|address| address == front.ip())
+                host.address
+                    .is_none_or(|address| address.is_unspecified() || address == front.ip())
                     && (host.protocol, host.port, host.pod_port) == (protocol, front.port(), port.port())
             })
     }
@@ -86,25 +89,30 @@ pub(super) fn fact(pod: &Pod, address: Option<IpAddr>) -> Object {
     reduced(&pod.into()).expect("the network depends on pods")
 }
 
-/// The rules of all pods of the node.
-pub(super) fn part<'a>(pods: impl Iterator<Item = &'a LocalPod>) -> Part {
+/// The rules of all pods of the node. Those with mutual TLS send no IPv6: it would bypass their proxies.
+pub(super) fn part<'a>(facts: &Facts, stack: Stack, pods: impl Iterator<Item = &'a LocalPod>) -> Part {
     let mut part = Part::default();
-    for pod in pods.filter(|pod| pod.address.is_ipv4()) {
-        let address = Value::Address(pod.address);
-        let interface = Value::Interface(pod.interface.clone());
+    for pod in pods {
+        let Some(own) = stack.of_pod(pod.address) else {
+            continue;
+        };
+        let (address, interface) = (Value::Address(own), Value::Interface(pod.interface.clone()));
         part.element(INTERFACES, vec![interface.clone()], None);
+        if own.is_ipv6() && mesh::mode(facts, &pod.key.namespace).is_some() {
+            continue;
+        }
         part.element(PODS, vec![interface, address.clone()], None);
         part.element(SELVES, vec![address.clone(), address], None);
-        for port in &pod.host_ports {
-            let target = Some(Data::Target(pod.address, port.pod_port));
+        let ports = pod.host_ports.iter();
+        for port in ports.filter(|port| port.address.is_none_or(|address| stack.has(address))) {
+            let target = Some(Data::Target(own, port.pod_port));
             let key = [Value::Protocol(port.protocol), Value::Port(port.port)];
-            match port.address {
+            match port.address.filter(|address| !address.is_unspecified()) {
                 None => part.element(HOST_PORTS, key.into(), target),
-                Some(address) if address.is_ipv4() => {
+                Some(address) => {
                     let key = [Value::Address(address)].into_iter().chain(key);
                     part.element(HOST_ADDRESSES, key.collect(), target);
                 }
-                Some(_) => {}
             }
         }
     }

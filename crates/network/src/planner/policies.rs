@@ -1,6 +1,6 @@
 //! The rules of the policies of one namespace, for the node's pods.
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::{collections::BTreeMap, net::IpAddr, sync::Arc};
 
 use skep_api::{Cidr, PolicyType};
 
@@ -9,6 +9,7 @@ use super::{
     groups::Members,
     part::Part,
     pods::LocalPod,
+    stack::Stack,
 };
 use crate::{
     facts::Facts,
@@ -25,8 +26,14 @@ const LOGGED_PER_MINUTE: u32 = 10;
 const NAME_MAX: usize = 180;
 
 /// The rules of a namespace's policies, and the sets of addresses that they refer to.
-pub(super) fn part(facts: &Facts, namespace: &str, pods: &[&LocalPod]) -> (Part, BTreeMap<Name, Members>) {
+pub(super) fn part(
+    facts: &Facts,
+    stack: Stack,
+    namespace: &str,
+    pods: &[&LocalPod],
+) -> (Part, BTreeMap<Name, Members>) {
     let mut policies = Policies {
+        stack,
         namespace,
         part: Part::default(),
         groups: BTreeMap::new(),
@@ -34,8 +41,8 @@ pub(super) fn part(facts: &Facts, namespace: &str, pods: &[&LocalPod]) -> (Part,
     for pod in pods {
         for direction in [PolicyType::Ingress, PolicyType::Egress] {
             let restricting = restricting(facts, namespace, &pod.labels, direction);
-            if !restricting.is_empty() && pod.address.is_ipv4() {
-                policies.restrict(pod, direction, &restricting);
+            if let Some(address) = stack.of_pod(pod.address).filter(|_| !restricting.is_empty()) {
+                policies.restrict(pod, address, direction, &restricting);
             }
         }
     }
@@ -43,6 +50,7 @@ pub(super) fn part(facts: &Facts, namespace: &str, pods: &[&LocalPod]) -> (Part,
 }
 
 struct Policies<'a> {
+    stack: Stack,
     namespace: &'a str,
     part: Part,
     groups: BTreeMap<Name, Members>,
@@ -50,7 +58,7 @@ struct Policies<'a> {
 
 impl Policies<'_> {
     /// Evaluates the policies of a pod; connections that none accepts are counted, logged and dropped.
-    fn restrict(&mut self, pod: &LocalPod, direction: PolicyType, policies: &[Policy<'_>]) {
+    fn restrict(&mut self, pod: &LocalPod, address: IpAddr, direction: PolicyType, policies: &[Policy<'_>]) {
         let word = word(direction);
         let jump = |chain| rule([verdict(Verdict::Jump(chain))]);
         let mut rules: Vec<Rule> = policies
@@ -74,7 +82,7 @@ impl Policies<'_> {
             PolicyType::Egress => EGRESS,
         };
         self.part
-            .verdict(map, vec![Value::Address(pod.address)], Verdict::Goto(name));
+            .verdict(map, vec![Value::Address(address)], Verdict::Goto(name));
     }
 
     /// The chain with the allow rules of a policy.
@@ -91,7 +99,7 @@ impl Policies<'_> {
         name
     }
 
-    /// Empty if the rule cannot match IPv4.
+    /// Empty if the rule cannot match this family.
     fn accept(&mut self, chain: &Name, allow: &Allow, direction: PolicyType) -> Vec<Rule> {
         let peer = match direction {
             PolicyType::Ingress => Field::Source,
@@ -134,7 +142,7 @@ impl Policies<'_> {
             Peer::Pods(_) if direction == PolicyType::Egress && matches!(allow.ports, Ports::Named(..)) => {}
             Peer::Pods(selection) => steps.push(self.group(group, Members::Pods(selection.clone()), peer)),
             Peer::Addresses(block, except) => {
-                if !block.address.is_ipv4() {
+                if !self.stack.has(block.address) {
                     return Vec::new();
                 }
                 let is_everyone = block.prefix == 0 && except.is_empty();

@@ -21,12 +21,13 @@ use crate::{
 /// The rules of a service.
 pub(super) fn part(facts: &Facts, key: &ObjectKey, place: Place<'_>, pods: Cidr, listeners: &Ports) -> Part {
     let mut part = Part::default();
-    let Some(service) = facts.get::<Service>(key) else {
+    let service = facts.get::<Service>(key);
+    let Some(service) = service.filter(|service| service.families().contains(&place.family)) else {
         return part;
     };
     let mut known: Option<(&ServicePort, Backends)> = None;
     for (frontend, door, port) in frontends(service) {
-        if frontend.address.is_some_and(|address| !address.is_ipv4()) {
+        if frontend.address.is_some_and(|address| !place.family.has(address)) {
             continue;
         }
         if let Some(address) = frontend.address.filter(|_| is_virtual(service, door))
@@ -67,10 +68,7 @@ pub(super) fn part(facts: &Facts, key: &ObjectKey, place: Place<'_>, pods: Cidr,
         known = Some((port, backends));
     }
     if service.is_api()
-        && let Some(proxy) = Backends::api_proxy(facts, place)
-            .local
-            .pop()
-            .filter(|(address, _)| address.is_ipv4())
+        && let Some(proxy) = Backends::api_proxy(facts, place).local.pop()
     {
         kubelet::add(&mut part, facts, pods, proxy);
     }
@@ -158,7 +156,7 @@ impl Entrance<'_> {
     fn source_ranges(&self) -> Vec<Rule> {
         let ranges = &self.service.spec.load_balancer_source_ranges;
         let blocks = ranges.iter().filter_map(|text| Cidr::parse_lenient(text));
-        let blocks = blocks.filter(|block| block.address.is_ipv4());
+        let blocks = blocks.filter(|block| block.address.is_ipv4() == self.pods.address.is_ipv4());
         let mut steps: Vec<Step> = blocks
             .map(|block| Step::Test(Field::Source, Test::Outside(block)))
             .collect();
@@ -212,7 +210,7 @@ impl Frontend {
             .address
             .as_ref()
             .map_or_else(|| "node".to_owned(), IpAddr::to_string);
-        format!("{address}-{}", self.port)
+        format!("{}-{}", address.replace(':', "."), self.port)
     }
 }
 

@@ -40,7 +40,8 @@ impl Sticky<'_> {
 
     /// The set of clients that an endpoint has, and the chain that leads there.
     fn endpoint(&self, target: Target, part: &mut Part) -> (Name, Name) {
-        let name = format!("{}/{}-{}", id(self.service, self.port), target.0, target.1);
+        // The program `nft` takes no colons in names.
+        let name = format!("{}/{}-{}", id(self.service, self.port), target.0, target.1).replace(':', ".");
         let seconds = self.seconds();
         let clients: Name = format!("clients/{seconds}s/{name}").into();
         let chain: Name = format!("endpoint/{name}").into();

@@ -3,7 +3,7 @@
 use std::net::IpAddr;
 
 use skep_api::{
-    Cidr, Node, ObjectKey,
+    Cidr, IpFamily, Node, ObjectKey,
     tunnels::{Tunnels, VXLAN_PORT, is_awaited, public_address},
 };
 
@@ -12,6 +12,7 @@ use super::{
     base::{SRCNAT, rule, verdict, within},
     part::Part,
     peers::address,
+    stack::Stack,
 };
 use crate::{
     facts::Facts,
@@ -26,22 +27,25 @@ const FROM_VXLAN: &str = "from-vxlan";
 const UDP: u8 = 17;
 const FILTER: (ChainType, i32) = (ChainType::Filter, 0);
 
-/// The rules for packets between nodes.
-pub(super) fn part(planner: &Planner, vxlan_id: u32) -> Part {
-    let (facts, settings, encryption) = (&planner.facts, &planner.settings, planner.encryption());
-    let mut part = Part::default();
-    check_vxlan(&mut part, vxlan_id);
+/// The rules for packets between nodes. The tunnels of both families are of IPv4.
+pub(super) fn part(planner: &Planner, stack: Stack, vxlan_id: u32) -> Part {
+    let (facts, encryption) = (&planner.facts, planner.encryption());
+    let (mut part, is_ipv4) = (Part::default(), stack.family() == IpFamily::IPv4);
+    if is_ipv4 {
+        check_vxlan(&mut part, vxlan_id);
+        if encryption.is_enforced() {
+            part.chain(FROM_VXLAN.into(), vec![refuse([])]);
+        } else {
+            accept_nodes(&mut part, facts, stack.pods);
+        }
+    }
     if encryption.is_enforced() {
-        part.chain(FROM_VXLAN.into(), vec![refuse([])]);
-        refuse_plain_text(&mut part, settings.pods);
-    } else {
-        accept_nodes(&mut part, facts, settings.pods);
+        refuse_plain_text(&mut part, stack.pods);
     }
     let own = facts.get::<Node>(&ObjectKey::cluster(&planner.node));
-    let block = own.and_then(|own| Cidr::parse_lenient(&own.spec.pod_cidr));
-    let has_tunnels = !settings.direct_routes || !encryption.generations().is_empty();
-    if let Some(block) = block.filter(|block| has_tunnels && block.address.is_ipv4()) {
-        translate_source(&mut part, settings.pods, block);
+    let is_direct = is_ipv4 && planner.settings.direct_routes && encryption.generations().is_empty();
+    if let Some(block) = own.and_then(|own| stack.block_of(own)).filter(|_| !is_direct) {
+        translate_source(&mut part, stack.pods, block);
     }
     part
 }

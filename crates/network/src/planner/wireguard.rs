@@ -13,7 +13,7 @@ use skep_api::{
 };
 
 use super::{Planner, peers};
-use crate::links::{Peer, Slot, Way, WireguardPeer};
+use crate::links::{Peer, Slot, Way, WireguardPeer, vxlan_mac};
 
 /// What the node has observed of its tunnels.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -73,7 +73,8 @@ impl Planner {
                 return None;
             };
             let endpoint = SocketAddrV4::new(public_address(node).unwrap_or(internal), port);
-            let pods = plain.pods;
+            let ipv6 = self.ipv6().map(|prefix| prefix.block(plain.pods));
+            let pods = [plain.pods].into_iter().chain(ipv6).collect();
             Some(WireguardPeer { key, endpoint, pods })
         };
         self.plain_peers().filter_map(peer).collect()
@@ -108,7 +109,20 @@ impl Planner {
             let way = self.ways(&encryption, node, plain.way).chosen()?;
             Some(Peer { way, ..plain })
         };
-        self.plain_peers().filter_map(route).collect()
+        let mut routes = Vec::from_iter(self.plain_peers().filter_map(route));
+        let ipv6 = Vec::from_iter(routes.iter().filter_map(|peer| self.ipv6_route(peer)));
+        routes.extend(ipv6);
+        routes
+    }
+
+    /// IPv6 always takes a tunnel, so the network between the nodes does not need it.
+    fn ipv6_route(&self, peer: &Peer) -> Option<Peer> {
+        let pods = self.ipv6()?.block(peer.pods);
+        let way = match peer.way {
+            Way::Direct => Way::Vxlan(vxlan_mac(peer.pods)?),
+            way => way,
+        };
+        Some(Peer { pods, way, ..*peer })
     }
 
     fn plain_peers(&self) -> impl Iterator<Item = (&Node, Peer)> {

@@ -188,7 +188,8 @@ impl fmt::Display for Port {
 
 fn server(text: &str, namespace: &str) -> Option<Server> {
     let Some((kind, name)) = text.split_once('/') else {
-        return Some(match text.parse() {
+        let bare = text.strip_prefix('[').and_then(|text| text.strip_suffix(']'));
+        return Some(match bare.unwrap_or(text).parse() {
             Ok(address) => Server::Address(address),
             Err(_) if text.is_empty() => return None,
             Err(_) => Server::Host(text.to_ascii_lowercase()),

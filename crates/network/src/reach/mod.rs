@@ -14,14 +14,14 @@ pub use ends::{Client, Destination, ParseEndError, Port, Server};
 
 use std::net::IpAddr;
 
-use skep_api::{Kind, Node, ObjectKey, PolicyType, Protocol};
+use skep_api::{IpFamily, Kind, Node, ObjectKey, PolicyType, Protocol};
 use skep_gateway::{GatewayKind, Trace};
 
 use self::through::Way;
 use crate::{
     facts::{Facts, Pod, number},
     mesh,
-    planner::{address_of, gateway_of},
+    planner::{address_in, address_of, gateway_of},
     policy::{Party, judge},
 };
 
@@ -89,7 +89,11 @@ impl<'a> End<'a> {
 
     fn at(facts: &'a Facts, address: IpAddr) -> Self {
         if let Some(node) = node_at(facts, address).and_then(|name| Self::of_node(facts, name).ok()) {
-            return node;
+            return if address.is_ipv6() {
+                node.over_ipv6(facts)
+            } else {
+                node
+            };
         }
         let party = Party {
             address: Some(address),
@@ -98,11 +102,30 @@ impl<'a> End<'a> {
         };
         Self { party, of_node: None }
     }
+
+    /// A pod or node with its IPv6 addresses.
+    fn over_ipv6(mut self, facts: &Facts) -> Self {
+        let Some(prefix) = facts.ipv6() else { return self };
+        if let Some(node) = self
+            .of_node
+            .and_then(|name| facts.get::<Node>(&ObjectKey::cluster(name)))
+        {
+            self.party.address = address_in(node, IpFamily::IPv6);
+            self.party.also = self.party.also.map(|gateway| prefix.address(gateway));
+        } else if self.party.pod.is_some() {
+            self.party.address = self.party.address.map(|address| prefix.address(address));
+        }
+        self
+    }
+
+    fn is_ipv6(&self) -> bool {
+        self.party.address.is_some_and(|address| address.is_ipv6())
+    }
 }
 
 fn node_at(facts: &Facts, address: IpAddr) -> Option<&str> {
     let mut nodes = facts.list::<Node>(None);
-    let node = nodes.find(|(_, node)| address_of(node) == Some(address));
+    let node = nodes.find(|(_, node)| address_in(node, IpFamily::of(address)) == Some(address));
     node.map(|(key, _)| key.name.as_str())
 }
 
@@ -171,6 +194,11 @@ fn port_of(server: End<'_>, to: &Destination) -> Result<(u8, u16), Answer> {
 
 /// What the policies of both ends say.
 fn judge_both(facts: &Facts, client: End<'_>, server: End<'_>, port: (u8, u16)) -> Answer {
+    let (client, server) = if client.is_ipv6() || server.is_ipv6() {
+        (client.over_ipv6(facts), server.over_ipv6(facts))
+    } else {
+        (client, server)
+    };
     let mut reasons = Vec::new();
     let policies = |direction, (key, pod): (&ObjectKey, &Pod), peer| Reason::Policies {
         pod: key.clone(),

@@ -2,7 +2,7 @@
 
 use std::net::IpAddr;
 
-use skep_api::{Kind, ObjectKey, Service, ServicePort};
+use skep_api::{IpFamily, Kind, ObjectKey, Service, ServicePort};
 
 use super::{Answer, Destination, End, Port, Reason, Server, judge_both, node_at, refused_as_plaintext};
 use crate::{
@@ -17,6 +17,7 @@ pub(super) struct Way<'a> {
     /// The node whose address and port clients connect to.
     by: Option<(IpAddr, u16, &'a str)>,
     is_cluster_ip: bool,
+    family: IpFamily,
 }
 
 impl<'a> Way<'a> {
@@ -31,12 +32,13 @@ impl<'a> Way<'a> {
             port,
             by,
             is_cluster_ip: true,
+            family: service.families()[0],
         })
     }
 
     /// By an address; `None` where no service has it, or the port of a node that it is the address of.
     pub(super) fn at(facts: &'a Facts, address: IpAddr, to: &Destination) -> Result<Option<Self>, Answer> {
-        let node = node_at(facts, address);
+        let (node, family) = (node_at(facts, address), IpFamily::of(address));
         if let Some(Port::Number(port)) = to.port {
             let at = |address| Frontend {
                 address,
@@ -46,7 +48,10 @@ impl<'a> Way<'a> {
             let of_node = node.map(|name| (at(None), Some((address, port, name))));
             for (wanted, by) in [(at(Some(address)), None)].into_iter().chain(of_node) {
                 let service = facts.services_behind(wanted).next();
-                let Some(service) = service.and_then(|key| facts.get::<Service>(key)) else {
+                let Some(service) = service
+                    .and_then(|key| facts.get::<Service>(key))
+                    .filter(|service| service.families().contains(&family))
+                else {
                     continue;
                 };
                 let mut ports = frontends(service).into_iter();
@@ -57,11 +62,14 @@ impl<'a> Way<'a> {
                     port,
                     by,
                     is_cluster_ip,
+                    family,
                 }));
             }
         }
         let service = facts.service_at(address);
-        service.map(|key| Self::of_service(facts, key, to)).transpose()
+        service
+            .map(|key| Self::of_service(facts, key, to).map(|way| Self { family, ..way }))
+            .transpose()
     }
 
     /// Whether each endpoint is reached; the first refusal decides.
@@ -100,6 +108,7 @@ impl<'a> Way<'a> {
     /// The endpoints for clients on a node, with their ports; at least one.
     pub(super) fn endpoints<'b>(&self, facts: &'b Facts, node: &str) -> Result<Vec<(End<'b>, u16)>, Answer> {
         let place = Place {
+            family: self.family,
             node,
             zone: "",
             api_port: Service::API_TARGET_PORT,

@@ -1,4 +1,4 @@
-//! nftables rules as data. All chains, sets and maps belong to the agent's table, of the family `ip`.
+//! nftables rules as data. All chains, sets and maps belong to a table of the agent, of the family `ip` or `ip6`.
 
 mod element;
 mod rule;

@@ -3,7 +3,7 @@
 use std::{
     collections::{BTreeMap, BTreeSet},
     fmt::Write as _,
-    net::Ipv4Addr,
+    net::IpAddr,
     time::{Duration, Instant},
 };
 
@@ -33,7 +33,7 @@ struct Lan {
 
 struct Node {
     election: Election,
-    announced: BTreeSet<Ipv4Addr>,
+    announced: BTreeSet<IpAddr>,
     next_heartbeat: Instant,
 }
 
@@ -123,7 +123,7 @@ impl Lan {
         }
     }
 
-    fn send(&mut self, from: &str, is_release: bool, addresses: &[Ipv4Addr]) {
+    fn send(&mut self, from: &str, is_release: bool, addresses: &[IpAddr]) {
         let heartbeat = Heartbeat {
             run: 0,
             number: 0,
@@ -152,7 +152,7 @@ impl Lan {
         writeln!(self.log, "{time} ms: {what}").unwrap();
     }
 
-    fn announcers(&self, address: Ipv4Addr) -> Vec<&str> {
+    fn announcers(&self, address: IpAddr) -> Vec<&str> {
         let nodes = self.nodes.iter();
         let announcing = nodes.filter(|(_, node)| node.announced.contains(&address));
         announcing.map(|(name, _)| name.as_str()).collect()

@@ -1,6 +1,6 @@
 //! Detects nodes that report the same address.
 
-use skep_api::{Node, NodeAddressType};
+use skep_api::{Ipv6Prefix, Node, NodeAddressType, NodeStatus};
 use skep_controllers::EventNote;
 use skep_state::State;
 
@@ -51,4 +51,16 @@ fn note(node: &Node, other: &Node, shared: &str) -> EventNote {
     let remedy = "give each its own with --node-ip or --node-interface, or remove a node that is gone";
     let message = format!("{message}, so their pods cannot reach each other: {remedy}");
     EventNote::warning(node, "server", "DuplicateNodeAddress", message)
+}
+
+/// A reported status without the node's IPv6 address, unless the cluster has IPv6: nothing is served there.
+pub(super) fn in_use(state: &State, reported: &NodeStatus) -> NodeStatus {
+    let mut status = reported.clone();
+    if Ipv6Prefix::of(state.get(&Ipv6Prefix::key())).is_none() {
+        let is_ipv6 = |address: &str| address.parse::<std::net::Ipv6Addr>().is_ok();
+        status
+            .addresses
+            .retain(|one| one.r#type != NodeAddressType::InternalIP || !is_ipv6(&one.address));
+    }
+    status
 }

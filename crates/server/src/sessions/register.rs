@@ -150,7 +150,10 @@ pub(super) async fn register(
 
 fn changes(state: &State, reported: &Node) -> Vec<Change> {
     let stored = state.get::<Node>(&reported.metadata.key());
-    let reported = &tunnels::with(reported, tunnels::annotation(stored, reported));
+    let reported = &Node {
+        status: super::addresses::in_use(state, &reported.status),
+        ..tunnels::with(reported, tunnels::annotation(stored, reported))
+    };
     let Some(stored) = stored else {
         return vec![Change::create(new_node(state, reported))];
     };

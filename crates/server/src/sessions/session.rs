@@ -328,7 +328,12 @@ impl Session {
         let stored = state.get::<Node>(&key).ok_or_else(|| {
             Failure::Unavailable(format!("node \"{}\" was deleted: register again", key.name))
         })?;
-        let status = status_change(stored, &self.node.status, state.format(), now());
+        let status = status_change(
+            stored,
+            &addresses::in_use(state, &self.node.status),
+            state.format(),
+            now(),
+        );
         let status = status.map(|status| {
             Change::update_status(Node {
                 status,

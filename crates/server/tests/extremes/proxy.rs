@@ -48,6 +48,7 @@ impl Proxy {
         let (mut input, output) = duplex(1 << 20);
         let (lines, mut reports) = mpsc::unbounded_channel();
         let options = Options {
+            ipv6: false,
             http: ANY_PORT.into(),
             https: ANY_PORT.into(),
             socket: None,

@@ -16,7 +16,7 @@ use skep_proto::MeshCertificateRequest;
 use skep_trust::{Bundle, Connector, Credentials, KeyPairFile, Tls, WorkloadTls, endpoint};
 use tonic::Code;
 
-use super::site::{ECHO, SOON, Site, until};
+use crate::site::{ECHO, SOON, Site, until};
 
 pub(crate) fn nodes_get_the_certificates_of_their_own_pods_only(site: &Site) {
     let other_node = format!("node/{}", site.cluster.agents[1].name);

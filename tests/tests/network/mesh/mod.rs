@@ -4,13 +4,12 @@
 
 mod identities;
 mod restarts;
-mod site;
-mod sockets;
 
 use std::time::Duration;
 
-use site::{ECHO, METRICS, NODE_PORT, PERMISSIVE, Site, pod, ready, until};
 use skep_tests::{Cluster, SLEEPER, manifest};
+
+use crate::site::{ECHO, METRICS, NODE_PORT, PERMISSIVE, Site, pod, ready, until};
 
 /// One cluster serves all steps, as its start takes longer than most of them.
 #[test]

@@ -15,7 +15,7 @@ use nix::{
 };
 use skep_tests::companions;
 
-use super::{
+use crate::{
     site::{ECHO, Site, until},
     sockets::End,
 };

@@ -45,6 +45,7 @@ pub(crate) async fn supervise(handles: Arc<Handles>, config: IngressConfig) {
         handles,
         config,
         proxy: None,
+        has_ipv6: false,
         status: ProxyStatus::default(),
         sent: 0,
         applied: 0,
@@ -53,6 +54,7 @@ pub(crate) async fn supervise(handles: Arc<Handles>, config: IngressConfig) {
         started: Instant::now(),
         pause: None,
     };
+    let mut ipv6 = supervisor.handles.network.ipv6_changes();
     loop {
         if supervisor.pause.is_none() {
             supervisor.reconcile().await;
@@ -61,6 +63,7 @@ pub(crate) async fn supervise(handles: Arc<Handles>, config: IngressConfig) {
         let pause = supervisor.pause;
         tokio::select! {
             () = supervisor.handles.ingress.has_changed.notified() => {}
+            Ok(()) = ipv6.changed() => {}
             output = next(&mut supervisor.proxy) => supervisor.handle(output),
             () = until(pause) => supervisor.pause = None,
         }
@@ -71,6 +74,8 @@ struct Supervisor {
     handles: Arc<Handles>,
     config: IngressConfig,
     proxy: Option<Proxy>,
+    /// The proxy listens on IPv6 too.
+    has_ipv6: bool,
     status: ProxyStatus,
     /// The revision that the proxy was last told.
     sent: u64,
@@ -87,6 +92,11 @@ struct Supervisor {
 impl Supervisor {
     async fn reconcile(&mut self) {
         let handles = Arc::clone(&self.handles);
+        let has_ipv6 = handles.network.has_ipv6();
+        if std::mem::replace(&mut self.has_ipv6, has_ipv6) != has_ipv6 && self.proxy.take().is_some() {
+            // It serves until its successor takes over.
+            handles.ingress.resync();
+        }
         match handles.network.look(|facts| handles.ingress.wanted(facts)) {
             Wanted::AsBefore => {}
             Wanted::NoProxy => self.end(),
@@ -100,7 +110,7 @@ impl Supervisor {
 
     async fn tell(&mut self, facts: &NetworkFacts) {
         if self.proxy.is_none() && facts.snapshot {
-            match Proxy::start(&self.config, &self.handles.config.data_dir) {
+            match Proxy::start(&self.config, self.has_ipv6, &self.handles.config.data_dir) {
                 Ok(proxy) => {
                     self.proxy = Some(proxy);
                     self.started = Instant::now();

@@ -1,5 +1,6 @@
 //! The task that serializes all changes of the node's rules and routes.
 
+mod ipv6;
 mod keys;
 mod node;
 mod wireguard;
@@ -10,6 +11,7 @@ use std::{
     time::Duration,
 };
 
+use skep_api::IpFamily;
 use skep_dataplane::{Error, Notice};
 use skep_network::links::interface_of;
 use skep_proto::NetworkSettings;
@@ -90,6 +92,7 @@ pub(crate) struct NetworkManager {
     refusals: Refusals,
     listeners: Listeners,
     wireguard: Wireguard,
+    ipv6: ipv6::Check,
     api_proxy: Option<ApiProxy>,
     retry: Retry,
     repair: Timer,
@@ -119,6 +122,7 @@ impl NetworkManager {
             refusals: Refusals::default(),
             listeners: Listeners::default(),
             wireguard: Wireguard::default(),
+            ipv6: ipv6::Check::default(),
             api_proxy: None,
             retry: Retry::default(),
             repair: Timer::default(),
@@ -143,6 +147,7 @@ impl NetworkManager {
                 () = self.repair.expired() => {}
                 () = self.listeners.timer.expired() => {}
                 () = self.wireguard.due() => {}
+                () = self.ipv6.due() => {}
                 () = self.bridges.expired() => self.has_checked_leftovers = false,
                 () = self.keep.expired() => self.handles.checkpoint.keep_facts(),
                 () = self.claims.expired() => self.unclaimed.clear(),
@@ -201,7 +206,10 @@ impl NetworkManager {
     fn handle_notice(&mut self, notice: Notice) {
         match notice {
             Notice::RulesTouched => self.has_rules = false,
-            Notice::NodeTouched => (self.is_prepared, self.has_rules) = (false, false),
+            Notice::NodeTouched => {
+                self.ipv6.repeat();
+                (self.is_prepared, self.has_rules) = (false, false);
+            }
             Notice::InterfaceGone(name) => {
                 let mut members = self.members.values();
                 self.cut_off
@@ -266,6 +274,7 @@ impl NetworkManager {
             // The server may fall silent in the middle of what it tells.
             return self.repair.set(REPAIR_EVERY);
         };
+        self.choose_ipv6(&block).await;
         let prepared = self.prepare(&block).await;
         if prepared.is_ok() && self.awaits_pods() {
             return;
@@ -323,15 +332,20 @@ impl NetworkManager {
             let mut planner = self.handles.network.change();
             if builds { planner.plan() } else { planner.whole() }
         };
-        if !builds {
-            dataplane.replace_rules(plan.changes).await?;
-        } else if !plan.changes.is_empty() {
-            dataplane.change_rules(plan.changes).await?;
-            self.handles.network.rules_changed.notify_one();
+        let has_ipv6 = self.handles.network.planner().ipv6().is_some();
+        let ipv6 = has_ipv6.then_some((IpFamily::IPv6, plan.ipv6));
+        for (family, changes) in [(IpFamily::IPv4, plan.changes)].into_iter().chain(ipv6) {
+            if !builds {
+                dataplane.replace_rules(family, changes).await?;
+            } else if !changes.is_empty() {
+                dataplane.change_rules(family, changes).await?;
+                self.handles.network.rules_changed.notify_one();
+            }
         }
         if let Some(peers) = &plan.peers {
             dataplane.set_peers(peers).await?;
         }
+        self.apply_ipv6(!builds).await;
         self.has_rules = true;
         self.wireguard.report(&self.handles);
         if let Some(revision) = self.unreported.take() {

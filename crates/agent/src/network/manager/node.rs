@@ -75,7 +75,7 @@ impl NetworkManager {
         Ok(())
     }
 
-    fn node(&self, block: &str) -> NodeNetwork {
+    pub(super) fn node(&self, block: &str) -> NodeNetwork {
         let planner = self.handles.network.planner();
         let settings = planner.settings();
         let address = self.handles.machine.address();
@@ -87,6 +87,7 @@ impl NetworkManager {
             address: address.unwrap_or(Ipv4Addr::LOCALHOST).into(),
             vxlan: !settings.direct_routes,
             resolver: Some(settings.resolver()),
+            ipv6: planner.ipv6(),
         }
     }
 

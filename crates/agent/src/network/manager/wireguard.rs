@@ -126,6 +126,7 @@ impl Wireguard {
             sends,
             enforced: encryption.is_enforced(),
             problem,
+            ..Tunnels::default()
         }
     }
 
@@ -214,14 +215,12 @@ impl Wireguard {
         Ok(())
     }
 
+    /// Not before the first rules, when it is not yet known whether pods keep an IPv6 address; all are fitted after those.
     async fn fit_pods(&mut self, handles: &Handles, members: &BTreeMap<String, Member>) -> Result<(), Error> {
         let with_device = Some(!self.devices.is_empty());
-        if self.fitted_with_device != with_device {
+        if self.fitted_with_device != with_device && handles.network.ipv6.borrow().is_some() {
             for member in members.values() {
-                match handles.network.dataplane.fit(&member.interface).await {
-                    Ok(()) | Err(Error::Gone(_)) => {}
-                    Err(error) => return Err(error),
-                }
+                handles.network.fit(member).await?;
             }
             self.fitted_with_device = with_device;
         }

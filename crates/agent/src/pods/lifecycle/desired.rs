@@ -63,6 +63,8 @@ pub(crate) struct Desired {
     pub(crate) sources: u64,
     /// The node's address.
     pub(crate) host_ip: String,
+    /// `None` while it is not known: the pod keeps the addresses in its status.
+    pub(crate) ipv6: Option<crate::spec::PodIpv6>,
     /// Its requests for devices and exclusive CPUs.
     pub(crate) wants: Arc<Wants>,
     /// Hashes of its containers' definitions, by name.

@@ -47,6 +47,7 @@ pub(super) fn story(spec: &str) -> Story {
         desired: Desired {
             pod: Arc::new(pod),
             host_ip: "192.0.2.1".to_owned(),
+            ipv6: None,
             wants,
             ..Desired::default()
         },

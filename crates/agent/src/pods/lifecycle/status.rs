@@ -31,16 +31,22 @@ pub(super) fn status(
     let phase = phase(desired, observed, goal, &inits, &apps);
     let (reason, message) = cause(desired, observed, goal, phase);
     let pod_ip = pod_ip(desired, observed);
+    let ipv6 = desired.ipv6.unwrap_or_default();
+    let listed = |all: Vec<String>, before: &[PodIp]| match before.first() {
+        Some(first) if desired.ipv6.is_none() && all.first() == Some(&first.ip) => before.to_vec(),
+        _ => all.into_iter().map(|ip| PodIp { ip }).collect(),
+    };
     PodStatus {
         phase,
         conditions: conditions::conditions(desired, observed, phase, (&runs_to_end, &sidecars), &apps, now),
         message,
         reason,
         host_ip: desired.host_ip.clone(),
-        host_ips: Vec::from_iter((!desired.host_ip.is_empty()).then(|| PodIp {
-            ip: desired.host_ip.clone(),
-        })),
-        pod_ips: Vec::from_iter((!pod_ip.is_empty()).then(|| PodIp { ip: pod_ip.clone() })),
+        host_ips: listed(ipv6.host_ips(&desired.host_ip), &observed.status.host_ips),
+        pod_ips: listed(
+            ipv6.pod_ips(&pod_ip, desired.pod.spec.host_network),
+            &observed.status.pod_ips,
+        ),
         pod_ip,
         start_time: observed.status.start_time.or(Some(now.whole_secs())),
         init_container_statuses: inits,

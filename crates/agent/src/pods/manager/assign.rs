@@ -240,6 +240,7 @@ impl Manager {
             ending: ending.or(asked),
             sources: self.handles.objects.sources_of(pod),
             host_ip: self.handles.addresses.host_ip(),
+            ipv6: self.handles.network.ipv6_of(pod, &self.handles.machine.facts()),
             wants: Arc::new(self.handles.devices.wants(pod)),
             hashes: Arc::new(containers.map(|c| (c.name.clone(), container_hash(c))).collect()),
         }

@@ -157,6 +157,7 @@ impl Manager {
         let offline_timer = tokio::time::sleep(self.handles.config.offline_after);
         tokio::pin!(offline_timer);
         let mut machine = self.handles.machine.subscribe();
+        let mut ipv6 = self.handles.network.ipv6_changes();
         loop {
             let wants_network = self.wants_network();
             let network_again = self.network_retry.at;
@@ -174,6 +175,7 @@ impl Manager {
                 () = tokio::time::sleep_until(network_again), if wants_network => self.set_up_network().await,
                 () = self.handles.addresses.ready.notified() => self.retry(),
                 Ok(()) = machine.changed() => self.follow_machine(),
+                Ok(()) = ipv6.changed() => self.follow_machine(),
                 () = self.handles.devices.freed() => self.retry(),
                 () = &mut offline_timer, if self.saved.is_some() => {
                     if self.handles.link.answer() == Answer::Later && begin.elapsed() < ASSIGNMENTS_TIMEOUT {

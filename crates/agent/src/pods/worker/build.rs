@@ -133,11 +133,16 @@ async fn with_name_files(
     let is_slow = job.executor.has_slow_network_setup.load(Ordering::Relaxed);
     let skips_setup = is_slow && !is_holder && spec.network == NetworkMode::None;
     let node_aliases = spec::node_aliases(&pod, &job.desired.host_ip);
+    let ipv6 = job.facts().ipv6;
     let complete = move || {
         let (dns, domain) = place.own.unzip();
         if is_owner {
             let hosts = match address.filter(|_| !pod.spec.host_network) {
-                Some(address) => spec::hosts_file(&pod, address, domain.as_deref()),
+                Some(address) => spec::hosts_file(
+                    &pod,
+                    &ipv6.pod_ips(&address.to_string(), false),
+                    domain.as_deref(),
+                ),
                 None => {
                     spec::hosts_file_of_node(&pod, &std::fs::read_to_string("/etc/hosts").unwrap_or_default())
                 }

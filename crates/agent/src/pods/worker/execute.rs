@@ -137,6 +137,11 @@ impl Job {
             node_name: self.executor.config.node_name.clone(),
             host_ip: self.executor.addresses.host_ip(),
             pod_address: self.address,
+            ipv6: self
+                .executor
+                .network
+                .ipv6_of(&self.desired.pod, &self.executor.machine.facts())
+                .unwrap_or_default(),
             allocatable: self.executor.machine.facts().allocatable.clone(),
             service_links: Vec::new(),
         }

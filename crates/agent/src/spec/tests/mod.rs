@@ -85,6 +85,7 @@ pub(super) fn inputs<'a>(image: &'a ImageInfo, dns: &'a Dns) -> Inputs<'a> {
 
 pub(super) fn facts() -> Facts {
     Facts {
+        ipv6: crate::spec::PodIpv6::default(),
         node_name: "node-1".to_owned(),
         host_ip: "192.0.2.1".to_owned(),
         pod_address: Some(Ipv4Addr::new(10, 244, 0, 9)),

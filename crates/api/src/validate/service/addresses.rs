@@ -1,12 +1,8 @@
 //! The cluster IPs of a service and their families.
 
-use std::net::Ipv6Addr;
+use std::net::IpAddr;
 
-use crate::{
-    IpFamily, IpFamilyPolicy, Reason, Service, ServiceSpec, ServiceType, errors::Errors, names, path::Path,
-};
-
-const IPV4_ONLY: &str = "is not implemented by skep: services have one address, of IPv4";
+use crate::{IpFamily, Service, ServiceSpec, ServiceType, errors::Errors, names, path::Path};
 
 /// Checks the addresses of a service, whose spec is found at `path`.
 pub(super) fn check(service: &Service, path: &Path<'_>, errors: &mut Errors) {
@@ -28,10 +24,7 @@ pub(super) fn check(service: &Service, path: &Path<'_>, errors: &mut Errors) {
     }
     cluster_ip(service, &path.field("clusterIP"), errors);
     cluster_ips(spec, &path.field("clusterIPs"), errors);
-    // Kubernetes gives these both families in every cluster, and so do its exported manifests.
-    if !service.is_headless() || !spec.selector.is_empty() {
-        families(spec, path, errors);
-    }
+    families(spec, path, errors);
 }
 
 fn cluster_ip(service: &Service, path: &Path<'_>, errors: &mut Errors) {
@@ -41,8 +34,6 @@ fn cluster_ip(service: &Service, path: &Path<'_>, errors: &mut Errors) {
             let message = format!("may not be None where the type is {kind:?}, which needs an address");
             errors.invalid(path, message);
         }
-    } else if ip.parse::<Ipv6Addr>().is_ok() {
-        errors.push(path, Reason::NotImplemented, format!("`{ip}` {IPV4_ONLY}"));
     } else if !ip.is_empty() {
         errors.about(path, ip, names::unicast_ip(ip));
     }
@@ -57,27 +48,32 @@ fn cluster_ips(spec: &ServiceSpec, path: &Path<'_>, errors: &mut Errors) {
         let message = format!("must be clusterIP, which is `{}`", spec.cluster_ip);
         errors.invalid(&path.index(0), message);
     }
-    if let Some(second) = spec.cluster_ips.get(1) {
-        errors.push(
-            &path.index(1),
-            Reason::NotImplemented,
-            format!("`{second}` {IPV4_ONLY}"),
-        );
+    let family = |ip: &String| ip.parse().ok().map(IpFamily::of);
+    match &spec.cluster_ips[..] {
+        [] | [_] => {}
+        [first, second] if family(first).is_some_and(|first| family(second) == Some(first.other())) => {
+            errors.about(&path.index(1), second, names::unicast_ip(second));
+        }
+        _ => errors.invalid(
+            path,
+            "must be one address, or one of IPv4 and one of IPv6".to_owned(),
+        ),
     }
 }
 
+/// The rules that depend on the cluster or on the stored Service are those of the allocation.
 fn families(spec: &ServiceSpec, path: &Path<'_>, errors: &mut Errors) {
-    let list = path.field("ipFamilies");
+    let (list, addresses) = (path.field("ipFamilies"), path.field("clusterIPs"));
     for (index, family) in spec.ip_families.iter().enumerate() {
-        if *family == IpFamily::IPv6 {
-            let message = format!("`IPv6` {IPV4_ONLY}");
-            errors.push(&list.index(index), Reason::NotImplemented, message);
-        } else if spec.ip_families[..index].contains(family) {
+        let address = spec
+            .cluster_ips
+            .get(index)
+            .and_then(|ip| ip.parse::<IpAddr>().ok());
+        if spec.ip_families[..index].contains(family) {
             errors.duplicate(&list.index(index), &format!("{family:?}"));
+        } else if let Some(address) = address.filter(|address| !family.has(*address)) {
+            let message = format!("`{address}` is not of {family:?}, as ipFamilies[{index}] says");
+            errors.invalid(&addresses.index(index), message);
         }
-    }
-    if spec.ip_family_policy == Some(IpFamilyPolicy::RequireDualStack) {
-        let message = format!("`RequireDualStack` {IPV4_ONLY}; PreferDualStack takes what there is");
-        errors.push(&path.field("ipFamilyPolicy"), Reason::NotImplemented, message);
     }
 }

@@ -4,14 +4,16 @@ use std::{collections::BTreeSet, time::Duration};
 
 use serde_json::json;
 use skep_api::{
-    AddressPool, CustomObject, EventType, Kind, Namespace, Node, Object, ObjectKey, custom::METALLB_SINCE,
-    validate,
+    AddressPool, CustomObject, EventType, IpFamily, Kind, Namespace, Node, Object, ObjectKey,
+    custom::METALLB_SINCE, validate,
 };
 use skep_state::{Change, DeleteOptions, State, StateEvent};
 
 use super::{ADVERTISEMENTS, GROUP, POOLS, advertisement, is_trusted, metallb_warnings, objects, pool};
 use crate::{
-    Context, Controller, EventNote, Reconciled, events::is_recorded, outside::service::FORMAT_POLL,
+    Context, Controller, EventNote, Reconciled,
+    events::is_recorded,
+    outside::{pool::usage, service::FORMAT_POLL},
     pods::versions,
 };
 
@@ -100,7 +102,9 @@ fn follow(
     live: Option<&AddressPool>,
     result: &mut Reconciled,
 ) {
-    result.changes.extend(live.and_then(|live| status(source, live)));
+    result
+        .changes
+        .extend(live.and_then(|live| status(ctx.state, source, live)));
     let Some(mut wanted) = pool::translate(source).pool else {
         return;
     };
@@ -139,10 +143,14 @@ fn follow(
     }
 }
 
-fn status(source: &CustomObject, copy: &AddressPool) -> Option<Change> {
-    let (assigned, free) = (copy.status.assigned, copy.status.free);
-    let status =
-        json!({ "assignedIPv4": assigned, "availableIPv4": free, "assignedIPv6": 0, "availableIPv6": 0 });
+fn status(state: &State, source: &CustomObject, copy: &AddressPool) -> Option<Change> {
+    let [ipv4, ipv6] = IpFamily::ALL.map(|family| usage(state, copy.spec.ranges_of(family)));
+    let status = json!({
+        "assignedIPv4": ipv4.assigned,
+        "availableIPv4": ipv4.free,
+        "assignedIPv6": ipv6.assigned,
+        "availableIPv6": ipv6.free,
+    });
     (source.kind.has_status() && source.field("status") != Some(&status)).then(|| {
         let mut source = source.clone();
         source.fields.insert("status".to_owned(), status);

@@ -1,9 +1,9 @@
 //! Translates an IPAddressPool into an AddressPool.
 
-use std::net::{IpAddr, Ipv4Addr};
+use std::net::IpAddr;
 
 use serde::Deserialize;
-use skep_api::{AddressPool, AddressRange, CustomObject, ServiceAllocation, validate};
+use skep_api::{AddressPool, AddressRange, Cidr, CustomObject, ServiceAllocation, validate};
 
 const HONOURED: [&str; 4] = ["addresses", "autoAssign", "avoidBuggyIPs", "serviceAllocation"];
 
@@ -25,7 +25,7 @@ pub(super) struct Translation {
 
 pub(super) fn translate(source: &CustomObject) -> Translation {
     let mut problems = super::ignored_fields(source, &HONOURED);
-    let pool = super::spec(source).and_then(|spec| pool(&source.metadata.name, spec, &mut problems));
+    let pool = super::spec(source).and_then(|spec| pool(&source.metadata.name, spec));
     problems.extend(
         pool.as_ref()
             .err()
@@ -37,20 +37,14 @@ pub(super) fn translate(source: &CustomObject) -> Translation {
     }
 }
 
-fn pool(name: &str, spec: Spec, problems: &mut Vec<String>) -> Result<AddressPool, String> {
+fn pool(name: &str, spec: Spec) -> Result<AddressPool, String> {
     let mut pool = AddressPool::default();
     name.clone_into(&mut pool.metadata.name);
     pool.spec.auto_assign = spec.auto_assign.unwrap_or(true);
     pool.spec.service_allocation = spec.service_allocation;
-    for (index, entry) in spec.addresses.into_iter().enumerate() {
-        if entry.contains(':') {
-            problems.push(format!(
-                "spec.addresses[{index}]: `{entry}` is left out: Services have addresses of IPv4"
-            ));
-        } else {
-            pool.spec.addresses.push(whole_block(&entry).unwrap_or(entry));
-        }
-    }
+    // MetalLB takes `192.168.1.240/24` for `192.168.1.0/24`.
+    let whole = |entry: String| entry.parse::<Cidr>().map_or(entry, |block| block.to_string());
+    pool.spec.addresses = spec.addresses.into_iter().map(whole).collect();
     if let Some(error) = validate::object(&pool.clone().into()).first() {
         return Err(error.to_string());
     }
@@ -63,17 +57,11 @@ fn pool(name: &str, spec: Spec, problems: &mut Vec<String>) -> Result<AddressPoo
     Ok(pool)
 }
 
-/// MetalLB takes `192.168.1.240/24` for `192.168.1.0/24`.
-fn whole_block(entry: &str) -> Option<String> {
-    let (address, prefix) = entry.split_once('/')?;
-    let host_bits = 32_u32.checked_sub(prefix.parse().ok()?)?;
-    let mask = u32::MAX.checked_shl(host_bits).unwrap_or(0);
-    let first = address.parse::<Ipv4Addr>().ok()? & Ipv4Addr::from_bits(mask);
-    Some(format!("{first}/{prefix}"))
-}
-
 /// The parts of a range between the addresses that end in 0 or 255.
 fn without_buggy(range: AddressRange) -> Vec<String> {
+    if range.first().is_ipv6() {
+        return vec![range.to_string()];
+    }
     let is_buggy =
         |address: &IpAddr| matches!(address, IpAddr::V4(address) if matches!(address.octets()[3], 0 | 255));
     let addresses: Vec<IpAddr> = range.addresses().collect();

@@ -23,9 +23,9 @@ use super::{
 use crate::{
     Error, PrivateKey,
     error::OperationContext,
+    ipv6,
     netlink::{Messages, Socket},
     node::{Node, Tag},
-    settings,
 };
 
 /// WireGuard rejects a session after this long; a peer that is reached renews it before.
@@ -111,7 +111,7 @@ fn find_or_create(socket: &mut Socket, name: &str) -> Result<Link, Error> {
 
 /// Brings a device up, which binds its port. The source check is loose: in a transition, replies come by another device.
 fn start(socket: &mut Socket, link: &Link, doing: &str) -> Result<(), Error> {
-    settings::without_ipv6(&link.name)?;
+    ipv6::disable(&link.name)?;
     let mut messages = Messages::default();
     set_forwarding(&mut messages, link.index, SourceCheck::Loose);
     bring_up(&mut messages, link.index);
@@ -128,7 +128,7 @@ fn changes<'a>(
     let wanted = BTreeMap::from_iter(wanted.iter().map(|peer| (peer.key, peer)));
     let gone = found.keys().filter(|key| !wanted.contains_key(key));
     let changed = wanted.values().filter_map(|&peer| {
-        let Some(there) = found.get(&peer.key).filter(|there| there.blocks == [peer.pods]) else {
+        let Some(there) = found.get(&peer.key).filter(|there| there.blocks == peer.pods) else {
             return Some(PeerChange::Set(peer));
         };
         let has_moved = match asked.get(&peer.key) {

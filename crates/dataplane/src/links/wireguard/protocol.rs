@@ -58,7 +58,7 @@ pub(super) struct Control {
 pub(super) struct FoundPeer {
     /// The last handshake, since the Unix epoch; zero before the first.
     pub(super) handshake: Duration,
-    /// Its allowed IPs.
+    /// Its allowed IPs, in the order in which they were added.
     pub(super) blocks: Vec<Cidr>,
 }
 
@@ -105,7 +105,7 @@ impl Control {
         let (family, index) = (self.family, self.index);
         let question = || {
             Messages::one(family, DUMP, &GET_DEVICE, |attributes| {
-                attributes.number(device::INDEX, index)
+                attributes.number(device::INDEX, index);
             })
         };
         let parts = self.socket.ask(question, |body| {
@@ -141,7 +141,9 @@ impl PeerChange<'_> {
                 attributes.number(peer::FLAGS, peer::REPLACE_BLOCKS);
                 attributes.put(peer::KEEPALIVE, &KEEPALIVE_SECONDS.to_ne_bytes());
                 attributes.nest(peer::BLOCKS, |list| {
-                    list.nest(0, |one| put_block(one, wanted.pods))
+                    for pods in &wanted.pods {
+                        list.nest(0, |one| put_block(one, *pods));
+                    }
                 });
             }
             Self::Move(key, endpoint) => {

@@ -9,7 +9,7 @@ use std::{
 use serde_json::json;
 use skep_api::{Namespace, NetworkPolicy, Object, ObjectKey, Pod, Protocol, Resource};
 use skep_dataplane::{Dataplane, Kernel};
-use skep_network::{Planner, links::interface_of, settings::Settings};
+use skep_network::{IpFamily, Planner, links::interface_of, settings::Settings};
 use tokio::{net::TcpSocket, sync::mpsc, task::JoinSet, time::timeout};
 
 use crate::support::{Container, block, block_on, node, run};
@@ -172,7 +172,7 @@ impl Site {
         for node in &mut self.nodes {
             let plan = node.planner.plan();
             node.run(async |kernel| {
-                kernel.change_rules(plan.changes).await.unwrap();
+                kernel.change_rules(IpFamily::IPv4, plan.changes).await.unwrap();
                 if let Some(peers) = plan.peers {
                     kernel.set_peers(&peers).await.unwrap();
                 }
@@ -244,7 +244,7 @@ impl Node {
         let network = self::node(number, [192, 0, 2, number]);
         node.run(async |kernel| {
             kernel.prepare(&network).await.unwrap();
-            kernel.replace_rules(whole.changes).await.unwrap();
+            kernel.replace_rules(IpFamily::IPv4, whole.changes).await.unwrap();
         });
         node
     }

@@ -1,5 +1,7 @@
 //! Two machines: `client` and `plain/outsider` run on the first, `web` on the second.
 
+#![expect(clippy::unwrap_used, reason = "a test that fails says where")]
+
 use std::{net::SocketAddr, time::Duration};
 
 use skep_dataplane::Namespace;
@@ -41,7 +43,7 @@ pub(crate) struct Site {
     pub(crate) service: SocketAddr,
     pub(crate) cluster: ControlPlane,
     pub(crate) machines: [Machine; 2],
-    _lan: Lan,
+    pub(crate) lan: Lan,
 }
 
 impl Site {
@@ -84,7 +86,7 @@ impl Site {
             service,
             cluster,
             machines,
-            _lan: lan,
+            lan,
         }
     }
 

@@ -1,5 +1,7 @@
 //! Both ends of connections, opened by the test in the network namespaces of its pods, and a recorder of packets.
 
+#![expect(clippy::unwrap_used, reason = "a test that fails says where")]
+
 use std::{
     fs::File,
     io::{self, Read, Write},
@@ -15,7 +17,7 @@ use nix::sys::socket::{
 use skep_dataplane::Namespace;
 
 /// The greeting of a server: its client's address, padded.
-const GREETING_BYTES: usize = 15;
+const GREETING_BYTES: usize = 39;
 
 const TIMEOUT: Duration = Duration::from_secs(30);
 
@@ -42,13 +44,13 @@ impl End {
     pub(crate) fn serve(&self, port: u16) {
         let listener = self
             .namespace
-            .run(|| TcpListener::bind(("0.0.0.0", port)))
+            .run(|| TcpListener::bind(("::", port)))
             .unwrap()
             .unwrap();
         thread::spawn(move || {
             while let Ok((mut stream, client)) = listener.accept() {
                 thread::spawn(move || {
-                    stream.write_all(format!("{:GREETING_BYTES$}", client.ip()).as_bytes())?;
+                    stream.write_all(format!("{:GREETING_BYTES$}", client.ip().to_canonical()).as_bytes())?;
                     io::copy(&mut &stream, &mut &stream)
                 });
             }
