@@ -55,9 +55,11 @@ has_grown() { [ "$(wc -l <"$1")" -gt "$(($2 + 2))" ]; }
 
 # The connections that were opened at the start still carry data, and each ping since then has its answer.
 check_traffic() {
-  local file
+  local file lost
   for file in /root/{direct,node-port,pings}; do eventually has_grown "$file" "$(wc -l <"$file")"; done
-  awk -F '[= ]' '/seq=/ { count++; if ($6 > last) last = $6 } END { exit count != last + 1 }' /root/pings || fail "$1: pings were lost"
+  # The last answers may still be on their way.
+  lost=$(awk -F '[= ]' '/seq=.*ttl/ { seen[$6]; if ($6 > last) last = $6 } END { for (n = 0; n < last - 9; n++) if (!(n in seen)) print n }' /root/pings | xargs)
+  [ -z "$lost" ] || fail "$1: pings were lost: $lost"
   say "$1: connections last, no ping is lost"
 }
 

@@ -117,7 +117,7 @@ impl NodeNetwork {
     }
 }
 
-/// The private key of a WireGuard device: any 32 random bytes, which the kernel clamps.
+/// The private key of a WireGuard device: any 32 random bytes.
 #[derive(Clone)]
 pub struct PrivateKey(pub [u8; 32]);
 

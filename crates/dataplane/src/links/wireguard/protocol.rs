@@ -80,10 +80,14 @@ impl Control {
         })
     }
 
-    /// The kernel leaves its sessions alone if both are as before.
+    /// The kernel leaves its sessions alone if both are as before. It compares the key with its own copy, which is clamped
+    /// (RFC 7748, section 5).
     pub(super) fn set_identity(&mut self, key: &PrivateKey, port: u16) -> Result<(), Refusal> {
+        let mut clamped = key.0;
+        clamped[0] &= 0b1111_1000;
+        clamped[31] = clamped[31] & 0b0111_1111 | 0b0100_0000;
         self.set(|attributes| {
-            attributes.put(device::PRIVATE_KEY, &key.0);
+            attributes.put(device::PRIVATE_KEY, &clamped);
             attributes.put(device::PORT, &port.to_ne_bytes());
         })
     }
