@@ -15,8 +15,8 @@ use super::{
     link::Link,
     mac, offload,
     requests::{
-        NewLink, SourceCheck, bring_up, change_device, remove_link, set_forwarding, set_forwarding_entry,
-        set_mtu, set_neighbour, unset_forwarding_entry, unset_neighbour,
+        NewLink, accept_any_way, bring_up, change_device, remove_link, set_forwarding_entry, set_mtu,
+        set_neighbour, unset_forwarding_entry, unset_neighbour,
     },
     routes::{self, unset_route, with_metric},
     set_route, socket,
@@ -308,6 +308,9 @@ fn set_source(socket: &mut Socket, node: &Node, device: u32) -> Result<(), Error
         settings.put(LOCAL, &source.octets());
     });
     socket.execute(change).doing(doing)?;
+    let mut messages = Messages::default();
+    accept_any_way(&mut messages, device, node.network.pods.address);
+    socket.execute(messages).doing(doing)?;
     // Forwarding entries cache their source address together with their route.
     settings::flush_route_cache()
 }
@@ -340,7 +343,6 @@ fn make_vxlan(socket: &mut Socket, node: &Node) -> Result<u32, Error> {
     set_source(socket, node, index)?;
     offload::turn_off(index).doing("turn off the checksum offload of the VXLAN device")?;
     let mut messages = Messages::default();
-    set_forwarding(&mut messages, index, SourceCheck::Loose);
     bring_up(&mut messages, index);
     socket.execute(messages).doing(doing)?;
     Ok(index)

@@ -156,6 +156,13 @@ pub(super) fn set_forwarding(messages: &mut Messages, index: u32, check: SourceC
     });
 }
 
+/// Lets a tunnel device accept packets whose answers leave by another one, as they do while routes move. The loose source check is
+/// strict on a device without an address (`__fib_validate_source` in the kernel), so the device gets the node's.
+pub(super) fn accept_any_way(messages: &mut Messages, device: u32, own: IpAddr) {
+    set_forwarding(messages, device, SourceCheck::Loose);
+    set_address(messages, device, own, true);
+}
+
 /// Adds an address to an interface. An address that does not leave the node has host scope, and is not used as a source for other
 /// destinations.
 pub(crate) fn set_address(messages: &mut Messages, device: u32, address: IpAddr, leaves_node: bool) {

@@ -17,7 +17,7 @@ use skep_network::{
 use self::protocol::{Control, FoundPeer, PeerChange};
 use super::{
     Link, gone_is_fine,
-    requests::{SourceCheck, bare_device, bring_up, remove_link, set_forwarding, set_mtu},
+    requests::{accept_any_way, bare_device, bring_up, remove_link, set_mtu},
     socket,
 };
 use crate::{
@@ -67,7 +67,7 @@ impl Devices {
         let mut control = Control::open(link.index).doing(&doing)?;
         control.set_identity(key, slot.port()).doing(&doing)?;
         if !link.is_up {
-            start(&mut socket, &link, &doing)?;
+            start(&mut socket, node, &link, &doing)?;
         }
         let (key, found) = control.read().doing(&doing)?;
         let asked = self.0.entry(slot).or_default();
@@ -109,11 +109,11 @@ fn find_or_create(socket: &mut Socket, name: &str) -> Result<Link, Error> {
     link.ok_or_else(|| Error::Gone(format!("interface {name}")))
 }
 
-/// Brings a device up, which binds its port. The source check is loose: in a transition, replies come by another device.
-fn start(socket: &mut Socket, link: &Link, doing: &str) -> Result<(), Error> {
+/// Brings a device up, which binds its port.
+fn start(socket: &mut Socket, node: &Node, link: &Link, doing: &str) -> Result<(), Error> {
     ipv6::disable(&link.name)?;
     let mut messages = Messages::default();
-    set_forwarding(&mut messages, link.index, SourceCheck::Loose);
+    accept_any_way(&mut messages, link.index, node.network.pods.address);
     bring_up(&mut messages, link.index);
     socket.execute(messages).doing(doing)
 }
