@@ -7,14 +7,14 @@ use skep_tests::{ControlPlane, Engine, Lan, Machine, SeededRng, WEB_V1, as_soon_
 
 use super::{Desk, WITHIN, assert_has, noise};
 
-/// Counts name lookups, and packets for addresses other than those of the LAN and the pods.
+/// Counts name lookups, and packets for addresses other than those of the LAN and the pods. The search for a silent server is a broadcast.
 const COUNTER: &str = "
 table inet outside {
   counter attempts {}
   chain count {
     type filter hook postrouting priority 0
     meta l4proto { tcp, udp } th dport 53 counter name attempts accept
-    oifname eth0 ip daddr != { 192.168.99.0/24, 10.200.0.0/16, 224.0.0.0/4 } counter name attempts
+    oifname eth0 ip daddr != { 192.168.99.0/24, 10.200.0.0/16, 224.0.0.0/4, 255.255.255.255 } counter name attempts
   }
 }
 ";
