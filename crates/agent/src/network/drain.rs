@@ -42,18 +42,28 @@ impl Network {
         drop(settled.wait_for(|settled| *settled >= revision).await);
     }
 
-    /// A revision in which no service sends new connections to this address; `None` while one does.
+    /// A revision in which no service sends new connections to this address or its IPv6 counterpart; `None` while one does.
     fn revision_without(&self, address: IpAddr) -> Option<u64> {
         let planner = self.planner();
         let facts = planner.facts();
-        let mut services = facts.services_with(address).peekable();
+        let addresses = Vec::from_iter(
+            facts
+                .ipv6()
+                .map(|prefix| prefix.address(address))
+                .into_iter()
+                .chain([address]),
+        );
+        let mut services = addresses
+            .iter()
+            .flat_map(|address| facts.services_with(*address))
+            .peekable();
         if services.peek().is_none() {
             return Some(0);
         }
         let endpoints = services
             .flat_map(|service| facts.slices(service))
             .flat_map(|slice: &Slice| &slice.endpoints);
-        let mut own = endpoints.filter(|endpoint| endpoint.address == address);
+        let mut own = endpoints.filter(|endpoint| addresses.contains(&endpoint.address));
         (!own.any(takes_connections)).then(|| *self.revisions.known.borrow())
     }
 }

@@ -5,7 +5,9 @@ mod webhook;
 use std::sync::Arc;
 
 use serde_json::{Value, json};
-use skep_api::{AlertPolicy, AlertPolicySpec, Kind, Object, ObjectKey, ObjectMeta, Pod, Time, convert};
+use skep_api::{
+    AlertPolicy, AlertPolicySpec, Ipv6Prefix, Kind, Object, ObjectKey, ObjectMeta, Pod, Time, convert,
+};
 use skep_proto::{AlertReport, AlertSettings, EventReport};
 use skep_state::State;
 
@@ -39,12 +41,18 @@ pub(crate) fn settings(replica: &Replica) -> Option<AlertSettings> {
         }))
     };
     let policies: Vec<_> = replica.view().list::<AlertPolicy>(None).map(reduced).collect();
+    let ipv4 = [
+        replica.settings.cluster_cidr,
+        replica.settings.services.cluster_ips,
+    ];
+    let ipv6 = Ipv6Prefix::of(replica.view().get(&Ipv6Prefix::key())).map(Ipv6Prefix::all);
     (!policies.is_empty()).then(|| AlertSettings {
         policies,
-        cluster_cidrs: vec![
-            replica.settings.cluster_cidr.to_string(),
-            replica.settings.services.cluster_ips.to_string(),
-        ],
+        cluster_cidrs: ipv4
+            .into_iter()
+            .chain(ipv6)
+            .map(|block| block.to_string())
+            .collect(),
     })
 }
 

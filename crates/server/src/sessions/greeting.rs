@@ -2,7 +2,7 @@
 
 use std::{sync::Arc, time::Duration};
 
-use skep_api::{AlertPolicy, Kind};
+use skep_api::{AlertPolicy, Ipv6Prefix, Kind};
 use skep_controllers::heartbeat;
 use skep_proto::Welcome;
 use tokio::sync::watch;
@@ -78,9 +78,9 @@ fn welcome(membership: &Membership) -> Welcome {
     }
 }
 
-/// Passes changes of the policies on until the server ends.
+/// Passes changes of the policies and of the cluster's addresses on until the server ends.
 pub(crate) async fn follow_policies(sessions: Arc<Sessions>) {
-    let (mut revisions, mut known) = (sessions.replica.revisions(), Vec::new());
+    let (mut revisions, mut known) = (sessions.replica.revisions(), (Vec::new(), None));
     let follow = async {
         loop {
             let versions = sessions
@@ -89,8 +89,12 @@ pub(crate) async fn follow_policies(sessions: Arc<Sessions>) {
                 .list::<AlertPolicy>(None)
                 .map(|one| one.metadata.resource_version.clone())
                 .collect::<Vec<_>>();
-            if versions != known {
-                known = versions;
+            let present = (
+                versions,
+                Ipv6Prefix::of(sessions.replica.view().get(&Ipv6Prefix::key())),
+            );
+            if present != known {
+                known = present;
                 sessions.greeting.refresh(&sessions.membership);
                 sessions.alerts.queues.prune(&sessions.replica.view());
             }
