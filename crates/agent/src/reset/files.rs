@@ -20,6 +20,7 @@ const AGENT: &[&str] = &[
     "programs",
     "gate",
     "ingress.",
+    "netd.",
     "agent.sock",
     "agent.new",
     "wireguard.",
