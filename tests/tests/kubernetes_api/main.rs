@@ -8,7 +8,7 @@ mod watchers;
 mod writes;
 
 use skep_tests::{
-    Cluster, ControlPlane,
+    Cluster, ControlPlane, Loopback,
     kubernetes::{KUBECTLS, Tool, in_repository},
 };
 
@@ -54,7 +54,10 @@ fn kube_apiserver_follows_the_same_rules_of_writes() {
 
 #[test]
 fn services_get_their_ip_families() {
-    let cluster = ControlPlane::on_loopback(1);
+    let mut cluster = ControlPlane::new();
+    // It leaves Services their usual range.
+    cluster.set_pod_cidr("10.244.0.0/16");
+    cluster.add_server(&Loopback, &[]);
     cluster.ok(&["ipv6", "on", "fd00:1::/64"]);
     Shell::new("kubectl", &cluster.config()).check("families.txt");
 }

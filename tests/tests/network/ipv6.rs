@@ -146,14 +146,15 @@ fn running_pods_gain_an_address(site: &Site) {
 }
 
 /// The addresses in the answer to a query of type AAAA end it.
-fn resolves(from: &End, name: &str, wanted: IpAddr) -> bool {
+fn resolves(site: &Site, name: &str, wanted: IpAddr) -> bool {
     let IpAddr::V6(wanted) = wanted else { return false };
     let mut query = vec![0, 1, 1, 0, 0, 1, 0, 0, 0, 0, 0, 0];
     for label in [name, "default", "svc", "cluster", "local"] {
         query.extend([&[label.len() as u8], label.as_bytes()].concat());
     }
     query.extend([0, 0, 28, 0, 1]);
-    let socket = from
+    let socket = site
+        .client
         .namespace
         .run(|| UdpSocket::bind("0.0.0.0:0"))
         .unwrap()
@@ -161,7 +162,7 @@ fn resolves(from: &End, name: &str, wanted: IpAddr) -> bool {
     socket.set_read_timeout(Some(SHORT)).unwrap();
     let mut answer = [0; 512];
     let received = socket
-        .send_to(&query, "10.96.0.10:53")
+        .send_to(&query, site.resolver)
         .and_then(|_| socket.recv(&mut answer));
     received.is_ok_and(|length| answer[..length].ends_with(&wanted.octets()))
 }
@@ -213,7 +214,7 @@ fn services_have_both_families(site: &Site) -> SocketAddr {
         ("headless", six(&site.web)),
     ] {
         until(&format!("{name} has an AAAA record"), || {
-            resolves(client, name, address)
+            resolves(site, name, address)
         });
     }
     web

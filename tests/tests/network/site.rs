@@ -41,6 +41,8 @@ pub(crate) struct Site {
     pub(crate) nodes: [End; 2],
     /// The Service of `web`'s echo server.
     pub(crate) service: SocketAddr,
+    /// Its address depends on the pod CIDR that the test has got.
+    pub(crate) resolver: SocketAddr,
     pub(crate) cluster: ControlPlane,
     pub(crate) machines: [Machine; 2],
     pub(crate) lan: Lan,
@@ -77,6 +79,14 @@ impl Site {
         web.serve(PERMISSIVE);
         let cluster_ip = cluster.ok(&["get", "service/web", "-o", "jsonpath={.spec.clusterIP}"]);
         let service = SocketAddr::new(cluster_ip.trim().parse().unwrap(), 7);
+        let dns = cluster.ok(&[
+            "get",
+            "-n",
+            "kube-system",
+            "service/kube-dns",
+            "-o",
+            "jsonpath={.spec.clusterIP}",
+        ]);
         until("the Service is reached", || client.echo(service).is_ok());
         Self {
             client,
@@ -84,6 +94,7 @@ impl Site {
             web,
             nodes,
             service,
+            resolver: SocketAddr::new(dns.trim().parse().unwrap(), 53),
             cluster,
             machines,
             lan,

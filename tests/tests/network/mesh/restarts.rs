@@ -2,7 +2,7 @@
 
 use std::{
     fs,
-    net::{Ipv4Addr, UdpSocket},
+    net::{Ipv4Addr, SocketAddr, UdpSocket},
     os::unix::fs::MetadataExt,
     sync::atomic::{AtomicBool, AtomicU32, Ordering::Relaxed},
     thread,
@@ -25,14 +25,14 @@ const QUERY: &[u8] =
     b"\0\x01\x01\0\0\x01\0\0\0\0\0\0\x03web\x07default\x03svc\x07cluster\x05local\0\0\x01\0\x01";
 
 /// No query is repeated, so a lost one counts.
-fn resolves(end: &End, service: [u8; 4]) -> bool {
+fn resolves(end: &End, resolver: SocketAddr, service: [u8; 4]) -> bool {
     let socket = end
         .namespace
         .run(|| UdpSocket::bind("0.0.0.0:0"))
         .unwrap()
         .unwrap();
     socket.set_read_timeout(Some(Duration::from_secs(20))).unwrap();
-    socket.connect("10.96.0.10:53").unwrap();
+    socket.connect(resolver).unwrap();
     let mut answer = [0; 512];
     let received = socket.send(QUERY).and_then(|_| socket.recv(&mut answer));
     received.is_ok_and(|length| answer[..length].ends_with(&service))
@@ -66,7 +66,7 @@ fn start_agent(site: &mut Site, node: usize) {
 }
 
 pub(crate) fn nothing_is_lost_when_agents_end_and_start(site: &mut Site) {
-    let (service, address) = (site.service, service_address(site));
+    let (service, resolver, address) = (site.service, site.resolver, service_address(site));
     let (client, web) = (site.client.clone(), site.web.clone());
     let mut open = client.echo(service).unwrap();
     let (rounds, lost, is_done) = (AtomicU32::new(0), AtomicU32::new(0), AtomicBool::new(false));
@@ -78,8 +78,8 @@ pub(crate) fn nothing_is_lost_when_agents_end_and_start(site: &mut Site) {
                 let passed = [
                     connects,
                     open.repeats("old"),
-                    resolves(&client, address),
-                    resolves(&web, address),
+                    resolves(&client, resolver, address),
+                    resolves(&web, resolver, address),
                 ];
                 if passed != [true; 4] {
                     println!("new connection, old connection, two look-ups: {passed:?}");
@@ -134,7 +134,7 @@ pub(crate) fn a_netd_that_crashes_is_started_again(site: &Site) {
         let _ = kill(Pid::from_raw(pid), Signal::SIGKILL);
     }
     until("names and mutual TLS are back", || {
-        resolves(&site.client, service_address(site)) && site.is_encrypted() == Some(true)
+        resolves(&site.client, site.resolver, service_address(site)) && site.is_encrypted() == Some(true)
     });
     site.wait_for_event(&format!("node/{}", site.cluster.agents[0].name), "skep netd");
 }
