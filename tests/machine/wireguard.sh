@@ -2,6 +2,7 @@
 # WireGuard between four nodes in network namespaces; this machine is the router between them, and c and d are behind NAT. Connections last
 # and no ping is lost while it is switched on, rotated and switched off, and the router sees no plain text while it is on.
 # seconds: 2400
+# program: wg
 . /story/lib.sh
 trap describe_all ERR
 server=192.168.1.1:7443 secret=for-pods-only
@@ -79,6 +80,34 @@ check_encrypted() {
     [ "$(stat -c %a /root/"$node"/wireguard.*)" = 600 ] || fail "$1: $node has not one key that only root reads"
   done
   say "$1: no plain text, also to nodes behind NAT"
+}
+
+# Prints the throughput from node b to node a through skep's tunnel and through one that is set up by hand, and that between their pods.
+compare_with_own_tunnel() {
+  local name number=0 speeds=() first server
+  for name in a b; do
+    /story/wg genkey | tee "/root/$name.key" | /story/wg pubkey >"/root/$name.public"
+    number=$((number + 1))
+    at "$name" sh -ec "ip link add own mtu 1440 type wireguard; /story/wg set own private-key /root/$name.key listen-port 51820
+      ip address add 172.29.0.$number/24 dev own; ip link set own up"
+  done
+  at a /story/wg set own peer "$(</root/b.public)" allowed-ips 172.29.0.2 endpoint 192.168.2.2:51820
+  at b /story/wg set own peer "$(</root/a.public)" allowed-ips 172.29.0.1
+  mkdir /root/www && head -c 16M /dev/zero >/root/www/huge
+  cp /root/www/huge "/proc/${pid[b]}/root/tmp/"
+  nsenter --net=/run/netns/b busybox httpd -f -p 8081 -h /root/www &
+  server=$! first=$(skep get node/b -o 'jsonpath={.spec.podCIDR}')
+  eventually at a curl -sfI http://172.29.0.2:8081/huge
+  speed() { "${@:2}" curl -sf -o /dev/null -w '%{speed_download}\n' "http://$1/huge"; }
+  for _ in {1..7}; do
+    speed 172.29.0.2:8081 at a >>/root/speed.0
+    speed "${first%/*}:8081" at a >>/root/speed.1
+    speed "${ip[b]}:8080" pod a >>/root/speed.2
+  done
+  for number in 0 1 2; do speeds+=("$(($(sort -n "/root/speed.$number" | sed -n 4p) / 1000))"); done
+  say "kB/s, medians: by hand ${speeds[0]}, skep between the nodes ${speeds[1]}, between their pods ${speeds[2]}"
+  kill "$server"
+  for name in a b; do at "$name" ip link del own; done
 }
 
 iptables -P FORWARD ACCEPT
@@ -185,3 +214,7 @@ done
 downloads a b
 eventually pings a b-6
 say "IPv6 is back in VXLAN"
+
+# Last, as a full tunnel drops pings.
+skep wireguard on
+compare_with_own_tunnel
