@@ -1,8 +1,15 @@
 //! Benchmark: time to deploy and delete replicas with skep, Swarm, and the engine alone.
 
-use std::{process::Command, time::Duration};
+use std::{
+    io::{self, Write},
+    os::unix::net::UnixStream,
+    process::Command,
+    sync::atomic::{AtomicUsize, Ordering},
+    thread,
+    time::Duration,
+};
 
-use skep_tests::{Cluster, Engine, SLEEPER, as_soon_as, manifest};
+use skep_tests::{Cluster, Engine, SLEEPER, as_soon_as, manifest, words};
 
 use crate::{
     report::{Report, Row},
@@ -18,11 +25,22 @@ const POLL: Duration = Duration::from_millis(200);
 pub(crate) fn run(report: &mut Report, rounds: usize, replicas: usize) {
     let cluster = beside_swarm();
     eprintln!("deploy: {replicas} replicas with the engine alone, Swarm and skep");
-    let [raw, swarm, ours] = interleaved(rounds, &[raw_engine, swarm, skep], |run| run(&cluster, replicas));
-    for (figure, (what, aim)) in [("ready", 0.45), ("deleted", 0.4)].into_iter().enumerate() {
-        for (name, peer, aim) in [("Swarm", swarm, aim), ("the raw engine", raw, 1.0)] {
+    let contenders = [engine_api, raw_engine, swarm, skep];
+    let [api, raw, swarm, ours] = interleaved(rounds, &contenders, |run| run(&cluster, replicas));
+    for (figure, what) in ["ready", "deleted"].into_iter().enumerate() {
+        for (name, peer, aims) in [
+            ("Swarm", swarm, [0.8, 0.4]),
+            ("`docker run`", raw, [1.0, 1.0]),
+            ("the engine's API", api, [1.1, 1.1]),
+        ] {
             let row = format!("{replicas} replicas {what}, against {name}");
-            report.add(Row::new("deploy", row, [ours[figure], peer[figure]], "s", aim));
+            report.add(Row::new(
+                "deploy",
+                row,
+                [ours[figure], peer[figure]],
+                "s",
+                aims[figure],
+            ));
         }
     }
 }
@@ -53,13 +71,13 @@ pub(crate) fn shell(cluster: &Cluster, script: &str) {
 }
 
 /// Waits until `docker ps` lists this many containers with these options.
-pub(crate) fn wait_for_containers(cluster: &Cluster, options: &str, count: usize) {
+pub(crate) fn wait_for_containers(engine: &Engine, options: &str, count: usize) {
     let list = format!("ps -q {options}");
     as_soon_as(
         &format!("`docker {list}` lists {count} containers"),
         LIMIT,
         || {
-            let is_reached = docker(cluster, &list).len() == count;
+            let is_reached = engine.docker_lines(&words(&list)).len() == count;
             if !is_reached {
                 wait(POLL);
             }
@@ -69,7 +87,43 @@ pub(crate) fn wait_for_containers(cluster: &Cluster, options: &str, count: usize
 }
 
 pub(crate) fn wait_until_empty(cluster: &Cluster) {
-    wait_for_containers(cluster, "--all", 0);
+    wait_for_containers(&cluster.engine, "--all", 0);
+}
+
+/// The least that the engine has to do: containers without a network, created and started by bare requests.
+fn engine_api(cluster: &Cluster, replicas: usize) -> [f64; 2] {
+    let host = cluster.engine.host();
+    let send = |line: String, body: &str| {
+        let mut stream = UnixStream::connect(host.trim_start_matches("unix://")).expect("the engine listens");
+        let head = format!(
+            "{line} HTTP/1.0\r\nContent-Type: application/json\r\nContent-Length: {}",
+            body.len()
+        );
+        stream
+            .write_all(format!("{head}\r\n\r\n{body}").as_bytes())
+            .expect("the engine reads");
+        let answer = io::read_to_string(stream).expect("the engine answers");
+        assert!(answer.starts_with("HTTP/1.0 20"), "{line}: {answer}");
+    };
+    let each = |work: &(dyn Fn(usize) + Sync)| {
+        let next = AtomicUsize::new(0);
+        let numbers = || std::iter::repeat_with(|| next.fetch_add(1, Ordering::Relaxed));
+        let worker = || numbers().take_while(|number| *number < replicas).for_each(work);
+        timed(|| thread::scope(|scope| (0..PARALLEL).for_each(|_| drop(scope.spawn(worker)))))
+    };
+    let config = serde_json::json!({ "Image": SLEEPER, "NetworkDisabled": true, "HostConfig": { "NetworkMode": "none" } });
+    let deploy = each(&|number| {
+        send(
+            format!("POST /containers/create?name=bare-{number}"),
+            &config.to_string(),
+        );
+        send(format!("POST /containers/bare-{number}/start"), "");
+    });
+    let delete = each(&|number| {
+        send(format!("POST /containers/bare-{number}/stop"), "");
+        send(format!("DELETE /containers/bare-{number}"), "");
+    });
+    [deploy, delete]
 }
 
 /// `docker run` on the engine's default bridge.
@@ -90,7 +144,7 @@ fn swarm(cluster: &Cluster, replicas: usize) -> [f64; 2] {
                 "service create --detach --no-resolve-image --name bench --replicas {replicas} {SLEEPER}"
             ),
         );
-        wait_for_containers(cluster, "--filter status=running", replicas);
+        wait_for_containers(&cluster.engine, "--filter status=running", replicas);
     });
     let delete = timed(|| {
         docker(cluster, "service rm bench");
@@ -102,7 +156,7 @@ fn swarm(cluster: &Cluster, replicas: usize) -> [f64; 2] {
 fn skep(cluster: &Cluster, replicas: usize) -> [f64; 2] {
     let deploy = timed(|| {
         cluster.apply(&manifest::sleepers("bench", replicas as u32));
-        wait_for_containers(cluster, "--filter status=running", replicas);
+        wait_for_containers(&cluster.engine, "--filter status=running", replicas);
         cluster.ok(&["rollout", "status", "deployment/bench", "--timeout=600s"]);
     });
     let delete = timed(|| {

@@ -12,6 +12,7 @@ mod images;
 mod metrics;
 mod network;
 mod objects;
+mod peers;
 mod process;
 mod report;
 mod rest;
@@ -35,6 +36,7 @@ const USAGE: &str = "usage: bench NAME... [--json] [--rounds N] [SIZE...]
   images     --nodes 10
   job        --pods 1000
   metrics    --nodes 5000 --pods 100000
+  peers      --pods 50
   rest       --pods 10000
   rollout    --pods 50
   scale      --objects 100000
@@ -85,6 +87,7 @@ fn benchmark(name: &str) -> Option<fn(&mut Report, Numbers)> {
         "ingress" => |report, n| network::ingress::run(report, n.rounds.unwrap_or(5)),
         "job" => |report, n| workloads::job(report, n.rounds.unwrap_or(1), n.pods.unwrap_or(1000)),
         "metrics" => |report, n| metrics::run(report, n.nodes.unwrap_or(5000), n.pods.unwrap_or(100_000)),
+        "peers" => |report, n| peers::run(report, n.rounds.unwrap_or(3), n.pods.unwrap_or(50)),
         "rest" => |report, n| rest::run(report, n.rounds.unwrap_or(5), n.pods.unwrap_or(10_000)),
         "rollout" => |report, n| workloads::rollout(report, n.rounds.unwrap_or(1), n.pods.unwrap_or(50)),
         "scale" => |report, n| scale::run(report, n.objects),

@@ -35,16 +35,19 @@ pub(crate) fn agent_mib(pid: u32, folder: &Path) -> f64 {
     resident_mib(pid) + started.map(|pid| status_mib(pid, "RssAnon:")).sum::<f64>()
 }
 
+/// Resident memory in MiB, with shared pages divided among their users; 0 for a process that has ended.
+pub(crate) fn proportional_mib(pid: u32) -> f64 {
+    let sums = fs::read_to_string(format!("/proc/{pid}/smaps_rollup")).unwrap_or_default();
+    field_mib(&sums, "Pss:").unwrap_or_default()
+}
+
 fn status_mib(pid: u32, field: &str) -> f64 {
     let status = fs::read_to_string(format!("/proc/{pid}/status")).expect("it runs");
-    let line = status
-        .lines()
-        .find_map(|line| line.strip_prefix(field))
-        .expect("the field");
-    let kib: f64 = line
-        .trim()
-        .trim_end_matches(" kB")
-        .parse()
-        .expect("a number of KiB");
-    kib / 1024.0
+    field_mib(&status, field).expect("a number of KiB")
+}
+
+fn field_mib(text: &str, field: &str) -> Option<f64> {
+    let line = text.lines().find_map(|line| line.strip_prefix(field))?;
+    let kib: f64 = line.trim().trim_end_matches(" kB").parse().ok()?;
+    Some(kib / 1024.0)
 }

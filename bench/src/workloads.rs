@@ -62,8 +62,8 @@ fn compare<const N: usize>(row: &str, rounds: usize, size: usize, contenders: [C
 }
 
 fn wait_until_replaced(cluster: &Cluster, replicas: usize) {
-    wait_for_containers(cluster, &format!("--filter ancestor={WEB_V2}"), replicas);
-    wait_for_containers(cluster, &format!("--filter ancestor={WEB_V1}"), 0);
+    wait_for_containers(&cluster.engine, &format!("--filter ancestor={WEB_V2}"), replicas);
+    wait_for_containers(&cluster.engine, &format!("--filter ancestor={WEB_V1}"), 0);
 }
 
 fn skep_rollout(cluster: &Cluster, replicas: usize) -> f64 {
@@ -95,7 +95,7 @@ fn swarm_rollout(cluster: &Cluster, replicas: usize) -> f64 {
         cluster,
         &format!("service create {options} --name bench --replicas {replicas} {WEB_V1}"),
     );
-    wait_for_containers(cluster, "--filter status=running", replicas);
+    wait_for_containers(&cluster.engine, "--filter status=running", replicas);
     let seconds = timed(|| {
         docker(
             cluster,
@@ -139,7 +139,7 @@ fn swarm_stack(cluster: &Cluster, services: usize) -> f64 {
         cluster
             .engine
             .docker_lines(&["stack", "deploy", "--resolve-image=never", "-c", &file, "bench"]);
-        wait_for_containers(cluster, "--filter health=healthy", services);
+        wait_for_containers(&cluster.engine, "--filter health=healthy", services);
     });
     // Docker 28 refuses to remove the network while tasks still end.
     as_soon_as("the stack is removed", LIMIT, || {
