@@ -47,7 +47,7 @@ impl Ipv6Prefix {
         Self(u128::from_be_bytes(octets))
     }
 
-    /// All its addresses.
+    /// The prefix as a /96 block.
     pub fn all(self) -> Cidr {
         Cidr {
             address: Ipv6Addr::from_bits(self.0).into(),
@@ -138,7 +138,7 @@ impl Service {
 }
 
 impl Pod {
-    /// Its address of this family.
+    /// The pod IP of this family in the status, if there is one.
     pub fn ip_of(&self, family: IpFamily) -> Option<&String> {
         let all = self.status.pod_ips.iter().map(|one| &one.ip);
         let mut all = [&self.status.pod_ip].into_iter().chain(all);

@@ -44,7 +44,7 @@ pub enum Order {
     Standing(Standing),
     /// The node's own credentials, which sign its heartbeats.
     Credentials(Certificate),
-    /// All certificates of proxies.
+    /// Replaces the certificates of the proxies for mutual TLS.
     Certificates(Vec<Certificate>),
     /// Takes over from a predecessor, and starts to serve.
     Begin,
@@ -94,7 +94,7 @@ pub struct Asker {
 pub struct MeshPod {
     /// Its uid.
     pub uid: String,
-    /// Its namespace.
+    /// The pod's namespace.
     pub namespace: String,
     /// Its name.
     pub name: String,
@@ -169,7 +169,7 @@ pub struct Event {
     pub subject: Subject,
     /// False for a normal event.
     pub is_warning: bool,
-    /// One word in camel case.
+    /// The event's reason, such as `Announced`.
     pub reason: String,
     /// The text.
     pub message: String,

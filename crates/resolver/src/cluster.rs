@@ -25,7 +25,7 @@ pub trait Cluster: Send + Sync + 'static {
 /// The pod that asks.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Client {
-    /// Its namespace.
+    /// The pod's namespace.
     pub namespace: String,
     /// Its name.
     pub pod: String,

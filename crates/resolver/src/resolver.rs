@@ -87,7 +87,7 @@ impl Resolver {
     /// Answers the queries that arrive at `place` on behalf of `client`. Requires a Tokio runtime.
     ///
     /// # Errors
-    /// Where the resolver cannot listen there.
+    /// If the sockets cannot be opened.
     pub fn serve(&self, client: Client, place: Place<'_>) -> Result<Serving, Error> {
         self.serve_at(client, self.open(place)?)
     }
@@ -95,7 +95,7 @@ impl Resolver {
     /// Opens the sockets for a client.
     ///
     /// # Errors
-    /// Where the resolver cannot listen there.
+    /// If the sockets cannot be opened.
     pub fn open(&self, place: Place<'_>) -> Result<Sockets, Error> {
         Sockets::open(place, self.address).map_err(|source| self.failed(source))
     }

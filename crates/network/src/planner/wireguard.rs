@@ -27,7 +27,7 @@ pub struct Observed {
 /// A WireGuard device of the node.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Device {
-    /// Which one it is.
+    /// The device's slot, which determines its name and port.
     pub slot: Slot,
     /// Its public key.
     pub key: WireguardKey,

@@ -94,7 +94,7 @@ impl Supervisor {
         let handles = Arc::clone(&self.handles);
         let has_ipv6 = handles.network.has_ipv6();
         if std::mem::replace(&mut self.has_ipv6, has_ipv6) != has_ipv6 && self.proxy.take().is_some() {
-            // It serves until its successor takes over.
+            // The dropped proxy keeps serving until the new one takes over its sockets.
             handles.ingress.resync();
         }
         match handles.network.look(|facts| handles.ingress.wanted(facts)) {
