@@ -46,10 +46,19 @@ pub(super) fn follow_ipv6(ctx: &Context<'_>, node: &mut Node) {
     };
     let prefix = Ipv6Prefix::of(ctx.state.get(&Ipv6Prefix::key()));
     let prefix = prefix.filter(|_| !node.metadata.annotations.contains_key(POD_NETWORK));
-    node.spec.pod_cidrs.truncate(1);
+    // A second block that a user has written stays while the cluster has no IPv6.
+    node.spec.pod_cidrs.retain(|text| !is_counterpart(text, block));
     if let Some(prefix) = prefix {
         node.spec.pod_cidrs = vec![block.to_string(), prefix.block(block).to_string()];
     }
+}
+
+/// True for the IPv6 counterpart of a block, with any prefix.
+fn is_counterpart(text: &str, block: Cidr) -> bool {
+    text.parse::<Cidr>().is_ok_and(|other| {
+        let prefix = format!("{}/96", other.address).parse::<Ipv6Prefix>();
+        prefix.is_ok_and(|prefix| prefix.block(block) == other)
+    })
 }
 
 /// The free block for each node that needs one, as an index into the cluster's range.
