@@ -33,6 +33,14 @@ pub(crate) async fn find(root: &Path) -> Vec<Gpu> {
     told.filter(|told| !told.is_empty()).unwrap_or(gpus)
 }
 
+/// The engine's runtime for GPUs.
+pub(super) const GPU_RUNTIME: &str = "nvidia";
+
+/// The runtime that containers with a GPU need on this machine: on a Jetson, the hook refuses to be called by the engine itself.
+pub(crate) fn gpu_runtime(root: &Path) -> Option<&'static str> {
+    root.join("etc/nv_tegra_release").exists().then_some(GPU_RUNTIME)
+}
+
 /// The hook with which the engine adds GPUs to containers, with or without the runtime `nvidia`.
 const HOOK: &str = "nvidia-container-runtime-hook";
 

@@ -17,6 +17,7 @@ pub(crate) use allocator::Devices;
 pub(crate) use cpus::CpuPolicy;
 pub use cpus::parse_cpu_list;
 pub use found::Gpu;
+pub(crate) use found::gpu_runtime;
 use found::paths_there;
 pub(crate) use ids::PodDevices;
 pub(crate) use ledger::Shortage;

@@ -23,9 +23,6 @@ const EVERY: Duration = Duration::from_secs(10);
 /// GPUs are checked less often than files: in one of this many rounds.
 const GPUS_EVERY: u32 = 30;
 
-/// The engine's runtime for GPUs.
-const GPU_RUNTIME: &str = "nvidia";
-
 /// Detects devices that appear or disappear.
 pub(crate) struct DeviceWatch {
     pub(crate) config: Arc<AgentConfig>,
@@ -71,7 +68,7 @@ pub(crate) async fn find_gpus(watch: &DeviceWatch, engine: &EngineInfo) -> bool 
         return false;
     }
     let gpus = found::find(&watch.config.system_root).await;
-    let has_runtime = engine.runtimes.iter().any(|name| name == GPU_RUNTIME);
+    let has_runtime = engine.runtimes.iter().any(|name| name == found::GPU_RUNTIME);
     if !has_runtime && !found::has_hook(&watch.config.system_root) {
         if watch.useless_gpus.swap(gpus.len(), Ordering::Relaxed) != gpus.len() && !gpus.is_empty() {
             let message = format!(

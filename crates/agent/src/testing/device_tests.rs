@@ -225,3 +225,28 @@ async fn a_container_sees_only_the_gpus_that_it_was_granted() {
     }
     agent.stop().await;
 }
+
+#[tokio::test]
+async fn on_a_jetson_a_gpu_needs_the_runtime_of_nvidia() {
+    let dir = tempfile::tempdir().unwrap();
+    let runtime = std::sync::Arc::new(FakeRuntime::new(&["web:v1"]));
+    let server = FakeServer::listen(&socket(&dir));
+    let mut config = config(&dir);
+    config.gpus.declared = Some(vec!["0".to_owned()]);
+    config.system_root = dir.path().join("root");
+    std::fs::create_dir_all(config.system_root.join("etc")).unwrap();
+    std::fs::write(config.system_root.join("etc/nv_tegra_release"), "# R36").unwrap();
+    let agent = Agent::start_with(config, &runtime);
+    let granted = asks("granted", &json!({ crate::config::GPU: "1" }));
+    server.until("a session stands", |told| told.sessions == 1).await;
+    server
+        .snapshot(&[node(), pod("plain").into(), granted.into()])
+        .await;
+    server.status(&uid("plain"), "it is ready", is_ready).await;
+    let names_runtime =
+        |status: &skep_api::PodStatus| format!("{status:?}").contains("no runtime for \\\"nvidia");
+    server
+        .status(&uid("granted"), "the engine lacks the runtime", names_runtime)
+        .await;
+    agent.stop().await;
+}

@@ -7,7 +7,7 @@ use skep_api::{Kind, Object, ObjectKey};
 use skep_sys::Locked;
 
 use super::{execute::Job, outcome::Problem};
-use crate::runtime::ContainerSpec;
+use crate::{devices::gpu_runtime, runtime::ContainerSpec};
 
 /// The waiting reason of a container whose runtime the node lacks.
 pub(super) const NO_RUNTIME: &str = "FailedCreatePodSandBox";
@@ -20,6 +20,11 @@ pub(super) async fn fit(job: &Job, name: &str, spec: &mut ContainerSpec) -> Resu
         Problem::new(NO_RUNTIME, message)
     };
     spec.runtime = handler(job).map_err(no_runtime)?;
+    if spec.runtime.is_empty() && !spec.gpus.is_empty() {
+        spec.runtime = gpu_runtime(&job.executor.config.system_root)
+            .unwrap_or_default()
+            .to_owned();
+    }
     for (kind, limits) in &mut spec.ulimits {
         if let Some(most) = ceiling(kind, limits[1].cast_unsigned()) {
             *limits = limits.map(|limit| limit.cast_unsigned().min(most).cast_signed());
