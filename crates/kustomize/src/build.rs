@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 use skep_api::Kind;
 
 use crate::{
-    BuildError, Step, each, folder::Folder, generate, kustomization::Kustomization, references,
+    BuildError, Step, each, fields, folder::Folder, generate, kustomization::Kustomization, references,
     resource::Resource, transform::transform,
 };
 
@@ -38,6 +38,11 @@ pub fn build(folder: &Path) -> Result<Vec<Value>, BuildError> {
             "name",
             &format!("{}-{}", resource.name(), generate::hash(&resource.document)),
         );
+    }
+    for resource in &mut resources {
+        if let Some(kind) = resource.built_in() {
+            fields::restore_booleans(&mut resource.document, kind, &[]);
+        }
     }
     let mut documents = references::resolve(&resources).map_err(|problem| folder.error(problem))?;
     documents.retain(|document| {
@@ -125,7 +130,7 @@ impl Builder {
             return Ok(resources);
         }
         let documents = folder
-            .documents(entry)
+            .objects(entry)
             .map_err(|problem| folder.error(format!("resources: {problem}")))?;
         let resources: Step<_> = documents.into_iter().map(Resource::new).collect();
         resources.map_err(|problem| folder.error(format!("resources: {entry}: {problem}")))

@@ -1,7 +1,7 @@
 //! Visits the fields of a document by dotted paths. A path passes through lists to each of their items.
 
 use serde_json::{Map, Value};
-use skep_api::Kind;
+use skep_api::{Kind, merge::is_boolean};
 
 use crate::kustomization::Pairs;
 
@@ -49,6 +49,28 @@ pub(crate) fn extend(value: &mut Value, path: &str, pairs: &Pairs) {
                 .iter()
                 .map(|(key, text)| (key.clone(), text.as_str().into())),
         );
+    }
+}
+
+/// Makes booleans of `yes`, `no` and the like in fields that take nothing else. kustomize leaves them as text, which servers refuse.
+pub(crate) fn restore_booleans(value: &mut Value, kind: Kind, path: &[&str]) {
+    match value {
+        Value::Array(items) => items
+            .iter_mut()
+            .for_each(|item| restore_booleans(item, kind, path)),
+        Value::Object(fields) => {
+            for (name, field) in fields {
+                restore_booleans(field, kind, &[path, &[name.as_str()]].concat());
+            }
+        }
+        Value::String(word) => {
+            let is_any = |words: [&str; 3]| words.iter().any(|one| word.eq_ignore_ascii_case(one));
+            let is_true = is_any(["y", "yes", "on"]);
+            if (is_true || is_any(["n", "no", "off"])) && is_boolean(kind, path) {
+                *value = is_true.into();
+            }
+        }
+        _ => {}
     }
 }
 

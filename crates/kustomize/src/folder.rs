@@ -74,9 +74,27 @@ impl Folder {
         Ok(text.trim_start_matches('\u{feff}').to_owned())
     }
 
+    /// The documents of a file with kustomize's own settings.
     pub(crate) fn documents(&self, name: &str) -> Step<Vec<Value>> {
         yaml::manifests(&self.text(name)?).map_err(|error| format!("{name}: {error}"))
     }
+
+    /// Those of a file with resources or patches.
+    pub(crate) fn objects(&self, name: &str) -> Step<Vec<Value>> {
+        objects(&self.text(name)?).map_err(|error| format!("{name}: {error}"))
+    }
+}
+
+/// kustomize reads a JSON patch as YAML 1.1, and objects in a way of its own.
+pub(crate) fn objects(text: &str) -> Step<Vec<Value>> {
+    let mut documents = yaml::manifests_as(text, yaml::Dialect::Kustomize);
+    if documents
+        .as_ref()
+        .is_ok_and(|documents| documents.iter().any(Value::is_array))
+    {
+        documents = yaml::manifests(text);
+    }
+    documents.map_err(|error| error.to_string())
 }
 
 fn canonical(path: &Path, as_written: &str) -> Step<PathBuf> {

@@ -117,6 +117,19 @@ pub(crate) struct Labels {
     pub(crate) pairs: Pairs,
     pub(crate) include_selectors: bool,
     pub(crate) include_templates: bool,
+    pub(crate) fields: Vec<FieldSpec>,
+}
+
+/// A further mapping that gets labels, in the resources that match; empty fields match all.
+#[derive(Debug, Default, Deserialize)]
+#[serde(default, deny_unknown_fields, rename_all = "camelCase")]
+pub(crate) struct FieldSpec {
+    pub(crate) group: String,
+    pub(crate) version: String,
+    pub(crate) kind: String,
+    /// Separated by slashes.
+    pub(crate) path: String,
+    pub(crate) create: bool,
 }
 
 /// The number of replicas of the workloads with a name.
@@ -183,6 +196,8 @@ impl Kustomization {
         let Ok([Value::Object(mut fields)]) = <[Value; 1]>::try_from(documents) else {
             return Err("should be one mapping, such as `resources: [app.yaml]`".to_owned());
         };
+        let nested = fields.iter_mut().filter(|(name, _)| !name.starts_with("common"));
+        nested.for_each(|(_, field)| drop_nulls(field));
         fields.retain(|name, value| {
             !value.is_null() && *value != json!([]) && !IGNORED.contains(&name.as_str())
         });
@@ -196,5 +211,20 @@ impl Kustomization {
             Self::deserialize(json!({ name: value })).map_err(|error| format!("{name}: {error}"))?;
         }
         Self::deserialize(Value::Object(fields)).map_err(|error| error.to_string())
+    }
+}
+
+/// A key without a value counts as absent, in settings at any depth.
+fn drop_nulls(value: &mut Value) {
+    match value {
+        Value::Object(fields) => {
+            fields.retain(|_, field| !field.is_null());
+            // A label or annotation without a value stays an error.
+            let is_pairs = |name: &str| ["pairs", "labels", "annotations"].contains(&name);
+            let nested = fields.iter_mut().filter(|(name, _)| !is_pairs(name));
+            nested.for_each(|(_, field)| drop_nulls(field));
+        }
+        Value::Array(items) => items.iter_mut().for_each(drop_nulls),
+        _ => {}
     }
 }

@@ -5,7 +5,7 @@ use skep_api::Kind;
 
 use crate::{
     fields::{extend, templates, visit},
-    kustomization::{Labels, Pairs},
+    kustomization::{FieldSpec, Labels, Pairs},
     resource::Resource,
 };
 
@@ -22,8 +22,18 @@ pub(crate) fn annotate(resource: &mut Resource, pairs: &Pairs) {
 
 pub(crate) fn label(resource: &mut Resource, labels: &Labels) {
     let (kind, pairs) = (resource.built_in(), &labels.pairs);
+    let (group, version) = resource.group_version();
+    let fits = |wanted: &str, own: &str| wanted.is_empty() || wanted == own;
+    let matches = |field: &&FieldSpec| {
+        fits(&field.group, group) && fits(&field.version, version) && fits(&field.kind, resource.kind())
+    };
+    let further = Vec::from_iter(labels.fields.iter().filter(matches));
     let document = &mut resource.document;
     extend(document, "metadata.labels", pairs);
+    for field in further {
+        let path = Vec::from_iter(field.path.split('/').filter(|name| !name.is_empty()));
+        label_field(document, &path, field.create, pairs);
+    }
     if labels.include_templates || labels.include_selectors {
         for template in templates(kind) {
             extend(document, &format!("{template}.metadata.labels"), pairs);
@@ -36,6 +46,29 @@ pub(crate) fn label(resource: &mut Resource, labels: &Labels) {
     }
     if let Some(kind) = kind.filter(|_| labels.include_selectors) {
         label_selectors(document, kind, pairs);
+    }
+}
+
+/// A path passes through lists; `name[]` marks one, which is not created.
+fn label_field(value: &mut Value, path: &[&str], create: bool, pairs: &Pairs) {
+    match (value, path) {
+        (Value::Array(items), _) => items
+            .iter_mut()
+            .for_each(|item| label_field(item, path, create, pairs)),
+        (value, []) => extend(value, "", pairs),
+        (Value::Object(fields), [name, rest @ ..]) => {
+            let list = name.strip_suffix("[]");
+            if create && list.is_none() && fields.get(*name).is_none_or(Value::is_null) {
+                fields.insert((*name).to_owned(), serde_json::json!({}));
+            }
+            if let Some(field) = fields
+                .get_mut(list.unwrap_or(name))
+                .filter(|field| !field.is_null())
+            {
+                label_field(field, rest, create, pairs);
+            }
+        }
+        _ => {}
     }
 }
 

@@ -2,11 +2,17 @@
 //! `$patch: delete` removes a mapping instead of emptying it.
 
 use serde_json::{Map, Value};
-use skep_api::{Kind, merge::list_key};
+use skep_api::{
+    Kind,
+    merge::{is_set, list_key},
+};
 
 use crate::{Step, fields::text};
 
 const DIRECTIVE: &str = "$patch";
+
+/// Ports with one number, and spread constraints with one topology, differ if both state one of these fields.
+const SECOND_KEYS: [&str; 2] = ["protocol", "whenUnsatisfiable"];
 
 /// Lists are merged by key in built-in kinds, and replaced in others.
 pub(crate) fn merge(document: &mut Value, patch: &Value, kind: Option<Kind>) -> Step {
@@ -41,12 +47,14 @@ fn merged(current: Value, patch: &Value, kind: Option<Kind>, path: &[&str]) -> S
 
 fn merged_list(current: Value, patch: &[Value], kind: Option<Kind>, path: &[&str]) -> Step<Vec<Value>> {
     let changes = patch.iter().filter(|item| !is_directive(item));
-    let Some(key) = kind.and_then(|kind| list_key(kind, path)) else {
-        return Ok(changes.cloned().collect());
-    };
     let mut rest = match current {
         Value::Array(items) if list_directive(patch) != "replace" => items,
         _ => Vec::new(),
+    };
+    let Some(key) = kind.and_then(|kind| list_key(kind, path)) else {
+        let is_united = kind.is_some_and(|kind| is_set(kind, path));
+        rest.retain(|item| is_united && !patch.contains(item));
+        return Ok(changes.cloned().chain(rest).collect());
     };
     let mut items = Vec::new();
     for change in changes {
@@ -58,18 +66,27 @@ fn merged_list(current: Value, patch: &[Value], kind: Option<Kind>, path: &[&str
         }
         let position = rest.iter().position(|item| is_same(item, change, key));
         let before = position.map(|index| rest.remove(index)).unwrap_or_default();
-        if !deletes(change) {
-            items.push(merged(before, change, kind, path)?);
+        if deletes(change) {
+            continue;
+        }
+        let item = merged(before, change, kind, path)?;
+        // An item that a patch names by two keys keeps its place.
+        match position.filter(|_| SECOND_KEYS.iter().any(|name| change.get(name).is_some())) {
+            Some(index) => rest.insert(index, item),
+            None => items.push(item),
         }
     }
     items.extend(rest);
     Ok(items)
 }
 
-/// Ports with one number differ if both state their protocols.
 fn is_same(item: &Value, change: &Value, key: &str) -> bool {
-    let protocols = item.get("protocol").zip(change.get("protocol"));
-    item[key] == change[key] && protocols.is_none_or(|(one, other)| one == other)
+    let agree = |name| {
+        item.get(name)
+            .zip(change.get(name))
+            .is_none_or(|(one, other)| one == other)
+    };
+    item[key] == change[key] && SECOND_KEYS.into_iter().all(agree)
 }
 
 /// An item that consists of a directive applies to its whole list.

@@ -4,7 +4,7 @@ use std::mem;
 
 use serde::Deserialize;
 use serde_json::Value;
-use skep_api::{merge::json_patch::Budget, yaml};
+use skep_api::merge::json_patch::Budget;
 
 use crate::{
     Step, fields,
@@ -33,8 +33,8 @@ pub(crate) fn legacy(entry: &str) -> Patch {
 pub(crate) fn apply(patch: &Patch, folder: &Folder, resources: &mut Vec<Resource>) -> Step {
     let documents = match (patch.path.as_str(), patch.patch.as_str()) {
         ("", "") => return Err("needs `path` or `patch`".to_owned()),
-        ("", inline) => yaml::manifests(inline).map_err(|error| error.to_string())?,
-        (path, "") => folder.documents(path)?,
+        ("", inline) => crate::folder::objects(inline)?,
+        (path, "") => folder.objects(path)?,
         _ => return Err("has both `path` and `patch`: keep one of them".to_owned()),
     };
     let target = patch.target.as_ref().map(Matcher::new).transpose()?;

@@ -17,6 +17,13 @@ const DEFAULT_PATH: &str = "metadata.name";
 /// The most segments of a field path.
 const SEGMENTS_MAX: usize = 64;
 
+/// Why a field is looked for. In the path of a target, `[name=VALUE]` is a regular expression, which may match a part.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Purpose {
+    Read,
+    Write { create: bool },
+}
+
 pub(crate) fn apply(replacement: &Replacement, folder: &Folder, resources: &mut [Resource]) -> Step {
     let path = &replacement.path;
     if path.is_empty() {
@@ -64,7 +71,7 @@ fn read(source: &Source, resources: &mut [Resource]) -> Step<Value> {
         return Err(format!("matches {} resources, should match one", found.len()));
     };
     let path = source.field_path.as_deref().unwrap_or(DEFAULT_PATH);
-    let value = locate(&mut resource.document, path, false)?[0].clone();
+    let value = locate(&mut resource.document, path, Purpose::Read)?[0].clone();
     let FieldOptions { delimiter, index, .. } = &source.options;
     if delimiter.is_empty() {
         return Ok(value);
@@ -86,7 +93,13 @@ fn write(value: &Value, target: &Target, resources: &mut [Resource]) -> Step {
         let default = target.field_paths.is_empty().then_some(DEFAULT_PATH);
         resource.edit(|document| {
             for path in target.field_paths.iter().map(String::as_str).chain(default) {
-                for field in locate(document, path, target.options.create)? {
+                for field in locate(
+                    document,
+                    path,
+                    Purpose::Write {
+                        create: target.options.create,
+                    },
+                )? {
                     *field = replaced(field, value, &target.options);
                 }
             }
@@ -121,7 +134,7 @@ fn replaced(field: &Value, value: &Value, options: &FieldOptions) -> Value {
 }
 
 /// The fields at a path such as `spec.containers.[name=web].args.0`; at least one.
-fn locate<'a>(document: &'a mut Value, path: &str, create: bool) -> Step<Vec<&'a mut Value>> {
+fn locate<'a>(document: &'a mut Value, path: &str, purpose: Purpose) -> Step<Vec<&'a mut Value>> {
     let segments = segments(path);
     if segments.len() > SEGMENTS_MAX {
         return Err(format!("a field path may have {SEGMENTS_MAX} segments"));
@@ -130,7 +143,7 @@ fn locate<'a>(document: &'a mut Value, path: &str, create: bool) -> Step<Vec<&'a
     for segment in &segments {
         found = found
             .into_iter()
-            .flat_map(|value| children(value, segment, create))
+            .flat_map(|value| children(value, segment, purpose))
             .collect();
     }
     if found.is_empty() {
@@ -153,7 +166,8 @@ fn segments(path: &str) -> Vec<String> {
     segments
 }
 
-fn children<'a>(value: &'a mut Value, segment: &str, create: bool) -> Vec<&'a mut Value> {
+fn children<'a>(value: &'a mut Value, segment: &str, purpose: Purpose) -> Vec<&'a mut Value> {
+    let create = purpose == Purpose::Write { create: true };
     let bracketed = segment.strip_prefix('[').and_then(|rest| rest.strip_suffix(']'));
     let (filter, index) = (
         bracketed.and_then(|inner| inner.split_once('=')),
@@ -175,7 +189,17 @@ fn children<'a>(value: &'a mut Value, segment: &str, create: bool) -> Vec<&'a mu
             fields.get_mut(name).into_iter().collect()
         }
         (Value::Array(items), Some((key, wanted)), _) => {
-            let fits = |item: &Value| show(if key.is_empty() { item } else { &item[key] }) == wanted;
+            let pattern = regex_lite::Regex::new(wanted)
+                .ok()
+                .filter(|_| purpose != Purpose::Read);
+            let fits = |item: &Value| {
+                let own = if key.is_empty() { item } else { &item[key] };
+                let text = show(own);
+                !own.is_null()
+                    && pattern
+                        .as_ref()
+                        .map_or(text == wanted, |pattern| pattern.is_match(&text))
+            };
             if create && !items.iter().any(fits) {
                 items.push(if key.is_empty() {
                     json!(wanted)

@@ -23,6 +23,7 @@ pub(crate) fn transform(file: &Kustomization, folder: &Folder, resources: &mut V
         pairs: file.common_labels.clone(),
         include_selectors: true,
         include_templates: true,
+        fields: Vec::new(),
     };
     for resource in resources.iter_mut() {
         if !file.namespace.is_empty() {

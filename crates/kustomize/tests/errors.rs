@@ -78,3 +78,17 @@ fn each_problem_names_its_field() {
         replacements[0]: source: data.x does not exist
     "#]].assert_eq(&problems.map(|text| build(text).unwrap_err() + "\n").concat());
 }
+
+#[test]
+fn a_word_for_a_boolean_is_one_only_where_the_field_takes_nothing_else() {
+    let folder = tempfile::tempdir().unwrap();
+    let pod = "{apiVersion: v1, kind: Pod, metadata: {name: a}, spec: {hostNetwork: yes, hostname: no, containers: [{name: a, tty: off}]}}";
+    std::fs::write(folder.path().join("pod.yaml"), pod).unwrap();
+    std::fs::write(folder.path().join("kustomization.yaml"), "resources: [pod.yaml]").unwrap();
+    let spec = &skep_kustomize::build(folder.path()).unwrap()[0]["spec"];
+    let expected = r#"{"containers":[{"name":"a","tty":false}],"hostNetwork":true,"hostname":"no"}"#;
+    assert_eq!(
+        *spec,
+        serde_json::from_str::<serde_json::Value>(expected).unwrap()
+    );
+}

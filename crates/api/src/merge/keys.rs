@@ -102,13 +102,28 @@ pub(super) fn rename_aliases(value: &mut Value, shape: &Struct) {
 
 /// The field by which a strategic merge matches the items of the list at `path`, such as `["spec", "containers"]`.
 pub fn list_key(kind: crate::Kind, path: &[&str]) -> Option<&'static str> {
-    let (list, parents) = path.split_last()?;
+    match field_at(kind, path)?.markers.list {
+        ListMerge::ByKey(key) => Some(key),
+        ListMerge::Replace | ListMerge::Set => None,
+    }
+}
+
+/// True if a strategic merge unites the scalar items of the list at `path`.
+pub fn is_set(kind: crate::Kind, path: &[&str]) -> bool {
+    field_at(kind, path).is_some_and(|field| matches!(field.markers.list, ListMerge::Set))
+}
+
+/// True if the field at `path` takes a boolean and nothing else.
+pub fn is_boolean(kind: crate::Kind, path: &[&str]) -> bool {
+    field_at(kind, path).is_some_and(|field| matches!(field.shape, Shape::Boolean))
+}
+
+/// The field of a kind at a path that leaves out the indexes of lists.
+fn field_at(kind: crate::Kind, path: &[&str]) -> Option<&'static Field> {
+    let (name, parents) = path.split_last()?;
     let root = crate::schema::of(kind);
     let shape = parents
         .iter()
         .try_fold(root, |shape, name| inner(Some(shape), name))?;
-    match markers(Some(shape), list).list {
-        ListMerge::ByKey(key) => Some(key),
-        ListMerge::Replace | ListMerge::Set => None,
-    }
+    shape.fields.get(*name)
 }

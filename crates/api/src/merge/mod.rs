@@ -10,7 +10,12 @@ mod three_way;
 
 use serde_json::{Map, Value};
 
-pub use self::{keys::list_key, remains::drop_remains, strategic::strategic, three_way::three_way};
+pub use self::{
+    keys::{is_boolean, is_set, list_key},
+    remains::drop_remains,
+    strategic::strategic,
+    three_way::three_way,
+};
 
 /// The annotation with the document last applied.
 pub const LAST_APPLIED: &str = "kubectl.kubernetes.io/last-applied-configuration";

@@ -2,6 +2,7 @@
 //!
 //! As in Kubernetes, YAML 1.1 is understood: `0644` is octal, and `yes`, `no`, `on`, `off` are booleans.
 
+mod annotations;
 mod document;
 mod text;
 
@@ -28,6 +29,15 @@ pub struct YamlError {
     pub message: String,
 }
 
+/// How scalars without quotes are read.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Dialect {
+    /// YAML 1.1.
+    Kubernetes,
+    /// `yes`, `no`, `on` and `off` are text, and so is each of an object's own annotations, as it is written.
+    Kustomize,
+}
+
 /// Parses all documents of a text, YAML (separated by `---`) or JSON (concatenated).
 ///
 /// Empty documents are left out, and lists (`kind: List`) are replaced by their items.
@@ -35,10 +45,14 @@ pub struct YamlError {
 /// # Errors
 /// If the text is malformed, has a duplicate key, or exceeds the limits on nesting and size.
 pub fn documents(text: &str) -> Result<Vec<Value>, YamlError> {
+    parse(text, Dialect::Kubernetes)
+}
+
+fn parse(text: &str, dialect: Dialect) -> Result<Vec<Value>, YamlError> {
     let text = without_marks(text);
     let documents = match json_documents(&text) {
         Some(documents) => documents?,
-        None => yaml_documents(&text)?,
+        None => yaml_documents(&text, dialect)?,
     };
     let mut all = Vec::new();
     for Document(value) in documents {
@@ -52,7 +66,15 @@ pub fn documents(text: &str) -> Result<Vec<Value>, YamlError> {
 /// # Errors
 /// As [`documents`], and for comments in JSON, and for characters that look like blanks but are not.
 pub fn manifests(text: &str) -> Result<Vec<Value>, YamlError> {
-    let documents = documents(text)?;
+    manifests_as(text, Dialect::Kubernetes)
+}
+
+/// As [`manifests`], in another program's reading.
+///
+/// # Errors
+/// As [`manifests`].
+pub fn manifests_as(text: &str, dialect: Dialect) -> Result<Vec<Value>, YamlError> {
+    let documents = parse(text, dialect)?;
     for (index, document) in documents.iter().enumerate() {
         if let Some(message) = strange_key(document) {
             return Err(YamlError {
@@ -76,13 +98,18 @@ pub fn to_string(value: &Value) -> String {
     text.expect("documents hold nothing that YAML cannot hold")
 }
 
-fn yaml_documents(text: &str) -> Result<Vec<Document>, YamlError> {
+fn yaml_documents(text: &str, dialect: Dialect) -> Result<Vec<Document>, YamlError> {
     let options = serde_saphyr::options! {
         duplicate_keys: DuplicateKeyPolicy::Error,
         legacy_octal_numbers: true,
+        strict_booleans: dialect == Dialect::Kustomize,
         with_snippet: false,
     };
-    serde_saphyr::from_multiple_with_options(text, options).map_err(|error| {
+    let mut parsed = serde_saphyr::from_multiple_with_options(text, options);
+    if let (Ok(documents), Dialect::Kustomize) = (&mut parsed, dialect) {
+        annotations::as_written(text, documents);
+    }
+    parsed.map_err(|error| {
         let place = error.location();
         let number = |number: u64| usize::try_from(number).unwrap_or(0);
         let line = place.map_or(0, |place| number(place.line()));

@@ -23,8 +23,13 @@ fn documents(text: &str) -> Vec<Value> {
 #[test]
 fn kustomizations_give_the_same_objects_as_with_kubectl() {
     let cluster = ControlPlane::on_loopback(1);
+    cluster.apply(
+        "{apiVersion: apiextensions.k8s.io/v1, kind: CustomResourceDefinition, metadata: {name: widgets.example.com}, spec: {group: example.com, \
+         scope: Namespaced, names: {kind: Widget, plural: widgets}, versions: [{name: v1, served: true, storage: true, \
+         schema: {openAPIV3Schema: {type: object, x-kubernetes-preserve-unknown-fields: true}}}]}}",
+    );
     let kubectl = Tool::new("kubectl", &cluster.config());
-    for name in ["base", "production", "staging", "both"] {
+    for name in ["base", "production", "staging", "both", "quirks"] {
         let folder = in_repository("tests/kustomize").join(name).display().to_string();
         let theirs = documents(&kubectl.ok(&["kustomize", &folder]));
         let ours = documents(&cluster.ok(&["create", "-k", &folder, "--dry-run=client", "-o", "json"]));
