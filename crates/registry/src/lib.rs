@@ -24,7 +24,7 @@ pub use engine::{Engine, EngineImage};
 pub use error::{Error, Result};
 pub use manifest::{Descriptor, MANIFEST_BYTES_MAX, Manifest};
 pub use platform::Platform;
-pub use remote::{Auth, Credentials, Remote, pull_credentials};
+pub use remote::{Auth, Credentials, IDENTITY_TOKEN, ManifestCache, Remote, pull_credentials};
 pub use skep_api::image::{Digest, Reference};
 pub use source::{
     BlobState, Sink, Source, attached_to, attachment, fetch_manifest, platform_manifest, read_blob,

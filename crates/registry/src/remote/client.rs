@@ -15,7 +15,7 @@ use skep_http::url::is_loopback;
 use skep_sys::Locked;
 
 use super::{
-    Auth,
+    Auth, ManifestCache,
     challenge::Challenge,
     connect::{parse_url, resolve, send, send_bytes},
 };
@@ -37,6 +37,7 @@ pub struct Remote {
     schemes: Cache,
     /// Values of the `Authorization` header, by repository and actions.
     tokens: Cache,
+    pub(super) manifests: ManifestCache,
     has_sent_credentials: Arc<AtomicBool>,
 }
 
@@ -61,6 +62,7 @@ impl Remote {
             insecure: false,
             schemes: Cache::default(),
             tokens: Cache::default(),
+            manifests: ManifestCache::default(),
             has_sent_credentials: Arc::default(),
         }
     }
@@ -69,6 +71,12 @@ impl Remote {
     #[must_use]
     pub fn insecure(self, insecure: bool) -> Self {
         Self { insecure, ..self }
+    }
+
+    /// Shares the manifests that other clients have read.
+    #[must_use]
+    pub fn with_manifests(self, manifests: ManifestCache) -> Self {
+        Self { manifests, ..self }
     }
 
     /// False as long as everything that this client has read is public.
@@ -176,6 +184,13 @@ impl<'a> Call<'a> {
             actions: "pull",
             headers: Vec::new(),
             body: Bytes::new(),
+        }
+    }
+
+    pub(super) fn head(image: &'a Reference, path: String) -> Self {
+        Self {
+            method: Method::HEAD,
+            ..Self::pull(image, path)
         }
     }
 

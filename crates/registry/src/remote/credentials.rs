@@ -9,7 +9,7 @@ use skep_api::{DOCKER_CONFIG_JSON_SECRET, Secret, image::DEFAULT_REGISTRY};
 use crate::{Reference, Result};
 
 /// The user name by which Docker marks a password as an OAuth refresh token.
-pub(super) const IDENTITY_TOKEN: &str = "<token>";
+pub const IDENTITY_TOKEN: &str = "<token>";
 
 /// How a [`Remote`](crate::Remote) authenticates.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

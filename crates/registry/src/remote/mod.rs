@@ -5,6 +5,7 @@ mod client;
 mod connect;
 mod credentials;
 mod helper;
+mod manifests;
 
 use async_trait::async_trait;
 use http::{Method, StatusCode};
@@ -12,7 +13,8 @@ use http::{Method, StatusCode};
 use self::{client::Call, connect::resolve};
 pub use self::{
     client::Remote,
-    credentials::{Auth, Credentials, pull_credentials},
+    credentials::{Auth, Credentials, IDENTITY_TOKEN, pull_credentials},
+    manifests::ManifestCache,
 };
 use crate::{
     BlobState, ByteStream, Descriptor, Digest, Error, MANIFEST_BYTES_MAX, Manifest, Reference, Result, Sink,
@@ -25,6 +27,18 @@ use crate::{
 };
 
 impl Remote {
+    /// False also for a refusal: the answer to a GET says why.
+    async fn is_current(&self, image: &Reference, path: &str, digest: Digest) -> Result<bool> {
+        let call = Call::head(image, path.to_owned()).header("accept", media_type::MANIFESTS.join(", "));
+        match self.call(&call).await {
+            Ok(response) => {
+                Ok(header(response.headers(), "docker-content-digest") == Some(&digest.to_string()))
+            }
+            Err(error @ Error::Unavailable(_)) => Err(error),
+            Err(_) => Ok(false),
+        }
+    }
+
     async fn document(&self, image: &Reference, path: String) -> Result<Manifest> {
         let call = Call::pull(image, path).header("accept", media_type::MANIFESTS.join(", "));
         let content = self.call(&call).await?.into_body();
@@ -42,8 +56,15 @@ impl Remote {
 #[async_trait]
 impl Source for Remote {
     async fn manifest(&self, image: &Reference) -> Result<Manifest> {
-        self.document(image, format!("manifests/{}", image.version()))
-            .await
+        let path = format!("manifests/{}", image.version());
+        if let Some((digest, bytes)) = self.manifests.get(image)
+            && self.is_current(image, &path, digest).await?
+        {
+            return Manifest::parse(bytes);
+        }
+        let manifest = self.document(image, path).await?;
+        self.manifests.insert(image, &manifest);
+        Ok(manifest)
     }
 
     async fn blob(&self, image: &Reference, blob: &Descriptor, offset: u64) -> Result<ByteStream> {

@@ -71,6 +71,52 @@ async fn expired_tokens_are_replaced_and_not_sent_to_the_storage() {
 }
 
 #[tokio::test]
+async fn an_unchanged_tag_costs_no_pull() {
+    let index = |version: usize| {
+        format!(r#"{{"schemaVersion": 2, "manifests": [], "annotations": {{"v": "{version}"}}}}"#)
+    };
+    let (methods, seen) = std::sync::mpsc::channel();
+    // The tag moves before the third request, and the fifth is refused.
+    let mut count = 0;
+    let registry = scripted(move |head| {
+        if !head.contains("/manifests/") {
+            return "200 \r\n\r\n".to_owned();
+        }
+        count += 1;
+        methods.send(head[..4].trim().to_owned()).unwrap();
+        let body = index(usize::from(count >= 3));
+        match count {
+            5.. => "403 \r\n\r\n".to_owned(),
+            _ if head.starts_with("HEAD") => format!(
+                "200 \r\ndocker-content-digest: {}\r\n\r\n",
+                digest_of(body.as_bytes())
+            ),
+            _ => format!("200 \r\n\r\n{body}"),
+        }
+    })
+    .await;
+    let (cache, image) = (
+        skep_registry::ManifestCache::default(),
+        name(&format!("{registry}/web:latest")),
+    );
+    let read = async || {
+        fetch_manifest(
+            &Remote::new(Auth::Anonymous).with_manifests(cache.clone()),
+            &image,
+        )
+        .await
+    };
+    for version in [0, 0, 1] {
+        assert_eq!(read().await.unwrap().bytes, index(version));
+    }
+    assert!(matches!(read().await, Err(Error::Denied(_))));
+    assert_eq!(
+        Vec::from_iter(seen.try_iter()),
+        ["GET", "HEAD", "HEAD", "GET", "HEAD", "GET"]
+    );
+}
+
+#[tokio::test]
 async fn a_blob_resumes_whether_or_not_the_registry_honours_ranges() {
     for answer in ["200 \r\n\r\nabcdef", "206 \r\n\r\nef"] {
         let registry = scripted(|_| answer.to_owned()).await;

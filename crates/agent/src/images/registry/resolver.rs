@@ -3,19 +3,22 @@
 //! The store's names are the cache. They hold only images that anybody may run, so for a private image the registry checks
 //! the credentials of every pull.
 
-use std::time::Duration;
+use std::{sync::LazyLock, time::Duration};
 
 use async_trait::async_trait;
 use skep_exchange::Node;
 use skep_registry::{
-    Auth, ByteStream, Descriptor, Digest, Error, Manifest, Reference, Remote, Result, Sink, Source,
-    attached_to, attachment, fetch_manifest,
+    Auth, ByteStream, Descriptor, Digest, Error, Manifest, ManifestCache, Reference, Remote, Result, Sink,
+    Source, attached_to, attachment, fetch_manifest,
 };
 
 use crate::blocking::blocking;
 
 /// A server that takes longer for a name counts as unreachable.
 const CATALOG_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// Shared by all pulls, so that checking an unchanged tag spends nothing of a registry's quota.
+static MANIFESTS: LazyLock<ManifestCache> = LazyLock::new(ManifestCache::default);
 
 /// The images that one identity may read.
 pub(super) struct Resolver {
@@ -50,7 +53,7 @@ impl Resolver {
     pub(super) fn new(node: Node, auth: Auth) -> Self {
         Self {
             node,
-            remote: Remote::new(auth),
+            remote: Remote::new(auth).with_manifests(MANIFESTS.clone()),
         }
     }
 

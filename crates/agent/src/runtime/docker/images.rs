@@ -27,15 +27,26 @@ pub(super) async fn pull(
 ) -> Result<(), RuntimeError> {
     let (name, tag) = split(image);
     let options = CreateImageOptionsBuilder::new().from_image(name).tag(tag).build();
-    let credentials = credentials.map(|credentials| DockerCredentials {
-        username: Some(credentials.username.clone()),
-        password: Some(credentials.password.clone()),
-        serveraddress: Some(credentials.server.clone()),
-        ..DockerCredentials::default()
-    });
+    let credentials = credentials.map(for_engine);
     let client = client.clone().with_timeout(PULL_TIMEOUT);
     let progress = client.create_image(Some(options), None, credentials);
     progress.try_for_each(async |_| Ok(())).await.map_err(error::from)
+}
+
+/// The engine takes a refresh token in a field of its own only.
+fn for_engine(credentials: &Credentials) -> DockerCredentials {
+    let (secret, is_token) = (
+        Some(credentials.password.clone()),
+        credentials.username == skep_registry::IDENTITY_TOKEN,
+    );
+    let (identitytoken, password) = if is_token { (secret, None) } else { (None, secret) };
+    DockerCredentials {
+        username: (!is_token).then(|| credentials.username.clone()),
+        password,
+        identitytoken,
+        serveraddress: Some(credentials.server.clone()),
+        ..DockerCredentials::default()
+    }
 }
 
 pub(super) async fn find(client: &Client, image: &str) -> Result<Option<ImageInfo>, RuntimeError> {
@@ -162,5 +173,25 @@ fn split(image: &str) -> (&str, &str) {
     match image[last..].find(':') {
         Some(at) => (&image[..last + at], &image[last + at + 1..]),
         None => (image, "latest"),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_identity_token_is_no_password() {
+        let sent = |username: &str| {
+            let user = skep_registry::Credentials {
+                username: username.to_owned(),
+                password: "secret".to_owned(),
+            };
+            let sent = for_engine(&Credentials::new(&"registry.internal/web".parse().unwrap(), user));
+            (sent.username, sent.password, sent.identitytoken)
+        };
+        let secret = || Some("secret".to_owned());
+        assert_eq!(sent("<token>"), (None, None, secret()));
+        assert_eq!(sent("deployer"), (Some("deployer".to_owned()), secret(), None));
     }
 }
