@@ -32,7 +32,7 @@ plug() {
 
 start_agent() {
   systemd-run --quiet --collect --unit "skep-$1" nsenter --net="/run/netns/$1" \
-    skep agent --join "$server" --token "$token" --node-name "$1" --data-dir "/root/$1" --no-ingress
+    skep agent --join "$server" --token "$token" --node-name "$1" --data-dir "/root/$1" --no-ingress "${@:2}"
 }
 
 manifest() {
@@ -215,6 +215,20 @@ downloads a b
 eventually pings a b-6
 say "IPv6 is back in VXLAN"
 
-# Last, as a full tunnel drops pings.
+# Late, as a full tunnel drops pings.
 skep wireguard on
 compare_with_own_tunnel
+
+echo 1 >/proc/sys/net/ipv6/conf/all/forwarding
+for node in a b; do
+  ip address add "fd00:$node::1/64" dev "to-$node" nodad
+  at "$node" sh -ec "ip address add fd00:$node::2/64 dev eth0 nodad; ip -6 route add default via fd00:$node::1"
+  systemctl stop "skep-$node"
+  start_agent "$node" --node-ip "fd00:$node::2"
+done
+has_endpoint() { at "$1" /story/wg show all endpoints | grep -qF "[fd00:$2::2]"; }
+for node in a b; do eventually has_mtu "$node" 1420; done
+eventually has_endpoint a b
+eventually has_endpoint b a
+eventually downloads a b
+say "the tunnel moves to IPv6"

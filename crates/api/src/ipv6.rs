@@ -6,11 +6,16 @@ use std::{
     str::FromStr,
 };
 
-use crate::{Cidr, IpFamily, Namespace, ObjectKey, Pod, Service};
+use crate::{AddressType, Cidr, IpFamily, Namespace, ObjectKey, Pod, PodStatus, Service};
 
 /// The first 96 bits of the IPv6 addresses of pods and Services. The other 32 are an address of the cluster's IPv4 ranges.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Ipv6Prefix(u128);
+
+/// The family of the first address of pods, of the Services that state none, and of the cluster's own Services. It is IPv6 only in
+/// a cluster without IPv4, whose IPv4 ranges then merely number the addresses.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct PrimaryFamily(Option<Ipv6Prefix>);
 
 /// The text is not a block that can be a cluster's.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -71,6 +76,14 @@ impl Ipv6Prefix {
         }
     }
 
+    /// The last 32 bits of an address: for that of a pod, its IPv4 counterpart with any prefix.
+    pub fn number(address: IpAddr) -> Ipv4Addr {
+        match address {
+            IpAddr::V4(address) => address,
+            IpAddr::V6(address) => Ipv4Addr::from_bits(address.to_bits() as u32),
+        }
+    }
+
     /// The IPv4 counterpart of an address with this prefix; any other stays.
     pub fn ipv4(self, address: IpAddr) -> IpAddr {
         match address {
@@ -79,6 +92,42 @@ impl Ipv6Prefix {
             }
             IpAddr::V4(_) => address,
         }
+    }
+}
+
+impl PrimaryFamily {
+    /// The annotation, beside [`Ipv6Prefix::ANNOTATION`], that takes IPv4 from the cluster if it is `true`.
+    pub const ANNOTATION: &str = "skep.io/ipv6-only";
+
+    /// Reads the setting from the namespace of [`Ipv6Prefix::key`].
+    pub fn of(namespace: Option<&Namespace>) -> Self {
+        let value = namespace.and_then(|namespace| namespace.metadata.annotations.get(Self::ANNOTATION));
+        Self(Ipv6Prefix::of(namespace).filter(|_| value.is_some_and(|value| value == "true")))
+    }
+
+    /// True in a cluster without IPv4.
+    pub fn is_ipv6(self) -> bool {
+        self.0.is_some()
+    }
+
+    /// The family itself.
+    pub fn family(self) -> IpFamily {
+        if self.is_ipv6() {
+            IpFamily::IPv6
+        } else {
+            IpFamily::IPv4
+        }
+    }
+
+    /// This family's counterpart of an address in the cluster's IPv4 ranges.
+    pub fn address(self, address: impl Into<IpAddr>) -> IpAddr {
+        let address = address.into();
+        self.0.map_or(address, |prefix| prefix.address(address))
+    }
+
+    /// This family's counterpart of a block in those ranges.
+    pub fn block(self, block: Cidr) -> Cidr {
+        self.0.map_or(block, |prefix| prefix.block(block))
     }
 }
 
@@ -117,12 +166,37 @@ impl IpFamily {
         Self::of(address) == self
     }
 
+    /// The address that stands for all of a machine's.
+    pub fn unspecified(self) -> IpAddr {
+        match self {
+            Self::IPv4 => Ipv4Addr::UNSPECIFIED.into(),
+            Self::IPv6 => Ipv6Addr::UNSPECIFIED.into(),
+        }
+    }
+
+    /// The loopback address.
+    pub fn localhost(self) -> IpAddr {
+        match self {
+            Self::IPv4 => Ipv4Addr::LOCALHOST.into(),
+            Self::IPv6 => Ipv6Addr::LOCALHOST.into(),
+        }
+    }
+
     /// The other family.
     #[must_use]
     pub fn other(self) -> Self {
         match self {
             Self::IPv4 => Self::IPv6,
             Self::IPv6 => Self::IPv4,
+        }
+    }
+}
+
+impl From<IpFamily> for AddressType {
+    fn from(family: IpFamily) -> Self {
+        match family {
+            IpFamily::IPv4 => Self::IPv4,
+            IpFamily::IPv6 => Self::IPv6,
         }
     }
 }
@@ -134,6 +208,13 @@ impl Service {
             [] => &[IpFamily::IPv4],
             families => families,
         }
+    }
+}
+
+impl PodStatus {
+    /// The [number](Ipv6Prefix::number) of the pod IP.
+    pub fn address_number(&self) -> Option<Ipv4Addr> {
+        self.pod_ip.parse().ok().map(Ipv6Prefix::number)
     }
 }
 

@@ -62,7 +62,7 @@ pub use field_error::{FieldError, Reason};
 pub use field_selector::{FieldSelector, ParseFieldSelectorError};
 pub use index_set::{IndexSet, ParseIndexSetError};
 pub use int_or_string::IntOrString;
-pub use ipv6::{Ipv6Prefix, ParseIpv6PrefixError};
+pub use ipv6::{Ipv6Prefix, ParseIpv6PrefixError, PrimaryFamily};
 pub use key::ObjectKey;
 pub use kind::{CustomKind, Description as KindDescription};
 pub use kinds::*;

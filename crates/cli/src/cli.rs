@@ -147,7 +147,7 @@ pub(crate) enum Command {
     ApiAddress(commands::api_address::ApiAddressArgs),
     /// Encrypt the traffic of pods between nodes
     Wireguard(commands::wireguard::WireguardArgs),
-    /// Give pods and Services IPv6 addresses too
+    /// Give pods and Services IPv6 addresses, beside or instead of IPv4
     Ipv6(commands::ipv6::Ipv6Args),
     /// Add, change and remove labels
     Label(commands::label::LabelArgs),

@@ -15,10 +15,10 @@ const SERVICE_CIDR: &str = "10.96.0.0/12";
 #[serde(default, rename_all = "camelCase")]
 pub(crate) struct NetworkArgs {
     /// Address range of the pods, a /24 for each node [default: 10.244.0.0/16]
-    #[arg(long, value_name = "CIDR")]
+    #[arg(long, value_name = "CIDR", value_parser = without_ipv6)]
     pub(crate) pod_cidr: Option<String>,
     /// Virtual addresses for Services; they may not change later [default: 10.96.0.0/12]
-    #[arg(long, value_name = "CIDR")]
+    #[arg(long, value_name = "CIDR", value_parser = without_ipv6)]
     pub(crate) service_cidr: Option<String>,
     /// The ports of every node that Services may get [default: 30000-32767]
     #[arg(long, value_name = "FIRST-LAST", value_parser = ports)]
@@ -85,6 +85,16 @@ impl NetworkArgs {
         ];
         flags.into_iter().flatten().collect()
     }
+}
+
+/// The server checks the rest.
+fn without_ipv6(text: &str) -> Result<String, &'static str> {
+    if text.contains(':') {
+        return Err(
+            "write a block of IPv4, or leave the flag out; then run `skep ipv6 on PREFIX` for both families, or `skep ipv6 only PREFIX`",
+        );
+    }
+    Ok(text.to_owned())
 }
 
 fn eviction(text: &str) -> Result<Eviction, &'static str> {

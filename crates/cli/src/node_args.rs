@@ -2,7 +2,7 @@
 
 use std::{
     collections::BTreeMap,
-    net::{Ipv4Addr, SocketAddr},
+    net::{IpAddr, SocketAddr},
     time::Duration,
 };
 
@@ -36,7 +36,7 @@ pub(crate) struct NodeArgs {
     /// Address at which other nodes reach this one [default: the source address of its connection to the server; with a
     /// local server, that of the default route]
     #[arg(long, value_name = "IP", value_parser = node_ip, help_heading = NODE)]
-    node_ip: Option<Ipv4Addr>,
+    node_ip: Option<IpAddr>,
     /// Take the node's address from this interface, also when it changes
     #[arg(long, value_name = "NAME", value_parser = interface, conflicts_with = "node_ip", help_heading = NODE)]
     node_interface: Option<String>,
@@ -338,11 +338,13 @@ impl NodeArgs {
 }
 
 /// Parses an address that another machine could reach.
-fn node_ip(text: &str) -> Result<Ipv4Addr, String> {
-    let address: Ipv4Addr = text
-        .parse()
-        .map_err(|_| "write an IPv4 address of this machine")?;
-    if address.is_loopback() || address.is_unspecified() || address.is_multicast() || address.is_broadcast() {
+fn node_ip(text: &str) -> Result<IpAddr, String> {
+    let address: IpAddr = text.parse().map_err(|_| "write an IP address of this machine")?;
+    let is_of_link = match address {
+        IpAddr::V4(address) => address.is_broadcast(),
+        IpAddr::V6(address) => address.is_unicast_link_local(),
+    };
+    if address.is_loopback() || address.is_unspecified() || address.is_multicast() || is_of_link {
         return Err("other nodes cannot reach it: write the address of a network interface".to_owned());
     }
     Ok(address)
@@ -490,7 +492,7 @@ mod tests {
             ("--label disk", "KEY=VALUE"),
             ("--label node-role.kubernetes.io/master=x", "protected"),
             ("--node-ip 127.0.0.1", "cannot reach"),
-            ("--node-ip fd00::1", "IPv4"),
+            ("--node-ip fe80::1", "cannot reach"),
             ("--node-ip 10.0.0.2 --node-interface eth0", "cannot be used with"),
             ("--node-interface 10.0.0.0/24", "ip link"),
             ("--pool a/b", "letters"),

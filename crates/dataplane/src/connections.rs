@@ -1,10 +1,7 @@
 //! Connection tracking (conntrack). NAT and policies are evaluated for the first packet of a connection only, so stale entries
 //! have to be removed.
 
-use std::{
-    net::{SocketAddr, SocketAddrV4},
-    sync::Mutex,
-};
+use std::{net::SocketAddr, sync::Mutex};
 
 use nix::sys::socket::SockProtocol;
 use skep_sys::Locked;
@@ -52,13 +49,14 @@ impl Conntrack {
     }
 
     /// Finds a TCP connection by its ends before NAT: one lookup in a hash table.
-    pub fn translated(&self, client: SocketAddrV4, server: SocketAddrV4) -> Result<Translated, Error> {
+    pub fn translated(&self, client: SocketAddr, server: SocketAddr) -> Result<Translated, Error> {
+        let (family, source) = (links::family(client.ip()), if client.is_ipv4() { 1 } else { 3 });
         let question = || {
-            Messages::one(GET, 0, &filter_header(libc::AF_INET, 0), |attributes| {
+            Messages::one(GET, 0, &filter_header(family.into(), 0), |attributes| {
                 attributes.nest(ORIGINAL, |tuple| {
                     tuple.nest(ADDRESSES, |addresses| {
-                        addresses.put(1, &client.ip().octets());
-                        addresses.put(2, &server.ip().octets());
+                        addresses.put(source, &links::bytes(client.ip()));
+                        addresses.put(source + 1, &links::bytes(server.ip()));
                     });
                     tuple.nest(PROTOCOL, |protocol| {
                         protocol.put(1, &[TCP]);

@@ -7,7 +7,7 @@ use std::{
 
 use async_trait::async_trait;
 use skep_network::{
-    Cidr, Device, IpFamily, Ipv6Prefix, Ports,
+    Cidr, Device, IpFamily, Ipv6Prefix, Ports, PrimaryFamily, Underlay,
     links::{Peer, Slot, WireguardPeer},
     rules::Change,
 };
@@ -103,6 +103,8 @@ pub struct NodeNetwork {
     pub resolver: Option<IpAddr>,
     /// With it, the three blocks have counterparts of IPv6.
     pub ipv6: Option<Ipv6Prefix>,
+    /// If it is IPv6, pods get no address of IPv4.
+    pub primary: PrimaryFamily,
 }
 
 impl NodeNetwork {
@@ -111,9 +113,22 @@ impl NodeNetwork {
         Some(self.ipv6?.block(self.pods))
     }
 
-    /// The network identifier of the cluster's VXLAN packets.
-    pub fn vxlan_id(&self) -> u32 {
-        Tag::of(&self.owner).vxlan_id
+    /// True if the node has a table for IPv6: its pods or its tunnels have that family.
+    pub(crate) fn has_ipv6_rules(&self) -> bool {
+        self.ipv6.is_some() || self.address.is_ipv6()
+    }
+
+    /// The address with which the node's processes connect to pods.
+    pub fn gateway(&self) -> IpAddr {
+        self.primary.address(self.pods.address)
+    }
+
+    /// How it reaches other nodes.
+    pub fn underlay(&self) -> Underlay {
+        Underlay {
+            vxlan_id: Tag::of(&self.owner).vxlan_id,
+            family: IpFamily::of(self.address),
+        }
     }
 }
 
@@ -128,7 +143,7 @@ pub struct Interface {
     pub name: String,
     /// The process whose network namespace gets it.
     pub pid: u32,
-    /// The pod's address of IPv4.
+    /// The pod's address of IPv4; in a cluster without that family, the number of its IPv6 address.
     pub address: IpAddr,
     /// It also gets the IPv6 counterpart, if the node has IPv6.
     pub ipv6: bool,

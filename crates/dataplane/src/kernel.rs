@@ -211,7 +211,8 @@ impl Shared {
     fn remove_stale_ipv6(&self, node: &Node) -> Result<(), Error> {
         let (tag, wanted) = (&node.tag, node.network.ipv6);
         let has_rules = self.filter(IpFamily::IPv6, Filter::exists).unwrap_or(false);
-        if !(has_rules && wanted.is_none() || peers::has_other_ipv6(tag, wanted)?) {
+        let needs_rules = node.network.has_ipv6_rules();
+        if !(has_rules && !needs_rules || peers::has_other_ipv6(tag, wanted)?) {
             return Ok(());
         }
         let _alone = self.interfaces.locked();
@@ -223,7 +224,10 @@ impl Shared {
             ipv6::disable(&name)?;
         }
         peers::remove_routes(tag, IpFamily::IPv6)?;
-        self.filter(IpFamily::IPv6, Filter::remove)?;
+        // The table also guards VXLAN over IPv6, until the next rules replace it.
+        if node.network.address.is_ipv4() {
+            self.filter(IpFamily::IPv6, Filter::remove)?;
+        }
         iptables::withdraw(&tag.name, IpFamily::IPv6)
     }
 
@@ -259,7 +263,7 @@ impl Shared {
 
     fn pod_mtu(&self, node: &Node) -> u32 {
         if self.wireguard.locked().is_empty() {
-            node.mtu
+            node.mtu()
         } else {
             node.wireguard_mtu()
         }
@@ -292,7 +296,7 @@ impl Shared {
     /// True if the tables are unchanged. Waits for a change in progress.
     pub(crate) fn rules_stand(&self) -> bool {
         let stands = |family| self.filter(family, Filter::stands).unwrap_or(false);
-        let has_ipv6 = self.node().is_ok_and(|node| node.network.ipv6.is_some());
+        let has_ipv6 = self.node().is_ok_and(|node| node.network.has_ipv6_rules());
         stands(IpFamily::IPv4) && (!has_ipv6 || stands(IpFamily::IPv6))
     }
 

@@ -29,4 +29,4 @@ pub use error::Error;
 pub use kernel::Kernel;
 pub use memory::Memory;
 pub use namespace::Namespace;
-pub use sockets::Sockets;
+pub use sockets::{Sockets, tcp_socket};

@@ -49,18 +49,18 @@ impl Namespace {
     }
 
     /// Replaces skep's table in a pod's namespace atomically.
-    pub fn replace_rules(&self, rules: &[Change]) -> Result<(), Error> {
-        self.filter()?.replace(rules)
+    pub fn replace_rules(&self, family: IpFamily, rules: &[Change]) -> Result<(), Error> {
+        self.filter(family)?.replace(rules)
     }
 
     /// Removes that table; without one, no transaction is started.
-    pub fn remove_rules(&self) -> Result<(), Error> {
-        let mut filter = self.filter()?;
+    pub fn remove_rules(&self, family: IpFamily) -> Result<(), Error> {
+        let mut filter = self.filter(family)?;
         if filter.exists()? { filter.remove() } else { Ok(()) }
     }
 
-    fn filter(&self) -> Result<Filter, Error> {
-        self.run(|| Filter::open(IpFamily::IPv4, TABLE, 0))
+    fn filter(&self, family: IpFamily) -> Result<Filter, Error> {
+        self.run(|| Filter::open(family, TABLE, 0))
             .doing("enter the pod's network namespace")?
     }
 

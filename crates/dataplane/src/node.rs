@@ -12,10 +12,10 @@ use crate::{
     settings,
 };
 
-/// What VXLAN adds to each packet.
-const VXLAN_BYTES: u32 = 50;
-/// What WireGuard adds to each packet: 20 bytes of IPv4, 8 of UDP, a header of 16 and a tag of 16.
-const WIREGUARD_BYTES: u32 = 60;
+/// What VXLAN adds to each packet, after the IP header: 8 bytes of UDP, a header of 8, and 14 of Ethernet.
+const VXLAN_BYTES: u32 = 30;
+/// What WireGuard adds: 8 bytes of UDP, a header of 16 and a tag of 16.
+const WIREGUARD_BYTES: u32 = 40;
 /// The MTU where the node has no uplink.
 const USUAL_MTU: u32 = 1500;
 
@@ -59,8 +59,6 @@ pub(crate) struct Node {
     pub(crate) tag: Tag,
     pub(crate) network: NodeNetwork,
     pub(crate) uplink: Option<Uplink>,
-    /// The MTU of the pods' interfaces without WireGuard.
-    pub(crate) mtu: u32,
 }
 
 impl Node {
@@ -68,12 +66,10 @@ impl Node {
     pub(crate) fn of(network: &NodeNetwork) -> Result<Self, Error> {
         let uplink = Uplink::find(&mut links::socket()?, network.address);
         let uplink = uplink.doing("look for the interface to other nodes")?;
-        let mtu = uplink.map_or(USUAL_MTU, |uplink| uplink.mtu);
         Ok(Self {
             tag: Tag::of(&network.owner),
             network: network.clone(),
             uplink,
-            mtu: if network.vxlan { mtu - VXLAN_BYTES } else { mtu },
         })
     }
 
@@ -95,16 +91,32 @@ impl Node {
         socket.execute(messages).doing("prepare the node's network")
     }
 
-    /// The MTU of the VXLAN device, which carries IPv6 also where IPv4 has direct routes.
+    /// The MTU of the pods' interfaces without WireGuard.
+    pub(crate) fn mtu(&self) -> u32 {
+        if self.network.vxlan {
+            self.vxlan_mtu()
+        } else {
+            self.uplink_mtu()
+        }
+    }
+
+    /// The MTU of the VXLAN device, which carries one family also where the other has direct routes.
     pub(crate) fn vxlan_mtu(&self) -> u32 {
-        let uplink = self.uplink.map_or(USUAL_MTU, |uplink| uplink.mtu);
-        uplink.saturating_sub(VXLAN_BYTES)
+        self.tunnel_mtu(VXLAN_BYTES)
     }
 
     /// The MTU of WireGuard devices, and of the pods' interfaces while there is one.
     pub(crate) fn wireguard_mtu(&self) -> u32 {
-        let uplink = self.uplink.map_or(USUAL_MTU, |uplink| uplink.mtu);
-        uplink.saturating_sub(WIREGUARD_BYTES)
+        self.tunnel_mtu(WIREGUARD_BYTES)
+    }
+
+    fn tunnel_mtu(&self, overhead: u32) -> u32 {
+        let ip_header = if self.network.address.is_ipv4() { 20 } else { 40 };
+        self.uplink_mtu().saturating_sub(ip_header + overhead)
+    }
+
+    fn uplink_mtu(&self) -> u32 {
+        self.uplink.map_or(USUAL_MTU, |uplink| uplink.mtu)
     }
 
     /// An unreachable route for addresses without a pod, whose packets would otherwise leave through the uplink, and a route for

@@ -2,18 +2,21 @@
 
 use std::{
     io,
-    net::{Ipv4Addr, SocketAddrV4},
+    net::{IpAddr, SocketAddr},
     time::Duration,
 };
 
-use skep_network::mesh::{DELIVERY_SOURCE, Peer};
+use skep_network::{
+    IpFamily, Ipv6Prefix,
+    mesh::{Peer, delivery_source},
+};
 use tokio::net::TcpStream;
 
 use crate::{
     Error,
     flows::{Direction, FlowKey},
     handshake::{self, Opening},
-    relay::{self, Stream, ipv4},
+    relay::{self, Stream},
     workload::Workload,
 };
 
@@ -23,10 +26,10 @@ const DETECTION: Duration = Duration::from_millis(500);
 pub(crate) async fn serve(
     workload: &Workload,
     stream: TcpStream,
-    destination: SocketAddrV4,
+    destination: SocketAddr,
 ) -> Result<(), Error> {
-    let (client, port) = (*ipv4(stream.peer_addr()?)?.ip(), destination.port());
-    let peer = workload.cluster.peer(client.into());
+    let (client, port) = (stream.peer_addr()?.ip(), destination.port());
+    let peer = workload.cluster.peer(client);
     let is_mtls = match opening(workload, &stream, &peer, port).await? {
         // `skep ping`, or a proxy that gave up.
         Opening::Closed if peer.is_meshed() => return Ok(()),
@@ -42,7 +45,7 @@ pub(crate) async fn serve(
     let accepted = unless_refused(workload, is_mtls, client, port, accepted).await;
     let key = FlowKey {
         direction: Direction::Inbound,
-        peer: workload.cluster.peer(client.into()),
+        peer: workload.cluster.peer(client),
         port,
         is_mtls,
     };
@@ -65,7 +68,7 @@ async fn opening(workload: &Workload, stream: &TcpStream, client: &Peer, port: u
 async fn unless_refused<T>(
     workload: &Workload,
     is_mtls: bool,
-    client: Ipv4Addr,
+    client: IpAddr,
     port: u16,
     work: impl Future<Output = Result<T, Error>>,
 ) -> Result<T, Error> {
@@ -76,27 +79,29 @@ async fn unless_refused<T>(
             Ok(()) = policy.changed(), if !is_mtls => {}
         }
     }
-    Err(Error::Plaintext {
-        client: client.into(),
-        port,
-    })
+    Err(Error::Plaintext { client, port })
 }
 
 /// The certificate has to be that of the source address's owner, by which NetworkPolicies have judged the connection.
-async fn authenticate(workload: &Workload, stream: TcpStream, client: Ipv4Addr) -> Result<Stream, Error> {
-    let (stream, id) = handshake::accept(workload.tls().await?, stream, client.into()).await?;
+async fn authenticate(workload: &Workload, stream: TcpStream, client: IpAddr) -> Result<Stream, Error> {
+    let (stream, id) = handshake::accept(workload.tls().await?, stream, client).await?;
     let is_owner = |peer: &Peer| peer.id().as_ref() == Some(&id);
-    match workload.peer(client.into(), is_owner).await {
+    match workload.peer(client, is_owner).await {
         Some(_) => Ok(stream),
-        None => Err(Error::WrongIdentity(client.into(), id)),
+        None => Err(Error::WrongIdentity(client, id)),
     }
 }
 
-async fn deliver(workload: &Workload, client: Ipv4Addr, destination: SocketAddrV4) -> io::Result<TcpStream> {
-    let socket = workload
-        .sockets
-        .marked(u32::from_ne_bytes(client.octets()))
-        .await?;
-    socket.bind((DELIVERY_SOURCE, 0).into())?;
+/// A mark holds 32 bits, so an IPv6 client without the pods' prefix appears with the node's address.
+async fn deliver(workload: &Workload, client: IpAddr, destination: SocketAddr) -> io::Result<TcpStream> {
+    let seen_as = match (client, destination.ip()) {
+        (IpAddr::V6(client), IpAddr::V6(own)) if client.segments()[..6] != own.segments()[..6] => {
+            workload.node.gateway
+        }
+        _ => client,
+    };
+    let mark = u32::from_ne_bytes(Ipv6Prefix::number(seen_as).octets());
+    let socket = workload.sockets.marked(mark).await?;
+    socket.bind((delivery_source(IpFamily::of(client)), 0).into())?;
     relay::connect(socket, destination).await
 }

@@ -1,6 +1,6 @@
 //! Connections from a pod: TLS to endpoints that have a proxy, plaintext to the others.
 
-use std::{net::SocketAddrV4, time::Duration};
+use std::{net::SocketAddr, time::Duration};
 
 use skep_network::mesh::{PROXY_MARK, Peer};
 use tokio::{net::TcpStream, time::sleep};
@@ -9,7 +9,7 @@ use crate::{
     Error,
     flows::{Direction, FlowKey},
     handshake,
-    relay::{self, Stream, ipv4},
+    relay::{self, Stream},
     workload::Workload,
 };
 
@@ -23,9 +23,9 @@ const RETRY_PAUSES: [Duration; 3] = [
 pub(crate) async fn serve(
     workload: &Workload,
     application: TcpStream,
-    destination: SocketAddrV4,
+    destination: SocketAddr,
 ) -> Result<(), Error> {
-    let peer = workload.cluster.peer((*destination.ip()).into());
+    let peer = workload.cluster.peer(destination.ip());
     let mut key = FlowKey {
         direction: Direction::Outbound,
         is_mtls: peer.is_meshed(),
@@ -45,10 +45,10 @@ pub(crate) async fn serve(
 }
 
 /// Updates `key` once the endpoint is known.
-async fn connect(workload: &Workload, destination: SocketAddrV4, key: &mut FlowKey) -> Result<Stream, Error> {
+async fn connect(workload: &Workload, destination: SocketAddr, key: &mut FlowKey) -> Result<Stream, Error> {
     let stream = relay::connect(workload.sockets.marked(PROXY_MARK).await?, destination).await?;
     let source = stream.local_addr()?;
-    let translated = workload.node.conntrack.translated(ipv4(source)?, destination)?;
+    let translated = workload.node.conntrack.translated(source, destination)?;
     let server = translated.server.ip();
     let peer = workload.peer(server, |peer| *peer != Peer::Unknown).await;
     key.peer = peer.ok_or(Error::UnknownPeer(server))?;
@@ -59,9 +59,7 @@ async fn connect(workload: &Workload, destination: SocketAddrV4, key: &mut FlowK
         // Masquerading chose another address of the machine, which the inbound proxy would refuse.
         drop(stream);
         let socket = workload.sockets.marked(PROXY_MARK).await?;
-        return Ok(Stream::Left(
-            relay::connect(socket, ipv4(translated.server)?).await?,
-        ));
+        return Ok(Stream::Left(relay::connect(socket, translated.server).await?));
     }
     if !key.is_mtls {
         return Ok(Stream::Left(stream));

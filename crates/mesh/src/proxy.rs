@@ -2,17 +2,20 @@
 
 use std::{
     io,
-    net::{IpAddr, Ipv4Addr, SocketAddrV4},
+    net::{IpAddr, SocketAddr},
     sync::Arc,
     time::{Duration, Instant},
 };
 
-use skep_dataplane::{Conntrack, Namespace, Sockets};
-use skep_network::mesh::{INBOUND_PORT, OUTBOUND_PORT, Peer, Policy};
+use skep_dataplane::{Conntrack, Namespace, Sockets, tcp_socket};
+use skep_network::{
+    IpFamily,
+    mesh::{INBOUND_PORT, OUTBOUND_PORT, Peer, Policy},
+};
 use skep_proto::Flow;
 use socket2::SockRef;
 use tokio::{
-    net::{TcpListener, TcpSocket, TcpStream},
+    net::{TcpListener, TcpStream},
     sync::{OwnedSemaphorePermit, Semaphore, watch},
     task::JoinSet,
 };
@@ -41,7 +44,7 @@ pub struct Proxy {
 
 /// The state that the proxies of a node share.
 pub struct Node {
-    /// The node's address in the pod CIDR.
+    /// The node's address in the pod CIDR; the proxies carry its family only.
     pub gateway: IpAddr,
     pub(crate) conntrack: Conntrack,
     connections: Arc<Semaphore>,
@@ -66,9 +69,9 @@ impl Proxy {
         policy: Policy,
     ) -> Self {
         let workload = Arc::new(Workload {
+            sockets: Sockets::new(namespace, IpFamily::of(node.gateway)),
             node,
             cluster: Box::new(cluster),
-            sockets: Sockets::new(namespace),
             policy: watch::Sender::new(policy),
             flows: Flows::new(Instant::now()),
         });
@@ -140,14 +143,17 @@ impl Listeners {
     ///
     /// # Errors
     /// If the namespace cannot be entered, or has no free port.
-    pub fn of_pod(namespace: &Namespace, declared: &[i32]) -> io::Result<[TcpListener; 2]> {
+    pub fn of_pod(namespace: &Namespace, family: IpFamily, declared: &[i32]) -> io::Result<[TcpListener; 2]> {
         let listen = |address, usual: u16| {
             let at = |port| {
-                let socket = namespace.run(TcpSocket::new_v4)??;
+                let socket = namespace.run(|| tcp_socket(family))??;
                 socket.set_reuseaddr(true)?;
-                // Loopback is down until the pod is connected.
+                // Loopback is down until the pod is connected. The option holds for both families.
                 SockRef::from(&socket).set_freebind_v4(true)?;
-                socket.bind(SocketAddrV4::new(address, port).into())?;
+                if family == IpFamily::IPv6 {
+                    SockRef::from(&socket).set_only_v6(true)?;
+                }
+                socket.bind(SocketAddr::new(address, port))?;
                 socket.listen(BACKLOG)
             };
             if declared.contains(&usual.into()) {
@@ -156,8 +162,8 @@ impl Listeners {
                 at(usual).or_else(|_| at(0))
             }
         };
-        let inbound = listen(Ipv4Addr::UNSPECIFIED, INBOUND_PORT)?;
-        let outbound = listen(Ipv4Addr::LOCALHOST, OUTBOUND_PORT)?;
+        let inbound = listen(family.unspecified(), INBOUND_PORT)?;
+        let outbound = listen(family.localhost(), OUTBOUND_PORT)?;
         Ok([inbound, outbound])
     }
 }
@@ -208,9 +214,18 @@ async fn serve(
 }
 
 /// Fails for a connection to the listener itself, which would loop.
-fn original_destination(stream: &TcpStream) -> io::Result<SocketAddrV4> {
+fn original_destination(stream: &TcpStream) -> io::Result<SocketAddr> {
     let listener = stream.local_addr()?;
-    let original = SockRef::from(stream).original_dst_v4()?.as_socket_ipv4();
-    let diverted = original.filter(|original| listener != (*original).into());
+    let socket = SockRef::from(stream);
+    let original = if listener.is_ipv4() {
+        socket.original_dst_v4()
+    } else {
+        socket.original_dst_v6()
+    }?;
+    // Without the flow label.
+    let original = original
+        .as_socket()
+        .map(|original| SocketAddr::new(original.ip(), original.port()));
+    let diverted = original.filter(|original| listener != *original);
     diverted.ok_or_else(|| io::ErrorKind::ConnectionRefused.into())
 }

@@ -2,7 +2,7 @@
 
 use std::{
     io,
-    net::{SocketAddr, SocketAddrV4},
+    net::SocketAddr,
     time::{Duration, Instant},
 };
 
@@ -42,17 +42,10 @@ pub(crate) fn close_gracefully(stream: &TcpStream) -> io::Result<()> {
     SockRef::from(stream).set_linger(None)
 }
 
-pub(crate) async fn connect(socket: TcpSocket, destination: SocketAddrV4) -> io::Result<TcpStream> {
-    let stream = timeout(CONNECT_TIMEOUT, socket.connect(destination.into())).await??;
+pub(crate) async fn connect(socket: TcpSocket, destination: SocketAddr) -> io::Result<TcpStream> {
+    let stream = timeout(CONNECT_TIMEOUT, socket.connect(destination)).await??;
     prepare(&stream)?;
     Ok(stream)
-}
-
-pub(crate) fn ipv4(address: SocketAddr) -> io::Result<SocketAddrV4> {
-    match address {
-        SocketAddr::V4(address) => Ok(address),
-        SocketAddr::V6(_) => Err(io::ErrorKind::Unsupported.into()),
-    }
 }
 
 /// Runs until both directions have ended, or one end has reset its connection.

@@ -126,7 +126,7 @@ impl Names {
     }
 
     fn resolver(&self) -> (IpAddr, Resolver) {
-        let address = self.cluster.node.known().settings.resolver();
+        let address = self.cluster.node.known().resolver();
         let mut known = self.resolver.locked();
         known.take_if(|(at, _)| *at != address);
         let new = || {

@@ -1,6 +1,7 @@
 //! The state that the services share: facts, the node's standing, sockets, and the way to the agent.
 
 use std::{
+    net::IpAddr,
     path::PathBuf,
     sync::{RwLock, RwLockReadGuard},
     time::Duration,
@@ -67,6 +68,12 @@ impl Node {
             reason: reason.to_owned(),
             message,
         })));
+    }
+}
+
+impl Known {
+    pub(crate) fn resolver(&self) -> IpAddr {
+        self.settings.resolver(self.facts.primary())
     }
 }
 

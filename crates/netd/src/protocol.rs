@@ -2,10 +2,7 @@
 //!
 //! [`Asker`], [`MeshPod`] and [`Certificate`] are also handed from one release to another: a new field needs a default.
 
-use std::{
-    net::{IpAddr, Ipv4Addr},
-    time::Duration,
-};
+use std::{net::IpAddr, time::Duration};
 
 use serde::{Deserialize, Serialize};
 use skep_api::{AddressPool, Object, Service};
@@ -127,7 +124,7 @@ pub struct Certificate {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Standing {
     /// The node's internal IP.
-    pub address: Option<Ipv4Addr>,
+    pub address: Option<IpAddr>,
     /// Whether its rules stand; `None` while those of the previous agent are in force.
     pub is_ready: Option<bool>,
     /// How long it has had no server, in whole seconds.

@@ -13,5 +13,5 @@ pub mod reach;
 pub mod rules;
 pub mod settings;
 
-pub use planner::{Device, Observed, Pending, Plan, Planner, PortConflict, Ports};
-pub use skep_api::{Cidr, IpFamily, Ipv6Prefix};
+pub use planner::{Device, Observed, Pending, Plan, Planner, PortConflict, Ports, Underlay};
+pub use skep_api::{Cidr, IpFamily, Ipv6Prefix, PrimaryFamily};

@@ -1,6 +1,6 @@
 //! Routes to the pods of other nodes, and the names and MAC addresses of interfaces.
 
-use std::net::{IpAddr, SocketAddrV4};
+use std::net::{IpAddr, SocketAddr};
 
 pub use skep_api::tunnels::{VXLAN_PORT, WireguardKey};
 use skep_api::{Cidr, tunnels::WIREGUARD_PORTS};
@@ -50,7 +50,7 @@ pub struct WireguardPeer {
     /// Its public key.
     pub key: WireguardKey,
     /// Where packets go until the node has sent one; then the kernel answers to their source.
-    pub endpoint: SocketAddrV4,
+    pub endpoint: SocketAddr,
     /// Its pod CIDRs, that of IPv4 first: the only source addresses that are accepted from it.
     pub pods: Vec<Cidr>,
 }

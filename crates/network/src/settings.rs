@@ -3,7 +3,7 @@
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
 use serde::{Deserialize, Serialize};
-use skep_api::Cidr;
+use skep_api::{Cidr, PrimaryFamily};
 
 /// Cluster-wide network settings, equal on all nodes.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -20,8 +20,8 @@ pub struct Settings {
 
 impl Settings {
     /// The cluster IP of the DNS resolver: the tenth address of the service CIDR.
-    pub fn resolver(&self) -> IpAddr {
-        match self.services.address {
+    pub fn resolver(&self, primary: PrimaryFamily) -> IpAddr {
+        match primary.address(self.services.address) {
             IpAddr::V4(first) => Ipv4Addr::from_bits(first.to_bits() | 10).into(),
             IpAddr::V6(first) => Ipv6Addr::from_bits(first.to_bits() | 10).into(),
         }

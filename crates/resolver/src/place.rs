@@ -58,10 +58,8 @@ impl Sockets {
             if let Some(interface) = interface {
                 socket.bind_device(Some(interface.as_bytes()))?;
             }
-            if address.is_ipv4() {
-                // The address may be set later.
-                socket.set_freebind_v4(true)?;
-            }
+            // The address may be set later. The option holds for both families.
+            socket.set_freebind_v4(true)?;
             if kind == Type::STREAM {
                 // Connections of a resolver that has just ended must not keep the next one away.
                 socket.set_reuse_address(true)?;

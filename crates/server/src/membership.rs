@@ -31,7 +31,8 @@ impl Membership {
         let service = state.get::<Service>(&Service::api_key())?;
         let announced = service.status.load_balancer.ingress.first()?;
         let port = service.spec.ports.first()?.port;
-        (service.exposure() == Some(Exposure::Pool)).then(|| format!("{}:{port}", announced.ip))
+        let address = std::net::SocketAddr::new(announced.ip.parse().ok()?, port.try_into().ok()?);
+        (service.exposure() == Some(Exposure::Pool)).then(|| address.to_string())
     }
 }
 

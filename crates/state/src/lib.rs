@@ -8,6 +8,7 @@ mod change;
 mod claims;
 mod copies;
 mod custom;
+mod families;
 mod format;
 mod history;
 mod hosts;

@@ -1,4 +1,4 @@
-//! Finds the servers of a cluster on the local network, by UDP broadcast, after their addresses have changed.
+//! Finds the servers of a cluster on the local network, by UDP broadcast or multicast, after their addresses have changed.
 //!
 //! A server answers on the number of its TCP port. An answer proves nothing: it is an address to try with mutual TLS.
 
@@ -6,7 +6,7 @@ use std::{
     collections::BTreeSet,
     convert::Infallible,
     io,
-    net::{IpAddr, Ipv4Addr, SocketAddr},
+    net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, SocketAddrV6},
     time::Duration,
 };
 
@@ -31,12 +31,7 @@ const ANSWER: &str = "skep!";
 impl Wire {
     /// The addresses, `host:port`, from which servers of the cluster answer. They are asked on the ports of their `known`
     /// addresses, on the link that has this machine's address `from`; else on that of the default route.
-    pub async fn search(
-        &self,
-        cluster_id: &str,
-        known: &[String],
-        from: Option<Ipv4Addr>,
-    ) -> BTreeSet<String> {
+    pub async fn search(&self, cluster_id: &str, known: &[String], from: Option<IpAddr>) -> BTreeSet<String> {
         let is_loopback = |known: &&String| {
             known
                 .parse()
@@ -48,8 +43,8 @@ impl Wire {
             .collect();
         let mut found = BTreeSet::new();
         if self.is_real() && !ports.is_empty() {
-            let targets = ports.into_iter().map(|port| (Ipv4Addr::BROADCAST, port).into());
-            let from = from.unwrap_or(Ipv4Addr::UNSPECIFIED);
+            let from = from.unwrap_or(Ipv4Addr::UNSPECIFIED.into());
+            let targets = ports.into_iter().map(|port| whole_link(from, port));
             // Without a link nobody is found.
             drop(timeout(ANSWER_TIME, ask(cluster_id, from, targets.collect(), &mut found)).await);
         }
@@ -65,18 +60,35 @@ impl Wire {
             return std::future::pending().await;
         }
         // Broadcasts reach no socket that is bound to an address.
-        let socket = UdpSocket::bind((Ipv4Addr::UNSPECIFIED, listening.port())).await?;
+        let any = skep_api::IpFamily::of(listening.ip()).unspecified();
+        let socket = UdpSocket::bind((any, listening.port())).await?;
         Ok(answer(cluster_id, socket).await)
     }
 }
 
+/// The address of all machines on the link of this machine's address `from`.
+fn whole_link(from: IpAddr, port: u16) -> SocketAddr {
+    const ALL_NODES: Ipv6Addr = Ipv6Addr::new(0xff02, 0, 0, 0, 0, 0, 0, 1);
+    let IpAddr::V6(from) = from else {
+        return (Ipv4Addr::BROADCAST, port).into();
+    };
+    // Each line has an address and the index of its interface, both in hexadecimal.
+    let table = std::fs::read_to_string("/proc/thread-self/net/if_inet6").unwrap_or_default();
+    let own = format!("{:032x}", from.to_bits());
+    let index = table
+        .lines()
+        .find_map(|line| line.strip_prefix(&own)?.split_whitespace().next());
+    let index = index.and_then(|index| u32::from_str_radix(index, 16).ok());
+    SocketAddrV6::new(ALL_NODES, port, 0, index.unwrap_or(0)).into()
+}
+
 async fn ask(
     cluster_id: &str,
-    from: Ipv4Addr,
+    from: IpAddr,
     targets: Vec<SocketAddr>,
     found: &mut BTreeSet<String>,
 ) -> io::Result<()> {
-    let socket = UdpSocket::bind((IpAddr::V4(from), 0)).await?;
+    let socket = UdpSocket::bind((from, 0)).await?;
     socket.set_broadcast(true)?;
     for target in targets {
         socket.send_to(&datagram(QUESTION, cluster_id), target).await?;
@@ -120,7 +132,7 @@ mod tests {
             tokio::spawn(answer(cluster_id, socket));
         }
         let mut found = BTreeSet::new();
-        let asked = ask("ours", Ipv4Addr::LOCALHOST, servers.clone(), &mut found);
+        let asked = ask("ours", Ipv4Addr::LOCALHOST.into(), servers.clone(), &mut found);
         assert!(timeout(ANSWER_TIME, asked).await.is_err());
         assert_eq!(found, BTreeSet::from([servers[1].to_string()]));
     }

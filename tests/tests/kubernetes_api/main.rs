@@ -69,6 +69,21 @@ fn kube_apiserver_gives_the_same_ip_families() {
 }
 
 #[test]
+fn services_follow_a_cluster_without_ipv4() {
+    let mut cluster = ControlPlane::new();
+    cluster.set_pod_cidr("10.244.0.0/16");
+    cluster.add_server(&Loopback, &[]);
+    cluster.ok(&["ipv6", "only", "fd00:1::/64"]);
+    Shell::new("kubectl", &cluster.config()).check("ipv6_only.txt");
+}
+
+#[test]
+fn kube_apiserver_does_the_same_without_ipv4() {
+    let kubernetes = Apiserver::with_ranges("fd00:1::a60:0/112");
+    Shell::new("kubectl", kubernetes.kubeconfig()).check("ipv6_only.txt");
+}
+
+#[test]
 fn generated_documents_get_the_answers_of_kube_apiserver() {
     let (kubernetes, skep) = (Apiserver::start(), ControlPlane::on_loopback(1));
     let python = Tool::at(in_repository("target/python/bin/python"), &skep.config());

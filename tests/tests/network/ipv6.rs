@@ -5,7 +5,7 @@
 use std::{
     fs::File,
     io::ErrorKind,
-    net::{IpAddr, SocketAddr, UdpSocket},
+    net::{IpAddr, SocketAddr},
     path::Path,
     time::Duration,
 };
@@ -13,22 +13,35 @@ use std::{
 use serde_json::{Value, json};
 use skep_api::{Cidr, Ipv6Prefix};
 use skep_dataplane::Namespace;
-use skep_tests::{Host, assert_contains};
+use skep_tests::{Host, Lan, Machine, assert_contains};
 
 use crate::{
     site::{ECHO, NODE_PORT, Site, pod, ready, until},
     sockets::End,
 };
 
-const PREFIX: &str = "fd00:1::/64";
+pub(crate) const PREFIX: &str = "fd00:1::/64";
 /// The machines' network.
-const LAN: &str = "fd00:99::";
-const SHORT: Duration = Duration::from_secs(1);
+pub(crate) const LAN: &str = "fd00:99::";
+pub(crate) const SHORT: Duration = Duration::from_secs(1);
+
+/// Leads port 8000 of the nodes to the Service `web`.
+pub(crate) const GATEWAY: &str = "
+apiVersion: gateway.networking.k8s.io/v1
+kind: Gateway
+metadata: {name: edge}
+spec: {gatewayClassName: skep, listeners: [{name: http, port: 8000, protocol: HTTP}]}
+---
+apiVersion: gateway.networking.k8s.io/v1
+kind: HTTPRoute
+metadata: {name: web}
+spec: {parentRefs: [{name: edge}], rules: [{backendRefs: [{name: web, port: 80}]}]}
+";
 
 #[test]
 fn a_running_cluster_becomes_dual_stack() {
     let mut site = Site::start();
-    let switch = plug_in(&site);
+    let switch = plug_in(&site.lan, &site.machines);
     let mut open = site.client.echo(site.service).unwrap();
     obstacles_change_nothing(&site);
 
@@ -47,7 +60,7 @@ fn a_running_cluster_becomes_dual_stack() {
     nothing_is_left_when_it_is_off(&site);
 }
 
-fn shell(host: &dyn Host, script: &str) -> String {
+pub(crate) fn shell(host: &dyn Host, script: &str) -> String {
     let output = host
         .command(Path::new("sh"))
         .args(["-ec", script])
@@ -57,7 +70,7 @@ fn shell(host: &dyn Host, script: &str) -> String {
     String::from_utf8(output.stdout).unwrap()
 }
 
-fn lan(host: &str, port: u16) -> SocketAddr {
+pub(crate) fn lan(host: &str, port: u16) -> SocketAddr {
     SocketAddr::new(format!("{LAN}{host}").parse().unwrap(), port)
 }
 
@@ -67,16 +80,16 @@ fn six(pod: &End) -> IpAddr {
 }
 
 /// Gives the machines IPv6, and returns a client on their network.
-fn plug_in(site: &Site) -> End {
-    for (index, machine) in site.machines.iter().enumerate() {
+pub(crate) fn plug_in(network: &Lan, machines: &[Machine]) -> End {
+    for (index, machine) in machines.iter().enumerate() {
         shell(
             machine,
             &format!("ip address add {LAN}{}/64 dev eth0 nodad", index + 1),
         );
     }
-    shell(&site.lan, &format!("ip address add {LAN}fe/64 dev switch nodad"));
+    shell(network, &format!("ip address add {LAN}fe/64 dev switch nodad"));
     End {
-        namespace: Namespace::from(File::open(site.lan.namespace()).unwrap()).into(),
+        namespace: Namespace::from(File::open(network.namespace()).unwrap()).into(),
         address: lan("fe", 0).ip(),
     }
 }
@@ -145,26 +158,10 @@ fn running_pods_gain_an_address(site: &Site) {
     );
 }
 
-/// The addresses in the answer to a query of type AAAA end it.
-fn resolves(site: &Site, name: &str, wanted: IpAddr) -> bool {
-    let IpAddr::V6(wanted) = wanted else { return false };
-    let mut query = vec![0, 1, 1, 0, 0, 1, 0, 0, 0, 0, 0, 0];
-    for label in [name, "default", "svc", "cluster", "local"] {
-        query.extend([&[label.len() as u8], label.as_bytes()].concat());
-    }
-    query.extend([0, 0, 28, 0, 1]);
-    let socket = site
-        .client
-        .namespace
-        .run(|| UdpSocket::bind("0.0.0.0:0"))
-        .unwrap()
-        .unwrap();
-    socket.set_read_timeout(Some(SHORT)).unwrap();
-    let mut answer = [0; 512];
-    let received = socket
-        .send_to(&query, site.resolver)
-        .and_then(|_| socket.recv(&mut answer));
-    received.is_ok_and(|length| answer[..length].ends_with(&wanted.octets()))
+fn resolves(site: &Site, question: &str, answer: &str) {
+    until(&format!("{question} is {answer}"), || {
+        site.client.dig(site.resolver.ip(), question).trim() == answer
+    });
 }
 
 /// Returns the IPv6 address of `web`.
@@ -187,7 +184,7 @@ fn services_have_both_families(site: &Site) -> SocketAddr {
     let only_ipv6 = |name: &str, fields: &str| {
         cluster.apply(&format!(
             "{{apiVersion: v1, kind: Service, metadata: {{name: {name}}}, spec: {{ipFamilies: [IPv6], \
-             ports: [{{port: 7, targetPort: {ECHO}}}], {fields}}}}}"
+             ports: [{{name: echo, port: 7, targetPort: {ECHO}}}], {fields}}}}}"
         ));
     };
     only_ipv6("sticky", "selector: {app: web}, sessionAffinity: ClientIP");
@@ -213,10 +210,36 @@ fn services_have_both_families(site: &Site) -> SocketAddr {
         ("sticky", sticky.ip()),
         ("headless", six(&site.web)),
     ] {
-        until(&format!("{name} has an AAAA record"), || {
-            resolves(site, name, address)
-        });
+        resolves(
+            site,
+            &format!("{name}.default.svc.cluster.local AAAA"),
+            &address.to_string(),
+        );
     }
+    resolves(
+        site,
+        &format!("-x {}", web.ip()),
+        "web.default.svc.cluster.local.",
+    );
+    let host = format!(
+        "{}.headless.default.svc.cluster.local.",
+        six(&site.web).to_string().replace(':', "-")
+    );
+    resolves(site, &format!("-x {}", six(&site.web)), &host);
+    let servers = client.dig(
+        site.resolver.ip(),
+        "_echo._tcp.headless.default.svc.cluster.local SRV",
+    );
+    assert_contains(&servers, &format!(" {ECHO} {host}"));
+    resolves(site, &format!("{} A", cluster.agents[1].name), "192.168.99.2");
+    resolves(site, &format!("{} AAAA", cluster.agents[1].name), "fd00:99::2");
+    assert_eq!(
+        cluster.object("servicecidr/kubernetes")["spec"]["cidrs"]
+            .as_array()
+            .unwrap()
+            .len(),
+        2
+    );
     web
 }
 
@@ -231,6 +254,15 @@ fn the_outside_reaches_nodes_and_pools(site: &Site, switch: &End) {
                 .is_ok_and(|page| page.ends_with("v1"))
         });
     }
+    site.cluster.apply(GATEWAY);
+    for address in [lan("2", 8000), "192.168.99.2:8000".parse().unwrap()] {
+        until("the Gateway answers", || {
+            switch
+                .get(address, "/version")
+                .is_ok_and(|page| page.ends_with("v1"))
+        });
+    }
+    site.cluster.ok(&["delete", "gateway", "edge"]);
     switch.serve(ECHO);
     assert_eq!(
         site.client.echo(switch.port(ECHO)).unwrap().seen_as,

@@ -6,6 +6,7 @@ mod gateway;
 mod gateway_api;
 mod ingress;
 mod ipv6;
+mod ipv6_only;
 mod load_balancer;
 mod mesh;
 mod multi_node;

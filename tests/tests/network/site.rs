@@ -16,7 +16,7 @@ pub(crate) const PERMISSIVE: u16 = 7001;
 pub(crate) const NODE_PORT: u16 = 30007;
 pub(crate) const METRICS: u16 = 9100;
 
-const OBJECTS: &str = "
+pub(crate) const OBJECTS: &str = "
 {apiVersion: v1, kind: Namespace, metadata: {name: plain}}
 ---
 apiVersion: v1
@@ -170,7 +170,7 @@ pub(crate) fn ready(cluster: &ControlPlane, machine: &Machine, namespace: &str, 
     end(pid[0].parse().unwrap(), address.trim())
 }
 
-fn end(pid: u32, address: &str) -> End {
+pub(crate) fn end(pid: u32, address: &str) -> End {
     End {
         namespace: Namespace::of_process(pid).unwrap().into(),
         address: address.parse().unwrap(),

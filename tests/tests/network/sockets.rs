@@ -6,6 +6,7 @@ use std::{
     fs::File,
     io::{self, Read, Write},
     net::{IpAddr, Shutdown, SocketAddr, TcpListener, TcpStream},
+    process::Command,
     sync::Arc,
     thread,
     time::Duration,
@@ -81,6 +82,19 @@ impl End {
             format!("GET {path} HTTP/1.1\r\nHost: shop.test\r\nConnection: close\r\n\r\n").as_bytes(),
         )?;
         io::read_to_string(stream)
+    }
+
+    /// The output of one of this machine's programs, run in the namespace.
+    pub(crate) fn run(&self, line: &str) -> String {
+        let output = self
+            .namespace
+            .run(|| Command::new("sh").args(["-c", line]).output());
+        String::from_utf8(output.unwrap().unwrap().stdout).unwrap()
+    }
+
+    /// The data of the records that a server answers with, one a line; `question` is as for `dig`.
+    pub(crate) fn dig(&self, server: IpAddr, question: &str) -> String {
+        self.run(&format!("dig +short +time=1 +tries=1 @{server} {question}"))
     }
 
     /// True if the text is in a packet that passes this namespace during the work.

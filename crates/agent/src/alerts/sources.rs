@@ -126,7 +126,8 @@ fn scan(monitor: &AlertMonitor) {
         return;
     }
     let mut cluster = settings.cluster.clone();
-    cluster.extend(format!("{}/32", monitor.addresses.host_ip()).parse::<Cidr>());
+    let own = monitor.addresses.host_ip().parse::<std::net::IpAddr>().ok();
+    cluster.extend(own.and_then(|own| Cidr::new(own, if own.is_ipv4() { 32 } else { 128 })));
     let table = ProcessTable::read(&monitor.config.system_root.join("proc"));
     for run in monitor.inventory.runs() {
         if let Some(pod) = pods.iter().find(|pod| pod.metadata.uid == run.pod_uid)

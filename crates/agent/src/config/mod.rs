@@ -7,7 +7,7 @@ mod signal;
 
 use std::{
     collections::{BTreeMap, BTreeSet},
-    net::{Ipv4Addr, SocketAddr},
+    net::{IpAddr, SocketAddr},
     path::{Path, PathBuf},
     time::Duration,
 };
@@ -163,7 +163,7 @@ pub enum NodeIp {
     #[default]
     Detect,
     /// This address. The node is not ready while the machine lacks it.
-    Address(Ipv4Addr),
+    Address(IpAddr),
     /// The IPv4 address of this interface. The node is not ready while it has none.
     Interface(String),
 }

@@ -6,7 +6,7 @@ mod join;
 mod renew;
 mod servers;
 
-use std::{net::Ipv4Addr, sync::Arc};
+use std::{net::IpAddr, sync::Arc};
 
 pub(crate) use servers::Servers;
 use skep_trust::{Connector, Credentials, Identity, Tls, Token, TrustError, Wire};
@@ -77,7 +77,7 @@ impl Membership {
     }
 
     /// Asks for servers on the link of the address `from`. True if one answers at an unknown address, which is dialled next.
-    pub(crate) async fn search(&self, cluster_id: &str, from: Option<Ipv4Addr>) -> bool {
+    pub(crate) async fn search(&self, cluster_id: &str, from: Option<IpAddr>) -> bool {
         let found = self.wire.search(cluster_id, &self.servers.all(), from).await;
         self.servers.add_found(found)
     }

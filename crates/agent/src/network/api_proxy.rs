@@ -51,7 +51,7 @@ impl ApiProxy {
         node: &NodeNetwork,
         upstream: watch::Receiver<Upstream>,
     ) -> io::Result<Option<Self>> {
-        let listen = |port| network.dataplane.listen(SocketAddr::new(node.pods.address, port));
+        let listen = |port| network.dataplane.listen(SocketAddr::new(node.gateway(), port));
         let listener = match listen(Service::API_TARGET_PORT).await {
             Err(error) if error.kind() == io::ErrorKind::AddrInUse => listen(0).await,
             listener => listener,
@@ -85,7 +85,7 @@ async fn accept(
             continue;
         };
         // A server that listens on loopback must not become reachable for other machines unless somebody asks for it.
-        let is_local = node.pods.contains(peer.ip()) || peer.ip() == node.address;
+        let is_local = node.primary.block(node.pods).contains(peer.ip()) || peer.ip() == node.address;
         let is_admitted = is_local || is_announced(&network);
         let Some(connection) = upstream.borrow().connection.clone().filter(|_| is_admitted) else {
             continue;

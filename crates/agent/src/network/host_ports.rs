@@ -6,7 +6,7 @@
 use std::{
     collections::{BTreeMap, BTreeSet, HashMap},
     io,
-    net::{Ipv4Addr, SocketAddr},
+    net::{IpAddr, Ipv4Addr, SocketAddr},
     sync::{Arc, Mutex},
     time::Duration,
 };
@@ -55,7 +55,7 @@ impl HostPorts {
     ///
     /// # Errors
     /// The one that another program has.
-    pub(super) async fn open(&self, pod: &Pod, address: Ipv4Addr) -> Result<(), String> {
+    pub(super) async fn open(&self, pod: &Pod, address: IpAddr) -> Result<(), String> {
         let uid = &pod.metadata.uid;
         let ports = host_ports(pod);
         if ports.is_empty() || self.lock(|open| open.contains_key(uid)) {
@@ -224,7 +224,7 @@ async fn converse(
     target: SocketAddr,
     mut datagrams: mpsc::Receiver<Vec<u8>>,
 ) {
-    let Ok(pod) = UdpSocket::bind((Ipv4Addr::UNSPECIFIED, 0)).await else {
+    let Ok(pod) = UdpSocket::bind((skep_api::IpFamily::of(target.ip()).unspecified(), 0)).await else {
         return;
     };
     if pod.connect(target).await.is_err() {
@@ -267,8 +267,8 @@ mod tests {
         let service = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let (port, ports) = (free_port().await, HostPorts::default());
         let pod = pod("web", "TCP", port, service.local_addr().unwrap().port());
-        ports.open(&pod, Ipv4Addr::LOCALHOST).await.unwrap();
-        ports.open(&pod, Ipv4Addr::LOCALHOST).await.unwrap();
+        ports.open(&pod, Ipv4Addr::LOCALHOST.into()).await.unwrap();
+        ports.open(&pod, Ipv4Addr::LOCALHOST.into()).await.unwrap();
         let mut client = TcpStream::connect(("127.0.0.1", port)).await.unwrap();
         client.write_all(b"hello").await.unwrap();
         let (mut server, _) = service.accept().await.unwrap();
@@ -285,13 +285,13 @@ mod tests {
         let port = other.local_addr().unwrap().port();
         let ports = HostPorts::default();
         let refused = ports
-            .open(&pod("web", "TCP", port, 80), Ipv4Addr::LOCALHOST)
+            .open(&pod("web", "TCP", port, 80), Ipv4Addr::LOCALHOST.into())
             .await;
         let refused = refused.unwrap_err();
         assert!(refused.contains(&format!("port {port} of the node")), "{refused}");
         drop(other);
         let opened = ports
-            .open(&pod("web", "TCP", port, 80), Ipv4Addr::LOCALHOST)
+            .open(&pod("web", "TCP", port, 80), Ipv4Addr::LOCALHOST.into())
             .await;
         opened.unwrap();
     }
@@ -314,7 +314,7 @@ mod tests {
 
         let mut pod = pod("web", "TCP", target.port(), 80);
         pod.spec.containers[0].ports[0].host_ip = at.0.to_owned();
-        ports.open(&pod, Ipv4Addr::LOCALHOST).await.unwrap();
+        ports.open(&pod, Ipv4Addr::LOCALHOST.into()).await.unwrap();
     }
 
     #[tokio::test]
@@ -325,7 +325,7 @@ mod tests {
         drop(probe);
         let ports = HostPorts::default();
         let pod = pod("dns", "UDP", port, service.local_addr().unwrap().port());
-        ports.open(&pod, Ipv4Addr::LOCALHOST).await.unwrap();
+        ports.open(&pod, Ipv4Addr::LOCALHOST.into()).await.unwrap();
         let client = UdpSocket::bind("127.0.0.1:0").await.unwrap();
         client.send_to(b"who", ("127.0.0.1", port)).await.unwrap();
         let mut heard = [0; 8];

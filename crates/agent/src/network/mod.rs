@@ -20,12 +20,12 @@ mod timer;
 
 use std::{
     collections::BTreeSet,
-    net::{IpAddr, Ipv4Addr},
+    net::{IpAddr, Ipv4Addr, Ipv6Addr},
     sync::{Arc, Mutex, RwLock, RwLockReadGuard, RwLockWriteGuard},
     time::Duration,
 };
 
-use skep_api::{Ipv6Prefix, Object, Pod, Service};
+use skep_api::{Ipv6Prefix, Object, Pod, PrimaryFamily, Service};
 use skep_dataplane::{Dataplane, Interface};
 use skep_network::{Planner, facts::Facts, links::interface_of, names::ResolvConf};
 use skep_proto::{NetworkFacts, NetworkSettings};
@@ -75,7 +75,10 @@ pub(crate) struct Network {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Ipv6 {
     prefix: Option<Ipv6Prefix>,
-    /// The namespaces with mutual TLS, whose proxies carry IPv4 only.
+    primary: PrimaryFamily,
+    /// The node's address in the pod CIDR, if that is the only one that pods are sure to reach.
+    gateway: Option<Ipv6Addr>,
+    /// The namespaces with mutual TLS, if their proxies carry IPv4.
     except: BTreeSet<String>,
 }
 
@@ -175,7 +178,7 @@ impl Network {
             .flat_map(|container| &container.ports);
         // Linux lets nobody listen on port 53 of all addresses where one of them has a listener.
         let has_dns_server = ports.any(|port| port.container_port == DNS_PORT);
-        let resolver = self.planner().settings().resolver();
+        let resolver = self.resolver();
         let member = Member {
             interface: Interface {
                 name: interface_of(&pod.metadata.uid).to_string(),
@@ -217,7 +220,10 @@ impl Network {
 
     /// A pod gets no interface before its proxy for mutual TLS, if it needs one.
     async fn attach(&self, member: &Member) -> Result<(), skep_dataplane::Error> {
-        self.netd.protect(member).await.map_err(mesh_error)?;
+        self.netd
+            .protect(member, self.primary())
+            .await
+            .map_err(mesh_error)?;
         let interface = self.interface(member);
         self.dataplane.attach(&interface).await?;
         // The manager fits only pods that are connected.
@@ -253,8 +259,20 @@ impl Network {
     pub(crate) fn ipv6_of(&self, pod: &Pod, machine: &MachineFacts) -> Option<PodIpv6> {
         self.ipv6.borrow().as_ref().map(|ipv6| PodIpv6 {
             prefix: ipv6.prefix_of(pod),
-            host: machine.ipv6.filter(|_| ipv6.prefix.is_some()),
+            host: machine.ipv6.filter(|_| ipv6.prefix.is_some()).or(ipv6.gateway),
+            primary: ipv6.primary,
         })
+    }
+
+    /// The family of the first addresses of the node's pods; IPv4 on an engine's network.
+    pub(crate) fn primary(&self) -> PrimaryFamily {
+        let known = self.ipv6.borrow().as_ref().map(|ipv6| ipv6.primary);
+        known.unwrap_or_else(|| self.planner().facts().primary())
+    }
+
+    fn resolver(&self) -> IpAddr {
+        let primary = self.primary();
+        self.planner().settings().resolver(primary)
     }
 
     /// Follows the changes of [`Self::ipv6_of`].
@@ -293,7 +311,7 @@ impl Network {
     /// # Errors
     /// The port that another program has.
     pub(crate) async fn open_ports(&self, pod: &Pod, address: Ipv4Addr) -> Result<(), String> {
-        self.ports.open(pod, address).await
+        self.ports.open(pod, self.primary().address(address)).await
     }
 
     /// Sets the node's devices, routes and rules again: the engine has restarted, or the uplink has changed.
@@ -320,10 +338,8 @@ impl Network {
 
     /// Where a pod looks names up, on a machine that looks there; and what the names of services end with.
     pub(crate) fn names(&self, pod: &Pod, machine: &ResolvConf) -> (ResolvConf, String) {
-        let planner = self.planner();
-        let settings = planner.settings();
-        let conf = ResolvConf::for_pod(pod, machine, settings.resolver(), &settings.domain);
-        (conf, settings.domain.clone())
+        let (resolver, domain) = (self.resolver(), self.planner().settings().domain.clone());
+        (ResolvConf::for_pod(pod, machine, resolver, &domain), domain)
     }
 
     /// Follows the revision of the facts.

@@ -1,7 +1,7 @@
 //! Chooses the node's address: the configured one, or the source address of the connection to the server, or that of the
-//! best uplink.
+//! best uplink. It is of IPv6 only where the uplink has no IPv4, or if that is configured.
 
-use std::net::{IpAddr, Ipv4Addr};
+use std::net::IpAddr;
 
 use super::interfaces::{Interfaces, Local, source_for};
 use crate::config::NodeIp;
@@ -10,7 +10,7 @@ use crate::config::NodeIp;
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Uplink {
     /// The address.
-    pub address: Ipv4Addr,
+    pub address: IpAddr,
     /// The interface's name.
     pub interface: String,
 }
@@ -34,7 +34,9 @@ pub(super) struct Hints {
     /// The source address that the kernel would choose for a new connection to the server.
     pub(super) route: Option<IpAddr>,
     /// Addresses that belong to load balancers or to the pod network.
-    pub(super) excluded: Vec<Ipv4Addr>,
+    pub(super) excluded: Vec<IpAddr>,
+    /// The server has an IPv4 address, so the machine's own may only be late.
+    pub(super) has_ipv4_server: bool,
 }
 
 /// `None` if nothing is configured and the machine has no uplink, as a single machine may.
@@ -42,21 +44,32 @@ pub(super) struct Hints {
 /// # Errors
 /// If the machine lacks the configured address or interface.
 pub(super) fn choose(wanted: &NodeIp, all: &Interfaces, hints: &Hints) -> Result<Option<Uplink>, String> {
-    let candidates = all.addresses.iter().filter_map(|local| match local.address {
-        IpAddr::V4(address) if !address.is_loopback() && !hints.excluded.contains(&address) => {
-            Some((local, address))
-        }
-        _ => None,
-    });
-    let mut candidates: Vec<(&Local, Ipv4Addr)> = candidates.collect();
-    candidates.sort_by_key(|(local, address)| {
+    let is_usable = |local: &&Local| {
+        let is_offered =
+            local.address.is_ipv4() || !hints.has_ipv4_server || *wanted == NodeIp::Address(local.address);
+        is_offered
+            && local.is_lasting
+            && !local.address.is_loopback()
+            && !hints.excluded.contains(&local.address)
+    };
+    let mut candidates = Vec::from_iter(all.addresses.iter().filter(is_usable));
+    candidates.sort_by_key(|local| {
         let is_default = Some(&local.interface) == all.default_route.as_ref();
-        (address.is_link_local(), !is_default, !local.has_carrier)
+        let is_link_local = matches!(local.address, IpAddr::V4(address) if address.is_link_local());
+        // The kernel lists the newest IPv6 address first.
+        let ipv6 = Some(local.address).filter(IpAddr::is_ipv6);
+        (
+            is_link_local,
+            ipv6.is_some(),
+            !is_default,
+            !local.has_carrier,
+            ipv6,
+        )
     });
     let first = |is_wanted: &dyn Fn(&Local) -> bool| {
-        let (local, address) = candidates.iter().find(|(local, _)| is_wanted(local))?;
+        let local = candidates.iter().find(|local| is_wanted(local))?;
         Some(Uplink {
-            address: *address,
+            address: local.address,
             interface: local.interface.clone(),
         })
     };
@@ -65,7 +78,7 @@ pub(super) fn choose(wanted: &NodeIp, all: &Interfaces, hints: &Hints) -> Result
         let owner = all.addresses.iter().find(|local| local.address == source)?;
         let sibling = |local: &Local| local.interface == owner.interface && local.interface != LOOPBACK;
         first(&|local| server == Some(source) && sibling(local) && local.contains(source))
-            .or_else(|| first(&|local| local.address == source))
+            .or_else(|| first(&|local| local.address == source && source.is_ipv4()))
             .or_else(|| first(&sibling))
             .filter(|uplink| !is_local_bridge(&uplink.interface))
     };
@@ -76,7 +89,7 @@ pub(super) fn choose(wanted: &NodeIp, all: &Interfaces, hints: &Hints) -> Result
             .ok_or_else(|| format!("--node-ip: no interface that is up has the address {address}")),
         NodeIp::Interface(name) => first(&|local| local.interface == *name)
             .map(Some)
-            .ok_or_else(|| format!("--node-interface: {name} is missing, is down, or has no IPv4 address")),
+            .ok_or_else(|| format!("--node-interface: {name} is missing, is down, or has no address")),
         NodeIp::Detect => {
             let connected = hints.connection.and_then(|(source, _)| of_source(source, server));
             // Without a route to the server, the fallback route of the service CIDR may match.
@@ -116,6 +129,7 @@ mod tests {
                 all.default_route = Some(interface.clone());
             }
             all.addresses.push(Local {
+                is_lasting: !address.starts_with("fe80"),
                 interface,
                 address: address.parse().unwrap(),
                 prefix: prefix.parse().unwrap(),
@@ -193,6 +207,22 @@ mod tests {
             ..connected("10.0.0.100", "10.0.0.1")
         };
         assert_eq!(detected(words, &announced), "10.0.0.2");
+    }
+
+    #[test]
+    fn ipv6_is_chosen_only_for_lack_of_ipv4() {
+        let words =
+            "eth0=169.254.3.3/16 eth0=fe80::2/64 eth0=fd00::9/64 eth0=fd00::2/64 docker0=172.17.0.1/16";
+        assert_eq!(detected(words, &Hints::default()), "fd00::2");
+        let with_vpn = format!("{words} *tun0=10.8.0.2/24");
+        assert_eq!(detected(&with_vpn, &connected("fd00::9", "fd00::1")), "fd00::2");
+        let before_the_lease = Hints {
+            has_ipv4_server: true,
+            ..Hints::default()
+        };
+        assert_eq!(detected("eth0=fd00::2/64", &before_the_lease), "none");
+        let stated = NodeIp::Address("fd00::2".parse().unwrap());
+        assert_eq!(chosen(&stated, TWO_CARDS, &before_the_lease), "fd00::2");
     }
 
     #[test]

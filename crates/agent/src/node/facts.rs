@@ -2,7 +2,7 @@
 
 use std::{
     fs,
-    net::{Ipv4Addr, Ipv6Addr},
+    net::{IpAddr, Ipv6Addr},
     path::Path,
 };
 
@@ -15,7 +15,7 @@ use skep_network::names::ResolvConf;
 
 use super::{
     address::{self, Hints, Uplink},
-    interfaces::{Interfaces, lasting_address},
+    interfaces::Interfaces,
 };
 use crate::{config::AgentConfig, gauges::disk, spec::Dns};
 
@@ -75,9 +75,10 @@ impl MachineFacts {
             info: system_info(config, woken.and_then(|uplink| interfaces.mac(&uplink.interface))),
             host_name: crate::config::host_name(),
             instance_type: instance_type(&line(config.system_root.join(PRODUCT))),
-            ipv6: uplink
-                .as_ref()
-                .and_then(|uplink| lasting_address(&read("/proc/net/if_inet6")?, &uplink.interface)),
+            ipv6: uplink.as_ref().and_then(|uplink| match uplink.address {
+                IpAddr::V4(_) => interfaces.lasting_ipv6(&uplink.interface),
+                IpAddr::V6(address) => Some(address),
+            }),
             uplink,
             address_error: chosen.err(),
             memory_bytes,
@@ -88,7 +89,7 @@ impl MachineFacts {
     }
 
     /// The node's address.
-    pub(crate) fn address(&self) -> Option<Ipv4Addr> {
+    pub(crate) fn address(&self) -> Option<IpAddr> {
         self.uplink.as_ref().map(|uplink| uplink.address)
     }
 }

@@ -49,16 +49,18 @@ impl NodeHealth {
     pub(crate) fn set_tunnels(&self, tunnels: Tunnels) {
         self.change_tunnels(|known| Tunnels {
             ipv6: known.ipv6,
+            ipv6_only: known.ipv6_only,
             no_ipv6: known.no_ipv6,
             ..tunnels
         });
     }
 
-    /// Sets the cluster's prefix that the node has followed, and what keeps it from IPv6; true if that is news.
-    pub(crate) fn set_ipv6(&self, prefix: Option<Ipv6Prefix>, obstacle: &str) -> bool {
+    /// Sets the cluster's settings that the node has followed, and what keeps it from IPv6; true if that is news.
+    pub(crate) fn set_ipv6(&self, prefix: Option<Ipv6Prefix>, ipv6_only: bool, obstacle: &str) -> bool {
         let ipv6 = prefix.map(|prefix| prefix.to_string()).unwrap_or_default();
         self.change_tunnels(|known| Tunnels {
             ipv6,
+            ipv6_only,
             no_ipv6: obstacle.to_owned(),
             ..known
         })

@@ -3,7 +3,7 @@
 use std::{
     collections::BTreeMap,
     fs,
-    net::{IpAddr, Ipv4Addr, Ipv6Addr, UdpSocket},
+    net::{IpAddr, Ipv6Addr, UdpSocket},
 };
 
 use nix::{
@@ -29,6 +29,8 @@ pub(super) struct Local {
     /// The length of an IPv4 subnet's prefix.
     pub(super) prefix: u32,
     pub(super) has_carrier: bool,
+    /// False for an IPv6 address that is link-local, temporary, deprecated or not yet usable.
+    pub(super) is_lasting: bool,
 }
 
 impl Interfaces {
@@ -39,13 +41,23 @@ impl Interfaces {
             default_route: default_interface(&routes).map(str::to_owned),
             ..Self::default()
         };
+        let lasting = lasting_addresses(&fs::read_to_string("/proc/net/if_inet6").unwrap_or_default());
         let found = getifaddrs().ok()?;
         for found in found.filter(|found| found.flags.contains(InterfaceFlags::IFF_UP)) {
-            all.addresses.extend(Local::of(&found));
+            all.addresses.extend(Local::of(&found, &lasting));
             let mac = found.address.and_then(|address| address.as_link_addr()?.addr());
             all.macs.extend(mac.map(|mac| (found.interface_name, mac)));
         }
         Some(all)
+    }
+
+    /// The lowest lasting IPv6 address of an interface.
+    pub(super) fn lasting_ipv6(&self, interface: &str) -> Option<Ipv6Addr> {
+        let own = self.addresses.iter().filter_map(|local| match local.address {
+            IpAddr::V6(address) if local.is_lasting && local.interface == interface => Some(address),
+            _ => None,
+        });
+        own.min()
     }
 
     /// The MAC address of an interface.
@@ -62,14 +74,16 @@ impl Local {
             if (own.to_bits() ^ other.to_bits()).leading_zeros() >= self.prefix)
     }
 
-    fn of(found: &InterfaceAddress) -> Option<Self> {
+    fn of(found: &InterfaceAddress, lasting: &[Ipv6Addr]) -> Option<Self> {
         let address = found.address?;
         let v4 = address.as_sockaddr_in().map(|address| IpAddr::V4(address.ip()));
+        let v6 = address.as_sockaddr_in6().map(nix::sys::socket::SockaddrIn6::ip);
         let mask = found.netmask.and_then(|mask| Some(mask.as_sockaddr_in()?.ip()));
         Some(Self {
             // An address with a label, such as `eth0:1`, is listed under that.
             interface: found.interface_name.split(':').next()?.to_owned(),
-            address: v4.or_else(|| Some(address.as_sockaddr_in6()?.ip().into()))?,
+            address: v4.or(v6.map(IpAddr::V6))?,
+            is_lasting: v6.is_none_or(|address| lasting.contains(&address)),
             prefix: mask.map_or(0, |mask| mask.to_bits().count_ones()),
             has_carrier: found.flags.contains(InterfaceFlags::IFF_RUNNING),
         })
@@ -79,28 +93,23 @@ impl Local {
 /// The source address of the route to a machine. Connecting a UDP socket sends nothing.
 pub(super) fn source_for(machine: IpAddr) -> Option<IpAddr> {
     const DISCARD: u16 = 9;
-    let any: IpAddr = match machine {
-        IpAddr::V4(_) => Ipv4Addr::UNSPECIFIED.into(),
-        IpAddr::V6(_) => Ipv6Addr::UNSPECIFIED.into(),
-    };
+    let any = skep_api::IpFamily::of(machine).unspecified();
     let socket = UdpSocket::bind((any, 0)).ok()?;
     socket.connect((machine, DISCARD)).ok()?;
     Some(socket.local_addr().ok()?.ip())
 }
 
-/// The lowest lasting global address of an interface, from the text of `/proc/net/if_inet6`.
-pub(super) fn lasting_address(table: &str, interface: &str) -> Option<Ipv6Addr> {
+/// The lasting global addresses, from the text of `/proc/net/if_inet6`.
+fn lasting_addresses(table: &str) -> Vec<Ipv6Addr> {
     /// Temporary, failed the check for duplicates, deprecated, tentative.
     const UNFIT: u32 = 0x01 | 0x08 | 0x20 | 0x40;
     let address = |line: &str| match Vec::from_iter(line.split_whitespace())[..] {
-        [address, _, _, "00", flags, name]
-            if name == interface && u32::from_str_radix(flags, 16).ok()? & UNFIT == 0 =>
-        {
+        [address, _, _, "00", flags, _] if u32::from_str_radix(flags, 16).ok()? & UNFIT == 0 => {
             u128::from_str_radix(address, 16).ok().map(Ipv6Addr::from_bits)
         }
         _ => None,
     };
-    table.lines().filter_map(address).min()
+    table.lines().filter_map(address).collect()
 }
 
 /// The interface of the default route with the lowest metric, from `/proc/net/route`.
@@ -133,7 +142,11 @@ mod tests {
                      fe800000000000000000000000000001 02 40 20 80     eth0\n\
                      20010db8000000000000000000000003 02 40 00 00     eth0\n\
                      20010db8000000000000000000000002 03 40 00 80     eth1\n";
-        assert_eq!(lasting_address(table, "eth0"), "2001:db8::3".parse().ok());
-        assert_eq!(lasting_address(table, "eth2"), None);
+        let lasting = Vec::from_iter(lasting_addresses(table).iter().map(ToString::to_string));
+        assert!(lasting.contains(&"2001:db8::3".to_owned()));
+        assert!(
+            !lasting.iter().any(|address| address.ends_with("::1")),
+            "{lasting:?}"
+        );
     }
 }

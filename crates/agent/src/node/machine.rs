@@ -1,7 +1,7 @@
 //! Keeps the facts about the machine current, and notifies the tasks that depend on them.
 
 use std::{
-    net::{IpAddr, Ipv4Addr},
+    net::IpAddr,
     sync::{Arc, Mutex},
 };
 
@@ -28,8 +28,8 @@ struct Server {
 
 /// How the node's address and uplink differ after a refresh.
 pub(crate) struct MachineChange {
-    pub(crate) old: Option<Ipv4Addr>,
-    pub(crate) new: Option<Ipv4Addr>,
+    pub(crate) old: Option<IpAddr>,
+    pub(crate) new: Option<IpAddr>,
     /// The uplink has changed.
     pub(crate) has_moved: bool,
     /// The old address was chosen before the first connection to a server.
@@ -59,7 +59,7 @@ impl Machine {
     }
 
     /// The node's address.
-    pub(crate) fn address(&self) -> Option<Ipv4Addr> {
+    pub(crate) fn address(&self) -> Option<IpAddr> {
         self.facts.borrow().address()
     }
 
@@ -68,7 +68,7 @@ impl Machine {
         &self,
         config: &AgentConfig,
         connection: Option<(IpAddr, IpAddr)>,
-        excluded: Vec<Ipv4Addr>,
+        excluded: Vec<IpAddr>,
     ) -> Option<MachineChange> {
         let mut server = self.server.locked();
         let was_guessed = connection.is_some() && server.source.is_none();
@@ -99,6 +99,7 @@ impl Server {
         Hints {
             connection: self.source.zip(self.address),
             route: self.address.and_then(source_for),
+            has_ipv4_server: self.address.is_some_and(|address| address.is_ipv4()),
             excluded: Vec::new(),
         }
     }

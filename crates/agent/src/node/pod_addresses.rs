@@ -109,7 +109,7 @@ impl PodAddresses {
             if self.config.connects_pods() {
                 cidr.split('/').next()?.parse().ok()
             } else {
-                Some(gateway)
+                Some(gateway.into())
             }
         });
         address.map(|address| address.to_string()).unwrap_or_default()

@@ -32,13 +32,10 @@ pub(super) async fn serve(tunnel: &mut Tunnel, task: PingTask) -> Result<(), Ref
         .all()
         .into_iter()
         .find(|pod| pod.metadata.uid == *uid);
-    let (Some(pod), Some(network)) = (
-        pod,
-        PodNetwork::find(&handles.addresses, &handles.streams, uid).await?,
-    ) else {
+    let (Some(pod), Some(network)) = (pod, PodNetwork::find(handles, uid).await?) else {
         return Err(Refusal::new("BadRequest", "the pod to ping from is not running"));
     };
-    let dns = timing(resolve(handles, &pod, &network, &task.dns_name)).await;
+    let dns = timing(resolve(handles, &pod, &network, &task)).await;
     let round_trip = timing(round_trip(&network, &task)).await;
     let response = PingResponse {
         task: Some(task),
@@ -79,6 +76,20 @@ async fn round_trip(network: &PodNetwork, task: &PingTask) -> io::Result<Duratio
 }
 
 async fn echo(network: &PodNetwork, target: SocketAddr) -> io::Result<Duration> {
+    if target.is_ipv6() {
+        // RFC 4443, section 4. The kernel adds the checksum, and passes no IP header.
+        let ([high, low], socket) = (
+            rand::random::<[u8; 2]>(),
+            open(network, target, Type::RAW, Protocol::ICMPV6)?,
+        );
+        let is_reply =
+            |packet: &[u8]| matches!(packet, [129, _, _, _, id @ ..] if id.starts_with(&[high, low]));
+        return Ok(
+            exchange(socket, target, &[128, 0, 0, 0, high, low, 0, 0], is_reply)
+                .await?
+                .0,
+        );
+    }
     let (socket, id) = (
         open(network, target, Type::RAW, Protocol::ICMPV4)?,
         rand::random(),
@@ -87,12 +98,12 @@ async fn echo(network: &PodNetwork, target: SocketAddr) -> io::Result<Duration> 
     Ok(exchange(socket, target, &Echoes::request(id), is_reply).await?.0)
 }
 
-/// Asks the pod's first name server for an A record (RFC 1035).
+/// Asks the pod's first name server for an address of the target's family (RFC 1035, RFC 3596).
 async fn resolve(
     handles: &TunnelHandles,
     pod: &Pod,
     network: &PodNetwork,
-    name: &str,
+    task: &PingTask,
 ) -> io::Result<Duration> {
     if !handles.config.connects_pods() {
         return Err(io::Error::other(
@@ -113,7 +124,7 @@ async fn resolve(
     let server = *servers
         .first()
         .ok_or_else(|| io::Error::other("the pod has no name server"))?;
-    let query = dns_query(rand::random(), name);
+    let query = dns_query(rand::random(), &task.dns_name, task.address.contains(':'));
     let socket = open(network, server, Type::DGRAM, Protocol::UDP)?;
     let (took, answer) = exchange(socket, server, &query, |packet| packet.starts_with(&query[..2])).await?;
     match answer[..] {
@@ -127,15 +138,17 @@ async fn resolve(
     }
 }
 
-fn dns_query(id: u16, name: &str) -> Vec<u8> {
+fn dns_query(id: u16, name: &str, is_ipv6: bool) -> Vec<u8> {
     const RECURSION_DESIRED: u16 = 0x0100;
-    const TYPE_A_CLASS_IN: [u8; 4] = [0, 1, 0, 1];
+    const A: u8 = 1;
+    const AAAA: u8 = 28;
+    const INTERNET: u8 = 1;
     let mut query = [id, RECURSION_DESIRED, 1, 0, 0, 0].map(u16::to_be_bytes).concat();
     for label in name.split('.').chain([""]) {
         query.push(label.len() as u8);
         query.extend(label.bytes());
     }
-    query.extend(TYPE_A_CLASS_IN);
+    query.extend([0, if is_ipv6 { AAAA } else { A }, 0, INTERNET]);
     query
 }
 

@@ -6,20 +6,19 @@ use std::{
     time::Duration,
 };
 
-use skep_dataplane::Namespace;
+use skep_dataplane::{Namespace, tcp_socket};
 use skep_proto::{Opened, PortForwardStart, tunnel_down::Message as Down, tunnel_up::Message as Up};
 use tokio::{
     io::{AsyncReadExt, AsyncWriteExt},
-    net::{TcpSocket, TcpStream},
+    net::TcpStream,
     time::timeout,
 };
 
-use super::tunnel::{Tunnel, send};
+use super::tunnel::{Tunnel, TunnelHandles, send};
 use crate::{
-    node::PodAddresses,
     runtime::{ContainerNetwork, RunState},
     spec::ContainerLabels,
-    streams::{self, Refusal, Streams},
+    streams::{self, Refusal},
 };
 
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
@@ -29,12 +28,7 @@ pub(super) async fn serve(tunnel: &mut Tunnel, start: &PortForwardStart) -> Resu
     let PortForwardStart { pod, port, .. } = start;
     let port = u16::try_from(*port)
         .map_err(|_| Refusal::new("BadRequest", format!("port: {port} is above 65535")))?;
-    let network = PodNetwork::find(
-        &tunnel.handles.addresses,
-        &tunnel.handles.streams,
-        &tunnel.pod_uid,
-    )
-    .await?;
+    let network = PodNetwork::find(&tunnel.handles, &tunnel.pod_uid).await?;
     let network = network.ok_or_else(|| Refusal::new("BadRequest", format!("pod {pod:?} is not running")))?;
     let failed = |reason, error| Refusal::new(reason, format!("port {port} of pod {pod:?}: {error}"));
     let stream = network
@@ -59,12 +53,8 @@ pub(super) struct PodNetwork {
 
 impl PodNetwork {
     /// `None` while nothing runs in it.
-    pub(super) async fn find(
-        addresses: &PodAddresses,
-        streams: &Streams,
-        pod_uid: &str,
-    ) -> Result<Option<Self>, Refusal> {
-        let containers = streams::containers(streams, pod_uid).await?;
+    pub(super) async fn find(handles: &TunnelHandles, pod_uid: &str) -> Result<Option<Self>, Refusal> {
+        let containers = streams::containers(&handles.streams, pod_uid).await?;
         let mut running = containers
             .iter()
             .filter(|one| matches!(one.state, RunState::Running { .. }));
@@ -72,12 +62,12 @@ impl PodNetwork {
             |container| match ContainerLabels::parse(&container.labels)?.pod_address {
                 None => Some(Self {
                     namespace: None,
-                    address: addresses.host_ip().parse().ok(),
+                    address: handles.addresses.host_ip().parse().ok(),
                 }),
                 Some(_) if container.network == ContainerNetwork::Shared => None,
                 Some(address) => Some(Self {
                     namespace: Some(Namespace::of_process(container.pid.unsigned_abs()).ok()?),
-                    address: Some(address.into()),
+                    address: Some(handles.network.primary().address(address)),
                 }),
             },
         ))
@@ -109,12 +99,7 @@ impl PodNetwork {
     }
 
     async fn dial(&self, address: IpAddr, port: u16) -> io::Result<TcpStream> {
-        let open = if address.is_ipv4() {
-            TcpSocket::new_v4
-        } else {
-            TcpSocket::new_v6
-        };
-        let socket = self.within(open)?;
+        let socket = self.within(|| tcp_socket(skep_api::IpFamily::of(address)))?;
         socket.set_nodelay(true)?;
         timeout(CONNECT_TIMEOUT, socket.connect((address, port).into())).await?
     }

@@ -39,16 +39,14 @@ pub(crate) fn pod_field(pod: &Pod, facts: &Facts, path: &str) -> Result<String, 
         // There are no others.
         "spec.serviceAccountName" => pod.spec.account_name().to_owned(),
         "spec.nodeName" | "spec.host" => facts.node_name.clone(),
-        "status.hostIP" => facts.host_ip.clone(),
+        "status.hostIP" => facts.ipv6.host_ip(&facts.host_ip),
         "status.hostIPs" => facts.ipv6.host_ips(&facts.host_ip).join(","),
-        "status.podIP" => facts.pod_ip(pod.spec.host_network),
-        "status.podIPs" => {
-            let host_network = pod.spec.host_network;
-            facts
-                .ipv6
-                .pod_ips(&facts.pod_ip(host_network), host_network)
-                .join(",")
-        }
+        "status.podIP" => facts
+            .pod_ips(pod.spec.host_network)
+            .into_iter()
+            .next()
+            .unwrap_or_default(),
+        "status.podIPs" => facts.pod_ips(pod.spec.host_network).join(","),
         _ => return Err(FieldError::Path(path.to_owned())),
     })
 }

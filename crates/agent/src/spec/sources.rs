@@ -37,13 +37,13 @@ pub struct Facts {
 }
 
 impl Facts {
-    /// The pod's address as documents write it; the node's for a pod on the node's network, empty where unknown.
-    pub fn pod_ip(&self, host_network: bool) -> String {
-        if host_network {
-            return self.host_ip.clone();
-        }
-        self.pod_address
+    /// The pod's addresses as documents write them; the node's for a pod on the node's network, none where unknown.
+    pub fn pod_ips(&self, host_network: bool) -> Vec<String> {
+        let own = self
+            .pod_address
             .map(|address| address.to_string())
-            .unwrap_or_default()
+            .unwrap_or_default();
+        self.ipv6
+            .pod_ips(if host_network { &self.host_ip } else { &own }, host_network)
     }
 }

@@ -1,9 +1,6 @@
 //! Reads the machine's facts again, and passes changes on to the node's status and network.
 
-use std::{
-    net::{IpAddr, Ipv4Addr},
-    sync::Arc,
-};
+use std::{net::IpAddr, sync::Arc};
 
 use crate::{
     config::AgentConfig,
@@ -26,7 +23,7 @@ pub(crate) struct MachineMonitor {
 pub(crate) fn refresh(monitor: &MachineMonitor, connection: Option<(IpAddr, IpAddr)>) -> bool {
     let announced = monitor.addresses.announced().into_iter();
     let mut excluded: Vec<_> = announced.filter_map(|address| address.parse().ok()).collect();
-    excluded.extend(monitor.addresses.block().map(|(_, gateway)| gateway));
+    excluded.extend(monitor.addresses.block().map(|(_, gateway)| IpAddr::V4(gateway)));
     let Some(MachineChange {
         old,
         new,
@@ -41,8 +38,7 @@ pub(crate) fn refresh(monitor: &MachineMonitor, connection: Option<(IpAddr, IpAd
         monitor.network.prepare_again();
     }
     if old != new {
-        let text =
-            |address: Option<Ipv4Addr>| address.map_or("none".to_owned(), |address| address.to_string());
+        let text = |address: Option<IpAddr>| address.map_or("none".to_owned(), |address| address.to_string());
         let message = format!(
             "the node's address has changed from {} to {}",
             text(old),

@@ -178,8 +178,8 @@ fn addresses(NodeView { facts, host_ip, .. }: &NodeView<'_>) -> Vec<NodeAddress>
     // Servers leave it out while the cluster has no IPv6.
     let ipv6 = facts
         .ipv6
-        .filter(|_| !address.is_empty())
-        .map(|address| address.to_string());
+        .map(|ipv6| ipv6.to_string())
+        .filter(|ipv6| !address.is_empty() && *ipv6 != address);
     let all = [
         (NodeAddressType::InternalIP, &address),
         (NodeAddressType::InternalIP, &ipv6.unwrap_or_default()),

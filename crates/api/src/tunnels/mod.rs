@@ -3,7 +3,7 @@
 mod encryption;
 mod key;
 
-use std::{collections::BTreeMap, net::Ipv4Addr};
+use std::{collections::BTreeMap, net::IpAddr};
 
 use serde::{Deserialize, Serialize};
 
@@ -42,6 +42,9 @@ pub struct Tunnels {
     /// The [prefix](crate::Ipv6Prefix) that the node has followed; empty while the cluster has none.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub ipv6: String,
+    /// True if the node has followed the cluster into having [no IPv4](crate::PrimaryFamily).
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub ipv6_only: bool,
     /// Why the node's pods cannot have IPv6, and what to do.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub no_ipv6: String,
@@ -63,7 +66,7 @@ impl Tunnels {
 }
 
 /// The address in [`PUBLIC_ADDRESS`].
-pub fn public_address(node: &Node) -> Option<Ipv4Addr> {
+pub fn public_address(node: &Node) -> Option<IpAddr> {
     node.metadata.annotations.get(PUBLIC_ADDRESS)?.parse().ok()
 }
 

@@ -1,6 +1,10 @@
 //! `skep api-address`: one address that leads to any server, as that of a load balancer for the Service `kubernetes`.
 
-use std::{net::Ipv4Addr, process::ExitCode, time::Duration};
+use std::{
+    net::{IpAddr, SocketAddr},
+    process::ExitCode,
+    time::Duration,
+};
 
 use anyhow::{bail, ensure};
 use clap::Args;
@@ -31,19 +35,19 @@ Examples:
 
 One node announces the address, and another takes over when it is lost. Configs that skep writes from then on name it.")]
 pub(crate) struct ApiAddressArgs {
-    /// An IPv4 address, or none
+    /// An IP address, or none
     #[arg(value_parser = parse)]
     address: Option<Wanted>,
 }
 
 #[derive(Clone, Copy, Debug)]
-struct Wanted(Option<Ipv4Addr>);
+struct Wanted(Option<IpAddr>);
 
 fn parse(text: &str) -> Result<Wanted, &'static str> {
-    match text.parse::<Ipv4Addr>() {
+    match text.parse::<IpAddr>() {
         Ok(address) if !address.is_unspecified() && !address.is_loopback() => Ok(Wanted(Some(address))),
         _ if text == "none" => Ok(Wanted(None)),
-        _ => Err("write an unused IPv4 address of the nodes' network, or none"),
+        _ => Err("write an unused IP address of the nodes' network, or none"),
     }
 }
 
@@ -63,7 +67,7 @@ pub(crate) async fn run(args: ApiAddressArgs, ctx: &Context) -> anyhow::Result<E
     Ok(ExitCode::SUCCESS)
 }
 
-async fn set(ctx: &Context, wanted: Option<Ipv4Addr>) -> anyhow::Result<ListMembersResponse> {
+async fn set(ctx: &Context, wanted: Option<IpAddr>) -> anyhow::Result<ListMembersResponse> {
     let pool = ResourceId::new(Kind::AddressPool, "", POOL);
     let spec = match wanted {
         Some(address) => {
@@ -101,7 +105,15 @@ async fn set(ctx: &Context, wanted: Option<Ipv4Addr>) -> anyhow::Result<ListMemb
 }
 
 /// Makes sure that a pool has the address.
-async fn provide(ctx: &Context, address: Ipv4Addr, own: &ResourceId) -> anyhow::Result<()> {
+async fn provide(ctx: &Context, address: IpAddr, own: &ResourceId) -> anyhow::Result<()> {
+    let key = Service::api_key();
+    let service: Service =
+        live::get_as(ctx, &ResourceId::new(Kind::Service, &key.namespace, key.name)).await?;
+    let family = service.families()[0];
+    ensure!(
+        family.has(address),
+        "the API's Service has {family:?}: choose an address of that family; it has IPv6 after `skep ipv6 only`"
+    );
     for node in reads::list::<Node>(ctx).await? {
         let is_taken = node
             .status
@@ -115,7 +127,7 @@ async fn provide(ctx: &Context, address: Ipv4Addr, own: &ResourceId) -> anyhow::
         );
     }
     let pools = reads::list::<AddressPool>(ctx).await?;
-    if pools.iter().any(|pool| pool.spec.contains(address.into())) {
+    if pools.iter().any(|pool| pool.spec.contains(address)) {
         return Ok(());
     }
     let spec = json!({ "addresses": [address], "autoAssign": false });
@@ -128,14 +140,15 @@ async fn provide(ctx: &Context, address: Ipv4Addr, own: &ResourceId) -> anyhow::
     writes::create(ctx, pool, options).await.map(drop)
 }
 
-async fn wait_for(ctx: &Context, wanted: Option<Ipv4Addr>) -> anyhow::Result<ListMembersResponse> {
+async fn wait_for(ctx: &Context, wanted: Option<IpAddr>) -> anyhow::Result<ListMembersResponse> {
     let deadline = Instant::now() + TIMEOUT;
     while Instant::now() < deadline {
         let listed = list(ctx).await?;
         if listed
             .api_address
-            .rsplit_once(':')
-            .and_then(|(host, _)| host.parse().ok())
+            .parse::<SocketAddr>()
+            .ok()
+            .map(|address| address.ip())
             == wanted
         {
             return Ok(listed);

@@ -46,6 +46,37 @@ pub(super) async fn check_releases(ctx: &Context, nodes: &[Node], feature: &str)
     }
 }
 
+/// Fails if a server or a node is of a release before this one, given as major and minor number.
+pub(super) async fn check_since(ctx: &Context, nodes: &[Node], since: (u32, u32)) -> anyhow::Result<()> {
+    let mut client = MembersClient::new(ctx.connection().await?);
+    let members = client.list(ListMembersRequest {}).await?.into_inner().members;
+    let servers = members
+        .iter()
+        .map(|member| ("server", &member.name, &member.version));
+    let nodes = nodes.iter().filter(|node| is_awaited(node));
+    let nodes = nodes.map(|node| {
+        (
+            "node",
+            &node.metadata.name,
+            &node.status.node_info.kubelet_version,
+        )
+    });
+    for (role, name, version) in servers.chain(nodes) {
+        let mut numbers = version
+            .trim_start_matches('v')
+            .split('.')
+            .map(|number| number.parse().unwrap_or(0));
+        let release = numbers.next().zip(numbers.next());
+        ensure!(
+            release >= Some(since),
+            "{role} {name} does not answer, or runs a release before {}.{}: upgrade it",
+            since.0,
+            since.1
+        );
+    }
+    Ok(())
+}
+
 /// A line for each node whose report has text in this field.
 pub(super) fn problems<'a>(
     nodes: impl IntoIterator<Item = &'a Node>,

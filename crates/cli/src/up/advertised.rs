@@ -1,7 +1,7 @@
 //! The address under which other machines reach the server of `skep up`.
 
 use std::{
-    net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, SocketAddrV4, ToSocketAddrs},
+    net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, ToSocketAddrs},
     time::Duration,
 };
 
@@ -34,10 +34,7 @@ impl Advertised {
             !ip.is_some_and(|ip| ip.is_unspecified()),
             "--advertise {text}: say under which address other machines reach this one"
         );
-        let uplink = match ip {
-            Some(IpAddr::V4(ip)) => Uplink::find(&NodeIp::Address(ip), None),
-            _ => None,
-        };
+        let uplink = ip.and_then(|ip| Uplink::find(&NodeIp::Address(ip), None));
         Ok(Self {
             address,
             interface: uplink.map(|uplink| uplink.interface),
@@ -51,14 +48,14 @@ impl Advertised {
             .filter_map(|server| server.to_socket_addrs().ok()?.next());
         let uplink = Uplink::find(wanted, servers.next().map(|server| server.ip()));
         let uplink = uplink.ok_or_else(|| {
-            anyhow!("this machine has no IPv4 address that others could reach: connect it, or name one with --advertise")
+            anyhow!("this machine has no address that others could reach: connect it, or name one with --advertise")
         })?;
         Ok(Self::of(uplink, port))
     }
 
     fn of(uplink: Uplink, port: u16) -> Self {
         Self {
-            address: SocketAddrV4::new(uplink.address, port).to_string(),
+            address: SocketAddr::new(uplink.address, port).to_string(),
             interface: Some(uplink.interface),
         }
     }
@@ -74,17 +71,18 @@ impl Advertised {
         SocketAddr::new(any, port.unwrap_or_default())
     }
 
-    /// The interface's new address, if the machine has lost this one. An unplugged interface has none.
+    /// The interface's new address of the same family, if the machine has lost this one. An unplugged interface has none.
     pub(super) fn successor(&self) -> Option<Self> {
-        let (known, interface) = (
-            self.address.parse::<SocketAddrV4>().ok()?,
-            self.interface.clone()?,
-        );
-        if Uplink::find(&NodeIp::Address(*known.ip()), None).is_some() {
+        let (known, interface) = (self.address.parse::<SocketAddr>().ok()?, self.interface.clone()?);
+        if Uplink::find(&NodeIp::Address(known.ip()), None).is_some() {
             return None;
         }
         let uplink = Uplink::find(&NodeIp::Interface(interface), None)?;
-        (!uplink.address.is_link_local()).then(|| Self::of(uplink, known.port()))
+        let is_fit = match uplink.address {
+            IpAddr::V4(address) => known.is_ipv4() && !address.is_link_local(),
+            IpAddr::V6(_) => known.is_ipv6(),
+        };
+        is_fit.then(|| Self::of(uplink, known.port()))
     }
 
     /// Restarts skep once the address has a successor.

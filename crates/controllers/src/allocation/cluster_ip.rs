@@ -43,7 +43,7 @@ impl Range {
 
 impl Allocation<'_> {
     pub(super) fn cluster_ips(&mut self, key: &ObjectKey, service: &mut Service) -> Result<(), FieldError> {
-        let ipv6 = Ipv6Prefix::of(self.state.get(&Ipv6Prefix::key()));
+        let ipv6 = self.state.ipv6_prefix();
         let spec = &mut service.spec;
         if spec.cluster_ip.is_empty() {
             spec.cluster_ip = spec.cluster_ips.first().cloned().unwrap_or_default();
@@ -51,7 +51,7 @@ impl Allocation<'_> {
             spec.cluster_ips = vec![spec.cluster_ip.clone()];
         }
         let live = self.state.get::<Service>(key).map(|live| &live.spec);
-        families::complete(service, live, ipv6.is_some())?;
+        families::complete(service, live, self.state.ip_families())?;
         if service.is_headless() {
             return Ok(());
         }

@@ -2,12 +2,14 @@
 
 use skep_api::{FieldError, IpFamily, IpFamilyPolicy, Reason, Service, ServiceSpec};
 
-/// Completes `ipFamilyPolicy` and `ipFamilies`, and releases or keeps the second address of `live`.
+/// Completes `ipFamilyPolicy` and `ipFamilies`, and releases or keeps the second address of `live`. `offered` are the cluster's
+/// families, the primary one first.
 pub(super) fn complete(
     service: &mut Service,
     live: Option<&ServiceSpec>,
-    has_ipv6: bool,
+    offered: &[IpFamily],
 ) -> Result<(), FieldError> {
+    let has_ipv6 = offered.contains(&IpFamily::IPv6);
     // It has neither addresses nor pods, so any cluster takes both families.
     let is_bare = service.is_headless() && service.spec.selector.is_empty();
     let spec = &mut service.spec;
@@ -25,29 +27,33 @@ pub(super) fn complete(
         ));
     }
     let stated = spec.cluster_ips.iter().skip(spec.ip_families.len());
-    let stated = Vec::from_iter(stated.map_while(|ip| ip.parse().ok()).map(IpFamily::of));
-    spec.ip_families.extend(stated);
+    let by_address = Vec::from_iter(stated.map_while(|ip| ip.parse().ok()).map(IpFamily::of));
+    spec.ip_families.extend(&by_address);
     if spec.ip_families.is_empty() {
-        spec.ip_families.push(IpFamily::IPv4);
+        spec.ip_families.push(offered[0]);
     }
     // A Service from before the cluster had IPv6 gains no address by an unrelated change.
     let is_unchanged = live
         .is_some_and(|live| live.ip_family_policy == Some(policy) && live.ip_families == spec.ip_families);
     let wants_both = match policy {
         IpFamilyPolicy::SingleStack => false,
-        IpFamilyPolicy::PreferDualStack => has_ipv6 && !is_unchanged,
+        IpFamilyPolicy::PreferDualStack => offered.len() > 1 && !is_unchanged,
         IpFamilyPolicy::RequireDualStack => true,
     };
     if let ([only], true) = (&spec.ip_families[..], wants_both) {
         spec.ip_families.push(only.other());
     }
-    let uses_ipv6 = |spec: &ServiceSpec| spec.ip_families.contains(&IpFamily::IPv6);
-    if uses_ipv6(spec) && !has_ipv6 && !is_bare && !live.is_some_and(uses_ipv6) {
+    let is_lacking = |family: &&IpFamily| {
+        !offered.contains(family) && !is_bare && !live.is_some_and(|live| live.ip_families.contains(family))
+    };
+    if let Some(lacking) = spec.ip_families.iter().find(is_lacking) {
+        let own = lacking.other();
         let (field, remedy) = match policy {
-            IpFamilyPolicy::RequireDualStack => ("spec.ipFamilyPolicy", "PreferDualStack"),
-            _ => ("spec.ipFamilies", "IPv4"),
+            IpFamilyPolicy::RequireDualStack => ("spec.ipFamilyPolicy", "PreferDualStack".to_owned()),
+            _ if by_address.contains(lacking) => ("spec.clusterIP", format!("an address of {own:?}")),
+            _ => ("spec.ipFamilies", format!("{own:?}")),
         };
-        let message = format!("the cluster has IPv4 only: run `skep ipv6 on`, or write {remedy}");
+        let message = format!("the cluster has {own:?} only: run `skep ipv6 on`, or write {remedy}");
         return Err(FieldError::new(field, Reason::Invalid, message));
     }
     Ok(())

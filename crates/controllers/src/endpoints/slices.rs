@@ -1,8 +1,8 @@
 //! EndpointSlices of Services with a selector.
 
 use skep_api::{
-    AddressType, Endpoint, EndpointConditions, EndpointHints, EndpointSlice, ForNode, ForZone, IpFamily,
-    Kind, Node, ObjectKey, OwnerReference, Resource, Service, TrafficDistribution,
+    AddressType, Endpoint, EndpointConditions, EndpointHints, EndpointSlice, ForNode, ForZone, Kind, Node,
+    ObjectKey, OwnerReference, Resource, Service, TrafficDistribution,
 };
 use skep_state::{State, StateEvent};
 
@@ -55,7 +55,12 @@ impl Controller for EndpointSliceController {
             for &family in service.families() {
                 if let Some(address) = backend.pod.ip_of(family) {
                     let endpoint = endpoint(ctx.state, service, backend, address);
-                    arrange::add(&mut groups, address_type(family), backend.ports.clone(), endpoint);
+                    arrange::add(
+                        &mut groups,
+                        AddressType::from(family),
+                        backend.ports.clone(),
+                        endpoint,
+                    );
                 }
             }
         }
@@ -69,7 +74,12 @@ impl Controller for EndpointSliceController {
             meta: &service.metadata,
             manager: MANAGER,
             labels,
-            placeholders: service.families().iter().copied().map(address_type).collect(),
+            placeholders: service
+                .families()
+                .iter()
+                .copied()
+                .map(AddressType::from)
+                .collect(),
             share,
         };
         result.changes = slices.changes(groups);
@@ -86,13 +96,6 @@ pub(super) fn service_of(event: &StateEvent, manager: &str) -> Option<ObjectKey>
         .is_some_and(|by| by == manager);
     let service = labels.get(EndpointSlice::SERVICE_NAME).filter(|_| is_ours)?;
     Some(ObjectKey::new(&event.key.namespace, service))
-}
-
-fn address_type(family: IpFamily) -> AddressType {
-    match family {
-        IpFamily::IPv4 => AddressType::IPv4,
-        IpFamily::IPv6 => AddressType::IPv6,
-    }
 }
 
 fn endpoint(state: &State, service: &Service, backend: &Backend<'_>, address: &str) -> Endpoint {

@@ -4,9 +4,10 @@
 use std::{collections::BTreeSet, net::IpAddr};
 
 use skep_api::{
-    AddressType, Cidr, Condition, CustomObject, Endpoint, EndpointConditions, EndpointPort, Exposure,
-    FieldError, Kind, Node, NodeCondition, NodeConditionType, Object, ObjectKey, OwnerReference, Protocol,
-    Resource, Service, ServicePort, ServiceType, TrafficDistribution, default, hash, names, validate,
+    Cidr, Condition, CustomObject, Endpoint, EndpointConditions, EndpointPort, Exposure, FieldError,
+    IpFamily, IpFamilyPolicy, Kind, Node, NodeCondition, NodeConditionType, Object, ObjectKey,
+    OwnerReference, Protocol, Resource, Service, ServicePort, ServiceType, TrafficDistribution, default,
+    hash, names, validate,
 };
 use skep_gateway::{Fault, Gateway, GatewayKind, check_class, spec::GatewaySpec};
 use skep_state::{Change, State};
@@ -40,7 +41,7 @@ pub(super) fn reconcile(
             "exists already, and is not the Gateway's: rename one of them",
         ));
     }
-    let mut wanted = wanted(gateway.object, &gateway.spec, present);
+    let mut wanted = wanted(ctx.state, gateway.object, &gateway.spec, present);
     if Some(&wanted) != present {
         complete(ctx, &mut wanted)
             .map_err(|errors| unassigned(&format!("cannot be written: {}", errors[0])))?;
@@ -53,8 +54,8 @@ pub(super) fn reconcile(
     let service = present
         .ok_or_else(|| unassigned("is being created; if that lasts, look at the quotas of the namespace"))?;
     let proxies = proxies(ctx.state);
-    let has_proxies = !proxies.is_empty();
-    changes.extend(slices(ctx.state, service, proxies));
+    let has_proxies = proxies.iter().any(|node| !node.spec.pod_cidr.is_empty());
+    changes.extend(slices(ctx.state, service, &proxies));
     let addresses = addresses(service, asked).map_err(|why| Fault {
         reason: if asked.is_empty() {
             "AddressNotAssigned"
@@ -76,11 +77,11 @@ pub(crate) fn future_service(state: &State, object: &CustomObject, spec: &Gatewa
     let is_own = class
         .get(state)
         .map_or(class.key.name == class::OWN, |class| check_class(class).is_some());
-    is_own.then(|| wanted(object, spec, Gateway::service(state, object)))
+    is_own.then(|| wanted(state, object, spec, Gateway::service(state, object)))
 }
 
 /// Fields that the Gateway has no word for, such as `loadBalancerSourceRanges`, stay as somebody has set them.
-fn wanted(gateway: &CustomObject, spec: &GatewaySpec, present: Option<&Service>) -> Service {
+fn wanted(state: &State, gateway: &CustomObject, spec: &GatewaySpec, present: Option<&Service>) -> Service {
     let mut service = present.cloned().unwrap_or_default();
     let (meta, owner) = (&mut service.metadata, &gateway.metadata);
     ObjectKey {
@@ -95,6 +96,11 @@ fn wanted(gateway: &CustomObject, spec: &GatewaySpec, present: Option<&Service>)
     }
     let asked = spec.addresses.iter().find(|address| !address.value.is_empty());
     service.spec.load_balancer_ip = asked.map(|address| address.value.clone()).unwrap_or_default();
+    if present.is_none() && state.ip_families().len() > 1 {
+        service.spec.ip_family_policy = Some(IpFamilyPolicy::PreferDualStack);
+        let first = service.spec.load_balancer_ip.parse().map(IpFamily::of);
+        service.spec.ip_families.extend(first);
+    }
     service.spec.r#type = ServiceType::LoadBalancer;
     service.spec.selector.clear();
     service.spec.allocate_load_balancer_node_ports = Some(true);
@@ -167,39 +173,43 @@ fn addresses(service: &Service, asked: &[IpAddr]) -> Result<Vec<String>, String>
     }
 }
 
-/// The proxies of the nodes that are ready; of all, if none is: a proxy outlives its agent.
-fn proxies(state: &State) -> Vec<Endpoint> {
+/// The nodes with a proxy that are ready; all, if none is: a proxy outlives its agent.
+fn proxies(state: &State) -> Vec<&Node> {
     let is_ready = |node: &Node| NodeCondition::is_true(&node.status.conditions, NodeConditionType::Ready);
     let serves = |node: &&Node| node.status.ingress.as_ref().is_some_and(|proxy| proxy.gateways);
     let mut nodes: Vec<&Node> = state.list(None).filter(serves).collect();
     if nodes.iter().any(|node| is_ready(node)) {
         nodes.retain(|node| is_ready(node));
     }
-    let endpoint = |node: &Node| {
-        Some(Endpoint {
-            addresses: vec![node.spec.pod_cidr.parse::<Cidr>().ok()?.address.to_string()],
-            conditions: EndpointConditions {
-                ready: Some(true),
-                ..EndpointConditions::default()
-            },
-            node_name: Some(node.metadata.name.clone()),
-            ..Endpoint::default()
-        })
-    };
-    nodes.into_iter().filter_map(endpoint).collect()
+    nodes
 }
 
-fn slices(state: &State, service: &Service, endpoints: Vec<Endpoint>) -> Vec<Change> {
+/// The proxy of a node, at the first address of its block of this family.
+fn endpoint(node: &Node, family: IpFamily) -> Option<Endpoint> {
+    let blocks = [&node.spec.pod_cidr].into_iter().chain(&node.spec.pod_cidrs);
+    let mut addresses = blocks.filter_map(|block| Some(block.parse::<Cidr>().ok()?.address));
+    Some(Endpoint {
+        addresses: vec![addresses.find(|address| family.has(*address))?.to_string()],
+        conditions: EndpointConditions {
+            ready: Some(true),
+            ..EndpointConditions::default()
+        },
+        node_name: Some(node.metadata.name.clone()),
+        ..Endpoint::default()
+    })
+}
+
+fn slices(state: &State, service: &Service, nodes: &[&Node]) -> Vec<Change> {
     let ports = service.spec.ports.iter().map(|port| EndpointPort {
         name: Some(port.name.clone()),
         protocol: Some(port.protocol),
         port: Some(port.node_port),
         ..EndpointPort::default()
     });
-    let group = Group {
-        address_type: AddressType::IPv4,
-        ports: ports.collect(),
-        endpoints,
+    let group = |family: &IpFamily| Group {
+        address_type: (*family).into(),
+        ports: ports.clone().collect(),
+        endpoints: nodes.iter().filter_map(|node| endpoint(node, *family)).collect(),
     };
     let slices = Slices {
         state,
@@ -210,5 +220,5 @@ fn slices(state: &State, service: &Service, endpoints: Vec<Endpoint>) -> Vec<Cha
         placeholders: Vec::new(),
         share: None,
     };
-    slices.changes(vec![group])
+    slices.changes(service.families().iter().map(group).collect())
 }

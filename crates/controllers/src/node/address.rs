@@ -20,8 +20,8 @@ pub(super) fn assign(ctx: &Context<'_>, node: &mut Node, result: &mut Reconciled
         Some(block) => {
             node.spec.pod_cidr = block.to_string();
             node.spec.pod_cidrs = vec![block.to_string()];
-            let name = &node.metadata.name;
-            let message = format!("Node {name} is registered; its pods get addresses from {block}");
+            // Without the block: the event is recorded even if this change loses against a write of the agent.
+            let message = format!("Node {} is registered", node.metadata.name);
             result
                 .events
                 .push(EventNote::normal(node, NAME, "RegisteredNode", message));
@@ -44,7 +44,7 @@ pub(super) fn follow_ipv6(ctx: &Context<'_>, node: &mut Node) {
     let Ok(block) = Cidr::parse_ipv4(&node.spec.pod_cidr) else {
         return;
     };
-    let prefix = Ipv6Prefix::of(ctx.state.get(&Ipv6Prefix::key()));
+    let prefix = ctx.state.ipv6_prefix();
     let prefix = prefix.filter(|_| !node.metadata.annotations.contains_key(POD_NETWORK));
     // A second block that a user has written stays while the cluster has no IPv6.
     node.spec.pod_cidrs.retain(|text| !is_counterpart(text, block));
@@ -106,6 +106,6 @@ impl Addresses {
 fn former(ctx: &Context<'_>, node: &str) -> Option<u64> {
     let (cluster, prefix) = (ctx.settings.cluster_cidr, ctx.settings.node_cidr_prefix);
     let running = ctx.state.pods_on(node).filter(|pod| !pod.is_terminal());
-    let mut addresses = running.filter_map(|pod| Cidr::new(pod.status.pod_ip.parse().ok()?, 32));
+    let mut addresses = running.filter_map(|pod| Cidr::new(pod.status.address_number()?.into(), 32));
     addresses.find_map(|address| cluster.places(prefix, address).next())
 }

@@ -101,13 +101,18 @@ fn addresses_of<'a, I: Iterator<Item = &'a Node>>(all: impl Fn() -> I) -> BTreeS
     found.next().unwrap_or_default()
 }
 
-/// True where the event may change [`addresses`] or [`serving`].
+/// True where the event may change [`addresses`], [`serving`], or the addresses of Gateways' proxies.
 pub(crate) fn concerns(event: &StateEvent) -> bool {
     versions::<Node>(event).is_some_and(|(before, after)| before.map(facts) != after.map(facts))
 }
 
 fn facts(node: &Node) -> impl PartialEq + use<'_> {
-    (is_ready(node), &node.status.addresses, &node.status.ingress)
+    (
+        is_ready(node),
+        &node.spec.pod_cidrs,
+        &node.status.addresses,
+        &node.status.ingress,
+    )
 }
 
 fn is_ready(node: &Node) -> bool {

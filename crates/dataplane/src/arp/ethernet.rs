@@ -2,7 +2,7 @@
 
 use std::{
     fs, io,
-    net::{IpAddr, Ipv4Addr},
+    net::{IpAddr, Ipv4Addr, Ipv6Addr},
 };
 
 use nix::{
@@ -19,7 +19,7 @@ pub struct Ethernet {
     /// Its hardware address.
     pub mac: Mac,
     /// Its address, from which it asks for others.
-    pub address: Ipv4Addr,
+    pub address: IpAddr,
 }
 
 impl Ethernet {
@@ -27,11 +27,11 @@ impl Ethernet {
     ///
     /// # Errors
     /// If the interfaces cannot be listed.
-    pub fn find(wanted: IpAddr, node: Ipv4Addr) -> io::Result<Option<Self>> {
+    pub fn find(wanted: IpAddr, node: IpAddr) -> io::Result<Option<Self>> {
         let all: Vec<InterfaceAddress> = getifaddrs()?.collect();
         let addresses = all.iter().filter_map(|entry| Some((subnet(entry)?, entry)));
         let suitable = addresses.filter(|((address, block), _)| {
-            *address == IpAddr::V4(node)
+            *address == node
                 || block.prefix < if wanted.is_ipv4() { 32 } else { 128 } && block.contains(wanted)
         });
         // That of the smallest subnet with the address; the node's address counts as the largest one.
@@ -43,10 +43,6 @@ impl Ethernet {
         Ok(best.and_then(|((address, _), entry)| {
             let link = link_of(&all, &entry.interface_name)?;
             let mac = link.addr().filter(|mac| *mac != [0; 6])?;
-            let address = match address {
-                IpAddr::V4(address) => address,
-                IpAddr::V6(_) => node,
-            };
             Some(Self { link, mac, address })
         }))
     }
@@ -68,9 +64,23 @@ impl Ethernet {
     }
 }
 
-/// The router of the default route.
-pub fn gateway() -> Option<Ipv4Addr> {
-    default_gateway(&fs::read_to_string("/proc/thread-self/net/route").ok()?)
+/// The routers of the default routes, at most one for each family.
+pub fn gateways() -> impl Iterator<Item = IpAddr> {
+    let read = |table| fs::read_to_string(format!("/proc/thread-self/net/{table}")).unwrap_or_default();
+    let ipv4 = default_gateway(&read("route")).map(IpAddr::V4);
+    ipv4.into_iter()
+        .chain(default_ipv6_gateway(&read("ipv6_route")).map(IpAddr::V6))
+}
+
+/// The prefix length is the second column, the router the fifth.
+fn default_ipv6_gateway(routes: &str) -> Option<Ipv6Addr> {
+    let router = |line: &str| match Vec::from_iter(line.split_whitespace())[..] {
+        [_, "00", _, _, router, ..] => u128::from_str_radix(router, 16)
+            .ok()
+            .filter(|router| *router != 0),
+        _ => None,
+    };
+    routes.lines().find_map(router).map(Ipv6Addr::from_bits)
 }
 
 /// An address of an interface that is up, with its subnet.

@@ -5,6 +5,6 @@ mod ethernet;
 mod packet;
 mod socket;
 
-pub use ethernet::{Ethernet, gateway};
+pub use ethernet::{Ethernet, gateways};
 pub use packet::{Operation, Packet};
 pub use socket::Arp;

@@ -62,11 +62,16 @@ impl Expressions<'_, '_> {
                 self.compare(Comparison::Equal, &id.to_be_bytes()[1..]);
             }
             Step::Marked(mark) => {
-                self.load_mark();
+                self.load_mark(FIRST);
                 self.compare(Comparison::Equal, &mark.to_ne_bytes());
             }
-            Step::SourceFromMark => {
-                self.load_mark();
+            Step::SourceFromMark(None) => {
+                self.load_mark(FIRST);
+                self.translate_source(None);
+            }
+            Step::SourceFromMark(Some(prefix)) => {
+                self.immediate(FIRST, |data| data.put(VALUE, &prefix.octets()));
+                self.load_mark(FIRST + 3);
                 self.translate_source(None);
             }
             Step::Source(address) => self.source(*address),
@@ -158,12 +163,12 @@ impl Expressions<'_, '_> {
         self.compare(Comparison::Equal, &[SYN]);
     }
 
-    fn load_mark(&mut self) {
+    fn load_mark(&mut self, register: u32) {
         const REGISTER: u16 = 1;
         const KEY: u16 = 2;
         const MARK: u32 = 3;
         self.expression("meta", |meta| {
-            meta.big(REGISTER, FIRST);
+            meta.big(REGISTER, register);
             meta.big(KEY, MARK);
         });
     }

@@ -57,7 +57,7 @@ pub(crate) fn mac(kind: [u8; 2], address: IpAddr) -> Mac {
     [kind[0], kind[1], a, b, c, d]
 }
 
-fn family(address: IpAddr) -> u8 {
+pub(crate) fn family(address: IpAddr) -> u8 {
     let family = if address.is_ipv4() {
         libc::AF_INET
     } else {
@@ -66,7 +66,7 @@ fn family(address: IpAddr) -> u8 {
     family as u8
 }
 
-fn bytes(address: IpAddr) -> Vec<u8> {
+pub(crate) fn bytes(address: IpAddr) -> Vec<u8> {
     match address {
         IpAddr::V4(address) => address.octets().to_vec(),
         IpAddr::V6(address) => address.octets().to_vec(),

@@ -2,16 +2,17 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
-    net::{IpAddr, Ipv4Addr, Ipv6Addr},
+    net::{IpAddr, Ipv6Addr},
 };
 
+use nix::errno::Errno;
 use skep_network::{
     Cidr, IpFamily, Ipv6Prefix,
     links::{Mac, Peer, Slot, VXLAN_PORT, Way},
 };
 
 use super::{
-    Kind, Route, addresses, gone_is_fine,
+    Kind, Route, addresses, bytes, gone_is_fine,
     link::Link,
     mac, offload,
     requests::{
@@ -55,16 +56,18 @@ impl Peers {
 
     pub(crate) fn set(&mut self, node: &Node, peers: &[Peer]) -> Result<(), Error> {
         // Nodes on the same machine see each other's pods anyway.
-        let others = peers.iter().filter(|peer| peer.node != node.network.address);
+        let (own, family) = (node.network.address, IpFamily::of(node.network.address));
+        let others = peers
+            .iter()
+            .filter(|peer| peer.node != own && family.has(peer.node));
         let wanted: BTreeMap<Cidr, Peer> = others.map(|peer| (peer.pods, peer.clone())).collect();
         let mut socket = socket()?;
         let known = self.known.take();
         let doing = "set the routes to other nodes";
-        let ways = PeerInterfaces::open(&mut socket, node, &wanted)?;
-        if let (None, Some(device)) = (&known, ways.vxlan) {
-            // The node's address may have changed, or the device is of an earlier release.
-            set_source(&mut socket, node, device)?;
+        if known.is_none() {
+            follow_address(&mut socket, node)?;
         }
+        let ways = PeerInterfaces::open(&mut socket, node, &wanted)?;
         match &known {
             Some(known) => {
                 for peer in known.values().filter(|peer| !wanted.contains_key(&peer.pods)) {
@@ -153,7 +156,8 @@ impl PeerInterfaces {
     /// Creates the VXLAN device if there is a peer: it may begin to send VXLAN before this node does.
     fn open(socket: &mut Socket, node: &Node, wanted: &BTreeMap<Cidr, Peer>) -> Result<Self, Error> {
         let prefix = node.network.ipv6;
-        let needed = node.network.vxlan && !wanted.is_empty() || prefix.is_some();
+        let is_tunnelled = node.network.vxlan || node.network.address.is_ipv6();
+        let needed = is_tunnelled && !wanted.is_empty() || prefix.is_some();
         let there = Link::find(socket, &node.tag.name).doing("look for the VXLAN device")?;
         let vxlan = match there {
             None if needed => Some(make_vxlan(socket, node)?),
@@ -293,24 +297,51 @@ fn route_services(socket: &mut Socket, node: &Node, prefix: Ipv6Prefix, device: 
     socket.execute(messages)
 }
 
-/// Has the VXLAN device send from the node's address, the only one that other nodes accept. The kernel would take that of the
-/// route, which differs on a machine with several.
-fn set_source(socket: &mut Socket, node: &Node, device: u32) -> Result<(), Error> {
-    const LOCAL: u16 = 4;
+/// Brings an existing VXLAN device up to date: the node's address may have changed, or the device is of an earlier release. The
+/// kernel does not change a device's family, so one of the other family is removed.
+fn follow_address(socket: &mut Socket, node: &Node) -> Result<(), Error> {
     let doing = "set the source address of the VXLAN device";
-    let own = addresses::all(socket).doing(doing)?;
-    let has = |wanted: Ipv4Addr| own.iter().any(|(_, address)| *address == wanted);
-    let source = match node.network.address {
-        IpAddr::V4(address) if !address.is_loopback() && has(address) => address,
-        _ => Ipv4Addr::UNSPECIFIED,
+    let Some(device) = Link::find(socket, &node.tag.name).doing(doing)? else {
+        return Ok(());
     };
-    let change = change_device(device, Kind::Vxlan, |settings| {
-        settings.put(LOCAL, &source.octets());
+    let (attribute, source) = source(socket, node).doing(doing)?;
+    let change = change_device(device.index, Kind::Vxlan, |settings| {
+        settings.put(attribute, &source);
     });
-    socket.execute(change).doing(doing)?;
+    match socket.execute(change) {
+        Err(refusal) if refusal.errno == Errno::EOPNOTSUPP => {
+            gone_is_fine(socket.execute(remove_link(device.index))).doing(doing)
+        }
+        changed => changed
+            .doing(doing)
+            .and_then(|()| accept_packets(socket, node, device.index)),
+    }
+}
+
+/// The attribute that has the VXLAN device send from the node's address, the only one that other nodes accept. The kernel would
+/// take that of the route, which differs on a machine with several.
+fn source(socket: &mut Socket, node: &Node) -> Result<(u16, Vec<u8>), Refusal> {
+    const LOCAL: u16 = 4;
+    const LOCAL6: u16 = 17;
+    let wanted = node.network.address;
+    let is_own = !wanted.is_loopback()
+        && addresses::all(socket)?
+            .iter()
+            .any(|(_, address)| *address == wanted);
+    let source = if is_own {
+        wanted
+    } else {
+        IpFamily::of(wanted).unspecified()
+    };
+    Ok((if wanted.is_ipv4() { LOCAL } else { LOCAL6 }, bytes(source)))
+}
+
+fn accept_packets(socket: &mut Socket, node: &Node, device: u32) -> Result<(), Error> {
     let mut messages = Messages::default();
     accept_any_way(&mut messages, device, node.network.pods.address);
-    socket.execute(messages).doing(doing)?;
+    socket
+        .execute(messages)
+        .doing("set the address of the VXLAN device")?;
     // Forwarding entries cache their source address together with their route.
     settings::flush_route_cache()
 }
@@ -326,7 +357,9 @@ fn make_vxlan(socket: &mut Socket, node: &Node) -> Result<u32, Error> {
         mac: mac(MACS, node.network.pods.address),
         mtu: node.vxlan_mtu(),
     };
+    let (attribute, source) = source(socket, node).doing("list the node's addresses")?;
     let device = new.device(Kind::Vxlan, |settings| {
+        settings.put(attribute, &source);
         settings.number(ID, id);
         settings.put(LEARNING, &[0]);
         settings.put(DESTINATION_PORT, &VXLAN_PORT.to_be_bytes());
@@ -340,7 +373,7 @@ fn make_vxlan(socket: &mut Socket, node: &Node) -> Result<u32, Error> {
     let index = link
         .ok_or_else(|| Error::Gone(format!("interface {}", node.tag.name)))?
         .index;
-    set_source(socket, node, index)?;
+    accept_packets(socket, node, index)?;
     offload::turn_off(index).doing("turn off the checksum offload of the VXLAN device")?;
     let mut messages = Messages::default();
     bring_up(&mut messages, index);

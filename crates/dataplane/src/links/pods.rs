@@ -50,7 +50,7 @@ pub(crate) fn attach(node: &Node, pod: &Interface, mtu: u32) -> Result<(), Error
         .doing("enter the pod's network namespace")??;
     let (ends, is_new) = pair(pod, mtu, &namespace, &mut on_node, &mut in_pod)?;
     let (outer, inner) = ends;
-    in_pod.execute(pod_side(pod, inner)).doing(what())?;
+    in_pod.execute(pod_side(node, pod, inner)).doing(what())?;
     if is_new {
         ipv6::disable(&pod.name)?;
     }
@@ -100,6 +100,9 @@ pub(crate) fn fit(node: &Node, pod: &Interface, mtu: u32) -> Result<(), Error> {
     route_to_pod(&mut outside, address, outer.index, source);
     gone_is_fine(on_node.execute(outside)).doing(&doing)?;
     route_from_pod(&mut inside, address, inner.index);
+    if let Some(resolver) = pod.resolver.filter(IpAddr::is_ipv6) {
+        set_address(&mut inside, LOOPBACK, resolver, false);
+    }
     gone_is_fine(in_pod.execute(inside)).doing(&doing)
 }
 
@@ -198,14 +201,16 @@ fn pair(
     both.ok_or_else(|| Error::Gone(format!("interface {}", pod.name)))
 }
 
-fn pod_side(pod: &Interface, eth0: u32) -> Messages {
+fn pod_side(node: &Node, pod: &Interface, eth0: u32) -> Messages {
     let mut messages = Messages::default();
     bring_up(&mut messages, LOOPBACK);
-    if let Some(resolver) = pod.resolver {
+    if let Some(resolver) = pod.resolver.filter(IpAddr::is_ipv4) {
         set_address(&mut messages, LOOPBACK, resolver, false);
     }
     bring_up(&mut messages, eth0);
-    route_from_pod(&mut messages, pod.address, eth0);
+    if !node.network.primary.is_ipv6() {
+        route_from_pod(&mut messages, pod.address, eth0);
+    }
     messages
 }
 
@@ -241,7 +246,9 @@ fn node_side(node: &Node, pod: &Interface, device: u32) -> Messages {
     );
     set_forwarding(&mut messages, device, SourceCheck::Strict);
     bring_up(&mut messages, device);
-    route_to_pod(&mut messages, pod.address, device, node.network.pods.address);
+    if !node.network.primary.is_ipv6() {
+        route_to_pod(&mut messages, pod.address, device, node.network.pods.address);
+    }
     messages
 }
 

@@ -2,7 +2,7 @@
 
 use std::net::{IpAddr, UdpSocket};
 
-use skep_dataplane::arp::{Arp, Ethernet, Operation, Packet, gateway};
+use skep_dataplane::arp::{Arp, Ethernet, Operation, Packet, gateways};
 use skep_network::IpFamily;
 
 use crate::support::{Container, isolated, run};
@@ -27,7 +27,7 @@ fn finds(address: IpAddr) {
         run("ip link set eth0 address 02:00:00:00:00:0a up && ip addr add 192.168.0.1/24 dev eth0");
         run("ip route add default via 192.168.0.9");
         other.inside(|| run("ip link set eth0 up && ip addr add 192.168.0.9/24 dev eth0"));
-        assert_eq!(gateway(), Some([192, 168, 0, 9].into()));
+        assert_eq!(gateways().next(), Some([192, 168, 0, 9].into()));
 
         run("ip addr add fd00::1/64 dev eth0 nodad");
         other.inside(|| run("ip addr add fd00::9/64 dev eth0 nodad"));

@@ -52,6 +52,7 @@ pub(crate) fn node(number: u8, address: [u8; 4]) -> NodeNetwork {
         vxlan: true,
         resolver: None,
         ipv6: None,
+        primary: Default::default(),
     }
 }
 

@@ -64,7 +64,7 @@ impl Site {
 
     /// True if a VXLAN packet that `sender` makes up arrives in the pod of node 1.
     fn injects(&self, sender: &Container, to: &str) -> bool {
-        send(sender, (to, 8472), &vxlan(node(1, [0; 4]).vxlan_id()));
+        send(sender, (to, 8472), &vxlan(node(1, [0; 4]).underlay().vxlan_id));
         // Once a later packet on the same path has arrived, the node has decided on the first.
         let host = &self.nodes[0].host;
         let marker = host.inside(|| UdpSocket::bind(("0.0.0.0", PORT)).unwrap());
@@ -97,7 +97,7 @@ impl Machine {
         let (host, pod, kernel) = (plugged(number), Container::idle(), Kernel::new());
         let (network, address) = (node(number, [192, 0, 2, number]), [10, 64, number, 2]);
         let mut planner = Planner::new(&format!("n{number}"), settings);
-        planner.set_vxlan_id(network.vxlan_id());
+        planner.set_underlay(network.underlay());
         let object = json!({"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "p", "uid": "p"}});
         let object = Object::from_value(object).unwrap();
         planner.add_pod(Pod::from_object(&object).unwrap(), IpAddr::from(address));

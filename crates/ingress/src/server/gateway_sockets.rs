@@ -80,7 +80,11 @@ async fn open(id: SocketId, proxy: &Proxy, threads: &Threads) -> io::Result<Canc
 /// A bound socket. The agent may not have set the address up yet.
 fn shared(address: SocketAddr, r#type: SocketType) -> io::Result<OwnedFd> {
     let socket = socket_with(
-        AddressFamily::INET,
+        if address.is_ipv4() {
+            AddressFamily::INET
+        } else {
+            AddressFamily::INET6
+        },
         r#type,
         SocketFlags::CLOEXEC | SocketFlags::NONBLOCK,
         None,

@@ -3,12 +3,12 @@
 use std::{
     collections::{BTreeMap, btree_map::Entry},
     io,
-    net::{IpAddr, Ipv4Addr},
+    net::IpAddr,
     time::Duration,
 };
 
 use futures::future::select_all;
-use skep_dataplane::arp::{Arp, Ethernet, Operation, Packet, gateway};
+use skep_dataplane::arp::{Arp, Ethernet, Operation, Packet, gateways};
 use skep_network::{IpFamily, balancer::INTERVAL, links::Mac};
 use tokio::time::Instant;
 
@@ -48,7 +48,7 @@ impl Conflict {
 type Place = (usize, IpFamily);
 
 pub(super) struct Addresses {
-    node: Ipv4Addr,
+    node: IpAddr,
     sockets: BTreeMap<Place, Arp>,
     /// The interface for each watched address.
     watched: BTreeMap<IpAddr, Place>,
@@ -66,7 +66,7 @@ struct Announced {
 }
 
 impl Addresses {
-    pub(super) fn new(node: Ipv4Addr) -> Self {
+    pub(super) fn new(node: IpAddr) -> Self {
         Self {
             node,
             sockets: BTreeMap::new(),
@@ -119,7 +119,7 @@ impl Addresses {
     }
 
     /// False if the interfaces have received nothing for a while, although these nodes and the router were asked.
-    pub(super) fn is_connected(&mut self, others: impl Iterator<Item = Ipv4Addr>) -> bool {
+    pub(super) fn is_connected(&mut self, others: impl Iterator<Item = IpAddr>) -> bool {
         let received = self
             .sockets
             .values()
@@ -129,13 +129,12 @@ impl Addresses {
             (self.received, self.heard) = (received, Instant::now());
         }
         if self.heard.elapsed() >= PROBE_AFTER {
-            for address in others.chain(gateway()) {
+            for address in others.chain(gateways()) {
                 for arp in self.sockets.values() {
-                    arp.send(&Packet::request(
-                        arp.ethernet.mac,
-                        arp.ethernet.address.into(),
-                        address.into(),
-                    ));
+                    let mut own = [arp.ethernet.address, self.node].into_iter();
+                    if let Some(own) = own.find(|own| own.is_ipv4() == address.is_ipv4()) {
+                        arp.send(&Packet::request(arp.ethernet.mac, own, address));
+                    }
                 }
             }
         }

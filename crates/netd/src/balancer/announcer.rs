@@ -2,7 +2,7 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
-    net::{IpAddr, Ipv4Addr},
+    net::IpAddr,
 };
 
 use skep_api::{ObjectKey, Service};
@@ -34,7 +34,7 @@ pub(super) struct Announcer<'a> {
 }
 
 impl<'a> Announcer<'a> {
-    pub(super) fn new(balancer: &'a Balancer, own: Ipv4Addr) -> Self {
+    pub(super) fn new(balancer: &'a Balancer, own: IpAddr) -> Self {
         let node = &*balancer.node;
         Self {
             balancer,

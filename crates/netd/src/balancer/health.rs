@@ -1,13 +1,13 @@
 //! The health checks of Services with `externalTrafficPolicy: Local`: balancers outside of the cluster ask which nodes have
 //! endpoints.
 
-use std::{collections::BTreeMap, future::ready, io, net::Ipv4Addr, os::fd::AsFd, sync::Arc, time::Duration};
+use std::{collections::BTreeMap, future::ready, io, os::fd::AsFd, sync::Arc, time::Duration};
 
 use bytes::Bytes;
 use http::{Response, StatusCode, header};
 use http_body_util::Full;
 use serde_json::json;
-use skep_api::{ObjectKey, Service};
+use skep_api::{IpFamily, ObjectKey, Service};
 use skep_http::Limits;
 use skep_network::{balancer::local_endpoints, facts::Facts};
 use tokio::{
@@ -29,15 +29,22 @@ const LIMITS: Limits = Limits {
 /// The interval at which a port that another program has is tried again.
 const RETRY_EVERY: Duration = Duration::from_secs(5);
 
+/// A Service, and IPv6 if it has that family; such a socket takes IPv4 too.
+type Checked = (ObjectKey, IpFamily);
+
 /// Serves the health check ports of all Services, for ever.
 pub(super) async fn serve(node: &Arc<Node>) {
     let mut known = node.changes.subscribe();
-    let mut ports: BTreeMap<u16, (ObjectKey, JoinSet<()>)> = BTreeMap::new();
-    let mut refused: BTreeMap<u16, ObjectKey> = BTreeMap::new();
+    let mut ports: BTreeMap<u16, (Checked, JoinSet<()>)> = BTreeMap::new();
+    let mut refused: BTreeMap<u16, Checked> = BTreeMap::new();
     loop {
         let looked = Instant::now();
         let wanted = wanted(&node.known().facts);
-        ports.retain(|port, (service, _)| wanted.get(port) == Some(service));
+        // A socket is closed before another one takes its port.
+        let gone = ports.extract_if(.., |port, (service, _)| wanted.get(port) != Some(service));
+        for (_, (_, mut server)) in Vec::from_iter(gone) {
+            server.shutdown().await;
+        }
         refused.retain(|port, service| wanted.get(port) == Some(service));
         for (port, service) in wanted {
             if ports.contains_key(&port) {
@@ -50,7 +57,7 @@ pub(super) async fn serve(node: &Arc<Node>) {
                 }
                 Err(error) => {
                     if refused.insert(port, service.clone()).is_none() {
-                        tracing::warn!(%error, %service, port, "cannot open the port for health checks");
+                        tracing::warn!(%error, service = %service.0, port, "cannot open the port for health checks");
                     }
                 }
             }
@@ -66,22 +73,23 @@ pub(super) async fn serve(node: &Arc<Node>) {
 }
 
 /// The Services that have a port for health checks.
-pub(super) fn wanted(facts: &Facts) -> BTreeMap<u16, ObjectKey> {
+pub(super) fn wanted(facts: &Facts) -> BTreeMap<u16, Checked> {
     let services = facts.list::<Service>(None);
     let checked = services.filter(|(_, service)| service.needs_health_check_port());
     checked
         .filter_map(|(key, service)| {
             let port = u16::try_from(service.spec.health_check_node_port).ok()?;
-            (port != 0).then(|| (port, key.clone()))
+            let family = service.families().iter().copied().max()?;
+            (port != 0).then(|| (port, (key.clone(), family)))
         })
         .collect()
 }
 
-async fn open(node: &Arc<Node>, port: u16, service: &ObjectKey) -> io::Result<JoinSet<()>> {
-    let name = format!("health {port}");
+async fn open(node: &Arc<Node>, port: u16, (service, family): &Checked) -> io::Result<JoinSet<()>> {
+    let name = format!("health {port}{}", ["", " IPv6"][*family as usize]);
     let listener = match node.sockets.take(&name) {
         Some([socket]) => TcpListener::from_std(socket.into())?,
-        None => TcpListener::bind((Ipv4Addr::UNSPECIFIED, port)).await?,
+        None => TcpListener::bind((family.unspecified(), port)).await?,
     };
     let group = node.sockets.keep(name, &[listener.as_fd()])?;
     let mut server = JoinSet::new();

@@ -5,7 +5,7 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
-    net::{IpAddr, Ipv4Addr, UdpSocket as StdSocket},
+    net::{IpAddr, UdpSocket as StdSocket},
     os::fd::AsFd,
     time::SystemTime,
 };
@@ -23,11 +23,11 @@ const BYTES_MAX: usize = 4096;
 pub(super) struct Heartbeats<'a> {
     tls: &'a Tls,
     sockets: &'a Sockets,
-    own: Ipv4Addr,
+    own: IpAddr,
     socket: Option<(UdpSocket, Group)>,
     has_warned: bool,
     /// Names of the other candidates, by address.
-    peers: BTreeMap<Ipv4Addr, String>,
+    peers: BTreeMap<IpAddr, String>,
     runs: Runs,
     run: u64,
     number: u64,
@@ -39,7 +39,7 @@ impl<'a> Heartbeats<'a> {
     /// The UDP port of every node.
     pub(super) const PORT: u16 = 7445;
 
-    pub(super) fn new(tls: &'a Tls, sockets: &'a Sockets, own: Ipv4Addr) -> Self {
+    pub(super) fn new(tls: &'a Tls, sockets: &'a Sockets, own: IpAddr) -> Self {
         Self {
             tls,
             sockets,
@@ -55,13 +55,13 @@ impl<'a> Heartbeats<'a> {
     }
 
     /// Listens to these nodes and no others.
-    pub(super) fn expect_from(&mut self, mut peers: BTreeMap<Ipv4Addr, String>) {
+    pub(super) fn expect_from(&mut self, mut peers: BTreeMap<IpAddr, String>) {
         peers.remove(&self.own);
         self.peers = peers;
     }
 
     /// The addresses of the other nodes.
-    pub(super) fn peers(&self) -> impl Iterator<Item = Ipv4Addr> {
+    pub(super) fn peers(&self) -> impl Iterator<Item = IpAddr> {
         self.peers.keys().copied()
     }
 
@@ -103,7 +103,7 @@ impl<'a> Heartbeats<'a> {
                 continue;
             };
             // Strangers do not cost a verification.
-            let IpAddr::V4(from) = from.ip() else { continue };
+            let from = from.ip();
             let Some(peer) = self.peers.get(&from) else {
                 continue;
             };
@@ -128,7 +128,7 @@ impl<'a> Heartbeats<'a> {
         };
         for addresses in Heartbeat::batches(addresses) {
             let others = addresses.iter().flat_map(|address| election.others(*address));
-            let others: BTreeSet<Ipv4Addr> = others.map(|candidate| candidate.address).collect();
+            let others: BTreeSet<IpAddr> = others.map(|candidate| candidate.address).collect();
             if others.is_empty() {
                 continue;
             }

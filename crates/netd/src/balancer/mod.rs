@@ -90,7 +90,7 @@ impl Balancer {
             tokio::select! {
                 biased;
                 _ = differs => self.set_announced(Vec::new()),
-                () = Announcer::new(self, own.unwrap_or(Ipv4Addr::UNSPECIFIED)).run() => return,
+                () = Announcer::new(self, own.unwrap_or(Ipv4Addr::UNSPECIFIED.into())).run() => return,
             }
         }
     }

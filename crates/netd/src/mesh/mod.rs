@@ -7,22 +7,19 @@ mod strict;
 use std::{
     collections::{BTreeMap, BTreeSet},
     io,
-    net::{IpAddr, Ipv4Addr},
+    net::IpAddr,
     os::fd::{AsFd, OwnedFd},
     sync::{Arc, Mutex},
     time::Duration,
 };
 
 use skep_api::mtls::SpiffeId;
-use skep_dataplane::Namespace;
+use skep_dataplane::{Namespace, tcp_socket};
 use skep_mesh::{Error, Listeners, Proxy};
-use skep_network::mesh::Policy;
+use skep_network::{IpFamily, mesh::Policy};
 use skep_proto::PodUsage;
 use skep_sys::Locked;
-use tokio::{
-    net::{TcpListener, TcpSocket},
-    time::timeout,
-};
+use tokio::{net::TcpListener, time::timeout};
 
 use self::{context::Context, pod::PodProxy, strict::Strict};
 use crate::{
@@ -35,7 +32,8 @@ use crate::{
 /// The interval at which rules that could not be set are tried again.
 const RETRY_EVERY: Duration = Duration::from_secs(5);
 
-const NODE_SOCKET: &str = "mesh node";
+/// By family.
+const NODE_SOCKETS: [&str; 2] = ["mesh node", "mesh node IPv6"];
 const BACKLOG: u32 = 4096;
 
 /// The proxies of a node.
@@ -173,17 +171,19 @@ impl Mesh {
         if let Some(running) = running.as_ref().filter(|running| running.gateway == gateway) {
             return Ok(running.port);
         }
-        let outbound = match node.sockets.take(NODE_SOCKET) {
+        let family = IpFamily::of(gateway);
+        let name = NODE_SOCKETS[family as usize];
+        let outbound = match node.sockets.take(name) {
             Some([socket]) => listener(socket)?,
             None => {
-                let socket = TcpSocket::new_v4()?;
+                let socket = tcp_socket(family)?;
                 socket.set_reuseaddr(true)?;
-                socket.bind((Ipv4Addr::LOCALHOST, port).into())?;
+                socket.bind((family.localhost(), port).into())?;
                 socket.listen(BACKLOG)?
             }
         };
         let port = outbound.local_addr()?.port();
-        let socket = node.sockets.keep(NODE_SOCKET.to_owned(), &[outbound.as_fd()])?;
+        let socket = node.sockets.keep(name.to_owned(), &[outbound.as_fd()])?;
         let listeners = Listeners {
             inbound: None,
             outbound,

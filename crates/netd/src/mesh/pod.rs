@@ -5,7 +5,7 @@ use std::{
     sync::{Arc, OnceLock},
 };
 
-use skep_api::{ObjectKey, mtls::SpiffeId};
+use skep_api::{IpFamily, ObjectKey, mtls::SpiffeId};
 use skep_dataplane::Namespace;
 use skep_mesh::{Error, Listeners, Proxy};
 use skep_network::mesh::{Capture, Policy};
@@ -72,10 +72,16 @@ impl PodProxy {
             self.start(context, policy)?;
         }
         Ok(match self.running.get() {
-            None => self.namespace.remove_rules(),
-            Some((_, capture, _)) if is_meshed => self.namespace.replace_rules(&capture.rules()),
-            Some(_) => self.namespace.replace_rules(&Capture::released()),
+            None => self.namespace.remove_rules(self.family()),
+            Some((_, capture, _)) if is_meshed => {
+                self.namespace.replace_rules(self.family(), &capture.rules())
+            }
+            Some((_, capture, _)) => self.namespace.replace_rules(self.family(), &capture.released()),
         }?)
+    }
+
+    fn family(&self) -> IpFamily {
+        IpFamily::of(self.pod.address)
     }
 
     fn place(&self) -> String {
@@ -86,14 +92,17 @@ impl PodProxy {
         let sockets = &context.node.sockets;
         let [inbound, outbound] = match sockets.take(&self.place()) {
             Some([inbound, outbound]) => [listener(inbound)?, listener(outbound)?],
-            None => Listeners::of_pod(&self.namespace, &self.pod.ports)?,
+            None => Listeners::of_pod(&self.namespace, self.family(), &self.pod.ports)?,
         };
         let group = sockets.keep(self.place(), &[inbound.as_fd(), outbound.as_fd()])?;
-        let settings = context.node.known().settings.clone();
+        let destinations = {
+            let known = context.node.known();
+            [known.settings.pods, known.settings.services].map(|block| known.facts.primary().block(block))
+        };
         let capture = Capture {
             address: self.pod.address,
             gateway: self.pod.gateway,
-            destinations: [settings.pods, settings.services],
+            destinations,
             inbound_port: inbound.local_addr()?.port(),
             outbound_port: outbound.local_addr()?.port(),
         };

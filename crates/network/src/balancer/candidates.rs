@@ -2,7 +2,7 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
-    net::{IpAddr, Ipv4Addr},
+    net::IpAddr,
 };
 
 use skep_api::{
@@ -28,7 +28,7 @@ pub struct Candidate {
     /// Its name.
     pub node: String,
     /// Its own address.
-    pub address: Ipv4Addr,
+    pub address: IpAddr,
 }
 
 /// An address that a few nodes watch.
@@ -68,7 +68,7 @@ pub fn watches(facts: &Facts) -> BTreeMap<IpAddr, Watch> {
 /// A node that may take traffic of load balancers.
 struct Known<'a> {
     node: &'a Node,
-    address: Ipv4Addr,
+    address: IpAddr,
     is_lost: bool,
 }
 
@@ -77,13 +77,13 @@ impl<'a> Known<'a> {
     fn all(facts: &'a Facts) -> Vec<Self> {
         let mut machines = BTreeSet::new();
         let nodes = facts.list::<Node>(None).map(|(_, node)| node);
-        let known = nodes.filter_map(|node| match address_of(node)? {
-            IpAddr::V4(address) if !node.metadata.labels.contains_key(EXCLUDED) => Some(Self {
+        let nodes = nodes.filter(|node| !node.metadata.labels.contains_key(EXCLUDED));
+        let known = nodes.filter_map(|node| {
+            Some(Self {
                 node,
-                address,
+                address: address_of(node)?,
                 is_lost: is_lost(node),
-            }),
-            _ => None,
+            })
         });
         known.filter(|known| machines.insert(known.address)).collect()
     }
@@ -107,7 +107,7 @@ fn candidates(facts: &Facts, services: &[&Service], address: IpAddr, nodes: &[Kn
         .collect();
     ranked.sort();
     ranked.truncate(WATCHERS);
-    let candidate = |(_, rank, address): (bool, Rank, Ipv4Addr)| Candidate {
+    let candidate = |(_, rank, address): (bool, Rank, IpAddr)| Candidate {
         node: rank.node,
         address,
     };

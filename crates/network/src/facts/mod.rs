@@ -19,7 +19,7 @@ use std::{
     net::IpAddr,
 };
 
-use skep_api::{Ipv6Prefix, Kind, Namespace, Object, ObjectKey, Resource, Service};
+use skep_api::{Ipv6Prefix, Kind, Namespace, Object, ObjectKey, PrimaryFamily, Resource, Service};
 
 use self::{endpoints::Endpoints, frontend::Frontends, learned::Learned, pods::Pods};
 
@@ -212,6 +212,11 @@ impl Facts {
     /// The cluster's prefix, while it has IPv6.
     pub fn ipv6(&self) -> Option<Ipv6Prefix> {
         Ipv6Prefix::of(self.get(&Ipv6Prefix::key()))
+    }
+
+    /// The family of the pods' first addresses.
+    pub fn primary(&self) -> PrimaryFamily {
+        PrimaryFamily::of(self.get(&Ipv6Prefix::key()))
     }
 
     /// The IPv4 counterpart of one of the cluster's IPv6 addresses; any other stays.

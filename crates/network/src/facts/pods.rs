@@ -16,7 +16,7 @@ use super::{in_namespace, number};
 /// The network-related fields of a pod.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Pod {
-    /// The pod IP; `None` before it is assigned, with `hostNetwork`, and after the pod has ended.
+    /// The pod IP, or its IPv4 counterpart; `None` before it is assigned, with `hostNetwork`, and after the pod has ended.
     pub address: Option<IpAddr>,
     /// The node; empty until the pod is scheduled.
     pub node: Box<str>,
@@ -77,7 +77,7 @@ impl Pod {
     pub fn of(pod: &skep_api::Pod) -> Self {
         let (spec, status) = (&pod.spec, &pod.status);
         let ended = matches!(status.phase, PodPhase::Succeeded | PodPhase::Failed);
-        let address = status.pod_ip.parse().ok();
+        let address = status.address_number().map(IpAddr::V4);
         Self {
             address: address.filter(|_| !ended && !spec.host_network),
             node: spec.node_name.as_str().into(),

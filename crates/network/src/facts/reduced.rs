@@ -3,7 +3,7 @@
 use skep_api::{
     AddressPool, ConditionStatus, ConfigMap, EgressPolicy, Endpoint, EndpointSlice, Ingress, IngressClass,
     Ipv6Prefix, Namespace, NetworkPolicy, Node, NodeCondition, NodeConditionType, NodeSpec, NodeStatus,
-    Object, ObjectMeta, Pod, PodStatus, Secret, Service, ServiceSpec,
+    Object, ObjectMeta, Pod, PodStatus, PrimaryFamily, Secret, Service, ServiceSpec,
     stack::{COMPOSE_NAME, LOCALHOST},
     tunnels::{Encryption, PUBLIC_ADDRESS, Tunnels},
     well_known::POD_NETWORK,
@@ -107,6 +107,9 @@ fn reduced_namespace(namespace: &Namespace) -> Namespace {
     {
         let annotations = &mut reduced.metadata.annotations;
         annotations.insert(Ipv6Prefix::ANNOTATION.to_owned(), prefix.to_string());
+        if PrimaryFamily::of(Some(namespace)).is_ipv6() {
+            annotations.insert(PrimaryFamily::ANNOTATION.to_owned(), true.to_string());
+        }
     }
     reduced
 }

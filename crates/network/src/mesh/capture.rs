@@ -5,7 +5,7 @@
 
 use std::net::{IpAddr, Ipv4Addr};
 
-use skep_api::Cidr;
+use skep_api::{Cidr, IpFamily};
 
 use crate::rules::{
     ChainType, Change, ConnectionState, Field, Hook, HookPoint, Rule, Step, Target, Test, Value, Verdict,
@@ -20,15 +20,20 @@ pub const OUTBOUND_PORT: u16 = 15001;
 /// The mark of the proxy's outbound sockets, which are not diverted again.
 pub const PROXY_MARK: u32 = 0x73;
 
-/// The proxy connects to the application from this address. Source NAT replaces it by the client's, which is the socket's mark.
-pub const DELIVERY_SOURCE: Ipv4Addr = Ipv4Addr::new(127, 0, 0, 6);
-
 const TCP: Step = Step::Test(Field::Protocol, Test::Is(Value::Protocol(6)));
 const FROM_NETWORK: Step = Step::Test(Field::InInterface, Test::Prefix("eth0"));
 const ACCEPT: Step = Step::Verdict(Verdict::Accept);
 const DROP: Step = Step::Verdict(Verdict::Drop);
 
-/// The parameters of a pod's table.
+/// The proxy connects to the application from this address. Source NAT replaces it by the client's, which is the socket's mark.
+pub fn delivery_source(family: IpFamily) -> IpAddr {
+    match family {
+        IpFamily::IPv4 => Ipv4Addr::new(127, 0, 0, 6).into(),
+        IpFamily::IPv6 => family.localhost(),
+    }
+}
+
+/// The parameters of a pod's table, all of the cluster's primary family.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Capture {
     /// The pod's address.
@@ -65,22 +70,40 @@ impl Capture {
             chain("outbound", Nat, HookPoint::Output, self.outbound()),
             chain("guard-inbound", Filter, HookPoint::Input, undiverted),
             chain("guard-outbound", Filter, HookPoint::Output, vec![invalid]),
-            Self::released(),
+            self.released(),
         ]
         .concat()
     }
 
     /// A table that diverts nothing, but keeps NAT active for the connections that the proxy still carries.
-    pub fn released() -> Vec<Change> {
-        let rule = Rule(vec![source(DELIVERY_SOURCE.into()), Step::SourceFromMark]);
-        chain("delivery", ChainType::Nat, HookPoint::Postrouting, vec![rule])
+    pub fn released(&self) -> Vec<Change> {
+        let mut steps = vec![source(delivery_source(self.family()))];
+        match self.address {
+            IpAddr::V4(_) => steps.push(Step::SourceFromMark(None)),
+            // IPv6 has one loopback address, which the application uses too.
+            IpAddr::V6(own) => steps.extend([
+                Step::Test(Field::Destination, Test::Is(Value::Address(self.address))),
+                Step::SourceFromMark(Some(own)),
+            ]),
+        }
+        chain(
+            "delivery",
+            ChainType::Nat,
+            HookPoint::Postrouting,
+            vec![Rule(steps)],
+        )
+    }
+
+    /// The family of the table.
+    pub fn family(&self) -> IpFamily {
+        IpFamily::of(self.address)
     }
 
     fn outbound(&self) -> Vec<Rule> {
         let to = |block| vec![Step::Test(Field::Destination, Test::Within(block))];
         let diverted = self
             .destinations
-            .map(|block| divert(to(block), self.outbound_port));
+            .map(|block| divert(to(block), self.family(), self.outbound_port));
         [[skip_proxy(), Rule(vec![Step::ToNode, ACCEPT])], diverted].concat()
     }
 }
@@ -90,11 +113,11 @@ pub(crate) fn skip_proxy() -> Rule {
 }
 
 /// Diverts the matching outbound connections to a port on loopback.
-pub(crate) fn divert(mut matches: Vec<Step>, port: u16) -> Rule {
+pub(crate) fn divert(mut matches: Vec<Step>, family: IpFamily, port: u16) -> Rule {
     matches.extend([
         TCP,
         Step::Syn,
-        Step::Redirect(Target::One(Ipv4Addr::LOCALHOST.into(), port)),
+        Step::Redirect(Target::One(family.localhost(), port)),
     ]);
     Rule(matches)
 }

@@ -4,7 +4,7 @@
 mod capture;
 mod peer;
 
-pub use capture::{Capture, DELIVERY_SOURCE, INBOUND_PORT, OUTBOUND_PORT, PROXY_MARK};
+pub use capture::{Capture, INBOUND_PORT, OUTBOUND_PORT, PROXY_MARK, delivery_source};
 pub(crate) use capture::{divert, skip_proxy};
 pub use peer::Peer;
 use skep_api::{

@@ -46,7 +46,8 @@ impl Peer {
                 is_meshed: super::mode(facts, &key.namespace).is_some(),
             };
         }
-        if !settings.pods.contains(address) {
+        let number = facts.ipv4_of(address);
+        if !settings.pods.contains(number) {
             return facts
                 .service_at(address)
                 .cloned()
@@ -54,7 +55,7 @@ impl Peer {
         }
         let node = facts
             .list::<Node>(None)
-            .find(|(_, node)| gateway_of(node) == Some(address));
+            .find(|(_, node)| gateway_of(node) == Some(number));
         node.map_or(Self::Unknown, |(key, _)| Self::Node(key.name.clone()))
     }
 

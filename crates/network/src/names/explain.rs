@@ -38,7 +38,8 @@ impl Names<'_> {
             Err(_) if name.starts_with('_') => (conf.candidates(name), &[RecordType::Srv]),
             Err(_) => (conf.candidates(name), &[RecordType::A, RecordType::Aaaa]),
         };
-        let asks_cluster = conf.nameservers.contains(&self.settings.resolver().to_string());
+        let resolver = self.settings.resolver(self.facts.primary());
+        let asks_cluster = conf.nameservers.contains(&resolver.to_string());
         let mut attempts = Vec::new();
         for candidate in candidates {
             let attempt = if asks_cluster {
@@ -104,6 +105,7 @@ impl Names<'_> {
             Name::Branch | Name::Namespace(_) | Name::Ports(_) => "there are only names below it".to_owned(),
             Name::Version => "the version of the specification that the names follow".to_owned(),
             Name::Unknown => "no name of the cluster looks like this".to_owned(),
+            Name::Node(name) => format!("the internal IPs of the node {name}"),
             Name::Pod { .. } => "the name itself says the address".to_owned(),
             Name::Address(address) => match self.names_of(*address).first() {
                 Some((service, _)) => self.reason_of_service(service),

@@ -2,7 +2,7 @@
 
 use std::net::IpAddr;
 
-use skep_api::ObjectKey;
+use skep_api::{IpFamily, Node, ObjectKey};
 
 use super::{
     Answer, Data, Names, NotReady, Record, RecordType,
@@ -10,6 +10,7 @@ use super::{
     reverse,
     services::{Endpoint, PortName, Reached},
 };
+use crate::planner::address_in;
 
 /// The version of the specification that the names follow.
 const VERSION: &str = "1.1.0";
@@ -61,8 +62,14 @@ impl<'a> Names<'a> {
         if let Some(address) = reverse::address(name) {
             // No other name server knows the names of pods and services.
             let blocks = [self.settings.pods, self.settings.services];
-            let own = blocks.iter().any(|block| block.contains(address));
+            let own = blocks
+                .iter()
+                .any(|block| block.contains(self.facts.ipv4_of(address)));
             return own.then_some(Name::Address(address));
+        }
+        // A node's name with dots may be another machine's in the DNS outside.
+        if !name.contains('.') && self.node(name).is_some() {
+            return Some(Name::Node(name));
         }
         let below = name.strip_suffix(self.settings.domain.as_str())?;
         if below.is_empty() {
@@ -71,6 +78,10 @@ impl<'a> Names<'a> {
         let below = below.strip_suffix('.')?;
         let of_stack = self.compose_service(below);
         Some(of_stack.map_or_else(|| Name::parse(below), Name::Service))
+    }
+
+    fn node(self, name: &str) -> Option<&'a Node> {
+        self.facts.get(&ObjectKey::cluster(name))
     }
 
     /// The records of a name, those of the wanted type among them; `None` if it does not exist.
@@ -100,6 +111,13 @@ impl<'a> Names<'a> {
             Name::Host { service, host } => {
                 let endpoints = self.hosts(&service, host).into_iter();
                 Answer::of(addresses(name, endpoints.map(|endpoint| endpoint.address)))
+            }
+            Name::Node(node) => {
+                let node = self.node(node)?;
+                let own = IpFamily::ALL
+                    .into_iter()
+                    .filter_map(|family| address_in(node, family));
+                Answer::of(addresses(name, own))
             }
             Name::Ports(service) => self.service(&service).map(|_| Answer::empty()),
             Name::Port { service, port } => self.servers(&service, port, name),

@@ -27,6 +27,8 @@ pub(super) enum Name<'a> {
     Port { service: ObjectKey, port: PortName<'a> },
     /// An address, by its name below `in-addr.arpa` or `ip6.arpa`.
     Address(IpAddr),
+    /// A node whose name is a single label.
+    Node(&'a str),
     /// Names of this form do not exist.
     Unknown,
 }

@@ -61,6 +61,7 @@ impl Backends {
         let gateway = facts
             .get::<Node>(&ObjectKey::cluster(place.node))
             .and_then(gateway_of)
+            .map(|address| facts.primary().address(address))
             .filter(|address| place.family.has(*address));
         let local = Vec::from_iter(gateway.map(|address| (address, place.api_port)));
         Self {

@@ -1,9 +1,9 @@
 //! Leads pods that ask a node's kubelet for metrics to their own node's API proxy: a server answers for every node.
 
-use skep_api::{Cidr, Node, well_known::KUBELET_PORT};
+use skep_api::{Cidr, IpFamily, Node, well_known::KUBELET_PORT};
 
 use super::{
-    address_of,
+    address_in,
     backends::Target,
     base::{SERVICES, TCP, rule},
     part::Part,
@@ -23,8 +23,10 @@ pub(super) fn add(part: &mut Part, facts: &Facts, pods: Cidr, (gateway, port): T
         Step::Redirect(rules::Target::One(gateway, port)),
     ]);
     part.chain(CHAIN.into(), vec![redirect]);
-    let addresses = facts.list::<Node>(None).filter_map(|(_, node)| address_of(node));
-    for address in addresses.filter(|address| address.is_ipv4() && !address.is_loopback()) {
+    let addresses = facts
+        .list::<Node>(None)
+        .filter_map(|(_, node)| address_in(node, IpFamily::of(gateway)));
+    for address in addresses.filter(|address| !address.is_loopback()) {
         let frontend = Frontend {
             address: Some(address),
             protocol: TCP,

@@ -2,9 +2,12 @@
 
 use std::{collections::BTreeSet, net::IpAddr};
 
+use skep_api::IpFamily;
+
 use super::{
     base::within,
     part::{Batch, Part},
+    stack::Stack,
 };
 use crate::{
     facts::Facts,
@@ -50,13 +53,16 @@ impl Meshed {
         self.planned = Part::default();
     }
 
-    pub(super) fn plan(&mut self, batch: &mut Batch) {
-        let Some((gateway, port)) = self.proxy else { return };
+    /// Plans nothing unless the proxy has the family of `stack`.
+    pub(super) fn plan(&mut self, stack: Stack, batch: &mut Batch) {
+        let Some((gateway, port)) = self.proxy.filter(|(gateway, _)| stack.has(*gateway)) else {
+            return;
+        };
         let part = part(gateway, port);
         batch.change(&self.planned, &part);
         self.planned = part;
         for address in std::mem::take(&mut self.unplanned) {
-            let key = vec![Value::Address(address)];
+            let key = Vec::from_iter(stack.of_pod(address).map(Value::Address));
             if self.addresses.contains(&address) {
                 batch.add(MESHED, key, None);
             } else {
@@ -89,7 +95,10 @@ fn part(gateway: IpAddr, port: u16) -> Part {
     );
     part.chains.insert(
         "to-mesh".into(),
-        (Some(hook), vec![skip_proxy(), divert(matches, port)]),
+        (
+            Some(hook),
+            vec![skip_proxy(), divert(matches, IpFamily::of(gateway), port)],
+        ),
     );
     part
 }

@@ -18,6 +18,7 @@ mod services;
 mod shared;
 mod stack;
 mod sticky;
+mod table;
 mod underlay;
 mod wireguard;
 
@@ -25,6 +26,7 @@ pub(crate) use backends::{Backends, Place};
 pub use listeners::{PortConflict, Ports};
 pub(crate) use peers::{address as address_of, gateway as gateway_of};
 pub(crate) use stack::address_in;
+pub use underlay::Underlay;
 pub use wireguard::{Device, Observed, Pending};
 
 use std::{
@@ -39,12 +41,11 @@ use skep_api::{
 };
 
 use self::{
-    groups::Groups,
     mesh::Meshed,
     part::{Batch, Part},
     pods::LocalPod,
-    shared::InUse,
     stack::Stack,
+    table::Table,
 };
 use crate::{
     facts::{self, Facts, Frontend, frontends},
@@ -60,8 +61,10 @@ pub struct Planner {
     settings: Settings,
     facts: Facts,
     api_port: u16,
-    /// The cluster's VXLAN network identifier; there are no rules for packets between nodes without it.
-    vxlan_id: Option<u32>,
+    /// There are no rules for packets between nodes without it.
+    underlay: Option<Underlay>,
+    /// The rules that guard VXLAN, after the last plan.
+    guard: Part,
     observed: Observed,
     /// The nodes whose endpoints are avoided.
     unreachable: BTreeSet<String>,
@@ -78,35 +81,6 @@ pub struct Planner {
     /// True if a node may have changed since the last plan.
     has_new_nodes: bool,
     meshed: Meshed,
-}
-
-/// The rules of one family after the last plan, without those of services.
-#[derive(Clone, Debug)]
-struct Table {
-    stack: Stack,
-    base: Part,
-    pods: Part,
-    underlay: Part,
-    policies: BTreeMap<String, Part>,
-    groups: Groups,
-    shared: InUse,
-    /// Services that may have changed since the last plan, with their rules as of that plan.
-    services: BTreeMap<ObjectKey, Part>,
-}
-
-impl Table {
-    fn new(stack: Stack) -> Self {
-        Self {
-            stack,
-            base: Part::default(),
-            pods: Part::default(),
-            underlay: Part::default(),
-            policies: BTreeMap::new(),
-            groups: Groups::new(stack),
-            shared: InUse::default(),
-            services: BTreeMap::new(),
-        }
-    }
 }
 
 /// Changes to apply to the node's network.
@@ -130,7 +104,8 @@ impl Planner {
             settings,
             facts: Facts::default(),
             api_port: Service::API_TARGET_PORT,
-            vxlan_id: None,
+            underlay: None,
+            guard: Part::default(),
             observed: Observed::default(),
             unreachable: BTreeSet::new(),
             listeners: Ports::new(),
@@ -221,14 +196,25 @@ impl Planner {
         self.api_port = port;
     }
 
-    /// Sets the network identifier of the cluster's VXLAN packets, which only its nodes may send.
-    pub fn set_vxlan_id(&mut self, id: u32) {
-        self.vxlan_id = Some(id);
+    /// Sets how the nodes reach each other. If the family changes, the next plan has to be a [whole](Planner::whole) one.
+    pub fn set_underlay(&mut self, underlay: Underlay) {
+        self.underlay = Some(underlay);
         self.has_new_nodes = true;
     }
 
-    /// Plans rules and routes for IPv6 too, or no longer. The next plan has to be a [whole](Planner::whole) one.
+    /// True if plans have rules for IPv6: the pods or the underlay have that family.
+    pub fn has_ipv6_rules(&self) -> bool {
+        self.ipv6().is_some()
+            || self
+                .underlay
+                .is_some_and(|underlay| underlay.family == IpFamily::IPv6)
+    }
+
+    /// Plans rules and routes for IPv6 too, or no longer; also to be called when the primary family has changed. The next plan
+    /// has to be a [whole](Planner::whole) one.
     pub fn set_ipv6(&mut self, prefix: Option<Ipv6Prefix>) {
+        let primary = self.facts.primary().family();
+        self.meshed.proxy.take_if(|(gateway, _)| !primary.has(*gateway));
         self.tables.truncate(1);
         let stack = prefix.map(|prefix| Stack::new(&self.settings, Some(prefix)));
         self.tables.extend(stack.map(Table::new));
@@ -312,43 +298,23 @@ impl Planner {
     /// The changes since the last plan.
     pub fn plan(&mut self) -> Plan {
         let mut tables = std::mem::take(&mut self.tables);
-        let mut batches = tables.iter_mut().map(|table| self.plan_table(table));
-        let (mut ipv4, ipv6) = (batches.next().unwrap_or_default(), batches.next());
+        let mut batches: [Batch; 2] = Default::default();
+        for (table, batch) in tables.iter_mut().zip(&mut batches) {
+            table.plan(self, batch);
+            self.meshed.plan(table.stack, batch);
+        }
         self.tables = tables;
         self.namespaces.clear();
-        self.meshed.plan(&mut ipv4);
+        if let Some(underlay) = self.underlay.filter(|_| self.has_new_nodes) {
+            let guard = underlay::guard(self, underlay);
+            batches[underlay.family as usize].replace(&mut self.guard, guard);
+        }
+        let [changes, ipv6] = batches.map(Batch::finish);
         Plan {
-            changes: ipv4.finish(),
-            ipv6: ipv6.unwrap_or_default().finish(),
+            changes,
+            ipv6,
             peers: self.plan_peers(),
         }
-    }
-
-    fn plan_table(&self, table: &mut Table) -> Batch {
-        let (mut batch, stack) = (Batch::default(), table.stack);
-        batch.replace(&mut table.base, base::part(stack));
-        let shared = table.shared.clone();
-        for (key, old) in std::mem::take(&mut table.services) {
-            let new = self.service(stack, &key);
-            batch.change(&old, &new);
-            table.shared.change(&old, &new);
-        }
-        table.shared.settle(&shared, &mut batch);
-        batch.replace(
-            &mut table.pods,
-            pods::part(&self.facts, stack, self.pods.values()),
-        );
-        for namespace in &self.namespaces {
-            self.plan_policies(table, namespace, &mut batch);
-        }
-        if self.has_new_nodes {
-            table.groups.find_nodes(&self.facts);
-            if let Some(id) = self.vxlan_id {
-                batch.replace(&mut table.underlay, underlay::part(self, stack, id));
-            }
-        }
-        table.groups.settle(&mut batch);
-        batch
     }
 
     /// The other nodes, if one has changed.
@@ -368,6 +334,7 @@ impl Planner {
     pub fn whole(&mut self) -> Plan {
         self.peers = None;
         self.meshed.reset();
+        self.guard = Part::default();
         self.has_new_nodes = true;
         for table in &mut self.tables {
             *table = Table::new(table.stack);
@@ -376,21 +343,6 @@ impl Planner {
         }
         self.namespaces = self.pods.values().map(|pod| pod.key.namespace.clone()).collect();
         self.plan()
-    }
-
-    fn plan_policies(&self, table: &mut Table, namespace: &str, batch: &mut Batch) {
-        let pods: Vec<&LocalPod> = self
-            .pods
-            .values()
-            .filter(|pod| pod.key.namespace == namespace)
-            .collect();
-        let (new, groups) = policies::part(&self.facts, table.stack, namespace, &pods);
-        let old = table.policies.remove(namespace).unwrap_or_default();
-        batch.change(&old, &new);
-        table.groups.keep(&self.facts, namespace, groups);
-        if new != Part::default() {
-            table.policies.insert(namespace.to_owned(), new);
-        }
     }
 
     fn place(&self, family: IpFamily) -> Place<'_> {

@@ -2,7 +2,7 @@
 
 use std::net::IpAddr;
 
-use skep_api::{Cidr, Node, NodeAddressType, ObjectKey};
+use skep_api::{Cidr, IpFamily, Node, NodeAddressType, ObjectKey};
 
 use crate::{
     facts::Facts,
@@ -10,28 +10,32 @@ use crate::{
     settings::Settings,
 };
 
-/// All other nodes with a pod CIDR, each with its route in plain text. Nodes on the same machine need no route.
+/// All other nodes with a pod CIDR, each with its route in plain text. Nodes on the same machine need no route, and no tunnel leads
+/// to one whose address is of the other family.
 pub(super) fn all<'a>(facts: &'a Facts, node: &str, settings: &Settings) -> Vec<(&'a Node, Peer)> {
     let own = facts.get::<Node>(&ObjectKey::cluster(node)).and_then(address);
     let others = facts.list::<Node>(None).map(|(_, other)| other);
     let others = others.filter(|other| other.metadata.name != node && address(other) != own);
     others
         .filter_map(|other| Some((other, peer(other, settings)?)))
+        .filter(|(_, peer)| own.is_none_or(|own| own.is_ipv4() == peer.node.is_ipv4()))
         .collect()
 }
 
 fn peer(node: &Node, settings: &Settings) -> Option<Peer> {
     let pods = Cidr::parse_lenient(&node.spec.pod_cidr)?;
-    let way = if settings.direct_routes {
-        Way::Direct
+    let node = address(node)?;
+    let way = plain_way(settings, IpFamily::IPv4, node, pods)?;
+    Some(Peer { pods, node, way })
+}
+
+/// The way of one family to a node with this address and IPv4 block. Direct routes exist only for the family of the address.
+pub(super) fn plain_way(settings: &Settings, family: IpFamily, node: IpAddr, pods: Cidr) -> Option<Way> {
+    if settings.direct_routes && family.has(node) {
+        Some(Way::Direct)
     } else {
-        Way::Vxlan(vxlan_mac(pods)?)
-    };
-    Some(Peer {
-        pods,
-        node: address(node)?,
-        way,
-    })
+        vxlan_mac(pods).map(Way::Vxlan)
+    }
 }
 
 /// The node's internal IP.

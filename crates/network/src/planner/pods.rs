@@ -89,7 +89,7 @@ pub(super) fn fact(pod: &Pod, address: Option<IpAddr>) -> Object {
     reduced(&pod.into()).expect("the network depends on pods")
 }
 
-/// The rules of all pods of the node. Those with mutual TLS send no IPv6: it would bypass their proxies.
+/// The rules of all pods of the node. Those with mutual TLS send the primary family only: the other would bypass their proxies.
 pub(super) fn part<'a>(facts: &Facts, stack: Stack, pods: impl Iterator<Item = &'a LocalPod>) -> Part {
     let mut part = Part::default();
     for pod in pods {
@@ -98,7 +98,7 @@ pub(super) fn part<'a>(facts: &Facts, stack: Stack, pods: impl Iterator<Item = &
         };
         let (address, interface) = (Value::Address(own), Value::Interface(pod.interface.clone()));
         part.element(INTERFACES, vec![interface.clone()], None);
-        if own.is_ipv6() && mesh::mode(facts, &pod.key.namespace).is_some() {
+        if !facts.primary().family().has(own) && mesh::mode(facts, &pod.key.namespace).is_some() {
             continue;
         }
         part.element(PODS, vec![interface, address.clone()], None);

@@ -1,7 +1,5 @@
 //! The rules for packets between nodes: only the cluster's nodes may send it VXLAN, and nobody while encryption is enforced.
 
-use std::net::IpAddr;
-
 use skep_api::{
     Cidr, IpFamily, Node, ObjectKey,
     tunnels::{Tunnels, VXLAN_PORT, is_awaited, public_address},
@@ -27,23 +25,37 @@ const FROM_VXLAN: &str = "from-vxlan";
 const UDP: u8 = 17;
 const FILTER: (ChainType, i32) = (ChainType::Filter, 0);
 
-/// The rules for packets between nodes. The tunnels of both families are of IPv4.
-pub(super) fn part(planner: &Planner, stack: Stack, vxlan_id: u32) -> Part {
-    let (facts, encryption) = (&planner.facts, planner.encryption());
-    let (mut part, is_ipv4) = (Part::default(), stack.family() == IpFamily::IPv4);
-    if is_ipv4 {
-        check_vxlan(&mut part, vxlan_id);
-        if encryption.is_enforced() {
-            part.chain(FROM_VXLAN.into(), vec![refuse([])]);
-        } else {
-            accept_nodes(&mut part, facts, stack.pods);
-        }
+/// How the nodes reach each other.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Underlay {
+    /// The network identifier of the cluster's VXLAN packets.
+    pub vxlan_id: u32,
+    /// That of the node's address.
+    pub family: IpFamily,
+}
+
+/// The rules that guard VXLAN, for the table of the underlay's family.
+pub(super) fn guard(planner: &Planner, underlay: Underlay) -> Part {
+    let mut part = Part::default();
+    check_vxlan(&mut part, underlay.vxlan_id);
+    if planner.encryption().is_enforced() {
+        part.chain(FROM_VXLAN.into(), vec![refuse([])]);
+    } else {
+        accept_nodes(&mut part, &planner.facts, underlay.family, planner.settings.pods);
     }
+    part
+}
+
+/// The rules for the packets of one family that travel between nodes.
+pub(super) fn part(planner: &Planner, stack: Stack, underlay: Underlay) -> Part {
+    let (facts, encryption, mut part) = (&planner.facts, planner.encryption(), Part::default());
     if encryption.is_enforced() {
         refuse_plain_text(&mut part, stack.pods);
     }
     let own = facts.get::<Node>(&ObjectKey::cluster(&planner.node));
-    let is_direct = is_ipv4 && planner.settings.direct_routes && encryption.generations().is_empty();
+    let is_direct = stack.family() == underlay.family
+        && planner.settings.direct_routes
+        && encryption.generations().is_empty();
     if let Some(block) = own.and_then(|own| stack.block_of(own)).filter(|_| !is_direct) {
         translate_source(&mut part, stack.pods, block);
     }
@@ -66,7 +78,7 @@ fn check_vxlan(part: &mut Part, id: u32) {
 }
 
 /// While an agent of an earlier release may send from any address of its machine, only pods are refused.
-fn accept_nodes(part: &mut Part, facts: &Facts, pods: Cidr) {
+fn accept_nodes(part: &mut Part, facts: &Facts, family: IpFamily, pods: Cidr) {
     let kind = SetKind {
         key: vec![Field::Source],
         data: None,
@@ -74,12 +86,13 @@ fn accept_nodes(part: &mut Part, facts: &Facts, pods: Cidr) {
     };
     part.sets.insert(NODES.into(), kind);
     let nodes = || facts.list::<Node>(None).map(|(_, node)| node);
-    let sources = nodes().flat_map(|node| [address(node), public_address(node).map(IpAddr::V4)]);
-    for source in sources.flatten().filter(IpAddr::is_ipv4) {
+    let sources = nodes().flat_map(|node| [address(node), public_address(node)]);
+    for source in sources.flatten().filter(|source| family.has(*source)) {
         part.element(NODES, vec![Value::Address(source)], None);
     }
     let from_node = rule([within(&[Field::Source], NODES), verdict(Verdict::Accept)]);
-    let from_others = if nodes().all(|node| Tunnels::of(node).is_some() || !is_awaited(node)) {
+    let is_current = |node| Tunnels::of(node).is_some() || !is_awaited(node);
+    let from_others = if family == IpFamily::IPv6 || nodes().all(is_current) {
         refuse([])
     } else {
         refuse([Step::Test(Field::Source, Test::Within(pods))])

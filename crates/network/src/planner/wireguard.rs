@@ -4,16 +4,16 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
-    net::{IpAddr, SocketAddrV4},
+    net::SocketAddr,
 };
 
 use skep_api::{
-    Namespace, Node,
+    IpFamily, Namespace, Node,
     tunnels::{Encryption, Generation, Listener, Tunnels, WireguardKey, is_awaited, public_address},
 };
 
 use super::{Planner, peers};
-use crate::links::{Peer, Slot, Way, WireguardPeer, vxlan_mac};
+use crate::links::{Peer, Slot, Way, WireguardPeer};
 
 /// What the node has observed of its tunnels.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -69,10 +69,7 @@ impl Planner {
     pub fn wireguard_peers(&self, generation: &Generation) -> Vec<WireguardPeer> {
         let peer = |(node, plain): (&Node, Peer)| {
             let Listener { key, port } = *Tunnels::of(node)?.wireguard.get(generation)?;
-            let IpAddr::V4(internal) = plain.node else {
-                return None;
-            };
-            let endpoint = SocketAddrV4::new(public_address(node).unwrap_or(internal), port);
+            let endpoint = SocketAddr::new(public_address(node).unwrap_or(plain.node), port);
             let ipv6 = self.ipv6().map(|prefix| prefix.block(plain.pods));
             let pods = [plain.pods].into_iter().chain(ipv6).collect();
             Some(WireguardPeer { key, endpoint, pods })
@@ -115,12 +112,11 @@ impl Planner {
         routes
     }
 
-    /// IPv6 always takes a tunnel, so the network between the nodes does not need it.
     fn ipv6_route(&self, peer: &Peer) -> Option<Peer> {
         let pods = self.ipv6()?.block(peer.pods);
         let way = match peer.way {
-            Way::Direct => Way::Vxlan(vxlan_mac(peer.pods)?),
-            way => way,
+            Way::Wireguard(_) => peer.way,
+            _ => peers::plain_way(&self.settings, IpFamily::IPv6, peer.node, peer.pods)?,
         };
         Some(Peer { pods, way, ..*peer })
     }

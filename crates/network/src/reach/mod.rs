@@ -194,7 +194,7 @@ fn port_of(server: End<'_>, to: &Destination) -> Result<(u8, u16), Answer> {
 
 /// What the policies of both ends say.
 fn judge_both(facts: &Facts, client: End<'_>, server: End<'_>, port: (u8, u16)) -> Answer {
-    let (client, server) = if client.is_ipv6() || server.is_ipv6() {
+    let (client, server) = if facts.primary().is_ipv6() || client.is_ipv6() || server.is_ipv6() {
         (client.over_ipv6(facts), server.over_ipv6(facts))
     } else {
         (client, server)

@@ -62,8 +62,8 @@ pub enum Step {
     Masquerade,
     /// Source NAT to this address, with a random port.
     Source(IpAddr),
-    /// Source NAT to the address whose octets are the bytes of the packet's mark.
-    SourceFromMark,
+    /// Source NAT to the address whose octets are the bytes of the packet's mark; for IPv6, after the first 96 bits of this one.
+    SourceFromMark(Option<std::net::Ipv6Addr>),
     /// Rejects with a TCP reset; only after a match for TCP.
     Reset,
     /// Rejects with ICMP port unreachable.

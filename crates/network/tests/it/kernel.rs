@@ -255,7 +255,7 @@ impl Way<'_> {
                 },
                 Step::Syn => true,
                 Step::Marked(_) | Step::Vxlan(_) => false,
-                Step::SourceFromMark => unreachable!("only the tables of pods have it"),
+                Step::SourceFromMark(_) => unreachable!("only the tables of pods have it"),
                 Step::Masquerade | Step::Source(_) => {
                     self.is_masqueraded = true;
                     return Next::Chain(Some(End::Accept));

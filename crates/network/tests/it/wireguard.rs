@@ -31,7 +31,10 @@ impl Pair {
         let [wanted, settled] = [wanted, settled].map(|way| way.map(|generation| generation.to_string()));
         Encryption { wanted, settled }.write(&mut namespace);
         let mut planner = NodeA::new(&[namespace.into()]).planner;
-        planner.set_vxlan_id(7);
+        planner.set_underlay(skep_network::Underlay {
+            vxlan_id: 7,
+            family: skep_network::IpFamily::IPv4,
+        });
         Self(planner)
     }
 

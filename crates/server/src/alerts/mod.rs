@@ -45,7 +45,7 @@ pub(crate) fn settings(replica: &Replica) -> Option<AlertSettings> {
         replica.settings.cluster_cidr,
         replica.settings.services.cluster_ips,
     ];
-    let ipv6 = Ipv6Prefix::of(replica.view().get(&Ipv6Prefix::key())).map(Ipv6Prefix::all);
+    let ipv6 = replica.view().ipv6_prefix().map(Ipv6Prefix::all);
     (!policies.is_empty()).then(|| AlertSettings {
         policies,
         cluster_cidrs: ipv4

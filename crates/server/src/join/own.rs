@@ -207,7 +207,9 @@ fn own_names(membership: &Membership) -> Vec<String> {
             .or(first),
     );
     let announced = membership.api_address();
-    names.extend(announced.and_then(|address| Some(address.rsplit_once(':')?.0.to_owned())));
+    names.extend(
+        announced.and_then(|address| Some(address.parse::<std::net::SocketAddr>().ok()?.ip().to_string())),
+    );
     names
 }
 

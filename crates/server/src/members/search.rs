@@ -33,7 +33,7 @@ pub(crate) async fn stay_in_touch(
 async fn search(membership: &Membership, wire: &Wire, hints: &[String]) {
     let store = &membership.replica.store;
     let own = membership.identity.as_ref().map(|home| home.member().address);
-    let own = own.and_then(|own| Some(*own.parse::<std::net::SocketAddrV4>().ok()?.ip()));
+    let own = own.and_then(|own| Some(own.parse::<SocketAddr>().ok()?.ip()));
     let mut members = store.peers();
     while members.wait_for(|members| members.len() > 1).await.is_ok() {
         if store.roll_call().await.is_ok() {

@@ -67,7 +67,8 @@ pub(crate) async fn serve(
     request: Request<Incoming>,
     address: Option<IpAddr>,
 ) -> Response<Body> {
-    let cluster_ips = monitor.replica.settings.services.cluster_ips;
+    let primary = monitor.replica.view().primary_family();
+    let cluster_ips = primary.block(monitor.replica.settings.services.cluster_ips);
     let is_discovered = address.is_some_and(|address| cluster_ips.contains(address));
     let (page, slot) = match admit(&monitor, &request) {
         // A Prometheus that finds the API in its Endpoints scrapes the nodes as well, and would count each container twice.

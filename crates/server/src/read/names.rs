@@ -21,8 +21,13 @@ pub(crate) fn resolve_name(replica: &Replica, request: &ResolveRequest) -> Resul
     }
     let (state, settings) = (replica.view(), settings(replica));
     let pod = client(&state, request)?;
-    let conf = conf(&pod, &settings);
-    let kinds = [Namespace::KIND, Service::KIND, EndpointSlice::KIND];
+    let conf = conf(&state, &pod, &settings);
+    let kinds = [
+        Namespace::KIND,
+        skep_api::Node::KIND,
+        Service::KIND,
+        EndpointSlice::KIND,
+    ];
     let attempts = long(|| Names::new(&facts_of(&state, &kinds), &settings).explain(&conf, &request.name));
     let names = attempts.into_iter().map(|attempt| ResolvedName {
         name: attempt.name,
@@ -36,12 +41,17 @@ pub(crate) fn resolve_name(replica: &Replica, request: &ResolveRequest) -> Resul
 }
 
 /// Where a pod looks names up.
-pub(super) fn conf(pod: &Pod, settings: &Settings) -> ResolvConf {
+pub(super) fn conf(state: &State, pod: &Pod, settings: &Settings) -> ResolvConf {
     let node = ResolvConf {
         nameservers: vec![OF_NODE.to_owned()],
         ..ResolvConf::default()
     };
-    ResolvConf::for_pod(pod, &node, settings.resolver(), &settings.domain)
+    ResolvConf::for_pod(
+        pod,
+        &node,
+        settings.resolver(state.primary_family()),
+        &settings.domain,
+    )
 }
 
 pub(super) fn settings(replica: &Replica) -> Settings {

@@ -46,7 +46,10 @@ pub(crate) fn can_reach(replica: &Replica, request: &CanReachRequest) -> Result<
     let client = client.unwrap_or_else(|| names::any_pod(namespace));
     let answer = long(|| {
         let facts = facts_of(&state, &KINDS);
-        let found = to.resolved(Names::new(&facts, &settings), &names::conf(&client, &settings));
+        let found = to.resolved(
+            Names::new(&facts, &settings),
+            &names::conf(&state, &client, &settings),
+        );
         let judge = |to: Destination| {
             let traces = to
                 .question(target.as_deref())

@@ -1,6 +1,6 @@
-//! Detects nodes that report the same address.
+//! Detects nodes whose addresses keep their pods apart: the same one, or one of each family.
 
-use skep_api::{Ipv6Prefix, Node, NodeAddressType, NodeStatus};
+use skep_api::{Node, NodeAddress, NodeAddressType, NodeStatus, tunnels::is_awaited};
 use skep_controllers::EventNote;
 use skep_state::State;
 
@@ -13,8 +13,8 @@ pub(super) fn address(node: &Node, wanted: NodeAddressType) -> Option<&str> {
     Some(&addresses.find(|address| address.r#type == wanted)?.address)
 }
 
-/// Events for a node and for others with its internal IP.
-pub(super) fn duplicates(state: &State, node: &Node) -> Vec<EventNote> {
+/// Events for a node and for others with its internal IP, and for a node without a tunnel to another.
+pub(super) fn conflicts(state: &State, node: &Node) -> Vec<EventNote> {
     let Some(own) = address(node, NodeAddressType::InternalIP) else {
         return Vec::new();
     };
@@ -32,7 +32,23 @@ pub(super) fn duplicates(state: &State, node: &Node) -> Vec<EventNote> {
     let pairs = others
         .take(OTHERS_MAX)
         .flat_map(|other| [(node, other), (other, node)]);
-    pairs.map(|(node, other)| note(node, other, own)).collect()
+    let duplicates = pairs.map(|(node, other)| note(node, other, own));
+    duplicates.chain(other_family(state, node, own)).collect()
+}
+
+fn other_family(state: &State, node: &Node, own: &str) -> Option<EventNote> {
+    let others = state
+        .list::<Node>(None)
+        .filter(|other| other.metadata.name != node.metadata.name);
+    let (other, theirs) = others
+        .filter(|other| is_awaited(node) && is_awaited(other))
+        .filter_map(|other| Some((&other.metadata.name, address(other, NodeAddressType::InternalIP)?)))
+        .find(|(_, theirs)| theirs.contains(':') != own.contains(':'))?;
+    let message = format!(
+        "the node has the address {own} and node {other} has {theirs}, so their pods cannot reach each other: give all nodes \
+         addresses of one family with --node-ip"
+    );
+    Some(EventNote::warning(node, "server", "MixedNodeAddresses", message))
 }
 
 /// Several agents may share a machine; their pods reach each other.
@@ -53,14 +69,17 @@ fn note(node: &Node, other: &Node, shared: &str) -> EventNote {
     EventNote::warning(node, "server", "DuplicateNodeAddress", message)
 }
 
-/// A reported status without the node's IPv6 address, unless the cluster has IPv6: nothing is served there.
+/// A reported status without the node's second internal IP, that of IPv6, unless the cluster has IPv6: nothing is served there.
 pub(super) fn in_use(state: &State, reported: &NodeStatus) -> NodeStatus {
     let mut status = reported.clone();
-    if Ipv6Prefix::of(state.get(&Ipv6Prefix::key())).is_none() {
-        let is_ipv6 = |address: &str| address.parse::<std::net::Ipv6Addr>().is_ok();
-        status
-            .addresses
-            .retain(|one| one.r#type != NodeAddressType::InternalIP || !is_ipv6(&one.address));
+    if state.ipv6_prefix().is_none() {
+        let mut is_first = true;
+        let is_kept = |one: &NodeAddress| {
+            one.r#type != NodeAddressType::InternalIP
+                || std::mem::take(&mut is_first)
+                || !one.address.contains(':')
+        };
+        status.addresses.retain(is_kept);
     }
     status
 }

@@ -2,7 +2,7 @@
 
 use std::{sync::Arc, time::Duration};
 
-use skep_api::{AlertPolicy, Ipv6Prefix, Kind};
+use skep_api::{AlertPolicy, Kind};
 use skep_controllers::heartbeat;
 use skep_proto::Welcome;
 use tokio::sync::watch;
@@ -89,10 +89,7 @@ pub(crate) async fn follow_policies(sessions: Arc<Sessions>) {
                 .list::<AlertPolicy>(None)
                 .map(|one| one.metadata.resource_version.clone())
                 .collect::<Vec<_>>();
-            let present = (
-                versions,
-                Ipv6Prefix::of(sessions.replica.view().get(&Ipv6Prefix::key())),
-            );
+            let present = (versions, sessions.replica.view().ipv6_prefix());
             if present != known {
                 known = present;
                 sessions.greeting.refresh(&sessions.membership);

@@ -291,7 +291,7 @@ impl Session {
             return Vec::new();
         }
         self.checked_address = address.map(str::to_owned);
-        addresses::duplicates(state, &self.node)
+        addresses::conflicts(state, &self.node)
     }
 
     async fn heartbeat(&self, state: &State) -> Result<Vec<Change>, Status> {

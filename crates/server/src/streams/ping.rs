@@ -118,7 +118,7 @@ fn to_pod(pod: &Pod, port: Option<u32>) -> Result<PingTask, &'static str> {
             .unwrap_or(0),
         dns_name: format!(
             "{}.{}.pod.{CLUSTER_DOMAIN}",
-            address.replace('.', "-"),
+            address.replace(['.', ':'], "-"),
             pod.metadata.namespace
         ),
     })

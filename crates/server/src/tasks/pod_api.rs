@@ -65,7 +65,7 @@ fn changes(state: &State, ranges: &ServiceRanges, ca_bundle: &str) -> Vec<Change
         .list::<Namespace>(None)
         .filter(|namespace| !namespace.metadata.is_deleting());
     let maps = namespaces.filter_map(|namespace| root_ca(state, &namespace.metadata.name, &data));
-    maps.chain(standard_objects::missing(state, ranges)).collect()
+    maps.chain(standard_objects::changes(state, ranges)).collect()
 }
 
 fn root_ca(state: &State, namespace: &str, data: &BTreeMap<String, String>) -> Option<Change> {

@@ -1,8 +1,8 @@
-//! The Services of the API and of DNS, and the objects that describe them. They are created whenever they are missing, and never
-//! changed.
+//! The Services of the API and of DNS, and the objects that describe them. They are created whenever they are missing, and
+//! replaced only when the cluster's IP families change.
 
 use serde_json::{Value, json};
-use skep_api::{EndpointSlice, Kind, Object, ObjectKey, Service, default};
+use skep_api::{Cidr, EndpointSlice, IpFamily, Kind, Object, ObjectKey, Service, default};
 use skep_controllers::{Allocation, ServiceRanges};
 use skep_state::{Change, State};
 
@@ -13,8 +13,63 @@ const ALL_SINCE: u32 = 8;
 
 const SKIP_MIRROR: &str = "endpointslice.kubernetes.io/skip-mirror";
 
-/// The creations of those that are missing. New objects lack uid and creation time.
-pub(super) fn missing(state: &State, ranges: &ServiceRanges) -> Vec<Change> {
+/// The deletions of those with other families than the cluster, or else the creations of those that are missing. New objects lack
+/// uid and creation time.
+pub(super) fn changes(state: &State, ranges: &ServiceRanges) -> Vec<Change> {
+    let outdated = outdated(state, ranges);
+    if outdated.is_empty() {
+        return missing(state, ranges);
+    }
+    outdated
+        .into_iter()
+        .map(|object| Change::delete(object, Default::default()))
+        .collect()
+}
+
+fn outdated<'a>(state: &'a State, ranges: &ServiceRanges) -> Vec<&'a Object> {
+    let (api, family) = (Service::api_key(), state.primary_family().family());
+    let find = |kind, key: &ObjectKey| state.object(kind, key).map(AsRef::as_ref);
+    let has_other_family = |object: &&Object| matches!(object, Object::Service(service) if service.spec.selector.is_empty() && service.families()[0] != family);
+    let mut found =
+        Vec::from_iter(find(Kind::Service, &ServiceRanges::resolver_key()).filter(has_other_family));
+    if let Some(service) = find(Kind::Service, &api).filter(has_other_family) {
+        found.push(service);
+        if has_own_endpoints(state) {
+            found.extend(
+                [Kind::Endpoints, Kind::EndpointSlice]
+                    .into_iter()
+                    .filter_map(|kind| find(kind, &api)),
+            );
+        }
+    }
+    let wanted = Vec::from_iter(blocks(state, ranges).iter().map(|block| block.address.is_ipv6()));
+    let lists_others = |object: &&Object| {
+        let document = object.to_value();
+        let listed = document["spec"]["cidrs"].as_array().into_iter().flatten();
+        !listed
+            .filter_map(Value::as_str)
+            .map(|block| block.contains(':'))
+            .eq(wanted.iter().copied())
+    };
+    found.extend(find(Kind::ServiceCIDR, &ObjectKey::cluster(&api.name)).filter(lists_others));
+    found.retain(|object| !object.meta().is_deleting());
+    found
+}
+
+/// The ranges of cluster IPs, the primary one first.
+fn blocks(state: &State, ranges: &ServiceRanges) -> Vec<Cidr> {
+    let ipv4 = Some(ranges.cluster_ips).filter(|_| !state.primary_family().is_ipv6());
+    let ipv6 = state.ipv6_prefix().map(|prefix| prefix.block(ranges.cluster_ips));
+    ipv4.into_iter().chain(ipv6).collect()
+}
+
+/// False for Endpoints of the API that a user has written: they lead elsewhere, and are mirrored.
+fn has_own_endpoints(state: &State) -> bool {
+    let endpoints = state.object(Kind::Endpoints, &Service::api_key());
+    endpoints.is_none_or(|endpoints| endpoints.meta().labels.contains_key(SKIP_MIRROR))
+}
+
+fn missing(state: &State, ranges: &ServiceRanges) -> Vec<Change> {
     let api = Service::api_key();
     let lacks = |kind, key: &ObjectKey| state.object(kind, key).is_none();
     let mut objects = Vec::new();
@@ -26,17 +81,14 @@ pub(super) fn missing(state: &State, ranges: &ServiceRanges) -> Vec<Change> {
             objects.extend(dns_service(state, ranges));
         }
         if lacks(Kind::ServiceCIDR, &ObjectKey::cluster(&api.name)) {
-            objects.push(service_cidr(ranges));
+            objects.push(service_cidr(&blocks(state, ranges)));
         }
-        // Endpoints that a user has written lead elsewhere, and are mirrored.
-        let endpoints = state.object(Kind::Endpoints, &api);
-        let are_own = endpoints.is_none_or(|endpoints| endpoints.meta().labels.contains_key(SKIP_MIRROR));
         let service = state.get::<Service>(&api).or(objects.iter().find_map(api_in));
         let address = service
-            .filter(|service| are_own && service.spec.selector.is_empty())
+            .filter(|service| has_own_endpoints(state) && service.spec.selector.is_empty())
             .map(|service| service.spec.cluster_ip.clone());
         if let Some(address) = address {
-            objects.extend(endpoints.is_none().then(|| api_endpoints(&address)));
+            objects.extend(lacks(Kind::Endpoints, &api).then(|| api_endpoints(&address)));
             objects.extend(lacks(Kind::EndpointSlice, &api).then(|| api_slice(&address)));
         }
     }
@@ -54,7 +106,7 @@ fn api_in(object: &Object) -> Option<&Service> {
 fn api_service(state: &State, ranges: &ServiceRanges) -> Option<Object> {
     let labels = json!({ "component": "apiserver", "provider": "kubernetes" });
     let spec = json!({
-        "clusterIP": ranges.cluster_ips.nth(1)?,
+        "clusterIP": state.primary_family().address(ranges.cluster_ips.nth(1)?),
         "ports": [{ "name": "https", "port": 443, "targetPort": Service::API_TARGET_PORT }],
     });
     allocated(
@@ -73,7 +125,7 @@ fn api_service(state: &State, ranges: &ServiceRanges) -> Option<Object> {
 fn dns_service(state: &State, ranges: &ServiceRanges) -> Option<Object> {
     let labels = json!({ "k8s-app": "kube-dns", "kubernetes.io/cluster-service": "true" });
     let spec = json!({
-        "clusterIP": ranges.cluster_ips.nth(ServiceRanges::RESOLVER)?,
+        "clusterIP": state.primary_family().address(ranges.cluster_ips.nth(ServiceRanges::RESOLVER)?),
         "ports": [
             { "name": "dns", "port": 53, "protocol": "UDP" },
             { "name": "dns-tcp", "port": 53, "protocol": "TCP" },
@@ -112,7 +164,7 @@ fn api_endpoints(address: &str) -> Object {
 fn api_slice(address: &str) -> Object {
     let key = Service::api_key();
     let fields = json!({
-        "addressType": "IPv4",
+        "addressType": if address.contains(':') { IpFamily::IPv6 } else { IpFamily::IPv4 },
         "endpoints": [{ "addresses": [address], "conditions": { "ready": true } }],
         "ports": api_ports(),
     });
@@ -128,7 +180,7 @@ fn api_ports() -> Value {
     json!([{ "name": "https", "port": 443, "protocol": "TCP" }])
 }
 
-fn service_cidr(ranges: &ServiceRanges) -> Object {
+fn service_cidr(blocks: &[Cidr]) -> Object {
     let ready = json!({
         "type": "Ready",
         "status": "True",
@@ -136,8 +188,7 @@ fn service_cidr(ranges: &ServiceRanges) -> Object {
         "message": "Services get their addresses from this range",
         "lastTransitionTime": now().whole_secs(),
     });
-    let fields =
-        json!({ "spec": { "cidrs": [ranges.cluster_ips.to_string()] }, "status": { "conditions": [ready] } });
+    let fields = json!({ "spec": { "cidrs": Vec::from_iter(blocks.iter().map(Cidr::to_string)) }, "status": { "conditions": [ready] } });
     object(
         Kind::ServiceCIDR,
         &ObjectKey::cluster(Service::api_key().name),

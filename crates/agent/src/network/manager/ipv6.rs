@@ -1,8 +1,8 @@
 //! Follows the cluster's setting for IPv6, as far as the machine allows.
 
-use std::time::Duration;
+use std::{net::IpAddr, time::Duration};
 
-use skep_api::Ipv6Prefix;
+use skep_api::{Ipv6Prefix, PrimaryFamily};
 use skep_network::mesh;
 
 use super::NetworkManager;
@@ -18,6 +18,8 @@ pub(super) struct Check {
     made_for: Option<Option<Ipv6Prefix>>,
     obstacle: Option<String>,
     timer: Timer,
+    /// The cluster's, unless the machine cannot have IPv6.
+    pub(super) primary: PrimaryFamily,
 }
 
 impl Check {
@@ -46,24 +48,42 @@ impl NetworkManager {
             (self.ipv6.made_for, self.ipv6.obstacle) = (Some(wanted), obstacle);
         }
         let prefix = wanted.filter(|_| self.ipv6.obstacle.is_none());
-        if network.planner().ipv6() != prefix {
+        let primary = prefix
+            .map(|_| network.planner().facts().primary())
+            .unwrap_or_default();
+        if network.planner().ipv6() != prefix || self.ipv6.primary != primary {
+            self.ipv6.primary = primary;
             network.change().set_ipv6(prefix);
             (self.is_prepared, self.has_rules) = (false, false);
         }
     }
 
+    /// Fails on a machine without IPv6 in a cluster without IPv4.
+    pub(super) fn has_primary_family(&self) -> Result<(), String> {
+        let is_needed = self.handles.network.planner().facts().primary().is_ipv6();
+        let obstacle = self.ipv6.obstacle.as_ref().filter(|_| is_needed);
+        obstacle.map_or(Ok(()), |obstacle| {
+            Err(format!("the cluster has IPv6 only, but {obstacle}"))
+        })
+    }
+
     /// Gives pods their addresses or takes them, once the rules stand.
     pub(super) async fn apply_ipv6(&mut self, is_fresh: bool) {
         let network = &self.handles.network;
-        let (wanted, state) = {
-            let planner = network.planner();
+        let (wanted, is_only, state) = {
+            let (planner, primary) = (network.planner(), self.ipv6.primary);
             let (facts, prefix) = (planner.facts(), planner.ipv6());
-            let except = prefix
-                .iter()
-                .flat_map(|_| mesh::namespaces(facts))
-                .cloned()
-                .collect();
-            (facts.ipv6(), Ipv6 { prefix, except })
+            let is_dual = prefix.is_some() && !primary.is_ipv6();
+            let state = Ipv6 {
+                prefix,
+                primary,
+                gateway: match planner.own_address().map(|own| primary.address(own)) {
+                    Some(IpAddr::V6(gateway)) => Some(gateway),
+                    _ => None,
+                },
+                except: mesh::namespaces(facts).take_while(|_| is_dual).cloned().collect(),
+            };
+            (facts.ipv6(), facts.primary().is_ipv6(), state)
         };
         let has_changed = network
             .ipv6
@@ -77,11 +97,21 @@ impl NetworkManager {
             }
         }
         let obstacle = self.ipv6.obstacle.as_deref().unwrap_or_default();
-        let is_news = self.handles.health.set_ipv6(wanted, obstacle);
+        let is_news = self.handles.health.set_ipv6(wanted, is_only, obstacle);
         if is_news && wanted.is_some() && !obstacle.is_empty() {
             let message = format!("the node's pods have no IPv6: {obstacle}");
             tracing::warn!("{message}");
             self.handles.events.node(true, "IPv6Unavailable", message);
+        }
+        let lacks_ipv4 = self
+            .handles
+            .machine
+            .address()
+            .is_some_and(|address| address.is_ipv6());
+        if (is_news || is_fresh) && wanted.is_none() && lacks_ipv4 {
+            let message = "the node's address is of IPv6, but its pods and Services have IPv4 only, and may not reach the outside or be \
+                           reached from there: run `skep ipv6 on` or `skep ipv6 only`";
+            self.handles.events.node(true, "IPv6Needed", message.to_owned());
         }
     }
 }

@@ -283,7 +283,9 @@ impl NetworkManager {
             Ok(()) => self.bring_up(&block).await,
             Err(error) => Err(error),
         };
-        let done = done.map_err(|error| explain(&error));
+        let done = done
+            .map_err(|error| explain(&error))
+            .and_then(|()| self.has_primary_family());
         for reply in self.waiting.drain(..) {
             // Who does not wait any more needs no answer.
             drop(reply.send(done.clone()));
@@ -332,7 +334,7 @@ impl NetworkManager {
             let mut planner = self.handles.network.change();
             if builds { planner.plan() } else { planner.whole() }
         };
-        let has_ipv6 = self.handles.network.planner().ipv6().is_some();
+        let has_ipv6 = self.handles.network.planner().has_ipv6_rules();
         let ipv6 = has_ipv6.then_some((IpFamily::IPv6, plan.ipv6));
         for (family, changes) in [(IpFamily::IPv4, plan.changes)].into_iter().chain(ipv6) {
             if !builds {

@@ -34,9 +34,9 @@ impl NetworkManager {
             self.notices = Some(dataplane.notices().await?);
             overlap::report(&self.handles.events, &self.handles.network, &node).await;
         }
-        self.handles.network.change().set_vxlan_id(node.vxlan_id());
+        self.handles.network.change().set_underlay(node.underlay());
         self.start_api_proxy(&node).await;
-        self.handles.network.netd.prepare(node.pods.address);
+        self.handles.network.netd.prepare(node.gateway());
         self.is_prepared = true;
         Ok(())
     }
@@ -47,7 +47,7 @@ impl NetworkManager {
         if self
             .api_proxy
             .as_ref()
-            .is_none_or(|proxy| proxy.address.ip() != node.pods.address)
+            .is_none_or(|proxy| proxy.address.ip() != node.gateway())
         {
             match ApiProxy::start(network, node, self.handles.link.upstream()).await {
                 Ok(proxy) => self.api_proxy = proxy,
@@ -70,7 +70,7 @@ impl NetworkManager {
             return Ok(());
         }
         let port = network.netd.start_node_proxy().await.map_err(mesh_error)?;
-        let gateway = self.node(block).pods.address;
+        let gateway = self.node(block).gateway();
         network.change().set_mesh_proxy(gateway, port);
         Ok(())
     }
@@ -84,10 +84,11 @@ impl NetworkManager {
             cluster: settings.pods,
             pods: block.parse().unwrap_or(settings.pods),
             services: settings.services,
-            address: address.unwrap_or(Ipv4Addr::LOCALHOST).into(),
+            address: address.unwrap_or(Ipv4Addr::LOCALHOST.into()),
             vxlan: !settings.direct_routes,
-            resolver: Some(settings.resolver()),
+            resolver: Some(settings.resolver(self.ipv6.primary)),
             ipv6: planner.ipv6(),
+            primary: self.ipv6.primary,
         }
     }
 

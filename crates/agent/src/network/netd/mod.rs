@@ -9,7 +9,7 @@ mod supervisor;
 
 use std::{collections::BTreeMap, net::IpAddr, sync::Mutex, time::Duration};
 
-use skep_api::{Kind, Object, ObjectKey, Pod};
+use skep_api::{Kind, Object, ObjectKey, Pod, PrimaryFamily};
 use skep_netd::{Asker, Call, MeshPod, Order, Process, line};
 use skep_network::Planner;
 use skep_proto::Flow;
@@ -153,11 +153,16 @@ impl Netd {
     }
 
     /// Diverts the connections of a pod while its namespace is labelled; has to succeed before the pod is connected.
-    pub(super) async fn protect(&self, member: &Member) -> Result<(), String> {
+    pub(super) async fn protect(&self, member: &Member, primary: PrimaryFamily) -> Result<(), String> {
         let Some(process) = Process::of(member.interface.pid) else {
             return Ok(());
         };
-        let pod = mesh_pod(&member.pod, process, member.interface.address, self.gateway()?);
+        let pod = mesh_pod(
+            &member.pod,
+            process,
+            primary.address(member.interface.address),
+            self.gateway()?,
+        );
         self.state.locked().pods.insert(pod.uid.clone(), pod.clone());
         self.call(Call::Protect(pod)).await.map(drop)
     }

@@ -1,6 +1,9 @@
 //! The target of a check.
 
-use std::{net::Ipv4Addr, sync::Arc};
+use std::{
+    net::{Ipv4Addr, Ipv6Addr},
+    sync::Arc,
+};
 
 use skep_api::{Container, IntOrString};
 use tokio::sync::watch;
@@ -52,21 +55,26 @@ impl Target {
     /// False for a host that a user has stated for a pod with its own network: the agent connects from the node's.
     pub(super) fn may_use_loopback(&self, host: &str) -> bool {
         match &self.network {
-            Network::Pod(address) => host == address,
+            Network::Pod(address) => host.trim_matches(['[', ']']) == address,
             Network::Node(_) => true,
         }
     }
 
-    /// The host to connect to: the stated one, or else the pod's address.
+    /// The host to connect to: the stated one, or else the pod's address. One of IPv6 is in brackets, as in a URL.
     pub(super) fn host(&self, stated: &str) -> String {
-        match &self.network {
+        let host = match &self.network {
             _ if !stated.is_empty() => stated.to_owned(),
             Network::Pod(address) => address.clone(),
             Network::Node(facts) => facts
                 .borrow()
                 .address()
-                .unwrap_or(Ipv4Addr::LOCALHOST)
+                .unwrap_or(Ipv4Addr::LOCALHOST.into())
                 .to_string(),
+        };
+        if host.parse::<Ipv6Addr>().is_ok() {
+            format!("[{host}]")
+        } else {
+            host
         }
     }
 }

@@ -15,9 +15,8 @@ pub(super) async fn connect(target: &Target, action: &TcpSocketAction) -> Result
 /// Connects; the error names the address. The addresses that were checked are dialled: a name may resolve differently next time.
 pub(super) async fn open(target: &Target, host: &str, port: u16) -> Result<TcpStream, String> {
     let may_be_loopback = target.may_use_loopback(host);
-    let host = host.trim_start_matches('[').trim_end_matches(']');
     let failed = |why: &str| format!("dial tcp {host}:{port}: {why}");
-    let addresses = lookup_host((host, port)).await;
+    let addresses = lookup_host((host.trim_matches(['[', ']']), port)).await;
     let addresses: Vec<SocketAddr> = addresses.map_err(|error| failed(&words(&error)))?.collect();
     if !may_be_loopback && addresses.iter().any(|address| is_loopback(address.ip())) {
         return Err(failed(

@@ -30,24 +30,17 @@ pub(super) fn status(
     let (sidecars, runs_to_end) = split(desired, &inits);
     let phase = phase(desired, observed, goal, &inits, &apps);
     let (reason, message) = cause(desired, observed, goal, phase);
-    let pod_ip = pod_ip(desired, observed);
-    let ipv6 = desired.ipv6.unwrap_or_default();
-    let listed = |all: Vec<String>, before: &[PodIp]| match before.first() {
-        Some(first) if desired.ipv6.is_none() && all.first() == Some(&first.ip) => before.to_vec(),
-        _ => all.into_iter().map(|ip| PodIp { ip }).collect(),
-    };
+    let (host_ips, pod_ips) = addresses(desired, observed);
+    let first = |all: &[PodIp]| all.first().map(|one| one.ip.clone()).unwrap_or_default();
     PodStatus {
         phase,
         conditions: conditions::conditions(desired, observed, phase, (&runs_to_end, &sidecars), &apps, now),
         message,
         reason,
-        host_ip: desired.host_ip.clone(),
-        host_ips: listed(ipv6.host_ips(&desired.host_ip), &observed.status.host_ips),
-        pod_ips: listed(
-            ipv6.pod_ips(&pod_ip, desired.pod.spec.host_network),
-            &observed.status.pod_ips,
-        ),
-        pod_ip,
+        host_ip: first(&host_ips),
+        host_ips,
+        pod_ip: first(&pod_ips),
+        pod_ips,
         start_time: observed.status.start_time.or(Some(now.whole_secs())),
         init_container_statuses: inits,
         container_statuses: apps,
@@ -77,6 +70,25 @@ fn cause(desired: &Desired, observed: &Observed, goal: Goal, phase: PodPhase) ->
         }
         _ => (String::new(), String::new()),
     }
+}
+
+/// Those of the node, and those of the pod. Until the agent knows the cluster's families, the reported ones stay.
+fn addresses(desired: &Desired, observed: &Observed) -> (Vec<PodIp>, Vec<PodIp>) {
+    let ipv6 = desired.ipv6.unwrap_or_default();
+    let number = |ip: &String| ip.parse().ok().map(skep_api::Ipv6Prefix::number);
+    let listed = |all: Vec<String>, before: &[PodIp]| match all.first() {
+        Some(first)
+            if desired.ipv6.is_none() && before.iter().any(|one| number(&one.ip) == number(first)) =>
+        {
+            before.to_vec()
+        }
+        _ => all.into_iter().map(|ip| PodIp { ip }).collect(),
+    };
+    let own = ipv6.pod_ips(&pod_ip(desired, observed), desired.pod.spec.host_network);
+    (
+        listed(ipv6.host_ips(&desired.host_ip), &observed.status.host_ips),
+        listed(own, &observed.status.pod_ips),
+    )
 }
 
 fn pod_ip(desired: &Desired, observed: &Observed) -> String {

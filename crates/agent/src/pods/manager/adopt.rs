@@ -109,7 +109,7 @@ impl Manager {
             .map(|(_, assigned)| Arc::clone(&assigned.pod))
             .collect();
         for pod in &pods {
-            if let Ok(address) = pod.status.pod_ip.parse()
+            if let Some(address) = pod.status.address_number()
                 && !pod.spec.host_network
                 && by_pod.contains_key(&pod.metadata.uid)
             {

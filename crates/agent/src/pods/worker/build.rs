@@ -132,8 +132,8 @@ async fn with_name_files(
     let is_owner = is_holder || (job.holder.is_none() && kind != ContainerKind::Ephemeral);
     let is_slow = job.executor.has_slow_network_setup.load(Ordering::Relaxed);
     let skips_setup = is_slow && !is_holder && spec.network == NetworkMode::None;
-    let node_aliases = spec::node_aliases(&pod, &job.desired.host_ip);
     let ipv6 = job.facts().ipv6;
+    let node_aliases = spec::node_aliases(&pod, &ipv6.host_ip(&job.desired.host_ip));
     let complete = move || {
         let (dns, domain) = place.own.unzip();
         if is_owner {

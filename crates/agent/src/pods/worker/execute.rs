@@ -153,7 +153,9 @@ impl Job {
             _ if self.desired.pod.spec.host_network => {
                 check::Network::Node(self.executor.machine.subscribe())
             }
-            Some(address) => check::Network::Pod(address.to_string()),
+            Some(address) => {
+                check::Network::Pod(self.executor.network.primary().address(address).to_string())
+            }
             None => check::Network::Pod(self.executor.addresses.host_ip()),
         };
         Target {

@@ -269,7 +269,7 @@ impl Worker {
     /// True where the pod has an address now.
     fn take_address(&mut self) -> bool {
         let meta = &self.desired.pod.metadata;
-        let wanted = self.observed.status.pod_ip.parse().ok();
+        let wanted = self.observed.status.address_number();
         match self.handles.addresses.take_address(&meta.uid, wanted) {
             Ok(address) => {
                 self.observed.address = Address::Held(address);

@@ -85,12 +85,18 @@ fn cluster(args: &RunArgs, home: PathBuf) -> ClusterConfig {
         _ => Begin::Resume,
     };
     let advertise = args.advertise.clone().unwrap_or_else(skep_agent::host_name);
+    let advertise = with_port(&advertise, args.listen.port());
+    let mut listen = args.listen;
+    // A socket for all addresses of IPv6 takes those of IPv4 too.
+    if advertise.starts_with('[') && listen.ip().is_unspecified() {
+        listen.set_ip(std::net::Ipv6Addr::UNSPECIFIED.into());
+    }
     ClusterConfig {
         home,
         begin,
         name: server_name(args),
-        listen: args.listen,
-        advertise: with_port(&advertise, args.listen.port()),
+        listen,
+        advertise,
         learner: args.learner,
     }
 }

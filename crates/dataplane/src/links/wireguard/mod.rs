@@ -4,7 +4,7 @@ mod protocol;
 
 use std::{
     collections::BTreeMap,
-    net::SocketAddrV4,
+    net::SocketAddr,
     time::{Duration, SystemTime},
 };
 
@@ -32,7 +32,7 @@ use crate::{
 const SESSION: Duration = Duration::from_secs(180);
 
 /// The endpoints that were last asked for, which need not be those that the kernel has learned since.
-type Endpoints = BTreeMap<WireguardKey, SocketAddrV4>;
+type Endpoints = BTreeMap<WireguardKey, SocketAddr>;
 
 /// The devices that this process has set up.
 #[derive(Default)]

@@ -1,6 +1,6 @@
 //! WireGuard's generic netlink family, as `linux/wireguard.h` documents it.
 
-use std::{collections::BTreeMap, net::SocketAddrV4, time::Duration};
+use std::{collections::BTreeMap, net::SocketAddr, time::Duration};
 
 use nix::errno::Errno;
 use skep_network::{
@@ -66,7 +66,7 @@ pub(super) struct FoundPeer {
 pub(super) enum PeerChange<'a> {
     /// Adds it, or replaces all its settings.
     Set(&'a WireguardPeer),
-    Move(WireguardKey, SocketAddrV4),
+    Move(WireguardKey, SocketAddr),
     Remove(WireguardKey),
 }
 
@@ -168,13 +168,19 @@ fn put_block(attributes: &mut Attributes<'_>, pods: Cidr) {
     attributes.put(block::PREFIX, &[pods.prefix]);
 }
 
-/// A `struct sockaddr_in`.
-fn socket_address(address: SocketAddrV4) -> [u8; 16] {
-    let mut bytes = [0; 16];
-    bytes[..2].copy_from_slice(&(libc::AF_INET as u16).to_ne_bytes());
-    bytes[2..4].copy_from_slice(&address.port().to_be_bytes());
-    bytes[4..8].copy_from_slice(&address.ip().octets());
-    bytes
+/// A `struct sockaddr_in` or `sockaddr_in6`; padding, flow label and scope are zero.
+fn socket_address(address: SocketAddr) -> Vec<u8> {
+    let start = [
+        u16::from(family(address.ip())).to_ne_bytes(),
+        address.port().to_be_bytes(),
+    ]
+    .concat();
+    let (before, after): (&[u8], &[u8]) = if address.is_ipv4() {
+        (&[], &[0; 8])
+    } else {
+        (&[0; 4], &[0; 4])
+    };
+    [&start, before, &bytes(address.ip()), after].concat()
 }
 
 fn parse_peer(body: &[u8]) -> Option<(WireguardKey, FoundPeer)> {

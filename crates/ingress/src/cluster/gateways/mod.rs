@@ -31,8 +31,8 @@ use crate::{
 /// The plans of the Gateway API, and the tables made from them.
 #[derive(Default)]
 pub(super) struct Gateways {
-    /// The node's address in the pod network, where the sockets are.
-    address: Option<IpAddr>,
+    /// The node's addresses in the pod network, where the sockets are.
+    addresses: Vec<IpAddr>,
     /// The plans that have changed since the tables were built; `None` for one that is gone.
     changed: BTreeMap<Name, Option<Plan>>,
     /// False until the router has the ports of `gateways`.
@@ -60,9 +60,12 @@ impl Gateways {
     }
 
     pub(super) fn put_node(&mut self, node: &Node) {
-        let block = node.spec.pod_cidr.parse::<Cidr>().ok();
-        let address = block.map(|block| block.address);
-        if mem::replace(&mut self.address, address) != address {
+        let blocks = [&node.spec.pod_cidr]
+            .into_iter()
+            .chain(node.spec.pod_cidrs.iter().skip(1));
+        let addresses = Vec::from_iter(blocks.filter_map(|block| Some(block.parse::<Cidr>().ok()?.address)));
+        if self.addresses != addresses {
+            self.addresses = addresses;
             for (key, (plan, _)) in &self.gateways {
                 let again = || Some(Plan::Gateway(plan.clone()));
                 self.changed
@@ -125,15 +128,13 @@ impl Gateways {
     /// Returns true if its certificate for backends has changed.
     fn put_gateway(&mut self, key: ObjectKey, plan: GatewayPlan, notices: &mut Vec<Notice>) -> bool {
         self.is_published = false;
-        let ports = self
-            .address
-            .map(|address| ports::of(&key, &plan, address, &mut self.tables, notices));
+        let ports = ports::of(&key, &plan, &self.addresses, &mut self.tables, notices);
         let before = self
             .gateways
             .get(&key)
             .and_then(|(before, _)| before.client_certificate.as_ref());
         let is_new = before != plan.client_certificate.as_ref();
-        self.gateways.insert(key, (plan, ports.unwrap_or_default()));
+        self.gateways.insert(key, (plan, ports));
         is_new
     }
 

@@ -36,11 +36,11 @@ struct Certificates(Vec<Arc<CertifiedKey>>);
 pub(super) fn of(
     key: &ObjectKey,
     plan: &GatewayPlan,
-    address: IpAddr,
+    addresses: &[IpAddr],
     tables: &mut Tables,
     notices: &mut Vec<Notice>,
 ) -> Ports {
-    let mut ports: HashMap<SocketId, Port> = HashMap::new();
+    let mut ports: HashMap<(u16, bool), Port> = HashMap::new();
     for listener in &plan.listeners {
         let mut problems = Vec::new();
         let tls = server_config(listener, &mut problems);
@@ -48,10 +48,7 @@ pub(super) fn of(
             let message = format!("listener {}: {problem}", listener.name);
             Notice::about(Some(GatewayKind::Gateway), key, &plan.uid, "Certificate", message)
         }));
-        let id = SocketId {
-            address: SocketAddr::new(address, listener.node_port),
-            is_udp: listener.protocol == Protocol::Udp,
-        };
+        let id = (listener.node_port, listener.protocol == Protocol::Udp);
         let port = ports.entry(id).or_insert_with(|| Port {
             gateway: key.clone(),
             gateway_uid: plan.uid.clone(),
@@ -70,7 +67,14 @@ pub(super) fn of(
             rules: tables.of(key, &listener.name),
         });
     }
-    ports.into_iter().map(|(id, port)| (id, Arc::new(port))).collect()
+    let sockets = ports.into_iter().flat_map(|((number, is_udp), port)| {
+        let port = Arc::new(port);
+        let addresses = addresses
+            .iter()
+            .map(move |address| SocketAddr::new(*address, number));
+        addresses.map(move |address| (SocketId { address, is_udp }, Arc::clone(&port)))
+    });
+    sockets.collect()
 }
 
 /// Each listener has ticket keys of its own, so that no session is resumed past another's check of clients.
