@@ -17,7 +17,8 @@ const RELATED_IMAGE: &str = "RELATED_IMAGE_";
 pub struct NamedImages {
     /// Those of containers, at any depth of any kind, and those that are declared as images.
     pub required: BTreeSet<String>,
-    /// Values with a tag or digest in other fields called `image`, `imageName` or `…Image`, as custom resources have them.
+    /// Values with a tag or digest in other fields called `image`, `imageName` or `…Image`, as custom resources have them, and
+    /// the words in containers' arguments and variables that look like images.
     pub possible: BTreeSet<String>,
 }
 
@@ -53,8 +54,38 @@ impl NamedImages {
         for variable in items(&container["env"]) {
             if text(&variable["name"]).is_some_and(|name| name.starts_with(RELATED_IMAGE)) {
                 self.required.extend(text(&variable["value"]));
+            } else if let (Some(name), Some(value)) = (variable["name"].as_str(), variable["value"].as_str())
+            {
+                self.guess(name, value);
             }
         }
+        let mut before = "";
+        let words = items(&container["command"]).chain(items(&container["args"]));
+        for word in words.filter_map(Value::as_str).flat_map(str::split_whitespace) {
+            let (flag, value) = word.split_once('=').unwrap_or((before, word));
+            self.guess(flag, value);
+            before = if word.starts_with('-') && !word.contains('=') {
+                word
+            } else {
+                ""
+            };
+        }
+    }
+
+    /// Adds the parts of a setting's value that have a tag or digest, and begin with a registry unless the setting's name says `image`.
+    fn guess(&mut self, name: &str, value: &str) {
+        let says_image = name.to_ascii_lowercase().contains("image");
+        let is_image = |word: &&str| {
+            let (registry, path) = word.split_once('/').unwrap_or(("", word));
+            let is_versioned = path.rsplit('/').next().is_some_and(|last| last.contains(':'));
+            let begins_well = word.starts_with(|first: char| first.is_ascii_alphanumeric());
+            (says_image || registry.contains('.'))
+                && is_versioned
+                && begins_well
+                && word.parse::<skep_registry::Reference>().is_ok()
+        };
+        let words = value.split([',', '=', '"', '\'']).flat_map(str::split_whitespace);
+        self.possible.extend(words.filter(is_image).map(str::to_owned));
     }
 }
 
@@ -93,6 +124,23 @@ spec:
           - image: report:1
             env: [{ name: RELATED_IMAGE_DB, value: db:7 }, { name: ADDRESS, value: db:6379 }]";
         assert_eq!(found(text), ["db:7 migrate report:1 tool:1 tool:2", ""]);
+    }
+
+    #[test]
+    fn arguments_and_variables_are_guesses() {
+        let text = "
+kind: Pod
+spec:
+  containers:
+  - image: operator:1
+    command: [sh, -c, 'run --init-image busybox:1 --listen 0.0.0.0:80']
+    args: ['--reloader=registry.internal/reloader:v2', '--url=https://a.internal/b:c', '--volume=./a/b:c', 'a.internal/untagged']
+    env:
+    - { name: SIDECAR_IMAGE, value: 'proxy:3' }
+    - { name: MORE, value: 'a=registry.internal:5000/a:1,b=registry.internal/b:2' }
+    - { name: DATABASE, value: 'user:secret@db.internal/shop:1' }";
+        let guessed = "busybox:1 proxy:3 registry.internal/b:2 registry.internal/reloader:v2 registry.internal:5000/a:1";
+        assert_eq!(found(text), ["operator:1", guessed]);
     }
 
     #[test]

@@ -12,6 +12,7 @@ mod gzip;
 mod hashing;
 mod key;
 mod layout;
+mod package;
 mod release;
 mod tool;
 
@@ -21,6 +22,7 @@ pub use contents::{Base, Chart, Contents, Image, MANIFESTS, platforms_of};
 pub use delta::Overlay;
 pub use discover::NamedImages;
 pub use key::SigningKey;
+pub use package::ChartPackage;
 pub use release::Release;
 pub use tool::{Tool, ToolFile};
 

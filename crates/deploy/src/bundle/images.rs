@@ -8,7 +8,8 @@ use std::{
 };
 
 use anyhow::{Context as _, ensure};
-use skep_bundle::{Image, Overlay};
+use serde_json::Value;
+use skep_bundle::{Image, NamedImages, Overlay};
 use skep_client::{
     format::{section, size},
     metered,
@@ -154,6 +155,31 @@ pub(super) async fn outdated(session: &Session<'_>) -> anyhow::Result<String> {
         let running = Running::read(session.ctx).await?;
         for line in running.outdated(&session.cluster, &names(session)).await? {
             text += &format!("{line}\n");
+        }
+    }
+    Ok(text)
+}
+
+/// A line for each image that these objects need, and that neither the bundle nor an offline cluster has.
+pub(super) async fn absent(session: &Session<'_>, objects: &[Value]) -> anyhow::Result<String> {
+    let (mut named, mut text) = (NamedImages::default(), String::new());
+    objects.iter().for_each(|object| named.search(object));
+    let bundled = BTreeSet::from_iter(names(session).iter().map(Reference::key));
+    let needed = named
+        .required
+        .iter()
+        .filter_map(|name| name.parse::<Reference>().ok());
+    for name in needed.filter(|name| !bundled.contains(&name.key())) {
+        match session.cluster.resolve(&name).await {
+            Ok(resolved) if resolved.offline && resolved.entry.is_none() => {
+                text += &format!(
+                    "image {} is in neither the bundle nor the offline cluster: only nodes whose engine has it can run its pods\n",
+                    name.familiar()
+                );
+            }
+            Err(error @ Error::Unavailable(_)) => return Err(error.into()),
+            // A user who may not look up images can still install.
+            _ => {}
         }
     }
     Ok(text)

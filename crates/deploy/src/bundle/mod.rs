@@ -1,15 +1,17 @@
 //! Installs a bundle: plan, images, manifests, charts. Every step is idempotent, so running it again resumes.
 
+mod definitions;
 mod delays;
 mod images;
 mod objects;
 mod releases;
 mod room;
 mod session;
+mod values;
 
 use std::time::Duration;
 
-use skep_bundle::Bundle;
+use skep_bundle::{Bundle, MANIFESTS};
 use skep_client::Context;
 
 pub use self::objects::{deferred_documents, documents};
@@ -31,8 +33,10 @@ pub struct InstallOptions {
     pub quiet: bool,
     /// The nodes that get the images at once; empty for all.
     pub nodes: Vec<String>,
-    /// Values files that override those in the bundle, as `[RELEASE:]FILE`.
+    /// Values files that override those in the bundle, as `[RELEASE:]FILE`. The cluster remembers them for later bundles.
     pub values: Vec<String>,
+    /// Forgets the remembered values of releases that get none.
+    pub reset_values: bool,
 }
 
 /// A plan that has been shown, and for which the disks have room.
@@ -80,7 +84,7 @@ pub async fn outdated_parts(ctx: &Context, bundle: &Bundle) -> anyhow::Result<St
     let options = InstallOptions::default();
     let session = Session::open(ctx, bundle, &options).await?;
     let mut text = images::outdated(&session).await?;
-    for release in Release::all(&session, &[])? {
+    for release in Release::all(&session).await? {
         text.extend(release.changes(&session).await?);
     }
     Ok(text)
@@ -93,14 +97,22 @@ impl Installation {
             .retry(async || Room::survey(session, &images, &session.options.nodes).await)
             .await?;
         let objects = session.retry(async || Objects::plan(session).await).await?;
-        let releases = Release::all(session, &session.options.values)?;
+        let releases = Release::all(session).await?;
         let mut text = images.text() + &objects.text();
+        let mut all: Vec<serde_json::Value> = session.bundle.json(MANIFESTS)?;
         for release in &releases {
+            all.extend(session.retry(async || release.objects(session).await).await?);
             let changes = session.retry(async || release.changes(session).await).await?;
             text += "\n";
             text += &changes.unwrap_or_else(|| format!("= {} is unchanged\n", release.title()));
         }
         session.say(&(text + &room.text()))?;
+        let absent = session
+            .retry(async || images::absent(session, &all).await)
+            .await?;
+        absent
+            .lines()
+            .for_each(|line| session.ctx.warn(format_args!("{line}")));
         room.check()?;
         for release in &releases {
             session
@@ -129,10 +141,10 @@ impl Installation {
         }
         self.images.distribute(session, &session.options.nodes).await?;
         self.objects.apply(session).await?;
-        for release in &self.releases {
+        for (index, release) in self.releases.iter().enumerate() {
             session.retry(async || release.deploy(session).await).await?;
+            self.objects.apply_deferred(session, index).await?;
         }
-        self.objects.apply_deferred(session).await?;
         if session.options.wait {
             self.objects.wait(session).await?;
         }

@@ -28,9 +28,9 @@ use crate::{
 
 pub(super) struct Objects {
     documents: Vec<Document>,
-    /// Objects of kinds that the bundle's charts define: applied after the charts.
-    deferred: Vec<Value>,
-    /// Jobs cannot be changed, so a changed one is deleted and runs again. They are not in `plan`.
+    /// Objects of kinds that the bundle's charts define: each is applied after the chart with this index.
+    deferred: Vec<(usize, Value)>,
+    /// Jobs cannot be changed, so a changed or failed one is deleted and runs again. They are not in `plan`.
     replaced: Vec<ResourceId>,
     plan: PlanResponse,
 }
@@ -48,7 +48,8 @@ pub async fn documents(ctx: &Context, bundle: &Bundle) -> anyhow::Result<Vec<Doc
 /// # Errors
 /// If the charts are not installed.
 pub async fn deferred_documents(ctx: &Context, bundle: &Bundle) -> anyhow::Result<Vec<Document>> {
-    typed(ctx, partition(bundle)?.1).await
+    let deferred = partition(bundle)?.1.into_iter();
+    typed(ctx, deferred.map(|(_, object)| object).collect()).await
 }
 
 impl Objects {
@@ -87,7 +88,7 @@ impl Objects {
         let deferred = self
             .deferred
             .iter()
-            .map(|object| format!("~ {} is applied after the charts\n", object_name(object)));
+            .map(|(_, object)| format!("~ {} is applied after its chart\n", object_name(object)));
         let text: String = replaced
             .chain(deferred)
             .chain([plan::effects(&self.plan)])
@@ -114,8 +115,11 @@ impl Objects {
         apply_all(session, &self.documents).await
     }
 
-    pub(super) async fn apply_deferred(&self, session: &Session<'_>) -> anyhow::Result<()> {
-        apply_all(session, &typed(session.ctx, self.deferred.clone()).await?).await
+    /// Applies the objects that have waited for the chart with this index; later charts may depend on them.
+    pub(super) async fn apply_deferred(&self, session: &Session<'_>, chart: usize) -> anyhow::Result<()> {
+        let due = self.deferred.iter().filter(|(index, _)| *index == chart);
+        let documents = typed(session.ctx, due.map(|(_, object)| object.clone()).collect()).await?;
+        apply_all(session, &with_namespaces(session.ctx, documents).await?).await
     }
 
     pub(super) async fn wait(&self, session: &Session<'_>) -> anyhow::Result<()> {
@@ -151,31 +155,49 @@ impl Objects {
     }
 }
 
-/// The manifests to apply before the charts, and those to apply after them.
-fn partition(bundle: &Bundle) -> anyhow::Result<(Vec<Value>, Vec<Value>)> {
-    let mut definitions = Vec::new();
-    for chart in &bundle.contents().charts {
-        definitions.extend(
-            rendered(bundle, chart)?
-                .into_iter()
-                .filter(|object| object["kind"] == "CustomResourceDefinition"),
-        );
-    }
+/// Objects with the index of the chart that they wait for.
+type Deferred = Vec<(usize, Value)>;
+
+/// The manifests to apply before the charts, and those that wait for the chart with their kind, or a later one with their namespace.
+fn partition(bundle: &Bundle) -> anyhow::Result<(Vec<Value>, Deferred)> {
+    let charts = bundle
+        .contents()
+        .charts
+        .iter()
+        .map(|chart| rendered(bundle, chart));
+    let charts = charts.collect::<anyhow::Result<Vec<_>>>()?;
+    let chart_with = |kind: &str, is_wanted: &dyn Fn(&Value) -> bool| {
+        charts.iter().position(|objects| {
+            objects
+                .iter()
+                .any(|object| object["kind"] == kind && is_wanted(object))
+        })
+    };
     let defines = |spec: &Value, object: &Value| {
         let group = object["apiVersion"]
             .as_str()
             .and_then(|version| version.split('/').next());
         spec["names"]["kind"] == object["kind"] && spec["group"].as_str() == group
     };
-    let objects = bundle.json::<Vec<Value>>(MANIFESTS)?.into_iter();
-    Ok(objects.partition(|object| {
-        !definitions
-            .iter()
-            .any(|definition| defines(&definition["spec"], object))
-    }))
+    let (mut immediate, mut deferred) = (Vec::new(), Vec::new());
+    for object in bundle.json::<Vec<Value>>(MANIFESTS)? {
+        let of_kind = chart_with("CustomResourceDefinition", &|definition| {
+            defines(&definition["spec"], &object)
+        });
+        let of_namespace = || {
+            chart_with("Namespace", &|namespace| {
+                namespace["metadata"]["name"] == object["metadata"]["namespace"]
+            })
+        };
+        match of_kind.map(|chart| chart.max(of_namespace().unwrap_or(0))) {
+            Some(chart) => deferred.push((chart, object)),
+            None => immediate.push(object),
+        }
+    }
+    Ok((immediate, deferred))
 }
 
-async fn typed(ctx: &Context, objects: Vec<Value>) -> anyhow::Result<Vec<Document>> {
+pub(super) async fn typed(ctx: &Context, objects: Vec<Value>) -> anyhow::Result<Vec<Document>> {
     let (documents, errors) = documents::resolve(ctx, vec![("the bundle".to_owned(), objects)]).await;
     errors.iter().for_each(|error| ctx.note(errors::describe(error)));
     ensure!(errors.is_empty(), "the bundle's manifests cannot be applied");
@@ -217,8 +239,9 @@ async fn needs_replacement(ctx: &Context, document: &Document) -> anyhow::Result
         return Ok(false);
     }
     match apply_strictly(ctx, document, true).await {
+        Ok(written) => Ok(job_outcome(Some(&written.object)).is_err()),
         Err(error) if is_transient(&error) => Err(error),
-        tried => Ok(tried.is_err_and(|error| recreate::is_needed(&error))),
+        Err(error) => Ok(recreate::is_needed(&error)),
     }
 }
 

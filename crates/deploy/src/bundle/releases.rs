@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeMap, time::Duration};
 
-use anyhow::Context as _;
+use anyhow::{Context as _, bail};
 use serde_json::Value;
 use skep_api::yaml;
 use skep_bundle::{Bundle, Chart};
@@ -15,8 +15,10 @@ use skep_proto::DeleteRequest;
 use tokio::process::Command;
 
 use super::{
+    definitions::{Definitions, is_older},
     delays,
     session::{Session, is_transient, lacks_namespace},
+    values::SiteValues,
 };
 use crate::chart::{
     by_release,
@@ -29,6 +31,9 @@ use crate::chart::{
 /// On Helm's record of a revision: `FINGERPRINT-REVISION`. Helm copies labels to later revisions, which the number tells apart.
 const LABEL: &str = "skep.io/bundle";
 
+/// A flag of Helm 3.16 and later.
+const SKIP_SCHEMA: &str = "--skip-schema-validation";
+
 /// Helm has no way to wait without limit.
 const UNLIMITED: Duration = Duration::from_hours(365 * 24);
 
@@ -37,6 +42,10 @@ pub(super) struct Release {
     namespace: String,
     unpacked: Unpacked,
     helm: Helm,
+    /// The texts of the site's values files.
+    values: Vec<String>,
+    /// True if these are from an earlier installation.
+    are_remembered: bool,
 }
 
 /// A revision, from the labels of the Secret in which Helm records it.
@@ -46,38 +55,89 @@ struct Record {
     status: String,
     /// That of the chart and values, if an installation of a bundle made this revision.
     fingerprint: Option<String>,
+    /// True if such an installation made this revision, or the one that it rolls back to.
+    is_labelled: bool,
 }
 
 impl Release {
-    /// `values` are the arguments of `--values`.
-    pub(super) fn all(
-        &Session { ctx, bundle, .. }: &Session<'_>,
-        values: &[String],
-    ) -> anyhow::Result<Vec<Self>> {
-        let charts = &bundle.contents().charts;
+    /// Each has the site's values: those of `--values`, or else the remembered ones.
+    pub(super) async fn all(session: &Session<'_>) -> anyhow::Result<Vec<Self>> {
+        let charts = &session.bundle.contents().charts;
         let names: Vec<&str> = charts.iter().map(|chart| chart.release.as_str()).collect();
-        let release = |(chart, files): (&Chart, Vec<&str>)| {
-            let mut unpacked = Unpacked::from_bundle(bundle, chart)?;
-            for file in files {
-                unpacked.add_values(&read_values(file)?)?;
-            }
-            let namespace = chart.namespace.as_deref().unwrap_or(ctx.namespace()).to_owned();
-            Ok(Self {
-                chart: chart.clone(),
-                namespace,
-                unpacked,
-                helm: Helm::find(ctx, Some(bundle))?,
-            })
-        };
-        charts
+        let mut releases = Vec::new();
+        for (chart, files) in charts
             .iter()
-            .zip(by_release("--values", values, &names)?)
-            .map(release)
-            .collect()
+            .zip(by_release("--values", &session.options.values, &names)?)
+        {
+            let given = files
+                .into_iter()
+                .map(|file| Ok(String::from_utf8(read_values(file)?)?));
+            let given = given.collect::<anyhow::Result<Vec<_>>>()?;
+            releases.push(
+                session
+                    .retry(async || Self::new(session, chart, given.clone()).await)
+                    .await?,
+            );
+        }
+        Ok(releases)
+    }
+
+    async fn new(
+        &Session {
+            ctx, bundle, options, ..
+        }: &Session<'_>,
+        chart: &Chart,
+        mut values: Vec<String>,
+    ) -> anyhow::Result<Self> {
+        let (namespace, helm) = (
+            chart.namespace.as_deref().unwrap_or(ctx.namespace()),
+            Helm::find(ctx, Some(bundle))?,
+        );
+        // The values of an uninstalled release count no more.
+        let are_remembered = values.is_empty()
+            && !options.reset_values
+            && !records(ctx, namespace, &chart.release).await?.is_empty();
+        if are_remembered {
+            values = SiteValues::of(namespace, &chart.release).read(ctx).await?;
+        }
+        let mut unpacked = Unpacked::from_bundle(bundle, chart)?;
+        for text in &values {
+            unpacked.add_values(text.as_bytes())?;
+        }
+        // The bundle's own values were checked where it was created.
+        if unpacked.has_remote_schema
+            && capture(helm.command().args(["template", "--help"]))
+                .await?
+                .contains(SKIP_SCHEMA)
+        {
+            unpacked.args.push(SKIP_SCHEMA.into());
+        }
+        Ok(Self {
+            chart: chart.clone(),
+            namespace: namespace.to_owned(),
+            are_remembered: are_remembered && !values.is_empty(),
+            unpacked,
+            helm,
+            values,
+        })
     }
 
     pub(super) fn title(&self) -> String {
-        format!("release {} in {}", self.chart.release, self.namespace)
+        let values = if self.are_remembered {
+            ", with the site's values,"
+        } else {
+            ""
+        };
+        format!("release {} in {}{values}", self.chart.release, self.namespace)
+    }
+
+    /// The release's objects with the site's values.
+    pub(super) async fn objects(&self, session: &Session<'_>) -> anyhow::Result<Vec<Value>> {
+        if self.values.is_empty() {
+            return rendered(session.bundle, &self.chart);
+        }
+        self.preview(session, self.last_record(session).await?.is_some())
+            .await
     }
 
     /// The release's part of the plan; `None` if the cluster runs this chart with these values.
@@ -93,7 +153,10 @@ impl Release {
         }
         let before = capture(self.helm(session).await?.args(["get", "manifest", release])).await?;
         let objects = differences(&yaml::manifests(&before)?, &self.preview(session, true).await?);
-        Ok(Some(format!("~ {title} is upgraded to {chart}\n{objects}")))
+        let definitions = self.definitions(session).await?.apply(session, true).await?;
+        Ok(Some(format!(
+            "~ {title} is upgraded to {chart}\n{definitions}{objects}"
+        )))
     }
 
     /// Refuses an upgrade that would delete a claim, unless the user has asked for that.
@@ -110,9 +173,68 @@ impl Release {
         holders.check(&self.preview(session, true).await?)
     }
 
+    /// The site's values are remembered once they have worked.
     pub(super) async fn deploy(&self, session: &Session<'_>) -> anyhow::Result<()> {
         // Again, as the chart may render differently now that the bundle's manifests are applied.
         self.check_claims(session).await?;
+        self.undo_other_attempt(session).await?;
+        self.upgrade(session).await?;
+        if self.are_remembered {
+            return Ok(());
+        }
+        SiteValues::of(&self.namespace, &self.chart.release)
+            .write(session.ctx, &self.values)
+            .await
+    }
+
+    /// Returns to the deployed revision after another bundle's upgrade that was cut off, or that has failed and is to be taken back.
+    /// An upgrade starts from that revision, and would leave the attempt's additions in place.
+    async fn undo_other_attempt(&self, session: &Session<'_>) -> anyhow::Result<()> {
+        let (name, records) = (&self.chart.release, self.records(session).await?);
+        let Some(last) = records.last().filter(|last| !self.is_abandoned(last)) else {
+            return Ok(());
+        };
+        let deployed = records.iter().rev().find(|record| record.status == "deployed");
+        let is_pending = last.status.starts_with("pending-");
+        let is_own = last.fingerprint.is_some() || last.is_labelled && last.status == "pending-rollback";
+        let goes_back = last.status == "failed"
+            && !self.has_made(last)
+            && deployed.is_some_and(|deployed| self.has_made(deployed));
+        let Some(target) = deployed.filter(|_| is_own && (is_pending || goes_back)) else {
+            if is_pending && is_own {
+                return self.delete(session, last).await;
+            }
+            if is_pending {
+                bail!(
+                    "revision {} of the release {name} is {}, and not a bundle's: if no Helm is at work, run `skep chart rollback {name} -n {}`",
+                    last.revision,
+                    last.status,
+                    self.namespace
+                );
+            }
+            return Ok(());
+        };
+        let ctx = session.ctx;
+        if !session.options.delete_claims {
+            let holders =
+                DataHolders::of(ctx, &self.helm, &self.namespace, name, Operation::Rollback).await?;
+            holders
+                .check_revision(ctx, &self.helm, u32::try_from(target.revision).ok())
+                .await?;
+        }
+        session.say(&format!(
+            "taking back the unfinished revision {} of release {name}",
+            last.revision
+        ))?;
+        let mut command = self.helm(session).await?;
+        let undone =
+            capture(command.args(["rollback", "--no-hooks", name, &target.revision.to_string()])).await;
+        undone
+            .map(drop)
+            .with_context(|| format!("cannot roll the release {name} back"))
+    }
+
+    async fn upgrade(&self, session: &Session<'_>) -> anyhow::Result<()> {
         let name = &self.chart.release;
         let revision = match self.last_record(session).await? {
             None => 1,
@@ -120,17 +242,15 @@ impl Release {
                 return session.say(&format!("release {name} unchanged"));
             }
             Some(record) if self.is_abandoned(&record) => {
-                let request = DeleteRequest {
-                    r#ref: Some(record.id.to_ref()),
-                    request_id: request_id(),
-                    ..DeleteRequest::default()
-                };
-                delete_if_present(session.ctx, request).await?;
+                self.delete(session, &record).await?;
                 record.revision
             }
             Some(record) => record.revision + 1,
         };
         session.say(&format!("deploying revision {revision} of release {name}"))?;
+        if revision > 1 {
+            self.definitions(session).await?.apply(session, false).await?;
+        }
         let timeout = Some(session.options.timeout).filter(|timeout| !timeout.is_zero());
         let mut command = self.helm(session).await?;
         command
@@ -155,6 +275,53 @@ impl Release {
         }
     }
 
+    async fn delete(&self, session: &Session<'_>, record: &Record) -> anyhow::Result<()> {
+        let request = DeleteRequest {
+            r#ref: Some(record.id.to_ref()),
+            request_id: request_id(),
+            ..DeleteRequest::default()
+        };
+        delete_if_present(session.ctx, request).await
+    }
+
+    /// The definitions that an upgrade applies; none if a revision of the release has had a newer chart.
+    async fn definitions(&self, session: &Session<'_>) -> anyhow::Result<Definitions> {
+        let rendered = rendered(session.bundle, &self.chart)?;
+        if rendered
+            .iter()
+            .all(|object| object["kind"] != "CustomResourceDefinition")
+        {
+            return Ok(Definitions::default());
+        }
+        let show = |part: &str| {
+            let mut command = self.helm.command();
+            command.args(["show", part]).arg(self.unpacked.package());
+            command
+        };
+        let own = yaml::documents(&capture(&mut show("chart")).await?)?
+            .pop()
+            .unwrap_or_default();
+        let history =
+            capture(
+                self.helm(session)
+                    .await?
+                    .args(["history", "--output=json", &self.chart.release]),
+            )
+            .await?;
+        let (prefix, history) = (
+            format!("{}-", own["name"].as_str().unwrap_or_default()),
+            serde_json::from_str::<Vec<Value>>(&history)?,
+        );
+        let version = self.chart.chart.strip_prefix(&prefix).unwrap_or_default();
+        let mut earlier = history
+            .iter()
+            .filter_map(|revision| revision["chart"].as_str()?.strip_prefix(&prefix));
+        if earlier.any(|earlier| is_older(version, earlier)) {
+            return Ok(Definitions::default());
+        }
+        Definitions::of(session, &mut show("crds"), rendered).await
+    }
+
     /// The objects as Helm renders them for this cluster; else as the bundle has them, since a chart may depend on
     /// manifests that are not applied yet.
     async fn preview(&self, session: &Session<'_>, is_upgrade: bool) -> anyhow::Result<Vec<Value>> {
@@ -173,27 +340,38 @@ impl Release {
         self.helm.connected(session.ctx, &self.namespace).await
     }
 
-    async fn last_record(&self, session: &Session<'_>) -> anyhow::Result<Option<Record>> {
+    /// In the order of revisions.
+    async fn records(&self, session: &Session<'_>) -> anyhow::Result<Vec<Record>> {
         let secrets = records(session.ctx, &self.namespace, &self.chart.release).await?;
-        Ok(secrets
-            .iter()
-            .filter_map(Record::of)
-            .max_by_key(|record| record.revision))
+        let mut records = Vec::from_iter(secrets.iter().filter_map(Record::of));
+        records.sort_by_key(|record| record.revision);
+        Ok(records)
+    }
+
+    async fn last_record(&self, session: &Session<'_>) -> anyhow::Result<Option<Record>> {
+        Ok(self.records(session).await?.pop())
     }
 
     fn fingerprint(&self) -> String {
-        self.unpacked.fingerprint().short()
+        self.unpacked.fingerprints()[0].short()
+    }
+
+    /// True for a revision with this chart and these values.
+    fn has_made(&self, record: &Record) -> bool {
+        let mut own = self.unpacked.fingerprints().into_iter();
+        own.any(|own| record.fingerprint == Some(own.short()))
     }
 
     fn is_deployed(&self, record: &Record) -> bool {
-        record.status == "deployed" && record.fingerprint == Some(self.fingerprint())
+        record.status == "deployed" && self.has_made(record)
     }
 
     /// True for the record of an earlier attempt that is in the way: Helm refuses to work after a pending revision, and
     /// would run the hooks of an upgrade after a failed installation. Helm adopts the attempt's objects.
     fn is_abandoned(&self, record: &Record) -> bool {
-        let was_cut = record.status.starts_with("pending-") && record.fingerprint == Some(self.fingerprint());
-        was_cut || record.revision == 1 && record.status == "failed" && record.fingerprint.is_some()
+        let is_pending = record.status.starts_with("pending-");
+        let is_first = record.revision == 1 && record.fingerprint.is_some();
+        is_pending && self.has_made(record) || is_first && (is_pending || record.status == "failed")
     }
 }
 
@@ -207,6 +385,7 @@ impl Record {
             revision,
             status: label("status")?.to_owned(),
             fingerprint: fingerprint.map(str::to_owned),
+            is_labelled: label(LABEL).is_some(),
         })
     }
 }

@@ -3,7 +3,7 @@
 use std::{ffi::OsString, fs};
 
 use anyhow::Context as _;
-use skep_bundle::{Bundle, Chart};
+use skep_bundle::{Bundle, Chart, ChartPackage};
 use skep_registry::{Digest, Hasher, digest_of};
 use tempfile::TempDir;
 
@@ -11,7 +11,10 @@ use tempfile::TempDir;
 pub struct Unpacked {
     /// For `helm install`, `upgrade` and `template`: the release, the chart and the values.
     pub args: Vec<OsString>,
-    hasher: Hasher,
+    /// True if Helm needs a network to check the values.
+    pub has_remote_schema: bool,
+    /// See [`Self::fingerprints`].
+    hashers: [Hasher; 2],
     folder: TempDir,
 }
 
@@ -19,17 +22,23 @@ impl Unpacked {
     /// `read` returns a file by its name in the bundle.
     pub fn new(chart: &Chart, read: impl Fn(&str) -> anyhow::Result<Vec<u8>>) -> anyhow::Result<Self> {
         super::check_release(&chart.release)?;
+        let package = read(&chart.package_file())?;
+        let content = ChartPackage::read(&package)
+            .with_context(|| format!("cannot read the package of {}", chart.chart))?;
         let mut unpacked = Self {
             args: vec![chart.release.clone().into()],
-            hasher: Hasher::default(),
+            has_remote_schema: content.has_remote_schema,
+            hashers: Default::default(),
             folder: super::private_folder()?,
         };
-        unpacked.add_file("tgz", &read(&chart.package_file())?)?;
+        unpacked.add_file("tgz", &package)?;
+        unpacked.hashers[0].update(&content.digest.0);
+        unpacked.hashers[1].update(&digest_of(&package).0);
         for name in chart.values_files() {
             unpacked.add_values(&read(&name)?)?;
         }
         for assignment in &chart.set {
-            unpacked.hasher.update(&digest_of(assignment.as_bytes()).0);
+            unpacked.hash(assignment.as_bytes());
             unpacked.args.push(format!("--set={assignment}").into());
         }
         Ok(unpacked)
@@ -43,12 +52,25 @@ impl Unpacked {
     /// Adds a values file that overrides the earlier ones.
     pub fn add_values(&mut self, content: &[u8]) -> anyhow::Result<()> {
         self.args.push("--values".into());
+        self.hash(content);
         self.add_file("yaml", content)
     }
 
-    /// Covers the chart and all values.
-    pub fn fingerprint(&self) -> Digest {
-        self.hasher.finish()
+    /// Both cover all values. The first covers the chart's files, the second the bytes of its package, as skep before 0.10 recorded it.
+    pub fn fingerprints(&self) -> [Digest; 2] {
+        self.hashers.each_ref().map(Hasher::finish)
+    }
+
+    /// The path of the chart's package.
+    pub fn package(&self) -> &OsString {
+        &self.args[1]
+    }
+
+    fn hash(&mut self, content: &[u8]) {
+        let digest = digest_of(content);
+        self.hashers
+            .iter_mut()
+            .for_each(|hasher| hasher.update(&digest.0));
     }
 
     fn add_file(&mut self, extension: &str, content: &[u8]) -> anyhow::Result<()> {
@@ -57,7 +79,6 @@ impl Unpacked {
             .path()
             .join(format!("{}.{extension}", self.args.len()));
         fs::write(&path, content).with_context(|| format!("cannot write {}", path.display()))?;
-        self.hasher.update(&digest_of(content).0);
         self.args.push(path.into());
         Ok(())
     }

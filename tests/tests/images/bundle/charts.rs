@@ -121,9 +121,8 @@ fn no_upgrade_deletes_a_claim_unless_it_is_told_to() {
         desk.write("site.yaml", "stuck: true");
         desk.ok("skep bundle install a.bundle --values site.yaml --wait=false");
         for upgrade in [
-            "bundle install a.bundle",
-            "bundle install a.bundle --dry-run",
-            "fleet apply --bundle a.bundle --all",
+            "bundle install a.bundle --reset-values",
+            "bundle install a.bundle --reset-values --dry-run",
             "chart upgrade prices a.bundle",
             "chart upgrade prices chart --set discount=5 --namespace=shop",
         ] {
@@ -133,6 +132,10 @@ fn no_upgrade_deletes_a_claim_unless_it_is_told_to() {
             );
         }
         desk.ok("skep chart upgrade prices chart -n shop --reuse-values --set discount=5; skep get -n shop pvc/stuck");
+        desk.refuses(
+            "skep delete -n shop secret/skep.values.prices; skep fleet apply --bundle a.bundle --all",
+            "would delete persistentvolumeclaim/stuck",
+        );
         desk.ok("skep fleet apply --bundle a.bundle --all --delete-claims; skep wait -n shop --for=delete pvc/stuck");
     }
 }

@@ -6,6 +6,7 @@ mod air_gap;
 mod charts;
 mod create;
 mod install;
+mod later_releases;
 mod sources;
 
 use std::{

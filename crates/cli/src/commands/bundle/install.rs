@@ -39,9 +39,12 @@ pub(super) struct InstallArgs {
     /// Bring the images only to this node now; others fetch them when a pod needs them. Can be repeated
     #[arg(long = "node", value_name = "NAME", value_delimiter = ',')]
     nodes: Vec<String>,
-    /// A values file that overrides those of a chart in the bundle; can be repeated
+    /// A values file that overrides those of a chart in the bundle, and is remembered for later ones; can be repeated
     #[arg(long, value_name = "[RELEASE:]FILE")]
     values: Vec<String>,
+    /// Forget the remembered values of the releases that get none now
+    #[arg(long)]
+    reset_values: bool,
     /// Do not ask before the installation; only a terminal is asked
     #[arg(short, long)]
     yes: bool,
@@ -57,6 +60,7 @@ pub(super) async fn run(args: InstallArgs, ctx: &Context) -> anyhow::Result<()> 
         quiet: args.quiet,
         nodes: args.nodes,
         values: args.values,
+        reset_values: args.reset_values,
     };
     install(ctx, &bundle, &options, confirm(!args.yes && !args.dry_run)).await
 }

@@ -1,0 +1,85 @@
+//! Upgrades the CustomResourceDefinitions in a chart's `crds/`, which Helm only creates, and only with the first revision.
+
+use serde_json::Value;
+use skep_api::yaml;
+use skep_client::{documents::Document, errors};
+use skep_proto::WriteResult;
+use tokio::process::Command;
+
+use super::{
+    objects::typed,
+    session::{Session, is_transient},
+};
+use crate::{apply::apply_strictly, chart::helm::capture};
+
+/// The definitions of one release.
+#[derive(Default)]
+pub(super) struct Definitions(Vec<Document>);
+
+impl Definitions {
+    /// Those that `helm show crds` lists, and that are `rendered`: a disabled subchart's are not.
+    pub(super) async fn of(
+        session: &Session<'_>,
+        show: &mut Command,
+        rendered: Vec<Value>,
+    ) -> anyhow::Result<Self> {
+        let is_definition = |object: &Value| object["kind"] == "CustomResourceDefinition";
+        let mut wanted = Vec::from_iter(rendered.into_iter().filter(is_definition));
+        if !wanted.is_empty() {
+            let listed = capture(show).await?;
+            // Helm 3 writes the files one after the other, without a separator.
+            let listed = yaml::documents(&listed)
+                .or_else(|_| yaml::documents(&listed.replace("\napiVersion:", "\n---\napiVersion:")))?;
+            wanted.retain(|one| {
+                listed
+                    .iter()
+                    .any(|other| other["metadata"]["name"] == one["metadata"]["name"])
+            });
+        }
+        typed(session.ctx, wanted).await.map(Self)
+    }
+
+    /// Applies them, and returns a line for each that changes. A refusal is a warning: the definition may be an administrator's.
+    pub(super) async fn apply(&self, session: &Session<'_>, dry_run: bool) -> anyhow::Result<String> {
+        let mut lines = String::new();
+        for document in &self.0 {
+            match apply_strictly(session.ctx, document, dry_run).await {
+                Ok(written) if written.result == WriteResult::Unchanged => {}
+                Ok(written) => {
+                    let sign = if written.result == WriteResult::Created {
+                        '+'
+                    } else {
+                        '~'
+                    };
+                    lines += &format!("    {sign} {}\n", document.id);
+                }
+                Err(error) if is_transient(&error) => return Err(error),
+                Err(error) => {
+                    let why = errors::describe(&error);
+                    session.ctx.warn(format_args!(
+                        "{} stays as it is: {}",
+                        document.id,
+                        why.trim_start_matches("error: ")
+                    ));
+                }
+            }
+        }
+        Ok(lines)
+    }
+}
+
+/// True if a chart's version is lower than another, by their numbers. Definitions do not go back: stored objects would lose fields.
+pub(super) fn is_older(version: &str, than: &str) -> bool {
+    let numbers = |version: &str| -> Vec<u64> {
+        let release = version
+            .trim_start_matches('v')
+            .split(['-', '+'])
+            .next()
+            .unwrap_or_default();
+        release
+            .split('.')
+            .map(|number| number.parse().unwrap_or(0))
+            .collect()
+    };
+    numbers(version) < numbers(than)
+}

@@ -1,0 +1,72 @@
+//! The values that a site has given for a release, remembered in a Secret beside Helm's records.
+
+use anyhow::Context as _;
+use base64::{Engine, prelude::BASE64_STANDARD};
+use serde_json::json;
+use skep_api::Kind;
+use skep_client::{
+    Context, ResourceId, live, reads,
+    writes::{create, delete_if_present, request_id, write_options},
+};
+use skep_proto::{DeleteRequest, Validation};
+
+/// The Secret's only key: a JSON array with the text of each file.
+const KEY: &str = "files.json";
+
+/// The Secret of one release.
+pub(super) struct SiteValues(ResourceId);
+
+impl SiteValues {
+    pub(super) fn of(namespace: &str, release: &str) -> Self {
+        Self(ResourceId::new(
+            Kind::Secret,
+            namespace,
+            format!("skep.values.{release}"),
+        ))
+    }
+
+    /// The texts of the values files; later ones win.
+    pub(super) async fn read(&self, ctx: &Context) -> anyhow::Result<Vec<String>> {
+        Ok(self.find(ctx).await?.unwrap_or_default())
+    }
+
+    /// Replaces them; without any, the Secret goes.
+    pub(super) async fn write(&self, ctx: &Context, files: &[String]) -> anyhow::Result<()> {
+        let Self(id) = self;
+        if files.is_empty() {
+            let request = DeleteRequest {
+                r#ref: Some(id.to_ref()),
+                request_id: request_id(),
+                ..DeleteRequest::default()
+            };
+            return delete_if_present(ctx, request).await;
+        }
+        let data = json!({ KEY: BASE64_STANDARD.encode(json!(files).to_string()) });
+        if reads::find(ctx, id).await?.is_some() {
+            return live::merge(ctx, id, "", json!({ "data": data })).await.map(drop);
+        }
+        let metadata = json!({ "name": id.name, "namespace": id.namespace });
+        let secret = json!({ "apiVersion": "v1", "kind": "Secret", "metadata": metadata, "type": "skep.io/values", "data": data });
+        create(ctx, secret, write_options(Validation::Strict, false))
+            .await
+            .map(drop)
+    }
+
+    async fn find(&self, ctx: &Context) -> anyhow::Result<Option<Vec<String>>> {
+        let Self(id) = self;
+        let Some(secret) = reads::find(ctx, id).await? else {
+            return Ok(None);
+        };
+        let bytes = secret["data"][KEY]
+            .as_str()
+            .and_then(|data| BASE64_STANDARD.decode(data).ok());
+        let files = bytes.and_then(|bytes| serde_json::from_slice(&bytes).ok());
+        let damaged = || {
+            format!(
+                "{id} in {} is damaged: pass --values or --reset-values to `skep bundle install`",
+                id.namespace
+            )
+        };
+        files.with_context(damaged).map(Some)
+    }
+}
