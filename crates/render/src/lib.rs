@@ -2,6 +2,7 @@
 //!
 //! Pure functions of a state and the current time.
 
+mod address;
 mod age;
 mod cells;
 mod describe;

@@ -40,7 +40,10 @@ fn pods_and_machines_do_without_ipv4() {
         "Services have IPv4, such as default/old",
     );
     site.cluster.ok(&["delete", "service", "old"]);
-    assert_contains(&site.refusal(&["--as", "someone", "ipv6", "only"]), "someone");
+    assert_contains(
+        &site.refusal(&["--as", "someone", "ipv6", "only"]),
+        "cannot patch",
+    );
     assert_eq!(
         site.cluster.ok(&["ipv6", "only", PREFIX]),
         "IPv6 only, with fd00:1::/96\n"
@@ -211,6 +214,18 @@ fn pods_have_no_ipv4(site: &Site, Pods { client, web, .. }: &Pods) {
     assert!(echo.finish(&large) == large);
     site.cluster.ok(&["ping", "client", "pod/plain/outsider"]);
     site.cluster.ok(&["ping", "client", "service/web"]);
+    assert_contains(
+        &site
+            .cluster
+            .skep(&["can-reach", "pod/client", "192.0.2.1:80"])
+            .stdout,
+        "IPv6 only",
+    );
+    for command in [["get", "endpoints/web"], ["describe", "service/web"]] {
+        until("the endpoint has brackets", || {
+            site.cluster.ok(&command).contains(&web.port(ECHO).to_string())
+        });
+    }
 }
 
 /// Returns the echo port of `web`.

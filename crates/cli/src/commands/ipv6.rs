@@ -63,6 +63,9 @@ struct Setting {
 /// # Errors
 /// If a machine cannot follow, or the server cannot be reached or refuses.
 pub(crate) async fn run(args: Ipv6Args, ctx: &Context) -> anyhow::Result<ExitCode> {
+    if args.action.is_some() {
+        node_network::check_permission(ctx).await?;
+    }
     match args.action {
         Some(Action::On { prefix }) => {
             switch_on(ctx, prefix).await?;

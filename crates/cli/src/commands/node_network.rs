@@ -20,6 +20,11 @@ pub(super) async fn read(ctx: &Context) -> anyhow::Result<(Namespace, Vec<Node>)
     Ok((live::get_as(ctx, &namespace()).await?, reads::list(ctx).await?))
 }
 
+/// Refuses a user who may not change the setting, before a refused read suggests a role that does not suffice.
+pub(super) async fn check_permission(ctx: &Context) -> anyhow::Result<()> {
+    live::merge(ctx, &namespace(), "", json!({})).await.map(drop)
+}
+
 /// Sets or removes an annotation of the namespace.
 pub(super) async fn set(ctx: &Context, annotation: &str, value: Option<String>) -> anyhow::Result<()> {
     let patch = json!({ "metadata": { "annotations": { annotation: value } } });

@@ -45,6 +45,7 @@ enum Action {
 /// If a machine cannot follow, or the server cannot be reached or refuses.
 pub(crate) async fn run(args: WireguardArgs, ctx: &Context) -> anyhow::Result<ExitCode> {
     if let Some(action) = args.action {
+        node_network::check_permission(ctx).await?;
         change(ctx, action).await?;
         wait(ctx).await?;
     }

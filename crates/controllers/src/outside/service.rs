@@ -336,7 +336,8 @@ fn at_nodes(state: &State, service: &Service) -> Outcome {
     let mut addresses = nodes::addresses(state);
     addresses.retain(|address| service.families().contains(&IpFamily::of(*address)));
     if addresses.is_empty() {
-        return Outcome::Pending("NoNodes", "no node has an address yet".to_owned());
+        let message = format!("no node has an address of {:?} yet", service.families()[0]);
+        return Outcome::Pending("NoNodes", message);
     }
     let message = "there is no AddressPool with addresses to give: all nodes answer".to_owned();
     Outcome::Reached(Exposure::Nodes, addresses.into_iter().collect(), message)

@@ -131,6 +131,13 @@ fn node_at(facts: &Facts, address: IpAddr) -> Option<&str> {
 
 /// An answer that is an error stands before policies are asked.
 fn connect(facts: &Facts, client: End<'_>, to: &Destination, traces: &[Trace]) -> Result<Answer, Answer> {
+    let is_ipv4 = matches!(to.server, Server::Address(address) if address.is_ipv4());
+    if is_ipv4 && facts.primary().is_ipv6() && client.party.pod.is_some() {
+        return Err(Reason::NotRouted(
+            "the cluster's pods have IPv6 only, and no route to an IPv4 address".to_owned(),
+        )
+        .into());
+    }
     let of_ingress = ingress::Host::find(facts, to).and_then(|host| host.judge(facts, client));
     if of_ingress.is_some() || !traces.is_empty() {
         let serving = traces

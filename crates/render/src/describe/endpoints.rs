@@ -25,7 +25,9 @@ pub(super) fn of_port(state: &State, service: &Service, port: &ServicePort) -> B
             let ready = slice.endpoints.iter().filter(|one| one.conditions.is_ready());
             found.extend(ready.filter_map(|endpoint| {
                 let address = endpoint.addresses.first()?;
-                Some(number.map_or(address.clone(), |number| format!("{address}:{number}")))
+                Some(number.map_or(address.clone(), |number| {
+                    crate::address::with_port(address, number)
+                }))
             }));
         }
     }

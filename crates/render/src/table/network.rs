@@ -86,7 +86,7 @@ pub(super) fn endpoints_row(endpoints: &Endpoints, now: Time) -> Vec<String> {
                 found.push(address.ip.clone());
             }
             let ports = subset.ports.iter().filter_map(|port| port.port);
-            found.extend(ports.map(|port| format!("{}:{port}", address.ip)));
+            found.extend(ports.map(|port| crate::address::with_port(&address.ip, port)));
         }
     }
     vec![
