@@ -4,9 +4,6 @@ use std::collections::BTreeSet;
 
 use serde_json::Value;
 
-/// The annotation that lists further images of an object, separated by commas or white space.
-const IMAGES_ANNOTATION: &str = "skep.io/images";
-
 const CONTAINER_LISTS: [&str; 3] = ["containers", "initContainers", "ephemeralContainers"];
 
 /// Operators get the images of their operands in variables with this prefix (a convention of the Operator Framework).
@@ -19,21 +16,32 @@ pub struct NamedImages {
     pub required: BTreeSet<String>,
     /// Values with a tag or digest in other fields called `image`, `imageName` or `…Image`, as custom resources have them, and
     /// the words in containers' arguments and variables that look like images.
-    pub possible: BTreeSet<String>,
+    possible: BTreeSet<String>,
 }
 
 impl NamedImages {
+    /// The annotation that lists further images of an object, separated by commas or white space.
+    pub const ANNOTATION: &str = "skep.io/images";
+
+    /// Adds the images in the value of [`Self::ANNOTATION`].
+    pub fn declare(&mut self, list: &str) {
+        let names = list.split(',').flat_map(str::split_whitespace);
+        self.required.extend(names.map(str::to_owned));
+    }
+
     /// Adds the images of a document.
     pub fn search(&mut self, document: &Value) {
-        let declared = document["metadata"]["annotations"][IMAGES_ANNOTATION].as_str();
-        let names = declared.unwrap_or_default().split(',');
-        self.required
-            .extend(names.flat_map(str::split_whitespace).map(str::to_owned));
+        let declared = document["metadata"]["annotations"][Self::ANNOTATION].as_str();
+        self.declare(declared.unwrap_or_default());
         // A guess is sent to a registry, which must not happen to the values of a Secret.
         if document["kind"] != "Secret" {
             self.walk(document);
         }
-        self.possible.retain(|name| !self.required.contains(name));
+    }
+
+    /// The possible images that are not required too.
+    pub fn guesses(&self) -> impl Iterator<Item = &String> {
+        self.possible.difference(&self.required)
     }
 
     fn walk(&mut self, value: &Value) {
@@ -82,7 +90,7 @@ impl NamedImages {
             (says_image || registry.contains('.'))
                 && is_versioned
                 && begins_well
-                && word.parse::<skep_registry::Reference>().is_ok()
+                && word.parse::<crate::Reference>().is_ok()
         };
         let words = value.split([',', '=', '"', '\'']).flat_map(str::split_whitespace);
         self.possible.extend(words.filter(is_image).map(str::to_owned));
@@ -106,7 +114,8 @@ mod tests {
         for document in skep_api::yaml::manifests(text).unwrap() {
             images.search(&document);
         }
-        [images.required, images.possible].map(|names| Vec::from_iter(names).join(" "))
+        [images.required.clone(), images.guesses().cloned().collect()]
+            .map(|names| Vec::from_iter(names).join(" "))
     }
 
     #[test]

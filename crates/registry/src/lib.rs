@@ -5,6 +5,7 @@
 
 mod archive;
 mod copy;
+mod discover;
 mod engine;
 mod error;
 mod http_client;
@@ -20,6 +21,7 @@ mod stream;
 
 pub use archive::{Archive, docker_archive};
 pub use copy::{CopyOptions, Plan, Progress, copy};
+pub use discover::NamedImages;
 pub use engine::{Engine, EngineImage};
 pub use error::{Error, Result};
 pub use manifest::{Descriptor, MANIFEST_BYTES_MAX, Manifest};

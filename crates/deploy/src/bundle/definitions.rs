@@ -2,7 +2,7 @@
 
 use serde_json::Value;
 use skep_api::yaml;
-use skep_client::{documents::Document, errors};
+use skep_client::{documents::Document, errors, reads};
 use skep_proto::WriteResult;
 use tokio::process::Command;
 
@@ -39,6 +39,20 @@ impl Definitions {
         typed(session.ctx, wanted).await.map(Self)
     }
 
+    /// Without those that the cluster has.
+    pub(super) async fn missing(self, session: &Session<'_>) -> anyhow::Result<Self> {
+        let mut missing = Vec::new();
+        for document in self.0 {
+            match reads::find(session.ctx, &document.id).await {
+                Ok(None) => missing.push(document),
+                Err(error) if is_transient(&error) => return Err(error),
+                // A user who may not read it could not create it.
+                _ => {}
+            }
+        }
+        Ok(Self(missing))
+    }
+
     /// Applies them, and returns a line for each that changes. A refusal is a warning: the definition may be an administrator's.
     pub(super) async fn apply(&self, session: &Session<'_>, dry_run: bool) -> anyhow::Result<String> {
         let mut lines = String::new();
@@ -57,7 +71,7 @@ impl Definitions {
                 Err(error) => {
                     let why = errors::describe(&error);
                     session.ctx.warn(format_args!(
-                        "{} stays as it is: {}",
+                        "{} is not applied: {}",
                         document.id,
                         why.trim_start_matches("error: ")
                     ));

@@ -9,13 +9,13 @@ use std::{
 
 use anyhow::{Context as _, ensure};
 use serde_json::Value;
-use skep_bundle::{Image, NamedImages, Overlay};
+use skep_bundle::{Image, Overlay};
 use skep_client::{
     format::{section, size},
     metered,
 };
 use skep_proto::NodeImages;
-use skep_registry::{BlobState, Descriptor, Error, Plan, Progress, Reference, Sink};
+use skep_registry::{BlobState, Descriptor, Error, NamedImages, Plan, Progress, Reference, Sink};
 
 use super::session::Session;
 use crate::running::Running;

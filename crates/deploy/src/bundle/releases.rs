@@ -3,15 +3,17 @@
 use std::{collections::BTreeMap, time::Duration};
 
 use anyhow::{Context as _, bail};
-use serde_json::Value;
+use serde_json::{Value, json};
 use skep_api::yaml;
 use skep_bundle::{Bundle, Chart};
 use skep_client::{
     ResourceId,
     format::object_name,
+    live,
     writes::{delete_if_present, request_id},
 };
 use skep_proto::DeleteRequest;
+use skep_registry::NamedImages;
 use tokio::process::Command;
 
 use super::{
@@ -179,12 +181,32 @@ impl Release {
         self.check_claims(session).await?;
         self.undo_other_attempt(session).await?;
         self.upgrade(session).await?;
+        self.declare_images(session).await?;
         if self.are_remembered {
             return Ok(());
         }
         SiteValues::of(&self.namespace, &self.chart.release)
             .write(session.ctx, &self.values)
             .await
+    }
+
+    /// Lists the chart's images on Helm's record, so that those of hooks and tests count as in use although no object names them.
+    async fn declare_images(&self, session: &Session<'_>) -> anyhow::Result<()> {
+        let mut named = NamedImages::default();
+        self.objects(session)
+            .await?
+            .iter()
+            .for_each(|object| named.search(object));
+        let Some(record) = self
+            .last_record(session)
+            .await?
+            .filter(|_| !named.required.is_empty())
+        else {
+            return Ok(());
+        };
+        let annotations = json!({ NamedImages::ANNOTATION: Vec::from_iter(named.required).join(", ") });
+        let patch = json!({ "metadata": { "annotations": annotations } });
+        live::merge(session.ctx, &record.id, "", patch).await.map(drop)
     }
 
     /// Returns to the deployed revision after another bundle's upgrade that was cut off, or that has failed and is to be taken back.
@@ -239,7 +261,10 @@ impl Release {
         let revision = match self.last_record(session).await? {
             None => 1,
             Some(record) if self.is_deployed(&record) => {
-                return session.say(&format!("release {name} unchanged"));
+                // The user who deployed it may not have been allowed to create them.
+                let missing = self.definitions(session).await?.missing(session).await?;
+                let created = missing.apply(session, false).await?;
+                return session.say(format!("release {name} unchanged\n{created}").trim_end());
             }
             Some(record) if self.is_abandoned(&record) => {
                 self.delete(session, &record).await?;

@@ -6,6 +6,7 @@ use skep_api::{ConfigMap, Image, ImageSpec, Kind, Object, ObjectKey, Upgrade, im
 use skep_controllers::SYSTEM_NAMESPACE;
 use skep_exchange::{Settings, object_name};
 use skep_proto::ImageEntry;
+use skep_registry::NamedImages;
 use skep_state::{Change, DeleteOptions, Precondition, State};
 
 use crate::failure::Failure;
@@ -32,15 +33,23 @@ pub(crate) fn entries(state: &State) -> Vec<ImageEntry> {
     state.list::<Image>(None).map(entry).collect()
 }
 
-/// Includes the templates of old ReplicaSets, which a rollback needs.
+/// The images that objects name, as a bundle would find them. Includes the templates of old ReplicaSets, which a rollback needs.
 pub(super) fn in_use(state: &State) -> BTreeSet<Reference> {
-    let specs = state.all_objects().filter_map(|object| object.pod_spec());
-    let containers = specs.flat_map(|(spec, _)| spec.all_containers());
-    let programs = state.list::<Upgrade>(None).map(|upgrade| &upgrade.spec.image);
-    let names: BTreeSet<_> = containers
-        .map(|container| &container.image)
-        .chain(programs)
-        .collect();
+    let (mut named, mut names) = (NamedImages::default(), BTreeSet::new());
+    for object in state.all_objects() {
+        let (meta, spec) = (object.meta(), object.pod_spec());
+        let containers = spec.into_iter().flat_map(|(spec, _)| spec.all_containers());
+        names.extend(containers.map(|container| &container.image));
+        // The many pods of controllers repeat the variables and arguments of their templates.
+        let is_repeated = object.kind() == Kind::Pod && !meta.owner_references.is_empty();
+        if object.kind().is_custom() || spec.is_some() && !is_repeated {
+            named.search(&object.to_value());
+        } else if let Some(list) = meta.annotations.get(NamedImages::ANNOTATION) {
+            named.declare(list);
+        }
+    }
+    names.extend(state.list::<Upgrade>(None).map(|upgrade| &upgrade.spec.image));
+    names.extend(named.required.iter().chain(named.guesses()));
     names.into_iter().filter_map(|name| name.parse().ok()).collect()
 }
 

@@ -142,3 +142,37 @@ async fn images_go_to_a_named_node_and_a_moved_tag_to_the_whole_fleet() {
     desk.ok("skep fleet apply --bundle new --all; skep fleet diff --bundle new");
     assert!(has(0, 1) && has(1, 1));
 }
+
+#[tokio::test]
+async fn pruning_keeps_the_images_that_an_installed_bundle_needs() {
+    let (mut cluster, registry) = (ControlPlane::on_loopback(1), Registry::start());
+    cluster.add_agent(&Loopback, &Engine::shared().host(), &[]);
+    let desk = Desk::with_config(&cluster.config());
+    let (store, mut images) = (Store::new(desk.path("store")), Vec::new());
+    for role in ["hook", "operator", "operand", "sidecar", "spare"] {
+        let name = format!("registry.internal/{role}:1");
+        small_image(&store, &name, role.as_bytes()).await;
+        images.push(registry.push(&store, &name.parse().unwrap()).await);
+    }
+    let [hook, operator, operand, sidecar, spare] = &images[..] else {
+        unreachable!()
+    };
+    let container = json!({
+        "name": "main", "image": operator, "args": [format!("--sidecar-image={sidecar}")], "env": [{"name": "RELATED_IMAGE_DB", "value": operand}],
+    });
+    let (labels, pod) = (json!({"app": "operator"}), json!({"containers": [container]}));
+    let spec = json!({"replicas": 0, "selector": {"matchLabels": labels}, "template": {"metadata": {"labels": labels}, "spec": pod}});
+    desk.write("operator.json", json!({"apiVersion": "apps/v1", "kind": "Deployment", "metadata": {"name": "operator"}, "spec": spec}).to_string());
+    desk.write("app/Chart.yaml", "{apiVersion: v2, name: app, version: 1.0.0}");
+    desk.write(
+        "app/templates/hook.yaml",
+        format!(
+            "{{apiVersion: v1, kind: Pod, metadata: {{name: cleanup, annotations: {{helm.sh/hook: pre-delete}} }}, \
+             spec: {{containers: [{{name: main, image: '{hook}'}}]}} }}"
+        ),
+    );
+    desk.ok(&format!("skep bundle create --no-programs -f operator.json --chart app --image {spare} -o a.bundle; skep bundle install a.bundle"));
+    let pruned = desk.ok("skep image prune --all --dry-run");
+    let pruned = Vec::from_iter(images.iter().filter(|image| pruned.contains(&image.familiar())));
+    assert_eq!(pruned, [spare]);
+}

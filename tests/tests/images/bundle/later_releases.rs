@@ -120,6 +120,11 @@ fn definitions_are_upgraded_and_do_not_go_back() {
                 "one configured",
             ],
         );
+        desk.ok("skep delete crd tanks.example.com");
+        desk.prints(
+            "skep bundle install 1.10.0.bundle",
+            &["unchanged + customresourcedefinition"],
+        );
         desk.prints(
             "skep bundle install 1.9.0.bundle; skep get crd pumps.example.com tanks.example.com -o yaml",
             &["valve"],

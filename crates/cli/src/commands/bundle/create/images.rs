@@ -7,9 +7,9 @@ use clap::Args;
 use futures::{StreamExt, stream};
 use serde_json::Value;
 use skep_api::Kind;
-use skep_bundle::{Builder, Bundle, Layers, NamedImages, ToolFile};
+use skep_bundle::{Builder, Bundle, Layers, ToolFile};
 use skep_client::{Context, Reporter, metered, reads::Listing};
-use skep_registry::{Archive, Auth, CopyOptions, Platform, Progress, Reference, Remote};
+use skep_registry::{Archive, Auth, CopyOptions, NamedImages, Platform, Progress, Reference, Remote};
 
 use super::origins::{Found, Origin, find, of_engine};
 use crate::{failures::Failures, output::Terminal};
@@ -100,10 +100,7 @@ impl ImagesArgs {
             );
             pods.iter().for_each(|pod| named.search(&pod["spec"]));
         }
-        let guessed = named
-            .possible
-            .iter()
-            .filter_map(|name| name.parse::<Reference>().ok());
+        let guessed = named.guesses().filter_map(|name| name.parse::<Reference>().ok());
         let mut names: BTreeMap<_, _> = guessed.map(|name| (name.key(), Certainty::Guessed)).collect();
         for name in &named.required {
             let name: Reference = name
