@@ -123,7 +123,7 @@ impl NodeNetwork {
         self.primary.address(self.pods.address)
     }
 
-    /// How it reaches other nodes.
+    /// The VXLAN identifier and IP family of the node's tunnels.
     pub fn underlay(&self) -> Underlay {
         Underlay {
             vxlan_id: Tag::of(&self.owner).vxlan_id,

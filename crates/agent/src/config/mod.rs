@@ -164,7 +164,7 @@ pub enum NodeIp {
     Detect,
     /// This address. The node is not ready while the machine lacks it.
     Address(IpAddr),
-    /// The IPv4 address of this interface. The node is not ready while it has none.
+    /// The address of this interface. The node is not ready while it has none.
     Interface(String),
 }
 

@@ -29,7 +29,7 @@ pub struct YamlError {
     pub message: String,
 }
 
-/// How scalars without quotes are read.
+/// The rules that give unquoted scalars their type.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Dialect {
     /// YAML 1.1.

@@ -25,7 +25,7 @@ const FROM_VXLAN: &str = "from-vxlan";
 const UDP: u8 = 17;
 const FILTER: (ChainType, i32) = (ChainType::Filter, 0);
 
-/// How the nodes reach each other.
+/// The VXLAN identifier and IP family of the tunnels between nodes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Underlay {
     /// The network identifier of the cluster's VXLAN packets.

@@ -155,7 +155,7 @@ fn a_later_chart_finds_the_objects_of_an_earlier_chart_s_kind() {
 
 #[test]
 fn an_interrupted_upgrade_leaves_the_way_back_open() {
-    // Its pod never runs, as there is no node.
+    // Helm waits for this pod until its timeout: the cluster has no node.
     const STUCK: &str = "{apiVersion: v1, kind: Pod, metadata: {name: stuck}, spec: {containers: [{name: main, image: absent}]} }";
     for helm in HELMS {
         let site = Site::new(helm);
@@ -237,7 +237,7 @@ fn a_schema_that_refers_to_a_url_needs_no_network_at_the_site() {
 #[test]
 fn a_failed_job_runs_again() {
     let Site { desk, cluster, .. } = &Site::new("helm");
-    // It fails by its deadline, as there is no node.
+    // Without a node, the Job fails at activeDeadlineSeconds.
     desk.write(
         "job.yaml",
         "{apiVersion: batch/v1, kind: Job, metadata: {name: migrate}, spec: {activeDeadlineSeconds: 1, \
