@@ -52,8 +52,14 @@ fn outdated<'a>(state: &'a State, ranges: &ServiceRanges) -> Vec<&'a Object> {
             .eq(wanted.iter().copied())
     };
     found.extend(find(Kind::ServiceCIDR, &ObjectKey::cluster(&api.name)).filter(lists_others));
-    found.retain(|object| !object.meta().is_deleting());
+    found.retain(|object| !object.meta().is_deleting() && !is_a_users(object));
     found
+}
+
+/// True if a client has written the spec: the server's own writes have no field manager.
+fn is_a_users(object: &Object) -> bool {
+    let mut entries = object.meta().managed_fields.iter();
+    object.key() != Service::api_key() && entries.any(|entry| !json!(entry.fields_v1)["f:spec"].is_null())
 }
 
 /// The ranges of cluster IPs, the primary one first.

@@ -43,6 +43,29 @@ async fn the_standard_objects_exist_and_those_that_pods_need_come_back() {
 }
 
 #[tokio::test]
+async fn a_standard_object_to_which_a_user_has_given_other_families_stays() {
+    let server = Server::start().await;
+    let client = server.client();
+    let mut ranges = client.doc("servicecidr", "kubernetes").await.unwrap();
+    ranges["spec"]["cidrs"]
+        .as_array_mut()
+        .unwrap()
+        .push("fd00:1::/112".into());
+    client.update_doc(ranges.clone()).await.unwrap();
+    // The pass that brings this back has seen the ranges.
+    client.delete_named("endpointslice", "kubernetes").await.unwrap();
+    client
+        .until("endpointslice", "kubernetes", |slice| {
+            slice["endpoints"].is_array()
+        })
+        .await;
+    assert_eq!(
+        client.doc("servicecidr", "kubernetes").await.unwrap()["spec"],
+        ranges["spec"]
+    );
+}
+
+#[tokio::test]
 async fn a_pod_is_applied_again_without_a_change() {
     let server = Server::start().await;
     let client = server.client();
