@@ -78,13 +78,19 @@ impl Site {
         }
     }
 
-    /// The index of the node that says that it announces the address.
+    /// The index of the node that says that it announces the address. At the start both may, until one yields.
     fn announcer(&self) -> usize {
-        eventually("a node announces the address", SOON, || {
-            self.cluster.agents.iter().position(|agent| {
-                let node = self.cluster.object(&format!("node/{}", agent.name));
+        eventually("one node announces the address", SOON, || {
+            let says_so = |index: &usize| {
+                let node = self
+                    .cluster
+                    .object(&format!("node/{}", self.cluster.agents[*index].name));
                 node["status"]["loadBalancerIPs"][0] == ADDRESS
-            })
+            };
+            match Vec::from_iter((0..self.cluster.agents.len()).filter(says_so))[..] {
+                [index] => Some(index),
+                _ => None,
+            }
         })
     }
 
@@ -155,10 +161,9 @@ fn an_address_answers_and_moves_when_its_node_is_lost() {
 fn an_address_stays_at_its_node_while_the_agent_restarts() {
     let mut site = Site::new();
     site.cluster.apply(BALANCER);
-    let first = site.announcer();
-    site.run_web(1 - first);
+    site.run_web(1 - site.announcer());
     eventually("the address answers", SOON, || site.answers(80).then_some(()));
-    let holder = site.holder();
+    let (first, holder) = (site.announcer(), site.holder());
     assert!(holder.is_some());
     let stays = |site: &Site| {
         // Longer than another node would wait.
