@@ -68,12 +68,19 @@ pub(super) fn report(upgrade: &Upgrade, nodes: &[Node]) -> String {
         } else {
             ""
         };
-        table.push([
-            machine.id,
-            machine.pool,
-            format!("{:?}{away}", machine.step),
-            machine.message,
-        ]);
+        // A machine stops fetching without another report.
+        let is_called_off = matches!(
+            upgrade.status.phase,
+            UpgradePhase::RolledBack | UpgradePhase::Abandoned
+        ) && matches!(
+            machine.step,
+            UpgradeStep::Pending | UpgradeStep::Fetching | UpgradeStep::Staged
+        );
+        let (step, message) = match machine.step {
+            _ if is_called_off => ("Unchanged".to_owned(), String::new()),
+            step => (format!("{step:?}"), machine.message),
+        };
+        table.push([machine.id, machine.pool, format!("{step}{away}"), message]);
     }
     let cause = match upgrade.status.rollback_cause.as_str() {
         "" => String::new(),
@@ -97,4 +104,26 @@ pub(super) fn machines(upgrade: &Upgrade, nodes: &[Node]) -> impl Iterator<Item 
         .keys()
         .map(|name| Machine::server(upgrade, name));
     servers.chain(nodes.iter().map(|node| Machine::node(upgrade, node, now())))
+}
+
+#[cfg(test)]
+mod tests {
+    use skep_api::MachineUpgrade;
+
+    use super::*;
+
+    #[test]
+    fn a_machine_that_was_fetching_when_the_upgrade_was_called_off_is_unchanged() {
+        let mut upgrade = Upgrade::default();
+        let fetching = MachineUpgrade {
+            step: UpgradeStep::Fetching,
+            message: "retrying".to_owned(),
+            ..MachineUpgrade::default()
+        };
+        upgrade.status.servers.insert("a".to_owned(), fetching);
+        assert!(report(&upgrade, &[]).contains("Fetching"));
+        upgrade.status.phase = UpgradePhase::RolledBack;
+        let text = report(&upgrade, &[]);
+        assert!(text.contains("Unchanged") && !text.contains("retrying"), "{text}");
+    }
 }
