@@ -70,8 +70,8 @@ export function query(name, parameters = {}) {
  * @template {ApiObject} T
  * @param {string} kind @param {string} namespace @param {Parameters} selectors @returns {Promise<List<T>>}
  */
-export async function list(kind, namespace, selectors = {}) {
-  const { items, metadata } = await get(pathOf({ kind, namespace, name: "" }), {
+export async function list(kind, namespace, selectors = {}, apiVersion = "") {
+  const { items, metadata } = await get(pathOf({ kind, apiVersion, namespace, name: "" }), {
     ...selectors,
     limit: `${LIST_LIMIT}`,
   });

@@ -4,6 +4,7 @@ import { discover, ifForbidden, isSignedIn, list, signIn, signOut, userName } fr
 import { h, update } from "./dom.js";
 import { messageOf } from "./format.js";
 import { followCluster } from "./live.js";
+import { applicationsView } from "./views/applications.js";
 import { changesView } from "./views/changes.js";
 import { eventsView } from "./views/events.js";
 import { nodesView } from "./views/nodes.js";
@@ -21,6 +22,7 @@ const MENU = [
   { name: "events", title: "Events", render: eventsView },
   { name: "changes", title: "Changes", render: changesView },
   { name: "resources", title: "Resources", render: resourcesView },
+  { name: "applications", title: "Applications", render: applicationsView },
 ];
 
 const main = h("main", { class: "stack", tabindex: -1 });

@@ -59,6 +59,11 @@ interface Condition {
   message?: string;
 }
 
+export interface Application extends ApiObject {
+  spec: { releases?: { number: number; source?: string; time?: string }[]; objects?: Reference[] };
+  status?: { conditions?: Condition[] };
+}
+
 interface PodSpec {
   nodeName?: string;
   containers: { name: string; image: string }[];

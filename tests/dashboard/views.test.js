@@ -130,6 +130,11 @@ async function showsUsage(page) {
   const files = entries.filter(({ name }) => /\/dashboard\/(?!api\/)/.test(name));
   const bytes = files.reduce((sum, { decodedBodySize }) => sum + decodedBodySize, 0);
   assert.ok(bytes > 20_000 && bytes < 200_000, `${bytes} bytes`);
+  await follow(page, "Applications");
+  await sees(page, ".empty", /No applications found/);
+  await skep("app add shop --git http://127.0.0.1:1/shop.git --wait=false");
+  await sees(page, "tbody tr", /shop.*Empty.*Unreachable/);
+  await inspect(page, "applications");
   await follow(page, "Nodes");
   await sees(page, ".gauge", /CPU.*Requested300mUsed\d/);
   await inspect(page, "nodes");

@@ -35,7 +35,7 @@ provenance registry secrets server simulator sys trust upgrade",
     ("delta", ""),
     (
         "deploy",
-        "api bundle client compose exchange grpc proto registry sys",
+        "api bundle client compose exchange grpc http proto provenance registry sys",
     ),
     ("exchange", "api delta grpc proto registry sys trust"),
     ("gateway", "api state"),
@@ -89,7 +89,7 @@ const UNCONSTRAINED: [&str; 6] = [
 /// The server's modules by level, from the top. A module imports only those after it.
 const SERVER: &[&str] = &[
     "run offline seal",
-    "listeners dashboard rest grpc metrics",
+    "listeners dashboard hooks rest grpc metrics",
     "tasks",
     "sessions alerts write webhooks image_policy pod_security images usage history read outbound streams agents network",
     "authorize join members format membership identity peers",

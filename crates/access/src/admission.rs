@@ -1,7 +1,8 @@
 //! Admission that depends on the author of a write: nobody grants permissions that they do not hold.
 
 use skep_api::{
-    ClusterRole, CredentialReference, Kind, Object, ObjectKey, Pod, PolicyRule, RoleRef, SecretSource,
+    Application, ApplicationObject, ClusterRole, CredentialReference, Kind, Object, ObjectKey, Pod,
+    PolicyRule, RoleRef, SecretSource,
 };
 use skep_state::State;
 
@@ -33,6 +34,10 @@ pub fn admit(
             keep_account(live, new);
             Ok(())
         }
+        (Some(Object::Application(live)), Object::Application(new)) => {
+            check_application(state, user, live, new)
+        }
+        (_, Object::Application(new)) => check_application(state, user, &Application::default(), new),
         (_, Object::SecretSource(source)) => check_credential(state, user, source),
         (_, Object::Role(role)) => check_role(state, user, Kind::Role, &role.metadata.key(), &role.rules),
         (Some(Object::ClusterRole(live)), Object::ClusterRole(new)) => {
@@ -68,6 +73,52 @@ fn keep_account(live: &Pod, new: &mut Pod) {
     }
     if new.image_pull_secrets.is_empty() {
         new.image_pull_secrets.clone_from(&live.image_pull_secrets);
+    }
+}
+
+/// An application's health tells of the objects that it lists, and other applications do not prune them. So those that it adds
+/// outside its namespace have to be readable for the author.
+fn check_application(
+    state: &State,
+    user: &User,
+    live: &Application,
+    new: &Application,
+) -> Result<(), String> {
+    let (own, kinds) = (&new.metadata.namespace, Vec::from_iter(state.kinds()));
+    let may_get = |object: &ApplicationObject| {
+        let request = match kinds.iter().find(|kind| object.is_of(**kind)) {
+            Some(kind) => Attributes::object("get", *kind, &object.key()),
+            // The release brings the definition.
+            None => Attributes::resource("get", &object.group, &format!("{}s", object.kind.to_lowercase()))
+                .in_namespace(&object.namespace),
+        };
+        allows(state, user, &request)
+    };
+    let mut objects = new.spec.objects.iter().filter(|object| object.namespace != *own);
+    if let Some(object) =
+        objects.find(|object| live.spec.position(object.identity()).is_err() && !may_get(object))
+    {
+        return Err(format!("spec.objects: user {:?} cannot get {object}", user.name));
+    }
+    let added = new
+        .spec
+        .charts
+        .iter()
+        .filter(|chart| !live.spec.charts.contains(chart));
+    let mut namespaces = added.filter_map(|chart| Some(chart.split_once('/')?.0));
+    let may_list = |namespace| {
+        allows(
+            state,
+            user,
+            &Attributes::collection("list", Kind::Secret, namespace),
+        )
+    };
+    match namespaces.find(|namespace| namespace != own && !may_list(namespace)) {
+        Some(namespace) => Err(format!(
+            "spec.charts: user {:?} cannot list Helm's Secrets in {namespace}",
+            user.name
+        )),
+        None => Ok(()),
     }
 }
 

@@ -38,6 +38,7 @@ const WORKLOADS: Resources = &[
     ),
     ("networking.k8s.io", "ingresses networkpolicies"),
     ("policy", "poddisruptionbudgets"),
+    ("skep.io", "applications"),
     ("skep.io", "egresspolicies"),
     ("skep.io", "externalsecrets sealedsecrets"),
     ("snapshot.storage.k8s.io", "volumesnapshots"),

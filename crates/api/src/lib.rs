@@ -38,6 +38,7 @@ mod open_enum;
 mod path;
 pub mod pod_messages;
 mod public_key;
+pub mod pull;
 mod quantity;
 pub mod rollout;
 mod schedule;

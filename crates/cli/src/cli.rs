@@ -75,6 +75,8 @@ pub(crate) enum Command {
     Agent(Box<commands::agent::AgentArgs>),
     /// Add, change and remove annotations
     Annotate(commands::label::LabelArgs),
+    /// List, compare, roll back and remove what is installed, and pull it from Git
+    App(commands::app::AppArgs),
     /// Create and update objects from manifests
     Apply(commands::apply::ApplyArgs),
     /// List the kinds of objects
@@ -267,6 +269,7 @@ const GROUPS: [(&str, &[&str]); 7] = [
             "scale",
             "autoscale",
             "set",
+            "app",
             "stack",
             "image",
             "bundle",

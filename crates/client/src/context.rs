@@ -95,6 +95,22 @@ impl Context {
         )
     }
 
+    /// The same connection, as if the context had this namespace and `--namespace` was not given.
+    #[must_use]
+    pub fn with_default_namespace(&self, namespace: &str) -> Self {
+        Self {
+            options: Options {
+                namespace: None,
+                ..self.options.clone()
+            },
+            config_path: self.config_path.clone(),
+            config: self.config.clone(),
+            namespace: namespace.to_owned(),
+            connection: self.connection.clone(),
+            reporter: self.reporter.clone(),
+        }
+    }
+
     fn of(
         options: Options,
         config_path: PathBuf,

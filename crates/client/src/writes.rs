@@ -96,6 +96,15 @@ pub async fn patch(
     ))
 }
 
+/// The request to delete an object in the background, with a new request id.
+pub fn deletion(id: &ResourceId) -> DeleteRequest {
+    DeleteRequest {
+        r#ref: Some(id.to_ref()),
+        request_id: request_id(),
+        ..DeleteRequest::default()
+    }
+}
+
 /// Deletes an object, unless it is gone already.
 ///
 /// # Errors

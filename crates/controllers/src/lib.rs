@@ -9,6 +9,7 @@ pub mod admission;
 mod adoption;
 mod allocation;
 mod allowance;
+mod application;
 pub mod autoscaler;
 pub mod certificates;
 mod controller;
@@ -124,5 +125,6 @@ pub fn all() -> Vec<Box<dyn Controller>> {
         )),
         Box::new(access::ServiceAccountController),
         Box::new(access::AggregationController),
+        Box::new(application::ApplicationController),
     ]
 }

@@ -2,6 +2,7 @@
 //!
 //! Nothing here parses arguments or prints: progress and warnings go to the [`skep_client::Reporter`] of the context.
 
+pub mod app;
 pub mod apply;
 pub mod bundle;
 pub mod chart;
@@ -9,6 +10,8 @@ pub mod drain;
 pub mod fleet;
 pub mod plan;
 pub mod recreate;
+pub mod release;
 pub mod rollout;
 pub mod running;
+pub mod source;
 pub mod stack;

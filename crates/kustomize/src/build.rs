@@ -30,9 +30,23 @@ const LOCAL_CONFIG: &str = "config.kubernetes.io/local-config";
 /// # Errors
 /// Names the file and the field of the first problem.
 pub fn build(folder: &Path) -> Result<Vec<Value>, BuildError> {
+    build_within(folder, Path::new("/"))
+}
+
+/// As [`build`], for files that are not trusted: no kustomization outside `boundary` is included.
+///
+/// # Errors
+/// As [`build`].
+pub fn build_within(folder: &Path, boundary: &Path) -> Result<Vec<Value>, BuildError> {
     let folder = Folder::open(folder)?;
     let mut resources = Vec::new();
-    Builder::default().layer(&folder, "Kustomization", &mut resources)?;
+    let mut builder = Builder {
+        boundary: boundary
+            .canonicalize()
+            .map_err(|error| folder.error(error.to_string()))?,
+        ..Builder::default()
+    };
+    builder.layer(&folder, "Kustomization", &mut resources)?;
     for resource in resources.iter_mut().filter(|resource| resource.hashed) {
         resource.rename(
             "name",
@@ -61,6 +75,8 @@ pub fn build(folder: &Path) -> Result<Vec<Value>, BuildError> {
 
 #[derive(Default)]
 struct Builder {
+    /// Canonical.
+    boundary: PathBuf,
     /// The folders that are being built, outermost first.
     stack: Vec<PathBuf>,
     layers: usize,
@@ -97,6 +113,9 @@ impl Builder {
     }
 
     fn enter(&mut self, folder: &Folder, kind: &str) -> Step<Kustomization> {
+        if !folder.root.starts_with(&self.boundary) {
+            return Err("lies outside the source".to_owned());
+        }
         if self.stack.contains(&folder.root) {
             return Err("includes itself, directly or through other kustomizations".to_owned());
         }

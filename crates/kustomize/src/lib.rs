@@ -18,7 +18,7 @@ mod transform;
 
 use std::path::PathBuf;
 
-pub use build::build;
+pub use build::{build, build_within};
 
 /// Why a kustomization cannot be built.
 #[derive(Debug, thiserror::Error)]

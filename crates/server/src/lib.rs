@@ -17,6 +17,7 @@ mod failure;
 mod format;
 mod grpc;
 mod history;
+mod hooks;
 mod identity;
 mod image_policy;
 mod images;

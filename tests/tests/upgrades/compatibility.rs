@@ -228,6 +228,20 @@ fn shared_addresses_and_solvers_of_format_11_open_whole() {
     assert_eq!(solver["dns01"]["rfc2136"]["nameserver"], "ns.invalid");
 }
 
+#[test]
+fn an_application_of_format_12_goes_back_to_its_stored_release() {
+    let cluster = opened(12);
+    let value = || cluster.object("configmap/about")["data"].take();
+    assert_eq!(value(), serde_json::json!({"site": "north", "version": "2"}));
+    cluster.ok(&["app", "diff", "plant"]);
+    cluster.ok(&["app", "rollback", "plant"]);
+    assert_eq!(value(), serde_json::json!({"site": "north", "version": "1"}));
+    assert_eq!(
+        cluster.object("application/pulled")["spec"]["source"]["git"]["version"],
+        "1.x"
+    );
+}
+
 /// Starts on the data folder of a `skep up`, which has to have the same objects as then: no fewer, and no new revisions or pods.
 fn opened(format: u32) -> Cluster {
     let mut cluster = Cluster::prepare(Engine::own("opened", 39));

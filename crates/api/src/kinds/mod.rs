@@ -7,6 +7,8 @@ mod admission_policy;
 mod affinity;
 mod alert_policy;
 mod api_service;
+mod application;
+mod application_source;
 mod autoscaler;
 mod autoscaler_metric;
 mod certificate;
@@ -88,6 +90,8 @@ pub use admission_policy::*;
 pub use affinity::*;
 pub use alert_policy::*;
 pub use api_service::*;
+pub use application::*;
+pub use application_source::*;
 pub use autoscaler::*;
 pub use autoscaler_metric::*;
 pub use certificate::*;
@@ -346,6 +350,9 @@ kinds! {
     APIService: APIService { status } =
         row("apiservices", "apiservice")
             .api("apiregistration.k8s.io/v1").extends_api().cluster_scoped().conditional_updates().since(8);
+    /// What a bundle, chart, stack or repository has installed.
+    Application: Application { status } =
+        row("applications", "application").short(&["app", "apps"]).api("skep.io/v1").yields_name().since(12);
     /// Replaces the program of servers and agents.
     Upgrade: Upgrade { status } = row("upgrades", "upgrade").api("skep.io/v1").cluster_scoped().yields_name().since(6);
     /// Something that happened to an object.

@@ -8,6 +8,7 @@ use serde_json::Value;
 use skep_api::yaml;
 use skep_client::{Context, errors};
 use skep_deploy::{
+    app::record_revisions,
     bundle::upload_images,
     chart::{
         claims::{DataHolders, Operation},
@@ -130,7 +131,11 @@ pub(crate) async fn run(args: ChartArgs, ctx: &Context) -> anyhow::Result<ExitCo
         Action::List(helm) => ("list", None, helm),
     };
     let mut command = Helm::find(ctx, None)?.connected(ctx, ctx.namespace()).await?;
-    exit_code(command.arg(verb).args(release).args(helm.words)).await
+    let code = exit_code(command.arg(verb).args(&release).args(&helm.words)).await?;
+    if let Some(release) = release.filter(|_| matches!(verb, "rollback" | "uninstall")) {
+        record(ctx, ctx.namespace(), &release, &helm).await;
+    }
+    Ok(code)
 }
 
 async fn deploy(verb: &str, mut args: DeployArgs, ctx: &Context) -> anyhow::Result<ExitCode> {
@@ -156,7 +161,9 @@ async fn deploy(verb: &str, mut args: DeployArgs, ctx: &Context) -> anyhow::Resu
         let (program, chart) = (Helm::find(ctx, None)?, [release.into(), path.into()]);
         check_claims(verb, args, (&program, ctx.namespace()), &chart, ctx).await?;
         let mut command = program.connected(ctx, ctx.namespace()).await?;
-        return exit_code(command.arg(verb).args(chart).args(&helm.words)).await;
+        let code = exit_code(command.arg(verb).args(chart).args(&helm.words)).await?;
+        record(ctx, ctx.namespace(), release, helm).await;
+        return Ok(code);
     }
     let bundle = trust.open(ctx, path)?;
     let chart = bundle
@@ -179,9 +186,23 @@ async fn deploy(verb: &str, mut args: DeployArgs, ctx: &Context) -> anyhow::Resu
     let unpacked = Unpacked::from_bundle(&bundle, chart)?;
     check_claims(verb, args, (&program, namespace), &unpacked.args, ctx).await?;
     if !helm.is_dry_run() {
-        upload_images(ctx, &bundle).await?;
+        upload_images(ctx, &bundle, false).await?;
     }
-    exit_code(command.arg(verb).args(&unpacked.args).args(&helm.words)).await
+    let code = exit_code(command.arg(verb).args(&unpacked.args).args(&helm.words)).await?;
+    record(ctx, namespace, release, helm).await;
+    Ok(code)
+}
+
+/// Also after Helm has failed. A failure of this is a warning: the exit code stays Helm's.
+async fn record(ctx: &Context, namespace: &str, release: &str, helm: &HelmArgs) {
+    if !helm.is_dry_run()
+        && let Err(error) = record_revisions(ctx, helm.namespace().unwrap_or(namespace), release).await
+    {
+        ctx.warn(format_args!(
+            "the application of {release} is not up to date: {}",
+            skep_deploy::fleet::one_line(&error)
+        ));
+    }
 }
 
 /// Refuses an upgrade that would delete a claim, by a dry run with the same words.

@@ -6,13 +6,14 @@ use anyhow::bail;
 use clap::Args;
 use serde_json::{Map, Value};
 use similar::TextDiff;
-use skep_api::{Kind, Secret};
+use skep_api::Kind;
 use skep_client::{
     Context, ResourceId,
     documents::Document,
     errors, reads,
     writes::{Written, write_options},
 };
+use skep_deploy::app::{Drift, drop_bookkeeping};
 use skep_proto::WriteResult;
 
 use super::apply::MergeArgs;
@@ -91,6 +92,20 @@ async fn difference(document: &Document, args: &DiffArgs, ctx: &Context) -> anyh
     compare(&document.id, live, written.object, output::color())
 }
 
+/// A line for an object that is missing or cannot be changed; else a unified diff.
+pub(super) fn drift_text(id: &ResourceId, drift: Drift) -> anyhow::Result<String> {
+    let place = if id.namespace.is_empty() {
+        ""
+    } else {
+        " in namespace "
+    };
+    match drift {
+        Drift::Missing => Ok(format!("missing: {id}{place}{}\n", id.namespace)),
+        Drift::Immutable => Ok(format!("differs in an immutable field: {id}\n")),
+        Drift::Changed(live, merged) => compare(id, Some(live), merged, output::color()),
+    }
+}
+
 /// The unified diff of two versions of an object; empty if they are equal.
 pub(super) fn compare(
     id: &ResourceId,
@@ -144,21 +159,6 @@ fn file_name(id: &ResourceId) -> String {
         .filter(|part| !part.is_empty())
         .collect::<Vec<_>>()
         .join(".")
-}
-
-/// Removes server-set fields and those that every write changes.
-fn drop_bookkeeping(object: &mut Value) {
-    if let Some(metadata) = object.get_mut("metadata").and_then(Value::as_object_mut) {
-        metadata.remove("resourceVersion");
-        metadata.remove("managedFields");
-        if let Some(annotations) = metadata.get_mut("annotations").and_then(Value::as_object_mut) {
-            annotations
-                .retain(|key, _| !key.ends_with("/last-applied-configuration") && key != Secret::CHANGED_AT);
-            if annotations.is_empty() {
-                metadata.remove("annotations");
-            }
-        }
-    }
 }
 
 /// Replaces the values of secrets, preserving which of them differ.

@@ -5,6 +5,7 @@ pub(crate) mod agent;
 pub(crate) mod annotate;
 pub(crate) mod api_address;
 pub(crate) mod api_resources;
+pub(crate) mod app;
 pub(crate) mod apply;
 pub(crate) mod attach;
 pub(crate) mod audit;
@@ -102,6 +103,7 @@ pub(crate) async fn run(command: Command, ctx: &Context) -> anyhow::Result<ExitC
         Command::ApiResources(args) => api_resources::run(args, ctx).await,
         Command::Apply(args) => apply::run(args, ctx).await,
         Command::Attach(args) => attach::run(args, ctx).await,
+        Command::App(args) => Box::pin(app::run(args, ctx)).await,
         Command::Bundle(args) => Box::pin(bundle::run(args, ctx)).await,
         Command::Chart(args) => Box::pin(chart::run(args, ctx)).await,
         Command::CanReach(args) => can_reach::run(args, ctx).await,

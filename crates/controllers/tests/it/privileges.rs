@@ -441,3 +441,31 @@ fn a_misspelt_or_missing_option_is_named_at_the_write() {
         assert!(warned.ends_with(words), "{warned}");
     }
 }
+
+#[test]
+fn a_grant_of_sources_covers_only_what_is_below_it() {
+    let mut sim = cluster();
+    grant(
+        &mut sim,
+        "sources",
+        "https://git.example.com/team/, git@git.example.com:shop",
+    );
+    let is_granted = |url: &str| {
+        let source = format!("source: {{git: {{url: '{url}'}}, serviceAccountName: default}}");
+        write(
+            &sim,
+            false,
+            &object("skep.io/v1", "Application", "name: shop", &source),
+        )
+        .is_ok()
+    };
+    assert!(is_granted("https://git.example.com/team/shop.git") && is_granted("git@git.example.com:shop"));
+    for url in [
+        "https://git.example.com/team/../bank",
+        "https://git.example.com/team/%2e%2e/bank",
+        "https://git.example.com/teams/a",
+        "git@git.example.com:shops",
+    ] {
+        assert!(!is_granted(url), "{url}");
+    }
+}

@@ -11,13 +11,17 @@ use anyhow::{Context as _, ensure};
 use serde_json::Value;
 use skep_bundle::{Image, Overlay};
 use skep_client::{
+    Context,
     format::{section, size},
     metered,
 };
+use skep_exchange::Cluster;
 use skep_proto::NodeImages;
-use skep_registry::{BlobState, Descriptor, Error, NamedImages, Plan, Progress, Reference, Sink};
+use skep_registry::{
+    BlobState, CopyOptions, Descriptor, Error, NamedImages, Plan, Progress, Reference, Sink,
+};
 
-use super::session::Session;
+use super::Transfer;
 use crate::running::Running;
 
 const POLL: Duration = Duration::from_millis(100);
@@ -33,14 +37,14 @@ struct Planned {
 }
 
 impl Images {
-    pub(super) async fn plan(session: &Session<'_>) -> anyhow::Result<Self> {
-        let plans = session.bundle.plans().await?;
-        let catalog = catalog(session).await?;
+    pub(super) async fn plan(transfer: &Transfer<'_>) -> anyhow::Result<Self> {
+        let plans = transfer.bundle.plans().await?;
+        let catalog = catalog(transfer).await?;
         let (mut images, mut seen) = (Vec::new(), BTreeSet::new());
         for plan in plans {
             let mut upload_bytes = 0;
             for blob in plan.blobs.iter().filter(|blob| seen.insert(blob.digest)) {
-                upload_bytes += missing_bytes(session, &plan.image, blob).await?;
+                upload_bytes += missing_bytes(transfer, &plan.image, blob).await?;
             }
             let current = catalog.get(&plan.image).cloned();
             images.push(Planned {
@@ -87,15 +91,15 @@ impl Images {
     }
 
     /// Unchanged images are named again: that adds new signatures, and protects a merely cached image from collection.
-    pub(super) async fn upload(&self, session: &Session<'_>) -> anyhow::Result<()> {
+    pub(super) async fn upload(&self, transfer: &Transfer<'_>) -> anyhow::Result<()> {
         for Planned { plan, .. } in &self.0 {
-            let source = Overlay::new(session.bundle, Arc::new(session.cluster.clone()));
+            let source = Overlay::new(transfer.bundle, Arc::new(transfer.cluster.clone()));
             let (name, position) = (plan.image.familiar(), Cell::new(0));
             let attempt = async || {
                 let progress = Progress::default();
-                let copying = plan.copy(&source, &session.cluster, &plan.image, &progress);
+                let copying = plan.copy(&source, &transfer.cluster, &plan.image, &progress);
                 let copied = metered(
-                    session.ctx.meter(&name),
+                    transfer.session.ctx.meter(&name),
                     || (progress.done(), progress.total()),
                     copying,
                 )
@@ -105,14 +109,14 @@ impl Images {
                     .map_err(holder_may_return)
                     .with_context(|| format!("cannot upload {name} from the bundle"))
             };
-            session.resume(|| position.get(), attempt).await?;
-            session.say(&format!("image {name} is in the cluster"))?;
+            transfer.session.resume(|| position.get(), attempt).await?;
+            transfer.session.say(&format!("image {name} is in the cluster"))?;
         }
         Ok(())
     }
 
     /// Brings all images to these nodes; no names mean all. A node that is off, or cannot use an image, only gets a warning.
-    pub(super) async fn distribute(&self, session: &Session<'_>, nodes: &[String]) -> anyhow::Result<()> {
+    pub(super) async fn distribute(&self, transfer: &Transfer<'_>, nodes: &[String]) -> anyhow::Result<()> {
         let names: Vec<Reference> = self.0.iter().map(|image| image.plan.image.clone()).collect();
         if names.is_empty() {
             return Ok(());
@@ -122,14 +126,14 @@ impl Images {
             unavailable,
             images,
             ..
-        } in prefetch(session, &names, nodes).await?
+        } in prefetch(transfer, &names, nodes).await?
         {
             if !unavailable.is_empty() {
-                session.ctx.warn(format_args!(
+                transfer.session.ctx.warn(format_args!(
                     "node {node} will fetch images when its pods need them: {unavailable}"
                 ));
             } else if images.iter().all(|image| image.complete) {
-                session.say(&format!("node {node} has all images"))?;
+                transfer.session.say(&format!("node {node} has all images"))?;
             }
         }
         Ok(())
@@ -143,17 +147,23 @@ impl Planned {
 }
 
 /// A line for each image that the cluster lacks, or has with another digest; or else for pods that run an old one.
-pub(super) async fn outdated(session: &Session<'_>) -> anyhow::Result<String> {
-    let catalog = catalog(session).await?;
+pub(super) async fn outdated(transfer: &Transfer<'_>) -> anyhow::Result<String> {
+    let catalog = catalog(transfer).await?;
     let line = |Image { name, digest, .. }: &Image| match catalog.get(name) {
         None => Some(format!("missing: image {}\n", name.familiar())),
         Some(current) if *current == digest.to_string() => None,
         Some(current) => Some(format!("image {} is {current}, not {digest}\n", name.familiar())),
     };
-    let mut text: String = session.bundle.contents().images.iter().filter_map(line).collect();
+    let mut text: String = transfer
+        .bundle
+        .contents()
+        .images
+        .iter()
+        .filter_map(line)
+        .collect();
     if text.is_empty() && !catalog.is_empty() {
-        let running = Running::read(session.ctx).await?;
-        for line in running.outdated(&session.cluster, &names(session)).await? {
+        let running = Running::read(transfer.session.ctx).await?;
+        for line in running.outdated(&transfer.cluster, &names(transfer)).await? {
             text += &format!("{line}\n");
         }
     }
@@ -161,16 +171,16 @@ pub(super) async fn outdated(session: &Session<'_>) -> anyhow::Result<String> {
 }
 
 /// A line for each image that these objects need, and that neither the bundle nor an offline cluster has.
-pub(super) async fn absent(session: &Session<'_>, objects: &[Value]) -> anyhow::Result<String> {
+pub(super) async fn absent(transfer: &Transfer<'_>, objects: &[Value]) -> anyhow::Result<String> {
     let (mut named, mut text) = (NamedImages::default(), String::new());
     objects.iter().for_each(|object| named.search(object));
-    let bundled = BTreeSet::from_iter(names(session).iter().map(Reference::key));
+    let bundled = BTreeSet::from_iter(names(transfer).iter().map(Reference::key));
     let needed = named
         .required
         .iter()
         .filter_map(|name| name.parse::<Reference>().ok());
     for name in needed.filter(|name| !bundled.contains(&name.key())) {
-        match session.cluster.resolve(&name).await {
+        match transfer.cluster.resolve(&name).await {
             Ok(resolved) if resolved.offline && resolved.entry.is_none() => {
                 text += &format!(
                     "image {} is in neither the bundle nor the offline cluster: only nodes whose engine has it can run its pods\n",
@@ -185,18 +195,60 @@ pub(super) async fn absent(session: &Session<'_>, objects: &[Value]) -> anyhow::
     Ok(text)
 }
 
+/// Gives the names of an earlier bundle's images their digests of then; what cannot be restored is a warning.
+pub(crate) async fn restore_images(
+    ctx: &Context,
+    images: &BTreeMap<String, String>,
+    source: &str,
+) -> anyhow::Result<()> {
+    if images.is_empty() {
+        return Ok(());
+    }
+    let cluster = Cluster::new(ctx.connection().await?).with_origin(source.to_owned());
+    // A user who may not list images can still apply objects.
+    let Ok(entries) = cluster.list().await else {
+        return Ok(());
+    };
+    let is_current = |name: &String, digest: &String| {
+        entries
+            .iter()
+            .any(|entry| (&entry.reference, &entry.digest) == (name, digest))
+    };
+    let mut restored = Vec::new();
+    for (name, digest) in images.iter().filter(|(name, digest)| !is_current(name, digest)) {
+        let name: Reference = name.parse()?;
+        let naming = async {
+            let plan = Plan::read(&cluster, &name.at(digest.parse()?), &CopyOptions::default()).await?;
+            anyhow::Ok(plan.copy(&cluster, &cluster, &name, &Progress::default()).await?)
+        };
+        match naming.await {
+            Ok(()) => restored.push(name),
+            Err(error) => ctx.warn(format_args!(
+                "the image {} is not that of the {source}: install that again ({error})",
+                name.familiar()
+            )),
+        }
+    }
+    if !restored.is_empty() {
+        // Or the engines would keep the other image under this name.
+        cluster.prefetch(&restored, &[]).await?;
+        crate::running::warn_of_outdated(ctx, &cluster, &restored).await;
+    }
+    Ok(())
+}
+
 /// The names of the bundle's images.
-pub(super) fn names(session: &Session<'_>) -> Vec<Reference> {
-    let images = session.bundle.contents().images.iter();
+pub(super) fn names(transfer: &Transfer<'_>) -> Vec<Reference> {
+    let images = transfer.bundle.contents().images.iter();
     images.map(|image| image.name.clone()).collect()
 }
 
 /// The digests of the cluster's images. A bundle without images needs no permission to list them.
-async fn catalog(session: &Session<'_>) -> anyhow::Result<BTreeMap<Reference, String>> {
-    if session.bundle.contents().images.is_empty() {
+async fn catalog(transfer: &Transfer<'_>) -> anyhow::Result<BTreeMap<Reference, String>> {
+    if transfer.bundle.contents().images.is_empty() {
         return Ok(BTreeMap::new());
     }
-    let entries = session.cluster.list().await?.into_iter();
+    let entries = transfer.cluster.list().await?.into_iter();
     Ok(entries
         .filter_map(|entry| Some((entry.reference.parse().ok()?, entry.digest)))
         .collect())
@@ -204,21 +256,22 @@ async fn catalog(session: &Session<'_>) -> anyhow::Result<BTreeMap<Reference, St
 
 /// Polls until each image is complete, or has failed, on every node that answers.
 async fn prefetch(
-    session: &Session<'_>,
+    transfer: &Transfer<'_>,
     names: &[Reference],
     nodes: &[String],
 ) -> anyhow::Result<Vec<NodeImages>> {
-    let (mut meter, mut failed) = (session.ctx.meter("on the nodes"), BTreeSet::new());
+    let (mut meter, mut failed) = (transfer.session.ctx.meter("on the nodes"), BTreeSet::new());
     loop {
-        let survey = session
-            .retry(async || Ok(session.cluster.prefetch(names, nodes).await?))
+        let survey = transfer
+            .session
+            .retry(async || Ok(transfer.cluster.prefetch(names, nodes).await?))
             .await?;
         let (mut done, mut total, mut is_over) = (0, 0, true);
         for NodeImages { node, images, .. } in &survey {
             for (name, image) in names.iter().zip(images) {
                 let key = (node.clone(), name);
                 if !image.error.is_empty() && failed.insert(key.clone()) {
-                    session.ctx.warn(format_args!(
+                    transfer.session.ctx.warn(format_args!(
                         "node {node} lacks {}: {}",
                         name.familiar(),
                         image.error
@@ -246,19 +299,19 @@ fn holder_may_return(error: Error) -> Error {
 }
 
 /// Fails for a blob that neither the cluster has nor a delta can supply.
-async fn missing_bytes(session: &Session<'_>, image: &Reference, blob: &Descriptor) -> anyhow::Result<u64> {
-    let BlobState::Partial(present) = session.cluster.blob_state(image, blob).await? else {
+async fn missing_bytes(transfer: &Transfer<'_>, image: &Reference, blob: &Descriptor) -> anyhow::Result<u64> {
+    let BlobState::Partial(present) = transfer.cluster.blob_state(image, blob).await? else {
         return Ok(0);
     };
-    for needed in session.bundle.prerequisites(blob) {
-        let base = session
+    for needed in transfer.bundle.prerequisites(blob) {
+        let base = transfer
             .bundle
             .contents()
             .since
             .as_ref()
             .context("the bundle lacks a layer")?;
         ensure!(
-            session.cluster.blob_state(image, needed).await? == BlobState::Complete,
+            transfer.cluster.blob_state(image, needed).await? == BlobState::Complete,
             "the bundle is a delta, and no connected node has the layer {} for {}: first install the bundle {} ({}), or create one without --since",
             needed.digest.short(),
             image.familiar(),

@@ -1,154 +1,185 @@
-//! Installs a bundle: plan, images, manifests, charts. Every step is idempotent, so running it again resumes.
+//! Installs a bundle: its images, and then its manifests and charts as a release of an application.
 
-mod definitions;
-mod delays;
 mod images;
-mod objects;
-mod releases;
 mod room;
-mod session;
-mod values;
 
-use std::time::Duration;
+use skep_bundle::Bundle;
+use skep_client::{Context, documents::Document};
+use skep_exchange::Cluster;
 
-use skep_bundle::{Bundle, MANIFESTS};
-use skep_client::Context;
+pub(crate) use self::images::restore_images;
+use self::{images::Images, room::Room};
+use crate::{
+    app::{Content, Origin, read_patches},
+    chart::{by_release, read_values},
+    release::{InstallOptions, Installation, Request, Session},
+    running::warn_of_outdated,
+};
 
-pub use self::objects::{deferred_documents, documents};
-use self::{images::Images, objects::Objects, releases::Release, room::Room, session::Session};
-use crate::running::warn_of_outdated;
-
-/// How [`install`] works.
+/// What a site says about a bundle.
 #[derive(Clone, Debug, Default)]
-pub struct InstallOptions {
-    /// Only reports the plan.
-    pub dry_run: bool,
-    /// Waits until workloads are ready and jobs complete.
-    pub wait: bool,
-    /// For each workload, and for a lost connection; zero for no limit.
-    pub timeout: Duration,
-    /// Allows a chart's new revision to delete claims, with their data.
-    pub delete_claims: bool,
-    /// Reports only progress and warnings.
-    pub quiet: bool,
-    /// The nodes that get the images at once; empty for all.
-    pub nodes: Vec<String>,
+pub struct Site {
+    /// The name of the application.
+    pub app: Option<String>,
     /// Values files that override those in the bundle, as `[RELEASE:]FILE`. The cluster remembers them for later bundles.
     pub values: Vec<String>,
-    /// Forgets the remembered values of releases that get none.
+    /// Files with patches for the manifests, which are remembered too.
+    pub patches: Vec<String>,
+    /// Forgets the remembered values and patches, where none are given.
     pub reset_values: bool,
 }
 
-/// A plan that has been shown, and for which the disks have room.
-struct Installation {
-    images: Images,
-    objects: Objects,
-    releases: Vec<Release>,
+/// A bundle's way into the cluster's registry.
+struct Transfer<'a> {
+    session: &'a Session<'a>,
+    bundle: &'a Bundle,
+    cluster: Cluster,
 }
 
-/// Reports the plan, awaits `confirmation`, and installs the bundle.
+/// A bundle as a release, with the values that a site gives.
+///
+/// # Errors
+/// If a file cannot be read.
+pub fn request<'a>(bundle: &'a Bundle, site: &Site) -> anyhow::Result<Request<'a>> {
+    let mut content = Content::of_bundle(bundle)?;
+    let names = Vec::from_iter(
+        bundle
+            .contents()
+            .charts
+            .iter()
+            .map(|chart| chart.release.as_str()),
+    );
+    for (name, files) in names.iter().zip(by_release("--values", &site.values, &names)?) {
+        let texts = files
+            .into_iter()
+            .map(|file| Ok(String::from_utf8(read_values(file)?)?));
+        content
+            .values
+            .insert((*name).to_owned(), texts.collect::<anyhow::Result<_>>()?);
+    }
+    content.patches = read_patches(&site.patches)?;
+    let mut origin = Origin::bundle(&bundle.contents().name, &bundle.id().short());
+    origin.app.clone_from(&site.app);
+    Ok(Request {
+        forgets_values: site.reset_values,
+        bundle: Some(bundle),
+        ..Request::new(origin, content)
+    })
+}
+
+/// Reports the plan, awaits `confirmation`, and installs the bundle of a request. `nodes` get the images at once; none means all.
 ///
 /// # Errors
 /// If the plan cannot be carried out or is not confirmed, or a step fails.
 pub async fn install(
     ctx: &Context,
-    bundle: &Bundle,
-    options: &InstallOptions,
+    (bundle, request): (&Bundle, Request<'_>),
+    (options, nodes): (&InstallOptions, &[String]),
     confirmation: impl Future<Output = anyhow::Result<()>>,
 ) -> anyhow::Result<()> {
-    let session = Session::open(ctx, bundle, options).await?;
-    let installation = Installation::plan(&session).await?;
+    let session = &Session { ctx, options };
+    let transfer = &Transfer::open(session, bundle).await?;
+    let images = session.retry(async || Images::plan(transfer).await).await?;
+    let room = session
+        .retry(async || Room::survey(transfer, &images, nodes).await)
+        .await?;
+    let mut installation = Installation::prepare(session, request).await?;
+    session.say(&(images.text() + &installation.plan().await? + &room.text()))?;
+    let absent = session
+        .retry(async || images::absent(transfer, installation.all_objects()).await)
+        .await?;
+    absent.lines().for_each(|line| ctx.warn(line));
+    room.check()?;
+    installation.check_claims().await?;
+    // An image policy can only admit an image once the cluster has its signature.
+    if options.dry_run || images.are_all_present() {
+        installation.check_objects()?;
+    }
     confirmation.await?;
-    installation.execute(&session).await
+    if options.dry_run {
+        return session.say("Nothing was changed (dry run)");
+    }
+    images.upload(transfer).await?;
+    if installation.check_objects().is_err() {
+        installation.plan_objects().await?;
+        installation.check_objects()?;
+    }
+    images.distribute(transfer, nodes).await?;
+    installation.execute().await?;
+    warn_of_outdated(ctx, &transfer.cluster, &images::names(transfer)).await;
+    session.say(&format!("bundle {} is installed", bundle.contents().name))
 }
 
-/// Uploads a bundle's images; nodes fetch them when pods need them.
+/// Uploads a bundle's images. Nodes fetch them at once if `distribute`, and else when pods need them.
 ///
 /// # Errors
 /// If the cluster lacks a delta's base, or refuses an image.
-pub async fn upload_images(ctx: &Context, bundle: &Bundle) -> anyhow::Result<()> {
+pub async fn upload_images(ctx: &Context, bundle: &Bundle, distribute: bool) -> anyhow::Result<()> {
     let options = InstallOptions {
-        timeout: Duration::from_mins(10),
+        timeout: std::time::Duration::from_mins(10),
         quiet: true,
         ..InstallOptions::default()
     };
-    let session = Session::open(ctx, bundle, &options).await?;
-    Images::plan(&session).await?.upload(&session).await
+    let session = Session {
+        ctx,
+        options: &options,
+    };
+    let transfer = Transfer::open(&session, bundle).await?;
+    let images = Images::plan(&transfer).await?;
+    images.upload(&transfer).await?;
+    if distribute {
+        images.distribute(&transfer, &[]).await?;
+    }
+    Ok(())
 }
 
-/// A line for each image and chart that an installation would change.
+/// Brings the images of the last bundle to the nodes; first those of the bundles that it is a delta of, as far as the cluster lacks them.
+///
+/// # Errors
+/// As [`upload_images`].
+pub async fn upload_chain(ctx: &Context, chain: &[Bundle]) -> anyhow::Result<()> {
+    let Some((last, bases)) = chain.split_last() else {
+        return Ok(());
+    };
+    match upload_images(ctx, last, true).await {
+        Err(_) if !bases.is_empty() => {
+            Box::pin(upload_chain(ctx, bases)).await?;
+            upload_images(ctx, last, true).await
+        }
+        uploaded => uploaded,
+    }
+}
+
+/// A line for each image, chart and dropped object that an installation would change, and the manifests that can be compared. Those
+/// of the charts' kinds are among them once images and charts are up to date.
 ///
 /// # Errors
 /// If the cluster's images or releases cannot be read.
-pub async fn outdated_parts(ctx: &Context, bundle: &Bundle) -> anyhow::Result<String> {
+pub(crate) async fn compare(
+    ctx: &Context,
+    bundle: &Bundle,
+    site: &Site,
+) -> anyhow::Result<(Vec<Document>, String)> {
     let options = InstallOptions::default();
-    let session = Session::open(ctx, bundle, &options).await?;
-    let mut text = images::outdated(&session).await?;
-    for release in Release::all(&session).await? {
-        text.extend(release.changes(&session).await?);
-    }
-    Ok(text)
+    let session = Session {
+        ctx,
+        options: &options,
+    };
+    let transfer = Transfer::open(&session, bundle).await?;
+    let installation = Installation::prepare(&session, request(bundle, site)?).await?;
+    let text = images::outdated(&transfer).await? + &installation.outdated_charts().await?;
+    let (documents, dropped) = installation.manifests(text.is_empty()).await?;
+    Ok((documents, text + &dropped))
 }
 
-impl Installation {
-    async fn plan(session: &Session<'_>) -> anyhow::Result<Self> {
-        let images = session.retry(async || Images::plan(session).await).await?;
-        let room = session
-            .retry(async || Room::survey(session, &images, &session.options.nodes).await)
-            .await?;
-        let objects = session.retry(async || Objects::plan(session).await).await?;
-        let releases = Release::all(session).await?;
-        let mut text = images.text() + &objects.text();
-        let mut all: Vec<serde_json::Value> = session.bundle.json(MANIFESTS)?;
-        for release in &releases {
-            all.extend(session.retry(async || release.objects(session).await).await?);
-            let changes = session.retry(async || release.changes(session).await).await?;
-            text += "\n";
-            text += &changes.unwrap_or_else(|| format!("= {} is unchanged\n", release.title()));
-        }
-        session.say(&(text + &room.text()))?;
-        let absent = session
-            .retry(async || images::absent(session, &all).await)
-            .await?;
-        absent
-            .lines()
-            .for_each(|line| session.ctx.warn(format_args!("{line}")));
-        room.check()?;
-        for release in &releases {
-            session
-                .retry(async || release.check_claims(session).await)
-                .await?;
-        }
-        // An image policy can only admit an image once the cluster has its signature.
-        if session.options.dry_run || images.are_all_present() {
-            objects.check()?;
-        }
+impl<'a> Transfer<'a> {
+    /// The first connection is not retried: its failure more likely means a wrong address.
+    async fn open(session: &'a Session<'a>, bundle: &'a Bundle) -> anyhow::Result<Self> {
+        let cluster = Cluster::new(session.ctx.connection().await?);
         Ok(Self {
-            images,
-            objects,
-            releases,
+            session,
+            bundle,
+            cluster: cluster.with_origin(format!("bundle {}", bundle.contents().name)),
         })
-    }
-
-    async fn execute(mut self, session: &Session<'_>) -> anyhow::Result<()> {
-        if session.options.dry_run {
-            return session.say("Nothing was changed (dry run)");
-        }
-        self.images.upload(session).await?;
-        if self.objects.check().is_err() {
-            self.objects = session.retry(async || Objects::plan(session).await).await?;
-            self.objects.check()?;
-        }
-        self.images.distribute(session, &session.options.nodes).await?;
-        self.objects.apply(session).await?;
-        for (index, release) in self.releases.iter().enumerate() {
-            session.retry(async || release.deploy(session).await).await?;
-            self.objects.apply_deferred(session, index).await?;
-        }
-        if session.options.wait {
-            self.objects.wait(session).await?;
-        }
-        warn_of_outdated(session.ctx, &session.cluster, &images::names(session)).await;
-        session.say(&format!("bundle {} is installed", session.bundle.contents().name))
     }
 }

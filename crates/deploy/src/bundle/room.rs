@@ -5,7 +5,7 @@ use skep_client::format::{section, size};
 use skep_proto::{ImageProgress, NodeImages};
 use skep_registry::Plan;
 
-use super::{images::Images, session::Session};
+use super::{Transfer, images::Images};
 
 /// A node keeps the compressed layers, and its engine unpacks them to about three times their size.
 const UNPACKED_FACTOR: u64 = 4;
@@ -23,11 +23,11 @@ struct Disk {
 impl Room {
     /// No names mean all nodes.
     pub(super) async fn survey(
-        session: &Session<'_>,
+        transfer: &Transfer<'_>,
         images: &Images,
         nodes: &[String],
     ) -> anyhow::Result<Self> {
-        if session.bundle.contents().images.is_empty() {
+        if transfer.bundle.contents().images.is_empty() {
             return Ok(Self(Vec::new()));
         }
         let present = images.present();
@@ -45,7 +45,7 @@ impl Room {
             node: node.node,
         };
         Ok(Self(
-            session
+            transfer
                 .cluster
                 .survey(&names, nodes)
                 .await?

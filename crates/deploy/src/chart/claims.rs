@@ -7,7 +7,7 @@ use skep_client::{Context, ResourceId, reads};
 
 use super::helm::{Helm, capture};
 
-/// The objects of a release whose deletion erases the data of volumes.
+/// The objects of a release whose deletion erases data: that of volumes, or the objects of a definition.
 pub struct DataHolders {
     release: String,
     namespace: String,
@@ -113,6 +113,14 @@ impl DataHolders {
     pub fn loss(&self, next: &[Value]) -> Option<String> {
         let kept: Vec<ResourceId> = next.iter().filter_map(|document| self.id(document)).collect();
         let dropped = self.objects.iter().filter(|id| !kept.contains(id));
+        let are_definitions = dropped
+            .clone()
+            .all(|id| id.kind == Kind::CustomResourceDefinition);
+        let data = if are_definitions {
+            "all objects of its kind"
+        } else {
+            "the data of volumes"
+        };
         let dropped: Vec<String> = dropped.map(ToString::to_string).collect();
         let verb = match self.operation {
             Operation::Upgrade | Operation::Rollback => "would delete",
@@ -120,7 +128,7 @@ impl DataHolders {
         };
         (!dropped.is_empty()).then(|| {
             format!(
-                "release {} in {} {verb} {}, and with it the data of volumes",
+                "release {} in {} {verb} {}, and with it {data}",
                 self.release,
                 self.namespace,
                 dropped.join(", ")
@@ -150,13 +158,13 @@ impl DataHolders {
     }
 }
 
-fn is_kept(object: &Value) -> bool {
+pub(crate) fn is_kept(object: &Value) -> bool {
     object["metadata"]["annotations"]["helm.sh/resource-policy"] == "keep"
 }
 
-fn holds_data(document: &Value) -> bool {
+pub(crate) fn holds_data(document: &Value) -> bool {
     match document["kind"].as_str().and_then(Kind::from_name) {
-        Some(Kind::PersistentVolumeClaim | Kind::Namespace) => true,
+        Some(Kind::PersistentVolumeClaim | Kind::Namespace | Kind::CustomResourceDefinition) => true,
         Some(Kind::StatefulSet) => {
             document["spec"]["persistentVolumeClaimRetentionPolicy"]["whenDeleted"] == "Delete"
         }

@@ -17,6 +17,9 @@ use tokio::{net::TcpStream, process::Command, time::timeout};
 const KEPT: &str = "bundled-helm";
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
 
+/// Helm has no way to wait without limit.
+pub(crate) const UNLIMITED: Duration = Duration::from_hours(365 * 24);
+
 /// The path of a Helm program, version 3.13 or later.
 pub struct Helm(pub PathBuf);
 
@@ -126,6 +129,14 @@ pub async fn capture(command: &mut Command) -> anyhow::Result<String> {
         .await
         .context("cannot run Helm")?;
     let errors = String::from_utf8_lossy(&output.stderr);
+    // After a crash, as for want of memory, Go prints the stack of every goroutine.
+    let errors = errors
+        .split("\nruntime stack:")
+        .next()
+        .unwrap_or_default()
+        .split("\ngoroutine ")
+        .next()
+        .unwrap_or_default();
     ensure!(
         output.status.success(),
         HelmError(errors.trim().trim_start_matches("Error: ").to_owned())

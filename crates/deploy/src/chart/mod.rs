@@ -2,6 +2,8 @@
 
 pub mod claims;
 pub mod helm;
+pub mod packaged;
+pub(crate) mod revision;
 pub mod unpacked;
 
 use std::{fs::Permissions, os::unix::fs::PermissionsExt};

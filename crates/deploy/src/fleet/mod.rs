@@ -3,12 +3,13 @@
 mod release;
 mod waves;
 
-use std::{collections::BTreeMap, time::Duration};
+use std::collections::BTreeMap;
 
 use futures::{StreamExt, stream};
 use skep_client::{Context, errors};
 
 pub use self::{release::Release, waves::WaveSize};
+use crate::release::InstallOptions;
 
 /// A cluster of the fleet.
 pub struct Member {
@@ -29,10 +30,8 @@ pub struct Options {
     pub max_failures: usize,
     /// The most clusters that are worked on at once.
     pub parallel: usize,
-    /// How long each cluster has to get its workloads ready.
-    pub timeout: Duration,
-    /// Allows a chart's new revision to delete claims, with their data.
-    pub delete_claims: bool,
+    /// For each cluster; the timeout is its time to get its workloads ready.
+    pub install: InstallOptions,
     /// Only names the waves.
     pub dry_run: bool,
 }
@@ -76,7 +75,7 @@ pub async fn roll_out(
 }
 
 async fn deploy(release: &Release, member: &Member, options: &Options, say: &impl Fn(&str)) -> bool {
-    let result = Box::pin(release.deploy(&member.ctx, options.timeout, options.delete_claims)).await;
+    let result = Box::pin(release.deploy(&member.ctx, &options.install)).await;
     say(&match &result {
         Ok(changes) => format!("  {}: ready, {changes}", member.name),
         Err(error) => format!("  {}: failed: {}", member.name, one_line(error)),

@@ -1,7 +1,5 @@
 //! [`Release`]: manifests or a bundle, read once for all clusters.
 
-use std::time::Duration;
-
 use anyhow::{anyhow, ensure};
 use serde_json::Value;
 use skep_api::{duration, rollout::KINDS};
@@ -15,72 +13,185 @@ use skep_proto::WriteResult;
 use tokio::time::{Instant, timeout_at};
 
 use crate::{
+    app::{self, Content, Origin, Record, entry},
     apply::apply_strictly,
-    bundle::{self, InstallOptions},
+    bundle::{self, Site},
+    release::{InstallOptions, is_transient},
     rollout,
 };
 
+/// For recording the end of a release, after the time for its workloads.
+const RECORD_TIMEOUT: std::time::Duration = std::time::Duration::from_secs(10);
+
 /// What a fleet is brought to.
 pub enum Release {
-    /// The origin and the documents of each file.
-    Manifests(Vec<(String, Vec<Value>)>),
-    /// A verified bundle.
-    Bundle(Box<Bundle>),
+    /// The name and the documents of each file.
+    Manifests(Origin, Vec<(String, Vec<Value>)>),
+    /// A verified bundle, and the name of its application.
+    Bundle(Box<Bundle>, Option<String>),
+}
+
+/// Plain manifests for one cluster, with its patches.
+struct Manifests<'a> {
+    record: Record<'a>,
+    content: Content,
+    documents: Vec<Document>,
 }
 
 impl Release {
-    /// The documents for one cluster, with its kinds and its context's namespace.
-    pub async fn documents(&self, ctx: &Context) -> anyhow::Result<Vec<Document>> {
+    /// The documents for one cluster, with its kinds, patches and namespace; and a line for each other change of an installation.
+    pub async fn compare(&self, ctx: &Context) -> anyhow::Result<(Vec<Document>, String)> {
         match self {
-            Self::Bundle(bundle) => bundle::documents(ctx, bundle).await,
-            Self::Manifests(files) => {
-                let (documents, errors) = documents::resolve(ctx, files.clone()).await;
-                errors.iter().for_each(|error| ctx.note(errors::describe(error)));
-                ensure!(errors.is_empty(), "not all manifests fit this cluster");
-                Ok(documents)
+            Self::Bundle(bundle, app) => bundle::compare(ctx, bundle, &site(app.as_ref())).await,
+            Self::Manifests(origin, files) => {
+                let Manifests {
+                    record, documents, ..
+                } = Manifests::open(ctx, origin, files, false).await?;
+                let wanted = Vec::from_iter(documents.iter().map(|document| entry(&document.id)));
+                let dropped = app::prune_text(&record, (&wanted, &[]), app::Pruning::default()).await?;
+                Ok((documents, app::deletions(&dropped)))
             }
         }
     }
 
     /// Brings one cluster to the release, and waits for its workloads; returns what has changed, for people.
-    pub(super) async fn deploy(
-        &self,
-        ctx: &Context,
-        timeout: Duration,
-        delete_claims: bool,
-    ) -> anyhow::Result<String> {
-        if let Self::Bundle(bundle) = self {
-            let options = InstallOptions {
-                wait: true,
-                timeout,
-                delete_claims,
-                quiet: true,
-                ..InstallOptions::default()
-            };
-            return bundle::install(ctx, bundle, &options, async { Ok(()) })
-                .await
-                .map(|()| "installed".to_owned());
-        }
-        let (deadline, limit) = (Instant::now() + timeout, duration::human(timeout));
-        let silent = |_| anyhow!("no answer within {limit}");
-        let documents = timeout_at(deadline, self.documents(ctx))
+    pub(super) async fn deploy(&self, ctx: &Context, options: &InstallOptions) -> anyhow::Result<String> {
+        let (origin, files) = match self {
+            Self::Manifests(origin, files) => (origin, files),
+            Self::Bundle(bundle, app) => {
+                let request = bundle::request(bundle, &site(app.as_ref()))?;
+                let installed =
+                    bundle::install(ctx, (bundle, request), (options, &[]), async { Ok(()) }).await;
+                return installed.map(|()| "installed".to_owned());
+            }
+        };
+        let deadline = Instant::now() + options.timeout;
+        let opening = Manifests::open(ctx, origin, files, options.roll_back);
+        let mut manifests = timeout_at(deadline, opening)
             .await
-            .map_err(silent)??;
-        let mut changed = 0;
-        for document in &documents {
-            let written = timeout_at(deadline, apply_strictly(ctx, document, false))
-                .await
-                .map_err(silent)??;
-            changed += usize::from(written.result != WriteResult::Unchanged);
+            .map_err(|_| silent(options))??;
+        let outcome = manifests.apply(ctx, options, deadline).await;
+        if !outcome.as_ref().is_err_and(is_transient) {
+            let ending = manifests.record.end(outcome.as_ref().err());
+            // A cluster that is silent keeps the release pending.
+            if let Ok(ended) = tokio::time::timeout(RECORD_TIMEOUT, ending).await {
+                ended?;
+            }
         }
+        match outcome {
+            Err(failure) if options.roll_back && !is_transient(&failure) => {
+                Err(app::recover(&manifests.record, failure, options).await)
+            }
+            outcome => outcome,
+        }
+    }
+}
+
+impl<'a> Manifests<'a> {
+    async fn open(
+        ctx: &'a Context,
+        origin: &Origin,
+        files: &[(String, Vec<Value>)],
+        is_required: bool,
+    ) -> anyhow::Result<Self> {
+        let mut content =
+            Content::of_manifests(files.iter().flat_map(|(_, objects)| objects.clone()).collect());
+        let record = Record::find(
+            ctx,
+            ctx.namespace(),
+            origin,
+            (&content.manifests, &[]),
+            is_required,
+        )
+        .await?;
+        let mut files = files.to_vec();
+        if let Some(earlier) = record.site_values().await? {
+            content.patches = earlier.patches;
+            files = vec![(
+                "the manifests with the site's patches".to_owned(),
+                content.patched(ctx, false)?,
+            )];
+        }
+        let (documents, errors) = documents::resolve(ctx, files).await;
+        errors.iter().for_each(|error| ctx.note(errors::describe(error)));
+        ensure!(errors.is_empty(), "not all manifests fit this cluster");
+        Ok(Self {
+            record,
+            content,
+            documents,
+        })
+    }
+
+    async fn apply(
+        &mut self,
+        ctx: &Context,
+        options: &InstallOptions,
+        deadline: Instant,
+    ) -> anyhow::Result<String> {
+        let Self {
+            record,
+            content,
+            documents,
+        } = self;
+        let wanted = Vec::from_iter(documents.iter().map(|document| entry(&document.id)));
+        let (namespaces, others) = documents
+            .split_at(documents.partition_point(|document| document.id.kind <= skep_api::Kind::Namespace));
+        let applying = async {
+            // The record may belong into one of them.
+            let mut changed = apply_all(ctx, namespaces).await?;
+            record.begin(content, &content.manifests, &[]).await?;
+            record.claim(&wanted).await?;
+            changed += apply_all(ctx, others).await?;
+            let deleted = std::cell::Cell::new(0);
+            let count = |line: &str| {
+                deleted.set(deleted.get() + usize::from(line.ends_with(" deleted")));
+                Ok(())
+            };
+            app::prune(record, (&wanted, &[]), options.pruning, count).await?;
+            anyhow::Ok((changed, deleted.get()))
+        };
+        let (changed, deleted) = timeout_at(deadline, applying)
+            .await
+            .map_err(|_| silent(options))??;
         for Document { id, .. } in documents
             .iter()
             .filter(|document| KINDS.contains(&document.id.kind))
         {
-            let complete = timeout_at(deadline, rollout::until_complete(ctx, id)).await;
+            let (complete, limit) = (
+                timeout_at(deadline, rollout::until_complete(ctx, id)).await,
+                duration::human(options.timeout),
+            );
             complete
                 .map_err(|_| anyhow!("{id} in namespace {} is not ready after {limit}", id.namespace))??;
         }
-        Ok(format!("{changed} of {} objects changed", documents.len()))
+        let pruned = if deleted > 0 {
+            format!(", {deleted} deleted")
+        } else {
+            String::new()
+        };
+        Ok(format!(
+            "{changed} of {} objects changed{pruned}",
+            documents.len()
+        ))
+    }
+}
+
+/// Returns how many have changed.
+async fn apply_all(ctx: &Context, documents: &[Document]) -> anyhow::Result<usize> {
+    let mut changed = 0;
+    for document in documents {
+        changed += usize::from(apply_strictly(ctx, document, false).await?.result != WriteResult::Unchanged);
+    }
+    Ok(changed)
+}
+
+fn silent(options: &InstallOptions) -> anyhow::Error {
+    anyhow!("no answer within {}", duration::human(options.timeout))
+}
+
+fn site(app: Option<&String>) -> Site {
+    Site {
+        app: app.cloned(),
+        ..Site::default()
     }
 }

@@ -1,46 +1,45 @@
-//! Installs and upgrades a bundle's charts with Helm, also after an attempt that was cut off.
+//! Installs and upgrades a release's charts with Helm, also after an attempt that was cut off.
 
-use std::{collections::BTreeMap, time::Duration};
+use std::collections::BTreeMap;
 
 use anyhow::{Context as _, bail};
 use serde_json::{Value, json};
-use skep_api::yaml;
+use skep_api::{ApplicationObject, yaml};
 use skep_bundle::{Bundle, Chart};
 use skep_client::{
-    ResourceId,
+    documents::Document,
     format::object_name,
     live,
-    writes::{delete_if_present, request_id},
+    writes::{delete_if_present, deletion},
 };
-use skep_proto::DeleteRequest;
 use skep_registry::NamedImages;
 use tokio::process::Command;
 
 use super::{
     definitions::{Definitions, is_older},
     delays,
+    helm_record::{LABEL, Record},
     session::{Session, is_transient, lacks_namespace},
     values::SiteValues,
 };
-use crate::chart::{
-    by_release,
-    claims::{DataHolders, Operation},
-    helm::{Helm, capture},
-    read_values, records,
-    unpacked::Unpacked,
+use crate::{
+    app::{self, Content},
+    chart::{
+        claims::{DataHolders, Operation},
+        helm::{Helm, UNLIMITED, capture},
+        records,
+        revision::{self, Revision},
+        unpacked::Unpacked,
+    },
 };
-
-/// On Helm's record of a revision: `FINGERPRINT-REVISION`. Helm copies labels to later revisions, which the number tells apart.
-const LABEL: &str = "skep.io/bundle";
 
 /// A flag of Helm 3.16 and later.
 const SKIP_SCHEMA: &str = "--skip-schema-validation";
 
-/// Helm has no way to wait without limit.
-const UNLIMITED: Duration = Duration::from_hours(365 * 24);
-
-pub(super) struct Release {
+pub(super) struct ChartRelease {
     chart: Chart,
+    /// Its objects as they were rendered without a cluster.
+    pub rendered: Vec<Value>,
     namespace: String,
     unpacked: Unpacked,
     helm: Helm,
@@ -50,59 +49,27 @@ pub(super) struct Release {
     are_remembered: bool,
 }
 
-/// A revision, from the labels of the Secret in which Helm records it.
-struct Record {
-    id: ResourceId,
-    revision: u64,
-    status: String,
-    /// That of the chart and values, if an installation of a bundle made this revision.
-    fingerprint: Option<String>,
-    /// True if such an installation made this revision, or the one that it rolls back to.
-    is_labelled: bool,
-}
-
-impl Release {
-    /// Each has the site's values: those of `--values`, or else the remembered ones.
-    pub(super) async fn all(session: &Session<'_>) -> anyhow::Result<Vec<Self>> {
-        let charts = &session.bundle.contents().charts;
-        let names: Vec<&str> = charts.iter().map(|chart| chart.release.as_str()).collect();
-        let mut releases = Vec::new();
-        for (chart, files) in charts
-            .iter()
-            .zip(by_release("--values", &session.options.values, &names)?)
-        {
-            let given = files
-                .into_iter()
-                .map(|file| Ok(String::from_utf8(read_values(file)?)?));
-            let given = given.collect::<anyhow::Result<Vec<_>>>()?;
-            releases.push(
-                session
-                    .retry(async || Self::new(session, chart, given.clone()).await)
-                    .await?,
-            );
-        }
-        Ok(releases)
-    }
-
-    async fn new(
-        &Session {
-            ctx, bundle, options, ..
-        }: &Session<'_>,
-        chart: &Chart,
-        mut values: Vec<String>,
+impl ChartRelease {
+    /// With the site's values: those of the content, or else the remembered ones.
+    pub(super) async fn new(
+        &Session { ctx, .. }: &Session<'_>,
+        (content, chart): (&Content, &Chart),
+        bundle: Option<&Bundle>,
+        forgets_values: bool,
     ) -> anyhow::Result<Self> {
+        let mut values = content.values.get(&chart.release).cloned().unwrap_or_default();
         let (namespace, helm) = (
             chart.namespace.as_deref().unwrap_or(ctx.namespace()),
-            Helm::find(ctx, Some(bundle))?,
+            Helm::find(ctx, bundle)?,
         );
         // The values of an uninstalled release count no more.
         let are_remembered = values.is_empty()
-            && !options.reset_values
+            && !forgets_values
             && !records(ctx, namespace, &chart.release).await?.is_empty();
         if are_remembered {
             values = SiteValues::of(namespace, &chart.release).read(ctx).await?;
         }
-        let mut unpacked = Unpacked::from_bundle(bundle, chart)?;
+        let mut unpacked = Unpacked::new(chart, |name| content.file(name))?;
         for text in &values {
             unpacked.add_values(text.as_bytes())?;
         }
@@ -116,12 +83,42 @@ impl Release {
         }
         Ok(Self {
             chart: chart.clone(),
+            rendered: content.rendered(chart)?,
             namespace: namespace.to_owned(),
             are_remembered: are_remembered && !values.is_empty(),
             unpacked,
             helm,
             values,
         })
+    }
+
+    /// As `NAMESPACE/RELEASE`.
+    pub(super) fn name(&self) -> String {
+        format!("{}/{}", self.namespace, self.chart.release)
+    }
+
+    /// The release's name with the site's values, if there are any.
+    pub(super) fn site_values(&self) -> Option<(String, Vec<String>)> {
+        (!self.values.is_empty()).then(|| (self.chart.release.clone(), self.values.clone()))
+    }
+
+    /// The objects that Helm has applied, if it runs this chart with these values; else those that it would apply.
+    pub(super) async fn documents(&self, session: &Session<'_>) -> anyhow::Result<Vec<Document>> {
+        let objects = match self.last_record(session).await? {
+            Some(record) if self.is_deployed(&record) => self.applied(session).await?,
+            record => self.preview(session, record.is_some()).await?,
+        };
+        revision::documents(session.ctx, &self.namespace, objects).await
+    }
+
+    /// The objects of the last revision, for the application's list.
+    pub(super) async fn entries(&self, session: &Session<'_>) -> anyhow::Result<Vec<ApplicationObject>> {
+        app::entries(session.ctx, &self.name(), self.applied(session).await?).await
+    }
+
+    async fn applied(&self, session: &Session<'_>) -> anyhow::Result<Vec<Value>> {
+        let last = Revision::last(session.ctx, &self.namespace, &self.chart.release).await?;
+        Ok(last.map(|last| last.objects).unwrap_or_default())
     }
 
     pub(super) fn title(&self) -> String {
@@ -136,7 +133,7 @@ impl Release {
     /// The release's objects with the site's values.
     pub(super) async fn objects(&self, session: &Session<'_>) -> anyhow::Result<Vec<Value>> {
         if self.values.is_empty() {
-            return rendered(session.bundle, &self.chart);
+            return Ok(self.rendered.clone());
         }
         self.preview(session, self.last_record(session).await?.is_some())
             .await
@@ -144,7 +141,7 @@ impl Release {
 
     /// The release's part of the plan; `None` if the cluster runs this chart with these values.
     pub(super) async fn changes(&self, session: &Session<'_>) -> anyhow::Result<Option<String>> {
-        let (Chart { release, chart, .. }, title) = (&self.chart, self.title());
+        let (chart, title) = (&self.chart.chart, self.title());
         let record = self.last_record(session).await?;
         if record.as_ref().is_some_and(|record| self.is_deployed(record)) {
             return Ok(None);
@@ -153,8 +150,7 @@ impl Release {
             let objects = differences(&[], &self.preview(session, false).await?);
             return Ok(Some(format!("+ {title} is installed from {chart}\n{objects}")));
         }
-        let before = capture(self.helm(session).await?.args(["get", "manifest", release])).await?;
-        let objects = differences(&yaml::manifests(&before)?, &self.preview(session, true).await?);
+        let objects = differences(&self.applied(session).await?, &self.preview(session, true).await?);
         let definitions = self.definitions(session).await?.apply(session, true).await?;
         Ok(Some(format!(
             "~ {title} is upgraded to {chart}\n{definitions}{objects}"
@@ -164,7 +160,7 @@ impl Release {
     /// Refuses an upgrade that would delete a claim, unless the user has asked for that.
     pub(super) async fn check_claims(&self, session: &Session<'_>) -> anyhow::Result<()> {
         let record = self.last_record(session).await?;
-        if session.options.delete_claims || record.is_none_or(|record| self.is_deployed(&record)) {
+        if session.options.pruning.delete_claims || record.is_none_or(|record| self.is_deployed(&record)) {
             return Ok(());
         }
         let (ctx, release) = (session.ctx, &self.chart.release);
@@ -237,7 +233,7 @@ impl Release {
             return Ok(());
         };
         let ctx = session.ctx;
-        if !session.options.delete_claims {
+        if !session.options.pruning.delete_claims {
             let holders =
                 DataHolders::of(ctx, &self.helm, &self.namespace, name, Operation::Rollback).await?;
             holders
@@ -301,18 +297,13 @@ impl Release {
     }
 
     async fn delete(&self, session: &Session<'_>, record: &Record) -> anyhow::Result<()> {
-        let request = DeleteRequest {
-            r#ref: Some(record.id.to_ref()),
-            request_id: request_id(),
-            ..DeleteRequest::default()
-        };
-        delete_if_present(session.ctx, request).await
+        delete_if_present(session.ctx, deletion(&record.id)).await
     }
 
     /// The definitions that an upgrade applies; none if a revision of the release has had a newer chart.
     async fn definitions(&self, session: &Session<'_>) -> anyhow::Result<Definitions> {
-        let rendered = rendered(session.bundle, &self.chart)?;
-        if rendered
+        if self
+            .rendered
             .iter()
             .all(|object| object["kind"] != "CustomResourceDefinition")
         {
@@ -344,7 +335,7 @@ impl Release {
         if earlier.any(|earlier| is_older(version, earlier)) {
             return Ok(Definitions::default());
         }
-        Definitions::of(session, &mut show("crds"), rendered).await
+        Definitions::of(session, &mut show("crds"), &self.rendered).await
     }
 
     /// The objects as Helm renders them for this cluster; else as the bundle has them, since a chart may depend on
@@ -357,7 +348,7 @@ impl Release {
         match capture(command.args(is_upgrade.then_some("--is-upgrade"))).await {
             Ok(text) => Ok(yaml::manifests(&text)?),
             Err(error) if is_transient(&error) => Err(error),
-            Err(_) => rendered(session.bundle, &self.chart),
+            Err(_) => Ok(self.rendered.clone()),
         }
     }
 
@@ -377,7 +368,7 @@ impl Release {
         Ok(self.records(session).await?.pop())
     }
 
-    fn fingerprint(&self) -> String {
+    pub(super) fn fingerprint(&self) -> String {
         self.unpacked.fingerprints()[0].short()
     }
 
@@ -398,28 +389,6 @@ impl Release {
         let is_first = record.revision == 1 && record.fingerprint.is_some();
         is_pending && self.has_made(record) || is_first && (is_pending || record.status == "failed")
     }
-}
-
-impl Record {
-    fn of(secret: &Value) -> Option<Self> {
-        let label = |name: &str| secret["metadata"]["labels"][name].as_str();
-        let revision = label("version")?.parse::<u32>().ok()?.into();
-        let fingerprint = label(LABEL).and_then(|value| value.strip_suffix(&format!("-{revision}")));
-        Some(Self {
-            id: ResourceId::of_document(secret)?,
-            revision,
-            status: label("status")?.to_owned(),
-            fingerprint: fingerprint.map(str::to_owned),
-            is_labelled: label(LABEL).is_some(),
-        })
-    }
-}
-
-/// A chart's objects as they were rendered when the bundle was created.
-pub(super) fn rendered(bundle: &Bundle, chart: &Chart) -> anyhow::Result<Vec<Value>> {
-    Ok(yaml::manifests(&String::from_utf8(
-        bundle.file(&chart.rendered_file())?,
-    )?)?)
 }
 
 /// A line for each object that is created, changed or deleted. Hooks are not part of a release.

@@ -21,10 +21,10 @@ impl Definitions {
     pub(super) async fn of(
         session: &Session<'_>,
         show: &mut Command,
-        rendered: Vec<Value>,
+        rendered: &[Value],
     ) -> anyhow::Result<Self> {
-        let is_definition = |object: &Value| object["kind"] == "CustomResourceDefinition";
-        let mut wanted = Vec::from_iter(rendered.into_iter().filter(is_definition));
+        let is_definition = |object: &&Value| object["kind"] == "CustomResourceDefinition";
+        let mut wanted = Vec::from_iter(rendered.iter().filter(is_definition).cloned());
         if !wanted.is_empty() {
             let listed = capture(show).await?;
             // Helm 3 writes the files one after the other, without a separator.

@@ -1,83 +1,133 @@
-//! Plans and applies a bundle's plain manifests, and waits for their workloads.
+//! Plans and applies a release's plain manifests, and waits for their workloads.
 
 use std::collections::BTreeSet;
 
 use anyhow::{Context as _, bail, ensure};
 use serde_json::{Value, json};
-use skep_api::{Kind, convert::struct_from_value};
-use skep_bundle::{Bundle, MANIFESTS};
+use skep_api::{ApplicationObject, Kind, convert::struct_from_value};
 use skep_client::{
     Context, ResourceId,
     documents::{self, Document},
     errors,
     format::object_name,
-    live,
+    live, reads,
     writes::write_options,
 };
 use skep_proto::{PlanRequest, PlanResponse, Validation};
 
 use super::{
+    charts::ChartRelease,
     delays,
-    releases::rendered,
     session::{Session, is_transient, lacks_namespace},
 };
 use crate::{
+    app::entry,
     apply::{apply_strictly, with_word},
     plan, recreate, rollout,
 };
 
 pub(super) struct Objects {
+    /// The manifests that are applied before the charts.
+    immediate: Vec<Value>,
+    /// Objects of kinds that the release's charts define: each is applied after the chart with this index.
+    deferred: Deferred,
+    /// See [`super::Request::is_stored`].
+    keeps_data: bool,
+    /// The immediate manifests that are applied, after the namespaces that they need and do not declare.
     documents: Vec<Document>,
-    /// Objects of kinds that the bundle's charts define: each is applied after the chart with this index.
-    deferred: Vec<(usize, Value)>,
+    /// The immediate manifests, applied or not.
+    declared: Vec<ResourceId>,
     /// Jobs cannot be changed, so a changed or failed one is deleted and runs again. They are not in `plan`.
     replaced: Vec<ResourceId>,
     plan: PlanResponse,
 }
 
-/// A bundle's plain manifests, except for objects of kinds that its charts define.
-///
-/// # Errors
-/// If the cluster lacks a kind, or a namespace contradicts `--namespace`.
-pub async fn documents(ctx: &Context, bundle: &Bundle) -> anyhow::Result<Vec<Document>> {
-    typed(ctx, partition(bundle)?.0).await
-}
-
-/// The manifests of kinds that the bundle's charts define.
-///
-/// # Errors
-/// If the charts are not installed.
-pub async fn deferred_documents(ctx: &Context, bundle: &Bundle) -> anyhow::Result<Vec<Document>> {
-    let deferred = partition(bundle)?.1.into_iter();
-    typed(ctx, deferred.map(|(_, object)| object).collect()).await
-}
-
 impl Objects {
-    pub(super) async fn plan(&Session { ctx, bundle, .. }: &Session<'_>) -> anyhow::Result<Self> {
-        let (immediate, deferred) = partition(bundle)?;
-        let documents = with_namespaces(ctx, typed(ctx, immediate).await?).await?;
-        let (mut replaced, mut objects) = (Vec::new(), Vec::new());
-        for document in &documents {
-            if needs_replacement(ctx, document).await? {
+    pub(super) fn new(manifests: Vec<Value>, charts: &[ChartRelease], keeps_data: bool) -> Self {
+        let (immediate, deferred) = partition(manifests, charts);
+        Self {
+            immediate,
+            deferred,
+            keeps_data,
+            documents: Vec::new(),
+            declared: Vec::new(),
+            replaced: Vec::new(),
+            plan: PlanResponse::default(),
+        }
+    }
+
+    pub(super) async fn plan(&mut self, &Session { ctx, .. }: &Session<'_>) -> anyhow::Result<()> {
+        let (mut documents, mut replaced, mut objects) = (Vec::new(), Vec::new(), Vec::new());
+        let declared = typed(ctx, self.immediate.clone()).await?;
+        self.declared = declared.iter().map(|document| document.id.clone()).collect();
+        for document in with_namespaces(ctx, declared).await? {
+            let holds_data = matches!(
+                document.id.kind,
+                Kind::PersistentVolumeClaim | Kind::CustomResourceDefinition
+            );
+            if self.keeps_data && holds_data && reads::find(ctx, &document.id).await?.is_some() {
+                continue;
+            }
+            if needs_replacement(ctx, &document).await? {
                 replaced.push(document.id.clone());
             } else {
                 objects.extend(struct_from_value(document.value.clone()));
             }
+            documents.push(document);
         }
-        let mut plan = PlanResponse::default();
         if !objects.is_empty() {
             let request = PlanRequest {
                 objects,
                 validation: Validation::Strict.into(),
             };
-            plan = ctx.client().await?.plan(request).await?.into_inner();
+            self.plan = ctx.client().await?.plan(request).await?.into_inner();
         }
-        Ok(Self {
-            documents,
-            deferred,
-            replaced,
-            plan,
-        })
+        (self.documents, self.replaced) = (documents, replaced);
+        Ok(())
+    }
+
+    pub(super) fn manifests(&self) -> Vec<Value> {
+        let deferred = self.deferred.iter().map(|(_, object)| object);
+        self.immediate.iter().chain(deferred).cloned().collect()
+    }
+
+    /// The manifests with their kinds; the deferred ones only if the charts `are_installed`.
+    pub(super) async fn documents(
+        &self,
+        ctx: &Context,
+        are_installed: bool,
+    ) -> anyhow::Result<Vec<Document>> {
+        typed(
+            ctx,
+            if are_installed {
+                self.manifests()
+            } else {
+                self.immediate.clone()
+            },
+        )
+        .await
+    }
+
+    /// Those of the immediate manifests, once they are planned.
+    pub(super) fn entries(&self) -> Vec<ApplicationObject> {
+        self.declared.iter().map(entry).collect()
+    }
+
+    /// For plans: the scope of a kind is not known before its chart is installed, so each object has an entry for either.
+    pub(super) fn deferred_entries(&self, namespace: &str) -> Vec<ApplicationObject> {
+        let ids = self
+            .deferred
+            .iter()
+            .filter_map(|(_, object)| ResourceId::of_document(object));
+        let both = |id: ResourceId| {
+            let stated = if id.namespace.is_empty() {
+                namespace
+            } else {
+                &id.namespace
+            };
+            ["", stated].map(|namespace| ApplicationObject::new(id.kind, namespace, &id.name))
+        };
+        ids.flat_map(both).collect()
     }
 
     pub(super) fn text(&self) -> String {
@@ -111,14 +161,38 @@ impl Objects {
         }
     }
 
-    pub(super) async fn apply(&self, session: &Session<'_>) -> anyhow::Result<()> {
-        apply_all(session, &self.documents).await
+    /// Also creates the namespace of the application's record.
+    pub(super) async fn apply_namespaces(&self, session: &Session<'_>) -> anyhow::Result<()> {
+        let (ctx, own) = (session.ctx, session.ctx.namespace());
+        let mut namespaces = Vec::from_iter(self.documents.iter().filter(is_namespace).cloned());
+        if namespaces.iter().all(|document| document.id.name != own)
+            && session.retry(async || lacks_namespace(ctx, own).await).await?
+        {
+            namespaces.extend(typed(ctx, vec![namespace(own)]).await?);
+        }
+        apply_all(session, &namespaces).await
     }
 
-    /// Applies the objects that have waited for the chart with this index; later charts may depend on them.
-    pub(super) async fn apply_deferred(&self, session: &Session<'_>, chart: usize) -> anyhow::Result<()> {
+    /// All but the namespaces.
+    pub(super) async fn apply(&self, session: &Session<'_>) -> anyhow::Result<()> {
+        let others = self.documents.iter().filter(|document| !is_namespace(document));
+        apply_all(session, &Vec::from_iter(others.cloned())).await
+    }
+
+    /// The objects that have waited for the chart with this index; later charts may depend on them.
+    pub(super) async fn deferred_after(
+        &self,
+        session: &Session<'_>,
+        chart: usize,
+    ) -> anyhow::Result<Vec<Document>> {
         let due = self.deferred.iter().filter(|(index, _)| *index == chart);
-        let documents = typed(session.ctx, due.map(|(_, object)| object.clone()).collect()).await?;
+        typed(session.ctx, due.map(|(_, object)| object.clone()).collect()).await
+    }
+
+    pub(super) async fn apply_deferred(
+        session: &Session<'_>,
+        documents: Vec<Document>,
+    ) -> anyhow::Result<()> {
         apply_all(session, &with_namespaces(session.ctx, documents).await?).await
     }
 
@@ -149,7 +223,7 @@ impl Objects {
             if ready.is_err() {
                 rollout::explain(session.ctx, id).await;
             }
-            ready.with_context(|| format!("the bundle is applied, but {id} is not ready"))?;
+            ready.with_context(|| format!("the release is applied, but {id} is not ready"))?;
         }
         Ok(())
     }
@@ -159,16 +233,11 @@ impl Objects {
 type Deferred = Vec<(usize, Value)>;
 
 /// The manifests to apply before the charts, and those that wait for the chart with their kind, or a later one with their namespace.
-fn partition(bundle: &Bundle) -> anyhow::Result<(Vec<Value>, Deferred)> {
-    let charts = bundle
-        .contents()
-        .charts
-        .iter()
-        .map(|chart| rendered(bundle, chart));
-    let charts = charts.collect::<anyhow::Result<Vec<_>>>()?;
+fn partition(manifests: Vec<Value>, charts: &[ChartRelease]) -> (Vec<Value>, Deferred) {
     let chart_with = |kind: &str, is_wanted: &dyn Fn(&Value) -> bool| {
-        charts.iter().position(|objects| {
-            objects
+        charts.iter().position(|chart| {
+            chart
+                .rendered
                 .iter()
                 .any(|object| object["kind"] == kind && is_wanted(object))
         })
@@ -180,7 +249,7 @@ fn partition(bundle: &Bundle) -> anyhow::Result<(Vec<Value>, Deferred)> {
         spec["names"]["kind"] == object["kind"] && spec["group"].as_str() == group
     };
     let (mut immediate, mut deferred) = (Vec::new(), Vec::new());
-    for object in bundle.json::<Vec<Value>>(MANIFESTS)? {
+    for object in manifests {
         let of_kind = chart_with("CustomResourceDefinition", &|definition| {
             defines(&definition["spec"], &object)
         });
@@ -194,13 +263,13 @@ fn partition(bundle: &Bundle) -> anyhow::Result<(Vec<Value>, Deferred)> {
             None => immediate.push(object),
         }
     }
-    Ok((immediate, deferred))
+    (immediate, deferred)
 }
 
 pub(super) async fn typed(ctx: &Context, objects: Vec<Value>) -> anyhow::Result<Vec<Document>> {
-    let (documents, errors) = documents::resolve(ctx, vec![("the bundle".to_owned(), objects)]).await;
+    let (documents, errors) = documents::resolve(ctx, vec![("the release".to_owned(), objects)]).await;
     errors.iter().for_each(|error| ctx.note(errors::describe(error)));
-    ensure!(errors.is_empty(), "the bundle's manifests cannot be applied");
+    ensure!(errors.is_empty(), "the release's manifests cannot be applied");
     Ok(documents)
 }
 
@@ -214,13 +283,32 @@ async fn with_namespaces(ctx: &Context, documents: Vec<Document>) -> anyhow::Res
     for name in used.into_iter().filter(|name| !name.is_empty()) {
         let id = ResourceId::new(Kind::Namespace, "", name);
         if documents.iter().all(|document| document.id != id) && lacks_namespace(ctx, name).await? {
-            missing.push(json!({ "apiVersion": "v1", "kind": "Namespace", "metadata": { "name": name } }));
+            missing.push(namespace(name));
         }
     }
     Ok([typed(ctx, missing).await?, documents].concat())
 }
 
+fn namespace(name: &str) -> Value {
+    json!({ "apiVersion": "v1", "kind": "Namespace", "metadata": { "name": name } })
+}
+
+fn is_namespace(document: &&Document) -> bool {
+    document.id.kind == Kind::Namespace
+}
+
+/// An operator's webhook judges the custom objects that come with it, and answers only once its pods run.
 async fn apply_all(session: &Session<'_>, documents: &[Document]) -> anyhow::Result<()> {
+    let webhooks = [
+        Kind::MutatingWebhookConfiguration,
+        Kind::ValidatingWebhookConfiguration,
+    ];
+    let brings_webhook = documents
+        .iter()
+        .any(|document| webhooks.contains(&document.id.kind));
+    let may_pass = |error: &anyhow::Error| {
+        is_transient(error) || brings_webhook && error.to_string().contains("failed calling webhook")
+    };
     for document in documents {
         let attempt = async || {
             if needs_replacement(session.ctx, document).await? {
@@ -228,7 +316,7 @@ async fn apply_all(session: &Session<'_>, documents: &[Document]) -> anyhow::Res
             }
             apply_strictly(session.ctx, document, false).await
         };
-        let (_, word) = with_word(session.retry(attempt).await?);
+        let (_, word) = with_word(session.repeat(may_pass, || 0, attempt).await?);
         session.say(&format!("{} {word}", document.id))?;
     }
     Ok(())

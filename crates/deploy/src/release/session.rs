@@ -6,13 +6,11 @@ use std::{
 };
 
 use skep_api::Kind;
-use skep_bundle::Bundle;
 use skep_client::{
     Context, ResourceId,
     errors::{self, InFile},
     reads,
 };
-use skep_exchange::Cluster;
 use skep_registry::Error;
 use tonic::Code;
 
@@ -21,52 +19,44 @@ use crate::chart::helm::HelmError;
 
 const RETRY_DELAY: Duration = Duration::from_secs(2);
 
-pub(super) struct Session<'a> {
-    pub(super) ctx: &'a Context,
-    pub(super) bundle: &'a Bundle,
-    pub(super) options: &'a InstallOptions,
-    pub(super) cluster: Cluster,
+pub(crate) struct Session<'a> {
+    pub ctx: &'a Context,
+    pub options: &'a InstallOptions,
 }
 
-impl<'a> Session<'a> {
-    /// The first connection is not retried: its failure more likely means a wrong address.
-    pub(super) async fn open(
-        ctx: &'a Context,
-        bundle: &'a Bundle,
-        options: &'a InstallOptions,
-    ) -> anyhow::Result<Self> {
-        let cluster =
-            Cluster::new(ctx.connection().await?).with_origin(format!("bundle {}", bundle.contents().name));
-        Ok(Self {
-            ctx,
-            bundle,
-            options,
-            cluster,
-        })
-    }
-
-    pub(super) fn say(&self, text: &str) -> anyhow::Result<()> {
-        if self.options.quiet {
+impl Session<'_> {
+    pub(crate) fn say(&self, text: &str) -> anyhow::Result<()> {
+        if self.options.quiet || text.is_empty() {
             return Ok(());
         }
         self.ctx.print(&format!("{}\n", text.trim_start()))
     }
 
     /// Repeats an idempotent step while the cluster is unavailable, up to the timeout.
-    pub(super) async fn retry<T>(&self, step: impl AsyncFnMut() -> anyhow::Result<T>) -> anyhow::Result<T> {
+    pub(crate) async fn retry<T>(&self, step: impl AsyncFnMut() -> anyhow::Result<T>) -> anyhow::Result<T> {
         self.resume(|| 0, step).await
     }
 
     /// As [`Self::retry`]; the timeout starts again whenever the transfer's `position` has advanced.
-    pub(super) async fn resume<T>(
+    pub(crate) async fn resume<T>(
         &self,
+        position: impl Fn() -> u64,
+        step: impl AsyncFnMut() -> anyhow::Result<T>,
+    ) -> anyhow::Result<T> {
+        self.repeat(is_transient, position, step).await
+    }
+
+    /// As [`Self::resume`], for the errors that `may_pass`.
+    pub(super) async fn repeat<T>(
+        &self,
+        may_pass: impl Fn(&anyhow::Error) -> bool,
         position: impl Fn() -> u64,
         mut step: impl AsyncFnMut() -> anyhow::Result<T>,
     ) -> anyhow::Result<T> {
         let (mut furthest, mut stalled_since) = (None, Instant::now());
         loop {
             let error = match step().await {
-                Err(error) if is_transient(&error) => error,
+                Err(error) if may_pass(&error) => error,
                 result => return result,
             };
             if Some(position()) > furthest {
@@ -87,7 +77,7 @@ impl<'a> Session<'a> {
 }
 
 /// True if the cluster may answer the same request later.
-pub(super) fn is_transient(error: &anyhow::Error) -> bool {
+pub(crate) fn is_transient(error: &anyhow::Error) -> bool {
     let is_lost =
         |InFile { status, .. }: &InFile| status.code() == Code::Unavailable || status.source().is_some();
     errors::is_connection_lost(error)

@@ -6,18 +6,18 @@ use serde_json::json;
 use skep_api::Kind;
 use skep_client::{
     Context, ResourceId, live, reads,
-    writes::{create, delete_if_present, request_id, write_options},
+    writes::{create, delete_if_present, deletion, write_options},
 };
-use skep_proto::{DeleteRequest, Validation};
+use skep_proto::Validation;
 
 /// The Secret's only key: a JSON array with the text of each file.
 const KEY: &str = "files.json";
 
 /// The Secret of one release.
-pub(super) struct SiteValues(ResourceId);
+pub(crate) struct SiteValues(ResourceId);
 
 impl SiteValues {
-    pub(super) fn of(namespace: &str, release: &str) -> Self {
+    pub(crate) fn of(namespace: &str, release: &str) -> Self {
         Self(ResourceId::new(
             Kind::Secret,
             namespace,
@@ -26,20 +26,15 @@ impl SiteValues {
     }
 
     /// The texts of the values files; later ones win.
-    pub(super) async fn read(&self, ctx: &Context) -> anyhow::Result<Vec<String>> {
+    pub(crate) async fn read(&self, ctx: &Context) -> anyhow::Result<Vec<String>> {
         Ok(self.find(ctx).await?.unwrap_or_default())
     }
 
     /// Replaces them; without any, the Secret goes.
-    pub(super) async fn write(&self, ctx: &Context, files: &[String]) -> anyhow::Result<()> {
+    pub(crate) async fn write(&self, ctx: &Context, files: &[String]) -> anyhow::Result<()> {
         let Self(id) = self;
         if files.is_empty() {
-            let request = DeleteRequest {
-                r#ref: Some(id.to_ref()),
-                request_id: request_id(),
-                ..DeleteRequest::default()
-            };
-            return delete_if_present(ctx, request).await;
+            return delete_if_present(ctx, deletion(id)).await;
         }
         let data = json!({ KEY: BASE64_STANDARD.encode(json!(files).to_string()) });
         if reads::find(ctx, id).await?.is_some() {

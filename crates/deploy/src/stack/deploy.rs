@@ -2,7 +2,6 @@
 
 use std::time::Duration;
 
-use anyhow::bail;
 use futures::{StreamExt, TryStreamExt, stream};
 use skep_api::{Kind, convert::struct_from_value, stack::SERVICE};
 use skep_client::{
@@ -11,16 +10,22 @@ use skep_client::{
     reads,
     writes::{Written, write_options},
 };
-use skep_compose::{Report, Requirement, Stack, Upload};
+use skep_compose::{Stack, Upload};
 use skep_proto::{ApplyRequest, Validation, WriteResponse, WriteResult};
 
 use super::{
     Building, Survey,
     inventory::{self, CONTENT, Item, NETWORK, STORAGE, WORKLOADS},
     plan::{self, Step},
-    ports, running,
+    ports,
+    requirements::check_requirements,
+    running,
     status::{self, Service},
     wait,
+};
+use crate::{
+    app::{self, Content, Origin, Pruning, Record, entry},
+    release::{InstallOptions, is_transient},
 };
 
 /// The most requests in flight.
@@ -41,6 +46,8 @@ pub struct DeployOptions {
     pub building: Building,
     /// How long to wait until all services are healthy; zero for no limit, `None` for not at all.
     pub wait: Option<Duration>,
+    /// Goes back to the deployed release if this one fails.
+    pub roll_back: bool,
 }
 
 impl DeployOptions {
@@ -54,7 +61,8 @@ impl DeployOptions {
     }
 }
 
-/// Creates or updates a stack that was converted for this survey. `upload` fills a claim that waits for files of the project.
+/// Creates or updates a stack that was converted for this survey, with these variables of the site. `upload` fills a claim that
+/// waits for files of the project.
 ///
 /// # Errors
 /// If the server refuses an object, foreign objects are in the way, or the services do not come up.
@@ -62,47 +70,49 @@ pub async fn deploy(
     ctx: &Context,
     stack: &str,
     (survey, converted): (&Survey, Stack),
+    (origin, variables): (Origin, String),
     options: DeployOptions,
     upload: impl AsyncFn(&Upload) -> anyhow::Result<()>,
 ) -> anyhow::Result<()> {
-    let mut wanted: Vec<Item> = converted
-        .objects
-        .into_iter()
-        .map(Item::new)
-        .collect::<Result<_, _>>()?;
-    wanted.iter_mut().for_each(|item| survey.restore(item));
     let deploy = Deploy {
         options,
         ctx,
         stack,
         survey,
     };
-    let live = deploy.live(&wanted).await?;
-    check_requirements(ctx, stack, &converted.requirements, &live)?;
-    survey.announce(ctx, (&wanted, &converted.adopted), options)?;
-    let staying = deploy.staying(&wanted, &live).await?;
-    deploy.apply_all(&wanted, &live).await?;
-    if converted.mounts_folder && !options.dry_run {
-        survey.note_folder(ctx, stack).await?;
-    }
-    for files in &converted.uploads {
-        if !options.dry_run {
-            upload(files).await?;
-        }
-        options.report(
-            ctx,
-            &format!("{} copied into claim {}", files.source, files.claim),
-        )?;
-    }
-    deploy.start(&wanted, &staying).await?;
-    deploy.prune(&wanted, &live).await?;
-    deploy.collect_content(&wanted, &live).await?;
-    if let Some(timeout) = options.wait.filter(|_| !options.dry_run) {
-        let deadlines = &converted.health_deadlines;
-        wait::until_up(ctx, stack, (&wanted, deadlines), timeout, options.quiet).await?;
-        options.report(ctx, &format!("stack {stack} is up"))?;
-    }
-    Ok(())
+    deploy.run(&origin, converted, variables, upload).await
+}
+
+/// Applies the objects of a recorded release.
+pub(crate) async fn redeploy(
+    ctx: &Context,
+    stack: &str,
+    (origin, content): (Origin, Content),
+    options: DeployOptions,
+) -> anyhow::Result<()> {
+    let mut survey = Survey {
+        is_deployed: true,
+        ..Survey::default()
+    };
+    // The objects state this themselves.
+    survey.site.opens_localhost = true;
+    let converted = Stack {
+        objects: content.manifests,
+        requirements: Vec::new(),
+        adopted: Vec::new(),
+        uploads: Vec::new(),
+        mounts_folder: false,
+        health_deadlines: Default::default(),
+    };
+    let deploy = Deploy {
+        options,
+        ctx,
+        stack,
+        survey: &survey,
+    };
+    deploy
+        .run(&origin, converted, content.variables, async |_: &Upload| Ok(()))
+        .await
 }
 
 struct Deploy<'a> {
@@ -113,6 +123,106 @@ struct Deploy<'a> {
 }
 
 impl Deploy<'_> {
+    async fn run(
+        &self,
+        origin: &Origin,
+        mut converted: Stack,
+        variables: String,
+        upload: impl AsyncFn(&Upload) -> anyhow::Result<()>,
+    ) -> anyhow::Result<()> {
+        let Self {
+            ctx,
+            stack,
+            survey,
+            options,
+        } = *self;
+        let objects = std::mem::take(&mut converted.objects).into_iter();
+        let mut wanted: Vec<Item> = objects.map(Item::new).collect::<Result<_, _>>()?;
+        wanted.iter_mut().for_each(|item| survey.restore(item));
+        let live = self.live(&wanted).await?;
+        check_requirements(ctx, stack, &converted.requirements, &live)?;
+        survey.announce(ctx, (&wanted, &converted.adopted), options)?;
+        let staying = self.staying(&wanted, &live).await?;
+        let mut content = Content::of_manifests(wanted.iter().map(|item| item.object.clone()).collect());
+        content.variables = variables;
+        let mut record = Record::find(
+            ctx,
+            stack,
+            origin,
+            (&[], &[]),
+            options.roll_back || content.has_site_values(),
+        )
+        .await?;
+        let entries = Vec::from_iter(wanted.iter().map(|item| entry(&item.id)));
+        let outcome = async {
+            let begin = async || {
+                record.begin(&content, &content.manifests, &[]).await?;
+                // A stack's namespace may be an administrator's.
+                record.claim(&entries[1..]).await
+            };
+            self.apply_all(&wanted, &live, begin).await?;
+            self.fill_claims(&converted, upload).await?;
+            self.start(&wanted, &staying).await?;
+            self.prune(&wanted, &live).await?;
+            self.collect_content(&wanted, &live).await?;
+            if options.dry_run {
+                return Ok(());
+            }
+            // The stack has deleted what its own rules allow: this only brings the list up to date.
+            let pruning = Pruning {
+                is_off: true,
+                ..Pruning::default()
+            };
+            app::prune(&mut record, (&entries, &[]), pruning, |_| Ok(())).await?;
+            if let Some(timeout) = options.wait {
+                wait::until_up(
+                    ctx,
+                    stack,
+                    (&wanted, &converted.health_deadlines),
+                    timeout,
+                    options.quiet,
+                )
+                .await?;
+                options.report(ctx, &format!("stack {stack} is up"))?;
+            }
+            Ok(())
+        };
+        let outcome: anyhow::Result<()> = outcome.await;
+        if outcome.as_ref().is_err_and(is_transient) || record.number().is_none() {
+            return outcome;
+        }
+        record.end(outcome.as_ref().err()).await?;
+        let back = InstallOptions {
+            timeout: options.wait.unwrap_or_default(),
+            quiet: options.quiet,
+            ..InstallOptions::default()
+        };
+        match outcome {
+            Err(failure) if options.roll_back => Err(app::recover(&record, failure, &back).await),
+            outcome => outcome,
+        }
+    }
+
+    async fn fill_claims(
+        &self,
+        converted: &Stack,
+        upload: impl AsyncFn(&Upload) -> anyhow::Result<()>,
+    ) -> anyhow::Result<()> {
+        if converted.mounts_folder && !self.options.dry_run {
+            self.survey.note_folder(self.ctx, self.stack).await?;
+        }
+        for files in &converted.uploads {
+            if !self.options.dry_run {
+                upload(files).await?;
+            }
+            self.options.report(
+                self.ctx,
+                &format!("{} copied into claim {}", files.source, files.claim),
+            )?;
+        }
+        Ok(())
+    }
+
     /// All objects that the stack may meet, once an earlier removal of it is complete.
     async fn live(&self, wanted: &[Item]) -> anyhow::Result<Vec<Item>> {
         let namespace = reads::find(self.ctx, &ResourceId::new(Kind::Namespace, "", self.stack)).await?;
@@ -128,8 +238,13 @@ impl Deploy<'_> {
     }
 
     /// Apart from the namespace, nothing is written until the server has accepted a dry run. Replacements cannot be tried
-    /// while the old objects exist.
-    async fn apply_all(&self, wanted: &[Item], live: &[Item]) -> anyhow::Result<()> {
+    /// while the old objects exist. `begin` runs before the first write.
+    async fn apply_all(
+        &self,
+        wanted: &[Item],
+        live: &[Item],
+        begin: impl AsyncFnOnce() -> anyhow::Result<()>,
+    ) -> anyhow::Result<()> {
         let steps = wanted
             .iter()
             .map(|item| Ok((item, plan::step(self.stack, item, live)?)));
@@ -149,6 +264,7 @@ impl Deploy<'_> {
             .map_ok(drop)
             .try_collect::<()>()
             .await?;
+        begin().await?;
         if self.options.adopt {
             self.survey.adopt(self.ctx, self.stack).await?;
         }
@@ -335,39 +451,4 @@ fn outcome(written: &Written, old: Option<&Item>) -> &'static str {
         _ if rolls => "configured, restarts",
         WriteResult::Configured | WriteResult::Unspecified => "configured",
     }
-}
-
-fn check_requirements(
-    ctx: &Context,
-    stack: &str,
-    requirements: &[Requirement],
-    live: &[Item],
-) -> anyhow::Result<()> {
-    let find = |kind, name: &str| {
-        live.iter()
-            .find(|item| item.id.kind == kind && item.id.name == name)
-    };
-    let prepare = find(Kind::Namespace, stack)
-        .map_or_else(|| format!("skep create namespace {stack}; "), |_| String::new());
-    let mut report = Report::default();
-    for Requirement { kind, name, key, at } in requirements {
-        let has_key = |item: &Item| {
-            ["data", "binaryData"]
-                .iter()
-                .any(|field| item.object[field][key].is_string())
-        };
-        if !find(*kind, name).is_some_and(has_key) {
-            let what = if *kind == Kind::Secret {
-                "secret generic"
-            } else {
-                "configmap"
-            };
-            report.error(at, format!("there is no {kind} {name} with the key {key}: `{prepare}skep create {what} {name} -n {stack} --from-file={key}=FILE`"));
-        }
-    }
-    if report.failed() {
-        ctx.note(report.to_string().trim_end_matches('\n'));
-        bail!("external objects are missing: nothing was deployed");
-    }
-    Ok(())
 }

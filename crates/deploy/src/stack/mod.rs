@@ -13,6 +13,7 @@ mod one_off;
 mod plan;
 mod ports;
 mod remove;
+mod requirements;
 mod running;
 mod services;
 pub mod status;
@@ -20,6 +21,7 @@ mod survey;
 mod wait;
 
 pub use adoption::hand_back;
+pub(crate) use deploy::redeploy;
 pub use deploy::{DeployOptions, deploy};
 pub use images::{Building, provide_images};
 pub use one_off::OneOff;

@@ -23,11 +23,11 @@ pub async fn remove(ctx: &Context, stack: &str, options: RemoveOptions) -> anyho
     let kinds = [&[Kind::Namespace][..], &WORKLOADS, &NETWORK, &CONTENT, &STORAGE].concat();
     let mut own = inventory::of_stack(ctx, &kinds, stack).await?;
     own.retain(|item| item.id.kind != Kind::Namespace || item.id.name == stack);
-    if own.is_empty() {
-        return Err(inventory::no_such_stack(stack));
-    }
     delete(options, ctx, &own, &WORKLOADS).await?;
     delete(options, ctx, &own, &[NETWORK, CONTENT].concat()).await?;
+    if !crate::app::forget(ctx, stack).await? && own.is_empty() {
+        return Err(inventory::no_such_stack(stack));
+    }
     if options.volumes {
         // A pod that has just started may have got claims for its image's volumes meanwhile.
         own.retain(|item| item.id.kind != Kind::PersistentVolumeClaim);

@@ -48,6 +48,26 @@ impl Survey {
         project: &Project,
         copy_to: Option<&str>,
     ) -> anyhow::Result<Self> {
+        Self::take(ctx, stack, project, copy_to, is_this_machine).await
+    }
+
+    /// For files that will not stay: their folder is not mounted, also if this machine is a node.
+    ///
+    /// # Errors
+    /// If the server fails.
+    pub async fn from_afar(ctx: &Context, stack: &str, project: &Project) -> anyhow::Result<Self> {
+        let mut survey = Self::take(ctx, stack, project, None, |_| false).await?;
+        survey.earlier.clear();
+        Ok(survey)
+    }
+
+    async fn take(
+        ctx: &Context,
+        stack: &str,
+        project: &Project,
+        copy_to: Option<&str>,
+        is_here: fn(&Node) -> bool,
+    ) -> anyhow::Result<Self> {
         let (selector, id) = (
             format!("{},{SERVICE}", inventory::selector(stack)),
             ResourceId::new(Kind::Namespace, "", stack),
@@ -69,7 +89,7 @@ impl Survey {
         );
         let node = nodes
             .iter()
-            .find(|node| is_this_machine(node))
+            .find(|node| is_here(node))
             .map(|node| node.metadata.name.clone());
         let namespace = namespace?.unwrap_or_default();
         let recorded = namespace["metadata"]["annotations"][FOLDER].as_str();

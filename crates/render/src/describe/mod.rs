@@ -2,6 +2,7 @@
 
 mod access;
 mod address_pool;
+mod application;
 mod autoscaling;
 mod certificate;
 mod container;
@@ -78,6 +79,7 @@ pub fn describe_with_usage(
         Object::ScanReport(report) => image_policy::report(&mut page, report),
         Object::AlertPolicy(one) => runtime_security::alert_policy(&mut page, one),
         Object::PodSecurityConfiguration(one) => runtime_security::pod_security(&mut page, one),
+        Object::Application(one) => application::application(&mut page, one, now),
         Object::Upgrade(one) => upgrade::upgrade(&mut page, one),
         Object::Pod(pod) => pod::pod(&mut page, state, pod, &evictions, now),
         Object::PodTemplate(one) => workload::pod_template(&mut page, one),

@@ -1,6 +1,7 @@
 //! Objects as table rows.
 
 mod access;
+mod application;
 pub(super) mod autoscaler;
 mod event;
 mod extension;
@@ -54,6 +55,7 @@ pub(crate) fn columns(kind: Kind) -> Vec<TableColumn> {
         Kind::ScanReport => image_policy::REPORT_COLUMNS,
         Kind::AlertPolicy => runtime_security::ALERT_POLICY_COLUMNS,
         Kind::PodSecurityConfiguration => runtime_security::POD_SECURITY_COLUMNS,
+        Kind::Application => application::COLUMNS,
         Kind::Upgrade => upgrade::COLUMNS,
         Kind::CustomResourceDefinition => &[NAME, shown("CREATED AT", "date", "When it was created.")],
         Kind::Node => node::COLUMNS,
@@ -122,6 +124,7 @@ pub(crate) fn row(object: &Object, now: Time) -> Vec<String> {
         Object::ScanReport(report) => image_policy::report_row(report, now),
         Object::AlertPolicy(one) => runtime_security::alert_policy(one, now),
         Object::PodSecurityConfiguration(one) => runtime_security::pod_security(one, now),
+        Object::Application(one) => application::row(one, now),
         Object::Upgrade(one) => upgrade::row(one, now),
         Object::Pod(pod) => pod::row(pod, now),
         Object::PodTemplate(one) => workload::pod_template_row(one),

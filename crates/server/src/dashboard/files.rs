@@ -19,6 +19,7 @@ static FILES: &[(&str, &str)] = embedded![
     "screen.js",
     "status.js",
     "style.css",
+    "views/applications.js",
     "views/changes.js",
     "views/events.js",
     "views/logs.js",

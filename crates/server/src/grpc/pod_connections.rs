@@ -56,9 +56,9 @@ pub(crate) async fn connection(
 
 const TUNNELED_BACKLOG: usize = 64;
 
-/// The queue of connections that agents tunnel for their pods.
+/// The queue of connections that agents tunnel for their pods, and those of the processes that pull applications.
 pub(crate) struct Tunneled {
-    sender: mpsc::Sender<(Stream, SocketAddr)>,
+    pub sender: mpsc::Sender<(Stream, SocketAddr)>,
     pub receiver: Mutex<mpsc::Receiver<(Stream, SocketAddr)>>,
 }
 

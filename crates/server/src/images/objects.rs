@@ -2,7 +2,9 @@
 
 use std::collections::BTreeSet;
 
-use skep_api::{ConfigMap, Image, ImageSpec, Kind, Object, ObjectKey, Upgrade, image::Reference, validate};
+use skep_api::{
+    Application, ConfigMap, Image, ImageSpec, Kind, Object, ObjectKey, Upgrade, image::Reference, validate,
+};
 use skep_controllers::SYSTEM_NAMESPACE;
 use skep_exchange::{Settings, object_name};
 use skep_proto::ImageEntry;
@@ -33,7 +35,7 @@ pub(crate) fn entries(state: &State) -> Vec<ImageEntry> {
     state.list::<Image>(None).map(entry).collect()
 }
 
-/// The images that objects name, as a bundle would find them. Includes the templates of old ReplicaSets, which a rollback needs.
+/// The images that objects name, as a bundle would find them. Includes old ReplicaSets and the kept releases of applications, which a rollback needs.
 pub(super) fn in_use(state: &State) -> BTreeSet<Reference> {
     let (mut named, mut names) = (NamedImages::default(), BTreeSet::new());
     for object in state.all_objects() {
@@ -49,6 +51,8 @@ pub(super) fn in_use(state: &State) -> BTreeSet<Reference> {
         }
     }
     names.extend(state.list::<Upgrade>(None).map(|upgrade| &upgrade.spec.image));
+    let releases = state.list::<Application>(None).flat_map(|app| &app.spec.releases);
+    names.extend(releases.flat_map(|release| &release.images));
     names.extend(named.required.iter().chain(named.guesses()));
     names.into_iter().filter_map(|name| name.parse().ok()).collect()
 }

@@ -26,6 +26,7 @@ use crate::{
     },
     dashboard,
     failure::Failure,
+    hooks,
     listeners::Handlers,
     metrics, rest,
 };
@@ -60,6 +61,7 @@ enum Destination {
     /// The pages of the node with this address.
     Kubelet(IpAddr),
     Dashboard,
+    Hooks,
     Rest,
 }
 
@@ -183,6 +185,7 @@ impl Gateway {
                 std::future::ready(answer.unwrap_or_else(ApiError::into_response)).boxed()
             }
             Destination::Dashboard => dashboard::serve(self.handlers.dashboard.clone(), request).boxed(),
+            Destination::Hooks => hooks::serve(self.handlers.replica.clone(), request).boxed(),
             Destination::Rest => rest::serve(self.handlers.rest.clone(), request).boxed(),
         }
     }
@@ -226,7 +229,7 @@ impl Gateway {
                 (Who::Anybody, Client::Plaintext) => Who::Authenticated,
                 (who, _) => who,
             },
-            (Destination::Dashboard, _)
+            (Destination::Dashboard | Destination::Hooks, _)
             | (_, "/healthz" | "/livez" | "/readyz" | "/version" | "/version/")
             // A role may open these to recipients of tokens that have no credentials.
             | (_, "/.well-known/openid-configuration" | "/openid/v1/jwks") => Who::Anybody,
@@ -260,6 +263,7 @@ impl Destination {
         match request.uri.path().split('/').nth(1) {
             Some("metrics") => Self::Metrics,
             Some("dashboard") => Self::Dashboard,
+            Some("hooks") => Self::Hooks,
             _ => Self::Rest,
         }
     }

@@ -23,7 +23,7 @@ use crate::{
     sessions::{Greeting, Sessions, Wakes},
     streams::{Streams, tunnels::Tunnels},
     tasks::{
-        Autoscaling, Controllers, Leader, Runner,
+        Autoscaling, Controllers, Leader, Puller, Runner,
         upgrade::{Published, Upgrader},
     },
     usage::Usage,
@@ -155,6 +155,14 @@ impl Handles {
             streams: self.streams.clone(),
             secret_sources: config.secret_sources.clone(),
             dns01: config.dns01.clone(),
+            puller: self.puller(),
+        }
+    }
+
+    pub(super) fn puller(&self) -> Puller {
+        Puller {
+            replica: self.replica.clone(),
+            connections: self.tunneled.sender.clone(),
         }
     }
 

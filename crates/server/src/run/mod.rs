@@ -356,6 +356,13 @@ impl Server<'_> {
         }
         parts.spawn(part("session-wakes", wake_sessions(sessions.clone())));
         parts.spawn(part("network-feed", feed_network(self.handles.network.clone())));
+        if let (Some(home), Some(_)) = (self.home, &journal) {
+            let runner = self.handles.monitor.runner.clone();
+            parts.spawn(part(
+                "pulls",
+                self.handles.puller().run_as(runner, home.member().name),
+            ));
+        }
         parts.spawn(part("leader", self.handles.leader(self.config).run(journal)));
         parts.spawn(part("alert-policies", follow_policies(sessions.clone())));
         parts.spawn(part("history", history::record(self.handles.history.clone())));

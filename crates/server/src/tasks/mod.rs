@@ -3,6 +3,7 @@
 //! [`controllers`] runs the pure controllers and the scheduler, one log entry for each pass. Work that waits for something
 //! outside the state, such as an ACME server or a pod's metrics, is a [`Task`](runner::Task) of the [`Runner`].
 
+mod applications;
 mod autoscaling;
 mod bootstrap;
 mod certificates;
@@ -28,6 +29,7 @@ use skep_certificates::acme::dns01;
 use skep_secrets::LocalSources;
 
 pub(crate) use self::{
+    applications::Puller,
     autoscaling::Autoscaling,
     bootstrap::bootstrap,
     controllers::Controllers,
@@ -35,6 +37,7 @@ pub(crate) use self::{
     runner::{Results, Runner},
 };
 use self::{
+    applications::Pulls,
     autoscaling::{NodeAutoscaling, PodAutoscaling, Provisioning},
     certificates::Certificates,
     checks::Checks,
@@ -58,6 +61,7 @@ pub(crate) struct Leader {
     pub streams: Arc<Streams>,
     pub secret_sources: LocalSources,
     pub dns01: dns01::Settings,
+    pub puller: Puller,
 }
 
 impl Leader {
@@ -111,6 +115,10 @@ impl Leader {
             runner.run(PodAutoscaling(self.autoscaling.clone())),
             runner.run(Provisioning(self.autoscaling.clone())),
             runner.run(NodeAutoscaling(self.autoscaling.clone())),
+            runner.run(Pulls::new(
+                self.puller.clone(),
+                self.membership.identity.as_ref().map(|_| String::new()),
+            )),
             runner.run(PodApi(replica.clone())),
             runner.run(Wireguard(replica.clone())),
         ];

@@ -3,10 +3,12 @@
 #![expect(clippy::unwrap_used, reason = "tests")]
 
 mod air_gap;
+mod applications;
 mod charts;
 mod create;
 mod install;
 mod later_releases;
+mod pulls;
 mod sources;
 
 use std::{

@@ -3,16 +3,18 @@
 use std::{
     io::{self, IsTerminal},
     path::PathBuf,
-    time::Duration,
 };
 
 use anyhow::ensure;
 use clap::Args;
 use skep_client::Context;
-use skep_deploy::bundle::{InstallOptions, install};
+use skep_deploy::{
+    app::check_name,
+    bundle::{self, Site},
+};
 
 use super::TrustArgs;
-use crate::duration;
+use crate::commands::app::{PruneArgs, WaitArgs};
 
 #[derive(Args, Debug)]
 pub(super) struct InstallArgs {
@@ -23,26 +25,26 @@ pub(super) struct InstallArgs {
     /// Only show what would change, and whether the disks have room
     #[arg(long)]
     dry_run: bool,
-    /// Wait until workloads are ready and jobs complete; --wait=false does not
-    #[arg(long, num_args = 0..=1, require_equals = true, default_value_t = true, default_missing_value = "true",
-          action = clap::ArgAction::Set, hide_default_value = true)]
-    wait: bool,
-    /// How long to wait for each workload, and for a lost connection; 0 for no limit
-    #[arg(long, value_name = "DURATION", value_parser = duration::parse, default_value = "10m")]
-    timeout: Duration,
-    /// Delete the claims that a chart's new revision no longer has, with their data
+    #[command(flatten)]
+    wait: WaitArgs,
+    #[command(flatten)]
+    prune: PruneArgs,
+    /// The application that this is a release of [default: the one whose bundles have this name but for a version, and an object in common]
+    #[arg(long, value_name = "NAME", value_parser = check_name)]
+    app: Option<String>,
+    /// Go back to the deployed release if this one fails
     #[arg(long)]
-    delete_claims: bool,
-    /// Print only progress, warnings and errors
-    #[arg(short, long)]
-    quiet: bool,
+    rollback_on_failure: bool,
     /// Bring the images only to this node now; others fetch them when a pod needs them. Can be repeated
     #[arg(long = "node", value_name = "NAME", value_delimiter = ',')]
     nodes: Vec<String>,
     /// A values file that overrides those of a chart in the bundle, and is remembered for later ones; can be repeated
     #[arg(long, value_name = "[RELEASE:]FILE")]
     values: Vec<String>,
-    /// Forget the remembered values of the releases that get none now
+    /// A file of partial objects that are merged into the manifests, and remembered for later bundles; can be repeated
+    #[arg(long = "patch", value_name = "FILE")]
+    patches: Vec<String>,
+    /// Forget the remembered values and patches, where none are given now
     #[arg(long)]
     reset_values: bool,
     /// Do not ask before the installation; only a terminal is asked
@@ -52,17 +54,19 @@ pub(super) struct InstallArgs {
 
 pub(super) async fn run(args: InstallArgs, ctx: &Context) -> anyhow::Result<()> {
     let bundle = args.trust.open(ctx, &args.bundle)?;
-    let options = InstallOptions {
-        dry_run: args.dry_run,
-        wait: args.wait,
-        timeout: args.timeout,
-        delete_claims: args.delete_claims,
-        quiet: args.quiet,
-        nodes: args.nodes,
+    let mut options = args.wait.options(&args.prune, args.dry_run);
+    options.roll_back = args.rollback_on_failure;
+    let site = Site {
+        app: args.app,
         values: args.values,
+        patches: args.patches,
         reset_values: args.reset_values,
     };
-    install(ctx, &bundle, &options, confirm(!args.yes && !args.dry_run)).await
+    let (request, confirmation) = (
+        bundle::request(&bundle, &site)?,
+        confirm(!args.yes && !args.dry_run),
+    );
+    bundle::install(ctx, (&bundle, request), (&options, &args.nodes), confirmation).await
 }
 
 async fn confirm(is_wanted: bool) -> anyhow::Result<()> {

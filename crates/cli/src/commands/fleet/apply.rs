@@ -5,13 +5,16 @@ use std::{process::ExitCode, time::Duration};
 use anyhow::ensure;
 use clap::Args;
 use skep_client::Context;
-use skep_deploy::fleet::{self, Member, Tally, WaveSize, one_line};
+use skep_deploy::{
+    fleet::{self, Member, Tally, WaveSize, one_line},
+    release::InstallOptions,
+};
 
 use super::{
     members::{MemberArgs, positive_duration},
     release::ReleaseArgs,
 };
-use crate::output;
+use crate::{commands::app::PruneArgs, output};
 
 #[derive(Args, Debug)]
 pub(super) struct ApplyArgs {
@@ -36,9 +39,11 @@ pub(super) struct ApplyArgs {
     /// How long each cluster has to get its workloads ready
     #[arg(long, value_name = "DURATION", default_value = "10m", value_parser = positive_duration)]
     timeout: Duration,
-    /// Delete the claims that a chart's new revision no longer has, with their data
-    #[arg(long, requires = "bundle")]
-    delete_claims: bool,
+    #[command(flatten)]
+    prune: PruneArgs,
+    /// Have a cluster that fails go back to its deployed release
+    #[arg(long)]
+    rollback_on_failure: bool,
     /// Only show the waves
     #[arg(long)]
     dry_run: bool,
@@ -56,8 +61,14 @@ pub(super) async fn run(args: &ApplyArgs, ctx: &Context) -> anyhow::Result<ExitC
         waves: args.waves.clone(),
         max_failures: args.max_failures,
         parallel: args.members.parallel.into(),
-        timeout: args.timeout,
-        delete_claims: args.delete_claims,
+        install: InstallOptions {
+            wait: true,
+            timeout: args.timeout,
+            pruning: args.prune.pruning(),
+            roll_back: args.rollback_on_failure,
+            quiet: true,
+            dry_run: false,
+        },
         dry_run: args.dry_run,
     };
     let Tally { ready, failed } = fleet::roll_out(&options, &release, &reachable, say).await;
@@ -71,7 +82,11 @@ pub(super) async fn run(args: &ApplyArgs, ctx: &Context) -> anyhow::Result<ExitC
     if ready == members.len() {
         return Ok(ExitCode::SUCCESS);
     }
-    say("Nothing is rolled back. Run the command again to continue.");
+    say(if args.rollback_on_failure {
+        "Clusters that are ready keep this release. Run the command again to continue."
+    } else {
+        "Nothing is rolled back. Run the command again to continue."
+    });
     Ok(ExitCode::FAILURE)
 }
 

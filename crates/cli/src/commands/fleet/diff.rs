@@ -3,22 +3,18 @@
 use std::{collections::BTreeMap, process::ExitCode, time::Duration};
 
 use clap::Args;
-use serde_json::Value;
-use skep_client::{Context, discovery, documents::Document, reads};
+use skep_client::Context;
 use skep_deploy::{
-    apply::apply_strictly,
-    bundle,
+    app::drift,
     fleet::{Member, Release, one_line},
-    recreate,
 };
-use skep_proto::WriteResult;
 
 use super::{
     members::{MemberArgs, within},
     release::ReleaseArgs,
 };
 use crate::{
-    commands::diff::{TROUBLE, compare},
+    commands::diff::{TROUBLE, drift_text},
     failures, output,
 };
 
@@ -79,69 +75,20 @@ async fn report(args: &DiffArgs, ctx: &Context) -> anyhow::Result<u8> {
 async fn inspect(args: &MemberArgs, release: &Release, member: &Member) -> anyhow::Result<Finding> {
     args.reach(member).await?;
     let ctx = &member.ctx;
-    let (mut documents, mut text) = (within(TIMEOUT, release.documents(ctx)).await?, String::new());
-    if let Release::Bundle(bundle) = release {
-        text = within(BUNDLE_TIMEOUT, bundle::outdated_parts(ctx, bundle)).await?;
-        if text.is_empty() {
-            documents.extend(within(TIMEOUT, bundle::deferred_documents(ctx, bundle)).await?);
-        }
-    }
+    let limit = if matches!(release, Release::Bundle(..)) {
+        BUNDLE_TIMEOUT
+    } else {
+        TIMEOUT
+    };
+    let (documents, mut text) = within(limit, Box::pin(release.compare(ctx))).await?;
     for document in &documents {
-        text += &within(TIMEOUT, difference(ctx, document)).await?;
+        if let Some(drift) = within(TIMEOUT, drift(ctx, document)).await? {
+            text += &drift_text(&document.id, drift)?;
+        }
     }
     Ok(if text.is_empty() {
         Finding::Same
     } else {
         Finding::Different(text)
     })
-}
-
-/// A missing object gets no dry run, which would fail while its namespace or its definition is missing too.
-async fn difference(ctx: &Context, document: &Document) -> anyhow::Result<String> {
-    let id = &document.id;
-    let is_served = !id.kind.is_custom() || discovery::kinds(ctx).await?.contains(&id.kind);
-    let live = if is_served {
-        reads::find(ctx, id).await?
-    } else {
-        None
-    };
-    let Some(live) = live else {
-        let place = if id.namespace.is_empty() {
-            ""
-        } else {
-            " in namespace "
-        };
-        return Ok(format!("missing: {id}{place}{}\n", id.namespace));
-    };
-    let written = match apply_strictly(ctx, document, true).await {
-        Err(error) if recreate::is_needed(&error) => {
-            return Ok(format!("differs in an immutable field: {id}\n"));
-        }
-        written => written?,
-    };
-    if written.result == WriteResult::Unchanged {
-        return Ok(String::new());
-    }
-    compare(
-        id,
-        Some(comparable(live)),
-        comparable(written.object),
-        output::color(),
-    )
-}
-
-/// Without the fields in which any two clusters differ.
-fn comparable(mut object: Value) -> Value {
-    let own: [(&str, &[&str]); 4] = [
-        ("", &["status"]),
-        ("/metadata", &["uid", "generation", "creationTimestamp"]),
-        ("/metadata/annotations", &["deployment.kubernetes.io/revision"]),
-        ("/spec", &["clusterIP", "clusterIPs"]),
-    ];
-    for (pointer, names) in own {
-        if let Some(Value::Object(fields)) = object.pointer_mut(pointer) {
-            fields.retain(|name, _| !names.contains(&name.as_str()));
-        }
-    }
-    object
 }

@@ -1,11 +1,14 @@
 //! `skep stack deploy`: converts Compose files and applies their objects.
 
-use std::time::Duration;
+use std::{path::PathBuf, time::Duration};
 
 use clap::{ArgAction, Args};
-use skep_client::Context;
+use skep_client::{Context, text::read_text};
 use skep_compose::{Options, Site};
-use skep_deploy::stack::{self, Building, DeployOptions, Survey};
+use skep_deploy::{
+    app::{self, Origin},
+    stack::{self, Building, DeployOptions, Survey},
+};
 
 use super::{FileArgs, registry_auth, stack_name, upload};
 use crate::duration;
@@ -27,6 +30,15 @@ pub(super) struct DeployArgs {
     /// Remove services that the files no longer have; their volumes stay
     #[arg(long)]
     prune: bool,
+    /// A file of this site's variables, over those of .env; it is remembered for later deployments
+    #[arg(long, value_name = "FILE")]
+    values: Option<PathBuf>,
+    /// Forget the site's variables
+    #[arg(long, conflicts_with = "values")]
+    reset_values: bool,
+    /// Wait until all services are healthy, and else go back to the deployed release
+    #[arg(long)]
+    rollback_on_failure: bool,
     /// Stop the project's containers of Compose, or the services of the Swarm stack, and go on with their data
     #[arg(long)]
     adopt: bool,
@@ -57,10 +69,22 @@ pub(super) struct DeployArgs {
 }
 
 pub(super) async fn run(args: &DeployArgs, ctx: &Context) -> anyhow::Result<()> {
-    let loaded = args
+    let unloaded = args
         .files
         .project
-        .load(&args.files.files, args.stack.as_deref())?;
+        .read(&args.files.files, args.stack.as_deref())?;
+    let variables = match &args.values {
+        Some(file) => read_text(file)?,
+        None if args.reset_values => String::new(),
+        None => {
+            match app::site_variables(ctx, &args.stack.clone().unwrap_or_else(|| unloaded.name())).await {
+                // The faults of the files come first: they need no cluster.
+                Err(error) => return unloaded.load("").and(Err(error)),
+                Ok(variables) => variables,
+            }
+        }
+    };
+    let loaded = unloaded.load(&variables)?;
     let mut options = Options {
         name: args.stack.clone().unwrap_or_else(|| loaded.default_name()),
         always_pull: args.resolve_image == "always",
@@ -85,7 +109,8 @@ pub(super) async fn run(args: &DeployArgs, ctx: &Context) -> anyhow::Result<()> 
             (_, true) => Building::Never,
             _ => Building::Missing,
         },
-        wait: (!args.detach).then_some(args.timeout),
+        wait: (!args.detach || args.rollback_on_failure).then_some(args.timeout),
+        roll_back: args.rollback_on_failure,
     };
     let builds = loaded.project.builds();
     if !builds.is_empty() {
@@ -104,5 +129,13 @@ pub(super) async fn run(args: &DeployArgs, ctx: &Context) -> anyhow::Result<()> 
     options.site.clone_from(&survey.site);
     let converted = loaded.convert(&options)?;
     let upload = async |files: &_| upload::run(ctx, &name, loaded.project.directory(), files).await;
-    stack::deploy(ctx, &name, (&survey, converted), how, upload).await
+    stack::deploy(
+        ctx,
+        &name,
+        (&survey, converted),
+        (Origin::stack(&name), variables),
+        how,
+        upload,
+    )
+    .await
 }

@@ -14,7 +14,7 @@ use skep_api::stack::object_name;
 use skep_compose::{Entry, FILE_BYTES_MAX, Files, Input, Options, Project, Report, Source, Stack, Variables};
 
 /// In their order of preference.
-const DEFAULT_FILES: [&str; 4] = [
+pub(crate) const DEFAULT_FILES: [&str; 4] = [
     "compose.yaml",
     "compose.yml",
     "docker-compose.yml",
@@ -45,11 +45,18 @@ pub(crate) struct ProjectArgs {
 
 /// A project with its directory.
 pub(crate) struct Loaded {
-    pub(super) project: Project,
+    pub project: Project,
     directory: Directory,
 }
 
-struct Directory(PathBuf);
+/// The start of relative paths, and for files that are not trusted the canonical folder that they have to be in.
+struct Directory(PathBuf, Option<PathBuf>);
+
+/// The files of a project, read once: standard input cannot be read again.
+pub(super) struct Unloaded {
+    input: Input,
+    directory: Directory,
+}
 
 impl ProjectArgs {
     /// Loads these files, or else the default ones. A `name` overrides the project's own.
@@ -57,6 +64,10 @@ impl ProjectArgs {
     /// # Errors
     /// If a file cannot be read or is invalid.
     pub(crate) fn load(&self, files: &[PathBuf], name: Option<&str>) -> anyhow::Result<Loaded> {
+        self.read(files, name)?.load("")
+    }
+
+    pub(super) fn read(&self, files: &[PathBuf], name: Option<&str>) -> anyhow::Result<Unloaded> {
         let given = self.project_directory.as_deref();
         let mut variables: Variables = env::vars_os()
             .filter_map(|(name, value)| name.into_string().ok().zip(value.into_string().ok()))
@@ -74,7 +85,7 @@ impl ProjectArgs {
         }
         let first = files.iter().find(|path| *path != Path::new("-"));
         let directory = given.or(first.and_then(|path| path.parent()));
-        let directory = Directory(Path::new(".").join(directory.unwrap_or(Path::new(""))));
+        let directory = Directory(Path::new(".").join(directory.unwrap_or(Path::new(""))), None);
         let input = Input {
             name: name.map(str::to_owned),
             directory: absolute(&directory.0)?.to_string_lossy().into_owned(),
@@ -83,17 +94,84 @@ impl ProjectArgs {
             variables,
             profiles: self.profile.clone(),
         };
+        Ok(Unloaded { input, directory })
+    }
+}
+
+/// Loads a project of which no file may be outside `root`, without the variables of the environment. `path` is a file, or the folder of
+/// the default ones.
+///
+/// # Errors
+/// If a file cannot be read or is invalid.
+pub(crate) fn load_confined(
+    path: &Path,
+    root: &Path,
+    name: &str,
+    site_variables: &str,
+) -> anyhow::Result<Loaded> {
+    let (folder, files) = match path.parent().filter(|_| path.is_file()) {
+        Some(folder) => (folder, vec![path.to_owned()]),
+        None => (
+            path,
+            Vec::from_iter(
+                [DEFAULT_FILES, OVERRIDE_FILES]
+                    .into_iter()
+                    .filter_map(|names| preferred(path, names)),
+            ),
+        ),
+    };
+    let input = Input {
+        name: Some(name.to_owned()),
+        directory: Path::new("/").join(folder).to_string_lossy().into_owned(),
+        sources: sources(&files)?,
+        env_files: Vec::new(),
+        variables: Variables::new(),
+        profiles: Vec::new(),
+    };
+    let directory = Directory(Path::new(".").join(folder), Some(root.canonicalize()?));
+    Unloaded { input, directory }.load(site_variables)
+}
+
+impl Unloaded {
+    /// The stack's name as far as it is known without the site's variables, for want of which the files may not load.
+    pub(super) fn name(&self) -> String {
+        let project = skep_compose::load(&self.input, &self.directory, &mut Report::default());
+        let stated = self.input.sources.iter().rev().find_map(|source| {
+            let document = skep_api::yaml::documents(&skep_api::yaml::decode(&source.content).ok()?)
+                .ok()?
+                .pop()?;
+            Some(document["name"].as_str()?.to_owned())
+        });
+        let chosen = project.as_ref().map_or(
+            self.input.name.as_deref().or(stated.as_deref()),
+            Project::chosen_name,
+        );
+        self.directory.stack_name(chosen)
+    }
+
+    /// The site's variables are over those of the project's files, and below those of the environment.
+    pub(super) fn load(self, site_variables: &str) -> anyhow::Result<Loaded> {
+        let Self { mut input, directory } = self;
+        if !site_variables.is_empty() {
+            let (name, content) = ("the site's variables".to_owned(), site_variables.into());
+            input.variables = variables_in(&directory.0, &input.variables, &[Source { name, content }])?;
+        }
         let project = reported(|report| skep_compose::load(&input, &directory, report))?;
         Ok(Loaded { project, directory })
+    }
+}
+
+impl Directory {
+    fn stack_name(&self, chosen: Option<&str>) -> String {
+        let directory = self.0.canonicalize().unwrap_or_default();
+        object_name(chosen.unwrap_or(&directory.file_name().unwrap_or_default().to_string_lossy()))
     }
 }
 
 impl Loaded {
     /// The name in the files, or else that of their directory.
     pub(crate) fn default_name(&self) -> String {
-        let directory = self.directory.0.canonicalize().unwrap_or_default();
-        let directory = directory.file_name().unwrap_or_default().to_string_lossy();
-        object_name(self.project.chosen_name().unwrap_or(&directory))
+        self.directory.stack_name(self.project.chosen_name())
     }
 
     /// Converts the project, if it can, and prints nothing.
@@ -146,7 +224,7 @@ fn variables_in(
     env_files: &[Source],
 ) -> anyhow::Result<Variables> {
     // Warnings are printed when the project is loaded.
-    let (files, mut report) = (Directory(directory.to_owned()), Report::default());
+    let (files, mut report) = (Directory(directory.to_owned(), None), Report::default());
     let variables = skep_compose::variables(environment, env_files, &files, &mut report);
     variables.filter(|_| !report.failed()).with_context(|| {
         eprint!("{report}");
@@ -223,7 +301,15 @@ fn read_bounded(reader: impl Read) -> io::Result<Vec<u8>> {
 
 impl Files for Directory {
     fn read(&self, path: &str) -> Result<Option<Entry>, String> {
-        match entry(&self.0.join(path)) {
+        let whole = self.0.join(path);
+        if let Some(root) = &self.1 {
+            // By the nearest path that exists, so that the answer does not tell which files the server has.
+            let real = whole.ancestors().find_map(|path| path.canonicalize().ok());
+            if !real.is_some_and(|real| real.starts_with(root)) {
+                return Err("it lies outside the source".to_owned());
+            }
+        }
+        match entry(&whole) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
             result => result.map(Some).map_err(|error| error.to_string()),
         }

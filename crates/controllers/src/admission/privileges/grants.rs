@@ -27,6 +27,8 @@ pub(crate) enum Setting {
     NameServers,
     /// Host names and addresses that the Ingress proxy connects to; `*.example.com` stands for all below it.
     Backends,
+    /// The URLs, artifacts and folders that servers pull; one that ends in `/` stands for all below it.
+    Sources,
 }
 
 /// The grants of a namespace.
@@ -34,7 +36,7 @@ pub(crate) enum Setting {
 pub(crate) struct Grants<'a>(Option<&'a BTreeMap<String, String>>);
 
 impl Setting {
-    const EACH: [Self; 7] = [
+    const EACH: [Self; 8] = [
         Self::Ports,
         Self::Addresses,
         Self::Hosts,
@@ -42,6 +44,7 @@ impl Setting {
         Self::AcmeServers,
         Self::NameServers,
         Self::Backends,
+        Self::Sources,
     ];
 
     pub(crate) const fn annotation(self) -> &'static str {
@@ -53,6 +56,7 @@ impl Setting {
             Self::AcmeServers => "skep.io/allow-acme-servers",
             Self::NameServers => "skep.io/allow-name-servers",
             Self::Backends => "skep.io/allow-backends",
+            Self::Sources => "skep.io/allow-sources",
         }
     }
 
@@ -64,6 +68,10 @@ impl Setting {
                 Some(Service::of_host(entry) == Service::of_host(value))
             }
             Self::Hosts | Self::Backends => Some(entry.starts_with("*.") && value.ends_with(&entry[1..])),
+            // Dots, encoded or not, could lead up again.
+            Self::Sources => Some(
+                entry.ends_with('/') && !value.strip_prefix(entry)?.contains('%') && !value.contains(".."),
+            ),
             Self::Ca | Self::AcmeServers | Self::NameServers => None,
         };
         entry == ALL || entry == value || is_within() == Some(true)
@@ -84,6 +92,10 @@ impl Setting {
             ),
             Self::Ca => (matches!(entry, "true" | "false"), "true"),
             Self::AcmeServers => (entry.starts_with("https://"), "https://ca.example.com/directory"),
+            Self::Sources => (
+                entry.contains(['/', ':']) && !entry.ends_with("//"),
+                "https://git.example.com/team/",
+            ),
             Self::NameServers => (is_name_server(entry), "ns1.example.com or 192.0.2.1:53"),
         };
         (!is_valid && entry != ALL).then_some(example)

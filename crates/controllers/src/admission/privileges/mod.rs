@@ -25,13 +25,14 @@ use self::hosts::Hosts;
 pub use self::warnings::warnings;
 
 /// The kinds that have privileges, or grant them.
-pub fn kinds() -> [Kind; 6] {
+pub fn kinds() -> [Kind; 7] {
     let gateway = skep_gateway::GatewayKind::Gateway.kind();
     [
         Kind::Service,
         Kind::Ingress,
         Kind::Certificate,
         Kind::Issuer,
+        Kind::Application,
         Kind::Namespace,
         gateway,
     ]
@@ -167,6 +168,13 @@ fn ungranted(state: &State, hosts: &Hosts<'_>, object: &Object) -> Vec<Privilege
         Object::Ingress(ingress) => ingress::privileges(state, hosts, ingress),
         Object::Certificate(certificate) => certificates::of_certificate(state, hosts, certificate),
         Object::Issuer(issuer) => certificates::of_issuer(state, hosts, issuer),
+        Object::Application(app) => Vec::from_iter(app.spec.source.iter().map(|source| {
+            let ((field, value), why) = (
+                source.location(),
+                "the servers would fetch it from their own machines".to_owned(),
+            );
+            Privilege::new(Setting::Sources, value, &format!("spec.source.{field}"), why)
+        })),
         Object::Custom(_) => gateway::privileges(state, hosts, object),
         _ => Vec::new(),
     };

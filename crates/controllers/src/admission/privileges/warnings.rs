@@ -15,10 +15,11 @@ const PORT_CONFLICTS: [(&str, &str); 2] = [
 /// One line for each object with a privilege that its namespace does not grant, a port of skep or of a machine, or closed routes.
 pub fn warnings(state: &State) -> Vec<String> {
     let hosts = Hosts::new(state);
-    // The privileges of a Gateway are named with its Service and its Certificates.
+    // The privileges of a Gateway are named with its Service and its Certificates. Most sources of applications are an
+    // administrator's.
     let objects = kinds()
         .into_iter()
-        .filter(|kind| !kind.is_custom())
+        .filter(|kind| !kind.is_custom() && *kind != Kind::Application)
         .flat_map(|kind| state.objects(kind, None));
     let line = |object: &Object| {
         Some(format!(

@@ -1,0 +1,291 @@
+//! Applications: the record of what is installed.
+
+use std::fmt;
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+use crate::{
+    ApplicationSource, Condition, Kind, ObjectKey, ObjectMeta, SourceStatus, Time, errors::Errors,
+    is_default, kind::Rules, names, path::Path, validate,
+};
+
+/// What a bundle, chart, stack or set of manifests has installed, with its last releases. The installing commands write it;
+/// with a `source`, the cluster pulls its releases.
+/// Deleting it deletes none of its objects: `skep app rm` does.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(default, rename_all = "camelCase")]
+pub struct Application {
+    /// Name, labels and the like.
+    pub metadata: ObjectMeta,
+    /// What is installed.
+    pub spec: ApplicationSpec,
+    /// Observed state.
+    #[serde(skip_serializing_if = "is_default")]
+    pub status: ApplicationStatus,
+}
+
+/// The releases and objects of an application.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(default, rename_all = "camelCase")]
+pub struct ApplicationSpec {
+    /// Where the cluster fetches its releases. Besides `historyLimit`, the only field that people write.
+    #[serde(skip_serializing_if = "is_default")]
+    pub source: Option<ApplicationSource>,
+    /// What its releases have in common, such as `bundle shop`. A later release finds its application by this.
+    #[serde(skip_serializing_if = "is_default")]
+    pub origin: String,
+    /// How many releases are kept, from 1 to 50; 5 by default. The last one that was deployed is always kept.
+    pub history_limit: i32,
+    /// The kept releases, oldest first.
+    #[serde(skip_serializing_if = "is_default")]
+    pub releases: Vec<ApplicationRelease>,
+    /// The objects that releases have applied, and none has deleted; sorted.
+    #[serde(skip_serializing_if = "is_default")]
+    pub objects: Vec<ApplicationObject>,
+    /// Its Helm releases as `NAMESPACE/NAME`, in the order of installation.
+    #[serde(skip_serializing_if = "is_default")]
+    pub charts: Vec<String>,
+}
+
+/// One version of an application, with the site's values.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(default, rename_all = "camelCase")]
+pub struct ApplicationRelease {
+    /// Counts up; for the method `Helm`, it is Helm's revision.
+    pub number: i32,
+    /// How it is applied.
+    pub method: ReleaseMethod,
+    /// How far it is.
+    pub phase: ReleasePhase,
+    /// Where it comes from, for people.
+    #[serde(skip_serializing_if = "is_default")]
+    pub source: String,
+    /// When it was begun, by the clock of the installing machine.
+    #[serde(skip_serializing_if = "is_default")]
+    pub time: Option<Time>,
+    /// Why it has failed.
+    #[serde(skip_serializing_if = "is_default")]
+    pub message: String,
+    /// The digest of its content.
+    #[serde(skip_serializing_if = "is_default")]
+    pub digest: String,
+    /// The number of Secrets `skep.app.NAME.vNUMBER.PART` that hold its content.
+    #[serde(skip_serializing_if = "is_default")]
+    pub parts: i32,
+    /// True if its content has patches or variables of the site, which the next release gets too.
+    #[serde(skip_serializing_if = "is_default")]
+    pub has_site_values: bool,
+    /// Its images, which count as in use.
+    #[serde(skip_serializing_if = "is_default")]
+    pub images: Vec<String>,
+}
+
+/// How a release is applied.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub enum ReleaseMethod {
+    /// As a bundle: first the manifests, then the charts.
+    #[default]
+    Manifests,
+    /// By Helm alone, which also keeps the content.
+    Helm,
+    /// As the objects of a Compose file.
+    Stack,
+}
+
+/// How far a release is.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub enum ReleasePhase {
+    /// It is being installed, or its installation was cut off.
+    #[default]
+    Pending,
+    /// It is the last one that was installed completely.
+    Deployed,
+    /// It could not be installed, or did not become ready.
+    Failed,
+    /// It was deployed, and a later one has replaced it.
+    Superseded,
+}
+
+/// An object of an application.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(default, rename_all = "camelCase")]
+pub struct ApplicationObject {
+    /// The API group; empty for the core group.
+    #[serde(skip_serializing_if = "is_default")]
+    pub group: String,
+    /// Such as `Deployment`.
+    pub kind: String,
+    /// Empty for a kind without namespaces.
+    #[serde(skip_serializing_if = "is_default")]
+    pub namespace: String,
+    /// Its name.
+    pub name: String,
+    /// The Helm release that manages it, as `NAMESPACE/NAME`.
+    #[serde(skip_serializing_if = "is_default")]
+    pub chart: String,
+    /// True if the last release no longer has it, and it was not deleted.
+    #[serde(skip_serializing_if = "is_default")]
+    pub dropped: bool,
+}
+
+/// Observed state of an application.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(default, rename_all = "camelCase")]
+pub struct ApplicationStatus {
+    /// The generation that the conditions are about.
+    #[serde(skip_serializing_if = "is_default")]
+    pub observed_generation: i64,
+    /// `Ready`, with the reason `Healthy`, `Empty`, `Installing`, `Failed`, `Incomplete`, `Degraded` or `Progressing`. With a source
+    /// also `Synced`, with `Synced`, `Drifted`, `Waiting`, `Absent`, `Unreachable`, `Failed`, `Rejected`, `Misconfigured` or `Suspended`.
+    #[serde(skip_serializing_if = "is_default")]
+    #[schemars(extend("x-kubernetes-patch-merge-key" = "type"))]
+    pub conditions: Vec<Condition>,
+    /// What was pulled.
+    #[serde(skip_serializing_if = "is_default")]
+    pub source: Option<SourceStatus>,
+}
+
+impl Application {
+    /// The type of the condition with its health.
+    pub const READY: &str = "Ready";
+    /// The type of the condition about its source.
+    pub const SYNCED: &str = "Synced";
+
+    /// A subcommand of `skep app` for this application, to quote in advice.
+    pub fn command(&self, verb: &str) -> String {
+        format!(
+            "`skep app {verb} {} -n {}`",
+            self.metadata.name, self.metadata.namespace
+        )
+    }
+
+    /// Its health; `None` until the leader has judged this generation.
+    pub fn health(&self) -> Option<&Condition> {
+        Condition::find(&self.status.conditions, Self::READY)
+            .filter(|_| self.status.observed_generation >= self.metadata.generation)
+    }
+}
+
+impl Default for ApplicationSpec {
+    fn default() -> Self {
+        Self {
+            source: None,
+            origin: String::new(),
+            history_limit: 5,
+            releases: Vec::new(),
+            objects: Vec::new(),
+            charts: Vec::new(),
+        }
+    }
+}
+
+impl ApplicationSpec {
+    /// The last release that was installed completely.
+    pub fn deployed(&self) -> Option<&ApplicationRelease> {
+        let mut releases = self.releases.iter();
+        releases.rfind(|release| release.phase == ReleasePhase::Deployed)
+    }
+
+    /// Where an object is in the list, or else where it belongs.
+    ///
+    /// # Errors
+    /// If it is not listed.
+    pub fn position(&self, identity: ObjectIdentity<'_>) -> Result<usize, usize> {
+        self.objects
+            .binary_search_by(|object| object.identity().cmp(&identity))
+    }
+}
+
+/// Namespace, kind, name and group: what tells objects apart, in the order by which they are sorted.
+pub type ObjectIdentity<'a> = (&'a str, &'a str, &'a str, &'a str);
+
+impl ApplicationObject {
+    /// The entry of an object.
+    pub fn new(kind: Kind, namespace: &str, name: &str) -> Self {
+        Self {
+            group: kind.group().to_owned(),
+            kind: kind.as_str().to_owned(),
+            namespace: namespace.to_owned(),
+            name: name.to_owned(),
+            ..Self::default()
+        }
+    }
+
+    /// Without the version of its kind, which a release may change.
+    pub fn identity(&self) -> ObjectIdentity<'_> {
+        (&self.namespace, &self.kind, &self.name, &self.group)
+    }
+
+    /// Its namespace and name.
+    pub fn key(&self) -> ObjectKey {
+        ObjectKey::new(&self.namespace, &self.name)
+    }
+
+    /// True if it is of this kind.
+    pub fn is_of(&self, kind: Kind) -> bool {
+        self.kind == kind.as_str() && self.group == kind.group()
+    }
+}
+
+impl fmt::Display for ApplicationObject {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}/{}", self.kind.to_lowercase(), self.name)?;
+        if self.namespace.is_empty() {
+            return Ok(());
+        }
+        write!(f, " in {}", self.namespace)
+    }
+}
+
+impl Rules for Application {
+    fn apply_defaults(&mut self, _: &mut Vec<String>) {
+        let objects = &mut self.spec.objects;
+        objects.sort_by(|one, other| one.identity().cmp(&other.identity()));
+        objects.dedup_by(|one, other| one.identity() == other.identity());
+    }
+
+    fn validate(&self, root: &Path<'_>, errors: &mut Errors) {
+        let (spec, path) = (&self.spec, root.field("spec"));
+        if let Some(problem) = names::too_long(&self.metadata.name, 63) {
+            errors.invalid(&root.field("metadata").field("name"), problem);
+        }
+        if let Some(source) = &spec.source {
+            validate::application_source::check(source, &path.field("source"), errors);
+        }
+        if !(1..=50).contains(&spec.history_limit) {
+            errors.invalid(&path.field("historyLimit"), "must be from 1 to 50");
+        }
+        let (list, mut last) = (path.field("releases"), 0);
+        for (index, release) in spec.releases.iter().enumerate() {
+            let path = list.index(index);
+            if release.number <= last {
+                errors.invalid(&path.field("number"), format!("must be greater than {last}"));
+            }
+            if !(0..=ApplicationRelease::PARTS_MAX).contains(&release.parts) {
+                let most = ApplicationRelease::PARTS_MAX;
+                errors.invalid(&path.field("parts"), format!("must be from 0 to {most}"));
+            }
+            last = release.number;
+        }
+        let list = path.field("objects");
+        for (index, object) in spec.objects.iter().enumerate() {
+            if object.kind.is_empty() || object.name.is_empty() {
+                errors.required(&list.index(index), "must state kind and name");
+            }
+        }
+        let list = path.field("charts");
+        for (index, chart) in spec.charts.iter().enumerate() {
+            let problem = match chart.split_once('/') {
+                Some((namespace, name)) => names::dns_label(namespace).or_else(|| names::dns_subdomain(name)),
+                None => Some("must be NAMESPACE/NAME".to_owned()),
+            };
+            errors.about(&list.index(index), chart, problem);
+        }
+    }
+}
+
+impl ApplicationRelease {
+    /// The most Secrets of one release.
+    pub const PARTS_MAX: i32 = 32;
+}

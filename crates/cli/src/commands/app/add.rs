@@ -1,0 +1,254 @@
+//! `skep app add`: writes an Application with a source, and a ServiceAccount for it.
+
+use std::path::PathBuf;
+
+use anyhow::{Context as _, bail, ensure};
+use clap::{ArgGroup, Args};
+use serde_json::{Value, json};
+use skep_api::{ApplicationSource, GitSource, Kind, ReleaseWindow, admit, yaml};
+use skep_client::{
+    Context, ResourceId,
+    documents::{self, Document},
+    errors, reads,
+    text::read_text,
+    writes::{delete_if_present, deletion},
+};
+use skep_deploy::{
+    app::{self, check_name},
+    apply::{apply_strictly, with_word},
+};
+
+use super::change::{PruneArgs, WaitArgs};
+use crate::output;
+
+#[derive(Args, Debug)]
+#[command(group = ArgGroup::new("source").required(true))]
+pub(super) struct AddArgs {
+    /// The application; one that exists gets this source
+    #[arg(value_parser = check_name)]
+    name: String,
+    /// A repository: https://HOST/PATH or USER@HOST:PATH
+    #[arg(long, value_name = "URL", group = "source")]
+    git: Option<String>,
+    /// An artifact in a registry, such as a chart
+    #[arg(long, value_name = "NAME:TAG", group = "source")]
+    oci: Option<String>,
+    /// A bundle
+    #[arg(long, value_name = "URL", group = "source")]
+    bundle: Option<String>,
+    /// A folder of the server with bundles, such as a mounted stick
+    #[arg(long, value_name = "FOLDER", group = "source")]
+    folder: Option<String>,
+    /// The branch to follow [default: the repository's]
+    #[arg(long, value_name = "NAME", group = "reference", conflicts_with_all = ["oci", "bundle", "folder"])]
+    branch: Option<String>,
+    /// The tag to follow
+    #[arg(long, value_name = "NAME", group = "reference", conflicts_with_all = ["oci", "bundle", "folder"])]
+    tag: Option<String>,
+    /// Follow the highest tag in a range, such as 1.x
+    #[arg(long, value_name = "RANGE", group = "reference", conflicts_with_all = ["oci", "bundle", "folder"])]
+    versions: Option<String>,
+    /// The chart, kustomization, Compose project or manifests within the source; in a folder, a pattern for the bundles' names
+    #[arg(long, value_name = "PATH")]
+    path: Option<String>,
+    /// A public key, of which one must have signed; can be repeated
+    #[arg(long = "key", value_name = "FILE")]
+    keys: Vec<PathBuf>,
+    /// A Secret with username and password, or identity and known_hosts; with ca.crt; with the token webhook
+    #[arg(long, value_name = "NAME")]
+    secret: Option<String>,
+    /// A Secret with the site's values.yaml, RELEASE.yaml, patches.yaml or variables.env
+    #[arg(long, value_name = "NAME")]
+    values_secret: Option<String>,
+    /// A chart's values file within the source; can be repeated
+    #[arg(long, value_name = "PATH")]
+    values_file: Vec<String>,
+    /// Install with the rights of this account [default: a new one, which may edit the namespace]
+    #[arg(long, value_name = "NAME")]
+    service_account: Option<String>,
+    /// Give the new account all rights, as images and cluster-wide objects need; whoever can edit its namespace then has them too
+    #[arg(long, conflicts_with = "service_account")]
+    cluster_admin: bool,
+    /// The server that fetches [default: the leader]
+    #[arg(long, value_name = "NAME")]
+    on_server: Option<String>,
+    /// How often the source is looked at [default: 3m; 10s for a folder]
+    #[arg(long, value_name = "DURATION")]
+    interval: Option<String>,
+    /// Switch releases only from the times of this schedule on, such as "0 2 * * *"
+    #[arg(long, value_name = "SCHEDULE")]
+    window: Option<String>,
+    /// How long the window stays open
+    #[arg(long, value_name = "DURATION", default_value = "1h", requires = "window")]
+    window_duration: String,
+    /// The window's time zone [default: UTC]
+    #[arg(long, value_name = "NAME", requires = "window")]
+    time_zone: Option<String>,
+    /// Undo changes to the objects, instead of only reporting them
+    #[arg(long)]
+    mend_drift: bool,
+    /// Go back to the deployed release if a new one does not become ready
+    #[arg(long)]
+    rollback_on_failure: bool,
+    #[command(flatten)]
+    prune: PruneArgs,
+    #[command(flatten)]
+    wait: WaitArgs,
+    /// Drop the settings of an existing source that are not given again
+    #[arg(long)]
+    replace: bool,
+    /// Only print the manifests
+    #[arg(long)]
+    dry_run: bool,
+}
+
+pub(super) async fn run(args: AddArgs, ctx: &Context) -> anyhow::Result<()> {
+    let manifests = args.manifests(ctx.namespace())?;
+    if args.dry_run {
+        return output::write(&Vec::from_iter(manifests.iter().map(yaml::to_string)).join("---\n"));
+    }
+    let (documents, mut unknown) =
+        documents::resolve(ctx, vec![("skep app add".to_owned(), manifests)]).await;
+    unknown.pop().map_or(Ok(()), Err)?;
+    let all_rights = ResourceId::new(
+        Kind::ClusterRoleBinding,
+        "",
+        app::binding_name(ctx.namespace(), &args.name),
+    );
+    let loses_rights = !args.cluster_admin
+        && errors::if_permitted(reads::find(ctx, &all_rights).await)?
+            .flatten()
+            .is_some();
+    if let Some(Document { id, value, .. }) = documents.last().filter(|_| !args.replace) {
+        let (live, new) = (
+            reads::find(ctx, id).await?.unwrap_or_default(),
+            &value["spec"]["source"],
+        );
+        let stated = live["spec"]["source"]
+            .as_object()
+            .into_iter()
+            .flat_map(|source| source.keys());
+        let mut lost = Vec::from_iter(stated.map(String::as_str).filter(|field| new[field].is_null()));
+        lost.extend(["branch", "tag", "version"].into_iter().filter(|field| {
+            !live["spec"]["source"]["git"][field].is_null()
+                && new["git"].as_object().is_some_and(|git| git.len() == 1)
+        }));
+        lost.extend(loses_rights.then_some("--cluster-admin"));
+        ensure!(
+            lost.is_empty(),
+            "{} would lose {}: give them again, pass --replace, or change single fields with `skep edit app {} -n {}`",
+            args.name,
+            lost.join(", "),
+            args.name,
+            id.namespace
+        );
+    }
+    // So that a refusal leaves nothing behind.
+    for document in &documents {
+        let is_binding = document.id.kind.as_str().ends_with("Binding");
+        match apply_strictly(ctx, document, true).await {
+            Err(error) if is_binding => bail!(
+                "{}: name an existing account with --service-account",
+                errors::describe(&error)
+            ),
+            tried => drop(tried?),
+        }
+    }
+    let options = args.wait.options(&args.prune, false);
+    for document in &documents {
+        let (_, word) = with_word(apply_strictly(ctx, document, false).await?);
+        if !options.quiet {
+            ctx.print(&format!("{} {word}\n", document.id))?;
+        }
+    }
+    if loses_rights {
+        delete_if_present(ctx, deletion(&all_rights)).await?;
+    }
+    if !options.wait {
+        return Ok(());
+    }
+    let app = app::get(ctx, &args.name).await?;
+    let pulled = app::await_source(ctx, &app, &options).await;
+    pulled.with_context(|| format!("the application has its source, see {}", app.command("status")))
+}
+
+impl AddArgs {
+    /// The Application is last.
+    fn manifests(&self, namespace: &str) -> anyhow::Result<Vec<Value>> {
+        let (source, name) = (self.source()?, &self.name);
+        let object = |version: &str, kind: &str, name: &str| json!({ "apiVersion": version, "kind": kind, "metadata": { "name": name, "namespace": namespace } });
+        let mut app = object("skep.io/v1", "Application", name);
+        app["spec"] = json!({ "source": source });
+        if let Err(errors) = admit::decode(app.clone(), admit::Validation::Strict) {
+            bail!(
+                "the source is invalid:{}",
+                String::from_iter(errors.iter().map(|error| format!("\n* {error}")))
+            );
+        }
+        if self.service_account.is_some() {
+            return Ok(vec![app]);
+        }
+        let account = &source.service_account_name;
+        let mut binding = object("rbac.authorization.k8s.io/v1", "RoleBinding", account);
+        if self.cluster_admin {
+            binding["kind"] = "ClusterRoleBinding".into();
+            binding["metadata"] = json!({ "name": app::binding_name(namespace, name) });
+        }
+        let role = if self.cluster_admin {
+            "cluster-admin"
+        } else {
+            "edit"
+        };
+        binding["roleRef"] =
+            json!({ "apiGroup": "rbac.authorization.k8s.io", "kind": "ClusterRole", "name": role });
+        binding["subjects"] = json!([{ "kind": "ServiceAccount", "name": account, "namespace": namespace }]);
+        Ok(vec![object("v1", "ServiceAccount", account), binding, app])
+    }
+
+    fn source(&self) -> anyhow::Result<ApplicationSource> {
+        let (text, pruning) = (
+            |text: &Option<String>| text.clone().unwrap_or_default(),
+            self.prune.pruning(),
+        );
+        Ok(ApplicationSource {
+            git: self.git.clone().map(|url| GitSource {
+                url,
+                branch: text(&self.branch),
+                tag: text(&self.tag),
+                version: text(&self.versions),
+            }),
+            oci: text(&self.oci).trim_start_matches("oci://").to_owned(),
+            bundle: text(&self.bundle),
+            folder: text(&self.folder),
+            server: text(&self.on_server),
+            path: text(&self.path),
+            keys: self
+                .keys
+                .iter()
+                .map(|file| read_text(file))
+                .collect::<anyhow::Result<_>>()?,
+            secret_name: text(&self.secret),
+            values_secret_name: text(&self.values_secret),
+            values_files: self.values_file.clone(),
+            service_account_name: self
+                .service_account
+                .clone()
+                .unwrap_or_else(|| app::account_name(&self.name)),
+            interval: text(&self.interval),
+            timeout: Some(self.wait.options(&self.prune, false).timeout.as_secs().min(3600))
+                .filter(|seconds| *seconds > 0)
+                .map_or_else(|| "1h".to_owned(), |seconds| format!("{seconds}s")),
+            window: self.window.clone().map(|schedule| ReleaseWindow {
+                schedule,
+                duration: self.window_duration.clone(),
+                time_zone: text(&self.time_zone),
+            }),
+            suspend: false,
+            mend_drift: self.mend_drift,
+            rollback_on_failure: self.rollback_on_failure,
+            keep_dropped: pruning.is_off,
+            delete_claims: pruning.delete_claims,
+            delete_definitions: pruning.delete_definitions,
+        })
+    }
+}

@@ -1,0 +1,151 @@
+//! `skep app sync`, `rollback` and `rm`, and the flags that they share with the installing commands.
+
+use std::time::Duration;
+
+use anyhow::ensure;
+use clap::{ArgAction, Args};
+use skep_client::Context;
+use skep_deploy::{
+    app::{self, Pruning},
+    release::InstallOptions,
+};
+
+use crate::duration;
+
+/// What becomes of the objects that a release drops; to be flattened into a command's arguments.
+#[derive(Args, Debug)]
+pub(crate) struct PruneArgs {
+    /// Delete the objects that the release no longer has; --prune=false keeps them
+    #[arg(long, num_args = 0..=1, require_equals = true, default_value_t = true, default_missing_value = "true",
+          action = ArgAction::Set, hide_default_value = true)]
+    prune: bool,
+    #[command(flatten)]
+    data: DataArgs,
+}
+
+#[derive(Args, Debug)]
+struct DataArgs {
+    /// Also delete the claims and namespaces that are dropped, with their data
+    #[arg(long)]
+    delete_claims: bool,
+    /// Also delete the CustomResourceDefinitions that are dropped, with all their objects
+    #[arg(long)]
+    delete_definitions: bool,
+}
+
+/// How a release is waited for; to be flattened into a command's arguments.
+#[derive(Args, Debug)]
+pub(crate) struct WaitArgs {
+    /// Wait until workloads are ready and jobs complete; --wait=false does not
+    #[arg(long, num_args = 0..=1, require_equals = true, default_value_t = true, default_missing_value = "true",
+          action = ArgAction::Set, hide_default_value = true)]
+    wait: bool,
+    /// How long to wait for each workload, and for a lost connection; 0 for no limit
+    #[arg(long, value_name = "DURATION", value_parser = duration::parse, default_value = "10m")]
+    timeout: Duration,
+    /// Print only progress, warnings and errors
+    #[arg(short, long)]
+    quiet: bool,
+}
+
+#[derive(Args, Debug)]
+pub(super) struct SyncArgs {
+    /// The application
+    name: String,
+    /// Only show what would change
+    #[arg(long)]
+    dry_run: bool,
+    #[command(flatten)]
+    wait: WaitArgs,
+    #[command(flatten)]
+    prune: PruneArgs,
+}
+
+#[derive(Args, Debug)]
+pub(super) struct RollbackArgs {
+    #[command(flatten)]
+    common: SyncArgs,
+    /// The number of the release [default: the last one that was deployed before the present one]
+    release: Option<i32>,
+}
+
+#[derive(Args, Debug)]
+pub(super) struct RemoveArgs {
+    /// The application
+    name: String,
+    #[command(flatten)]
+    data: DataArgs,
+}
+
+impl PruneArgs {
+    pub(crate) fn pruning(&self) -> Pruning {
+        Pruning {
+            is_off: !self.prune,
+            ..self.data.pruning()
+        }
+    }
+}
+
+impl DataArgs {
+    fn pruning(&self) -> Pruning {
+        Pruning {
+            is_off: false,
+            delete_claims: self.delete_claims,
+            delete_definitions: self.delete_definitions,
+        }
+    }
+}
+
+impl WaitArgs {
+    pub(crate) fn options(&self, prune: &PruneArgs, dry_run: bool) -> InstallOptions {
+        InstallOptions {
+            dry_run,
+            wait: self.wait,
+            timeout: self.timeout,
+            pruning: prune.pruning(),
+            roll_back: false,
+            quiet: self.quiet,
+        }
+    }
+}
+
+pub(super) async fn sync(args: &SyncArgs, ctx: &Context) -> anyhow::Result<()> {
+    let (app, options) = (
+        app::get(ctx, &args.name).await?,
+        args.wait.options(&args.prune, args.dry_run),
+    );
+    if app.spec.source.is_none() {
+        return app::sync(ctx, &app, &options).await;
+    }
+    ensure!(
+        !args.dry_run && options.pruning == Pruning::default(),
+        "the cluster pulls {}: set keepDropped, deleteClaims or deleteDefinitions in its spec.source, and see `skep app diff` for drift",
+        args.name
+    );
+    app::pull_now(ctx, &app, &options).await
+}
+
+pub(super) async fn roll_back(
+    RollbackArgs { common, release }: &RollbackArgs,
+    ctx: &Context,
+) -> anyhow::Result<()> {
+    let app = app::get(ctx, &common.name).await?;
+    app::roll_back(
+        ctx,
+        &app,
+        *release,
+        &common.wait.options(&common.prune, common.dry_run),
+    )
+    .await?;
+    if app.spec.source.is_some() && !common.dry_run {
+        eprintln!(
+            "This lasts until the source has a new revision, or {}.",
+            app.command("sync")
+        );
+    }
+    Ok(())
+}
+
+pub(super) async fn remove(args: &RemoveArgs, ctx: &Context) -> anyhow::Result<()> {
+    app::remove(ctx, &app::get(ctx, &args.name).await?, args.data.pruning()).await
+}

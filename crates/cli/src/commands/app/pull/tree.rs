@@ -1,0 +1,235 @@
+//! Renders and installs the files of a repository or an artifact. Nothing outside the tree is read.
+
+use std::{
+    fs,
+    path::{Path, PathBuf},
+    time::Duration,
+};
+
+use anyhow::{Context as _, ensure};
+use serde_json::Value;
+use skep_api::ReleaseMethod;
+use skep_compose::Options;
+use skep_deploy::{
+    app::{Content, Origin},
+    chart::{helm::Helm, packaged::Packaged, read_values},
+    release,
+    stack::{self, DeployOptions, Survey},
+};
+
+use super::Pull;
+use crate::{
+    commands::stack::{DEFAULT_FILES, load_confined},
+    failures::Failures,
+    manifests::FileArgs,
+};
+
+/// For a chart's templates, which can loop.
+const RENDER_TIMEOUT: Duration = Duration::from_secs(120);
+
+impl Pull<'_> {
+    /// Without `may_switch`, it only renders: a fault shows before the window opens.
+    pub(super) async fn tree(&self, root: &Path, may_switch: bool) -> anyhow::Result<()> {
+        // Messages then name files as the repository does.
+        std::env::set_current_dir(root)?;
+        let source = &self.order.source;
+        let path = PathBuf::from(
+            Some(source.path.as_str())
+                .filter(|path| !path.is_empty())
+                .unwrap_or("."),
+        );
+        ensure!(
+            path.exists(),
+            "there is no {} in the source, and nothing was deleted: see spec.source.path",
+            path.display()
+        );
+        let has = |names: &[&str]| names.iter().any(|name| path.join(name).is_file());
+        let is_chart = has(&["Chart.yaml"]);
+        ensure!(
+            is_chart || source.values_files.is_empty(),
+            "spec.source.valuesFiles is for charts, and {} has no Chart.yaml",
+            path.display()
+        );
+        let content = if is_chart {
+            tokio::time::timeout(RENDER_TIMEOUT, self.chart(&path))
+                .await
+                .context("the chart is not rendered after 2 minutes")??
+        } else if has(&["kustomization.yaml", "kustomization.yml", "Kustomization"]) {
+            let built = skep_kustomize::build_within(&path, root);
+            let inside = format!("{}/", root.canonicalize()?.display());
+            self.manifests(
+                built.map_err(|error| anyhow::anyhow!("{}", error.to_string().replace(&inside, "")))?,
+            )?
+        } else if has(&DEFAULT_FILES) || is_compose_file(&path) {
+            return self.compose(&path, root, may_switch).await;
+        } else {
+            self.manifests(read_manifests(&path, &self.order.namespace)?)?
+        };
+        if may_switch {
+            release::install(self.ctx, self.request(content), &self.options).await?;
+        }
+        Ok(())
+    }
+
+    fn manifests(&self, mut manifests: Vec<Value>) -> anyhow::Result<Content> {
+        // It exists, and the role `edit` may not write it.
+        let own = serde_json::json!({ "apiVersion": "v1", "kind": "Namespace", "metadata": { "name": self.order.namespace } });
+        manifests.retain(|manifest| *manifest != own);
+        ensure!(
+            !manifests.is_empty(),
+            "the source has no objects, and nothing was deleted: `skep app rm` removes an application"
+        );
+        let mut content = Content::of_manifests(manifests);
+        content.patches = self.patches(&["patches.yaml".to_owned()])?;
+        Ok(content)
+    }
+
+    /// The Helm release has the application's name.
+    async fn chart(&self, path: &Path) -> anyhow::Result<Content> {
+        self.check_keys(&["values.yaml".to_owned()])?;
+        let (helm, order) = (
+            Helm::find(self.ctx, None).context("the server has no Helm")?,
+            self.order,
+        );
+        let mut chart = Packaged::read(
+            &helm,
+            &path.canonicalize()?,
+            Some(&order.name),
+            Some(order.namespace.clone()),
+        )
+        .await?;
+        let mut values = order
+            .source
+            .values_files
+            .iter()
+            .map(|file| read_values(file))
+            .collect::<anyhow::Result<Vec<_>>>()?;
+        values.extend(self.value("values.yaml").map(String::into_bytes));
+        chart.set_values(values, Vec::new());
+        chart.render(&helm).await?;
+        ensure!(
+            !chart.objects.is_empty(),
+            "the chart has no objects, and nothing was deleted: `skep app rm` removes an application"
+        );
+        let mut content = Content::default();
+        chart
+            .files
+            .iter()
+            .for_each(|(name, bytes)| content.add_file(name, bytes));
+        content.charts.push(chart.chart);
+        Ok(content)
+    }
+
+    /// The stack is the application's namespace.
+    async fn compose(&self, path: &Path, root: &Path, may_switch: bool) -> anyhow::Result<()> {
+        self.check_keys(&["variables.env".to_owned()])?;
+        let (name, variables) = (
+            &self.order.namespace,
+            self.value("variables.env").unwrap_or_default(),
+        );
+        let loaded = load_confined(path, root, name, &variables)?;
+        ensure!(
+            loaded.project.builds().is_empty(),
+            "a service has `build`, and a server builds no images: push the image, and name it"
+        );
+        let survey = Survey::from_afar(self.ctx, name, &loaded.project).await?;
+        let converted = loaded.convert(&Options {
+            name: name.clone(),
+            site: survey.site.clone(),
+            ..Options::default()
+        })?;
+        if !may_switch {
+            return Ok(());
+        }
+        let options = DeployOptions {
+            prune: !self.options.pruning.is_off,
+            quiet: true,
+            wait: self.options.wait.then_some(self.options.timeout),
+            roll_back: self.options.roll_back,
+            ..DeployOptions::default()
+        };
+        let origin = Origin::next_of(&self.app, ReleaseMethod::Stack, self.title.clone());
+        let upload = async |files: &skep_compose::Upload| {
+            anyhow::bail!("{} cannot be copied into a claim by a pull", files.source)
+        };
+        stack::deploy(
+            self.ctx,
+            name,
+            (&survey, converted),
+            (origin, variables),
+            options,
+            upload,
+        )
+        .await
+    }
+}
+
+fn is_compose_file(path: &Path) -> bool {
+    path.is_file()
+        && path
+            .file_name()
+            .is_some_and(|name| name.to_string_lossy().contains("compose"))
+}
+
+/// With subfolders, except hidden ones such as `.github`.
+fn read_manifests(path: &Path, namespace: &str) -> anyhow::Result<Vec<Value>> {
+    let (mut pending, mut files) = (vec![path.to_owned()], Vec::new());
+    while let Some(path) = pending.pop() {
+        if !path.is_dir() {
+            let is_manifest = path
+                .extension()
+                .is_some_and(|extension| ["yaml", "yml", "json"].iter().any(|known| extension == *known));
+            files.extend(is_manifest.then(|| {
+                Path::new(".")
+                    .join(path)
+                    .to_string_lossy()
+                    .replacen("././", "./", 1)
+            }));
+            continue;
+        }
+        for entry in fs::read_dir(&path)? {
+            let entry = entry?;
+            // A link to a folder could form a cycle, and leaving it out would drop its objects.
+            let is_hidden = entry.file_name().as_encoded_bytes().starts_with(b".");
+            ensure!(
+                is_hidden || !entry.file_type()?.is_symlink() || !entry.path().is_dir(),
+                "{} is a link to a folder: name that folder in a kustomization",
+                entry.path().display()
+            );
+            pending.extend((!is_hidden).then(|| entry.path()));
+        }
+    }
+    files.sort();
+    let mut failures = Failures::default();
+    let read = FileArgs {
+        files,
+        ..FileArgs::default()
+    }
+    .read(&mut failures);
+    ensure!(!failures.any(), "not all files could be read");
+    let mut seen = std::collections::BTreeMap::new();
+    for (file, documents) in &read {
+        let is_object = |document: &Value| document["kind"].is_string() && document["apiVersion"].is_string();
+        ensure!(
+            documents.iter().all(is_object),
+            "{file} is no manifest: move it, or name the folder of the manifests in spec.source.path"
+        );
+        for document in documents {
+            let text = |pointer| document.pointer(pointer).and_then(Value::as_str);
+            let group = text("/apiVersion").and_then(|version| Some(version.split_once('/')?.0));
+            let identity = (
+                group,
+                text("/kind"),
+                text("/metadata/namespace").unwrap_or(namespace),
+                text("/metadata/name"),
+            );
+            if let Some(other) = seen.insert(identity, file) {
+                anyhow::bail!(
+                    "{} is in {other} and again in {file}: keep one",
+                    skep_client::format::object_name(document)
+                );
+            }
+        }
+    }
+    Ok(read.into_iter().flat_map(|(_, documents)| documents).collect())
+}

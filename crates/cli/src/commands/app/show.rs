@@ -1,0 +1,126 @@
+//! `skep app ls`, `status`, `history` and `diff`.
+
+use std::process::ExitCode;
+
+use clap::Args;
+use serde_json::Value;
+use skep_api::{Application, Condition, Kind, duration};
+use skep_client::{
+    Context, ResourceId, live,
+    reads::{self, Listing},
+};
+use skep_deploy::app;
+
+use crate::{
+    commands::{
+        ca::now,
+        diff::{TROUBLE, drift_text},
+    },
+    failures,
+    output::{self, Table},
+};
+
+/// How long the leader has to judge a release that has just been recorded.
+const JUDGING_TIMEOUT: std::time::Duration = std::time::Duration::from_secs(5);
+
+#[derive(Args, Debug)]
+pub(super) struct ListArgs {
+    /// Those of all namespaces
+    #[arg(short = 'A', long)]
+    all_namespaces: bool,
+}
+
+#[derive(Args, Debug)]
+pub(super) struct NameArgs {
+    /// The application
+    name: String,
+}
+
+#[derive(Args, Debug)]
+pub(super) struct DiffArgs {
+    /// The application
+    name: String,
+    /// The number of the release; a rollback to it would make these changes [default: the last]
+    release: Option<i32>,
+}
+
+pub(super) async fn list(args: &ListArgs, ctx: &Context) -> anyhow::Result<()> {
+    let namespace = if args.all_namespaces { "" } else { ctx.namespace() };
+    let answer = Listing::new(Kind::Application, namespace).table(ctx).await?;
+    if answer.rows.is_empty() {
+        match namespace {
+            "" => eprintln!(
+                "No applications: installing a bundle, a chart or a stack leaves one, and so does `skep app add`."
+            ),
+            _ => eprintln!("No applications in {namespace}: -A lists those of all namespaces."),
+        }
+        return Ok(());
+    }
+    let first = args.all_namespaces.then(|| "NAMESPACE".to_owned());
+    let mut table = Table::new(
+        first
+            .into_iter()
+            .chain(answer.columns.into_iter().map(|column| column.name)),
+    );
+    for row in answer.rows {
+        let metadata = skep_api::convert::value_from_struct(row.metadata.unwrap_or_default());
+        let first = metadata["namespace"]
+            .as_str()
+            .filter(|_| args.all_namespaces)
+            .map(str::to_owned);
+        table.push(Vec::from_iter(first.into_iter().chain(row.cells)));
+    }
+    output::write(&table.render())
+}
+
+pub(super) async fn status(args: &NameArgs, ctx: &Context) -> anyhow::Result<ExitCode> {
+    let (mut app, id) = (
+        app::get(ctx, &args.name).await?,
+        ResourceId::new(Kind::Application, ctx.namespace(), &args.name),
+    );
+    let judged = live::follow(ctx, &id, async |document: Option<&Value>| {
+        let found = document.cloned().map(live::typed::<Application>).transpose()?;
+        Ok(found.filter(|found| found.health().is_some()))
+    });
+    if let Ok(judged) = tokio::time::timeout(JUDGING_TIMEOUT, judged).await {
+        app = judged?;
+    }
+    output::write(&reads::describe(ctx, &id).await?)?;
+    let is_healthy = app.health().is_some() && Condition::is_true(&app.status.conditions, Application::READY);
+    Ok(if is_healthy {
+        ExitCode::SUCCESS
+    } else {
+        ExitCode::FAILURE
+    })
+}
+
+pub(super) async fn history(args: &NameArgs, ctx: &Context) -> anyhow::Result<()> {
+    let mut table = Table::new(["RELEASE", "PHASE", "AGE", "SOURCE", "MESSAGE"]);
+    for release in app::get(ctx, &args.name).await?.spec.releases {
+        let age = release.time.map(|time| duration::human(now().since(time)));
+        table.push([
+            release.number.to_string(),
+            format!("{:?}", release.phase),
+            age.unwrap_or_default(),
+            release.source,
+            release.message,
+        ]);
+    }
+    output::write(&table.render())
+}
+
+pub(super) async fn diff(args: &DiffArgs, ctx: &Context) -> ExitCode {
+    let differs = async {
+        let (documents, mut text) =
+            app::documents(ctx, &app::get(ctx, &args.name).await?, args.release).await?;
+        for (document, drift) in app::drifted(ctx, documents).await? {
+            text += &drift_text(&document.id, drift)?;
+        }
+        output::write_styled(&text).map(|()| u8::from(!text.is_empty()))
+    };
+    differs
+        .await
+        .inspect_err(failures::report)
+        .unwrap_or(TROUBLE)
+        .into()
+}

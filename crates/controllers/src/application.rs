@@ -1,0 +1,187 @@
+//! Judges the health of applications from their last release and their objects.
+
+use skep_api::{
+    Application, ApplicationObject, Condition, ConditionStatus, DaemonSetUpdateStrategyType, Job, Kind,
+    Object, ObjectKey, ReleasePhase, Resource, StatefulSetUpdateStrategyType,
+    rollout::{ROLLED_BACK, RolloutPhase},
+};
+use skep_state::{State, StateEvent};
+
+use crate::{Context, Controller, Reconciled, pods::status_change};
+
+/// Sets the condition `Ready`. Its keys are those of applications.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct ApplicationController;
+
+/// What is wrong with one object, from the mildest to the worst. No message has a count of pods, so that a rollout does not
+/// write the application once for each pod.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum Problem {
+    Unready,
+    Failed,
+    Missing,
+}
+
+impl Controller for ApplicationController {
+    fn name(&self) -> &'static str {
+        "application-controller"
+    }
+
+    fn kind(&self) -> Option<Kind> {
+        Some(Kind::Application)
+    }
+
+    fn wakes(&self, state: &State, event: &StateEvent) -> Vec<ObjectKey> {
+        let (kind, key) = (event.kind, &*event.key);
+        let mut woken = Vec::from_iter((kind == Kind::Application).then(|| key.clone()));
+        let problems = [&event.before, &event.after].map(|object| problem(object.as_deref()));
+        if problems[0] != problems[1] {
+            let identity = (
+                key.namespace.as_str(),
+                kind.as_str(),
+                key.name.as_str(),
+                kind.group(),
+            );
+            let owners = state.list::<Application>(None);
+            woken.extend(
+                owners
+                    .filter(|app| app.spec.position(identity).is_ok())
+                    .map(Resource::key),
+            );
+        }
+        woken
+    }
+
+    fn all(&self, state: &State) -> Vec<ObjectKey> {
+        state.list::<Application>(None).map(Resource::key).collect()
+    }
+
+    fn reconcile(&self, ctx: &Context<'_>, key: &ObjectKey) -> Reconciled {
+        let mut result = Reconciled::default();
+        let Some(app) = ctx.state.get::<Application>(key) else {
+            return result;
+        };
+        let (reason, message) = health(ctx.state, app);
+        let holds = if reason == "Healthy" {
+            ConditionStatus::True
+        } else {
+            ConditionStatus::False
+        };
+        let condition = Condition {
+            last_transition_time: Some(ctx.now.whole_secs()),
+            observed_generation: app.metadata.generation,
+            ..Condition::new(Application::READY, holds, reason, message)
+        };
+        let mut status = app.status.clone();
+        status.observed_generation = app.metadata.generation;
+        Condition::set(&mut status.conditions, condition);
+        if status != app.status {
+            result.changes.push(status_change(Application {
+                metadata: app.metadata.clone(),
+                status,
+                ..Application::default()
+            }));
+        }
+        result
+    }
+}
+
+/// The reason and the message of the condition.
+fn health(state: &State, app: &Application) -> (&'static str, String) {
+    let Some(release) = app.spec.releases.last() else {
+        return ("Empty", "it has no release".to_owned());
+    };
+    let number = release.number;
+    match release.phase {
+        ReleasePhase::Pending => {
+            let advice = format!(
+                "if its command has ended, run {} or {}",
+                app.command("sync"),
+                app.command("rollback")
+            );
+            return (
+                "Installing",
+                format!("release {number} is not complete: {advice}"),
+            );
+        }
+        ReleasePhase::Failed => return ("Failed", format!("release {number}: {}", release.message)),
+        ReleasePhase::Deployed | ReleasePhase::Superseded => {}
+    }
+    let kinds = Vec::from_iter(state.kinds());
+    let judged = |entry: &ApplicationObject| {
+        let kind = kinds.iter().find(|kind| entry.is_of(**kind));
+        let object = kind.and_then(|kind| state.object(*kind, &entry.key()));
+        // A finished Job may delete itself.
+        problem(object.map(AsRef::as_ref)).filter(|_| object.is_some() || !entry.is_of(Kind::Job))
+    };
+    let current = app.spec.objects.iter().filter(|entry| !entry.dropped);
+    let worst = current
+        .rev()
+        .filter_map(|entry| Some((judged(entry)?, entry)))
+        .max_by_key(|(problem, _)| *problem);
+    match worst {
+        None => ("Healthy", String::new()),
+        Some((Problem::Unready, entry)) => ("Progressing", format!("{entry} is not ready")),
+        Some((Problem::Failed, entry)) => ("Degraded", format!("{entry} has failed")),
+        Some((Problem::Missing, entry)) => (
+            "Incomplete",
+            format!("{entry} is missing: {} creates it", app.command("sync")),
+        ),
+    }
+}
+
+fn problem(object: Option<&Object>) -> Option<Problem> {
+    match object {
+        None => Some(Problem::Missing),
+        Some(object) if has_failed(object) => Some(Problem::Failed),
+        Some(object) => (!is_ready(object)).then_some(Problem::Unready),
+    }
+}
+
+fn has_failed(object: &Object) -> bool {
+    let is_given_up = object.rollout().is_some_and(|rollout| {
+        rollout.phase == RolloutPhase::Failed
+            || rollout.revision == rollout.stable_revision
+                && object.meta().annotations.contains_key(ROLLED_BACK)
+    });
+    is_given_up
+        || match object {
+            Object::Job(job) => Condition::is_true(&job.status.conditions, Job::FAILED),
+            Object::Deployment(deployment) => Condition::find(&deployment.status.conditions, "Progressing")
+                .is_some_and(|condition| condition.reason == "ProgressDeadlineExceeded"),
+            _ => false,
+        }
+}
+
+/// As `kubectl rollout status` and `helm --wait-for-jobs` have it. Other kinds are ready when they exist.
+fn is_ready(object: &Object) -> bool {
+    let generation = object.meta().generation;
+    match object {
+        Object::Job(job) => job.end().is_some() || job.spec.is_suspended(),
+        Object::Deployment(deployment) => {
+            let (status, wanted) = (&deployment.status, deployment.spec.replicas);
+            status.observed_generation >= generation
+                && status.updated_replicas >= wanted.max(status.replicas)
+                && status.available_replicas >= wanted
+        }
+        Object::StatefulSet(set) => {
+            let (status, strategy) = (&set.status, &set.spec.update_strategy);
+            let held = strategy
+                .rolling_update
+                .as_ref()
+                .map_or(0, |update| update.partition);
+            status.observed_generation >= generation
+                && status.available_replicas >= set.spec.replicas
+                && (strategy.r#type == StatefulSetUpdateStrategyType::OnDelete
+                    || status.updated_replicas >= set.spec.replicas.saturating_sub(held))
+        }
+        Object::DaemonSet(set) => {
+            let (status, wanted) = (&set.status, set.status.desired_number_scheduled);
+            status.observed_generation >= generation
+                && status.number_available >= wanted
+                && (set.spec.update_strategy.r#type == DaemonSetUpdateStrategyType::OnDelete
+                    || status.updated_number_scheduled >= wanted)
+        }
+        _ => true,
+    }
+}

@@ -1,0 +1,31 @@
+//! Applications: the record that an installation leaves, and the commands that start from it.
+//!
+//! A release is recorded before its first object is written, and an object is listed before it is created. So whatever an
+//! interrupted installation has left behind, the next one finds and prunes it.
+
+mod content;
+mod drift;
+mod identity;
+mod prune;
+mod pulled;
+mod record;
+mod revisions;
+mod store;
+mod verbs;
+
+pub use self::{
+    content::{Content, check_patches, read_patches},
+    drift::{Drift, drift, drifted, drop_bookkeeping},
+    identity::{Origin, check_name},
+    prune::Pruning,
+    pulled::{account_name, await_source, binding_name, pull_now},
+    revisions::record_revisions,
+    verbs::{Recovery, documents, get, remove, roll_back, site_variables, sync},
+};
+pub(crate) use self::{
+    drift::mend_chart,
+    prune::{deletions, prune, prune_text},
+    record::{Record, entry},
+    revisions::{absorb, entries, is_absorbed},
+    verbs::{forget, recover},
+};

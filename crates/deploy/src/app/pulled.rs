@@ -1,0 +1,180 @@
+//! Applications with a source, as a client sees them: asking for a pull, waiting for it, and taking the source away.
+
+use anyhow::{Context as _, anyhow, bail, ensure};
+use serde_json::{Value, json};
+use skep_api::{Application, ApplicationSource, Condition, Kind};
+use skep_client::{
+    Context, ResourceId, errors, live,
+    writes::{delete_if_present, deletion, request_id},
+};
+
+use crate::release::{InstallOptions, Session};
+
+/// How long a server has to stop a pull.
+const WITHDRAWAL_TIMEOUT: std::time::Duration = std::time::Duration::from_secs(15);
+
+/// The name of the ServiceAccount that `skep app add` creates, and of its RoleBinding.
+pub fn account_name(app: &str) -> String {
+    format!("skep-app-{app}")
+}
+
+/// The name of that account's ClusterRoleBinding.
+pub fn binding_name(namespace: &str, app: &str) -> String {
+    format!("skep-app:{namespace}:{app}")
+}
+
+/// Has the cluster install the source's revision now, and waits for that.
+///
+/// # Errors
+/// If the source is suspended, or the pull fails.
+pub async fn pull_now(ctx: &Context, app: &Application, options: &InstallOptions) -> anyhow::Result<()> {
+    let is_suspended = app.spec.source.as_ref().is_some_and(|source| source.suspend);
+    ensure!(
+        !is_suspended,
+        "{} is suspended: remove spec.source.suspend",
+        app.metadata.name
+    );
+    let request = request_id();
+    live::merge(
+        ctx,
+        &id(app),
+        "",
+        json!({ "metadata": { "annotations": { ApplicationSource::SYNC: request } } }),
+    )
+    .await?;
+    if !options.wait {
+        return Ok(());
+    }
+    let is_answered = |app: &Application| {
+        app.status
+            .source
+            .as_ref()
+            .is_some_and(|status| status.request == request)
+    };
+    let app = until(ctx, app, options, is_answered).await?;
+    conclude(ctx, &app, options, &["Synced"]).await
+}
+
+/// Waits until a server has acted on the application's present source.
+///
+/// # Errors
+/// If the pull fails.
+pub async fn await_source(ctx: &Context, app: &Application, options: &InstallOptions) -> anyhow::Result<()> {
+    let generation = app.metadata.generation;
+    let is_answered = |app: &Application| {
+        let wanted = app.spec.source.as_ref().map(ApplicationSource::fingerprint);
+        app.metadata.generation >= generation
+            && app.status.source.as_ref().map(|status| &status.observed) == wanted.as_ref()
+    };
+    let app = until(ctx, app, options, is_answered).await?;
+    conclude(ctx, &app, options, &["Synced", "Drifted", "Waiting", "Absent"]).await
+}
+
+/// Takes the source away, so that no pull brings back what is deleted next.
+pub(super) async fn withdraw(ctx: &Context, app: &Application) -> anyhow::Result<()> {
+    if app.spec.source.is_none() {
+        return Ok(());
+    }
+    live::merge(ctx, &id(app), "", json!({ "spec": { "source": null } })).await?;
+    let options = InstallOptions {
+        timeout: WITHDRAWAL_TIMEOUT,
+        ..InstallOptions::default()
+    };
+    // A server that is off pulls nothing.
+    until(ctx, app, &options, |app| app.status.source.is_none())
+        .await
+        .ok();
+    Ok(())
+}
+
+/// Deletes the account that `skep app add` has created, with its bindings, as far as the user may, unless another application uses it.
+pub(super) async fn delete_account(ctx: &Context, app: &Application) -> anyhow::Result<()> {
+    let (namespace, name) = (&app.metadata.namespace, &app.metadata.name);
+    let (account, apps) = (
+        account_name(name),
+        live::list_as::<Application>(ctx, namespace, "").await?,
+    );
+    let mut sources = apps.iter().filter_map(|other| other.spec.source.as_ref());
+    if sources.any(|source| source.service_account_name == account) {
+        return Ok(());
+    }
+    let binding = ResourceId::new(Kind::ClusterRoleBinding, "", binding_name(namespace, name));
+    let others =
+        [Kind::RoleBinding, Kind::ServiceAccount].map(|kind| ResourceId::new(kind, namespace, &account));
+    for id in [binding].into_iter().chain(others) {
+        errors::if_permitted(delete_if_present(ctx, deletion(&id)).await)?;
+    }
+    Ok(())
+}
+
+/// Reports the result of a pull, and waits until the release is healthy.
+async fn conclude(
+    ctx: &Context,
+    app: &Application,
+    options: &InstallOptions,
+    accepted: &[&str],
+) -> anyhow::Result<()> {
+    let synced =
+        Condition::find(&app.status.conditions, Application::SYNCED).context("the source is gone")?;
+    let (name, session) = (&app.metadata.name, Session { ctx, options });
+    ensure!(
+        accepted.contains(&synced.reason.as_str()),
+        "{name} is not synced ({}): {}",
+        synced.reason,
+        synced.message
+    );
+    session.say(&format!("{}: {}", synced.reason, synced.message))?;
+    if synced.reason != "Synced" {
+        return Ok(());
+    }
+    let shown = std::cell::RefCell::new(String::new());
+    let is_settled = |app: &Application| match app.health() {
+        Some(health) if health.reason == "Progressing" => {
+            if shown.replace(health.message.clone()) != health.message {
+                session.say(&format!("waiting: {}", health.message)).ok();
+            }
+            false
+        }
+        health => health.is_some(),
+    };
+    let app = until(ctx, app, options, is_settled).await?;
+    match app.health().filter(|health| health.reason != "Healthy") {
+        Some(health) => bail!("{name} is not healthy: {}", health.message),
+        None => session.say(&format!("application {name} is healthy")),
+    }
+}
+
+async fn until(
+    ctx: &Context,
+    app: &Application,
+    options: &InstallOptions,
+    holds: impl Fn(&Application) -> bool,
+) -> anyhow::Result<Application> {
+    let (id, name) = (id(app), &app.metadata.name);
+    let reached = live::follow(ctx, &id, async |document: Option<&Value>| {
+        let app: Application = live::typed(document.with_context(|| format!("{name} was deleted"))?.clone())?;
+        Ok(Some(app).filter(&holds))
+    });
+    // The server waits as long for the workloads, and then goes back.
+    let waits_too = app
+        .spec
+        .source
+        .as_ref()
+        .is_some_and(|source| source.rollback_on_failure)
+        && options.wait;
+    match options.timeout * if waits_too { 3 } else { 1 }
+        + if waits_too {
+            WITHDRAWAL_TIMEOUT
+        } else {
+            std::time::Duration::ZERO
+        } {
+        _ if options.timeout.is_zero() => reached.await,
+        limit => tokio::time::timeout(limit, reached)
+            .await
+            .map_err(|_| anyhow!("timed out waiting for {name}: see {}", app.command("status")))?,
+    }
+}
+
+fn id(app: &Application) -> ResourceId {
+    ResourceId::new(Kind::Application, &app.metadata.namespace, &app.metadata.name)
+}

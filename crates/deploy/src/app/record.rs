@@ -1,0 +1,442 @@
+//! [`Record`]: the Application of one installation, and the steps by which that changes it.
+
+use std::collections::BTreeSet;
+
+use anyhow::{Context as _, ensure};
+use serde_json::{Value, json};
+use skep_api::{
+    Application, ApplicationObject, ApplicationRelease, ApplicationSpec, Kind, ReleasePhase, Time,
+};
+use skep_client::{
+    Context, ResourceId, errors, live, reads,
+    writes::{create, write_options},
+};
+use skep_proto::Validation;
+use skep_registry::NamedImages;
+
+use super::{
+    Content, Origin,
+    identity::Traits,
+    store::{self, Packed},
+};
+use crate::release::is_transient;
+
+/// Longer causes of a failure are cut.
+const MESSAGE_CHARS_MAX: usize = 1000;
+
+/// Every method is idempotent. Where the cluster or the user's rights allow no record, the installation goes on without one, as
+/// it did before there were any: the methods then do nothing.
+pub(crate) struct Record<'a> {
+    pub(super) ctx: &'a Context,
+    origin: Origin,
+    /// As last read or written; without a uid until it exists.
+    pub(super) app: Application,
+    /// The other applications that the user can see.
+    pub(super) others: Vec<Application>,
+    /// That of the release that has begun.
+    number: i32,
+    is_kept: bool,
+    /// True if the installation has to fail without a record.
+    is_required: bool,
+}
+
+/// The list entry of an object.
+pub(crate) fn entry(id: &ResourceId) -> ApplicationObject {
+    ApplicationObject::new(id.kind, &id.namespace, &id.name)
+}
+
+impl<'a> Record<'a> {
+    /// Finds the release's application in a namespace, and changes nothing.
+    pub(crate) async fn find(
+        ctx: &'a Context,
+        namespace: &str,
+        origin: &Origin,
+        (manifests, charts): (&[Value], &[String]),
+        is_required: bool,
+    ) -> anyhow::Result<Self> {
+        let mut record = Self {
+            ctx,
+            origin: origin.clone(),
+            app: Application::default(),
+            others: Vec::new(),
+            number: 0,
+            is_kept: true,
+            is_required: is_required || origin.app.is_some(),
+        };
+        record.app.metadata.namespace = namespace.to_owned();
+        let listed = visible(ctx, namespace).await;
+        record.others = record.unless_refused(listed)?.unwrap_or_default();
+        let is_near = |app: &Application| app.metadata.namespace == namespace;
+        let near = Vec::from_iter(record.others.iter().filter(|app| is_near(app)));
+        let name = origin.choose(&near, Traits { manifests, charts });
+        match record
+            .others
+            .iter()
+            .position(|app| is_near(app) && app.metadata.name == name)
+        {
+            Some(index) => record.app = record.others.remove(index),
+            None => record.app.metadata.name = name,
+        }
+        Ok(record)
+    }
+
+    pub(crate) fn app(&self) -> &Application {
+        &self.app
+    }
+
+    pub(crate) fn exists(&self) -> bool {
+        self.is_kept && !self.app.metadata.uid.is_empty()
+    }
+
+    pub(super) fn id(&self) -> ResourceId {
+        ResourceId::new(
+            Kind::Application,
+            &self.app.metadata.namespace,
+            &self.app.metadata.name,
+        )
+    }
+
+    /// The number of the release that has begun; `None` if it is not recorded.
+    pub(crate) fn number(&self) -> Option<i32> {
+        (self.exists() && self.number > 0).then_some(self.number)
+    }
+
+    /// The content of the deployed release, if it has values of the site.
+    pub(crate) async fn site_values(&self) -> anyhow::Result<Option<Content>> {
+        let Some(release) = self.app.spec.deployed().filter(|release| release.has_site_values) else {
+            return Ok(None);
+        };
+        match store::read(self.ctx, &self.app, release).await {
+            Err(error) if !is_transient(&error) => {
+                Err(error.context("cannot read the site's values: pass them again, or pass --reset-values"))
+            }
+            content => content.map(Some),
+        }
+    }
+
+    /// Another application that has this object.
+    pub(crate) fn sharer(&self, object: &ApplicationObject) -> Option<&Application> {
+        let has = |app: &&Application| {
+            let spec = &app.spec;
+            spec.position(object.identity())
+                .is_ok_and(|index| !spec.objects[index].dropped)
+        };
+        self.others.iter().find(has)
+    }
+
+    /// Records the release as pending, unless it is the deployed one. `objects` name its images, and `charts` are its Helm releases
+    /// with their fingerprints.
+    pub(crate) async fn begin(
+        &mut self,
+        content: &Content,
+        objects: &[Value],
+        charts: &[(String, String)],
+    ) -> anyhow::Result<()> {
+        if self.is_kept {
+            let begun = self.try_to_begin(content, objects, charts).await;
+            self.unless_refused(begun)?;
+        }
+        Ok(())
+    }
+
+    async fn try_to_begin(
+        &mut self,
+        content: &Content,
+        objects: &[Value],
+        charts: &[(String, String)],
+    ) -> anyhow::Result<()> {
+        let packed = Packed::of(content)?;
+        let mut release = ApplicationRelease {
+            method: self.origin.method,
+            source: self.origin.source.clone(),
+            time: Some(Time::from(jiff::Timestamp::now()).whole_secs()),
+            digest: content.digest(&Vec::from_iter(
+                charts
+                    .iter()
+                    .map(|(chart, fingerprint)| format!("{chart} {fingerprint}")),
+            )),
+            parts: packed.parts(),
+            has_site_values: content.has_site_values(),
+            images: images(objects, content.image_names()),
+            ..ApplicationRelease::default()
+        };
+        let series = self.origin.series.clone();
+        let mut is_new = false;
+        self.change(|spec| {
+            spec.origin.clone_from(&series);
+            is_new = push(spec, &mut release);
+            for (chart, _) in charts.iter().filter(|_| is_new) {
+                spec.charts.retain(|listed| listed != chart);
+                spec.charts.push(chart.clone());
+            }
+        })
+        .await?;
+        self.number = release.number;
+        if is_new || self.lacks_content(&packed).await? {
+            packed.write(self.ctx, &self.app, self.number).await?;
+        }
+        Ok(())
+    }
+
+    /// Installing the deployed release again mends its stored content.
+    async fn lacks_content(&mut self, packed: &Packed) -> anyhow::Result<bool> {
+        let release = self.app.spec.releases.last().context("the release is gone")?;
+        match store::read(self.ctx, &self.app, release).await {
+            Ok(_) => return Ok(false),
+            Err(error) if is_transient(&error) => return Err(error),
+            Err(_) => {}
+        }
+        let parts = packed.parts();
+        self.change_release(|release| release.parts = parts)
+            .await
+            .map(|()| true)
+    }
+
+    /// Lists objects that are about to be applied.
+    pub(crate) async fn claim(&mut self, objects: &[ApplicationObject]) -> anyhow::Result<()> {
+        let is_listed = |object: &ApplicationObject| {
+            let spec = &self.app.spec;
+            spec.position(object.identity())
+                .is_ok_and(|index| spec.objects[index] == *object)
+        };
+        if !self.exists() || objects.iter().all(is_listed) {
+            return Ok(());
+        }
+        // The server keeps the first of two entries for one object.
+        let claimed = self
+            .change(|spec| drop(spec.objects.splice(..0, objects.iter().cloned())))
+            .await;
+        match claimed {
+            Err(error) if !is_transient(&error) && !self.is_required => {
+                self.ctx.warn(format_args!(
+                    "{} does not list all of its objects: {}",
+                    self.id(),
+                    crate::fleet::one_line(&error)
+                ));
+                Ok(())
+            }
+            claimed => claimed,
+        }
+    }
+
+    /// Reads the application again.
+    ///
+    /// # Errors
+    /// If another installation has begun meanwhile: what this one does not have is no longer unwanted.
+    pub(super) async fn check_is_last(&mut self) -> anyhow::Result<()> {
+        self.app = live::get_as(self.ctx, &self.id()).await?;
+        let last = self.app.spec.releases.last().map_or(0, |release| release.number);
+        ensure!(
+            self.number == 0 || last == self.number,
+            "release {last} of {} has begun meanwhile, and replaces release {}",
+            self.app.metadata.name,
+            self.number
+        );
+        Ok(())
+    }
+
+    /// Records how the release has ended, and deletes the releases beyond the limit. A failure does not count against a release that
+    /// has been deployed before.
+    pub(crate) async fn end(&mut self, failure: Option<&anyhow::Error>) -> anyhow::Result<()> {
+        if self.number().is_none() {
+            return Ok(());
+        }
+        let (number, cause) = (self.number, failure.map(crate::fleet::one_line));
+        let mut after = self.app.spec.clone();
+        conclude(&mut after, number, cause.as_deref());
+        let surplus = Vec::from_iter(surplus(&after).into_iter().cloned());
+        if after == self.app.spec && surplus.is_empty() {
+            return Ok(());
+        }
+        for release in &surplus {
+            store::delete(self.ctx, &self.app, release).await?;
+        }
+        self.change(|spec| {
+            conclude(spec, number, cause.as_deref());
+            spec.releases
+                .retain(|release| surplus.iter().all(|old| old.number != release.number));
+        })
+        .await
+    }
+
+    async fn change_release(&mut self, change: impl Fn(&mut ApplicationRelease)) -> anyhow::Result<()> {
+        let number = self.number;
+        self.change(|spec| {
+            spec.releases
+                .iter_mut()
+                .filter(|release| release.number == number)
+                .for_each(&change);
+        })
+        .await
+    }
+
+    /// Creates the application if it is missing, and changes its spec.
+    pub(super) async fn change(
+        &mut self,
+        mut change: impl FnMut(&mut ApplicationSpec),
+    ) -> anyhow::Result<()> {
+        let (ctx, id) = (self.ctx, self.id());
+        if self.app.metadata.uid.is_empty() && reads::find(ctx, &id).await?.is_none() {
+            let mut spec = ApplicationSpec::default();
+            change(&mut spec);
+            let metadata = json!({ "name": id.name, "namespace": id.namespace });
+            let document = json!({ "apiVersion": id.kind.api_version(), "kind": "Application", "metadata": metadata, "spec": spec });
+            let written = create(ctx, document, write_options(Validation::Strict, false)).await?;
+            self.app = live::typed(written.object)?;
+            return Ok(());
+        }
+        let edit = |document: &mut Value| {
+            let before: ApplicationSpec = serde_json::from_value(document["spec"].clone())?;
+            let mut spec = before.clone();
+            change(&mut spec);
+            // By merge patch, so that the fields of a newer server stay.
+            let (old, mut fields) = (json!(before), json!(spec));
+            for name in old.as_object().into_iter().flat_map(|old| old.keys()) {
+                fields[name] = fields[name].take();
+            }
+            document["spec"] = skep_api::merge::merge_patch(&document["spec"], &fields);
+            Ok(())
+        };
+        live::edit(ctx, &id, edit).await?;
+        self.app = live::get_as(ctx, &id).await?;
+        Ok(())
+    }
+
+    /// `None`, with a warning, if the record has to be given up.
+    pub(super) fn unless_refused<T>(&mut self, result: anyhow::Result<T>) -> anyhow::Result<Option<T>> {
+        match result {
+            Err(error) if is_transient(&error) => Err(error),
+            Err(error) if self.is_required => Err(error.context("cannot record the application")),
+            Err(error) => {
+                self.is_kept = false;
+                self.ctx.warn(format_args!(
+                    "no application records this release, so `skep app` does not know it: {}",
+                    crate::fleet::one_line(&error)
+                ));
+                Ok(None)
+            }
+            Ok(value) => Ok(Some(value)),
+        }
+    }
+
+    pub(super) fn is_kept(&self) -> bool {
+        self.is_kept
+    }
+}
+
+/// The applications of all namespaces, or else those of one.
+async fn visible(ctx: &Context, namespace: &str) -> anyhow::Result<Vec<Application>> {
+    match errors::if_permitted(live::list_as(ctx, "", "").await)? {
+        Some(all) => Ok(all),
+        None => live::list_as(ctx, namespace, "").await,
+    }
+}
+
+pub(super) fn images(objects: &[Value], more: Vec<String>) -> Vec<String> {
+    let mut named = NamedImages::default();
+    objects.iter().for_each(|object| named.search(object));
+    let names = more.into_iter().chain(named.required);
+    let references = names.filter_map(|name| name.parse::<skep_registry::Reference>().ok());
+    Vec::from_iter(BTreeSet::from_iter(
+        references.map(|reference| reference.familiar()),
+    ))
+}
+
+/// Adds a release, or takes up the last one if it has the same content. False if that is deployed already.
+fn push(spec: &mut ApplicationSpec, release: &mut ApplicationRelease) -> bool {
+    let last = spec.releases.last();
+    release.number = last.map_or(0, |last| last.number);
+    match last.filter(|last| last.digest == release.digest && last.method == release.method) {
+        Some(last) if last.phase == ReleasePhase::Deployed => return false,
+        Some(_) => drop(spec.releases.pop()),
+        None => release.number = release.number.saturating_add(1),
+    }
+    for earlier in spec
+        .releases
+        .iter_mut()
+        .filter(|earlier| earlier.phase == ReleasePhase::Pending)
+    {
+        (earlier.phase, earlier.message) = (ReleasePhase::Failed, "it was interrupted".to_owned());
+    }
+    spec.releases.push(release.clone());
+    true
+}
+
+fn conclude(spec: &mut ApplicationSpec, number: i32, failure: Option<&str>) {
+    let Some((last, earlier)) = spec.releases.split_last_mut() else {
+        return;
+    };
+    if last.number != number || last.phase != ReleasePhase::Pending {
+        return;
+    }
+    if let Some(cause) = failure {
+        (last.phase, last.message) = (
+            ReleasePhase::Failed,
+            cause.chars().take(MESSAGE_CHARS_MAX).collect(),
+        );
+        return;
+    }
+    last.phase = ReleasePhase::Deployed;
+    for release in earlier
+        .iter_mut()
+        .filter(|release| release.phase == ReleasePhase::Deployed)
+    {
+        release.phase = ReleasePhase::Superseded;
+    }
+}
+
+/// The releases beyond the limit, except the deployed one.
+pub(super) fn surplus(spec: &ApplicationSpec) -> Vec<&ApplicationRelease> {
+    let old = spec
+        .releases
+        .iter()
+        .rev()
+        .skip(spec.history_limit.unsigned_abs() as usize);
+    old.filter(|release| release.phase != ReleasePhase::Deployed)
+        .collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Plays installations: a digest, with `!` if it fails and `?` if it is interrupted.
+    fn history(steps: &str) -> String {
+        let mut spec = ApplicationSpec {
+            history_limit: 3,
+            ..ApplicationSpec::default()
+        };
+        for step in steps.split(' ') {
+            let mut release = ApplicationRelease {
+                digest: step[..1].to_owned(),
+                ..ApplicationRelease::default()
+            };
+            push(&mut spec, &mut release);
+            if !step.ends_with('?') {
+                conclude(&mut spec, release.number, step.ends_with('!').then_some("no"));
+                let gone = Vec::from_iter(surplus(&spec).iter().map(|release| release.number));
+                spec.releases.retain(|release| !gone.contains(&release.number));
+            }
+        }
+        let shown = spec
+            .releases
+            .iter()
+            .map(|one| format!("{}{} {:?}", one.number, one.digest, one.phase));
+        Vec::from_iter(shown).join(", ")
+    }
+
+    #[test]
+    fn the_same_content_again_is_the_same_release() {
+        assert_eq!(history("a a a!"), "1a Deployed");
+        assert_eq!(history("a b? b! b"), "1a Superseded, 2b Deployed");
+        assert_eq!(history("a b? a"), "1a Superseded, 2b Failed, 3a Deployed");
+    }
+
+    #[test]
+    fn failures_do_not_push_the_deployed_release_out() {
+        assert_eq!(
+            history("a b c! d! e! f!"),
+            "2b Deployed, 4d Failed, 5e Failed, 6f Failed"
+        );
+    }
+}

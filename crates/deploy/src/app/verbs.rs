@@ -1,0 +1,364 @@
+//! What can be done with an installed application: apply a release again, go back, compare, remove.
+
+use anyhow::{Context as _, bail};
+use skep_api::{Application, ApplicationRelease, Kind, ReleaseMethod, ReleasePhase, duration};
+use skep_client::{
+    Context, ResourceId,
+    documents::Document,
+    live, reads,
+    writes::{delete_if_present, deletion},
+};
+
+use super::{
+    Content, Origin, Pruning, Record, mend_chart, prune, prune_text, pulled, record_revisions, store,
+};
+use crate::{
+    bundle,
+    chart::{
+        claims::{DataHolders, Operation},
+        helm::{Helm, UNLIMITED, capture},
+        revision::{self, Revision},
+    },
+    release::{self, InstallOptions, Installation, Request, Session},
+    stack::{self, DeployOptions, RemoveOptions},
+};
+
+/// The context of a release's failure, where going back was asked for: what became of that.
+#[derive(Debug, thiserror::Error)]
+#[error("{0}")]
+pub struct Recovery(String);
+
+/// An application in the context's namespace. That of a chart is first brought up to date, since Helm may have run without skep.
+///
+/// # Errors
+/// If there is none.
+pub async fn get(ctx: &Context, name: &str) -> anyhow::Result<Application> {
+    let id = ResourceId::new(Kind::Application, ctx.namespace(), name);
+    let missing = || {
+        format!(
+            "there is no application {name} in {}: `skep app ls -A` lists them",
+            ctx.namespace()
+        )
+    };
+    let app: Application = live::typed(reads::find(ctx, &id).await?.with_context(missing)?)?;
+    let Some(release) = helm_release(&app) else {
+        return Ok(app);
+    };
+    record_revisions(ctx, ctx.namespace(), release).await?;
+    live::typed(reads::find(ctx, &id).await?.with_context(missing)?)
+}
+
+/// Applies the last release again: that finishes an interrupted one, and undoes changes by hand.
+///
+/// # Errors
+/// If the release cannot be applied, or does not become ready.
+pub async fn sync(ctx: &Context, app: &Application, options: &InstallOptions) -> anyhow::Result<()> {
+    let release = release_of(app, None)?;
+    apply(ctx, app, (release, release.source.clone()), options).await
+}
+
+/// Applies an earlier release as a new one; by default the last one that was deployed before the present one.
+///
+/// # Errors
+/// As [`sync`], and if there is no such release.
+pub async fn roll_back(
+    ctx: &Context,
+    app: &Application,
+    number: Option<i32>,
+    options: &InstallOptions,
+) -> anyhow::Result<()> {
+    let (name, has_worked) = (
+        &app.metadata.name,
+        [ReleasePhase::Deployed, ReleasePhase::Superseded],
+    );
+    let mut earlier = app.spec.releases.iter().rev().skip(1);
+    let release = match number {
+        Some(_) => release_of(app, number)?,
+        None => earlier.find(|release| has_worked.contains(&release.phase)).with_context(|| {
+            format!("{name} has no earlier release that was deployed: {} lists its releases, and {} removes it", app.command("history"), app.command("rm"))
+        })?,
+    };
+    let source = release.source.split(", as release ").next().unwrap_or_default();
+    apply(
+        ctx,
+        app,
+        (release, format!("{source}, as release {}", release.number)),
+        options,
+    )
+    .await
+}
+
+/// Goes back to the deployed release after a failure; returns the failure, with what became of it.
+pub(crate) async fn recover(
+    record: &Record<'_>,
+    failure: anyhow::Error,
+    options: &InstallOptions,
+) -> anyhow::Error {
+    let (ctx, app) = (record.ctx, record.app());
+    // Nothing has changed, or only what the deployed release has too.
+    if record
+        .number()
+        .is_none_or(|own| app.spec.deployed().is_some_and(|deployed| deployed.number == own))
+    {
+        return failure;
+    }
+    let deployed = app.spec.deployed().map(|release| release.number);
+    let Some(number) = deployed else {
+        return failure.context(Recovery("there is no earlier release to go back to".to_owned()));
+    };
+    ctx.note(format_args!(
+        "going back to release {number} of {}",
+        app.metadata.name
+    ));
+    // What the failed release has added holds no data that anybody has agreed to delete.
+    let options = InstallOptions {
+        wait: true,
+        timeout: options.timeout,
+        quiet: options.quiet,
+        ..InstallOptions::default()
+    };
+    match Box::pin(roll_back(ctx, app, Some(number), &options)).await {
+        Ok(()) => failure.context(Recovery(format!("rolled back to release {number}"))),
+        Err(error) => failure.context(Recovery(format!(
+            "going back to release {number} has failed too ({error:#})"
+        ))),
+    }
+}
+
+/// The objects of a release, by default the last, as it would apply them; and a line for each that it would delete.
+///
+/// # Errors
+/// If there is no such release, or its content is lost.
+pub async fn documents(
+    ctx: &Context,
+    app: &Application,
+    number: Option<i32>,
+) -> anyhow::Result<(Vec<Document>, String)> {
+    let (release, namespace) = (release_of(app, number)?, &app.metadata.namespace);
+    let ctx = &ctx.with_default_namespace(namespace);
+    let (origin, options) = (
+        Origin::next_of(app, release.method, String::new()),
+        InstallOptions::default(),
+    );
+    if let Some(name) = helm_release(app) {
+        let mut revisions = Revision::all(ctx, namespace, name, usize::MAX).await?.into_iter();
+        let found = revisions.find(|revision| revision.number == release.number);
+        let documents = revision::documents(
+            ctx,
+            namespace,
+            found.context("Helm no longer has this revision")?.objects,
+        )
+        .await?;
+        let objects = Vec::from_iter(documents.iter().map(|document| super::entry(&document.id)));
+        let mut record = Record::find(ctx, namespace, &origin, (&[], &[]), true).await?;
+        record
+            .app
+            .spec
+            .objects
+            .iter_mut()
+            .for_each(|object| object.chart.clear());
+        let dropped = prune_text(&record, (&objects, &app.spec.charts), Pruning::default()).await?;
+        return Ok((documents, dropped));
+    }
+    let session = Session {
+        ctx,
+        options: &options,
+    };
+    let request = Request::stored(origin, store::read(ctx, app, release).await?);
+    Installation::prepare(&session, request).await?.documents().await
+}
+
+/// The site's variables of a stack.
+///
+/// # Errors
+/// If they are recorded, and cannot be read.
+pub async fn site_variables(ctx: &Context, stack: &str) -> anyhow::Result<String> {
+    let apps: Vec<Application> = match live::list_as(ctx, stack, "").await {
+        Err(error) if release::is_transient(&error) => return Err(error),
+        // The deployment warns of this.
+        listed => listed.unwrap_or_default(),
+    };
+    let origin = Origin::stack(stack);
+    let app = apps.iter().find(|app| app.spec.origin == origin.series);
+    match app.and_then(|app| {
+        Some((
+            app,
+            app.spec.deployed().filter(|release| release.has_site_values)?,
+        ))
+    }) {
+        Some((app, release)) => {
+            let content = store::read(ctx, app, release).await;
+            Ok(content
+                .context("cannot read the site's variables: pass --values or --reset-values")?
+                .variables)
+        }
+        None => Ok(String::new()),
+    }
+}
+
+/// Deletes the application's objects as if a release had dropped them all, and then its record.
+///
+/// # Errors
+/// If the server or Helm refuses.
+pub async fn remove(ctx: &Context, app: &Application, pruning: Pruning) -> anyhow::Result<()> {
+    let (meta, method) = (
+        &app.metadata,
+        app.spec
+            .releases
+            .last()
+            .map(|release| release.method)
+            .unwrap_or_default(),
+    );
+    pulled::withdraw(ctx, app).await?;
+    pulled::delete_account(ctx, app).await?;
+    if method == ReleaseMethod::Stack {
+        let options = RemoveOptions {
+            volumes: pruning.delete_claims,
+            detach: false,
+        };
+        stack::remove(ctx, &meta.namespace, options).await?;
+    }
+    let origin = Origin::next_of(app, method, String::new());
+    let mut record = Record::find(ctx, &meta.namespace, &origin, (&[], &[]), true).await?;
+    if method != ReleaseMethod::Stack {
+        prune(&mut record, (&[], &[]), pruning, |line| {
+            ctx.print(&format!("{line}\n"))
+        })
+        .await?;
+    }
+    if let (Some(chart), true) = (
+        record.app.spec.charts.first(),
+        reads::find(ctx, &record.id()).await?.is_some(),
+    ) {
+        bail!(
+            "{} stays, as its Helm release {chart} does: repeat the command with the flag that is named above, or forget the application with `skep delete application {}`",
+            meta.name,
+            meta.name
+        );
+    }
+    delete_if_present(ctx, deletion(&record.id())).await?;
+    ctx.print(&format!("application {} removed\n", meta.name))
+}
+
+/// Deletes the record of a stack, if the user can see one.
+pub(crate) async fn forget(ctx: &Context, stack: &str) -> anyhow::Result<bool> {
+    let apps: Vec<Application> = live::list_as(ctx, stack, "").await.unwrap_or_default();
+    let Some(app) = apps
+        .iter()
+        .find(|app| app.spec.origin == Origin::stack(stack).series)
+    else {
+        return Ok(false);
+    };
+    let id = ResourceId::new(Kind::Application, stack, &app.metadata.name);
+    delete_if_present(ctx, deletion(&id)).await.map(|()| true)
+}
+
+fn release_of(app: &Application, number: Option<i32>) -> anyhow::Result<&ApplicationRelease> {
+    let name = &app.metadata.name;
+    let found = app
+        .spec
+        .releases
+        .iter()
+        .rfind(|release| number.is_none_or(|number| release.number == number));
+    found.with_context(|| match number {
+        Some(number) => {
+            format!(
+                "{name} has no release {number}: {} lists those that are kept",
+                app.command("history")
+            )
+        }
+        None => format!("{name} has no release"),
+    })
+}
+
+/// The release of an application that Helm alone installs.
+fn helm_release(app: &Application) -> Option<&str> {
+    app.spec
+        .releases
+        .last()
+        .filter(|release| release.method == ReleaseMethod::Helm)?;
+    Some(app.spec.charts.first()?.split_once('/')?.1)
+}
+
+async fn apply(
+    ctx: &Context,
+    app: &Application,
+    (release, source): (&ApplicationRelease, String),
+    options: &InstallOptions,
+) -> anyhow::Result<()> {
+    let ctx = &ctx.with_default_namespace(&app.metadata.namespace);
+    let origin = Origin::next_of(app, release.method, source);
+    if release.method == ReleaseMethod::Helm {
+        let name = helm_release(app).context(
+            "this revision is from before the application had a bundle: use `skep chart rollback`",
+        )?;
+        if release.phase == ReleasePhase::Deployed
+            && app.spec.releases.last() == Some(release)
+            && !options.dry_run
+        {
+            let mended = mend_chart(ctx, &app.spec.charts[0], documents(ctx, app, None).await?.0).await?;
+            return Session { ctx, options }.say(&format!(
+                "{mended}release {name} is as revision {}",
+                release.number
+            ));
+        }
+        return helm_rollback(ctx, name, release.number, options).await;
+    }
+    let content: Content = store::read(ctx, app, release).await?;
+    if release.method == ReleaseMethod::Stack {
+        let options = DeployOptions {
+            prune: !options.pruning.is_off && app.spec.releases.last() != Some(release),
+            quiet: options.quiet,
+            dry_run: options.dry_run,
+            wait: options.wait.then_some(options.timeout),
+            ..DeployOptions::default()
+        };
+        return stack::redeploy(ctx, &app.metadata.namespace, (origin, content), options).await;
+    }
+    if !options.dry_run {
+        bundle::restore_images(ctx, &content.images, &release.source).await?;
+    }
+    release::install(ctx, Request::stored(origin, content), options).await
+}
+
+/// Helm applies a revision again by rolling back to it.
+async fn helm_rollback(
+    ctx: &Context,
+    name: &str,
+    revision: i32,
+    options: &InstallOptions,
+) -> anyhow::Result<()> {
+    let (namespace, helm) = (ctx.namespace(), Helm::find(ctx, None)?);
+    if !options.pruning.delete_claims {
+        let holders = DataHolders::of(ctx, &helm, namespace, name, Operation::Rollback).await?;
+        holders
+            .check_revision(ctx, &helm, Some(revision.unsigned_abs()))
+            .await?;
+    }
+    if options.dry_run {
+        return ctx.print(&format!(
+            "Helm would roll {name} back to revision {revision} (dry run)\n"
+        ));
+    }
+    let timeout = Some(options.timeout)
+        .filter(|timeout| !timeout.is_zero())
+        .unwrap_or(UNLIMITED);
+    let mut command = helm.connected(ctx, namespace).await?;
+    command.args([
+        "rollback",
+        name,
+        &revision.to_string(),
+        &format!("--timeout={}ms", timeout.as_millis()),
+    ]);
+    if options.wait {
+        ctx.note(format_args!(
+            "waiting for release {name}, at most {}",
+            duration::human(timeout)
+        ));
+        command.args(["--wait", "--wait-for-jobs"]);
+    }
+    let rolled = capture(&mut command).await;
+    record_revisions(ctx, namespace, name).await?;
+    rolled.with_context(|| format!("cannot roll the release {name} back"))?;
+    Session { ctx, options }.say(&format!("release {name} is as revision {revision}"))
+}

@@ -1,0 +1,363 @@
+//! Installs one release of an application: plan, manifests, charts, pruning. Every step is idempotent, so running it again resumes.
+
+mod charts;
+mod definitions;
+mod delays;
+mod helm_record;
+mod objects;
+mod session;
+mod values;
+
+use std::time::Duration;
+
+use anyhow::bail;
+use serde_json::Value;
+use skep_api::{ApplicationObject, Kind};
+use skep_bundle::Bundle;
+use skep_client::{Context, documents::Document};
+
+use self::{charts::ChartRelease, objects::Objects};
+pub(crate) use self::{
+    session::{Session, is_transient},
+    values::SiteValues,
+};
+use crate::app::{self, Content, Origin, Pruning, Record, entry};
+
+/// How a release is installed.
+#[derive(Clone, Debug, Default)]
+pub struct InstallOptions {
+    /// Only reports the plan.
+    pub dry_run: bool,
+    /// Waits until workloads are ready and jobs complete.
+    pub wait: bool,
+    /// For each workload, and for a lost connection; zero for no limit.
+    pub timeout: Duration,
+    /// What becomes of the objects that the release drops.
+    pub pruning: Pruning,
+    /// Goes back to the deployed release if this one fails.
+    pub roll_back: bool,
+    /// Reports only progress and warnings.
+    pub quiet: bool,
+}
+
+/// A release that is to be installed.
+pub struct Request<'a> {
+    /// Decides on its application.
+    pub origin: Origin,
+    /// With the site's values that the user gives now.
+    pub content: Content,
+    /// False to take the remembered values where the content has none.
+    pub forgets_values: bool,
+    /// True for a release of the history. It restores the objects of charts that Helm takes for unchanged, and leaves existing claims
+    /// and definitions as they are: an earlier state of them would lose data.
+    pub is_stored: bool,
+    /// True to refuse objects that another application has; else they are shared, with a warning.
+    pub is_exclusive: bool,
+    /// Brings Helm.
+    pub bundle: Option<&'a Bundle>,
+}
+
+/// A release with the site's values and its application.
+pub(crate) struct Installation<'a> {
+    session: &'a Session<'a>,
+    record: Record<'a>,
+    content: Content,
+    charts: Vec<ChartRelease>,
+    objects: Objects,
+    /// The manifests and the charts' objects, once they are planned.
+    all: Vec<Value>,
+    is_exclusive: bool,
+    is_stored: bool,
+}
+
+impl Request<'_> {
+    /// A release with the remembered values of the site.
+    pub fn new(origin: Origin, content: Content) -> Self {
+        Self {
+            origin,
+            content,
+            forgets_values: false,
+            is_stored: false,
+            is_exclusive: false,
+            bundle: None,
+        }
+    }
+
+    /// A release of the history, with the site's values of its time.
+    pub(crate) fn stored(origin: Origin, content: Content) -> Self {
+        Self {
+            forgets_values: true,
+            is_stored: true,
+            ..Self::new(origin, content)
+        }
+    }
+}
+
+/// Reports the plan, and installs a release whose images the nodes can get.
+///
+/// # Errors
+/// If the cluster would refuse an object, or a step fails.
+pub async fn install(ctx: &Context, request: Request<'_>, options: &InstallOptions) -> anyhow::Result<()> {
+    let session = Session { ctx, options };
+    let mut installation = Installation::prepare(&session, request).await?;
+    session.say(&installation.plan().await?)?;
+    installation.check_claims().await?;
+    installation.objects.check()?;
+    if options.dry_run {
+        return session.say("Nothing was changed (dry run)");
+    }
+    installation.execute().await
+}
+
+impl<'a> Installation<'a> {
+    /// Changes nothing.
+    pub(crate) async fn prepare(session: &'a Session<'a>, request: Request<'_>) -> anyhow::Result<Self> {
+        let (ctx, mut content) = (session.ctx, request.content);
+        let mut charts = Vec::new();
+        for chart in &content.charts {
+            let new = async || {
+                ChartRelease::new(session, (&content, chart), request.bundle, request.forgets_values).await
+            };
+            charts.push(session.retry(new).await?);
+        }
+        content.values = charts.iter().filter_map(ChartRelease::site_values).collect();
+        let (names, has_patches) = (
+            Vec::from_iter(charts.iter().map(ChartRelease::name)),
+            !content.patches.is_empty(),
+        );
+        let is_required = has_patches || session.options.roll_back;
+        let find = async || {
+            Record::find(
+                ctx,
+                ctx.namespace(),
+                &request.origin,
+                (&content.manifests, &names),
+                is_required,
+            )
+            .await
+        };
+        let record = session.retry(find).await?;
+        if !has_patches && !request.forgets_values {
+            let remembered = session.retry(async || record.site_values().await).await?;
+            content.patches = remembered.map(|earlier| earlier.patches).unwrap_or_default();
+        }
+        let manifests = content.patched(ctx, has_patches && !request.is_stored)?;
+        Ok(Self {
+            session,
+            record,
+            objects: Objects::new(manifests, &charts, request.is_stored),
+            content,
+            charts,
+            all: Vec::new(),
+            is_exclusive: request.is_exclusive,
+            is_stored: request.is_stored,
+        })
+    }
+
+    /// What would change, for people.
+    pub(crate) async fn plan(&mut self) -> anyhow::Result<String> {
+        let session = self.session;
+        self.plan_objects().await?;
+        let (mut text, mut wanted) = (self.objects.text(), self.objects.entries());
+        wanted.extend(self.objects.deferred_entries(session.ctx.namespace()));
+        self.all = self.objects.manifests();
+        for chart in &self.charts {
+            let objects = session.retry(async || chart.objects(session).await).await?;
+            wanted.extend(
+                session
+                    .retry(async || app::entries(session.ctx, &chart.name(), objects.clone()).await)
+                    .await?,
+            );
+            self.all.extend(objects);
+            let changes = session.retry(async || chart.changes(session).await).await?;
+            text += "\n";
+            text += &changes.unwrap_or_else(|| format!("= {} is unchanged\n", chart.title()));
+        }
+        self.check_sharing(&wanted)?;
+        let dropped = session.retry(async || self.dropped(&wanted).await).await?;
+        if !dropped.is_empty() {
+            text += &format!(
+                "\nDropped since the last release of {}:\n{dropped}",
+                self.record.app().metadata.name
+            );
+        }
+        if !self.content.patches.is_empty() {
+            text += &format!("\nPatches of the site: {}\n", self.content.patches.len());
+        }
+        Ok(text)
+    }
+
+    pub(crate) async fn plan_objects(&mut self) -> anyhow::Result<()> {
+        let (session, objects) = (self.session, &mut self.objects);
+        session.retry(async || objects.plan(session).await).await
+    }
+
+    /// The manifests and the objects of the charts, once they are planned.
+    pub(crate) fn all_objects(&self) -> &[Value] {
+        &self.all
+    }
+
+    /// Fails if the server would refuse a manifest.
+    pub(crate) fn check_objects(&self) -> anyhow::Result<()> {
+        self.objects.check()
+    }
+
+    /// Fails if Helm would delete a claim.
+    pub(crate) async fn check_claims(&self) -> anyhow::Result<()> {
+        for chart in &self.charts {
+            self.session
+                .retry(async || chart.check_claims(self.session).await)
+                .await?;
+        }
+        Ok(())
+    }
+
+    /// A line for each chart that would change.
+    pub(crate) async fn outdated_charts(&self) -> anyhow::Result<String> {
+        let mut text = String::new();
+        for chart in &self.charts {
+            text.extend(chart.changes(self.session).await?);
+        }
+        Ok(text)
+    }
+
+    /// The manifests, with those of the charts' kinds if the charts `are_installed`; and a line for each that would be pruned.
+    pub(crate) async fn manifests(&self, are_installed: bool) -> anyhow::Result<(Vec<Document>, String)> {
+        let documents = self.objects.documents(self.session.ctx, are_installed).await?;
+        let mut wanted = self.objects.deferred_entries(self.session.ctx.namespace());
+        wanted.extend(documents.iter().map(|document| entry(&document.id)));
+        let dropped = self.dropped(&wanted).await?;
+        Ok((documents, app::deletions(&dropped)))
+    }
+
+    /// As [`Self::manifests`], with the objects of the charts.
+    pub(crate) async fn documents(&self) -> anyhow::Result<(Vec<Document>, String)> {
+        let (mut documents, dropped) = self.manifests(true).await?;
+        for chart in &self.charts {
+            documents.extend(chart.documents(self.session).await?);
+        }
+        Ok((documents, dropped))
+    }
+
+    /// Records the release, and carries out the plan.
+    pub(crate) async fn execute(mut self) -> anyhow::Result<()> {
+        let (session, objects) = (self.session, &self.objects);
+        let charts = Vec::from_iter(
+            self.charts
+                .iter()
+                .map(|chart| (chart.name(), chart.fingerprint())),
+        );
+        objects.apply_namespaces(session).await?;
+        let (record, content, all) = (&mut self.record, &self.content, &self.all);
+        session
+            .retry(async || record.begin(content, all, &charts).await)
+            .await?;
+        let outcome = self.apply().await;
+        let record = &mut self.record;
+        // Without a connection, the release stays pending.
+        if !outcome.as_ref().is_err_and(is_transient) {
+            session
+                .retry(async || record.end(outcome.as_ref().err()).await)
+                .await?;
+        }
+        match outcome {
+            Err(failure) if session.options.roll_back && !is_transient(&failure) => {
+                Err(app::recover(record, failure, session.options).await)
+            }
+            Err(failure) => Err(failure),
+            Ok(()) => {
+                if let Some(number) = record.number() {
+                    session.say(&format!(
+                        "application {} is at release {number}",
+                        record.app().metadata.name
+                    ))?;
+                }
+                Ok(())
+            }
+        }
+    }
+
+    async fn apply(&mut self) -> anyhow::Result<()> {
+        let (session, names) = (
+            self.session,
+            Vec::from_iter(self.charts.iter().map(ChartRelease::name)),
+        );
+        let (record, objects) = (&mut self.record, &self.objects);
+        let mut wanted = objects.entries();
+        // Helm deletes an object that moves from a chart into the manifests.
+        let spec = &record.app().spec;
+        let leaves_chart = |object: &ApplicationObject| {
+            spec.position(object.identity())
+                .is_ok_and(|at| !spec.objects[at].chart.is_empty())
+        };
+        let is_moving = wanted.iter().any(leaves_chart);
+        session.retry(async || record.claim(&wanted).await).await?;
+        objects.apply(session).await?;
+        for (index, chart) in self.charts.iter().enumerate() {
+            session.retry(async || chart.deploy(session).await).await?;
+            if self.is_stored {
+                let mend = async || {
+                    app::mend_chart(session.ctx, &chart.name(), chart.documents(session).await?).await
+                };
+                session.say(session.retry(mend).await?.trim_end())?;
+            }
+            let deferred = objects.deferred_after(session, index).await?;
+            let mut listed = session.retry(async || chart.entries(session).await).await?;
+            listed.extend(deferred.iter().map(|document| entry(&document.id)));
+            session.retry(async || record.claim(&listed).await).await?;
+            Objects::apply_deferred(session, deferred).await?;
+            wanted.extend(listed);
+        }
+        let pruning = session.options.pruning;
+        session
+            .retry(async || app::prune(record, (&wanted, &names), pruning, |line| session.say(line)).await)
+            .await?;
+        if is_moving {
+            objects.apply(session).await?;
+        }
+        session.retry(async || app::absorb(record, &names).await).await?;
+        if session.options.wait {
+            objects.wait(session).await?;
+        }
+        Ok(())
+    }
+
+    async fn dropped(&self, wanted: &[ApplicationObject]) -> anyhow::Result<String> {
+        let names = Vec::from_iter(self.charts.iter().map(ChartRelease::name));
+        app::prune_text(&self.record, (wanted, &names), self.session.options.pruning).await
+    }
+
+    /// Applications commonly share namespaces and definitions. Any other shared object is whatever the last one has applied.
+    fn check_sharing(&self, wanted: &[ApplicationObject]) -> anyhow::Result<()> {
+        let is_common = |object: &ApplicationObject| {
+            object.is_of(Kind::Namespace) || object.is_of(Kind::CustomResourceDefinition)
+        };
+        let mut shared = wanted
+            .iter()
+            .filter(|object| !is_common(object))
+            .filter_map(|object| {
+                let other = self
+                    .record
+                    .sharer(object)
+                    .filter(|other| !app::is_absorbed(other, &object.chart))?;
+                Some((object, &other.metadata))
+            });
+        let Some((object, other)) = shared.next() else {
+            return Ok(());
+        };
+        let more = match shared.count() {
+            0 => String::new(),
+            more => format!(" and {more} more"),
+        };
+        let (name, namespace) = (&other.name, &other.namespace);
+        if self.is_exclusive {
+            bail!(
+                "the application {name} in {namespace} has {object}{more} already: remove it from one of the two"
+            );
+        }
+        self.session.ctx.warn(format_args!(
+            "the application {name} in {namespace} has {object}{more} too; if this is its next release, pass `--app {name} -n {namespace}`"
+        ));
+        Ok(())
+    }
+}

@@ -1,0 +1,85 @@
+//! Artifacts in a registry whose first layer is a gzipped tar file, as `helm push` and `flux push artifact` write them.
+
+use std::{fs, io::Write, path::Path};
+
+use anyhow::{Context as _, ensure};
+use flate2::read::GzDecoder;
+use futures::TryStreamExt;
+use skep_api::pull::Order;
+use skep_registry::{Auth, Credentials, Reference, Remote, Source, fetch_manifest, verified};
+
+use super::tree::{BYTES_MAX, Budget};
+
+/// Its files are in a folder with the chart's name.
+const HELM_CHART: &str = "application/vnd.cncf.helm.chart.content.v1.tar+gzip";
+
+/// `NAME@DIGEST`.
+pub(super) async fn offer(order: &Order) -> anyhow::Result<String> {
+    let image: Reference = order.source.oci.parse()?;
+    let digest = fetch_manifest(&remote(order), &image).await?.digest;
+    Ok(format!("{}@{digest}", image.tag().unwrap_or(image.path())))
+}
+
+pub(super) async fn unpack(order: &Order, revision: &str, root: &Path) -> anyhow::Result<()> {
+    let digest = revision.rsplit('@').next().unwrap_or_default().parse()?;
+    let (remote, image, keys) = (
+        remote(order),
+        order.source.oci.parse::<Reference>()?.at(digest),
+        super::public_keys(order)?,
+    );
+    if !keys.is_empty() {
+        let signature = skep_provenance::verify(&remote, &image, &digest, &keys).await;
+        signature.map_err(|error| anyhow::anyhow!("the artifact {error}"))?;
+    }
+    let manifest = fetch_manifest(&remote, &image).await?;
+    let layer = manifest
+        .layers
+        .first()
+        .filter(|layer| layer.media_type.ends_with("gzip"));
+    let layer = layer.context("the artifact's first layer is no gzipped tar file")?;
+    ensure!(layer.size < BYTES_MAX, "the artifact is larger than 1 GiB");
+    let mut file = tempfile::tempfile_in(&order.folder)?;
+    let mut content = verified(remote.blob(&image, layer, 0).await?, layer);
+    while let Some(bytes) = content.try_next().await? {
+        file.write_all(&bytes)?;
+    }
+    std::io::Seek::rewind(&mut file)?;
+    extract(file, root, usize::from(layer.media_type == HELM_CHART)).context("cannot unpack the artifact")
+}
+
+/// Only plain files, without the first `skipped` parts of their paths.
+fn extract(file: fs::File, root: &Path, skipped: usize) -> anyhow::Result<()> {
+    let (mut archive, mut budget) = (tar::Archive::new(GzDecoder::new(file)), Budget::default());
+    for entry in archive.entries()? {
+        let mut entry = entry?;
+        let (kind, name) = (entry.header().entry_type(), entry.path()?.into_owned());
+        budget.add(entry.size())?;
+        if kind.is_dir() || kind.is_pax_global_extensions() {
+            continue;
+        }
+        let is_inside = name.is_relative()
+            && name
+                .components()
+                .all(|part| part != std::path::Component::ParentDir);
+        ensure!(
+            kind.is_file() && is_inside,
+            "{} is no plain file within it",
+            name.display()
+        );
+        let path = root.join(name.components().skip(skipped).collect::<std::path::PathBuf>());
+        fs::create_dir_all(path.parent().unwrap_or(root))?;
+        std::io::copy(&mut entry, &mut fs::File::create(path)?)?;
+    }
+    Ok(())
+}
+
+fn remote(order: &Order) -> Remote {
+    Remote::new(
+        super::login(order).map_or(Auth::Anonymous, |(username, password)| {
+            Auth::Given(Credentials {
+                username: username.to_owned(),
+                password: password.to_owned(),
+            })
+        }),
+    )
+}

@@ -1,0 +1,106 @@
+//! Bundles in a folder of the server, such as a mounted stick.
+
+use std::{fs, path::Path};
+
+use anyhow::{Context as _, bail};
+use skep_api::{Time, pull::Order};
+use skep_bundle::{Bundle, Trust};
+
+use super::Fetched;
+
+/// The most files that are opened.
+const BUNDLES_MAX: usize = 100;
+
+/// `NAME@ID` of the newest bundle; empty if there is none.
+pub(super) fn offer(order: &Order) -> anyhow::Result<String> {
+    let bundles = all(order)?;
+    Ok(bundles.last().map(revision_of).unwrap_or_default())
+}
+
+pub(super) fn find(order: &Order, revision: &str) -> anyhow::Result<(Fetched, Option<Time>)> {
+    let mut bundles = all(order)?;
+    let (mut chain, mut next) = (
+        Vec::new(),
+        bundles.iter().position(|bundle| revision_of(bundle) == revision),
+    );
+    while let Some(index) = next {
+        let bundle = bundles.swap_remove(index);
+        next = bundle
+            .contents()
+            .since
+            .as_ref()
+            .and_then(|base| bundles.iter().position(|other| other.id() == base.id));
+        chain.insert(0, bundle);
+    }
+    let created = created(chain.last().context("the bundle is no longer in the folder")?);
+    Ok((Fetched::Bundles(chain), created))
+}
+
+/// By the clock of the machine that has signed it.
+pub(super) fn created(bundle: &Bundle) -> Option<Time> {
+    bundle
+        .contents()
+        .created
+        .parse::<jiff::Timestamp>()
+        .ok()
+        .map(Time::from)
+}
+
+fn revision_of(bundle: &Bundle) -> String {
+    format!("{}@{}", bundle.contents().name, bundle.id().hex())
+}
+
+/// The signed bundles of this application, oldest first. The pattern is matched against the signed name, so that a renamed
+/// bundle of another application does not take this one's place.
+fn all(order: &Order) -> anyhow::Result<Vec<Bundle>> {
+    let (folder, keys) = (Path::new(&order.source.folder), super::public_keys(order)?);
+    let pattern = Some(order.source.path.trim_end_matches(".bundle"))
+        .filter(|pattern| !pattern.is_empty())
+        .unwrap_or("*");
+    let wanted = glob::Pattern::new(pattern).context("spec.source.path")?;
+    let entries = match fs::read_dir(folder) {
+        // The second is the answer of an automounted folder without its device.
+        Err(error)
+            if error.kind() == std::io::ErrorKind::NotFound
+                || error.raw_os_error() == Some(nix::libc::ENODEV) =>
+        {
+            return Ok(Vec::new());
+        }
+        entries => entries.with_context(|| format!("cannot read {}", folder.display()))?,
+    };
+    // FAT writes short names in capitals, and macOS leaves files `._NAME` beside the real ones.
+    let is_bundle = |name: String| name.to_lowercase().ends_with(".bundle") && !name.starts_with('.');
+    let mut paths = Vec::from_iter(
+        entries
+            .flatten()
+            .filter(|entry| is_bundle(entry.file_name().to_string_lossy().into_owned()))
+            .map(|entry| entry.path()),
+    );
+    anyhow::ensure!(
+        paths.len() <= BUNDLES_MAX,
+        "{} has more than {BUNDLES_MAX} bundles: delete old ones",
+        folder.display()
+    );
+    paths.sort();
+    let (mut bundles, mut refusals) = (Vec::new(), Vec::new());
+    for path in paths {
+        match Bundle::open(&path, Trust::Keys(&keys)) {
+            Ok(bundle) if wanted.matches(&bundle.contents().name) => bundles.push(bundle),
+            Ok(_) => {}
+            Err(error)
+                if path
+                    .file_stem()
+                    .is_some_and(|stem| wanted.matches(&stem.to_string_lossy())) =>
+            {
+                refusals.push(error.to_string());
+            }
+            Err(_) => {}
+        }
+    }
+    // It may be the newest one, and the site would stay behind without a word.
+    if let Some(refusal) = refusals.first() {
+        bail!("{refusal}; nothing is installed while that file is in the folder");
+    }
+    bundles.sort_by_key(|bundle| (created(bundle), bundle.contents().since.is_some()));
+    Ok(bundles)
+}

@@ -1,0 +1,129 @@
+//! The sources of applications: what each offers, and fetching that into the order's folder.
+//!
+//! Nothing that arrives is trusted: sizes are bounded, signatures checked, and no link leads out of a tree.
+
+mod artifact;
+mod bundles;
+mod download;
+mod git;
+mod tree;
+
+use std::{
+    fs::{self, DirBuilder},
+    io::ErrorKind,
+    os::unix::fs::{DirBuilderExt, MetadataExt},
+    path::{Path, PathBuf},
+};
+
+use anyhow::{Context as _, ensure};
+use skep_api::{PublicKey, Time, pull::Order};
+use skep_bundle::Bundle;
+
+pub use self::tree::BYTES_MAX;
+
+/// A revision on the disk, with its signature checked.
+pub enum Fetched {
+    /// The root of a repository or an artifact.
+    Tree(PathBuf),
+    /// A bundle, after those that it is a delta of, as far as the source has them.
+    Bundles(Vec<Bundle>),
+}
+
+/// A revision that would be refused again, and so is not fetched again.
+#[derive(Debug, thiserror::Error)]
+#[error("{0}")]
+pub struct Unacceptable(String);
+
+/// Creates the order's folder, or checks that it is this user's alone: its parent is open to all.
+///
+/// # Errors
+/// If somebody else has made it.
+pub fn prepare_folder(order: &Order) -> anyhow::Result<()> {
+    let (folder, shown) = (&order.folder, order.folder.display());
+    match DirBuilder::new().mode(0o700).create(folder) {
+        Err(error) if error.kind() != ErrorKind::AlreadyExists => {
+            return Err(error).context(format!("cannot create {shown}"));
+        }
+        _ => {}
+    }
+    let found = fs::symlink_metadata(folder)?;
+    let is_own =
+        found.is_dir() && found.uid() == nix::unistd::geteuid().as_raw() && found.mode() & 0o777 == 0o700;
+    ensure!(is_own, "{shown} on the server is another user's: delete it");
+    Ok(())
+}
+
+/// The revision that the source offers now; for a repository, its references.
+///
+/// # Errors
+/// If the source is away, refuses, or has nothing.
+pub async fn offer(order: &Order) -> anyhow::Result<String> {
+    let source = &order.source;
+    match &source.git {
+        Some(git) => git::Git::new(order, &git.url)?.references().await,
+        None if !source.oci.is_empty() => artifact::offer(order).await,
+        None if !source.bundle.is_empty() => download::offer(order).await,
+        None => bundles::offer(order),
+    }
+}
+
+/// Fetches a revision, unless an earlier run has left it in the folder. Also returns when it was made, if it is signed.
+///
+/// # Errors
+/// If the source is away, the revision exceeds a limit, or no key has signed it.
+pub async fn fetch(order: &Order, revision: &str) -> anyhow::Result<(Fetched, Option<Time>)> {
+    let source = &order.source;
+    if !source.folder.is_empty() {
+        return bundles::find(order, revision);
+    }
+    if !source.bundle.is_empty() {
+        return download::fetch(order, revision).await;
+    }
+    let (root, mark) = (order.folder.join("tree"), order.folder.join("tree.json"));
+    let label = serde_json::json!([revision, source.location(), source.keys, source.path]);
+    let marked = fs::read(&mark)
+        .ok()
+        .and_then(|json| serde_json::from_slice::<(serde_json::Value, Option<Time>)>(&json).ok());
+    if let Some((_, signed_at)) = marked.filter(|(known, _)| *known == label) {
+        return Ok((Fetched::Tree(root), signed_at));
+    }
+    fs::remove_file(&mark).ok();
+    renew(&root)?;
+    let signed_at = match &source.git {
+        Some(git) => git::Git::new(order, &git.url)?.check_out(revision, &root).await?,
+        None => artifact::unpack(order, revision, &root).await.map(|()| None)?,
+    };
+    tree::confine(&root, &source.path)?;
+    // After a power cut, a file that is empty would pass for one whose objects were dropped.
+    nix::unistd::syncfs(fs::File::open(&root)?)?;
+    fs::write(&mark, serde_json::json!([label, signed_at]).to_string())?;
+    Ok((Fetched::Tree(root), signed_at))
+}
+
+/// Makes an empty folder.
+fn renew(folder: &Path) -> anyhow::Result<()> {
+    if folder.exists() {
+        fs::remove_dir_all(folder)?;
+    }
+    Ok(fs::create_dir(folder)?)
+}
+
+fn public_keys(order: &Order) -> anyhow::Result<Vec<PublicKey>> {
+    Ok(order
+        .source
+        .keys
+        .iter()
+        .map(|key| key.parse())
+        .collect::<Result<_, _>>()?)
+}
+
+/// `username` and `password`, without the line break with which files end.
+fn login(order: &Order) -> Option<(&str, &str)> {
+    let text = |key: &str| {
+        order
+            .credentials
+            .get(key)
+            .map(|text| text.trim_end_matches(['\r', '\n']))
+    };
+    Some((text("username").unwrap_or("git"), text("password")?))
+}

@@ -1,0 +1,105 @@
+//! `POST /hooks/applications/NAMESPACE/NAME`: a Git host or a registry says that an application's source has changed.
+//!
+//! The body only serves the signature: the cluster looks at the source itself, so a forged call can choose no revision.
+
+use std::sync::Arc;
+
+use base64::{Engine, prelude::BASE64_STANDARD};
+use hmac::{Hmac, KeyInit, Mac};
+use http::{Method, Request, StatusCode, request::Parts};
+use http_body_util::{BodyExt, Limited};
+use hyper::body::Incoming;
+use sha2::Sha256;
+use skep_api::{Application, ApplicationSource, ObjectKey, Secret, image::Digest};
+use skep_rest::ApiError;
+use skep_state::{Change, State};
+use tonic::body::Body;
+
+use crate::{clock::now, replica::Replica};
+
+/// GitHub's limit.
+const BODY_BYTES_MAX: usize = 25 << 20;
+
+/// Attempts to annotate the application while others write it.
+const WRITES_MAX: usize = 10;
+
+/// Answers a request for a path that begins with `/hooks`.
+pub(crate) async fn serve(replica: Arc<Replica>, request: Request<Incoming>) -> http::Response<Body> {
+    let accepted = accept(&replica, request).await.map(|()| {
+        let mut response = http::Response::new(Body::empty());
+        *response.status_mut() = StatusCode::ACCEPTED;
+        response
+    });
+    accepted.unwrap_or_else(ApiError::into_response)
+}
+
+async fn accept(replica: &Replica, request: Request<Incoming>) -> Result<(), ApiError> {
+    let (head, body) = request.into_parts();
+    let path = head
+        .uri
+        .path()
+        .strip_prefix("/hooks/applications/")
+        .filter(|_| head.method == Method::POST);
+    let Some((namespace, name)) = path.and_then(|path| path.split_once('/')) else {
+        return Err(ApiError::not_found(
+            "a webhook is POST /hooks/applications/NAMESPACE/NAME",
+        ));
+    };
+    let key = ObjectKey::new(namespace, name);
+    let token = token(&replica.view(), &key);
+    // The same answer for an unknown application: the caller has no credentials.
+    if !matches!(&token, Some(token) if is_signed(token, &head, body).await) {
+        let why =
+            "the application's Secret has no key `webhook` that fits X-Hub-Signature-256 or X-Gitlab-Token";
+        return Err(ApiError::new(StatusCode::FORBIDDEN, why));
+    }
+    for _ in 0..WRITES_MAX {
+        let Some(mut app) = replica.view().get::<Application>(&key).cloned() else {
+            break;
+        };
+        app.metadata
+            .annotations
+            .insert(ApplicationSource::CHECK.to_owned(), now().as_millis().to_string());
+        let outcomes = replica
+            .propose("", vec![Change::update(app)])
+            .await
+            .map_err(tonic::Status::from)?;
+        if outcomes.iter().all(Result::is_ok) {
+            return Ok(());
+        }
+    }
+    Err(ApiError::new(
+        StatusCode::SERVICE_UNAVAILABLE,
+        "the application keeps changing: send the call again",
+    ))
+}
+
+/// Without the line break with which files end.
+fn token(state: &State, key: &ObjectKey) -> Option<Vec<u8>> {
+    let source = state.get::<Application>(key)?.spec.source.as_ref()?;
+    let secret = state.get::<Secret>(&ObjectKey::new(&key.namespace, &source.secret_name))?;
+    let token = BASE64_STANDARD.decode(secret.data.get("webhook")?).ok()?;
+    Some(token.trim_ascii().to_vec()).filter(|token| !token.is_empty())
+}
+
+/// GitHub, Gitea and Forgejo sign the body; GitLab sends the token itself. Both are compared in constant time.
+async fn is_signed(token: &[u8], head: &Parts, body: Incoming) -> bool {
+    let mut mac = Hmac::<Sha256>::new_from_slice(token).expect("HMAC takes keys of any length");
+    if let Some(sent) = head.headers.get("x-gitlab-token") {
+        let expected = mac.clone().chain_update(token).finalize().into_bytes();
+        return mac.chain_update(sent.as_bytes()).verify(&expected).is_ok();
+    }
+    let stated = head
+        .headers
+        .get("x-hub-signature-256")
+        .and_then(|value| value.to_str().ok()?.strip_prefix("sha256="));
+    let Some(Ok(signature)) = stated.map(Digest::from_hex) else {
+        return false;
+    };
+    let mut body = Limited::new(body, BODY_BYTES_MAX);
+    while let Some(frame) = body.frame().await {
+        let Ok(frame) = frame else { return false };
+        mac.update(&frame.into_data().unwrap_or_default());
+    }
+    mac.verify_slice(&signature.0).is_ok()
+}

@@ -1,0 +1,116 @@
+//! Pulls the releases of applications that have a source.
+//!
+//! The server only decides. A process of its own fetches, renders and installs, through the API and with the rights of the source's
+//! ServiceAccount ([`process`]). While nothing changes, a run costs one look at the source, and writes nothing.
+
+mod offers;
+mod process;
+mod status;
+mod turn;
+mod wakes;
+
+use std::{
+    collections::BTreeMap,
+    sync::{Arc, Mutex},
+    time::Duration,
+};
+
+use skep_api::{Application, Kind, ObjectKey};
+use skep_sys::Locked;
+
+use self::{
+    offers::Offers,
+    process::Connections,
+    turn::{Memory, Turn},
+    wakes::{Touched, Wakes},
+};
+use super::{
+    queue::{Again, KeyedQueue},
+    runner::{Runner, Task},
+};
+use crate::{failure::Failure, replica::Replica};
+
+/// The handles of pulls.
+#[derive(Clone)]
+pub(crate) struct Puller {
+    pub replica: Arc<Replica>,
+    pub connections: Connections,
+}
+
+/// The task for the sources that name one server, or none.
+pub(super) struct Pulls {
+    puller: Puller,
+    /// See [`wakes::is_for`].
+    server: Option<String>,
+    offers: Offers,
+    touched: Touched,
+    memories: Mutex<BTreeMap<ObjectKey, Memory>>,
+}
+
+impl Puller {
+    /// Pulls the sources that name this server, whether it leads or not, until the server ends.
+    pub(crate) async fn run_as(self, runner: Arc<Runner>, server: String) {
+        let shutdown = self.replica.shutdown.clone();
+        shutdown
+            .run_until_cancelled(runner.run(Pulls::new(self, Some(server))))
+            .await;
+    }
+}
+
+impl Pulls {
+    pub(super) fn new(puller: Puller, server: Option<String>) -> Self {
+        Self {
+            puller,
+            server,
+            offers: Offers::default(),
+            touched: Touched::default(),
+            memories: Mutex::default(),
+        }
+    }
+}
+
+impl Task for Pulls {
+    const NAME: &'static str = "applications";
+    const CONCURRENCY: usize = 8;
+    const BUDGET: Option<Duration> = None;
+
+    type Queue = KeyedQueue<Wakes>;
+
+    fn queue(&self) -> Self::Queue {
+        KeyedQueue::new(Wakes {
+            server: self.server.clone(),
+            touched: self.touched.clone(),
+        })
+    }
+
+    async fn reconcile(&self, (_, key): (Kind, ObjectKey)) -> Result<Again, Failure> {
+        let (state, memory) = (self.puller.replica.view(), self.memories.locked().remove(&key));
+        let app = state.get::<Application>(&key).cloned();
+        drop(state);
+        let mut memory = memory.unwrap_or_default();
+        if self.touched.locked().remove(&key) {
+            memory.is_compared = false;
+        }
+        let source = app.as_ref().and_then(|app| app.spec.source.as_ref());
+        let (Some(app), Some(source)) = (
+            &app,
+            source.filter(|source| wakes::is_for(source, self.server.as_deref())),
+        ) else {
+            memory.discard().await;
+            if let Some(app) = app.as_ref().filter(|app| app.spec.source.is_none()) {
+                status::clear_status(&self.puller.replica, app).await?;
+            }
+            return Ok(Again::OnChange);
+        };
+        let turn = Turn {
+            puller: &self.puller,
+            offers: &self.offers,
+            app,
+            source,
+            memory: &mut memory,
+        };
+        let again = turn.run().await;
+        self.memories.locked().insert(key, memory);
+        again
+    }
+}

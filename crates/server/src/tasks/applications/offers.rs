@@ -1,0 +1,56 @@
+//! [`Offers`]: what sources offer, shared by the applications that have the same one.
+
+use std::{
+    collections::BTreeMap,
+    sync::{Arc, Mutex},
+    time::Duration,
+};
+
+use skep_api::pull::{Order, Outcome};
+use skep_sys::Locked;
+use tokio::time::Instant;
+
+use super::{process, turn::hash};
+
+/// For one look at a source.
+const TIMEOUT: Duration = Duration::from_secs(60);
+
+type Offer = Result<Arc<str>, String>;
+
+/// The last look at a source: when it began, and what it found.
+type Slot = Arc<tokio::sync::Mutex<Option<(Instant, Offer)>>>;
+
+/// By a hash of all that a look depends on. A slot lasts as long as an application holds it.
+#[derive(Default)]
+pub(super) struct Offers(Mutex<BTreeMap<String, Slot>>);
+
+/// An application's hold on the slot of its source.
+#[derive(Default)]
+pub(super) struct Hold(Option<Slot>);
+
+impl Offers {
+    /// The offer of a look that began at `since` or later.
+    pub(super) async fn get(&self, order: &Order, hold: &mut Hold, since: Instant) -> Offer {
+        let source = &order.source;
+        let among = source.git.is_none().then_some((&source.path, &source.keys));
+        let key = hash(&(source.location(), &order.credentials, among));
+        let slot = {
+            let mut slots = self.0.locked();
+            if !slots.contains_key(&key) {
+                slots.retain(|_, slot| Arc::strong_count(slot) > 1);
+            }
+            hold.0.insert(slots.entry(key).or_default().clone())
+        };
+        let mut last = slot.lock().await;
+        if let Some((_, offer)) = last.as_ref().filter(|(began, _)| *began >= since) {
+            return offer.clone();
+        }
+        let began = Instant::now();
+        let offer = match process::run(order, TIMEOUT).await {
+            Ok(Outcome::Offered(text)) => Ok(text.into()),
+            Ok(other) => Err(format!("unexpected answer {other:?}")),
+            Err(why) => Err(why),
+        };
+        last.insert((began, offer)).1.clone()
+    }
+}

@@ -1,0 +1,408 @@
+//! [`Turn`]: one run for one application. It looks at the source, then installs a new revision or compares the objects.
+
+use std::{collections::BTreeMap, path::PathBuf, time::Duration};
+
+use base64::{Engine, prelude::BASE64_STANDARD};
+use serde::Serialize;
+use skep_api::{
+    Application, ApplicationSource, ApplicationStatus, Condition, ConditionStatus, Kind, ObjectKey, Resource,
+    Secret, SourceStatus, Time,
+    pull::{self, Order, Outcome, Work},
+};
+use skep_controllers::{EventNote, events};
+use skep_sys::Backoff;
+use tokio::time::Instant;
+
+use super::{
+    Puller,
+    offers::{Hold, Offers},
+    process,
+    status::write_status,
+};
+use crate::{clock::now, failure::Failure, stamp::stamp_new, tasks::queue::Again};
+
+/// The source of events.
+const COMPONENT: &str = "application-puller";
+
+/// The least time between two comparisons, so that a fight with another controller stays cheap.
+const COMPARISON_PAUSE: Duration = Duration::from_secs(2);
+
+/// The first pause after a failure; it doubles up to the source's interval.
+const RETRY_MIN: Duration = Duration::from_secs(5);
+
+/// What a server remembers of an application between its turns. Losing it costs one more look and comparison.
+#[derive(Default)]
+pub(super) struct Memory {
+    /// True while nobody has changed an object since the last comparison.
+    pub is_compared: bool,
+    compared_at: Option<Instant>,
+    /// The last value of the annotation that asks for a look.
+    check: Option<String>,
+    hold: Hold,
+    /// The revision that waits for the window, with its settings.
+    fetched: Option<(String, String)>,
+    retry: Option<Backoff>,
+    folder: Option<PathBuf>,
+}
+
+pub(super) struct Turn<'a> {
+    pub puller: &'a Puller,
+    pub offers: &'a Offers,
+    pub app: &'a Application,
+    pub source: &'a ApplicationSource,
+    pub memory: &'a mut Memory,
+}
+
+/// The reason and the message of the condition `Synced`.
+type Verdict = (&'static str, String);
+
+impl Memory {
+    /// Deletes the files of a revision that waits, or of a process that was ended.
+    pub(super) async fn discard(&mut self) {
+        self.fetched = None;
+        if let Some(folder) = self.folder.take() {
+            tokio::fs::remove_dir_all(folder).await.ok();
+        }
+    }
+}
+
+impl Turn<'_> {
+    pub(super) async fn run(mut self) -> Result<Again, Failure> {
+        let (source, mut status) = (self.source, self.app.status.source.clone().unwrap_or_default());
+        status.observed = source.fingerprint();
+        let request = self.annotation(ApplicationSource::SYNC).unwrap_or_default();
+        let is_forced =
+            std::mem::replace(&mut status.request, request.clone()) != request && !request.is_empty();
+        let closed = source
+            .window
+            .as_ref()
+            .filter(|_| !is_forced)
+            .and_then(|window| window.closed_until(now()));
+        let result = match source.suspend {
+            true => Ok(("Suspended", "spec.source.suspend is set".to_owned())),
+            false => self.sync(&mut status, is_forced, closed.as_ref()).await,
+        };
+        let mut pause = source.every();
+        if result.is_err() {
+            pause = pause.min(
+                self.memory
+                    .retry
+                    .get_or_insert(Backoff::new(RETRY_MIN, pause.max(RETRY_MIN)))
+                    .next_delay(),
+            );
+        } else {
+            self.memory.retry = None;
+        }
+        let (reason, message) = result.unwrap_or_else(|verdict| verdict);
+        let last = Condition::find(&self.app.status.conditions, Application::SYNCED);
+        if last.is_none_or(|last| (&*last.reason, &last.message) != (reason, &message)) {
+            let is_calm = matches!(reason, "Synced" | "Waiting" | "Absent" | "Suspended");
+            let note = if is_calm {
+                EventNote::normal
+            } else {
+                EventNote::warning
+            };
+            self.note(note(self.app, COMPONENT, reason, message.clone()))
+                .await;
+        }
+        let holds = if reason == "Synced" {
+            ConditionStatus::True
+        } else {
+            ConditionStatus::False
+        };
+        let condition = Condition {
+            last_transition_time: Some(now().whole_secs()),
+            ..Condition::new(Application::SYNCED, holds, reason, message)
+        };
+        let change = |whole: &mut ApplicationStatus| {
+            whole.source = Some(status.clone());
+            Condition::set(&mut whole.conditions, condition.clone());
+        };
+        write_status(&self.puller.replica, self.app, change).await?;
+        Ok(match closed {
+            _ if source.suspend => Again::OnChange,
+            Some((opening, _)) if opening.since(now()) < pause => Again::At(opening),
+            _ => Again::After(pause),
+        })
+    }
+
+    /// An error is tried again soon.
+    async fn sync(
+        &mut self,
+        status: &mut SourceStatus,
+        is_forced: bool,
+        closed: Option<&(Time, String)>,
+    ) -> Result<Verdict, Verdict> {
+        let order = self.order().map_err(|why| ("Misconfigured", why))?;
+        let offered = self.offered(&order, is_forced).await;
+        let advanced = self
+            .advance(&order, offered.as_ref().ok(), status, is_forced, closed)
+            .await;
+        // Also while a revision waits or is refused.
+        let mend = is_forced || self.source.mend_drift && closed.is_none();
+        let is_due = !self.memory.is_compared || mend && !status.drift.is_empty();
+        let compared = match is_due && !status.revision.is_empty() {
+            true => self.compare(&order, mend, status).await,
+            false => Ok(()),
+        };
+        if let Some(waiting) = advanced? {
+            return Ok(waiting);
+        }
+        compared?;
+        match (offered, verdict(status)) {
+            // An empty slot for a stick is the rule.
+            (Err(absent @ ("Absent", _)), found) => {
+                Ok(found.filter(|(reason, _)| *reason != "Synced").unwrap_or(absent))
+            }
+            (Err(fault), _) => Err(fault),
+            (Ok(_), found) => Ok(found.unwrap_or_default()),
+        }
+    }
+
+    /// Pulls the offered revision if it is new. Returns a verdict if that has to wait for the window.
+    async fn advance(
+        &mut self,
+        order: &Order,
+        offered: Option<&String>,
+        status: &mut SourceStatus,
+        is_forced: bool,
+        closed: Option<&(Time, String)>,
+    ) -> Result<Option<Verdict>, Verdict> {
+        let settings = settings(order);
+        let waiting = self
+            .memory
+            .fetched
+            .clone()
+            .filter(|(_, fetched_with)| *fetched_with == settings);
+        let waiting = waiting.map(|(revision, _)| revision);
+        let is_new =
+            |revision: &String| is_forced || (revision, &settings) != (&status.revision, &status.settings);
+        // A revision that was fetched is switched to also without a link.
+        let Some(revision) = offered.or(waiting.as_ref()).cloned().filter(is_new) else {
+            return Ok(None);
+        };
+        if closed.is_none() || waiting.as_ref() != Some(&revision) {
+            // Whoever names another source or asks for a sync may mean to go back.
+            let is_same_origin = origin(&status.settings) == origin(&settings);
+            let work = Work::Pull {
+                revision: revision.clone(),
+                may_switch: closed.is_none(),
+                not_before: status.signed_at.filter(|_| is_same_origin && !is_forced),
+            };
+            let pulled = self.pull(order, work, (revision.clone(), settings), status).await;
+            // It may have been applied in part: if the source returns to the last revision, that has to be installed again.
+            pulled.inspect_err(|_| status.settings = origin(&status.settings).to_owned())?;
+        }
+        let waits = |(_, opening): &(Time, String)| {
+            format!(
+                "{} is fetched, and waits for the window at {opening}",
+                pull::short(&revision)
+            )
+        };
+        Ok(closed
+            .filter(|_| self.memory.fetched.is_some())
+            .map(|closed| ("Waiting", waits(closed))))
+    }
+
+    async fn offered(&mut self, order: &Order, is_forced: bool) -> Result<String, Verdict> {
+        let (check, at) = (self.annotation(ApplicationSource::CHECK), Instant::now());
+        // Whoever has just written the source has often just pushed to it.
+        let is_seen = self
+            .app
+            .status
+            .source
+            .as_ref()
+            .is_some_and(|status| status.observed == self.source.fingerprint());
+        let is_asked =
+            std::mem::replace(&mut self.memory.check, check.clone()) != check || is_forced || !is_seen;
+        let age = match self.memory.retry {
+            _ if is_asked => Duration::ZERO,
+            Some(_) => RETRY_MIN.min(self.source.every()) / 2,
+            None => self.source.every() / 2,
+        };
+        let offer = self
+            .offers
+            .get(order, &mut self.memory.hold, at.checked_sub(age).unwrap_or(at))
+            .await;
+        let folder = &self.source.folder;
+        match offer.map_err(|why| {
+            (
+                if folder.is_empty() {
+                    "Unreachable"
+                } else {
+                    "Failed"
+                },
+                why,
+            )
+        })? {
+            offer if offer.is_empty() && !folder.is_empty() => Err((
+                "Absent",
+                format!("{folder} has no bundle {}", self.source.path)
+                    .trim_end()
+                    .to_owned(),
+            )),
+            offer => self.source.revision(&offer).map_err(|why| ("Failed", why)),
+        }
+    }
+
+    async fn pull(
+        &mut self,
+        order: &Order,
+        work: Work,
+        (revision, settings): (String, String),
+        status: &mut SourceStatus,
+    ) -> Result<(), Verdict> {
+        let failed = |why| ("Failed", format!("{}: {why}", pull::short(&revision)));
+        let (failure, signed_at) = match process::work(self.puller, order, work).await.map_err(failed)? {
+            Outcome::Installed(signed_at) => (String::new(), signed_at),
+            Outcome::Rejected(why) => (why, status.signed_at),
+            _ => {
+                self.memory.fetched = Some((revision, settings));
+                return Ok(());
+            }
+        };
+        self.memory.discard().await;
+        // The objects of a chart that the revision leaves as it is may still differ.
+        self.memory.is_compared = false;
+        (status.revision, status.settings, status.failure, status.signed_at) =
+            (revision, settings, failure, signed_at);
+        Ok(())
+    }
+
+    async fn compare(&mut self, order: &Order, mend: bool, status: &mut SourceStatus) -> Result<(), Verdict> {
+        if let Some(last) = self.memory.compared_at {
+            tokio::time::sleep_until(last + COMPARISON_PAUSE).await;
+        }
+        let outcome = process::work(self.puller, order, Work::Compare { mend }).await;
+        self.memory.compared_at = Some(Instant::now());
+        if let Outcome::Compared { drift, mended } =
+            outcome.map_err(|why| ("Failed", format!("cannot compare or mend the objects: {why}")))?
+        {
+            (status.drift, self.memory.is_compared) = (drift, true);
+            if !mended.is_empty() {
+                self.note(EventNote::normal(
+                    self.app,
+                    COMPONENT,
+                    "Mended",
+                    format!("restored {}", mended.join(", ")),
+                ))
+                .await;
+            }
+        }
+        Ok(())
+    }
+
+    /// An event, and a line in the log. Losing the event does no harm.
+    async fn note(&self, note: EventNote) {
+        tracing::info!(application = %self.app.key(), reason = note.reason, detail = note.message, "pull");
+        let mut changes = events::record(&self.puller.replica.view(), &[note], "", now());
+        stamp_new(&mut changes, now());
+        if !changes.is_empty() {
+            self.puller.replica.propose("", changes).await.ok();
+        }
+    }
+
+    fn order(&mut self) -> Result<Order, String> {
+        let (state, meta) = (self.puller.replica.view(), &self.app.metadata);
+        let texts = |field: &str, name: &str| -> Result<Option<BTreeMap<String, String>>, String> {
+            if name.is_empty() {
+                return Ok(None);
+            }
+            let secret = state.get::<Secret>(&ObjectKey::new(&meta.namespace, name));
+            let secret = secret.filter(|secret| !crate::join::is_own(secret));
+            let secret = secret.ok_or_else(|| {
+                format!(
+                    "spec.source.{field}: there is no Secret {name} in {}",
+                    meta.namespace
+                )
+            })?;
+            let text = |(key, value): (&String, &String)| {
+                let text = skep_api::yaml::decode(&BASE64_STANDARD.decode(value).unwrap_or_default())
+                    .map(|text| text.to_string());
+                Ok((
+                    key.clone(),
+                    text.map_err(|problem| format!("the key {key} of the Secret {name}: {problem}"))?,
+                ))
+            };
+            secret.data.iter().map(text).collect::<Result<_, _>>().map(Some)
+        };
+        let account = &self.source.service_account_name;
+        if state
+            .object(Kind::ServiceAccount, &ObjectKey::new(&meta.namespace, account))
+            .is_none()
+        {
+            return Err(format!(
+                "spec.source.serviceAccountName: there is no ServiceAccount {account} in {}",
+                meta.namespace
+            ));
+        }
+        let mut credentials = texts("secretName", &self.source.secret_name)?.unwrap_or_default();
+        credentials.remove("webhook");
+        // `/tmp` is often in memory, and bundles are large.
+        let scratch = std::env::var_os("TMPDIR").map_or_else(|| PathBuf::from("/var/tmp"), PathBuf::from);
+        let kind = if self.source.folder.is_empty() {
+            "pull"
+        } else {
+            "folder"
+        };
+        let folder = scratch.join(format!("skep-{kind}-{}", meta.uid));
+        Ok(Order {
+            namespace: meta.namespace.clone(),
+            name: meta.name.clone(),
+            source: self.source.clone(),
+            credentials,
+            values: texts("valuesSecretName", &self.source.values_secret_name)?,
+            folder: self.memory.folder.insert(folder).clone(),
+            work: None,
+        })
+    }
+
+    fn annotation(&self, key: &str) -> Option<String> {
+        self.app.metadata.annotations.get(key).cloned()
+    }
+}
+
+/// `None` before the first revision.
+fn verdict(status: &SourceStatus) -> Option<Verdict> {
+    let revision = pull::short(&status.revision);
+    Some(match (&status.failure, &status.drift[..]) {
+        _ if revision.is_empty() => return None,
+        (failure, _) if !failure.is_empty() => ("Rejected", format!("{revision}: {failure}")),
+        (_, []) => ("Synced", revision),
+        (_, drift) => (
+            "Drifted",
+            format!("changed since the last release: {}", drift.join(", ")),
+        ),
+    })
+}
+
+/// `ORIGIN-REST`: hashes of where revisions come from, and of what else decides on a release.
+fn settings(order: &Order) -> String {
+    let source = &order.source;
+    let pruning = (
+        source.keep_dropped,
+        source.delete_claims,
+        source.delete_definitions,
+    );
+    let rest = (
+        &source.values_files,
+        &order.values,
+        &source.keys,
+        &source.service_account_name,
+        pruning,
+    );
+    format!(
+        "{}-{}",
+        hash(&(source.location(), &source.git, &source.path)),
+        hash(&rest)
+    )
+}
+
+fn origin(settings: &str) -> &str {
+    settings.split('-').next().unwrap_or_default()
+}
+
+pub(super) fn hash(value: &impl Serialize) -> String {
+    let json = serde_json::to_vec(value).expect("all keys are strings");
+    skep_registry::digest_of(&json).hex()[..32].to_owned()
+}

@@ -1,0 +1,459 @@
+//! Applications that the cluster pulls: from a real Git server over HTTPS and SSH, from Debian's registry, a URL and a stick.
+
+use std::{
+    path::Path,
+    process::Command,
+    time::{Duration, Instant},
+};
+
+use skep_tests::{
+    ControlPlane, GitHost, Host, Loopback, eventually, kubernetes::in_repository, registry::Registry,
+    seconds_since_1970,
+};
+use tempfile::TempDir;
+
+use super::{
+    Desk, WITHIN,
+    applications::{MAPS, deployment, map},
+};
+
+const SYNCED: &str =
+    r#"-o jsonpath='{range .status.conditions[?(@.type=="Synced")]}{.reason}: {.message}{end}'"#;
+
+/// Servers without a node, with Helm where the user `nobody` can run it.
+struct Site {
+    desk: Desk,
+    cluster: ControlPlane,
+    _programs: TempDir,
+}
+
+/// This machine, with a folder for programs and temporary files.
+struct SearchPath(String);
+
+impl Host for SearchPath {
+    fn command(&self, program: &Path) -> Command {
+        let mut command = Loopback.command(program);
+        command
+            .env("PATH", format!("{}:/usr/bin:/bin", self.0))
+            .env("TMPDIR", &self.0);
+        command
+    }
+
+    fn address(&self) -> String {
+        Loopback.address()
+    }
+}
+
+impl Site {
+    fn new(servers: usize) -> Self {
+        let programs = tempfile::tempdir().unwrap();
+        std::fs::set_permissions(&programs, std::os::unix::fs::PermissionsExt::from_mode(0o1777)).unwrap();
+        std::fs::copy(
+            in_repository("target/clients/bin/helm"),
+            programs.path().join("helm"),
+        )
+        .unwrap();
+        let mut cluster = ControlPlane::new();
+        let host = SearchPath(programs.path().display().to_string());
+        for _ in 0..servers {
+            cluster.add_server(&host, &[]);
+        }
+        cluster.wait_for_voters(servers);
+        Self {
+            desk: Desk::with_config(&cluster.config()),
+            cluster,
+            _programs: programs,
+        }
+    }
+
+    fn git_host(&self) -> GitHost {
+        let host = GitHost::start(self.desk.folder.path());
+        self.desk.ok(GitHost::SECRETS);
+        host
+    }
+
+    fn commit(&self, files: &[(&str, &str)]) {
+        for (name, text) in files {
+            self.desk.write(&format!("work/{name}"), text);
+        }
+        self.desk
+            .ok("git -C work add -A; git -C work commit -q --allow-empty -m change");
+    }
+
+    #[track_caller]
+    fn until(&self, script: &str, holds: impl Fn(&str) -> bool) {
+        let began = Instant::now();
+        eventually(script, WITHIN, || {
+            let text = self.desk.ok(script);
+            let is_met = holds(text.trim());
+            assert!(
+                is_met || began.elapsed() < Duration::from_secs(90),
+                "{text}\n{}",
+                self.desk.ok("skep app ls")
+            );
+            is_met.then_some(())
+        });
+    }
+
+    #[track_caller]
+    fn gets_maps(&self, maps: &str) {
+        self.until(MAPS, |found| found == maps);
+    }
+
+    /// Waits until the condition `Synced` has this text.
+    #[track_caller]
+    fn reports(&self, app: &str, part: &str) {
+        self.until(&format!("skep get app {app} {SYNCED}"), |text| {
+            text.contains(part)
+        });
+    }
+
+    fn set(&self, app: &str, source: &str) {
+        self.desk.ok(&format!(
+            r#"skep patch app {app} --type merge -p '{{"spec": {{"source": {source}}}}}'"#
+        ));
+    }
+}
+
+#[test]
+fn commits_are_installed_and_a_source_that_is_away_or_empty_deletes_nothing() {
+    let site = Site::new(1);
+    let (desk, mut host) = (&site.desk, site.git_host());
+    let url = format!("{}/work/.git", host.https);
+    site.commit(&[
+        ("deploy/a.yaml", &map("a", "1")),
+        ("deploy/more/b.yml", &map("b", "1")),
+        ("deploy/.github/ci.yaml", "on: push"),
+    ]);
+    desk.refuses(
+        &format!("skep app add shop --git {url} --path deploy"),
+        "certificate",
+    );
+    desk.prints(
+        &format!("skep app add shop --git {url} --path deploy --secret https --interval 1s"),
+        &["Synced: HEAD@", "shop is healthy"],
+    );
+    desk.ok("rm -r work/deploy/more");
+    site.commit(&[("deploy/a.yaml", &map("a", "2"))]);
+    site.gets_maps("a=2");
+
+    desk.ok("git -C work reset -q --hard HEAD~");
+    site.gets_maps("a=1 b=1");
+    desk.ok("rm -r work/deploy/*");
+    site.commit(&[]);
+    site.reports("shop", "the source has no objects, and nothing was deleted");
+    site.commit(&[(
+        "deploy/a.yaml",
+        "{apiVersion: v1, kind: Namespace, metadata: {name: beyond}}",
+    )]);
+    site.reports("shop", "system:serviceaccount:default:skep-app-shop");
+    site.commit(&[
+        ("deploy/a.yaml", &map("a", "8")),
+        ("deploy/again.yaml", &map("a", "9")),
+    ]);
+    site.reports(
+        "shop",
+        "configmap/a is in ./deploy/a.yaml and again in ./deploy/again.yaml",
+    );
+    site.set("shop", r#"{"mendDrift": true}"#);
+    desk.ok("skep delete cm b; rm work/deploy/again.yaml");
+    site.until("skep get events", |events| {
+        events.contains("restored configmap/b")
+    });
+    desk.refuses(
+        &format!("skep app add shop --git {url} --secret https"),
+        "shop would lose",
+    );
+    host.switch_off();
+    site.reports("shop", "Unreachable");
+    desk.has_maps("a=1 b=1");
+    let own = "{apiVersion: v1, kind: Namespace, metadata: {name: default}}";
+    site.commit(&[("deploy/a.yaml", &map("a", "3")), ("deploy/namespace.yaml", own)]);
+    host.switch_on();
+    site.gets_maps("a=3");
+
+    desk.refuses(
+        &format!("skep app add rival --git {url} --path deploy --secret https"),
+        "the application shop in default has configmap/a in default already",
+    );
+    desk.ok("skep app rm rival; skep app rollback shop");
+    let (version, looks) = (
+        "skep get app shop -o jsonpath={.metadata.resourceVersion}",
+        || {
+            desk.ok("grep -c info/refs access.log")
+                .trim()
+                .parse::<u32>()
+                .unwrap()
+        },
+    );
+    let await_looks = || {
+        let before = looks();
+        eventually("the source is looked at", WITHIN, || {
+            (looks() > before + 8).then_some(())
+        });
+    };
+    await_looks();
+    let before = desk.ok(version);
+    await_looks();
+    assert_eq!(desk.ok(version), before, "an unchanged source causes no write");
+    desk.has_maps("a=1 b=1");
+    desk.ok("skep app sync shop");
+    desk.has_maps("a=3");
+    desk.ok("skep app rm shop; ! skep get serviceaccount skep-app-shop");
+    desk.has_maps("");
+}
+
+#[test]
+fn webhooks_drift_windows_and_broken_releases_on_three_servers() {
+    let mut site = Site::new(3);
+    let mut host = site.git_host();
+    site.commit(&[("a.yaml", &(map("a", "1") + &deployment(0)))]);
+    site.desk.ok(&format!(
+        "skep app add shop --git {}/work/.git --secret https --interval 1h --rollback-on-failure",
+        host.https
+    ));
+    let (leader, follower) = (site.cluster.leader(), (site.cluster.leader() + 1) % 3);
+    let hook = format!(
+        "curl -sk --noproxy '*' -o /dev/null -w '%{{http_code}}' https://{}/hooks/applications/default/shop -d push",
+        site.cluster.addresses[follower]
+    );
+    let signed = |token: &str| {
+        format!(
+            r#"{hook} -H "X-Hub-Signature-256: sha256=$(printf push | openssl dgst -sha256 -hmac {token} -r | cut -c1-64)""#
+        )
+    };
+    site.commit(&[("a.yaml", &(map("a", "2") + &deployment(0)))]);
+    assert_eq!(
+        site.desk.ok(&format!(
+            "{hook}; {}; {hook} -H 'X-Gitlab-Token: hus'; {}",
+            signed("other"),
+            signed("hush")
+        )),
+        "403403403202"
+    );
+    site.reports(
+        "shop",
+        &format!(
+            "Synced: HEAD@{}",
+            &site.desk.ok("git -C work rev-parse HEAD")[..12]
+        ),
+    );
+    site.desk.has_maps("a=2");
+
+    site.cluster.servers[leader].kill();
+    site.cluster.apply(&map("a", "by hand"));
+    site.reports("shop", "Drifted: changed since the last release: configmap/a");
+    site.set("shop", r#"{"mendDrift": true, "timeout": "3s"}"#);
+    site.gets_maps("a=2");
+    site.desk.ok("skep delete cm a");
+    site.gets_maps("a=2");
+
+    site.commit(&[("a.yaml", &(map("broken", "3") + &deployment(1)))]);
+    assert_eq!(site.desk.ok(&format!("{hook} -H 'X-Gitlab-Token: hush'")), "202");
+    site.reports("shop", "rolled back to release 2");
+    site.desk.has_maps("a=2");
+
+    site.set(
+        "shop",
+        r#"{"window": {"schedule": "0 0 29 2 *", "duration": "1m"}}"#,
+    );
+    site.commit(&[("a.yaml", &map("a", "4"))]);
+    site.desk.ok(&signed("hush"));
+    site.reports("shop", "is fetched, and waits for the window at");
+    site.desk.has_maps("a=2");
+    host.switch_off();
+    site.set(
+        "shop",
+        r#"{"window": {"schedule": "* * * * *"}, "interval": "1s"}"#,
+    );
+    site.gets_maps("a=4");
+}
+
+#[test]
+fn only_signed_commits_of_a_version_range_are_installed_over_ssh() {
+    let site = Site::new(1);
+    let (desk, host) = (&site.desk, site.git_host());
+    desk.ok(
+        "for key in trusted other; do ssh-keygen -q -t ed25519 -N '' -f $key; done; \
+         gpg -q --batch --passphrase '' --quick-generate-key 'ci <ci@example.com>' ed25519; gpg -a --export >trusted.asc",
+    );
+    let release = |version: &str, signer: &str| {
+        desk.write("work/a.yaml", map("a", version));
+        let how = match signer {
+            "" => "commit".to_owned(),
+            "gpg" => "commit -S".to_owned(),
+            key => format!("-c gpg.format=ssh -c user.signingKey=$PWD/{key} commit -S"),
+        };
+        desk.ok(&format!("git -C work add -A; git -C work {how} -q -m {version}; git -C work tag -a -m {version} v{version}"));
+    };
+    desk.ok("export GIT_COMMITTER_DATE=2020-01-01T00:00:00Z; echo '{apiVersion: v1, kind: ConfigMap, metadata: {name: old}}' >work/a.yaml; \
+        git -C work add -A; git -C work -c gpg.format=ssh -c user.signingKey=$PWD/trusted commit -q -S -m old; git -C work tag v0.1.0");
+    release("1.9.0", "trusted");
+    release("2.0.0", "trusted");
+    desk.prints(
+        &format!("skep app add shop --git {} --secret ssh --versions 1.x --key trusted.pub --key trusted.asc --interval 1s", host.ssh),
+        &["Synced: v1.9.0@"],
+    );
+    for (version, signer) in [("1.10.0", ""), ("1.11.0", "other")] {
+        release(version, signer);
+        site.until(&format!("skep get app shop {SYNCED}"), |text| {
+            text.contains(version) && text.contains("not signed by a key")
+        });
+    }
+    desk.ok("git -C work tag v1.12.0 v0.1.0");
+    site.reports("shop", "older than the installed revision");
+    desk.has_maps("a=1.9.0");
+    release("1.13.0", "gpg");
+    desk.ok("gpgconf --kill gpg-agent");
+    site.gets_maps("a=1.13.0");
+
+    desk.ok("sed -i \"s|ssh-ed25519.*|$(cat other.pub)|\" known_hosts; skep create secret generic impostor --from-file=identity --from-file=known_hosts");
+    site.set("shop", r#"{"secretName": "impostor"}"#);
+    site.reports("shop", "Host key verification failed");
+}
+
+#[test]
+fn charts_kustomizations_and_compose_files_are_rendered_and_read_nothing_of_the_server() {
+    let site = Site::new(1);
+    let (desk, host) = (&site.desk, site.git_host());
+    desk.chart(
+        "work/chart",
+        "1.0.0",
+        &map("chart", "{{ .Values.tier }}-{{ .Values.site }}"),
+    );
+    site.commit(&[
+        ("production.yaml", "{tier: production, site: any}"),
+        ("base/kustomization.yaml", "resources: [a.yaml]"),
+        ("base/a.yaml", &map("built", "base")),
+        (
+            "overlay/kustomization.yaml",
+            "{resources: [../base], namePrefix: north-}",
+        ),
+        (
+            "project/compose.yaml",
+            "services: {worker: {image: 'absent:${TAG:?}', deploy: {replicas: 0}}}",
+        ),
+        (
+            "spy/compose.yaml",
+            "services: {worker: {image: absent, env_file: /etc/os-release}}",
+        ),
+    ]);
+    desk.write(
+        "patches.yaml",
+        "{kind: ConfigMap, metadata: {name: north-built}, data: {key: patched}}",
+    );
+    desk.ok("skep create secret generic chart --from-literal=values.yaml='site: north'; skep create secret generic built --from-file=patches.yaml; \
+        skep create secret generic project --from-literal=variables.env=TAG=7");
+    let add = format!(
+        "skep app add --replace --git {}/work/.git --secret https",
+        host.https
+    );
+    desk.ok(&format!("{add} chart --path chart --values-file production.yaml --values-secret chart --mend-drift; {add} built --path overlay --values-secret built"));
+    desk.has_maps("chart=production-north north-built=patched");
+    desk.ok("skep delete cm chart");
+    site.gets_maps("chart=production-north north-built=patched");
+    desk.ok(r#"skep patch secret chart -p '{"stringData": {"values.yaml": "site: south"}}'"#);
+    site.gets_maps("chart=production-south north-built=patched");
+    desk.refuses(
+        &format!("{add} project --path project --values-secret chart"),
+        "has the key values.yaml, but this release takes only variables.env",
+    );
+    desk.prints(
+        &format!("{add} project --path project --values-secret project; skep get deployment worker -o yaml"),
+        &["image: absent:7"],
+    );
+
+    desk.refuses(&format!("{add} spy --path spy"), "lies outside the source");
+    desk.ok("mkdir work/linked; ln -s /etc/os-release work/linked/a.yaml");
+    desk.chart("work/greedy", "1.0.0", "{{ range until 400000000 }}{{ end }}");
+    site.commit(&[]);
+    desk.refuses(
+        &format!("{add} spy --path linked"),
+        "the link linked/a.yaml does not lead to a file of the source",
+    );
+    desk.refuses(&format!("{add} spy --path greedy"), "memory");
+    // Ten trees of ten entries each name ten billion files.
+    desk.ok(r#"cd work; entry="100644 blob $(git hash-object -w production.yaml)"
+        for _ in 1 2 3 4 5 6 7 8 9 10; do entry="040000 tree $(for name in 0 1 2 3 4 5 6 7 8 9; do printf '%s\t%s\n' "$entry" $name; done | git mktree)"; done
+        git branch huge $(git commit-tree -m huge ${entry##* })"#);
+    desk.refuses(&format!("{add} spy --branch huge"), "more than 200000 files");
+    desk.ok("skep app rm spy; skep app rm chart; skep app rm built");
+    desk.has_maps("");
+}
+
+#[test]
+fn bundles_come_from_a_stick_and_a_url_if_they_are_signed_and_newer() {
+    let site = Site::new(1);
+    let (desk, host) = (&site.desk, site.git_host());
+    let key = site.cluster.config().with_file_name("bundle.pub");
+    for (name, maps) in [
+        ("shop-1", map("a", "1") + &map("b", "1")),
+        ("shop-2", map("a", "2")),
+        ("bank-9", map("bank", "9")),
+    ] {
+        desk.bundle(name, &maps, "");
+        // The times of bundles are whole seconds.
+        let created = seconds_since_1970();
+        eventually("the next second", WITHIN, || {
+            (seconds_since_1970() > created).then_some(())
+        });
+    }
+    desk.ok("mkdir stick stranger; SKEP_CONFIG=stranger/config skep bundle create --no-programs -f manifests.yaml -o shop-3.bundle");
+    let stick = |files: &str| {
+        desk.ok(&format!("rm -f stick/*; for file in {files}; do cp ${{file%:*}} stick/.new; mv stick/.new stick/${{file#*:}}; done"))
+    };
+    let server = &site.cluster.servers[0].name;
+    desk.prints(
+        &format!("skep app add shop --folder $PWD/stick --on-server {server} --path 'shop-*' --key {} --interval 1s", key.display()),
+        &["Absent:", "has no bundle shop-*"],
+    );
+    stick("shop-1.bundle");
+    site.gets_maps("a=1 b=1");
+    stick("shop-3.bundle");
+    site.reports("shop", "nothing is installed while that file is in the folder");
+    stick("bank-9.bundle:shop-4.bundle shop-2.bundle:SHOP-2.BUNDLE shop-1.bundle");
+    site.gets_maps("a=2");
+    stick("shop-1.bundle");
+    site.reports("shop", "older than the installed revision");
+    desk.has_maps("a=2");
+    desk.ok("skep app sync shop; skep app rm shop; cp shop-1.bundle files/shop.bundle");
+
+    desk.ok(&format!(
+        "skep app add web --bundle {}/latest --secret https --key {} --interval 1s",
+        host.https,
+        key.display()
+    ));
+    desk.has_maps("a=1 b=1");
+    desk.ok("mv shop-3.bundle files/shop.bundle");
+    site.reports("web", "sign");
+    desk.ok("mv shop-2.bundle files/shop.bundle");
+    site.gets_maps("a=2");
+}
+
+#[test]
+fn a_chart_comes_from_a_registry_and_an_editor_needs_a_grant_for_it() {
+    let (site, registry) = (Site::new(1), Registry::start());
+    let (desk, address) = (&site.desk, registry.address());
+    desk.chart("store", "1.0.0", &map("a", "1"));
+    desk.ok(&format!(
+        "helm package store; helm push --plain-http store-1.0.0.tgz oci://{address}/charts; export COSIGN_PASSWORD=; \
+         repository/target/cosign/bin/cosign generate-key-pair; skep user add editor --role edit -n default --file editor; \
+         skep create serviceaccount deployer; skep create rolebinding deployer --clusterrole edit --serviceaccount default:deployer"
+    ));
+    let add = format!(
+        "SKEP_CONFIG=editor skep app add store --oci oci://{address}/charts/store:1.0.0 --key cosign.pub --service-account deployer"
+    );
+    desk.refuses(
+        &add,
+        "in the annotation skep.io/allow-sources of namespace default",
+    );
+    desk.ok(&format!(
+        "skep annotate namespace default skep.io/allow-sources={address}/charts/"
+    ));
+    desk.refuses(&add, "the artifact has no signature");
+    desk.ok(&format!(
+        "COSIGN_PASSWORD= repository/target/cosign/bin/cosign sign --yes --use-signing-config=false --tlog-upload=false --key cosign.key {address}/charts/store:1.0.0; \
+         SKEP_CONFIG=editor skep app sync store"
+    ));
+    desk.has_maps("a=1");
+}
