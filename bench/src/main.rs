@@ -2,6 +2,7 @@
 
 use std::{num::NonZero, process::ExitCode};
 
+mod apps;
 mod bundle;
 mod cronjobs;
 mod deploy;
@@ -30,6 +31,7 @@ use report::Report;
 
 const USAGE: &str = "usage: bench NAME... [--json] [--rounds N] [SIZE...]
   NAME       SIZE and its default
+  apps       --objects 200
   cronjobs   --objects 10000 (with ten finished Jobs each)
   deploy     --pods 50
   endtoend   --nodes 5000 --pods 100000
@@ -76,6 +78,7 @@ impl Numbers {
 
 fn benchmark(name: &str) -> Option<fn(&mut Report, Numbers)> {
     Some(match name {
+        "apps" => |report, n| apps::run(report, n.rounds.unwrap_or(9), n.objects.unwrap_or(200)),
         "bundle" => |report, n| bundle::run(report, n.rounds.unwrap_or(3)),
         "cronjobs" => |report, n| cronjobs::run(report, n.objects.unwrap_or(10_000)),
         "deploy" => |report, n| deploy::run(report, n.rounds.unwrap_or(1), n.pods.unwrap_or(50)),

@@ -8,6 +8,16 @@ const TICKS_A_SECOND: f64 = 100.0;
 
 /// Processor time so far, in seconds.
 pub(crate) fn cpu_seconds(pid: u32) -> f64 {
+    seconds_in(pid, &[11, 12])
+}
+
+/// As [`cpu_seconds`], with that of the processes that it has waited for.
+pub(crate) fn cpu_seconds_with_children(pid: u32) -> f64 {
+    seconds_in(pid, &[11, 12, 13, 14])
+}
+
+/// The sum of these fields of `stat`, counted from the one after the name.
+fn seconds_in(pid: u32, indices: &[usize]) -> f64 {
     let stat = fs::read_to_string(format!("/proc/{pid}/stat")).expect("it runs");
     let fields: Vec<&str> = stat
         .rsplit(')')
@@ -15,7 +25,7 @@ pub(crate) fn cpu_seconds(pid: u32) -> f64 {
         .unwrap_or_default()
         .split_whitespace()
         .collect();
-    let ticks: f64 = [11, 12]
+    let ticks: f64 = indices
         .iter()
         .map(|index| fields[*index].parse::<f64>().expect("a number of ticks"))
         .sum();
