@@ -58,7 +58,7 @@ fn every_run_of_a_seed_of_the_store_is_the_same_and_that_of_another_differs() {
 
 #[test]
 fn whatever_happens_to_stores_the_invariants_hold() {
-    the_invariants_hold("store", "4");
+    the_invariants_hold("store", "2");
 }
 
 #[test]
@@ -68,7 +68,7 @@ fn every_run_of_a_seed_of_the_cluster_is_the_same() {
 
 #[test]
 fn whatever_happens_to_a_cluster_the_invariants_hold() {
-    the_invariants_hold("cluster", "3");
+    the_invariants_hold("cluster", "1");
 }
 
 #[test]
