@@ -5,6 +5,7 @@
 
 mod content;
 mod drift;
+mod history;
 mod identity;
 mod prune;
 mod pulled;

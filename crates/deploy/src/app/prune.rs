@@ -105,16 +105,16 @@ pub(crate) async fn prune(
         return Ok(());
     }
     record.check_is_last().await?;
-    let dropped = survey(record, Wanted { objects, charts }, pruning).await?;
+    let mut dropped = survey(record, Wanted { objects, charts }, pruning).await?;
     if dropped.is_empty() {
         return Ok(());
     }
-    for Dropped { target, verdict } in &dropped {
+    for Dropped { target, verdict } in &mut dropped {
+        if *verdict == Verdict::Delete && errors::if_permitted(target.delete(record.ctx).await)?.is_none() {
+            *verdict = Verdict::Keep("you may not delete it".to_owned());
+        }
         match verdict {
-            Verdict::Delete => {
-                target.delete(record.ctx).await?;
-                say(&format!("{} deleted", target.title()))?;
-            }
+            Verdict::Delete => say(&format!("{} deleted", target.title()))?,
             Verdict::Keep(why) => say(&format!("{} kept: {why}", target.title()))?,
             Verdict::Forget => {}
         }
@@ -170,17 +170,22 @@ async fn survey(record: &Record<'_>, wanted: Wanted<'_>, pruning: Pruning) -> an
     for object in objects {
         let kind = kinds.iter().find(|kind| object.is_of(**kind));
         let live = match kind.map(|kind| ResourceId::new(*kind, &object.namespace, &object.name)) {
-            Some(id) => reads::find(ctx, &id).await?.map(|live| (id, live)),
-            None => None,
+            Some(id) => {
+                errors::if_permitted(reads::find(ctx, &id).await)?.map(|found| found.map(|live| (id, live)))
+            }
+            None => Some(None),
         };
         let verdict = match &live {
-            None => Verdict::Forget,
-            Some((id, live)) if record.sharer(object).is_some() || is_needed(record, wanted, id, live) => {
+            None => Verdict::Keep("you may not read it".to_owned()),
+            Some(None) => Verdict::Forget,
+            Some(Some((id, live)))
+                if record.sharer(object).is_some() || is_needed(record, wanted, id, live) =>
+            {
                 Verdict::Forget
             }
-            Some((id, live)) => judge(id.kind, live, pruning),
+            Some(Some((id, live))) => judge(id.kind, live, pruning),
         };
-        let target = Target::Object(object.clone(), live);
+        let target = Target::Object(object.clone(), live.flatten());
         dropped.push(Dropped { target, verdict });
     }
     for chart in charts {

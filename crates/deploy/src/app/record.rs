@@ -4,9 +4,7 @@ use std::collections::BTreeSet;
 
 use anyhow::{Context as _, ensure};
 use serde_json::{Value, json};
-use skep_api::{
-    Application, ApplicationObject, ApplicationRelease, ApplicationSpec, Kind, ReleasePhase, Time,
-};
+use skep_api::{Application, ApplicationObject, ApplicationRelease, ApplicationSpec, Kind, Time};
 use skep_client::{
     Context, ResourceId, errors, live, reads,
     writes::{create, write_options},
@@ -16,16 +14,14 @@ use skep_registry::NamedImages;
 
 use super::{
     Content, Origin,
+    history::{conclude, push, surplus},
     identity::Traits,
     store::{self, Packed},
 };
 use crate::release::is_transient;
 
-/// Longer causes of a failure are cut.
-const MESSAGE_CHARS_MAX: usize = 1000;
-
-/// Every method is idempotent. Where the cluster or the user's rights allow no record, the installation goes on without one, as
-/// it did before there were any: the methods then do nothing.
+/// Every method is idempotent. Where the cluster or the user's rights allow no record, the installation goes on without one:
+/// the methods then do nothing.
 pub(crate) struct Record<'a> {
     pub(super) ctx: &'a Context,
     origin: Origin,
@@ -289,7 +285,7 @@ impl<'a> Record<'a> {
             let before: ApplicationSpec = serde_json::from_value(document["spec"].clone())?;
             let mut spec = before.clone();
             change(&mut spec);
-            // By merge patch, so that the fields of a newer server stay.
+            // By merge patch, so that the fields of a newer server stay; those that are gone become `null`.
             let (old, mut fields) = (json!(before), json!(spec));
             for name in old.as_object().into_iter().flat_map(|old| old.keys()) {
                 fields[name] = fields[name].take();
@@ -340,103 +336,4 @@ pub(super) fn images(objects: &[Value], more: Vec<String>) -> Vec<String> {
     Vec::from_iter(BTreeSet::from_iter(
         references.map(|reference| reference.familiar()),
     ))
-}
-
-/// Adds a release, or takes up the last one if it has the same content. False if that is deployed already.
-fn push(spec: &mut ApplicationSpec, release: &mut ApplicationRelease) -> bool {
-    let last = spec.releases.last();
-    release.number = last.map_or(0, |last| last.number);
-    match last.filter(|last| last.digest == release.digest && last.method == release.method) {
-        Some(last) if last.phase == ReleasePhase::Deployed => return false,
-        Some(_) => drop(spec.releases.pop()),
-        None => release.number = release.number.saturating_add(1),
-    }
-    for earlier in spec
-        .releases
-        .iter_mut()
-        .filter(|earlier| earlier.phase == ReleasePhase::Pending)
-    {
-        (earlier.phase, earlier.message) = (ReleasePhase::Failed, "it was interrupted".to_owned());
-    }
-    spec.releases.push(release.clone());
-    true
-}
-
-fn conclude(spec: &mut ApplicationSpec, number: i32, failure: Option<&str>) {
-    let Some((last, earlier)) = spec.releases.split_last_mut() else {
-        return;
-    };
-    if last.number != number || last.phase != ReleasePhase::Pending {
-        return;
-    }
-    if let Some(cause) = failure {
-        (last.phase, last.message) = (
-            ReleasePhase::Failed,
-            cause.chars().take(MESSAGE_CHARS_MAX).collect(),
-        );
-        return;
-    }
-    last.phase = ReleasePhase::Deployed;
-    for release in earlier
-        .iter_mut()
-        .filter(|release| release.phase == ReleasePhase::Deployed)
-    {
-        release.phase = ReleasePhase::Superseded;
-    }
-}
-
-/// The releases beyond the limit, except the deployed one.
-pub(super) fn surplus(spec: &ApplicationSpec) -> Vec<&ApplicationRelease> {
-    let old = spec
-        .releases
-        .iter()
-        .rev()
-        .skip(spec.history_limit.unsigned_abs() as usize);
-    old.filter(|release| release.phase != ReleasePhase::Deployed)
-        .collect()
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    /// Plays installations: a digest, with `!` if it fails and `?` if it is interrupted.
-    fn history(steps: &str) -> String {
-        let mut spec = ApplicationSpec {
-            history_limit: 3,
-            ..ApplicationSpec::default()
-        };
-        for step in steps.split(' ') {
-            let mut release = ApplicationRelease {
-                digest: step[..1].to_owned(),
-                ..ApplicationRelease::default()
-            };
-            push(&mut spec, &mut release);
-            if !step.ends_with('?') {
-                conclude(&mut spec, release.number, step.ends_with('!').then_some("no"));
-                let gone = Vec::from_iter(surplus(&spec).iter().map(|release| release.number));
-                spec.releases.retain(|release| !gone.contains(&release.number));
-            }
-        }
-        let shown = spec
-            .releases
-            .iter()
-            .map(|one| format!("{}{} {:?}", one.number, one.digest, one.phase));
-        Vec::from_iter(shown).join(", ")
-    }
-
-    #[test]
-    fn the_same_content_again_is_the_same_release() {
-        assert_eq!(history("a a a!"), "1a Deployed");
-        assert_eq!(history("a b? b! b"), "1a Superseded, 2b Deployed");
-        assert_eq!(history("a b? a"), "1a Superseded, 2b Failed, 3a Deployed");
-    }
-
-    #[test]
-    fn failures_do_not_push_the_deployed_release_out() {
-        assert_eq!(
-            history("a b c! d! e! f!"),
-            "2b Deployed, 4d Failed, 5e Failed, 6f Failed"
-        );
-    }
 }

@@ -17,21 +17,14 @@ use super::{
     Building, Survey,
     inventory::{self, CONTENT, Item, NETWORK, STORAGE, WORKLOADS},
     plan::{self, Step},
-    ports,
-    requirements::check_requirements,
-    running,
+    ports, running,
     status::{self, Service},
-    wait,
-};
-use crate::{
-    app::{self, Content, Origin, Pruning, Record, entry},
-    release::{InstallOptions, is_transient},
 };
 
 /// The most requests in flight.
 const CONCURRENCY: usize = 16;
 
-/// How [`deploy`] works.
+/// How [`super::deploy()`] works.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct DeployOptions {
     /// Removes the services that the stack no longer has.
@@ -61,149 +54,15 @@ impl DeployOptions {
     }
 }
 
-/// Creates or updates a stack that was converted for this survey, with these variables of the site. `upload` fills a claim that
-/// waits for files of the project.
-///
-/// # Errors
-/// If the server refuses an object, foreign objects are in the way, or the services do not come up.
-pub async fn deploy(
-    ctx: &Context,
-    stack: &str,
-    (survey, converted): (&Survey, Stack),
-    (origin, variables): (Origin, String),
-    options: DeployOptions,
-    upload: impl AsyncFn(&Upload) -> anyhow::Result<()>,
-) -> anyhow::Result<()> {
-    let deploy = Deploy {
-        options,
-        ctx,
-        stack,
-        survey,
-    };
-    deploy.run(&origin, converted, variables, upload).await
-}
-
-/// Applies the objects of a recorded release.
-pub(crate) async fn redeploy(
-    ctx: &Context,
-    stack: &str,
-    (origin, content): (Origin, Content),
-    options: DeployOptions,
-) -> anyhow::Result<()> {
-    let mut survey = Survey {
-        is_deployed: true,
-        ..Survey::default()
-    };
-    // The objects state this themselves.
-    survey.site.opens_localhost = true;
-    let converted = Stack {
-        objects: content.manifests,
-        requirements: Vec::new(),
-        adopted: Vec::new(),
-        uploads: Vec::new(),
-        mounts_folder: false,
-        health_deadlines: Default::default(),
-    };
-    let deploy = Deploy {
-        options,
-        ctx,
-        stack,
-        survey: &survey,
-    };
-    deploy
-        .run(&origin, converted, content.variables, async |_: &Upload| Ok(()))
-        .await
-}
-
-struct Deploy<'a> {
-    options: DeployOptions,
-    ctx: &'a Context,
-    stack: &'a str,
-    survey: &'a Survey,
+pub(super) struct Deploy<'a> {
+    pub options: DeployOptions,
+    pub ctx: &'a Context,
+    pub stack: &'a str,
+    pub survey: &'a Survey,
 }
 
 impl Deploy<'_> {
-    async fn run(
-        &self,
-        origin: &Origin,
-        mut converted: Stack,
-        variables: String,
-        upload: impl AsyncFn(&Upload) -> anyhow::Result<()>,
-    ) -> anyhow::Result<()> {
-        let Self {
-            ctx,
-            stack,
-            survey,
-            options,
-        } = *self;
-        let objects = std::mem::take(&mut converted.objects).into_iter();
-        let mut wanted: Vec<Item> = objects.map(Item::new).collect::<Result<_, _>>()?;
-        wanted.iter_mut().for_each(|item| survey.restore(item));
-        let live = self.live(&wanted).await?;
-        check_requirements(ctx, stack, &converted.requirements, &live)?;
-        survey.announce(ctx, (&wanted, &converted.adopted), options)?;
-        let staying = self.staying(&wanted, &live).await?;
-        let mut content = Content::of_manifests(wanted.iter().map(|item| item.object.clone()).collect());
-        content.variables = variables;
-        let mut record = Record::find(
-            ctx,
-            stack,
-            origin,
-            (&[], &[]),
-            options.roll_back || content.has_site_values(),
-        )
-        .await?;
-        let entries = Vec::from_iter(wanted.iter().map(|item| entry(&item.id)));
-        let outcome = async {
-            let begin = async || {
-                record.begin(&content, &content.manifests, &[]).await?;
-                // A stack's namespace may be an administrator's.
-                record.claim(&entries[1..]).await
-            };
-            self.apply_all(&wanted, &live, begin).await?;
-            self.fill_claims(&converted, upload).await?;
-            self.start(&wanted, &staying).await?;
-            self.prune(&wanted, &live).await?;
-            self.collect_content(&wanted, &live).await?;
-            if options.dry_run {
-                return Ok(());
-            }
-            // The stack has deleted what its own rules allow: this only brings the list up to date.
-            let pruning = Pruning {
-                is_off: true,
-                ..Pruning::default()
-            };
-            app::prune(&mut record, (&entries, &[]), pruning, |_| Ok(())).await?;
-            if let Some(timeout) = options.wait {
-                wait::until_up(
-                    ctx,
-                    stack,
-                    (&wanted, &converted.health_deadlines),
-                    timeout,
-                    options.quiet,
-                )
-                .await?;
-                options.report(ctx, &format!("stack {stack} is up"))?;
-            }
-            Ok(())
-        };
-        let outcome: anyhow::Result<()> = outcome.await;
-        if outcome.as_ref().is_err_and(is_transient) || record.number().is_none() {
-            return outcome;
-        }
-        record.end(outcome.as_ref().err()).await?;
-        let back = InstallOptions {
-            timeout: options.wait.unwrap_or_default(),
-            quiet: options.quiet,
-            ..InstallOptions::default()
-        };
-        match outcome {
-            Err(failure) if options.roll_back => Err(app::recover(&record, failure, &back).await),
-            outcome => outcome,
-        }
-    }
-
-    async fn fill_claims(
+    pub(super) async fn fill_claims(
         &self,
         converted: &Stack,
         upload: impl AsyncFn(&Upload) -> anyhow::Result<()>,
@@ -224,7 +83,7 @@ impl Deploy<'_> {
     }
 
     /// All objects that the stack may meet, once an earlier removal of it is complete.
-    async fn live(&self, wanted: &[Item]) -> anyhow::Result<Vec<Item>> {
+    pub(super) async fn live(&self, wanted: &[Item]) -> anyhow::Result<Vec<Item>> {
         let namespace = reads::find(self.ctx, &ResourceId::new(Kind::Namespace, "", self.stack)).await?;
         let mut namespace = namespace.map(Item::new).transpose()?;
         if let Some(old) = namespace.take_if(|namespace| namespace.is_deleting()) {
@@ -239,7 +98,7 @@ impl Deploy<'_> {
 
     /// Apart from the namespace, nothing is written until the server has accepted a dry run. Replacements cannot be tried
     /// while the old objects exist. `begin` runs before the first write.
-    async fn apply_all(
+    pub(super) async fn apply_all(
         &self,
         wanted: &[Item],
         live: &[Item],
@@ -341,7 +200,7 @@ impl Deploy<'_> {
     }
 
     /// The services whose workloads will be changed in place, as they are before that: what ends later has just run.
-    async fn staying(&self, wanted: &[Item], live: &[Item]) -> anyhow::Result<Vec<Service>> {
+    pub(super) async fn staying(&self, wanted: &[Item], live: &[Item]) -> anyhow::Result<Vec<Service>> {
         if !live
             .iter()
             .any(|old| old.is_in(self.stack) && old.is_any(&WORKLOADS))
@@ -358,7 +217,7 @@ impl Deploy<'_> {
     }
 
     /// Starts the services that are stopped or have ended, as `docker compose up` does.
-    async fn start(&self, wanted: &[Item], services: &[Service]) -> anyhow::Result<()> {
+    pub(super) async fn start(&self, wanted: &[Item], services: &[Service]) -> anyhow::Result<()> {
         if !self.options.dry_run {
             running::revive(self.ctx, self.stack, &Vec::from_iter(services)).await?;
         }
@@ -372,7 +231,7 @@ impl Deploy<'_> {
         Ok(())
     }
 
-    async fn prune(&self, wanted: &[Item], live: &[Item]) -> anyhow::Result<()> {
+    pub(super) async fn prune(&self, wanted: &[Item], live: &[Item]) -> anyhow::Result<()> {
         let orphans = plan::orphans(self.stack, wanted, live);
         let (pruned, kept): (Vec<&Item>, Vec<&Item>) = orphans
             .into_iter()
@@ -397,7 +256,7 @@ impl Deploy<'_> {
     }
 
     /// Deletes the old secrets and configs that no pod, workload or stored revision names any more.
-    async fn collect_content(&self, wanted: &[Item], live: &[Item]) -> anyhow::Result<()> {
+    pub(super) async fn collect_content(&self, wanted: &[Item], live: &[Item]) -> anyhow::Result<()> {
         let old: Vec<&Item> = plan::unwanted(self.stack, wanted, live)
             .filter(|item| item.is_any(&CONTENT))
             .collect();

@@ -1,0 +1,146 @@
+//! The steps of a stack's deployment in their order, as a release of its application.
+
+use skep_client::Context;
+use skep_compose::{Stack, Upload};
+
+use super::{DeployOptions, Survey, deploy::Deploy, inventory::Item, requirements::check_requirements, wait};
+use crate::{
+    app::{self, Content, Origin, Pruning, Record, entry},
+    release::{InstallOptions, is_transient},
+};
+
+/// Creates or updates a stack that was converted for this survey, with these variables of the site. `upload` fills a claim that
+/// waits for files of the project.
+///
+/// # Errors
+/// If the server refuses an object, foreign objects are in the way, or the services do not come up.
+pub async fn deploy(
+    ctx: &Context,
+    stack: &str,
+    (survey, converted): (&Survey, Stack),
+    (origin, variables): (Origin, String),
+    options: DeployOptions,
+    upload: impl AsyncFn(&Upload) -> anyhow::Result<()>,
+) -> anyhow::Result<()> {
+    let deploy = Deploy {
+        options,
+        ctx,
+        stack,
+        survey,
+    };
+    deploy.run(&origin, converted, variables, upload).await
+}
+
+/// Applies the objects of a recorded release.
+pub(crate) async fn redeploy(
+    ctx: &Context,
+    stack: &str,
+    (origin, content): (Origin, Content),
+    options: DeployOptions,
+) -> anyhow::Result<()> {
+    let mut survey = Survey {
+        is_deployed: true,
+        ..Survey::default()
+    };
+    // The objects state this themselves.
+    survey.site.opens_localhost = true;
+    let converted = Stack {
+        objects: content.manifests,
+        requirements: Vec::new(),
+        adopted: Vec::new(),
+        uploads: Vec::new(),
+        mounts_folder: false,
+        health_deadlines: Default::default(),
+    };
+    let deploy = Deploy {
+        options,
+        ctx,
+        stack,
+        survey: &survey,
+    };
+    deploy
+        .run(&origin, converted, content.variables, async |_: &Upload| Ok(()))
+        .await
+}
+
+impl Deploy<'_> {
+    async fn run(
+        &self,
+        origin: &Origin,
+        mut converted: Stack,
+        variables: String,
+        upload: impl AsyncFn(&Upload) -> anyhow::Result<()>,
+    ) -> anyhow::Result<()> {
+        let Self {
+            ctx,
+            stack,
+            survey,
+            options,
+        } = *self;
+        let objects = std::mem::take(&mut converted.objects).into_iter();
+        let mut wanted: Vec<Item> = objects.map(Item::new).collect::<Result<_, _>>()?;
+        wanted.iter_mut().for_each(|item| survey.restore(item));
+        let live = self.live(&wanted).await?;
+        check_requirements(ctx, stack, &converted.requirements, &live)?;
+        survey.announce(ctx, (&wanted, &converted.adopted), options)?;
+        let staying = self.staying(&wanted, &live).await?;
+        let mut content = Content::of_manifests(wanted.iter().map(|item| item.object.clone()).collect());
+        content.variables = variables;
+        let mut record = Record::find(
+            ctx,
+            stack,
+            origin,
+            (&[], &[]),
+            options.roll_back || content.has_site_values(),
+        )
+        .await?;
+        let entries = Vec::from_iter(wanted.iter().map(|item| entry(&item.id)));
+        let outcome = async {
+            let begin = async || {
+                record.begin(&content, &content.manifests, &[]).await?;
+                // A stack's namespace may be an administrator's.
+                record.claim(&entries[1..]).await
+            };
+            self.apply_all(&wanted, &live, begin).await?;
+            self.fill_claims(&converted, upload).await?;
+            self.start(&wanted, &staying).await?;
+            self.prune(&wanted, &live).await?;
+            self.collect_content(&wanted, &live).await?;
+            if options.dry_run {
+                return Ok(());
+            }
+            // The stack has deleted what its own rules allow: this only brings the list up to date.
+            let pruning = Pruning {
+                is_off: true,
+                ..Pruning::default()
+            };
+            app::prune(&mut record, (&entries, &[]), pruning, |_| Ok(())).await?;
+            if let Some(timeout) = options.wait {
+                wait::until_up(
+                    ctx,
+                    stack,
+                    (&wanted, &converted.health_deadlines),
+                    timeout,
+                    options.quiet,
+                )
+                .await?;
+                options.report(ctx, &format!("stack {stack} is up"))?;
+            }
+            Ok(())
+        };
+        let outcome: anyhow::Result<()> = outcome.await;
+        if outcome.as_ref().is_err_and(is_transient) || record.number().is_none() {
+            return outcome;
+        }
+        record.end(outcome.as_ref().err()).await?;
+        let back = InstallOptions {
+            timeout: options.wait.unwrap_or_default(),
+            quiet: options.quiet,
+            ..InstallOptions::default()
+        };
+        match outcome {
+            Err(failure) if options.roll_back => Err(app::recover(&record, failure, &back).await),
+            outcome => outcome,
+        }
+    }
+}
