@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 
-use crate::harness::{Ask, Server, pod};
+use crate::harness::{Ask, Server, pod, within};
 
 #[tokio::test]
 async fn the_standard_objects_exist_and_those_that_pods_need_come_back() {
@@ -46,12 +46,19 @@ async fn the_standard_objects_exist_and_those_that_pods_need_come_back() {
 async fn a_standard_object_to_which_a_user_has_given_other_families_stays() {
     let server = Server::start().await;
     let client = server.client();
-    let mut ranges = client.doc("servicecidr", "kubernetes").await.unwrap();
-    ranges["spec"]["cidrs"]
-        .as_array_mut()
-        .unwrap()
-        .push("fd00:1::/112".into());
-    client.update_doc(ranges.clone()).await.unwrap();
+    let ranges = json!({
+        "apiVersion": "networking.k8s.io/v1",
+        "kind": "ServiceCIDR",
+        "metadata": { "name": "kubernetes" },
+        "spec": { "cidrs": ["10.96.0.0/16", "fd00:1::/112"] },
+    });
+    // Its spec is immutable, and the server creates its own as soon as there is none.
+    within(async {
+        while client.create_doc(ranges.clone()).await.is_err() {
+            client.delete_named("servicecidr", "kubernetes").await.unwrap();
+        }
+    })
+    .await;
     // The pass that brings this back has seen the ranges.
     client.delete_named("endpointslice", "kubernetes").await.unwrap();
     client

@@ -172,7 +172,12 @@ async fn pruning_keeps_the_images_that_an_installed_bundle_needs() {
         ),
     );
     desk.ok(&format!("skep bundle create --no-programs -f operator.json --chart app --image {spare} -o a.bundle; skep bundle install a.bundle"));
-    let pruned = desk.ok("skep image prune --all --dry-run");
-    let pruned = Vec::from_iter(images.iter().filter(|image| pruned.contains(&image.familiar())));
-    assert_eq!(pruned, [spare]);
+    let pruned = || {
+        let text = desk.ok("skep image prune --all --dry-run");
+        Vec::from_iter(images.iter().filter(|image| text.contains(&image.familiar())))
+    };
+    assert!(pruned().is_empty());
+    // As for a bundle that an earlier release has installed: the objects name the others.
+    desk.ok("skep delete application a");
+    assert_eq!(pruned(), [spare]);
 }
