@@ -19,7 +19,7 @@ pub use self::{
     drift::{Drift, drift, drifted, drop_bookkeeping},
     identity::{Origin, check_name},
     prune::Pruning,
-    pulled::{account_name, await_source, binding_name, pull_now},
+    pulled::{account_name, await_source, binding_name, pull_now, roll_back_pulled},
     revisions::record_revisions,
     verbs::{Recovery, documents, get, remove, roll_back, site_variables, sync},
 };

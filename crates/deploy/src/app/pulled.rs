@@ -2,7 +2,7 @@
 
 use anyhow::{Context as _, anyhow, bail, ensure};
 use serde_json::{Value, json};
-use skep_api::{Application, ApplicationSource, Condition, Kind};
+use skep_api::{Application, ApplicationSource, Condition, Kind, ReleasePhase};
 use skep_client::{
     Context, ResourceId, errors, live,
     writes::{delete_if_present, deletion, request_id},
@@ -23,23 +23,17 @@ pub fn binding_name(namespace: &str, app: &str) -> String {
     format!("skep-app:{namespace}:{app}")
 }
 
-/// Has the cluster install the source's revision now, and waits for that.
+/// Has the cluster install the source's revision now, and waits for that. A suspended source is resumed.
 ///
 /// # Errors
-/// If the source is suspended, or the pull fails.
+/// If the pull fails.
 pub async fn pull_now(ctx: &Context, app: &Application, options: &InstallOptions) -> anyhow::Result<()> {
-    let is_suspended = app.spec.source.as_ref().is_some_and(|source| source.suspend);
-    ensure!(
-        !is_suspended,
-        "{} is suspended: remove spec.source.suspend",
-        app.metadata.name
-    );
     let request = request_id();
     live::merge(
         ctx,
         &id(app),
         "",
-        json!({ "metadata": { "annotations": { ApplicationSource::SYNC: request } } }),
+        json!({ "metadata": { "annotations": { ApplicationSource::SYNC: request } }, "spec": { "source": { "suspend": null } } }),
     )
     .await?;
     if !options.wait {
@@ -70,20 +64,72 @@ pub async fn await_source(ctx: &Context, app: &Application, options: &InstallOpt
     conclude(ctx, &app, options, &["Synced", "Drifted", "Waiting", "Absent"]).await
 }
 
+/// Rolls back while the source is suspended, which ends a pull that is under way: two installations would undo each other. It stays
+/// suspended if its last release is unfinished, as the cluster would try that again at once.
+///
+/// # Errors
+/// As [`super::roll_back`].
+pub async fn roll_back_pulled(
+    ctx: &Context,
+    app: &Application,
+    number: Option<i32>,
+    options: &InstallOptions,
+) -> anyhow::Result<()> {
+    let was_suspended = app.spec.source.as_ref().is_some_and(|source| source.suspend);
+    let suspend = async |value: Value| {
+        live::merge(
+            ctx,
+            &id(app),
+            "",
+            json!({ "spec": { "source": { "suspend": value } } }),
+        )
+        .await
+    };
+    suspend(true.into()).await?;
+    let is_stopped = |app: &Application| {
+        let wanted = app.spec.source.as_ref().map(ApplicationSource::fingerprint);
+        app.status.source.as_ref().map(|status| &status.observed) == wanted.as_ref()
+    };
+    await_stop(ctx, app, is_stopped).await;
+    let app = super::get(ctx, &app.metadata.name).await?;
+    let is_settled = app
+        .spec
+        .releases
+        .last()
+        .is_none_or(|last| last.phase == ReleasePhase::Deployed);
+    let rolled = super::roll_back(ctx, &app, number, options).await;
+    if was_suspended || !is_settled {
+        ctx.note(format_args!(
+            "The source is suspended until {}.",
+            app.command("sync")
+        ));
+        return rolled;
+    }
+    suspend(Value::Null).await?;
+    rolled.inspect(|()| {
+        ctx.note(format_args!(
+            "This lasts until the source has a new revision, or {}.",
+            app.command("sync")
+        ))
+    })
+}
+
+/// A server that is off pulls nothing, so its silence is no error.
+async fn await_stop(ctx: &Context, app: &Application, is_stopped: impl Fn(&Application) -> bool) {
+    let options = InstallOptions {
+        timeout: WITHDRAWAL_TIMEOUT,
+        ..InstallOptions::default()
+    };
+    until(ctx, app, &options, is_stopped).await.ok();
+}
+
 /// Takes the source away, so that no pull brings back what is deleted next.
 pub(super) async fn withdraw(ctx: &Context, app: &Application) -> anyhow::Result<()> {
     if app.spec.source.is_none() {
         return Ok(());
     }
     live::merge(ctx, &id(app), "", json!({ "spec": { "source": null } })).await?;
-    let options = InstallOptions {
-        timeout: WITHDRAWAL_TIMEOUT,
-        ..InstallOptions::default()
-    };
-    // A server that is off pulls nothing.
-    until(ctx, app, &options, |app| app.status.source.is_none())
-        .await
-        .ok();
+    await_stop(ctx, app, |app| app.status.source.is_none()).await;
     Ok(())
 }
 

@@ -270,6 +270,27 @@ fn webhooks_drift_windows_and_broken_releases_on_three_servers() {
 }
 
 #[test]
+fn a_rollback_stops_a_pull_that_waits_for_its_workloads() {
+    let site = Site::new(1);
+    let (desk, host) = (&site.desk, site.git_host());
+    site.commit(&[("a.yaml", &map("a", "1"))]);
+    desk.ok(&format!(
+        "skep app add shop --git {} --secret ssh --interval 1s --rollback-on-failure",
+        host.ssh
+    ));
+    site.commit(&[("a.yaml", &(map("a", "2") + &deployment(1)))]);
+    site.gets_maps("a=2");
+    desk.prints(
+        "skep app rollback shop; skep app ls",
+        &["The source is suspended until", "as release 1", "Suspended"],
+    );
+    desk.has_maps("a=1");
+    site.commit(&[("a.yaml", &map("a", "3"))]);
+    desk.prints("skep app sync shop", &["Synced"]);
+    desk.has_maps("a=3");
+}
+
+#[test]
 fn only_signed_commits_of_a_version_range_are_installed_over_ssh() {
     let site = Site::new(1);
     let (desk, host) = (&site.desk, site.git_host());

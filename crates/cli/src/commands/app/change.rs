@@ -130,20 +130,11 @@ pub(super) async fn roll_back(
     ctx: &Context,
 ) -> anyhow::Result<()> {
     let app = app::get(ctx, &common.name).await?;
-    app::roll_back(
-        ctx,
-        &app,
-        *release,
-        &common.wait.options(&common.prune, common.dry_run),
-    )
-    .await?;
+    let options = common.wait.options(&common.prune, common.dry_run);
     if app.spec.source.is_some() && !common.dry_run {
-        eprintln!(
-            "This lasts until the source has a new revision, or {}.",
-            app.command("sync")
-        );
+        return app::roll_back_pulled(ctx, &app, *release, &options).await;
     }
-    Ok(())
+    app::roll_back(ctx, &app, *release, &options).await
 }
 
 pub(super) async fn remove(args: &RemoveArgs, ctx: &Context) -> anyhow::Result<()> {
