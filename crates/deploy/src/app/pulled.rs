@@ -110,7 +110,7 @@ pub async fn roll_back_pulled(
         ctx.note(format_args!(
             "This lasts until the source has a new revision, or {}.",
             app.command("sync")
-        ))
+        ));
     })
 }
 
