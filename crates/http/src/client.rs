@@ -3,10 +3,16 @@
 use std::time::Duration;
 
 use bytes::Bytes;
-use http::{Request, Response, Uri};
+use http::{Request, Response, Uri, Version};
 use tokio::time::timeout;
 
-use crate::{ConnectError, Connection, Trust, connect, connect::secure, exchange};
+use crate::{
+    ConnectError, Connection, Trust,
+    connect::{connect_by, secure},
+    exchange,
+    exchange::exchange_http2,
+    proxy::Proxy,
+};
 
 /// Limits and TLS settings of a request.
 #[derive(Clone, Debug)]
@@ -49,14 +55,21 @@ impl Default for Options {
     }
 }
 
-/// Sends a request with an absolute URL.
+/// Sends a request with an absolute URL. The trailers of an HTTP/2 response are among its headers.
 ///
 /// # Errors
 /// If there is no complete response; any status counts as a response.
 pub async fn fetch(request: Request<Bytes>, options: &Options) -> Result<Response<Bytes>, FetchError> {
     let url = absolute(&request)?;
     // Half of the time is left for the direct attempt that follows a silent proxy; `complete` limits the whole.
-    let connection = connect(&url, &options.trust, options.timeout / 2, Duration::MAX);
+    let tls = (&options.trust, request.version());
+    let connection = connect_by(
+        Proxy::for_url(&url),
+        &url,
+        tls,
+        options.timeout / 2,
+        Duration::MAX,
+    );
     complete(connection, request, options).await
 }
 
@@ -70,7 +83,8 @@ pub async fn fetch_over(
     options: &Options,
 ) -> Result<Response<Bytes>, FetchError> {
     let url = absolute(&request)?;
-    complete(secure(&url, transport, &options.trust), request, options).await
+    let tls = (&options.trust, request.version());
+    complete(secure(&url, transport, tls), request, options).await
 }
 
 fn absolute(request: &Request<Bytes>) -> Result<Uri, FetchError> {
@@ -87,7 +101,10 @@ async fn complete(
     // Boxed, or the state of TLS would be part of every caller's future.
     let attempt = Box::pin(async {
         let connection = connection.await.map_err(FetchError::Connect)?;
-        let response = exchange(connection, request, options.body_bytes_max + 1).await?;
+        let response = match request.version() {
+            Version::HTTP_2 => exchange_http2(connection, request, options.body_bytes_max + 1).await?,
+            _ => exchange(connection, request, options.body_bytes_max + 1).await?,
+        };
         if response.body().len() > options.body_bytes_max {
             return Err(FetchError::TooLong(options.body_bytes_max));
         }

@@ -2,7 +2,7 @@
 
 use std::{io, time::Duration};
 
-use http::Uri;
+use http::{Uri, Version};
 use tokio::{
     io::{AsyncRead, AsyncWrite},
     net::TcpStream,
@@ -66,21 +66,28 @@ pub async fn connect(
     proxy_limit: Duration,
     direct_limit: Duration,
 ) -> Result<Connection, ConnectError> {
-    connect_by(Proxy::for_url(url), url, trust, proxy_limit, direct_limit).await
+    connect_by(
+        Proxy::for_url(url),
+        url,
+        (trust, Version::HTTP_11),
+        proxy_limit,
+        direct_limit,
+    )
+    .await
 }
 
 pub(crate) async fn connect_by(
     proxy: Option<Proxy>,
     url: &Uri,
-    trust: &Trust,
+    tls: (&Trust, Version),
     proxy_limit: Duration,
     direct_limit: Duration,
 ) -> Result<Connection, ConnectError> {
-    let direct = || Box::pin(within(direct_limit, secure(url, dial(url), trust)));
+    let direct = || Box::pin(within(direct_limit, secure(url, dial(url), tls)));
     let Some(proxy) = proxy else {
         return direct().await;
     };
-    match Box::pin(within(proxy_limit, secure(url, proxy.tunnel(url), trust))).await {
+    match Box::pin(within(proxy_limit, secure(url, proxy.tunnel(url), tls))).await {
         Ok(connection) => Ok(connection),
         Err(proxied) => direct().await.map_err(|direct| ConnectError::Proxy {
             proxy: Box::new(proxy.url().clone()),
@@ -109,14 +116,14 @@ pub(crate) async fn dial(url: &Uri) -> io::Result<Connection> {
 pub(crate) async fn secure(
     url: &Uri,
     transport: impl Future<Output = io::Result<Connection>>,
-    trust: &Trust,
+    (trust, version): (&Trust, Version),
 ) -> Result<Connection, ConnectError> {
     let connection = transport.await.map_err(ConnectError::Transport)?;
     if !is_tls(url) {
         return Ok(connection);
     }
     trust
-        .handshake(connection, host(url))
+        .handshake_for(version, connection, host(url))
         .await
         .map_err(ConnectError::Tls)
 }

@@ -1,4 +1,4 @@
-//! One HTTP/1.1 request on an open connection.
+//! One request on an open connection.
 
 #![expect(clippy::disallowed_methods, reason = "this is the shared client")]
 
@@ -6,15 +6,15 @@ use std::error::Error;
 
 use bytes::Bytes;
 use http::{
-    HeaderValue, Request, Response, Uri,
+    HeaderValue, Request, Response, Uri, Version,
     header::{HOST, USER_AGENT},
 };
 use http_body_util::{BodyExt, Full};
 use hyper::{
     body::{Body, Incoming},
-    client::conn::http1,
+    client::conn::{http1, http2},
 };
-use hyper_util::rt::TokioIo;
+use hyper_util::rt::{TokioExecutor, TokioIo};
 
 use crate::Connection;
 
@@ -43,13 +43,44 @@ pub async fn exchange(
     body_bytes: usize,
 ) -> hyper::Result<Response<Bytes>> {
     let (mut sender, connection) = http1::handshake(TokioIo::new(connection)).await?;
+    let response = sender.send_request(for_origin(request).map(Full::new));
+    read(connection, response, body_bytes).await
+}
+
+/// As [`exchange`]; trailers are added to the headers.
+pub(crate) async fn exchange_http2(
+    connection: Connection,
+    request: Request<Bytes>,
+    body_bytes: usize,
+) -> hyper::Result<Response<Bytes>> {
+    let (mut sender, connection) = http2::handshake(TokioExecutor::new(), TokioIo::new(connection)).await?;
+    read(
+        connection,
+        sender.send_request(request.map(Full::new)),
+        body_bytes,
+    )
+    .await
+}
+
+async fn read(
+    connection: impl Future,
+    response: impl Future<Output = hyper::Result<Response<Incoming>>>,
+    body_bytes: usize,
+) -> hyper::Result<Response<Bytes>> {
     let response = async {
-        let mut response = sender.send_request(for_origin(request).map(Full::new)).await?;
-        let mut body = Vec::new();
+        let (mut response, mut body) = (response.await?, Vec::new());
         while body.len() < body_bytes
             && let Some(frame) = response.frame().await
         {
-            body.extend_from_slice(&frame?.into_data().unwrap_or_default());
+            match frame?.into_data() {
+                Ok(data) => body.extend_from_slice(&data),
+                Err(frame) if response.version() == Version::HTTP_2 => {
+                    response
+                        .headers_mut()
+                        .extend(frame.into_trailers().unwrap_or_default());
+                }
+                Err(_) => {}
+            }
         }
         body.truncate(body_bytes);
         Ok(response.map(|_| body.into()))

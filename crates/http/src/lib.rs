@@ -1,7 +1,7 @@
-//! HTTP/1.1 for everything except the API and the Ingress proxy: one client and one small server.
+//! HTTP for everything except the API and the Ingress proxy: one client and one small server.
 //!
 //! [`fetch`] sends a request to a URL, through the proxy in `HTTPS_PROXY` where there is one; [`fetch_over`] does so on a
-//! connection of the caller's. Each request has a connection of its own, and redirects are not followed. Streaming clients
+//! connection of the caller's. Each request has a connection of its own, and redirects are not followed. HTTP/2 is used only if the request states that version. Streaming clients
 //! use the steps: [`connect`], then [`send`]. [`serve`] answers requests on a listener.
 
 mod client;
@@ -17,5 +17,5 @@ pub mod url;
 pub use client::{FetchError, Options, fetch, fetch_over};
 pub use connect::{ConnectError, Connection, Stream, connect};
 pub use exchange::{exchange, send};
-pub use server::{Limits, serve};
-pub use tls::{Trust, TrustError};
+pub use server::{Limits, serve, serve_with};
+pub use tls::{ServerTls, Trust, TrustError};

@@ -17,6 +17,10 @@ use tokio::{
     time::{sleep, timeout},
 };
 
+use crate::{Connection, ServerTls};
+
+const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(30);
+
 /// After an error such as too many open files, which the next call would get as well.
 const ACCEPT_RETRY_DELAY: Duration = Duration::from_millis(100);
 
@@ -42,16 +46,38 @@ where
     B: Body<Data = Bytes> + Send + 'static,
     B::Error: Into<Box<dyn Error + Send + Sync>>,
 {
+    serve_with(listener, None, limits, answer).await
+}
+
+/// As [`serve`], with TLS if there is a certificate.
+pub async fn serve_with<F, B>(
+    listener: TcpListener,
+    tls: Option<ServerTls>,
+    limits: Limits,
+    answer: impl Fn(Request<Incoming>) -> F + Clone + Send + 'static,
+) -> Infallible
+where
+    F: Future<Output = Response<B>> + Send + 'static,
+    B: Body<Data = Bytes> + Send + 'static,
+    B::Error: Into<Box<dyn Error + Send + Sync>>,
+{
     let clients = futures::stream::poll_fn(|context| listener.poll_accept(context).map(Some));
     accept_loop(clients, limits.connections, move |(stream, client)| {
         // Only latency depends on it.
         stream.set_nodelay(true).ok();
         let answer = answer.clone();
         let service = service_fn(move |request| answer(request).map(Ok::<_, Infallible>));
-        let served = http1::Builder::new()
-            .timer(TokioTimer::new())
-            .keep_alive(limits.keep_alive)
-            .serve_connection(TokioIo::new(stream), service);
+        let tls = tls.clone();
+        let served = async move {
+            let stream: Connection = match tls {
+                Some(tls) => Box::new(timeout(HANDSHAKE_TIMEOUT, tls.0.accept(stream)).await??),
+                None => Box::new(stream),
+            };
+            let mut builder = http1::Builder::new();
+            builder.timer(TokioTimer::new()).keep_alive(limits.keep_alive);
+            let connection = builder.serve_connection(TokioIo::new(stream), service);
+            connection.await.map_err(io::Error::other)
+        };
         async move {
             if let Ok(Err(error)) = timeout(limits.lifetime.unwrap_or(Duration::MAX), served).await {
                 tracing::debug!(%client, %error, "an HTTP connection failed");

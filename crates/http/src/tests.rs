@@ -138,9 +138,15 @@ async fn https_goes_through_the_proxy_which_resolves_the_name() {
         .https(format!("http://user:secret@{proxy}"))
         .build();
     let url = Uri::from_static("https://vault.test:8200/v1/health");
-    let connection = connect_by(Proxy::by(&rules, &url), &url, &trust, LIMIT, Duration::ZERO)
-        .await
-        .unwrap();
+    let connection = connect_by(
+        Proxy::by(&rules, &url),
+        &url,
+        (&trust, http::Version::HTTP_11),
+        LIMIT,
+        Duration::ZERO,
+    )
+    .await
+    .unwrap();
     let response = exchange(connection, get(&url.to_string()), 100).await.unwrap();
     assert_eq!(response.body(), "vault.test:8200 /v1/health");
     let head = seen.recv().await.unwrap();
@@ -177,6 +183,10 @@ async fn the_host_is_tried_directly_if_the_proxy_fails() {
     let rules = Matcher::builder().https(format!("http://{proxy}")).build();
     let proxy = Proxy::by(&rules, &Uri::from_static("https://vault.test"));
     let url = format!("https://{server}").parse().unwrap();
-    assert!(connect_by(proxy, &url, &trust, LIMIT, LIMIT).await.is_ok());
+    assert!(
+        connect_by(proxy, &url, (&trust, http::Version::HTTP_11), LIMIT, LIMIT)
+            .await
+            .is_ok()
+    );
     assert!(seen.try_recv().is_ok());
 }

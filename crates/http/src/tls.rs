@@ -1,15 +1,16 @@
-//! [`Trust`]: which certificates a client accepts.
+//! [`Trust`]: which certificates a client accepts; [`ServerTls`]: the certificate of a small server.
 
 use std::{
     io,
     sync::{Arc, LazyLock},
 };
 
+use http::Version;
 use tokio_rustls::{
-    TlsConnector,
+    TlsAcceptor, TlsConnector,
     rustls::{
         CertificateError, ClientConfig, ConfigBuilder, DigitallySignedStruct, Error, RootCertStore,
-        SignatureScheme,
+        ServerConfig, SignatureScheme,
         client::{
             WantsClientCert, WebPkiServerVerifier,
             danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier},
@@ -36,6 +37,10 @@ pub enum Trust {
     /// Any: the connection is encrypted, but the server is not authenticated.
     Any,
 }
+
+/// A server's certificate with its key.
+#[derive(Clone)]
+pub struct ServerTls(pub(crate) TlsAcceptor);
 
 /// Why no certificate could ever be accepted.
 #[derive(Debug, thiserror::Error)]
@@ -90,7 +95,20 @@ impl Trust {
     /// # Errors
     /// If the handshake fails, or the certificate is not trusted.
     pub async fn handshake(&self, connection: Connection, host: &str) -> io::Result<Connection> {
-        handshake(self.client_config().map_err(io::Error::other)?, connection, host).await
+        self.handshake_for(Version::HTTP_11, connection, host).await
+    }
+
+    pub(crate) async fn handshake_for(
+        &self,
+        version: Version,
+        connection: Connection,
+        host: &str,
+    ) -> io::Result<Connection> {
+        let mut config = self.client_config().map_err(io::Error::other)?;
+        config
+            .alpn_protocols
+            .extend((version == Version::HTTP_2).then(|| b"h2".to_vec()));
+        handshake(config, connection, host).await
     }
 
     /// As [`Trust::handshake`], with a client certificate: its chain and its key in PEM.
@@ -113,6 +131,23 @@ impl Trust {
             .map_err(io::Error::other)?
             .with_client_auth_cert(chain, key);
         handshake(config.map_err(io::Error::other)?, connection, host).await
+    }
+}
+
+impl ServerTls {
+    /// From a chain and a key in PEM.
+    ///
+    /// # Errors
+    /// If these cannot be read, or do not belong together.
+    pub fn new(chain: &str, key: &str) -> io::Result<Self> {
+        let chain = CertificateDer::pem_slice_iter(chain.as_bytes()).collect::<Result<_, _>>();
+        let key = PrivateKeyDer::from_pem_slice(key.as_bytes()).map_err(io::Error::other)?;
+        let config = ServerConfig::builder_with_provider(Arc::new(ring::default_provider()))
+            .with_safe_default_protocol_versions()
+            .expect("the provider has suites for TLS 1.2 and 1.3")
+            .with_no_client_auth()
+            .with_single_cert(chain.map_err(io::Error::other)?, key);
+        Ok(Self(Arc::new(config.map_err(io::Error::other)?).into()))
     }
 }
 
