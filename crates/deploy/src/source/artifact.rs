@@ -82,4 +82,5 @@ fn remote(order: &Order) -> Remote {
             })
         }),
     )
+    .with_ca(order.credentials.get("ca.crt").cloned().unwrap_or_default())
 }

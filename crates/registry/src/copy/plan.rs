@@ -44,6 +44,7 @@ impl Plan {
             plan,
             blobs: BTreeSet::new(),
             requests: 0,
+            with_attestations: options.signatures,
         };
         walk.add(root, &options.platforms, 0).await?;
         if options.signatures {
@@ -71,6 +72,7 @@ struct Walk<'a> {
     plan: Plan,
     blobs: BTreeSet<Digest>,
     requests: usize,
+    with_attestations: bool,
 }
 
 impl Walk<'_> {
@@ -116,7 +118,7 @@ impl Walk<'_> {
                 .collect(),
         };
         let mut outcome = Err(no_platform(&self.plan.image, index, platforms));
-        for child in children {
+        for &child in &children {
             match self.fetch(&self.plan.image.at(child)).await {
                 Err(missing @ Error::NotFound(_)) => outcome = outcome.or(Err(missing)),
                 found => {
@@ -125,7 +127,22 @@ impl Walk<'_> {
                 }
             }
         }
-        outcome
+        outcome?;
+        // BuildKit lists the SBOM and the provenance of a platform in the index, under no platform.
+        for entry in &index.manifests {
+            let subject = entry
+                .annotations
+                .get("vnd.docker.reference.digest")
+                .and_then(|digest| digest.parse().ok());
+            if self.with_attestations
+                && !platforms.is_empty()
+                && subject.is_some_and(|subject| children.contains(&subject))
+                && let Some(manifest) = Error::optional(self.fetch(&self.plan.image.at(entry.digest)).await)?
+            {
+                self.add(manifest, &[], depth + 1).await?;
+            }
+        }
+        Ok(())
     }
 
     async fn add_attachments(&mut self, subject: Digest) -> Result<()> {

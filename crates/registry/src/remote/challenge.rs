@@ -42,7 +42,7 @@ impl Challenge {
     /// The value for `Authorization`; `None` if that needs credentials and there are none.
     pub(super) async fn answer(
         &self,
-        registry: &Uri,
+        (registry, ca): (&Uri, &[u8]),
         scope: &str,
         credentials: Option<&Credentials>,
     ) -> Result<Option<String>> {
@@ -71,7 +71,7 @@ impl Challenge {
             None => (&with_query, Request::builder(), Bytes::new()),
         };
         let subject = format!("cannot log in to {}", registry.host().unwrap_or_default());
-        let response = send_bytes(&resolve(registry, url)?, request, body).await?;
+        let response = send_bytes(&resolve(registry, url)?, ca, request, body).await?;
         let answer = json(successful(response, &subject).await?).await?;
         let token = answer["token"].as_str().or(answer["access_token"].as_str());
         let token = token.ok_or_else(|| Error::Denied(format!("{subject}: the answer has no token")))?;

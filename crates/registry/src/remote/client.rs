@@ -33,6 +33,7 @@ const CACHED_MAX: usize = 256;
 pub struct Remote {
     auth: Auth,
     insecure: bool,
+    ca: Bytes,
     /// `http` or `https`, by registry.
     schemes: Cache,
     /// Values of the `Authorization` header, by repository and actions.
@@ -60,6 +61,7 @@ impl Remote {
         Self {
             auth,
             insecure: false,
+            ca: Bytes::new(),
             schemes: Cache::default(),
             tokens: Cache::default(),
             manifests: ManifestCache::default(),
@@ -71,6 +73,15 @@ impl Remote {
     #[must_use]
     pub fn insecure(self, insecure: bool) -> Self {
         Self { insecure, ..self }
+    }
+
+    /// Also trusts the CAs in this PEM text.
+    #[must_use]
+    pub fn with_ca(self, pem: impl Into<Bytes>) -> Self {
+        Self {
+            ca: pem.into(),
+            ..self
+        }
     }
 
     /// Shares the manifests that other clients have read.
@@ -95,7 +106,10 @@ impl Remote {
             self.has_sent_credentials
                 .fetch_or(credentials.is_some(), Ordering::Relaxed);
             let scope = format!("repository:{}:{}", call.image.path(), call.actions);
-            if let Some(token) = challenge.answer(&url, &scope, credentials.as_ref()).await? {
+            if let Some(token) = challenge
+                .answer((&url, &self.ca), &scope, credentials.as_ref())
+                .await?
+            {
                 self.tokens.insert(call.key(), token);
                 response = self.attempt(call, &url).await?;
             }
@@ -122,7 +136,13 @@ impl Remote {
             .request(start, url)
             .method(Method::PUT)
             .header("content-type", media_type::OCTETS);
-        send(url, request.header("content-length", size), streamed(content)).await
+        send(
+            url,
+            &self.ca,
+            request.header("content-length", size),
+            streamed(content),
+        )
+        .await
     }
 
     pub(super) async fn url(&self, call: &Call<'_>) -> Result<Uri> {
@@ -141,7 +161,7 @@ impl Remote {
         }
         let plain = parse_url(&format!("http://{host}/v2/"))?;
         if (self.insecure || is_loopback(&plain))
-            && let Ok(response) = send_bytes(&plain, Request::builder(), Bytes::new()).await
+            && let Ok(response) = send_bytes(&plain, &[], Request::builder(), Bytes::new()).await
         {
             // Servers answer plain text on a TLS port with 400.
             let scheme = if (300..=400).contains(&response.status().as_u16()) {
@@ -156,7 +176,7 @@ impl Remote {
     }
 
     async fn attempt(&self, call: &Call<'_>, url: &Uri) -> Result<Response<ByteStream>> {
-        send_bytes(url, self.request(call, url), call.body.clone()).await
+        send_bytes(url, &self.ca, self.request(call, url), call.body.clone()).await
     }
 
     /// The token goes to the registry only, not to the storage that it redirects to.

@@ -22,17 +22,23 @@ const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 const IDLE_TIMEOUT: Duration = Duration::from_secs(60);
 const DOCKER_CAS: &str = "/etc/docker/certs.d";
 
-pub(super) async fn send_bytes(url: &Uri, request: Builder, body: Bytes) -> Result<Response<ByteStream>> {
+pub(super) async fn send_bytes(
+    url: &Uri,
+    ca: &[u8],
+    request: Builder,
+    body: Bytes,
+) -> Result<Response<ByteStream>> {
     let has_body = request.method_ref().is_some_and(|method| !method.is_safe());
     let request = if has_body {
         request.header("content-length", body.len())
     } else {
         request
     };
-    send(url, request, full(body)).await
+    send(url, ca, request, full(body)).await
 }
 
-pub(super) async fn send(url: &Uri, request: Builder, body: Body) -> Result<Response<ByteStream>> {
+/// `ca` is a further CA in PEM, or empty.
+pub(super) async fn send(url: &Uri, ca: &[u8], request: Builder, body: Body) -> Result<Response<ByteStream>> {
     let peer = authority(url);
     let request = request
         .uri(url.path_and_query().map_or("/", PathAndQuery::as_str))
@@ -40,7 +46,7 @@ pub(super) async fn send(url: &Uri, request: Builder, body: Body) -> Result<Resp
         .body(body);
     let request =
         request.map_err(|error| Error::Invalid(format!("cannot make a request to {peer}: {error}")))?;
-    let connection = skep_http::connect(url, &trust(peer), CONNECT_TIMEOUT, CONNECT_TIMEOUT).await;
+    let connection = skep_http::connect(url, &trust(peer, ca), CONNECT_TIMEOUT, CONNECT_TIMEOUT).await;
     let connection = connection.map_err(|error| {
         let hint = format!(" (a private CA belongs in {DOCKER_CAS}/{peer}/ca.crt)");
         let hint = if error.is_tls() { hint.as_str() } else { "" };
@@ -74,8 +80,8 @@ pub(super) fn resolve(base: &Uri, location: &str) -> Result<Uri> {
     )))
 }
 
-/// The machine's CAs, and those that Docker has for the registry.
-fn trust(authority: &str) -> Trust {
+/// The machine's CAs, those that Docker has for the registry, and `ca`.
+fn trust(authority: &str, ca: &[u8]) -> Trust {
     let files = fs::read_dir(Path::new(DOCKER_CAS).join(authority))
         .into_iter()
         .flatten()
@@ -83,7 +89,7 @@ fn trust(authority: &str) -> Trust {
     let files = files
         .map(|file| file.path())
         .filter(|path| path.extension().is_some_and(|ending| ending == "crt"));
-    Trust::MachineAnd(files.flat_map(fs::read).collect())
+    Trust::MachineAnd(files.flat_map(fs::read).chain([ca.to_vec()]).collect())
 }
 
 fn authority(url: &Uri) -> &str {
