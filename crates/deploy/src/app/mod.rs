@@ -21,7 +21,7 @@ pub use self::{
     prune::Pruning,
     pulled::{account_name, await_source, binding_name, pull_now, roll_back_pulled},
     revisions::record_revisions,
-    verbs::{Recovery, documents, get, remove, roll_back, site_variables, sync},
+    verbs::{Recovery, documents, get, removal_text, remove, roll_back, site_variables, sync},
 };
 pub(crate) use self::{
     drift::mend_chart,

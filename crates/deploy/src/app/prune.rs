@@ -87,6 +87,16 @@ pub(crate) async fn prune_text(
         .collect())
 }
 
+/// The first of an application's Helm releases that pruning would keep, with the reason.
+pub(super) async fn kept_chart(record: &Record<'_>, pruning: Pruning) -> anyhow::Result<Option<String>> {
+    for chart in &record.app.spec.charts {
+        if let Verdict::Keep(why) = judge_chart(record, chart, pruning).await? {
+            return Ok(Some(format!("the Helm release {chart} stays: {why}")));
+        }
+    }
+    Ok(None)
+}
+
 /// The lines of [`prune_text`] that are deletions.
 pub(crate) fn deletions(text: &str) -> String {
     text.split_inclusive('\n')

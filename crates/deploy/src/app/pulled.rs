@@ -4,7 +4,7 @@ use anyhow::{Context as _, anyhow, bail, ensure};
 use serde_json::{Value, json};
 use skep_api::{Application, ApplicationSource, Condition, Kind, ReleasePhase};
 use skep_client::{
-    Context, ResourceId, errors, live,
+    Context, ResourceId, errors, live, reads,
     writes::{delete_if_present, deletion, request_id},
 };
 
@@ -46,7 +46,7 @@ pub async fn pull_now(ctx: &Context, app: &Application, options: &InstallOptions
             .is_some_and(|status| status.request == request)
     };
     let app = until(ctx, app, options, is_answered).await?;
-    conclude(ctx, &app, options, &["Synced"]).await
+    conclude(ctx, &app, options, &["Synced", "Upgrading"]).await
 }
 
 /// Waits until a server has acted on the application's present source.
@@ -61,7 +61,13 @@ pub async fn await_source(ctx: &Context, app: &Application, options: &InstallOpt
             && app.status.source.as_ref().map(|status| &status.observed) == wanted.as_ref()
     };
     let app = until(ctx, app, options, is_answered).await?;
-    conclude(ctx, &app, options, &["Synced", "Drifted", "Waiting", "Absent"]).await
+    conclude(
+        ctx,
+        &app,
+        options,
+        &["Synced", "Drifted", "Waiting", "Upgrading", "Absent"],
+    )
+    .await
 }
 
 /// Rolls back while the source is suspended, which ends a pull that is under way: two installations would undo each other. It stays
@@ -133,7 +139,8 @@ pub(super) async fn withdraw(ctx: &Context, app: &Application) -> anyhow::Result
     Ok(())
 }
 
-/// Deletes the account that `skep app add` has created, with its bindings, as far as the user may, unless another application uses it.
+/// Deletes the account that `skep app add` has created, which is known by its binding, as far as the user may. It stays if another
+/// application uses it.
 pub(super) async fn delete_account(ctx: &Context, app: &Application) -> anyhow::Result<()> {
     let (namespace, name) = (&app.metadata.namespace, &app.metadata.name);
     let (account, apps) = (
@@ -145,9 +152,17 @@ pub(super) async fn delete_account(ctx: &Context, app: &Application) -> anyhow::
         return Ok(());
     }
     let binding = ResourceId::new(Kind::ClusterRoleBinding, "", binding_name(namespace, name));
-    let others =
-        [Kind::RoleBinding, Kind::ServiceAccount].map(|kind| ResourceId::new(kind, namespace, &account));
-    for id in [binding].into_iter().chain(others) {
+    let mut has_binding = false;
+    for id in [binding, ResourceId::new(Kind::RoleBinding, namespace, &account)] {
+        let found = errors::if_permitted(reads::find(ctx, &id).await)?.flatten();
+        let subjects = json!([{ "kind": "ServiceAccount", "name": account, "namespace": namespace }]);
+        if found.is_some_and(|found| found["subjects"] == subjects) {
+            errors::if_permitted(delete_if_present(ctx, deletion(&id)).await)?;
+            has_binding = true;
+        }
+    }
+    if has_binding {
+        let id = ResourceId::new(Kind::ServiceAccount, namespace, &account);
         errors::if_permitted(delete_if_present(ctx, deletion(&id)).await)?;
     }
     Ok(())

@@ -19,7 +19,7 @@ use crate::{
         helm::{Helm, UNLIMITED, capture},
         revision::{self, Revision},
     },
-    release::{self, InstallOptions, Installation, Request, Session},
+    release::{self, InstallOptions, Installation, Request, Reuse, Session},
     stack::{self, DeployOptions, RemoveOptions},
 };
 
@@ -44,7 +44,8 @@ pub async fn get(ctx: &Context, name: &str) -> anyhow::Result<Application> {
     let Some(release) = helm_release(&app) else {
         return Ok(app);
     };
-    record_revisions(ctx, ctx.namespace(), release).await?;
+    // A reader cannot see Helm's Secrets.
+    skep_client::errors::if_permitted(record_revisions(ctx, ctx.namespace(), release).await)?;
     live::typed(reads::find(ctx, &id).await?.with_context(missing)?)
 }
 
@@ -115,6 +116,10 @@ pub(crate) async fn recover(
         wait: true,
         timeout: options.timeout,
         quiet: options.quiet,
+        pruning: Pruning {
+            is_off: options.pruning.is_off,
+            ..Pruning::default()
+        },
         ..InstallOptions::default()
     };
     match Box::pin(roll_back(ctx, app, Some(number), &options)).await {
@@ -209,6 +214,7 @@ pub async fn remove(ctx: &Context, app: &Application, pruning: Pruning) -> anyho
             .map(|release| release.method)
             .unwrap_or_default(),
     );
+    removable(ctx, app, pruning).await?;
     pulled::withdraw(ctx, app).await?;
     pulled::delete_account(ctx, app).await?;
     if method == ReleaseMethod::Stack {
@@ -230,14 +236,35 @@ pub async fn remove(ctx: &Context, app: &Application, pruning: Pruning) -> anyho
         record.app.spec.charts.first(),
         reads::find(ctx, &record.id()).await?.is_some(),
     ) {
-        bail!(
-            "{} stays, as its Helm release {chart} does: repeat the command with the flag that is named above, or forget the application with `skep delete application {}`",
-            meta.name,
-            meta.name
-        );
+        bail!("{} stays, as its Helm release {chart} does", meta.name);
     }
     delete_if_present(ctx, deletion(&record.id())).await?;
     ctx.print(&format!("application {} removed\n", meta.name))
+}
+
+/// A line for each object that [`remove`] would delete or keep.
+///
+/// # Errors
+/// If the objects cannot be read.
+pub async fn removal_text(ctx: &Context, app: &Application, pruning: Pruning) -> anyhow::Result<String> {
+    prune_text(&removable(ctx, app, pruning).await?, (&[], &[]), pruning).await
+}
+
+/// Fails if a Helm release would stay: its record has to stay too, and so nothing of it may change.
+async fn removable<'a>(ctx: &'a Context, app: &Application, pruning: Pruning) -> anyhow::Result<Record<'a>> {
+    let (meta, origin) = (
+        &app.metadata,
+        Origin::next_of(app, ReleaseMethod::default(), String::new()),
+    );
+    let record = Record::find(ctx, &meta.namespace, &origin, (&[], &[]), true).await?;
+    match super::prune::kept_chart(&record, pruning).await? {
+        Some(why) => bail!(
+            "nothing was removed, as {why}; `skep delete applications.skep.io {} -n {}` only forgets the application",
+            meta.name,
+            meta.namespace
+        ),
+        None => Ok(record),
+    }
 }
 
 /// Deletes the record of a stack, if the user can see one.
@@ -318,7 +345,21 @@ async fn apply(
     if !options.dry_run {
         bundle::restore_images(ctx, &content.images, &release.source).await?;
     }
-    release::install(ctx, Request::stored(origin, content), options).await
+    let is_repeated = release.phase == ReleasePhase::Deployed && app.spec.releases.last() == Some(release);
+    let reuse = if is_repeated {
+        Reuse::Repeat
+    } else {
+        Reuse::Restore
+    };
+    release::install(
+        ctx,
+        Request {
+            reuse,
+            ..Request::stored(origin, content)
+        },
+        options,
+    )
+    .await
 }
 
 /// Helm applies a revision again by rolling back to it.

@@ -48,13 +48,24 @@ pub struct Request<'a> {
     pub content: Content,
     /// False to take the remembered values where the content has none.
     pub forgets_values: bool,
-    /// True for a release of the history. It restores the objects of charts that Helm takes for unchanged, and leaves existing claims
-    /// and definitions as they are: an earlier state of them would lose data.
-    pub is_stored: bool,
+    /// Whether it comes from the history.
+    pub reuse: Reuse,
     /// True to refuse objects that another application has; else they are shared, with a warning.
     pub is_exclusive: bool,
     /// Brings Helm.
     pub bundle: Option<&'a Bundle>,
+}
+
+/// Whether a release has been applied before.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Reuse {
+    /// It is new.
+    None,
+    /// A release of the history. It restores the objects of charts that Helm takes for unchanged, and leaves existing claims and
+    /// definitions as they are: an earlier state of them would lose data.
+    Restore,
+    /// The deployed release. As `Restore`, and a Job that has deleted itself after its end does not run again.
+    Repeat,
 }
 
 /// A release with the site's values and its application.
@@ -77,7 +88,7 @@ impl Request<'_> {
             origin,
             content,
             forgets_values: false,
-            is_stored: false,
+            reuse: Reuse::None,
             is_exclusive: false,
             bundle: None,
         }
@@ -87,7 +98,7 @@ impl Request<'_> {
     pub(crate) fn stored(origin: Origin, content: Content) -> Self {
         Self {
             forgets_values: true,
-            is_stored: true,
+            reuse: Reuse::Restore,
             ..Self::new(origin, content)
         }
     }
@@ -141,16 +152,16 @@ impl<'a> Installation<'a> {
             let remembered = session.retry(async || record.site_values().await).await?;
             content.patches = remembered.map(|earlier| earlier.patches).unwrap_or_default();
         }
-        let manifests = content.patched(ctx, has_patches && !request.is_stored)?;
+        let manifests = content.patched(ctx, has_patches && request.reuse == Reuse::None)?;
         Ok(Self {
             session,
             record,
-            objects: Objects::new(manifests, &charts, request.is_stored),
+            objects: Objects::new(manifests, &charts, request.reuse),
             content,
             charts,
             all: Vec::new(),
             is_exclusive: request.is_exclusive,
-            is_stored: request.is_stored,
+            is_stored: request.reuse != Reuse::None,
         })
     }
 

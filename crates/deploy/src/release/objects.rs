@@ -16,6 +16,7 @@ use skep_client::{
 use skep_proto::{PlanRequest, PlanResponse, Validation};
 
 use super::{
+    Reuse,
     charts::ChartRelease,
     delays,
     session::{Session, is_transient, lacks_namespace},
@@ -31,8 +32,7 @@ pub(super) struct Objects {
     immediate: Vec<Value>,
     /// Objects of kinds that the release's charts define: each is applied after the chart with this index.
     deferred: Deferred,
-    /// See [`super::Request::is_stored`].
-    keeps_data: bool,
+    reuse: Reuse,
     /// The immediate manifests that are applied, after the namespaces that they need and do not declare.
     documents: Vec<Document>,
     /// The immediate manifests, applied or not.
@@ -43,12 +43,12 @@ pub(super) struct Objects {
 }
 
 impl Objects {
-    pub(super) fn new(manifests: Vec<Value>, charts: &[ChartRelease], keeps_data: bool) -> Self {
+    pub(super) fn new(manifests: Vec<Value>, charts: &[ChartRelease], reuse: Reuse) -> Self {
         let (immediate, deferred) = partition(manifests, charts);
         Self {
             immediate,
             deferred,
-            keeps_data,
+            reuse,
             documents: Vec::new(),
             declared: Vec::new(),
             replaced: Vec::new(),
@@ -65,7 +65,12 @@ impl Objects {
                 document.id.kind,
                 Kind::PersistentVolumeClaim | Kind::CustomResourceDefinition
             );
-            if self.keeps_data && holds_data && reads::find(ctx, &document.id).await?.is_some() {
+            if self.reuse != Reuse::None && holds_data && reads::find(ctx, &document.id).await?.is_some() {
+                continue;
+            }
+            let expires =
+                document.id.kind == Kind::Job && !document.value["spec"]["ttlSecondsAfterFinished"].is_null();
+            if self.reuse == Reuse::Repeat && expires && reads::find(ctx, &document.id).await?.is_none() {
                 continue;
             }
             if needs_replacement(ctx, &document).await? {

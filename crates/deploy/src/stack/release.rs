@@ -1,9 +1,16 @@
 //! The steps of a stack's deployment in their order, as a release of its application.
 
+use skep_api::ApplicationObject;
 use skep_client::Context;
 use skep_compose::{Stack, Upload};
 
-use super::{DeployOptions, Survey, deploy::Deploy, inventory::Item, requirements::check_requirements, wait};
+use super::{
+    DeployOptions, Survey,
+    deploy::Deploy,
+    inventory::{Item, WORKLOADS},
+    requirements::check_requirements,
+    wait,
+};
 use crate::{
     app::{self, Content, Origin, Pruning, Record, entry},
     release::{InstallOptions, is_transient},
@@ -94,6 +101,9 @@ impl Deploy<'_> {
             options.roll_back || content.has_site_values(),
         )
         .await?;
+        let is_kept_service =
+            |object: &ApplicationObject| object.dropped && WORKLOADS.iter().any(|kind| object.is_of(*kind));
+        let has_orphans = record.app().spec.objects.iter().any(is_kept_service);
         let entries = Vec::from_iter(wanted.iter().map(|item| entry(&item.id)));
         let outcome = async {
             let begin = async || {
@@ -136,6 +146,11 @@ impl Deploy<'_> {
         let back = InstallOptions {
             timeout: options.wait.unwrap_or_default(),
             quiet: options.quiet,
+            // The rollback removes the services that this release has added, unless it would take those along that were kept before.
+            pruning: Pruning {
+                is_off: has_orphans && !options.prune,
+                ..Pruning::default()
+            },
             ..InstallOptions::default()
         };
         match outcome {

@@ -73,6 +73,9 @@ pub(super) struct RollbackArgs {
 pub(super) struct RemoveArgs {
     /// The application
     name: String,
+    /// Only show what would be deleted
+    #[arg(long)]
+    dry_run: bool,
     #[command(flatten)]
     data: DataArgs,
 }
@@ -138,5 +141,10 @@ pub(super) async fn roll_back(
 }
 
 pub(super) async fn remove(args: &RemoveArgs, ctx: &Context) -> anyhow::Result<()> {
-    app::remove(ctx, &app::get(ctx, &args.name).await?, args.data.pruning()).await
+    let (app, pruning) = (app::get(ctx, &args.name).await?, args.data.pruning());
+    if args.dry_run {
+        return ctx
+            .print(&(app::removal_text(ctx, &app, pruning).await? + "Nothing was changed (dry run)\n"));
+    }
+    app::remove(ctx, &app, pruning).await
 }

@@ -8,7 +8,8 @@ use std::{
 
 use anyhow::{Context as _, ensure};
 use serde_json::Value;
-use skep_api::ReleaseMethod;
+use skep_api::{Application, Kind, ReleaseMethod, stack::SERVICE};
+use skep_client::{live, reads::Listing};
 use skep_compose::Options;
 use skep_deploy::{
     app::{Content, Origin},
@@ -120,6 +121,40 @@ impl Pull<'_> {
         Ok(content)
     }
 
+    /// A namespace has one stack, and a release would prune the services of another one.
+    async fn check_stack_is_own(&self) -> anyhow::Result<()> {
+        let (name, namespace) = (&self.order.name, &self.order.namespace);
+        let has_stack = |app: &Application| {
+            app.spec
+                .releases
+                .last()
+                .is_some_and(|last| last.method == ReleaseMethod::Stack)
+        };
+        let apps: Vec<Application> = live::list_as(self.ctx, namespace, "").await?;
+        if let Some(other) = apps
+            .iter()
+            .find(|app| app.metadata.name != *name && has_stack(app))
+        {
+            anyhow::bail!(
+                "the stack in {namespace} belongs to the application {}: give the source to that one, or use another namespace",
+                other.metadata.name
+            );
+        }
+        for kind in [Kind::Deployment, Kind::StatefulSet, Kind::DaemonSet, Kind::Job]
+            .into_iter()
+            .filter(|_| !has_stack(&self.app))
+        {
+            let workloads = Listing::new(kind, namespace).objects(self.ctx).await?;
+            ensure!(
+                workloads
+                    .iter()
+                    .all(|workload| workload["metadata"]["labels"][SERVICE].is_null()),
+                "{namespace} has a stack without an application: record it with `skep stack deploy`, and give the source to that application"
+            );
+        }
+        Ok(())
+    }
+
     /// The stack is the application's namespace.
     async fn compose(&self, path: &Path, root: &Path, may_switch: bool) -> anyhow::Result<()> {
         self.check_keys(&["variables.env".to_owned()])?;
@@ -132,6 +167,7 @@ impl Pull<'_> {
             loaded.project.builds().is_empty(),
             "a service has `build`, and a server builds no images: push the image, and name it"
         );
+        self.check_stack_is_own().await?;
         let survey = Survey::from_afar(self.ctx, name, &loaded.project).await?;
         let converted = loaded.convert(&Options {
             name: name.clone(),
