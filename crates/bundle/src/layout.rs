@@ -2,14 +2,14 @@
 
 use std::{
     collections::BTreeMap,
-    fs::File,
     io::{self, Read},
-    os::unix::fs::FileExt,
     sync::Arc,
 };
 
-use skep_registry::{ByteStream, Digest, file_stream};
+use skep_registry::{ByteStream, Digest};
 use tar::{Archive, EntryType, Header};
+
+use crate::parts::{Cursor, Parts};
 
 pub(crate) const SUMS: &str = "SHA256SUMS";
 pub(crate) const SIGNATURE: &str = "SHA256SUMS.sig";
@@ -28,7 +28,7 @@ pub(crate) type Sums = BTreeMap<String, Digest>;
 /// The content of a member, or what is left of it to read.
 #[derive(Clone, Debug)]
 pub(crate) struct Member {
-    file: Arc<File>,
+    file: Arc<Parts>,
     start: u64,
     pub(crate) size: u64,
 }
@@ -36,7 +36,7 @@ pub(crate) struct Member {
 impl Member {
     pub(crate) fn stream(&self, offset: u64) -> ByteStream {
         let offset = offset.min(self.size);
-        file_stream(Arc::clone(&self.file), self.start + offset, self.size - offset)
+        self.file.stream(self.start + offset, self.size - offset)
     }
 }
 
@@ -51,11 +51,11 @@ impl Read for Member {
 }
 
 /// Reads the headers. Refuses whatever `tar` could unpack differently: repeated names, extension headers and symlinks.
-pub(crate) fn scan(file: &Arc<File>) -> Result<BTreeMap<String, Member>, String> {
+pub(crate) fn scan(file: &Arc<Parts>) -> Result<BTreeMap<String, Member>, String> {
     let unreadable = |_| "it is no tar file, or a header is unreadable".to_owned();
-    let length = file.metadata().map_err(unreadable)?.len();
+    let length = file.length();
     let mut members = BTreeMap::<String, Member>::new();
-    let mut archive = Archive::new(&**file);
+    let mut archive = Archive::new(Cursor(file, 0));
     for entry in archive.entries_with_seek().map_err(unreadable)?.raw(true) {
         let entry = entry.map_err(unreadable)?;
         let name = String::from_utf8_lossy(&entry.path_bytes()).into_owned();

@@ -12,7 +12,9 @@ mod hashing;
 mod key;
 mod layout;
 mod package;
+mod parts;
 mod release;
+mod sbom;
 mod tool;
 
 pub use builder::{Builder, Layers};
@@ -21,7 +23,9 @@ pub use contents::{Base, Chart, Contents, Image, MANIFESTS, platforms_of};
 pub use delta::Overlay;
 pub use key::SigningKey;
 pub use package::ChartPackage;
+pub use parts::{PART_BYTES_FAT32, exists};
 pub use release::Release;
+pub use sbom::SBOM;
 pub use tool::{Tool, ToolFile};
 
 use skep_registry::{Error, Result};

@@ -27,6 +27,7 @@ use crate::{
 /// Writes a bundle. The file appears, complete, with [`Builder::finish`].
 pub struct Builder {
     output: PathBuf,
+    part_bytes: Option<u64>,
     staging: Staging,
     contents: Contents,
     base: Option<Bundle>,
@@ -69,6 +70,7 @@ impl Builder {
         };
         Ok(Self {
             output: output.to_owned(),
+            part_bytes: None,
             staging: Staging::open(output)?,
             contents,
             base,
@@ -80,6 +82,11 @@ impl Builder {
             diffs: BTreeMap::new(),
             compressed: BTreeMap::new(),
         })
+    }
+
+    /// Has a bundle that is larger than this written in parts.
+    pub fn split(&mut self, part_bytes: u64) {
+        self.part_bytes = Some(part_bytes);
     }
 
     /// Adds a file of at most 64 MiB.

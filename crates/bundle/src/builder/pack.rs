@@ -8,12 +8,13 @@ use std::{
 
 use serde_json::{Value, json};
 use skep_registry::{Descriptor, Error, Manifest, Plan, Platform, Result, digest_of};
-use skep_sys::file::{Durability, rename, sync_dir};
 
 use super::Builder;
 use crate::{
-    SigningKey, blocking,
+    SBOM, SigningKey, blocking,
     layout::{CONTENTS, INDEX, NAME_ANNOTATION, PATCHES, SIGNATURE, SUMS, blob_name, format_sums, header},
+    parts::Output,
+    sbom,
 };
 
 const INSTALL_SCRIPT: &str = include_str!("../../../../packaging/install.sh");
@@ -48,11 +49,15 @@ impl Builder {
             Value::from_iter(self.plans.iter().filter_map(docker_entry)).to_string(),
         )?;
         self.add_file(PATCHES, json!(self.diffs).to_string())?;
+        self.add_file(
+            SBOM,
+            format!("{:#}\n", sbom::document(&self.contents, &self.plans, &self.files)),
+        )?;
         self.add_file(CONTENTS, format!("{:#}\n", json!(self.contents)))
     }
 
     fn pack(&self) -> io::Result<()> {
-        let file = File::create(self.staging.scratch())?;
+        let file = Output::new(self.staging.scratch(), self.part_bytes);
         let mut tar = tar::Builder::new(BufWriter::with_capacity(1 << 20, file));
         for (name, content) in &self.files {
             tar.append(&header(name, content.len() as u64, None)?, &content[..])?;
@@ -73,10 +78,7 @@ impl Builder {
         for (name, &digest) in &self.links {
             tar.append(&header(name, 0, Some(digest))?, io::empty())?;
         }
-        tar.into_inner()?.into_inner()?.sync_all()?;
-        rename(self.staging.scratch(), &self.output, Durability::Cached)?;
-        // The stick may be pulled as soon as the command has ended.
-        sync_dir(&self.staging.store.root().join(".."))
+        tar.into_inner()?.into_inner()?.commit(&self.output)
     }
 }
 

@@ -6,8 +6,7 @@ mod programs;
 use std::{
     collections::BTreeMap,
     fmt::Display,
-    fs::File,
-    io::Read,
+    io::{self, Read, Write},
     path::{Path, PathBuf},
     sync::Arc,
 };
@@ -29,6 +28,7 @@ use crate::{
     layout::{
         self, CONTENTS, FILE_BYTES_MAX, INDEX, Member, NAME_ANNOTATION, PATCHES, SIGNATURE, SUMS, Sums,
     },
+    parts::{Cursor, Output, Parts},
 };
 
 /// Whose signature a bundle must have.
@@ -44,6 +44,7 @@ pub enum Trust<'a> {
 #[derive(Clone, Debug, Default)]
 pub struct Bundle {
     path: PathBuf,
+    parts: Arc<Parts>,
     id: Digest,
     members: BTreeMap<String, Member>,
     sums: Sums,
@@ -53,23 +54,17 @@ pub struct Bundle {
 }
 
 impl Bundle {
-    /// Checks the signature and reads the tables, but no layer.
+    /// Checks the signature and reads the tables, but no layer. Of a bundle in parts, `path` is the first or has no number.
     ///
     /// # Errors
     /// [`Error::Denied`] for another signer, [`Error::Corrupt`] for a damaged or foreign file.
     pub fn open(path: &Path, trust: Trust<'_>) -> Result<Self> {
-        if !path.metadata().map_err(Error::disk(path))?.is_file() {
-            return Err(Error::Invalid(format!(
-                "{} is not a regular file",
-                path.display()
-            )));
-        }
-        let file = Arc::new(File::open(path).map_err(Error::disk(path))?);
         let mut bundle = Self {
             path: path.to_owned(),
+            parts: Arc::new(Parts::open(path)?),
             ..Self::default()
         };
-        bundle.members = layout::scan(&file).map_err(|reason| bundle.damaged(reason))?;
+        bundle.members = layout::scan(&bundle.parts).map_err(|reason| bundle.damaged(reason))?;
         let sums = bundle.read_unverified(SUMS)?;
         if let Trust::Keys(keys) = trust {
             bundle.check_signature(&sums, keys)?;
@@ -96,6 +91,35 @@ impl Bundle {
     /// The digest of `SHA256SUMS`, which covers all content.
     pub fn id(&self) -> Digest {
         self.id
+    }
+
+    /// `NAME@ID`, by which sources and channels name it.
+    pub fn revision(&self) -> String {
+        format!("{}@{}", self.contents.name, self.id.hex())
+    }
+
+    /// The bytes of its file, or of all parts.
+    pub fn size(&self) -> u64 {
+        self.parts.length()
+    }
+
+    /// Writes a copy, in parts if it is larger than `part_bytes`. `progress` gets the bytes written and their total.
+    pub fn copy_to(
+        &self,
+        path: &Path,
+        part_bytes: Option<u64>,
+        mut progress: impl FnMut(u64, u64),
+    ) -> Result<()> {
+        let mut copy = || -> io::Result<()> {
+            let (mut input, mut buffer) = (Cursor(&self.parts, 0), vec![0; 1 << 20]);
+            let mut output = Output::new(path.with_added_extension("new"), part_bytes);
+            while let count @ 1.. = input.read(&mut buffer)? {
+                output.write_all(&buffer[..count])?;
+                progress(input.1, self.size());
+            }
+            output.commit(path)
+        };
+        copy().map_err(Error::disk(path))
     }
 
     /// The table of contents.
@@ -202,8 +226,14 @@ impl Bundle {
     }
 
     fn damaged(&self, reason: impl Display) -> Error {
+        let parts = self
+            .parts
+            .suspicion
+            .as_ref()
+            .map(|cause| format!(", with all of its parts: perhaps {cause}"));
+        let parts = parts.unwrap_or_default();
         Error::Corrupt(format!(
-            "{} is damaged or not a bundle: {reason}; copy it again",
+            "{} is damaged or not a bundle: {reason}; copy it again{parts}",
             self.path.display()
         ))
     }

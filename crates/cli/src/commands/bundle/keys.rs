@@ -33,7 +33,11 @@ impl TrustArgs {
     /// # Errors
     /// If the bundle is damaged, or no key fits.
     pub(crate) fn open(&self, ctx: &Context, path: &Path) -> anyhow::Result<Bundle> {
-        ensure!(path.exists(), "there is no bundle at {}", path.display());
+        ensure!(
+            skep_bundle::exists(path),
+            "there is no bundle at {}",
+            path.display()
+        );
         if self.skip_signature {
             return Ok(Bundle::open(path, Trust::Anyone)?);
         }

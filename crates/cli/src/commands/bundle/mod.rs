@@ -4,6 +4,7 @@ mod create;
 mod inspect;
 mod install;
 mod keys;
+mod sbom;
 
 use std::process::ExitCode;
 
@@ -18,6 +19,7 @@ pub(crate) use self::keys::TrustArgs;
 Examples:
   skep bundle create -f app/ --chart charts/shop --values site.yaml -o shop.bundle
   skep bundle create -f app/ --since shop.bundle -o shop-2.bundle
+  skep bundle create --definition bundle.yaml --split fat32
   skep bundle verify shop.bundle --key bundle.pub
   skep bundle install shop.bundle --key bundle.pub --dry-run
 
@@ -33,6 +35,8 @@ enum Action {
     Create(Box<create::CreateArgs>),
     /// List the contents, without checking the signature
     Inspect(inspect::InspectArgs),
+    /// Print the bill of materials, in CycloneDX
+    Sbom(sbom::SbomArgs),
     /// Check the signature and every byte
     Verify(inspect::VerifyArgs),
     /// Show what would change, bring the images to the nodes, and apply manifests and charts
@@ -45,8 +49,9 @@ enum Action {
 /// The error that ended it.
 pub(crate) async fn run(args: BundleArgs, ctx: &Context) -> anyhow::Result<ExitCode> {
     match args.action {
-        Action::Create(args) => create::run(&args, ctx).await?,
+        Action::Create(args) => create::run(*args, ctx).await?,
         Action::Inspect(args) => inspect::inspect(&args)?,
+        Action::Sbom(args) => sbom::run(&args)?,
         Action::Verify(args) => inspect::verify(&args, ctx).await?,
         Action::Install(args) => install::run(args, ctx).await?,
     }

@@ -34,10 +34,10 @@ const OVERRIDE_FILES: [&str; 4] = [
 pub(crate) struct ProjectArgs {
     /// File of variables; repeatable [default: .env beside the first Compose file]
     #[arg(long, value_name = "FILE")]
-    env_file: Vec<PathBuf>,
+    pub(crate) env_file: Vec<PathBuf>,
     /// Enable the services of a profile; repeatable
     #[arg(long, value_name = "NAME", value_delimiter = ',')]
-    profile: Vec<String>,
+    pub(crate) profile: Vec<String>,
     /// Directory of relative paths [default: that of the first Compose file]
     #[arg(long, value_name = "DIRECTORY")]
     project_directory: Option<PathBuf>,

@@ -8,19 +8,24 @@ use std::{
 use anyhow::{Context as _, ensure};
 use clap::Args;
 use skep_client::Context;
-use skep_deploy::chart::{by_release, helm::Helm, packaged::Packaged, read_values};
+use skep_deploy::chart::{
+    by_release,
+    helm::{Helm, capture},
+    packaged::Packaged,
+    read_values,
+};
 
 #[derive(Args, Debug)]
 pub(super) struct ChartsArgs {
-    /// A Helm chart's folder or .tgz; can be repeated [default release: the chart's name]
+    /// A Helm chart's folder or .tgz, or REPOSITORY-URL/NAME[:VERSION], also with oci://; can be repeated [default release: the chart's name]
     #[arg(long, value_name = "[[NAMESPACE/]RELEASE=]PATH")]
-    chart: Vec<String>,
+    pub(super) chart: Vec<String>,
     /// A chart's values file; can be repeated
-    #[arg(long, value_name = "[RELEASE:]FILE", requires = "chart")]
-    values: Vec<String>,
+    #[arg(long, value_name = "[RELEASE:]FILE")]
+    pub(super) values: Vec<String>,
     /// A chart's value, as Helm's --set; can be repeated
-    #[arg(long, value_name = "[RELEASE:]KEY=VALUE", requires = "chart")]
-    set: Vec<String>,
+    #[arg(long, value_name = "[RELEASE:]KEY=VALUE")]
+    pub(super) set: Vec<String>,
 }
 
 impl ChartsArgs {
@@ -28,10 +33,23 @@ impl ChartsArgs {
         self.chart.is_empty()
     }
 
-    pub(super) async fn render(&self, helm: &Helm, ctx: &Context) -> anyhow::Result<Vec<Packaged>> {
+    pub(super) fn check(&self) -> anyhow::Result<()> {
+        ensure!(
+            !self.is_empty() || self.values.is_empty() && self.set.is_empty(),
+            "--values and --set are for charts: name one with --chart"
+        );
+        Ok(())
+    }
+
+    pub(super) async fn render(
+        &self,
+        helm: &Helm,
+        insecure: bool,
+        ctx: &Context,
+    ) -> anyhow::Result<Vec<Packaged>> {
         let mut releases: Vec<Packaged> = Vec::new();
         for argument in &self.chart {
-            let release = read(argument, helm, ctx)
+            let release = read(argument, helm, insecure, ctx)
                 .await
                 .with_context(|| format!("--chart {argument}"))?;
             let name = &release.chart.release;
@@ -62,23 +80,62 @@ impl ChartsArgs {
     }
 }
 
-async fn read(argument: &str, helm: &Helm, ctx: &Context) -> anyhow::Result<Packaged> {
-    let (namespace, release, path) = split(argument)?;
+/// True for a chart that Helm fetches.
+pub(super) fn is_remote(place: &str) -> bool {
+    ["oci://", "https://", "http://"]
+        .iter()
+        .any(|scheme| place.starts_with(scheme))
+}
+
+async fn read(argument: &str, helm: &Helm, insecure: bool, ctx: &Context) -> anyhow::Result<Packaged> {
+    let (name, place) = argument
+        .split_once('=')
+        .filter(|_| !Path::new(argument).exists() && !is_remote(argument))
+        .unzip();
+    let (namespace, release) = name.and_then(|name| name.split_once('/')).unzip();
     let namespace = namespace
         .map(str::to_owned)
         .or_else(|| ctx.options().namespace.clone());
-    Packaged::read(helm, &path, release, namespace).await
+    let (place, folder) = (place.unwrap_or(argument), tempfile::tempdir()?);
+    // An absolute path, which Helm cannot mistake for a flag or a repository.
+    let path = match is_remote(place) {
+        true => pull(place, helm, insecure, folder.path()).await?,
+        false => fs::canonicalize(place).ok().context(
+            "there is no such folder or file: a repository's chart is written https://HOST/PATH/NAME:VERSION",
+        )?,
+    };
+    Packaged::read(helm, &path, release.or(name), namespace).await
 }
 
-/// The namespace, the release and the absolute path, which Helm cannot mistake for a flag or a repository.
-fn split(argument: &str) -> anyhow::Result<(Option<&str>, Option<&str>, PathBuf)> {
-    let (name, path) = argument
-        .split_once('=')
-        .filter(|_| !Path::new(argument).exists())
-        .unzip();
-    let (namespace, release) = name.and_then(|name| name.split_once('/')).unzip();
-    let path = fs::canonicalize(path.unwrap_or(argument)).ok();
-    let path =
-        path.context("there is no such folder or file: `helm pull` fetches a chart from a repository")?;
-    Ok((namespace, release.or(name), path))
+/// With the logins that Helm has. Returns the package's path.
+async fn pull(url: &str, helm: &Helm, insecure: bool, folder: &Path) -> anyhow::Result<PathBuf> {
+    let (repository, last) = url
+        .rsplit_once('/')
+        .filter(|(start, _)| start.contains("://"))
+        .context("the URL must end with the chart's name")?;
+    let (name, version) = last
+        .split_once(':')
+        .filter(|_| !last.contains('@'))
+        .unwrap_or((last, ""));
+    let mut command = helm.command();
+    command
+        .arg("pull")
+        .arg("--destination")
+        .arg(folder)
+        .arg(format!("--version={version}"));
+    if url.starts_with("oci://") {
+        command
+            .args(insecure.then_some("--plain-http"))
+            .arg(format!("{repository}/{name}"));
+    } else if last.ends_with(".tgz") {
+        command.arg(url);
+    } else {
+        command.args(["--repo", repository, "--", name]);
+    }
+    eprintln!("Fetching the chart {last}");
+    capture(&mut command).await?;
+    Ok(fs::read_dir(folder)?
+        .next()
+        .context("Helm wrote no package")??
+        .path())
 }

@@ -20,25 +20,25 @@ const PARALLEL_LOOKUPS: usize = 8;
 pub(super) struct ImagesArgs {
     /// A further image; can be repeated
     #[arg(long, value_name = "NAME", value_delimiter = ',')]
-    image: Vec<Reference>,
+    pub(super) image: Vec<Reference>,
     /// Add the images of the pods in this namespace of the current cluster, such as those that operators start
     #[arg(long, value_name = "NAMESPACE", value_delimiter = ',')]
     images_of: Vec<String>,
     /// Leave out an image that the manifests name; can be repeated
     #[arg(long, value_name = "NAME", value_delimiter = ',')]
-    exclude_image: Vec<Reference>,
+    pub(super) exclude_image: Vec<Reference>,
     /// Look for images in this OCI layout or file of `docker save` first; can be repeated
     #[arg(long, value_name = "PATH")]
-    archive: Vec<PathBuf>,
+    pub(super) archive: Vec<PathBuf>,
     /// Take images from their registries, with their signatures, even if the local engine has them
     #[arg(long)]
-    pull: bool,
+    pub(super) pull: bool,
     /// Allow registries without TLS
     #[arg(long)]
-    insecure: bool,
+    pub(super) insecure: bool,
     /// Such as linux/arm64; can be repeated [default: those of the skep programs]
     #[arg(long, value_name = "PLATFORM", value_delimiter = ',')]
-    platform: Vec<Platform>,
+    pub(super) platform: Vec<Platform>,
 }
 
 /// A guessed name may turn out to be no image.

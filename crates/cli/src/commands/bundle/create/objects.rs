@@ -1,5 +1,7 @@
 //! Reads and validates a bundle's manifests without a cluster: a mistake should show before the bundle travels.
 
+use std::path::PathBuf;
+
 use anyhow::{anyhow, bail, ensure};
 use serde_json::Value;
 use skep_api::{
@@ -8,7 +10,7 @@ use skep_api::{
 };
 use skep_client::{Context, documents::explain_foreign, format::object_name};
 
-use crate::{failures::Failures, manifests::FileArgs};
+use crate::{commands::stack::ProjectArgs, failures::Failures, manifests::FileArgs};
 
 /// The documents of all files. With `--namespace`, those without a namespace get it.
 pub(super) fn read(files: &FileArgs, ctx: &Context) -> anyhow::Result<Vec<Value>> {
@@ -26,10 +28,39 @@ pub(super) fn read(files: &FileArgs, ctx: &Context) -> anyhow::Result<Vec<Value>
         files.is_empty() || !objects.is_empty(),
         "the manifests contain no objects"
     );
+    Ok(objects)
+}
+
+/// The objects of a Compose project, as `skep convert` prints them; none without files.
+pub(super) fn convert(files: &[PathBuf], project: &ProjectArgs, ctx: &Context) -> anyhow::Result<Vec<Value>> {
+    if files.is_empty() {
+        return Ok(Vec::new());
+    }
+    let name = ctx.options().namespace.clone();
+    let loaded = project.load(files, name.as_deref())?;
+    let name = name.unwrap_or_else(|| loaded.default_name());
+    let stack = loaded.convert(&skep_compose::Options {
+        name,
+        ..Default::default()
+    })?;
+    if let Some(upload) = stack.uploads.first() {
+        bail!(
+            "{} would be copied into a claim, which a bundle cannot do: put these files into the image",
+            upload.source
+        );
+    }
+    ensure!(
+        !stack.mounts_folder,
+        "a service mounts a folder of the project, which the site does not have: put these files into the image, or use a volume"
+    );
+    eprintln!("Warning: whoever has the bundle can read the services' variables, also those from .env");
+    Ok(stack.objects)
+}
+
+pub(super) fn warn_of_secrets(objects: &[Value]) {
     for secret in objects.iter().filter(|object| object["kind"] == "Secret") {
         eprintln!("Warning: whoever has the bundle can read {}", object_name(secret));
     }
-    Ok(objects)
 }
 
 fn checked(origin: &str, document: Value, ctx: &Context) -> anyhow::Result<Value> {
