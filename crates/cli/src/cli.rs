@@ -231,6 +231,8 @@ pub(crate) enum Command {
     Fleet(commands::fleet::FleetArgs),
     /// List the pods that fail a Pod Security Standard, with patches that fix them
     Audit(commands::audit::AuditArgs),
+    /// Write the cluster's state to one file without secrets, for somebody who helps
+    SupportBundle(commands::support_bundle::SupportBundleArgs),
 }
 
 /// Commands by heading of the help. A test compares it with [`Command`].
@@ -298,6 +300,7 @@ const GROUPS: [(&str, &[&str]); 7] = [
             "debug",
             "events",
             "changes",
+            "support-bundle",
             "dashboard",
             "resolve",
             "can-reach",

@@ -67,6 +67,7 @@ pub(crate) mod site;
 pub(crate) mod snapshot;
 pub(crate) mod stack;
 pub(crate) mod status;
+pub(crate) mod support_bundle;
 pub(crate) mod taint;
 mod targets;
 pub(crate) mod token;
@@ -171,6 +172,7 @@ pub(crate) async fn run(command: Command, ctx: &Context) -> anyhow::Result<ExitC
         Command::Version(args) => version::run(args, ctx).await,
         Command::Volume(args) => volume::run(args, ctx).await,
         Command::Audit(args) => audit::run(args, ctx).await,
+        Command::SupportBundle(args) => support_bundle::run(args, ctx).await,
         Command::Fleet(args) => fleet::run(args, ctx).await,
         Command::Seal(args) => seal::run(args, ctx).await,
         Command::SealingKey(args) => sealing_key::run(args, ctx).await,

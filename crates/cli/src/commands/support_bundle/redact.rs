@@ -1,0 +1,286 @@
+//! Removes secrets from objects and texts. Pure.
+//!
+//! Fields in which people put passwords lose their values, whatever these are. Then each known secret is masked wherever else it
+//! stands, as in an event or a log.
+
+use std::collections::HashMap;
+
+use base64::{Engine, prelude::BASE64_STANDARD};
+use serde_json::{Value, json};
+
+const MASK: &str = "[removed]";
+
+/// Shorter values would mask parts of any text.
+const SECRET_BYTES_MIN: usize = 6;
+
+/// All texts below these fields are removed; keys stay.
+const OPAQUE: [&str; 16] = [
+    "args",
+    "binaryData",
+    "command",
+    "data",
+    "default",
+    "encryptedData",
+    "enum",
+    "headers",
+    "httpHeaders",
+    "mountOptions",
+    "options",
+    "parameters",
+    "provider",
+    "stringData",
+    "volumeAttributes",
+    "request",
+];
+
+/// These fields stay as they are, also if a Secret has the same word.
+const NAMES: [&str; 11] = [
+    "apiVersion",
+    "generateName",
+    "image",
+    "imageID",
+    "kind",
+    "labels",
+    "matchLabels",
+    "name",
+    "namespace",
+    "nodeName",
+    "selector",
+];
+
+/// The annotations that keep their values, by prefix.
+const PLAIN_ANNOTATIONS: [&str; 3] = [
+    "deployment.kubernetes.io/",
+    "meta.helm.sh/",
+    "kubernetes.io/ingress.class",
+];
+
+/// In the names of variables and settings whose values are masked everywhere.
+const SECRET_WORDS: [&str; 7] = ["PASS", "PWD", "SECRET", "TOKEN", "KEY", "CREDENTIAL", "AUTH"];
+
+/// The known secrets, by their first bytes.
+#[derive(Default)]
+pub(super) struct Redactor(HashMap<[u8; SECRET_BYTES_MIN], Vec<String>>);
+
+impl Redactor {
+    /// Takes note of the values of a Secret, and of variables and settings that are named like secrets.
+    pub(super) fn learn(&mut self, object: &Value) {
+        let data = object["data"]
+            .as_object()
+            .filter(|_| object["kind"] == "Secret")
+            .into_iter()
+            .flatten();
+        for (_, encoded) in
+            data.filter(|(key, _)| *key != "namespace" && *key != "release" && !key.ends_with(".crt"))
+        {
+            let encoded = encoded.as_str().unwrap_or_default();
+            let text = BASE64_STANDARD
+                .decode(encoded)
+                .ok()
+                .and_then(|bytes| String::from_utf8(bytes).ok());
+            text.iter()
+                .flat_map(|text| text.lines())
+                .chain([encoded])
+                .for_each(|line| self.add(line));
+            text.iter().for_each(|text| self.add_settings(text));
+        }
+        let files = object["data"]
+            .as_object()
+            .filter(|_| object["kind"] == "ConfigMap")
+            .into_iter()
+            .flatten();
+        for (key, text) in files.filter_map(|(key, text)| Some((key, text.as_str()?))) {
+            self.add_settings(text);
+            if is_secret(key) {
+                self.add(text);
+            }
+        }
+        self.learn_variables(object);
+    }
+
+    fn learn_variables(&mut self, value: &Value) {
+        if let Some((name, text)) = value["name"].as_str().zip(value["value"].as_str()) {
+            self.add_settings(text);
+            if is_secret(name) {
+                self.add(text);
+            }
+        }
+        // The engine's errors quote a command line that was written as one word.
+        let words = ["command", "args"]
+            .into_iter()
+            .filter_map(|list| value[list].as_array())
+            .flatten();
+        for word in words.filter_map(Value::as_str) {
+            self.add_settings(word);
+            if word.contains(' ') {
+                self.add(word);
+            }
+        }
+        match value {
+            Value::Array(items) => items.iter().for_each(|item| self.learn_variables(item)),
+            Value::Object(fields) => fields.values().for_each(|field| self.learn_variables(field)),
+            _ => {}
+        }
+    }
+
+    /// The passwords within a text: in URLs, and after names like `password=` or `"token":`.
+    fn add_settings(&mut self, text: &str) {
+        for url in text.split("://").skip(1) {
+            let login = url
+                .split_whitespace()
+                .next()
+                .and_then(|url| url.rsplit_once('@')?.0.split_once(':'));
+            login.iter().for_each(|(_, password)| self.add(password));
+        }
+        for setting in text.split(['\n', ',', ';', '&', '{', '}']) {
+            if let Some((_, value)) = setting.split_once(['=', ':']).filter(|(name, _)| is_secret(name)) {
+                self.add(value.trim().trim_matches(['"', '\'']));
+            }
+        }
+    }
+
+    fn add(&mut self, secret: &str) {
+        let secret = secret.trim();
+        if let Some(start) = secret.as_bytes().first_chunk() {
+            let known = self.0.entry(*start).or_default();
+            known.extend(
+                known
+                    .iter()
+                    .all(|other| other != secret)
+                    .then(|| secret.to_owned()),
+            );
+        }
+    }
+
+    /// Of an object whose kind skep does not know, only the metadata and the conditions stay.
+    pub(super) fn object(&self, mut object: Value, is_known: bool) -> Value {
+        if !is_known {
+            let status = json!({ "conditions": object["status"]["conditions"] });
+            object = json!({ "apiVersion": object["apiVersion"], "kind": object["kind"], "metadata": object["metadata"], "status": status });
+        }
+        self.value(&mut object);
+        object
+    }
+
+    pub(super) fn value(&self, value: &mut Value) {
+        match value {
+            Value::String(text) => *text = self.text(text),
+            Value::Array(items) => items.iter_mut().for_each(|item| self.value(item)),
+            Value::Object(fields) => {
+                fields.remove("managedFields");
+                for (name, field) in fields {
+                    match (name.as_str(), &mut *field) {
+                        ("env", Value::Array(variables)) => variables
+                            .iter_mut()
+                            .filter_map(|one| one.get_mut("value"))
+                            .for_each(mask),
+                        ("annotations", Value::Object(annotations)) => {
+                            let is_plain = |key: &str, text: &Value| {
+                                text == "true"
+                                    || text == "false"
+                                    || PLAIN_ANNOTATIONS.iter().any(|prefix| key.starts_with(prefix))
+                            };
+                            annotations
+                                .iter_mut()
+                                .filter(|(key, text)| !is_plain(key, text))
+                                .for_each(|(_, text)| mask(text));
+                        }
+                        ("path", Value::String(path)) => path.truncate(path.find('?').unwrap_or(path.len())),
+                        // It may be the end of the container's log.
+                        ("terminated", state) => state.get_mut("message").into_iter().for_each(mask),
+                        (name, _) if NAMES.contains(&name) => continue,
+                        (name, field) if OPAQUE.contains(&name) => mask(field),
+                        _ => {}
+                    }
+                    self.value(field);
+                }
+            }
+            _ => {}
+        }
+    }
+
+    /// Masks the known secrets, and cuts each URL down to its scheme and host.
+    pub(super) fn text(&self, text: &str) -> String {
+        let (mut masked, mut rest) = (String::new(), text);
+        while let Some(first) = rest.chars().next() {
+            let candidates = rest
+                .as_bytes()
+                .first_chunk()
+                .and_then(|start| self.0.get(start))
+                .into_iter()
+                .flatten();
+            let secret = candidates
+                .filter(|secret| rest.starts_with(*secret))
+                .map(String::len)
+                .max();
+            masked += secret.map_or(&rest[..first.len_utf8()], |_| MASK);
+            rest = &rest[secret.unwrap_or(first.len_utf8())..];
+        }
+        let mut pieces = masked.split("://");
+        let start = pieces.next().unwrap_or_default().to_owned();
+        pieces.fold(start, |text, piece| {
+            let word = piece.split(char::is_whitespace).next().unwrap_or_default();
+            let login = word.rfind('@').unwrap_or(0);
+            let (url, after) = piece.split_at(
+                word[login..]
+                    .find(['"', '\'', '<', '>', '`'])
+                    .map_or(word.len(), |at| login + at),
+            );
+            // A password may have a slash, and a query an `@`: where both are possible, nothing stays.
+            let (host, path) = url.split_at(url.find(['/', '?', '#']).unwrap_or(url.len()));
+            let host = if path.contains('@') {
+                ""
+            } else {
+                host.rsplit('@').next().unwrap_or_default()
+            };
+            format!(
+                "{text}://{host}{}{after}",
+                if path.len() > 1 { "/[removed]" } else { path }
+            )
+        })
+    }
+}
+
+fn is_secret(name: &str) -> bool {
+    let name = name.to_uppercase();
+    SECRET_WORDS.iter().any(|word| name.contains(word))
+}
+
+fn mask(value: &mut Value) {
+    match value {
+        Value::String(text) => MASK.clone_into(text),
+        Value::Array(items) => items.iter_mut().for_each(mask),
+        Value::Object(fields) => fields.values_mut().for_each(mask),
+        _ => {}
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn known_secrets_and_the_credentials_of_urls_are_masked_in_any_text() {
+        let mut redactor = Redactor::default();
+        redactor.learn(&json!({ "kind": "Secret", "data": { "a": BASE64_STANDARD.encode("hunter2\nhunter2-länger\n"), "b": "" } }));
+        redactor.learn(&json!({ "spec": { "env": [{ "name": "db_password", "value": "in the pod" }, { "name": "MODE", "value": "verbose" }] } }));
+        redactor.learn(&json!({ "kind": "Secret", "data": { "a": BASE64_STANDARD.encode("db://me:of-url@host\n{\"user\": \"harmless\", \"token\": \"of-json\"}") } }));
+        let cases = [
+            ("of-url, of-json, harmless", "[removed], [removed], harmless"),
+            ("db://me:it's@db", "db://db"),
+            (
+                "ä hunter2-länger, hunter2, in the pod, verbose",
+                "ä [removed], [removed], [removed], verbose",
+            ),
+            ("postgres://me:pw@db:5432 failed", "postgres://db:5432 failed"),
+            (
+                "get \"https://hooks.example/T0/abc?key=1\": no",
+                "get \"https://hooks.example/[removed]\": no",
+            ),
+            ("amqp://me:p/w@queue/", "amqp:///[removed]"),
+        ];
+        for (text, expected) in cases {
+            assert_eq!(redactor.text(text), expected);
+        }
+    }
+}
