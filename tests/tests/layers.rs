@@ -25,7 +25,7 @@ registry resolver sys trust upgrade",
     ("certificates", "api controllers http network resolver sys"),
     (
         "cli",
-        "agent api bundle client compose deploy exchange gateway grpc ingress kustomize metrics netd proto \
+        "agent api bundle client compose deploy exchange gateway grpc http ingress kustomize metrics netd proto \
 provenance registry secrets server simulator sys trust upgrade",
     ),
     ("client", "api grpc proto sys trust"),
@@ -65,13 +65,14 @@ provenance registry secrets server simulator sys trust upgrade",
         "server",
         "access alerts api cel certificates controllers exchange gateway grpc history http metrics network \
 policy proto provenance providers registry render rest secrets simulator standards state \
-store sys trust upgrade",
+store sys telemetry trust upgrade",
     ),
     ("simulator", "api controllers state"),
     ("standards", "api state"),
     ("state", "api"),
     ("store", "api state sys"),
     ("sys", ""),
+    ("telemetry", "api proto sys"),
     ("trust", "api grpc proto sys"),
     ("upgrade", "api proto registry sys"),
 ];
@@ -91,7 +92,7 @@ const SERVER: &[&str] = &[
     "run offline seal",
     "listeners dashboard hooks rest grpc metrics",
     "tasks",
-    "sessions alerts write webhooks image_policy pod_security images usage history read outbound streams agents network",
+    "sessions telemetry alerts write webhooks image_policy pod_security images usage history read outbound streams agents network",
     "authorize join members format membership identity peers",
     "replica config audit clock stamp blocking failure error",
 ];
@@ -100,7 +101,7 @@ const SERVER: &[&str] = &[
 const AGENT: &[&str] = &[
     "run",
     "reset session local upgrade",
-    "pods status eviction usage alerts streams images storage network devices engine membership",
+    "pods status eviction usage log_shipping alerts streams images storage network devices engine membership",
     "node",
     "checkpoint documents volumes spec archive lock gauges config error runtime blocking clock",
 ];

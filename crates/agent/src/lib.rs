@@ -24,6 +24,7 @@ mod gauges;
 mod images;
 mod local;
 mod lock;
+mod log_shipping;
 mod membership;
 mod network;
 mod node;

@@ -1,6 +1,6 @@
 //! Matches findings against the scope and the exceptions of alert policies.
 
-use skep_api::{AlertException, AlertPolicySpec, AlertRule, Cidr};
+use skep_api::{AlertException, AlertPolicySpec, AlertRule, Cidr, names::glob};
 
 use crate::{Finding, rules::file_name};
 
@@ -44,22 +44,6 @@ fn image_names(image: &str) -> [&str; 3] {
     let tagged = image.split_once('@').map_or(image, |(name, _)| name);
     let split = tagged.rsplit_once(':').filter(|(_, tag)| !tag.contains('/'));
     [image, tagged, split.map_or(tagged, |(name, _)| name)]
-}
-
-/// `*` matches any text.
-fn glob(pattern: &str, text: &str) -> bool {
-    let Some((prefix, pattern)) = pattern.split_once('*') else {
-        return pattern == text;
-    };
-    let (middle, suffix) = pattern.rsplit_once('*').unwrap_or(("", pattern));
-    text.strip_prefix(prefix)
-        .and_then(|rest| rest.strip_suffix(suffix))
-        .and_then(|rest| {
-            middle
-                .split('*')
-                .try_fold(rest, |rest, part| Some(rest.split_once(part)?.1))
-        })
-        .is_some()
 }
 
 fn any_or_unstated<T>(list: &[T], matches: impl FnMut(&T) -> bool) -> bool {

@@ -23,7 +23,7 @@ use crate::{
 };
 
 /// The newest format that this program supports.
-pub const NEWEST: u32 = 12;
+pub const NEWEST: u32 = 13;
 
 /// The oldest format that this program supports.
 pub const OLDEST: u32 = 1;
@@ -224,6 +224,14 @@ const SINCE: &[(u32, &[&str])] = &[
     (10, &["NodeIngress.gateways"]),
     (11, &["AcmeSolver.dns01", "AddressPoolSpec.serviceAllocation"]),
     (12, &[]),
+    (
+        13,
+        &[
+            "ApplicationSource.channel",
+            "ApplicationSource.site",
+            "ApplicationSource.upgradeSkep",
+        ],
+    ),
 ];
 
 /// A part of a document that needs a newer format.

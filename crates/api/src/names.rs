@@ -203,6 +203,27 @@ pub fn cidr(text: &str) -> Option<String> {
         .then(|| "is not a range of addresses such as 10.64.3.0/24".to_owned())
 }
 
+/// True if a pattern, in which `*` stands for any text, matches the whole text.
+pub fn glob(pattern: &str, text: &str) -> bool {
+    let Some((prefix, pattern)) = pattern.split_once('*') else {
+        return pattern == text;
+    };
+    let (middle, suffix) = pattern.rsplit_once('*').unwrap_or(("", pattern));
+    text.strip_prefix(prefix)
+        .and_then(|rest| rest.strip_suffix(suffix))
+        .and_then(|rest| {
+            middle
+                .split('*')
+                .try_fold(rest, |rest, part| Some(rest.split_once(part)?.1))
+        })
+        .is_some()
+}
+
+/// True if there are no patterns, or one of them matches as for [`glob`].
+pub fn is_selected(patterns: &[String], text: &str) -> bool {
+    patterns.is_empty() || patterns.iter().any(|pattern| glob(pattern, text))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -7,7 +7,7 @@ use std::{collections::BTreeMap, path::PathBuf};
 use semver::{Version, VersionReq};
 use serde::{Deserialize, Serialize};
 
-use crate::{ApplicationSource, GitSource, Time};
+use crate::{ApplicationSource, GitSource, SiteReport, Time};
 
 /// One line of JSON on the standard input of the process, which ends when that is closed.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -22,13 +22,15 @@ pub struct Order {
     pub credentials: BTreeMap<String, String>,
     /// Those in the Secret with the site's values, if there is one.
     pub values: Option<BTreeMap<String, String>>,
+    /// For the channel, if the source names a site.
+    pub report: Option<SiteReport>,
     /// For the process alone; it keeps a revision there that waits for its window.
     pub folder: PathBuf,
     /// `None` only asks what the source offers.
     pub work: Option<(Work, Access)>,
 }
 
-/// What is done in the cluster.
+/// The task of a process that writes to the cluster.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Work {
     /// Fetches a revision, and installs it unless the window is closed.
@@ -65,6 +67,8 @@ pub enum Outcome {
     Offered(String),
     /// The revision is ready for the window.
     Fetched,
+    /// The revision waits for the upgrade of skep that it has started; with the upgrade's progress.
+    Upgrading(String),
     /// With the time at which it was made, if it is signed.
     Installed(Option<Time>),
     /// It did not become ready or can never be accepted, for this reason, and is not tried again.

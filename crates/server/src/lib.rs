@@ -40,6 +40,7 @@ mod sessions;
 mod stamp;
 mod streams;
 mod tasks;
+mod telemetry;
 mod usage;
 mod webhooks;
 mod write;

@@ -7,10 +7,11 @@ use std::{
 
 use skep_api::{ObjectKey, Pod};
 use skep_sys::Locked;
+use tokio::sync::SetOnce;
 
 /// The pods assigned to this node.
 #[derive(Debug, Default)]
-pub(crate) struct Roster(Mutex<List>);
+pub(crate) struct Roster(Mutex<List>, SetOnce<()>);
 
 #[derive(Clone, Debug, Default)]
 struct List {
@@ -26,6 +27,12 @@ impl Roster {
             pods,
             from_checkpoint,
         };
+        self.1.set(()).ok();
+    }
+
+    /// Waits until the pods are known, from a server or from the checkpoint.
+    pub(crate) async fn assigned(&self) {
+        self.1.wait().await;
     }
 
     /// The pods by namespace and name, with their status at the time of assignment.

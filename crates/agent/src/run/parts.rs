@@ -24,6 +24,7 @@ use crate::{
     eviction,
     images::Images,
     local,
+    log_shipping::LogSettings,
     membership::Membership,
     network::{Commands, Network, ingress::Ingress},
     node::{
@@ -75,6 +76,7 @@ pub(super) struct Parts {
     pub(super) ingress: Arc<Ingress>,
     pub(super) prober: Arc<Prober>,
     pub(super) alerts: Arc<Alerts>,
+    pub(super) log_settings: LogSettings,
     /// See [`crate::runtime::EngineInfo::has_slow_network_setup`].
     pub(super) has_slow_network_setup: Arc<AtomicBool>,
     gate: PathBuf,
@@ -125,6 +127,7 @@ impl Parts {
             ingress: Arc::new(Ingress::new(&config)),
             prober: Arc::new(prober),
             alerts: Arc::default(),
+            log_settings: LogSettings::default(),
             has_slow_network_setup: Arc::default(),
             config,
             identity,
@@ -204,7 +207,7 @@ impl Parts {
 
     pub(super) fn session(&self) -> Arc<session::Handles> {
         handles!(self => session::Handles {
-            config, identity, health, machine, outbox, link, checkpoint, network, alerts;
+            config, identity, health, machine, outbox, link, checkpoint, network, alerts, log_settings;
             machine_monitor: self.machine_monitor(),
             tunnel: self.tunnel(),
         })

@@ -19,7 +19,7 @@ use crate::{
     error::AgentError,
     eviction::Evictor,
     images::{exchange, gc, registry},
-    local,
+    local, log_shipping,
     membership::Membership,
     network::{self, Commands, NetworkManager, ingress, netd, sweep_connections},
     node::NodeIdentity,
@@ -126,8 +126,7 @@ pub(super) async fn start(
         spawn(tasks, "registry", served);
     }
     spawn(tasks, "eviction", evictor.run(reclaim, evict));
-    spawn(tasks, "usage", usage::measure(parts.usage(), endpoint));
-    spawn(tasks, "alerts", alerts::watch(parts.alert_monitor()));
+    parts.spawn_observers(tasks, endpoint);
     spawn(tasks, "local door", local::serve(parts.local()));
     if let Some(membership) = membership {
         parts.spawn_membership(tasks, membership);
@@ -160,6 +159,15 @@ impl Parts {
             netd::renew_certificates(handles.clone()),
         );
         spawn(tasks, "netd", netd::supervise(handles, tls.unwrap_or_default()));
+    }
+
+    /// Usage, alerts and logs.
+    fn spawn_observers(&self, tasks: &mut Tasks, endpoint: Option<tokio::net::TcpListener>) {
+        spawn(tasks, "usage", usage::measure(self.usage(), endpoint));
+        spawn(tasks, "alerts", alerts::watch(self.alert_monitor()));
+        let handles =
+            handles!(self => log_shipping::Handles { config, identity, link, roster, runtime, log_settings });
+        spawn(tasks, "log shipping", log_shipping::run(handles));
     }
 
     fn spawn_membership(&self, tasks: &mut Tasks, membership: Arc<Membership>) {

@@ -27,6 +27,7 @@ use crate::{
     clock,
     config::AgentConfig,
     error::{AgentError, with_causes},
+    log_shipping::LogSettings,
     membership::Membership,
     network::Network,
     node::{Link, Machine, NodeHealth, NodeIdentity, Outbox, link::Answer},
@@ -56,6 +57,7 @@ pub(crate) struct Handles {
     pub(crate) checkpoint: Arc<Checkpoint>,
     pub(crate) network: Arc<Network>,
     pub(crate) alerts: Arc<Alerts>,
+    pub(crate) log_settings: LogSettings,
     pub(crate) machine_monitor: Arc<MachineMonitor>,
     pub(crate) tunnel: Arc<TunnelHandles>,
 }
@@ -257,6 +259,8 @@ impl Session {
     fn apply_welcome(&self, welcome: &Welcome) {
         self.handles.link.set_ca_bundle(&welcome.ca_bundle_pem);
         self.handles.alerts.configure(welcome.alerts.as_ref());
+        let replace = |logs: &mut _| std::mem::replace(logs, welcome.logs.clone()) != welcome.logs;
+        self.handles.log_settings.send_if_modified(replace);
         let Some(membership) = &self.membership else {
             return;
         };

@@ -336,6 +336,13 @@ impl Node for Door {
     type ApiConnectionStream = Streaming<ApiChunk>;
 
     /// Echoes the pod's bytes.
+    async fn ship_logs(
+        &self,
+        _: Request<skep_proto::ShipLogsRequest>,
+    ) -> Result<Response<skep_proto::ShipLogsResponse>, Status> {
+        Err(Status::unimplemented("this server's welcome asks for no logs"))
+    }
+
     async fn api_connection(
         &self,
         request: Request<Streaming<ApiChunk>>,

@@ -18,7 +18,7 @@ use crate::{
 pub struct Application {
     /// Name, labels and the like.
     pub metadata: ObjectMeta,
-    /// What is installed.
+    /// The source, the releases and their objects.
     pub spec: ApplicationSpec,
     /// Observed state.
     #[serde(skip_serializing_if = "is_default")]
@@ -56,7 +56,7 @@ pub struct ApplicationRelease {
     pub number: i32,
     /// How it is applied.
     pub method: ReleaseMethod,
-    /// How far it is.
+    /// Its progress.
     pub phase: ReleasePhase,
     /// Where it comes from, for people.
     #[serde(skip_serializing_if = "is_default")]
@@ -93,7 +93,7 @@ pub enum ReleaseMethod {
     Stack,
 }
 
-/// How far a release is.
+/// The progress of a release.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub enum ReleasePhase {
     /// It is being installed, or its installation was cut off.
@@ -137,11 +137,11 @@ pub struct ApplicationStatus {
     #[serde(skip_serializing_if = "is_default")]
     pub observed_generation: i64,
     /// `Ready`, with the reason `Healthy`, `Empty`, `Installing`, `Failed`, `Incomplete`, `Degraded` or `Progressing`. With a source
-    /// also `Synced`, with `Synced`, `Drifted`, `Waiting`, `Absent`, `Unreachable`, `Failed`, `Rejected`, `Misconfigured` or `Suspended`.
+    /// also `Synced`, with `Synced`, `Drifted`, `Waiting`, `Upgrading`, `Absent`, `Unreachable`, `Failed`, `Rejected`, `Misconfigured` or `Suspended`.
     #[serde(skip_serializing_if = "is_default")]
     #[schemars(extend("x-kubernetes-patch-merge-key" = "type"))]
     pub conditions: Vec<Condition>,
-    /// What was pulled.
+    /// The progress of pulling the source.
     #[serde(skip_serializing_if = "is_default")]
     pub source: Option<SourceStatus>,
 }

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::{Schedule, Time, duration, is_default};
 
-/// Where the cluster fetches releases: one of `git`, `oci`, `bundle` and `folder`. A source that is away or empty deletes nothing.
+/// Where the cluster fetches releases: one of `git`, `oci`, `bundle`, `channel` and `folder`. A source that is away or empty deletes nothing.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, rename_all = "camelCase")]
 pub struct ApplicationSource {
@@ -20,14 +20,20 @@ pub struct ApplicationSource {
     /// The URL of a bundle.
     #[serde(skip_serializing_if = "is_default")]
     pub bundle: String,
-    /// A folder of a server, such as a mounted stick. Its newest bundle is installed.
+    /// The URL of a channel, which `skep fleet serve` provides. The cluster reports its state there, and gets its bundle.
+    #[serde(skip_serializing_if = "is_default")]
+    pub channel: String,
+    /// This cluster's name in the channel. With `folder`, the stick is one that `skep fleet stick` has written.
+    #[serde(skip_serializing_if = "is_default")]
+    pub site: String,
+    /// A folder of a server, such as a mounted stick. Without `site`, its newest bundle is installed.
     #[serde(skip_serializing_if = "is_default")]
     pub folder: String,
     /// The server that fetches; the leader by default. Name the one that has the folder.
     #[serde(skip_serializing_if = "is_default")]
     pub server: String,
-    /// In a repository or artifact: a chart, a kustomization, a Compose project, or manifests; the root by default. In a folder:
-    /// a pattern for the names with which its bundles were created, such as `shop-*`.
+    /// In a repository or artifact: a chart, a kustomization, a Compose project, or manifests; the root by default. In a folder or
+    /// channel: a pattern for the names with which its bundles were created, such as `shop-*`.
     #[serde(skip_serializing_if = "is_default")]
     pub path: String,
     /// Public keys, of which one must have signed: those of SSH or OpenPGP for commits, PEM for artifacts and bundles. Bundles need one.
@@ -63,6 +69,9 @@ pub struct ApplicationSource {
     /// True waits for the workloads, and goes back to the deployed release if they do not become ready.
     #[serde(skip_serializing_if = "is_default")]
     pub rollback_on_failure: bool,
+    /// True first upgrades the servers and agents to a bundle's skep, unless that is an older version.
+    #[serde(skip_serializing_if = "is_default")]
+    pub upgrade_skep: bool,
     /// True keeps all objects that a release drops.
     #[serde(skip_serializing_if = "is_default")]
     pub keep_dropped: bool,
@@ -91,7 +100,7 @@ pub struct GitSource {
     pub version: String,
 }
 
-/// Times that recur.
+/// A recurring time window for releases.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, rename_all = "camelCase")]
 pub struct ReleaseWindow {
@@ -104,7 +113,7 @@ pub struct ReleaseWindow {
     pub time_zone: String,
 }
 
-/// What the cluster has done with an application's source.
+/// The progress of pulling an application's source.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, rename_all = "camelCase")]
 pub struct SourceStatus {
@@ -143,8 +152,14 @@ impl ApplicationSource {
             Some(git) => ("git.url", &git.url),
             None if !self.oci.is_empty() => ("oci", &self.oci),
             None if !self.bundle.is_empty() => ("bundle", &self.bundle),
+            None if !self.channel.is_empty() => ("channel", &self.channel),
             None => ("folder", &self.folder),
         }
+    }
+
+    /// True if its revisions are bundles.
+    pub fn has_bundles(&self) -> bool {
+        self.git.is_none() && self.oci.is_empty()
     }
 
     /// Changes with any of its fields. The application's generation would not do: each release raises that.

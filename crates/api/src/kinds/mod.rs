@@ -77,6 +77,7 @@ mod service_facts;
 mod signing_request;
 mod stateful_set;
 mod storage_class;
+mod telemetry_export;
 mod upgrade;
 mod volume;
 mod volume_snapshot;
@@ -152,6 +153,7 @@ pub use service_account::*;
 pub use signing_request::*;
 pub use stateful_set::*;
 pub use storage_class::*;
+pub use telemetry_export::*;
 pub use upgrade::*;
 pub use volume::*;
 pub use volume_snapshot::*;
@@ -353,6 +355,9 @@ kinds! {
     /// What a bundle, chart, stack or repository has installed.
     Application: Application { status } =
         row("applications", "application").short(&["app", "apps"]).api("skep.io/v1").yields_name().since(12);
+    /// A receiver of metrics, logs and events.
+    TelemetryExport: TelemetryExport { status } =
+        row("telemetryexports", "telemetryexport").api("skep.io/v1").cluster_scoped().yields_name().since(13);
     /// Replaces the program of servers and agents.
     Upgrade: Upgrade { status } = row("upgrades", "upgrade").api("skep.io/v1").cluster_scoped().yields_name().since(6);
     /// Something that happened to an object.

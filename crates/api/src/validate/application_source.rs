@@ -9,9 +9,18 @@ use crate::{
 
 pub(crate) fn check(source: &ApplicationSource, path: &Path<'_>, errors: &mut Errors) {
     let (is_bundle, is_folder) = (!source.bundle.is_empty(), !source.folder.is_empty());
-    let stated = [source.git.is_some(), !source.oci.is_empty(), is_bundle, is_folder];
+    let stated = [
+        source.git.is_some(),
+        !source.oci.is_empty(),
+        is_bundle,
+        !source.channel.is_empty(),
+        is_folder,
+    ];
     if stated.into_iter().filter(|is_stated| *is_stated).count() != 1 {
-        return errors.required(path, "must have exactly one of git, oci, bundle and folder");
+        return errors.required(
+            path,
+            "must have exactly one of git, oci, bundle, channel and folder",
+        );
     }
     let mut about = |field: &str, value: &str, check: &dyn Fn(&str) -> Option<String>| {
         if !value.is_empty() {
@@ -45,9 +54,7 @@ pub(crate) fn check(source: &ApplicationSource, path: &Path<'_>, errors: &mut Er
     );
     about("interval", &source.interval, &|text| within(text, 1..=720 * 3600));
     about("timeout", &source.timeout, &|text| within(text, 1..=3600));
-    if is_bundle && let Some(problem) = http_url(&source.bundle) {
-        errors.invalid(&path.field("bundle"), problem);
-    }
+    bundles(source, path, errors);
     if source.service_account_name.is_empty() {
         errors.required(
             &path.field("serviceAccountName"),
@@ -56,8 +63,9 @@ pub(crate) fn check(source: &ApplicationSource, path: &Path<'_>, errors: &mut Er
     }
     let files = path.field("valuesFiles");
     for (index, file) in source.values_files.iter().enumerate() {
-        let misplaced =
-            (is_bundle || is_folder).then(|| "is not for bundles: use valuesSecretName".to_owned());
+        let misplaced = source
+            .has_bundles()
+            .then(|| "is not for bundles: use valuesSecretName".to_owned());
         errors.about(&files.index(index), file, misplaced.or_else(|| relative(file)));
     }
     keys(source, &path.field("keys"), errors);
@@ -66,6 +74,32 @@ pub(crate) fn check(source: &ApplicationSource, path: &Path<'_>, errors: &mut Er
     }
     if let Some(times) = &source.window {
         window(times, &path.field("window"), errors);
+    }
+}
+
+/// The fields that only sources of bundles have.
+fn bundles(source: &ApplicationSource, path: &Path<'_>, errors: &mut Errors) {
+    for (field, url) in [("bundle", &source.bundle), ("channel", &source.channel)] {
+        if let Some(problem) = http_url(url).filter(|_| !url.is_empty()) {
+            errors.invalid(&path.field(field), problem);
+        }
+    }
+    let (site, is_channel) = (path.field("site"), !source.channel.is_empty());
+    if source.channel.contains(['?', '#']) {
+        errors.invalid(&path.field("channel"), "must have no query");
+    }
+    match &*source.site {
+        "" if is_channel => errors.required(&site, "must be the name that `skep fleet enroll` was given"),
+        "" => {}
+        name if is_channel || !source.folder.is_empty() => errors.about(&site, name, names::dns_label(name)),
+        _ => errors.forbidden(&site, "is for a channel or a folder"),
+    }
+    if is_channel && source.secret_name.is_empty() {
+        let advice = "must name a Secret whose `password` is the token of `skep fleet enroll`";
+        errors.required(&path.field("secretName"), advice);
+    }
+    if source.upgrade_skep && !source.has_bundles() {
+        errors.forbidden(&path.field("upgradeSkep"), "is for bundles, which have programs");
     }
 }
 
@@ -144,7 +178,7 @@ fn http_url(url: &str) -> Option<String> {
 }
 
 fn keys(source: &ApplicationSource, path: &Path<'_>, errors: &mut Errors) {
-    if source.keys.is_empty() && source.git.is_none() && source.oci.is_empty() {
+    if source.keys.is_empty() && source.has_bundles() {
         errors.required(path, "must have the bundle.pub of whoever creates the bundles");
     }
     for (index, key) in source.keys.iter().map(|key| key.trim()).enumerate() {
@@ -182,7 +216,7 @@ fn window(window: &ReleaseWindow, path: &Path<'_>, errors: &mut Errors) {
     );
 }
 
-fn within(text: &str, seconds: RangeInclusive<u64>) -> Option<String> {
+pub(super) fn within(text: &str, seconds: RangeInclusive<u64>) -> Option<String> {
     let [least, most] = [seconds.start(), seconds.end()].map(|seconds| Duration::from_secs(*seconds));
     match duration::parse(text) {
         Ok(length) if (least..=most).contains(&length) => None,

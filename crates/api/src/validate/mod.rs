@@ -44,6 +44,7 @@ pub(crate) mod service;
 pub(crate) mod stateful_set;
 pub(crate) mod storage;
 mod structural;
+pub(crate) mod telemetry_export;
 pub(crate) mod update;
 pub(crate) mod upgrade;
 mod volume;

@@ -14,7 +14,7 @@ pub(crate) mod parts;
 mod plan;
 mod readiness;
 mod record;
-mod token;
+pub(crate) mod token;
 
 use std::{
     fs::DirBuilder,

@@ -26,7 +26,7 @@ pub(super) fn load_or_make(path: &Path) -> anyhow::Result<String> {
 }
 
 /// 64 hexadecimal digits.
-fn make() -> String {
+pub(crate) fn make() -> String {
     rand::random::<[u8; 32]>()
         .iter()
         .map(|byte| format!("{byte:02x}"))

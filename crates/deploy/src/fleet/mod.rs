@@ -1,5 +1,6 @@
-//! Deploys one release to many clusters, in waves.
+//! Deploys one release to many clusters, in waves: by pushing it, or through a [`channel`] that they follow.
 
+pub mod channel;
 mod release;
 mod waves;
 

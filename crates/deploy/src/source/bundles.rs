@@ -6,22 +6,20 @@ use anyhow::{Context as _, bail};
 use skep_api::{Time, pull::Order};
 use skep_bundle::{Bundle, Trust};
 
-use super::Fetched;
-
 /// The most files that are opened.
 const BUNDLES_MAX: usize = 100;
 
 /// `NAME@ID` of the newest bundle; empty if there is none.
 pub(super) fn offer(order: &Order) -> anyhow::Result<String> {
     let bundles = all(order)?;
-    Ok(bundles.last().map(revision_of).unwrap_or_default())
+    Ok(bundles.last().map(Bundle::revision).unwrap_or_default())
 }
 
-pub(super) fn find(order: &Order, revision: &str) -> anyhow::Result<(Fetched, Option<Time>)> {
+pub(super) fn find(order: &Order, revision: &str) -> anyhow::Result<Vec<Bundle>> {
     let mut bundles = all(order)?;
     let (mut chain, mut next) = (
         Vec::new(),
-        bundles.iter().position(|bundle| revision_of(bundle) == revision),
+        bundles.iter().position(|bundle| bundle.revision() == revision),
     );
     while let Some(index) = next {
         let bundle = bundles.swap_remove(index);
@@ -32,12 +30,15 @@ pub(super) fn find(order: &Order, revision: &str) -> anyhow::Result<(Fetched, Op
             .and_then(|base| bundles.iter().position(|other| other.id() == base.id));
         chain.insert(0, bundle);
     }
-    let created = created(chain.last().context("the bundle is no longer in the folder")?);
-    Ok((Fetched::Bundles(chain), created))
+    anyhow::ensure!(
+        !chain.is_empty(),
+        "the folder has no such bundle that fits spec.source.path and its keys"
+    );
+    Ok(chain)
 }
 
 /// By the clock of the machine that has signed it.
-pub(super) fn created(bundle: &Bundle) -> Option<Time> {
+pub(crate) fn created(bundle: &Bundle) -> Option<Time> {
     bundle
         .contents()
         .created
@@ -46,30 +47,30 @@ pub(super) fn created(bundle: &Bundle) -> Option<Time> {
         .map(Time::from)
 }
 
-fn revision_of(bundle: &Bundle) -> String {
-    format!("{}@{}", bundle.contents().name, bundle.id().hex())
+/// For the names of this application's bundles.
+pub(super) fn pattern(order: &Order) -> anyhow::Result<glob::Pattern> {
+    let pattern = Some(order.source.path.trim_end_matches(".bundle")).filter(|pattern| !pattern.is_empty());
+    glob::Pattern::new(pattern.unwrap_or("*")).context("spec.source.path")
+}
+
+/// Also for the answer of an automounted folder without its device.
+pub(super) fn is_absent(error: &std::io::Error) -> bool {
+    error.kind() == std::io::ErrorKind::NotFound || error.raw_os_error() == Some(nix::libc::ENODEV)
 }
 
 /// The signed bundles of this application, oldest first. The pattern is matched against the signed name, so that a renamed
 /// bundle of another application does not take this one's place.
 fn all(order: &Order) -> anyhow::Result<Vec<Bundle>> {
     let (folder, keys) = (Path::new(&order.source.folder), super::public_keys(order)?);
-    let pattern = Some(order.source.path.trim_end_matches(".bundle"))
-        .filter(|pattern| !pattern.is_empty())
-        .unwrap_or("*");
-    let wanted = glob::Pattern::new(pattern).context("spec.source.path")?;
+    let wanted = pattern(order)?;
     let entries = match fs::read_dir(folder) {
-        // The second is the answer of an automounted folder without its device.
-        Err(error)
-            if error.kind() == std::io::ErrorKind::NotFound
-                || error.raw_os_error() == Some(nix::libc::ENODEV) =>
-        {
-            return Ok(Vec::new());
-        }
+        Err(error) if is_absent(&error) => return Ok(Vec::new()),
         entries => entries.with_context(|| format!("cannot read {}", folder.display()))?,
     };
     // FAT writes short names in capitals, and macOS leaves files `._NAME` beside the real ones.
-    let is_bundle = |name: String| name.to_lowercase().ends_with(".bundle") && !name.starts_with('.');
+    let is_bundle = |name: String| {
+        name.to_lowercase().trim_end_matches(".001").ends_with(".bundle") && !name.starts_with('.')
+    };
     let mut paths = Vec::from_iter(
         entries
             .flatten()
@@ -88,7 +89,7 @@ fn all(order: &Order) -> anyhow::Result<Vec<Bundle>> {
             Ok(bundle) if wanted.matches(&bundle.contents().name) => bundles.push(bundle),
             Ok(_) => {}
             Err(error)
-                if path
+                if Path::new(path.to_string_lossy().trim_end_matches(".001"))
                     .file_stem()
                     .is_some_and(|stem| wanted.matches(&stem.to_string_lossy())) =>
             {

@@ -11,13 +11,11 @@ use http::{
 };
 use http_body_util::{BodyExt, Empty};
 use hyper::body::Incoming;
-use skep_api::{Time, pull::Order};
+use skep_api::pull::Order;
 use skep_bundle::{Bundle, Trust};
 use skep_client::format::size;
 use skep_registry::digest_of;
 use tokio::time::timeout;
-
-use super::Fetched;
 
 /// The longest silence of the server.
 const STALL_TIMEOUT: Duration = Duration::from_secs(40);
@@ -26,42 +24,81 @@ const REDIRECTS_MAX: usize = 5;
 
 /// A hash of the file's length and validators. It asks for one byte: signed URLs allow no HEAD.
 pub(super) async fn offer(order: &Order) -> anyhow::Result<String> {
-    Ok(describe(&get(order, "bytes=0-0").await?)?.0)
+    revision(&get(order, &order.source.bundle, "bytes=0-0").await?)
 }
 
-pub(super) async fn fetch(order: &Order, revision: &str) -> anyhow::Result<(Fetched, Option<Time>)> {
+pub(super) async fn fetch(order: &Order, revision: &str) -> anyhow::Result<Bundle> {
     let folder = order.folder.join("download");
-    let (complete, partial) = (
-        folder.join(revision).with_extension("complete"),
-        folder.join(revision).with_extension("bundle"),
-    );
-    if !partial.exists() {
+    if !folder.join(revision).with_extension("bundle").exists() {
         super::renew(&folder)?;
     }
+    bundle(
+        order,
+        &order.source.bundle,
+        &folder.join(revision),
+        Some(revision),
+    )
+    .await
+}
+
+/// Downloads a bundle to `stem` with an extension, unless it is there. A file that can change has to be of the revision `expected`.
+pub(super) async fn bundle(
+    order: &Order,
+    url: &str,
+    stem: &Path,
+    expected: Option<&str>,
+) -> anyhow::Result<Bundle> {
+    let (complete, partial) = (stem.with_extension("complete"), stem.with_extension("bundle"));
     if !complete.exists() {
-        download(order, revision, &partial).await?;
+        let is_resumed = partial.exists();
+        download(order, url, expected, &partial).await?;
+        // A power cut can leave other bytes than those that were written.
+        if is_resumed
+            && async { Bundle::open(&partial, Trust::Anyone)?.verify(|_, _| {}).await }
+                .await
+                .is_err()
+        {
+            fs::remove_file(&partial)?;
+            bail!("the download is damaged, and begins again with the next attempt");
+        }
         fs::write(&complete, "")?;
     }
     let bundle = Bundle::open(&partial, Trust::Keys(&super::public_keys(order)?));
-    let bundle = bundle.map_err(|error| {
+    bundle.map_err(|error| {
         anyhow::anyhow!(
             "{}",
             error
                 .to_string()
                 .replace(&*partial.to_string_lossy(), "the bundle")
         )
-    })?;
-    let created = super::bundles::created(&bundle);
-    Ok((Fetched::Bundles(vec![bundle]), created))
+    })
 }
 
-async fn download(order: &Order, revision: &str, path: &Path) -> anyhow::Result<()> {
+/// The machine's CAs, and that of the source's Secret.
+pub(super) fn trust(order: &Order) -> skep_http::Trust {
+    let ca = order.credentials.get("ca.crt");
+    ca.map(|pem| skep_http::Trust::MachineAnd(vec![pem.clone().into_bytes()]))
+        .unwrap_or_default()
+}
+
+/// The value of the header `Authorization`.
+pub(super) fn authorization(order: &Order) -> Option<String> {
+    let (username, password) = super::login(order)?;
+    Some(format!(
+        "Basic {}",
+        BASE64_STANDARD.encode(format!("{username}:{password}"))
+    ))
+}
+
+async fn download(order: &Order, url: &str, expected: Option<&str>, path: &Path) -> anyhow::Result<()> {
     let mut file = fs::OpenOptions::new().create(true).append(true).open(path)?;
     // A range that begins at the file's end would be refused.
     let mut length = file.metadata()?.len().saturating_sub(1);
-    let mut response = get(order, &format!("bytes={length}-")).await?;
-    let (found, total) = describe(&response)?;
-    ensure!(found == revision, "the file has changed meanwhile");
+    let mut response = get(order, url, &format!("bytes={length}-")).await?;
+    let total = whole_length(&response)?;
+    if let Some(expected) = expected {
+        ensure!(revision(&response)? == expected, "the file has changed meanwhile");
+    }
     if response.status() != StatusCode::PARTIAL_CONTENT {
         length = 0;
     }
@@ -86,49 +123,38 @@ async fn download(order: &Order, revision: &str, path: &Path) -> anyhow::Result<
     Ok(file.sync_all()?)
 }
 
-/// The file's revision and its whole length.
-fn describe(response: &Response<Incoming>) -> anyhow::Result<(String, u64)> {
-    let header = |name| response.headers().get(name).and_then(|value| value.to_str().ok());
+fn whole_length(response: &Response<Incoming>) -> anyhow::Result<u64> {
     let length = match response.status() {
-        StatusCode::PARTIAL_CONTENT => header(CONTENT_RANGE).and_then(|range| range.rsplit('/').next()),
-        _ => header(CONTENT_LENGTH),
+        StatusCode::PARTIAL_CONTENT => {
+            header(response, &CONTENT_RANGE).and_then(|range| range.rsplit('/').next())
+        }
+        _ => header(response, &CONTENT_LENGTH),
     };
-    let length: u64 = length
+    length
         .and_then(|text| text.parse().ok())
-        .context("the server does not state the bundle's length")?;
-    let validator = header(ETAG).or(header(LAST_MODIFIED));
+        .context("the server does not state the bundle's length")
+}
+
+fn revision(response: &Response<Incoming>) -> anyhow::Result<String> {
+    let validator = header(response, &ETAG).or(header(response, &LAST_MODIFIED));
     let validator = validator
         .context("the server sends neither ETag nor Last-Modified, so a new bundle would go unnoticed")?;
-    Ok((
-        digest_of(format!("{length} {validator}").as_bytes()).hex(),
-        length,
-    ))
+    Ok(digest_of(format!("{} {validator}", whole_length(response)?).as_bytes()).hex())
+}
+
+fn header<'a>(response: &'a Response<Incoming>, name: &http::HeaderName) -> Option<&'a str> {
+    response.headers().get(name)?.to_str().ok()
 }
 
 /// Follows redirects; only the source's own host gets the login.
-async fn get(order: &Order, range: &str) -> anyhow::Result<Response<Incoming>> {
-    let first: Uri = order.source.bundle.parse()?;
-    let ca = order
-        .credentials
-        .get("ca.crt")
-        .map(|pem| pem.clone().into_bytes());
-    let (trust, mut url) = (
-        ca.map(|pem| skep_http::Trust::MachineAnd(vec![pem]))
-            .unwrap_or_default(),
-        first.clone(),
-    );
+async fn get(order: &Order, url: &str, range: &str) -> anyhow::Result<Response<Incoming>> {
+    let first: Uri = url.parse()?;
+    let (trust, mut url) = (trust(order), first.clone());
     for _ in 0..=REDIRECTS_MAX {
         let mut request = Request::get(&url).header(RANGE, range);
-        if let Some((username, password)) = super::login(order)
-            .filter(|_| (url.scheme(), url.authority()) == (first.scheme(), first.authority()))
-        {
-            request = request.header(
-                AUTHORIZATION,
-                format!(
-                    "Basic {}",
-                    BASE64_STANDARD.encode(format!("{username}:{password}"))
-                ),
-            );
+        let is_own_host = (url.scheme(), url.authority()) == (first.scheme(), first.authority());
+        if let Some(login) = authorization(order).filter(|_| is_own_host) {
+            request = request.header(AUTHORIZATION, login);
         }
         let connection = skep_http::connect(&url, &trust, CONNECT_TIMEOUT, CONNECT_TIMEOUT)
             .await

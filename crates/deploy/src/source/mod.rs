@@ -4,6 +4,7 @@
 
 mod artifact;
 mod bundles;
+mod channel;
 mod download;
 mod git;
 mod tree;
@@ -16,9 +17,10 @@ use std::{
 };
 
 use anyhow::{Context as _, ensure};
-use skep_api::{PublicKey, Time, pull::Order};
+use skep_api::{Application, PublicKey, Time, pull::Order};
 use skep_bundle::Bundle;
 
+pub(crate) use self::bundles::created;
 pub use self::tree::BYTES_MAX;
 
 /// A revision on the disk, with its signature checked.
@@ -53,7 +55,7 @@ pub fn prepare_folder(order: &Order) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// The revision that the source offers now; for a repository, its references.
+/// The revision that the source offers now; for a repository, its references. A channel gets the order's report.
 ///
 /// # Errors
 /// If the source is away, refuses, or has nothing.
@@ -63,6 +65,8 @@ pub async fn offer(order: &Order) -> anyhow::Result<String> {
         Some(git) => git::Git::new(order, &git.url)?.references().await,
         None if !source.oci.is_empty() => artifact::offer(order).await,
         None if !source.bundle.is_empty() => download::offer(order).await,
+        None if !source.channel.is_empty() => channel::offer(order).await,
+        None if !source.site.is_empty() => channel::offer_on_stick(order),
         None => bundles::offer(order),
     }
 }
@@ -71,13 +75,20 @@ pub async fn offer(order: &Order) -> anyhow::Result<String> {
 ///
 /// # Errors
 /// If the source is away, the revision exceeds a limit, or no key has signed it.
-pub async fn fetch(order: &Order, revision: &str) -> anyhow::Result<(Fetched, Option<Time>)> {
+pub async fn fetch(
+    order: &Order,
+    revision: &str,
+    app: &Application,
+) -> anyhow::Result<(Fetched, Option<Time>)> {
     let source = &order.source;
-    if !source.folder.is_empty() {
-        return bundles::find(order, revision);
-    }
-    if !source.bundle.is_empty() {
-        return download::fetch(order, revision).await;
+    if source.has_bundles() {
+        let chain = match source.location().0 {
+            "folder" => bundles::find(order, revision)?,
+            "channel" => channel::fetch(order, revision, app).await?,
+            _ => vec![download::fetch(order, revision).await?],
+        };
+        let signed_at = chain.last().and_then(created);
+        return Ok((Fetched::Bundles(chain), signed_at));
     }
     let (root, mark) = (order.folder.join("tree"), order.folder.join("tree.json"));
     let label = serde_json::json!([revision, source.location(), source.keys, source.path]);
@@ -117,7 +128,7 @@ fn public_keys(order: &Order) -> anyhow::Result<Vec<PublicKey>> {
         .collect::<Result<_, _>>()?)
 }
 
-/// `username` and `password`, without the line break with which files end.
+/// `username` and `password`, without the line break with which files end. A site logs in with its name.
 fn login(order: &Order) -> Option<(&str, &str)> {
     let text = |key: &str| {
         order
@@ -125,5 +136,6 @@ fn login(order: &Order) -> Option<(&str, &str)> {
             .get(key)
             .map(|text| text.trim_end_matches(['\r', '\n']))
     };
-    Some((text("username").unwrap_or("git"), text("password")?))
+    let site = Some(order.source.site.as_str()).filter(|site| !site.is_empty());
+    Some((site.or(text("username")).unwrap_or("git"), text("password")?))
 }

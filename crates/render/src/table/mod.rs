@@ -18,6 +18,7 @@ mod runtime_security;
 mod secret;
 mod sets;
 mod storage;
+mod telemetry;
 mod upgrade;
 mod webhook;
 mod workload;
@@ -56,6 +57,7 @@ pub(crate) fn columns(kind: Kind) -> Vec<TableColumn> {
         Kind::AlertPolicy => runtime_security::ALERT_POLICY_COLUMNS,
         Kind::PodSecurityConfiguration => runtime_security::POD_SECURITY_COLUMNS,
         Kind::Application => application::COLUMNS,
+        Kind::TelemetryExport => telemetry::COLUMNS,
         Kind::Upgrade => upgrade::COLUMNS,
         Kind::CustomResourceDefinition => &[NAME, shown("CREATED AT", "date", "When it was created.")],
         Kind::Node => node::COLUMNS,
@@ -125,6 +127,7 @@ pub(crate) fn row(object: &Object, now: Time) -> Vec<String> {
         Object::AlertPolicy(one) => runtime_security::alert_policy(one, now),
         Object::PodSecurityConfiguration(one) => runtime_security::pod_security(one, now),
         Object::Application(one) => application::row(one, now),
+        Object::TelemetryExport(one) => telemetry::row(one, now),
         Object::Upgrade(one) => upgrade::row(one, now),
         Object::Pod(pod) => pod::row(pod, now),
         Object::PodTemplate(one) => workload::pod_template_row(one),

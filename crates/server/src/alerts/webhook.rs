@@ -8,7 +8,7 @@ use std::{
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use bytes::Bytes;
-use http::{Request, Uri, header};
+use http::{Request, header};
 use skep_api::{AlertPolicy, AlertWebhook, ObjectKey, Secret};
 use skep_controllers::{EventNote, SYSTEM_NAMESPACE};
 use skep_http::{Options, Trust};
@@ -109,7 +109,7 @@ impl Worker {
             return Ok(());
         };
         let request = request(&self.alerts.replica.view(), &webhook, alert)?;
-        let route = service_route(request.uri()).unwrap_or(Route::Direct);
+        let route = Route::of_url(request.uri());
         let options = Options {
             trust: Trust::of_bundle(webhook.ca_pem().unwrap_or_default()),
             ..Options::default()
@@ -166,18 +166,4 @@ fn request(state: &State, webhook: &AlertWebhook, alert: Bytes) -> Result<Reques
     request
         .body(alert)
         .map_err(|error| format!("spec.webhook.secretName: `url` or `authorization` in {key}: {error}"))
-}
-
-fn service_route(url: &Uri) -> Option<Route> {
-    let host = url.host()?.trim_end_matches(".cluster.local");
-    let (name, namespace) = host.strip_suffix(".svc")?.split_once('.')?;
-    let default_port = if url.scheme_str() == Some("https") {
-        443
-    } else {
-        80
-    };
-    Some(Route::Service(
-        ObjectKey::new(namespace, name),
-        url.port_u16().unwrap_or(default_port),
-    ))
 }

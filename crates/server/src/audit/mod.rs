@@ -2,6 +2,7 @@
 
 mod file;
 mod queue;
+mod tap;
 
 use std::{net::IpAddr, path::PathBuf, sync::Arc};
 
@@ -10,7 +11,11 @@ use skep_access::{
     audit::{Event, Level, Origin, Policy, Trail},
 };
 
-use self::{file::RotatingFile, queue::Queue};
+use self::{
+    file::RotatingFile,
+    queue::Queue,
+    tap::{Tap, Taps},
+};
 use crate::{clock::now, stamp::uid};
 
 /// Settings of the audit log.
@@ -29,6 +34,7 @@ pub struct AuditConfig {
 pub(crate) struct Audit {
     policy: Policy,
     queue: Queue,
+    taps: Arc<Taps>,
 }
 
 /// Writes the events of a request when dropped, so also if the client disconnects.
@@ -41,13 +47,26 @@ pub(crate) struct AuditedRequest {
 
 impl Audit {
     pub(crate) fn open(config: AuditConfig) -> Result<Self, String> {
+        let taps = Arc::<Taps>::default();
+        let copies = taps.clone();
         let queue = RotatingFile::open(&config.path, config.bytes_max, config.backups)
-            .and_then(|mut file| Queue::start(move |line| file.append(line)))
+            .and_then(|mut file| {
+                Queue::start(move |line| {
+                    copies.push(line);
+                    file.append(line)
+                })
+            })
             .map_err(|error| format!("--audit-log-path {}: {error}", config.path.display()))?;
         Ok(Self {
             policy: config.policy,
             queue,
+            taps,
         })
+    }
+
+    /// A copy of the lines that are written from now on.
+    pub(crate) fn tap(&self) -> Arc<Tap> {
+        self.taps.add()
     }
 
     /// The events lost since the start, because the disk was too slow or full.

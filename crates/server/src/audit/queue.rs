@@ -78,7 +78,7 @@ fn drain(queued: &mpsc::Receiver<String>, counts: &Counts, mut write: impl FnMut
     }
 }
 
-fn gap(dropped: u64) -> String {
+pub(super) fn gap(dropped: u64) -> String {
     format!(
         "{}\n",
         json!({ "apiVersion": "skep.io/v1", "kind": "AuditGap", "dropped": dropped, "stageTimestamp": now() })

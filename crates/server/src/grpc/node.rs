@@ -3,7 +3,9 @@
 use std::sync::Arc;
 
 use skep_grpc::node_server;
-use skep_proto::{AgentMessage, ApiChunk, ServerMessage, TunnelDown, TunnelUp, tunnel_up};
+use skep_proto::{
+    AgentMessage, ApiChunk, ServerMessage, ShipLogsRequest, ShipLogsResponse, TunnelDown, TunnelUp, tunnel_up,
+};
 use skep_trust::Certificate;
 use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
@@ -11,6 +13,7 @@ use tonic::{Request, Response, Status, Streaming};
 
 use super::Answer;
 use crate::{
+    authorize::check_own_node,
     failure::Failure,
     grpc::{self, Tunneled},
     sessions::{self, Sessions},
@@ -18,6 +21,7 @@ use crate::{
         Streams,
         tunnels::{TUNNEL_MESSAGES, Tunnel},
     },
+    telemetry::Telemetry,
 };
 
 /// `skep.v1.Node`.
@@ -26,6 +30,7 @@ pub(crate) struct NodeService {
     pub sessions: Arc<Sessions>,
     pub streams: Arc<Streams>,
     pub tunneled: Arc<Tunneled>,
+    pub telemetry: Arc<Telemetry>,
 }
 
 #[tonic::async_trait]
@@ -49,6 +54,16 @@ impl node_server::Node for NodeService {
         sessions::converse(self.sessions.clone(), caller, request.into_inner())
             .await
             .map(Response::new)
+    }
+
+    async fn ship_logs(&self, request: Request<ShipLogsRequest>) -> Answer<ShipLogsResponse> {
+        let caller = request.extensions().get::<Arc<Certificate>>();
+        check_own_node(
+            caller.and_then(|caller| caller.identity.as_ref()),
+            &request.get_ref().node_name,
+        )?;
+        self.telemetry.ship(request.get_ref()).await?;
+        Ok(Response::new(ShipLogsResponse {}))
     }
 
     async fn tunnel(&self, request: Request<Streaming<TunnelUp>>) -> Answer<Self::TunnelStream> {

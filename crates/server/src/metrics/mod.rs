@@ -10,12 +10,12 @@ use std::sync::{Arc, OnceLock};
 use skep_metrics::prometheus::Requests;
 
 pub(crate) use self::{
-    scrape::{Slots, serve},
+    scrape::{Slots, scraper, serve},
     summary::summary,
 };
 use crate::{
     authorize::Authorizer, membership::Membership, network::Network, replica::Replica, tasks::Runner,
-    usage::Usage,
+    telemetry::Telemetry, usage::Usage,
 };
 
 /// The sources of metrics.
@@ -26,6 +26,7 @@ pub(crate) struct Monitor {
     pub usage: Arc<Usage>,
     pub network: Arc<Network>,
     pub runner: Arc<Runner>,
+    pub telemetry: Arc<Telemetry>,
     /// Of the Kubernetes API.
     pub requests: Arc<Requests>,
     pub scrapes: Slots,

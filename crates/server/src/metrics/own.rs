@@ -54,6 +54,7 @@ pub(super) fn write(out: &mut Exposition<'_>, monitor: &Monitor, state: &State, 
         );
     monitor.requests.write(out);
     tasks(out, &monitor.runner);
+    exports(out, monitor);
     ingresses(out, &monitor.network, state);
     process(out, monitor);
 }
@@ -78,6 +79,28 @@ fn tasks(out: &mut Exposition<'_>, runner: &Runner) {
         .value("last_run_seconds", "Duration of the last run.", |task| {
             task.last_duration.as_secs_f64()
         });
+}
+
+fn exports(out: &mut Exposition<'_>, monitor: &Monitor) {
+    let statuses = monitor.telemetry.statuses();
+    let labelled = statuses.iter().map(|(name, signal, status)| {
+        (
+            Labels::new(&[("export", name), ("signal", &format!("{signal:?}"))]),
+            status,
+        )
+    });
+    out.group("skep_telemetry", labelled)
+        .value("queued_bytes", "Disk space of the queue.", |status| {
+            status.queued_bytes
+        })
+        .value("dropped_total", "Batches that the queue has lost.", |status| {
+            status.dropped
+        })
+        .value(
+            "refused_total",
+            "Requests with data that the receiver has refused.",
+            |status| status.refused,
+        );
 }
 
 /// What the agents of this server have counted.

@@ -26,7 +26,13 @@ use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Status, body::Body};
 
 use super::{own, summary::store_health};
-use crate::{authorize::caller, clock::now, metrics::Monitor, usage::Usage};
+use crate::{
+    authorize::caller,
+    clock::now,
+    metrics::Monitor,
+    telemetry::{Families, Scraper},
+    usage::Usage,
+};
 
 const SCRAPES_MAX: usize = 8;
 const SCRAPE_TIMEOUT: Duration = Duration::from_secs(60);
@@ -108,6 +114,17 @@ pub(crate) async fn serve(
             .insert(header::CONTENT_ENCODING, HeaderValue::from_static("gzip"));
     }
     response
+}
+
+/// The families for the telemetry exports.
+pub(crate) fn scraper(monitor: Arc<Monitor>) -> Scraper {
+    Arc::new(move |families, sink| {
+        let pages: &[Page] = match families {
+            Families::OfServer => &[Page::Server],
+            Families::OfCluster => &[Page::State, Page::Cadvisor, Page::Kubelet, Page::Mesh],
+        };
+        pages.iter().try_for_each(|page| write(&monitor, *page, sink))
+    })
 }
 
 fn admit(

@@ -8,7 +8,7 @@ use std::{io, sync::Arc};
 
 use bytes::Bytes;
 use futures::{FutureExt, TryFutureExt};
-use http::{Request, Response};
+use http::{Request, Response, Uri};
 use skep_api::{ObjectKey, WebhookClientConfig};
 use skep_http::{FetchError, Options};
 
@@ -27,6 +27,17 @@ pub(crate) enum Route {
 }
 
 impl Route {
+    /// To a Service if the host is `NAME.NAMESPACE.svc`.
+    pub(crate) fn of_url(url: &Uri) -> Self {
+        let host = skep_http::url::host(url).trim_end_matches(".cluster.local");
+        match host.strip_suffix(".svc").and_then(|host| host.split_once('.')) {
+            Some((name, namespace)) => {
+                Self::Service(ObjectKey::new(namespace, name), skep_http::url::port(url))
+            }
+            None => Self::Direct,
+        }
+    }
+
     /// The URL of a webhook, and the way there.
     pub(crate) fn of_webhook(config: &WebhookClientConfig) -> (String, Self) {
         let Some(to) = &config.service else {

@@ -26,6 +26,7 @@ use crate::{
         Autoscaling, Controllers, Leader, Puller, Runner,
         upgrade::{Published, Upgrader},
     },
+    telemetry::{self, Telemetry},
     usage::Usage,
     write::Writer,
 };
@@ -121,7 +122,7 @@ impl Handles {
                 images: images.clone(),
                 published: Published::default(),
             }),
-            monitor: monitor(&membership, &authorizer, &usage, &network),
+            monitor: monitor(config, (&membership, &authorizer, &streams), &usage, &network),
             tunneled: Arc::default(),
             replica,
             membership,
@@ -229,12 +230,23 @@ impl Handles {
 }
 
 fn monitor(
-    membership: &Arc<Membership>,
-    authorizer: &Arc<Authorizer>,
+    config: &ServerConfig,
+    (membership, authorizer, streams): (&Arc<Membership>, &Arc<Authorizer>, &Arc<Streams>),
     usage: &Arc<Usage>,
     network: &Arc<Network>,
 ) -> Arc<Monitor> {
+    let telemetry = Telemetry {
+        handles: Arc::new(telemetry::Handles {
+            replica: membership.replica.clone(),
+            membership: membership.clone(),
+            authorizer: authorizer.clone(),
+            streams: streams.clone(),
+        }),
+        folder: config.data_dir.join("telemetry"),
+        exports: Default::default(),
+    };
     Arc::new(Monitor {
+        telemetry: Arc::new(telemetry),
         replica: membership.replica.clone(),
         membership: membership.clone(),
         authorizer: authorizer.clone(),

@@ -35,6 +35,7 @@ use crate::{
     listeners::{self, Listeners, Local},
     members::{follow_clocks, request_admission, stay_in_touch, watch_removal},
     membership::{Departure, Membership},
+    metrics,
     network::{feed_network, service_ranges},
     peers::{Channels, PeerTransport},
     replica::Replica,
@@ -365,6 +366,11 @@ impl Server<'_> {
         }
         parts.spawn(part("leader", self.handles.leader(self.config).run(journal)));
         parts.spawn(part("alert-policies", follow_policies(sessions.clone())));
+        let monitor = &self.handles.monitor;
+        parts.spawn(part(
+            "telemetry",
+            monitor.telemetry.clone().run(metrics::scraper(monitor.clone())),
+        ));
         parts.spawn(part("history", history::record(self.handles.history.clone())));
         let (folder, wire) = (self.config.data_dir.clone(), self.config.wire.clone());
         parts.spawn(part("clock", keep_time(membership.clone(), folder, wire)));

@@ -44,6 +44,7 @@ pub(crate) async fn for_clients(
         sessions: handles.sessions.clone(),
         streams: handles.streams.clone(),
         tunneled: handles.tunneled.clone(),
+        telemetry: handles.monitor.telemetry.clone(),
     })
     .max_decoding_message_size(MESSAGE_BYTES_MAX);
     let (reporter, health) = tonic_health::server::health_reporter();

@@ -1,4 +1,4 @@
-//! What agents are told of the cluster itself: the servers to dial, the CAs to trust, and the alert policies.
+//! What agents are told of the cluster itself: the servers to dial, the CAs to trust, the alert policies, and the logs to ship.
 
 use std::{sync::Arc, time::Duration};
 
@@ -7,7 +7,7 @@ use skep_controllers::heartbeat;
 use skep_proto::Welcome;
 use tokio::sync::watch;
 
-use crate::{alerts, membership::Membership, sessions::Sessions};
+use crate::{alerts, membership::Membership, sessions::Sessions, telemetry};
 
 /// How often the CAs are looked at, which change once in years, and the number of nodes.
 const LOOK_EVERY: Duration = Duration::from_secs(5);
@@ -75,12 +75,13 @@ fn welcome(membership: &Membership) -> Welcome {
         },
         ca_bundle_pem: bundle.unwrap_or_default(),
         alerts: alerts::settings(&membership.replica),
+        logs: telemetry::log_shipping(&membership.replica.view()),
     }
 }
 
-/// Passes changes of the policies and of the cluster's addresses on until the server ends.
+/// Passes changes of the policies, the exports and the cluster's addresses on until the server ends.
 pub(crate) async fn follow_policies(sessions: Arc<Sessions>) {
-    let (mut revisions, mut known) = (sessions.replica.revisions(), (Vec::new(), None));
+    let (mut revisions, mut known) = (sessions.replica.revisions(), (Vec::new(), None, None));
     let follow = async {
         loop {
             let versions = sessions
@@ -89,7 +90,8 @@ pub(crate) async fn follow_policies(sessions: Arc<Sessions>) {
                 .list::<AlertPolicy>(None)
                 .map(|one| one.metadata.resource_version.clone())
                 .collect::<Vec<_>>();
-            let present = (versions, sessions.replica.view().ipv6_prefix());
+            let logs = telemetry::log_shipping(&sessions.replica.view());
+            let present = (versions, sessions.replica.view().ipv6_prefix(), logs);
             if present != known {
                 known = present;
                 sessions.greeting.refresh(&sessions.membership);

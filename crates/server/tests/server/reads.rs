@@ -171,7 +171,7 @@ async fn every_kind_is_listed() {
         leases mutatingwebhookconfigurations networkpolicies nodepools \
         poddisruptionbudgets podsecurityconfigurations priorityclasses prioritylevelconfigurations \
         referencegrants replicasets rolebindings roles runtimeclasses scanreports sealedsecrets \
-        secretsources servicecidrs statefulsets storageclasses tcproutes tlsroutes udproutes upgrades \
+        secretsources servicecidrs statefulsets storageclasses tcproutes telemetryexports tlsroutes udproutes upgrades \
         validatingadmissionpolicies validatingadmissionpolicybindings validatingwebhookconfigurations \
         volumeattachments volumesnapshotclasses volumesnapshots workloadtiers";
     assert_eq!(names.join(" "), expected);

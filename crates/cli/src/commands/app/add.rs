@@ -36,19 +36,25 @@ pub(super) struct AddArgs {
     /// A bundle
     #[arg(long, value_name = "URL", group = "source")]
     bundle: Option<String>,
+    /// A channel of `skep fleet serve`
+    #[arg(long, value_name = "URL", group = "source", requires_all = ["site", "secret"])]
+    channel: Option<String>,
+    /// This cluster's name in the channel; with --folder, on a stick of `skep fleet stick`
+    #[arg(long, value_name = "NAME", conflicts_with_all = ["git", "oci", "bundle"])]
+    site: Option<String>,
     /// A folder of the server with bundles, such as a mounted stick
     #[arg(long, value_name = "FOLDER", group = "source")]
     folder: Option<String>,
     /// The branch to follow [default: the repository's]
-    #[arg(long, value_name = "NAME", group = "reference", conflicts_with_all = ["oci", "bundle", "folder"])]
+    #[arg(long, value_name = "NAME", group = "reference", conflicts_with_all = ["oci", "bundle", "channel", "folder"])]
     branch: Option<String>,
     /// The tag to follow
-    #[arg(long, value_name = "NAME", group = "reference", conflicts_with_all = ["oci", "bundle", "folder"])]
+    #[arg(long, value_name = "NAME", group = "reference", conflicts_with_all = ["oci", "bundle", "channel", "folder"])]
     tag: Option<String>,
     /// Follow the highest tag in a range, such as 1.x
-    #[arg(long, value_name = "RANGE", group = "reference", conflicts_with_all = ["oci", "bundle", "folder"])]
+    #[arg(long, value_name = "RANGE", group = "reference", conflicts_with_all = ["oci", "bundle", "channel", "folder"])]
     versions: Option<String>,
-    /// The chart, kustomization, Compose project or manifests within the source; in a folder, a pattern for the bundles' names
+    /// The chart, kustomization, Compose project or manifests within the source; in a folder or channel, a pattern for the bundles' names
     #[arg(long, value_name = "PATH")]
     path: Option<String>,
     /// A public key, of which one must have signed; can be repeated
@@ -84,6 +90,9 @@ pub(super) struct AddArgs {
     /// The window's time zone [default: UTC]
     #[arg(long, value_name = "NAME", requires = "window")]
     time_zone: Option<String>,
+    /// First upgrade servers and agents to a bundle's skep; the account needs all rights
+    #[arg(long, conflicts_with_all = ["git", "oci"])]
+    upgrade_skep: bool,
     /// Undo changes to the objects, instead of only reporting them
     #[arg(long)]
     mend_drift: bool,
@@ -219,6 +228,9 @@ impl AddArgs {
             }),
             oci: text(&self.oci).trim_start_matches("oci://").to_owned(),
             bundle: text(&self.bundle),
+            channel: text(&self.channel),
+            site: text(&self.site),
+            upgrade_skep: self.upgrade_skep,
             folder: text(&self.folder),
             server: text(&self.on_server),
             path: text(&self.path),

@@ -1,11 +1,13 @@
 //! `skep fleet`: several clusters from one place. A fleet is the contexts of the client's config, with labels; the clusters know
-//! nothing of it or of each other.
+//! nothing of it or of each other. Sites that cannot be reached follow a channel instead.
 
 mod apply;
+mod channel;
 mod contexts;
 mod diff;
 mod members;
 mod release;
+mod reports;
 mod status;
 
 use std::{path::PathBuf, process::ExitCode};
@@ -20,7 +22,13 @@ Examples:
   skep fleet add store-12 store-12.conf env=production
   skep fleet status
   skep fleet diff -f app/ -l env=production
-  skep fleet apply --bundle shop.bundle -l env=production --waves 1,25%")]
+  skep fleet apply --bundle shop.bundle -l env=production --waves 1,25%
+
+For sites that pull:
+  skep fleet enroll shop/ store-12 >password
+  skep fleet publish shop/ shop-2.bundle
+  skep fleet serve shop/ --tls-cert tls.crt --tls-key tls.key
+  skep fleet status --channel shop/")]
 pub(crate) struct FleetArgs {
     #[command(subcommand)]
     action: Action,
@@ -50,6 +58,14 @@ enum Action {
     Diff(diff::DiffArgs),
     /// Apply manifests or install a bundle, in waves
     Apply(apply::ApplyArgs),
+    /// Add a site to a channel, and print its token
+    Enroll(channel::EnrollArgs),
+    /// Put a bundle into a channel, from which its sites take it in waves
+    Publish(channel::PublishArgs),
+    /// Serve channels to their sites, and take the sites' reports
+    Serve(channel::ServeArgs),
+    /// Take the reports from a stick, and write releases to it for sites without a link
+    Stick(channel::StickArgs),
 }
 
 /// Runs a subcommand.
@@ -65,5 +81,9 @@ pub(crate) async fn run(args: FleetArgs, ctx: &Context) -> anyhow::Result<ExitCo
         Action::Status(args) => status::run(&args, ctx).await,
         Action::Diff(args) => Ok(diff::run(&args, ctx).await),
         Action::Apply(args) => apply::run(&args, ctx).await,
+        Action::Enroll(args) => channel::enroll(&args).map(|()| ExitCode::SUCCESS),
+        Action::Publish(args) => channel::publish(args, ctx).await.map(|()| ExitCode::SUCCESS),
+        Action::Serve(args) => channel::serve(&args).await.map(|()| ExitCode::SUCCESS),
+        Action::Stick(args) => channel::stick(&args, ctx).await.map(|()| ExitCode::SUCCESS),
     }
 }

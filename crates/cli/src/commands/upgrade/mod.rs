@@ -1,6 +1,7 @@
 //! `skep upgrade`: starts, shows and steers an upgrade of skep itself. The servers carry it out.
 
 mod progress;
+mod pulled;
 mod start;
 
 use std::process::ExitCode;
@@ -16,6 +17,7 @@ use skep_client::{
 };
 use skep_proto::patch_request;
 
+pub(super) use self::pulled::upgrade_to;
 use super::version::info;
 use crate::{output, write_args::DryRun};
 

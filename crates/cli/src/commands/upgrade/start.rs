@@ -74,7 +74,7 @@ pub(super) async fn run(args: &StartArgs, ctx: &Context) -> anyhow::Result<ExitC
     check_formats(ctx, bundle.contents().skep_format).await?;
     let nodes = list(ctx).await?;
     check_nodes(&nodes, &bundle.architectures(), &args.pools)?;
-    let upgrade = args.upgrade(&programs, &bundle.contents().skep_version);
+    let upgrade = upgrade(&programs, &bundle.contents().skep_version, args.settings());
     let latest = find(ctx).await?;
     let is_repeated = latest
         .as_ref()
@@ -102,24 +102,30 @@ pub(super) async fn run(args: &StartArgs, ctx: &Context) -> anyhow::Result<ExitC
 }
 
 impl StartArgs {
-    fn upgrade(&self, programs: &Plan, version: &str) -> Upgrade {
-        let spec = UpgradeSpec {
-            image: programs.image.with_digest(programs.root.digest).to_string(),
-            version: version.to_owned(),
+    fn settings(&self) -> UpgradeSpec {
+        UpgradeSpec {
             pools: self.pools.clone(),
             max_parallel: self.max_parallel,
             ready_timeout_seconds: self.ready_timeout,
             min_ready_seconds: self.min_ready,
             paused: self.paused,
-            rollback: false,
-        };
-        let mut upgrade = Upgrade {
-            spec,
-            ..Upgrade::default()
-        };
-        Upgrade::NAME.clone_into(&mut upgrade.metadata.name);
-        upgrade
+            ..UpgradeSpec::default()
+        }
     }
+}
+
+pub(super) fn upgrade(programs: &Plan, version: &str, settings: UpgradeSpec) -> Upgrade {
+    let spec = UpgradeSpec {
+        image: programs.image.with_digest(programs.root.digest).to_string(),
+        version: version.to_owned(),
+        ..settings
+    };
+    let mut upgrade = Upgrade {
+        spec,
+        ..Upgrade::default()
+    };
+    Upgrade::NAME.clone_into(&mut upgrade.metadata.name);
+    upgrade
 }
 
 fn seconds(text: &str) -> Result<i32, String> {
@@ -129,7 +135,7 @@ fn seconds(text: &str) -> Result<i32, String> {
         .ok_or_else(|| "must be at most 24h".to_owned())
 }
 
-async fn check_formats(ctx: &Context, of_bundle: u32) -> anyhow::Result<()> {
+pub(super) async fn check_formats(ctx: &Context, of_bundle: u32) -> anyhow::Result<()> {
     let (of_cluster, needed) = (info(ctx).await?.format, Kind::Upgrade.since());
     ensure!(
         of_bundle >= of_cluster,
@@ -159,7 +165,7 @@ async fn check_formats(ctx: &Context, of_bundle: u32) -> anyhow::Result<()> {
     bail!("the release of {names} cannot upgrade itself: one server after the other, {MANUAL_INSTALL}")
 }
 
-fn check_nodes(nodes: &[Node], architectures: &[String], pools: &[String]) -> anyhow::Result<()> {
+pub(super) fn check_nodes(nodes: &[Node], architectures: &[String], pools: &[String]) -> anyhow::Result<()> {
     for node in nodes {
         let needed = &node.status.node_info.architecture;
         ensure!(
@@ -228,7 +234,7 @@ fn outline(upgrade: &Upgrade, nodes: &[Node]) -> String {
     )
 }
 
-async fn push(ctx: &Context, bundle: &Bundle, programs: &Plan) -> anyhow::Result<()> {
+pub(super) async fn push(ctx: &Context, bundle: &Bundle, programs: &Plan) -> anyhow::Result<()> {
     let cluster = skep_exchange::Cluster::new(ctx.connection().await?).with_origin("skep upgrade");
     let (progress, bar) = (Progress::default(), output::progress(programs.size()));
     let mut copying = pin!(programs.copy(bundle, &cluster, &programs.image, &progress));
@@ -243,7 +249,7 @@ async fn push(ctx: &Context, bundle: &Bundle, programs: &Plan) -> anyhow::Result
 }
 
 /// Machines tell upgrades apart by uid, so each is a new object.
-async fn replace(ctx: &Context, latest: Option<Upgrade>, upgrade: Upgrade) -> anyhow::Result<()> {
+pub(super) async fn replace(ctx: &Context, latest: Option<Upgrade>, upgrade: Upgrade) -> anyhow::Result<()> {
     if let Some(latest) = latest {
         let request = DeleteRequest {
             r#ref: Some(id().to_ref()),

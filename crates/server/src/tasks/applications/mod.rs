@@ -4,7 +4,9 @@
 //! ServiceAccount ([`process`]). While nothing changes, a run costs one look at the source, and writes nothing.
 
 mod offers;
+mod order;
 mod process;
+mod slots;
 mod status;
 mod turn;
 mod wakes;
@@ -21,6 +23,7 @@ use skep_sys::Locked;
 use self::{
     offers::Offers,
     process::Connections,
+    slots::Slots,
     turn::{Memory, Turn},
     wakes::{Touched, Wakes},
 };
@@ -43,6 +46,7 @@ pub(super) struct Pulls {
     /// See [`wakes::is_for`].
     server: Option<String>,
     offers: Offers,
+    slots: Slots,
     touched: Touched,
     memories: Mutex<BTreeMap<ObjectKey, Memory>>,
 }
@@ -63,6 +67,7 @@ impl Pulls {
             puller,
             server,
             offers: Offers::default(),
+            slots: Slots::default(),
             touched: Touched::default(),
             memories: Mutex::default(),
         }
@@ -71,7 +76,8 @@ impl Pulls {
 
 impl Task for Pulls {
     const NAME: &'static str = "applications";
-    const CONCURRENCY: usize = 8;
+    /// The [`Slots`] limit the work.
+    const CONCURRENCY: usize = usize::MAX;
     const BUDGET: Option<Duration> = None;
 
     type Queue = KeyedQueue<Wakes>;
@@ -84,6 +90,13 @@ impl Task for Pulls {
     }
 
     async fn reconcile(&self, (_, key): (Kind, ObjectKey)) -> Result<Again, Failure> {
+        let _slot = self.slots.take(&key.namespace).await;
+        Box::pin(self.take_turn(key)).await
+    }
+}
+
+impl Pulls {
+    async fn take_turn(&self, key: ObjectKey) -> Result<Again, Failure> {
         let (state, memory) = (self.puller.replica.view(), self.memories.locked().remove(&key));
         let app = state.get::<Application>(&key).cloned();
         drop(state);
@@ -97,8 +110,21 @@ impl Task for Pulls {
             source.filter(|source| wakes::is_for(source, self.server.as_deref())),
         ) else {
             memory.discard().await;
-            if let Some(app) = app.as_ref().filter(|app| app.spec.source.is_none()) {
-                status::clear_status(&self.puller.replica, app).await?;
+            let replica = &self.puller.replica;
+            let is_member = |name: &str| {
+                replica
+                    .store
+                    .peers()
+                    .borrow()
+                    .iter()
+                    .any(|member| member.name == name)
+            };
+            match (&app, source) {
+                (Some(app), None) => status::clear_status(replica, app).await?,
+                (Some(app), Some(source)) if !source.server.is_empty() && !is_member(&source.server) => {
+                    status::report_unknown_server(replica, app, source).await?;
+                }
+                _ => {}
             }
             return Ok(Again::OnChange);
         };

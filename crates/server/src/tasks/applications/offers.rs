@@ -10,7 +10,7 @@ use skep_api::pull::{Order, Outcome};
 use skep_sys::Locked;
 use tokio::time::Instant;
 
-use super::{process, turn::hash};
+use super::{order::hash, process};
 
 /// For one look at a source.
 const TIMEOUT: Duration = Duration::from_secs(60);
@@ -33,7 +33,13 @@ impl Offers {
     pub(super) async fn get(&self, order: &Order, hold: &mut Hold, since: Instant) -> Offer {
         let source = &order.source;
         let among = source.git.is_none().then_some((&source.path, &source.keys));
-        let key = hash(&(source.location(), &order.credentials, among));
+        let key = hash(&(
+            source.location(),
+            &order.credentials,
+            among,
+            &source.site,
+            &order.report,
+        ));
         let slot = {
             let mut slots = self.0.locked();
             if !slots.contains_key(&key) {

@@ -1,9 +1,13 @@
 //! Writes the part of an application's status that is about its source.
 
-use skep_api::{Application, ApplicationStatus, Object, Resource};
+use skep_api::{
+    Application, ApplicationSource, ApplicationStatus, Condition, ConditionStatus, Object, Resource,
+    SourceStatus,
+};
 use skep_state::{Change, Precondition};
 
-use crate::{failure::Failure, replica::Replica};
+use super::turn::Verdict;
+use crate::{clock::now, failure::Failure, replica::Replica};
 
 /// Attempts to write the status while others write the application.
 const WRITES_MAX: usize = 10;
@@ -19,8 +23,48 @@ pub(super) async fn clear_status(replica: &Replica, app: &Application) -> Result
     write_status(replica, app, clear).await
 }
 
+/// For a source that no server pulls.
+pub(super) async fn report_unknown_server(
+    replica: &Replica,
+    app: &Application,
+    source: &ApplicationSource,
+) -> Result<(), Failure> {
+    let status = SourceStatus {
+        observed: source.fingerprint(),
+        ..app.status.source.clone().unwrap_or_default()
+    };
+    let message = format!(
+        "spec.source.server: there is no server {}, see `skep member list`",
+        source.server
+    );
+    write_verdict(replica, app, &status, ("Misconfigured", message)).await
+}
+
+/// Sets the status of the source and the condition `Synced`.
+pub(super) async fn write_verdict(
+    replica: &Replica,
+    app: &Application,
+    status: &SourceStatus,
+    (reason, message): Verdict,
+) -> Result<(), Failure> {
+    let holds = if reason == "Synced" {
+        ConditionStatus::True
+    } else {
+        ConditionStatus::False
+    };
+    let condition = Condition {
+        last_transition_time: Some(now().whole_secs()),
+        ..Condition::new(Application::SYNCED, holds, reason, message)
+    };
+    let change = |whole: &mut ApplicationStatus| {
+        whole.source = Some(status.clone());
+        Condition::set(&mut whole.conditions, condition.clone());
+    };
+    write_status(replica, app, change).await
+}
+
 /// Writes only a change, and leaves the controller's condition as it is.
-pub(super) async fn write_status(
+async fn write_status(
     replica: &Replica,
     app: &Application,
     change: impl Fn(&mut ApplicationStatus),

@@ -1,12 +1,9 @@
 //! [`Turn`]: one run for one application. It looks at the source, then installs a new revision or compares the objects.
 
-use std::{collections::BTreeMap, path::PathBuf, time::Duration};
+use std::{path::PathBuf, time::Duration};
 
-use base64::{Engine, prelude::BASE64_STANDARD};
-use serde::Serialize;
 use skep_api::{
-    Application, ApplicationSource, ApplicationStatus, Condition, ConditionStatus, Kind, ObjectKey, Resource,
-    Secret, SourceStatus, Time,
+    Application, ApplicationSource, Condition, Resource, SourceStatus, Time,
     pull::{self, Order, Outcome, Work},
 };
 use skep_controllers::{EventNote, events};
@@ -16,8 +13,9 @@ use tokio::time::Instant;
 use super::{
     Puller,
     offers::{Hold, Offers},
+    order::{self, origin, settings},
     process,
-    status::write_status,
+    status::write_verdict,
 };
 use crate::{clock::now, failure::Failure, stamp::stamp_new, tasks::queue::Again};
 
@@ -54,7 +52,7 @@ pub(super) struct Turn<'a> {
 }
 
 /// The reason and the message of the condition `Synced`.
-type Verdict = (&'static str, String);
+pub(super) type Verdict = (&'static str, String);
 
 impl Memory {
     /// Deletes the files of a revision that waits, or of a process that was ended.
@@ -96,7 +94,10 @@ impl Turn<'_> {
         let (reason, message) = result.unwrap_or_else(|verdict| verdict);
         let last = Condition::find(&self.app.status.conditions, Application::SYNCED);
         if last.is_none_or(|last| (&*last.reason, &last.message) != (reason, &message)) {
-            let is_calm = matches!(reason, "Synced" | "Waiting" | "Absent" | "Suspended");
+            let is_calm = matches!(
+                reason,
+                "Synced" | "Waiting" | "Upgrading" | "Absent" | "Suspended"
+            );
             let note = if is_calm {
                 EventNote::normal
             } else {
@@ -105,20 +106,7 @@ impl Turn<'_> {
             self.note(note(self.app, COMPONENT, reason, message.clone()))
                 .await;
         }
-        let holds = if reason == "Synced" {
-            ConditionStatus::True
-        } else {
-            ConditionStatus::False
-        };
-        let condition = Condition {
-            last_transition_time: Some(now().whole_secs()),
-            ..Condition::new(Application::SYNCED, holds, reason, message)
-        };
-        let change = |whole: &mut ApplicationStatus| {
-            whole.source = Some(status.clone());
-            Condition::set(&mut whole.conditions, condition.clone());
-        };
-        write_status(&self.puller.replica, self.app, change).await?;
+        write_verdict(&self.puller.replica, self.app, &status, (reason, message)).await?;
         Ok(match closed {
             _ if source.suspend => Again::OnChange,
             Some((opening, _)) if opening.since(now()) < pause => Again::At(opening),
@@ -133,8 +121,16 @@ impl Turn<'_> {
         is_forced: bool,
         closed: Option<&(Time, String)>,
     ) -> Result<Verdict, Verdict> {
-        let order = self.order().map_err(|why| ("Misconfigured", why))?;
+        let order = order::of(&self.puller.replica.view(), self.app, self.source);
+        let order = order.map_err(|why| ("Misconfigured", why))?;
+        self.memory.folder = Some(order.folder.clone());
         let offered = self.offered(&order, is_forced).await;
+        // A revision that the source has withdrawn, as a halted channel does, no longer waits for the window.
+        let is_withdrawn = |(fetched, _): &mut (String, String)| match &offered {
+            Ok(revision) => revision != fetched,
+            Err((reason, _)) => *reason == "Absent" && !self.source.channel.is_empty(),
+        };
+        self.memory.fetched.take_if(is_withdrawn);
         let advanced = self
             .advance(&order, offered.as_ref().ok(), status, is_forced, closed)
             .await;
@@ -224,22 +220,22 @@ impl Turn<'_> {
             .offers
             .get(order, &mut self.memory.hold, at.checked_sub(age).unwrap_or(at))
             .await;
-        let folder = &self.source.folder;
-        match offer.map_err(|why| {
-            (
-                if folder.is_empty() {
-                    "Unreachable"
-                } else {
-                    "Failed"
-                },
-                why,
-            )
-        })? {
+        let ApplicationSource {
+            folder, site, path, ..
+        } = self.source;
+        let fault = if folder.is_empty() {
+            "Unreachable"
+        } else {
+            "Failed"
+        };
+        match offer.map_err(|why| (fault, why))? {
+            offer if offer.is_empty() && !site.is_empty() => Err((
+                "Absent",
+                format!("{} has no release for the site {site}", self.source.location().1),
+            )),
             offer if offer.is_empty() && !folder.is_empty() => Err((
                 "Absent",
-                format!("{folder} has no bundle {}", self.source.path)
-                    .trim_end()
-                    .to_owned(),
+                format!("{folder} has no bundle {path}").trim_end().to_owned(),
             )),
             offer => self.source.revision(&offer).map_err(|why| ("Failed", why)),
         }
@@ -255,6 +251,7 @@ impl Turn<'_> {
         let failed = |why| ("Failed", format!("{}: {why}", pull::short(&revision)));
         let (failure, signed_at) = match process::work(self.puller, order, work).await.map_err(failed)? {
             Outcome::Installed(signed_at) => (String::new(), signed_at),
+            Outcome::Upgrading(progress) => return Err(("Upgrading", progress)),
             Outcome::Rejected(why) => (why, status.signed_at),
             _ => {
                 self.memory.fetched = Some((revision, settings));
@@ -302,61 +299,6 @@ impl Turn<'_> {
         }
     }
 
-    fn order(&mut self) -> Result<Order, String> {
-        let (state, meta) = (self.puller.replica.view(), &self.app.metadata);
-        let texts = |field: &str, name: &str| -> Result<Option<BTreeMap<String, String>>, String> {
-            if name.is_empty() {
-                return Ok(None);
-            }
-            let secret = state.get::<Secret>(&ObjectKey::new(&meta.namespace, name));
-            let secret = secret.filter(|secret| !crate::join::is_own(secret));
-            let secret = secret.ok_or_else(|| {
-                format!(
-                    "spec.source.{field}: there is no Secret {name} in {}",
-                    meta.namespace
-                )
-            })?;
-            let text = |(key, value): (&String, &String)| {
-                let text = skep_api::yaml::decode(&BASE64_STANDARD.decode(value).unwrap_or_default())
-                    .map(|text| text.to_string());
-                Ok((
-                    key.clone(),
-                    text.map_err(|problem| format!("the key {key} of the Secret {name}: {problem}"))?,
-                ))
-            };
-            secret.data.iter().map(text).collect::<Result<_, _>>().map(Some)
-        };
-        let account = &self.source.service_account_name;
-        if state
-            .object(Kind::ServiceAccount, &ObjectKey::new(&meta.namespace, account))
-            .is_none()
-        {
-            return Err(format!(
-                "spec.source.serviceAccountName: there is no ServiceAccount {account} in {}",
-                meta.namespace
-            ));
-        }
-        let mut credentials = texts("secretName", &self.source.secret_name)?.unwrap_or_default();
-        credentials.remove("webhook");
-        // `/tmp` is often in memory, and bundles are large.
-        let scratch = std::env::var_os("TMPDIR").map_or_else(|| PathBuf::from("/var/tmp"), PathBuf::from);
-        let kind = if self.source.folder.is_empty() {
-            "pull"
-        } else {
-            "folder"
-        };
-        let folder = scratch.join(format!("skep-{kind}-{}", meta.uid));
-        Ok(Order {
-            namespace: meta.namespace.clone(),
-            name: meta.name.clone(),
-            source: self.source.clone(),
-            credentials,
-            values: texts("valuesSecretName", &self.source.values_secret_name)?,
-            folder: self.memory.folder.insert(folder).clone(),
-            work: None,
-        })
-    }
-
     fn annotation(&self, key: &str) -> Option<String> {
         self.app.metadata.annotations.get(key).cloned()
     }
@@ -374,35 +316,4 @@ fn verdict(status: &SourceStatus) -> Option<Verdict> {
             format!("changed since the last release: {}", drift.join(", ")),
         ),
     })
-}
-
-/// `ORIGIN-REST`: hashes of where revisions come from, and of what else decides on a release.
-fn settings(order: &Order) -> String {
-    let source = &order.source;
-    let pruning = (
-        source.keep_dropped,
-        source.delete_claims,
-        source.delete_definitions,
-    );
-    let rest = (
-        &source.values_files,
-        &order.values,
-        &source.keys,
-        &source.service_account_name,
-        pruning,
-    );
-    format!(
-        "{}-{}",
-        hash(&(source.location(), &source.git, &source.path)),
-        hash(&rest)
-    )
-}
-
-fn origin(settings: &str) -> &str {
-    settings.split('-').next().unwrap_or_default()
-}
-
-pub(super) fn hash(value: &impl Serialize) -> String {
-    let json = serde_json::to_vec(value).expect("all keys are strings");
-    skep_registry::digest_of(&json).hex()[..32].to_owned()
 }

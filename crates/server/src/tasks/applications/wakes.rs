@@ -46,8 +46,9 @@ impl WakeFilter for Wakes {
     fn woken_by(&self, state: &State, event: &StateEvent) -> Vec<Self::Key> {
         let (kind, key) = (event.kind, &*event.key);
         let mut woken = Vec::new();
-        if kind == Kind::Application && settings(event.before.as_deref()) != settings(event.after.as_deref())
-        {
+        let [before, after] =
+            [&event.before, &event.after].map(|object| Application::from_object(object.as_deref()?));
+        if (settings(before), news(before)) != (settings(after), news(after)) {
             woken.push(key.clone());
         }
         // Controllers and agents write no spec of a client's object, apart from autoscalers.
@@ -95,11 +96,27 @@ pub(super) fn is_for(source: &ApplicationSource, server: Option<&str>) -> bool {
 }
 
 /// The source and the requests of an application that has one.
-fn settings(object: Option<&Object>) -> Option<(&ApplicationSource, [Option<&String>; 2])> {
-    let app = Application::from_object(object?)?;
+fn settings(app: Option<&Application>) -> Option<(&ApplicationSource, [Option<&String>; 2])> {
+    let app = app?;
     let requests =
         [ApplicationSource::CHECK, ApplicationSource::SYNC].map(|key| app.metadata.annotations.get(key));
     Some((app.spec.source.as_ref()?, requests))
+}
+
+/// The parts of a site's report that are sent at once: its revision, and a health that decides on a wave. Other parts would make a
+/// failing pull retry without backoff.
+fn news(app: Option<&Application>) -> Option<(&str, Option<&str>)> {
+    let app = app.filter(|app| {
+        app.spec
+            .source
+            .as_ref()
+            .is_some_and(|source| !source.site.is_empty())
+    })?;
+    let health = app.health().map(|health| health.reason.as_str());
+    Some((
+        &app.status.source.as_ref()?.revision,
+        health.filter(|reason| matches!(*reason, "Healthy" | "Degraded")),
+    ))
 }
 
 /// True if an operator has only written a status.

@@ -30,7 +30,7 @@ use skep_deploy::{
     source::{self, Fetched, Unacceptable},
 };
 
-use crate::output;
+use crate::{commands::upgrade::upgrade_to, output};
 
 /// For this process and for each that it starts.
 const MEMORY_BYTES_MAX: u64 = 1 << 30;
@@ -77,7 +77,7 @@ fn limit(order: &Order) -> anyhow::Result<()> {
         (Resource::RLIMIT_CORE, 0),
     ];
     // A bundle is as large as its images.
-    if order.source.git.is_some() || !order.source.oci.is_empty() {
+    if !order.source.has_bundles() {
         limits.extend([
             (Resource::RLIMIT_FSIZE, source::BYTES_MAX),
             (Resource::RLIMIT_CPU, PROCESSOR_SECONDS_MAX),
@@ -126,13 +126,20 @@ async fn work_in_cluster(order: &Order, work: &Work, access: &Access) -> anyhow:
             not_before,
         } => (revision, *may_switch, *not_before),
     };
-    let (fetched, signed_at) = match source::fetch(order, revision).await {
+    let (fetched, signed_at) = match source::fetch(order, revision, &app).await {
         Err(error) if error.is::<Unacceptable>() => {
             return Ok(Outcome::Rejected(error.root_cause().to_string()));
         }
         fetched => fetched?,
     };
     check_age(signed_at, not_before, &app)?;
+    if let Fetched::Bundles(chain) = &fetched
+        && source.upgrade_skep
+        && may_switch
+        && let Some(outcome) = upgrade_to(ctx, chain).await?
+    {
+        return Ok(outcome);
+    }
     let title = match &fetched {
         Fetched::Bundles(chain) => String::from_iter(
             chain
@@ -249,6 +256,11 @@ impl Pull<'_> {
                 .chain(["patches.yaml".to_owned()]),
         );
         let mut content = bundle::request(last, &Site::default())?.content;
+        let is_empty = content.manifests.is_empty() && charts.is_empty();
+        ensure!(
+            !is_empty || self.order.source.upgrade_skep,
+            "the bundle has no objects, and nothing was deleted: spec.source.upgradeSkep takes its programs"
+        );
         content.values = charts
             .iter()
             .filter_map(|chart| {
@@ -260,7 +272,7 @@ impl Pull<'_> {
             .collect();
         content.patches = self.patches(&known)?;
         bundle::upload_chain(self.ctx, chain).await?;
-        if !may_switch {
+        if !may_switch || is_empty {
             return Ok(());
         }
         bundle::install(

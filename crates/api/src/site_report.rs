@@ -1,0 +1,35 @@
+//! [`SiteReport`]: the state that a site sends to its channel.
+
+use serde::{Deserialize, Serialize};
+
+/// Sites and channels run different releases of skep, so fields are only added, and each is optional.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+pub struct SiteReport {
+    /// Of the server that reports.
+    pub version: String,
+    /// The last revision that was installed or rejected, as `NAME@ID`.
+    pub revision: String,
+    /// Why that revision was rejected.
+    pub rejection: String,
+    /// The reason of the application's condition `Ready`; empty until it is judged.
+    pub health: String,
+    /// Why the application is not synced, or not healthy.
+    pub problem: String,
+    /// The number of nodes.
+    pub nodes: usize,
+    /// The number of ready nodes.
+    pub ready_nodes: usize,
+}
+
+impl SiteReport {
+    /// True if the revision runs. An application that only upgrades skep is `Empty`.
+    pub fn is_healthy(&self) -> bool {
+        self.rejection.is_empty() && matches!(&*self.health, "Healthy" | "Empty")
+    }
+
+    /// True if waiting does not make the revision healthy.
+    pub fn has_failed(&self) -> bool {
+        !self.rejection.is_empty() || matches!(&*self.health, "Degraded" | "Incomplete")
+    }
+}

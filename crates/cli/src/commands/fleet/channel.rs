@@ -1,0 +1,188 @@
+//! `skep fleet enroll`, `publish`, `serve` and `stick`: the commands for a channel's folder. None needs a cluster.
+
+use std::{net::SocketAddr, path::PathBuf, time::Duration};
+
+use anyhow::{Context as _, ensure};
+use clap::Args;
+use skep_api::{duration, pull, terminal};
+use skep_client::{Context, text::read_text};
+use skep_deploy::fleet::{
+    WaveSize,
+    channel::{self, Channel, Rollout},
+};
+use skep_http::ServerTls;
+use tokio::net::TcpListener;
+
+use crate::{commands::bundle::TrustArgs, output, up::token};
+
+#[derive(Args, Debug)]
+pub(super) struct EnrollArgs {
+    /// The channel's folder; it is created if it is missing
+    channel: PathBuf,
+    /// The site's name
+    site: String,
+    /// Remove the site instead, which frees its place in a wave
+    #[arg(long)]
+    remove: bool,
+}
+
+#[derive(Args, Debug)]
+pub(super) struct PublishArgs {
+    /// The channel's folder; it is created if it is missing
+    channel: PathBuf,
+    /// The bundle; the channel's last one again only changes the waves and gates
+    bundle: PathBuf,
+    #[command(flatten)]
+    trust: TrustArgs,
+    /// Sites that form a wave before the others
+    #[arg(long, value_name = "SITES", value_delimiter = ',')]
+    first: Vec<String>,
+    /// The sizes of the waves, as numbers or shares of the sites; the last one repeats
+    #[arg(
+        long,
+        value_name = "SIZES",
+        value_delimiter = ',',
+        default_value = "1,25%,100%"
+    )]
+    waves: Vec<WaveSize>,
+    /// Let no further site begin while more than this have failed
+    #[arg(long, value_name = "COUNT", default_value_t = 0)]
+    max_failures: usize,
+    /// How long each site of a wave has to report that it is healthy
+    #[arg(long, value_name = "DURATION", default_value = "1m", value_parser = duration::parse)]
+    min_healthy: Duration,
+}
+
+#[derive(Args, Debug)]
+pub(super) struct ServeArgs {
+    /// The channels' folders; the name of each is the path of its URL
+    #[arg(required = true, value_name = "CHANNEL")]
+    channels: Vec<PathBuf>,
+    /// The address to listen on
+    #[arg(long, value_name = "IP:PORT", default_value = "0.0.0.0:7460")]
+    listen: SocketAddr,
+    /// The certificate chain in PEM
+    #[arg(
+        long,
+        value_name = "FILE",
+        requires = "tls_key",
+        required_unless_present = "plain_http"
+    )]
+    tls_cert: Option<PathBuf>,
+    /// Its private key in PEM
+    #[arg(long, value_name = "FILE", requires = "tls_cert")]
+    tls_key: Option<PathBuf>,
+    /// Serve without TLS, behind a proxy that has it
+    #[arg(long, conflicts_with = "tls_cert")]
+    plain_http: bool,
+}
+
+#[derive(Args, Debug)]
+pub(super) struct StickArgs {
+    /// The channel's folder
+    channel: PathBuf,
+    /// A folder on the stick
+    folder: PathBuf,
+    /// The sites that the stick travels to; without any, only the reports are taken
+    #[arg(value_name = "SITE")]
+    sites: Vec<String>,
+}
+
+/// The token alone goes to standard output.
+pub(super) fn enroll(
+    EnrollArgs {
+        channel,
+        site,
+        remove,
+    }: &EnrollArgs,
+) -> anyhow::Result<()> {
+    if *remove {
+        Channel::open(channel)?.remove(site)?;
+        return output::write(&format!("site {site} removed\n"));
+    }
+    let (channel, token) = (Channel::create(channel)?, token::make());
+    channel.enroll(site, &token)?;
+    eprintln!(
+        "This token replaces any earlier one of {site}. With it in the file `password`, run there:\n  \
+         skep create secret generic channel --from-file=password\n  \
+         skep app add NAME --channel https://HOST:7460/{} --site {site} --secret channel --key bundle.pub --cluster-admin --rollback-on-failure",
+        terminal::escape(&channel.name())
+    );
+    output::write(&format!("{token}\n"))
+}
+
+pub(super) async fn publish(args: PublishArgs, ctx: &Context) -> anyhow::Result<()> {
+    let bundle = args.trust.open(ctx, &args.bundle)?;
+    bundle.verify(ctx.meter("verified")).await?;
+    let mut first = args.first;
+    first.sort();
+    first.dedup();
+    let rollout = Rollout {
+        first,
+        waves: args.waves,
+        max_failures: args.max_failures,
+        min_healthy_seconds: args.min_healthy.as_secs(),
+    };
+    let channel = Channel::create(&args.channel)?;
+    channel.publish(&bundle, rollout, ctx.meter("copied"))?;
+    if channel.read()?.1.is_empty() {
+        ctx.warn(format_args!(
+            "the channel {} has no site yet: `skep fleet enroll` adds one",
+            channel.name()
+        ));
+    }
+    let (revision, folder) = (pull::short(&bundle.revision()), args.channel.display());
+    output::write(&format!(
+        "{revision} is published: `skep fleet status --channel {folder}` shows its progress\n"
+    ))
+}
+
+pub(super) async fn serve(args: &ServeArgs) -> anyhow::Result<()> {
+    let channels = args
+        .channels
+        .iter()
+        .map(|folder| Channel::open(folder))
+        .collect::<anyhow::Result<Vec<_>>>()?;
+    let names = Vec::from_iter(channels.iter().map(Channel::name));
+    for (index, name) in names.iter().enumerate() {
+        let is_plain = name
+            .chars()
+            .all(|c| c.is_ascii_alphanumeric() || "-_.".contains(c));
+        ensure!(
+            is_plain,
+            "the folder {name:?} names a URL's path: use only letters, digits, `-`, `_` and `.`"
+        );
+        ensure!(
+            !names[..index].contains(name),
+            "two channels are called {name}: rename one folder"
+        );
+    }
+    let tls = match args.tls_cert.as_ref().zip(args.tls_key.as_ref()) {
+        Some((chain, key)) => {
+            Some(ServerTls::new(&read_text(chain)?, &read_text(key)?).context("--tls-cert and --tls-key")?)
+        }
+        None => None,
+    };
+    let listener = TcpListener::bind(args.listen)
+        .await
+        .with_context(|| format!("--listen {}", args.listen))?;
+    let (scheme, address) = (
+        if tls.is_some() { "https" } else { "http" },
+        listener.local_addr()?,
+    );
+    output::write(&String::from_iter(
+        names
+            .iter()
+            .map(|name| format!("serving {scheme}://{address}/{name}\n")),
+    ))?;
+    match channel::serve(channels, listener, tls, |line| {
+        eprintln!("{}", terminal::escape(line));
+    })
+    .await {}
+}
+
+pub(super) async fn stick(args: &StickArgs, ctx: &Context) -> anyhow::Result<()> {
+    Channel::open(&args.channel)?
+        .exchange(ctx, &args.folder, &args.sites)
+        .await
+}

@@ -1,0 +1,91 @@
+//! `skep fleet status --channel`: a row for each site, from its last report.
+
+use std::path::Path;
+
+use serde_json::json;
+use skep_api::{duration, pull};
+use skep_deploy::fleet::channel::{Channel, Plan, Progress, Site, Sites, Step};
+
+use crate::{
+    commands::ca::now,
+    output::{self, Table},
+};
+
+/// Prints the status. True if every site has passed the gate with the last release.
+pub(super) fn show(folder: &Path, format: Option<&str>) -> anyhow::Result<bool> {
+    let (plan, sites) = Channel::open(folder)?.read()?;
+    let progress = plan.progress(&sites);
+    let rows = sites.iter().map(|(name, site)| json!({ "name": name, "step": plan.step(site), "received": site.received, "report": site.report }));
+    let document = json!({ "release": plan.latest(), "stable": plan.stable, "progress": progress, "sites": Vec::from_iter(rows) });
+    match format {
+        Some("yaml") => output::write_data(&output::yaml(&document)?)?,
+        Some(_) => output::write_data(&output::json(&document)?)?,
+        None => output::write(&text(&plan, &sites, progress))?,
+    }
+    Ok(progress.healthy == sites.len())
+}
+
+fn text(plan: &Plan, sites: &Sites, progress: Progress) -> String {
+    let mut table = Table::new([
+        "SITE", "STEP", "RELEASE", "HEALTH", "VERSION", "NODES", "REPORTED",
+    ]);
+    let mut notes = String::new();
+    for (name, site @ Site { report, received, .. }) in sites {
+        let cells = [
+            name.clone(),
+            format!("{:?}", plan.step(site)),
+            pull::short(&report.revision),
+            report.health.clone(),
+            report.version.clone(),
+            String::from_iter(received.map(|_| format!("{}/{}", report.ready_nodes, report.nodes))),
+            received.map_or_else(
+                || "never".to_owned(),
+                |time| format!("{} ago", duration::human(now().since(time))),
+            ),
+        ];
+        table.push(cells.map(|cell| {
+            if cell.is_empty() {
+                "-".to_owned()
+            } else {
+                unbroken(&cell)
+            }
+        }));
+        if !report.problem.is_empty() {
+            notes += &format!("{name}: {}\n", unbroken(&report.problem));
+        }
+    }
+    format!("{}\n{notes}{}\n", table.render(), summary(plan, sites, progress))
+}
+
+fn summary(
+    plan: &Plan,
+    sites: &Sites,
+    Progress {
+        wave,
+        waves,
+        free,
+        healthy,
+        failed,
+        is_halted,
+    }: Progress,
+) -> String {
+    let release = pull::short(plan.latest());
+    let is_awaited = |site: &Site| matches!(plan.step(site), Step::Installing | Step::Proving);
+    let awaited = sites.values().filter(|site| is_awaited(site)).count();
+    match sites.len() {
+        _ if release.is_empty() => "The channel has no release: `skep fleet publish` adds one.".to_owned(),
+        0 => "The channel has no site: `skep fleet enroll` adds one.".to_owned(),
+        all if healthy == all => format!("{release} is healthy on all {all} sites."),
+        _ if is_halted => format!(
+            "{release} is halted in wave {wave} of {waves}, with {failed} failed: publish a corrected bundle, or this one with --max-failures."
+        ),
+        all => format!(
+            "{release} is in wave {wave} of {waves}: {healthy} of {all} healthy, {failed} failed, {awaited} awaited, free places: {free}."
+        ),
+    }
+}
+
+/// A site's text must not pass for another row.
+fn unbroken(text: &str) -> String {
+    Vec::from_iter(text.split_whitespace()).join(" ")
+}

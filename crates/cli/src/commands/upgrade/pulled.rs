@@ -1,0 +1,63 @@
+//! The upgrade that a pull starts for a bundle's programs. The servers restart meanwhile, so each pull only takes the next step.
+
+use std::path::Path;
+
+use semver::Version;
+use skep_api::{UpgradePhase, UpgradeSpec, pull::Outcome};
+use skep_bundle::{Bundle, Tool};
+use skep_client::{Context, reads::list};
+use skep_registry::{CopyOptions, Plan};
+
+use super::{find, start};
+
+/// `None` once the cluster needs nothing of the programs in a bundle or its bases.
+///
+/// # Errors
+/// If the programs do not fit the cluster, or the account may not write an Upgrade.
+pub(crate) async fn upgrade_to(ctx: &Context, chain: &[Bundle]) -> anyhow::Result<Option<Outcome>> {
+    let Some((bundle, artifact)) = chain
+        .iter()
+        .rev()
+        .find_map(|bundle| Some((bundle, bundle.program_artifact()?)))
+    else {
+        return Ok(None);
+    };
+    let (programs, version) = (
+        Plan::read(bundle, &artifact, &CopyOptions::default()).await?,
+        &bundle.contents().skep_version,
+    );
+    let (upgrade, latest) = (
+        start::upgrade(&programs, version, UpgradeSpec::default()),
+        find(ctx).await?,
+    );
+    let waits = |why: &str| Some(Outcome::Upgrading(format!("{why}: see `skep upgrade status`")));
+    let is_under_way = waits(&format!("skep is being upgraded to {version} first"));
+    if let Some(latest) = latest
+        .as_ref()
+        .filter(|latest| latest.spec.image == upgrade.spec.image)
+    {
+        return Ok(match latest.status.phase {
+            UpgradePhase::Running | UpgradePhase::RollingBack => is_under_way,
+            UpgradePhase::Waiting | UpgradePhase::Complete => None,
+            phase @ (UpgradePhase::RolledBack | UpgradePhase::Abandoned) => Some(Outcome::Rejected(format!(
+                "the upgrade of skep to {version} is {phase:?} ({}); `skep delete upgrade skep` and `skep app sync` try it again",
+                latest.status.rollback_cause
+            ))),
+        });
+    }
+    let is_older = Version::parse(version)? < Version::parse(env!("CARGO_PKG_VERSION"))?;
+    if is_older || bundle.is_unpacked(Tool::Skep, Path::new("/proc/self/exe")) {
+        return Ok(None);
+    }
+    if latest
+        .as_ref()
+        .is_some_and(|latest| latest.status.phase.is_in_progress())
+    {
+        return Ok(waits("another upgrade of skep is under way"));
+    }
+    start::check_formats(ctx, bundle.contents().skep_format).await?;
+    start::check_nodes(&list(ctx).await?, &bundle.architectures(), &[])?;
+    start::push(ctx, bundle, &programs).await?;
+    start::replace(ctx, latest, upgrade).await?;
+    Ok(is_under_way)
+}

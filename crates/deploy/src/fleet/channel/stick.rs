@@ -1,0 +1,124 @@
+//! A channel on a stick, for sites without a link: `SITE.offer` and bundles travel there, and `SITE.report` travels back.
+
+use std::{
+    collections::BTreeSet,
+    fs::{self, File},
+    io::Read,
+    path::{Path, PathBuf},
+};
+
+use anyhow::{Context as _, ensure};
+use skep_api::{Time, pull};
+use skep_bundle::{Bundle, PART_BYTES_FAT32, Trust};
+use skep_client::Context;
+use skep_sys::file::{self, Durability, Mode};
+
+use super::{Channel, REPORT_BYTES_MAX, now, parse_report};
+
+/// The file with a site's revision.
+pub(crate) fn offer_file(folder: &Path, site: &str) -> PathBuf {
+    folder.join(format!("{site}.offer"))
+}
+
+/// The file with a site's report.
+pub(crate) fn report_file(folder: &Path, site: &str) -> PathBuf {
+    folder.join(format!("{site}.report"))
+}
+
+impl Channel {
+    /// Takes all reports from a stick's folder, and writes the releases of `sites` to it. These get their places in the waves now.
+    ///
+    /// # Errors
+    /// If a site is unknown, or the stick cannot be written.
+    pub async fn exchange(&self, ctx: &Context, folder: &Path, sites: &[String]) -> anyhow::Result<()> {
+        ensure!(
+            folder.is_dir(),
+            "there is no folder {}: mount the stick, and create it",
+            folder.display()
+        );
+        let (_, known) = self.read()?;
+        for site in sites {
+            ensure!(
+                known.contains_key(site),
+                "the channel has no site {site}: `skep fleet enroll` adds it"
+            );
+        }
+        for site in known.keys().filter(|site| report_file(folder, site).is_file()) {
+            match self.collect(folder, site) {
+                Ok(()) => ctx.print(&format!("{site}: report taken\n"))?,
+                Err(error) => ctx.warn(format_args!("{}: {error:#}", report_file(folder, site).display())),
+            }
+        }
+        let (mut written, on_stick) = (BTreeSet::new(), |revision: &str| {
+            folder.join(format!("{}.bundle", file_stem(revision)))
+        });
+        for site in sites {
+            let revision = self.visit(site, None)?;
+            for release in self
+                .read()?
+                .0
+                .chain(&revision)
+                .filter(|release| written.insert(release.revision.clone()))
+            {
+                let (name, path) = (pull::short(&release.revision), on_stick(&release.revision));
+                let found = Bundle::open(&path, Trust::Anyone)
+                    .ok()
+                    .filter(|found| found.revision() == release.revision);
+                let is_intact = match found {
+                    Some(found) => found.verify(ctx.meter("verified")).await.is_ok(),
+                    None => false,
+                };
+                if !is_intact {
+                    let bundle = Bundle::open(&self.release_file(&release.revision), Trust::Anyone)?;
+                    bundle.copy_to(&path, Some(PART_BYTES_FAT32), ctx.meter(&name))?;
+                }
+            }
+            file::replace(
+                &offer_file(folder, site),
+                &revision,
+                Mode::Umask,
+                Durability::Synced,
+            )?;
+            let shown = if revision.is_empty() {
+                "no release yet".to_owned()
+            } else {
+                pull::short(&revision)
+            };
+            let is_held = revision != self.read()?.0.latest();
+            let why = if is_held {
+                "; the waves have no place for it yet"
+            } else {
+                ""
+            };
+            ctx.print(&format!("{site}: gets {shown}{why}\n"))?;
+        }
+        Ok(())
+    }
+
+    /// Nobody waits at the site for a second report, so a healthy one passes the gate at once.
+    fn collect(&self, folder: &Path, site: &str) -> anyhow::Result<()> {
+        let (path, mut json) = (report_file(folder, site), Vec::new());
+        File::open(&path)?
+            .take(REPORT_BYTES_MAX as u64 + 1)
+            .read_to_end(&mut json)?;
+        let report = parse_report(&json).context("it is damaged, and was left there")?;
+        let (plan, _) = self.read()?;
+        self.record(site, |site| {
+            // Sticks come back in any order.
+            if plan.rank(&report.revision) < plan.rank(&site.report.revision) {
+                return;
+            }
+            site.record_report(report, now());
+            site.healthy_since = site.healthy_since.map(|_| Time::from_secs(0));
+        })?;
+        Ok(fs::remove_file(path)?)
+    }
+}
+
+/// With only the characters that FAT allows.
+fn file_stem(revision: &str) -> String {
+    pull::short(revision)
+        .replace(|c: char| !c.is_ascii_alphanumeric() && c != '.', "-")
+        .trim_start_matches('.')
+        .to_owned()
+}

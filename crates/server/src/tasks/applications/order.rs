@@ -1,0 +1,144 @@
+//! Builds the order for a pull's process from the state, and the hashes by which a change of it is noticed.
+
+use std::{collections::BTreeMap, path::PathBuf};
+
+use base64::{Engine, prelude::BASE64_STANDARD};
+use serde::Serialize;
+use skep_api::{
+    Application, ApplicationRelease, ApplicationSource, Condition, Kind, Node, ObjectKey, Secret, SiteReport,
+    pull::Order,
+};
+use skep_registry::Digest;
+use skep_state::State;
+
+/// The order without its work.
+pub(super) fn of(state: &State, app: &Application, source: &ApplicationSource) -> Result<Order, String> {
+    let meta = &app.metadata;
+    let texts = |field: &str, name: &str| -> Result<Option<BTreeMap<String, String>>, String> {
+        if name.is_empty() {
+            return Ok(None);
+        }
+        let secret = state.get::<Secret>(&ObjectKey::new(&meta.namespace, name));
+        let secret = secret.filter(|secret| !crate::join::is_own(secret));
+        let secret = secret.ok_or_else(|| {
+            format!(
+                "spec.source.{field}: there is no Secret {name} in {}",
+                meta.namespace
+            )
+        })?;
+        let text = |(key, value): (&String, &String)| {
+            let text = skep_api::yaml::decode(&BASE64_STANDARD.decode(value).unwrap_or_default())
+                .map(|text| text.to_string());
+            Ok((
+                key.clone(),
+                text.map_err(|problem| format!("the key {key} of the Secret {name}: {problem}"))?,
+            ))
+        };
+        secret.data.iter().map(text).collect::<Result<_, _>>().map(Some)
+    };
+    let account = &source.service_account_name;
+    if state
+        .object(Kind::ServiceAccount, &ObjectKey::new(&meta.namespace, account))
+        .is_none()
+    {
+        return Err(format!(
+            "spec.source.serviceAccountName: there is no ServiceAccount {account} in {}",
+            meta.namespace
+        ));
+    }
+    let mut credentials = texts("secretName", &source.secret_name)?.unwrap_or_default();
+    credentials.remove("webhook");
+    // `/tmp` is often in memory, and bundles are large.
+    let scratch = std::env::var_os("TMPDIR").map_or_else(|| PathBuf::from("/var/tmp"), PathBuf::from);
+    let kind = if source.folder.is_empty() {
+        "pull"
+    } else {
+        "folder"
+    };
+    let folder = scratch.join(format!("skep-{kind}-{}", meta.uid));
+    Ok(Order {
+        namespace: meta.namespace.clone(),
+        name: meta.name.clone(),
+        source: source.clone(),
+        credentials,
+        values: texts("valuesSecretName", &source.values_secret_name)?,
+        report: (!source.site.is_empty()).then(|| report(state, app)),
+        folder,
+        work: None,
+    })
+}
+
+/// A site's state for its channel. `Unreachable` is omitted: it is stale on delivery.
+fn report(state: &State, app: &Application) -> SiteReport {
+    let (pulled, health) = (app.status.source.clone().unwrap_or_default(), app.health());
+    let synced = Condition::find(&app.status.conditions, Application::SYNCED);
+    let trouble = synced.filter(|synced| !matches!(&*synced.reason, "Synced" | "Absent" | "Unreachable"));
+    let is_undone = pulled.failure.is_empty() && is_rolled_back(app, &pulled.revision);
+    let rejection = if is_undone {
+        "somebody at the site has rolled it back".to_owned()
+    } else {
+        pulled.failure
+    };
+    SiteReport {
+        version: env!("CARGO_PKG_VERSION").to_owned(),
+        revision: pulled.revision,
+        rejection,
+        health: String::from_iter(health.map(|health| &*health.reason)),
+        problem: String::from_iter(
+            trouble
+                .or(health.filter(|health| health.reason != "Empty"))
+                .map(|one| &*one.message),
+        ),
+        nodes: state.count(Kind::Node),
+        ready_nodes: state.list::<Node>(None).filter(|node| node.is_ready()).count(),
+    }
+}
+
+/// True if the bundle `NAME@ID` has had a release, and the deployed one is of another bundle.
+fn is_rolled_back(app: &Application, revision: &str) -> bool {
+    let id = revision
+        .rsplit('@')
+        .next()
+        .and_then(|hex| Digest::from_hex(hex).ok());
+    let is_of_revision = |release: &ApplicationRelease| {
+        id.is_some_and(|id| release.source.contains(&format!("({})", id.short())))
+    };
+    let is_rollback = |release: &ApplicationRelease| release.source.contains(", as release ");
+    app.spec.releases.iter().any(is_of_revision)
+        && app
+            .spec
+            .deployed()
+            .is_some_and(|deployed| is_rollback(deployed) && !is_of_revision(deployed))
+}
+
+/// `ORIGIN-REST`: hashes of where revisions come from, and of what else decides on a release.
+pub(super) fn settings(order: &Order) -> String {
+    let source = &order.source;
+    let pruning = (
+        source.keep_dropped,
+        source.delete_claims,
+        source.delete_definitions,
+    );
+    let rest = (
+        &source.values_files,
+        &order.values,
+        &source.keys,
+        &source.service_account_name,
+        pruning,
+    );
+    let upgrade = if source.upgrade_skep { "-upgrade" } else { "" };
+    format!(
+        "{}-{}{upgrade}",
+        hash(&(source.location(), &source.git, &source.path)),
+        hash(&rest)
+    )
+}
+
+pub(super) fn origin(settings: &str) -> &str {
+    settings.split('-').next().unwrap_or_default()
+}
+
+pub(super) fn hash(value: &impl Serialize) -> String {
+    let json = serde_json::to_vec(value).expect("all keys are strings");
+    skep_registry::digest_of(&json).hex()[..32].to_owned()
+}

@@ -1,0 +1,280 @@
+//! [`Export`]: one TelemetryExport on this server, with its queues, its requests and its status.
+
+use std::{
+    collections::BTreeMap,
+    path::PathBuf,
+    sync::{Arc, Mutex},
+    time::Duration,
+};
+
+use base64::{Engine as _, engine::general_purpose::STANDARD};
+use bytes::Bytes;
+use futures::future::join_all;
+use http::{HeaderName, HeaderValue, Request};
+use skep_api::{
+    Delivery, DeliveryState, ObjectKey, Resource, Secret, Signal, TelemetryExport, TelemetryExportSpec,
+};
+use skep_controllers::SYSTEM_NAMESPACE;
+use skep_http::{Options, Trust};
+use skep_state::{Change, Precondition};
+use skep_sys::Locked;
+use skep_telemetry::{
+    Attributes, Batch, Outlet, OutletStatus, Receiver,
+    wire::{self, Verdict},
+};
+use tokio_util::sync::CancellationToken;
+
+use super::{Handles, Scraper};
+use crate::outbound::{self, Route};
+
+/// Long enough for a full batch over a thin link.
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(60);
+
+/// The least time between two writes of the status.
+const STATUS_PAUSE: Duration = Duration::from_secs(2);
+
+pub(crate) struct Export {
+    pub(super) handles: Arc<Handles>,
+    /// Cancelled when the object is deleted, or the server ends.
+    pub(super) stop: CancellationToken,
+    key: ObjectKey,
+    uid: String,
+    spec: Mutex<Arc<TelemetryExportSpec>>,
+    outlets: BTreeMap<Signal, Outlet>,
+    folder: PathBuf,
+}
+
+/// The receiver for one signal.
+struct Link<'a>(&'a Export, Signal);
+
+impl Export {
+    pub(super) fn open(handles: Arc<Handles>, object: &TelemetryExport, folder: PathBuf) -> Self {
+        let outlet = |signal| {
+            (
+                signal,
+                Outlet::open(folder.join(format!("{signal:?}").to_lowercase())),
+            )
+        };
+        Self {
+            stop: handles.replica.shutdown.child_token(),
+            key: object.key(),
+            uid: object.metadata.uid.clone(),
+            spec: Mutex::default(),
+            outlets: Signal::ALL.map(outlet).into(),
+            handles,
+            folder,
+        }
+    }
+
+    pub(super) fn name(&self) -> &str {
+        &self.key.name
+    }
+
+    pub(super) fn configure(&self, object: &TelemetryExport) {
+        if *self.spec() != object.spec {
+            *self.spec.locked() = Arc::new(object.spec.clone());
+        }
+    }
+
+    pub(super) fn spec(&self) -> Arc<TelemetryExportSpec> {
+        self.spec.locked().clone()
+    }
+
+    /// Ends it, and deletes its queues.
+    pub(super) fn delete(&self) {
+        self.stop.cancel();
+    }
+
+    pub(super) async fn run(self: Arc<Self>, scraper: Scraper) {
+        let drains = self.outlets.iter().map(|(signal, outlet)| {
+            let link = Link(&self, *signal);
+            async move { outlet.drain(&link).await }
+        });
+        let background = async { tokio::join!(join_all(drains), self.report()) };
+        tokio::join!(
+            self.stop.run_until_cancelled(background),
+            self.send_metrics(&scraper),
+            self.send_events(),
+            self.send_audit()
+        );
+        if !self.handles.replica.shutdown.is_cancelled() {
+            tokio::fs::remove_dir_all(&self.folder).await.ok();
+        }
+    }
+
+    /// Returns once the batches are sent or on disk.
+    pub(super) async fn submit(&self, signal: Signal, batches: Vec<Batch>) {
+        self.outlets[&signal]
+            .submit(&Link(self, signal), batches, self.stop.cancelled())
+            .await;
+    }
+
+    /// The resource attributes of all data.
+    pub(super) fn attributes(&self) -> Attributes {
+        let own = [
+            ("service.name", "skep"),
+            ("k8s.cluster.uid", self.handles.replica.store.cluster_id()),
+        ];
+        let mut attributes = Attributes::from(own.map(|(key, value)| (key.to_owned(), value.to_owned())));
+        attributes.extend(self.spec().attributes.clone());
+        attributes
+    }
+
+    /// Empty for the server of a single machine.
+    pub(super) fn server(&self) -> String {
+        String::from_iter(
+            self.handles
+                .membership
+                .identity
+                .as_ref()
+                .map(|own| own.member().name),
+        )
+    }
+
+    /// The status of each signal that is sent, or still has a queue.
+    pub(super) fn statuses(&self) -> Vec<(Signal, OutletStatus)> {
+        let (spec, all) = (
+            self.spec(),
+            self.outlets
+                .iter()
+                .map(|(signal, outlet)| (*signal, outlet.status())),
+        );
+        all.filter(|(signal, status)| spec.has(*signal) || status.queued_bytes > 0)
+            .collect()
+    }
+
+    /// Keeps this server's deliveries in the status. A write that conflicts with another server's is repeated in the next round.
+    async fn report(&self) {
+        let replica = &self.handles.replica;
+        loop {
+            tokio::time::sleep(STATUS_PAUSE).await;
+            let live = replica.view().get::<TelemetryExport>(&self.key).cloned();
+            let Some(mut object) = live.filter(|live| live.metadata.uid == self.uid) else {
+                continue;
+            };
+            let deliveries = self.merged(&object.status.deliveries);
+            if deliveries != object.status.deliveries {
+                for new in deliveries
+                    .iter()
+                    .filter(|one| one.state > DeliveryState::Sent && !object.status.deliveries.contains(one))
+                {
+                    tracing::warn!(export = self.name(), signal = ?new.signal, state = ?new.state, why = new.message, "cannot send telemetry");
+                }
+                object.status.deliveries = deliveries;
+                let object = object.into();
+                let only_if = Precondition::of(&object);
+                replica
+                    .propose(
+                        "",
+                        vec![Change {
+                            only_if,
+                            ..Change::update_status(object)
+                        }],
+                    )
+                    .await
+                    .ok();
+            }
+        }
+    }
+
+    /// This server's deliveries, and those of the other members.
+    fn merged(&self, recorded: &[Delivery]) -> Vec<Delivery> {
+        let (server, members) = (self.server(), self.handles.replica.store.peers().borrow().clone());
+        let is_other = |name: &String| {
+            !server.is_empty() && *name != server && members.iter().any(|member| member.name == *name)
+        };
+        let own = self.statuses().into_iter().map(|(signal, status)| {
+            let message = match (signal, status.state) {
+                (Signal::Audit, DeliveryState::Idle) if self.handles.authorizer.audit.is_none() => {
+                    "the server has no audit log: start it with --audit-log-path".to_owned()
+                }
+                (_, DeliveryState::Dropping) => {
+                    format!(
+                        "data is lost, see spec.bufferSize and the disk; {}",
+                        status.message
+                    )
+                }
+                _ => status.message,
+            };
+            Delivery {
+                server: server.clone(),
+                signal,
+                state: status.state,
+                message,
+            }
+        });
+        let mut all = Vec::from_iter(
+            recorded
+                .iter()
+                .filter(|one| is_other(&one.server))
+                .cloned()
+                .chain(own),
+        );
+        all.sort_by(|one, other| (&one.server, one.signal).cmp(&(&other.server, other.signal)));
+        all
+    }
+
+    /// Reads the Secret each time, so that a corrected key gets the queued data.
+    fn request(
+        &self,
+        spec: &TelemetryExportSpec,
+        signal: Signal,
+        batch: &Batch,
+    ) -> Result<Request<Bytes>, String> {
+        let mut request =
+            wire::request(spec, signal, batch).map_err(|error| format!("spec.endpoint: {error}"))?;
+        if spec.headers_secret_name.is_empty() {
+            return Ok(request);
+        }
+        let (state, key) = (
+            self.handles.replica.view(),
+            ObjectKey::new(SYSTEM_NAMESPACE, &spec.headers_secret_name),
+        );
+        let secret = state
+            .get::<Secret>(&key)
+            .filter(|secret| !crate::join::is_own(secret));
+        let secret = secret.ok_or_else(|| format!("spec.headersSecretName: there is no Secret {key}"))?;
+        for (name, encoded) in &secret.data {
+            let bytes = STANDARD.decode(encoded).unwrap_or_default();
+            let value = skep_api::yaml::decode(&bytes)
+                .ok()
+                .and_then(|text| HeaderValue::from_str(text.trim()).ok());
+            let (name, mut value) = HeaderName::try_from(name).ok().zip(value).ok_or_else(|| {
+                format!("spec.headersSecretName: the key {name} of {key} must be a header's name, with one line of text")
+            })?;
+            value.set_sensitive(true);
+            request.headers_mut().entry(name).or_insert(value);
+        }
+        Ok(request)
+    }
+}
+
+impl Receiver for Link<'_> {
+    async fn send(&self, batch: &Batch) -> Verdict {
+        let (export, spec) = (self.0, self.0.spec());
+        let request = match export.request(&spec, self.1, batch) {
+            Ok(request) => request,
+            Err(why) => return Verdict::Later(why, Duration::ZERO),
+        };
+        let options = Options {
+            trust: Trust::of_bundle(spec.ca_pem().unwrap_or_default()),
+            timeout: REQUEST_TIMEOUT,
+            ..Options::default()
+        };
+        match outbound::send(
+            &export.handles.streams,
+            &Route::of_url(request.uri()),
+            request,
+            &options,
+        )
+        .await
+        {
+            Ok(response) => wire::verdict(spec.protocol, &response),
+            Err(error) => Verdict::Later(error.to_string(), Duration::ZERO),
+        }
+    }
+
+    fn queue_bytes_max(&self) -> u64 {
+        self.0.spec().queue_bytes_max()
+    }
+}

@@ -1,0 +1,118 @@
+//! Collects the four signals of an export. Each loop ends once the export is stopped, after a last round.
+
+use std::time::Duration;
+
+use skep_api::{Event, ObjectKey, Pod, Signal};
+use skep_proto::{ContainerLog, ShipLogsRequest};
+use skep_telemetry::{logs, metrics::Converter};
+use tokio::time::Instant;
+
+use super::{Families, Scraper, export::Export};
+use crate::{blocking, clock::now};
+
+/// How long events and lines of the audit log are gathered for a batch.
+const BATCH_DELAY: Duration = Duration::from_secs(2);
+
+/// How often the interval of metrics is looked at, which may change.
+const METRICS_TICK: Duration = Duration::from_secs(1);
+
+impl Export {
+    pub(super) async fn send_metrics(&self, scraper: &Scraper) {
+        let mut last = None;
+        while self.pause(METRICS_TICK).await {
+            let spec = self.spec();
+            if !spec.has(Signal::Metrics) || last.is_some_and(|last: Instant| last.elapsed() < spec.every()) {
+                continue;
+            }
+            last = Some(Instant::now());
+            let (replica, server) = (&self.handles.replica, self.server());
+            // The cluster's series go on under a new leader.
+            let of_cluster = replica
+                .leads()
+                .then(|| (Families::OfCluster, replica.store.cluster_id()));
+            let of_server = (
+                Families::OfServer,
+                if server.is_empty() { "server" } else { &server },
+            );
+            for (families, instance) in [of_server].into_iter().chain(of_cluster) {
+                let (scraper, mut converter) = (
+                    scraper.clone(),
+                    Converter::new(&self.attributes(), instance, &spec.metrics, now()),
+                );
+                let batches =
+                    blocking::spawn(move || scraper(families, &mut converter).map(|()| converter.finish()));
+                self.submit(
+                    Signal::Metrics,
+                    batches.await.ok().and_then(Result::ok).unwrap_or_default(),
+                )
+                .await;
+            }
+        }
+    }
+
+    /// A follower only tracks the revision, from which it goes on if it becomes the leader.
+    pub(super) async fn send_events(&self) {
+        let replica = &self.handles.replica;
+        let (mut seen, mut has_led, mut goes_on) = (replica.view().revision(), replica.leads(), true);
+        while goes_on {
+            goes_on = self.pause(BATCH_DELAY).await;
+            let (state, spec, leads) = (replica.view(), self.spec(), replica.leads());
+            let since = std::mem::replace(&mut seen, state.revision());
+            // A leader that has handed over since the last round still sends the events of its term.
+            if (std::mem::replace(&mut has_led, leads) || leads) && since < seen && spec.has(Signal::Events) {
+                let is_new = |event: &&Event| {
+                    event
+                        .metadata
+                        .resource_version
+                        .parse()
+                        .is_ok_and(|revision: u64| revision > since)
+                        && spec.covers(&event.metadata.namespace)
+                };
+                let batches = logs::of_events(
+                    &self.attributes(),
+                    state.list::<Event>(None).filter(is_new),
+                    now(),
+                );
+                drop(state);
+                self.submit(Signal::Events, batches).await;
+            }
+        }
+    }
+
+    pub(super) async fn send_audit(&self) {
+        let Some(audit) = &self.handles.authorizer.audit else {
+            return;
+        };
+        let (tap, mut goes_on) = (audit.tap(), true);
+        while goes_on {
+            goes_on = self.pause(BATCH_DELAY).await;
+            let lines = tap.take();
+            if self.spec().has(Signal::Audit) && !lines.is_empty() {
+                let batches = blocking::long(|| logs::of_audit(&self.attributes(), &self.server(), &lines));
+                self.submit(Signal::Audit, batches).await;
+            }
+        }
+    }
+
+    /// A node cannot add lines to the log of another node's pod. A pod that is gone counts: its last lines come late.
+    pub(super) async fn ship(&self, request: &ShipLogsRequest) {
+        let (state, spec, node) = (self.handles.replica.view(), self.spec(), &request.node_name);
+        let is_wanted = |log: &&ContainerLog| {
+            let pod = state.get::<Pod>(&ObjectKey::new(&log.namespace, &log.pod));
+            let is_own = pod.is_none_or(|pod| pod.metadata.uid != log.pod_uid || pod.spec.node_name == *node);
+            spec.has(Signal::Logs) && spec.covers(&log.namespace) && is_own
+        };
+        let wanted = request.containers.iter().filter(is_wanted);
+        let batches = blocking::long(|| logs::of_containers(&self.attributes(), node, wanted, now()));
+        drop(state);
+        self.submit(Signal::Logs, batches).await;
+    }
+
+    /// False once the export is stopped.
+    async fn pause(&self, duration: Duration) -> bool {
+        self.stop
+            .run_until_cancelled(tokio::time::sleep(duration))
+            .await
+            .is_some()
+    }
+}

@@ -1,0 +1,223 @@
+//! [`Outlet`]: sends the batches of one signal, and queues them on disk while the receiver is away.
+
+use std::{
+    convert::Infallible,
+    path::PathBuf,
+    sync::{Arc, Mutex},
+    time::Duration,
+};
+
+use skep_api::DeliveryState;
+use skep_sys::{Backoff, Locked};
+use tokio::sync::Notify;
+
+use crate::{Batch, spool::Spool, wire::Verdict};
+
+const BACKOFF: Backoff = Backoff::new(Duration::from_secs(1), Duration::from_secs(30));
+
+/// Sends batches to an OTLP endpoint, with the export's present settings.
+pub trait Receiver: Sync {
+    /// Makes one request.
+    fn send(&self, batch: &Batch) -> impl Future<Output = Verdict> + Send;
+
+    /// The disk space of the queue.
+    fn queue_bytes_max(&self) -> u64;
+}
+
+/// While the queue is empty, batches are sent from memory, so a working link costs no write to the disk.
+pub struct Outlet {
+    spool: Arc<Mutex<Spool>>,
+    status: Arc<Mutex<OutletStatus>>,
+    queued: Notify,
+}
+
+/// The result of the last request, and the queue's figures.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct OutletStatus {
+    /// `Dropping` lasts until a request succeeds.
+    pub state: DeliveryState,
+    /// The cause of the last failure.
+    pub message: String,
+    /// The disk space of the queue.
+    pub queued_bytes: u64,
+    /// The batches that the queue has lost since the start.
+    pub dropped: u64,
+    /// The requests with data that the receiver has refused since the start.
+    pub refused: u64,
+}
+
+impl Outlet {
+    /// Takes over the queue in a folder, which need not exist.
+    pub fn open(folder: PathBuf) -> Self {
+        let spool = Spool::open(folder);
+        Self {
+            status: Arc::new(Mutex::new(OutletStatus {
+                queued_bytes: spool.bytes,
+                ..OutletStatus::default()
+            })),
+            spool: Arc::new(Mutex::new(spool)),
+            queued: Notify::new(),
+        }
+    }
+
+    /// The present status.
+    pub fn status(&self) -> OutletStatus {
+        self.status.locked().clone()
+    }
+
+    /// Returns once each batch is sent or queued. When `stop` ends, the rest is queued without a further attempt.
+    pub async fn submit(&self, receiver: &impl Receiver, batches: Vec<Batch>, stop: impl Future) {
+        let mut rest = &batches[..];
+        let sending = async {
+            while let [batch, others @ ..] = rest
+                && self.status.locked().queued_bytes == 0
+                && self.note(receiver.send(batch).await).is_none()
+            {
+                rest = others;
+            }
+        };
+        tokio::select! {
+            biased;
+            _ = stop => {}
+            () = sending => {}
+        }
+        for batch in rest {
+            let (batch, bytes_max) = (batch.clone(), receiver.queue_bytes_max());
+            if let Err(error) = self.with_spool(move |spool| spool.push(&batch, bytes_max)).await {
+                self.status.locked().message = format!("cannot write the queue: {error}");
+            }
+            self.queued.notify_one();
+        }
+    }
+
+    /// Sends the queue in its order, until the future is dropped.
+    pub async fn drain(&self, receiver: &impl Receiver) -> Infallible {
+        let mut backoff = BACKOFF;
+        loop {
+            let (verdict, last) = match self.with_spool(Spool::front).await {
+                Ok(Some((batch, last))) => (receiver.send(&batch).await, last),
+                Ok(None) => {
+                    self.queued.notified().await;
+                    continue;
+                }
+                Err(error) => (
+                    Verdict::Later(format!("cannot read the queue: {error}"), Duration::ZERO),
+                    0,
+                ),
+            };
+            match self.note(verdict) {
+                Some(pause) => tokio::time::sleep(backoff.next_jittered().max(pause)).await,
+                None => {
+                    self.with_spool(move |spool| spool.remove_through(last)).await;
+                    backoff.reset();
+                }
+            }
+        }
+    }
+
+    /// Returns the least pause if the batch has to be sent again.
+    fn note(&self, verdict: Verdict) -> Option<Duration> {
+        let (mut status, mut again) = (self.status.locked(), None);
+        (status.state, status.message) = match verdict {
+            Verdict::Accepted => (DeliveryState::Sent, String::new()),
+            Verdict::Refused(why) => {
+                status.refused += 1;
+                (DeliveryState::Refused, why)
+            }
+            Verdict::Later(why, pause) => {
+                again = Some(pause);
+                let is_dropping = status.state == DeliveryState::Dropping;
+                (
+                    if is_dropping {
+                        status.state
+                    } else {
+                        DeliveryState::Queued
+                    },
+                    why,
+                )
+            }
+        };
+        again
+    }
+
+    async fn with_spool<T: Send + 'static>(&self, work: impl FnOnce(&mut Spool) -> T + Send + 'static) -> T {
+        let (spool, status) = (self.spool.clone(), self.status.clone());
+        let worked = tokio::task::spawn_blocking(move || {
+            let mut spool = spool.locked();
+            let result = work(&mut spool);
+            let mut status = status.locked();
+            if spool.dropped > status.dropped {
+                status.state = DeliveryState::Dropping;
+            }
+            (status.queued_bytes, status.dropped) = (spool.bytes, spool.dropped);
+            result
+        });
+        match worked.await {
+            Ok(result) => result,
+            // The runtime is shutting down.
+            Err(_) => std::future::pending().await,
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::{
+        future::pending,
+        sync::atomic::{AtomicBool, Ordering::Relaxed},
+    };
+
+    use tokio::time::sleep;
+
+    use super::*;
+
+    #[derive(Default)]
+    struct Link {
+        is_down: AtomicBool,
+        received: Mutex<Vec<u8>>,
+    }
+
+    impl Receiver for Link {
+        async fn send(&self, batch: &Batch) -> Verdict {
+            sleep(Duration::from_millis(700)).await;
+            if self.is_down.load(Relaxed) {
+                return Verdict::Later("no route".to_owned(), Duration::ZERO);
+            }
+            self.received.locked().extend(batch.decompress().unwrap());
+            Verdict::Accepted
+        }
+
+        fn queue_bytes_max(&self) -> u64 {
+            4 << 20
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn after_an_hour_without_a_link_nothing_is_missing_doubled_or_out_of_order() {
+        let folder = tempfile::tempdir().unwrap();
+        let (outlet, link) = (Outlet::open(folder.path().join("logs")), Link::default());
+        let lines = Vec::from_iter((0..400).map(|number| format!("{number}\n")));
+        let story = async {
+            for (number, line) in lines.iter().enumerate() {
+                link.is_down.store((20..380).contains(&number), Relaxed);
+                outlet
+                    .submit(&link, vec![Batch::compress(line.as_bytes())], pending::<()>())
+                    .await;
+                assert_eq!(folder.path().join("logs").exists(), number >= 20);
+                sleep(Duration::from_secs(10)).await;
+            }
+        };
+        tokio::select! {
+            () = story => {}
+            never = outlet.drain(&link) => match never {},
+        }
+        assert_eq!(*link.received.locked(), lines.concat().as_bytes());
+        assert_eq!(
+            outlet.status(),
+            OutletStatus {
+                state: DeliveryState::Sent,
+                ..OutletStatus::default()
+            }
+        );
+    }
+}
