@@ -14,3 +14,5 @@ mod reset;
 mod server_identity;
 mod single_machine;
 mod slow_disk;
+mod support_bundle;
+mod telemetry;

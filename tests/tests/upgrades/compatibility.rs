@@ -229,6 +229,23 @@ fn shared_addresses_and_solvers_of_format_11_open_whole() {
 }
 
 #[test]
+fn an_export_and_a_site_of_format_13_open_whole_with_the_queue() {
+    let cluster = opened(13);
+    assert_eq!(
+        cluster.object("application/shop")["spec"]["source"]["site"],
+        "north"
+    );
+    eventually("the stored events wait for the receiver", SOON, || {
+        let is_queued = |one: &Value| one["signal"] == "Events" && one["state"] == "Queued";
+        cluster.object("telemetryexport/office")["status"]["deliveries"]
+            .as_array()?
+            .iter()
+            .any(is_queued)
+            .then_some(())
+    });
+}
+
+#[test]
 fn an_application_of_format_12_goes_back_to_its_stored_release() {
     let cluster = opened(12);
     let value = || cluster.object("configmap/about")["data"].take();

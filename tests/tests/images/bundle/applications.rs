@@ -29,7 +29,7 @@ pub(super) fn deployment(replicas: u32) -> String {
     )
 }
 
-const CLAIM: &str = "---\n{apiVersion: v1, kind: PersistentVolumeClaim, metadata: {name: data}, \
+pub(super) const CLAIM: &str = "---\n{apiVersion: v1, kind: PersistentVolumeClaim, metadata: {name: data}, \
     spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Gi}}}}\n";
 
 /// Argo CD's kind has the same name as skep's.
@@ -385,4 +385,47 @@ async fn a_rollback_moves_a_tag_back_to_the_image_that_pruning_has_spared() {
     assert_has(&tagged(), &[&digests[1]]);
     desk.ok("skep image prune --all; skep app rollback shop");
     assert_has(&tagged(), &[&digests[0]]);
+}
+
+#[test]
+fn an_automatic_rollback_prunes_nothing_that_was_to_be_kept() {
+    let (_cluster, desk) = site();
+    desk.bundle("shop-1", &(map("a", "1") + &map("kept", "1")), "");
+    desk.bundle("shop-2", &map("a", "2"), "");
+    desk.bundle("shop-3", &(map("a", "3") + &deployment(1)), "");
+    desk.ok("skep bundle install shop-1.bundle; skep bundle install shop-2.bundle --prune=false");
+    desk.refuses(
+        "skep bundle install shop-3.bundle --prune=false --rollback-on-failure --timeout 1s",
+        "rolled back to release 2",
+    );
+    desk.prints(
+        "skep app rm shop --dry-run",
+        &["configmap/a", "Nothing was changed"],
+    );
+    desk.has_maps("a=2 kept=1");
+}
+
+#[test]
+fn a_sync_runs_no_expired_job_again_and_a_removal_leaves_a_foreign_account() {
+    let (_cluster, desk) = site();
+    let job = "---\n{apiVersion: batch/v1, kind: Job, metadata: {name: migrate}, \
+        spec: {ttlSecondsAfterFinished: 0, template: {spec: {restartPolicy: Never, containers: [{name: main, image: absent}]}}}}\n";
+    desk.bundle("shop-1", &(map("a", "1") + job), "");
+    desk.ok("skep bundle install shop-1.bundle --wait=false; skep delete job/migrate configmap/a; skep app sync shop");
+    desk.has_maps("a=1");
+    desk.refuses("skep get job migrate", "not found");
+    desk.ok(
+        "skep create serviceaccount skep-app-shop; skep app rm shop; skep get serviceaccount skep-app-shop",
+    );
+}
+
+#[test]
+fn a_reader_sees_the_status_of_a_chart_that_a_refused_removal_has_not_changed() {
+    let (_cluster, desk) = site();
+    desk.chart("store", "1.0.0", &(map("a", "1") + CLAIM));
+    desk.ok("skep chart install store store; skep user add reader --role view -n default --file reader");
+    desk.refuses("skep app rm store --dry-run", "nothing was removed");
+    desk.refuses("skep app rm store", "--delete-claims deletes it");
+    assert!(!desk.ok("skep app status store").contains("dropped"));
+    desk.prints("SKEP_CONFIG=reader skep app status store", &["Healthy"]);
 }

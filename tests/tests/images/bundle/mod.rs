@@ -4,9 +4,12 @@
 
 mod air_gap;
 mod applications;
+mod channels;
 mod charts;
 mod create;
+mod definition;
 mod install;
+mod kills;
 mod later_releases;
 mod pulls;
 mod sources;

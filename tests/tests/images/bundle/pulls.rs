@@ -383,6 +383,14 @@ fn charts_kustomizations_and_compose_files_are_rendered_and_read_nothing_of_the_
         &format!("{add} project --path project --values-secret project; skep get deployment worker -o yaml"),
         &["image: absent:7"],
     );
+    desk.refuses(
+        &format!("{add} spy --path project --values-secret project"),
+        "the stack in default belongs to the application project",
+    );
+    desk.refuses(
+        &format!("{add} spy --path base --on-server s9"),
+        "there is no server s9",
+    );
 
     desk.refuses(&format!("{add} spy --path spy"), "lies outside the source");
     desk.ok("mkdir work/linked; ln -s /etc/os-release work/linked/a.yaml");
@@ -476,5 +484,26 @@ fn a_chart_comes_from_a_registry_and_an_editor_needs_a_grant_for_it() {
         "COSIGN_PASSWORD= repository/target/cosign/bin/cosign sign --yes --use-signing-config=false --tlog-upload=false --key cosign.key {address}/charts/store:1.0.0; \
          SKEP_CONFIG=editor skep app sync store"
     ));
+    desk.has_maps("a=1");
+}
+
+#[test]
+fn a_private_registry_is_trusted_by_the_ca_in_the_secret() {
+    let (site, plain) = (Site::new(1), Registry::start());
+    let desk = &site.desk;
+    desk.chart("store", "1.0.0", &map("a", "1"));
+    desk.ok(&format!(
+        "helm package store; helm push --plain-http store-1.0.0.tgz oci://{}/charts; \
+         openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -keyout tls.key -out tls.crt -subj /CN=registry -addext subjectAltName=IP:127.0.0.1; \
+         skep create secret generic registry --from-file=ca.crt=tls.crt",
+        plain.address()
+    ));
+    let registry = plain.with_tls([127, 0, 0, 1], &desk.path(""));
+    let add = format!(
+        "skep app add store --oci {}/charts/store:1.0.0",
+        registry.address()
+    );
+    desk.refuses(&add, "Unreachable");
+    desk.ok(&format!("{add} --secret registry"));
     desk.has_maps("a=1");
 }

@@ -2,6 +2,7 @@
 
 mod kills;
 mod machine;
+mod pulled;
 mod release;
 mod rolling;
 mod slow_link;

@@ -1,0 +1,114 @@
+//! A bundle from a definition file: charts from repositories, Compose files, parts, and the bill of materials.
+
+use std::net::TcpStream;
+
+use serde_json::Value;
+use skep_registry::Store;
+use skep_tests::{
+    Background, ControlPlane, eventually, free_port,
+    registry::{Registry, small_image},
+};
+
+use super::{Desk, WITHIN, applications::map, noise};
+
+/// By CycloneDX's own schema.
+const VALIDATE: &str = "repository/target/python/bin/python -c 'from cyclonedx.schema import SchemaVersion; \
+    from cyclonedx.validation.json import JsonStrictValidator; \
+    exit(JsonStrictValidator(SchemaVersion.V1_6).validate_str(open(\"sbom/sbom.cdx.json\").read()))'";
+
+#[tokio::test]
+async fn a_definition_gives_a_bundle_in_parts_with_remote_charts_a_stack_and_an_sbom() {
+    let (cluster, registry, port) = (ControlPlane::on_loopback(1), Registry::start(), free_port());
+    let (desk, address) = (Desk::with_config(&cluster.config()), registry.address());
+    let (store, name) = (Store::new(desk.path("store")), "registry.internal/shop:1");
+    small_image(&store, name, &noise(1, 2_500_000)).await;
+    let image = registry.push(&store, &name.parse().unwrap()).await;
+    for version in ["1.4.0", "1.5.0-rc-1", "2.0.0"] {
+        desk.chart(
+            "chart",
+            version,
+            &map("{{ .Release.Name }}", "{{ .Chart.Version }}-{{ .Values.site }}")
+                .replace("{{ .Release.Name }}", "'{{ .Release.Name }}'"),
+        );
+        desk.ok("helm package chart -d charts");
+    }
+    desk.write("image.spdx.json", r#"{"spdxVersion": "SPDX-2.3"}"#);
+    desk.ok(&format!(
+        "helm repo index charts; helm push --plain-http charts/store-1.5.0-rc-1.tgz oci://{address}/charts; \
+         repository/target/cosign/bin/cosign attach sbom --type spdx --sbom image.spdx.json {image}"
+    ));
+    let _repository = Background(
+        desk.command(&format!(
+            "exec python3 -m http.server -b 127.0.0.1 -d charts {port} 2>served.log"
+        ))
+        .spawn()
+        .unwrap(),
+    );
+    eventually("the repository is served", WITHIN, || {
+        TcpStream::connect(("127.0.0.1", port)).ok()
+    });
+    desk.write("project/app/a.yaml", map("plain", "1"));
+    desk.write("project/site.yaml", "site: north");
+    desk.write(
+        "project/compose.yaml",
+        format!("{{name: till, services: {{web: {{image: '{image}', deploy: {{replicas: 0}}}}}}}}"),
+    );
+    desk.write(
+        "project/bundle.yaml",
+        format!(
+            "\u{feff}output: ../shop-1.bundle\r\nsplit: 1M\r\nnoPrograms: true\r\npull: true\r\ninsecure: true\r\nmanifests: [app]\r\ncompose: [compose.yaml]\r\ncharts:\r\n\
+             - {{release: ranged, chart: 'http://127.0.0.1:{port}/store:>=1.0.0 <2', values: [site.yaml]}}\r\n\
+             - {{release: tagged, chart: 'oci://{address}/charts/store:1.5.0-rc-1', set: [site=south]}}\r\n"
+        ),
+    );
+    desk.prints(
+        "skep bundle create --definition project/bundle.yaml",
+        &["deployment/web in till", "in 4 parts"],
+    );
+
+    desk.ok("skep bundle verify shop-1.bundle.001; cat shop-1.bundle.0* >joined.bundle; skep bundle verify joined.bundle; skep bundle sbom shop-1.bundle --extract sbom");
+    desk.ok(&format!("{VALIDATE}; cmp image.spdx.json sbom/blobs/sha256/*"));
+    let sbom: Value = serde_json::from_str(&desk.ok("skep bundle sbom shop-1.bundle")).unwrap();
+    let components = sbom["components"]
+        .as_array()
+        .unwrap()
+        .iter()
+        .map(|one| format!("{} {}", one["name"], one["version"]).replace('"', ""));
+    assert_eq!(
+        Vec::from_iter(components),
+        [&format!("{address}/shop 1"), "store 1.4.0", "store 1.5.0-rc-1"]
+    );
+    desk.refuses(
+        "mv shop-1.bundle.002 aside; skep bundle install shop-1.bundle",
+        "or shop-1.bundle.002 is missing",
+    );
+
+    desk.ok("mv aside shop-1.bundle.002; skep bundle create --definition project/bundle.yaml --exclude-image $(skep bundle inspect joined.bundle -o json | jq -r '.images[0].name')");
+    desk.ok(
+        "test ! -e shop-1.bundle.001; skep bundle install shop-1.bundle; skep get deployment web -n till",
+    );
+    desk.has_maps("plain=1 ranged=1.4.0-north tagged=1.5.0-rc-1-south");
+}
+
+#[test]
+fn mistakes_in_a_definition_name_their_field() {
+    let desk = Desk::new();
+    for (text, reason) in [
+        (
+            "manifest: [app]",
+            "`manifest` is no field of a definition: these are split, output",
+        ),
+        ("manifests: app", "manifests: invalid type: string"),
+        (
+            "charts: [{release: a, chart: b, value: [c]}]",
+            "charts: unknown field `value`",
+        ),
+        ("images: [ok, 'NOT OK']", "images[1]: "),
+        ("split: floppy", "split: must be fat32, dvd, cd, or a size"),
+        ("- a", "must be a mapping"),
+        ("noPrograms: true", "name the file to write"),
+    ] {
+        desk.write("bundle.yaml", text);
+        desk.refuses("skep bundle create --definition bundle.yaml", reason);
+    }
+}
