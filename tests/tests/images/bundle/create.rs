@@ -67,7 +67,7 @@ fn mistakes_show_before_anything_is_written() {
     for (flags, reason) in [
         ("-f missing.yaml", &*format!("image {missing}:")),
         ("-f typo.yaml", "comand"),
-        ("--chart nowhere", "helm pull"),
+        ("--chart nowhere", "https://HOST/PATH/NAME:VERSION"),
         ("--chart Shop=shop", "the release name"),
         ("--chart shop --chart shop", "two releases are called shop"),
         ("--chart a=shop --chart b=shop --set discount=1", "a or b"),
