@@ -17,7 +17,7 @@ use skep_deploy::chart::{
 
 #[derive(Args, Debug)]
 pub(super) struct ChartsArgs {
-    /// A Helm chart's folder or .tgz, or REPOSITORY-URL/NAME[:VERSION], also with oci://; can be repeated [default release: the chart's name]
+    /// A Helm chart's folder or .tgz, or REPOSITORY-URL/NAME:VERSION, also with oci://; can be repeated [default release: the chart's name]
     #[arg(long, value_name = "[[NAMESPACE/]RELEASE=]PATH")]
     pub(super) chart: Vec<String>,
     /// A chart's values file; can be repeated
