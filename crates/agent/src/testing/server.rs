@@ -335,7 +335,6 @@ impl Node for Door {
     type TunnelStream = BoxStream<'static, Result<TunnelDown, Status>>;
     type ApiConnectionStream = Streaming<ApiChunk>;
 
-    /// Echoes the pod's bytes.
     async fn ship_logs(
         &self,
         _: Request<skep_proto::ShipLogsRequest>,
@@ -343,6 +342,7 @@ impl Node for Door {
         Err(Status::unimplemented("this server's welcome asks for no logs"))
     }
 
+    /// Echoes the pod's bytes.
     async fn api_connection(
         &self,
         request: Request<Streaming<ApiChunk>>,

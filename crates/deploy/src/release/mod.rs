@@ -48,7 +48,7 @@ pub struct Request<'a> {
     pub content: Content,
     /// False to take the remembered values where the content has none.
     pub forgets_values: bool,
-    /// Whether it comes from the history.
+    /// A release that is applied again leaves existing claims and definitions as they are.
     pub reuse: Reuse,
     /// True to refuse objects that another application has; else they are shared, with a warning.
     pub is_exclusive: bool,
@@ -56,10 +56,10 @@ pub struct Request<'a> {
     pub bundle: Option<&'a Bundle>,
 }
 
-/// Whether a release has been applied before.
+/// The origin of a release: new, from the history, or the deployed one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Reuse {
-    /// It is new.
+    /// A release that was never applied.
     None,
     /// A release of the history. It restores the objects of charts that Helm takes for unchanged, and leaves existing claims and
     /// definitions as they are: an earlier state of them would lose data.

@@ -47,7 +47,7 @@ pub struct Rollout {
     pub waves: Vec<WaveSize>,
     /// No further site begins while more than this have failed.
     pub max_failures: usize,
-    /// How long a site has to report that it is healthy.
+    /// The time for which a site must stay healthy to pass the gate.
     pub min_healthy_seconds: u64,
 }
 
@@ -59,9 +59,9 @@ pub struct Site {
     pub token_digest: String,
     /// The last revision in whose waves it has got a place.
     pub admitted: String,
-    /// Its last report.
+    /// The last report from the site.
     pub report: SiteReport,
-    /// When that arrived.
+    /// When the last report arrived.
     pub received: Option<Time>,
     /// Since when all of its reports say that their revision is healthy.
     pub healthy_since: Option<Time>,
@@ -70,13 +70,13 @@ pub struct Site {
 /// The progress of one site with the last release.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 pub enum Step {
-    /// It has no place yet.
+    /// No wave has admitted the site.
     Waiting,
-    /// It has a place, and does not report the release as healthy.
+    /// The site is admitted, and does not report the release as healthy.
     Installing,
-    /// It is healthy, but not for long enough.
+    /// The site has been healthy for less than the gate demands.
     Proving,
-    /// It has passed the gate.
+    /// The site has passed the health gate.
     Healthy,
     /// It has rejected the release, or the release has failed there.
     Failed,
