@@ -2,10 +2,12 @@
 //! and [`Locked`] takes mutexes. `clippy.toml` bans the raw calls elsewhere.
 
 mod backoff;
+mod boot;
 mod error;
 pub mod file;
 mod lock;
 
 pub use backoff::Backoff;
+pub use boot::boot_id;
 pub use error::with_causes;
 pub use lock::{Locked, RwLocked};

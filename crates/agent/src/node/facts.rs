@@ -147,10 +147,6 @@ fn cpus() -> i64 {
         .max(1)
 }
 
-pub(super) fn boot_id() -> String {
-    line("/proc/sys/kernel/random/boot_id")
-}
-
 fn system_info(config: &AgentConfig, mac: Option<String>) -> NodeSystemInfo {
     let kernel = uname()
         .ok()
@@ -159,7 +155,7 @@ fn system_info(config: &AgentConfig, mac: Option<String>) -> NodeSystemInfo {
     NodeSystemInfo {
         machine_id: first(&["/etc/machine-id", "/var/lib/dbus/machine-id"]).unwrap_or_default(),
         system_uuid: line("/sys/class/dmi/id/product_uuid"),
-        boot_id: boot_id(),
+        boot_id: skep_sys::boot_id().to_owned(),
         kernel_version: kernel.unwrap_or_default(),
         os_image: os_image(&fs::read_to_string("/etc/os-release").unwrap_or_default()),
         container_runtime_version: String::new(),

@@ -5,7 +5,7 @@ use std::{process::Stdio, sync::Arc};
 use skep_api::{Node, autoscaling::POWER_OFF};
 use tokio::process::Command;
 
-use super::{Events, facts::boot_id};
+use super::Events;
 use crate::config::AgentConfig;
 
 /// Runs the command once for each request.
@@ -21,7 +21,7 @@ impl Power {
             .metadata
             .annotations
             .get(POWER_OFF)
-            .is_some_and(|boot| *boot == boot_id());
+            .is_some_and(|boot| boot == skep_sys::boot_id());
         let was_requested = std::mem::replace(&mut self.is_requested, is_requested);
         if let Some(command) = &config.power_off_command
             && is_requested

@@ -185,14 +185,13 @@ async fn warn_of_local_images(ctx: &Context, project: &Project) {
 
 /// A container has the boot id of its machine, but not its addresses.
 fn is_this_machine(node: &Node) -> bool {
-    let boot = std::fs::read_to_string("/proc/sys/kernel/random/boot_id").unwrap_or_default();
     let mut addresses = node
         .status
         .addresses
         .iter()
         .filter_map(|known| known.address.parse::<IpAddr>().ok());
-    !boot.is_empty()
-        && node.status.node_info.boot_id == boot.trim()
+    !skep_sys::boot_id().is_empty()
+        && node.status.node_info.boot_id == skep_sys::boot_id()
         && addresses.any(|address| UdpSocket::bind((address, 0)).is_ok())
 }
 

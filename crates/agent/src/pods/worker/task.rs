@@ -2,7 +2,7 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
-    sync::{Arc, LazyLock},
+    sync::Arc,
     time::Duration,
 };
 
@@ -31,12 +31,6 @@ use crate::{
     spec::{ContainerKind, ContainerLabels},
     volumes::Volumes,
 };
-
-/// Another one after each start of the machine.
-static BOOT_ID: LazyLock<String> = LazyLock::new(|| {
-    let id = std::fs::read_to_string("/proc/sys/kernel/random/boot_id");
-    id.unwrap_or_default().trim().to_owned()
-});
 
 /// The handles used by a pod's worker.
 pub(crate) struct WorkerHandles {
@@ -86,7 +80,7 @@ impl Worker {
         let uid = &desired.pod.metadata.uid;
         let mut observed = Observed {
             status: desired.pod.status.clone(),
-            boot: BOOT_ID.clone(),
+            boot: skep_sys::boot_id().to_owned(),
             ..Observed::default()
         };
         if has_volumes || !containers.is_empty() {
