@@ -61,7 +61,12 @@ fn decode_pem(pem: &str) -> Option<Vec<u8>> {
         .trim()
         .strip_prefix("-----BEGIN PUBLIC KEY-----")?
         .strip_suffix("-----END PUBLIC KEY-----")?;
-    STANDARD.decode(String::from_iter(body.split_whitespace())).ok()
+    decode_wrapped(body)
+}
+
+/// Decodes base64 that may have line breaks, as in PEM and in the output of `base64`.
+pub(crate) fn decode_wrapped(text: &str) -> Option<Vec<u8>> {
+    STANDARD.decode(String::from_iter(text.split_whitespace())).ok()
 }
 
 fn rsa_key(der: &[u8]) -> Option<&[u8]> {

@@ -1,6 +1,5 @@
 //! Follows references to Services, certificates and authorities; into another namespace only with a ReferenceGrant.
 
-use base64::{Engine, prelude::BASE64_STANDARD};
 use skep_api::{ConfigMap, ObjectKey, Secret, Service};
 use skep_state::State;
 
@@ -148,7 +147,7 @@ impl Referrer<'_> {
             .state
             .get::<Secret>(key)
             .filter(|secret| SECRET_TYPES.contains(&secret.r#type.as_str()))?;
-        let bytes = BASE64_STANDARD.decode(secret.data.get(entry)?).ok()?;
+        let bytes = secret.bytes(entry)?;
         Some(String::from_utf8_lossy(&bytes).into_owned())
     }
 

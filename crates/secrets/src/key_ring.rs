@@ -127,6 +127,6 @@ impl KeyRing {
     }
 
     fn text(&self, name: &str) -> Option<String> {
-        String::from_utf8(STANDARD.decode(self.0.data.get(name)?).ok()?).ok()
+        self.0.text(name)
     }
 }

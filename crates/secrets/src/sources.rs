@@ -7,7 +7,6 @@ use std::{
     time::Duration,
 };
 
-use base64::{Engine as _, engine::general_purpose::STANDARD};
 use skep_access::is_cluster_key;
 use skep_api::{ExternalSecret, ObjectKey, Secret, SecretSource, VaultSource, validate::CONFIG_BYTES_MAX};
 use skep_state::State;
@@ -178,7 +177,7 @@ fn credential(state: &State, source: &SecretSource) -> Result<String, String> {
     let secret = state
         .get::<Secret>(&reference.secret())
         .filter(|secret| !is_cluster_key(secret));
-    let bytes = secret.and_then(|secret| STANDARD.decode(secret.data.get(&reference.key)?).ok());
+    let bytes = secret.and_then(|secret| secret.bytes(&reference.key));
     let text = String::from_utf8(bytes.unwrap_or_default()).unwrap_or_default();
     match text.trim_start_matches('\u{feff}').trim() {
         "" => Err(format!(

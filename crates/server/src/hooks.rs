@@ -4,7 +4,6 @@
 
 use std::sync::Arc;
 
-use base64::{Engine, prelude::BASE64_STANDARD};
 use hmac::{Hmac, KeyInit, Mac};
 use http::{Method, Request, StatusCode, request::Parts};
 use http_body_util::{BodyExt, Limited};
@@ -78,7 +77,7 @@ async fn accept(replica: &Replica, request: Request<Incoming>) -> Result<(), Api
 fn token(state: &State, key: &ObjectKey) -> Option<Vec<u8>> {
     let source = state.get::<Application>(key)?.spec.source.as_ref()?;
     let secret = state.get::<Secret>(&ObjectKey::new(&key.namespace, &source.secret_name))?;
-    let token = BASE64_STANDARD.decode(secret.data.get("webhook")?).ok()?;
+    let token = secret.bytes("webhook")?;
     Some(token.trim_ascii().to_vec()).filter(|token| !token.is_empty())
 }
 

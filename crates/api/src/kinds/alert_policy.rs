@@ -2,7 +2,6 @@
 
 use std::fmt;
 
-use base64::{Engine as _, engine::general_purpose::STANDARD};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
@@ -121,9 +120,7 @@ impl fmt::Display for AlertRule {
 impl AlertWebhook {
     /// The decoded `caBundle`; `None` if it is not base64.
     pub fn ca_pem(&self) -> Option<Vec<u8>> {
-        STANDARD
-            .decode(self.ca_bundle.split_whitespace().collect::<String>())
-            .ok()
+        crate::public_key::decode_wrapped(&self.ca_bundle)
     }
 }
 

@@ -1,6 +1,5 @@
 //! API services: groups and versions that another server answers.
 
-use base64::{Engine as _, engine::general_purpose::STANDARD};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
@@ -80,9 +79,7 @@ impl Default for APIServiceReference {
 impl APIServiceSpec {
     /// The decoded `caBundle`; `None` if it is not base64.
     pub fn ca_pem(&self) -> Option<Vec<u8>> {
-        STANDARD
-            .decode(self.ca_bundle.replace(char::is_whitespace, ""))
-            .ok()
+        crate::public_key::decode_wrapped(&self.ca_bundle)
     }
 }
 

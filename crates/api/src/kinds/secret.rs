@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use base64::{Engine as _, prelude::BASE64_STANDARD};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
@@ -38,6 +39,18 @@ pub struct Secret {
     /// True where the data may never change again.
     #[serde(skip_serializing_if = "is_default")]
     pub immutable: Option<bool>,
+}
+
+impl Secret {
+    /// The decoded value of a key in `data`.
+    pub fn bytes(&self, key: &str) -> Option<Vec<u8>> {
+        BASE64_STANDARD.decode(self.data.get(key)?).ok()
+    }
+
+    /// As [`Self::bytes`], if that is UTF-8.
+    pub fn text(&self, key: &str) -> Option<String> {
+        String::from_utf8(self.bytes(key)?).ok()
+    }
 }
 
 impl Rules for Secret {

@@ -2,7 +2,6 @@
 
 use std::{collections::BTreeMap, time::Duration};
 
-use base64::{Engine as _, engine::general_purpose::STANDARD};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
@@ -154,9 +153,7 @@ impl TelemetryExportSpec {
 
     /// The decoded `caBundle`; `None` if it is not base64.
     pub fn ca_pem(&self) -> Option<Vec<u8>> {
-        STANDARD
-            .decode(self.ca_bundle.split_whitespace().collect::<String>())
-            .ok()
+        crate::public_key::decode_wrapped(&self.ca_bundle)
     }
 }
 

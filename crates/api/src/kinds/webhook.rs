@@ -1,6 +1,5 @@
 //! Admission webhooks: HTTPS services that may change or refuse writes.
 
-use base64::{Engine as _, engine::general_purpose::STANDARD};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
@@ -196,9 +195,7 @@ impl Webhook {
 impl WebhookClientConfig {
     /// The decoded `caBundle`; `None` if it is not base64.
     pub fn ca_pem(&self) -> Option<Vec<u8>> {
-        STANDARD
-            .decode(self.ca_bundle.replace(char::is_whitespace, ""))
-            .ok()
+        crate::public_key::decode_wrapped(&self.ca_bundle)
     }
 }
 

@@ -53,9 +53,7 @@ struct Entry {
 /// The users to pull `image` as, in the order in which to try them. Entries that name more of the image's path come
 /// first, then those of earlier secrets. Unreadable secrets are skipped, and a secret's credential helpers never run.
 pub fn pull_credentials(secrets: &[Arc<Secret>], image: &Reference) -> Vec<Credentials> {
-    let parse = |secret: &Arc<Secret>| {
-        DockerConfig::parse(&STANDARD.decode(secret.data.get(".dockerconfigjson")?).ok()?).ok()
-    };
+    let parse = |secret: &Arc<Secret>| DockerConfig::parse(&secret.bytes(".dockerconfigjson")?).ok();
     let configs: Vec<_> = secrets
         .iter()
         .filter(|secret| secret.r#type == DOCKER_CONFIG_JSON_SECRET)

@@ -6,7 +6,6 @@ use std::{
     time::Duration,
 };
 
-use base64::{Engine as _, engine::general_purpose::STANDARD};
 use bytes::Bytes;
 use http::{Request, header};
 use skep_api::{AlertPolicy, AlertWebhook, ObjectKey, Secret};
@@ -146,7 +145,7 @@ impl Worker {
 fn request(state: &State, webhook: &AlertWebhook, alert: Bytes) -> Result<Request<Bytes>, String> {
     let key = ObjectKey::new(SYSTEM_NAMESPACE, &webhook.secret_name);
     let value = |name: &str| {
-        let bytes = STANDARD.decode(state.get::<Secret>(&key)?.data.get(name)?).ok()?;
+        let bytes = state.get::<Secret>(&key)?.bytes(name)?;
         Some(
             String::from_utf8_lossy(&bytes)
                 .trim_start_matches('\u{feff}')

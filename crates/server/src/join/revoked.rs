@@ -232,8 +232,7 @@ fn reason(identity: &Identity) -> String {
 }
 
 fn time_in(secret: &Secret, name: &str) -> Option<Time> {
-    let bytes = STANDARD.decode(secret.data.get(name)?).ok()?;
-    String::from_utf8(bytes).ok()?.parse().ok()
+    secret.text(name)?.parse().ok()
 }
 
 fn key_of(identity: &Identity) -> ObjectKey {

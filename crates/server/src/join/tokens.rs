@@ -222,10 +222,7 @@ fn fresh(token: &Token, request: &CreateTokenRequest) -> Result<(Token, Known), 
 
 impl Known {
     fn from_secret(secret: &Secret) -> Option<Self> {
-        let text = |name: &str| {
-            let bytes = STANDARD.decode(secret.data.get(name)?).ok()?;
-            String::from_utf8(bytes).ok()
-        };
+        let text = |name: &str| secret.text(name);
         let role = match text(ROLE)?.as_str() {
             "server" => JoinRole::Server,
             "agent" => JoinRole::Agent,

@@ -2,7 +2,6 @@
 
 use std::{path::Path, time::Duration};
 
-use base64::{Engine as _, engine::general_purpose::STANDARD};
 use futures::future::join_all;
 use skep_api::{ObjectKey, Secret};
 use skep_state::State;
@@ -46,7 +45,7 @@ async fn lives(member: &Member, ca: CaHash) -> bool {
 /// The active CA of a cluster; certificates of its successors lead back to it.
 fn ca_in(state: &State) -> Option<CaHash> {
     let secret = state.get::<Secret>(&ObjectKey::new(CA_SECRET.0, CA_SECRET.1))?;
-    let pem = STANDARD.decode(secret.data.get("ca.crt")?).ok()?;
+    let pem = secret.bytes("ca.crt")?;
     Bundle::from_pem(&String::from_utf8(pem).ok()?)
         .ok()?
         .hashes()
