@@ -16,17 +16,22 @@ const WARN: i32 = 13;
 /// A longer line of the audit log is cut, so that the receiver does not refuse its whole batch.
 const AUDIT_BYTES_MAX: usize = 512 << 10;
 
-/// The lines that a node has shipped.
+/// The lines that a node has shipped, from the time `since` on: nodes ship for the oldest export.
 pub fn of_containers<'a>(
     common: &Attributes,
     node: &str,
     containers: impl Iterator<Item = &'a ContainerLog>,
+    since: Time,
     now: Time,
 ) -> Vec<Batch> {
     let mut packer = Packer::new("skep.logs");
     for container in containers {
         let resource = Resource::new(common, container_attributes(node, container));
-        for line in &container.lines {
+        for line in container
+            .lines
+            .iter()
+            .filter(|line| line.time_nanos / 1_000_000 >= since.as_millis())
+        {
             let record = LogRecord {
                 time_nanos: line.time_nanos.max(0).unsigned_abs(),
                 attributes: vec![KeyValue::text(
@@ -123,4 +128,30 @@ fn container_attributes(node: &str, log: &ContainerLog) -> Vec<KeyValue> {
         .chain([restarts])
         .chain(labels)
         .collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use skep_proto::LogLine;
+
+    use super::*;
+
+    #[test]
+    fn lines_from_before_an_export_are_left_out() {
+        let line = |(time_nanos, text): (i64, &str)| LogLine {
+            time_nanos,
+            text: text.to_owned(),
+            ..LogLine::default()
+        };
+        let log = ContainerLog {
+            lines: [(999_999_999, "too early"), (1_000_000_000, "in time")]
+                .map(line)
+                .into(),
+            ..ContainerLog::default()
+        };
+        let time = Time::from_secs(1);
+        let batches = of_containers(&Attributes::new(), "node", [&log].into_iter(), time, time);
+        let sent = String::from_utf8_lossy(&batches[0].decompress().unwrap()).into_owned();
+        assert!(sent.contains("in time") && !sent.contains("too early"), "{sent}");
+    }
 }

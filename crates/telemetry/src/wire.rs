@@ -1,8 +1,9 @@
 //! OTLP over HTTP and gRPC: the request for a batch, and the meaning of its response.
 
-use std::time::Duration;
+use std::{io::Read, time::Duration};
 
 use bytes::Bytes;
+use flate2::read::GzDecoder;
 use http::{Request, Response, StatusCode, Version, header};
 use prost::Message;
 use skep_api::{Signal, TelemetryExportSpec, TelemetryProtocol};
@@ -14,6 +15,9 @@ const INVALID_ARGUMENT: &str = "3";
 
 /// The maximum length of a receiver's message in the status.
 const MESSAGE_CHARS_MAX: usize = 300;
+
+/// A compressed answer is unpacked up to this size.
+const ANSWER_BYTES_MAX: u64 = 1 << 20;
 
 /// A longer `Retry-After` is shortened to this.
 const PAUSE_MAX: Duration = Duration::from_mins(10);
@@ -93,7 +97,7 @@ pub fn verdict(protocol: TelemetryProtocol, response: &Response<Bytes>) -> Verdi
         (TelemetryProtocol::Http, _) => partial(body),
         (TelemetryProtocol::Grpc, Some("0")) => match body.split_at_checked(5) {
             Some(([0, ..], message)) => partial(message),
-            Some(_) => partial(&Batch(body.slice(5..)).decompress().unwrap_or_default()),
+            Some((_, compressed)) => partial(&decompress_start(compressed)),
             None => Verdict::Accepted,
         },
         (TelemetryProtocol::Grpc, Some(code)) => {
@@ -111,6 +115,15 @@ pub fn verdict(protocol: TelemetryProtocol, response: &Response<Bytes>) -> Verdi
             later("the endpoint does not speak gRPC: try the protocol HTTP".to_owned())
         }
     }
+}
+
+/// Empty if it is not gzip.
+fn decompress_start(compressed: &[u8]) -> Vec<u8> {
+    let mut start = Vec::new();
+    let read = GzDecoder::new(compressed)
+        .take(ANSWER_BYTES_MAX)
+        .read_to_end(&mut start);
+    read.map(|_| start).unwrap_or_default()
 }
 
 fn partial(response: &[u8]) -> Verdict {
@@ -150,6 +163,16 @@ mod tests {
             .header(header.0, header.1)
             .body(body.into());
         format!("{:?}", verdict(protocol, &response.unwrap()))
+    }
+
+    #[test]
+    fn a_compressed_answer_is_unpacked_up_to_a_bound() {
+        for (size, unpacked) in [(100, 100), (10 << 20, 1 << 20)] {
+            assert_eq!(
+                decompress_start(&Batch::compress(&vec![0; size]).0).len(),
+                unpacked
+            );
+        }
     }
 
     #[test]

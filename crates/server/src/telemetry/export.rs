@@ -7,12 +7,11 @@ use std::{
     time::Duration,
 };
 
-use base64::{Engine as _, engine::general_purpose::STANDARD};
 use bytes::Bytes;
 use futures::future::join_all;
 use http::{HeaderName, HeaderValue, Request};
 use skep_api::{
-    Delivery, DeliveryState, ObjectKey, Resource, Secret, Signal, TelemetryExport, TelemetryExportSpec,
+    Delivery, DeliveryState, ObjectKey, Resource, Secret, Signal, TelemetryExport, TelemetryExportSpec, Time,
 };
 use skep_controllers::SYSTEM_NAMESPACE;
 use skep_http::{Options, Trust};
@@ -37,6 +36,8 @@ pub(crate) struct Export {
     pub(super) handles: Arc<Handles>,
     /// Cancelled when the object is deleted, or the server ends.
     pub(super) stop: CancellationToken,
+    /// Older lines of containers are not sent.
+    pub(super) created: Time,
     key: ObjectKey,
     uid: String,
     spec: Mutex<Arc<TelemetryExportSpec>>,
@@ -57,6 +58,7 @@ impl Export {
         };
         Self {
             stop: handles.replica.shutdown.child_token(),
+            created: object.metadata.creation_timestamp.unwrap_or(Time::from_secs(0)),
             key: object.key(),
             uid: object.metadata.uid.clone(),
             spec: Mutex::default(),
@@ -80,7 +82,7 @@ impl Export {
         self.spec.locked().clone()
     }
 
-    /// Ends it, and deletes its queues.
+    /// Stops it; [`Self::run`] then deletes its queues.
     pub(super) fn delete(&self) {
         self.stop.cancel();
     }
@@ -234,8 +236,8 @@ impl Export {
             .get::<Secret>(&key)
             .filter(|secret| !crate::join::is_own(secret));
         let secret = secret.ok_or_else(|| format!("spec.headersSecretName: there is no Secret {key}"))?;
-        for (name, encoded) in &secret.data {
-            let bytes = STANDARD.decode(encoded).unwrap_or_default();
+        for name in secret.data.keys() {
+            let bytes = secret.bytes(name).unwrap_or_default();
             let value = skep_api::yaml::decode(&bytes)
                 .ok()
                 .and_then(|text| HeaderValue::from_str(text.trim()).ok());

@@ -94,7 +94,8 @@ impl Export {
         }
     }
 
-    /// A node cannot add lines to the log of another node's pod. A pod that is gone counts: its last lines come late.
+    /// Lines under the uid of another node's pod are dropped. Any other uid counts, since the last lines of a pod come after it is gone:
+    /// only `k8s.node.name` is proven by the node's certificate.
     pub(super) async fn ship(&self, request: &ShipLogsRequest) {
         let (state, spec, node) = (self.handles.replica.view(), self.spec(), &request.node_name);
         let is_wanted = |log: &&ContainerLog| {
@@ -103,7 +104,8 @@ impl Export {
             spec.has(Signal::Logs) && spec.covers(&log.namespace) && is_own
         };
         let wanted = request.containers.iter().filter(is_wanted);
-        let batches = blocking::long(|| logs::of_containers(&self.attributes(), node, wanted, now()));
+        let batches =
+            blocking::long(|| logs::of_containers(&self.attributes(), node, wanted, self.created, now()));
         drop(state);
         self.submit(Signal::Logs, batches).await;
     }
