@@ -233,10 +233,7 @@ impl Redactor {
             } else {
                 host.rsplit('@').next().unwrap_or_default()
             };
-            format!(
-                "{text}://{host}{}{after}",
-                if path.len() > 1 { "/[removed]" } else { path }
-            )
+            text + "://" + host + if path.len() > 1 { "/[removed]" } else { path } + after
         })
     }
 }
