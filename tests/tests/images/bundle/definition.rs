@@ -112,3 +112,14 @@ fn mistakes_in_a_definition_name_their_field() {
         desk.refuses("skep bundle create --definition bundle.yaml", reason);
     }
 }
+
+#[test]
+fn the_flags_of_compose_need_a_compose_file() {
+    let desk = Desk::new();
+    for flag in ["--env-file", "--profile", "--project-directory"] {
+        desk.refuses(
+            &format!("skep bundle create --no-programs -o shop.bundle {flag} any"),
+            &format!("{flag} is for Compose files"),
+        );
+    }
+}

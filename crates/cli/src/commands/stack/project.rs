@@ -59,6 +59,18 @@ pub(super) struct Unloaded {
 }
 
 impl ProjectArgs {
+    /// The first of these flags that the user has given.
+    pub(crate) fn first_given(&self) -> Option<&'static str> {
+        let flags = [
+            ("--env-file", !self.env_file.is_empty()),
+            ("--profile", !self.profile.is_empty()),
+            ("--project-directory", self.project_directory.is_some()),
+        ];
+        flags
+            .into_iter()
+            .find_map(|(flag, is_given)| is_given.then_some(flag))
+    }
+
     /// Loads these files, or else the default ones. A `name` overrides the project's own.
     ///
     /// # Errors

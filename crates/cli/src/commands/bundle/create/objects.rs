@@ -34,6 +34,9 @@ pub(super) fn read(files: &FileArgs, ctx: &Context) -> anyhow::Result<Vec<Value>
 /// The objects of a Compose project, as `skep convert` prints them; none without files.
 pub(super) fn convert(files: &[PathBuf], project: &ProjectArgs, ctx: &Context) -> anyhow::Result<Vec<Value>> {
     if files.is_empty() {
+        if let Some(flag) = project.first_given() {
+            bail!("{flag} is for Compose files: name one with --compose, or leave the flag out");
+        }
         return Ok(Vec::new());
     }
     let name = ctx.options().namespace.clone();
