@@ -53,11 +53,14 @@ impl Definitions {
         Ok(Self(missing))
     }
 
-    /// Applies them, and returns a line for each that changes. A refusal is a warning: the definition may be an administrator's.
+    /// Applies them, and returns a line for each whose spec changes. A refusal is a warning: the definition may be an administrator's.
     pub(super) async fn apply(&self, session: &Session<'_>, dry_run: bool) -> anyhow::Result<String> {
         let mut lines = String::new();
         for document in &self.0 {
+            let before = reads::find(session.ctx, &document.id).await.ok().flatten();
             match apply_strictly(session.ctx, document, dry_run).await {
+                // The first apply to a definition that Helm has created only changes its field managers.
+                Ok(written) if before.is_some_and(|before| before["spec"] == written.object["spec"]) => {}
                 Ok(written) if written.result == WriteResult::Unchanged => {}
                 Ok(written) => {
                     let sign = if written.result == WriteResult::Created {

@@ -98,6 +98,7 @@ fn definitions_are_upgraded_and_do_not_go_back() {
             "app/crds/pump.yaml",
             definition("pumps", "Pump", "rate: {type: integer}"),
         );
+        desk.write("app/crds/pipe.yaml", definition("pipes", "Pipe", ""));
         desk.write("pump.yaml", pump("rate: 1"));
         site.bundle("1.9.0", "-f pump.yaml");
         desk.write(
@@ -112,14 +113,16 @@ fn definitions_are_upgraded_and_do_not_go_back() {
             "skep bundle install 1.9.0.bundle",
             &["namespace/plant created", "one created"],
         );
-        desk.prints(
-            "skep bundle install 1.10.0.bundle",
+        let upgraded = desk.ok("skep bundle install 1.10.0.bundle");
+        super::assert_has(
+            &upgraded,
             &[
                 "~ customresourcedefinition",
                 "+ customresourcedefinition",
                 "one configured",
             ],
         );
+        assert!(!upgraded.contains("pipes"), "{upgraded}");
         desk.ok("skep delete crd tanks.example.com");
         desk.prints(
             "skep bundle install 1.10.0.bundle",
