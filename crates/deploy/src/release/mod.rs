@@ -16,12 +16,13 @@ use skep_api::{ApplicationObject, Kind};
 use skep_bundle::Bundle;
 use skep_client::{Context, documents::Document};
 
+pub use self::session::is_transient;
 use self::{charts::ChartRelease, objects::Objects};
-pub(crate) use self::{
-    session::{Session, is_transient},
-    values::SiteValues,
+pub(crate) use self::{session::Session, values::SiteValues};
+use crate::{
+    app::{self, Content, Origin, Pruning, Record, entry},
+    rollout,
 };
-use crate::app::{self, Content, Origin, Pruning, Record, entry};
 
 /// How a release is installed.
 #[derive(Clone, Debug, Default)]
@@ -329,6 +330,10 @@ impl<'a> Installation<'a> {
         session.retry(async || app::absorb(record, &names).await).await?;
         if session.options.wait {
             objects.wait(session).await?;
+        }
+        if session.options.wait && session.options.roll_back {
+            let steady = async || rollout::until_steady(session.ctx, &wanted, session.options.timeout).await;
+            session.retry(steady).await?;
         }
         Ok(())
     }

@@ -77,7 +77,7 @@ impl Session<'_> {
 }
 
 /// True if the cluster may answer the same request later.
-pub(crate) fn is_transient(error: &anyhow::Error) -> bool {
+pub fn is_transient(error: &anyhow::Error) -> bool {
     let is_lost =
         |InFile { status, .. }: &InFile| status.code() == Code::Unavailable || status.source().is_some();
     errors::is_connection_lost(error)

@@ -1,6 +1,7 @@
 //! The stage of a rollout, in the words of kubectl, and waiting for its end.
 
 mod sets;
+mod steady;
 mod workload;
 
 use std::time::Duration;
@@ -12,6 +13,7 @@ use skep_api::{
     rollout::{Policy, ROLLED_BACK, RolloutPhase},
 };
 use skep_client::{Context, ResourceId, live, reads};
+pub(crate) use steady::until_steady;
 pub use workload::Workload;
 
 /// Template annotation: a new value changes the template, and so starts a rollout.
@@ -34,11 +36,15 @@ pub async fn restart(ctx: &Context, id: &ResourceId, time: String) -> anyhow::Re
 /// # Errors
 /// If the rollout fails or is rolled back.
 pub async fn until_complete(ctx: &Context, id: &ResourceId) -> anyhow::Result<()> {
+    until_complete_is(ctx, id, true).await
+}
+
+async fn until_complete_is(ctx: &Context, id: &ResourceId, wanted: bool) -> anyhow::Result<()> {
     live::follow(ctx, id, async |document: Option<&Value>| {
         let document = document.ok_or_else(|| anyhow!("{id} was deleted"))?;
-        let is_over = document["spec"]["updateStrategy"]["type"] == "OnDelete"
+        let is_complete = document["spec"]["updateStrategy"]["type"] == "OnDelete"
             || matches!(look(&Workload::of(document.clone())?)?, Stage::Finished(_));
-        Ok(is_over.then_some(()))
+        Ok((is_complete == wanted).then_some(()))
     })
     .await
 }

@@ -134,6 +134,9 @@ impl Deploy<'_> {
                     options.quiet,
                 )
                 .await?;
+                if options.roll_back {
+                    crate::rollout::until_steady(ctx, &entries, timeout).await?;
+                }
                 options.report(ctx, &format!("stack {stack} is up"))?;
             }
             Ok(())

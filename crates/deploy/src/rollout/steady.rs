@@ -1,0 +1,65 @@
+//! Notices a release whose containers crash soon after their start. Without a readiness probe, they count as ready until then.
+
+use std::time::Duration;
+
+use anyhow::Context as _;
+use futures::future::try_join_all;
+use serde_json::Value;
+use skep_api::{ApplicationObject, Kind};
+use skep_client::{Context, ResourceId, reads};
+
+use super::{explain, until_complete_is, within};
+
+/// How long a workload has to stay ready; Nomad's `min_healthy_time` has the same default.
+const STEADY: Duration = Duration::from_secs(10);
+
+/// Waits until the ready workloads among `objects` that lack a readiness probe have stayed ready for a while. One that does not
+/// has `timeout` to recover; 0 for no limit.
+pub(crate) async fn until_steady(
+    ctx: &Context,
+    objects: &[ApplicationObject],
+    timeout: Duration,
+) -> anyhow::Result<()> {
+    let ids = objects.iter().filter_map(|object| {
+        let mut kinds = [Kind::Deployment, Kind::StatefulSet, Kind::DaemonSet].into_iter();
+        let kind = kinds.find(|kind| object.is_of(*kind))?;
+        Some(ResourceId::new(kind, &object.namespace, &object.name))
+    });
+    let limit = if timeout.is_zero() {
+        timeout
+    } else {
+        timeout + STEADY
+    };
+    let watches = ids.map(async |id| {
+        if !reads::find(ctx, &id)
+            .await?
+            .as_ref()
+            .is_some_and(has_unprobed_pods)
+        {
+            return Ok(());
+        }
+        let steady = within(limit, stays_ready(ctx, &id)).await;
+        if steady.is_err() {
+            explain(ctx, &id).await;
+        }
+        steady.with_context(|| format!("the release is applied, but {id} does not stay ready"))
+    });
+    try_join_all(watches).await.map(drop)
+}
+
+async fn stays_ready(ctx: &Context, id: &ResourceId) -> anyhow::Result<()> {
+    while let Ok(relapse) = tokio::time::timeout(STEADY, until_complete_is(ctx, id, false)).await {
+        relapse?;
+        until_complete_is(ctx, id, true).await?;
+    }
+    Ok(())
+}
+
+fn has_unprobed_pods(workload: &Value) -> bool {
+    let spec = &workload["spec"];
+    let mut containers = spec["template"]["spec"]["containers"]
+        .as_array()
+        .into_iter()
+        .flatten();
+    spec["replicas"] != 0 && containers.any(|container| container["readinessProbe"].is_null())
+}
