@@ -286,6 +286,36 @@ impl Rules for Application {
 }
 
 impl ApplicationRelease {
+    /// In the `source` of a rollback, before the number of the release that it restores.
+    const RESTORES: &str = ", as release ";
+
+    /// The `source` of a release from the bundle with this name and short id.
+    pub fn bundle_source(name: &str, short_id: &str) -> String {
+        format!("bundle {name} ({short_id})")
+    }
+
+    /// True if it installs or restores the bundle with this short id.
+    pub fn is_of_bundle(&self, short_id: &str) -> bool {
+        let source = self.restored_source().unwrap_or(&self.source);
+        source.starts_with("bundle ") && source.ends_with(&format!(" ({short_id})"))
+    }
+
+    /// The `source` of a rollback to this release.
+    pub fn rollback_source(&self) -> String {
+        let source = self.restored_source().unwrap_or(&self.source);
+        format!("{source}{}{}", Self::RESTORES, self.number)
+    }
+
+    /// True if it restores an earlier release.
+    pub fn is_rollback(&self) -> bool {
+        self.restored_source().is_some()
+    }
+
+    fn restored_source(&self) -> Option<&str> {
+        let (source, number) = self.source.rsplit_once(Self::RESTORES)?;
+        number.parse::<i32>().is_ok().then_some(source)
+    }
+
     /// The most Secrets of one release.
     pub const PARTS_MAX: i32 = 32;
 }

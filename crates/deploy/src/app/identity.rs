@@ -5,7 +5,7 @@
 
 use anyhow::bail;
 use serde_json::Value;
-use skep_api::{Application, ReleaseMethod, names, stack::object_name};
+use skep_api::{Application, ApplicationRelease, ReleaseMethod, names, stack::object_name};
 
 /// Leaves room for a number within the 63 characters of a name.
 const STEM_CHARS_MAX: usize = 56;
@@ -38,7 +38,7 @@ impl Origin {
     pub(crate) fn bundle(name: &str, id: &str) -> Self {
         let stem = without_version(name);
         Self {
-            source: format!("bundle {name} ({id})"),
+            source: ApplicationRelease::bundle_source(name, id),
             ..Self::new(format!("bundle {stem}"), ReleaseMethod::Manifests, stem)
         }
     }

@@ -10,6 +10,7 @@ mod identity;
 mod prune;
 mod pulled;
 mod record;
+mod removal;
 mod revisions;
 mod store;
 mod verbs;
@@ -20,13 +21,15 @@ pub use self::{
     identity::{Origin, check_name},
     prune::Pruning,
     pulled::{account_name, await_source, binding_name, pull_now, roll_back_pulled},
+    removal::{removal_text, remove},
     revisions::record_revisions,
-    verbs::{Recovery, documents, get, removal_text, remove, roll_back, site_variables, sync},
+    verbs::{Recovery, documents, get, roll_back, site_variables, sync},
 };
 pub(crate) use self::{
     drift::mend_chart,
     prune::{deletions, prune, prune_text},
     record::{Record, entry},
+    removal::forget,
     revisions::{absorb, entries, is_absorbed},
-    verbs::{forget, recover},
+    verbs::recover,
 };

@@ -7,6 +7,7 @@ use serde_json::Value;
 use skep_api::{ApplicationObject, Kind, ObjectIdentity};
 use skep_client::{
     Context, ResourceId, discovery, errors,
+    format::object_name,
     live::Deletion,
     reads,
     writes::{delete_if_present, deletion},
@@ -73,18 +74,37 @@ pub(crate) async fn prune_text(
     (objects, charts): (&[ApplicationObject], &[String]),
     pruning: Pruning,
 ) -> anyhow::Result<String> {
-    let line = |Dropped { target, verdict }: &Dropped| match verdict {
-        // The plan of a chart has these lines.
-        _ if matches!(target, Target::Object(object, _) if !object.chart.is_empty()) => None,
-        Verdict::Delete => Some(format!("- {} is deleted\n", target.title())),
-        Verdict::Keep(why) => Some(format!("= {} is dropped, and kept: {why}\n", target.title())),
-        Verdict::Forget => None,
-    };
-    Ok(survey(record, Wanted { objects, charts }, pruning)
-        .await?
+    let mut text = String::new();
+    for Dropped { target, verdict } in survey(record, Wanted { objects, charts }, pruning).await? {
+        let title = target.title();
+        match (verdict, target) {
+            (Verdict::Forget, _) => {}
+            // The plan of a chart has these lines.
+            (_, Target::Object(object, _)) if !object.chart.is_empty() => {}
+            (Verdict::Keep(why), _) => text += &format!("= {title} is dropped, and kept: {why}\n"),
+            (Verdict::Delete, Target::Object(..)) => text += &format!("- {title} is deleted\n"),
+            (Verdict::Delete, Target::Chart(chart)) => {
+                text += &format!(
+                    "- {title} is deleted\n{}",
+                    chart_deletions(record.ctx, &chart).await?
+                );
+            }
+        }
+    }
+    Ok(text)
+}
+
+/// An indented line for each object that Helm deletes with a release.
+async fn chart_deletions(ctx: &Context, chart: &str) -> anyhow::Result<String> {
+    let (namespace, release) = chart.split_once('/').unwrap_or_default();
+    let last = Revision::last(ctx, namespace, release).await?;
+    let deleted = last
         .iter()
-        .filter_map(line)
-        .collect())
+        .flat_map(|last| &last.objects)
+        .filter(|object| !is_kept(object));
+    Ok(String::from_iter(
+        deleted.map(|object| format!("    - {}\n", object_name(object))),
+    ))
 }
 
 /// The first of an application's Helm releases that pruning would keep, with the reason.

@@ -3,10 +3,7 @@
 use anyhow::{Context as _, anyhow, bail, ensure};
 use serde_json::{Value, json};
 use skep_api::{Application, ApplicationSource, Condition, Kind, ReleasePhase};
-use skep_client::{
-    Context, ResourceId, errors, live, reads,
-    writes::{delete_if_present, deletion, request_id},
-};
+use skep_client::{Context, ResourceId, live, writes::request_id};
 
 use crate::release::{InstallOptions, Session};
 
@@ -46,7 +43,8 @@ pub async fn pull_now(ctx: &Context, app: &Application, options: &InstallOptions
             .is_some_and(|status| status.request == request)
     };
     let app = until(ctx, app, options, is_answered).await?;
-    conclude(ctx, &app, options, &["Synced", "Upgrading"]).await
+    let app = await_upgrade(ctx, app, options).await?;
+    conclude(ctx, &app, options, &["Synced"]).await
 }
 
 /// Waits until a server has acted on the application's present source.
@@ -61,13 +59,29 @@ pub async fn await_source(ctx: &Context, app: &Application, options: &InstallOpt
             && app.status.source.as_ref().map(|status| &status.observed) == wanted.as_ref()
     };
     let app = until(ctx, app, options, is_answered).await?;
-    conclude(
-        ctx,
-        &app,
-        options,
-        &["Synced", "Drifted", "Waiting", "Upgrading", "Absent"],
-    )
-    .await
+    let app = await_upgrade(ctx, app, options).await?;
+    conclude(ctx, &app, options, &["Synced", "Drifted", "Waiting", "Absent"]).await
+}
+
+/// Waits for the upgrade of skep that a pull has started, and for the pull after it. The servers restart meanwhile.
+async fn await_upgrade(
+    ctx: &Context,
+    app: Application,
+    options: &InstallOptions,
+) -> anyhow::Result<Application> {
+    let progress = |app: &Application| {
+        let synced = Condition::find(&app.status.conditions, Application::SYNCED);
+        synced
+            .filter(|synced| synced.reason == "Upgrading")
+            .map(|synced| synced.message.clone())
+    };
+    let (Some(message), session) = (progress(&app), Session { ctx, options }) else {
+        return Ok(app);
+    };
+    session.say(&format!("Upgrading: {message}"))?;
+    session
+        .retry(async || until(ctx, &app, options, |app| progress(app).is_none()).await)
+        .await
 }
 
 /// Rolls back while the source is suspended, which ends a pull that is under way: two installations would undo each other. It stays
@@ -139,35 +153,6 @@ pub(super) async fn withdraw(ctx: &Context, app: &Application) -> anyhow::Result
     Ok(())
 }
 
-/// Deletes the account that `skep app add` has created, which is known by its binding, as far as the user may. It stays if another
-/// application uses it.
-pub(super) async fn delete_account(ctx: &Context, app: &Application) -> anyhow::Result<()> {
-    let (namespace, name) = (&app.metadata.namespace, &app.metadata.name);
-    let (account, apps) = (
-        account_name(name),
-        live::list_as::<Application>(ctx, namespace, "").await?,
-    );
-    let mut sources = apps.iter().filter_map(|other| other.spec.source.as_ref());
-    if sources.any(|source| source.service_account_name == account) {
-        return Ok(());
-    }
-    let binding = ResourceId::new(Kind::ClusterRoleBinding, "", binding_name(namespace, name));
-    let mut has_binding = false;
-    for id in [binding, ResourceId::new(Kind::RoleBinding, namespace, &account)] {
-        let found = errors::if_permitted(reads::find(ctx, &id).await)?.flatten();
-        let subjects = json!([{ "kind": "ServiceAccount", "name": account, "namespace": namespace }]);
-        if found.is_some_and(|found| found["subjects"] == subjects) {
-            errors::if_permitted(delete_if_present(ctx, deletion(&id)).await)?;
-            has_binding = true;
-        }
-    }
-    if has_binding {
-        let id = ResourceId::new(Kind::ServiceAccount, namespace, &account);
-        errors::if_permitted(delete_if_present(ctx, deletion(&id)).await)?;
-    }
-    Ok(())
-}
-
 /// Reports the result of a pull, and waits until the release is healthy.
 async fn conclude(
     ctx: &Context,
@@ -199,7 +184,11 @@ async fn conclude(
         health => health.is_some(),
     };
     let app = until(ctx, app, options, is_settled).await?;
-    match app.health().filter(|health| health.reason != "Healthy") {
+    // A source may bring only skep's programs.
+    match app
+        .health()
+        .filter(|health| !matches!(&*health.reason, "Healthy" | "Empty"))
+    {
         Some(health) => bail!("{name} is not healthy: {}", health.message),
         None => session.say(&format!("application {name} is healthy")),
     }

@@ -1,17 +1,10 @@
-//! What can be done with an installed application: apply a release again, go back, compare, remove.
+//! What can be done with an installed application: apply a release again, go back, compare.
 
-use anyhow::{Context as _, bail};
+use anyhow::Context as _;
 use skep_api::{Application, ApplicationRelease, Kind, ReleaseMethod, ReleasePhase, duration};
-use skep_client::{
-    Context, ResourceId,
-    documents::Document,
-    live, reads,
-    writes::{delete_if_present, deletion},
-};
+use skep_client::{Context, ResourceId, documents::Document, live, reads};
 
-use super::{
-    Content, Origin, Pruning, Record, mend_chart, prune, prune_text, pulled, record_revisions, store,
-};
+use super::{Content, Origin, Pruning, Record, mend_chart, prune_text, record_revisions, store};
 use crate::{
     bundle,
     chart::{
@@ -20,7 +13,7 @@ use crate::{
         revision::{self, Revision},
     },
     release::{self, InstallOptions, Installation, Request, Reuse, Session},
-    stack::{self, DeployOptions, RemoveOptions},
+    stack::{self, DeployOptions},
 };
 
 /// The context of a release's failure, where going back was asked for: what became of that.
@@ -79,14 +72,7 @@ pub async fn roll_back(
             format!("{name} has no earlier release that was deployed: {} lists its releases, and {} removes it", app.command("history"), app.command("rm"))
         })?,
     };
-    let source = release.source.split(", as release ").next().unwrap_or_default();
-    apply(
-        ctx,
-        app,
-        (release, format!("{source}, as release {}", release.number)),
-        options,
-    )
-    .await
+    apply(ctx, app, (release, release.rollback_source()), options).await
 }
 
 /// Goes back to the deployed release after a failure; returns the failure, with what became of it.
@@ -199,85 +185,6 @@ pub async fn site_variables(ctx: &Context, stack: &str) -> anyhow::Result<String
         }
         None => Ok(String::new()),
     }
-}
-
-/// Deletes the application's objects as if a release had dropped them all, and then its record.
-///
-/// # Errors
-/// If the server or Helm refuses.
-pub async fn remove(ctx: &Context, app: &Application, pruning: Pruning) -> anyhow::Result<()> {
-    let (meta, method) = (
-        &app.metadata,
-        app.spec
-            .releases
-            .last()
-            .map(|release| release.method)
-            .unwrap_or_default(),
-    );
-    removable(ctx, app, pruning).await?;
-    pulled::withdraw(ctx, app).await?;
-    pulled::delete_account(ctx, app).await?;
-    if method == ReleaseMethod::Stack {
-        let options = RemoveOptions {
-            volumes: pruning.delete_claims,
-            detach: false,
-        };
-        stack::remove(ctx, &meta.namespace, options).await?;
-    }
-    let origin = Origin::next_of(app, method, String::new());
-    let mut record = Record::find(ctx, &meta.namespace, &origin, (&[], &[]), true).await?;
-    if method != ReleaseMethod::Stack {
-        prune(&mut record, (&[], &[]), pruning, |line| {
-            ctx.print(&format!("{line}\n"))
-        })
-        .await?;
-    }
-    if let (Some(chart), true) = (
-        record.app.spec.charts.first(),
-        reads::find(ctx, &record.id()).await?.is_some(),
-    ) {
-        bail!("{} stays, as its Helm release {chart} does", meta.name);
-    }
-    delete_if_present(ctx, deletion(&record.id())).await?;
-    ctx.print(&format!("application {} removed\n", meta.name))
-}
-
-/// A line for each object that [`remove`] would delete or keep.
-///
-/// # Errors
-/// If the objects cannot be read.
-pub async fn removal_text(ctx: &Context, app: &Application, pruning: Pruning) -> anyhow::Result<String> {
-    prune_text(&removable(ctx, app, pruning).await?, (&[], &[]), pruning).await
-}
-
-/// Fails if a Helm release would stay: its record has to stay too, and so nothing of it may change.
-async fn removable<'a>(ctx: &'a Context, app: &Application, pruning: Pruning) -> anyhow::Result<Record<'a>> {
-    let (meta, origin) = (
-        &app.metadata,
-        Origin::next_of(app, ReleaseMethod::default(), String::new()),
-    );
-    let record = Record::find(ctx, &meta.namespace, &origin, (&[], &[]), true).await?;
-    match super::prune::kept_chart(&record, pruning).await? {
-        Some(why) => bail!(
-            "nothing was removed, as {why}; `skep delete applications.skep.io {} -n {}` only forgets the application",
-            meta.name,
-            meta.namespace
-        ),
-        None => Ok(record),
-    }
-}
-
-/// Deletes the record of a stack, if the user can see one.
-pub(crate) async fn forget(ctx: &Context, stack: &str) -> anyhow::Result<bool> {
-    let apps: Vec<Application> = live::list_as(ctx, stack, "").await.unwrap_or_default();
-    let Some(app) = apps
-        .iter()
-        .find(|app| app.spec.origin == Origin::stack(stack).series)
-    else {
-        return Ok(false);
-    };
-    let id = ResourceId::new(Kind::Application, stack, &app.metadata.name);
-    delete_if_present(ctx, deletion(&id)).await.map(|()| true)
 }
 
 fn release_of(app: &Application, number: Option<i32>) -> anyhow::Result<&ApplicationRelease> {

@@ -84,7 +84,7 @@ pub(super) async fn fetch(order: &Order, revision: &str, app: &Application) -> a
         app.spec
             .releases
             .iter()
-            .any(|release| release.source.contains(&format!("({})", id.short())))
+            .any(|release| release.is_of_bundle(&id.short()))
     };
     let (mut chain, mut next) = (Vec::new(), id(revision));
     while let Some(id) = next {

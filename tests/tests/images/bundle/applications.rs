@@ -428,4 +428,50 @@ fn a_reader_sees_the_status_of_a_chart_that_a_refused_removal_has_not_changed() 
     desk.refuses("skep app rm store", "--delete-claims deletes it");
     assert!(!desk.ok("skep app status store").contains("dropped"));
     desk.prints("SKEP_CONFIG=reader skep app status store", &["Healthy"]);
+    desk.prints(
+        "skep app rm store --delete-claims --dry-run",
+        &[
+            "- release store in default is deleted",
+            "- configmap/a",
+            "- persistentvolumeclaim/data",
+        ],
+    );
+}
+
+#[test]
+fn a_removal_takes_its_account_out_of_a_binding_that_has_other_subjects_too() {
+    let (_cluster, desk) = site();
+    desk.bundle("shop-1", &map("a", "1"), "");
+    let (binding, other) = (
+        "clusterrolebinding/skep-app:default:shop",
+        r#"{"kind": "User", "name": "auditor"}"#,
+    );
+    desk.ok(&format!(
+        r#"skep app add shop --folder $PWD --key $(dirname $SKEP_CONFIG)/bundle.pub --cluster-admin
+        skep patch {binding} --type json -p '[{{"op": "add", "path": "/subjects/-", "value": {other}}}]'"#
+    ));
+    desk.prints(
+        "skep app rm shop",
+        &["stays for the subjects that somebody has added"],
+    );
+    let subjects = desk.ok(&format!("skep get {binding} -o jsonpath='{{.subjects[*].name}}'"));
+    assert_eq!(subjects.trim(), "auditor");
+    desk.refuses("skep get serviceaccount skep-app-shop", "not found");
+}
+
+#[test]
+fn a_release_without_probes_that_crashes_after_its_start_is_rolled_back() {
+    let cluster = Cluster::start();
+    let desk = Desk::with_config(&cluster.path("config"));
+    for (name, script) in [("shop-1", "exec /start"), ("shop-2", "sleep 2; exit 1")] {
+        let container = format!("{{name: main, image: '{SLEEPER}', command: [sh, -c, '{script}']}}");
+        let manifest = skep_tests::manifest::deployment("web", 1, &container, "");
+        desk.bundle(name, &manifest, &format!("--exclude-image {SLEEPER}"));
+    }
+    desk.ok("skep bundle install shop-1.bundle");
+    desk.refuses(
+        "skep bundle install shop-2.bundle --rollback-on-failure --timeout 30s",
+        "rolled back to release 1",
+    );
+    desk.prints("skep get deployment/web -o yaml", &["exec /start"]);
 }

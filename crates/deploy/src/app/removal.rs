@@ -1,0 +1,142 @@
+//! Removes an application: its source and account, its objects, and its record.
+
+use anyhow::bail;
+use serde_json::json;
+use skep_api::{Application, Kind, ReleaseMethod};
+use skep_client::{
+    Context, ResourceId, errors, live, reads,
+    writes::{delete_if_present, deletion},
+};
+
+use super::{Origin, Pruning, Record, account_name, binding_name, prune, prune_text, pulled};
+use crate::stack::{self, RemoveOptions};
+
+/// Deletes the application's objects as if a release had dropped them all, and then its record.
+///
+/// # Errors
+/// If the server or Helm refuses.
+pub async fn remove(ctx: &Context, app: &Application, pruning: Pruning) -> anyhow::Result<()> {
+    let (meta, method) = (
+        &app.metadata,
+        app.spec
+            .releases
+            .last()
+            .map(|release| release.method)
+            .unwrap_or_default(),
+    );
+    removable(ctx, app, pruning).await?;
+    pulled::withdraw(ctx, app).await?;
+    delete_account(ctx, app).await?;
+    if method == ReleaseMethod::Stack {
+        let options = RemoveOptions {
+            volumes: pruning.delete_claims,
+            detach: false,
+        };
+        stack::remove(ctx, &meta.namespace, options).await?;
+    }
+    let origin = Origin::next_of(app, method, String::new());
+    let mut record = Record::find(ctx, &meta.namespace, &origin, (&[], &[]), true).await?;
+    if method != ReleaseMethod::Stack {
+        prune(&mut record, (&[], &[]), pruning, |line| {
+            ctx.print(&format!("{line}\n"))
+        })
+        .await?;
+    }
+    if let (Some(chart), true) = (
+        record.app.spec.charts.first(),
+        reads::find(ctx, &record.id()).await?.is_some(),
+    ) {
+        bail!("{} stays, as its Helm release {chart} does", meta.name);
+    }
+    delete_if_present(ctx, deletion(&record.id())).await?;
+    ctx.print(&format!("application {} removed\n", meta.name))
+}
+
+/// A line for each object that [`remove`] would delete or keep.
+///
+/// # Errors
+/// If the objects cannot be read.
+pub async fn removal_text(ctx: &Context, app: &Application, pruning: Pruning) -> anyhow::Result<String> {
+    prune_text(&removable(ctx, app, pruning).await?, (&[], &[]), pruning).await
+}
+
+/// Fails if a Helm release would stay: its record has to stay too, and so nothing of it may change.
+async fn removable<'a>(ctx: &'a Context, app: &Application, pruning: Pruning) -> anyhow::Result<Record<'a>> {
+    let (meta, origin) = (
+        &app.metadata,
+        Origin::next_of(app, ReleaseMethod::default(), String::new()),
+    );
+    let record = Record::find(ctx, &meta.namespace, &origin, (&[], &[]), true).await?;
+    match super::prune::kept_chart(&record, pruning).await? {
+        Some(why) => bail!(
+            "nothing was removed, as {why}; `skep delete applications.skep.io {} -n {}` only forgets the application",
+            meta.name,
+            meta.namespace
+        ),
+        None => Ok(record),
+    }
+}
+
+/// Deletes the record of a stack, if the user can see one.
+pub(crate) async fn forget(ctx: &Context, stack: &str) -> anyhow::Result<bool> {
+    let apps: Vec<Application> = live::list_as(ctx, stack, "").await.unwrap_or_default();
+    let Some(app) = apps
+        .iter()
+        .find(|app| app.spec.origin == Origin::stack(stack).series)
+    else {
+        return Ok(false);
+    };
+    let id = ResourceId::new(Kind::Application, stack, &app.metadata.name);
+    delete_if_present(ctx, deletion(&id)).await.map(|()| true)
+}
+
+/// Deletes the account that `skep app add` has created, which is known by its binding, as far as the user may. It stays if another
+/// application uses it.
+async fn delete_account(ctx: &Context, app: &Application) -> anyhow::Result<()> {
+    let (namespace, name) = (&app.metadata.namespace, &app.metadata.name);
+    let (account, apps) = (
+        account_name(name),
+        live::list_as::<Application>(ctx, namespace, "").await?,
+    );
+    let mut sources = apps.iter().filter_map(|other| other.spec.source.as_ref());
+    if sources.any(|source| source.service_account_name == account) {
+        return Ok(());
+    }
+    let binding = ResourceId::new(Kind::ClusterRoleBinding, "", binding_name(namespace, name));
+    let mut has_binding = false;
+    for id in [binding, ResourceId::new(Kind::RoleBinding, namespace, &account)] {
+        let found = errors::if_permitted(reads::find(ctx, &id).await)?
+            .flatten()
+            .unwrap_or_default();
+        let subjects = found["subjects"].as_array().into_iter().flatten();
+        let (own, others): (Vec<_>, Vec<_>) = subjects.partition(|subject| {
+            subject["kind"] == "ServiceAccount"
+                && subject["name"] == account
+                && subject["namespace"] == *namespace
+        });
+        if own.is_empty() {
+            continue;
+        }
+        has_binding = true;
+        let removed = if others.is_empty() {
+            delete_if_present(ctx, deletion(&id)).await
+        } else {
+            ctx.warn(format_args!(
+                "{id} stays for the subjects that somebody has added to it"
+            ));
+            live::merge(ctx, &id, "", json!({ "subjects": others }))
+                .await
+                .map(drop)
+        };
+        if errors::if_permitted(removed)?.is_none() {
+            ctx.warn(format_args!(
+                "{id} still names the account {account}, as you may not change it"
+            ));
+        }
+    }
+    if has_binding {
+        let id = ResourceId::new(Kind::ServiceAccount, namespace, &account);
+        errors::if_permitted(delete_if_present(ctx, deletion(&id)).await)?;
+    }
+    Ok(())
+}
