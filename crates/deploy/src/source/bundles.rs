@@ -38,7 +38,7 @@ pub(super) fn find(order: &Order, revision: &str) -> anyhow::Result<Vec<Bundle>>
 }
 
 /// By the clock of the machine that has signed it.
-pub(crate) fn created(bundle: &Bundle) -> Option<Time> {
+pub fn created(bundle: &Bundle) -> Option<Time> {
     bundle
         .contents()
         .created

@@ -20,8 +20,7 @@ use anyhow::{Context as _, ensure};
 use skep_api::{Application, PublicKey, Time, pull::Order};
 use skep_bundle::Bundle;
 
-pub(crate) use self::bundles::created;
-pub use self::tree::BYTES_MAX;
+pub use self::{bundles::created, tree::BYTES_MAX};
 
 /// A revision on the disk, with its signature checked.
 pub enum Fetched {
@@ -91,7 +90,9 @@ pub async fn fetch(
         return Ok((Fetched::Bundles(chain), signed_at));
     }
     let (root, mark) = (order.folder.join("tree"), order.folder.join("tree.json"));
-    let label = serde_json::json!([revision, source.location(), source.keys, source.path]);
+    // A tree is not synced, so it counts until the next boot: after a power cut, an empty file would pass for dropped objects.
+    let boot = skep_sys::boot_id();
+    let label = serde_json::json!([revision, source.location(), source.keys, source.path, boot]);
     let marked = fs::read(&mark)
         .ok()
         .and_then(|json| serde_json::from_slice::<(serde_json::Value, Option<Time>)>(&json).ok());
@@ -105,8 +106,6 @@ pub async fn fetch(
         None => artifact::unpack(order, revision, &root).await.map(|()| None)?,
     };
     tree::confine(&root, &source.path)?;
-    // After a power cut, a file that is empty would pass for one whose objects were dropped.
-    nix::unistd::syncfs(fs::File::open(&root)?)?;
     fs::write(&mark, serde_json::json!([label, signed_at]).to_string())?;
     Ok((Fetched::Tree(root), signed_at))
 }
