@@ -30,6 +30,17 @@ impl Bundle {
         present.map(str::to_owned).collect()
     }
 
+    /// The name of a delta's base, if the delta leaves skep out because that has the same programs.
+    pub fn base_with_programs(&self) -> Option<&str> {
+        let is_listed = |architecture| {
+            self.contents
+                .tools
+                .contains_key(&Tool::Skep.file_name(architecture))
+        };
+        let is_left_out = ARCHITECTURES.into_iter().any(is_listed) && self.architectures().is_empty();
+        Some(&self.contents.since.as_ref().filter(|_| is_left_out)?.name)
+    }
+
     /// The blob with skep for an architecture, in gzip.
     pub fn program(&self, architecture: &str) -> Option<Descriptor> {
         let name = Tool::Skep.file_name(architecture);

@@ -3,12 +3,15 @@
 use std::path::Path;
 
 use semver::Version;
-use skep_api::{UpgradePhase, UpgradeSpec, pull::Outcome};
+use skep_api::{Upgrade, UpgradePhase, UpgradeSpec, pull::Outcome};
 use skep_bundle::{Bundle, Tool};
 use skep_client::{Context, reads::list};
 use skep_registry::{CopyOptions, Plan};
 
 use super::{find, start};
+
+/// Annotation of an Upgrade that a pull has started.
+const PULLED: &str = "skep.io/pulled";
 
 /// `None` once the cluster needs nothing of the programs in a bundle or its bases.
 ///
@@ -20,13 +23,13 @@ pub(crate) async fn upgrade_to(ctx: &Context, chain: &[Bundle]) -> anyhow::Resul
         .rev()
         .find_map(|bundle| Some((bundle, bundle.program_artifact()?)))
     else {
-        return Ok(None);
+        return chain.last().map_or(Ok(None), check_left_out);
     };
     let (programs, version) = (
         Plan::read(bundle, &artifact, &CopyOptions::default()).await?,
         &bundle.contents().skep_version,
     );
-    let (upgrade, latest) = (
+    let (mut upgrade, latest) = (
         start::upgrade(&programs, version, UpgradeSpec::default()),
         find(ctx).await?,
     );
@@ -46,7 +49,8 @@ pub(crate) async fn upgrade_to(ctx: &Context, chain: &[Bundle]) -> anyhow::Resul
         });
     }
     let is_older = Version::parse(version)? < Version::parse(env!("CARGO_PKG_VERSION"))?;
-    if is_older || bundle.is_unpacked(Tool::Skep, Path::new("/proc/self/exe")) {
+    let is_overruled = latest.as_ref().is_some_and(|latest| overrules(latest, bundle));
+    if is_older || is_overruled || bundle.is_unpacked(Tool::Skep, Path::new("/proc/self/exe")) {
         return Ok(None);
     }
     if latest
@@ -58,6 +62,35 @@ pub(crate) async fn upgrade_to(ctx: &Context, chain: &[Bundle]) -> anyhow::Resul
     start::check_formats(ctx, bundle.contents().skep_format).await?;
     start::check_nodes(&list(ctx).await?, &bundle.architectures(), &[])?;
     start::push(ctx, bundle, &programs).await?;
+    upgrade
+        .metadata
+        .annotations
+        .insert(PULLED.to_owned(), "true".to_owned());
     start::replace(ctx, latest, upgrade).await?;
     Ok(is_under_way)
+}
+
+/// True if an administrator has installed another build of the bundle's version since the bundle was made.
+fn overrules(latest: &Upgrade, bundle: &Bundle) -> bool {
+    let contents = bundle.contents();
+    !latest.metadata.annotations.contains_key(PULLED)
+        && latest.spec.version == contents.skep_version
+        && matches!(
+            latest.status.phase,
+            UpgradePhase::Waiting | UpgradePhase::Complete
+        )
+        && latest.metadata.creation_timestamp >= skep_deploy::source::created(bundle)
+}
+
+/// Rejects a delta that leaves a newer skep out, as its base has that.
+fn check_left_out(delta: &Bundle) -> anyhow::Result<Option<Outcome>> {
+    let Some(base) = delta.base_with_programs() else {
+        return Ok(None);
+    };
+    let (version, own) = (&delta.contents().skep_version, env!("CARGO_PKG_VERSION"));
+    Ok((Version::parse(version)? > Version::parse(own)?).then(|| {
+        Outcome::Rejected(format!(
+            "it needs skep {version} in place of {own}, and leaves the programs out, as they are those of {base}: offer a complete bundle"
+        ))
+    }))
 }

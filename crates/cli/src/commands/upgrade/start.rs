@@ -64,11 +64,9 @@ pub(super) async fn run(args: &StartArgs, ctx: &Context) -> anyhow::Result<ExitC
         .open(ctx, args.bundle.as_deref().context("name a bundle")?)?;
     let artifact = bundle
         .program_artifact()
-        .with_context(|| match &bundle.contents().since {
-            Some(base) if bundle.contents().tools.keys().any(|name| name.contains("skep")) => {
-                format!("the delta leaves its programs out, as they are those of its base: upgrade from the bundle {}", base.name)
-            }
-            _ => "the bundle has no programs: add them with `skep bundle create --program FILE`".to_owned(),
+        .with_context(|| match bundle.base_with_programs() {
+            Some(base) => format!("the delta leaves its programs out, as they are those of its base: upgrade from the bundle {base}"),
+            None => "the bundle has no programs: add them with `skep bundle create --program FILE`".to_owned(),
         })?;
     let programs = Plan::read(&bundle, &artifact, &CopyOptions::default()).await?;
     check_formats(ctx, bundle.contents().skep_format).await?;
