@@ -73,6 +73,8 @@ pub enum Outcome {
     Installed(Option<Time>),
     /// It did not become ready or can never be accepted, for this reason, and is not tried again.
     Rejected(String),
+    /// It is fetched, but cannot be rendered or applied, for this reason. It is tried again, as the cause may be in the cluster.
+    Unapplied(String),
     /// The objects were compared with the last release.
     Compared {
         /// The first of those that differ.

@@ -8,9 +8,11 @@ use serde::{Deserialize, Serialize};
 pub struct SiteReport {
     /// Of the server that reports.
     pub version: String,
-    /// The last revision that was installed or rejected, as `NAME@ID`.
+    /// The id of the site's cluster.
+    pub cluster: String,
+    /// The last revision that was installed, was rejected, or keeps failing to apply, as `NAME@ID`.
     pub revision: String,
-    /// Why that revision was rejected.
+    /// Why that revision does not run.
     pub rejection: String,
     /// The reason of the application's condition `Ready`; empty until it is judged.
     pub health: String,

@@ -11,18 +11,18 @@ use crate::{
     output::{self, Table},
 };
 
-/// Prints the status. True if every site has passed the gate with the last release.
+/// Prints the status. True if there are sites, and each has passed the gate with the last release.
 pub(super) fn show(folder: &Path, format: Option<&str>) -> anyhow::Result<bool> {
     let (plan, sites) = Channel::open(folder)?.read()?;
     let progress = plan.progress(&sites);
-    let rows = sites.iter().map(|(name, site)| json!({ "name": name, "step": plan.step(site), "received": site.received, "report": site.report }));
+    let rows = sites.iter().map(|(name, site)| json!({ "name": name, "step": plan.step(site), "received": site.received, "isShared": site.is_shared, "report": site.report }));
     let document = json!({ "release": plan.latest(), "stable": plan.stable, "progress": progress, "sites": Vec::from_iter(rows) });
     match format {
         Some("yaml") => output::write_data(&output::yaml(&document)?)?,
         Some(_) => output::write_data(&output::json(&document)?)?,
         None => output::write(&text(&plan, &sites, progress))?,
     }
-    Ok(progress.healthy == sites.len())
+    Ok(!sites.is_empty() && progress.healthy == sites.len())
 }
 
 fn text(plan: &Plan, sites: &Sites, progress: Progress) -> String {
@@ -50,6 +50,11 @@ fn text(plan: &Plan, sites: &Sites, progress: Progress) -> String {
                 unbroken(&cell)
             }
         }));
+        if site.is_shared {
+            notes += &format!(
+                "{name}: two clusters report under this name: give each a name and a new token with `skep fleet enroll`\n"
+            );
+        }
         if !report.problem.is_empty() {
             notes += &format!("{name}: {}\n", unbroken(&report.problem));
         }

@@ -65,6 +65,10 @@ pub struct Site {
     pub received: Option<Time>,
     /// Since when all of its reports say that their revision is healthy.
     pub healthy_since: Option<Time>,
+    /// The id of the cluster that reported before the present one.
+    pub former_cluster: String,
+    /// True once that cluster has reported again: two have the site's name and token. A new token resets this.
+    pub is_shared: bool,
 }
 
 /// The progress of one site with the last release.
@@ -102,9 +106,15 @@ pub struct Progress {
 
 impl Site {
     pub(super) fn record_report(&mut self, report: SiteReport, now: Time) {
+        // Older releases of skep state no cluster.
+        let is_other = report.cluster != self.report.cluster && !self.report.cluster.is_empty();
+        if is_other {
+            self.is_shared |= !report.cluster.is_empty() && report.cluster == self.former_cluster;
+            self.former_cluster.clone_from(&self.report.cluster);
+        }
         let since = self
             .healthy_since
-            .filter(|since| report.revision == self.report.revision && *since <= now);
+            .filter(|since| !is_other && report.revision == self.report.revision && *since <= now);
         self.healthy_since = report.is_healthy().then(|| since.unwrap_or(now));
         (self.report, self.received) = (report, Some(now));
     }
@@ -334,6 +344,28 @@ mod tests {
             ["one", "two", "three"].map(|revision| fleet.count(revision)),
             [3, 4, 1]
         );
+    }
+
+    #[test]
+    fn two_clusters_with_one_name_are_noticed_and_a_replaced_or_upgraded_one_is_not() {
+        for (clusters, is_shared, healthy_since) in [
+            (["", "a", "a"], false, 0),
+            (["a", "b", "b"], false, 1),
+            (["", "a", ""], false, 2),
+            (["a", "b", "a"], true, 2),
+        ] {
+            let mut site = Site::default();
+            for (second, cluster) in (0..).zip(clusters) {
+                let report = SiteReport {
+                    cluster: cluster.to_owned(),
+                    health: "Healthy".to_owned(),
+                    ..SiteReport::default()
+                };
+                site.record_report(report, Time::from_secs(second));
+            }
+            let expected = (is_shared, Some(Time::from_secs(healthy_since)));
+            assert_eq!((site.is_shared, site.healthy_since), expected, "{clusters:?}");
+        }
     }
 
     #[test]

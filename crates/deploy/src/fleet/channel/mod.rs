@@ -121,6 +121,8 @@ impl Channel {
             &path,
             &Site {
                 token_digest: digest_of(token.as_bytes()).to_string(),
+                is_shared: false,
+                former_cluster: String::new(),
                 ..site
             },
         )

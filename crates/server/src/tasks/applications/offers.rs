@@ -15,10 +15,15 @@ use super::{order::hash, process};
 /// For one look at a source.
 const TIMEOUT: Duration = Duration::from_secs(60);
 
-type Offer = Result<Arc<str>, String>;
+/// The last look at a source.
+type Slot = Arc<tokio::sync::Mutex<Option<Look>>>;
 
-/// The last look at a source: when it began, and what it found.
-type Slot = Arc<tokio::sync::Mutex<Option<(Instant, Offer)>>>;
+#[derive(Clone)]
+pub(super) struct Look {
+    began: Instant,
+    pub ended: Instant,
+    pub offer: Result<Arc<str>, String>,
+}
 
 /// By a hash of all that a look depends on. A slot lasts as long as an application holds it.
 #[derive(Default)]
@@ -29,8 +34,8 @@ pub(super) struct Offers(Mutex<BTreeMap<String, Slot>>);
 pub(super) struct Hold(Option<Slot>);
 
 impl Offers {
-    /// The offer of a look that began at `since` or later.
-    pub(super) async fn get(&self, order: &Order, hold: &mut Hold, since: Instant) -> Offer {
+    /// A look that began at `since` or later.
+    pub(super) async fn get(&self, order: &Order, hold: &mut Hold, since: Instant) -> Look {
         let source = &order.source;
         let among = source.git.is_none().then_some((&source.path, &source.keys));
         let key = hash(&(
@@ -48,8 +53,8 @@ impl Offers {
             hold.0.insert(slots.entry(key).or_default().clone())
         };
         let mut last = slot.lock().await;
-        if let Some((_, offer)) = last.as_ref().filter(|(began, _)| *began >= since) {
-            return offer.clone();
+        if let Some(look) = last.as_ref().filter(|look| look.began >= since) {
+            return look.clone();
         }
         let began = Instant::now();
         let offer = match process::run(order, TIMEOUT).await {
@@ -57,6 +62,7 @@ impl Offers {
             Ok(other) => Err(format!("unexpected answer {other:?}")),
             Err(why) => Err(why),
         };
-        last.insert((began, offer)).1.clone()
+        let ended = Instant::now();
+        last.insert(Look { began, ended, offer }).clone()
     }
 }

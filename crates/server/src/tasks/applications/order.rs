@@ -2,7 +2,6 @@
 
 use std::{collections::BTreeMap, path::PathBuf};
 
-use base64::{Engine, prelude::BASE64_STANDARD};
 use serde::Serialize;
 use skep_api::{
     Application, ApplicationRelease, ApplicationSource, Condition, Kind, Node, ObjectKey, Secret, SiteReport,
@@ -11,9 +10,11 @@ use skep_api::{
 use skep_registry::Digest;
 use skep_state::State;
 
+use crate::replica::Replica;
+
 /// The order without its work.
-pub(super) fn of(state: &State, app: &Application, source: &ApplicationSource) -> Result<Order, String> {
-    let meta = &app.metadata;
+pub(super) fn of(replica: &Replica, app: &Application, source: &ApplicationSource) -> Result<Order, String> {
+    let (state, meta) = (&replica.view(), &app.metadata);
     let texts = |field: &str, name: &str| -> Result<Option<BTreeMap<String, String>>, String> {
         if name.is_empty() {
             return Ok(None);
@@ -26,15 +27,15 @@ pub(super) fn of(state: &State, app: &Application, source: &ApplicationSource) -
                 meta.namespace
             )
         })?;
-        let text = |(key, value): (&String, &String)| {
-            let text = skep_api::yaml::decode(&BASE64_STANDARD.decode(value).unwrap_or_default())
-                .map(|text| text.to_string());
+        let text = |key: &String| {
+            let text =
+                skep_api::yaml::decode(&secret.bytes(key).unwrap_or_default()).map(|text| text.to_string());
             Ok((
                 key.clone(),
                 text.map_err(|problem| format!("the key {key} of the Secret {name}: {problem}"))?,
             ))
         };
-        secret.data.iter().map(text).collect::<Result<_, _>>().map(Some)
+        secret.data.keys().map(text).collect::<Result<_, _>>().map(Some)
     };
     let account = &source.service_account_name;
     if state
@@ -62,14 +63,14 @@ pub(super) fn of(state: &State, app: &Application, source: &ApplicationSource) -
         source: source.clone(),
         credentials,
         values: texts("valuesSecretName", &source.values_secret_name)?,
-        report: (!source.site.is_empty()).then(|| report(state, app)),
+        report: (!source.site.is_empty()).then(|| report(state, replica.store.cluster_id(), app)),
         folder,
         work: None,
     })
 }
 
 /// A site's state for its channel. `Unreachable` is omitted: it is stale on delivery.
-fn report(state: &State, app: &Application) -> SiteReport {
+fn report(state: &State, cluster: &str, app: &Application) -> SiteReport {
     let (pulled, health) = (app.status.source.clone().unwrap_or_default(), app.health());
     let synced = Condition::find(&app.status.conditions, Application::SYNCED);
     let trouble = synced.filter(|synced| !matches!(&*synced.reason, "Synced" | "Absent" | "Unreachable"));
@@ -81,6 +82,7 @@ fn report(state: &State, app: &Application) -> SiteReport {
     };
     SiteReport {
         version: env!("CARGO_PKG_VERSION").to_owned(),
+        cluster: cluster.to_owned(),
         revision: pulled.revision,
         rejection,
         health: String::from_iter(health.map(|health| &*health.reason)),
@@ -100,15 +102,13 @@ fn is_rolled_back(app: &Application, revision: &str) -> bool {
         .rsplit('@')
         .next()
         .and_then(|hex| Digest::from_hex(hex).ok());
-    let is_of_revision = |release: &ApplicationRelease| {
-        id.is_some_and(|id| release.source.contains(&format!("({})", id.short())))
-    };
-    let is_rollback = |release: &ApplicationRelease| release.source.contains(", as release ");
+    let is_of_revision =
+        |release: &ApplicationRelease| id.is_some_and(|id| release.is_of_bundle(&id.short()));
     app.spec.releases.iter().any(is_of_revision)
         && app
             .spec
             .deployed()
-            .is_some_and(|deployed| is_rollback(deployed) && !is_of_revision(deployed))
+            .is_some_and(|deployed| deployed.is_rollback() && !is_of_revision(deployed))
 }
 
 /// `ORIGIN-REST`: hashes of where revisions come from, and of what else decides on a release.

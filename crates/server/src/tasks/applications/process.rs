@@ -132,8 +132,15 @@ pub(super) async fn run(order: &Order, limit: Duration) -> Result<Outcome, Strin
     let late = |_| format!("it has not ended within {}", skep_api::duration::human(limit));
     let (status, errors) = tokio::time::timeout(limit, conversation).await.map_err(late)?;
     match status.map_err(failed)? {
-        status if status.success() => serde_json::from_slice(&output)
-            .map_err(|error| format!("the answer of its process is damaged: {error}")),
+        status if status.success() => match serde_json::from_slice(&output) {
+            // The errors about single documents are on standard error.
+            Ok(Outcome::Unapplied(cause)) => {
+                let separator = if errors.is_empty() { "" } else { "; " };
+                let cause = &cause[..cause.floor_char_boundary(MESSAGE_BYTES_MAX)];
+                Ok(Outcome::Unapplied(format!("{errors}{separator}{cause}")))
+            }
+            answer => answer.map_err(|error| format!("the answer of its process is damaged: {error}")),
+        },
         status if status.code().is_some() && !errors.is_empty() => Err(errors),
         status => Err(format!(
             "its process has ended ({status}), perhaps at its limit of memory or processor time: {errors}"

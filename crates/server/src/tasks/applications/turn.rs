@@ -28,6 +28,9 @@ const COMPARISON_PAUSE: Duration = Duration::from_secs(2);
 /// The first pause after a failure; it doubles up to the source's interval.
 const RETRY_MIN: Duration = Duration::from_secs(5);
 
+/// A site reports a revision as failed once it could not be applied this often in a row.
+const ATTEMPTS_BEFORE_REPORT: usize = 3;
+
 /// What a server remembers of an application between its turns. Losing it costs one more look and comparison.
 #[derive(Default)]
 pub(super) struct Memory {
@@ -37,10 +40,19 @@ pub(super) struct Memory {
     /// The last value of the annotation that asks for a look.
     check: Option<String>,
     hold: Hold,
+    looked_at: Option<Instant>,
     /// The revision that waits for the window, with its settings.
     fetched: Option<(String, String)>,
+    unapplied: Option<Unapplied>,
     retry: Option<Backoff>,
     folder: Option<PathBuf>,
+}
+
+/// A revision that is fetched, and that the last attempts could not apply.
+struct Unapplied {
+    revision: String,
+    cause: String,
+    attempts: usize,
 }
 
 pub(super) struct Turn<'a> {
@@ -90,6 +102,8 @@ impl Turn<'_> {
             );
         } else {
             self.memory.retry = None;
+            // The applications of one source then have their turns together, and share one look.
+            pause = pause.saturating_sub(self.memory.looked_at.map(|at| at.elapsed()).unwrap_or_default());
         }
         let (reason, message) = result.unwrap_or_else(|verdict| verdict);
         let last = Condition::find(&self.app.status.conditions, Application::SYNCED);
@@ -121,8 +135,13 @@ impl Turn<'_> {
         is_forced: bool,
         closed: Option<&(Time, String)>,
     ) -> Result<Verdict, Verdict> {
-        let order = order::of(&self.puller.replica.view(), self.app, self.source);
-        let order = order.map_err(|why| ("Misconfigured", why))?;
+        let order = order::of(&self.puller.replica, self.app, self.source);
+        let mut order = order.map_err(|why| ("Misconfigured", why))?;
+        if let (Some(report), Some(unapplied)) = (&mut order.report, &self.memory.unapplied)
+            && unapplied.attempts >= ATTEMPTS_BEFORE_REPORT
+        {
+            (report.revision, report.rejection) = (unapplied.revision.clone(), unapplied.cause.clone());
+        }
         self.memory.folder = Some(order.folder.clone());
         let offered = self.offered(&order, is_forced).await;
         // A revision that the source has withdrawn, as a halted channel does, no longer waits for the window.
@@ -216,10 +235,11 @@ impl Turn<'_> {
             Some(_) => RETRY_MIN.min(self.source.every()) / 2,
             None => self.source.every() / 2,
         };
-        let offer = self
+        let look = self
             .offers
             .get(order, &mut self.memory.hold, at.checked_sub(age).unwrap_or(at))
             .await;
+        self.memory.looked_at = Some(look.ended);
         let ApplicationSource {
             folder, site, path, ..
         } = self.source;
@@ -228,7 +248,7 @@ impl Turn<'_> {
         } else {
             "Failed"
         };
-        match offer.map_err(|why| (fault, why))? {
+        match look.offer.map_err(|why| (fault, why))? {
             offer if offer.is_empty() && !site.is_empty() => Err((
                 "Absent",
                 format!("{} has no release for the site {site}", self.source.location().1),
@@ -249,7 +269,21 @@ impl Turn<'_> {
         status: &mut SourceStatus,
     ) -> Result<(), Verdict> {
         let failed = |why| ("Failed", format!("{}: {why}", pull::short(&revision)));
-        let (failure, signed_at) = match process::work(self.puller, order, work).await.map_err(failed)? {
+        let outcome = process::work(self.puller, order, work).await.map_err(failed)?;
+        let earlier = self
+            .memory
+            .unapplied
+            .take()
+            .filter(|earlier| earlier.revision == revision);
+        let (failure, signed_at) = match outcome {
+            Outcome::Unapplied(cause) => {
+                self.memory.unapplied = Some(Unapplied {
+                    revision: revision.clone(),
+                    cause: cause.clone(),
+                    attempts: earlier.map_or(0, |earlier| earlier.attempts) + 1,
+                });
+                return Err(failed(cause));
+            }
             Outcome::Installed(signed_at) => (String::new(), signed_at),
             Outcome::Upgrading(progress) => return Err(("Upgrading", progress)),
             Outcome::Rejected(why) => (why, status.signed_at),

@@ -16,7 +16,7 @@ use nix::{
 };
 use serde_json::json;
 use skep_api::{
-    Application, ReleaseMethod, ReleasePhase, Time,
+    Application, ApplicationRelease, ReleaseMethod, ReleasePhase, Time,
     pull::{self, Access, Order, Outcome, Work},
     yaml,
 };
@@ -26,7 +26,7 @@ use skep_deploy::{
     app::{self, Content, Origin, Pruning, Recovery},
     bundle::{self, Site},
     fleet::one_line,
-    release::{InstallOptions, Request},
+    release::{InstallOptions, Request, is_transient},
     source::{self, Fetched, Unacceptable},
 };
 
@@ -132,7 +132,9 @@ async fn work_in_cluster(order: &Order, work: &Work, access: &Access) -> anyhow:
         }
         fetched => fetched?,
     };
-    check_age(signed_at, not_before, &app)?;
+    if let Err(error) = check_age(signed_at, not_before, &app) {
+        return Ok(Outcome::Unapplied(one_line(&error)));
+    }
     if let Fetched::Bundles(chain) = &fetched
         && source.upgrade_skep
         && may_switch
@@ -144,7 +146,7 @@ async fn work_in_cluster(order: &Order, work: &Work, access: &Access) -> anyhow:
         Fetched::Bundles(chain) => String::from_iter(
             chain
                 .last()
-                .map(|last| format!("bundle {} ({})", last.contents().name, last.id().short())),
+                .map(|last| ApplicationRelease::bundle_source(&last.contents().name, &last.id().short())),
         ),
         Fetched::Tree(_) => format!(
             "{} {}",
@@ -165,7 +167,8 @@ async fn work_in_cluster(order: &Order, work: &Work, access: &Access) -> anyhow:
     };
     match installed {
         Err(error) if error.is::<Recovery>() => Ok(Outcome::Rejected(one_line(&error))),
-        Err(error) => Err(error),
+        Err(error) if is_transient(&error) => Err(error),
+        Err(error) => Ok(Outcome::Unapplied(one_line(&error))),
         Ok(()) if may_switch => Ok(Outcome::Installed(signed_at)),
         Ok(()) => Ok(Outcome::Fetched),
     }
