@@ -1,10 +1,11 @@
 //! Sites that follow a channel: waves by their reports, links that break, and a stick that carries the report back.
 //!
-//! The sites are servers without a node: a Deployment with a replica never becomes ready there.
+//! The sites here are servers without a node: a Deployment with a replica never becomes ready there.
 
 use std::{
     io::{self, Read},
     net::{Shutdown, TcpListener, TcpStream},
+    path::{Path, PathBuf},
     sync::{
         Arc,
         atomic::{AtomicU64, Ordering::Relaxed},
@@ -14,45 +15,80 @@ use std::{
 };
 
 use base64::{Engine, prelude::BASE64_STANDARD};
-use serde_json::Value;
-use skep_tests::{Background, ControlPlane, Disk, Loopback, eventually, free_port, seconds_since_1970};
+use skep_tests::{Background, ControlPlane, Disk, Host, Loopback, eventually, free_port, seconds_since_1970};
 
 use super::{
     Desk, WITHIN,
     applications::{CLAIM, MAPS, deployment, map},
     assert_has, noise,
+    rollouts::three_releases,
 };
 
 /// The machine with the channel `shop`.
-struct Office {
-    desk: Desk,
+pub(super) struct Office {
+    pub desk: Desk,
+    /// Of the channel.
+    pub url: String,
     port: u16,
     _server: Background,
 }
 
+/// A cluster that follows the channel.
+pub(super) trait Site {
+    /// Its administrator's config.
+    fn config(&self) -> PathBuf;
+    /// Without a warning, whatever it is doing.
+    fn switch_off(&mut self);
+    fn switch_on(&mut self);
+}
+
+impl Site for ControlPlane {
+    fn config(&self) -> PathBuf {
+        Self::config(self)
+    }
+
+    fn switch_off(&mut self) {
+        self.servers[0].kill();
+    }
+
+    fn switch_on(&mut self) {
+        self.start_server(0, &Loopback);
+    }
+}
+
 impl Office {
-    fn open() -> Self {
-        let (desk, port) = (Desk::new(), free_port());
-        desk.ok(
+    pub(super) fn open(host: &impl Host) -> Self {
+        let (desk, address, port) = (Desk::new(), host.address(), free_port());
+        desk.ok(&format!(
             "openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -keyout tls.key -out ca.crt -subj /CN=office \
-             -addext subjectAltName=IP:127.0.0.1; skep fleet enroll shop a; skep fleet enroll shop a --remove",
-        );
+             -addext subjectAltName=IP:{address}; skep fleet enroll shop a; skep fleet enroll shop a --remove"
+        ));
         let serve = format!(
-            "exec skep fleet serve shop --listen 127.0.0.1:{port} --tls-cert ca.crt --tls-key tls.key >serve.log 2>&1"
+            "exec bin/skep fleet serve shop --listen {address}:{port} --tls-cert ca.crt --tls-key tls.key >serve.log 2>&1"
         );
-        let server = Background(desk.command(&serve).spawn().unwrap());
+        let mut shell = host.command(Path::new("sh"));
+        let server = Background(
+            shell
+                .args(["-c", &serve])
+                .current_dir(desk.path(""))
+                .spawn()
+                .unwrap(),
+        );
         eventually("the channel is served", WITHIN, || {
-            TcpStream::connect(("127.0.0.1", port)).ok()
+            std::fs::read_to_string(desk.path("serve.log"))
+                .ok()
+                .filter(|log| log.contains("serving"))
         });
         Self {
             desk,
+            url: format!("https://{address}:{port}/shop"),
             port,
             _server: server,
         }
     }
 
     /// Later than any bundle before: their times are whole seconds.
-    fn bundle(&self, name: &str, manifests: &str, flags: &str) {
+    pub(super) fn bundle(&self, name: &str, manifests: &str, flags: &str) {
         let now = seconds_since_1970();
         eventually("the next second", WITHIN, || {
             (seconds_since_1970() > now).then_some(())
@@ -60,23 +96,31 @@ impl Office {
         self.desk.bundle(name, manifests, flags);
     }
 
-    /// A new cluster that follows the channel, with its name as the value of the config map `own`.
+    /// A new cluster that is enrolled, and follows the channel.
     fn site(&self, name: &str, source: &str) -> ControlPlane {
         let site = ControlPlane::on_loopback(1);
+        self.enroll(name);
+        self.follow(&site, name, &format!("{source} --timeout 3s"));
+        site
+    }
+
+    pub(super) fn enroll(&self, name: &str) {
+        self.desk.ok(&format!("skep fleet enroll shop {name} >password"));
+    }
+
+    /// With the last token, and with its name as the value of the config map `own`.
+    pub(super) fn follow(&self, site: &impl Site, name: &str, flags: &str) {
         self.desk.write(
             "patches.yaml",
             format!("{{kind: ConfigMap, metadata: {{name: own}}, data: {{key: {name}}}}}"),
         );
-        self.desk.ok(&format!(
-            "skep fleet enroll shop {name} >password; export SKEP_CONFIG={}; skep create secret generic channel --from-file=password --from-file=ca.crt; \
-             skep create secret generic own --from-file=patches.yaml; \
-             skep app add shop {source} --site {name} --secret channel --values-secret own --key bundle.pub --rollback-on-failure --timeout 3s --wait=false",
-            site.config().display()
+        self.at(site, &format!(
+            "skep create secret generic channel --from-file=password --from-file=ca.crt; skep create secret generic own --from-file=patches.yaml; \
+             skep app add shop {flags} --site {name} --secret channel --values-secret own --key bundle.pub --rollback-on-failure --wait=false"
         ));
-        site
     }
 
-    fn at(&self, site: &ControlPlane, script: &str) -> String {
+    pub(super) fn at(&self, site: &impl Site, script: &str) -> String {
         self.desk
             .ok(&format!(
                 "export SKEP_CONFIG={}; {script}",
@@ -86,7 +130,7 @@ impl Office {
             .to_owned()
     }
 
-    fn status(&self, flags: &str) -> String {
+    pub(super) fn status(&self, flags: &str) -> String {
         self.desk
             .ok(&format!("skep fleet status --channel shop {flags} || true"))
     }
@@ -111,83 +155,16 @@ fn release(version: &str, replicas: u32) -> String {
     .concat()
 }
 
-/// A third of the sites is off at any time; each is killed without a warning, whatever it is doing.
-fn three_releases(count: usize, interval: &str) {
-    let office = Office::open();
+#[test]
+fn a_broken_release_stays_in_the_first_wave_and_all_sites_end_on_the_good_one() {
+    let office = Office::open(&Loopback);
     for (name, version, replicas) in [("shop-1", "1", 0), ("shop-2", "broken", 1), ("shop-3", "3", 0)] {
         office.bundle(name, &release(version, replicas), "");
     }
-    let source = format!(
-        "--channel https://127.0.0.1:{}/shop --interval {interval}",
-        office.port
-    );
-    let mut sites = Vec::from_iter((0..count).map(|number| office.site(&format!("site-{number}"), &source)));
-    let (mut off, period) = (0, Duration::from_secs(6 + count as u64));
-    sites
-        .iter_mut()
-        .step_by(3)
-        .for_each(|site| site.servers[0].kill());
-    let mut rotate_until =
-        |sites: &mut [ControlPlane], rotations_min: usize, holds: &dyn Fn(&Value) -> bool| {
-            let (mut rotations, mut switched) = (0, Instant::now());
-            eventually("the rollout settles", period * 30, || {
-                if switched.elapsed() > period {
-                    sites
-                        .iter_mut()
-                        .skip(off)
-                        .step_by(3)
-                        .for_each(|site| site.start_server(0, &Loopback));
-                    (off, rotations, switched) = ((off + 1) % 3, rotations + 1, Instant::now());
-                    sites
-                        .iter_mut()
-                        .skip(off)
-                        .step_by(3)
-                        .for_each(|site| site.servers[0].kill());
-                    assert!(rotations < 20, "{}", office.status(""));
-                }
-                Some(serde_json::from_str(&office.status("-o json")).unwrap())
-                    .filter(|status| holds(status) && rotations >= rotations_min)
-            })
-        };
-    let is_everywhere = |status: &Value| status["progress"]["healthy"] == count;
-    let publish = |name: &str| {
-        office
-            .desk
-            .ok(&format!("skep fleet publish shop {name}.bundle --min-healthy 1s"))
-    };
-    publish("shop-1");
-    rotate_until(&mut sites, 0, &is_everywhere);
-    publish("shop-2");
-    let status = rotate_until(&mut sites, 2, &|status| status["progress"]["isHalted"] == true);
-    assert_eq!(
-        status["sites"]
-            .as_array()
-            .unwrap()
-            .iter()
-            .filter(|site| site["step"] != "Waiting")
-            .count(),
-        1
-    );
-    assert_has(
-        &office.status(""),
-        &["is halted in wave 1", "rolled back to release 1"],
-    );
-    office
-        .desk
-        .refuses("skep fleet publish shop shop-1.bundle", "sites refuse to go back");
-    publish("shop-3");
-    rotate_until(&mut sites, 0, &is_everywhere);
-
-    sites
-        .iter_mut()
-        .skip(off)
-        .step_by(3)
-        .for_each(|site| site.start_server(0, &Loopback));
-    let mut tried = 0;
-    for (number, site) in sites.iter().enumerate() {
-        site.wait_for_voters(1);
-        assert_eq!(office.at(site, MAPS), format!("a=3 own=site-{number}"));
-        tried += usize::from(office.at(site, "skep app history shop").contains("shop-2"));
+    let source = format!("--channel {} --interval 1s", office.url);
+    let mut sites = Vec::from_iter((0..3).map(|number| office.site(&format!("site-{number}"), &source)));
+    three_releases(&office, &mut sites, Duration::from_secs(9));
+    for site in &sites {
         let [claim, first] = ["pvc/data", "configmap/a"].map(|name| {
             site.object(name)["metadata"]["resourceVersion"]
                 .as_str()
@@ -197,21 +174,36 @@ fn three_releases(count: usize, interval: &str) {
         });
         assert!(claim < first, "the claim is that of the first release");
     }
-    assert_eq!(tried, 1);
-    office.desk.prints(
-        "skep fleet status --channel shop",
-        &[&format!("is healthy on all {count} sites")],
+}
+
+#[test]
+fn a_site_that_cannot_apply_a_release_halts_it_and_a_second_cluster_of_its_name_is_noticed() {
+    let office = Office::open(&Loopback);
+    office.bundle("shop-1", &map("a", "1"), "");
+    office
+        .desk
+        .ok("skep fleet publish shop shop-1.bundle --min-healthy 0s");
+    office
+        .desk
+        .refuses("skep fleet status --channel shop", "has no site");
+    let source = format!("--channel {} --interval 1s", office.url);
+    let site = office.site("north", &source);
+    office.enroll("south");
+    office.awaits("is halted");
+    assert_has(
+        &office.status(""),
+        &["north Failed", "configmap/own matches no manifest"],
     );
-}
+    office.at(&site, r#"skep patch secret own -p '{"data": null}'"#);
+    office.awaits("1 of 2 healthy, 0 failed");
 
-#[test]
-fn a_broken_release_stays_in_the_first_wave_and_all_sites_end_on_the_good_one() {
-    three_releases(3, "1s");
-}
-
-#[test]
-fn twenty_sites_of_which_a_third_is_off_go_through_three_releases() {
-    three_releases(20, "4s");
+    let twins = [(); 2].map(|()| ControlPlane::on_loopback(1));
+    twins
+        .iter()
+        .for_each(|twin| office.follow(twin, "south", &source));
+    office.awaits("south: two clusters report under this name");
+    office.enroll("south");
+    assert!(!office.status("").contains("two clusters"));
 }
 
 /// A way to a port that breaks after 150 kB of each answer; returns its own port, and the count of these bytes.
@@ -239,7 +231,7 @@ fn thin_link(port: u16) -> (u16, Arc<AtomicU64>) {
 
 #[test]
 fn a_download_resumes_a_delta_brings_its_base_and_a_replaced_token_is_refused() {
-    let office = Office::open();
+    let office = Office::open(&Loopback);
     let ballast = format!(
         "---\n{{apiVersion: v1, kind: ConfigMap, metadata: {{name: ballast}}, data: {{text: '{}'}}}}\n",
         BASE64_STANDARD.encode(noise(1, 600_000))
@@ -295,7 +287,7 @@ fn a_download_resumes_a_delta_brings_its_base_and_a_replaced_token_is_refused() 
 
 #[test]
 fn a_stick_brings_the_release_and_takes_the_report_back() {
-    let office = Office::open();
+    let office = Office::open(&Loopback);
     let (desk, stick) = (&office.desk, Disk::new(&office.desk.path("stick"), 16));
     office.bundle("shop-1", &release("1", 0), "");
     office.bundle("shop-2", &release("2", 0), "--since shop-1.bundle");

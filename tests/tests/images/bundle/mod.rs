@@ -12,6 +12,7 @@ mod install;
 mod kills;
 mod later_releases;
 mod pulls;
+mod rollouts;
 mod sources;
 
 use std::{
