@@ -53,7 +53,7 @@ fn a_sync_waits_for_the_upgrade_and_leaves_a_later_build_of_the_administrator() 
     let cluster = Cluster::start();
     let (skep, config) = (shell(&cluster), cluster.path("config"));
     let runs = || running(&cluster.path("data"));
-    fs::rename(
+    fs::copy(
         bundle(&config, "offered", ""),
         cluster.path("stick/offered.bundle"),
     )
