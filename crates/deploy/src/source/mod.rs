@@ -2,6 +2,7 @@
 //!
 //! Nothing that arrives is trusted: sizes are bounded, signatures checked, and no link leads out of a tree.
 
+mod advertisement;
 mod artifact;
 mod bundles;
 mod channel;
@@ -61,7 +62,10 @@ pub fn prepare_folder(order: &Order) -> anyhow::Result<()> {
 pub async fn offer(order: &Order) -> anyhow::Result<String> {
     let source = &order.source;
     match &source.git {
-        Some(git) => git::Git::new(order, &git.url)?.references().await,
+        Some(git) => match advertisement::references(order, &git.url).await {
+            Some(references) => Ok(references),
+            None => git::Git::new(order, &git.url)?.references().await,
+        },
         None if !source.oci.is_empty() => artifact::offer(order).await,
         None if !source.bundle.is_empty() => download::offer(order).await,
         None if !source.channel.is_empty() => channel::offer(order).await,
