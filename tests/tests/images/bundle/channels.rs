@@ -35,9 +35,8 @@ pub(super) struct Office {
 
 /// A cluster that follows the channel.
 pub(super) trait Site {
-    /// Its administrator's config.
     fn config(&self) -> PathBuf;
-    /// Without a warning, whatever it is doing.
+    /// Kills the cluster's processes, as a power cut does.
     fn switch_off(&mut self);
     fn switch_on(&mut self);
 }
