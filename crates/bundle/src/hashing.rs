@@ -43,9 +43,6 @@ impl<W: Write> Write for Hashing<W> {
 }
 
 pub(crate) fn hash_file(path: &Path) -> Result<Digest> {
-    let mut output = Hashing::new(io::sink());
-    File::open(path)
-        .and_then(|mut file| io::copy(&mut file, &mut output))
-        .map_err(Error::disk(path))?;
-    Ok(output.digest())
+    let hasher = File::open(path).and_then(Hasher::of_file);
+    Ok(hasher.map_err(Error::disk(path))?.finish())
 }

@@ -1,6 +1,11 @@
 //! Streams of a blob's bytes, and their verification.
 
-use std::{fs::File, os::unix::fs::FileExt, sync::Arc};
+use std::{
+    fs::File,
+    io::{self, BufReader, Write},
+    os::unix::fs::FileExt,
+    sync::Arc,
+};
 
 use bytes::Bytes;
 use futures::{
@@ -39,12 +44,30 @@ impl Hasher {
         digest
     }
 
+    /// Reads a file from its position to its end. Blocks.
+    pub fn of_file(file: File) -> io::Result<Self> {
+        let mut hasher = Self::default();
+        io::copy(&mut BufReader::with_capacity(CHUNK_BYTES, file), &mut hasher)?;
+        Ok(hasher)
+    }
+
     pub(crate) async fn of(mut content: ByteStream) -> Result<Self> {
         let mut hasher = Self::default();
         while let Some(chunk) = content.try_next().await? {
             hasher.update(&chunk);
         }
         Ok(hasher)
+    }
+}
+
+impl Write for Hasher {
+    fn write(&mut self, content: &[u8]) -> io::Result<usize> {
+        self.update(content);
+        Ok(content.len())
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        Ok(())
     }
 }
 

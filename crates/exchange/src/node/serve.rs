@@ -2,7 +2,6 @@
 
 use std::{fs::File, sync::Arc, time::Duration};
 
-use futures::TryStreamExt;
 use skep_proto::{BlobReply, BlobRequest, ReadBlob, WriteBlob, blob_request::Operation};
 use skep_registry::{Digest, Error, Result};
 use tokio::time::{Instant, sleep};
@@ -37,7 +36,7 @@ impl Node {
             Operation::Diff(signature) => self
                 .start_patch(digest?, signature)
                 .map(|()| BlobReply::default()),
-            Operation::Verify(_) => self.verify(digest?).await,
+            Operation::Verify(_) => self.store().verify(digest?).await.map(|()| BlobReply::default()),
             Operation::Write(write) => self.write(digest?, write).await,
             Operation::Hold(hold) => Ok(BlobReply {
                 held: Some(self.hold(&hold).await),
@@ -79,18 +78,11 @@ impl Node {
             }
             if !is_arriving {
                 // A truncated copy is discarded.
-                self.verify(digest).await?;
+                self.store().verify(digest).await?;
                 return Err(Error::Invalid(format!("{digest} has fewer than {end} bytes")));
             }
             sleep(GROWTH_POLL).await;
         }
-        Ok(BlobReply::default())
-    }
-
-    /// The store removes a blob that turns out to be damaged while it is read.
-    async fn verify(&self, digest: Digest) -> Result<BlobReply> {
-        let mut content = self.store().read(digest, 0)?;
-        while content.try_next().await?.is_some() {}
         Ok(BlobReply::default())
     }
 

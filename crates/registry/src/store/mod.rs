@@ -97,15 +97,11 @@ impl Store {
 
     /// Reads a blob. From offset 0 it is verified, and removed if it is damaged, so that it is fetched again.
     pub fn read(&self, digest: Digest, offset: u64) -> Result<ByteStream> {
-        let path = self.path(digest);
-        let size = self
-            .size(digest)
-            .ok_or_else(|| Error::NotFound(format!("{digest} is not stored here")))?;
-        let file = File::open(&path).map_err(Error::disk(&path))?;
-        let content = file_stream(Arc::new(file), offset, size.saturating_sub(offset));
+        let content = self.read_unverified(digest, offset)?;
         if offset > 0 {
             return Ok(content);
         }
+        let (path, size) = (self.path(digest), self.size(digest).unwrap_or_default());
         let discard = move |error: &Error| {
             if matches!(error, Error::Corrupt(_)) && fs::remove_file(&path).is_ok() {
                 tracing::warn!(path = %path.display(), "removed a damaged blob");
@@ -114,6 +110,23 @@ impl Store {
         Ok(verified(content, &Descriptor::new("", digest, size))
             .inspect_err(discard)
             .boxed())
+    }
+
+    /// Reads a blob for a receiver that checks its digest.
+    pub fn read_unverified(&self, digest: Digest, offset: u64) -> Result<ByteStream> {
+        let path = self.path(digest);
+        let size = self
+            .size(digest)
+            .ok_or_else(|| Error::NotFound(format!("{digest} is not stored here")))?;
+        let file = File::open(&path).map_err(Error::disk(&path))?;
+        Ok(file_stream(Arc::new(file), offset, size.saturating_sub(offset)))
+    }
+
+    /// Checks a blob, and removes it if it is damaged.
+    pub async fn verify(&self, digest: Digest) -> Result<()> {
+        let mut content = self.read(digest, 0)?;
+        while content.try_next().await?.is_some() {}
+        Ok(())
     }
 
     /// Reads and verifies a manifest.

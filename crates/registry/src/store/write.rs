@@ -69,12 +69,14 @@ impl Store {
     /// Verifies a file on the store's file system, and moves it in. A file with another digest stays where it is.
     pub async fn adopt(&self, path: &Path, digest: Digest) -> Result<()> {
         let file = File::open(path).map_err(Error::disk(path))?;
-        let size = file.metadata().map_err(Error::disk(path))?.len();
-        if Hasher::of(file_stream(Arc::new(file), 0, size)).await?.finish() != digest {
-            return Err(corrupt(digest));
-        }
         let (from, to) = (path.to_owned(), self.path(digest));
-        blocking(move || install(&from, &to).map_err(Error::disk(&to))).await
+        blocking(move || {
+            if Hasher::of_file(file).map_err(Error::disk(&from))?.finish() != digest {
+                return Err(corrupt(digest));
+            }
+            install(&from, &to).map_err(Error::disk(&to))
+        })
+        .await
     }
 
     /// Creates an empty partial blob, for content whose digest is not known yet.

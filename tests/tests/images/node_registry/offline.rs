@@ -1,8 +1,8 @@
 //! An offline node in a network namespace without routes, on each of Docker's image stores.
 
-use std::fs::File;
+use std::fs::{self, File};
 
-use skep_registry::{Digest, digest_of};
+use skep_registry::{Digest, Store, digest_of};
 use skep_tests::{
     Cluster, Engine, manifest,
     registry::{Registry, multi_platform_image, small_image},
@@ -39,6 +39,7 @@ async fn story(engine: Engine) {
     docker_pulls_and_pushes(&scene, &token);
     images_come_from_the_engine(&scene);
     a_replaced_tag_reaches_new_containers(&scene).await;
+    a_damaged_layer_is_dropped_and_pushed_again(&scene).await;
     only_unused_images_are_removed(&scene);
 }
 
@@ -115,6 +116,27 @@ async fn a_replaced_tag_reaches_new_containers(scene: &Scene) {
     assert!(former.is_some_and(|line| line.contains(" yes ")), "{listed}");
     assert!(!scene.ok("image prune --all --dry-run").contains("moved@"));
     assert!(scene.ok("describe pod before").contains("ImageReplaced"));
+}
+
+async fn a_damaged_layer_is_dropped_and_pushed_again(scene: &Scene) {
+    let registry = Registry::start();
+    let image = small_image(&scene.store, "rotten:1", b"fresh\n").await;
+    let there = registry.push(&scene.store, &"rotten:1".parse().unwrap()).await;
+    let push = format!("image push {there} --name rotten:1");
+    scene.ok(&push);
+    let layer = Store::new(scene.cluster.path("data/agent/images")).path(image.layers[1].digest);
+    let mut bytes = fs::read(&layer).unwrap();
+    bytes[20] ^= 1;
+    fs::write(&layer, bytes).unwrap();
+
+    scene.start("rotten", "rotten:1", "");
+    scene.cannot_pull("rotten", "a layer was damaged on this node's disk");
+    assert!(!layer.exists());
+
+    scene.ok("delete pod rotten");
+    scene.ok(&push);
+    scene.start("fresh", "rotten:1", "");
+    scene.prints("fresh", "fresh");
 }
 
 fn token_of_deployer(scene: &Scene) -> String {

@@ -202,12 +202,18 @@ impl Pull<'_> {
 
     async fn import(&self, manifest: &Manifest) -> Result<(), RuntimeError> {
         let store = self.registry.node.store();
-        match self.engine.import(store, manifest, &self.name).await {
-            Err(_) if !store.has_blobs(manifest) => Err(RuntimeError::Engine(
-                "a layer was damaged on this node's disk; the next attempt fetches it again".to_owned(),
-            )),
-            outcome => outcome,
+        let Err(error) = self.engine.import(store, manifest, &self.name).await else {
+            return Ok(());
+        };
+        for blob in manifest.blobs() {
+            store.verify(blob.digest).await.ok();
         }
+        if store.has_blobs(manifest) {
+            return Err(error);
+        }
+        Err(RuntimeError::Engine(
+            "a layer was damaged on this node's disk; the next attempt fetches it again".to_owned(),
+        ))
     }
 
     async fn fetch_blobs(&self, manifest: &Manifest, origin: Option<&dyn Source>) -> Result<(), Error> {

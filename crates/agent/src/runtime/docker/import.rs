@@ -113,6 +113,7 @@ impl Source for SingleImage {
 
     async fn blob(&self, image: &Reference, blob: &Descriptor, offset: u64) -> Result<ByteStream, Error> {
         self.check(image)?;
-        self.store.read(blob.digest, offset)
+        // The engine checks the digest of all that it pulls.
+        self.store.read_unverified(blob.digest, offset)
     }
 }
