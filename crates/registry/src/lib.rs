@@ -22,7 +22,7 @@ mod stream;
 pub use archive::{Archive, docker_archive};
 pub use copy::{CopyOptions, Plan, Progress, copy};
 pub use discover::NamedImages;
-pub use engine::{Engine, EngineImage};
+pub use engine::{Engine, EngineFiles, EngineImage};
 pub use error::{Error, Result};
 pub use manifest::{Descriptor, MANIFEST_BYTES_MAX, Manifest};
 pub use platform::Platform;

@@ -8,6 +8,7 @@ mod channels;
 mod charts;
 mod create;
 mod definition;
+mod engine_folder;
 mod install;
 mod kills;
 mod later_releases;

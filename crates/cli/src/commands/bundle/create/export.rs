@@ -1,9 +1,10 @@
-//! Exports images from the engine in parallel batches: the engine uses one core for each request.
+//! Takes images from the engine: from its folder where that can be read, and else by exports in parallel batches, as the engine uses
+//! one core for each request.
 
 use std::{cmp::Reverse, collections::BTreeMap, num::NonZero, thread};
 
 use futures::future::try_join_all;
-use skep_registry::{Archive, Engine, EngineImage, Error, Reference};
+use skep_registry::{Archive, Engine, EngineFiles, EngineImage, Error, Reference};
 
 use crate::output::waiting;
 
@@ -21,15 +22,29 @@ struct Batch {
     size_bytes: u64,
 }
 
-/// Each image is in one of the archives.
+/// Each image is in the files, or in one of the archives.
 pub(super) async fn export(
     engine: &Engine,
-    images: &[(Reference, EngineImage)],
-) -> Result<Vec<Archive>, Error> {
-    let cores = thread::available_parallelism().map_or(1, NonZero::get);
-    let batches = batches(images, cores.min(BATCHES_MAX));
-    let exports = try_join_all(batches.iter().map(|batch| engine.save(&batch.names)));
-    waiting("exporting".to_owned(), exports).await
+    images: Vec<(Reference, EngineImage)>,
+) -> Result<(Option<EngineFiles>, Vec<Archive>), Error> {
+    let work = async {
+        // A proxy in front of the engine's socket may refuse the question.
+        let (mut files, mut others) = (engine.files().await.ok().flatten(), Vec::new());
+        for (name, image) in images {
+            if let Some(files) = &mut files {
+                let Err(error) = files.add(&name, &image).await else {
+                    continue;
+                };
+                tracing::debug!(%name, %error, "cannot read an image in the engine's folder");
+            }
+            others.push((name, image));
+        }
+        let cores = thread::available_parallelism().map_or(1, NonZero::get);
+        let batches = batches(&others, cores.min(BATCHES_MAX));
+        let exports = try_join_all(batches.iter().map(|batch| engine.save(&batch.names)));
+        Ok((files, exports.await?))
+    };
+    waiting("exporting".to_owned(), work).await
 }
 
 /// At most `count` batches of similar size, none of them empty.

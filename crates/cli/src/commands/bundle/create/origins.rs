@@ -100,7 +100,9 @@ pub(super) async fn of_engine(
     }));
     if !changed.is_empty() {
         eprintln!("Exporting {} of the images from the engine", changed.len());
-        let archives = export(&engine, &changed).await?.into_iter();
+        let (files, archives) = export(&engine, changed).await?;
+        origins.extend(files.map(|files| Origin::new(ENGINE, files, Layers::Compress)));
+        let archives = archives.into_iter();
         origins.extend(archives.map(|archive| Origin::new(ENGINE, archive, Layers::Compress)));
     }
     Ok(origins)

@@ -1,5 +1,8 @@
 //! Reads images from a Docker engine.
 
+mod files;
+mod split_layer;
+
 use std::time::Duration;
 
 use http::{Request, Response};
@@ -7,6 +10,7 @@ use serde::Deserialize;
 use skep_http::Connection;
 use tokio::net::{TcpStream, UnixStream};
 
+pub use self::files::EngineFiles;
 use crate::{
     Archive, ByteStream, Digest, Error, Reference, Result,
     http_client::{exchange, full, json, query, successful},
@@ -63,6 +67,12 @@ impl Engine {
             layers: Vec::deserialize(&answer["RootFS"]["Layers"]).unwrap_or_default(),
             size_bytes: answer["Size"].as_u64().unwrap_or_default(),
         }))
+    }
+
+    /// The engine's folder, from which images are read faster than by [`Engine::save`]; `None` for a store of another kind.
+    pub async fn files(&self) -> Result<Option<EngineFiles>> {
+        let info = json(self.get("/info", INSPECT_IDLE).await?).await?;
+        Ok(EngineFiles::of(&info))
     }
 
     /// Exports images into an unnamed file in `TMPDIR` or `/var/tmp`.

@@ -1,0 +1,53 @@
+//! `skep bundle create` reads layers in the engine's folder; `docker save` is the judge.
+
+use skep_tests::{Engine, WEB_V1};
+
+use super::{Desk, noise};
+
+/// An image of three further layers: one of GNU tar with every kind of entry, an empty one, and one of the engine with whiteouts.
+const BUILD: &str = r#"
+mkdir -p tree/empty "tree/$(printf %0150d 1)"; cp /bin/busybox noise tree/; cd tree
+echo deep >"$(printf %0150d 1)/$(printf %0150d 2)"; echo latin >"$(printf 'caf\351')"; echo quoted >'a "b" <c>'
+: >nothing; ln noise hard; ln -s /etc/passwd soft; mkfifo pipe; cd ..
+tar -C tree -c . | docker import - odd:0
+docker commit $(docker create odd:0 /busybox true) odd:1
+docker run --name change --network none odd:1 /busybox sh -c '/busybox rm -r nothing empty; echo more >>noise; /busybox mkdir empty'
+docker commit change odd:2
+"#;
+
+#[test]
+fn layers_from_the_folder_are_those_of_an_export_and_a_damaged_one_is_refused() {
+    let (desk, engine) = (Desk::new(), Engine::own("folder", 63));
+    let root = engine.root().unwrap().join("data/overlay2");
+    let (root, host) = (root.display(), engine.host());
+    let on_engine = |script: &str| format!("export DOCKER_HOST={host}; {script}");
+    let create = format!("skep bundle create --no-programs --image odd:2,odd:1,{WEB_V1}");
+    let digests = |file: &str| {
+        desk.ok(&format!(
+            "tar xOf {file} bundle.json | jq -c '[.images[].digest]'"
+        ))
+    };
+    desk.write("noise", noise(1, 700_000));
+    desk.ok(&on_engine(BUILD));
+
+    desk.ok(&on_engine(&format!(
+        "docker save -o saved.tar odd:1 odd:2 {WEB_V1}; {create} --pull --archive saved.tar -o saved"
+    )));
+    // An export would need the temporary folder.
+    desk.ok(&on_engine(&format!("TMPDIR=/nonexistent {create} -o direct")));
+    assert_eq!(digests("direct"), digests("saved"));
+
+    let hidden = format!("unshare --mount sh -ec 'mount -t tmpfs none {root}; {create} -o exported'");
+    desk.refuses(&on_engine(&format!("TMPDIR=/nonexistent {hidden}")), "TMPDIR");
+    desk.ok(&on_engine(&hidden));
+    assert_eq!(digests("exported"), digests("saved"));
+
+    desk.ok(&format!(
+        "for file in {root}/*/diff/a\\ *; do echo QUOTED >\"$file\"; done"
+    ));
+    desk.refuses(
+        &on_engine(&format!("{create} -o damaged")),
+        "does not match its digest",
+    );
+    assert!(!desk.path("damaged").exists());
+}
