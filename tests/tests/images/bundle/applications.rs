@@ -42,7 +42,7 @@ const DEFINITION: &str = "---\n{apiVersion: apiextensions.k8s.io/v1, kind: Custo
 pub(super) const MAPS: &str =
     r#"skep get cm -o jsonpath='{range .items[?(@.data.key)]}{.metadata.name}={.data.key} {end}'"#;
 
-fn site() -> (ControlPlane, Desk) {
+pub(super) fn site() -> (ControlPlane, Desk) {
     let cluster = ControlPlane::on_loopback(1);
     let desk = Desk::with_config(&cluster.config());
     (cluster, desk)
@@ -403,60 +403,6 @@ fn an_automatic_rollback_prunes_nothing_that_was_to_be_kept() {
         &["configmap/a", "Nothing was changed"],
     );
     desk.has_maps("a=2 kept=1");
-}
-
-#[test]
-fn a_sync_runs_no_expired_job_again_and_a_removal_leaves_a_foreign_account() {
-    let (_cluster, desk) = site();
-    let job = "---\n{apiVersion: batch/v1, kind: Job, metadata: {name: migrate}, \
-        spec: {ttlSecondsAfterFinished: 0, template: {spec: {restartPolicy: Never, containers: [{name: main, image: absent}]}}}}\n";
-    desk.bundle("shop-1", &(map("a", "1") + job), "");
-    desk.ok("skep bundle install shop-1.bundle --wait=false; skep delete job/migrate configmap/a; skep app sync shop");
-    desk.has_maps("a=1");
-    desk.refuses("skep get job migrate", "not found");
-    desk.ok(
-        "skep create serviceaccount skep-app-shop; skep app rm shop; skep get serviceaccount skep-app-shop",
-    );
-}
-
-#[test]
-fn a_reader_sees_the_status_of_a_chart_that_a_refused_removal_has_not_changed() {
-    let (_cluster, desk) = site();
-    desk.chart("store", "1.0.0", &(map("a", "1") + CLAIM));
-    desk.ok("skep chart install store store; skep user add reader --role view -n default --file reader");
-    desk.refuses("skep app rm store --dry-run", "nothing was removed");
-    desk.refuses("skep app rm store", "--delete-claims deletes it");
-    assert!(!desk.ok("skep app status store").contains("dropped"));
-    desk.prints("SKEP_CONFIG=reader skep app status store", &["Healthy"]);
-    desk.prints(
-        "skep app rm store --delete-claims --dry-run",
-        &[
-            "- release store in default is deleted",
-            "- configmap/a",
-            "- persistentvolumeclaim/data",
-        ],
-    );
-}
-
-#[test]
-fn a_removal_takes_its_account_out_of_a_binding_that_has_other_subjects_too() {
-    let (_cluster, desk) = site();
-    desk.bundle("shop-1", &map("a", "1"), "");
-    let (binding, other) = (
-        "clusterrolebinding/skep-app:default:shop",
-        r#"{"kind": "User", "name": "auditor"}"#,
-    );
-    desk.ok(&format!(
-        r#"skep app add shop --folder $PWD --key $(dirname $SKEP_CONFIG)/bundle.pub --cluster-admin
-        skep patch {binding} --type json -p '[{{"op": "add", "path": "/subjects/-", "value": {other}}}]'"#
-    ));
-    desk.prints(
-        "skep app rm shop",
-        &["stays for the subjects that somebody has added"],
-    );
-    let subjects = desk.ok(&format!("skep get {binding} -o jsonpath='{{.subjects[*].name}}'"));
-    assert_eq!(subjects.trim(), "auditor");
-    desk.refuses("skep get serviceaccount skep-app-shop", "not found");
 }
 
 #[test]

@@ -13,6 +13,7 @@ mod install;
 mod kills;
 mod later_releases;
 mod pulls;
+mod removals;
 mod rollouts;
 mod sources;
 
