@@ -1,27 +1,24 @@
 //! Compares a bundle's images with the cluster's, uploads the missing blobs, and brings them to the nodes.
 
 use std::{
-    cell::Cell,
     collections::{BTreeMap, BTreeSet},
-    sync::Arc,
     time::Duration,
 };
 
 use anyhow::{Context as _, ensure};
 use serde_json::Value;
-use skep_bundle::{Image, Overlay};
+use skep_bundle::Image;
 use skep_client::{
     Context,
     format::{section, size},
-    metered,
 };
 use skep_exchange::Cluster;
 use skep_proto::NodeImages;
 use skep_registry::{
-    BlobState, CopyOptions, Descriptor, Error, NamedImages, Plan, Progress, Reference, Sink,
+    BlobState, CopyOptions, Descriptor, Digest, Error, NamedImages, Plan, Progress, Reference, Sink,
 };
 
-use super::Transfer;
+use super::{Transfer, upload};
 use crate::running::Running;
 
 const POLL: Duration = Duration::from_millis(100);
@@ -34,20 +31,26 @@ struct Planned {
     current: Option<String>,
     /// A blob that several images share counts for the first.
     upload_bytes: u64,
+    /// The blobs that the cluster lacks, shared ones included.
+    missing: Vec<Digest>,
 }
 
 impl Images {
     pub(super) async fn plan(transfer: &Transfer<'_>) -> anyhow::Result<Self> {
         let plans = transfer.bundle.plans().await?;
         let catalog = catalog(transfer).await?;
-        let (mut images, mut seen) = (Vec::new(), BTreeSet::new());
+        let (mut images, mut seen, mut missing) = (Vec::new(), BTreeSet::new(), BTreeSet::new());
         for plan in plans {
             let mut upload_bytes = 0;
             for blob in plan.blobs.iter().filter(|blob| seen.insert(blob.digest)) {
-                upload_bytes += missing_bytes(transfer, &plan.image, blob).await?;
+                let bytes = missing_bytes(transfer, &plan.image, blob).await?;
+                upload_bytes += bytes;
+                missing.extend((bytes > 0).then_some(blob.digest));
             }
             let current = catalog.get(&plan.image).cloned();
+            let digests = plan.blobs.iter().map(|blob| blob.digest);
             images.push(Planned {
+                missing: digests.filter(|digest| missing.contains(digest)).collect(),
                 plan,
                 current,
                 upload_bytes,
@@ -92,25 +95,10 @@ impl Images {
 
     /// Unchanged images are named again: that adds new signatures, and protects a merely cached image from collection.
     pub(super) async fn upload(&self, transfer: &Transfer<'_>) -> anyhow::Result<()> {
-        for Planned { plan, .. } in &self.0 {
-            let source = Overlay::new(transfer.bundle, Arc::new(transfer.cluster.clone()));
-            let (name, position) = (plan.image.familiar(), Cell::new(0));
-            let attempt = async || {
-                let progress = Progress::default();
-                let copying = plan.copy(&source, &transfer.cluster, &plan.image, &progress);
-                let copied = metered(
-                    transfer.session.ctx.meter(&name),
-                    || (progress.done(), progress.total()),
-                    copying,
-                )
-                .await;
-                position.set(progress.done());
-                copied
-                    .map_err(holder_may_return)
-                    .with_context(|| format!("cannot upload {name} from the bundle"))
-            };
-            transfer.session.resume(|| position.get(), attempt).await?;
-            transfer.session.say(&format!("image {name} is in the cluster"))?;
+        let missing = Vec::from_iter(self.0.iter().map(|image| &image.missing[..]));
+        for group in upload::independent_groups(&missing) {
+            let plans = Vec::from_iter(self.0[group].iter().map(|image| &image.plan));
+            upload::together(transfer, &plans).await?;
         }
         Ok(())
     }
@@ -287,14 +275,6 @@ async fn prefetch(
         }
         meter(done, total);
         tokio::time::sleep(POLL).await;
-    }
-}
-
-/// The plan has found every blob, so one that is missing now is on a node that was cut off.
-fn holder_may_return(error: Error) -> Error {
-    match error {
-        Error::NotFound(reason) => Error::Unavailable(reason),
-        other => other,
     }
 }
 

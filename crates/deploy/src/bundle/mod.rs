@@ -2,6 +2,7 @@
 
 mod images;
 mod room;
+mod upload;
 
 use skep_bundle::Bundle;
 use skep_client::{Context, documents::Document};
