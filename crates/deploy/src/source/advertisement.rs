@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use bytes::Bytes;
-use http::{Request, StatusCode, header};
+use http::{Request, StatusCode};
 use skep_api::pull::Order;
 
 use super::download;
@@ -21,18 +21,8 @@ pub(super) async fn references(order: &Order, repository: &str) -> Option<String
         "{}/info/refs?service=git-upload-pack",
         repository.trim_end_matches('/')
     );
-    let mut request = Request::get(url);
-    if let Some(login) = download::authorization(order) {
-        request = request.header(header::AUTHORIZATION, login);
-    }
-    let options = skep_http::Options {
-        trust: download::trust(order),
-        timeout: TIMEOUT,
-        body_bytes_max: BYTES_MAX,
-    };
-    let response = skep_http::fetch(request.body(Bytes::new()).ok()?, &options)
-        .await
-        .ok()?;
+    let request = Request::get(url).body(Bytes::new()).ok()?;
+    let response = download::ask(order, request, TIMEOUT, BYTES_MAX).await.ok()?;
     let body = response
         .body()
         .strip_prefix(b"001e# service=git-upload-pack\n0000");

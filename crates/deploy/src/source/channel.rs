@@ -30,16 +30,10 @@ const CHAIN_MAX: usize = 100;
 
 /// Empty if the channel has no release for this site yet.
 pub(super) async fn offer(order: &Order) -> anyhow::Result<String> {
-    let mut request = Request::post(url(order, "report")).header(header::CONTENT_TYPE, "application/json");
-    if let Some(login) = download::authorization(order) {
-        request = request.header(header::AUTHORIZATION, login);
-    }
-    let options = skep_http::Options {
-        trust: download::trust(order),
-        timeout: REPORT_TIMEOUT,
-        body_bytes_max: ANSWER_BYTES_MAX,
-    };
-    let response = skep_http::fetch(request.body(serde_json::to_vec(&order.report)?.into())?, &options)
+    let request = Request::post(url(order, "report"))
+        .header(header::CONTENT_TYPE, "application/json")
+        .body(serde_json::to_vec(&order.report)?.into())?;
+    let response = download::ask(order, request, REPORT_TIMEOUT, ANSWER_BYTES_MAX)
         .await
         .map_err(|error| match &error {
             FetchError::Connect(cause) if cause.is_tls() => {

@@ -14,6 +14,7 @@ use hyper::body::Incoming;
 use skep_api::pull::Order;
 use skep_bundle::{Bundle, Trust};
 use skep_client::format::size;
+use skep_http::FetchError;
 use skep_registry::digest_of;
 use tokio::time::timeout;
 
@@ -74,15 +75,34 @@ pub(super) async fn bundle(
     })
 }
 
+/// Sends a request with the source's login, and reads the whole answer. Redirects are not followed.
+pub(super) async fn ask(
+    order: &Order,
+    mut request: Request<Bytes>,
+    timeout: Duration,
+    body_bytes_max: usize,
+) -> Result<Response<Bytes>, FetchError> {
+    if let Some(login) = authorization(order) {
+        let login = login.try_into().expect("Base64 is valid in a header");
+        request.headers_mut().insert(AUTHORIZATION, login);
+    }
+    let options = skep_http::Options {
+        trust: trust(order),
+        timeout,
+        body_bytes_max,
+    };
+    skep_http::fetch(request, &options).await
+}
+
 /// The machine's CAs, and that of the source's Secret.
-pub(super) fn trust(order: &Order) -> skep_http::Trust {
+fn trust(order: &Order) -> skep_http::Trust {
     let ca = order.credentials.get("ca.crt");
     ca.map(|pem| skep_http::Trust::MachineAnd(vec![pem.clone().into_bytes()]))
         .unwrap_or_default()
 }
 
 /// The value of the header `Authorization`.
-pub(super) fn authorization(order: &Order) -> Option<String> {
+fn authorization(order: &Order) -> Option<String> {
     let (username, password) = super::login(order)?;
     Some(format!(
         "Basic {}",

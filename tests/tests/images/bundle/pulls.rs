@@ -193,8 +193,11 @@ fn commits_are_installed_and_a_source_that_is_away_or_empty_deletes_nothing() {
         });
     };
     await_looks();
-    let before = desk.ok(version);
+    // Git would follow each look with a POST.
+    let runs_of_git = "grep -c '/git-upload-pack ' access.log";
+    let (before, runs) = (desk.ok(version), desk.ok(runs_of_git));
     await_looks();
+    assert_eq!(desk.ok(runs_of_git), runs, "a look starts no git");
     assert_eq!(desk.ok(version), before, "an unchanged source causes no write");
     desk.has_maps("a=1 b=1");
     desk.ok("skep app sync shop");
