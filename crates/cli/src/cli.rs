@@ -15,7 +15,9 @@ use crate::{commands, duration, flags};
     name = "skep",
     version,
     disable_help_subcommand = true,
-    arg_required_else_help = true
+    arg_required_else_help = true,
+    // As with kubectl, the last value of a repeated flag counts: aliases and wrappers rely on that.
+    args_override_self = true
 )]
 pub(crate) struct Cli {
     /// Global flags.
@@ -338,6 +340,13 @@ impl Cli {
     /// # Errors
     /// The errors of clap, which include help and version.
     pub(crate) fn from_args() -> Result<Self, clap::Error> {
+        // A server starts this for every look at a source, and building the parser would be a third of its work.
+        if std::env::args_os().skip(1).eq(["app", "pull"]) {
+            return Ok(Self {
+                globals: Globals::default(),
+                command: Command::App(commands::app::AppArgs::pull()),
+            });
+        }
         let command = Self::grouped();
         let words = flags::plain(&command, std::env::args_os());
         let matches = command.try_get_matches_from(words)?;

@@ -75,6 +75,17 @@ mod tests {
     }
 
     #[test]
+    fn the_last_value_of_a_repeated_flag_counts() {
+        for line in [
+            "skep get pods -n old --namespace shop -A -A",
+            "skep -n old -n older get pods -n shop -o json -o yaml",
+        ] {
+            let matches = Cli::grouped().try_get_matches_from(line.split(' ')).unwrap();
+            assert_eq!(matches.get_one::<String>("namespace").unwrap(), "shop");
+        }
+    }
+
+    #[test]
     fn flags_with_values_keep_them() {
         check("skep delete pod a --wait=false", "skep delete pod a --wait=false");
         check(

@@ -52,6 +52,13 @@ enum Action {
     Pull,
 }
 
+impl AppArgs {
+    /// Those of `skep app pull`.
+    pub(crate) fn pull() -> Self {
+        Self { action: Action::Pull }
+    }
+}
+
 /// Runs a subcommand.
 ///
 /// # Errors
