@@ -1,9 +1,10 @@
 //! [`Context`]: what every operation needs: the connection, the namespace, and a [`Reporter`].
 
 use std::{
+    collections::BTreeSet,
     fmt::Display,
     path::{Path, PathBuf},
-    sync::Arc,
+    sync::{Arc, Mutex},
     time::Duration,
 };
 
@@ -11,6 +12,7 @@ use anyhow::{anyhow, bail};
 use skep_api::Kind;
 use skep_grpc::cluster_client::ClusterClient;
 use skep_proto::InfoRequest;
+use skep_sys::Locked;
 use tokio::sync::OnceCell;
 use tonic::{
     Request, Status,
@@ -65,6 +67,8 @@ pub struct Context {
     namespace: String,
     connection: OnceCell<Connection>,
     reporter: Arc<dyn Reporter>,
+    /// See [`Context::warn_once`].
+    warnings: Arc<Mutex<BTreeSet<String>>>,
 }
 
 impl Context {
@@ -108,6 +112,7 @@ impl Context {
             namespace: namespace.to_owned(),
             connection: self.connection.clone(),
             reporter: self.reporter.clone(),
+            warnings: self.warnings.clone(),
         }
     }
 
@@ -124,6 +129,7 @@ impl Context {
             namespace: String::new(),
             connection: OnceCell::new(),
             reporter,
+            warnings: Arc::default(),
         };
         context.namespace = context.choose_namespace()?;
         Ok(context)
@@ -200,6 +206,13 @@ impl Context {
     /// Reports a warning.
     pub fn warn(&self, line: impl Display) {
         self.note(format_args!("Warning: {line}"));
+    }
+
+    /// Reports a server's warning unless it was reported before, as kubectl does: a dry run and the write after it get the same ones.
+    pub(crate) fn warn_once(&self, line: &str) {
+        if self.warnings.locked().insert(line.to_owned()) {
+            self.warn(line);
+        }
     }
 
     /// Starts to report the progress of a transfer.

@@ -40,7 +40,7 @@ impl Written {
     /// Converts a response and reports its warnings.
     pub fn from_response(ctx: &Context, response: WriteResponse) -> Self {
         for warning in &response.warnings {
-            ctx.warn(warning);
+            ctx.warn_once(warning);
         }
         let result = response.result();
         Self {

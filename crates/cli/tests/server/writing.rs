@@ -98,6 +98,8 @@ fn unknown_fields_are_errors_or_warnings() {
         warned.err.starts_with("Warning: ") && warned.err.contains("colour"),
         "{warned:?}"
     );
+    let twice = cluster.skep("apply -f app.yaml -f app.yaml --validate=warn");
+    assert_eq!((twice.out.lines().count(), &twice.err), (2, &warned.err));
     let ignored = cluster.skep("apply -f app.yaml --validate=ignore");
     assert_eq!((ignored.code, ignored.err.as_str()), (0, ""), "{ignored:?}");
 }
