@@ -18,6 +18,8 @@ const IMAGES: usize = 20;
 /// Each image has this much machine code on a shared base.
 const LAYER_BYTES: usize = 16 << 20;
 const AIM: f64 = 0.7;
+/// Where skep compresses or unpacks layers, and Docker does not.
+const AIM_WITH_GZIP: f64 = 1.0;
 
 pub(crate) fn run(report: &mut Report, rounds: usize) {
     let (folder, registry) = (tempfile::tempdir().expect("a folder"), Registry::start());
@@ -49,42 +51,43 @@ pub(crate) fn run(report: &mut Report, rounds: usize) {
     let [load, install] = interleaved(rounds, &readers, |script| fill_and_run(folder, script));
     let delta = create_delta(folder, &engine, &create, &names[0], rounds);
     let megabytes = |name| folder.join(name).metadata().expect("the file").len() as f64 / 1e6;
-    for (row, figures, unit) in [
-        ("create from a registry, against docker save", [pulled, save], "s"),
-        (
-            "create from the engine, against docker save",
-            [exported, save],
-            "s",
-        ),
-        (
-            "create a delta from the engine, one image changed, against docker save",
-            [delta, save],
-            "s",
-        ),
-        (
-            "file size, against docker save",
-            ["b.bundle", "a.tar"].map(megabytes),
-            "MB",
-        ),
-        (
-            "install (not yet unpacked), against docker load",
-            [install[0], load[0]],
-            "s",
-        ),
-        (
-            "install and start a pod of each, against docker load and the same",
-            [install[1], load[1]],
-            "s",
-        ),
-    ] {
+    let mut add = |row: &str, figures, unit, aim| {
         report.add(Row::new(
             "bundle",
             format!("{IMAGES} images: {row}"),
             figures,
             unit,
-            AIM,
+            aim,
         ));
-    }
+    };
+    add(
+        "create from a registry, against docker save",
+        [pulled, save],
+        "s",
+        AIM,
+    );
+    add(
+        "create from the engine, against docker save",
+        [exported, save],
+        "s",
+        AIM_WITH_GZIP,
+    );
+    let row = "create a delta from the engine, one image changed, against docker save";
+    add(row, [delta, save], "s", AIM);
+    add(
+        "file size, against docker save",
+        ["b.bundle", "a.tar"].map(megabytes),
+        "MB",
+        AIM,
+    );
+    add(
+        "install (not yet unpacked), against docker load",
+        [install[0], load[0]],
+        "s",
+        AIM,
+    );
+    let row = "install and start a pod of each, against docker load and the same";
+    add(row, [install[1], load[1]], "s", AIM_WITH_GZIP);
 }
 
 /// Adds a layer to one image; returns the seconds for a delta since `b.bundle`.
