@@ -5,13 +5,14 @@ use std::{
     fs::File,
     io::{self, BufReader, Cursor, Read},
     os::unix::ffi::OsStringExt,
-    path::{Component, Path, PathBuf},
+    path::{Path, PathBuf},
 };
 
 use base64::{Engine as _, prelude::BASE64_STANDARD};
 use bytes::Bytes;
 use flate2::read::GzDecoder;
 use futures::{StreamExt, stream};
+use nix::fcntl::{OFlag, OpenHow, ResolveFlag, openat2};
 use serde::Deserialize;
 
 use crate::{
@@ -44,6 +45,7 @@ enum Piece {
     /// Headers and padding.
     Bytes(Vec<u8>),
     File {
+        /// Within the layer.
         path: PathBuf,
         size: u64,
     },
@@ -51,6 +53,7 @@ enum Piece {
 
 /// Reads the pieces one after another.
 struct Assembly {
+    folder: File,
     pieces: Box<dyn Iterator<Item = io::Result<Piece>> + Send>,
     current: Box<dyn Read + Send>,
 }
@@ -58,12 +61,12 @@ struct Assembly {
 impl SplitLayer {
     /// Blocks. Fails unless the folder has every file of the list, with its size.
     pub(super) fn open(list: PathBuf, folder: PathBuf) -> io::Result<Self> {
-        let mut size = 0;
-        for piece in pieces(&list, folder.clone())? {
+        let (mut size, root) = (0, File::open(&folder)?);
+        for piece in pieces(&list)? {
             size += match piece? {
                 Piece::Bytes(bytes) => bytes.len() as u64,
                 Piece::File { path, size } => {
-                    let found = path.symlink_metadata()?;
+                    let found = open_in(&root, &path, OFlag::O_PATH)?.metadata()?;
                     if !found.is_file() || found.len() != size {
                         return Err(io::Error::other(format!("{path:?} is not the layer's file")));
                     }
@@ -82,7 +85,8 @@ impl SplitLayer {
     /// The tar stream, not verified.
     pub(super) fn stream(&self) -> Result<ByteStream> {
         let assembly = Assembly {
-            pieces: Box::new(pieces(&self.list, self.folder.clone()).map_err(Error::disk(&self.list))?),
+            folder: File::open(&self.folder).map_err(Error::disk(&self.folder))?,
+            pieces: Box::new(pieces(&self.list).map_err(Error::disk(&self.list))?),
             current: Box::new(io::empty()),
         };
         let step = |mut assembly: Assembly| {
@@ -97,14 +101,14 @@ impl SplitLayer {
     }
 }
 
-fn pieces(list: &Path, folder: PathBuf) -> io::Result<impl Iterator<Item = io::Result<Piece>> + use<>> {
+fn pieces(list: &Path) -> io::Result<impl Iterator<Item = io::Result<Piece>> + use<>> {
     let lines = BufReader::new(GzDecoder::new(File::open(list)?));
     let entries = serde_json::Deserializer::from_reader(lines).into_iter::<Entry>();
-    Ok(entries.map(move |entry| entry?.piece(&folder)))
+    Ok(entries.map(|entry| entry?.piece()))
 }
 
 impl Entry {
-    fn piece(self, folder: &Path) -> io::Result<Piece> {
+    fn piece(self) -> io::Result<Piece> {
         let decode = |text: String| BASE64_STANDARD.decode(text).map_err(io::Error::other);
         match (self.r#type, self.size.unwrap_or(0)) {
             (ENTRY_SEGMENT, _) => decode(self.payload.unwrap_or_default()).map(Piece::Bytes),
@@ -115,7 +119,7 @@ impl Entry {
                     Some(raw) => OsString::from_vec(decode(raw)?),
                     None => self.name.unwrap_or_default().into(),
                 };
-                let path = inside(folder, name.as_ref())?;
+                let path = name.into();
                 Ok(Piece::File { path, size })
             }
             (other, _) => Err(io::Error::other(format!(
@@ -125,11 +129,12 @@ impl Entry {
     }
 }
 
-fn inside(folder: &Path, name: &Path) -> io::Result<PathBuf> {
-    if name.components().any(|part| part == Component::ParentDir) {
-        return Err(io::Error::other(format!("{name:?} leads out of the layer")));
-    }
-    Ok(folder.join(name.strip_prefix("/").unwrap_or(name)))
+/// Resolves links and `..` as the engine did when it unpacked the layer: with the layer's folder as the root.
+fn open_in(folder: &File, path: &Path, flags: OFlag) -> io::Result<File> {
+    let how = OpenHow::new()
+        .flags(flags | OFlag::O_NOFOLLOW | OFlag::O_CLOEXEC)
+        .resolve(ResolveFlag::RESOLVE_IN_ROOT);
+    Ok(openat2(folder, path, how)?.into())
 }
 
 impl Assembly {
@@ -144,7 +149,9 @@ impl Assembly {
             }
             self.current = match self.pieces.next().transpose()? {
                 Some(Piece::Bytes(bytes)) => Box::new(Cursor::new(bytes)),
-                Some(Piece::File { path, size }) => Box::new(File::open(path)?.take(size)),
+                Some(Piece::File { path, size }) => {
+                    Box::new(open_in(&self.folder, &path, OFlag::O_RDONLY)?.take(size))
+                }
                 None => return Ok(chunk.into()),
             };
         }

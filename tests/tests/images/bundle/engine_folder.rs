@@ -15,6 +15,12 @@ docker run --name change --network none odd:1 /busybox sh -c '/busybox rm -r not
 docker commit change odd:2
 "#;
 
+/// An image with a file whose path leads through an absolute link. `docker save` looks for it on the host, and fails.
+const BUILD_LINKED: &str = "
+mkdir -p first/real second/linked; ln -s /real first/linked; echo through >second/linked/file
+tar -C first -cf linked.tar .; tar -C second -rf linked.tar ./linked/file; docker import linked.tar linked:0
+";
+
 #[test]
 fn layers_from_the_folder_are_those_of_an_export_and_a_damaged_one_is_refused() {
     let (desk, engine) = (Desk::new(), Engine::own("folder", 63));
@@ -37,6 +43,10 @@ fn layers_from_the_folder_are_those_of_an_export_and_a_damaged_one_is_refused() 
     desk.ok(&on_engine(&format!("TMPDIR=/nonexistent {create} -o direct")));
     assert_eq!(digests("direct"), digests("saved"));
 
+    desk.ok(&on_engine(&format!(
+        "{BUILD_LINKED} TMPDIR=/nonexistent {create},linked:0 -o linked"
+    )));
+
     let hidden = format!("unshare --mount sh -ec 'mount -t tmpfs none {root}; {create} -o exported'");
     desk.refuses(&on_engine(&format!("TMPDIR=/nonexistent {hidden}")), "TMPDIR");
     desk.ok(&on_engine(&hidden));
@@ -47,7 +57,7 @@ fn layers_from_the_folder_are_those_of_an_export_and_a_damaged_one_is_refused() 
     ));
     desk.refuses(
         &on_engine(&format!("{create} -o damaged")),
-        "does not match its digest",
+        "the engine's copy is damaged: remove it with `docker rmi`",
     );
     assert!(!desk.path("damaged").exists());
 }

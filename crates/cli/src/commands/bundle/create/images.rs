@@ -9,9 +9,9 @@ use serde_json::Value;
 use skep_api::Kind;
 use skep_bundle::{Builder, Bundle, Layers, ToolFile};
 use skep_client::{Context, Reporter, metered, reads::Listing};
-use skep_registry::{Archive, Auth, CopyOptions, NamedImages, Platform, Progress, Reference, Remote};
+use skep_registry::{Archive, Auth, CopyOptions, Error, NamedImages, Platform, Progress, Reference, Remote};
 
-use super::origins::{Found, Origin, find, of_engine};
+use super::origins::{Found, Origin, REGISTRY, find, of_engine};
 use crate::{failures::Failures, output::Terminal};
 
 const PARALLEL_LOOKUPS: usize = 8;
@@ -145,7 +145,7 @@ impl ImagesArgs {
             origins.extend(of_engine(names, base).await?);
         }
         origins.push(Origin::new(
-            "registry",
+            REGISTRY,
             Remote::new(Auth::Machine).insecure(self.insecure),
             Layers::Keep,
         ));
@@ -180,7 +180,13 @@ pub(super) async fn add(images: Vec<Found>, builder: &mut Builder) -> anyhow::Re
             adding,
         )
         .await;
-        added.with_context(|| format!("cannot add {name} (the same command resumes)"))?;
+        added.map_err(|error| {
+            let remedy = match error {
+                Error::Corrupt(_) => origin.remedy_for_damage(),
+                _ => "the same command resumes",
+            };
+            anyhow::Error::new(error).context(format!("cannot add {name} ({remedy})"))
+        })?;
     }
     Ok(())
 }

@@ -8,6 +8,7 @@ use skep_registry::{CopyOptions, Digest, Engine, Error, Plan, Platform, Referenc
 use super::export::export;
 
 const ENGINE: &str = "engine";
+pub(super) const REGISTRY: &str = "registry";
 
 /// An image whose manifests have been read.
 pub(super) struct Found {
@@ -32,6 +33,16 @@ impl Origin {
             source: Arc::new(source),
             layers,
             only: None,
+        }
+    }
+
+    pub(super) fn remedy_for_damage(&self) -> &'static str {
+        match self.name.as_str() {
+            ENGINE => {
+                "the engine's copy is damaged: remove it with `docker rmi`, then pull or build it again"
+            }
+            REGISTRY => "it arrives damaged: try again, or push it to its registry again",
+            _ => "its archive is damaged: save or copy that again",
         }
     }
 
