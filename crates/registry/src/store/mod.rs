@@ -97,11 +97,11 @@ impl Store {
 
     /// Reads a blob. From offset 0 it is verified, and removed if it is damaged, so that it is fetched again.
     pub fn read(&self, digest: Digest, offset: u64) -> Result<ByteStream> {
-        let content = self.read_unverified(digest, offset)?;
+        let (content, size) = self.open_blob(digest, offset)?;
         if offset > 0 {
             return Ok(content);
         }
-        let (path, size) = (self.path(digest), self.size(digest).unwrap_or_default());
+        let path = self.path(digest);
         let discard = move |error: &Error| {
             if matches!(error, Error::Corrupt(_)) && fs::remove_file(&path).is_ok() {
                 tracing::warn!(path = %path.display(), "removed a damaged blob");
@@ -114,12 +114,21 @@ impl Store {
 
     /// Reads a blob for a receiver that checks its digest.
     pub fn read_unverified(&self, digest: Digest, offset: u64) -> Result<ByteStream> {
+        Ok(self.open_blob(digest, offset)?.0)
+    }
+
+    /// The content from `offset` on, and the whole size. Both are of the open file, which a removal does not affect.
+    fn open_blob(&self, digest: Digest, offset: u64) -> Result<(ByteStream, u64)> {
         let path = self.path(digest);
-        let size = self
-            .size(digest)
-            .ok_or_else(|| Error::NotFound(format!("{digest} is not stored here")))?;
-        let file = File::open(&path).map_err(Error::disk(&path))?;
-        Ok(file_stream(Arc::new(file), offset, size.saturating_sub(offset)))
+        let file = File::open(&path).map_err(|error| match error.kind() {
+            io::ErrorKind::NotFound => Error::NotFound(format!("{digest} is not stored here")),
+            _ => Error::disk(&path)(error),
+        })?;
+        let size = file.metadata().map_err(Error::disk(&path))?.len();
+        Ok((
+            file_stream(Arc::new(file), offset, size.saturating_sub(offset)),
+            size,
+        ))
     }
 
     /// Checks a blob, and removes it if it is damaged.
