@@ -366,3 +366,26 @@ async fn staging_folder_is_neither_shared_nor_taken_over() {
     fs::create_dir(workshop.path("b.parts")).unwrap();
     assert!(begin("b").await.is_err());
 }
+
+#[tokio::test]
+async fn progress_counts_the_layers_that_are_compressed() {
+    let (workshop, progress) = (Workshop::new(), Progress::default());
+    let (shared, own) = ([1; 300_000], [2; 500_000]);
+    let builder = Builder::new(&workshop.path("out"), String::new(), Release::own(), None).await;
+    let mut builder = builder.unwrap();
+    for (name, layers) in [("a:1", &[&shared[..]][..]), ("b:1", &[&shared[..], &own[..]])] {
+        workshop.image(name, layers).await;
+        let plan = Plan::read(&workshop.origin, &name.parse().unwrap(), &ALL).await;
+        let adding = builder.add_image(
+            &workshop.origin,
+            plan.unwrap(),
+            "test",
+            Layers::Compress,
+            &progress,
+        );
+        adding.await.unwrap();
+    }
+    assert_eq!(progress.done(), progress.total());
+    // The rest is the two configs.
+    assert_eq!(progress.total() / 1000, 1100);
+}

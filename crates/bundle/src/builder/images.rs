@@ -31,7 +31,7 @@ impl Builder {
         progress: &Progress,
     ) -> Result<()> {
         if layers == Layers::Compress && plan.manifests.len() == 1 && plan.image.digest().is_none() {
-            self.compress_layers(source, &mut plan).await?;
+            self.compress_layers(source, &mut plan, progress).await?;
         }
         let mut inherited = layers_of(&self.base_plans);
         inherited.extend(self.diffs.keys());
@@ -64,13 +64,21 @@ impl Builder {
         Ok(())
     }
 
-    async fn compress_layers(&mut self, source: &dyn Source, plan: &mut Plan) -> Result<()> {
+    async fn compress_layers(
+        &mut self,
+        source: &dyn Source,
+        plan: &mut Plan,
+        progress: &Progress,
+    ) -> Result<()> {
         let mut layers = plan.root.layers.clone();
-        for layer in layers
-            .iter_mut()
-            .filter(|layer| layer.media_type == media_type::LAYER)
-        {
-            *layer = self.compress_layer(source, &plan.image, layer).await?;
+        let plain = Vec::from_iter(
+            layers
+                .iter_mut()
+                .filter(|layer| layer.media_type == media_type::LAYER),
+        );
+        progress.add_total(plain.iter().map(|layer| layer.size).sum());
+        for layer in plain {
+            *layer = self.compress_layer(source, &plan.image, layer, progress).await?;
         }
         if let Some(config) = plan.root.config.as_ref().filter(|_| layers != plan.root.layers) {
             plan.root = Manifest::image(config, &layers)?;
@@ -91,11 +99,16 @@ impl Builder {
         source: &dyn Source,
         image: &Reference,
         layer: &Descriptor,
+        progress: &Progress,
     ) -> Result<Descriptor> {
         if let Some(known) = self.compressed.get(&layer.digest) {
+            progress.add_done(layer.size);
             return Ok(known.clone());
         }
-        let content = verified(source.blob(image, layer, 0).await?, layer).map_err(io::Error::other);
+        let progress = progress.clone();
+        let content = verified(source.blob(image, layer, 0).await?, layer)
+            .inspect_ok(move |chunk| progress.add_done(chunk.len() as u64))
+            .map_err(io::Error::other);
         let blob = self
             .staging
             .compress(SyncIoBridge::new(StreamReader::new(content)))

@@ -58,10 +58,20 @@ impl Progress {
         self.0.transferred.load(Relaxed)
     }
 
+    /// Announces bytes that are processed outside a copy.
+    pub fn add_total(&self, bytes: u64) {
+        self.0.total.fetch_add(bytes, Relaxed);
+    }
+
+    /// Counts announced bytes as done.
+    pub fn add_done(&self, bytes: u64) {
+        self.0.done.fetch_add(bytes, Relaxed);
+    }
+
     /// Counts a blob's bytes up to `position` once, however often they are sent.
     fn advance(&self, reached: &AtomicU64, position: u64) {
         let before = reached.fetch_max(position, Relaxed);
-        self.0.done.fetch_add(position.saturating_sub(before), Relaxed);
+        self.add_done(position.saturating_sub(before));
     }
 }
 
@@ -94,7 +104,7 @@ impl Plan {
                 self.root.digest
             )));
         }
-        progress.0.total.fetch_add(self.size(), Relaxed);
+        progress.add_total(self.size());
         let transfer = Transfer {
             source,
             from: &self.image,
