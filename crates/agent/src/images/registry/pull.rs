@@ -205,8 +205,10 @@ impl Pull<'_> {
         let Err(error) = self.engine.import(store, manifest, &self.name).await else {
             return Ok(());
         };
-        for blob in manifest.blobs() {
-            store.verify(blob.digest).await.ok();
+        if !matches!(error, RuntimeError::Unavailable(_)) {
+            for blob in manifest.blobs() {
+                store.verify(blob.digest).await.ok();
+            }
         }
         if store.has_blobs(manifest) {
             return Err(error);
