@@ -404,20 +404,3 @@ fn an_automatic_rollback_prunes_nothing_that_was_to_be_kept() {
     );
     desk.has_maps("a=2 kept=1");
 }
-
-#[test]
-fn a_release_without_probes_that_crashes_after_its_start_is_rolled_back() {
-    let cluster = Cluster::start();
-    let desk = Desk::with_config(&cluster.path("config"));
-    for (name, script) in [("shop-1", "exec /start"), ("shop-2", "sleep 2; exit 1")] {
-        let container = format!("{{name: main, image: '{SLEEPER}', command: [sh, -c, '{script}']}}");
-        let manifest = skep_tests::manifest::deployment("web", 1, &container, "");
-        desk.bundle(name, &manifest, &format!("--exclude-image {SLEEPER}"));
-    }
-    desk.ok("skep bundle install shop-1.bundle");
-    desk.refuses(
-        "skep bundle install shop-2.bundle --rollback-on-failure --timeout 30s",
-        "rolled back to release 1",
-    );
-    desk.prints("skep get deployment/web -o yaml", &["exec /start"]);
-}

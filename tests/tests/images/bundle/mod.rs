@@ -16,6 +16,7 @@ mod pulls;
 mod removals;
 mod rollouts;
 mod sources;
+mod steadiness;
 
 use std::{
     fs,

@@ -1,0 +1,59 @@
+//! `--rollback-on-failure` with containers that have no readiness probe, and count as ready until they crash.
+
+use skep_tests::{Cluster, SLEEPER, manifest};
+
+use super::Desk;
+
+#[test]
+fn a_release_without_probes_that_crashes_after_its_start_is_rolled_back() {
+    let cluster = Cluster::start();
+    let desk = two_releases(&cluster, "");
+    desk.refuses(UPGRADE, "rolled back to release 1");
+    desk.prints("skep get deployment/web -o yaml", &["exec /start"]);
+}
+
+#[test]
+fn a_crash_is_noticed_among_more_workloads_than_a_token_has_streams() {
+    let cluster = Cluster::start_listening(&[]);
+    let desk = two_releases(
+        &cluster,
+        &String::from_iter((0..400).map(daemon_set_without_pods)),
+    );
+    desk.ok(
+        "skep create serviceaccount ci; skep create clusterrolebinding ci --clusterrole cluster-admin --serviceaccount default:ci; \
+         skep user add ci --role view -n default --file ci; \
+         sed -i \"/client-key-data/d; s/client-certificate-data:.*/token: $(skep create token ci)/\" ci",
+    );
+    desk.prints("SKEP_CONFIG=ci skep auth whoami", &["serviceaccount:default:ci"]);
+    desk.refuses(
+        &format!("SKEP_CONFIG=ci {UPGRADE} --skip-signature"),
+        "rolled back to release 1",
+    );
+    desk.prints("skep get deployment/web -o yaml", &["exec /start"]);
+}
+
+const UPGRADE: &str = "skep bundle install shop-2.bundle --rollback-on-failure --timeout 30s";
+
+/// Installs a sound release, and leaves the bundle of one that crashes.
+fn two_releases(cluster: &Cluster, others: &str) -> Desk {
+    let desk = Desk::with_config(&cluster.path("config"));
+    for (name, script) in [("shop-1", "exec /start"), ("shop-2", "sleep 2; exit 1")] {
+        let container = format!("{{name: main, image: '{SLEEPER}', command: [sh, -c, '{script}']}}");
+        let web = manifest::deployment("web", 1, &container, "");
+        desk.bundle(
+            name,
+            &format!("{others}{web}"),
+            &format!("--exclude-image {SLEEPER}"),
+        );
+    }
+    desk.ok("skep bundle install shop-1.bundle");
+    desk
+}
+
+fn daemon_set_without_pods(number: u32) -> String {
+    format!(
+        "{{apiVersion: apps/v1, kind: DaemonSet, metadata: {{name: d{number}}}, spec: {{selector: {{matchLabels: {{app: d{number}}}}}, \
+         template: {{metadata: {{labels: {{app: d{number}}}}}, \
+         spec: {{nodeSelector: {{pool: none}}, containers: [{{name: main, image: '{SLEEPER}'}}]}}}}}}}}\n---\n"
+    )
+}
