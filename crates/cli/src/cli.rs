@@ -1,9 +1,10 @@
-//! The command line: global flags, commands, and help grouped like kubectl's.
+//! The command line: global flags and commands.
 
+mod help;
 #[cfg(test)]
 mod reference;
 
-use std::{fmt::Write, path::PathBuf, time::Duration};
+use std::{path::PathBuf, time::Duration};
 
 use clap::{Args, CommandFactory, FromArgMatches, Parser, Subcommand};
 
@@ -237,91 +238,6 @@ pub(crate) enum Command {
     SupportBundle(commands::support_bundle::SupportBundleArgs),
 }
 
-/// Commands by heading of the help. A test compares it with [`Command`].
-const GROUPS: [(&str, &[&str]); 7] = [
-    ("Start", &["up", "invite", "server", "agent", "install", "reset"]),
-    (
-        "Cluster commands",
-        &[
-            "member",
-            "api-address",
-            "wireguard",
-            "ipv6",
-            "node",
-            "site",
-            "upgrade",
-            "volume",
-            "token",
-            "snapshot",
-            "ca",
-            "cert",
-            "user",
-            "auth",
-            "sealing-key",
-        ],
-    ),
-    (
-        "Basic commands",
-        &[
-            "apply", "plan", "create", "run", "expose", "get", "tree", "explain", "edit", "delete",
-        ],
-    ),
-    (
-        "Deploy commands",
-        &[
-            "rollout",
-            "scale",
-            "autoscale",
-            "set",
-            "app",
-            "stack",
-            "image",
-            "bundle",
-            "chart",
-            "seal",
-            "fleet",
-            "cordon",
-            "uncordon",
-            "drain",
-            "taint",
-        ],
-    ),
-    (
-        "Look inside",
-        &[
-            "status",
-            "top",
-            "advise",
-            "audit",
-            "describe",
-            "logs",
-            "exec",
-            "attach",
-            "cp",
-            "port-forward",
-            "debug",
-            "events",
-            "changes",
-            "support-bundle",
-            "dashboard",
-            "resolve",
-            "can-reach",
-            "ping",
-            "wait",
-        ],
-    ),
-    (
-        "Advanced commands",
-        &[
-            "diff", "patch", "replace", "label", "annotate", "convert", "sim", "what-if",
-        ],
-    ),
-    (
-        "Other commands",
-        &["api-resources", "cluster-info", "completion", "config", "version"],
-    ),
-];
-
 impl Command {
     /// True for commands that run a server or agent.
     pub(crate) fn is_daemon(&self) -> bool {
@@ -356,7 +272,7 @@ impl Cli {
     /// The clap command with grouped help.
     pub(crate) fn grouped() -> clap::Command {
         let command = Self::command();
-        let text = grouped_help(&command);
+        let text = help::by_group(&command);
         command
             .help_template(
                 "{about-with-newline}\n{usage-heading} {usage}\n\n{before-help}Options:\n{options}{after-help}",
@@ -396,38 +312,9 @@ impl Globals {
     }
 }
 
-fn grouped_help(command: &clap::Command) -> String {
-    let mut text = String::new();
-    for (title, names) in GROUPS {
-        let present: Vec<_> = names
-            .iter()
-            .filter_map(|name| command.get_subcommands().find(|sub| sub.get_name() == *name))
-            .collect();
-        if present.is_empty() {
-            continue;
-        }
-        writeln!(text, "{title}:").expect("a string takes all text");
-        for sub in present {
-            let about = sub.get_about().map(ToString::to_string).unwrap_or_default();
-            writeln!(text, "  {:<14} {about}", sub.get_name()).expect("a string takes all text");
-        }
-        text.push('\n');
-    }
-    text.truncate(text.trim_end().len());
-    text
-}
-
 #[cfg(test)]
 mod tests {
-    use expect_test::expect_file;
-
     use super::*;
-
-    #[test]
-    fn help_lists_the_commands_by_group() {
-        let help = Cli::grouped().term_width(100).render_help().to_string();
-        expect_file![concat!(env!("CARGO_MANIFEST_DIR"), "/src/cli/help.txt")].assert_eq(&help);
-    }
 
     #[test]
     fn usage_is_understood_as_by_kubectl() {
@@ -513,16 +400,5 @@ mod tests {
     #[test]
     fn the_command_line_is_consistent() {
         Cli::grouped().debug_assert();
-    }
-
-    #[test]
-    fn every_command_is_under_one_heading_of_help() {
-        for sub in Cli::command().get_subcommands().filter(|sub| !sub.is_hide_set()) {
-            let headings = GROUPS
-                .iter()
-                .filter(|(_, names)| names.contains(&sub.get_name()))
-                .count();
-            assert_eq!(headings, 1, "{} is under {headings} headings", sub.get_name());
-        }
     }
 }

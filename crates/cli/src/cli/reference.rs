@@ -3,7 +3,7 @@
 use clap::{Arg, Command, CommandFactory};
 use expect_test::expect_file;
 
-use super::{Cli, GROUPS};
+use super::{Cli, help::GROUPS};
 
 const INTRODUCTION: &str = "\
 # Commands and flags

@@ -6,11 +6,12 @@ use anyhow::ensure;
 use clap::Args;
 use skep_client::Context;
 use skep_deploy::{
-    fleet::{self, Member, Tally, WaveSize, one_line},
+    fleet::{self, Member, Tally, one_line},
     release::InstallOptions,
 };
 
 use super::{
+    WaveArgs,
     members::{MemberArgs, positive_duration},
     release::ReleaseArgs,
 };
@@ -25,14 +26,8 @@ pub(super) struct ApplyArgs {
     /// Apply to every context in the config file
     #[arg(long, conflicts_with = "selector")]
     all: bool,
-    /// The sizes of the waves, as numbers or shares of the clusters; the last one repeats
-    #[arg(
-        long,
-        value_name = "SIZES",
-        value_delimiter = ',',
-        default_value = "1,25%,100%"
-    )]
-    waves: Vec<WaveSize>,
+    #[command(flatten)]
+    waves: WaveArgs,
     /// Start no further wave once more clusters than this have failed
     #[arg(long, value_name = "COUNT", default_value_t = 0)]
     max_failures: usize,
@@ -58,7 +53,7 @@ pub(super) async fn run(args: &ApplyArgs, ctx: &Context) -> anyhow::Result<ExitC
     let release = args.release.read(ctx)?;
     let reachable = reachable(&args.members, &members).await;
     let options = fleet::Options {
-        waves: args.waves.clone(),
+        waves: args.waves.sizes.clone(),
         max_failures: args.max_failures,
         parallel: args.members.parallel.into(),
         install: InstallOptions {

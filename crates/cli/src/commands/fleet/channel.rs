@@ -6,13 +6,11 @@ use anyhow::{Context as _, ensure};
 use clap::Args;
 use skep_api::{duration, pull, terminal};
 use skep_client::{Context, text::read_text};
-use skep_deploy::fleet::{
-    WaveSize,
-    channel::{self, Channel, Rollout},
-};
+use skep_deploy::fleet::channel::{self, Channel, Rollout};
 use skep_http::ServerTls;
 use tokio::net::TcpListener;
 
+use super::WaveArgs;
 use crate::{commands::bundle::TrustArgs, output, up::token};
 
 #[derive(Args, Debug)]
@@ -37,14 +35,8 @@ pub(super) struct PublishArgs {
     /// Sites that form a wave before the others
     #[arg(long, value_name = "SITES", value_delimiter = ',')]
     first: Vec<String>,
-    /// The sizes of the waves, as numbers or shares of the sites; the last one repeats
-    #[arg(
-        long,
-        value_name = "SIZES",
-        value_delimiter = ',',
-        default_value = "1,25%,100%"
-    )]
-    waves: Vec<WaveSize>,
+    #[command(flatten)]
+    waves: WaveArgs,
     /// Let no further site begin while more than this have failed
     #[arg(long, value_name = "COUNT", default_value_t = 0)]
     max_failures: usize,
@@ -119,7 +111,7 @@ pub(super) async fn publish(args: PublishArgs, ctx: &Context) -> anyhow::Result<
     first.dedup();
     let rollout = Rollout {
         first,
-        waves: args.waves,
+        waves: args.waves.sizes,
         max_failures: args.max_failures,
         min_healthy_seconds: args.min_healthy.as_secs(),
     };

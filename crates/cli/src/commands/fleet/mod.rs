@@ -14,6 +14,7 @@ use std::{path::PathBuf, process::ExitCode};
 
 use clap::{Args, Subcommand};
 use skep_client::Context;
+use skep_deploy::fleet::WaveSize;
 
 /// Arguments of `skep fleet`.
 #[derive(Args, Debug)]
@@ -66,6 +67,18 @@ enum Action {
     Serve(channel::ServeArgs),
     /// Take the reports from a stick, and write releases to it for sites without a link
     Stick(channel::StickArgs),
+}
+
+#[derive(Args, Debug)]
+struct WaveArgs {
+    /// The sizes of the waves, as numbers or shares of the clusters; the last one repeats
+    #[arg(
+        long = "waves",
+        value_name = "SIZES",
+        value_delimiter = ',',
+        default_value = "1,25%,100%"
+    )]
+    sizes: Vec<WaveSize>,
 }
 
 /// Runs a subcommand.
