@@ -38,7 +38,7 @@ use skep_client::Context;
 static ALLOCATOR: tikv_jemallocator::Jemalloc = tikv_jemallocator::Jemalloc;
 
 /// Stack size of the daemon's threads: half the default is plenty for optimized code, whose frames are a fraction as large.
-const DAEMON_STACK_BYTES: usize = if cfg!(debug_assertions) { 16 << 20 } else { 1 << 20 };
+const DAEMON_STACK_BYTES: usize = if cfg!(unoptimized) { 16 << 20 } else { 1 << 20 };
 
 fn main() -> ExitCode {
     refuse_huge_pages();

@@ -1,6 +1,6 @@
 //! Benchmark of a server's start: fills a folder with objects, simulates a power cut, and opens the folder again.
 //!
-//! `cargo bench -p skep-store --bench start [-- OBJECTS]`; `-- open FOLDER` opens a folder kept by `-- keep FOLDER
+//! `cargo bench -p skep-store --features jemalloc --bench start [-- OBJECTS]`; `-- open FOLDER` opens a folder kept by `-- keep FOLDER
 //! [OBJECTS]`, for profilers.
 
 use std::{error::Error, fs, path::Path, process::Command, sync::Arc, time::Instant};
@@ -21,6 +21,7 @@ const OBJECTS: usize = 100_000;
 const AT_ONCE: usize = 256;
 
 /// The same as in the program.
+#[cfg(feature = "jemalloc")]
 #[global_allocator]
 static ALLOCATOR: tikv_jemallocator::Jemalloc = tikv_jemallocator::Jemalloc;
 

@@ -53,7 +53,7 @@ pub fn container(pod: &Pod, container: &Container, inputs: &Inputs<'_>) -> Resul
         ..ContainerSpec::default()
     };
     identity::check_groups(pod, &spec.user, inputs.image)?;
-    debug_assert_ne!(
+    assert_ne!(
         inputs.kind,
         ContainerKind::Holder,
         "the holder is made by `holder`"
