@@ -179,6 +179,14 @@ impl Options {
         }
     }
 
+    /// [`Self::closed`] in place of these options: its requests are still logged if these ask for it.
+    pub(crate) fn to_closed(&self, why: &str) -> Self {
+        Self {
+            access_log: self.access_log,
+            ..Self::closed(why)
+        }
+    }
+
     /// The options of a route that only redirects.
     pub(crate) fn redirecting(status: StatusCode, target: Template) -> Self {
         Self {

@@ -228,7 +228,7 @@ impl<'a> HostBuilder<'a> {
         if let Some(location) = locations::around(rules, path).filter(|_| rules.options.is_guarded()) {
             problem.reason = "Refused";
             problem.message += ": paths that begin like it are not served, as the Ingress guards it";
-            route.options = Arc::new(Options::closed(&problem.message));
+            route.options = Arc::new(rules.options.to_closed(&problem.message));
             self.further.push((location, Arc::new(route)));
         }
         self.warnings.push((rules.key.clone(), problem));
@@ -249,7 +249,7 @@ impl<'a> HostBuilder<'a> {
         });
         let (options, passwords) = match self.guards.of(rules, &mut self.warnings) {
             Ok(passwords) => (Arc::clone(&rules.options), passwords),
-            Err(why) => (Arc::new(Options::closed(&why)), None),
+            Err(why) => (Arc::new(rules.options.to_closed(&why)), None),
         };
         let [errors, login] = option_backends(rules)
             .map(|backend| backend.map(|(service, port)| self.services.upstream(&service, &port)));

@@ -60,7 +60,7 @@ impl Attempts<'_> {
                 StatusCode::SERVICE_UNAVAILABLE,
                 "The service has no endpoint that is ready.",
             );
-            let problem = endpoints.problem.clone().filter(|_| endpoints.name.is_some());
+            let problem = endpoints.problem.clone();
             return (
                 None,
                 Err(problem.map_or(Direct::refuse(status, why), |problem| {

@@ -62,10 +62,12 @@ impl Visit<'_> {
             None if challenge.is_none() => return Ok(nobody),
             None => None,
         };
-        let refusal = refusal.unwrap_or(Direct::refuse(
-            StatusCode::UNAUTHORIZED,
-            "This address needs a password.",
-        ));
+        let why = if headers.contains_key(AUTHORIZATION) {
+            "The user or the password is wrong."
+        } else {
+            "This address needs a password."
+        };
+        let refusal = refusal.unwrap_or(Direct::refuse(StatusCode::UNAUTHORIZED, why));
         if refusal.status() != StatusCode::UNAUTHORIZED {
             return Err(refusal);
         }

@@ -90,6 +90,37 @@ async fn a_route_is_closed_without_its_passwords_and_follows_their_changes() {
 }
 
 #[tokio::test]
+async fn the_access_log_tells_the_causes_of_refusals_apart() {
+    let logged = |host: &str, more: &[(&str, &str)]| {
+        let mut ingress = ingress(host, "web", more);
+        ingress["metadata"]["annotations"]["skep.io/access-log"] = json!("true");
+        ingress
+    };
+    let others = vec![
+        secret("auth", "ann:{PLAIN}one"),
+        logged("basic.com", &[("auth-type", "basic"), ("auth-secret", "users")]),
+        logged("closed.com", &[("auth-type", "basic"), ("auth-secret", "absent")]),
+        logged("port.com", &[("auth-url", "http://web.shop.svc:8123/")]),
+    ];
+    let mut proxy = Proxy::start(&[service("web", &[echo("web").await]), others].concat()).await;
+    let cause = |report| match report {
+        Report::Request(access) => Some(format!("{} {}", access.status, access.cause)),
+        _ => None,
+    };
+    proxy.ask("GET / basic.com").await;
+    assert_eq!(proxy.report(cause).await, "401 This address needs a password.");
+    for (host, code, part) in [
+        ("basic.com", "401", "password is wrong"),
+        ("closed.com", "503", "absent"),
+        ("port.com", "500", "8123"),
+    ] {
+        status(&proxy, host, "/", "ann:two").await;
+        let cause = proxy.report(cause).await;
+        assert!(cause.starts_with(code) && cause.contains(part), "{host}: {cause}");
+    }
+}
+
+#[tokio::test]
 async fn a_login_service_on_the_same_host_is_asked_through_its_ingress() {
     let login = raw(|head, _| {
         let is_known =
