@@ -244,7 +244,15 @@ impl Resolver<'_> {
     }
 
     fn unknown_filter(&mut self, name: &str) -> Filter {
-        let message = format!("skep has no filter {name}, so its requests get 500: remove it");
+        let message = if name == "NotConverted.skep.io" {
+            "the filter NotConverted stands for a guard of the converted Ingress, so its requests get 500: keep the Ingress, \
+             or remove the filter to serve everybody"
+                .to_owned()
+        } else {
+            format!(
+                "skep has no filter {name}, so its requests get 500: remove it, unless it guards the route"
+            )
+        };
         self.rules
             .unresolved
             .get_or_insert(Fault::new("InvalidKind", &message));
