@@ -63,6 +63,11 @@ pub(crate) fn can_reach(replica: &Replica, request: &CanReachRequest) -> Result<
                 );
                 answer.reasons.push(Reason::Routed(note));
             }
+            let is_ingress = |reason: &Reason| matches!(reason, Reason::Proxy { .. });
+            if answer.allowed && answer.reasons.iter().any(is_ingress) {
+                let note = "paths and annotations of Ingresses are not judged: `skep describe ingress` names closed routes";
+                answer.reasons.push(Reason::Routed(note.to_owned()));
+            }
             answer
         };
         let answers = found.map(|all| all.into_iter().map(judge));
