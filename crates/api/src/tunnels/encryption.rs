@@ -75,8 +75,14 @@ impl Encryption {
 
     /// The state of a cluster with these nodes, for people.
     pub fn describe<'a>(&self, nodes: impl IntoIterator<Item = &'a Node>) -> String {
+        let nodes = Vec::from_iter(nodes);
+        let has_key = |node: &Node| Tunnels::of(node).is_some_and(|report| !report.wireguard.is_empty());
         let state = match (&self.wanted, &self.settled) {
             (None, None) => return "not encrypted".to_owned(),
+            // A tunnel has two ends.
+            (Some(_), None) if nodes.iter().filter(|node| has_key(node)).count() < 2 => {
+                "not encrypted yet, switching WireGuard on"
+            }
             (Some(_), None) => "partly encrypted, switching WireGuard on",
             (None, Some(_)) => "partly encrypted, switching WireGuard off",
             _ if self.is_settled() => "encrypted with WireGuard",
@@ -101,5 +107,38 @@ impl Encryption {
     /// True if a node has ended the transition: it has the wanted key alone, and accepts nothing else.
     pub fn is_done(&self, report: &Tunnels) -> bool {
         report.wireguard.keys().eq(&self.wanted) && report.enforced == self.wanted.is_some()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::tunnels::{Listener, WireguardKey};
+
+    #[test]
+    fn nothing_is_encrypted_until_two_nodes_have_a_key() {
+        let mut report = Tunnels::default();
+        let key = WireguardKey([1; 32]);
+        report
+            .wireguard
+            .insert("1".to_owned(), Listener { key, port: 7446 });
+        let (without, mut with) = (Node::default(), Node::default());
+        with.metadata
+            .annotations
+            .insert(Tunnels::ANNOTATION.to_owned(), report.to_annotation());
+        let switching = Encryption {
+            wanted: Some("1".to_owned()),
+            settled: None,
+        };
+        assert!(
+            switching
+                .describe([&with, &without])
+                .starts_with("not encrypted yet")
+        );
+        assert!(
+            switching
+                .describe([&with, &with, &without])
+                .starts_with("partly encrypted")
+        );
     }
 }
