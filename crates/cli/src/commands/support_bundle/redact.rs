@@ -3,7 +3,11 @@
 //! Fields in which people put passwords lose their values, whatever these are. Then each known secret is masked wherever else it
 //! stands, as in an event or a log.
 
-use std::collections::HashMap;
+use std::{
+    collections::{BTreeSet, HashMap},
+    fmt::Write as _,
+    iter,
+};
 
 use base64::{Engine, prelude::BASE64_STANDARD};
 use serde_json::{Value, json};
@@ -60,7 +64,7 @@ const SECRET_WORDS: [&str; 7] = ["PASS", "PWD", "SECRET", "TOKEN", "KEY", "CREDE
 
 /// The known secrets, by their first bytes.
 #[derive(Default)]
-pub(super) struct Redactor(HashMap<[u8; SECRET_BYTES_MIN], Vec<String>>);
+pub(super) struct Redactor(HashMap<[u8; SECRET_BYTES_MIN], BTreeSet<String>>);
 
 impl Redactor {
     /// Takes note of the values of a Secret, and of variables and settings that are named like secrets.
@@ -74,15 +78,15 @@ impl Redactor {
             data.filter(|(key, _)| *key != "namespace" && *key != "release" && !key.ends_with(".crt"))
         {
             let encoded = encoded.as_str().unwrap_or_default();
-            let text = BASE64_STANDARD
-                .decode(encoded)
-                .ok()
-                .and_then(|bytes| String::from_utf8(bytes).ok());
-            text.iter()
-                .flat_map(|text| text.lines())
-                .chain([encoded])
-                .for_each(|line| self.add(line));
-            text.iter().for_each(|text| self.add_settings(text));
+            self.add(encoded);
+            let bytes = BASE64_STANDARD.decode(encoded).unwrap_or_default();
+            let text = String::from_utf8_lossy(&bytes);
+            // A program may print a file in Latin-1 or UTF-16 as UTF-8: the runs of ASCII stay the same.
+            let runs = text.replace('\0', "").replace(char::REPLACEMENT_CHARACTER, "\n");
+            for text in BTreeSet::from([&*text, &runs]) {
+                text.lines().for_each(|line| self.add(line));
+                self.add_settings(text);
+            }
         }
         let files = object["data"]
             .as_object()
@@ -141,14 +145,12 @@ impl Redactor {
 
     fn add(&mut self, secret: &str) {
         let secret = secret.trim();
-        if let Some(start) = secret.as_bytes().first_chunk() {
-            let known = self.0.entry(*start).or_default();
-            known.extend(
-                known
-                    .iter()
-                    .all(|other| other != secret)
-                    .then(|| secret.to_owned()),
-            );
+        if secret.len() < SECRET_BYTES_MIN {
+            return;
+        }
+        for spelling in spellings(secret) {
+            let start = spelling.as_bytes().first_chunk().expect("escapes only add bytes");
+            self.0.entry(*start).or_default().insert(spelling);
         }
     }
 
@@ -238,6 +240,34 @@ impl Redactor {
     }
 }
 
+/// A text as it is, and as messages and logs escape it: quoted up to three times, in the JSON of Go and Python, and in a form.
+fn spellings(text: &str) -> impl Iterator<Item = String> + use<> {
+    let quoted = |text: &str| {
+        let json = Value::from(text).to_string();
+        json[1..json.len() - 1].to_owned()
+    };
+    let with_codes = |is_coded: fn(char) -> bool| {
+        let mut coded = String::new();
+        for sign in quoted(text).chars() {
+            if is_coded(sign) {
+                for unit in sign.encode_utf16(&mut [0; 2]) {
+                    write!(coded, "\\u{unit:04x}").expect("a string takes all text");
+                }
+            } else {
+                coded.push(sign);
+            }
+        }
+        coded
+    };
+    let others = [
+        with_codes(|sign| "<>&".contains(sign)),
+        with_codes(|sign| !sign.is_ascii()),
+        form_urlencoded::byte_serialize(text.as_bytes()).collect(),
+    ];
+    let levels = iter::successors(Some(text.to_owned()), move |text| Some(quoted(text)));
+    levels.take(4).chain(others)
+}
+
 fn is_secret(name: &str) -> bool {
     let name = name.to_uppercase();
     SECRET_WORDS.iter().any(|word| name.contains(word))
@@ -278,6 +308,33 @@ mod tests {
         ];
         for (text, expected) in cases {
             assert_eq!(redactor.text(text), expected);
+        }
+    }
+
+    #[test]
+    fn a_secret_is_masked_whatever_its_encoding_and_its_quoting() {
+        let utf16 = "\u{feff}token=of-utf-16\r\n"
+            .encode_utf16()
+            .flat_map(u16::to_le_bytes);
+        let mut redactor = Redactor::default();
+        for bytes in [
+            b"# f\xfcr B\xfcro\npassword=of-latin-1\n".to_vec(),
+            utf16.collect(),
+            r#"a\b"<ä>"#.into(),
+        ] {
+            redactor.learn(&json!({ "kind": "Secret", "data": { "a": BASE64_STANDARD.encode(bytes) } }));
+        }
+        for text in [
+            "of-latin-1",
+            "of-utf-16",
+            r#"a\b"<ä>"#,
+            r#"a\\b\"<ä>"#,
+            r#"a\\\\b\\\"<ä>"#,
+            r#"a\\b\"\u003cä\u003e"#,
+            r#"a\\b\"<\u00e4>"#,
+            "a%5Cb%22%3C%C3%A4%3E",
+        ] {
+            assert_eq!(redactor.text(&format!("is {text}.")), "is [removed].", "{text}");
         }
     }
 }
