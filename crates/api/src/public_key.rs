@@ -25,7 +25,7 @@ pub enum PublicKey {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ParsePublicKeyError {
     /// The wrong half of the pair.
-    #[error("is a private key: use the public one, `cosign.pub`")]
+    #[error("is a private key: use the public one, such as `cosign.pub` or `bundle.pub`")]
     Private,
     /// Anything but exactly one PEM block.
     #[error(

@@ -90,8 +90,14 @@ pub fn file_stream(file: Arc<File>, start: u64, length: u64) -> ByteStream {
         let file = Arc::clone(&file);
         blocking(move || {
             let mut chunk = vec![0; (end - at).min(CHUNK_BYTES as u64) as usize];
-            file.read_exact_at(&mut chunk, at)
-                .map_err(|error| Error::Disk(format!("cannot read a blob: {error}")))?;
+            file.read_exact_at(&mut chunk, at).map_err(|error| {
+                Error::Disk(match error.kind() {
+                    io::ErrorKind::UnexpectedEof => {
+                        "cannot read a blob: its file has become shorter; copy it again".to_owned()
+                    }
+                    _ => format!("cannot read a blob: {error}"),
+                })
+            })?;
             Ok(Bytes::from(chunk))
         })
     };

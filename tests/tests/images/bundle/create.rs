@@ -120,3 +120,23 @@ fn a_bundle_states_the_release_of_its_programs() {
         ),
     );
 }
+
+#[test]
+fn the_keys_in_the_home_folder_serve_another_config_that_has_none() {
+    let desk = Desk::new();
+    desk.write(
+        "app.yaml",
+        "{apiVersion: v1, kind: ConfigMap, metadata: {name: a}}",
+    );
+    let create = "bundle create --no-programs -f app.yaml -o";
+    desk.prints(
+        &format!("skep --config .skep/config {create} first"),
+        &["Created the signing key"],
+    );
+    desk.ok(&format!(
+        "skep --config other/config {create} second; test ! -e other/bundle.key"
+    ));
+    desk.ok(
+        "skep --config other/config bundle verify first; skep --config .skep/config bundle verify second",
+    );
+}

@@ -9,7 +9,7 @@ use std::{
 use anyhow::{Context as _, ensure};
 use clap::Args;
 use skep_bundle::{Bundle, SigningKey, Trust};
-use skep_client::{Context, text::read_text};
+use skep_client::{Context, config::Config, text::read_text};
 use skep_provenance::PublicKey;
 use tempfile::NamedTempFile;
 
@@ -41,7 +41,7 @@ impl TrustArgs {
         if self.skip_signature {
             return Ok(Bundle::open(path, Trust::Anyone)?);
         }
-        let default = [ctx.config_path().with_file_name(PUBLIC)];
+        let default = [default_key(ctx, PUBLIC)];
         ensure!(
             !self.keys.is_empty() || default[0].exists(),
             "the signature of {} needs the {PUBLIC} of the machine that made it: pass --key FILE, or copy it to {}",
@@ -65,7 +65,7 @@ impl TrustArgs {
 
 /// Reads the given key, or else the default one, which its first use creates.
 pub(super) fn signing_key(ctx: &Context, given: Option<&Path>) -> anyhow::Result<SigningKey> {
-    let default = std::path::absolute(ctx.config_path().with_file_name(PRIVATE))?;
+    let default = std::path::absolute(default_key(ctx, PRIVATE))?;
     if given.is_none() && !default.exists() {
         generate(&default).with_context(|| format!("cannot create {}", default.display()))?;
     }
@@ -75,11 +75,23 @@ pub(super) fn signing_key(ctx: &Context, given: Option<&Path>) -> anyhow::Result
         .with_context(|| format!("the key {}", path.display()))
 }
 
+/// The file beside the config in use, unless only the one beside the default config exists.
+fn default_key(ctx: &Context, name: &str) -> PathBuf {
+    let own = ctx.config_path().with_file_name(name);
+    let usual = Config::default_path().with_file_name(name);
+    if !own.exists() && usual.exists() {
+        usual
+    } else {
+        own
+    }
+}
+
 fn generate(private: &Path) -> anyhow::Result<()> {
     let (key, public) = (SigningKey::generate()?, private.with_file_name(PUBLIC));
     ensure!(
         !public.exists(),
-        "{} belongs to another key: name a private key with --key",
+        "{} belongs to another key: name a private key with --key; \
+         `openssl genpkey -algorithm EC -pkeyopt ec_paramgen_curve:P-256` makes one",
         public.display()
     );
     let folder = private.parent().context("the config has no folder")?;
