@@ -1,6 +1,6 @@
 //! Validates telemetry exports.
 
-use http::Uri;
+use http::{Uri, uri::Authority};
 
 use super::application_source::within;
 use crate::{TelemetryExportSpec, TelemetryProtocol, errors::Errors, names, path::Path};
@@ -92,6 +92,11 @@ fn endpoint(spec: &TelemetryExportSpec) -> Option<&'static str> {
             "must be `http[s]://HOST[:PORT][/PATH]`; credentials belong in the Secret of `headersSecretName`",
         );
     };
+    let has_bad_port =
+        |to: &Authority| to.as_str().trim_end_matches(':') != to.host() && to.port_u16().unwrap_or(0) == 0;
+    if url.authority().is_some_and(has_bad_port) {
+        return Some("must have a port from 1 to 65535, or none");
+    }
     let path = url.path().trim_end_matches('/');
     if ["/v1/metrics", "/v1/logs", "/v1/traces"]
         .iter()
@@ -100,4 +105,34 @@ fn endpoint(spec: &TelemetryExportSpec) -> Option<&'static str> {
         return Some("must end before `/v1/`: skep appends /v1/metrics and /v1/logs");
     }
     (spec.protocol == TelemetryProtocol::Grpc && !path.is_empty()).then_some("must have no path for GRPC")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_endpoint_has_a_possible_port_or_none() {
+        let is_valid = |url: &str| {
+            let spec = serde_json::from_value(serde_json::json!({ "endpoint": url }));
+            endpoint(&spec.unwrap()).is_none()
+        };
+        for url in [
+            "http://a",
+            "http://a:/b",
+            "https://a:65535",
+            "http://[::1]",
+            "http://[::]:4318",
+        ] {
+            assert!(is_valid(url), "{url}");
+        }
+        for url in [
+            "http://a:0",
+            "http://a:65536",
+            "http://a:otlp",
+            "http://[::1]:43180000",
+        ] {
+            assert!(!is_valid(url), "{url}");
+        }
+    }
 }
