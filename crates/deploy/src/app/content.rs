@@ -112,7 +112,11 @@ impl Content {
     }
 
     /// The manifests with the site's patches. A patch without a target is an error if it `is_new`, and else a warning.
-    pub(crate) fn patched(&self, ctx: &Context, is_new: bool) -> anyhow::Result<Vec<Value>> {
+    pub(crate) fn patched(
+        &self,
+        ctx: &Context,
+        is_new: impl Fn(&Value) -> bool,
+    ) -> anyhow::Result<Vec<Value>> {
         let mut manifests = self.manifests.clone();
         for patch in &self.patches {
             let name = object_name(patch);
@@ -120,7 +124,7 @@ impl Content {
                 .with_context(|| format!("the patch for {name}"))?
             {
                 ensure!(
-                    !is_new,
+                    !is_new(patch),
                     "the patch for {name} matches no manifest: check its kind, name and namespace; the objects of charts take values"
                 );
                 ctx.warn(format_args!(

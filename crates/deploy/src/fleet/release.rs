@@ -109,7 +109,7 @@ impl<'a> Manifests<'a> {
             content.patches = earlier.patches;
             files = vec![(
                 "the manifests with the site's patches".to_owned(),
-                content.patched(ctx, false)?,
+                content.patched(ctx, |_| false)?,
             )];
         }
         let (documents, errors) = documents::resolve(ctx, files).await;

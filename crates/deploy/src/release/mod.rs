@@ -149,11 +149,22 @@ impl<'a> Installation<'a> {
             .await
         };
         let record = session.retry(find).await?;
-        if !has_patches && !request.forgets_values {
-            let remembered = session.retry(async || record.site_values().await).await?;
-            content.patches = remembered.map(|earlier| earlier.patches).unwrap_or_default();
-        }
-        let manifests = content.patched(ctx, has_patches && request.reuse == Reuse::None)?;
+        let remembered = async || {
+            let earlier = session.retry(async || record.site_values().await).await?;
+            anyhow::Ok(earlier.map(|earlier| earlier.patches).unwrap_or_default())
+        };
+        let known = if has_patches {
+            // Passing the patches again is the remedy where the remembered ones cannot be read.
+            remembered().await.unwrap_or_default()
+        } else if request.forgets_values {
+            Vec::new()
+        } else {
+            content.patches = remembered().await?;
+            content.patches.clone()
+        };
+        let manifests = content.patched(ctx, |patch| {
+            request.reuse == Reuse::None && !known.contains(patch)
+        })?;
         Ok(Self {
             session,
             record,

@@ -116,6 +116,32 @@ impl Site {
 }
 
 #[test]
+fn a_renamed_file_keeps_its_objects_and_only_a_new_patch_needs_a_target() {
+    let site = Site::new(1);
+    let (desk, host) = (&site.desk, site.git_host());
+    site.commit(&[("a.yaml", &map("a", "1")), ("b.yaml", &map("b", "1"))]);
+    desk.write("patches.yaml", map("b", "north"));
+    desk.ok(&format!(
+        "skep create secret generic own --from-file=patches.yaml; \
+         skep app add shop --git {}/work/.git --secret https --values-secret own",
+        host.https
+    ));
+    desk.has_maps("a=1 b=north");
+
+    desk.ok("git -C work mv a.yaml A.YAML; git -C work rm -q b.yaml");
+    site.commit(&[]);
+    desk.ok("skep app sync shop");
+    desk.has_maps("a=1");
+
+    desk.write("patches.yaml", map("b", "north") + &map("typo", "north"));
+    desk.ok("skep create secret generic own --from-file=patches.yaml --dry-run=client -o yaml | skep replace -f -");
+    desk.refuses(
+        "skep app sync shop",
+        "the patch for configmap/typo matches no manifest",
+    );
+}
+
+#[test]
 fn commits_are_installed_and_a_source_that_is_away_or_empty_deletes_nothing() {
     let site = Site::new(1);
     let (desk, mut host) = (&site.desk, site.git_host());

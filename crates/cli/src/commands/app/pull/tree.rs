@@ -207,14 +207,16 @@ fn is_compose_file(path: &Path) -> bool {
             .is_some_and(|name| name.to_string_lossy().contains("compose"))
 }
 
-/// With subfolders, except hidden ones such as `.github`.
+/// With subfolders, except hidden ones such as `.github`. Extensions count in any case: the objects of a skipped file are pruned.
 fn read_manifests(path: &Path, namespace: &str) -> anyhow::Result<Vec<Value>> {
     let (mut pending, mut files) = (vec![path.to_owned()], Vec::new());
     while let Some(path) = pending.pop() {
         if !path.is_dir() {
-            let is_manifest = path
-                .extension()
-                .is_some_and(|extension| ["yaml", "yml", "json"].iter().any(|known| extension == *known));
+            let is_manifest = path.extension().is_some_and(|extension| {
+                ["yaml", "yml", "json"]
+                    .iter()
+                    .any(|known| extension.eq_ignore_ascii_case(known))
+            });
             files.extend(is_manifest.then(|| {
                 Path::new(".")
                     .join(path)
