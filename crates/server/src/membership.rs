@@ -1,12 +1,12 @@
 //! [`Membership`]: this server's place in its cluster.
 
-use std::{sync::Arc, time::Instant};
+use std::{net::SocketAddr, sync::Arc, time::Instant};
 
 use skep_api::{Exposure, Service};
 use skep_trust::Tls;
 use tokio::sync::watch;
 
-use crate::{identity::ServerIdentity, peers::Channels, replica::Replica};
+use crate::{identity::ServerIdentity, members::SharedSettings, peers::Channels, replica::Replica};
 
 /// Who this server is, and how it reaches the others.
 pub(crate) struct Membership {
@@ -20,6 +20,7 @@ pub(crate) struct Membership {
     /// The URLs at which it answers.
     pub addresses: Vec<String>,
     pub is_witness: bool,
+    pub settings: SharedSettings,
     pub started: Instant,
     pub departure: Departure,
 }
@@ -27,12 +28,26 @@ pub(crate) struct Membership {
 impl Membership {
     /// The `host:port` that leads to any server: that of the Service `kubernetes`, if it has an address of a pool.
     pub(crate) fn api_address(&self) -> Option<String> {
+        self.api_socket().map(|address| address.to_string())
+    }
+
+    /// [`Self::api_address`], once this server's certificate has it.
+    pub(crate) fn certified_api_address(&self) -> Option<String> {
+        let address = self.api_socket()?;
+        let names = [address.ip().to_string()];
+        let is_covered = self
+            .tls
+            .with_credentials(|own| own.certificate().covers(&names))?;
+        is_covered.then(|| address.to_string())
+    }
+
+    pub(crate) fn api_socket(&self) -> Option<SocketAddr> {
         let state = self.replica.view();
         let service = state.get::<Service>(&Service::api_key())?;
         let announced = service.status.load_balancer.ingress.first()?;
         let port = service.spec.ports.first()?.port;
-        let address = std::net::SocketAddr::new(announced.ip.parse().ok()?, port.try_into().ok()?);
-        (service.exposure() == Some(Exposure::Pool)).then(|| address.to_string())
+        let address = SocketAddr::new(announced.ip.parse().ok()?, port.try_into().ok()?);
+        (service.exposure() == Some(Exposure::Pool)).then_some(address)
     }
 }
 

@@ -1,6 +1,6 @@
 //! Client of the service `skep.v1.Join`: joins a cluster and renews certificates.
 
-use std::{io, pin::Pin, sync::Arc, time::Duration};
+use std::{collections::BTreeMap, io, pin::Pin, sync::Arc, time::Duration};
 
 use rustls::ClientConfig;
 use skep_api::Time;
@@ -61,13 +61,18 @@ pub enum EnrollError {
     Trust(#[from] TrustError),
 }
 
-/// Joins the cluster that the token belongs to. Asks the servers in turn until one answers.
-///
-/// If the answer is lost after the token was used, a retry has to use the same key; it is not counted again
-/// ([`Credentials::key_to_join`]).
-///
-/// `name` is the name of the node or server. `address` is a server's address for the others (`host:port`), empty for an
-/// agent. The token's role has to match that of the machine.
+/// What a joining machine says of itself.
+#[derive(Clone, Copy, Debug)]
+pub struct Newcomer<'a> {
+    /// Of the node or server.
+    pub name: &'a str,
+    /// A server's address for the others (`host:port`); empty for an agent. The token's role has to match.
+    pub address: &'a str,
+    /// A server's settings that all servers need alike, by flag.
+    pub settings: &'a BTreeMap<String, String>,
+}
+
+/// [`join_as`] without settings.
 ///
 /// # Errors
 /// See [`EnrollError`].
@@ -78,6 +83,39 @@ pub async fn join(
     key: &KeyPairFile,
     name: &str,
     address: &str,
+) -> Result<Joined, EnrollError> {
+    let settings = &BTreeMap::new();
+    join_as(
+        wire,
+        servers,
+        token,
+        key,
+        Newcomer {
+            name,
+            address,
+            settings,
+        },
+    )
+    .await
+}
+
+/// Joins the cluster that the token belongs to. Asks the servers in turn until one answers.
+///
+/// If the answer is lost after the token was used, a retry has to use the same key; it is not counted again
+/// ([`Credentials::key_to_join`]).
+///
+/// # Errors
+/// See [`EnrollError`].
+pub async fn join_as(
+    wire: &Wire,
+    servers: &[String],
+    token: &Token,
+    key: &KeyPairFile,
+    Newcomer {
+        name,
+        address,
+        settings,
+    }: Newcomer<'_>,
 ) -> Result<Joined, EnrollError> {
     let role = if address.is_empty() {
         JoinRole::Agent
@@ -90,6 +128,7 @@ pub async fn join(
         name: name.to_owned(),
         address: address.to_owned(),
         role: role.into(),
+        settings: settings.clone().into_iter().collect(),
     };
     let config = pin::pinned_client_config(token.ca());
     let answer: JoinResponse = ask(wire, servers, &config, |mut client| {

@@ -115,6 +115,13 @@ fn three_commands_make_three_servers_that_outlast_a_loss_and_new_addresses() {
         site.cluster.ok(&["api-address", "192.168.99.200"]),
         "https://192.168.99.200:443\n"
     );
+    for number in 1..=3 {
+        let hello = format!("openssl s_client -connect 192.168.99.{number}:7443 </dev/null 2>/dev/null");
+        shell(
+            &site.machines[0],
+            &format!("{hello} | openssl x509 -noout -checkip 192.168.99.200 | grep 'does match'"),
+        );
+    }
     site.kubectl_lists_nodes();
     for machine in &site.machines {
         machine.cut();
@@ -149,10 +156,21 @@ fn three_commands_make_three_servers_that_outlast_a_loss_and_new_addresses() {
 fn two_machines_and_a_witness_outlast_the_loss_of_a_machine() {
     let mut site = Site::start(2, "");
     let line = site.cluster.ok(&["invite", "--role", "server", "--uses", "1"]);
+    for (flag, own) in [
+        ("--pod-cidr", "10.244.0.0/16"),
+        ("--service-cidr", "10.96.0.0/12"),
+    ] {
+        assert_contains(
+            &site.refusal(&format!("{line} {flag} 10.50.0.0/16")),
+            &format!("has {flag} 10.50.0.0/16, but the cluster has {own}: start it with {flag} {own}"),
+        );
+    }
     site.join(1, &line);
     site.tolerance("none, as both servers are needed");
     let line = site.cluster.ok(&["invite", "--role", "witness"]);
-    let witness = site.cluster.add_up(&site.lan, "", &line);
+    let witness = site
+        .cluster
+        .add_up(&site.lan, "", &format!("{line} --eviction-seconds 31"));
     let names = Vec::from_iter(site.cluster.agents.iter().map(|daemon| daemon.name.clone()));
     site.tolerance("1 server may fail");
     assert_contains(&site.cluster.member(&names[witness]), "witness");
@@ -164,6 +182,20 @@ fn two_machines_and_a_witness_outlast_the_loss_of_a_machine() {
         &site.cluster.skep(&["member", "transfer", &names[witness]]).stderr,
         "is a witness",
     );
+    for command in [&["member", "list"][..], &["status"]] {
+        let warning = format!(
+            "differ in --eviction-seconds (30 on {}, {}; 31 on {})",
+            names[0], names[1], names[witness]
+        );
+        assert_contains(&site.cluster.skep(command).stderr, &warning);
+    }
+    for (address, why) in [
+        ("192.168.99.254", "is the address of server"),
+        ("10.244.200.9", "is within --pod-cidr"),
+        ("10.96.7.7", "is within --service-cidr"),
+    ] {
+        assert_contains(&site.cluster.skep(&["api-address", address]).stderr, why);
+    }
 
     site.cluster.agents[0].kill();
     eventually("the other machine leads", SOON, || {

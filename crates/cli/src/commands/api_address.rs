@@ -9,13 +9,12 @@ use std::{
 use anyhow::{bail, ensure};
 use clap::Args;
 use serde_json::json;
-use skep_api::{AddressPool, Kind, Node, Service};
+use skep_api::{AddressPool, Cidr, Kind, Node, Service};
 use skep_client::{Context, ResourceId, live, reads, writes};
-use skep_grpc::members_client::MembersClient;
-use skep_proto::{DeleteRequest, ListMembersRequest, ListMembersResponse, Validation};
+use skep_proto::{DeleteRequest, ListMembersResponse, MemberInfo, Validation};
 use tokio::time::{Instant, sleep};
 
-use super::member::remember;
+use super::member::{list, remember};
 use crate::output;
 
 /// The pool for an address that no other pool has.
@@ -54,7 +53,7 @@ fn parse(text: &str) -> Result<Wanted, &'static str> {
 /// Prints, sets or removes the address.
 ///
 /// # Errors
-/// If a node has the address, or the server cannot be reached or refuses.
+/// If the address is in use, or the server cannot be reached or refuses.
 pub(crate) async fn run(args: ApiAddressArgs, ctx: &Context) -> anyhow::Result<ExitCode> {
     let listed = match args.address {
         Some(Wanted(wanted)) => set(ctx, wanted).await?,
@@ -69,8 +68,10 @@ pub(crate) async fn run(args: ApiAddressArgs, ctx: &Context) -> anyhow::Result<E
 
 async fn set(ctx: &Context, wanted: Option<IpAddr>) -> anyhow::Result<ListMembersResponse> {
     let pool = ResourceId::new(Kind::AddressPool, "", POOL);
+    let before = list(ctx).await?;
     let spec = match wanted {
         Some(address) => {
+            check_unused(address, &reads::list::<Node>(ctx).await?, &before.members)?;
             provide(ctx, address, &pool).await?;
             json!({ "type": "LoadBalancer", "loadBalancerIP": address, "allocateLoadBalancerNodePorts": false })
         }
@@ -79,7 +80,6 @@ async fn set(ctx: &Context, wanted: Option<IpAddr>) -> anyhow::Result<ListMember
         }
     };
     // The address is about to go, and this command may be using it.
-    let before = list(ctx).await?;
     let direct = ListMembersResponse {
         api_address: String::new(),
         ..before
@@ -104,6 +104,35 @@ async fn set(ctx: &Context, wanted: Option<IpAddr>) -> anyhow::Result<ListMember
     Ok(listed)
 }
 
+/// An announced address takes the traffic of whoever else has it.
+fn check_unused(address: IpAddr, nodes: &[Node], members: &[MemberInfo]) -> anyhow::Result<()> {
+    for node in nodes {
+        let mut addresses = node.status.addresses.iter();
+        ensure!(
+            !addresses.any(|one| one.address.parse() == Ok(address)),
+            "{address} is the address of node {}: choose one that no machine has",
+            node.metadata.name
+        );
+    }
+    for member in members {
+        ensure!(
+            !member
+                .address
+                .parse::<SocketAddr>()
+                .is_ok_and(|own| own.ip() == address),
+            "{address} is the address of server {}: choose one that no machine has",
+            member.name
+        );
+        for (flag, value) in &member.settings {
+            ensure!(
+                !value.parse::<Cidr>().is_ok_and(|range| range.contains(address)),
+                "{address} is within --{flag} {value}: choose an unused address of the nodes' network"
+            );
+        }
+    }
+    Ok(())
+}
+
 /// Makes sure that a pool has the address.
 async fn provide(ctx: &Context, address: IpAddr, own: &ResourceId) -> anyhow::Result<()> {
     let key = Service::api_key();
@@ -114,18 +143,6 @@ async fn provide(ctx: &Context, address: IpAddr, own: &ResourceId) -> anyhow::Re
         family.has(address),
         "the API's Service has {family:?}: choose an address of that family; it has IPv6 after `skep ipv6 only`"
     );
-    for node in reads::list::<Node>(ctx).await? {
-        let is_taken = node
-            .status
-            .addresses
-            .iter()
-            .any(|one| one.address == address.to_string());
-        ensure!(
-            !is_taken,
-            "{address} is the address of node {}: choose one that no machine has",
-            node.metadata.name
-        );
-    }
     let pools = reads::list::<AddressPool>(ctx).await?;
     if pools.iter().any(|pool| pool.spec.contains(address)) {
         return Ok(());
@@ -144,21 +161,16 @@ async fn wait_for(ctx: &Context, wanted: Option<IpAddr>) -> anyhow::Result<ListM
     let deadline = Instant::now() + TIMEOUT;
     while Instant::now() < deadline {
         let listed = list(ctx).await?;
-        if listed
-            .api_address
-            .parse::<SocketAddr>()
-            .ok()
-            .map(|address| address.ip())
-            == wanted
-        {
+        let address = listed.api_address.parse::<SocketAddr>().ok();
+        // Clients refuse a server at this address until its certificate has it.
+        let mut certified = listed
+            .members
+            .iter()
+            .filter_map(|member| member.certified_api_address.as_ref());
+        if address.map(|address| address.ip()) == wanted && certified.all(|one| *one == listed.api_address) {
             return Ok(listed);
         }
         sleep(POLL_INTERVAL).await;
     }
     bail!("the address has not changed: `skep describe service kubernetes -n default` says why")
-}
-
-async fn list(ctx: &Context) -> anyhow::Result<ListMembersResponse> {
-    let mut client = MembersClient::new(ctx.connection().await?);
-    Ok(client.list(ListMembersRequest {}).await?.into_inner())
 }

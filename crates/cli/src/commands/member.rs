@@ -1,6 +1,6 @@
 //! `skep member`: lists and changes the cluster's servers.
 
-use std::process::ExitCode;
+use std::{collections::BTreeMap, process::ExitCode};
 
 use clap::{Args, Subcommand};
 use skep_client::{Connection, Context};
@@ -57,8 +57,9 @@ pub(crate) async fn run(args: MemberArgs, ctx: &Context) -> anyhow::Result<ExitC
     let mut client = MembersClient::new(ctx.connection().await?);
     match args.action {
         Action::List => {
-            let listed = client.list(ListMembersRequest {}).await?.into_inner();
+            let listed = list(ctx).await?;
             output::write(&(table(&listed.members) + &outlook(&listed)))?;
+            warn_of_disagreements(ctx, &listed.members);
             remember(ctx, &listed)?;
         }
         Action::Remove(named) => {
@@ -85,6 +86,11 @@ pub(crate) async fn run(args: MemberArgs, ctx: &Context) -> anyhow::Result<ExitC
         Action::Transfer { member } => transfer(&mut client, &member).await?,
     }
     Ok(ExitCode::SUCCESS)
+}
+
+pub(super) async fn list(ctx: &Context) -> anyhow::Result<ListMembersResponse> {
+    let mut client = MembersClient::new(ctx.connection().await?);
+    Ok(client.list(ListMembersRequest {}).await?.into_inner())
 }
 
 async fn transfer(client: &mut MembersClient<Connection>, member: &str) -> anyhow::Result<()> {
@@ -150,6 +156,30 @@ fn outlook(listed: &ListMembersResponse) -> String {
     )
 }
 
+/// Warns of each setting that the servers need alike, and have not.
+pub(super) fn warn_of_disagreements(ctx: &Context, members: &[MemberInfo]) {
+    let mut flags = BTreeMap::<&str, BTreeMap<&str, Vec<&str>>>::new();
+    for member in members {
+        for (flag, value) in &member.settings {
+            flags
+                .entry(flag)
+                .or_default()
+                .entry(value)
+                .or_default()
+                .push(&member.name);
+        }
+    }
+    for (flag, values) in flags.iter().filter(|(_, values)| values.len() > 1) {
+        let values = values
+            .iter()
+            .map(|(value, names)| format!("{value} on {}", names.join(", ")));
+        ctx.warn(format_args!(
+            "the servers differ in --{flag} ({}): restart those that are wrong with the right value",
+            Vec::from_iter(values).join("; ")
+        ));
+    }
+}
+
 fn table(members: &[MemberInfo]) -> String {
     let mut table = Table::new([
         "NAME", "ID", "ADDRESS", "ROLE", "STATUS", "LAG", "VERSION", "FORMAT",
@@ -202,6 +232,7 @@ mod tests {
             },
             newest_format: [2, 2, 0, 1][usize::try_from(id).unwrap() - 1],
             witness: id == 2,
+            ..MemberInfo::default()
         };
         let members = [
             member(1, true, true, Some(0)),

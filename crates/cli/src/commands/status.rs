@@ -9,6 +9,7 @@ use skep_metrics::Summary;
 use skep_proto::SummaryRequest;
 use tonic::{Code, Status};
 
+use super::member;
 use crate::output;
 
 const REFRESH: Duration = Duration::from_secs(2);
@@ -33,7 +34,12 @@ pub(crate) async fn run(args: StatusArgs, ctx: &Context) -> anyhow::Result<ExitC
     let format = args.output.as_deref();
     let mut text = fetch(ctx, format).await?;
     if !args.watch {
-        return output::write(&text).map(|()| ExitCode::SUCCESS);
+        output::write(&text)?;
+        // Not everybody who may see the summary may list the servers.
+        if let Ok(listed) = member::list(ctx).await {
+            member::warn_of_disagreements(ctx, &listed.members);
+        }
+        return Ok(ExitCode::SUCCESS);
     }
     let separator = match format {
         Some("yaml") => "---\n",

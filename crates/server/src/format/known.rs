@@ -8,7 +8,7 @@ use skep_grpc::cluster_client::ClusterClient;
 use skep_proto::{InfoRequest, InfoResponse};
 use skep_store::{Member, MemberStatus};
 
-use crate::membership::Membership;
+use crate::{membership::Membership, read};
 
 /// Timeout for a server's answer.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(2);
@@ -60,20 +60,17 @@ impl From<InfoResponse> for Known {
 pub(crate) async fn known_to_all(membership: &Membership) -> Vec<(Member, Option<Known>)> {
     let members = membership.replica.store.members().await;
     let asked = members.into_iter().map(|status| async move {
-        let known = known_to(membership, &status).await;
+        let known = info_of(membership, &status).await.map(Known::from);
         (status.member, known)
     });
     join_all(asked).await
 }
 
 /// Asks a server; `None` if it does not answer, or the leader has not heard from it lately.
-pub(crate) async fn known_to(membership: &Membership, status: &MemberStatus) -> Option<Known> {
+pub(crate) async fn info_of(membership: &Membership, status: &MemberStatus) -> Option<InfoResponse> {
     let member = &status.member;
     if member.id == membership.replica.store.server_id() {
-        return Some(Known {
-            is_witness: membership.is_witness,
-            ..Known::here()
-        });
+        return Some(read::info(membership));
     }
     if status.reached.is_none() && !status.leads {
         return None;
@@ -83,5 +80,5 @@ pub(crate) async fn known_to(membership: &Membership, status: &MemberStatus) -> 
     let asked = tokio::time::timeout(ANSWER_TIMEOUT, client.info(InfoRequest {}));
     let info = asked.await.ok()?.ok()?.into_inner();
     // Another server may have taken over its address.
-    (info.server_id == member.id).then(|| info.into())
+    (info.server_id == member.id).then_some(info)
 }

@@ -9,4 +9,4 @@ mod wait;
 pub(crate) use known::{Known, known_to_all};
 pub(crate) use wait::check_change;
 
-pub(crate) use self::{known::known_to, wait::check_newcomer};
+pub(crate) use self::{known::info_of, wait::check_newcomer};

@@ -3,8 +3,8 @@
 use std::{path::Path, time::Duration};
 
 use skep_trust::{
-    Ca, Credentials, EnrollError, Identity, Joined, KeyPairFile, SealError, SealedFolder, Sealer, Token,
-    Validity, Wire,
+    Ca, Credentials, EnrollError, Identity, Joined, KeyPairFile, Newcomer, SealError, SealedFolder, Sealer,
+    Token, Validity, Wire,
 };
 use tokio::time::Instant;
 
@@ -115,13 +115,13 @@ pub(super) async fn join(
     wire: &Wire,
     folder: &Path,
     credentials: &SealedFolder,
-    (name, address): (&str, &str),
+    newcomer: Newcomer<'_>,
     servers: &[String],
     token: &str,
 ) -> Result<Record, ServerError> {
     let token: Token = token.trim().parse().map_err(trust)?;
     let key = credentials.key_to_join().map_err(trust)?;
-    let joined = ask(wire, servers, &token, &key, (name, address)).await?;
+    let joined = ask(wire, servers, &token, &key, newcomer).await?;
     if joined.server_id == 0 {
         // An older server issues a node certificate for an agent's token.
         return Err(ServerError::Join(
@@ -140,8 +140,8 @@ pub(super) async fn join(
     );
     let record = Record {
         id: joined.server_id,
-        name: name.to_owned(),
-        address: address.to_owned(),
+        name: newcomer.name.to_owned(),
+        address: newcomer.address.to_owned(),
         servers: known,
         entered: false,
     };
@@ -189,12 +189,12 @@ async fn ask(
     servers: &[String],
     token: &Token,
     key: &KeyPairFile,
-    (name, address): (&str, &str),
+    newcomer: Newcomer<'_>,
 ) -> Result<Joined, ServerError> {
     let deadline = Instant::now() + ANSWER_TIMEOUT;
     let mut told = String::new();
     loop {
-        match skep_trust::join(wire, servers, token, key, name, address).await {
+        match skep_trust::join_as(wire, servers, token, key, newcomer).await {
             Ok(joined) => return Ok(joined),
             Err(EnrollError::Unreachable(why)) if Instant::now() < deadline => {
                 if why != told {

@@ -15,11 +15,11 @@ use std::{
 
 use skep_store::{Member, Start};
 use skep_sys::Locked;
-use skep_trust::{Ca, Credentials, SealError, SealedFolder, Sealer, Tls, Wire};
+use skep_trust::{Ca, Credentials, Newcomer, SealError, SealedFolder, Sealer, Tls, Wire};
 
 use self::record::Record;
 pub(crate) use self::{folder::check_data, names::server_names, twin::check_twin};
-use crate::{Begin, ClusterConfig, ServerError};
+use crate::{Begin, ClusterConfig, ServerError, members::SharedSettings};
 
 /// Certificates of servers and nodes; renewed after 50 % to 80 % of this time.
 pub(crate) const MACHINE_LIFETIME: Duration = Duration::from_hours(90 * 24);
@@ -57,6 +57,7 @@ impl ServerIdentity {
         bound: SocketAddr,
         wire: &Wire,
         sealer: Sealer,
+        settings: &SharedSettings,
     ) -> Result<Self, ServerError> {
         let folder = config.home.clone();
         let address = advertised(&config.advertise, bound)?;
@@ -86,7 +87,12 @@ impl ServerIdentity {
             (None, Begin::Resume) => return Err(nobody_yet(&folder)),
             (None, Begin::Init) => begin::init(&folder, &sealer, &config.name, &address)?,
             (None, Begin::Join { servers, token }) => {
-                begin::join(wire, &folder, &sealed, (&config.name, &address), servers, token).await?
+                let newcomer = Newcomer {
+                    name: &config.name,
+                    address: &address,
+                    settings: &settings.0,
+                };
+                begin::join(wire, &folder, &sealed, newcomer, servers, token).await?
             }
         };
         reseal(&folder, &sealer)?;

@@ -206,10 +206,7 @@ fn own_names(membership: &Membership) -> Vec<String> {
             .filter(|address| address.parse::<std::net::IpAddr>().is_ok())
             .or(first),
     );
-    let announced = membership.api_address();
-    names.extend(
-        announced.and_then(|address| Some(address.parse::<std::net::SocketAddr>().ok()?.ip().to_string())),
-    );
+    names.extend(membership.api_socket().map(|address| address.ip().to_string()));
     names
 }
 

@@ -6,6 +6,7 @@ mod enter;
 pub(crate) mod leave;
 mod removed;
 mod search;
+mod settings;
 
 use futures::future::join_all;
 pub(crate) use removed::watch_removal;
@@ -16,15 +17,15 @@ pub(crate) use self::{
     clock::follow_clocks,
     enter::{VOTERS_MAX, enter, request_admission, silent_rivals},
     search::stay_in_touch,
+    settings::SharedSettings,
 };
 use crate::{failure::Failure, format, membership::Membership, replica::Replica};
 
 pub(crate) async fn list(membership: &Membership) -> ListMembersResponse {
     let info = |status: MemberStatus| async move {
-        let known = format::known_to(membership, &status).await;
-        let (version, newest_format, witness) = known
-            .map(|known| (known.program, known.newest, known.is_witness))
-            .unwrap_or_default();
+        let info = format::info_of(membership, &status).await;
+        let newest_format = info.as_ref().map_or(0, |info| info.newest_format.max(1));
+        let info = info.unwrap_or_default();
         MemberInfo {
             id: status.member.id,
             name: status.member.name,
@@ -32,9 +33,11 @@ pub(crate) async fn list(membership: &Membership) -> ListMembersResponse {
             voter: status.role == Role::Voter,
             leads: status.leads,
             lag: status.reached,
-            version,
+            version: info.version,
             newest_format,
-            witness,
+            witness: info.witness,
+            settings: info.settings,
+            certified_api_address: info.certified_api_address,
         }
     };
     let members = membership.replica.store.members().await;
@@ -63,9 +66,9 @@ pub(crate) async fn named(replica: &Replica, name: &str) -> Result<MemberStatus,
 /// The number of the server with this name or number, which is to lead.
 pub(crate) async fn heir(membership: &Membership, name: &str) -> Result<u64, Failure> {
     let status = named(&membership.replica, name).await?;
-    if format::known_to(membership, &status)
+    if format::info_of(membership, &status)
         .await
-        .is_some_and(|known| known.is_witness)
+        .is_some_and(|info| info.witness)
     {
         return Err(Failure::BadRequest(format!(
             "server {name} is a witness, and would hand the lead on: name another one"

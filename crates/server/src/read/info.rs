@@ -21,5 +21,7 @@ pub(crate) fn info(membership: &Membership) -> InfoResponse {
         oldest_format: format::OLDEST,
         newest_format: format::NEWEST,
         witness: membership.is_witness,
+        settings: membership.settings.0.clone().into_iter().collect(),
+        certified_api_address: Some(membership.certified_api_address().unwrap_or_default()),
     }
 }

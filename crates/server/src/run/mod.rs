@@ -33,7 +33,7 @@ use crate::{
     identity::{self, ServerIdentity},
     join,
     listeners::{self, Listeners, Local},
-    members::{follow_clocks, request_admission, stay_in_touch, watch_removal},
+    members::{SharedSettings, follow_clocks, request_admission, stay_in_touch, watch_removal},
     membership::{Departure, Membership},
     metrics,
     network::{feed_network, service_ranges},
@@ -87,6 +87,7 @@ async fn serve(
 ) -> Result<(), ServerError> {
     let started = Instant::now();
     let settings = settings(&config)?;
+    let shared = SharedSettings::new(&settings, config.network.direct_routes);
     if let Some(cluster) = &config.cluster {
         identity::check_data(&cluster.home, &config.data_dir)?;
     }
@@ -101,7 +102,7 @@ async fn serve(
     }
     let listeners = Listeners::open(local, &config).await?;
     let home = tokio::select! {
-        home = open_home(&config, &listeners, &keys) => home?.map(Arc::new),
+        home = open_home(&config, &listeners, &keys, &shared) => home?.map(Arc::new),
         () = shutdown.cancelled() => return Ok(()),
     };
     let peers = home
@@ -124,6 +125,7 @@ async fn serve(
         tls: home.as_ref().map(|home| home.tls.clone()).unwrap_or_default(),
         addresses: listeners.addresses(&config, advertised.as_deref()),
         is_witness: config.is_witness,
+        settings: shared,
         started,
         departure: Departure::default(),
     });
@@ -213,11 +215,12 @@ async fn open_home(
     config: &ServerConfig,
     listeners: &Listeners,
     keys: &Keys,
+    settings: &SharedSettings,
 ) -> Result<Option<ServerIdentity>, ServerError> {
     match (&config.cluster, listeners.address()) {
         (Some(cluster), Some(bound)) => {
             let sealer = keys.sealer();
-            ServerIdentity::open(cluster, &config.data_dir, bound, &config.wire, sealer)
+            ServerIdentity::open(cluster, &config.data_dir, bound, &config.wire, sealer, settings)
                 .await
                 .map(Some)
         }
