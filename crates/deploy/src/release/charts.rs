@@ -16,6 +16,7 @@ use skep_registry::NamedImages;
 use tokio::process::Command;
 
 use super::{
+    Reuse,
     definitions::{Definitions, is_older},
     delays,
     helm_record::{LABEL, Record},
@@ -47,6 +48,7 @@ pub(super) struct ChartRelease {
     values: Vec<String>,
     /// True if these are from an earlier installation.
     are_remembered: bool,
+    reuse: Reuse,
 }
 
 impl ChartRelease {
@@ -56,6 +58,7 @@ impl ChartRelease {
         (content, chart): (&Content, &Chart),
         bundle: Option<&Bundle>,
         forgets_values: bool,
+        reuse: Reuse,
     ) -> anyhow::Result<Self> {
         let mut values = content.values.get(&chart.release).cloned().unwrap_or_default();
         let (namespace, helm) = (
@@ -89,6 +92,7 @@ impl ChartRelease {
             unpacked,
             helm,
             values,
+            reuse,
         })
     }
 
@@ -300,7 +304,8 @@ impl ChartRelease {
         delete_if_present(session.ctx, deletion(&record.id)).await
     }
 
-    /// The definitions that an upgrade applies; none if a revision of the release has had a newer chart.
+    /// The definitions that an upgrade applies; none if a revision of the release has had a newer chart. A release of the
+    /// history only creates missing ones: a later one may have added fields under the same version.
     async fn definitions(&self, session: &Session<'_>) -> anyhow::Result<Definitions> {
         if self
             .rendered
@@ -335,7 +340,11 @@ impl ChartRelease {
         if earlier.any(|earlier| is_older(version, earlier)) {
             return Ok(Definitions::default());
         }
-        Definitions::of(session, &mut show("crds"), &self.rendered).await
+        let definitions = Definitions::of(session, &mut show("crds"), &self.rendered).await?;
+        match self.reuse {
+            Reuse::None => Ok(definitions),
+            Reuse::Restore | Reuse::Repeat => definitions.missing(session).await,
+        }
     }
 
     /// The objects as Helm renders them for this cluster; else as the bundle has them, since a chart may depend on

@@ -128,7 +128,14 @@ impl<'a> Installation<'a> {
         let mut charts = Vec::new();
         for chart in &content.charts {
             let new = async || {
-                ChartRelease::new(session, (&content, chart), request.bundle, request.forgets_values).await
+                ChartRelease::new(
+                    session,
+                    (&content, chart),
+                    request.bundle,
+                    request.forgets_values,
+                    request.reuse,
+                )
+                .await
             };
             charts.push(session.retry(new).await?);
         }

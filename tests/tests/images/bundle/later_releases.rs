@@ -90,6 +90,21 @@ fn a_site_keeps_its_values_until_they_are_replaced() {
 }
 
 #[test]
+fn a_rollback_keeps_the_fields_that_a_chart_has_added_under_the_same_version() {
+    let site = Site::new("helm");
+    let desk = &site.desk;
+    for (release, fields) in [("one", ""), ("two", "valve: {type: string}")] {
+        desk.write("app/crds/pump.yaml", definition("pumps", "Pump", fields));
+        desk.write("app/values.yaml", format!("site: {release}"));
+        site.bundle("1.0.0", "");
+        desk.ok("skep bundle install 1.0.0.bundle --app plant; rm 1.0.0.bundle");
+    }
+    desk.ok("skep app rollback plant");
+    assert_eq!(site.about(), "one 1.0.0");
+    desk.prints("skep get crd pumps.example.com -o yaml", &["valve"]);
+}
+
+#[test]
 fn definitions_are_upgraded_and_do_not_go_back() {
     for helm in HELMS {
         let site = Site::new(helm);
