@@ -29,6 +29,7 @@ pub struct Outlet {
     spool: Arc<Mutex<Spool>>,
     status: Arc<Mutex<OutletStatus>>,
     queued: Notify,
+    reconfigured: Notify,
 }
 
 /// The result of the last request, and the queue's figures.
@@ -57,12 +58,18 @@ impl Outlet {
             })),
             spool: Arc::new(Mutex::new(spool)),
             queued: Notify::new(),
+            reconfigured: Notify::new(),
         }
     }
 
     /// The present status.
     pub fn status(&self) -> OutletStatus {
         self.status.locked().clone()
+    }
+
+    /// Ends a pause between attempts: the receiver that has asked for it may no longer be the one.
+    pub fn retry_now(&self) {
+        self.reconfigured.notify_one();
     }
 
     /// Returns once each batch is sent or queued. When `stop` ends, the rest is queued without a further attempt.
@@ -106,7 +113,12 @@ impl Outlet {
                 ),
             };
             match self.note(verdict) {
-                Some(pause) => tokio::time::sleep(backoff.next_jittered().max(pause)).await,
+                Some(pause) => {
+                    let pause = backoff.next_jittered().max(pause);
+                    tokio::time::timeout(pause, self.reconfigured.notified())
+                        .await
+                        .ok();
+                }
                 None => {
                     self.with_spool(move |spool| spool.remove_through(last)).await;
                     backoff.reset();
@@ -174,6 +186,7 @@ mod tests {
     #[derive(Default)]
     struct Link {
         is_down: AtomicBool,
+        retry_after: Duration,
         received: Mutex<Vec<u8>>,
     }
 
@@ -181,7 +194,7 @@ mod tests {
         async fn send(&self, batch: &Batch) -> Verdict {
             sleep(Duration::from_millis(700)).await;
             if self.is_down.load(Relaxed) {
-                return Verdict::Later("no route".to_owned(), Duration::ZERO);
+                return Verdict::Later("no route".to_owned(), self.retry_after);
             }
             self.received.locked().extend(batch.decompress().unwrap());
             Verdict::Accepted
@@ -219,5 +232,32 @@ mod tests {
                 ..OutletStatus::default()
             }
         );
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_change_of_the_export_ends_the_pause_that_a_receiver_has_asked_for() {
+        let folder = tempfile::tempdir().unwrap();
+        let outlet = Outlet::open(folder.path().join("logs"));
+        let link = Link {
+            is_down: true.into(),
+            retry_after: Duration::from_secs(600),
+            ..Link::default()
+        };
+        outlet
+            .submit(&link, vec![Batch::compress(b"line")], pending::<()>())
+            .await;
+        let story = async {
+            sleep(Duration::from_secs(10)).await;
+            link.is_down.store(false, Relaxed);
+            sleep(Duration::from_secs(100)).await;
+            assert_eq!(outlet.status().state, DeliveryState::Queued);
+            outlet.retry_now();
+            sleep(Duration::from_secs(1)).await;
+        };
+        tokio::select! {
+            () = story => {}
+            never = outlet.drain(&link) => match never {},
+        }
+        assert_eq!(*link.received.locked(), b"line");
     }
 }

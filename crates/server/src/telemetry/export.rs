@@ -75,6 +75,7 @@ impl Export {
     pub(super) fn configure(&self, object: &TelemetryExport) {
         if *self.spec() != object.spec {
             *self.spec.locked() = Arc::new(object.spec.clone());
+            self.outlets.values().for_each(Outlet::retry_now);
         }
     }
 
