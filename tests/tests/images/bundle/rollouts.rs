@@ -82,7 +82,7 @@ pub(super) fn three_releases<S: Site>(office: &Office, sites: &mut [S], period: 
     assert_eq!(steps.filter(|step| *step != "Waiting").count(), 1);
     assert_has(
         &office.status(""),
-        &["is halted in wave 1", "rolled back to release 1"],
+        &["is halted in wave 1", "rolled back to release 1", "(rejected)"],
     );
     office
         .desk

@@ -31,10 +31,16 @@ fn text(plan: &Plan, sites: &Sites, progress: Progress) -> String {
     ]);
     let mut notes = String::new();
     for (name, site @ Site { report, received, .. }) in sites {
+        // The health is that of the release that runs in its place.
+        let rejected = if report.rejection.is_empty() {
+            ""
+        } else {
+            " (rejected)"
+        };
         let cells = [
             name.clone(),
             format!("{:?}", plan.step(site)),
-            pull::short(&report.revision),
+            pull::short(&report.revision) + rejected,
             report.health.clone(),
             report.version.clone(),
             String::from_iter(received.map(|_| format!("{}/{}", report.ready_nodes, report.nodes))),
@@ -57,6 +63,10 @@ fn text(plan: &Plan, sites: &Sites, progress: Progress) -> String {
         }
         if !report.problem.is_empty() {
             notes += &format!("{name}: {}\n", unbroken(&report.problem));
+        } else if plan.step(site) == Step::Installing && report.revision != plan.latest() {
+            notes += &format!(
+                "{name}: downloads or applies the release, and reports again afterwards; or it is off\n"
+            );
         }
     }
     format!("{}\n{notes}{}\n", table.render(), summary(plan, sites, progress))
