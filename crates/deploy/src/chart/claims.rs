@@ -88,7 +88,9 @@ impl DataHolders {
             Operation::Rollback => "choose another revision, ",
             Operation::Uninstall => "",
         };
-        bail!("{loss}: {remedy}annotate it with helm.sh/resource-policy=keep, or pass --delete-claims")
+        bail!(
+            "{loss}: {remedy}annotate it with helm.sh/resource-policy=keep, or pass --delete-claims (spec.source.deleteClaims if the cluster pulls it)"
+        )
     }
 
     /// Checks the revision that a rollback returns to; `None` for the previous one.

@@ -6,11 +6,12 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use anyhow::{Context as _, ensure};
+use anyhow::{Context as _, anyhow, ensure};
 use clap::Args;
 use skep_bundle::{Bundle, SigningKey, Trust};
 use skep_client::{Context, config::Config, text::read_text};
 use skep_provenance::PublicKey;
+use skep_registry::Error;
 use tempfile::NamedTempFile;
 
 const PRIVATE: &str = "bundle.key";
@@ -35,7 +36,7 @@ impl TrustArgs {
     pub(crate) fn open(&self, ctx: &Context, path: &Path) -> anyhow::Result<Bundle> {
         ensure!(
             skep_bundle::exists(path),
-            "there is no bundle at {}",
+            "there is no bundle at {0}, and no first part {0}.001",
             path.display()
         );
         if self.skip_signature {
@@ -59,7 +60,16 @@ impl TrustArgs {
                 .with_context(|| format!("the key {}", file.display()))
         };
         let keys: Vec<PublicKey> = files.iter().map(read).collect::<anyhow::Result<_>>()?;
-        Ok(Bundle::open(path, Trust::Keys(&keys))?)
+        Bundle::open(path, Trust::Keys(&keys)).map_err(|error| match error {
+            Error::Denied(why) => {
+                let files = Vec::from_iter(files.iter().map(|file| file.display().to_string()));
+                anyhow!(
+                    "{why}: it was checked with {}; name its signer's key with --key",
+                    files.join(", ")
+                )
+            }
+            other => other.into(),
+        })
     }
 }
 

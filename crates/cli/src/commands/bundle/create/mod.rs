@@ -102,7 +102,8 @@ pub(super) async fn run(mut args: CreateArgs, ctx: &Context) -> anyhow::Result<(
         .resolve(documents, &programs, base.as_ref(), ctx)
         .await?;
 
-    let created = Time::from(jiff::Timestamp::now()).whole_secs().to_string();
+    // With milliseconds: sites order bundles by it, and a script makes several in a second.
+    let created = Time::from(jiff::Timestamp::now()).to_string();
     let mut builder = Builder::new(output, created, skep, base).await?;
     args.split
         .into_iter()
