@@ -370,7 +370,7 @@ async fn staging_folder_is_neither_shared_nor_taken_over() {
 #[tokio::test]
 async fn progress_counts_the_layers_that_are_compressed() {
     let (workshop, progress) = (Workshop::new(), Progress::default());
-    let (shared, own) = ([1; 300_000], [2; 500_000]);
+    let (shared, own) = (vec![1; 300_000], vec![2; 500_000]);
     let builder = Builder::new(&workshop.path("out"), String::new(), Release::own(), None).await;
     let mut builder = builder.unwrap();
     for (name, layers) in [("a:1", &[&shared[..]][..]), ("b:1", &[&shared[..], &own[..]])] {

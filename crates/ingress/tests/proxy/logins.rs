@@ -111,7 +111,7 @@ async fn the_access_log_tells_the_causes_of_refusals_apart() {
     assert_eq!(proxy.report(cause).await, "401 This address needs a password.");
     for (host, code, part) in [
         ("basic.com", "401", "password is wrong"),
-        ("closed.com", "503", "absent"),
+        ("closed.com", "503", "a guard that skep cannot apply"),
         ("port.com", "500", "8123"),
     ] {
         status(&proxy, host, "/", "ann:two").await;
