@@ -93,7 +93,7 @@ const SERVER: &[&str] = &[
     "listeners dashboard hooks rest grpc metrics",
     "tasks",
     "sessions telemetry alerts write webhooks image_policy pod_security images usage history read outbound streams agents network",
-    "authorize join members format membership identity peers",
+    "authorize join members format membership identity shared_settings peers",
     "replica config audit clock stamp blocking failure error",
 ];
 

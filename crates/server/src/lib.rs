@@ -37,6 +37,7 @@ mod rest;
 mod run;
 mod seal;
 mod sessions;
+mod shared_settings;
 mod stamp;
 mod streams;
 mod tasks;

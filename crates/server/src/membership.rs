@@ -2,11 +2,12 @@
 
 use std::{net::SocketAddr, sync::Arc, time::Instant};
 
-use skep_api::{Exposure, Service};
+use skep_api::{Exposure, Service, format};
+use skep_proto::InfoResponse;
 use skep_trust::Tls;
 use tokio::sync::watch;
 
-use crate::{identity::ServerIdentity, members::SharedSettings, peers::Channels, replica::Replica};
+use crate::{identity::ServerIdentity, peers::Channels, replica::Replica, shared_settings::SharedSettings};
 
 /// Who this server is, and how it reaches the others.
 pub(crate) struct Membership {
@@ -26,13 +27,34 @@ pub(crate) struct Membership {
 }
 
 impl Membership {
+    /// Information about the server and its cluster: the answer to `Cluster.Info`.
+    pub(crate) fn info(&self) -> InfoResponse {
+        let state = self.replica.state();
+        InfoResponse {
+            version: env!("CARGO_PKG_VERSION").to_owned(),
+            cluster_id: self.replica.store.cluster_id().to_owned(),
+            server_id: self.replica.store.server_id(),
+            leader_id: self.replica.store.leader().map_or(0, |leader| leader.id),
+            revision: state.revision(),
+            objects: state.len() as u64,
+            uptime_seconds: self.started.elapsed().as_secs(),
+            addresses: self.addresses.clone(),
+            format: state.format(),
+            oldest_format: format::OLDEST,
+            newest_format: format::NEWEST,
+            witness: self.is_witness,
+            settings: self.settings.0.clone().into_iter().collect(),
+            certified_api_address: Some(self.certified_api_address().unwrap_or_default()),
+        }
+    }
+
     /// The `host:port` that leads to any server: that of the Service `kubernetes`, if it has an address of a pool.
     pub(crate) fn api_address(&self) -> Option<String> {
         self.api_socket().map(|address| address.to_string())
     }
 
     /// [`Self::api_address`], once this server's certificate has it.
-    pub(crate) fn certified_api_address(&self) -> Option<String> {
+    fn certified_api_address(&self) -> Option<String> {
         let address = self.api_socket()?;
         let names = [address.ip().to_string()];
         let is_covered = self

@@ -8,12 +8,12 @@ use skep_grpc::cluster_client::ClusterClient;
 use skep_proto::{InfoRequest, InfoResponse};
 use skep_store::{Member, MemberStatus};
 
-use crate::{membership::Membership, read};
+use crate::membership::Membership;
 
 /// Timeout for a server's answer.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// The version and formats of a server's program, and its role.
+/// The version and formats of a server's program.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Known {
     /// The program's version.
@@ -22,7 +22,6 @@ pub(crate) struct Known {
     pub oldest: u32,
     /// The newest supported format.
     pub newest: u32,
-    pub is_witness: bool,
 }
 
 impl Known {
@@ -32,7 +31,6 @@ impl Known {
             program: env!("CARGO_PKG_VERSION").to_owned(),
             oldest: format::OLDEST,
             newest: format::NEWEST,
-            is_witness: false,
         }
     }
 
@@ -42,17 +40,13 @@ impl Known {
             program,
             oldest: oldest.max(1),
             newest: newest.max(1),
-            is_witness: false,
         }
     }
 }
 
 impl From<InfoResponse> for Known {
     fn from(info: InfoResponse) -> Self {
-        Self {
-            is_witness: info.witness,
-            ..Self::new(info.version, info.oldest_format, info.newest_format)
-        }
+        Self::new(info.version, info.oldest_format, info.newest_format)
     }
 }
 
@@ -70,7 +64,7 @@ pub(crate) async fn known_to_all(membership: &Membership) -> Vec<(Member, Option
 pub(crate) async fn info_of(membership: &Membership, status: &MemberStatus) -> Option<InfoResponse> {
     let member = &status.member;
     if member.id == membership.replica.store.server_id() {
-        return Some(read::info(membership));
+        return Some(membership.info());
     }
     if status.reached.is_none() && !status.leads {
         return None;

@@ -80,7 +80,6 @@ fn misfit(format: u32, request: &EnterRequest) -> Option<String> {
         program,
         oldest,
         newest,
-        ..
     } = Known::new(version.to_owned(), request.oldest_format, request.newest_format);
     let remedy = if newest < format {
         "install the release there that the other servers run"

@@ -237,7 +237,7 @@ impl Cluster for ClusterService {
     }
 
     async fn info(&self, request: Request<InfoRequest>) -> Answer<InfoResponse> {
-        let mut info = read::info(&self.membership);
+        let mut info = self.membership.info();
         if let Some(Identity::Server { .. }) = request.extensions().get() {
             // Other servers know this one's address; its socket is only reachable on its own machine.
             info.addresses.clear();

@@ -19,7 +19,7 @@ use skep_trust::{Ca, Credentials, Newcomer, SealError, SealedFolder, Sealer, Tls
 
 use self::record::Record;
 pub(crate) use self::{folder::check_data, names::server_names, twin::check_twin};
-use crate::{Begin, ClusterConfig, ServerError, members::SharedSettings};
+use crate::{Begin, ClusterConfig, ServerError, shared_settings::SharedSettings};
 
 /// Certificates of servers and nodes; renewed after 50 % to 80 % of this time.
 pub(crate) const MACHINE_LIFETIME: Duration = Duration::from_hours(90 * 24);

@@ -35,8 +35,8 @@ pub(crate) async fn join(membership: &Membership, request: JoinRequest) -> Resul
         JoinRole::Agent => (newcomer_node(&state, &request)?, 0),
         JoinRole::Server => {
             check_address(&request.address)?;
-            membership.settings.admit(&request.settings)?;
             newcomer_server(&membership.replica, &request.name, &request.address).await?;
+            membership.settings.admit(&request.settings)?;
             let id = authorities::new_server_id(&membership.replica).await?;
             let name = request.name.clone();
             (Identity::Server { id, name }, id)

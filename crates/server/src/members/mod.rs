@@ -6,7 +6,6 @@ mod enter;
 pub(crate) mod leave;
 mod removed;
 mod search;
-mod settings;
 
 use futures::future::join_all;
 pub(crate) use removed::watch_removal;
@@ -17,7 +16,6 @@ pub(crate) use self::{
     clock::follow_clocks,
     enter::{VOTERS_MAX, enter, request_admission, silent_rivals},
     search::stay_in_touch,
-    settings::SharedSettings,
 };
 use crate::{failure::Failure, format, membership::Membership, replica::Replica};
 

@@ -2,7 +2,6 @@
 
 mod documents;
 mod filter;
-mod info;
 mod list;
 mod names;
 mod pages;
@@ -15,7 +14,6 @@ use std::sync::Arc;
 
 pub(crate) use documents::Documents;
 pub(crate) use filter::Filter;
-pub(crate) use info::info;
 pub(crate) use list::{list, list_response, page, table, table_response};
 pub(crate) use names::resolve_name;
 pub(crate) use pages::Pages;

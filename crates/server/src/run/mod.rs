@@ -33,7 +33,7 @@ use crate::{
     identity::{self, ServerIdentity},
     join,
     listeners::{self, Listeners, Local},
-    members::{SharedSettings, follow_clocks, request_admission, stay_in_touch, watch_removal},
+    members::{follow_clocks, request_admission, stay_in_touch, watch_removal},
     membership::{Departure, Membership},
     metrics,
     network::{feed_network, service_ranges},
@@ -41,6 +41,7 @@ use crate::{
     replica::Replica,
     seal::{self, SealService},
     sessions::{follow_policies, refresh_greeting, wake_sessions},
+    shared_settings::SharedSettings,
     tasks::{Journal, bootstrap, upgrade},
     usage::share_usage,
 };
