@@ -122,7 +122,7 @@ fn a_bundle_states_the_release_of_its_programs() {
 }
 
 #[test]
-fn the_keys_in_the_home_folder_serve_another_config_that_has_none() {
+fn another_config_trusts_the_home_folders_key_and_warns_when_it_gets_its_own() {
     let desk = Desk::new();
     desk.write(
         "app.yaml",
@@ -133,10 +133,13 @@ fn the_keys_in_the_home_folder_serve_another_config_that_has_none() {
         &format!("skep --config .skep/config {create} first"),
         &["Created the signing key"],
     );
-    desk.ok(&format!(
-        "skep --config other/config {create} second; test ! -e other/bundle.key"
-    ));
-    desk.ok(
-        "skep --config other/config bundle verify first; skep --config .skep/config bundle verify second",
+    desk.ok("skep --config other/config bundle verify first");
+    desk.prints(
+        &format!("skep --config other/config {create} second"),
+        &["has its own key now", ".skep/bundle.key"],
+    );
+    desk.refuses(
+        "skep --config .skep/config bundle verify second",
+        "it was checked with .skep/bundle.pub",
     );
 }

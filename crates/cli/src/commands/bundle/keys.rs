@@ -42,7 +42,7 @@ impl TrustArgs {
         if self.skip_signature {
             return Ok(Bundle::open(path, Trust::Anyone)?);
         }
-        let default = [default_key(ctx, PUBLIC)];
+        let default = [default_public_key(ctx)];
         ensure!(
             !self.keys.is_empty() || default[0].exists(),
             "the signature of {} needs the {PUBLIC} of the machine that made it: pass --key FILE, or copy it to {}",
@@ -75,9 +75,16 @@ impl TrustArgs {
 
 /// Reads the given key, or else the default one, which its first use creates.
 pub(super) fn signing_key(ctx: &Context, given: Option<&Path>) -> anyhow::Result<SigningKey> {
-    let default = std::path::absolute(default_key(ctx, PRIVATE))?;
+    let default = std::path::absolute(ctx.config_path().with_file_name(PRIVATE))?;
     if given.is_none() && !default.exists() {
         generate(&default).with_context(|| format!("cannot create {}", default.display()))?;
+        let usual = Config::default_path().with_file_name(PRIVATE);
+        if usual != default && usual.exists() {
+            ctx.warn(format_args!(
+                "this config has its own key now: for sites that trust the other one, pass --key {}",
+                usual.display()
+            ));
+        }
     }
     let path = given.unwrap_or(&default);
     read_text(path)?
@@ -86,9 +93,9 @@ pub(super) fn signing_key(ctx: &Context, given: Option<&Path>) -> anyhow::Result
 }
 
 /// The file beside the config in use, unless only the one beside the default config exists.
-fn default_key(ctx: &Context, name: &str) -> PathBuf {
-    let own = ctx.config_path().with_file_name(name);
-    let usual = Config::default_path().with_file_name(name);
+fn default_public_key(ctx: &Context) -> PathBuf {
+    let own = ctx.config_path().with_file_name(PUBLIC);
+    let usual = Config::default_path().with_file_name(PUBLIC);
     if !own.exists() && usual.exists() {
         usual
     } else {

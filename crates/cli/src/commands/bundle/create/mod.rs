@@ -59,7 +59,7 @@ pub(super) struct CreateArgs {
     /// Docker for machines without it: .deb or .rpm packages, or its static .tgz
     #[arg(long, value_name = "[ARCH=]FILE", num_args = 1.., value_parser = |text: &str| Tool::Engine.parse(text))]
     engine: Vec<ToolFile>,
-    /// The private key to sign with [default: ~/.skep/bundle.key, created at first use]
+    /// The private key to sign with [default: bundle.key beside the config, created at first use]
     #[arg(long, value_name = "FILE")]
     key: Option<PathBuf>,
 }
