@@ -7,7 +7,7 @@ use super::Desk;
 #[test]
 fn a_release_without_probes_that_crashes_after_its_start_is_rolled_back() {
     let cluster = Cluster::start();
-    let desk = two_releases(&cluster, "");
+    let desk = two_releases(&cluster, "", 2);
     desk.refuses(UPGRADE, "rolled back to release 1");
     desk.prints("skep get deployment/web -o yaml", &["exec /start"]);
 }
@@ -15,10 +15,9 @@ fn a_release_without_probes_that_crashes_after_its_start_is_rolled_back() {
 #[test]
 fn a_crash_is_noticed_among_more_workloads_than_a_token_has_streams() {
     let cluster = Cluster::start_listening(&[]);
-    let desk = two_releases(
-        &cluster,
-        &String::from_iter((0..400).map(daemon_set_without_pods)),
-    );
+    let others = String::from_iter((0..400).map(daemon_set_without_pods));
+    // Later than the first look at the workload: only a watch sees the crash.
+    let desk = two_releases(&cluster, &others, 6);
     desk.ok(
         "skep create serviceaccount ci; skep create clusterrolebinding ci --clusterrole cluster-admin --serviceaccount default:ci; \
          skep user add ci --role view -n default --file ci; \
@@ -35,9 +34,10 @@ fn a_crash_is_noticed_among_more_workloads_than_a_token_has_streams() {
 const UPGRADE: &str = "skep bundle install shop-2.bundle --rollback-on-failure --timeout 30s";
 
 /// Installs a sound release, and leaves the bundle of one that crashes.
-fn two_releases(cluster: &Cluster, others: &str) -> Desk {
+fn two_releases(cluster: &Cluster, others: &str, seconds_to_crash: u32) -> Desk {
     let desk = Desk::with_config(&cluster.path("config"));
-    for (name, script) in [("shop-1", "exec /start"), ("shop-2", "sleep 2; exit 1")] {
+    let crash = format!("sleep {seconds_to_crash}; exit 1");
+    for (name, script) in [("shop-1", "exec /start"), ("shop-2", &crash)] {
         let container = format!("{{name: main, image: '{SLEEPER}', command: [sh, -c, '{script}']}}");
         let web = manifest::deployment("web", 1, &container, "");
         desk.bundle(
