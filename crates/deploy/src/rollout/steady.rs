@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use anyhow::Context as _;
-use futures::{StreamExt, TryStreamExt, stream};
+use futures::future::try_join_all;
 use serde_json::Value;
 use skep_api::{ApplicationObject, Kind};
 use skep_client::{Context, ResourceId, reads};
@@ -12,9 +12,6 @@ use super::{explain, until_complete_is, within};
 
 /// How long a workload has to stay ready; Nomad's `min_healthy_time` has the same default.
 const STEADY: Duration = Duration::from_secs(10);
-
-/// A server gives a client with a token 256 streams. A watch that waits for one sees nothing, and its workload would count as steady.
-const WATCHES_MAX: usize = 200;
 
 /// Waits until the ready workloads among `objects` that lack a readiness probe have stayed ready for a while. One that does not
 /// has `timeout` to recover; 0 for no limit.
@@ -47,10 +44,7 @@ pub(crate) async fn until_steady(
         }
         steady.with_context(|| format!("the release is applied, but {id} does not stay ready"))
     });
-    stream::iter(Vec::from_iter(watches))
-        .buffer_unordered(WATCHES_MAX)
-        .try_collect()
-        .await
+    try_join_all(watches).await.map(drop)
 }
 
 async fn stays_ready(ctx: &Context, id: &ResourceId) -> anyhow::Result<()> {
