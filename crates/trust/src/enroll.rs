@@ -61,7 +61,7 @@ pub enum EnrollError {
     Trust(#[from] TrustError),
 }
 
-/// What a joining machine says of itself.
+/// The name, address and settings in a join request.
 #[derive(Clone, Copy, Debug)]
 pub struct Newcomer<'a> {
     /// Of the node or server.
