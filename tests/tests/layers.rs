@@ -16,7 +16,7 @@ const MAY_USE: &[(&str, &str)] = &[
     (
         "agent",
         "alerts api dataplane exchange gateway grpc http ingress metrics netd network proto provenance \
-registry resolver sys trust upgrade",
+registry replication resolver sys trust upgrade",
     ),
     ("alerts", "api"),
     ("api", ""),
@@ -30,7 +30,7 @@ provenance registry secrets server simulator sys trust upgrade",
     ),
     ("client", "api grpc proto sys trust"),
     ("compose", "api"),
-    ("controllers", "api gateway scheduler standards state"),
+    ("controllers", "api gateway replication scheduler standards state"),
     ("dataplane", "network sys"),
     ("delta", ""),
     (
@@ -57,6 +57,7 @@ provenance registry secrets server simulator sys trust upgrade",
         "render",
         "alerts api controllers gateway history metrics policy proto standards state trust",
     ),
+    ("replication", "api"),
     ("resolver", "network sys"),
     ("rest", "access api grpc http proto state sys"),
     ("scheduler", "api"),
@@ -64,7 +65,7 @@ provenance registry secrets server simulator sys trust upgrade",
     (
         "server",
         "access alerts api cel certificates controllers exchange gateway grpc history http metrics network \
-policy proto provenance providers registry render rest secrets simulator standards state \
+policy proto provenance providers registry render replication rest secrets simulator standards state \
 store sys telemetry trust upgrade",
     ),
     ("simulator", "api controllers state"),
@@ -107,7 +108,8 @@ const AGENT: &[&str] = &[
 ];
 
 /// Crates without side effects: the same input gives the same output.
-const PURE: [&str; 12] = [
+const PURE: [&str; 13] = [
+    "replication",
     "proto",
     "gateway",
     "access",

@@ -23,7 +23,7 @@ use crate::{
 };
 
 /// The newest format that this program supports.
-pub const NEWEST: u32 = 13;
+pub const NEWEST: u32 = 14;
 
 /// The oldest format that this program supports.
 pub const OLDEST: u32 = 1;
@@ -232,6 +232,7 @@ const SINCE: &[(u32, &[&str])] = &[
             "ApplicationSource.upgradeSkep",
         ],
     ),
+    (14, &["PersistentVolumeStatus.replication"]),
 ];
 
 /// A part of a document that needs a newer format.

@@ -70,6 +70,12 @@ pub const JOB_TRACKING: &str = "batch.kubernetes.io/job-tracking";
 /// Volume annotation: the node that provisions, expands and erases it.
 pub const VOLUME_NODE: &str = "skep.io/node";
 
+/// Volume annotation: a person's decision to go on with one copy of a replicated volume, as `EPOCH/NODE`. It holds only in that epoch.
+pub const USE_COPY: &str = "skep.io/use-copy";
+
+/// Claim annotation: `skep volume move` is copying the volume that the claim has given up, which had this class.
+pub const MOVING_FROM: &str = "skep.io/moving-from";
+
 /// Volume annotation: the volume whose data it starts with.
 pub const COPY_OF: &str = "skep.io/copy-of";
 

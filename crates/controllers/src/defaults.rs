@@ -17,7 +17,7 @@ pub const DEFAULTS_ANNOTATION: &str = "skep.io/defaults";
 
 /// The version of the defaults below, and the format of the state that they need. Whoever adds an object adds a version and gives the
 /// object that one.
-const VERSIONS: [(u32, u32); 4] = [(1, 1), (2, 3), (3, 4), (4, 8)];
+const VERSIONS: [(u32, u32); 5] = [(1, 1), (2, 3), (3, 4), (4, 8), (5, 14)];
 
 /// The version of the defaults that a cluster with this state can have.
 pub fn defaults_version(state: &State) -> u32 {
@@ -98,6 +98,7 @@ fn defaults() -> Vec<(u32, Object)> {
             (2, own_issuer().into()),
             (3, local_storage().into()),
             (4, local_path().into()),
+            (5, replicated_storage().into()),
         ])
         .collect()
 }
@@ -122,6 +123,14 @@ fn local_path() -> StorageClass {
     StorageClass {
         metadata: named("local-path"),
         provisioner: "rancher.io/local-path".to_owned(),
+        ..local_storage()
+    }
+}
+
+fn replicated_storage() -> StorageClass {
+    StorageClass {
+        metadata: named("replicated"),
+        provisioner: StorageDriver::Replicated.name().to_owned(),
         ..local_storage()
     }
 }

@@ -105,6 +105,7 @@ pub fn all() -> Vec<Box<dyn Controller>> {
         Box::new(quota::QuotaController),
         Box::new(storage::ClaimController),
         Box::new(storage::VolumeController),
+        Box::new(storage::ReplicaController),
         Box::new(storage::SnapshotController),
         Box::new(storage::EphemeralController),
         Box::new(storage::ImageVolumeController),

@@ -35,7 +35,12 @@ pub fn replaceable<'a>(state: &'a State, pod: &Pod) -> Option<Replicated<'a>> {
     let mut claims = pod
         .claims()
         .filter_map(|key| state.get::<PersistentVolumeClaim>(&key));
-    if claims.any(|claim| claim.spec.access_modes == [AccessMode::ReadWriteOnce])
+    let is_replicated = |claim| {
+        state
+            .volume_of(claim)
+            .is_some_and(|volume| volume.replication().is_some())
+    };
+    if claims.any(|claim| claim.spec.access_modes == [AccessMode::ReadWriteOnce] || is_replicated(claim))
         || holds_image_volume(state, pod)
     {
         return None;

@@ -195,7 +195,7 @@ fn node(group: &NodeGroup, name: String, index: usize, now: Time) -> Node {
     }
     node.metadata.name = name;
     node.spec.taints.clone_from(&group.taints);
-    node.status.storage_drivers = StorageDriver::ALL.map(|driver| driver.name().to_owned()).into();
+    node.status.storage_drivers = StorageDriver::BASIC.map(|driver| driver.name().to_owned()).into();
     node.status.capacity.extend(group.resources.clone());
     let pods = "110".parse().expect("a number is a quantity");
     node.status.capacity.entry("pods".to_owned()).or_insert(pods);

@@ -48,7 +48,7 @@ impl State {
             .filter(|pod| !pod.spec.node_name.is_empty() && !pod.is_terminal())
     }
 
-    /// The volumes that a node manages.
+    /// The volumes that a node manages, or has a copy of.
     pub fn volumes_on(&self, node: &str) -> impl Iterator<Item = &PersistentVolume> + use<'_> {
         self.members(Group::VolumesOfNode(node.to_owned()))
     }
@@ -88,9 +88,9 @@ fn groups_of(object: Option<&Object>) -> Vec<Group> {
     match object {
         Some(Object::Pod(pod)) => pod.claims().map(Group::PodsOfClaim).collect(),
         Some(Object::PersistentVolume(volume)) => {
-            let node = volume.manager().map(|node| Group::VolumesOfNode(node.to_owned()));
+            let nodes = volume.nodes().map(|node| Group::VolumesOfNode(node.to_owned()));
             let is_new = !matches!(volume.status.phase, VolumePhase::Bound | VolumePhase::Released);
-            node.into_iter()
+            nodes
                 .chain((volume.is_unclaimed() || is_new).then_some(Group::UnclaimedVolumes))
                 .collect()
         }

@@ -1,10 +1,13 @@
 //! The state of the session with a server.
 
-use std::sync::{Arc, Mutex};
+use std::{
+    net::{IpAddr, SocketAddr},
+    sync::{Arc, Mutex},
+};
 
 use skep_api::Time;
 use skep_sys::Locked;
-use tokio::sync::watch;
+use tokio::sync::{Notify, watch};
 use tonic::{
     Request, Status,
     metadata::{Ascii, MetadataValue},
@@ -16,6 +19,7 @@ use tonic::{
 pub(crate) struct Link {
     state: Mutex<LinkState>,
     upstream: watch::Sender<Upstream>,
+    suspected: Notify,
 }
 
 /// The session's connection, for other calls to the same server.
@@ -82,6 +86,7 @@ impl Link {
         Self {
             state,
             upstream: watch::Sender::default(),
+            suspected: Notify::new(),
         }
     }
 
@@ -104,6 +109,22 @@ impl Link {
             why: why.to_owned(),
             answer,
         });
+    }
+
+    /// Ends the session if its server is on this machine, which has stopped answering. Pings would take up to 15 s to show that.
+    pub(crate) fn suspect(&self, machine: IpAddr) {
+        if let LinkState::Up(server) = self.state()
+            && server
+                .parse()
+                .is_ok_and(|server: SocketAddr| server.ip() == machine)
+        {
+            self.suspected.notify_waiters();
+        }
+    }
+
+    /// Waits until the session is to end.
+    pub(crate) async fn suspected(&self) {
+        self.suspected.notified().await;
     }
 
     /// Records the CAs of a welcome; empty means unchanged.

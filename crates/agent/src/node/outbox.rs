@@ -37,8 +37,8 @@ struct State {
     network: Option<u64>,
     /// Requests for Ingresses that were not told yet.
     traffic: BTreeMap<Route, Answered>,
-    /// Unsent reports by the name of their volume.
-    volumes: BTreeMap<String, VolumeReport>,
+    /// Unsent reports by the name of their volume, and whether they are about a copy.
+    volumes: BTreeMap<(String, bool), VolumeReport>,
     usage: Option<UsageReport>,
     events: VecDeque<EventReport>,
     /// Events that were sent but not acknowledged, by message number.
@@ -122,7 +122,9 @@ impl Outbox {
 
     /// Queues a volume's status.
     pub(crate) fn volume(&self, report: VolumeReport) {
-        self.lock().volumes.insert(report.name.clone(), report);
+        self.lock()
+            .volumes
+            .insert((report.name.clone(), report.copy.is_some()), report);
         self.changed.notify_one();
     }
 

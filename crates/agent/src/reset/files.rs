@@ -20,6 +20,7 @@ const AGENT: &[&str] = &[
     "shipped-logs.",
     "programs",
     "gate",
+    "drbd-helper",
     "ingress.",
     "netd.",
     "agent.sock",
@@ -163,6 +164,7 @@ pub(super) fn unmount(places: &[Place]) -> Result<(), ResetError> {
             }
             Err(error) => left.push(error.to_string()),
         }
+        left.extend(storage::replication::take_down(&place.dir));
         if let Err(error) = gate::remove(&place.dir) {
             left.push(format!(
                 "cannot remove the gate from {}: {error}",

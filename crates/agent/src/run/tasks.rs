@@ -26,7 +26,9 @@ use crate::{
     pods::{manager::Manager, probe::Prober},
     runtime::Runtime,
     session::Session,
-    status, storage, upgrade, usage,
+    status,
+    storage::{self, replication},
+    upgrade, usage,
 };
 
 /// Timeout for the engine's first answer.
@@ -108,7 +110,7 @@ pub(super) async fn start(
         "device watch",
         devices::watch(device_watch, engine.clone()),
     );
-    spawn(tasks, "storage", storage::reconcile(parts.storage.clone()));
+    parts.spawn_storage(tasks);
     let pinned = pinning::run(
         parts.identity.clone(),
         parts.runtime.clone(),
@@ -159,6 +161,12 @@ impl Parts {
             netd::renew_certificates(handles.clone()),
         );
         spawn(tasks, "netd", netd::supervise(handles, tls.unwrap_or_default()));
+    }
+
+    fn spawn_storage(&self, tasks: &mut Tasks) {
+        spawn(tasks, "storage", storage::reconcile(self.storage.clone()));
+        let handles = handles!(self => replication::Handles { storage, addresses, health, link });
+        spawn(tasks, "replication", replication::supervise(handles));
     }
 
     /// Usage, alerts and logs.

@@ -85,6 +85,8 @@ enum SessionError {
     Status(Box<tonic::Status>),
     #[error("the server closed the session")]
     Closed,
+    #[error("a replicated volume has lost its connection to the server's machine")]
+    Suspected,
     #[error("the server did not welcome the node within {} s", WELCOME_TIMEOUT.as_secs())]
     NoWelcome,
     #[error(
@@ -200,8 +202,10 @@ impl Session {
             sent: 0,
         };
         let mut tunnels = Tunnels::new(Arc::clone(&self.handles.tunnel), client);
+        let link = Arc::clone(&self.handles.link);
         tokio::select! {
             error = writer.run(beats) => Err(error),
+            () = link.suspected() => Err(SessionError::Suspected),
             result = self.read(&mut down, &mut tunnels, &heartbeat) => result,
         }
     }

@@ -14,6 +14,7 @@ use crate::{
     engine::EngineState,
     node::{Bridge, MachineFacts, Pressures},
     runtime::{EngineInfo, ImageInfo},
+    storage::replication,
 };
 
 /// The most reported images, largest first, as in Kubernetes.
@@ -122,12 +123,18 @@ pub(super) fn node(view: &NodeView<'_>, now: Time) -> Node {
         ingress: view.ingress.clone(),
         upgrade: view.config.host.as_ref().and_then(skep_upgrade::Host::report),
         load_balancer_ips: view.announced.clone(),
-        storage_drivers: StorageDriver::ALL.map(|driver| driver.name().to_owned()).into(),
+        storage_drivers: storage_drivers(),
         runtime_handlers: engine.info.as_ref().map(runtime_handlers).unwrap_or_default(),
         ..NodeStatus::default()
     };
     node.status.daemon_endpoints.kubelet_endpoint.port = skep_api::well_known::KUBELET_PORT.into();
     node
+}
+
+fn storage_drivers() -> Vec<String> {
+    let replicated = replication::is_available().then_some(StorageDriver::Replicated);
+    let drivers = StorageDriver::BASIC.into_iter().chain(replicated);
+    drivers.map(|driver| driver.name().to_owned()).collect()
 }
 
 /// The engine's runtimes, after the default one, which has no name.

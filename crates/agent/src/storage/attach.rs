@@ -10,8 +10,8 @@ use std::{
 
 use nix::mount::{MsFlags, mount};
 use skep_api::{
-    AccessMode, Container, ObjectKey, PersistentVolume, PersistentVolumeClaim, Pod, PodPhase, Volume,
-    VolumeMount, well_known,
+    AccessMode, Container, ObjectKey, PersistentVolume, PersistentVolumeClaim, Pod, Volume, VolumeMount,
+    well_known,
 };
 use tokio::sync::OwnedRwLockReadGuard;
 
@@ -21,7 +21,7 @@ use super::{
     error::At,
     fs_group, id,
     manage::{check_docker, engine},
-    size_bytes,
+    replication, size_bytes,
     users::{self, Use},
 };
 use crate::{
@@ -33,6 +33,8 @@ use crate::{
 
 /// Provisioning is a pod's ordinary wait, and no failure until it has taken this long.
 const PROVISION_TIMEOUT: Duration = Duration::from_secs(10);
+
+const PROMOTION_POLL: Duration = Duration::from_millis(100);
 
 /// The persistent volumes of a pod by name. None is copied while this lives.
 #[derive(Debug, Default)]
@@ -176,13 +178,14 @@ async fn attach_one(storage: &Arc<Storage>, pod: &Arc<Pod>, source: &Volume) -> 
             claim.metadata.name
         )));
     }
+    let backend = Backend::of(&storage.data_dir, &volume)?;
+    let volume = promoted(storage, volume, &backend).await;
     if let Some(home) = volume.home().filter(|home| *home != storage.config.node_name) {
         return Err(StorageError::NotNow(format!(
             "the data of claim {} is on node {home}",
             claim.metadata.name
         )));
     }
-    let backend = Backend::of(&storage.data_dir, &volume)?;
     let _alone = storage.lock(id(&volume)).await;
     if let Backend::Docker(own) = &backend {
         check_docker(storage, &volume, own).await?;
@@ -196,6 +199,7 @@ async fn attach_one(storage: &Arc<Storage>, pod: &Arc<Pod>, source: &Volume) -> 
             return Ok(());
         }
         if let Backend::Folder(folder) = &backend
+            && !folder.is_replicated()
             && volume.provided_size() < volume.size()
         {
             // The moment for a file system that cannot grow while mounted; the reconciler reports failures.
@@ -240,15 +244,9 @@ fn record(
 /// A pod that was deleted by force may still run. Its successor of the same name waits for it, and with ReadWriteOncePod every pod.
 fn check_alone(storage: &Storage, record: &Use, claim: &PersistentVolumeClaim) -> Result<()> {
     let is_exclusive = claim.spec.access_modes == [AccessMode::ReadWriteOncePod];
-    let has_ended = |uid: &str| {
-        storage
-            .outbox
-            .status(uid)
-            .is_some_and(|status| matches!(status.phase, PodPhase::Succeeded | PodPhase::Failed))
-    };
     let mut others = users::of(&storage.data_dir, &record.volume_id)?
         .into_iter()
-        .filter(|other| other.pod_uid != record.pod_uid && !has_ended(&other.pod_uid));
+        .filter(|other| other.pod_uid != record.pod_uid && !storage.has_ended(&other.pod_uid));
     others
         .find(|other| is_exclusive || other.pod_name == record.pod_name)
         .map_or(Ok(()), |other| Err(StorageError::InUse(other.pod_name)))
@@ -288,6 +286,28 @@ async fn bound(
         });
         StorageError::NotNow(format!("claim {}: {why}", key.name))
     })
+}
+
+/// Gives a replicated volume the time to be handed over to this node; returns it as it is then.
+async fn promoted(
+    storage: &Storage,
+    volume: Arc<PersistentVolume>,
+    backend: &Backend,
+) -> Arc<PersistentVolume> {
+    let (Backend::Folder(folder), Some(_)) = (backend, volume.replication()) else {
+        return volume;
+    };
+    let is_mountable = || {
+        let folder = folder.clone();
+        blocking(move || replication::device(&folder).is_ok())
+    };
+    let ready = async {
+        while !is_mountable().await {
+            tokio::time::sleep(PROMOTION_POLL).await;
+        }
+    };
+    let _ = tokio::time::timeout(PROVISION_TIMEOUT, ready).await;
+    storage.objects.volume(&volume.metadata.name).unwrap_or(volume)
 }
 
 /// An export that the pod names itself, as a volume.

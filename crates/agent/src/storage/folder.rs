@@ -1,4 +1,4 @@
-//! Volumes of the local and NFS drivers: `ROOT/HANDLE/data`, or the folder `data` inside `ROOT/HANDLE/disk.img`. All calls block.
+//! Volumes of the local, replicated and NFS drivers: `ROOT/HANDLE/data`, or the folder `data` inside `ROOT/HANDLE/disk.img`. All calls block.
 
 use std::{
     fs::{self, File},
@@ -8,8 +8,8 @@ use std::{
 };
 
 use nix::{sys::statvfs::statvfs, unistd::syncfs};
-use skep_api::{CsiVolumeSource, VolumeLimit};
-use skep_sys::file::{Durability, rename};
+use skep_api::{CsiVolumeSource, StorageDriver, VolumeLimit};
+use skep_sys::file::{Durability, rename, sync_dir};
 
 use super::{
     Result, StorageError,
@@ -17,11 +17,12 @@ use super::{
     loop_file,
     mounts::{Opened, unique_folder},
     program, quota,
+    replication::{self, Content},
 };
 use crate::volumes::walk::{self, Usage};
 
 const DATA: &str = "data";
-const IMAGE: &str = "disk.img";
+pub(super) const IMAGE: &str = "disk.img";
 
 /// The place of a volume, which need not exist.
 #[derive(Clone, Debug)]
@@ -57,7 +58,12 @@ impl Folder {
 
     /// The volume's files.
     pub(super) fn open(&self) -> Result<Opened> {
-        self.data_in(self.existing()?)
+        let place = self.existing()?;
+        if self.is_replicated() {
+            let device = PathBuf::from(replication::device(self)?);
+            return Ok(Opened::ext4(&self.data_dir, &device, &self.mount_options)?.join(DATA));
+        }
+        self.data_in(place)
     }
 
     /// Begins an empty volume that every user can write to.
@@ -69,6 +75,9 @@ impl Folder {
         } else if self.wants_quota() && quota::begin(&scratch.path).is_some() {
             quota::limit(&scratch.path, bytes);
         }
+        if self.is_replicated() {
+            replication::add_metadata(&scratch.path, bytes, Content::Data)?;
+        }
         let data = self.data_in(Opened::plain(&scratch.path))?;
         fs::create_dir(&data.path).at("create", &data.path)?;
         fs::set_permissions(&data.path, fs::Permissions::from_mode(0o777)).at("open up", &data.path)?;
@@ -77,6 +86,16 @@ impl Folder {
             scratch,
             target,
         })
+    }
+
+    /// Creates the second copy of a replicated volume, in place of what is left of an earlier one.
+    pub(super) fn create_blank(&self, bytes: u64) -> Result<()> {
+        self.erase()?;
+        let target = self.place()?;
+        let scratch = Scratch::beside(&target.path, "new")?;
+        loop_file::reserve(&scratch.path.join(IMAGE), loop_file::image_bytes(bytes))?;
+        replication::add_metadata(&scratch.path, bytes, Content::Blank)?;
+        scratch.commit(&target.path)
     }
 
     /// Gives the volume this size; returns how it is enforced.
@@ -148,8 +167,12 @@ impl Folder {
         Ok(place.join(DATA))
     }
 
+    pub(super) fn is_replicated(&self) -> bool {
+        self.source.driver == StorageDriver::Replicated.name()
+    }
+
     fn is_loop(&self) -> bool {
-        self.source.attribute("limit") == "loop"
+        self.is_replicated() || self.source.attribute("limit") == "loop"
     }
 
     fn wants_quota(&self) -> bool {
@@ -167,15 +190,20 @@ impl Draft {
             syncfs(open(data)?).at("flush", data)?;
         }
         open(data)?.sync_all().at("flush", data)?;
-        rename(&self.scratch.path, target, Durability::Cached).at("create", target)?;
-        target
-            .ancestors()
-            .take(2)
-            .try_for_each(|folder| open(folder)?.sync_all().at("flush", folder))
+        self.scratch.commit(target)
     }
 }
 
 impl Scratch {
+    /// Gives the folder its final name, durably.
+    fn commit(&self, target: &Path) -> Result<()> {
+        rename(&self.path, target, Durability::Cached).at("create", target)?;
+        target
+            .ancestors()
+            .take(2)
+            .try_for_each(|folder| sync_dir(folder).at("flush", folder))
+    }
+
     /// Replaces the previous one of this purpose. The name is new: a program of a killed agent may still write to the old one.
     pub(super) fn beside(place: &Path, purpose: &str) -> Result<Self> {
         let parent = sibling(place, purpose);

@@ -20,7 +20,7 @@ const BYTES_MIN: u64 = 16 << 20;
 const CORRECTED: i32 = 1;
 
 pub(super) fn create(image: &Path, bytes: u64) -> Result<()> {
-    reserve(image, bytes)?;
+    reserve(image, image_bytes(bytes))?;
     run(command("mkfs.ext4")
         .args(["-q", "-F", "-m", "0", "-b", "4096", "-E", "nodiscard"])
         .arg(image))?;
@@ -36,12 +36,7 @@ pub(super) fn grow(image: &Path, bytes: u64) -> Result<()> {
     {
         return Ok(());
     }
-    reserve(image, bytes)?;
-    let devices = run(command("losetup")
-        .args(["--noheadings", "--output", "NAME", "--associated"])
-        .arg(image))?;
-    if let Some(device) = devices.split_whitespace().next() {
-        run(command("losetup").args(["--set-capacity", device]))?;
+    if let Some(device) = enlarge(image, image_bytes(bytes))? {
         run(command("resize2fs").arg(device)).map_err(|error| {
             StorageError::NotNow(format!(
                 "the volume grows once its pods are replaced, as it cannot while in use: {error}"
@@ -60,9 +55,27 @@ pub(super) fn grow(image: &Path, bytes: u64) -> Result<()> {
     record(image, bytes)
 }
 
+/// The size of the file for a volume of this size.
+pub(super) fn image_bytes(bytes: u64) -> u64 {
+    bytes.max(BYTES_MIN).next_multiple_of(1 << 20)
+}
+
+/// Enlarges a file, and returns its loop device if it has one.
+pub(super) fn enlarge(image: &Path, bytes: u64) -> Result<Option<String>> {
+    reserve(image, bytes)?;
+    let devices = run(command("losetup")
+        .args(["--noheadings", "--output", "NAME", "--associated"])
+        .arg(image))?;
+    let device = devices.split_whitespace().next();
+    if let Some(device) = device {
+        run(command("losetup").args(["--set-capacity", device]))?;
+    }
+    Ok(device.map(str::to_owned))
+}
+
 /// Refuses at once what the disk has no room for: a failing allocation would fill it first.
-fn reserve(image: &Path, bytes: u64) -> Result<()> {
-    let bytes = bytes.max(BYTES_MIN).next_multiple_of(1 << 20);
+pub(super) fn reserve(image: &Path, bytes: u64) -> Result<()> {
+    let bytes = bytes.next_multiple_of(1 << 20);
     let file = File::options()
         .write(true)
         .create(true)

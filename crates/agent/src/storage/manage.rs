@@ -9,7 +9,7 @@ use super::{
     Result, Storage, StorageError,
     backend::Backend,
     folder::Folder,
-    id, pause, size_bytes,
+    id, pause, replication, size_bytes,
     strays::{self, Label},
     users,
 };
@@ -36,12 +36,13 @@ pub(super) async fn manage(storage: &Arc<Storage>, volume: &PersistentVolume) ->
     }
     if status == volume.status {
         // The report after a restore may be lost with the session.
-        return status.error.is_empty() && status.data != VolumeData::Pending;
+        return status.error.is_empty() && status.data != VolumeData::Pending && !is_growing(volume);
     }
     storage.outbox.volume(VolumeReport {
         name: volume.metadata.name.clone(),
         uid: volume.metadata.uid.clone(),
         status: Struct::of(&status).ok(),
+        copy: None,
     });
     false
 }
@@ -54,6 +55,8 @@ async fn advance(
     let is_new = status.data == VolumeData::Pending;
     status.limit = match (status.data, Backend::of(&storage.data_dir, volume)?) {
         (VolumeData::Erased, _) => return Ok(()),
+        // Each copy is erased by a task of its own.
+        (VolumeData::Erasing, _) if volume.replication().is_some() => return Ok(()),
         (VolumeData::Erasing, backend) => {
             return erase(storage, volume, backend)
                 .await
@@ -70,9 +73,9 @@ async fn advance(
             if is_new && !provision(storage, volume, &folder).await? {
                 return Ok(());
             }
-            let bytes = size_bytes(volume);
-            let resized = folder.clone();
-            let limit = blocking(move || resized.resize(bytes)).await?;
+            let Some(limit) = resize(volume, &folder).await? else {
+                return Ok(());
+            };
             tidy(storage, volume, folder).await?;
             limit
         }
@@ -80,6 +83,23 @@ async fn advance(
     };
     (status.data, status.capacity) = (VolumeData::Provisioned, Some(volume.size()));
     Ok(())
+}
+
+/// Returns how the size is enforced; `None` while a replicated volume waits for its other copy.
+async fn resize(volume: &PersistentVolume, folder: &Folder) -> Result<Option<VolumeLimit>> {
+    let (volume, folder) = (volume.clone(), folder.clone());
+    blocking(move || {
+        if !folder.is_replicated() {
+            return folder.resize(size_bytes(&volume)).map(Some);
+        }
+        let is_done = !is_growing(&volume) || replication::grow(&folder, &volume)?;
+        Ok(is_done.then_some(VolumeLimit::Loop))
+    })
+    .await
+}
+
+fn is_growing(volume: &PersistentVolume) -> bool {
+    volume.status.data == VolumeData::Provisioned && volume.provided_size() < volume.size()
 }
 
 /// Labels the volume's folder, and removes the copy of an interrupted backup. A full disk does not keep a volume from its pods.

@@ -16,6 +16,7 @@ mod pause;
 mod program;
 mod quota;
 mod reconciler;
+pub(crate) mod replication;
 mod strays;
 mod transfer;
 mod users;
@@ -26,7 +27,7 @@ use std::{
     sync::{Arc, Mutex, Weak},
 };
 
-use skep_api::PersistentVolume;
+use skep_api::{PersistentVolume, PodPhase};
 use skep_sys::Locked;
 use tokio::sync::{OwnedRwLockReadGuard, OwnedRwLockWriteGuard, RwLock, watch};
 
@@ -94,6 +95,12 @@ impl Storage {
     pub(crate) fn assign(&self, volumes: Vec<Arc<PersistentVolume>>) -> bool {
         self.assigned
             .send_if_modified(|known| std::mem::replace(known, volumes) != *known)
+    }
+
+    /// True if all containers of the pod have ended for good.
+    fn has_ended(&self, pod_uid: &str) -> bool {
+        let status = self.outbox.status(pod_uid);
+        status.is_some_and(|status| matches!(status.phase, PodPhase::Succeeded | PodPhase::Failed))
     }
 
     /// Excludes all other work on the volume with this id, and the start of containers that mount it.

@@ -1,4 +1,4 @@
-//! Temporary mounts of loop files and NFS exports, below `{data_dir}/mounts`.
+//! Temporary mounts of loop files, DRBD devices and NFS exports, below `{data_dir}/mounts`.
 
 use std::{
     fs,
@@ -42,8 +42,13 @@ impl Opened {
 
     /// Mounts a file system in a file. `mount` reuses the loop device that the file has, so all mounts share one file system.
     pub(super) fn image(data_dir: &Path, file: &Path, options: &[String]) -> Result<Self> {
+        Self::ext4(data_dir, file, &[&["loop".to_owned()], options].concat())
+    }
+
+    /// Mounts the file system of a device.
+    pub(super) fn ext4(data_dir: &Path, file: &Path, options: &[String]) -> Result<Self> {
         let opened = Self::point(data_dir)?;
-        let options = [&["loop,nodev".to_owned()], options].concat().join(",");
+        let options = [&["nodev".to_owned()], options].concat().join(",");
         run(command("mount")
             .args(["-t", "ext4", "-o", &options, "--"])
             .arg(file)

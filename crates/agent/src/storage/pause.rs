@@ -21,12 +21,14 @@ const RECORD: &str = "node.paused";
 /// The running containers of pods that have the volume.
 pub(super) async fn writers(storage: &Storage, id: &str) -> Result<Vec<Container>> {
     let (data_dir, id) = (storage.data_dir.clone(), id.to_owned());
-    let uses = blocking(move || users::of(&data_dir, &id)).await?;
-    let pods: BTreeSet<String> = uses
-        .into_iter()
-        .filter(|found| !found.read_only)
-        .map(|found| found.pod_uid)
-        .collect();
+    let mut uses = blocking(move || users::of(&data_dir, &id)).await?;
+    uses.retain(|found| !found.read_only);
+    containers(storage, uses).await
+}
+
+/// The running containers of the pods with these uses.
+pub(super) async fn containers(storage: &Storage, uses: Vec<users::Use>) -> Result<Vec<Container>> {
+    let pods: BTreeSet<String> = uses.into_iter().map(|found| found.pod_uid).collect();
     let mut running = Vec::new();
     for uid in pods {
         let all = storage

@@ -1,7 +1,9 @@
-//! Runs the machine's own tools for file systems: those of coreutils, util-linux, e2fsprogs and tar. No shell is involved.
+//! Runs the machine's own tools for file systems: those of coreutils, util-linux, e2fsprogs, drbd-utils and tar. No shell is involved.
 
 use std::{
-    env, io,
+    env,
+    ffi::OsString,
+    io,
     process::{Command, Output, Stdio},
 };
 
@@ -12,11 +14,19 @@ const LINES_MAX: usize = 3;
 
 /// A command that finds administrators' programs too, and speaks English.
 pub(super) fn command(program: &str) -> Command {
+    let mut command = Command::new(program);
+    command.env_clear().env("PATH", path()).stdin(Stdio::null());
+    command
+}
+
+pub(super) fn exists(program: &str) -> bool {
+    env::split_paths(&path()).any(|folder| folder.join(program).exists())
+}
+
+fn path() -> OsString {
     let mut path = env::var_os("PATH").unwrap_or_else(|| "/usr/bin:/bin".into());
     path.push(":/usr/sbin:/sbin");
-    let mut command = Command::new(program);
-    command.env_clear().env("PATH", path).stdin(Stdio::null());
-    command
+    path
 }
 
 /// Runs it to its end; returns its output.

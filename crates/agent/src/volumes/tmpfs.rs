@@ -72,13 +72,29 @@ fn unmount(path: &Path) -> Result<(), VolumeError> {
 
 /// The mount points at or below a path, in the order of mounting.
 pub(crate) fn mounts_below(path: &Path) -> Result<Vec<PathBuf>, VolumeError> {
+    mounts(path, None)
+}
+
+/// Lazily unmounts the device `MAJOR:MINOR` wherever it is mounted below the folder.
+pub(crate) fn unmount_device(path: &Path, device: &str) -> Result<(), VolumeError> {
+    mounts(path, Some(device))?
+        .iter()
+        .rev()
+        .try_for_each(|point| unmount(point))
+}
+
+fn mounts(path: &Path, device: Option<&str>) -> Result<Vec<PathBuf>, VolumeError> {
     let table = Path::new("/proc/self/mountinfo");
     let text = fs::read(table).map_err(|error| VolumeError::io("read", table, &error))?;
     // The mount table has resolved paths.
     let path = fs::canonicalize(path).map_err(|error| VolumeError::io("look at", path, &error))?;
-    let points = text
-        .split(|byte| *byte == b'\n')
-        .filter_map(|line| line.split(|byte| *byte == b' ').nth(4));
+    let points = text.split(|byte| *byte == b'\n').filter_map(|line| {
+        let mut fields = line.split(|byte| *byte == b' ');
+        let (number, point) = (fields.nth(2)?, fields.nth(1)?);
+        device
+            .is_none_or(|device| device.as_bytes() == number)
+            .then_some(point)
+    });
     Ok(points
         .map(unescape)
         .filter(|point| point.starts_with(&path))

@@ -20,7 +20,7 @@ pub(crate) fn class(class: &mut StorageClass, warnings: &mut Vec<String>) {
     if driver.is_none() && class.provisioner != StorageClass::NO_PROVISIONER {
         warnings.push(format!(
             "provisioner: skep has no `{}`, so claims of this class wait for volumes that are created by it or by hand; \
-             it has skep.io/local, skep.io/nfs and skep.io/docker",
+             it has skep.io/local, skep.io/replicated, skep.io/nfs and skep.io/docker",
             class.provisioner
         ));
     }

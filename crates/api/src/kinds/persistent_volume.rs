@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use crate::{
     ForeignPersistentSource, HostPathVolumeSource, Kind, Node, NodeCondition, NodeConditionType,
     NodeSelector, ObjectKey, ObjectMeta, ObjectReference, Quantity, ResourceList, StorageDriver, Time,
-    errors::Errors, is_default, kind::Rules, path::Path, validate, well_known,
+    VolumeReplication, errors::Errors, is_default, kind::Rules, path::Path, validate, well_known,
 };
 
 /// The name of the resource that volumes have and claims request.
@@ -42,7 +42,7 @@ pub struct PersistentVolumeSpec {
     /// Only claims of this class bind the volume.
     #[serde(skip_serializing_if = "is_default")]
     pub storage_class_name: String,
-    /// Mount options; for NFS and loop files.
+    /// Mount options; for NFS, loop files and replicated volumes.
     #[serde(skip_serializing_if = "is_default")]
     pub mount_options: Vec<String>,
     /// Filesystem or Block.
@@ -139,7 +139,7 @@ pub struct NfsVolumeSource {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, rename_all = "camelCase")]
 pub struct CsiVolumeSource {
-    /// `skep.io/local`, `skep.io/nfs` or `skep.io/docker`. Pods with a volume of another driver wait.
+    /// `skep.io/local`, `skep.io/replicated`, `skep.io/nfs` or `skep.io/docker`. Pods with a volume of another driver wait.
     pub driver: String,
     /// Name of the volume's folder, or of the Docker volume.
     pub volume_handle: String,
@@ -203,6 +203,9 @@ pub struct PersistentVolumeStatus {
     /// Why the node cannot provide, expand or erase the volume.
     #[serde(skip_serializing_if = "is_default")]
     pub error: String,
+    /// The copies of a replicated volume.
+    #[serde(skip_serializing_if = "is_default")]
+    pub replication: Option<Box<VolumeReplication>>,
     /// Why it is in this phase, in CamelCase.
     #[serde(skip_serializing_if = "is_default")]
     pub reason: String,
@@ -304,13 +307,31 @@ impl PersistentVolume {
     /// The node that provisions, expands and erases the volume; `None` for a volume that people manage.
     pub fn manager(&self) -> Option<&str> {
         self.driver()?;
+        if let Some(replication) = self.replication() {
+            return Some(&replication.primary);
+        }
         self.metadata
             .annotations
             .get(well_known::VOLUME_NODE)
             .map(String::as_str)
     }
 
-    /// The managing node, if the data is on that node alone.
+    /// The copies of a replicated volume.
+    pub fn replication(&self) -> Option<&VolumeReplication> {
+        self.status.replication.as_deref()
+    }
+
+    /// The managing node, and the others that have a copy.
+    pub fn nodes(&self) -> impl Iterator<Item = &str> {
+        let manager = self.manager();
+        let copies = self.replication().into_iter().flat_map(|record| &record.copies);
+        let others = copies.map(|copy| copy.node.as_str());
+        manager
+            .into_iter()
+            .chain(others.filter(move |node| Some(*node) != manager))
+    }
+
+    /// The managing node, if only that node can mount the volume.
     pub fn home(&self) -> Option<&str> {
         let (driver, source) = self.driver()?;
         self.manager()
@@ -357,6 +378,14 @@ impl PersistentVolume {
 }
 
 impl Node {
+    /// True if the node's agent has the driver, and its machine what the driver needs.
+    pub fn has_driver(&self, driver: StorageDriver) -> bool {
+        self.status
+            .storage_drivers
+            .iter()
+            .any(|name| name == driver.name())
+    }
+
     /// True if the node is ready, and its agent has storage drivers.
     pub fn serves_volumes(&self) -> bool {
         !self.status.storage_drivers.is_empty()

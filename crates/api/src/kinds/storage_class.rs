@@ -15,16 +15,16 @@ use crate::{
 pub struct StorageClass {
     /// Name, labels and the like.
     pub metadata: ObjectMeta,
-    /// `skep.io/local`, `skep.io/nfs`, `skep.io/docker`, or `kubernetes.io/no-provisioner` for volumes that are created by hand.
+    /// `skep.io/local`, `skep.io/replicated`, `skep.io/nfs`, `skep.io/docker`, or `kubernetes.io/no-provisioner` for volumes that are created by hand.
     pub provisioner: String,
-    /// Of skep.io/local: `limit` (auto, loop, none), `path`. Of skep.io/nfs: `server`, `share`. Of skep.io/docker: `driver`,
-    /// `scope` (node, cluster), `opt.NAME`.
+    /// Of skep.io/local: `limit` (auto, loop, none), `path`. Of skep.io/replicated: `path`, `rebuildAfter`. Of skep.io/nfs: `server`,
+    /// `share`. Of skep.io/docker: `driver`, `scope` (node, cluster), `opt.NAME`.
     #[serde(skip_serializing_if = "is_default")]
     pub parameters: BTreeMap<String, String>,
     /// Reclaim policy of provisioned volumes; Delete where not stated.
     #[serde(skip_serializing_if = "is_default")]
     pub reclaim_policy: Option<ReclaimPolicy>,
-    /// Mount options of provisioned volumes; for NFS and loop files.
+    /// Mount options of provisioned volumes; for NFS, loop files and replicated volumes.
     #[serde(skip_serializing_if = "is_default")]
     pub mount_options: Vec<String>,
     /// True lets bound claims request more storage.
@@ -75,11 +75,16 @@ pub enum StorageDriver {
     Nfs,
     /// A volume of the Docker engine, with any of its volume drivers.
     Docker,
+    /// A loop file on each of two nodes, mirrored by DRBD.
+    Replicated,
 }
 
 impl StorageDriver {
-    /// Every driver.
-    pub const ALL: [Self; 3] = [Self::Local, Self::Nfs, Self::Docker];
+    /// The drivers that every node has.
+    pub const BASIC: [Self; 3] = [Self::Local, Self::Nfs, Self::Docker];
+
+    /// The parameter of replicated volumes that says for how long a node may be away before its copy is rebuilt on another.
+    pub const REBUILD_AFTER: &'static str = "rebuildAfter";
 
     /// The name in `provisioner` and `csi.driver`.
     pub const fn name(self) -> &'static str {
@@ -87,22 +92,31 @@ impl StorageDriver {
             Self::Local => "skep.io/local",
             Self::Nfs => "skep.io/nfs",
             Self::Docker => "skep.io/docker",
+            Self::Replicated => "skep.io/replicated",
         }
     }
 
     /// The driver of this name. The provisioner of k3s means the same as the local one.
     pub fn named(name: &str) -> Option<Self> {
-        let own = Self::ALL.into_iter().find(|driver| driver.name() == name);
+        let own = Self::BASIC
+            .into_iter()
+            .chain([Self::Replicated])
+            .find(|driver| driver.name() == name);
         own.or((name == "rancher.io/local-path").then_some(Self::Local))
     }
 
-    /// True if only one node reaches the volumes that have these parameters.
+    /// True if only one node at a time reaches the volumes that have these parameters.
     pub fn is_node_local(self, parameters: &BTreeMap<String, String>) -> bool {
         match self {
-            Self::Local => true,
+            Self::Local | Self::Replicated => true,
             Self::Nfs => false,
             Self::Docker => parameters.get("scope").is_none_or(|scope| scope == "node"),
         }
+    }
+
+    /// True if the volumes that have these parameters are a file system in a file, whose room is reserved at once.
+    pub fn is_image(self, parameters: &BTreeMap<String, String>) -> bool {
+        self == Self::Replicated || parameters.get("limit").is_some_and(|limit| limit == "loop")
     }
 }
 

@@ -90,8 +90,11 @@ impl VolumeSnapshotClass {
 
     /// Why its driver takes no snapshots, as the rest of a sentence that begins with the driver's name.
     pub fn obstacle(&self) -> Option<&'static str> {
-        (StorageDriver::named(&self.driver) != Some(StorageDriver::Local))
-            .then_some("takes no snapshots in skep: use a class with the driver skep.io/local")
+        (!matches!(
+            StorageDriver::named(&self.driver),
+            Some(StorageDriver::Local | StorageDriver::Replicated)
+        ))
+        .then_some("takes no snapshots in skep: use a class with the driver skep.io/local")
     }
 }
 

@@ -10,8 +10,8 @@ use super::{
 };
 use crate::{
     AccessMode, CsiVolumeSource, NfsVolumeSource, PersistentVolume, PersistentVolumeSpec, Quantity, Reason,
-    ReclaimPolicy, ResourceList, STORAGE, StorageClass, StorageDriver, VolumeSnapshotClass, errors::Errors,
-    names, path::Path,
+    ReclaimPolicy, ResourceList, STORAGE, StorageClass, StorageDriver, VolumeSnapshotClass, duration,
+    errors::Errors, names, path::Path,
 };
 
 /// The largest volume: 1 EiB.
@@ -190,7 +190,7 @@ fn csi(source: &CsiVolumeSource, path: &Path<'_>, errors: &mut Errors) {
         );
         meta::required(&source.volume_handle, &path.field("volumeHandle"), errors);
         let message = format!(
-            "skep has no `{}`, so pods with this volume wait; it has skep.io/local, skep.io/nfs and skep.io/docker",
+            "skep has no `{}`, so pods with this volume wait; it has skep.io/local, skep.io/replicated, skep.io/nfs and skep.io/docker",
             source.driver
         );
         return errors.warn(&path.field("driver"), message);
@@ -213,9 +213,10 @@ fn csi(source: &CsiVolumeSource, path: &Path<'_>, errors: &mut Errors) {
 }
 
 fn parameters(driver: StorageDriver, all: &BTreeMap<String, String>, path: &Path<'_>, errors: &mut Errors) {
-    use StorageDriver::{Docker, Local, Nfs};
+    use StorageDriver::{Docker, Local, Nfs, Replicated};
     let (known, required): (&str, &[&str]) = match driver {
         Local => ("limit and path", &[]),
+        Replicated => ("path and rebuildAfter", &[]),
         Nfs => ("server and share", &["server", "share"]),
         Docker => ("driver, scope and opt.NAME", &[]),
     };
@@ -229,7 +230,15 @@ fn parameters(driver: StorageDriver, all: &BTreeMap<String, String>, path: &Path
         let path = path.key(name);
         match (driver, name.as_str()) {
             (Local, "limit") => choice(value, &["auto", "loop", "none"], &path, errors),
-            (Local, "path") | (Nfs, "share") => absolute_path(value, &path, errors),
+            (Local | Replicated, "path") | (Nfs, "share") => absolute_path(value, &path, errors),
+            (Replicated, StorageDriver::REBUILD_AFTER) => {
+                if duration::parse(value).is_err() {
+                    errors.invalid(
+                        &path,
+                        format!("`{value}` is no duration: write for example 10m or 24h"),
+                    );
+                }
+            }
             (Nfs, "server") => server(value, &path, errors),
             (Docker, "scope") => choice(value, &["node", "cluster"], &path, errors),
             (Docker, name) if name == "driver" || name.starts_with("opt.") => {}
@@ -249,7 +258,7 @@ fn choice(value: &str, words: &[&str], path: &Path<'_>, errors: &mut Errors) {
 
 /// True for volumes that are a file system of their own.
 fn is_mounted(driver: StorageDriver, parameters: &BTreeMap<String, String>) -> bool {
-    driver == StorageDriver::Nfs || parameters.get("limit").is_some_and(|limit| limit == "loop")
+    driver == StorageDriver::Nfs || driver.is_image(parameters)
 }
 
 fn mount_options(options: &[String], apply: bool, path: &Path<'_>, errors: &mut Errors) {

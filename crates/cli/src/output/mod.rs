@@ -13,7 +13,7 @@ use std::{
     sync::atomic::{AtomicBool, Ordering::Relaxed},
 };
 
-pub(crate) use bytes::progress;
+pub(crate) use bytes::{counter, progress};
 pub(crate) use columns::CustomColumns;
 pub(crate) use format::{OutputArgs, OutputFormat};
 pub(crate) use json::json;

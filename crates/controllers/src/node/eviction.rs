@@ -94,6 +94,11 @@ pub(crate) fn stranded_pods<'a>(
     })
 }
 
+/// When the pod's toleration of its unready node expires; `None` for never.
+pub(crate) fn outage_deadline(ctx: &Context<'_>, node: &Node, pod: &Pod) -> Option<Time> {
+    deadlines(ctx.state, ctx.settings, ctx.now, node, pod).outage
+}
+
 /// When the pod is evicted from the node; never if no time is set.
 pub(super) fn deadlines(state: &State, settings: &Settings, now: Time, node: &Node, pod: &Pod) -> Deadlines {
     let mut deadlines = Deadlines::default();

@@ -20,7 +20,7 @@ use crate::{Context, Controller, EventNote, Reconciled, pods::versions};
 
 pub(crate) use address::Addresses;
 pub(crate) use elsewhere::Elsewhere;
-pub(crate) use eviction::{recreates_pods, stranded_pods};
+pub(crate) use eviction::{outage_deadline, recreates_pods, stranded_pods};
 pub(crate) use lease::NodeLeaseController;
 pub(crate) use taints::{NOT_READY, UNREACHABLE};
 

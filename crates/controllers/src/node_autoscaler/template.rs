@@ -72,7 +72,7 @@ fn declared(state: &State, pool: &NodePool) -> Option<Node> {
     node.status.allocatable = [("pods".to_owned(), Quantity::from_units(110))].into();
     node.status.allocatable.extend(resources.clone());
     node.status.capacity = node.status.allocatable.clone();
-    node.status.storage_drivers = StorageDriver::ALL.map(|driver| driver.name().to_owned()).into();
+    node.status.storage_drivers = StorageDriver::BASIC.map(|driver| driver.name().to_owned()).into();
     Some(node)
 }
 

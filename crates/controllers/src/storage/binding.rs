@@ -53,9 +53,9 @@ impl<'a> Candidates<'a> {
         }
     }
 
-    /// True if other claims may be offered the same volumes.
+    /// True if other claims may be offered the same volumes, or the same room on a disk.
     pub(super) fn competes(&self) -> bool {
-        !self.existing.is_empty()
+        !self.existing.is_empty() || self.provision.as_ref().is_ok_and(Provision::reserves_room)
     }
 
     /// The claim's class, if no volume matches and the class has an external provisioner.
@@ -113,7 +113,7 @@ impl<'a> Candidates<'a> {
         match (found, &self.provision) {
             (Some(volume), _) => Ok(Some(volume)),
             (None, Ok(provision)) => provision.check(node).map(|()| None),
-            (None, Err(_)) if self.competes() => Err(format!(
+            (None, Err(_)) if !self.existing.is_empty() => Err(format!(
                 "node {} has no available volume for it",
                 node.metadata.name
             )),

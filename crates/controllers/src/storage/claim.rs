@@ -7,8 +7,8 @@ use skep_api::{
 use skep_state::{Change, State, StateEvent};
 
 use super::{
-    binding::Candidates, external, has_finalizer, is_node_change, transaction, volume, with_finalizer,
-    without_finalizer,
+    binding::Candidates, copies, external, has_finalizer, is_node_change, transaction, volume,
+    with_finalizer, without_finalizer,
 };
 use crate::{
     Context, Controller, EventNote, Reconciled,
@@ -219,7 +219,14 @@ fn bound(state: &State, claim: &PersistentVolumeClaim, volume: &PersistentVolume
     if let Some(why) = stranded(state, claim, volume) {
         return Step::Stuck("NodeLost", why);
     }
-    progress(volume, manager)
+    let degraded = volume
+        .replication()
+        .and_then(|record| copies::degraded(state, record));
+    match (progress(volume, manager), degraded.filter(|_| volume.is_usable())) {
+        (Step::Done | Step::Wait(..), Some((true, why))) => Step::Stuck("Degraded", why),
+        (Step::Done | Step::Wait(..), Some((false, why))) => Step::Wait("Degraded", why),
+        (step, _) => step,
+    }
 }
 
 fn progress(volume: &PersistentVolume, node: &str) -> Step {
@@ -248,6 +255,9 @@ pub(super) fn stranded(
     claim: &PersistentVolumeClaim,
     volume: &PersistentVolume,
 ) -> Option<String> {
+    if let Some(record) = volume.replication() {
+        return copies::stranded(state, &claim.key(), record);
+    }
     let home = volume.home()?;
     let condition = match state.get::<Node>(&ObjectKey::cluster(home)) {
         Some(node) if node.serves_volumes() => return None,

@@ -5,11 +5,14 @@
 
 mod binding;
 mod claim;
+mod copies;
 mod ephemeral;
 mod external;
 mod image_volumes;
 mod placement;
 mod provision;
+mod replicas;
+mod room;
 mod snapshot;
 mod volume;
 
@@ -21,6 +24,7 @@ pub(crate) use self::{
     ephemeral::EphemeralController,
     image_volumes::{ImageVolumeController, holds_image_volume, mount_claims},
     placement::Restriction,
+    replicas::ReplicaController,
     snapshot::SnapshotController,
     volume::VolumeController,
 };
@@ -54,6 +58,7 @@ fn is_node_change(event: &StateEvent) -> bool {
     let facts = |node: &Node| {
         (
             node.serves_volumes(),
+            node.status.storage_drivers.len(),
             node.spec.unschedulable,
             node.metadata.labels.clone(),
         )

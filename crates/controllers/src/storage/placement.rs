@@ -9,7 +9,7 @@ use skep_api::{
 };
 use skep_state::{Change, State};
 
-use super::{binding::Candidates, claim::stranded, external, transaction};
+use super::{binding::Candidates, claim::stranded, copies, external, transaction};
 use crate::{owners::is_garbage, pods::controlled_by};
 
 /// Where a pod's volumes allow it to run.
@@ -137,8 +137,12 @@ impl<'a> Restriction<'a> {
             ));
         }
         let name = &claim.metadata.name;
-        if let Some(home) = volume.home() {
-            self.only(home, format!("the data of claim {name} is on node {home}"));
+        if let Some(record) = volume.replication() {
+            let nodes = copies::nodes(self.state, record);
+            let why = format!("claim {name} has a current copy on node {}", nodes.join(" and "));
+            self.only(&nodes, why);
+        } else if let Some(home) = volume.home() {
+            self.only(&[home], format!("the data of claim {name} is on node {home}"));
         } else if volume.spec.node_affinity.is_some() {
             let why = || {
                 format!(
@@ -157,7 +161,8 @@ impl<'a> Restriction<'a> {
         volume: &PersistentVolume,
     ) -> Result<(), String> {
         let one_pod = claim.spec.access_modes == [AccessMode::ReadWriteOncePod];
-        let one_node = volume.spec.access_modes == [AccessMode::ReadWriteOnce] && volume.home().is_none();
+        let one_node = volume.replication().is_some()
+            || volume.spec.access_modes == [AccessMode::ReadWriteOnce] && volume.home().is_none();
         if !one_pod && !one_node {
             return Ok(());
         }
@@ -170,7 +175,7 @@ impl<'a> Restriction<'a> {
             return Err(format!("pod {other} uses it, and it is ReadWriteOncePod"));
         }
         self.only(
-            node,
+            &[node],
             format!(
                 "claim {} is ReadWriteOnce, and pod {other} uses it on node {node}",
                 claim.metadata.name
@@ -179,12 +184,14 @@ impl<'a> Restriction<'a> {
         Ok(())
     }
 
-    /// Leaves one node, without looking at the others.
-    fn only(&mut self, name: &str, why: String) {
-        let node = self.state.get::<Node>(&ObjectKey::cluster(name));
+    /// Leaves these nodes, without looking at the others.
+    fn only(&mut self, names: &[&str], why: String) {
+        let nodes = names
+            .iter()
+            .filter_map(|name| self.state.get::<Node>(&ObjectKey::cluster(*name)));
         self.nodes
-            .get_or_insert_with(|| node.into_iter().collect())
-            .retain(|node| node.metadata.name == name);
+            .get_or_insert_with(|| nodes.collect())
+            .retain(|node| names.contains(&node.metadata.name.as_str()));
         self.reasons.push(why);
     }
 

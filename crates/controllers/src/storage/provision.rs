@@ -4,14 +4,17 @@ use skep_api::{
     CsiVolumeSource, Kind, Node, NodeSelector, ObjectKey, ObjectMeta, PersistentVolume,
     PersistentVolumeClaim, PersistentVolumeSpec, PersistentVolumeStatus, ReclaimPolicy, STORAGE,
     StorageClass, StorageDriver, VolumeDataSource, VolumeMode, VolumeNodeAffinity, VolumePhase,
-    VolumeSnapshot, stack::DOCKER_VOLUME, well_known,
+    VolumeReplication, VolumeSnapshot, stack::DOCKER_VOLUME, well_known,
 };
 use skep_state::State;
 
-use super::{class_of, snapshot};
+use super::{class_of, room, snapshot};
+
+const LACKS_DRBD: &str = "lacks DRBD 8.4: install drbd-utils, and a kernel with the module drbd";
 
 /// A claim for which a volume can be provisioned.
 pub(super) struct Provision<'a> {
+    state: &'a State,
     claim: &'a PersistentVolumeClaim,
     class: &'a StorageClass,
     driver: StorageDriver,
@@ -42,7 +45,11 @@ impl<'a> Provision<'a> {
                 "the Docker volumes of class {name} cannot start from a copy: name another class"
             ));
         }
+        if driver == StorageDriver::Replicated {
+            check_replicable(state, class)?;
+        }
         Ok(Self {
+            state,
             claim,
             class,
             driver,
@@ -62,22 +69,20 @@ impl<'a> Provision<'a> {
             return Err(format!("its dataSource is on node {home}"));
         }
         check_topology(self.class, node)?;
-        let size = self.claim.spec.size();
-        match node.status.capacity.get("ephemeral-storage") {
-            Some(disk) if self.needs_room() && size > *disk => Err(format!(
-                "{size} is more than the whole disk of node {name} ({}Mi): request less",
-                disk.units() >> 20
-            )),
-            _ => Ok(()),
+        if self.driver == StorageDriver::Replicated && !node.has_driver(self.driver) {
+            return Err(format!("node {name} {LACKS_DRBD}"));
         }
+        room::check(
+            self.state,
+            node,
+            (self.driver, &self.class.parameters),
+            self.claim.spec.size(),
+        )
     }
 
-    /// True if the size counts, and the volume is on the disk that nodes report.
-    fn needs_room(&self) -> bool {
-        let parameters = &self.class.parameters;
-        self.driver == StorageDriver::Local
-            && !parameters.contains_key("path")
-            && parameters.get("limit").is_none_or(|limit| limit != "none")
+    /// True if the volume takes its whole size from the node's disk at once.
+    pub(super) fn reserves_room(&self) -> bool {
+        self.driver.is_image(&self.class.parameters)
     }
 
     /// The volume that this node is to provision.
@@ -90,16 +95,15 @@ impl<'a> Provision<'a> {
         };
         let given = class.metadata.annotations.get(DOCKER_VOLUME);
         let given = given.filter(|_| self.driver == StorageDriver::Docker);
-        let pinned = VolumeNodeAffinity {
-            required: NodeSelector::of_names(vec![node.to_owned()]),
-        };
+        let is_replicated = self.driver == StorageDriver::Replicated;
+        let is_pinned = self.driver.is_node_local(&class.parameters) && !is_replicated;
         let spec = PersistentVolumeSpec {
             capacity: [(STORAGE.to_owned(), claim.spec.size())].into(),
             access_modes: claim.spec.access_modes.clone(),
             persistent_volume_reclaim_policy: class.reclaim_policy.unwrap_or(ReclaimPolicy::Delete),
             storage_class_name: class.metadata.name.clone(),
             mount_options: class.mount_options.clone(),
-            node_affinity: self.driver.is_node_local(&class.parameters).then_some(pinned),
+            node_affinity: is_pinned.then(|| pinned(node)),
             csi: Some(CsiVolumeSource {
                 driver: self.driver.name().to_owned(),
                 volume_handle: given.unwrap_or(&name).clone(),
@@ -110,6 +114,7 @@ impl<'a> Provision<'a> {
             ..PersistentVolumeSpec::default()
         };
         let mut volume = managed(name, spec, node, self.source);
+        volume.status.replication = is_replicated.then(|| Box::new(VolumeReplication::new(node)));
         if is_from_backup(claim) {
             volume
                 .metadata
@@ -117,6 +122,40 @@ impl<'a> Provision<'a> {
                 .insert(well_known::FROM_BACKUP.to_owned(), "true".to_owned());
         }
         volume
+    }
+}
+
+/// The second node need not be ready: a site of two goes on while one is away.
+fn check_replicable(state: &State, class: &StorageClass) -> Result<(), String> {
+    let (name, since) = (&class.metadata.name, VolumeReplication::SINCE);
+    if state.format() < since {
+        return Err(format!("class {name} needs all servers at format {since}"));
+    }
+    let allowed = || state.list::<Node>(None).filter(|node| class.allows(node));
+    let has_drbd = |node: &&Node| node.has_driver(StorageDriver::Replicated);
+    if allowed().filter(has_drbd).nth(1).is_some() {
+        return Ok(());
+    }
+    Err(
+        match allowed()
+            .find(|node| !has_drbd(node))
+            .filter(|_| allowed().nth(1).is_some())
+        {
+            Some(node) => format!(
+                "class {name} needs two nodes, and node {} {LACKS_DRBD}",
+                node.metadata.name
+            ),
+            None => {
+                format!("class {name} needs two nodes: add one with `skep invite`, or name the class local")
+            }
+        },
+    )
+}
+
+/// The node affinity of a volume on one node.
+pub(super) fn pinned(node: &str) -> VolumeNodeAffinity {
+    VolumeNodeAffinity {
+        required: NodeSelector::of_names(vec![node.to_owned()]),
     }
 }
 
@@ -242,7 +281,7 @@ pub(super) fn copyable<'a>(state: &'a State, key: &ObjectKey) -> Result<&'a Pers
     let volume = state.volume_of(claim).filter(|volume| volume.is_usable());
     let volume = volume.ok_or_else(|| format!("claim {name} is not bound"))?;
     match (volume.driver(), volume.home()) {
-        (Some((StorageDriver::Local, _)), Some(_)) => Ok(volume),
+        (Some((StorageDriver::Local | StorageDriver::Replicated, _)), Some(_)) => Ok(volume),
         _ => Err(format!(
             "claim {name} has no volume that skep.io/local provisioned: copy it with `skep volume backup` and `restore`"
         )),

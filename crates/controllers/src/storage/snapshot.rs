@@ -1,7 +1,7 @@
 //! Snapshots: each is a volume that starts as a copy of another one, and belongs to the snapshot in place of a claim.
 
 use skep_api::{
-    Kind, ObjectKey, PersistentVolume, ReclaimPolicy, Resource, STORAGE, Time, VolumeSnapshot,
+    Kind, ObjectKey, PersistentVolume, ReclaimPolicy, Resource, STORAGE, StorageDriver, Time, VolumeSnapshot,
     VolumeSnapshotClass, VolumeSnapshotError, VolumeSnapshotStatus,
 };
 use skep_state::{Change, State, StateEvent};
@@ -134,11 +134,17 @@ fn take(state: &State, snapshot: &VolumeSnapshot) -> Result<Change, String> {
     spec.persistent_volume_reclaim_policy = deletion_policy(state, snapshot)?;
     // A plain folder takes only the room of the files.
     spec.mount_options.clear();
+    let node = source.home().unwrap_or_default();
     let csi = spec.csi.get_or_insert_default();
+    if source.replication().is_some() {
+        StorageDriver::Local.name().clone_into(&mut csi.driver);
+        csi.volume_attributes.remove(StorageDriver::REBUILD_AFTER);
+        spec.node_affinity = Some(provision::pinned(node));
+    }
     csi.volume_handle.clone_from(&name);
     csi.volume_attributes
         .insert("limit".to_owned(), "none".to_owned());
-    let volume = provision::managed(name, spec, source.home().unwrap_or_default(), Some(source));
+    let volume = provision::managed(name, spec, node, Some(source));
     Ok(transaction([
         Change::create(volume),
         Change::update(with_finalizer(snapshot, PROTECTION)),

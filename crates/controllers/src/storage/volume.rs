@@ -79,7 +79,7 @@ fn next(state: &State, volume: &PersistentVolume) -> Option<Change> {
     }
     let phase = phase(state, volume);
     match volume.status.data {
-        VolumeData::Erasing if manager.is_some() => None,
+        VolumeData::Erasing if manager.is_some() || volume.replication().is_some() => None,
         // Nobody can erase what is on a node that has left.
         VolumeData::Erasing | VolumeData::Erased => Some(remove(volume)),
         _ if is_deleting && phase != VolumePhase::Bound => Some(remove(volume)),

@@ -16,6 +16,7 @@ pub(super) fn write(out: &mut Exposition<'_>, state: &State) {
     namespaces(out, state);
     network(out, state);
     storage(out, state);
+    copies(out, state);
     certificates(out, state);
 }
 
@@ -130,6 +131,20 @@ fn storage(out: &mut Exposition<'_>, state: &State) {
             let phase = format!("{:?}", claim.status.phase);
             out.one_of("phase", &["Pending", "Bound", "Lost"], &phase);
         });
+}
+
+fn copies(out: &mut Exposition<'_>, state: &State) {
+    let volumes = state.list::<PersistentVolume>(None);
+    let records = volumes.filter_map(|volume| Some((&volume.metadata.name, volume.replication()?)));
+    let copies = records.flat_map(|(name, record)| {
+        record.active().map(move |copy| {
+            let labels = Labels::new(&[("persistentvolume", name), ("node", &copy.node)]);
+            (labels, (copy.is_current(), copy.node == record.primary))
+        })
+    });
+    out.group("skep_volume_copy", copies)
+        .value("current", "1 if it has every acknowledged write.", |copy| copy.0)
+        .value("primary", "1 if its node may write.", |copy| copy.1);
 }
 
 fn certificates(out: &mut Exposition<'_>, state: &State) {

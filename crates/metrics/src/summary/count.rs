@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 
 use skep_api::{
     Certificate, Condition, ConditionStatus, DaemonSet, Deployment, Ingress, Namespace, NetworkPolicy, Node,
-    NodeCondition, NodeConditionType, NodePool, ObjectKey, Pod, PodPhase, PolicyType, Resource, ResourceList,
-    Service, StatefulSet, Time, well_known,
+    NodeCondition, NodeConditionType, NodePool, ObjectKey, PersistentVolume, Pod, PodPhase, PolicyType,
+    Resource, ResourceList, Service, StatefulSet, Time, well_known,
 };
 use skep_state::State;
 
@@ -20,6 +20,20 @@ fn of_other_schedulers(state: &State) -> Counts {
         *counts.entry(name.to_owned()).or_default() += 1;
     }
     counts
+}
+
+fn replicated_volumes(state: &State) -> Health {
+    let volumes = state
+        .list::<PersistentVolume>(None)
+        .filter(|volume| volume.is_usable());
+    let named = volumes.filter_map(|volume| {
+        let is_redundant = volume.replication()?.is_redundant();
+        Some((
+            volume.holder().map_or_else(|| volume.key(), |(_, claim)| claim),
+            is_redundant,
+        ))
+    });
+    named.collect()
 }
 
 impl Summary {
@@ -53,6 +67,7 @@ impl Summary {
             daemon_sets: health(state, |set: &DaemonSet| {
                 set.status.number_available >= set.status.desired_number_scheduled
             }),
+            replicated_volumes: replicated_volumes(state),
             services: counts(state, |service: &Service| format!("{:?}", service.spec.r#type)),
             ingresses: health(state, has_tls),
             policies: policies(state),

@@ -43,6 +43,8 @@ pub struct Summary {
     pub stateful_sets: Health,
     /// Healthy with all pods available.
     pub daemon_sets: Health,
+    /// Healthy with two current copies; named after their claims.
+    pub replicated_volumes: Health,
     /// By type.
     pub services: Counts,
     /// Healthy with TLS for all hosts.

@@ -41,6 +41,12 @@ impl Display for Summary {
                 writeln!(f, "{kind}: {}", health.line("healthy", "unhealthy"))?;
             }
         }
+        if self.replicated_volumes.total > 0 {
+            let line = self
+                .replicated_volumes
+                .line("with two current copies", "with one current copy");
+            writeln!(f, "Replicated volumes: {line}")?;
+        }
         writeln!(
             f,
             "Services: {}",

@@ -140,6 +140,13 @@ fn data(page: &mut Page, volume: &PersistentVolume) {
         format!("{} ({})", volume.provided_size(), volume.status.limit.describe()),
     );
     page.field_if(0, "Node", volume.home().unwrap_or_default());
+    if let Some(record) = volume.replication() {
+        let copies = record
+            .copies
+            .iter()
+            .map(|copy| format!("{}: {}", copy.node, copy.describe()));
+        page.list(0, "Copies", copies);
+    }
     page.field(
         0,
         "Reclaim Policy",

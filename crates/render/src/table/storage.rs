@@ -45,7 +45,7 @@ pub(super) const VOLUME_COLUMNS: &[Column] = &[
     shown("CLAIM", "string", "The claim or snapshot that has it."),
     CLASS,
     AGE,
-    wide("NODE", "string", "The only node that has the data."),
+    wide("NODE", "string", "The only node that can mount it."),
     wide("LIMIT", "string", "How the size is enforced."),
 ];
 

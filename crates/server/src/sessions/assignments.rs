@@ -183,7 +183,8 @@ fn wanted<'a>(
         Object::Node(_) => name.1.name == node,
         Object::Pod(pod) => pod.spec.node_name == node,
         Object::PersistentVolume(volume) => {
-            volume.manager() == Some(node) || volume.holder().is_some_and(|claim| named.contains_key(&claim))
+            volume.nodes().any(|own| own == node)
+                || volume.holder().is_some_and(|claim| named.contains_key(&claim))
         }
         Object::ImagePolicy(_) => checks_images(state, node),
         Object::Namespace(_) | Object::ScanReport(_) => {

@@ -1,11 +1,15 @@
 //! Turns an agent's report about a persistent volume into a change of its status.
 
-use skep_api::{Object, ObjectKey, PersistentVolume, PersistentVolumeStatus, VolumeData, convert};
+use skep_api::{Object, ObjectKey, PersistentVolume, PersistentVolumeStatus, Struct, VolumeData, convert};
 use skep_proto::VolumeReport;
+use skep_replication::{Report, Request, arbiter};
 use skep_state::{Change, Precondition, State};
 
 /// The longest error that is stored.
 const ERROR_BYTES_MAX: usize = 2048;
+
+/// The longest address, secret or token of a copy.
+const WORD_BYTES_MAX: usize = 64;
 
 /// The change for a report; `None` if it is outdated or no news.
 ///
@@ -20,12 +24,14 @@ pub(super) fn volume_change(
     let Some(stored) = stored.filter(|volume| volume.metadata.uid == report.uid) else {
         return Ok(None);
     };
-    if stored.manager() != Some(node) {
-        return Err("another node manages it".to_owned());
-    }
-    let reported = convert::value_from_struct(report.status.unwrap_or_default());
-    let reported = serde_json::from_value(reported).map_err(|error| error.to_string())?;
-    Ok(merged(&stored.status, reported).map(|status| {
+    let status = match report.copy {
+        Some(copy) => with_copy(&stored.status, node, copy)?,
+        // The primary of a replicated volume may have changed meanwhile.
+        None if stored.manager() != Some(node) && stored.replication().is_some() => None,
+        None if stored.manager() != Some(node) => return Err("another node manages it".to_owned()),
+        None => merged(&stored.status, decoded(report.status.unwrap_or_default())?),
+    };
+    Ok(status.map(|status| {
         let volume = Object::from(PersistentVolume {
             status,
             ..stored.clone()
@@ -36,6 +42,36 @@ pub(super) fn volume_change(
             ..Change::update_status(volume)
         }
     }))
+}
+
+fn decoded<T: serde::de::DeserializeOwned>(document: Struct) -> Result<T, String> {
+    serde_json::from_value(convert::value_from_struct(document)).map_err(|error| error.to_string())
+}
+
+/// The precondition of the change makes the arbiter's decision a compare-and-set, however much this server lags.
+fn with_copy(
+    stored: &PersistentVolumeStatus,
+    node: &str,
+    document: Struct,
+) -> Result<Option<PersistentVolumeStatus>, String> {
+    let (mut report, mut status) = (decoded::<Report>(document)?, stored.clone());
+    let observed = &mut report.observed;
+    observed
+        .error
+        .truncate(observed.error.floor_char_boundary(ERROR_BYTES_MAX));
+    let token = match &report.request {
+        Some(Request::Claim(token)) => token,
+        _ => "",
+    };
+    if [&*observed.address, &observed.secret, token]
+        .iter()
+        .any(|word| word.len() > WORD_BYTES_MAX)
+    {
+        return Err("its address, secret or token is too long".to_owned());
+    }
+    let record = status.replication.as_mut().ok_or("it is not replicated")?;
+    arbiter::receive(record, node, report);
+    Ok((status != *stored).then_some(status))
 }
 
 /// An agent completes what it was asked for; it neither asks for an erasure nor takes one back.
@@ -55,6 +91,7 @@ fn merged(
     let status = PersistentVolumeStatus {
         phase: stored.phase,
         message: stored.message.clone(),
+        replication: stored.replication.clone(),
         ..reported
     };
     (follows && status != *stored).then_some(status)

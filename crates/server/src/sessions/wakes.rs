@@ -112,7 +112,7 @@ impl Sleepers {
             Kind::PersistentVolume => {
                 let versions = event.before.iter().chain(&event.after);
                 for volume in versions.filter_map(|object| PersistentVolume::from_object(object)) {
-                    self.ring_node(volume.manager().unwrap_or_default(), event);
+                    volume.nodes().for_each(|node| self.ring_node(node, event));
                     self.ring_each(
                         volume.holder().and_then(|claim| self.by_reference.get(&claim)),
                         event,

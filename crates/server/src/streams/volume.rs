@@ -15,7 +15,11 @@ pub(super) fn task(state: &State, start: &VolumeStart) -> Result<(Target, Volume
     let claim = claim.ok_or_else(|| Failure::NotFound(Kind::PersistentVolumeClaim, key.clone()))?;
     let refused = |why: &str| Failure::BadRequest(format!("claim {}: {why}", key.name));
     let unbound = || refused(claim.waits_for().unwrap_or("it is not bound yet"));
-    let volume = state.volume_of(claim).ok_or_else(unbound)?;
+    let volume = if start.abandoned {
+        abandoned(state, claim).ok_or_else(|| refused("the volume that it has given up is gone"))?
+    } else {
+        state.volume_of(claim).ok_or_else(unbound)?
+    };
     let node = match start.operation() {
         VolumeOperation::Restore => {
             let waits =
@@ -39,6 +43,12 @@ pub(super) fn task(state: &State, start: &VolumeStart) -> Result<(Target, Volume
             volume: Struct::of(volume).ok(),
         },
     ))
+}
+
+/// The annotation is the user's: the volume has to name the claim too.
+fn abandoned<'a>(state: &'a State, claim: &PersistentVolumeClaim) -> Option<&'a PersistentVolume> {
+    let volume = state.get::<PersistentVolume>(&ObjectKey::cluster(claim.abandoned()?))?;
+    (volume.belongs_to(&claim.metadata) && volume.is_usable()).then_some(volume)
 }
 
 /// A node that reaches the data; that of its pods, as only their own agent can pause them.

@@ -74,9 +74,12 @@ pub(super) fn after_apply(state: &State, live: &Object, new: &mut Object) {
     }
 }
 
-/// The progress of a rollout is its controller's memory, which Kubernetes' clients do not know and would drop.
-pub(super) fn rollout_progress(live: &Object, new: &mut Object) {
+/// The progress of a rollout and the copies of a volume are the cluster's memory, which Kubernetes' clients do not know and would drop.
+pub(super) fn own_status(live: &Object, new: &mut Object) {
     match (live, new) {
+        (Object::PersistentVolume(live), Object::PersistentVolume(new)) => {
+            new.status.replication.clone_from(&live.status.replication);
+        }
         (Object::Deployment(live), Object::Deployment(new)) => {
             new.status.rollout.clone_from(&live.status.rollout);
         }

@@ -150,7 +150,7 @@ impl<'a> View<'a> {
         };
         let mut object = live.clone();
         object.take_status(decoded.object);
-        carry_over::rollout_progress(live, &mut object);
+        carry_over::own_status(live, &mut object);
         let mut object: Object = match (live, object) {
             (Object::Pod(live), Object::Pod(new)) => pod::with_status(live, *new)?.into(),
             (_, object) => object,

@@ -12,6 +12,7 @@ async fn the_standard_objects_exist_and_those_that_pods_need_come_back() {
         ("namespace", "kube-public"),
         ("serviceaccount", "kube-node-lease/default"),
         ("storageclass", "local-path"),
+        ("storageclass", "replicated"),
         ("servicecidr", "kubernetes"),
         ("role", "kube-system/extension-apiserver-authentication-reader"),
         ("clusterrolebinding", "system:service-account-issuer-discovery"),

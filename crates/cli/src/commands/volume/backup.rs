@@ -8,7 +8,6 @@ use std::{
 
 use anyhow::{Context as _, anyhow, ensure};
 use clap::Args;
-use indicatif::{ProgressBar, ProgressStyle};
 use skep_api::PersistentVolumeClaim;
 use skep_client::{Context, live};
 use skep_proto::{VolumeOperation, exec_output::Output};
@@ -52,10 +51,7 @@ async fn save(args: &BackupArgs, ctx: &Context) -> anyhow::Result<()> {
         .write_all(&file::header(&claim.spec)?)
         .with_context(cannot_write)?;
     let mut stream = open(ctx, &id, VolumeOperation::Backup).await?;
-    let bar = ProgressBar::no_length().with_style(ProgressStyle::with_template(
-        "{elapsed}: {bytes} received, {bytes_per_sec}",
-    )?);
-    bar.enable_steady_tick(std::time::Duration::from_secs(1));
+    let bar = output::counter();
     while let Output::Stdout(chunk) = next(&mut stream.answers).await? {
         bar.wrap_write(&mut draft)
             .write_all(&chunk)

@@ -7,7 +7,7 @@ use clap::Args;
 use futures::{StreamExt, stream};
 use skep_api::{
     ClaimPhase, Kind, ObjectKey, PersistentVolume, PersistentVolumeClaim, Pod, Quantity, Resource, STORAGE,
-    StorageDriver, VolumePhase,
+    StorageDriver, VolumePhase, VolumeReplication,
 };
 use skep_client::{Context, ResourceId, errors::if_permitted, live};
 use skep_proto::{VolumeOperation, VolumeUsage, exec_output::Output};
@@ -152,7 +152,7 @@ pub(super) async fn usage(args: &ListArgs, ctx: &Context) -> anyhow::Result<Exit
     Ok(failures.exit_code())
 }
 
-async fn measure(ctx: &Context, claim: &PersistentVolumeClaim) -> anyhow::Result<VolumeUsage> {
+pub(super) async fn measure(ctx: &Context, claim: &PersistentVolumeClaim) -> anyhow::Result<VolumeUsage> {
     let id = ResourceId::new(
         Kind::PersistentVolumeClaim,
         &claim.metadata.namespace,
@@ -190,8 +190,18 @@ fn cells(volume: &PersistentVolume) -> [String; 3] {
     [
         volume.provided_size().to_string(),
         volume.status.limit.describe().to_owned(),
-        volume.home().unwrap_or_default().to_owned(),
+        nodes(volume),
     ]
+}
+
+/// The primary first: `a,b`, or `a,b(outdated)`.
+fn nodes(volume: &PersistentVolume) -> String {
+    let home = volume.home().unwrap_or_default();
+    match volume.replication().and_then(VolumeReplication::secondary) {
+        None => home.to_owned(),
+        Some(copy) if copy.is_current() => format!("{home},{}", copy.node),
+        Some(copy) => format!("{home},{}(outdated)", copy.node),
+    }
 }
 
 /// As [`cells`], as far as the claim tells.

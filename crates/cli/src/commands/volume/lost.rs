@@ -1,12 +1,12 @@
-//! `skep volume lost`: a person decides about a claim whose node or data is gone. No choice erases anything.
+//! `skep volume lost`: a person decides about a claim whose node or data is gone. Only going on with an older copy gives up data for good.
 
-use anyhow::{bail, ensure};
+use anyhow::{Context as _, bail, ensure};
 use clap::Args;
 use serde_json::json;
 use skep_api::{
-    ConditionStatus, Kind, Node, NodeCondition, NodeConditionType, NodeSelector, PersistentVolume,
-    PersistentVolumeClaim, Pod, Resource, convert,
-    well_known::{ABANDONED_VOLUME, COPY_OF, FROM_BACKUP, VOLUME_NODE},
+    ConditionStatus, CopyDisk, Kind, Node, NodeCondition, NodeConditionType, NodeSelector, PersistentVolume,
+    PersistentVolumeClaim, Pod, Resource, VolumeCopy, convert,
+    well_known::{ABANDONED_VOLUME, COPY_OF, FROM_BACKUP, MOVING_FROM, USE_COPY, VOLUME_NODE},
 };
 use skep_client::{
     Context, ResourceId,
@@ -32,6 +32,9 @@ pub(super) struct LostArgs {
     /// The data is on this node now: the machine was renamed, or its disk was moved
     #[arg(long, value_name = "NODE")]
     now_on: Option<String>,
+    /// Go on with this node's copy of a replicated volume. The writes that it lacks are lost for good; switch the other machine off first
+    #[arg(long, value_name = "NODE", conflicts_with_all = ["empty", "now_on"])]
+    use_copy: Option<String>,
 }
 
 pub(super) async fn run(args: &LostArgs, ctx: &Context) -> anyhow::Result<()> {
@@ -44,7 +47,19 @@ pub(super) async fn run(args: &LostArgs, ctx: &Context) -> anyhow::Result<()> {
     if let Some(node) = &args.now_on {
         return relocate(ctx, &claim, node).await;
     }
+    if let Some(node) = &args.use_copy {
+        return use_copy(ctx, &claim, node).await;
+    }
     if !args.empty {
+        let volume = if_permitted(find::<PersistentVolume>(ctx, &volume_id(&claim)).await)?.flatten();
+        if volume.is_some_and(|volume| volume.replication().is_some()) {
+            bail!(
+                "choose what becomes of claim {name}:\n  \
+                 skep volume lost {name} -n {namespace} --use-copy NODE     go on with the copy there; the writes that it lacks are lost for good\n  \
+                 skep volume restore FILE {name} -n {namespace} --replace   go on from a backup; both copies are kept\n  \
+                 skep volume lost {name} -n {namespace} --empty             start over without the data; both copies are kept"
+            );
+        }
         bail!(
             "choose what becomes of claim {name}; its old volume is kept in any case:\n  \
              skep volume restore FILE {name} -n {namespace} --replace   go on from a backup\n  \
@@ -53,31 +68,90 @@ pub(super) async fn run(args: &LostArgs, ctx: &Context) -> anyhow::Result<()> {
         );
     }
     claim.metadata.annotations.remove(FROM_BACKUP);
-    abandon(ctx, claim).await
+    claim.metadata.annotations.remove(MOVING_FROM);
+    abandon(ctx, claim).await.map(drop)
 }
 
-/// Writes the claim without its volume, and replaces the pods that have that volume.
-pub(super) async fn abandon(ctx: &Context, mut claim: PersistentVolumeClaim) -> anyhow::Result<()> {
+/// The annotation names the epoch, so that the decision lapses if the other node returns first.
+async fn use_copy(ctx: &Context, claim: &PersistentVolumeClaim, node: &str) -> anyhow::Result<()> {
+    let (id, name) = (volume_id(claim), &claim.metadata.name);
+    let volume = live::get_as::<PersistentVolume>(ctx, &id).await?;
+    let record = volume
+        .replication()
+        .with_context(|| format!("claim {name} is not replicated"))?;
+    let chosen = record.active().find(|copy| copy.node == node);
+    let chosen =
+        chosen.with_context(|| format!("node {node} has no copy of claim {name}: see `skep volume ls`"))?;
+    let is_whole =
+        |copy: &VolumeCopy| !matches!(copy.observed.disk, CopyDisk::Diskless | CopyDisk::Inconsistent);
+    if let Some(other) = record
+        .peer_of(node)
+        .filter(|copy| copy.is_current() && is_whole(copy))
+    {
+        let found = find::<Node>(ctx, &ResourceId::new(Kind::Node, "", &other.node)).await?;
+        ensure!(
+            !found.is_some_and(|found| found.serves_volumes()),
+            "node {} is ready and has a current copy: nothing is lost. `skep drain` moves its pods",
+            other.node
+        );
+    }
+    check_node(ctx, node).await?;
+    ensure!(
+        is_whole(chosen),
+        "the copy on node {node} is incomplete, and cannot be mounted: restore a backup"
+    );
+    let patch = json!({ "metadata": { "annotations": { USE_COPY: format!("{}/{node}", record.epoch) } } });
+    live::merge(ctx, &id, "", patch).await?;
+    let primary = live::follow(ctx, &id, async |document| {
+        let now = document
+            .cloned()
+            .map(live::typed::<PersistentVolume>)
+            .transpose()?;
+        let now = now
+            .and_then(|volume| volume.status.replication)
+            .unwrap_or_default();
+        Ok((now.epoch != record.epoch).then_some(now.primary))
+    });
+    ensure!(
+        primary.await? == node,
+        "the volume has changed meanwhile: look at `skep volume ls` again"
+    );
+    output::write(&format!(
+        "claim {name} goes on with the copy on node {node}; the other one is overwritten when it returns\n"
+    ))
+}
+
+fn volume_id(claim: &PersistentVolumeClaim) -> ResourceId {
+    ResourceId::new(Kind::PersistentVolume, "", &claim.spec.volume_name)
+}
+
+/// Writes the claim without its volume, and replaces the pods that have that volume; returns these.
+pub(super) async fn abandon(ctx: &Context, mut claim: PersistentVolumeClaim) -> anyhow::Result<Vec<Pod>> {
     let pods = replaceable_pods(ctx, &claim).await?;
     let volume = std::mem::take(&mut claim.spec.volume_name);
     claim
         .metadata
         .annotations
         .insert(ABANDONED_VOLUME.to_owned(), volume.clone());
+    update(ctx, claim).await?;
+    if !volume.is_empty() {
+        output::write(&format!("volume {volume} is released; its data is kept\n"))?;
+    }
+    replace(ctx, &pods).await.map(|()| pods)
+}
+
+pub(super) async fn update(ctx: &Context, claim: PersistentVolumeClaim) -> anyhow::Result<()> {
     let request = UpdateRequest {
         object: Some(convert::to_struct(&claim.into())),
         options: Some(write_options(Validate::Strict, DryRun::None)),
     };
     ctx.client().await?.update(request).await?;
-    if !volume.is_empty() {
-        output::write(&format!("volume {volume} is released; its data is kept\n"))?;
-    }
-    replace(ctx, pods).await
+    Ok(())
 }
 
 async fn relocate(ctx: &Context, claim: &PersistentVolumeClaim, node: &str) -> anyhow::Result<()> {
     check_node(ctx, node).await?;
-    let id = ResourceId::new(Kind::PersistentVolume, "", &claim.spec.volume_name);
+    let id = volume_id(claim);
     let volume = live::get_as::<PersistentVolume>(ctx, &id).await?;
     ensure!(
         volume.spec.node_affinity.is_some(),
@@ -104,7 +178,7 @@ async fn relocate(ctx: &Context, claim: &PersistentVolumeClaim, node: &str) -> a
         "volume {} and its snapshots are expected on node {node}; pods wait if the data is not there\n",
         id.name
     ))?;
-    replace(ctx, pods).await
+    replace(ctx, &pods).await
 }
 
 fn is_snapshot_of(volume: &PersistentVolume, source: &str) -> bool {
@@ -119,7 +193,10 @@ fn is_snapshot_of(volume: &PersistentVolume, source: &str) -> bool {
 }
 
 /// The pods that have the claim's volume, if their owners will create all of them again.
-async fn replaceable_pods(ctx: &Context, claim: &PersistentVolumeClaim) -> anyhow::Result<Vec<Pod>> {
+pub(super) async fn replaceable_pods(
+    ctx: &Context,
+    claim: &PersistentVolumeClaim,
+) -> anyhow::Result<Vec<Pod>> {
     let mut pods = live::list_as::<Pod>(ctx, &claim.metadata.namespace, "").await?;
     pods.retain(|pod| {
         !pod.spec.node_name.is_empty() && !pod.is_terminal() && pod.claims().any(|key| key == claim.key())
@@ -136,7 +213,7 @@ async fn replaceable_pods(ctx: &Context, claim: &PersistentVolumeClaim) -> anyho
     Ok(pods)
 }
 
-async fn replace(ctx: &Context, pods: Vec<Pod>) -> anyhow::Result<()> {
+pub(super) async fn replace(ctx: &Context, pods: &[Pod]) -> anyhow::Result<()> {
     for pod in pods {
         let node = find::<Node>(ctx, &ResourceId::new(Kind::Node, "", &pod.spec.node_name)).await;
         // A node that the user may not read is not known to be silent: its pod ends gracefully.
@@ -150,7 +227,7 @@ async fn replace(ctx: &Context, pods: Vec<Pod>) -> anyhow::Result<()> {
         let request = DeleteRequest {
             r#ref: Some(id.to_ref()),
             grace_period_seconds: is_silent.then_some(0),
-            uid: pod.metadata.uid,
+            uid: pod.metadata.uid.clone(),
             request_id: request_id(),
             ..DeleteRequest::default()
         };

@@ -1,9 +1,10 @@
-//! `skep volume`: lists, measures, backs up and restores the volumes of claims, and decides about those of lost nodes.
+//! `skep volume`: lists, measures, backs up, restores and moves the volumes of claims, and decides about those of lost nodes.
 
 mod backup;
 mod file;
 mod list;
 mod lost;
+mod relocate;
 mod restore;
 
 use std::process::ExitCode;
@@ -25,6 +26,7 @@ Examples:
   skep volume backup data-db-0 db.tar.gz
   skep volume restore db.tar.gz copy --node b        into a new claim
   skep volume restore db.tar.gz data-db-0 --replace  in place of the claim's volume, which is kept
+  skep volume move data-db-0 --class replicated      keep it on two nodes from now on
   skep volume lost data-db-0                         its node is gone: show the choices")]
 pub(crate) struct VolumeArgs {
     #[command(subcommand)]
@@ -42,6 +44,8 @@ enum Action {
     Backup(backup::BackupArgs),
     /// Give a claim a new volume with the content of a backup, on any node
     Restore(restore::RestoreArgs),
+    /// Copy a claim's data to another node or class; its pods are stopped meanwhile, and the old volume is kept
+    Move(relocate::MoveArgs),
     /// Decide about a claim whose node or data is gone for good
     Lost(lost::LostArgs),
 }
@@ -56,6 +60,7 @@ pub(crate) async fn run(args: VolumeArgs, ctx: &Context) -> anyhow::Result<ExitC
         Action::Usage(args) => return list::usage(&args, ctx).await,
         Action::Backup(args) => backup::run(&args, ctx).await?,
         Action::Restore(args) => restore::run(&args, ctx).await?,
+        Action::Move(args) => relocate::run(&args, ctx).await?,
         Action::Lost(args) => lost::run(&args, ctx).await?,
     }
     Ok(ExitCode::SUCCESS)
@@ -88,6 +93,7 @@ async fn open(ctx: &Context, claim: &ResourceId, operation: VolumeOperation) -> 
         namespace: claim.namespace.clone(),
         claim: claim.name.clone(),
         operation: operation.into(),
+        abandoned: false,
     };
     PodStream::open(ctx, Input::Volume(start)).await
 }

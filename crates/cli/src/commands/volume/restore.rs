@@ -7,7 +7,7 @@ use clap::Args;
 use serde_json::json;
 use skep_api::{
     AccessMode, ClaimPhase, PersistentVolumeClaim, Quantity, STORAGE, StorageClass, StorageDriver, convert,
-    well_known::{FROM_BACKUP, SELECTED_NODE},
+    well_known::{FROM_BACKUP, MOVING_FROM, SELECTED_NODE},
 };
 use skep_client::{Context, ResourceId, errors::if_permitted, live, writes::write_options};
 use skep_proto::{CreateRequest, VolumeOperation, exec_input::Input};
@@ -65,8 +65,13 @@ pub(super) async fn run(args: &RestoreArgs, ctx: &Context) -> anyhow::Result<()>
 pub(crate) async fn fill(ctx: &Context, id: &ResourceId, archive: &Path) -> anyhow::Result<()> {
     wait(ctx, id, |claim| !claim.spec.volume_name.is_empty()).await?;
     upload(archive, id, ctx).await?;
+    finish(ctx, id).await
+}
+
+/// Waits until the claim is bound, and removes the annotations that it had for its upload.
+pub(super) async fn finish(ctx: &Context, id: &ResourceId) -> anyhow::Result<()> {
     wait(ctx, id, |claim| claim.status.phase == ClaimPhase::Bound).await?;
-    let patch = json!({ "metadata": { "annotations": { FROM_BACKUP: null, SELECTED_NODE: null } } });
+    let patch = json!({ "metadata": { "annotations": { FROM_BACKUP: null, MOVING_FROM: null, SELECTED_NODE: null } } });
     live::merge(ctx, id, "", patch).await.map(drop)
 }
 
@@ -92,13 +97,14 @@ async fn prepare(
         return Ok(());
     }
     let mut claim = stored.clone().unwrap_or_else(|| new_claim(id, content));
-    claim.spec.storage_class_name = class(args, &claim, ctx).await?;
+    claim.spec.storage_class_name = class(args.class.as_deref(), &claim, ctx).await?;
     claim
         .spec
         .resources
         .requests
         .extend(args.size.map(|size| (STORAGE.to_owned(), size)));
     claim.spec.selector = None;
+    claim.metadata.annotations.remove(MOVING_FROM);
     claim
         .metadata
         .annotations
@@ -111,7 +117,7 @@ async fn prepare(
             .insert(SELECTED_NODE.to_owned(), node.clone());
     }
     if stored.is_some() {
-        return lost::abandon(ctx, claim).await;
+        return lost::abandon(ctx, claim).await.map(drop);
     }
     let request = CreateRequest {
         object: Some(convert::to_struct(&claim.into())),
@@ -139,16 +145,20 @@ fn new_claim(id: &ResourceId, content: &Content) -> PersistentVolumeClaim {
 }
 
 /// Checked before the claim gives up its volume, if the user may list the classes. `None` leaves the default to the server.
-async fn class(
-    args: &RestoreArgs,
+pub(super) async fn class(
+    stated: Option<&str>,
     claim: &PersistentVolumeClaim,
     ctx: &Context,
 ) -> anyhow::Result<Option<String>> {
-    let wanted = args.class.as_deref().unwrap_or(claim.spec.class());
+    let wanted = stated.unwrap_or(claim.spec.class());
     let Some(mut classes) = if_permitted(live::list_as::<StorageClass>(ctx, "", "").await)? else {
         return Ok(Some(wanted.to_owned()).filter(|wanted| !wanted.is_empty()));
     };
-    classes.retain(|class| matches!(class.driver(), Some(StorageDriver::Local | StorageDriver::Nfs)));
+    classes.retain(|class| {
+        class
+            .driver()
+            .is_some_and(|driver| driver != StorageDriver::Docker)
+    });
     let found = classes
         .iter()
         .filter(|class| class.metadata.name == wanted || wanted.is_empty() && class.is_default());
@@ -164,7 +174,7 @@ async fn class(
     Ok(Some(found.metadata.name.clone()))
 }
 
-async fn wait(
+pub(super) async fn wait(
     ctx: &Context,
     id: &ResourceId,
     is_done: fn(&PersistentVolumeClaim) -> bool,

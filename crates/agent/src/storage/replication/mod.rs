@@ -1,0 +1,130 @@
+//! The node's copies of replicated volumes. `skep-replication` decides; this module observes DRBD and carries the decisions out.
+//!
+//! Each copy has a task that never waits for I/O on its volume, nor for a lock whose holder might: only that task can end a freeze.
+
+mod actions;
+mod copy;
+mod drbd;
+mod fence;
+mod files;
+mod helper;
+mod local;
+mod slot;
+mod status;
+
+use std::{collections::BTreeSet, path::Path, sync::Arc, time::Duration};
+
+use skep_api::{CopyDisk, PersistentVolume, VolumeData};
+use tokio::{sync::watch, task::JoinSet};
+
+pub(crate) use self::drbd::is_available;
+pub(super) use self::files::{Content, add_metadata};
+use self::{copy::LocalCopy, slot::Slot, status::Statuses};
+use super::{
+    Result, Storage, StorageError,
+    folder::Folder,
+    loop_file,
+    program::{command, run},
+    size_bytes,
+};
+use crate::{
+    blocking::{blocking, joined},
+    node::{Link, NodeHealth, PodAddresses},
+};
+
+/// How often the devices are looked at, while there are any. A primary that has lost its peer stays frozen for up to this much longer.
+const POLL_EVERY: Duration = Duration::from_millis(250);
+
+/// The handles used by the copies.
+pub(crate) struct Handles {
+    pub(crate) storage: Arc<Storage>,
+    pub(crate) addresses: Arc<PodAddresses>,
+    pub(crate) health: Arc<NodeHealth>,
+    pub(crate) link: Arc<Link>,
+}
+
+/// Starts a task for each copy of this node, and wakes it when its device changes. Runs for ever.
+pub(crate) async fn supervise(handles: Arc<Handles>) {
+    let (mut assigned, statuses) = (
+        handles.storage.assigned.subscribe(),
+        watch::Sender::<Statuses>::default(),
+    );
+    let (mut tasks, mut running) = (JoinSet::new(), BTreeSet::new());
+    loop {
+        for volume in assigned.borrow_and_update().iter() {
+            let has_copy = volume
+                .replication()
+                .is_some_and(|record| record.copy(&handles.storage.config.node_name).is_some());
+            if has_copy
+                && volume.status.data != VolumeData::Pending
+                && running.insert(volume.metadata.uid.clone())
+            {
+                tasks.spawn(LocalCopy::new(Arc::clone(&handles), volume).run(statuses.subscribe()));
+            }
+        }
+        loop {
+            tokio::select! {
+                Some(done) = tasks.join_next() => {
+                    joined(done).map(|uid| running.remove(&uid));
+                    break;
+                }
+                _ = assigned.changed() => break,
+                () = tokio::time::sleep(POLL_EVERY), if !tasks.is_empty() => {
+                    let all = blocking(status::read).await.unwrap_or_default();
+                    statuses.send_if_modified(|known| std::mem::replace(known, all) != *known);
+                }
+            }
+        }
+    }
+}
+
+/// The path of the volume's device, if it can be mounted now; blocks.
+pub(super) fn device(folder: &Folder) -> Result<String> {
+    let slot = Slot::find(folder);
+    let found = slot
+        .map(Slot::status)
+        .transpose()?
+        .flatten()
+        .map(|status| status.device);
+    let why = match (slot, found) {
+        (_, Some(device)) if device.is_frozen => {
+            "it has lost the other copy, and waits for the servers' decision"
+        }
+        (Some(slot), Some(device)) if device.is_primary && device.disk == CopyDisk::UpToDate => {
+            return Ok(slot.device());
+        }
+        _ => "this node is not its primary yet",
+    };
+    Err(StorageError::NotNow(format!(
+        "the replicated volume cannot be mounted: {why}"
+    )))
+}
+
+/// Expands the device and its file system; false until both nodes have made room, and are in step. Blocks.
+pub(super) fn grow(folder: &Folder, volume: &PersistentVolume) -> Result<bool> {
+    let has_room = volume.replication().is_some_and(|record| {
+        record.is_redundant()
+            && record
+                .active()
+                .all(|copy| copy.observed.bytes >= volume.size().units())
+    });
+    let Some(slot) = Slot::find(folder).filter(|_| has_room) else {
+        return Ok(false);
+    };
+    // DRBD asks the peer for its size, and grows once it has the answer.
+    drbd::resize(slot)?;
+    if drbd::device_bytes(slot)? < loop_file::image_bytes(size_bytes(volume)) {
+        return Ok(false);
+    }
+    let _mounted = folder.open()?;
+    run(command("resize2fs").arg(slot.device())).map(|_| true)
+}
+
+/// Removes the devices of an agent that has ended, and returns the errors. Their files stay.
+pub(crate) fn take_down(data_dir: &Path) -> Vec<String> {
+    let failed =
+        Slot::of_agent(data_dir).filter_map(|slot| drbd::abandon(slot).and_then(|()| slot.release()).err());
+    let mut errors: Vec<String> = failed.map(|error| error.to_string()).collect();
+    errors.extend(helper::uninstall(data_dir).err().map(|error| error.to_string()));
+    errors
+}

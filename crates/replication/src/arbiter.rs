@@ -1,0 +1,208 @@
+//! Every change of a volume's record. The caller writes the result on condition that the volume has not changed.
+//!
+//! The primary's copy is always current, and another copy is current only while the primary cannot acknowledge a write without it. When the
+//! two lose each other, both may claim the volume: the first claim outdates the other copy, and so refuses the second.
+
+use skep_api::{CopyState, Handover, VolumeCopy, VolumeReplication};
+
+use crate::{Report, Request, Seen};
+
+/// Takes a node's report. A request that is late or not allowed is ignored; the node learns that from the record.
+pub fn receive(record: &mut VolumeReplication, node: &str, report: Report) {
+    let Some(own) = record.copies.iter_mut().find(|copy| copy.node == node) else {
+        return;
+    };
+    own.observed = report.observed;
+    let (state, is_primary) = (own.state, record.primary == node);
+    match (report.request, state) {
+        (Some(Request::Recover(seen)), _) if seen.epoch > record.epoch => return recover(record, node, seen),
+        _ if report.epoch != record.epoch => return,
+        (Some(Request::Claim(token)), CopyState::Current) => {
+            lead_alone(record, node);
+            record.token = token;
+        }
+        (Some(Request::Synced), CopyState::Current) if is_primary && record.secondary().is_some() => {
+            set_active(record, |_| CopyState::Current);
+            (record.token, record.forced) = (String::new(), false);
+        }
+        (Some(Request::Yield), CopyState::Current)
+            if is_primary && record.handover == Handover::Planned && record.is_redundant() =>
+        {
+            (record.primary, record.handover) = (peer(record, node), Handover::None);
+        }
+        (Some(Request::Failed), CopyState::Current) if record.is_redundant() => {
+            lead_alone(record, &peer(record, node));
+        }
+        (Some(Request::Erased), CopyState::Retired) => record.copies.retain(|copy| copy.node != node),
+        _ => return,
+    }
+    advance(record);
+}
+
+/// Asks for a handover, or takes one back. Only a current copy can take over.
+pub fn hand_over(record: &mut VolumeReplication, handover: Handover) {
+    if record.handover != handover && (handover == Handover::None || record.is_redundant()) {
+        record.handover = handover;
+        advance(record);
+    }
+}
+
+/// Begins a second copy on a node that has none, in place of the one that there may be.
+pub fn rebuild_on(record: &mut VolumeReplication, node: &str) {
+    if record.copy(node).is_some() {
+        return;
+    }
+    let primary = record.primary.clone();
+    set_active(record, |copy| match copy.node == primary {
+        true => copy.state,
+        false => CopyState::Retired,
+    });
+    record.copies.push(VolumeCopy {
+        node: node.to_owned(),
+        ..VolumeCopy::default()
+    });
+    record.handover = Handover::None;
+    advance(record);
+}
+
+/// Forgets the copy of a node that has left the cluster, unless it is the primary's.
+pub fn forget(record: &mut VolumeReplication, node: &str) {
+    let is_needed = |copy: &VolumeCopy| record.primary == node && copy.is_current();
+    if record.copy(node).is_some_and(|copy| !is_needed(copy)) {
+        record.copies.retain(|copy| copy.node != node);
+        record.handover = Handover::None;
+        advance(record);
+    }
+}
+
+/// Has all copies erased.
+pub fn retire_all(record: &mut VolumeReplication) {
+    if record.active().next().is_some() {
+        set_active(record, |_| CopyState::Retired);
+        record.handover = Handover::None;
+        advance(record);
+    }
+}
+
+/// Makes the copy on a node the primary, whatever it lacks. Only for a person's decision.
+pub fn force(record: &mut VolumeReplication, node: &str) {
+    if record.active().any(|copy| copy.node == node) {
+        lead_alone(record, node);
+        record.forced = true;
+        advance(record);
+    }
+}
+
+/// Takes the word of the node with the latest epoch on who was the primary, and trusts no other copy.
+fn recover(record: &mut VolumeReplication, node: &str, seen: Seen) {
+    let is_active = record.active().any(|copy| copy.node == node);
+    let other = record.peer_of(node).filter(|_| !seen.is_primary);
+    let primary = other.map_or(node, |copy| &copy.node).to_owned();
+    if is_active {
+        lead_alone(record, &primary);
+    }
+    record.epoch = seen.epoch;
+}
+
+fn lead_alone(record: &mut VolumeReplication, node: &str) {
+    set_active(record, |copy| match copy.node == node {
+        true => CopyState::Current,
+        false => CopyState::Outdated,
+    });
+    record.forced &= record.primary == node;
+    (record.primary, record.handover) = (node.to_owned(), Handover::None);
+    record.token.clear();
+}
+
+fn set_active(record: &mut VolumeReplication, state: impl Fn(&VolumeCopy) -> CopyState) {
+    for copy in &mut record.copies {
+        if copy.state != CopyState::Retired {
+            copy.state = state(copy);
+        }
+    }
+}
+
+fn peer(record: &VolumeReplication, node: &str) -> String {
+    record.peer_of(node).map_or(node, |copy| &copy.node).to_owned()
+}
+
+fn advance(record: &mut VolumeReplication) {
+    record.epoch = record.epoch.saturating_add(1);
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn redundant() -> VolumeReplication {
+        let mut record = VolumeReplication::new("a");
+        rebuild_on(&mut record, "b");
+        after(record, "a", Request::Synced)
+    }
+
+    fn after(mut record: VolumeReplication, node: &str, request: Request) -> VolumeReplication {
+        let report = Report {
+            epoch: record.epoch,
+            request: Some(request),
+            ..Report::default()
+        };
+        receive(&mut record, node, report);
+        record
+    }
+
+    fn shown(record: &VolumeReplication) -> String {
+        let copies = record
+            .copies
+            .iter()
+            .map(|copy| format!("{} {}", copy.node, copy.describe()));
+        format!(
+            "{} in {}: {}",
+            record.primary,
+            record.epoch,
+            Vec::from_iter(copies).join(", ")
+        )
+    }
+
+    #[test]
+    fn of_two_claims_the_first_wins() {
+        let claim = || Request::Claim("1".to_owned());
+        let record = after(after(redundant(), "b", claim()), "a", claim());
+        assert_eq!(shown(&record), "b in 3: a outdated, b current");
+    }
+
+    #[test]
+    fn a_request_of_another_epoch_or_node_changes_nothing() {
+        for (node, epoch) in [("b", 1), ("b", 3), ("c", 2)] {
+            let (mut record, request) = (redundant(), Some(Request::Claim("1".to_owned())));
+            receive(
+                &mut record,
+                node,
+                Report {
+                    epoch,
+                    request,
+                    ..Report::default()
+                },
+            );
+            assert_eq!(record, redundant());
+        }
+    }
+
+    #[test]
+    fn a_failed_copy_gives_way_unless_it_is_the_last() {
+        let record = after(after(redundant(), "a", Request::Failed), "b", Request::Failed);
+        assert_eq!(shown(&record), "b in 3: a outdated, b current");
+    }
+
+    #[test]
+    fn after_a_restore_the_latest_epoch_of_a_node_counts() {
+        let recover = |epoch, is_primary| Request::Recover(Seen { epoch, is_primary });
+        let record = after(redundant(), "a", recover(5, true));
+        assert_eq!(shown(&record), "a in 5: a current, b outdated");
+        let record = after(after(record, "b", recover(7, true)), "a", recover(6, true));
+        assert_eq!(shown(&record), "b in 7: a outdated, b current");
+        assert_eq!(
+            shown(&after(redundant(), "a", recover(5, false))),
+            "b in 5: a outdated, b current"
+        );
+    }
+}
