@@ -246,6 +246,16 @@ fn an_export_and_a_site_of_format_13_open_whole_with_the_queue() {
 }
 
 #[test]
+fn a_replicated_volume_of_format_14_keeps_its_record() {
+    let cluster = opened(14);
+    let record = cluster.object("pv")["items"][0]["status"]["replication"].take();
+    assert_eq!(
+        (&record["primary"], &record["copies"][1]["state"]),
+        (&"b".into(), &"Current".into())
+    );
+}
+
+#[test]
 fn an_application_of_format_12_goes_back_to_its_stored_release() {
     let cluster = opened(12);
     let value = || cluster.object("configmap/about")["data"].take();
@@ -274,12 +284,13 @@ fn opened(format: u32) -> Cluster {
         .collect();
     kinds.dedup();
     let mut found = cluster.object(&kinds.join(","))["items"].take();
-    // Format 5 adds this Service to every cluster, and format 8 this class.
-    let added = if format < 8 {
-        &["kubernetes", "local-path"][..]
-    } else {
-        &["kubernetes"]
-    };
+    // Each of these is added to every cluster by a later format: a Service, and two classes.
+    let added = [(u32::MAX, "kubernetes"), (8, "local-path"), (14, "replicated")];
+    let added = Vec::from_iter(
+        added
+            .into_iter()
+            .filter_map(|(since, name)| (format < since).then_some(name)),
+    );
     found
         .as_array_mut()
         .expect("a list")

@@ -27,6 +27,7 @@ mod policy;
 mod privileges;
 mod rebalance;
 mod replica_sets;
+mod replicated_volumes;
 mod replication_controllers;
 mod rollouts;
 mod sizes;

@@ -146,6 +146,68 @@ fn the_role_edit_lists_backs_up_and_restores_the_volumes_of_its_namespace() {
 }
 
 #[test]
+fn a_claim_moves_to_another_class_and_a_move_that_fails_is_undone() {
+    let cluster = Cluster::start();
+    cluster.ok(&["create", "rolebinding", "dev", "--clusterrole=edit", "--user=dev"]);
+    let class = |name: &str, parameters: &str| {
+        format!(
+            "{{apiVersion: storage.k8s.io/v1, kind: StorageClass, metadata: {{name: {name}}}, provisioner: skep.io/local, parameters: {{{parameters}}}}}"
+        )
+    };
+    let disk = cluster.path("disk");
+    cluster.apply(&class("disk", &format!("path: {}", disk.display())));
+    cluster.apply(&example("kind: StatefulSet").replace(
+        "securityContext",
+        "terminationGracePeriodSeconds: 1\n      securityContext",
+    ));
+    sh(&cluster, "db-0", "echo monday >/data/day");
+    let (old, moving) = (
+        volume_of(&cluster, "data-db-0"),
+        ["--as=dev", "volume", "move", "data-db-0"],
+    );
+    let fails = |args: &[&str], why: &str| {
+        let outcome = cluster.skep(args);
+        assert!(outcome.code != 0 && outcome.stderr.contains(why), "{outcome:?}");
+    };
+    fails(
+        &["volume", "move", "data-db-0", "--class=replicated"],
+        "needs two nodes with DRBD",
+    );
+    fails(
+        &[&moving[..], &["--class=disk", "--size=1"]].concat(),
+        "pass a larger --size",
+    );
+
+    fails(
+        &[&moving[..], &["--class=disk"]].concat(),
+        "repeat the command, or pass --undo",
+    );
+    cluster.ok(&[&moving[..], &["--undo"]].concat());
+    assert_eq!(volume_of(&cluster, "data-db-0"), old);
+    assert_eq!(sh(&cluster, "db-0", "echo tuesday >>/data/day").code, 0);
+
+    fails(
+        &[&moving[..], &["--class=disk"]].concat(),
+        "its old volume is whole",
+    );
+    fs::create_dir(&disk).unwrap();
+    cluster.ok(&[&moving[..], &["--class=disk"]].concat());
+    assert_eq!(sh(&cluster, "db-0", "cat /data/day").stdout, "monday\ntuesday\n");
+    assert!(
+        disk.join(volume_of(&cluster, "data-db-0"))
+            .join("data/day")
+            .exists()
+    );
+    assert!(
+        cluster
+            .path("data/agent/volumes")
+            .join(old)
+            .join("data/day")
+            .exists()
+    );
+}
+
+#[test]
 fn loop_files_are_bounded_and_docker_volumes_come_and_go() {
     let cluster = Cluster::start_on(Engine::own("volumes", 37));
     cluster.apply(&example("kind: StorageClass"));

@@ -1,0 +1,321 @@
+//! Replicated volumes under the controllers and the scheduler, with nodes that make the requests of agents.
+
+use expect_test::{Expect, expect};
+use skep_api::{
+    Condition, ConditionStatus, CopyDisk, CopyObservation, CopyState, Handover, Kind, Node,
+    NodeConditionType, ObjectKey, PersistentVolume, PersistentVolumeClaim, Pod, StorageDriver, VolumeData,
+    VolumeReplication, well_known,
+};
+use skep_replication::{Report, Request, arbiter};
+use skep_state::{Change, DeleteOptions, Format, Verb};
+use skep_testkit::{node, quantity};
+
+use crate::{moving::Led, sim::manifest};
+
+/// Nodes with DRBD and disks of 100 GiB, and the class `replicated`.
+struct Site(Led);
+
+impl Site {
+    fn new(nodes: &[&str]) -> Self {
+        let mut led = Led::new();
+        led.apply(vec![Change::new(Verb::Raise(Format::newest("test")))]);
+        for name in nodes {
+            let mut node: Node = node(name).build();
+            node.status.storage_drivers = [StorageDriver::Local, StorageDriver::Replicated]
+                .map(|driver| driver.name().to_owned())
+                .into();
+            node.status
+                .capacity
+                .insert("ephemeral-storage".to_owned(), quantity("100Gi"));
+            led.create(node);
+        }
+        led.create(manifest(
+            "{apiVersion: storage.k8s.io/v1, kind: StorageClass, metadata: {name: replicated}, provisioner: skep.io/replicated}",
+        ));
+        Self(led)
+    }
+
+    /// With the stateful set `db`, whose pod runs on `a`.
+    fn with_database(nodes: &[&str]) -> Self {
+        let mut site = Self::new(nodes);
+        site.set("db", &["data"], "1Gi");
+        site
+    }
+
+    fn set(&mut self, name: &str, claims: &[&str], size: &str) {
+        let spec = format!(
+            "{{storageClassName: replicated, accessModes: [ReadWriteOnce], resources: {{requests: {{storage: {size}}}}}}}"
+        );
+        let templates = Vec::from_iter(
+            claims
+                .iter()
+                .map(|claim| format!("{{metadata: {{name: {claim}}}, spec: {spec}}}")),
+        )
+        .join(", ");
+        self.0.create(manifest(&format!(
+            "{{apiVersion: apps/v1, kind: StatefulSet, metadata: {{name: {name}}}, spec: {{selector: {{matchLabels: {{app: {name}}}}},
+            template: {{spec: {{containers: [{{name: c, image: c}}]}}}}, volumeClaimTemplates: [{templates}]}}}}"
+        )));
+        self.run(12);
+    }
+
+    fn change_node(&mut self, name: &str, change: impl FnOnce(&mut Node)) {
+        let mut node = self
+            .0
+            .state
+            .get::<Node>(&ObjectKey::cluster(name))
+            .unwrap()
+            .clone();
+        change(&mut node);
+        self.0.apply(vec![Change::update_status(node)]);
+    }
+
+    fn set_ready(&mut self, name: &str, is_ready: bool) {
+        let now = self.0.now();
+        self.change_node(name, |node| {
+            let ready = node
+                .status
+                .conditions
+                .iter_mut()
+                .find(|one| one.r#type == NodeConditionType::Ready)
+                .unwrap();
+            ready.status = if is_ready {
+                ConditionStatus::True
+            } else {
+                ConditionStatus::Unknown
+            };
+            ready.last_transition_time = Some(now);
+        });
+        self.0.kubelet.dead.retain(|dead| dead != name);
+        self.0.kubelet.dead.extend((!is_ready).then(|| name.to_owned()));
+    }
+
+    fn delete(&mut self, kind: Kind, name: &str) {
+        let key = ObjectKey::new(if kind.namespaced() { "default" } else { "" }, name);
+        let change = Change::delete(self.0.state.object(kind, &key).unwrap(), DeleteOptions::default());
+        self.0.apply(vec![change]).remove(0).unwrap();
+    }
+
+    fn volume(&self) -> PersistentVolume {
+        self.0
+            .state
+            .list::<PersistentVolume>(None)
+            .next()
+            .unwrap()
+            .clone()
+    }
+
+    /// The node goes on alone with the first volume, as the other one has lost its power; that one is still taken for ready.
+    fn takes_over(&mut self, node: &str, lost: &str) {
+        self.0.kubelet.dead.insert(lost.to_owned());
+        let mut volume = self.volume();
+        report(
+            volume.status.replication.as_mut().unwrap(),
+            node,
+            Some(Request::Claim("1".to_owned())),
+        );
+        self.0.apply(vec![Change::update_status(volume)]);
+    }
+
+    fn run(&mut self, seconds: u64) {
+        for _ in 0..seconds {
+            self.0.advance(1);
+            for mut volume in Vec::from_iter(self.0.state.list::<PersistentVolume>(None).cloned()) {
+                let before = volume.status.clone();
+                if volume.status.data == VolumeData::Pending {
+                    (volume.status.data, volume.status.capacity) =
+                        (VolumeData::Provisioned, Some(volume.size()));
+                } else if let Some(record) = &mut volume.status.replication {
+                    self.answer(record);
+                }
+                if volume.status != before {
+                    self.0.apply(vec![Change::update_status(volume)]);
+                }
+            }
+        }
+    }
+
+    fn answer(&self, record: &mut VolumeReplication) {
+        let is_alive = |node: &str| !self.0.kubelet.dead.contains(node);
+        for copy in record
+            .copies
+            .clone()
+            .into_iter()
+            .filter(|copy| is_alive(&copy.node))
+        {
+            let is_primary = copy.node == record.primary;
+            let is_connected = record
+                .peer_of(&copy.node)
+                .is_some_and(|peer| is_alive(&peer.node));
+            let request = match record.handover {
+                _ if copy.state == CopyState::Retired => Some(Request::Erased),
+                Handover::Planned if is_primary => Some(Request::Yield),
+                Handover::Urgent if !is_primary => Some(Request::Claim("2".to_owned())),
+                _ => (is_connected && !record.is_redundant()).then_some(Request::Synced),
+            };
+            report(record, &copy.node, request);
+        }
+    }
+
+    fn check(&mut self, seconds: u64, expected: &Expect) {
+        self.run(seconds);
+        let state = &self.0.state;
+        let claims = state.list::<PersistentVolumeClaim>(None).map(|claim| {
+            let record = state.volume_of(claim).and_then(PersistentVolume::replication);
+            let copies = record.iter().flat_map(|record| {
+                let mark = |node: &str| if node == record.primary { "*" } else { "" };
+                record
+                    .copies
+                    .iter()
+                    .map(move |copy| format!("{}{} {}, ", copy.node, mark(&copy.node), copy.describe()))
+            });
+            format!(
+                "{}: {}{}",
+                claim.metadata.name,
+                String::from_iter(copies),
+                claim.waits_for().unwrap_or_default()
+            )
+        });
+        let pods = state.list::<Pod>(None).map(|pod| {
+            let why =
+                Condition::find(&pod.status.conditions, "PodScheduled").map_or("", |found| &found.message);
+            format!("pod {}: {}{why}", pod.metadata.name, pod.spec.node_name)
+        });
+        expected.assert_eq(&String::from_iter(
+            claims
+                .chain(pods)
+                .map(|line| line.trim_end_matches([' ', ',']).to_owned() + "\n"),
+        ));
+    }
+}
+
+fn report(record: &mut VolumeReplication, node: &str, request: Option<Request>) {
+    let observed = CopyObservation {
+        address: format!("{node}:17000"),
+        disk: CopyDisk::UpToDate,
+        ..CopyObservation::default()
+    };
+    let epoch = record.epoch;
+    arbiter::receive(
+        record,
+        node,
+        Report {
+            epoch,
+            observed,
+            request,
+        },
+    );
+}
+
+#[test]
+fn the_volumes_of_a_pod_get_the_same_two_nodes() {
+    let mut site = Site::new(&["a", "b", "c"]);
+    site.set("db", &["data", "log"], "1Gi");
+    site.check(1, &expect![[r#""#]]);
+}
+
+#[test]
+fn a_claim_says_what_the_nodes_lack() {
+    Site::with_database(&["a"]).check(1, &expect![[r#""#]]);
+    let mut site = Site::new(&["a", "b"]);
+    site.change_node("b", |node| node.status.storage_drivers.truncate(1));
+    site.set("db", &["data"], "1Gi");
+    site.check(1, &expect![[r#""#]]);
+}
+
+#[test]
+fn both_copies_take_room() {
+    let mut site = Site::new(&["a", "b"]);
+    site.set("first", &["data"], "60Gi");
+    site.set("second", &["data"], "60Gi");
+    site.check(1, &expect![[r#""#]]);
+}
+
+#[test]
+fn a_pod_follows_a_takeover_before_its_node_is_known_to_be_lost() {
+    let mut site = Site::with_database(&["a", "b"]);
+    site.takes_over("b", "a");
+    site.check(3, &expect![[r#""#]]);
+    site.set_ready("a", true);
+    site.check(3, &expect![[r#""#]]);
+}
+
+#[test]
+fn the_volume_follows_a_drained_pod() {
+    let mut site = Site::with_database(&["a", "b", "c"]);
+    site.0
+        .edit::<Node>(&ObjectKey::cluster("a"), |node| node.spec.unschedulable = true);
+    site.delete(Kind::Pod, "db-0");
+    site.check(10, &expect![[r#""#]]);
+}
+
+#[test]
+fn a_node_that_is_not_ready_keeps_the_volume_while_its_pod_tolerates_that() {
+    let mut site = Site::with_database(&["a", "b"]);
+    site.set_ready("a", false);
+    site.check(25, &expect![[r#""#]]);
+    site.check(15, &expect![[r#""#]]);
+}
+
+#[test]
+fn only_a_person_goes_on_with_an_outdated_copy() {
+    let mut site = Site::with_database(&["a", "b"]);
+    site.takes_over("a", "b");
+    site.set_ready("a", false);
+    site.set_ready("b", true);
+    site.check(120, &expect![[r#""#]]);
+    let volume = site.volume();
+    for (epoch, primary) in [(0, "a"), (volume.replication().unwrap().epoch, "b")] {
+        site.0.edit::<PersistentVolume>(&volume.metadata.key(), |volume| {
+            volume
+                .metadata
+                .annotations
+                .insert(well_known::USE_COPY.to_owned(), format!("{epoch}/b"));
+        });
+        site.run(3);
+        assert_eq!(site.volume().home(), Some(primary));
+    }
+    site.check(1, &expect![[r#""#]]);
+}
+
+#[test]
+fn a_copy_that_stays_away_is_rebuilt_and_the_old_one_erased_on_its_return() {
+    let mut site = Site::with_database(&["a", "b", "c"]);
+    site.takes_over("a", "b");
+    site.set_ready("b", false);
+    site.check(590, &expect![[r#""#]]);
+    site.check(20, &expect![[r#""#]]);
+    site.set_ready("b", true);
+    site.check(3, &expect![[r#""#]]);
+}
+
+#[test]
+fn a_removed_node_is_replaced_at_once() {
+    let mut site = Site::with_database(&["a", "b", "c"]);
+    site.0.kubelet.dead.insert("a".to_owned());
+    site.delete(Kind::Node, "a");
+    site.check(10, &expect![[r#""#]]);
+}
+
+#[test]
+fn a_volume_is_removed_once_both_copies_are_erased() {
+    let mut site = Site::with_database(&["a", "b"]);
+    site.set_ready("b", false);
+    site.delete(Kind::StatefulSet, "db");
+    site.delete(Kind::PersistentVolumeClaim, "data-db-0");
+    site.run(10);
+    assert_eq!(
+        Vec::from_iter(
+            site.volume()
+                .replication()
+                .unwrap()
+                .copies
+                .iter()
+                .map(|copy| &copy.node)
+        ),
+        ["b"]
+    );
+    site.set_ready("b", true);
+    site.run(3);
+    assert_eq!(site.0.state.count(Kind::PersistentVolume), 0);
+}

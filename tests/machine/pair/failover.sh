@@ -1,0 +1,125 @@
+# shellcheck shell=bash disable=SC2154
+# PostgreSQL takes inserts through power cuts and cut links, and keeps every row that it has acknowledged. ROUNDS is their number.
+skep apply -f - <<'YAML'
+apiVersion: apps/v1
+kind: StatefulSet
+metadata: {name: db}
+spec:
+  selector: {matchLabels: {app: db}}
+  template:
+    metadata: {labels: {app: db}}
+    spec:
+      securityContext: {runAsUser: 999}
+      containers:
+      - name: db
+        image: local/postgres:1
+        command:
+        - sh
+        - -ec
+        - |
+          if [ ! -e /data/db ]; then
+            rm -rf /data/new; initdb --no-locale --no-sync --auth=trust /data/new
+            echo 'host all all all trust' >>/data/new/pg_hba.conf; sync; mv /data/new /data/db; sync
+          fi
+          exec postgres -D /data/db -h 0.0.0.0 -k /tmp -c jit=off -c shared_buffers=16MB -c recovery_init_sync_method=syncfs
+        ports: [{containerPort: 5432, hostPort: 5432}]
+        readinessProbe: {tcpSocket: {port: 5432}, periodSeconds: 1}
+        volumeMounts: [{name: data, mountPath: /data}]
+  volumeClaimTemplates:
+  - metadata: {name: data}
+    spec: {storageClassName: replicated, accessModes: [ReadWriteOnce], resources: {requests: {storage: 160Mi}}}
+YAML
+export PGUSER=postgres PGCONNECT_TIMEOUT=5
+acknowledged=$work/acknowledged
+: >"$acknowledged"
+
+sql() { timeout 60 psql --host "${address[$1]}" --quiet --no-align --tuples-only --command "$2"; }
+takes_writes() { sql "$1" "insert into rows values ('probe')"; }
+db_uid() { skep get pod db-0 -o 'jsonpath={.metadata.uid}'; }
+has_more_rows() { [ "$(wc -l <"$acknowledged")" -gt "$1" ]; }
+
+# One connection, which stays when its machine is cut off: an old primary must not answer it.
+start_writer() {
+  local count
+  count=$(wc -l <"$acknowledged")
+  seq --format "insert into rows values ('$2-%.0f') returning name;" 100000 |
+    psql --host "${address[$1]}" --quiet --no-align --tuples-only >>"$acknowledged" 2>/dev/null &
+  echo $! >"$work/writer.pid"
+  eventually has_more_rows $((count + 50))
+}
+
+check_rows() {
+  local lost
+  kill "$(<"$work/writer.pid")" 2>/dev/null || true
+  rm "$work/writer.pid"
+  lost=$(comm -23 <(sort "$acknowledged") <(sql "$1" 'select name from rows' | sort))
+  [ -z "$lost" ] || fail "acknowledged rows are lost: $(head -n 5 <<<"$lost" | xargs)"
+}
+
+# Each fault is given the primary and the secondary, and ends when all is connected again.
+primary_loses_power() {
+  power_off "$1"
+  local start=$SECONDS promoted
+  eventually on "$2" 'grep -q ro:Primary /proc/drbd'
+  promoted=$((SECONDS - start))
+  eventually takes_writes "$2"
+  say "  promoted after $promoted s; a row is written after $((SECONDS - start)) s"
+  power_on "$1"
+}
+
+secondary_loses_power() {
+  local uid
+  use_server "$1" && uid=$(db_uid)
+  power_off "$2"
+  eventually takes_writes "$1"
+  eventually says data-db-0 "$1,$2(outdated)"
+  [ "$(db_uid)" = "$uid" ] || fail "the pod was replaced"
+  power_on "$2"
+}
+
+link_is_cut() {
+  cut_ports "$1" 17000:17499
+  eventually says data-db-0 '(outdated)'
+  eventually takes_writes "$(primary data-db-0)"
+  mend "$1"
+}
+
+servers_are_cut_off() {
+  cut_ports "$1" 7443
+  takes_writes "$1" || fail "two connected copies do not go on without the servers"
+  eventually takes_writes "$2"
+  mend "$1"
+}
+
+all_is_cut_off() {
+  cut_ports "$1" 7443,17000:17499
+  eventually takes_writes "$2"
+  mend "$1"
+}
+
+# The secondary may have lost writes from its cache, and so waits for the primary.
+both_lose_power() {
+  power_off "$1" "$2"
+  power_on "$2"
+  eventually says data-db-0 "node $2 has restarted since"
+  power_on "$1"
+}
+
+eventually is_redundant data-db-0
+eventually sql "$(primary data-db-0)" 'create table rows (name text)'
+faults=(primary_loses_power all_is_cut_off link_is_cut secondary_loses_power servers_are_cut_off both_lose_power)
+for round in $(seq "${ROUNDS:-${#faults[@]}}"); do
+  fault=${faults[(round - 1) % ${#faults[@]}]} first=$(primary data-db-0)
+  say "round $round at $SECONDS s: ${fault//_/ }; the primary is $first"
+  use_server "${other[$first]}"
+  start_writer "$first" "$round"
+  "$fault" "$first" "${other[$first]}"
+  await a && await b
+  eventually has_three_voters
+  eventually on "$first" 'grep -q "cs:Connected .* ds:UpToDate/UpToDate" /proc/drbd'
+  eventually is_redundant data-db-0
+  eventually takes_writes "$(primary data-db-0)"
+  check_rows "$(primary data-db-0)"
+done
+skep delete statefulset/db pvc/data-db-0
+say "all $(wc -l <"$acknowledged") acknowledged rows are there"
