@@ -140,7 +140,7 @@ impl Replica {
             act(Action::Abandon)
         } else if own.state == CopyState::Retired || !own.is_current() && observed.stored.is_none() {
             act(Action::Down)
-        } else if !is_whole {
+        } else if !is_whole || observed.stored.is_none() && record.is_redundant() {
             damaged(record, own, device, observed)
         } else if !leads {
             self.follow(record, own, device, observed)
@@ -272,5 +272,40 @@ fn ask(request: Request) -> Step {
     Step {
         request: Some(request),
         ..Step::default()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::arbiter;
+
+    #[test]
+    fn a_copy_whose_files_are_removed_under_its_device_is_made_again_unless_it_is_the_last() {
+        let mut record = VolumeReplication::new("a");
+        arbiter::rebuild_on(&mut record, "b");
+        let step = |record: &VolumeReplication, node| {
+            let device = Some(Device {
+                is_primary: node == "a",
+                disk: CopyDisk::UpToDate,
+                ..Device::default()
+            });
+            Replica::new(node, 1).step(
+                Some(record),
+                &Observed {
+                    device,
+                    ..Observed::default()
+                },
+            )
+        };
+        assert_eq!(
+            [step(&record, "a"), step(&record, "b")],
+            [act(None), act(Action::Down)]
+        );
+        record.copies[1].state = CopyState::Current;
+        assert_eq!(
+            [step(&record, "a"), step(&record, "b")],
+            [ask(Request::Failed), ask(Request::Failed)]
+        );
     }
 }

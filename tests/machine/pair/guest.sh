@@ -1,4 +1,4 @@
-# shellcheck shell=bash
+# shellcheck shell=bash disable=SC2120
 # Runs at each boot of one of the two machines: sets up its network, and runs the commands that the stories send to port 2323.
 set -euo pipefail
 for word in $(</proc/cmdline); do

@@ -1,4 +1,4 @@
-# shellcheck shell=bash disable=SC2154
+# shellcheck shell=bash disable=SC2034,SC2154
 # Shared by the stories of two machines. `run` sets $work, $folder and $program.
 declare -A address=([a]=192.168.7.1 [b]=192.168.7.2) other=([a]=b [b]=a)
 

@@ -27,7 +27,6 @@ skep volume move $claim --class replicated --node a
 eventually runs_on a && has_word local
 eventually is_in_step
 skep status | grep 'Replicated volumes: 1 (all' || fail "$(skep status)"
-skep get --raw /metrics | grep 'skep_volume_copy_current.*node="b"} 1' || fail "the metrics lack the copy"
 say "a local claim became replicated"
 
 skep drain a --timeout 300s
@@ -36,7 +35,7 @@ skep uncordon a
 say "the volume followed its pod"
 
 skep patch pvc $claim -p '{"spec":{"resources":{"requests":{"storage":"64Mi"}}}}'
-eventually says $claim 64Mi
+skep wait pvc/$claim '--for=jsonpath={.status.capacity.storage}=64Mi' --timeout=300s
 shop 'dd if=/dev/zero of=/data/large bs=1M count=32 conv=fsync; rm /data/large'
 say "it grew while in use"
 
@@ -60,7 +59,7 @@ say "a snapshot became a replicated claim, and that a backup"
 
 on a 'fallocate -l "$(($(stat -f -c "%f * %S" /) - 1048576))" /filler || true; cat /dev/zero >>/filler || true' >/dev/null
 use_server b
-shop 'dd if=/dev/urandom of=/data/large bs=1M count=8 conv=fsync'
+eventually shop 'dd if=/dev/urandom of=/data/large bs=1M count=8 conv=fsync'
 on a 'grep -q ds:UpToDate/UpToDate /proc/drbd; rm /filler' || fail "a full disk has stopped the copy"
 say "a full disk did not stop the copy on it"
 

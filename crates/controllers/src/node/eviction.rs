@@ -2,7 +2,9 @@
 
 use std::time::Duration;
 
-use skep_api::{Condition, ConditionStatus, Kind, Node, Pod, Resource, Taint, TaintEffect, Time};
+use skep_api::{
+    Condition, ConditionStatus, Kind, Node, Pod, Resource, StatefulSet, Taint, TaintEffect, Time,
+};
 use skep_state::{Change, DeleteOptions, Precondition, State};
 
 use super::{
@@ -94,9 +96,28 @@ pub(crate) fn stranded_pods<'a>(
     })
 }
 
-/// When the pod's toleration of its unready node expires; `None` for never.
+/// When a pod with a replicated volume leaves its unready node; `None` for never. Such a volume fences the pod of a stateful set, which
+/// therefore need not stay for ever, unless its template says so.
 pub(crate) fn outage_deadline(ctx: &Context<'_>, node: &Node, pod: &Pod) -> Option<Time> {
-    deadlines(ctx.state, ctx.settings, ctx.now, node, pod).outage
+    deadlines(ctx.state, ctx.settings, ctx.now, node, pod)
+        .outage
+        .or_else(|| {
+            let mut taints = node.spec.taints.iter();
+            let taint = taints.find(|taint| is_outage(taint) && taint.effect == TaintEffect::NoExecute)?;
+            let set = StatefulSet::from_object(controller_of(ctx.state, &pod.metadata)?)?;
+            let is_defaulted = !set
+                .spec
+                .template
+                .spec
+                .tolerations
+                .iter()
+                .any(|own| own.tolerates(taint));
+            Some(
+                taint
+                    .time_added?
+                    .plus(ctx.settings.default_toleration.filter(|_| is_defaulted)?),
+            )
+        })
 }
 
 /// When the pod is evicted from the node; never if no time is set.

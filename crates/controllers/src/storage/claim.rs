@@ -219,9 +219,7 @@ fn bound(state: &State, claim: &PersistentVolumeClaim, volume: &PersistentVolume
     if let Some(why) = stranded(state, claim, volume) {
         return Step::Stuck("NodeLost", why);
     }
-    let degraded = volume
-        .replication()
-        .and_then(|record| copies::degraded(state, record));
+    let degraded = copies::degraded(state, volume);
     match (progress(volume, manager), degraded.filter(|_| volume.is_usable())) {
         (Step::Done | Step::Wait(..), Some((true, why))) => Step::Stuck("Degraded", why),
         (Step::Done | Step::Wait(..), Some((false, why))) => Step::Wait("Degraded", why),

@@ -1,9 +1,9 @@
 //! What the copies of a replicated volume mean for its claim and its pods, with the reasons for people.
 
-use skep_api::{CopyDisk, ObjectKey, VolumeCopy, VolumeReplication};
+use skep_api::{CopyDisk, ObjectKey, PersistentVolume, VolumeCopy, VolumeReplication};
 use skep_state::State;
 
-use super::replicas::serves;
+use super::replicas::{new_peer, serves};
 
 /// The nodes on which a new pod can get the volume.
 pub(super) fn nodes<'a>(state: &State, record: &'a VolumeReplication) -> Vec<&'a str> {
@@ -36,7 +36,8 @@ pub(super) fn stranded(state: &State, claim: &ObjectKey, record: &VolumeReplicat
 }
 
 /// The reason and message of a volume that has a fault, or only one current copy; true if a person has to act.
-pub(super) fn degraded(state: &State, record: &VolumeReplication) -> Option<(bool, String)> {
+pub(super) fn degraded(state: &State, volume: &PersistentVolume) -> Option<(bool, String)> {
+    let record = volume.replication()?;
     let mut reporting = record.active().filter(|copy| serves(state, &copy.node));
     if let Some(copy) = reporting.find(|copy| !copy.observed.error.is_empty()) {
         return Some((
@@ -45,6 +46,9 @@ pub(super) fn degraded(state: &State, record: &VolumeReplication) -> Option<(boo
         ));
     }
     let Some(copy) = record.secondary() else {
+        if new_peer(state, volume, record).is_some() {
+            return None;
+        }
         return Some((
             true,
             "it has one copy: no other ready node has DRBD and room for a second".to_owned(),

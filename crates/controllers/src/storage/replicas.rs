@@ -218,7 +218,11 @@ fn needs_new_copy(
 }
 
 /// The best node for the second copy: one with the other volumes of the same pods, in another zone, and with few volumes.
-fn new_peer<'a>(state: &'a State, volume: &PersistentVolume, record: &VolumeReplication) -> Option<&'a Node> {
+pub(super) fn new_peer<'a>(
+    state: &'a State,
+    volume: &PersistentVolume,
+    record: &VolumeReplication,
+) -> Option<&'a Node> {
     let class = state.get::<StorageClass>(&ObjectKey::cluster(&volume.spec.storage_class_name));
     let zone = |node: &'a Node| node.metadata.labels.get(well_known::ZONE);
     let own_zone = node(state, &record.primary).and_then(zone);

@@ -211,16 +211,29 @@ fn report(record: &mut VolumeReplication, node: &str, request: Option<Request>) 
 fn the_volumes_of_a_pod_get_the_same_two_nodes() {
     let mut site = Site::new(&["a", "b", "c"]);
     site.set("db", &["data", "log"], "1Gi");
-    site.check(1, &expect![[r#""#]]);
+    site.check(
+        1,
+        &expect![[r#"
+        data-db-0: a* current, b current
+        log-db-0: a* current, b current
+        pod db-0: a
+    "#]],
+    );
 }
 
 #[test]
 fn a_claim_says_what_the_nodes_lack() {
-    Site::with_database(&["a"]).check(1, &expect![[r#""#]]);
+    Site::with_database(&["a"]).check(1, &expect![[r#"
+        data-db-0: class replicated needs two nodes: add one with `skep invite`, or name the class local
+        pod db-0: claim data-db-0: class replicated needs two nodes: add one with `skep invite`, or name the class local
+    "#]]);
     let mut site = Site::new(&["a", "b"]);
     site.change_node("b", |node| node.status.storage_drivers.truncate(1));
     site.set("db", &["data"], "1Gi");
-    site.check(1, &expect![[r#""#]]);
+    site.check(1, &expect![[r#"
+        data-db-0: class replicated needs two nodes, and node b lacks DRBD 8.4: install drbd-utils, and a kernel with the module drbd
+        pod db-0: claim data-db-0: class replicated needs two nodes, and node b lacks DRBD 8.4: install drbd-utils, and a kernel with the module drbd
+    "#]]);
 }
 
 #[test]
@@ -228,16 +241,30 @@ fn both_copies_take_room() {
     let mut site = Site::new(&["a", "b"]);
     site.set("first", &["data"], "60Gi");
     site.set("second", &["data"], "60Gi");
-    site.check(1, &expect![[r#""#]]);
+    site.check(1, &expect![[r#"
+        data-first-0: a* current, b current
+        data-second-0: other volumes leave 40960Mi of the disk of node b: request less than 60Gi, or delete some
+        pod first-0: a
+        pod second-0: claim data-second-0: other volumes leave 40960Mi of the disk of node a: request less than 60Gi, or delete some
+    "#]]);
 }
 
 #[test]
 fn a_pod_follows_a_takeover_before_its_node_is_known_to_be_lost() {
     let mut site = Site::with_database(&["a", "b"]);
     site.takes_over("b", "a");
-    site.check(3, &expect![[r#""#]]);
+    site.check(3, &expect![[r#"
+        data-db-0: a outdated, b* current, the copy on node a is outdated until node b reaches it at a:17000 (TCP)
+        pod db-0: b
+    "#]]);
     site.set_ready("a", true);
-    site.check(3, &expect![[r#""#]]);
+    site.check(
+        3,
+        &expect![[r#"
+        data-db-0: a current, b* current
+        pod db-0: b
+    "#]],
+    );
 }
 
 #[test]
@@ -246,15 +273,33 @@ fn the_volume_follows_a_drained_pod() {
     site.0
         .edit::<Node>(&ObjectKey::cluster("a"), |node| node.spec.unschedulable = true);
     site.delete(Kind::Pod, "db-0");
-    site.check(10, &expect![[r#""#]]);
+    site.check(
+        10,
+        &expect![[r#"
+        data-db-0: a current, b* current
+        pod db-0: b
+    "#]],
+    );
 }
 
 #[test]
 fn a_node_that_is_not_ready_keeps_the_volume_while_its_pod_tolerates_that() {
     let mut site = Site::with_database(&["a", "b"]);
     site.set_ready("a", false);
-    site.check(25, &expect![[r#""#]]);
-    site.check(15, &expect![[r#""#]]);
+    site.check(
+        25,
+        &expect![[r#"
+        data-db-0: a* current, b current
+        pod db-0: a
+    "#]],
+    );
+    site.check(
+        15,
+        &expect![[r#"
+        data-db-0: a outdated, b* current, it has one current copy: node a is not ready
+        pod db-0: b
+    "#]],
+    );
 }
 
 #[test]
@@ -263,7 +308,10 @@ fn only_a_person_goes_on_with_an_outdated_copy() {
     site.takes_over("a", "b");
     site.set_ready("a", false);
     site.set_ready("b", true);
-    site.check(120, &expect![[r#""#]]);
+    site.check(120, &expect![[r#"
+        data-db-0: a* current, b outdated, its data is on node a, which is not ready, and the copy on node b is outdated; if that is for good: skep volume lost data-db-0 -n default
+        pod db-0: a
+    "#]]);
     let volume = site.volume();
     for (epoch, primary) in [(0, "a"), (volume.replication().unwrap().epoch, "b")] {
         site.0.edit::<PersistentVolume>(&volume.metadata.key(), |volume| {
@@ -275,7 +323,13 @@ fn only_a_person_goes_on_with_an_outdated_copy() {
         site.run(3);
         assert_eq!(site.volume().home(), Some(primary));
     }
-    site.check(1, &expect![[r#""#]]);
+    site.check(
+        1,
+        &expect![[r#"
+        data-db-0: a outdated, b* current, it has one current copy: node a is not ready
+        pod db-0: b
+    "#]],
+    );
 }
 
 #[test]
@@ -283,10 +337,28 @@ fn a_copy_that_stays_away_is_rebuilt_and_the_old_one_erased_on_its_return() {
     let mut site = Site::with_database(&["a", "b", "c"]);
     site.takes_over("a", "b");
     site.set_ready("b", false);
-    site.check(590, &expect![[r#""#]]);
-    site.check(20, &expect![[r#""#]]);
+    site.check(
+        590,
+        &expect![[r#"
+        data-db-0: a* current, b outdated, it has one current copy: node b is not ready
+        pod db-0: a
+    "#]],
+    );
+    site.check(
+        20,
+        &expect![[r#"
+        data-db-0: a* current, b retired, c current
+        pod db-0: a
+    "#]],
+    );
     site.set_ready("b", true);
-    site.check(3, &expect![[r#""#]]);
+    site.check(
+        3,
+        &expect![[r#"
+        data-db-0: a* current, c current
+        pod db-0: a
+    "#]],
+    );
 }
 
 #[test]
@@ -294,7 +366,13 @@ fn a_removed_node_is_replaced_at_once() {
     let mut site = Site::with_database(&["a", "b", "c"]);
     site.0.kubelet.dead.insert("a".to_owned());
     site.delete(Kind::Node, "a");
-    site.check(10, &expect![[r#""#]]);
+    site.check(
+        10,
+        &expect![[r#"
+        data-db-0: b* current, c current
+        pod db-0: b
+    "#]],
+    );
 }
 
 #[test]

@@ -191,7 +191,6 @@ impl World {
         };
         if let (Some(Bug::RestartedSecondaryTakesOver), Some(device)) = (self.bug, &mut observed.device)
             && device.disk == CopyDisk::Consistent
-            && agent.record.primary != NODES[node]
         {
             device.disk = CopyDisk::UpToDate;
         }

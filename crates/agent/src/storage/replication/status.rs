@@ -100,6 +100,12 @@ mod tests {
         let lines = parse(text)
             .into_iter()
             .map(|(minor, status)| format!("{minor} {status:?}\n"));
-        expect![[r#""#]].assert_eq(&String::from_iter(lines));
+        expect![[r#"
+            3 None
+            17000 Some(Status { device: Device { is_primary: false, disk: Inconsistent, link: Up { is_synced: false, is_peer_primary: true }, is_frozen: false }, synced_percent: Some(40) })
+            17001 Some(Status { device: Device { is_primary: true, disk: UpToDate, link: Waiting, is_frozen: true }, synced_percent: None })
+            17002 Some(Status { device: Device { is_primary: false, disk: Consistent, link: Off, is_frozen: false }, synced_percent: None })
+            17003 Some(Status { device: Device { is_primary: true, disk: UpToDate, link: Up { is_synced: true, is_peer_primary: false }, is_frozen: false }, synced_percent: None })
+        "#]].assert_eq(&String::from_iter(lines));
     }
 }
