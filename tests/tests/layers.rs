@@ -20,12 +20,13 @@ registry replication resolver sys trust upgrade",
     ),
     ("alerts", "api"),
     ("api", ""),
+    ("backup", "api"),
     ("bundle", "delta provenance registry sys"),
     ("cel", "api"),
     ("certificates", "api controllers http network resolver sys"),
     (
         "cli",
-        "agent api bundle client compose deploy exchange gateway grpc http ingress kustomize metrics netd proto \
+        "agent api backup bundle client compose deploy exchange gateway grpc http ingress kustomize metrics netd proto \
 provenance registry secrets server simulator sys trust upgrade",
     ),
     ("client", "api grpc proto sys trust"),
@@ -64,7 +65,7 @@ provenance registry secrets server simulator sys trust upgrade",
     ("secrets", "access api state sys"),
     (
         "server",
-        "access alerts api cel certificates controllers exchange gateway grpc history http metrics network \
+        "access alerts api backup cel certificates controllers exchange gateway grpc history http metrics network \
 policy proto provenance providers registry render replication rest secrets simulator standards state \
 store sys telemetry trust upgrade",
     ),

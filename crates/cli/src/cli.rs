@@ -87,6 +87,8 @@ pub(crate) enum Command {
     ApiResources(commands::api_resources::ApiResourcesArgs),
     /// Attach to a running container
     Attach(commands::attach::AttachArgs),
+    /// List, make and restore the backups of a BackupSchedule
+    Backup(commands::backup::BackupArgs),
     /// Pack an application with its images into one file, and install it without internet
     Bundle(commands::bundle::BundleArgs),
     /// Install, upgrade and roll back Helm charts
@@ -220,7 +222,7 @@ pub(crate) enum Command {
     Up(Box<commands::up::UpArgs>),
     /// Print the versions of client and server
     Version(commands::version::VersionArgs),
-    /// List, measure, back up and restore persistent volumes
+    /// List, measure, back up, restore and move persistent volumes
     Volume(commands::volume::VolumeArgs),
     /// Wait for a condition of objects
     Wait(commands::wait::WaitArgs),

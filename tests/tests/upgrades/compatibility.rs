@@ -246,12 +246,17 @@ fn an_export_and_a_site_of_format_13_open_whole_with_the_queue() {
 }
 
 #[test]
-fn a_replicated_volume_of_format_14_keeps_its_record() {
+fn a_replicated_volume_and_a_backup_schedule_of_format_14_keep_their_records() {
     let cluster = opened(14);
+    assert!(
+        cluster
+            .ok(&["get", "backupschedules"])
+            .contains("has no Secret backup")
+    );
     let record = cluster.object("pv")["items"][0]["status"]["replication"].take();
     assert_eq!(
         (&record["primary"], &record["copies"][1]["state"]),
-        (&"b".into(), &"Current".into())
+        (&"b".into(), &"Outdated".into())
     );
 }
 

@@ -9,12 +9,17 @@ use tokio::sync::mpsc;
 
 use super::tunnel::Tunnel;
 use crate::{
-    storage::{self, StorageError},
+    storage::{self, Compression, StorageError},
     streams::Refusal,
 };
 
 pub(super) async fn serve(tunnel: &mut Tunnel, task: VolumeTask) -> Result<(), Refusal> {
     let operation = task.operation();
+    let compression = if task.uncompressed {
+        Compression::None
+    } else {
+        Compression::Gzip
+    };
     let volume = serde_json::from_value(convert::value_from_struct(task.volume.unwrap_or_default()));
     let volume = volume.map_err(|error| {
         Refusal::new(
@@ -24,7 +29,7 @@ pub(super) async fn serve(tunnel: &mut Tunnel, task: VolumeTask) -> Result<(), R
     })?;
     let done = match operation {
         VolumeOperation::Usage => usage(tunnel, &volume).await,
-        VolumeOperation::Backup => back_up(tunnel, volume).await,
+        VolumeOperation::Backup => back_up(tunnel, volume, compression).await,
         VolumeOperation::Restore => restore(tunnel, &volume).await,
     };
     done.map_err(|error| Refusal::new("BadRequest", error.to_string()))?;
@@ -38,11 +43,15 @@ async fn usage(tunnel: &mut Tunnel, volume: &PersistentVolume) -> Result<(), Sto
     Ok(())
 }
 
-async fn back_up(tunnel: &mut Tunnel, volume: PersistentVolume) -> Result<(), StorageError> {
+async fn back_up(
+    tunnel: &mut Tunnel,
+    volume: PersistentVolume,
+    compression: Compression,
+) -> Result<(), StorageError> {
     let (out, mut chunks) = mpsc::channel(1);
     let volumes = Arc::clone(&tunnel.handles.storage);
     // A task of its own resumes the pods and removes its copy even if the session ends.
-    let packed = tokio::spawn(async move { storage::back_up(&volumes, &volume, out).await });
+    let packed = tokio::spawn(async move { storage::back_up(&volumes, &volume, compression, out).await });
     loop {
         let chunk = tokio::select! {
             chunk = chunks.recv() => chunk,

@@ -38,7 +38,7 @@ pub(crate) use self::{
     pause::resume_paused,
     reconciler::reconcile,
     strays::report_strays,
-    transfer::{back_up, restore, usage},
+    transfer::{Compression, back_up, restore, usage},
 };
 use crate::{
     config::AgentConfig,

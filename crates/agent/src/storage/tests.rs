@@ -13,7 +13,7 @@ use super::{
     StorageError,
     folder::Folder,
     fs_group,
-    transfer::{pack, unpack},
+    transfer::{Compression, pack, unpack},
 };
 
 const MIB: u64 = 1 << 20;
@@ -33,7 +33,7 @@ fn folder(data_dir: &Path, limit: &str) -> Folder {
 
 async fn packed(data: &Path) -> Vec<u8> {
     let (out, mut chunks) = tokio::sync::mpsc::channel(1024);
-    pack(data, out).await.unwrap();
+    pack(data, Compression::Gzip, out).await.unwrap();
     std::iter::from_fn(|| chunks.try_recv().ok()).flatten().collect()
 }
 

@@ -1,4 +1,4 @@
-//! Measures volumes, and streams them from and into tar archives compressed with gzip.
+//! Measures volumes, and streams them from and into tar archives.
 
 use std::{path::Path, process::Stdio, sync::Arc};
 
@@ -24,6 +24,24 @@ use crate::blocking::blocking;
 
 const CHUNK_BYTES: usize = 64 << 10;
 
+const GZIP_MAGIC: [u8; 2] = [0x1f, 0x8b];
+
+/// The same files give the same archive, so that a repository of backups finds what it has already.
+const CREATE: [&str; 6] = [
+    "--create",
+    "--sparse",
+    "--one-file-system",
+    "--sort=name",
+    "--pax-option=exthdr.name=%d/PaxHeaders/%f,exthdr.mtime=0,delete=atime,delete=ctime",
+    ".",
+];
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Compression {
+    None,
+    Gzip,
+}
+
 pub(crate) async fn usage(storage: &Storage, volume: &PersistentVolume) -> Result<VolumeUsage> {
     let backend = Backend::of(&storage.data_dir, volume)?;
     // Mounting must not coincide with another mount of a loop file, or with its expansion.
@@ -43,6 +61,7 @@ pub(crate) async fn usage(storage: &Storage, volume: &PersistentVolume) -> Resul
 pub(crate) async fn back_up(
     storage: &Arc<Storage>,
     volume: &PersistentVolume,
+    compression: Compression,
     out: mpsc::Sender<Vec<u8>>,
 ) -> Result<()> {
     let backend = Backend::of(&storage.data_dir, volume)?;
@@ -57,13 +76,13 @@ pub(crate) async fn back_up(
     let data = blocking(move || backend.open()).await?;
     let writers = pause::writers(storage, id(volume)).await?;
     if writers.is_empty() {
-        return pack(&data.path, out).await;
+        return pack(&data.path, compression, out).await;
     }
     let scratch = blocking(move || Scratch::beside(&place, "backup")).await?;
     let sent = async {
         pause::copy(storage, writers, &data.path, &scratch.path, out.closed()).await?;
         drop((data, alone));
-        pack(&scratch.path, out).await
+        pack(&scratch.path, compression, out).await
     }
     .await;
     blocking(move || drop(scratch)).await;
@@ -99,8 +118,8 @@ pub(crate) async fn restore(
     Ok(())
 }
 
-pub(super) async fn pack(data: &Path, out: mpsc::Sender<Vec<u8>>) -> Result<()> {
-    let mut child = tar(data, &["--create", "--sparse", "--one-file-system", "."])?;
+pub(super) async fn pack(data: &Path, compression: Compression, out: mpsc::Sender<Vec<u8>>) -> Result<()> {
+    let mut child = tar(data, compression, &CREATE)?;
     let mut archive = child.stdout.take().expect("it is piped");
     let sent = async move {
         loop {
@@ -117,10 +136,21 @@ pub(super) async fn pack(data: &Path, out: mpsc::Sender<Vec<u8>>) -> Result<()> 
 
 /// GNU tar writes nothing outside an empty folder: it refuses `..`, and creates symlinks that lead out only at the end.
 pub(super) async fn unpack(data: &Path, archive: impl Stream<Item = Result<Vec<u8>>>) -> Result<()> {
-    let mut child = tar(data, &["--extract", "--same-permissions"])?;
+    let (mut archive, mut head) = (std::pin::pin!(archive.fuse()), Vec::new());
+    while head.len() < GZIP_MAGIC.len()
+        && let Some(chunk) = archive.next().await
+    {
+        head.extend(chunk?);
+    }
+    let compression = if head.starts_with(&GZIP_MAGIC) {
+        Compression::Gzip
+    } else {
+        Compression::None
+    };
+    let mut archive = futures::stream::iter([Ok(head)]).chain(archive);
+    let mut child = tar(data, compression, &["--extract", "--same-permissions"])?;
     let mut input = child.stdin.take().expect("it is piped");
     let received = async move {
-        let mut archive = std::pin::pin!(archive);
         // If tar stops reading, its own message says why.
         while let Some(chunk) = archive.next().await
             && input.write_all(&chunk?).await.is_ok()
@@ -130,11 +160,10 @@ pub(super) async fn unpack(data: &Path, archive: impl Stream<Item = Result<Vec<u
     finish(child, received).await
 }
 
-fn tar(folder: &Path, mode: &[&str]) -> Result<Child> {
+fn tar(folder: &Path, compression: Compression, mode: &[&str]) -> Result<Child> {
     Command::from(program::command("tar"))
         .args([
             "--file=-",
-            "--gzip",
             "--numeric-owner",
             "--xattrs",
             "--xattrs-include=*",
@@ -142,6 +171,7 @@ fn tar(folder: &Path, mode: &[&str]) -> Result<Child> {
             "--directory",
         ])
         .arg(folder)
+        .args((compression == Compression::Gzip).then_some("--gzip"))
         .args(mode)
         .stdin(Stdio::piped())
         .stdout(Stdio::piped())

@@ -11,6 +11,7 @@ mod application;
 mod application_source;
 mod autoscaler;
 mod autoscaler_metric;
+mod backup_schedule;
 mod certificate;
 mod condition;
 mod conditions;
@@ -96,6 +97,7 @@ pub use application::*;
 pub use application_source::*;
 pub use autoscaler::*;
 pub use autoscaler_metric::*;
+pub use backup_schedule::*;
 pub use certificate::*;
 pub use condition::*;
 pub use config_map::*;
@@ -357,6 +359,9 @@ kinds! {
     /// What a bundle, chart, stack or repository has installed.
     Application: Application { status } =
         row("applications", "application").short(&["app", "apps"]).api("skep.io/v1").yields_name().since(12);
+    /// Backups that are made by themselves.
+    BackupSchedule: BackupSchedule { status } =
+        row("backupschedules", "backupschedule").api("skep.io/v1").cluster_scoped().yields_name().since(14);
     /// A receiver of metrics, logs and events.
     TelemetryExport: TelemetryExport { status } =
         row("telemetryexports", "telemetryexport").api("skep.io/v1").cluster_scoped().yields_name().since(13);

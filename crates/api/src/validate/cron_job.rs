@@ -1,7 +1,7 @@
 //! Validates cron jobs.
 
 use super::{job, meta};
-use crate::{CronJob, ParseScheduleError, Reason, errors::Errors, path::Path};
+use crate::{CronJob, ParseScheduleError, Reason, Schedule, errors::Errors, path::Path};
 
 /// The longest name: jobs append 11 characters to it.
 const NAME_MAX: usize = 52;
@@ -15,23 +15,7 @@ pub(crate) fn check(cron_job: &CronJob, root: &Path<'_>, errors: &mut Errors) {
         errors.push(&root.field("metadata").field("name"), Reason::TooLong, message);
     }
     let (spec, path) = (&cron_job.spec, root.field("spec"));
-    if spec.schedule.is_empty() {
-        let message = "is missing; write for example `30 4 * * *` or `@daily`";
-        errors.required(&path.field("schedule"), message);
-    } else {
-        match spec.parsed() {
-            Err(ParseScheduleError::Schedule(problem)) => {
-                errors.about(&path.field("schedule"), &spec.schedule, Some(problem));
-            }
-            Err(ParseScheduleError::TimeZone(problem)) => {
-                errors.about(&path.field("timeZone"), &spec.time_zone, Some(problem));
-            }
-            Ok(schedule) if !schedule.ever_runs() => {
-                errors.warn(&path.field("schedule"), "never runs: no such day exists");
-            }
-            Ok(_) => {}
-        }
-    }
+    schedule(&spec.schedule, &spec.time_zone, &path, errors);
     for (field, number) in [
         (
             "startingDeadlineSeconds",
@@ -53,4 +37,25 @@ pub(crate) fn check(cron_job: &CronJob, root: &Path<'_>, errors: &mut Errors) {
         errors.forbidden(&path.field("manualSelector"), message);
     }
     job::spec(spec, &path, errors);
+}
+
+/// Checks the fields `schedule` and `timeZone` of the spec at `path`.
+pub(super) fn schedule(text: &str, time_zone: &str, path: &Path<'_>, errors: &mut Errors) {
+    if text.is_empty() {
+        let message = "is missing; write for example `30 4 * * *` or `@daily`";
+        errors.required(&path.field("schedule"), message);
+    } else {
+        match Schedule::new(text, time_zone) {
+            Err(ParseScheduleError::Schedule(problem)) => {
+                errors.about(&path.field("schedule"), text, Some(problem));
+            }
+            Err(ParseScheduleError::TimeZone(problem)) => {
+                errors.about(&path.field("timeZone"), time_zone, Some(problem));
+            }
+            Ok(schedule) if !schedule.ever_runs() => {
+                errors.warn(&path.field("schedule"), "never runs: no such day exists");
+            }
+            Ok(_) => {}
+        }
+    }
 }

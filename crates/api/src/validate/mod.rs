@@ -7,6 +7,7 @@ mod affinity;
 pub(crate) mod alert_policy;
 pub(crate) mod application_source;
 pub(crate) mod autoscaler;
+pub(crate) mod backup_schedule;
 pub(crate) mod certificate;
 pub(crate) mod claim;
 pub(crate) mod config;

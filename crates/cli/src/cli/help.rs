@@ -16,6 +16,7 @@ pub(super) const GROUPS: [(&str, &[&str]); 7] = [
             "site",
             "upgrade",
             "volume",
+            "backup",
             "token",
             "snapshot",
             "ca",

@@ -11,6 +11,7 @@ pub(crate) mod attach;
 pub(crate) mod audit;
 pub(crate) mod auth;
 pub(crate) mod autoscale;
+pub(crate) mod backup;
 pub(crate) mod bundle;
 pub(crate) mod ca;
 pub(crate) mod can_reach;
@@ -170,6 +171,7 @@ pub(crate) async fn run(command: Command, ctx: &Context) -> anyhow::Result<ExitC
         Command::Upgrade(args) => upgrade::run(args, ctx).await,
         Command::Site(args) => site::run(args, ctx).await,
         Command::Version(args) => version::run(args, ctx).await,
+        Command::Backup(args) => backup::run(args, ctx).await,
         Command::Volume(args) => volume::run(args, ctx).await,
         Command::Audit(args) => audit::run(args, ctx).await,
         Command::SupportBundle(args) => support_bundle::run(args, ctx).await,

@@ -1,8 +1,8 @@
 //! The `kube_*` families of nodes, namespaces, the network and storage, and cert-manager's of certificates.
 
 use skep_api::{
-    Certificate, Condition, ConfigMap, Ingress, Namespace, NetworkPolicy, Node, NodeAddressType,
-    PersistentVolume, PersistentVolumeClaim, ResourceQuota, Service,
+    BackupSchedule, Certificate, Condition, ConfigMap, Ingress, Namespace, NetworkPolicy, Node,
+    NodeAddressType, PersistentVolume, PersistentVolumeClaim, ResourceQuota, Service,
 };
 use skep_state::State;
 
@@ -17,6 +17,7 @@ pub(super) fn write(out: &mut Exposition<'_>, state: &State) {
     network(out, state);
     storage(out, state);
     copies(out, state);
+    backups(out, state);
     certificates(out, state);
 }
 
@@ -145,6 +146,28 @@ fn copies(out: &mut Exposition<'_>, state: &State) {
     out.group("skep_volume_copy", copies)
         .value("current", "1 if it has every acknowledged write.", |copy| copy.0)
         .value("primary", "1 if its node may write.", |copy| copy.1);
+}
+
+fn backups(out: &mut Exposition<'_>, state: &State) {
+    let schedules = state.list::<BackupSchedule>(None);
+    let statuses = schedules.map(|one| (Labels::new(&[("schedule", &one.metadata.name)]), &one.status));
+    out.group("skep_backup", statuses)
+        .value(
+            "last_success_timestamp_seconds",
+            "When the last good one began; 0 without one.",
+            |status| {
+                status
+                    .last_success
+                    .as_ref()
+                    .map_or(0, |last| last.time.as_millis() / 1000)
+            },
+        )
+        .value("failing", "1 if the last attempt has failed.", |status| {
+            status
+                .last_attempt
+                .as_ref()
+                .is_some_and(|last| !last.error.is_empty())
+        });
 }
 
 fn certificates(out: &mut Exposition<'_>, state: &State) {

@@ -3,13 +3,13 @@
 use std::collections::BTreeSet;
 
 use skep_api::{
-    Certificate, Condition, ConditionStatus, DaemonSet, Deployment, Ingress, Namespace, NetworkPolicy, Node,
-    NodeCondition, NodeConditionType, NodePool, ObjectKey, PersistentVolume, Pod, PodPhase, PolicyType,
-    Resource, ResourceList, Service, StatefulSet, Time, well_known,
+    BackupSchedule, Certificate, Condition, ConditionStatus, DaemonSet, Deployment, Ingress, Namespace,
+    NetworkPolicy, Node, NodeCondition, NodeConditionType, NodePool, ObjectKey, PersistentVolume, Pod,
+    PodPhase, PolicyType, Resource, ResourceList, Service, StatefulSet, Time, well_known,
 };
 use skep_state::State;
 
-use super::{Cost, Counts, Health, Policies, Security, Summary, Utilization};
+use super::{Backups, Cost, Counts, Health, Policies, Security, Summary, Utilization};
 use crate::{Window, prometheus::float};
 
 const HOURS_PER_MONTH: f64 = 730.0;
@@ -20,6 +20,18 @@ fn of_other_schedulers(state: &State) -> Counts {
         *counts.entry(name.to_owned()).or_default() += 1;
     }
     counts
+}
+
+fn backups(schedule: &BackupSchedule, now: Time) -> Backups {
+    let status = &schedule.status;
+    Backups {
+        schedule: schedule.metadata.name.clone(),
+        age_seconds: status
+            .last_success
+            .as_ref()
+            .map(|last| now.since(last.time).as_secs()),
+        error: String::from_iter(status.last_attempt.as_ref().map(|last| last.error.as_str())),
+    }
 }
 
 fn replicated_volumes(state: &State) -> Health {
@@ -68,6 +80,7 @@ impl Summary {
                 set.status.number_available >= set.status.desired_number_scheduled
             }),
             replicated_volumes: replicated_volumes(state),
+            backups: state.list(None).map(|schedule| backups(schedule, now)).collect(),
             services: counts(state, |service: &Service| format!("{:?}", service.spec.r#type)),
             ingresses: health(state, has_tls),
             policies: policies(state),

@@ -45,6 +45,9 @@ pub struct Summary {
     pub daemon_sets: Health,
     /// Healthy with two current copies; named after their claims.
     pub replicated_volumes: Health,
+    /// One for each BackupSchedule.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub backups: Vec<Backups>,
     /// By type.
     pub services: Counts,
     /// Healthy with TLS for all hosts.
@@ -76,6 +79,18 @@ pub struct Health {
     pub failing: u64,
     /// The names of the first few of them.
     pub examples: Vec<String>,
+}
+
+/// The state of a BackupSchedule.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+pub struct Backups {
+    /// The schedule's name.
+    pub schedule: String,
+    /// The age of its latest backup that has everything; `None` if it has none.
+    pub age_seconds: Option<u64>,
+    /// Why its latest attempt has failed; empty if it has not.
+    pub error: String,
 }
 
 /// Shares of a resource, in percent.

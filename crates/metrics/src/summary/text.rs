@@ -8,7 +8,7 @@ use std::{
 
 use skep_api::duration::human;
 
-use super::{Cost, Counts, Expiry, Health, Security, StoreHealth, Summary, Utilization};
+use super::{Backups, Cost, Counts, Expiry, Health, Security, StoreHealth, Summary, Utilization};
 
 impl Display for Summary {
     fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
@@ -57,6 +57,9 @@ impl Display for Summary {
         writeln!(f, "\nStore: {}", or(self.store.as_ref(), "not checked"))?;
         if let Some(tolerance) = self.store.as_ref().and_then(StoreHealth::tolerance) {
             writeln!(f, "Fault tolerance: {tolerance}")?;
+        }
+        for backups in &self.backups {
+            writeln!(f, "Backups: {backups}")?;
         }
         for incident in &self.incidents {
             writeln!(f, "Controllers: {incident}")?;
@@ -219,6 +222,19 @@ impl Display for StoreHealth {
                 "degraded ({servers}, {})",
                 self.servers.failures("unreachable")
             ),
+        }
+    }
+}
+
+impl Display for Backups {
+    fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
+        match self.age_seconds.map(Duration::from_secs) {
+            Some(age) => write!(f, "the last good one of {} is {} old", self.schedule, human(age))?,
+            None => write!(f, "{} has NO good one yet", self.schedule)?,
+        }
+        match &self.error[..] {
+            "" => Ok(()),
+            error => write!(f, "; its last attempt FAILED: {error}"),
         }
     }
 }

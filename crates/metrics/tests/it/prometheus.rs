@@ -3,7 +3,7 @@
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
 use serde_json::json;
-use skep_api::{EndpointSlice, ResourceQuota};
+use skep_api::{BackupSchedule, EndpointSlice, PersistentVolume, ResourceQuota};
 use skep_metrics::{
     Received,
     prometheus::{self, Exposition, Labels, NodeReading, Requests},
@@ -42,6 +42,27 @@ fn label_values_stay_text_and_empty_families_are_left_out() {
     assert_eq!(
         text,
         "# HELP x_total Help.\n# TYPE x_total counter\nx_total{a=\"\\\"} 1\\n\\\\\"} 1\nx_total 2\n"
+    );
+}
+
+#[test]
+fn copies_and_backups_can_be_alerted_on() {
+    let copies = json!([{"node": "a", "state": "Current"}, {"node": "b"}]);
+    let state = state([
+        object::<PersistentVolume>(
+            "v",
+            json!({"status": {"replication": {"primary": "a", "copies": copies}}}),
+        ),
+        object::<BackupSchedule>("nightly", json!({"status": {"lastAttempt": {"error": "full"}}})),
+    ]);
+    assert_lines(
+        &text(|out| prometheus::kube_state(out, &state)),
+        &[
+            r#"skep_volume_copy_primary{persistentvolume="v",node="a"} 1"#,
+            r#"skep_volume_copy_current{persistentvolume="v",node="b"} 0"#,
+            r#"skep_backup_last_success_timestamp_seconds{schedule="nightly"} 0"#,
+            r#"skep_backup_failing{schedule="nightly"} 1"#,
+        ],
     );
 }
 

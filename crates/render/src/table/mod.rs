@@ -3,6 +3,7 @@
 mod access;
 mod application;
 pub(super) mod autoscaler;
+mod backup;
 mod event;
 mod extension;
 mod image;
@@ -57,6 +58,7 @@ pub(crate) fn columns(kind: Kind) -> Vec<TableColumn> {
         Kind::AlertPolicy => runtime_security::ALERT_POLICY_COLUMNS,
         Kind::PodSecurityConfiguration => runtime_security::POD_SECURITY_COLUMNS,
         Kind::Application => application::COLUMNS,
+        Kind::BackupSchedule => backup::COLUMNS,
         Kind::TelemetryExport => telemetry::COLUMNS,
         Kind::Upgrade => upgrade::COLUMNS,
         Kind::CustomResourceDefinition => &[NAME, shown("CREATED AT", "date", "When it was created.")],
@@ -127,6 +129,7 @@ pub(crate) fn row(object: &Object, now: Time) -> Vec<String> {
         Object::AlertPolicy(one) => runtime_security::alert_policy(one, now),
         Object::PodSecurityConfiguration(one) => runtime_security::pod_security(one, now),
         Object::Application(one) => application::row(one, now),
+        Object::BackupSchedule(one) => backup::row(one, now),
         Object::TelemetryExport(one) => telemetry::row(one, now),
         Object::Upgrade(one) => upgrade::row(one, now),
         Object::Pod(pod) => pod::row(pod, now),

@@ -119,6 +119,7 @@ fn only_the_fields_that_skep_adds_need_restoring() {
         PersistentVolume.status.data
         PersistentVolume.status.error
         PersistentVolume.status.limit
+        PersistentVolume.status.replication
         Pod.spec.containers.targetContainerName
         Pod.spec.initContainers.targetContainerName
         ResourceQuota.status.conditions

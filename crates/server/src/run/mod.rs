@@ -42,7 +42,7 @@ use crate::{
     seal::{self, SealService},
     sessions::{follow_policies, refresh_greeting, wake_sessions},
     shared_settings::SharedSettings,
-    tasks::{Journal, bootstrap, upgrade},
+    tasks::{Backups, Journal, bootstrap, upgrade},
     usage::share_usage,
 };
 
@@ -363,6 +363,11 @@ impl Server<'_> {
         parts.spawn(part("network-feed", feed_network(self.handles.network.clone())));
         if let (Some(home), Some(_)) = (self.home, &journal) {
             let runner = self.handles.monitor.runner.clone();
+            let backups = Backups {
+                streams: self.handles.streams.clone(),
+                server: Some(home.member().name),
+            };
+            parts.spawn(part("backups", backups.run(runner.clone())));
             parts.spawn(part(
                 "pulls",
                 self.handles.puller().run_as(runner, home.member().name),

@@ -41,6 +41,7 @@ pub(super) fn task(state: &State, start: &VolumeStart) -> Result<(Target, Volume
         VolumeTask {
             operation: start.operation,
             volume: Struct::of(volume).ok(),
+            uncompressed: start.uncompressed,
         },
     ))
 }

@@ -5,6 +5,7 @@
 
 mod applications;
 mod autoscaling;
+mod backups;
 mod bootstrap;
 mod certificates;
 mod checks;
@@ -31,6 +32,7 @@ use skep_secrets::LocalSources;
 pub(crate) use self::{
     applications::Puller,
     autoscaling::Autoscaling,
+    backups::Backups,
     bootstrap::bootstrap,
     controllers::Controllers,
     journal::Journal,
@@ -119,6 +121,10 @@ impl Leader {
                 self.puller.clone(),
                 self.membership.identity.as_ref().map(|_| String::new()),
             )),
+            runner.run(Backups {
+                streams: self.streams.clone(),
+                server: self.membership.identity.as_ref().map(|_| String::new()),
+            }),
             runner.run(PodApi(replica.clone())),
             runner.run(Wireguard(replica.clone())),
         ];

@@ -162,7 +162,7 @@ async fn every_kind_is_listed() {
     let names: Vec<_> = resources.iter().map(|resource| resource.name.as_str()).collect();
     let expected = "configmaps endpoints events limitranges namespaces nodes persistentvolumeclaims \
         persistentvolumes pods podtemplates replicationcontrollers resourcequotas secrets \
-        serviceaccounts services addresspools alertpolicies apiservices applications backendtlspolicies certificates \
+        serviceaccounts services addresspools alertpolicies apiservices applications backendtlspolicies backupschedules certificates \
         certificatesigningrequests clusterissuers clusterrolebindings clusterroles controllerrevisions \
         cronjobs csidrivers csinodes csistoragecapacities customresourcedefinitions daemonsets \
         deployments egresspolicies endpointslices externalsecrets flowschemas gatewayclasses gateways \

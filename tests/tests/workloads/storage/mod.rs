@@ -1,12 +1,13 @@
 //! Persistent volumes on real engines: the manual's examples on one machine, and a database on three.
 #![expect(clippy::unwrap_used, reason = "tests say what they expect by unwrapping it")]
 
+mod backups;
 mod database;
 
 use std::{fs, path::PathBuf, time::Duration};
 
 use skep_sys::file::{self, Durability};
-use skep_tests::{Cluster, Engine, Outcome, SLEEPER, eventually, manifest};
+use skep_tests::{Cluster, Engine, Outcome, SLEEPER, assert_fails, eventually, manifest};
 
 const SOON: Duration = Duration::from_secs(180);
 
@@ -165,10 +166,7 @@ fn a_claim_moves_to_another_class_and_a_move_that_fails_is_undone() {
         volume_of(&cluster, "data-db-0"),
         ["--as=dev", "volume", "move", "data-db-0"],
     );
-    let fails = |args: &[&str], why: &str| {
-        let outcome = cluster.skep(args);
-        assert!(outcome.code != 0 && outcome.stderr.contains(why), "{outcome:?}");
-    };
+    let fails = |args: &[&str], why: &str| assert_fails(&cluster.skep(args), why);
     fails(
         &["volume", "move", "data-db-0", "--class=replicated"],
         "needs two nodes with DRBD",

@@ -15,7 +15,10 @@ use skep_api::{Kind, Node, Resource};
 use skep_client::{Context, ResourceId, errors::if_permitted, live, reads};
 use skep_proto::{VolumeOperation, VolumeStart, exec_input::Input};
 
-pub(super) use self::restore::fill;
+pub(super) use self::{
+    relocate::check_replicable,
+    restore::{fill, finish, upload},
+};
 use super::exec::stream::PodStream;
 
 /// Arguments of `skep volume`.
@@ -93,7 +96,7 @@ async fn open(ctx: &Context, claim: &ResourceId, operation: VolumeOperation) -> 
         namespace: claim.namespace.clone(),
         claim: claim.name.clone(),
         operation: operation.into(),
-        abandoned: false,
+        ..VolumeStart::default()
     };
     PodStream::open(ctx, Input::Volume(start)).await
 }

@@ -1,7 +1,8 @@
 //! `skep volume move`: copies a claim's data into a new volume, on another node or of another class, while its pods are stopped.
 
-use anyhow::{Context as _, bail, ensure};
+use anyhow::{bail, ensure};
 use clap::{ArgGroup, Args};
+use futures::stream;
 use skep_api::{
     ClaimPhase, Node, PersistentVolumeClaim, Pod, Quantity, STORAGE, StorageClass, StorageDriver,
     VolumeReplication,
@@ -10,13 +11,13 @@ use skep_api::{
 use skep_client::{Context, ResourceId, errors::if_permitted, live};
 use skep_proto::{VolumeOperation, VolumeStart, exec_input::Input, exec_output::Output};
 
-use super::{check_node, claim_id, list, lost, open, restore};
+use super::{check_node, claim_id, list, lost, restore};
 use crate::{
     commands::{
-        exec::stream::{PodStream, input, next},
+        exec::stream::{PodStream, next},
         version,
     },
-    output,
+    failures, output,
 };
 
 #[derive(Args, Debug)]
@@ -60,12 +61,13 @@ pub(super) async fn run(args: &MoveArgs, ctx: &Context) -> anyhow::Result<()> {
         (false, ClaimPhase::Bound) => lost::abandon(ctx, moved(args, &id, claim, ctx).await?).await?,
         (false, _) => bail!("claim {} is not bound, so it has no data to move", id.name),
     };
-    copy(ctx, &id, &pods).await.with_context(|| {
-        format!(
-            "the pods of claim {} wait, and its old volume is whole: repeat the command, or pass --undo",
-            id.name
-        )
-    })?;
+    let waits = format!(
+        "the pods of claim {} wait, and its old volume is whole (repeat the command, or pass --undo)",
+        id.name
+    );
+    copy(ctx, &id, &pods)
+        .await
+        .map_err(|error| failures::after(waits, &error))?;
     finish(ctx, &id).await
 }
 
@@ -113,7 +115,7 @@ async fn moved(
 }
 
 /// As far as the user may read classes and nodes.
-async fn check_replicable(ctx: &Context, class: &str, node: Option<&str>) -> anyhow::Result<()> {
+pub(crate) async fn check_replicable(ctx: &Context, class: &str, node: Option<&str>) -> anyhow::Result<()> {
     let classes = if_permitted(live::list_as::<StorageClass>(ctx, "", "").await)?.unwrap_or_default();
     let is_replicated =
         |one: &StorageClass| one.metadata.name == class && one.driver() == Some(StorageDriver::Replicated);
@@ -140,28 +142,21 @@ async fn copy(ctx: &Context, id: &ResourceId, old_pods: &[Pod]) -> anyhow::Resul
         };
         live::follow(ctx, &key, async |found| Ok(is_gone(found).then_some(()))).await?;
     }
-    restore::wait(ctx, id, |claim| !claim.spec.volume_name.is_empty()).await?;
-    let PodStream { sender, mut answers } = open(ctx, id, VolumeOperation::Restore).await?;
     let start = VolumeStart {
         namespace: id.namespace.clone(),
         claim: id.name.clone(),
         operation: VolumeOperation::Backup.into(),
         abandoned: true,
+        uncompressed: true,
     };
-    let mut source = PodStream::open(ctx, Input::Volume(start)).await?;
-    let bar = output::counter();
-    let send = async {
-        while let Output::Stdout(chunk) = next(&mut source.answers).await? {
-            bar.inc(chunk.len() as u64);
-            // If the stream has ended, the answer says why.
-            drop(sender.send(input(Input::Stdin(chunk))).await);
+    let source = PodStream::open(ctx, Input::Volume(start)).await?;
+    let archive = stream::try_unfold(source, |mut source| async {
+        match next(&mut source.answers).await? {
+            Output::Stdout(chunk) => anyhow::Ok(Some((chunk, source))),
+            _ => Ok(None),
         }
-        drop(sender.send(input(Input::StdinClosed(true))).await);
-        anyhow::Ok(())
-    };
-    tokio::try_join!(send, async { Ok(next(&mut answers).await?) })?;
-    bar.finish_and_clear();
-    Ok(())
+    });
+    restore::upload(ctx, id, archive, &output::counter()).await
 }
 
 async fn finish(ctx: &Context, id: &ResourceId) -> anyhow::Result<()> {

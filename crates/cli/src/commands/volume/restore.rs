@@ -4,6 +4,8 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, bail, ensure};
 use clap::Args;
+use futures::{Stream, TryStreamExt, stream};
+use indicatif::ProgressBar;
 use serde_json::json;
 use skep_api::{
     AccessMode, ClaimPhase, PersistentVolumeClaim, Quantity, STORAGE, StorageClass, StorageDriver, convert,
@@ -20,7 +22,7 @@ use super::{
 };
 use crate::{
     commands::exec::stream::{PodStream, input, next},
-    output,
+    failures, output,
     write_args::{DryRun, Validate},
 };
 
@@ -50,9 +52,13 @@ pub(super) async fn run(args: &RestoreArgs, ctx: &Context) -> anyhow::Result<()>
     let id = claim_id(ctx, &args.claim);
     let content = file::verify(&args.file).await?;
     prepare(args, &id, &content, ctx).await?;
-    fill(ctx, &id, &args.file).await.with_context(|| {
-        format!("claim {} still waits for its backup (repeat the command; with --replace for another size or node)", id.name)
-    })?;
+    let waits = format!(
+        "claim {} still waits for its backup (repeat the command; with --replace for another size or node)",
+        id.name
+    );
+    fill(ctx, &id, &args.file)
+        .await
+        .map_err(|error| failures::after(waits, &error))?;
     output::write(&format!(
         "claim {} restored: {} files, {}\n",
         id.name,
@@ -63,13 +69,18 @@ pub(super) async fn run(args: &RestoreArgs, ctx: &Context) -> anyhow::Result<()>
 
 /// Uploads an archive into a claim that waits for one.
 pub(crate) async fn fill(ctx: &Context, id: &ResourceId, archive: &Path) -> anyhow::Result<()> {
-    wait(ctx, id, |claim| !claim.spec.volume_name.is_empty()).await?;
-    upload(archive, id, ctx).await?;
+    let file = tokio::fs::File::open(archive).await?;
+    let bar = output::progress(file.metadata().await?.len());
+    let chunks = stream::try_unfold(file, |mut file| async {
+        let mut chunk = Vec::with_capacity(CHUNK_BYTES);
+        anyhow::Ok((file.read_buf(&mut chunk).await? > 0).then_some((chunk, file)))
+    });
+    upload(ctx, id, chunks, &bar).await?;
     finish(ctx, id).await
 }
 
 /// Waits until the claim is bound, and removes the annotations that it had for its upload.
-pub(super) async fn finish(ctx: &Context, id: &ResourceId) -> anyhow::Result<()> {
+pub(crate) async fn finish(ctx: &Context, id: &ResourceId) -> anyhow::Result<()> {
     wait(ctx, id, |claim| claim.status.phase == ClaimPhase::Bound).await?;
     let patch = json!({ "metadata": { "annotations": { FROM_BACKUP: null, MOVING_FROM: null, SELECTED_NODE: null } } });
     live::merge(ctx, id, "", patch).await.map(drop)
@@ -174,7 +185,7 @@ pub(super) async fn class(
     Ok(Some(found.metadata.name.clone()))
 }
 
-pub(super) async fn wait(
+async fn wait(
     ctx: &Context,
     id: &ResourceId,
     is_done: fn(&PersistentVolumeClaim) -> bool,
@@ -198,19 +209,26 @@ pub(super) async fn wait(
     .await
 }
 
-async fn upload(path: &Path, id: &ResourceId, ctx: &Context) -> anyhow::Result<()> {
-    let mut file = tokio::fs::File::open(path).await?;
-    let bar = output::progress(file.metadata().await?.len());
+/// Sends an archive once the claim has a volume that waits for it. If the archive fails, the volume stays as it was.
+pub(crate) async fn upload(
+    ctx: &Context,
+    id: &ResourceId,
+    archive: impl Stream<Item = anyhow::Result<Vec<u8>>>,
+    bar: &ProgressBar,
+) -> anyhow::Result<()> {
+    wait(ctx, id, |claim| !claim.spec.volume_name.is_empty()).await?;
     let PodStream { sender, mut answers } = open(ctx, id, VolumeOperation::Restore).await?;
     let send = async {
-        let mut chunk = vec![0; CHUNK_BYTES];
-        while let length @ 1.. = file.read(&mut chunk).await? {
-            bar.inc(length as u64);
+        let mut archive = std::pin::pin!(archive);
+        while let Some(chunk) = archive.try_next().await? {
+            bar.inc(chunk.len() as u64);
             // If the stream has ended, the answer says why.
-            drop(sender.send(input(Input::Stdin(chunk[..length].to_vec()))).await);
+            drop(sender.send(input(Input::Stdin(chunk))).await);
         }
         drop(sender.send(input(Input::StdinClosed(true))).await);
         anyhow::Ok(())
     };
-    tokio::try_join!(send, async { Ok(next(&mut answers).await?) }).map(drop)
+    let sent = tokio::try_join!(send, async { Ok(next(&mut answers).await?) });
+    bar.finish_and_clear();
+    sent.map(drop)
 }

@@ -1,0 +1,196 @@
+//! Backup schedules: when a server saves the cluster's state and the data of claims to a repository of restic.
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+use crate::{
+    LabelSelector, ObjectMeta, ParseScheduleError, PersistentVolumeClaim, Schedule, Time, errors::Errors,
+    is_default, kind::Rules, names, path::Path, validate,
+};
+
+/// Saves the cluster's state and the data of claims to a repository of restic: encrypted, incremental, and checked.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(default, rename_all = "camelCase")]
+pub struct BackupSchedule {
+    /// Name, labels and the like.
+    pub metadata: ObjectMeta,
+    /// Desired state.
+    pub spec: BackupScheduleSpec,
+    /// Observed state.
+    #[serde(skip_serializing_if = "is_default")]
+    pub status: BackupScheduleStatus,
+}
+
+/// When backups are made, of what, and where they are kept.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(default, rename_all = "camelCase")]
+pub struct BackupScheduleSpec {
+    /// As in a CronJob, such as `0 3 * * *` or `@hourly`. The first backup is made at once.
+    pub schedule: String,
+    /// Of the schedule, such as `Europe/Berlin`; UTC by default.
+    #[serde(skip_serializing_if = "is_default")]
+    pub time_zone: String,
+    /// True makes backups only on request.
+    #[serde(skip_serializing_if = "is_default")]
+    pub suspend: bool,
+    /// The absolute path of an existing folder on the server, or `s3:https://HOST/BUCKET[/PATH]`.
+    pub repository: String,
+    /// A Secret in `kube-system` with `RESTIC_PASSWORD`, and for S3 `AWS_ACCESS_KEY_ID` and `AWS_SECRET_ACCESS_KEY`.
+    pub secret_name: String,
+    /// The server that makes the backups; the leader by default. Among several servers, a folder needs one.
+    #[serde(skip_serializing_if = "is_default")]
+    pub server: String,
+    /// The namespaces whose claims are saved, with `*` for any text; all by default. Objects are saved from all namespaces.
+    #[serde(skip_serializing_if = "is_default")]
+    pub namespaces: Vec<String>,
+    /// The claims that are saved; all by default.
+    #[serde(skip_serializing_if = "is_default")]
+    pub claim_selector: Option<LabelSelector>,
+    /// The backups that stay; by default the last 3, 7 daily, 4 weekly and 6 monthly ones.
+    #[serde(skip_serializing_if = "is_default")]
+    pub keep: Option<BackupRetention>,
+    /// How much of the repository's data is read and verified after each backup, from 0 to 100; 10 by default.
+    #[serde(skip_serializing_if = "is_default")]
+    pub check_percent: Option<i32>,
+}
+
+/// How many backups stay. A backup stays if any rule keeps it.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(default, rename_all = "camelCase")]
+pub struct BackupRetention {
+    /// The latest ones.
+    #[serde(skip_serializing_if = "is_default")]
+    pub last: i32,
+    /// The latest one of each of so many hours that have one.
+    #[serde(skip_serializing_if = "is_default")]
+    pub hourly: i32,
+    /// The same for days.
+    #[serde(skip_serializing_if = "is_default")]
+    pub daily: i32,
+    /// The same for weeks.
+    #[serde(skip_serializing_if = "is_default")]
+    pub weekly: i32,
+    /// The same for months.
+    #[serde(skip_serializing_if = "is_default")]
+    pub monthly: i32,
+    /// The same for years.
+    #[serde(skip_serializing_if = "is_default")]
+    pub yearly: i32,
+}
+
+/// Observed state of a backup schedule.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(default, rename_all = "camelCase")]
+pub struct BackupScheduleStatus {
+    /// The step of the backup that is under way.
+    #[serde(skip_serializing_if = "is_default")]
+    pub progress: String,
+    /// The latest attempt that has ended.
+    #[serde(skip_serializing_if = "is_default")]
+    pub last_attempt: Option<BackupAttempt>,
+    /// The latest attempt that has saved and verified everything.
+    #[serde(skip_serializing_if = "is_default")]
+    pub last_success: Option<BackupAttempt>,
+}
+
+/// An attempt to make a backup.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(default, rename_all = "camelCase")]
+pub struct BackupAttempt {
+    /// When it began.
+    pub time: Time,
+    /// The name of the backup; empty if none was made.
+    #[serde(skip_serializing_if = "is_default")]
+    pub backup: String,
+    /// Where it is.
+    pub repository: String,
+    /// The claims that it has.
+    #[serde(skip_serializing_if = "is_default")]
+    pub claims: i32,
+    /// The size of its data.
+    #[serde(skip_serializing_if = "is_default")]
+    pub bytes: i64,
+    /// The part of that which the repository did not have yet, before compression.
+    #[serde(skip_serializing_if = "is_default")]
+    pub new_bytes: i64,
+    /// What has failed.
+    #[serde(skip_serializing_if = "is_default")]
+    pub error: String,
+    /// The generation of the schedule.
+    pub observed_generation: i64,
+    /// The value of the annotation `backup.skep.io/request` when it began.
+    #[serde(skip_serializing_if = "is_default")]
+    pub request: String,
+}
+
+impl BackupSchedule {
+    /// Annotation: a new value asks for a backup now.
+    pub const REQUEST: &'static str = "backup.skep.io/request";
+    /// Pod annotation: a command for `sh`, run before a volume of the pod is copied.
+    pub const BEFORE: &'static str = "backup.skep.io/before";
+    /// Pod annotation: a command for `sh`, run after that, also if it has failed.
+    pub const AFTER: &'static str = "backup.skep.io/after";
+    /// Pod annotation: the container of these commands; the default container otherwise.
+    pub const CONTAINER: &'static str = "backup.skep.io/container";
+
+    /// The latest request; empty if there was none.
+    pub fn request(&self) -> &str {
+        self.metadata
+            .annotations
+            .get(Self::REQUEST)
+            .map_or("", String::as_str)
+    }
+}
+
+impl BackupScheduleSpec {
+    /// The schedule in its time zone.
+    ///
+    /// # Errors
+    /// If either is invalid.
+    pub fn parsed(&self) -> Result<Schedule, ParseScheduleError> {
+        Schedule::new(&self.schedule, &self.time_zone)
+    }
+
+    /// True if the repository is a folder.
+    pub fn has_folder(&self) -> bool {
+        self.repository.starts_with('/')
+    }
+
+    /// True if the claim's data is to be saved.
+    pub fn covers(&self, claim: &PersistentVolumeClaim) -> bool {
+        let (meta, selector) = (&claim.metadata, self.claim_selector.as_ref());
+        names::is_selected(&self.namespaces, &meta.namespace)
+            && selector.is_none_or(|selector| selector.matches(&meta.labels))
+    }
+
+    /// The retention, or its default.
+    pub fn retention(&self) -> BackupRetention {
+        self.keep.clone().unwrap_or(BackupRetention {
+            last: 3,
+            daily: 7,
+            weekly: 4,
+            monthly: 6,
+            ..BackupRetention::default()
+        })
+    }
+}
+
+impl BackupRetention {
+    /// Each rule with its number.
+    pub fn rules(&self) -> [(&'static str, i32); 6] {
+        [
+            ("last", self.last),
+            ("hourly", self.hourly),
+            ("daily", self.daily),
+            ("weekly", self.weekly),
+            ("monthly", self.monthly),
+            ("yearly", self.yearly),
+        ]
+    }
+}
+
+impl Rules for BackupSchedule {
+    fn validate(&self, root: &Path<'_>, errors: &mut Errors) {
+        validate::backup_schedule::check(&self.spec, &root.field("spec"), errors);
+    }
+}

@@ -1,0 +1,62 @@
+//! Validates backup schedules.
+
+use http::Uri;
+
+use super::{cron_job, meta, selector};
+use crate::{BackupScheduleSpec, errors::Errors, names, path::Path};
+
+pub(crate) fn check(spec: &BackupScheduleSpec, path: &Path<'_>, errors: &mut Errors) {
+    cron_job::schedule(&spec.schedule, &spec.time_zone, path, errors);
+    // The value is not quoted: it may have a password.
+    if !is_repository(spec) {
+        errors.invalid(
+            &path.field("repository"),
+            "must be a folder's absolute path, or `s3:https://HOST/BUCKET[/PATH]`; credentials belong in the Secret of `secretName`",
+        );
+    }
+    meta::reference(&spec.secret_name, &path.field("secretName"), errors);
+    if !spec.server.is_empty() {
+        meta::reference(&spec.server, &path.field("server"), errors);
+    }
+    let list = path.field("namespaces");
+    for (index, pattern) in spec.namespaces.iter().enumerate() {
+        errors.about(
+            &list.index(index),
+            pattern,
+            names::dns_label(&pattern.replace('*', "a")),
+        );
+    }
+    if let Some(wanted) = &spec.claim_selector {
+        selector::check(wanted, &path.field("claimSelector"), errors);
+    }
+    let (keep, rules) = (path.field("keep"), spec.retention().rules());
+    for (name, count) in rules {
+        meta::non_negative(count, &keep.field(name), errors);
+    }
+    if rules.iter().all(|(_, count)| *count == 0) {
+        errors.invalid(&keep, "keeps no backup: write for example `last: 7`");
+    }
+    meta::between(
+        spec.check_percent.unwrap_or(0),
+        0,
+        100,
+        &path.field("checkPercent"),
+        errors,
+    );
+}
+
+fn is_repository(spec: &BackupScheduleSpec) -> bool {
+    let is_bucket = |url: Uri| {
+        matches!(url.scheme_str(), Some("http" | "https"))
+            && url
+                .authority()
+                .is_some_and(|to| !to.host().is_empty() && !to.as_str().contains('@'))
+            && url.path().len() > 1
+            && url.query().is_none()
+    };
+    let url = spec
+        .repository
+        .strip_prefix("s3:")
+        .and_then(|url| url.parse().ok());
+    (spec.has_folder() || url.is_some_and(is_bucket)) && !spec.repository.contains(char::is_control)
+}

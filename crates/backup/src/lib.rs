@@ -1,0 +1,11 @@
+//! Backups in a repository of restic, through the machine's `restic` program.
+//!
+//! A [`Backup`] is several snapshots of one file each, with the same tags. Its last one is a marker: without that, it does not count, and
+//! is removed later. [`objects`] turns the saved objects into those that a restore creates.
+
+mod catalog;
+pub mod objects;
+mod restic;
+
+pub use catalog::{Backup, Label, Part};
+pub use restic::{Error, PASSWORD, Repository, Saved};

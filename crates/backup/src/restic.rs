@@ -1,0 +1,261 @@
+//! Runs `restic`, 0.14 or newer. Dropping a future kills its process.
+
+use std::{
+    collections::BTreeMap,
+    env, io,
+    process::{Output, Stdio},
+    time::Duration,
+};
+
+use futures::{Stream, StreamExt, stream};
+use serde::{Deserialize, de::DeserializeOwned};
+use tokio::{
+    io::{AsyncReadExt, AsyncWriteExt},
+    process::{Child, Command},
+};
+
+/// The variable, and the key of a Secret, with the repository's password.
+pub const PASSWORD: &str = "RESTIC_PASSWORD";
+
+/// The keys of a Secret that restic gets. No others: restic has variables that run commands.
+const CREDENTIALS: [&str; 5] = [
+    PASSWORD,
+    "AWS_ACCESS_KEY_ID",
+    "AWS_SECRET_ACCESS_KEY",
+    "AWS_SESSION_TOKEN",
+    "AWS_DEFAULT_REGION",
+];
+
+/// restic would try an unreachable server for a quarter of an hour.
+const OPEN_TIMEOUT: Duration = Duration::from_secs(60);
+
+const CHUNK_BYTES: usize = 256 << 10;
+const MESSAGE_BYTES_MAX: usize = 600;
+
+/// A repository and its credentials.
+#[derive(Clone)]
+pub struct Repository {
+    location: String,
+    credentials: BTreeMap<&'static str, String>,
+}
+
+/// Why an operation on a repository has failed.
+#[derive(Debug, thiserror::Error)]
+pub enum Error {
+    /// The program is missing.
+    #[error("restic is not installed on this machine: install the package restic")]
+    NotInstalled,
+    /// It has failed.
+    #[error("restic {command} failed: {said}")]
+    Failed {
+        /// Its subcommand.
+        command: String,
+        /// The end of its complaints.
+        said: String,
+    },
+    /// The data that was to be saved did not arrive whole.
+    #[error("{0}")]
+    Source(String),
+}
+
+/// The summary of `restic backup --json`.
+#[derive(Clone, Copy, Debug, Default, Deserialize)]
+pub struct Saved {
+    /// The size of the file.
+    #[serde(rename = "total_bytes_processed")]
+    pub bytes: i64,
+    /// The part that the repository did not have, before compression.
+    #[serde(rename = "data_added")]
+    pub new_bytes: i64,
+}
+
+impl Repository {
+    /// `credential` looks up a variable of restic by name. Line breaks at the end, as files have them, do not count.
+    pub fn new(location: &str, credential: impl Fn(&str) -> Option<String>) -> Self {
+        let found = CREDENTIALS
+            .into_iter()
+            .filter_map(|name| Some((name, credential(name)?.trim().to_owned())));
+        Self {
+            location: location.to_owned(),
+            credentials: found.collect(),
+        }
+    }
+
+    /// Checks that the repository exists, and that the password opens it.
+    ///
+    /// # Errors
+    /// If not, or if it does not answer.
+    pub async fn open(&self) -> Result<(), Error> {
+        self.run_briefly(&["cat", "config", "--no-lock"]).await
+    }
+
+    /// As [`Repository::open`], but creates a repository where there is none.
+    ///
+    /// # Errors
+    /// If it can be neither opened nor created.
+    pub async fn open_or_create(&self) -> Result<(), Error> {
+        match self.open().await {
+            // Every release of restic asks this if it finds no file `config`.
+            Err(Error::Failed { said, .. }) if said.contains("Is there a repository") => {
+                self.run_briefly(&["init"]).await
+            }
+            opened => opened,
+        }
+    }
+
+    /// Removes the locks of processes that have died.
+    ///
+    /// # Errors
+    /// restic's.
+    pub async fn unlock(&self) -> Result<(), Error> {
+        self.run(&["unlock"]).await.map(drop)
+    }
+
+    /// Verifies the repository's structure, and this share of its data.
+    ///
+    /// # Errors
+    /// What is damaged.
+    pub async fn check(&self, percent: i32) -> Result<(), Error> {
+        let subset = format!("--read-data-subset={percent}%");
+        let args = ["check", "--quiet", &subset];
+        self.run(&args[..if percent > 0 { 3 } else { 2 }]).await.map(drop)
+    }
+
+    /// Saves a stream as a snapshot of one file. If the stream fails, restic is killed before it sees an end.
+    pub(crate) async fn save(
+        &self,
+        options: &[String],
+        content: impl Stream<Item = Result<Vec<u8>, String>>,
+    ) -> Result<Saved, Error> {
+        let args = ["backup", "--json", "--quiet", "--stdin"]
+            .into_iter()
+            .chain(options.iter().map(String::as_str));
+        let mut child = self.spawn(&Vec::from_iter(args))?;
+        let mut input = child.stdin.take().expect("it is piped");
+        let mut ended = Box::pin(child.wait_with_output());
+        let feed = async {
+            let mut content = std::pin::pin!(content);
+            // If restic stops reading, its own message says why.
+            while let Some(chunk) = content.next().await
+                && input.write_all(&chunk?).await.is_ok()
+            {}
+            Ok(())
+        };
+        let fed = tokio::select! {
+            fed = feed => fed,
+            output = &mut ended => return outcome("backup", output).and(Err(failed("backup", "it has ended early"))),
+        };
+        if let Err(why) = fed {
+            drop(ended);
+            return Err(Error::Source(why));
+        }
+        drop(input);
+        let output = outcome("backup", ended.await)?;
+        let mut lines = output.split(|byte| *byte == b'\n').rev();
+        let summary = lines.find_map(|line| serde_json::from_slice(line).ok());
+        summary.ok_or_else(|| failed("backup", "it has printed no summary"))
+    }
+
+    /// The content of a snapshot's file. restic verifies each piece; the stream ends with an error unless all were good.
+    pub(crate) fn load(
+        &self,
+        snapshot: &str,
+        path: &str,
+    ) -> Result<impl Stream<Item = Result<Vec<u8>, Error>> + use<>, Error> {
+        let mut child = self.spawn(&["dump", "--no-lock", snapshot, path])?;
+        let stdout = child.stdout.take().expect("it is piped");
+        // Its complaints are read meanwhile, so that their pipe does not fill. It ends when nobody reads its output any more.
+        let ended = tokio::spawn(child.wait_with_output());
+        Ok(stream::try_unfold(
+            (stdout, ended),
+            |(mut stdout, ended)| async move {
+                let mut chunk = Vec::with_capacity(CHUNK_BYTES);
+                match stdout.read_buf(&mut chunk).await {
+                    Ok(0) => outcome("dump", ended.await.map_err(io::Error::other).flatten()).map(|_| None),
+                    Ok(_) => Ok(Some((chunk, (stdout, ended)))),
+                    Err(error) => Err(failed("dump", &error.to_string())),
+                }
+            },
+        ))
+    }
+
+    pub(crate) async fn json<T: DeserializeOwned + Default>(&self, args: &[&str]) -> Result<T, Error> {
+        let output = self.run(&[args, &["--json"]].concat()).await?;
+        // Nothing, or `null`, stands for an empty list.
+        let first = serde_json::Deserializer::from_slice(&output)
+            .into_iter::<Option<T>>()
+            .next();
+        let value = first
+            .transpose()
+            .map_err(|error| failed(args[0], &format!("its answer cannot be read: {error}")))?;
+        Ok(value.flatten().unwrap_or_default())
+    }
+
+    pub(crate) async fn run(&self, args: &[&str]) -> Result<Vec<u8>, Error> {
+        outcome(args[0], self.spawn(args)?.wait_with_output().await)
+    }
+
+    async fn run_briefly(&self, args: &[&str]) -> Result<(), Error> {
+        let late = |_| {
+            Err(failed(
+                args[0],
+                &format!(
+                    "{} has not answered within {} s",
+                    self.location,
+                    OPEN_TIMEOUT.as_secs()
+                ),
+            ))
+        };
+        tokio::time::timeout(OPEN_TIMEOUT, self.run(args))
+            .await
+            .unwrap_or_else(late)
+            .map(drop)
+    }
+
+    /// The machine's proxies and CAs apply, but none of its settings for restic or S3.
+    fn spawn(&self, args: &[&str]) -> Result<Child, Error> {
+        let mut command = Command::new("restic");
+        let is_setting = |name: &str| name.starts_with("RESTIC_") || name.starts_with("AWS_");
+        for (name, _) in env::vars_os().filter(|(name, _)| name.to_str().is_some_and(is_setting)) {
+            command.env_remove(name);
+        }
+        command
+            .env("RESTIC_REPOSITORY", &self.location)
+            .envs(&self.credentials)
+            .arg("--no-cache")
+            .args(args)
+            .stdin(Stdio::piped())
+            .stdout(Stdio::piped())
+            .stderr(Stdio::piped())
+            .kill_on_drop(true);
+        command.spawn().map_err(|error| match error.kind() {
+            io::ErrorKind::NotFound => Error::NotInstalled,
+            _ => failed(args[0], &error.to_string()),
+        })
+    }
+}
+
+fn outcome(command: &str, output: io::Result<Output>) -> Result<Vec<u8>, Error> {
+    let output = output.map_err(|error| failed(command, &error.to_string()))?;
+    if output.status.success() {
+        return Ok(output.stdout);
+    }
+    let complaints = String::from_utf8_lossy(&output.stderr);
+    let words = complaints
+        .split(|c: char| c.is_whitespace() || c.is_control())
+        .filter(|word| !word.is_empty());
+    let said = Vec::from_iter(words).join(" ");
+    Err(
+        match &said[said.ceil_char_boundary(said.len().saturating_sub(MESSAGE_BYTES_MAX))..] {
+            "" => failed(command, &output.status.to_string()),
+            end => failed(command, end),
+        },
+    )
+}
+
+fn failed(command: &str, said: &str) -> Error {
+    Error::Failed {
+        command: command.to_owned(),
+        said: said.to_owned(),
+    }
+}

@@ -1,0 +1,151 @@
+//! Makes the backups that BackupSchedules ask for, one at a time. The data of claims comes from the agents, and goes to `restic` on this server.
+
+mod due;
+mod hooks;
+mod run;
+
+use std::{sync::Arc, time::Duration};
+
+use skep_api::{BackupSchedule, BackupScheduleStatus, Kind, ObjectKey, Resource};
+use skep_state::{Change, State, StateEvent};
+
+use self::run::Run;
+use super::{
+    queue::{Again, KeyedQueue, WakeFilter},
+    runner::{Runner, Task},
+};
+use crate::{clock::now, failure::Failure, replica::Replica, streams::Streams};
+
+/// The task for the schedules that name one server, or none.
+pub(crate) struct Backups {
+    pub streams: Arc<Streams>,
+    /// Empty on the leader; `None` in a cluster of one machine, which takes all schedules.
+    pub server: Option<String>,
+}
+
+pub(super) struct Wakes;
+
+impl Backups {
+    /// Runs whether this server leads or not, until it ends.
+    pub(crate) async fn run(self, runner: Arc<Runner>) {
+        let shutdown = self.streams.replica.shutdown.clone();
+        shutdown.run_until_cancelled(runner.run(self)).await;
+    }
+
+    /// The leader takes a schedule that names no member, in order to say so.
+    fn is_own(&self, schedule: &BackupSchedule) -> bool {
+        let wanted = &schedule.spec.server;
+        let is_unknown = || !members(&self.streams.replica).contains(wanted);
+        self.server
+            .as_ref()
+            .is_none_or(|own| own == wanted || own.is_empty() && is_unknown())
+    }
+
+    fn check_server(&self, schedule: &BackupSchedule) -> Result<(), String> {
+        let (spec, members) = (&schedule.spec, members(&self.streams.replica));
+        match &self.server {
+            Some(own) if *own != spec.server => Err(format!(
+                "spec.server: there is no server {}, see `skep member list`",
+                spec.server
+            )),
+            Some(own) if own.is_empty() && spec.has_folder() && members.len() > 1 => Err(format!(
+                "spec.server: name the server that has the folder, one of {}",
+                members.join(", ")
+            )),
+            _ => Ok(()),
+        }
+    }
+}
+
+impl Task for Backups {
+    const NAME: &'static str = "backups";
+    const BUDGET: Option<Duration> = None;
+
+    type Queue = KeyedQueue<Wakes>;
+
+    fn queue(&self) -> Self::Queue {
+        KeyedQueue::new(Wakes)
+    }
+
+    async fn reconcile(&self, (_, key): (Kind, ObjectKey)) -> Result<Again, Failure> {
+        let replica = &self.streams.replica;
+        let schedule = replica.read(false).await?.get::<BackupSchedule>(&key).cloned();
+        let Some(schedule) = schedule.filter(|schedule| self.is_own(schedule)) else {
+            return Ok(Again::OnChange);
+        };
+        match due::at(&schedule, now()) {
+            Some(time) if time <= now() => {}
+            later => {
+                // An attempt may have been interrupted.
+                write_status(replica, &schedule, |status| status.progress.clear()).await?;
+                return Ok(later.map_or(Again::OnChange, Again::At));
+            }
+        }
+        // A cluster that cannot record a backup would make one after the other.
+        write_status(replica, &schedule, |status| {
+            "beginning".clone_into(&mut status.progress);
+        })
+        .await?;
+        let run = Run::new(&self.streams, &schedule);
+        let (attempt, is_good) = match self.check_server(&schedule) {
+            Ok(()) => Box::pin(run.make()).await,
+            Err(why) => (run.refused(why), false),
+        };
+        if !attempt.error.is_empty() {
+            tracing::warn!(schedule = key.name, error = attempt.error, "a backup has failed");
+        }
+        write_status(replica, &schedule, |status| {
+            status.progress.clear();
+            status.last_success = is_good.then(|| attempt.clone()).or(status.last_success.take());
+            status.last_attempt = Some(attempt);
+        })
+        .await?;
+        Ok(Again::After(Duration::ZERO))
+    }
+}
+
+impl WakeFilter for Wakes {
+    type Key = (Kind, ObjectKey);
+
+    fn all(&self, state: &State) -> Vec<Self::Key> {
+        let schedules = state.list::<BackupSchedule>(None);
+        schedules
+            .map(|schedule| (Kind::BackupSchedule, schedule.key()))
+            .collect()
+    }
+
+    fn woken_by(&self, _: &State, event: &StateEvent) -> Vec<Self::Key> {
+        Vec::from_iter((event.kind == Kind::BackupSchedule).then(|| (event.kind, (*event.key).clone())))
+    }
+}
+
+fn members(replica: &Replica) -> Vec<String> {
+    replica
+        .store
+        .peers()
+        .borrow()
+        .iter()
+        .map(|member| member.name.clone())
+        .collect()
+}
+
+/// Only this task writes the status, so the write needs no revision.
+async fn write_status(
+    replica: &Replica,
+    schedule: &BackupSchedule,
+    change: impl FnOnce(&mut BackupScheduleStatus),
+) -> Result<(), Failure> {
+    let live = replica.view().get::<BackupSchedule>(&schedule.key()).cloned();
+    let Some(mut live) = live.filter(|live| live.metadata.uid == schedule.metadata.uid) else {
+        return Ok(());
+    };
+    let before = live.status.clone();
+    change(&mut live.status);
+    if live.status != before {
+        let outcomes = replica.propose("", vec![Change::update_status(live)]).await?;
+        if let Some(Err(refusal)) = outcomes.first() {
+            return Err(Failure::Unavailable(refusal.to_string()));
+        }
+    }
+    Ok(())
+}

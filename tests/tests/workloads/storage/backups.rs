@@ -1,0 +1,302 @@
+//! Scheduled backups with Debian's restic: to a folder and to MinIO, restored into the same cluster and into a new one.
+
+use std::{
+    env, fs,
+    net::TcpStream,
+    os::unix::fs::PermissionsExt,
+    path::Path,
+    process::{Command, Stdio},
+};
+
+use skep_tests::{
+    Background, Cluster, SLEEPER, assert_contains, assert_fails, eventually, free_port, skep_binary, words,
+};
+
+use super::{SOON, folder_of, sh, shows};
+
+const SHOP: &str = r#"
+{apiVersion: v1, kind: Secret, metadata: {name: key}, stringData: {word: sesame}}
+---
+{apiVersion: v1, kind: Service, metadata: {name: db}, spec: {selector: {app: db}, ports: [{port: 80}]}}
+---
+apiVersion: apps/v1
+kind: StatefulSet
+metadata: {name: db}
+spec:
+  selector: {matchLabels: {app: db}}
+  template:
+    metadata:
+      labels: {app: db}
+      annotations: {backup.skep.io/before: 'echo dumped >/data/dump; [ ! -e /data/refuse ] || cat /none', backup.skep.io/after: rm /data/dump}
+    spec:
+      terminationGracePeriodSeconds: 1
+      containers:
+      - {name: db, image: IMAGE, envFrom: [{secretRef: {name: key}}], volumeMounts: [{name: data, mountPath: /data}]}
+  volumeClaimTemplates:
+  - metadata: {name: data}
+    spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Gi}}}
+"#;
+
+/// The manual's schedule and Secret for this repository. It is suspended, so that the test decides when backups are made.
+fn schedule(cluster: &Cluster, repository: &str) {
+    let example = include_str!("../../../../docs/storage/backups.md")
+        .split("```")
+        .find_map(|block| block.strip_prefix("yaml"));
+    let example = example
+        .unwrap()
+        .replace("s3:https://s3.internal/backups/north", repository);
+    cluster.apply(&example.replace(
+        "{last: 3, daily: 7, weekly: 4}",
+        "{last: 2}\n  checkPercent: 100\n  suspend: true",
+    ));
+}
+
+fn start_shop(cluster: &Cluster, mebibytes: u32) {
+    cluster.apply(&SHOP.replace("IMAGE", SLEEPER));
+    let script = format!(
+        "cd /data; dd if=/dev/urandom of=table bs=1M count={mebibytes}; busybox ln -s table link; busybox ln table twin; \
+         busybox mkdir -p 'odd name/deep'; busybox chown 70:71 'odd name'; busybox truncate -s 9M holes"
+    );
+    assert_eq!(sh(cluster, "db-0", &script).code, 0);
+}
+
+/// Names, types, owners, modes, links, times and checksums of a claim's files, apart from the one that the pod's commands write.
+fn content(cluster: &Cluster) -> String {
+    let script =
+        "find . -mindepth 1 ! -name dump -printf '%p %y %U:%G %m %n %l %Ts\\n' | sort; sha256sum table holes";
+    let folder = folder_of(cluster, "data-db-0").join("data");
+    let listed = Command::new("sh")
+        .args(["-c", script])
+        .current_dir(folder)
+        .output()
+        .unwrap();
+    assert!(listed.status.success(), "{listed:?}");
+    String::from_utf8(listed.stdout).unwrap()
+}
+
+/// Runs a script with the password in its environment.
+fn restic(repository: &Path, script: &str) -> String {
+    let output = Command::new("bash")
+        .args(["-o", "pipefail", "-c", script])
+        .env("RESTIC_PASSWORD", "a long password")
+        .env("RESTIC_REPOSITORY", repository)
+        .env("RESTIC_CACHE_DIR", repository.with_extension("cache"))
+        .output()
+        .unwrap();
+    assert!(output.status.success(), "{script}: {output:?}");
+    String::from_utf8(output.stdout).unwrap()
+}
+
+fn states(table: &str) -> Vec<&str> {
+    table
+        .lines()
+        .skip(1)
+        .filter_map(|line| line.split_whitespace().last())
+        .collect()
+}
+
+#[test]
+fn a_site_is_saved_to_a_folder_and_restored_in_a_new_cluster() {
+    let cluster = Cluster::start();
+    let (folder, now) = (cluster.path("repository"), words("backup now nightly"));
+    start_shop(&cluster, 8);
+    schedule(&cluster, folder.to_str().unwrap());
+    assert_fails(&cluster.skep(&now), "create it, or mount its disk");
+    assert_contains(&cluster.ok(&["status"]), "nightly has NO good one yet");
+    fs::create_dir(&folder).unwrap();
+    cluster.ok(&words(
+        "patch backupschedule nightly --type=merge -p {\"spec\":{\"suspend\":false}}",
+    ));
+    shows(&cluster, &["status"], "the last good one of nightly is");
+    let saved = content(&cluster);
+    assert_eq!(
+        restic(
+            &folder,
+            "restic dump --path /default.data-db-0.tar latest default.data-db-0.tar | tar -xO ./dump"
+        ),
+        "dumped\n"
+    );
+
+    sh(&cluster, "db-0", "echo >/data/refuse");
+    assert_fails(
+        &cluster.skep(&now),
+        "backup.skep.io/before of pod db-0: exit code 1",
+    );
+    assert_ne!(
+        sh(&cluster, "db-0", "cat /data/dump").code,
+        0,
+        "the command after it has run"
+    );
+    assert_eq!(
+        states(&cluster.ok(&words("backup ls nightly"))),
+        ["good", "partial"]
+    );
+    cluster.ok(&words("create rolebinding dev --clusterrole=edit --user=dev"));
+    assert_fails(
+        &cluster.skep(&words("--as=dev backup ls nightly")),
+        "backupschedules",
+    );
+
+    let new = Cluster::start();
+    let restore = [
+        "backup",
+        "restore",
+        "-A",
+        "--repository",
+        folder.to_str().unwrap(),
+        "--passphrase-file",
+    ];
+    let password = new.path("password");
+    let restore = [&restore[..], &[password.to_str().unwrap()]].concat();
+    fs::write(&password, "another").unwrap();
+    assert_fails(&new.skep(&restore), "wrong password");
+    fs::write(&password, "a long password\n").unwrap();
+    assert_contains(&new.ok(&restore), "1 claims filled");
+    assert_eq!(sh(&new, "db-0", "echo $word").stdout, "sesame\n");
+    assert_eq!(content(&new), saved);
+    assert_eq!(new.object("backupschedule/nightly")["spec"]["suspend"], true);
+    assert_contains(&new.ok(&restore), " 0 objects created");
+}
+
+#[test]
+fn backups_in_s3_are_incremental_and_a_damaged_one_restores_nothing() {
+    let cluster = Cluster::start();
+    let (address, disk) = (format!("127.0.0.1:{}", free_port()), cluster.path("s3"));
+    let mut minio = Command::new(concat!(env!("CARGO_MANIFEST_DIR"), "/../target/minio/bin/minio"));
+    minio
+        .args(["server", "--address", &address])
+        .arg(&disk)
+        .stdout(Stdio::null());
+    minio.envs([
+        ("MINIO_ROOT_USER", "north"),
+        ("MINIO_ROOT_PASSWORD", "a secret key"),
+        ("MINIO_BROWSER", "off"),
+        ("MINIO_UPDATE", "off"),
+    ]);
+    let _minio = Background(minio.spawn().unwrap());
+    eventually("MinIO listens", SOON, || TcpStream::connect(&address).ok());
+    start_shop(&cluster, 32);
+    schedule(&cluster, &format!("s3:http://{address}/backups/north"));
+    let now = words("backup now nightly");
+    cluster.ok(&now);
+    sh(
+        &cluster,
+        "db-0",
+        "dd if=/dev/urandom of=/data/table bs=4k seek=5000 count=1 conv=notrunc",
+    );
+    cluster.ok(&now);
+    let last = cluster.object("backupschedule/nightly")["status"]["lastSuccess"].take();
+    // restic cuts pieces of at most 8 MiB: one has changed at the archive's head, and one in the table.
+    assert!(
+        last["bytes"].as_i64() > Some(32 << 20) && last["newBytes"].as_i64() < Some(17 << 20),
+        "{last}"
+    );
+    cluster.ok(&now);
+    assert_eq!(states(&cluster.ok(&words("backup ls nightly"))), ["good", "good"]);
+
+    let (saved, restore) = (content(&cluster), words("backup restore nightly -n default"));
+    cluster.ok(&words("delete sts/db secret/key pvc/data-db-0"));
+    let hidden = cluster.path("hidden");
+    let largest = restic(
+        &disk,
+        &format!(
+            "du -s {}/backups/north/data/*/* | sort -n | tail -n 1 | cut -f 2",
+            disk.display()
+        ),
+    );
+    let rename = |from: &Path, to: &Path| {
+        skep_sys::file::rename(from, to, skep_sys::file::Durability::Cached).unwrap();
+    };
+    rename(Path::new(largest.trim()), &hidden);
+    assert_fails(
+        &cluster.skep(&restore),
+        "claim default/data-db-0 still waits for its data",
+    );
+    assert_eq!(cluster.object("pvc/data-db-0")["status"]["phase"], "Pending");
+    assert_fails(&cluster.skep(&now), "restic check failed");
+    rename(&hidden, Path::new(largest.trim()));
+    cluster.ok(&restore);
+    assert_eq!(sh(&cluster, "db-0", "echo $word").stdout, "sesame\n");
+    assert_eq!(content(&cluster), saved);
+}
+
+/// Before each run of restic in turn, the server is killed. That restic goes on, and so saves a file that is cut short.
+#[test]
+fn a_server_that_is_killed_at_any_step_leaves_the_earlier_backups_whole() {
+    let mut cluster = Cluster::start();
+    let (folder, bin) = (cluster.path("repository"), cluster.path("bin"));
+    [&folder, &bin].into_iter().try_for_each(fs::create_dir).unwrap();
+    start_shop(&cluster, 4);
+    schedule(&cluster, folder.to_str().unwrap());
+    (0..2).for_each(|_| drop(cluster.ok(&words("backup now nightly"))));
+    let table = restic(
+        &folder,
+        &format!(
+            "sha256sum <{}/data/table",
+            folder_of(&cluster, "data-db-0").display()
+        ),
+    );
+    let script = format!(
+        "#!/bin/sh\ncd {}\nleft=$(($(cat left) - 1)); echo $left >left\n\
+         [ $left != 0 ] && exec /usr/bin/restic \"$@\"\nkill -9 $PPID; /usr/bin/restic \"$@\" >/dev/null 2>&1; touch killed\n",
+        bin.display()
+    );
+    fs::write(bin.join("restic"), script).unwrap();
+    fs::set_permissions(bin.join("restic"), fs::Permissions::from_mode(0o755)).unwrap();
+    cluster.ok(&words(
+        "annotate --overwrite backupschedule nightly backup.skep.io/request=last",
+    ));
+
+    for step in 1.. {
+        cluster.kill();
+        fs::write(bin.join("left"), step.to_string()).unwrap();
+        let mut command = cluster.engine.command(skep_binary());
+        command.env("PATH", format!("{}:{}", bin.display(), env::var("PATH").unwrap()));
+        cluster.spawn(command);
+        let has_ended = eventually("the backup ends, or its server", SOON, || {
+            let status = cluster.skep(&words(
+                "get backupschedule nightly -o jsonpath={.status.lastSuccess.request}",
+            ));
+            (status.stdout == "last")
+                .then_some(true)
+                .or(fs::remove_file(bin.join("killed")).ok().map(|()| false))
+        });
+        let listed = restic(
+            &folder,
+            &format!(
+                "{} backup ls --repository $RESTIC_REPOSITORY",
+                skep_binary().display()
+            ),
+        );
+        let good = Vec::from_iter(
+            listed
+                .lines()
+                .filter(|line| line.ends_with("good"))
+                .filter_map(|line| line.split(' ').next()),
+        );
+        assert!(good.len() >= 2, "step {step}: {listed}");
+        for name in good {
+            let dump = format!(
+                "restic dump --tag backup={name} --path /default.data-db-0.tar latest default.data-db-0.tar"
+            );
+            assert_eq!(
+                restic(&folder, &format!("{dump} | tar -xO ./table | sha256sum")),
+                table,
+                "step {step}"
+            );
+        }
+        if has_ended {
+            assert!(step > 10, "{step}");
+            break;
+        }
+    }
+    assert_eq!(
+        restic(
+            &folder,
+            "restic check --quiet --read-data; restic list --quiet snapshots"
+        )
+        .lines()
+        .count(),
+        8
+    );
+}
