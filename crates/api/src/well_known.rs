@@ -73,7 +73,7 @@ pub const VOLUME_NODE: &str = "skep.io/node";
 /// Volume annotation: a person's decision to go on with one copy of a replicated volume, as `EPOCH/NODE`. It holds only in that epoch.
 pub const USE_COPY: &str = "skep.io/use-copy";
 
-/// Claim annotation: `skep volume move` is copying the volume that the claim has given up, which had this class.
+/// Claim annotation: `skep volume move` is copying the volume that the claim has given up; with its earlier `CLASS/SIZE`.
 pub const MOVING_FROM: &str = "skep.io/moving-from";
 
 /// Volume annotation: the volume whose data it starts with.

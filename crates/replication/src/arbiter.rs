@@ -7,6 +7,10 @@ use skep_api::{CopyState, Handover, VolumeCopy, VolumeReplication};
 
 use crate::{Report, Request, Seen};
 
+/// Added to the epoch when the primary changes. After a restore of the cluster's state, a stale primary goes on counting from the restored
+/// epoch, and must not catch up with the node that has taken over since.
+const TERM: i64 = 1 << 20;
+
 /// Takes a node's report. A request that is late or not allowed is ignored; the node learns that from the record.
 pub fn receive(record: &mut VolumeReplication, node: &str, report: Report) {
     let Some(own) = record.copies.iter_mut().find(|copy| copy.node == node) else {
@@ -28,7 +32,7 @@ pub fn receive(record: &mut VolumeReplication, node: &str, report: Report) {
         (Some(Request::Yield), CopyState::Current)
             if is_primary && record.handover == Handover::Planned && record.is_redundant() =>
         {
-            (record.primary, record.handover) = (peer(record, node), Handover::None);
+            set_primary(record, &peer(record, node));
         }
         (Some(Request::Failed), CopyState::Current) if record.is_redundant() => {
             lead_alone(record, &peer(record, node));
@@ -47,22 +51,14 @@ pub fn hand_over(record: &mut VolumeReplication, handover: Handover) {
     }
 }
 
-/// Begins a second copy on a node that has none, in place of the one that there may be.
+/// Begins a second copy on a node, in place of the one that there may be. A copy without a report is made anew, whatever its node has.
 pub fn rebuild_on(record: &mut VolumeReplication, node: &str) {
-    if record.copy(node).is_some() {
-        return;
+    if record.active().all(|copy| copy.node != node) {
+        record.copies.retain(|copy| copy.node != node);
+        activate(record, node);
+        record.handover = Handover::None;
+        advance(record);
     }
-    let primary = record.primary.clone();
-    set_active(record, |copy| match copy.node == primary {
-        true => copy.state,
-        false => CopyState::Retired,
-    });
-    record.copies.push(VolumeCopy {
-        node: node.to_owned(),
-        ..VolumeCopy::default()
-    });
-    record.handover = Handover::None;
-    advance(record);
 }
 
 /// Forgets the copy of a node that has left the cluster, unless it is the primary's.
@@ -86,7 +82,8 @@ pub fn retire_all(record: &mut VolumeReplication) {
 
 /// Makes the copy on a node the primary, whatever it lacks. Only for a person's decision.
 pub fn force(record: &mut VolumeReplication, node: &str) {
-    if record.active().any(|copy| copy.node == node) {
+    if record.copy(node).is_some() {
+        activate(record, node);
         lead_alone(record, node);
         record.forced = true;
         advance(record);
@@ -95,6 +92,9 @@ pub fn force(record: &mut VolumeReplication, node: &str) {
 
 /// Takes the word of the node with the latest epoch on who was the primary, and trusts no other copy.
 fn recover(record: &mut VolumeReplication, node: &str, seen: Seen) {
+    if seen.is_primary {
+        activate(record, node);
+    }
     let is_active = record.active().any(|copy| copy.node == node);
     let other = record.peer_of(node).filter(|_| !seen.is_primary);
     let primary = other.map_or(node, |copy| &copy.node).to_owned();
@@ -109,9 +109,35 @@ fn lead_alone(record: &mut VolumeReplication, node: &str) {
         true => CopyState::Current,
         false => CopyState::Outdated,
     });
-    record.forced &= record.primary == node;
-    (record.primary, record.handover) = (node.to_owned(), Handover::None);
+    set_primary(record, node);
     record.token.clear();
+}
+
+fn set_primary(record: &mut VolumeReplication, node: &str) {
+    if record.primary != node {
+        (record.primary, record.forced) = (node.to_owned(), false);
+        record.epoch = record.epoch.saturating_add(TERM);
+    }
+    record.handover = Handover::None;
+}
+
+/// Makes the node's copy, new or retired, the outdated peer of the primary.
+fn activate(record: &mut VolumeReplication, node: &str) {
+    if record.active().any(|copy| copy.node == node) {
+        return;
+    }
+    let primary = record.primary.clone();
+    set_active(record, |copy| match copy.node == primary {
+        true => copy.state,
+        false => CopyState::Retired,
+    });
+    let retired = record.copies.iter().position(|copy| copy.node == node);
+    let observed = retired.map(|index| record.copies.remove(index).observed);
+    record.copies.push(VolumeCopy {
+        node: node.to_owned(),
+        state: CopyState::Outdated,
+        observed: observed.unwrap_or_default(),
+    });
 }
 
 fn set_active(record: &mut VolumeReplication, state: impl Fn(&VolumeCopy) -> CopyState) {
@@ -158,7 +184,7 @@ mod tests {
         format!(
             "{} in {}: {}",
             record.primary,
-            record.epoch,
+            record.epoch % TERM,
             Vec::from_iter(copies).join(", ")
         )
     }
@@ -191,6 +217,31 @@ mod tests {
     fn a_failed_copy_gives_way_unless_it_is_the_last() {
         let record = after(after(redundant(), "a", Request::Failed), "b", Request::Failed);
         assert_eq!(shown(&record), "b in 3: a outdated, b current");
+    }
+
+    #[test]
+    fn a_takeover_outlasts_the_claims_of_a_stale_primary_after_a_restore() {
+        let claim = || Request::Claim("1".to_owned());
+        let seen = Seen {
+            epoch: after(redundant(), "b", claim()).epoch,
+            is_primary: true,
+        };
+        let restored = (0..100).fold(redundant(), |record, _| after(record, "a", claim()));
+        assert_eq!(
+            shown(&after(restored, "b", Request::Recover(seen))),
+            "b in 3: a outdated, b current"
+        );
+    }
+
+    #[test]
+    fn a_retired_copy_can_be_chosen_or_rebuilt() {
+        let mut record = redundant();
+        rebuild_on(&mut record, "c");
+        let mut chosen = record.clone();
+        force(&mut chosen, "b");
+        assert_eq!(shown(&chosen), "b in 4: a outdated, c retired, b current");
+        rebuild_on(&mut record, "b");
+        assert_eq!(shown(&record), "a in 4: a current, c retired, b outdated");
     }
 
     #[test]

@@ -1,7 +1,7 @@
 //! The next step of one copy, from the record as its node has last received it and from the state of its device.
 
 use serde::{Deserialize, Serialize};
-use skep_api::{CopyDisk, CopyState, Handover, VolumeCopy, VolumeReplication};
+use skep_api::{CopyDisk, CopyObservation, CopyState, Handover, VolumeCopy, VolumeReplication};
 
 use crate::{Device, Link, Request, Seen};
 
@@ -229,14 +229,19 @@ fn release(observed: &Observed) -> Option<Action> {
     }
 }
 
-/// Missing files are created only for an outdated copy, and a retired copy stays until its successor is current.
+/// Files are created only for an outdated copy whose primary is whole, and a retired copy stays until its successor is current. A new copy
+/// replaces what is left of an earlier one, whose generation DRBD may no longer know.
 fn without_device(record: &VolumeReplication, own: &VolumeCopy, observed: &Observed) -> Step {
     let is_spare = record.is_redundant() || record.active().next().is_none();
+    let source = record.copy(&record.primary).map(|copy| copy.observed.disk);
+    let has_source = matches!(source, Some(CopyDisk::UpToDate | CopyDisk::Consistent));
+    let is_new = own.observed == CopyObservation::default();
     match (own.state, observed.stored.is_some()) {
         (CopyState::Retired, true) => act(is_spare.then_some(Action::Erase)),
         (CopyState::Retired, false) => ask(Request::Erased),
+        (CopyState::Outdated, true) if is_new && has_source => act(Action::Create),
         (_, true) => act(Action::Up),
-        (CopyState::Outdated, false) => act(Action::Create),
+        (CopyState::Outdated, false) => act(has_source.then_some(Action::Create)),
         (CopyState::Current, false) => ask(Request::Failed),
     }
 }

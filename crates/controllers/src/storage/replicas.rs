@@ -5,7 +5,7 @@
 use std::time::Duration;
 
 use skep_api::{
-    Handover, Kind, Node, NodeCondition, NodeConditionType, ObjectKey, PersistentVolume,
+    CopyDisk, Handover, Kind, Node, NodeCondition, NodeConditionType, ObjectKey, PersistentVolume,
     PersistentVolumeClaim, Pod, PodPhase, Resource, StorageClass, StorageDriver, VolumeCopy, VolumeData,
     VolumeReplication, duration, well_known,
 };
@@ -201,7 +201,10 @@ fn needs_new_copy(
         return true;
     };
     let away = node(ctx.state, &secondary.node).filter(|node| !node.serves_volumes());
-    let Some(away) = away.filter(|_| !secondary.is_current() && serves(ctx.state, &record.primary)) else {
+    let is_whole =
+        |copy: &VolumeCopy| copy.observed.disk == CopyDisk::UpToDate && serves(ctx.state, &copy.node);
+    let has_source = record.copy(&record.primary).is_some_and(is_whole);
+    let Some(away) = away.filter(|_| !secondary.is_current() && has_source) else {
         return false;
     };
     let stated = volume
@@ -238,9 +241,9 @@ pub(super) fn new_peer<'a>(
     let candidates = state.list::<Node>(None).filter(|node| {
         node.serves_volumes()
             && node.has_driver(StorageDriver::Replicated)
-            && record.copy(&node.metadata.name).is_none()
+            && record.active().all(|copy| copy.node != node.metadata.name)
             && class.is_none_or(|class| class.allows(node))
-            && room::check_volume(state, node, volume).is_ok()
+            && (record.copy(&node.metadata.name).is_some() || room::check_volume(state, node, volume).is_ok())
     });
     candidates.min_by_key(|node| {
         let name = &node.metadata.name;

@@ -177,11 +177,15 @@ fn a_claim_moves_to_another_class_and_a_move_that_fails_is_undone() {
     );
 
     fails(
-        &[&moving[..], &["--class=disk"]].concat(),
+        &[&moving[..], &["--class=disk", "--size=2Gi"]].concat(),
         "repeat the command, or pass --undo",
     );
     cluster.ok(&[&moving[..], &["--undo"]].concat());
     assert_eq!(volume_of(&cluster, "data-db-0"), old);
+    assert_eq!(
+        cluster.object("pvc/data-db-0")["spec"]["resources"]["requests"]["storage"],
+        "1Gi"
+    );
     assert_eq!(sh(&cluster, "db-0", "echo tuesday >>/data/day").code, 0);
 
     fails(

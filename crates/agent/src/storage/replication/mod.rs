@@ -111,12 +111,22 @@ pub(super) fn grow(folder: &Folder, volume: &PersistentVolume) -> Result<bool> {
     let Some(slot) = Slot::find(folder).filter(|_| has_room) else {
         return Ok(false);
     };
+    let mounted = folder.open()?;
+    let is_grown =
+        || drbd::device_bytes(slot).map(|bytes| bytes >= loop_file::image_bytes(size_bytes(volume)));
+    let fsfreeze = |option| run(command("fsfreeze").arg(option).arg(&mounted.path));
+    // It fails unless a killed agent has left the file system frozen.
+    drop(fsfreeze("--unfreeze"));
+    if !is_grown()? {
+        // `resize` waits for writes in flight, with a lock that `resume-io` needs. If the peer died now, the volume would never go on.
+        fsfreeze("--freeze")?;
+        let resized = drbd::resize(slot);
+        fsfreeze("--unfreeze").and(resized)?;
+    }
     // DRBD asks the peer for its size, and grows once it has the answer.
-    drbd::resize(slot)?;
-    if drbd::device_bytes(slot)? < loop_file::image_bytes(size_bytes(volume)) {
+    if !is_grown()? {
         return Ok(false);
     }
-    let _mounted = folder.open()?;
     run(command("resize2fs").arg(slot.device())).map(|_| true)
 }
 

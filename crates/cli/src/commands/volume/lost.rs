@@ -4,8 +4,8 @@ use anyhow::{Context as _, bail, ensure};
 use clap::Args;
 use serde_json::json;
 use skep_api::{
-    ConditionStatus, CopyDisk, Kind, Node, NodeCondition, NodeConditionType, NodeSelector, PersistentVolume,
-    PersistentVolumeClaim, Pod, Resource, VolumeCopy, convert,
+    ConditionStatus, CopyDisk, CopyState, Kind, Node, NodeCondition, NodeConditionType, NodeSelector,
+    PersistentVolume, PersistentVolumeClaim, Pod, Resource, VolumeCopy, convert,
     well_known::{ABANDONED_VOLUME, COPY_OF, FROM_BACKUP, MOVING_FROM, USE_COPY, VOLUME_NODE},
 };
 use skep_client::{
@@ -79,7 +79,7 @@ async fn use_copy(ctx: &Context, claim: &PersistentVolumeClaim, node: &str) -> a
     let record = volume
         .replication()
         .with_context(|| format!("claim {name} is not replicated"))?;
-    let chosen = record.active().find(|copy| copy.node == node);
+    let chosen = record.copy(node);
     let chosen =
         chosen.with_context(|| format!("node {node} has no copy of claim {name}: see `skep volume ls`"))?;
     let is_whole =
@@ -97,7 +97,8 @@ async fn use_copy(ctx: &Context, claim: &PersistentVolumeClaim, node: &str) -> a
     }
     check_node(ctx, node).await?;
     ensure!(
-        is_whole(chosen),
+        // The device of a retired copy is down.
+        is_whole(chosen) || chosen.state == CopyState::Retired,
         "the copy on node {node} is incomplete, and cannot be mounted: restore a backup"
     );
     let patch = json!({ "metadata": { "annotations": { USE_COPY: format!("{}/{node}", record.epoch) } } });

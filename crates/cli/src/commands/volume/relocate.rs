@@ -83,7 +83,7 @@ async fn moved(
         version::info(ctx).await?.format >= since,
         "this needs all servers at format {since}: upgrade them"
     );
-    let old_class = claim.spec.class().to_owned();
+    let old = format!("{}/{}", claim.spec.class(), claim.spec.size());
     claim.spec.storage_class_name = restore::class(args.class.as_deref(), &claim, ctx).await?;
     claim
         .spec
@@ -104,7 +104,7 @@ async fn moved(
     let annotations = &mut claim.metadata.annotations;
     annotations.extend([
         (FROM_BACKUP.to_owned(), "true".to_owned()),
-        (MOVING_FROM.to_owned(), old_class),
+        (MOVING_FROM.to_owned(), old),
     ]);
     annotations.remove(SELECTED_NODE);
     if let Some(node) = &args.node {
@@ -175,7 +175,12 @@ async fn undo(ctx: &Context, mut claim: PersistentVolumeClaim) -> anyhow::Result
         claim.abandoned().unwrap_or_default().to_owned(),
     );
     let annotations = &mut claim.metadata.annotations;
-    claim.spec.storage_class_name = annotations.remove(MOVING_FROM);
+    let before = annotations.remove(MOVING_FROM).unwrap_or_default();
+    let Some((class, Ok(size))) = before.split_once('/').map(|(class, size)| (class, size.parse())) else {
+        bail!("the annotation {MOVING_FROM} of claim {name} is not CLASS/SIZE");
+    };
+    claim.spec.storage_class_name = Some(class.to_owned());
+    claim.spec.resources.requests.insert(STORAGE.to_owned(), size);
     annotations.retain(|key, _| ![ABANDONED_VOLUME, FROM_BACKUP, SELECTED_NODE].contains(&key.as_str()));
     let new = std::mem::replace(&mut claim.spec.volume_name, old);
     annotations.extend((!new.is_empty()).then(|| (ABANDONED_VOLUME.to_owned(), new)));
