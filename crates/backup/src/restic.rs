@@ -4,6 +4,7 @@ use std::{
     collections::BTreeMap,
     env, io,
     process::{Output, Stdio},
+    sync::OnceLock,
     time::Duration,
 };
 
@@ -37,6 +38,8 @@ const MESSAGE_BYTES_MAX: usize = 600;
 pub struct Repository {
     location: String,
     credentials: BTreeMap<&'static str, String>,
+    /// True if restic can wait for the lock of another process, as from 0.16 on. Set when the repository is opened.
+    waits_for_locks: OnceLock<bool>,
 }
 
 /// Why an operation on a repository has failed.
@@ -78,6 +81,7 @@ impl Repository {
         Self {
             location: location.to_owned(),
             credentials: found.collect(),
+            waits_for_locks: OnceLock::new(),
         }
     }
 
@@ -86,6 +90,9 @@ impl Repository {
     /// # Errors
     /// If not, or if it does not answer.
     pub async fn open(&self) -> Result<(), Error> {
+        let help = self.run(&["help"]).await?;
+        self.waits_for_locks
+            .get_or_init(|| String::from_utf8_lossy(&help).contains("--retry-lock"));
         self.run_briefly(&["cat", "config", "--no-lock"]).await
     }
 
@@ -223,6 +230,7 @@ impl Repository {
             .env("RESTIC_REPOSITORY", &self.location)
             .envs(&self.credentials)
             .arg("--no-cache")
+            .args((self.waits_for_locks.get() == Some(&true)).then_some("--retry-lock=15m"))
             .args(args)
             .stdin(Stdio::piped())
             .stdout(Stdio::piped())
@@ -240,7 +248,12 @@ fn outcome(command: &str, output: io::Result<Output>) -> Result<Vec<u8>, Error> 
     if output.status.success() {
         return Ok(output.stdout);
     }
-    let complaints = String::from_utf8_lossy(&output.stderr);
+    // With --json, newer releases complain in JSON too.
+    let plain = |line: &str| {
+        let document = serde_json::from_str::<serde_json::Value>(line).unwrap_or_default();
+        format!("{} ", document["message"].as_str().unwrap_or(line))
+    };
+    let complaints = String::from_iter(String::from_utf8_lossy(&output.stderr).lines().map(plain));
     let words = complaints
         .split(|c: char| c.is_whitespace() || c.is_control())
         .filter(|word| !word.is_empty());

@@ -156,6 +156,16 @@ fn a_site_is_saved_to_a_folder_and_restored_in_a_new_cluster() {
     assert_eq!(content(&new), saved);
     assert_eq!(new.object("backupschedule/nightly")["spec"]["suspend"], true);
     assert_contains(&new.ok(&restore), " 0 objects created");
+
+    new.ok(&words(
+        "patch backupschedule nightly --type=merge -p {\"spec\":{\"namespaces\":[\"shpo\"]}}",
+    ));
+    assert_fails(&new.skep(&now), "there is no namespace shpo");
+    let own = new.object("backupschedule/nightly")["status"]["lastSuccess"]["backup"].take();
+    assert_contains(
+        &new.ok(&words("backup restore nightly -n default")),
+        own.as_str().unwrap(),
+    );
 }
 
 #[test]

@@ -196,6 +196,11 @@ fn a_claim_moves_to_another_class_and_a_move_that_fails_is_undone() {
     cluster.ok(&[&moving[..], &["--class=disk"]].concat());
     assert_eq!(sh(&cluster, "db-0", "cat /data/day").stdout, "monday\ntuesday\n");
     assert!(
+        cluster
+            .ok(&[&moving[..], &["--class=disk"]].concat())
+            .contains("there already")
+    );
+    assert!(
         disk.join(volume_of(&cluster, "data-db-0"))
             .join("data/day")
             .exists()

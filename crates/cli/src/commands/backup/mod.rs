@@ -169,7 +169,7 @@ async fn now(ctx: &Context, name: &str) -> anyhow::Result<()> {
             "backup {backup} made and checked: {} claims, {}, of which {} are new\n",
             attempt.claims,
             output::size(attempt.bytes.unsigned_abs()),
-            output::size(attempt.new_bytes.unsigned_abs())
+            output::size(attempt.new_bytes.min(attempt.bytes).unsigned_abs())
         )),
         (backup, error) => bail!("backup {backup} was made, but: {error}"),
     }

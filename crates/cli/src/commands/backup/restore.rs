@@ -24,7 +24,7 @@ use skep_client::{
 
 use super::Source;
 use crate::{
-    commands::volume,
+    commands::{version, volume},
     failures::{self, Failures},
     output,
     write_args::{DryRun, Validate},
@@ -61,10 +61,18 @@ pub(super) async fn run(args: &RestoreArgs, ctx: &Context) -> anyhow::Result<Exi
         "pass either -n NAMESPACE, or -A for the whole site"
     );
     let (repository, backups) = args.source.open(ctx).await?;
+    let cluster = version::info(ctx).await?.cluster_id;
+    let backup = choose(backups, args.backup.as_deref(), &cluster)?;
+    if backup.label.cluster != cluster {
+        ctx.note(format_args!(
+            "backup {} is of another cluster, {}",
+            backup.label.name, backup.label.cluster
+        ));
+    }
     let mut restore = Restore {
         ctx,
         repository,
-        backup: choose(backups, args.backup.as_deref())?,
+        backup,
         live: BTreeMap::new(),
         created: 0,
         filled: 0,
@@ -90,17 +98,25 @@ pub(super) async fn run(args: &RestoreArgs, ctx: &Context) -> anyhow::Result<Exi
         );
     }
     output::write(&format!(
-        "backup {name}: {} objects created, {} were there already; {} claims filled\n",
+        "backup {name}: {} objects created, {} were there already; {} claims filled{}\n",
         restore.created,
         restore.live.len().saturating_sub(restore.created),
-        restore.filled
+        restore.filled,
+        if failures.any() {
+            "; NOT COMPLETE: see the errors above"
+        } else {
+            ""
+        }
     ))?;
     Ok(failures.exit_code())
 }
 
-/// Among the backups of several clusters, the latest may be another site's.
-fn choose(mut backups: Vec<Backup>, name: Option<&str>) -> anyhow::Result<Backup> {
+/// This cluster's own come first. Among those of several others, the latest may be another site's.
+fn choose(mut backups: Vec<Backup>, name: Option<&str>, cluster: &str) -> anyhow::Result<Backup> {
     backups.retain(|backup| name.map_or(backup.is_complete, |name| backup.label.name == name));
+    if backups.iter().any(|backup| backup.label.cluster == cluster) {
+        backups.retain(|backup| backup.label.cluster == cluster);
+    }
     let clusters: BTreeSet<_> = backups.iter().map(|backup| &backup.label.cluster).collect();
     ensure!(
         clusters.len() < 2,

@@ -122,7 +122,7 @@ async fn use_copy(ctx: &Context, claim: &PersistentVolumeClaim, node: &str) -> a
     ))
 }
 
-fn volume_id(claim: &PersistentVolumeClaim) -> ResourceId {
+pub(super) fn volume_id(claim: &PersistentVolumeClaim) -> ResourceId {
     ResourceId::new(Kind::PersistentVolume, "", &claim.spec.volume_name)
 }
 

@@ -4,14 +4,14 @@ use anyhow::{bail, ensure};
 use clap::{ArgGroup, Args};
 use futures::stream;
 use skep_api::{
-    ClaimPhase, Node, PersistentVolumeClaim, Pod, Quantity, STORAGE, StorageClass, StorageDriver,
-    VolumeReplication,
+    ClaimPhase, Node, PersistentVolume, PersistentVolumeClaim, Pod, Quantity, STORAGE, StorageClass,
+    StorageDriver, VolumeReplication,
     well_known::{ABANDONED_VOLUME, FROM_BACKUP, MOVING_FROM, SELECTED_NODE},
 };
 use skep_client::{Context, ResourceId, errors::if_permitted, live};
 use skep_proto::{VolumeOperation, VolumeStart, exec_input::Input, exec_output::Output};
 
-use super::{check_node, claim_id, list, lost, restore};
+use super::{check_node, claim_id, find, list, lost, restore};
 use crate::{
     commands::{
         exec::stream::{PodStream, next},
@@ -58,6 +58,9 @@ pub(super) async fn run(args: &MoveArgs, ctx: &Context) -> anyhow::Result<()> {
             let pods = lost::replaceable_pods(ctx, &claim).await?;
             lost::replace(ctx, &pods).await.map(|()| pods)?
         }
+        (false, ClaimPhase::Bound) if is_there(args, &claim, ctx).await? => {
+            return output::write(&format!("claim {} is there already\n", id.name));
+        }
         (false, ClaimPhase::Bound) => lost::abandon(ctx, moved(args, &id, claim, ctx).await?).await?,
         (false, _) => bail!("claim {} is not bound, so it has no data to move", id.name),
     };
@@ -69,6 +72,20 @@ pub(super) async fn run(args: &MoveArgs, ctx: &Context) -> anyhow::Result<()> {
         .await
         .map_err(|error| failures::after(waits, &error))?;
     finish(ctx, &id).await
+}
+
+/// False if the user may not read the volume to see its node.
+async fn is_there(args: &MoveArgs, claim: &PersistentVolumeClaim, ctx: &Context) -> anyhow::Result<bool> {
+    let volume = if_permitted(find::<PersistentVolume>(ctx, &lost::volume_id(claim)).await)?.flatten();
+    Ok(args.size.is_none_or(|size| size == claim.spec.size())
+        && args
+            .class
+            .as_deref()
+            .is_none_or(|class| class == claim.spec.class())
+        && args
+            .node
+            .as_deref()
+            .is_none_or(|node| volume.is_some_and(|volume| volume.home() == Some(node))))
 }
 
 /// The claim as it waits for its data. All that can be checked is checked first, as its pods stop next.
@@ -162,8 +179,8 @@ async fn copy(ctx: &Context, id: &ResourceId, old_pods: &[Pod]) -> anyhow::Resul
 async fn finish(ctx: &Context, id: &ResourceId) -> anyhow::Result<()> {
     restore::finish(ctx, id).await?;
     output::write(&format!(
-        "claim {} moved; `skep volume ls` shows the old volume, which is kept\n",
-        id.name
+        "claim {} moved; `skep volume ls -n {}` shows the old volume, which is kept\n",
+        id.name, id.namespace
     ))
 }
 

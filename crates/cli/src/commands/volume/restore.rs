@@ -178,7 +178,7 @@ pub(super) async fn class(
         .with_context(|| {
             let names: Vec<&str> = classes.iter().map(|class| class.metadata.name.as_str()).collect();
             format!(
-                "there is no class \"{wanted}\" that restores backups: pass --class with one of [{}]",
+                "there is no class \"{wanted}\" that can be filled with data: pass --class with one of [{}]",
                 names.join(", ")
             )
         })?;

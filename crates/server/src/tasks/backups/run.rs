@@ -1,10 +1,11 @@
 //! Makes one backup: the state, the objects, each claim, a check of the repository, the marker, and the removal of old backups.
 
-use std::{path::Path, sync::Arc, time::Duration};
+use std::{path::Path, slice, sync::Arc, time::Duration};
 
 use futures::{Stream, StreamExt, stream};
 use skep_api::{
-    BackupAttempt, BackupSchedule, Object, ObjectKey, PersistentVolumeClaim, Pod, Resource, Secret,
+    BackupAttempt, BackupSchedule, Namespace, Object, ObjectKey, PersistentVolumeClaim, Pod, Resource,
+    Secret, names,
 };
 use skep_backup::{Label, PASSWORD, Part, Repository};
 use skep_controllers::SYSTEM_NAMESPACE;
@@ -82,6 +83,7 @@ impl<'a> Run<'a> {
             Ok(None) => {}
             Err(error) => errors.insert(0, error),
         }
+        errors.extend(self.unknown_namespaces());
         if errors.len() > ERRORS_SHOWN {
             let more = errors.drain(ERRORS_SHOWN..).count();
             errors.push(format!("{more} more"));
@@ -133,6 +135,24 @@ impl<'a> Run<'a> {
         Ok(checked.is_ok().then_some(repository))
     }
 
+    /// A misspelt name would otherwise give good backups without data.
+    fn unknown_namespaces(&self) -> Vec<String> {
+        let state = self.streams.replica.view();
+        let is_known = |pattern: &String| {
+            let mut all = state.list::<Namespace>(None);
+            all.any(|one| names::is_selected(slice::from_ref(pattern), &one.metadata.name))
+        };
+        let unknown = self
+            .schedule
+            .spec
+            .namespaces
+            .iter()
+            .filter(|pattern| !is_known(pattern));
+        unknown
+            .map(|pattern| format!("spec.namespaces: there is no namespace {pattern}"))
+            .collect()
+    }
+
     /// A repository that has had a backup is not created again: its disk may only be unmounted.
     async fn open(&self) -> Result<Repository, String> {
         let (spec, name) = (&self.schedule.spec, &self.schedule.spec.secret_name);
@@ -152,7 +172,7 @@ impl<'a> Run<'a> {
         })?;
         if spec.has_folder() && !Path::new(&spec.repository).is_dir() {
             return Err(format!(
-                "spec.repository: this server has no folder {}: create it, or mount its disk",
+                "spec.repository: the server of the backups has no folder {}: create it, or mount its disk",
                 spec.repository
             ));
         }
