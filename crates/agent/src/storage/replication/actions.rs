@@ -13,15 +13,9 @@ use super::{
 use crate::{
     blocking::blocking,
     storage::{
-        Result, Storage, StorageError,
-        error::At,
-        folder::{Folder, IMAGE},
-        id, size_bytes,
-        strays::Label,
-        transfer::backup_lock,
+        Result, Storage, StorageError, folder::Folder, id, size_bytes, strays::Label, transfer::backup_lock,
         users,
     },
-    volumes::walk,
 };
 
 /// How long an action waits for the file system to be unmounted, which never ends if the device freezes meanwhile.
@@ -138,9 +132,6 @@ impl Target {
                 "it is erased once it is no longer being read".to_owned(),
             ));
         }
-        // First, as a copy counts as erased once any of its files is gone.
-        let image = self.folder.place()?.path.join(IMAGE);
-        walk::remove(&image).at("remove", &image)?;
         self.folder.erase()
     }
 }
