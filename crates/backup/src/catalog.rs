@@ -34,7 +34,7 @@ pub struct Label {
 pub enum Part {
     /// As `skep snapshot save` writes it.
     State,
-    /// All objects, one JSON document a line.
+    /// The API objects, as JSON Lines.
     Objects,
     /// A tar archive of a claim's data.
     Claim(ObjectKey),

@@ -51,7 +51,7 @@ pub enum Error {
     /// It has failed.
     #[error("restic {command} failed: {said}")]
     Failed {
-        /// Its subcommand.
+        /// The subcommand of restic.
         command: String,
         /// The end of its complaints.
         said: String,
@@ -102,7 +102,7 @@ impl Repository {
     /// If it can be neither opened nor created.
     pub async fn open_or_create(&self) -> Result<(), Error> {
         match self.open().await {
-            // Every release of restic asks this if it finds no file `config`.
+            // restic 0.14 asks this if it finds no file `config`.
             Err(Error::Failed { said, .. }) if said.contains("Is there a repository") => {
                 self.run_briefly(&["init"]).await
             }

@@ -64,16 +64,16 @@ pub struct BackupRetention {
     /// The latest one of each of so many hours that have one.
     #[serde(skip_serializing_if = "is_default")]
     pub hourly: i32,
-    /// The same for days.
+    /// The latest backup of each of so many days that have one.
     #[serde(skip_serializing_if = "is_default")]
     pub daily: i32,
-    /// The same for weeks.
+    /// The latest backup of each of so many weeks that have one.
     #[serde(skip_serializing_if = "is_default")]
     pub weekly: i32,
-    /// The same for months.
+    /// The latest backup of each of so many months that have one.
     #[serde(skip_serializing_if = "is_default")]
     pub monthly: i32,
-    /// The same for years.
+    /// The latest backup of each of so many years that have one.
     #[serde(skip_serializing_if = "is_default")]
     pub yearly: i32,
 }
@@ -102,7 +102,7 @@ pub struct BackupAttempt {
     /// The name of the backup; empty if none was made.
     #[serde(skip_serializing_if = "is_default")]
     pub backup: String,
-    /// Where it is.
+    /// The repository that the attempt used.
     pub repository: String,
     /// The claims that it has.
     #[serde(skip_serializing_if = "is_default")]

@@ -78,12 +78,12 @@ pub struct CopyObservation {
 /// The state of a copy's disk in DRBD.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize, JsonSchema)]
 pub enum CopyDisk {
-    /// It is not attached, or has failed.
+    /// The disk is not attached, or has failed.
     #[default]
     Diskless,
     /// It is new, or partly resynchronized: it holds no file system that could be mounted.
     Inconsistent,
-    /// It is whole, and known to be behind.
+    /// The data is consistent, and known to be behind the peer.
     Outdated,
     /// It is whole, and has not met the other copy since its machine started.
     Consistent,

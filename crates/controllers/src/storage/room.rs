@@ -39,7 +39,7 @@ pub(super) fn check(
     Ok(())
 }
 
-/// The same for another copy of an existing volume.
+/// Checks that the node has room for a copy of an existing volume.
 pub(super) fn check_volume(state: &State, node: &Node, volume: &PersistentVolume) -> Result<(), String> {
     volume.driver().map_or(Ok(()), |(driver, source)| {
         check(state, node, (driver, &source.volume_attributes), volume.size())

@@ -1,4 +1,4 @@
-//! What the machine has of one copy.
+//! Reads the files, slot and DRBD device of one copy.
 
 use std::path::PathBuf;
 

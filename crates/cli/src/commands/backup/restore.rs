@@ -192,7 +192,7 @@ async fn check_classes(ctx: &Context, plan: &[Restored]) -> anyhow::Result<()> {
 }
 
 impl Restore<'_> {
-    /// All of them, before anything is created.
+    /// Reads all saved objects, so that a damaged backup fails before anything is created.
     async fn saved(&self) -> anyhow::Result<Vec<Value>> {
         let file = self
             .repository

@@ -110,7 +110,7 @@ async fn moved(
     claim.spec.selector = None;
     check_replicable(ctx, claim.spec.class(), args.node.as_deref()).await?;
     let used = list::measure(ctx, &claim).await?.used_bytes;
-    // ext4 takes up to a tenth of a small volume for itself.
+    // An eighth is allowed for the journal and metadata of ext4.
     ensure!(
         used + used / 8 <= claim.spec.size().units().unsigned_abs(),
         "claim {} holds {}, too much for a new volume of {}: pass a larger --size",
