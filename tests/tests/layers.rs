@@ -36,7 +36,7 @@ provenance registry secrets server simulator sys trust upgrade",
     ("delta", ""),
     (
         "deploy",
-        "api bundle client compose exchange grpc http proto provenance registry sys",
+        "api backup bundle client compose exchange grpc http proto provenance registry sys",
     ),
     ("exchange", "api delta grpc proto registry sys trust"),
     ("gateway", "api state"),

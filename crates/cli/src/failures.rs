@@ -51,11 +51,6 @@ pub(crate) fn exit_code(error: &anyhow::Error) -> ExitCode {
     ExitCode::FAILURE
 }
 
-/// Puts a sentence before an error. A context would not be shown before an error of the server.
-pub(crate) fn after(sentence: impl std::fmt::Display, error: &anyhow::Error) -> anyhow::Error {
-    anyhow::anyhow!("{sentence}: {}", describe(error).trim_start_matches("error: "))
-}
-
 /// Prints an error in kubectl's style.
 pub(crate) fn report(error: &anyhow::Error) {
     eprintln!("{}", describe(error));

@@ -43,6 +43,11 @@ pub fn describe(error: &anyhow::Error) -> String {
     format!("error: {error:#}")
 }
 
+/// Puts a sentence before an error. A context would not be shown before an error of the server.
+pub fn after(sentence: impl std::fmt::Display, error: &anyhow::Error) -> anyhow::Error {
+    anyhow::anyhow!("{sentence}: {}", describe(error).trim_start_matches("error: "))
+}
+
 /// The reason of a failed call in Kubernetes' terms, such as `NotFound`.
 pub fn reason(status: &Status) -> String {
     if let Some(detail) = skep_grpc::status::detail(status).filter(|detail| !detail.reason.is_empty()) {

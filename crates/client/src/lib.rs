@@ -13,6 +13,7 @@ pub mod live;
 pub mod reads;
 mod reporter;
 mod retry;
+pub mod stream;
 pub mod target;
 pub mod text;
 pub mod watch;

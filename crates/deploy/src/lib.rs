@@ -1,4 +1,4 @@
-//! Brings applications to a cluster and pods off its nodes, as a client: bundles, charts, stacks, waves over a fleet, drain.
+//! Brings applications to a cluster and pods off its nodes, as a client: bundles, charts, stacks, waves over a fleet, drain, the data of volumes.
 //!
 //! Nothing here parses arguments or prints: progress and warnings go to the [`skep_client::Reporter`] of the context.
 
@@ -15,3 +15,4 @@ pub mod rollout;
 pub mod running;
 pub mod source;
 pub mod stack;
+pub mod volume;

@@ -5,11 +5,11 @@ use std::{io::IsTerminal, process::ExitCode, time::Duration};
 use anyhow::{Context as _, anyhow, bail};
 use clap::Args;
 use skep_api::{Kind, Pod, duration};
-use skep_client::{Context, ResourceId, live};
+use skep_client::{Context, ResourceId, live, stream::PodStream};
 use skep_proto::{AttachStart, exec_input::Input};
 
 use super::{
-    exec::{self, Console, stream::PodStream},
+    exec::{self, Console},
     targets,
 };
 use crate::args;

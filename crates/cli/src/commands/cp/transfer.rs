@@ -5,15 +5,15 @@ use std::path::PathBuf;
 use anyhow::bail;
 use indicatif::ProgressBar;
 use skep_agent::archive::{self, Destination, Packed, Root};
-use skep_client::Context;
+use skep_client::{
+    Context,
+    stream::{PodStream, input, next},
+};
 use skep_proto::{CopyStart, exec_input::Input, exec_output::Output};
 use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
 
-use crate::{
-    commands::exec::stream::{PodStream, input, next},
-    output::progress,
-};
+use crate::output::progress;
 
 pub(super) async fn upload(ctx: &Context, source: PathBuf, start: CopyStart) -> anyhow::Result<()> {
     let (PodStream { sender, mut answers }, _) = PodStream::connect(ctx, Input::Copy(start)).await?;

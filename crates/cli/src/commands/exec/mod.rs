@@ -1,7 +1,6 @@
 //! `skep exec`: runs commands in containers.
 
 pub(super) mod session;
-pub(super) mod stream;
 mod terminal;
 
 use std::{io::IsTerminal, process::ExitCode};
@@ -9,9 +8,8 @@ use std::{io::IsTerminal, process::ExitCode};
 use clap::Args;
 use session::Ended;
 use skep_api::{Kind, Pod};
-use skep_client::{Context, ResourceId};
+use skep_client::{Context, ResourceId, stream::PodStream};
 use skep_proto::{ExecStart, exec_input::Input};
-use stream::PodStream;
 use terminal::RawTerminal;
 
 use super::targets;

@@ -4,6 +4,7 @@ use std::pin::pin;
 
 use anyhow::anyhow;
 use futures::{Stream, StreamExt};
+use skep_client::stream::{PodStream, input};
 use skep_proto::{ExecInput, ExecOutput, exec_input::Input, exec_output::Output};
 use tokio::{
     io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt},
@@ -12,11 +13,7 @@ use tokio::{
 };
 use tonic::Status;
 
-use super::{
-    Console,
-    stream::{PodStream, input},
-    terminal,
-};
+use super::{Console, terminal};
 
 const CHUNK_BYTES_MAX: usize = 16 << 10;
 

@@ -4,7 +4,10 @@ use std::{cell::RefCell, rc::Rc, time::Duration};
 
 use anyhow::bail;
 use skep_api::IntOrString;
-use skep_client::{Context, ResourceId};
+use skep_client::{
+    Context, ResourceId,
+    stream::{PodStream, next},
+};
 use skep_proto::{PortForwardStart, exec_input::Input, exec_output::Output};
 use tokio::{
     io::AsyncWriteExt,
@@ -14,13 +17,7 @@ use tokio::{
 use tonic::{Code, Status};
 
 use super::backend::Backend;
-use crate::{
-    commands::exec::{
-        session::pass_stdin,
-        stream::{PodStream, next},
-    },
-    failures::report,
-};
+use crate::{commands::exec::session::pass_stdin, failures::report};
 
 const RETRY_PAUSE: Duration = Duration::from_millis(500);
 

@@ -11,8 +11,7 @@ use indicatif::{ProgressBar, ProgressStyle};
 use skep_api::Kind;
 use skep_client::{Context, ResourceId};
 use skep_compose::Upload;
-
-use crate::commands::volume;
+use skep_deploy::volume;
 
 pub(super) async fn run(ctx: &Context, stack: &str, directory: &str, upload: &Upload) -> anyhow::Result<()> {
     let Upload { source, claim } = upload;

@@ -9,15 +9,13 @@ use std::{
 use anyhow::{Context as _, anyhow, ensure};
 use clap::Args;
 use skep_api::PersistentVolumeClaim;
-use skep_client::{Context, live};
+use skep_client::{Context, live, stream::next};
+use skep_deploy::volume::open;
 use skep_proto::{VolumeOperation, exec_output::Output};
 use skep_sys::file::{Draft, Durability, Mode};
 
-use super::{claim_id, file, open};
-use crate::{
-    commands::{cp::transfer::unless_interrupted, exec::stream::next},
-    output,
-};
+use super::{claim_id, file};
+use crate::{commands::cp::transfer::unless_interrupted, output};
 
 #[derive(Args, Debug)]
 pub(super) struct BackupArgs {

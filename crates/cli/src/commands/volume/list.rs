@@ -2,19 +2,19 @@
 
 use std::{collections::BTreeMap, process::ExitCode};
 
-use anyhow::{Context as _, bail};
+use anyhow::Context as _;
 use clap::Args;
 use futures::{StreamExt, stream};
 use skep_api::{
-    ClaimPhase, Kind, ObjectKey, PersistentVolume, PersistentVolumeClaim, Pod, Quantity, Resource, STORAGE,
+    ClaimPhase, ObjectKey, PersistentVolume, PersistentVolumeClaim, Pod, Quantity, Resource, STORAGE,
     StorageDriver, VolumePhase, VolumeReplication,
 };
-use skep_client::{Context, ResourceId, errors::if_permitted, live};
-use skep_proto::{VolumeOperation, VolumeUsage, exec_output::Output};
+use skep_client::{Context, errors::if_permitted, live};
+use skep_deploy::volume::measure;
+use skep_proto::VolumeUsage;
 
-use super::{claim_id, open};
+use super::claim_id;
 use crate::{
-    commands::exec::stream::next,
     failures::Failures,
     output::{self, Table},
 };
@@ -150,19 +150,6 @@ pub(super) async fn usage(args: &ListArgs, ctx: &Context) -> anyhow::Result<Exit
     }
     output::write(&table.render())?;
     Ok(failures.exit_code())
-}
-
-pub(super) async fn measure(ctx: &Context, claim: &PersistentVolumeClaim) -> anyhow::Result<VolumeUsage> {
-    let id = ResourceId::new(
-        Kind::PersistentVolumeClaim,
-        &claim.metadata.namespace,
-        &claim.metadata.name,
-    );
-    let mut stream = open(ctx, &id, VolumeOperation::Usage).await?;
-    match next(&mut stream.answers).await? {
-        Output::Usage(usage) => Ok(usage),
-        _ => bail!("the agent sent no figures"),
-    }
 }
 
 /// Empty for a user who may only read a namespace.

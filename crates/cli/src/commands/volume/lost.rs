@@ -4,23 +4,14 @@ use anyhow::{Context as _, bail, ensure};
 use clap::Args;
 use serde_json::json;
 use skep_api::{
-    ConditionStatus, CopyDisk, CopyState, Kind, Node, NodeCondition, NodeConditionType, NodeSelector,
-    PersistentVolume, PersistentVolumeClaim, Pod, Resource, VolumeCopy, convert,
-    well_known::{ABANDONED_VOLUME, COPY_OF, FROM_BACKUP, MOVING_FROM, USE_COPY, VOLUME_NODE},
+    CopyDisk, CopyState, Kind, Node, NodeSelector, PersistentVolume, PersistentVolumeClaim, VolumeCopy,
+    well_known::{COPY_OF, FROM_BACKUP, MOVING_FROM, USE_COPY, VOLUME_NODE},
 };
-use skep_client::{
-    Context, ResourceId,
-    errors::if_permitted,
-    live,
-    writes::{delete_if_present, request_id, write_options},
-};
-use skep_proto::{DeleteRequest, UpdateRequest};
+use skep_client::{Context, ResourceId, errors::if_permitted, live};
+use skep_deploy::volume::{abandon, check_node, find, replace, replaceable_pods, volume_id};
 
-use super::{check_node, claim_id, find};
-use crate::{
-    output,
-    write_args::{DryRun, Validate},
-};
+use super::claim_id;
+use crate::output;
 
 #[derive(Args, Debug)]
 pub(super) struct LostArgs {
@@ -122,34 +113,6 @@ async fn use_copy(ctx: &Context, claim: &PersistentVolumeClaim, node: &str) -> a
     ))
 }
 
-pub(super) fn volume_id(claim: &PersistentVolumeClaim) -> ResourceId {
-    ResourceId::new(Kind::PersistentVolume, "", &claim.spec.volume_name)
-}
-
-/// Writes the claim without its volume, and replaces the pods that have that volume; returns these.
-pub(super) async fn abandon(ctx: &Context, mut claim: PersistentVolumeClaim) -> anyhow::Result<Vec<Pod>> {
-    let pods = replaceable_pods(ctx, &claim).await?;
-    let volume = std::mem::take(&mut claim.spec.volume_name);
-    claim
-        .metadata
-        .annotations
-        .insert(ABANDONED_VOLUME.to_owned(), volume.clone());
-    update(ctx, claim).await?;
-    if !volume.is_empty() {
-        output::write(&format!("volume {volume} is released; its data is kept\n"))?;
-    }
-    replace(ctx, &pods).await.map(|()| pods)
-}
-
-pub(super) async fn update(ctx: &Context, claim: PersistentVolumeClaim) -> anyhow::Result<()> {
-    let request = UpdateRequest {
-        object: Some(convert::to_struct(&claim.into())),
-        options: Some(write_options(Validate::Strict, DryRun::None)),
-    };
-    ctx.client().await?.update(request).await?;
-    Ok(())
-}
-
 async fn relocate(ctx: &Context, claim: &PersistentVolumeClaim, node: &str) -> anyhow::Result<()> {
     check_node(ctx, node).await?;
     let id = volume_id(claim);
@@ -191,56 +154,4 @@ fn is_snapshot_of(volume: &PersistentVolume, source: &str) -> bool {
             .annotations
             .get(COPY_OF)
             .is_some_and(|name| name == source)
-}
-
-/// The pods that have the claim's volume, if their owners will create all of them again.
-pub(super) async fn replaceable_pods(
-    ctx: &Context,
-    claim: &PersistentVolumeClaim,
-) -> anyhow::Result<Vec<Pod>> {
-    let mut pods = live::list_as::<Pod>(ctx, &claim.metadata.namespace, "").await?;
-    pods.retain(|pod| {
-        !pod.spec.node_name.is_empty() && !pod.is_terminal() && pod.claims().any(|key| key == claim.key())
-    });
-    if let Some(pod) = pods
-        .iter()
-        .find(|pod| pod.metadata.controller().is_none() && !pod.metadata.is_deleting())
-    {
-        bail!(
-            "pod {} uses the volume, and nobody would create it again: delete it first",
-            pod.metadata.name
-        );
-    }
-    Ok(pods)
-}
-
-pub(super) async fn replace(ctx: &Context, pods: &[Pod]) -> anyhow::Result<()> {
-    for pod in pods {
-        let node = find::<Node>(ctx, &ResourceId::new(Kind::Node, "", &pod.spec.node_name)).await;
-        // A node that the user may not read is not known to be silent: its pod ends gracefully.
-        let is_silent = if_permitted(node)?.is_some_and(|node| {
-            let ready = node
-                .as_ref()
-                .and_then(|node| NodeCondition::find(&node.status.conditions, NodeConditionType::Ready));
-            ready.is_none_or(|ready| ready.status == ConditionStatus::Unknown)
-        });
-        let id = ResourceId::new(Kind::Pod, &pod.metadata.namespace, &pod.metadata.name);
-        let request = DeleteRequest {
-            r#ref: Some(id.to_ref()),
-            grace_period_seconds: is_silent.then_some(0),
-            uid: pod.metadata.uid.clone(),
-            request_id: request_id(),
-            ..DeleteRequest::default()
-        };
-        delete_if_present(ctx, request).await?;
-        output::write(&if is_silent {
-            format!(
-                "pod {} is given up: switch node {} off if it still runs\n",
-                id.name, pod.spec.node_name
-            )
-        } else {
-            format!("pod {} is replaced\n", id.name)
-        })?;
-    }
-    Ok(())
 }

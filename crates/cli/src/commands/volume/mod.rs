@@ -9,17 +9,9 @@ mod restore;
 
 use std::process::ExitCode;
 
-use anyhow::ensure;
 use clap::{Args, Subcommand};
-use skep_api::{Kind, Node, Resource};
-use skep_client::{Context, ResourceId, errors::if_permitted, live, reads};
-use skep_proto::{VolumeOperation, VolumeStart, exec_input::Input};
-
-pub(super) use self::{
-    relocate::check_replicable,
-    restore::{fill, finish, upload},
-};
-use super::exec::stream::PodStream;
+use skep_api::Kind;
+use skep_client::{Context, ResourceId};
 
 /// Arguments of `skep volume`.
 #[derive(Args, Debug)]
@@ -76,27 +68,4 @@ fn claim_id(ctx: &Context, name: &str) -> ResourceId {
         .split_once('/')
         .filter(|(alias, _)| Kind::from_alias(alias) == Some(kind));
     ResourceId::new(kind, ctx.namespace(), qualified.map_or(name, |(_, name)| name))
-}
-
-async fn find<K: Resource>(ctx: &Context, id: &ResourceId) -> anyhow::Result<Option<K>> {
-    reads::find(ctx, id).await?.map(live::typed).transpose()
-}
-
-async fn check_node(ctx: &Context, name: &str) -> anyhow::Result<()> {
-    let node = if_permitted(live::get_as::<Node>(ctx, &ResourceId::new(Kind::Node, "", name)).await)?;
-    ensure!(
-        node.is_none_or(|node| node.serves_volumes()),
-        "node {name} is not ready, or its agent is too old for volumes"
-    );
-    Ok(())
-}
-
-async fn open(ctx: &Context, claim: &ResourceId, operation: VolumeOperation) -> anyhow::Result<PodStream> {
-    let start = VolumeStart {
-        namespace: claim.namespace.clone(),
-        claim: claim.name.clone(),
-        operation: operation.into(),
-        ..VolumeStart::default()
-    };
-    PodStream::open(ctx, Input::Volume(start)).await
 }

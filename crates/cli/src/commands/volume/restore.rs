@@ -1,32 +1,24 @@
 //! `skep volume restore`: has a claim wait for a backup, and uploads it. The claim is bound only once all of it is on the disk.
 
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
-use anyhow::{Context as _, bail, ensure};
+use anyhow::ensure;
 use clap::Args;
-use futures::{Stream, TryStreamExt, stream};
-use indicatif::ProgressBar;
-use serde_json::json;
 use skep_api::{
-    AccessMode, ClaimPhase, PersistentVolumeClaim, Quantity, STORAGE, StorageClass, StorageDriver, convert,
-    well_known::{FROM_BACKUP, MOVING_FROM, SELECTED_NODE},
+    AccessMode, ClaimPhase, PersistentVolumeClaim, Quantity, STORAGE, convert, well_known::FROM_BACKUP,
 };
-use skep_client::{Context, ResourceId, errors::if_permitted, live, writes::write_options};
-use skep_proto::{CreateRequest, VolumeOperation, exec_input::Input};
-use tokio::io::AsyncReadExt;
+use skep_client::{Context, ResourceId, errors, writes::write_options};
+use skep_deploy::volume::{Target, abandon, fill, find};
+use skep_proto::CreateRequest;
 
 use super::{
-    check_node, claim_id,
+    claim_id,
     file::{self, Content},
-    find, lost, open,
 };
 use crate::{
-    commands::exec::stream::{PodStream, input, next},
-    failures, output,
+    output,
     write_args::{DryRun, Validate},
 };
-
-const CHUNK_BYTES: usize = 64 << 10;
 
 #[derive(Args, Debug)]
 pub(super) struct RestoreArgs {
@@ -58,32 +50,13 @@ pub(super) async fn run(args: &RestoreArgs, ctx: &Context) -> anyhow::Result<()>
     );
     fill(ctx, &id, &args.file)
         .await
-        .map_err(|error| failures::after(waits, &error))?;
+        .map_err(|error| errors::after(waits, &error))?;
     output::write(&format!(
         "claim {} restored: {} files, {}\n",
         id.name,
         content.files,
         output::size(content.bytes)
     ))
-}
-
-/// Uploads an archive into a claim that waits for one.
-pub(crate) async fn fill(ctx: &Context, id: &ResourceId, archive: &Path) -> anyhow::Result<()> {
-    let file = tokio::fs::File::open(archive).await?;
-    let bar = output::progress(file.metadata().await?.len());
-    let chunks = stream::try_unfold(file, |mut file| async {
-        let mut chunk = Vec::with_capacity(CHUNK_BYTES);
-        anyhow::Ok((file.read_buf(&mut chunk).await? > 0).then_some((chunk, file)))
-    });
-    upload(ctx, id, chunks, &bar).await?;
-    finish(ctx, id).await
-}
-
-/// Waits until the claim is bound, and removes the annotations that it had for its upload.
-pub(crate) async fn finish(ctx: &Context, id: &ResourceId) -> anyhow::Result<()> {
-    wait(ctx, id, |claim| claim.status.phase == ClaimPhase::Bound).await?;
-    let patch = json!({ "metadata": { "annotations": { FROM_BACKUP: null, MOVING_FROM: null, SELECTED_NODE: null } } });
-    live::merge(ctx, id, "", patch).await.map(drop)
 }
 
 /// Makes the claim wait for a backup, unless it does since an earlier attempt.
@@ -108,27 +81,14 @@ async fn prepare(
         return Ok(());
     }
     let mut claim = stored.clone().unwrap_or_else(|| new_claim(id, content));
-    claim.spec.storage_class_name = class(args.class.as_deref(), &claim, ctx).await?;
-    claim
-        .spec
-        .resources
-        .requests
-        .extend(args.size.map(|size| (STORAGE.to_owned(), size)));
-    claim.spec.selector = None;
-    claim.metadata.annotations.remove(MOVING_FROM);
-    claim
-        .metadata
-        .annotations
-        .insert(FROM_BACKUP.to_owned(), "true".to_owned());
-    if let Some(node) = &args.node {
-        check_node(ctx, node).await?;
-        claim
-            .metadata
-            .annotations
-            .insert(SELECTED_NODE.to_owned(), node.clone());
-    }
+    let target = Target {
+        node: args.node.clone(),
+        class: args.class.clone(),
+        size: args.size,
+    };
+    target.await_data(ctx, &mut claim).await?;
     if stored.is_some() {
-        return lost::abandon(ctx, claim).await.map(drop);
+        return abandon(ctx, claim).await.map(drop);
     }
     let request = CreateRequest {
         object: Some(convert::to_struct(&claim.into())),
@@ -153,82 +113,4 @@ fn new_claim(id: &ResourceId, content: &Content) -> PersistentVolumeClaim {
         );
     }
     claim
-}
-
-/// Checked before the claim gives up its volume, if the user may list the classes. `None` leaves the default to the server.
-pub(super) async fn class(
-    stated: Option<&str>,
-    claim: &PersistentVolumeClaim,
-    ctx: &Context,
-) -> anyhow::Result<Option<String>> {
-    let wanted = stated.unwrap_or(claim.spec.class());
-    let Some(mut classes) = if_permitted(live::list_as::<StorageClass>(ctx, "", "").await)? else {
-        return Ok(Some(wanted.to_owned()).filter(|wanted| !wanted.is_empty()));
-    };
-    classes.retain(|class| {
-        class
-            .driver()
-            .is_some_and(|driver| driver != StorageDriver::Docker)
-    });
-    let found = classes
-        .iter()
-        .filter(|class| class.metadata.name == wanted || wanted.is_empty() && class.is_default());
-    let found = found
-        .max_by_key(|class| class.metadata.creation_timestamp)
-        .with_context(|| {
-            let names: Vec<&str> = classes.iter().map(|class| class.metadata.name.as_str()).collect();
-            format!(
-                "there is no class \"{wanted}\" that can be filled with data: pass --class with one of [{}]",
-                names.join(", ")
-            )
-        })?;
-    Ok(Some(found.metadata.name.clone()))
-}
-
-async fn wait(
-    ctx: &Context,
-    id: &ResourceId,
-    is_done: fn(&PersistentVolumeClaim) -> bool,
-) -> anyhow::Result<()> {
-    let mut told = None;
-    live::follow(ctx, id, async |document| {
-        let Some(document) = document else {
-            bail!("claim {} was deleted meanwhile", id.name)
-        };
-        let claim = live::typed::<PersistentVolumeClaim>(document.clone())?;
-        let why = claim
-            .waits_for()
-            .filter(|_| claim.spec.volume_name.is_empty())
-            .map(str::to_owned);
-        if let Some(why) = why.filter(|why| told.as_ref() != Some(why)) {
-            eprintln!("Waiting for claim {}: {why}", id.name);
-            told = Some(why);
-        }
-        Ok(is_done(&claim).then_some(()))
-    })
-    .await
-}
-
-/// Sends an archive once the claim has a volume that waits for it. If the archive fails, the volume stays as it was.
-pub(crate) async fn upload(
-    ctx: &Context,
-    id: &ResourceId,
-    archive: impl Stream<Item = anyhow::Result<Vec<u8>>>,
-    bar: &ProgressBar,
-) -> anyhow::Result<()> {
-    wait(ctx, id, |claim| !claim.spec.volume_name.is_empty()).await?;
-    let PodStream { sender, mut answers } = open(ctx, id, VolumeOperation::Restore).await?;
-    let send = async {
-        let mut archive = std::pin::pin!(archive);
-        while let Some(chunk) = archive.try_next().await? {
-            bar.inc(chunk.len() as u64);
-            // If the stream has ended, the answer says why.
-            drop(sender.send(input(Input::Stdin(chunk))).await);
-        }
-        drop(sender.send(input(Input::StdinClosed(true))).await);
-        anyhow::Ok(())
-    };
-    let sent = tokio::try_join!(send, async { Ok(next(&mut answers).await?) });
-    bar.finish_and_clear();
-    sent.map(drop)
 }

@@ -1,11 +1,12 @@
-//! A bidirectional stream to a pod, for `exec`, `attach`, `cp` and `port-forward`.
+//! A bidirectional stream to a pod or a volume, for `exec`, `attach`, `cp`, `port-forward` and backups.
 
 use anyhow::bail;
-use skep_client::Context;
 use skep_proto::{ExecInput, ExecOutput, Opened, exec_input::Input, exec_output::Output};
 use tokio::sync::mpsc;
 use tokio_stream::{StreamExt, wrappers::ReceiverStream};
 use tonic::{Status, Streaming};
+
+use crate::Context;
 
 /// The most queued messages to the server.
 const QUEUE_MAX: usize = 16;
@@ -13,9 +14,11 @@ const QUEUE_MAX: usize = 16;
 const EXEC_ONLY: &str = "the first message must be start";
 
 /// An open stream; dropping it ends it.
-pub(crate) struct PodStream {
-    pub(crate) sender: mpsc::Sender<ExecInput>,
-    pub(crate) answers: Streaming<ExecOutput>,
+pub struct PodStream {
+    /// To the agent.
+    pub sender: mpsc::Sender<ExecInput>,
+    /// From the agent.
+    pub answers: Streaming<ExecOutput>,
 }
 
 impl PodStream {
@@ -23,7 +26,7 @@ impl PodStream {
     ///
     /// # Errors
     /// If the server refuses or cannot be reached.
-    pub(crate) async fn open(ctx: &Context, first: Input) -> anyhow::Result<Self> {
+    pub async fn open(ctx: &Context, first: Input) -> anyhow::Result<Self> {
         let (sender, receiver) = mpsc::channel(QUEUE_MAX);
         let messages = tokio_stream::once(input(first)).chain(ReceiverStream::new(receiver));
         match ctx.client().await?.exec(messages).await {
@@ -42,7 +45,7 @@ impl PodStream {
     ///
     /// # Errors
     /// As [`Self::open`], or if the agent refuses.
-    pub(crate) async fn connect(ctx: &Context, first: Input) -> anyhow::Result<(Self, Opened)> {
+    pub async fn connect(ctx: &Context, first: Input) -> anyhow::Result<(Self, Opened)> {
         let mut stream = Self::open(ctx, first).await?;
         match next(&mut stream.answers).await? {
             Output::Opened(opened) => Ok((stream, opened)),
@@ -55,11 +58,12 @@ impl PodStream {
 ///
 /// # Errors
 /// The agent's error, or if the stream ends.
-pub(crate) async fn next(answers: &mut Streaming<ExecOutput>) -> Result<Output, Status> {
+pub async fn next(answers: &mut Streaming<ExecOutput>) -> Result<Output, Status> {
     let output = answers.message().await?.and_then(|answer| answer.output);
     output.ok_or_else(|| Status::unavailable("the connection to the pod ended early"))
 }
 
-pub(crate) fn input(input: Input) -> ExecInput {
+/// A message for [`PodStream::sender`].
+pub fn input(input: Input) -> ExecInput {
     ExecInput { input: Some(input) }
 }

@@ -1,0 +1,163 @@
+//! Has a claim wait for an archive, and uploads it. The claim is bound only once all of it is on the disk.
+
+use std::path::Path;
+
+use anyhow::{Context as _, bail};
+use futures::{Stream, TryStreamExt, stream};
+use serde_json::json;
+use skep_api::{
+    ClaimPhase, PersistentVolumeClaim, Quantity, STORAGE, StorageClass, StorageDriver,
+    well_known::{FROM_BACKUP, MOVING_FROM, SELECTED_NODE},
+};
+use skep_client::{
+    Context, ResourceId,
+    errors::if_permitted,
+    live,
+    stream::{PodStream, input, next},
+};
+use skep_proto::{VolumeOperation, exec_input::Input};
+use tokio::io::AsyncReadExt;
+
+use super::{check_node, open};
+
+const CHUNK_BYTES: usize = 64 << 10;
+
+/// How a new volume is to differ from its claim.
+#[derive(Clone, Debug, Default)]
+pub struct Target {
+    /// Its node.
+    pub node: Option<String>,
+    /// Its storage class.
+    pub class: Option<String>,
+    /// Its size.
+    pub size: Option<Quantity>,
+}
+
+impl Target {
+    /// Edits a claim, without writing it, so that its next volume is this one and waits for an archive.
+    ///
+    /// # Errors
+    /// If the class or the node cannot take the data.
+    pub async fn await_data(&self, ctx: &Context, claim: &mut PersistentVolumeClaim) -> anyhow::Result<()> {
+        claim.spec.storage_class_name = class(self.class.as_deref(), claim, ctx).await?;
+        claim
+            .spec
+            .resources
+            .requests
+            .extend(self.size.map(|size| (STORAGE.to_owned(), size)));
+        claim.spec.selector = None;
+        let annotations = &mut claim.metadata.annotations;
+        annotations.remove(MOVING_FROM);
+        annotations.insert(FROM_BACKUP.to_owned(), "true".to_owned());
+        if let Some(node) = &self.node {
+            check_node(ctx, node).await?;
+            annotations.insert(SELECTED_NODE.to_owned(), node.clone());
+        }
+        Ok(())
+    }
+}
+
+/// Uploads an archive into a claim that waits for one.
+///
+/// # Errors
+/// If the file cannot be read, or the node refuses it.
+pub async fn fill(ctx: &Context, id: &ResourceId, archive: &Path) -> anyhow::Result<()> {
+    let file = tokio::fs::File::open(archive).await?;
+    let total = file.metadata().await?.len();
+    let chunks = stream::try_unfold(file, |mut file| async {
+        let mut chunk = Vec::with_capacity(CHUNK_BYTES);
+        anyhow::Ok((file.read_buf(&mut chunk).await? > 0).then_some((chunk, file)))
+    });
+    upload(ctx, id, chunks, total).await?;
+    finish(ctx, id).await
+}
+
+/// Waits until the claim is bound, and removes the annotations that it had for its upload.
+///
+/// # Errors
+/// If the claim is deleted meanwhile.
+pub(super) async fn finish(ctx: &Context, id: &ResourceId) -> anyhow::Result<()> {
+    wait(ctx, id, |claim| claim.status.phase == ClaimPhase::Bound).await?;
+    let patch = json!({ "metadata": { "annotations": { FROM_BACKUP: null, MOVING_FROM: null, SELECTED_NODE: null } } });
+    live::merge(ctx, id, "", patch).await.map(drop)
+}
+
+/// Checked before the claim gives up its volume, if the user may list the classes. `None` leaves the default to the server.
+async fn class(
+    stated: Option<&str>,
+    claim: &PersistentVolumeClaim,
+    ctx: &Context,
+) -> anyhow::Result<Option<String>> {
+    let wanted = stated.unwrap_or(claim.spec.class());
+    let Some(mut classes) = if_permitted(live::list_as::<StorageClass>(ctx, "", "").await)? else {
+        return Ok(Some(wanted.to_owned()).filter(|wanted| !wanted.is_empty()));
+    };
+    classes.retain(|class| {
+        class
+            .driver()
+            .is_some_and(|driver| driver != StorageDriver::Docker)
+    });
+    let found = classes
+        .iter()
+        .filter(|class| class.metadata.name == wanted || wanted.is_empty() && class.is_default());
+    let found = found
+        .max_by_key(|class| class.metadata.creation_timestamp)
+        .with_context(|| {
+            let names: Vec<&str> = classes.iter().map(|class| class.metadata.name.as_str()).collect();
+            format!(
+                "there is no class \"{wanted}\" that can be filled with data: pass --class with one of [{}]",
+                names.join(", ")
+            )
+        })?;
+    Ok(Some(found.metadata.name.clone()))
+}
+
+async fn wait(
+    ctx: &Context,
+    id: &ResourceId,
+    is_done: fn(&PersistentVolumeClaim) -> bool,
+) -> anyhow::Result<()> {
+    let mut told = None;
+    live::follow(ctx, id, async |document| {
+        let Some(document) = document else {
+            bail!("claim {} was deleted meanwhile", id.name)
+        };
+        let claim = live::typed::<PersistentVolumeClaim>(document.clone())?;
+        let why = claim
+            .waits_for()
+            .filter(|_| claim.spec.volume_name.is_empty())
+            .map(str::to_owned);
+        if let Some(why) = why.filter(|why| told.as_ref() != Some(why)) {
+            ctx.note(format_args!("Waiting for claim {}: {why}", id.name));
+            told = Some(why);
+        }
+        Ok(is_done(&claim).then_some(()))
+    })
+    .await
+}
+
+/// Sends an archive once the claim has a volume that waits for it. `total` is its size, or 0 if that is not known.
+///
+/// # Errors
+/// If the archive or the node fails; the volume then stays as it was.
+pub(super) async fn upload(
+    ctx: &Context,
+    id: &ResourceId,
+    archive: impl Stream<Item = anyhow::Result<Vec<u8>>>,
+    total: u64,
+) -> anyhow::Result<()> {
+    wait(ctx, id, |claim| !claim.spec.volume_name.is_empty()).await?;
+    let PodStream { sender, mut answers } = open(ctx, id, VolumeOperation::Restore).await?;
+    let send = async {
+        let (mut archive, mut meter, mut done) = (std::pin::pin!(archive), ctx.meter(&id.name), 0);
+        while let Some(chunk) = archive.try_next().await? {
+            done += chunk.len() as u64;
+            meter(done, total);
+            // If the stream has ended, the answer says why.
+            drop(sender.send(input(Input::Stdin(chunk))).await);
+        }
+        drop(sender.send(input(Input::StdinClosed(true))).await);
+        anyhow::Ok(())
+    };
+    tokio::try_join!(send, async { Ok(next(&mut answers).await?) }).map(drop)
+}

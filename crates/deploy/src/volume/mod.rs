@@ -1,0 +1,81 @@
+//! Fills, moves and gives up the volumes of claims, and restores the objects and claims of a scheduled backup.
+
+mod abandon;
+mod fill;
+mod relocate;
+pub mod restore;
+
+use anyhow::{bail, ensure};
+use skep_api::{Kind, Node, PersistentVolumeClaim, Resource};
+use skep_client::{
+    Context, ResourceId,
+    errors::if_permitted,
+    live, reads,
+    stream::{PodStream, next},
+};
+use skep_proto::{VolumeOperation, VolumeStart, VolumeUsage, exec_input::Input, exec_output::Output};
+
+pub use self::{
+    abandon::{abandon, replace, replaceable_pods},
+    fill::{Target, fill},
+    relocate::{relocate, undo_move},
+};
+
+/// The volume that a claim names.
+pub fn volume_id(claim: &PersistentVolumeClaim) -> ResourceId {
+    ResourceId::new(Kind::PersistentVolume, "", &claim.spec.volume_name)
+}
+
+/// `None` if the object does not exist.
+///
+/// # Errors
+/// If the server refuses or cannot be reached.
+pub async fn find<K: Resource>(ctx: &Context, id: &ResourceId) -> anyhow::Result<Option<K>> {
+    reads::find(ctx, id).await?.map(live::typed).transpose()
+}
+
+/// # Errors
+/// If the node takes no volumes now, as far as the user may read it.
+pub async fn check_node(ctx: &Context, name: &str) -> anyhow::Result<()> {
+    let node = if_permitted(live::get_as::<Node>(ctx, &ResourceId::new(Kind::Node, "", name)).await)?;
+    ensure!(
+        node.is_none_or(|node| node.serves_volumes()),
+        "node {name} is not ready, or its agent is too old for volumes"
+    );
+    Ok(())
+}
+
+/// Opens a stream to the node that reaches a claim's data.
+///
+/// # Errors
+/// If there is none, or the user may not.
+pub async fn open(
+    ctx: &Context,
+    claim: &ResourceId,
+    operation: VolumeOperation,
+) -> anyhow::Result<PodStream> {
+    let start = VolumeStart {
+        namespace: claim.namespace.clone(),
+        claim: claim.name.clone(),
+        operation: operation.into(),
+        ..VolumeStart::default()
+    };
+    PodStream::open(ctx, Input::Volume(start)).await
+}
+
+/// The usage of a claim's volume, measured now.
+///
+/// # Errors
+/// If no node can measure it.
+pub async fn measure(ctx: &Context, claim: &PersistentVolumeClaim) -> anyhow::Result<VolumeUsage> {
+    let id = ResourceId::new(
+        Kind::PersistentVolumeClaim,
+        &claim.metadata.namespace,
+        &claim.metadata.name,
+    );
+    let mut stream = open(ctx, &id, VolumeOperation::Usage).await?;
+    match next(&mut stream.answers).await? {
+        Output::Usage(usage) => Ok(usage),
+        _ => bail!("the agent sent no figures"),
+    }
+}

@@ -1,0 +1,187 @@
+//! Copies a claim's data into a new volume, on another node or of another class, while its pods are stopped.
+
+use anyhow::{bail, ensure};
+use futures::stream;
+use skep_api::{
+    ClaimPhase, Node, PersistentVolume, PersistentVolumeClaim, Pod, STORAGE, StorageClass, StorageDriver,
+    VolumeReplication,
+    well_known::{ABANDONED_VOLUME, FROM_BACKUP, MOVING_FROM, SELECTED_NODE},
+};
+use skep_client::{
+    Context, ResourceId,
+    errors::{self, if_permitted},
+    format, live,
+    stream::{PodStream, next},
+};
+use skep_proto::{InfoRequest, VolumeOperation, VolumeStart, exec_input::Input, exec_output::Output};
+
+use super::{
+    Target,
+    abandon::{abandon, replace, replaceable_pods, update},
+    fill, find, measure, volume_id,
+};
+
+/// Moves the claim, or goes on with a move that was interrupted.
+///
+/// # Errors
+/// If the target cannot take the data, or the copy fails; the old volume is whole in either case.
+pub async fn relocate(ctx: &Context, id: &ResourceId, target: &Target) -> anyhow::Result<()> {
+    let claim = live::get_as::<PersistentVolumeClaim>(ctx, id).await?;
+    let is_begun = claim.metadata.annotations.contains_key(MOVING_FROM);
+    let pods = match (is_begun, claim.status.phase) {
+        (true, ClaimPhase::Bound) => return finish(ctx, id).await,
+        (true, _) => {
+            ctx.note("Going on with the move that was begun earlier; --undo gives it up");
+            let pods = replaceable_pods(ctx, &claim).await?;
+            replace(ctx, &pods).await.map(|()| pods)?
+        }
+        (false, ClaimPhase::Bound) if is_there(target, &claim, ctx).await? => {
+            return ctx.print(&format!("claim {} is there already\n", id.name));
+        }
+        (false, ClaimPhase::Bound) => abandon(ctx, moved(target, id, claim, ctx).await?).await?,
+        (false, _) => bail!("claim {} is not bound, so it has no data to move", id.name),
+    };
+    let waits = format!(
+        "the pods of claim {} wait, and its old volume is whole (repeat the command, or pass --undo)",
+        id.name
+    );
+    copy(ctx, id, &pods)
+        .await
+        .map_err(|error| errors::after(waits, &error))?;
+    finish(ctx, id).await
+}
+
+/// False if the user may not read the volume to see its node.
+async fn is_there(target: &Target, claim: &PersistentVolumeClaim, ctx: &Context) -> anyhow::Result<bool> {
+    let volume = if_permitted(find::<PersistentVolume>(ctx, &volume_id(claim)).await)?.flatten();
+    Ok(target.size.is_none_or(|size| size == claim.spec.size())
+        && target
+            .class
+            .as_deref()
+            .is_none_or(|class| class == claim.spec.class())
+        && target
+            .node
+            .as_deref()
+            .is_none_or(|node| volume.is_some_and(|volume| volume.home() == Some(node))))
+}
+
+/// The claim as it waits for its data. All that can be checked is checked first, as its pods stop next.
+async fn moved(
+    target: &Target,
+    id: &ResourceId,
+    mut claim: PersistentVolumeClaim,
+    ctx: &Context,
+) -> anyhow::Result<PersistentVolumeClaim> {
+    let since = VolumeReplication::SINCE;
+    ensure!(
+        ctx.client()
+            .await?
+            .info(InfoRequest {})
+            .await?
+            .into_inner()
+            .format
+            >= since,
+        "this needs all servers at format {since}: upgrade them"
+    );
+    let old = format!("{}/{}", claim.spec.class(), claim.spec.size());
+    claim.metadata.annotations.remove(SELECTED_NODE);
+    target.await_data(ctx, &mut claim).await?;
+    check_replicable(ctx, claim.spec.class(), target.node.as_deref()).await?;
+    let used = measure(ctx, &claim).await?.used_bytes;
+    // An eighth is allowed for the journal and metadata of ext4.
+    ensure!(
+        used + used / 8 <= claim.spec.size().units().unsigned_abs(),
+        "claim {} holds {}, too much for a new volume of {}: pass a larger --size",
+        id.name,
+        format::size(used),
+        claim.spec.size()
+    );
+    claim.metadata.annotations.insert(MOVING_FROM.to_owned(), old);
+    Ok(claim)
+}
+
+/// # Errors
+/// If the class is replicated and lacks its two nodes, as far as the user may read classes and nodes.
+pub(super) async fn check_replicable(ctx: &Context, class: &str, node: Option<&str>) -> anyhow::Result<()> {
+    let classes = if_permitted(live::list_as::<StorageClass>(ctx, "", "").await)?.unwrap_or_default();
+    let is_replicated =
+        |one: &StorageClass| one.metadata.name == class && one.driver() == Some(StorageDriver::Replicated);
+    let nodes = if_permitted(live::list_as::<Node>(ctx, "", "").await)?;
+    let Some(mut nodes) = nodes.filter(|_| classes.iter().any(is_replicated)) else {
+        return Ok(());
+    };
+    nodes.retain(|node| node.has_driver(StorageDriver::Replicated));
+    ensure!(
+        nodes.len() > 1 && node.is_none_or(|name| nodes.iter().any(|node| node.metadata.name == name)),
+        "class {class} needs two nodes with DRBD 8.4{}: install drbd-utils, and a kernel with the module drbd",
+        node.map(|name| format!(", {name} among them"))
+            .unwrap_or_default()
+    );
+    Ok(())
+}
+
+/// Streams the old volume into the new one, once nothing writes to it any more.
+async fn copy(ctx: &Context, id: &ResourceId, old_pods: &[Pod]) -> anyhow::Result<()> {
+    for pod in old_pods {
+        let key = ResourceId::new(skep_api::Kind::Pod, &id.namespace, &pod.metadata.name);
+        let is_gone = |found: Option<&serde_json::Value>| {
+            found.is_none_or(|found| found["metadata"]["uid"] != *pod.metadata.uid)
+        };
+        live::follow(ctx, &key, async |found| Ok(is_gone(found).then_some(()))).await?;
+    }
+    let start = VolumeStart {
+        namespace: id.namespace.clone(),
+        claim: id.name.clone(),
+        operation: VolumeOperation::Backup.into(),
+        abandoned: true,
+        uncompressed: true,
+    };
+    let source = PodStream::open(ctx, Input::Volume(start)).await?;
+    let archive = stream::try_unfold(source, |mut source| async {
+        match next(&mut source.answers).await? {
+            Output::Stdout(chunk) => anyhow::Ok(Some((chunk, source))),
+            _ => Ok(None),
+        }
+    });
+    fill::upload(ctx, id, archive, 0).await
+}
+
+async fn finish(ctx: &Context, id: &ResourceId) -> anyhow::Result<()> {
+    fill::finish(ctx, id).await?;
+    ctx.print(&format!(
+        "claim {} moved; `skep volume ls -n {}` shows the old volume, which is kept\n",
+        id.name, id.namespace
+    ))
+}
+
+/// Binds the claim to its old volume again, which still names it.
+///
+/// # Errors
+/// If it has no unfinished move.
+pub async fn undo_move(ctx: &Context, id: &ResourceId) -> anyhow::Result<()> {
+    let mut claim = live::get_as::<PersistentVolumeClaim>(ctx, id).await?;
+    let is_begun = claim.metadata.annotations.contains_key(MOVING_FROM);
+    ensure!(
+        is_begun && claim.status.phase != ClaimPhase::Bound,
+        "claim {} has no unfinished move",
+        id.name
+    );
+    let pods = replaceable_pods(ctx, &claim).await?;
+    let (name, old) = (
+        claim.metadata.name.clone(),
+        claim.abandoned().unwrap_or_default().to_owned(),
+    );
+    let annotations = &mut claim.metadata.annotations;
+    let before = annotations.remove(MOVING_FROM).unwrap_or_default();
+    let Some((class, Ok(size))) = before.split_once('/').map(|(class, size)| (class, size.parse())) else {
+        bail!("the annotation {MOVING_FROM} of claim {name} is not CLASS/SIZE");
+    };
+    claim.spec.storage_class_name = Some(class.to_owned());
+    claim.spec.resources.requests.insert(STORAGE.to_owned(), size);
+    annotations.retain(|key, _| ![ABANDONED_VOLUME, FROM_BACKUP, SELECTED_NODE].contains(&key.as_str()));
+    let new = std::mem::replace(&mut claim.spec.volume_name, old);
+    annotations.extend((!new.is_empty()).then(|| (ABANDONED_VOLUME.to_owned(), new)));
+    update(ctx, claim).await?;
+    replace(ctx, &pods).await?;
+    ctx.print(&format!("claim {name} has its old volume again\n"))
+}

@@ -1,0 +1,320 @@
+//! Creates the objects of a backup that the cluster lacks, and fills the claims among them. It can be repeated.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use anyhow::{Context as _, bail, ensure};
+use futures::TryStreamExt;
+use serde_json::{Value, json};
+use skep_api::{
+    ClaimPhase, Kind, Node, ObjectKey, PersistentVolumeClaim, StorageClass,
+    well_known::{FROM_BACKUP, MOVING_FROM, SELECTED_NODE},
+};
+use skep_backup::{
+    Backup, Part, Repository,
+    objects::{self, Restored, own_kind},
+};
+use skep_client::{
+    Context, ResourceId, errors, live, reads,
+    writes::{self, write_options},
+};
+use skep_proto::{InfoRequest, Validation};
+
+use super::{fill, relocate::check_replicable};
+
+/// The counts of a restore.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Done {
+    /// New objects.
+    pub created: usize,
+    /// Objects that existed.
+    pub present: usize,
+    /// Claims that have got their data.
+    pub filled: usize,
+    /// Errors, each of which has been reported.
+    pub failed: usize,
+}
+
+struct Restore<'a> {
+    ctx: &'a Context,
+    repository: Repository,
+    backup: Backup,
+    /// The objects by their uid in the backup: their new uid, and whether they lack their owners.
+    live: BTreeMap<String, (Value, bool)>,
+    done: Done,
+}
+
+/// Restores one namespace, or all; `class` replaces those of the claims. One object's failure does not stop the others.
+///
+/// # Errors
+/// If the backup is damaged or the cluster cannot take its claims; nothing has been created then.
+pub async fn run(
+    ctx: &Context,
+    repository: Repository,
+    backup: Backup,
+    namespace: Option<&str>,
+    class: Option<&str>,
+) -> anyhow::Result<Done> {
+    let mut restore = Restore {
+        ctx,
+        repository,
+        backup,
+        live: BTreeMap::new(),
+        done: Done::default(),
+    };
+    let mut plan = objects::plan(&restore.saved().await?, namespace);
+    ensure!(
+        !plan.is_empty(),
+        "backup {} has no namespace {}: see `skep backup ls` for older ones",
+        restore.backup.label.name,
+        ctx.namespace()
+    );
+    place_claims(ctx, &mut plan, class).await?;
+    check_classes(ctx, &plan).await?;
+    restore.create_all(&plan).await;
+    for object in &plan {
+        if let Err(error) = restore.add_owners(object).await {
+            restore.fail(&errors::after(
+                format!("cannot add the owners of {}", title(object)),
+                &error,
+            ));
+        }
+    }
+    Ok(restore.done)
+}
+
+/// The backup of this name, or the last good one. This cluster's own come first.
+///
+/// # Errors
+/// If there is none, or those of several other clusters: the latest may be another site's.
+pub async fn choose(ctx: &Context, mut backups: Vec<Backup>, name: Option<&str>) -> anyhow::Result<Backup> {
+    let cluster = ctx
+        .client()
+        .await?
+        .info(InfoRequest {})
+        .await?
+        .into_inner()
+        .cluster_id;
+    backups.retain(|backup| name.map_or(backup.is_complete, |name| backup.label.name == name));
+    if backups.iter().any(|backup| backup.label.cluster == cluster) {
+        backups.retain(|backup| backup.label.cluster == cluster);
+    }
+    let clusters: BTreeSet<_> = backups.iter().map(|backup| &backup.label.cluster).collect();
+    ensure!(
+        clusters.len() < 2,
+        "the repository has backups of several clusters: pass --backup with one of `skep backup ls`"
+    );
+    let backup = backups.pop().with_context(|| match name {
+        Some(name) => format!("there is no backup {name}: see `skep backup ls`"),
+        None => "there is no good backup: pass --backup with a partial one of `skep backup ls`".to_owned(),
+    })?;
+    if backup.label.cluster != cluster {
+        ctx.note(format_args!(
+            "backup {} is of another cluster, {}",
+            backup.label.name, backup.label.cluster
+        ));
+    }
+    Ok(backup)
+}
+
+/// Volumes that shared a node do so again, as a pod may need them together. A node of the same name gets its own back.
+async fn place_claims(ctx: &Context, plan: &mut [Restored], class: Option<&str>) -> anyhow::Result<()> {
+    let mut nodes = live::list_as::<Node>(ctx, "", "").await?;
+    nodes.retain(|node| node.serves_volumes() && !node.spec.unschedulable);
+    let names = Vec::from_iter(nodes.iter().map(|node| node.metadata.name.as_str()));
+    let old: BTreeSet<String> = plan
+        .iter()
+        .filter_map(|object| object.volume_node.clone())
+        .collect();
+    ensure!(
+        old.is_empty() || !names.is_empty(),
+        "no node is ready to take the volumes"
+    );
+    let places: BTreeMap<&str, &str> = (old.iter().zip(names.iter().cycle()))
+        .map(|(old, spare)| {
+            (
+                old.as_str(),
+                if names.contains(&old.as_str()) {
+                    old
+                } else {
+                    *spare
+                },
+            )
+        })
+        .collect();
+    for Restored {
+        document,
+        volume_node,
+        ..
+    } in plan
+    {
+        if let Some(old) = volume_node {
+            document["metadata"]["annotations"][SELECTED_NODE] = places[old.as_str()].into();
+            class
+                .into_iter()
+                .for_each(|class| document["spec"]["storageClassName"] = class.into());
+        }
+    }
+    Ok(())
+}
+
+/// Before anything is created: a claim that cannot be provisioned would wait for ever.
+async fn check_classes(ctx: &Context, plan: &[Restored]) -> anyhow::Result<()> {
+    let present = live::list_as::<StorageClass>(ctx, "", "").await?;
+    let claims = plan.iter().filter(|object| object.volume_node.is_some());
+    let wanted: BTreeSet<&str> = claims
+        .filter_map(|claim| claim.document["spec"]["storageClassName"].as_str())
+        .collect();
+    for class in wanted {
+        let is_it = |object: &Restored| {
+            own_kind(&object.document) == "StorageClass" && object.document["metadata"]["name"] == class
+        };
+        ensure!(
+            present.iter().any(|one| one.metadata.name == class) || plan.iter().any(is_it),
+            "there is no storage class {class}: create it, or pass --class"
+        );
+        check_replicable(ctx, class, None)
+            .await
+            .map_err(|error| errors::after("pass --class, or mend this", &error))?;
+    }
+    Ok(())
+}
+
+impl Restore<'_> {
+    /// Reads all saved objects, so that a damaged backup fails before anything is created.
+    async fn saved(&self) -> anyhow::Result<Vec<Value>> {
+        let file = self
+            .repository
+            .read(&self.backup, &Part::Objects)?
+            .context("the backup has lost its objects")?;
+        let text = file.try_concat().await?;
+        let documents = serde_json::Deserializer::from_slice(&text).into_iter();
+        documents
+            .collect::<Result<_, _>>()
+            .context("the objects of the backup cannot be read")
+    }
+
+    /// An object that is refused is tried again after the others, which it may need.
+    async fn create_all(&mut self, plan: &[Restored]) {
+        let mut waiting = Vec::from_iter(plan);
+        for is_last in [false, true] {
+            for object in std::mem::take(&mut waiting) {
+                let result = match self.create(object).await {
+                    Ok(()) => self.fill(object).await,
+                    Err(error) if is_last => {
+                        Err(errors::after(format!("cannot create {}", title(object)), &error))
+                    }
+                    Err(_) => {
+                        waiting.push(object);
+                        continue;
+                    }
+                };
+                result.unwrap_or_else(|error| self.fail(&error));
+            }
+        }
+    }
+
+    fn fail(&mut self, error: &anyhow::Error) {
+        self.done.failed += 1;
+        self.ctx.note(errors::describe(error));
+    }
+
+    async fn create(&mut self, object: &Restored) -> anyhow::Result<()> {
+        let options = write_options(Validation::Strict, false);
+        let (document, is_new) = match writes::create(self.ctx, object.document.clone(), options).await {
+            Ok(written) => (written.object, true),
+            // The server may refuse an object for its ports or a quota before it sees that it exists.
+            Err(error) => match self.find(object).await {
+                Some(found) => (found, false),
+                None => return Err(error),
+            },
+        };
+        self.done.created += usize::from(is_new);
+        self.done.present += usize::from(!is_new);
+        self.live
+            .insert(object.uid.clone(), (document["metadata"]["uid"].clone(), is_new));
+        Ok(())
+    }
+
+    async fn find(&self, object: &Restored) -> Option<Value> {
+        reads::find(self.ctx, &ResourceId::of_document(&object.document)?)
+            .await
+            .ok()?
+    }
+
+    /// Sends the data of a claim that waits for it.
+    async fn fill(&mut self, object: &Restored) -> anyhow::Result<()> {
+        if own_kind(&object.document) != Kind::PersistentVolumeClaim.as_str() {
+            return Ok(());
+        }
+        let id = ResourceId::of_document(&object.document).context("a claim has no name")?;
+        let (key, ctx) = (ObjectKey::new(&id.namespace, &id.name), self.ctx);
+        let claim = live::get_as::<PersistentVolumeClaim>(ctx, &id).await?;
+        let annotations = &claim.metadata.annotations;
+        let waits = annotations.contains_key(FROM_BACKUP) && !annotations.contains_key(MOVING_FROM);
+        if object.volume_node.is_none() || !waits {
+            if self.backup.claims().any(|saved| saved == key) {
+                let why = if object.volume_node.is_some() {
+                    "exists already"
+                } else {
+                    "has a volume that skep did not provision"
+                };
+                ctx.warn(format_args!("claim {key} {why}: its data is left as it is"));
+            }
+            return Ok(());
+        }
+        if claim.status.phase != ClaimPhase::Bound {
+            let Some(archive) = self.repository.read(&self.backup, &Part::Claim(key.clone()))? else {
+                bail!(
+                    "the backup lacks the data of claim {key}, whose pods wait: restore another backup, or see `skep volume lost`"
+                );
+            };
+            ctx.note(format_args!("restoring claim {key}"));
+            let sent = fill::upload(ctx, &id, archive.err_into(), 0).await;
+            sent.map_err(|error| {
+                errors::after(
+                    format!("claim {key} still waits for its data (repeat the command)"),
+                    &error,
+                )
+            })?;
+            self.done.filled += 1;
+        }
+        fill::finish(ctx, &id).await
+    }
+
+    async fn add_owners(&self, object: &Restored) -> anyhow::Result<()> {
+        let renewed = object.owners.iter().filter_map(|owner| {
+            let mut owner = owner.clone();
+            owner["uid"] = self.live.get(owner["uid"].as_str()?)?.0.clone();
+            Some(owner)
+        });
+        let (owners, is_new) = (
+            Vec::from_iter(renewed),
+            self.live.get(&object.uid).is_some_and(|(_, is_new)| *is_new),
+        );
+        let Some(id) = ResourceId::of_document(&object.document).filter(|_| is_new && !owners.is_empty())
+        else {
+            return Ok(());
+        };
+        match live::merge(
+            self.ctx,
+            &id,
+            "",
+            json!({"metadata": {"ownerReferences": owners}}),
+        )
+        .await
+        {
+            Err(error) if !errors::is_not_found(&error) => Err(error),
+            _ => Ok(()),
+        }
+    }
+}
+
+fn title(object: &Restored) -> String {
+    let (document, meta) = (&object.document, &object.document["metadata"]);
+    let text = |value: &Value| value.as_str().unwrap_or_default().to_owned();
+    format!(
+        "{} {}",
+        text(&document["kind"]),
+        ObjectKey::new(text(&meta["namespace"]), text(&meta["name"]))
+    )
+}
