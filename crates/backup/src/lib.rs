@@ -8,4 +8,4 @@ pub mod objects;
 mod restic;
 
 pub use catalog::{Backup, Label, Part};
-pub use restic::{Error, PASSWORD, Repository, Saved};
+pub use restic::{CREDENTIALS, Error, PASSWORD, Repository, Saved};

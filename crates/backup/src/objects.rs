@@ -3,11 +3,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::{Value, json};
-use skep_api::{BackupSchedule, well_known};
+use skep_api::{BackupSchedule, ObjectKey, well_known};
 
 /// Kinds that describe machines, a moment, or data that the backup lacks.
-const TRANSIENT: [&str; 11] = [
+const TRANSIENT: [&str; 13] = [
     "CSINode",
+    "CSIStorageCapacity",
     "CertificateSigningRequest",
     "Event",
     "IPAddress",
@@ -18,6 +19,7 @@ const TRANSIENT: [&str; 11] = [
     "Upgrade",
     "VolumeAttachment",
     "VolumeSnapshot",
+    "VolumeSnapshotContent",
 ];
 
 /// Kinds whose controller creates them again.
@@ -56,12 +58,13 @@ pub struct Restored {
     pub uid: String,
     /// Its owner references there; they are added once the owners have their new uids.
     pub owners: Vec<Value>,
-    /// For a claim whose volume skep had provisioned: the node of that volume.
+    /// For a claim that gets a new volume with its saved data: the node of the old one; empty if a CSI driver had it.
     pub volume_node: Option<String>,
 }
 
-/// The objects of one namespace with the definitions of their kinds, or else all.
-pub fn plan(saved: &[Value], namespace: Option<&str>) -> Vec<Restored> {
+/// The objects of one namespace with the definitions of their kinds, or else all. The claims of CSI drivers get their old volumes back,
+/// except those that are to be `refilled` from the backup.
+pub fn plan(saved: &[Value], namespace: Option<&str>, refilled: &BTreeSet<ObjectKey>) -> Vec<Restored> {
     let is_inside = |object: &Value| namespace.is_none_or(|name| object["metadata"]["namespace"] == name);
     let inside = || saved.iter().filter(|object| is_inside(object));
     let used: BTreeSet<(&str, &str)> = inside()
@@ -76,7 +79,7 @@ pub fn plan(saved: &[Value], namespace: Option<&str>) -> Vec<Restored> {
         "PersistentVolume" => object["spec"]["claimRef"]["namespace"].as_str() == namespace,
         _ => false,
     };
-    let index = Index::of(saved);
+    let index = Index::of(saved, refilled);
     let wanted = saved
         .iter()
         .filter(|object| (is_inside(object) || is_needed(object)) && index.lasts(object));
@@ -87,17 +90,22 @@ pub fn plan(saved: &[Value], namespace: Option<&str>) -> Vec<Restored> {
 
 /// Facts about other objects that decide on one.
 struct Index<'a> {
-    /// Names and nodes of the volumes that skep has provisioned.
+    /// Names and nodes of the volumes that are provisioned anew.
     managed: BTreeMap<&'a str, &'a str>,
     /// Namespaces and names of the Services whose Endpoints a controller writes.
     selecting: BTreeSet<(&'a str, &'a str)>,
 }
 
 impl<'a> Index<'a> {
-    fn of(saved: &'a [Value]) -> Self {
+    fn of(saved: &'a [Value], refilled: &BTreeSet<ObjectKey>) -> Self {
         let of_kind = |kind| saved.iter().filter(move |object| own_kind(object) == kind);
         let managed = of_kind("PersistentVolume").filter_map(|volume| {
-            let first = volume["metadata"]["annotations"][well_known::VOLUME_NODE].as_str()?;
+            let claim = &volume["spec"]["claimRef"];
+            let is_refilled = volume["spec"]["csi"].is_object()
+                && refilled.contains(&ObjectKey::new(text(&claim["namespace"]), text(&claim["name"])));
+            let first = volume["metadata"]["annotations"][well_known::VOLUME_NODE]
+                .as_str()
+                .or(is_refilled.then_some(""))?;
             Some((
                 name(volume),
                 volume["status"]["replication"]["primary"]
@@ -172,6 +180,8 @@ fn forget_assignments(document: &mut Value, had_own_volume: bool) {
         }
         "PersistentVolume" if document["spec"]["claimRef"].is_object() => {
             remove(&mut document["spec"]["claimRef"], &["uid", "resourceVersion"]);
+            // The cluster may be a trial, whose provisioner is not to erase a volume of the one that goes on.
+            document["spec"]["persistentVolumeReclaimPolicy"] = "Retain".into();
         }
         "PersistentVolumeClaim" if had_own_volume => {
             remove(
@@ -314,15 +324,28 @@ mod tests {
                 json!({"spec": {"group": "example.com", "names": {"kind": "Job"}}}),
             ),
             object("v1", "Namespace", "shop", json!({})),
+            object(
+                "v1",
+                "PersistentVolumeClaim",
+                "shop/cloud",
+                json!({"spec": {"volumeName": "disk"}}),
+            ),
+            object(
+                "v1",
+                "PersistentVolume",
+                "disk",
+                json!({"spec": {"csi": {}, "claimRef": {"namespace": "shop", "name": "cloud"}}}),
+            ),
         ];
-        let lines = plan(&saved, Some("shop"))
+        let lines = plan(&saved, Some("shop"), &[ObjectKey::new("shop", "cloud")].into())
             .into_iter()
             .map(|one| format!("{} {:?}\n", one.document, one.volume_node));
         expect![[r#"
             {"apiVersion":"v1","kind":"Namespace","metadata":{"name":"shop"}} None
             {"apiVersion":"apiextensions.k8s.io/v1","kind":"CustomResourceDefinition","metadata":{"name":"jobs.example.com"},"spec":{"group":"example.com","names":{"kind":"Job"}}} None
-            {"apiVersion":"v1","kind":"PersistentVolume","metadata":{"name":"nas"},"spec":{"claimRef":{"namespace":"shop"}}} None
+            {"apiVersion":"v1","kind":"PersistentVolume","metadata":{"name":"nas"},"spec":{"claimRef":{"namespace":"shop"},"persistentVolumeReclaimPolicy":"Retain"}} None
             {"apiVersion":"v1","kind":"PersistentVolumeClaim","metadata":{"annotations":{"skep.io/from-backup":"true"},"name":"data","namespace":"shop"},"spec":{}} Some("a")
+            {"apiVersion":"v1","kind":"PersistentVolumeClaim","metadata":{"annotations":{"skep.io/from-backup":"true"},"name":"cloud","namespace":"shop"},"spec":{}} Some("")
             {"apiVersion":"v1","kind":"Service","metadata":{"name":"web","namespace":"shop"},"spec":{"selector":{}}} None
             {"apiVersion":"example.com/v1","kind":"Job","metadata":{"name":"custom","namespace":"shop"}} None
         "#]].assert_eq(&String::from_iter(lines));

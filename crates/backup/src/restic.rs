@@ -19,7 +19,7 @@ use tokio::{
 pub const PASSWORD: &str = "RESTIC_PASSWORD";
 
 /// The keys of a Secret that restic gets. No others: restic has variables that run commands.
-const CREDENTIALS: [&str; 5] = [
+pub const CREDENTIALS: [&str; 5] = [
     PASSWORD,
     "AWS_ACCESS_KEY_ID",
     "AWS_SECRET_ACCESS_KEY",

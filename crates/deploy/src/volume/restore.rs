@@ -21,6 +21,9 @@ use skep_proto::{InfoRequest, Validation};
 
 use super::{fill, relocate::check_replicable};
 
+/// Annotation of a restored object that has yet to get its owners back, by this run or a repeated one.
+const LACKS_OWNERS: &str = "backup.skep.io/lacks-owners";
+
 /// The counts of a restore.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Done {
@@ -61,7 +64,8 @@ pub async fn run(
         live: BTreeMap::new(),
         done: Done::default(),
     };
-    let mut plan = objects::plan(&restore.saved().await?, namespace);
+    let refilled = restore.backup.claims().filter(|_| class.is_some()).collect();
+    let mut plan = objects::plan(&restore.saved().await?, namespace, &refilled);
     ensure!(
         !plan.is_empty(),
         "backup {} has no namespace {}: see `skep backup ls` for older ones",
@@ -72,7 +76,7 @@ pub async fn run(
     check_classes(ctx, &plan).await?;
     restore.create_all(&plan).await;
     for object in &plan {
-        if let Err(error) = restore.add_owners(object).await {
+        if let Err(error) = restore.add_owners(object, &plan).await {
             restore.fail(&errors::after(
                 format!("cannot add the owners of {}", title(object)),
                 &error,
@@ -220,7 +224,11 @@ impl Restore<'_> {
 
     async fn create(&mut self, object: &Restored) -> anyhow::Result<()> {
         let options = write_options(Validation::Strict, false);
-        let (document, is_new) = match writes::create(self.ctx, object.document.clone(), options).await {
+        let mut document = object.document.clone();
+        if !object.owners.is_empty() {
+            document["metadata"]["annotations"][LACKS_OWNERS] = "true".into();
+        }
+        let (document, is_new) = match writes::create(self.ctx, document, options).await {
             Ok(written) => (written.object, true),
             // The server may refuse an object for its ports or a quota before it sees that it exists.
             Err(error) => match self.find(object).await {
@@ -230,8 +238,11 @@ impl Restore<'_> {
         };
         self.done.created += usize::from(is_new);
         self.done.present += usize::from(!is_new);
-        self.live
-            .insert(object.uid.clone(), (document["metadata"]["uid"].clone(), is_new));
+        let meta = &document["metadata"];
+        self.live.insert(
+            object.uid.clone(),
+            (meta["uid"].clone(), !meta["annotations"][LACKS_OWNERS].is_null()),
+        );
         Ok(())
     }
 
@@ -281,28 +292,26 @@ impl Restore<'_> {
         fill::finish(ctx, &id).await
     }
 
-    async fn add_owners(&self, object: &Restored) -> anyhow::Result<()> {
-        let renewed = object.owners.iter().filter_map(|owner| {
-            let mut owner = owner.clone();
-            owner["uid"] = self.live.get(owner["uid"].as_str()?)?.0.clone();
-            Some(owner)
-        });
-        let (owners, is_new) = (
-            Vec::from_iter(renewed),
-            self.live.get(&object.uid).is_some_and(|(_, is_new)| *is_new),
-        );
-        let Some(id) = ResourceId::of_document(&object.document).filter(|_| is_new && !owners.is_empty())
-        else {
+    /// While an owner has failed to come back, the object keeps its annotation.
+    async fn add_owners(&self, object: &Restored, plan: &[Restored]) -> anyhow::Result<()> {
+        let lacks_owners = self.live.get(&object.uid).is_some_and(|(_, lacks)| *lacks);
+        let Some(id) = ResourceId::of_document(&object.document).filter(|_| lacks_owners) else {
             return Ok(());
         };
-        match live::merge(
-            self.ctx,
-            &id,
-            "",
-            json!({"metadata": {"ownerReferences": owners}}),
-        )
-        .await
-        {
+        let (mut owners, mut annotation) = (Vec::new(), None);
+        for mut owner in object.owners.iter().cloned() {
+            if let Some((uid, _)) = owner["uid"].as_str().and_then(|old| self.live.get(old)) {
+                owner["uid"] = uid.clone();
+                owners.push(owner);
+            } else if plan.iter().any(|other| owner["uid"] == *other.uid) {
+                annotation = Some("true");
+            }
+        }
+        let mut patch = json!({"metadata": {"annotations": {LACKS_OWNERS: annotation}}});
+        if !owners.is_empty() {
+            patch["metadata"]["ownerReferences"] = owners.into();
+        }
+        match live::merge(self.ctx, &id, "", patch).await {
             Err(error) if !errors::is_not_found(&error) => Err(error),
             _ => Ok(()),
         }

@@ -100,6 +100,11 @@ fn a_site_is_saved_to_a_folder_and_restored_in_a_new_cluster() {
     let cluster = Cluster::start();
     let (folder, now) = (cluster.path("repository"), words("backup now nightly"));
     start_shop(&cluster, 8);
+    cluster.ok(&words("create configmap owner"));
+    let uid = cluster.object("configmap/owner")["metadata"]["uid"].take();
+    cluster.apply(&format!(
+        "{{apiVersion: v1, kind: ConfigMap, metadata: {{name: owned, ownerReferences: [{{apiVersion: v1, kind: ConfigMap, name: owner, uid: {uid}}}]}}}}"
+    ));
     schedule(&cluster, folder.to_str().unwrap());
     assert_fails(&cluster.skep(&now), "create it, or mount its disk");
     assert_contains(&cluster.ok(&["status"]), "nightly has NO good one yet");
@@ -155,16 +160,31 @@ fn a_site_is_saved_to_a_folder_and_restored_in_a_new_cluster() {
     assert_eq!(sh(&new, "db-0", "echo $word").stdout, "sesame\n");
     assert_eq!(content(&new), saved);
     assert_eq!(new.object("backupschedule/nightly")["spec"]["suspend"], true);
-    assert_contains(&new.ok(&restore), " 0 objects created");
+    a_repeated_restore_adds_the_missing_owners(&new, &restore);
+    a_misspelt_namespace_displaces_no_backup(&new);
+}
 
-    new.ok(&words(
+fn a_repeated_restore_adds_the_missing_owners(cluster: &Cluster, restore: &[&str]) {
+    let interrupted =
+        r#"{"metadata":{"ownerReferences":null,"annotations":{"backup.skep.io/lacks-owners":"true"}}}"#;
+    cluster.ok(&["patch", "configmap", "owned", "--type=merge", "-p", interrupted]);
+    assert_contains(&cluster.ok(restore), " 0 objects created");
+    let meta = |name: &str| cluster.object(&format!("configmap/{name}"))["metadata"].take();
+    assert_eq!(meta("owned")["ownerReferences"][0]["uid"], meta("owner")["uid"]);
+    assert!(meta("owned")["annotations"]["backup.skep.io/lacks-owners"].is_null());
+}
+
+fn a_misspelt_namespace_displaces_no_backup(cluster: &Cluster) {
+    let now = words("backup now nightly");
+    cluster.ok(&now);
+    let good = cluster.object("backupschedule/nightly")["status"]["lastSuccess"]["backup"].take();
+    cluster.ok(&words(
         "patch backupschedule nightly --type=merge -p {\"spec\":{\"namespaces\":[\"shpo\"]}}",
     ));
-    assert_fails(&new.skep(&now), "there is no namespace shpo");
-    let own = new.object("backupschedule/nightly")["status"]["lastSuccess"]["backup"].take();
+    assert_fails(&cluster.skep(&now), "there is no namespace shpo");
     assert_contains(
-        &new.ok(&words("backup restore nightly -n default")),
-        own.as_str().unwrap(),
+        &cluster.ok(&words("backup restore nightly -n default")),
+        good.as_str().unwrap(),
     );
 }
 

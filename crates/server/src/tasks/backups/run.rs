@@ -7,7 +7,7 @@ use skep_api::{
     BackupAttempt, BackupSchedule, Namespace, Object, ObjectKey, PersistentVolumeClaim, Pod, Resource,
     Secret, names,
 };
-use skep_backup::{Label, PASSWORD, Part, Repository};
+use skep_backup::{CREDENTIALS, Label, PASSWORD, Part, Repository};
 use skep_controllers::SYSTEM_NAMESPACE;
 use skep_proto::{VolumeOperation, VolumeStart, exec_input::Input, exec_output::Output};
 use skep_state::State;
@@ -65,7 +65,7 @@ impl<'a> Run<'a> {
 
     /// True with the attempt if the backup has everything, even if old ones could not be removed.
     pub(super) async fn make(mut self) -> (BackupAttempt, bool) {
-        let mut errors = Vec::new();
+        let mut errors = self.unknown_namespaces();
         let made = self.save_all(&mut errors).await;
         let is_good = made.is_ok() && errors.is_empty();
         match made {
@@ -83,7 +83,6 @@ impl<'a> Run<'a> {
             Ok(None) => {}
             Err(error) => errors.insert(0, error),
         }
-        errors.extend(self.unknown_namespaces());
         if errors.len() > ERRORS_SHOWN {
             let more = errors.drain(ERRORS_SHOWN..).count();
             errors.push(format!("{more} more"));
@@ -135,7 +134,7 @@ impl<'a> Run<'a> {
         Ok(checked.is_ok().then_some(repository))
     }
 
-    /// A misspelt name would otherwise give good backups without data.
+    /// A misspelt name must not give good backups without data, which would displace those that have it.
     fn unknown_namespaces(&self) -> Vec<String> {
         let state = self.streams.replica.view();
         let is_known = |pattern: &String| {
@@ -149,7 +148,7 @@ impl<'a> Run<'a> {
             .iter()
             .filter(|pattern| !is_known(pattern));
         unknown
-            .map(|pattern| format!("spec.namespaces: there is no namespace {pattern}"))
+            .map(|pattern| format!("spec.namespaces: there is no namespace {pattern}: correct or remove it"))
             .collect()
     }
 
@@ -181,7 +180,23 @@ impl<'a> Run<'a> {
             Some(last) if last.repository == spec.repository => repository.open().await,
             _ => repository.open_or_create().await,
         };
-        opened.map_err(|error| error.to_string())?;
+        opened.map_err(|error| {
+            let unused = Vec::from_iter(
+                secret
+                    .data
+                    .keys()
+                    .map(String::as_str)
+                    .filter(|key| !CREDENTIALS.contains(key)),
+            );
+            if unused.is_empty() {
+                return error.to_string();
+            }
+            format!(
+                "{error}; restic gets only {} from the Secret, not {}",
+                CREDENTIALS.join(", "),
+                unused.join(", ")
+            )
+        })?;
         repository.unlock().await.map_err(|error| error.to_string())?;
         Ok(repository)
     }
