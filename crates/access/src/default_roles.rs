@@ -90,7 +90,10 @@ const INFRASTRUCTURE: Resources = &[
         "skep.io",
         "imagepolicies images podsecurityconfigurations scanreports secretsources upgrades",
     ),
-    ("snapshot.storage.k8s.io", "volumesnapshotclasses"),
+    (
+        "snapshot.storage.k8s.io",
+        "volumesnapshotclasses volumesnapshotcontents",
+    ),
     ("storage.k8s.io", "storageclasses"),
     (
         "storage.k8s.io",

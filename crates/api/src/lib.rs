@@ -8,6 +8,7 @@ mod author;
 pub mod autoscaling;
 mod cidr;
 pub mod convert;
+pub mod csi;
 pub mod custom;
 pub mod default;
 pub mod duration;

@@ -107,6 +107,8 @@ pub fn all() -> Vec<Box<dyn Controller>> {
         Box::new(storage::VolumeController),
         Box::new(storage::ReplicaController),
         Box::new(storage::SnapshotController),
+        Box::new(storage::CsiNodeController),
+        Box::new(storage::AttachmentController),
         Box::new(storage::EphemeralController),
         Box::new(storage::ImageVolumeController),
         Box::new(pod_garbage::PodGarbageCollector),

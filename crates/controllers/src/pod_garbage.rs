@@ -1,11 +1,11 @@
-//! Garbage collection of pods: those of deleted nodes, and surplus terminated ones.
+//! Garbage collection of pods: those of deleted nodes, terminating ones of nodes that are out of service, and surplus terminated ones.
 
 use std::time::Duration;
 
 use skep_api::{Kind, Node, ObjectKey, Pod, PodPhase, Resource};
 use skep_state::{Change, DeleteOptions, State, StateEvent};
 
-use crate::{Context, Controller, EventNote, Reconciled};
+use crate::{Context, Controller, EventNote, Reconciled, node::out_of_service};
 
 const NAME: &str = "pod-garbage-collector";
 
@@ -15,8 +15,7 @@ const SWEEP: Duration = Duration::from_secs(20);
 /// The most pods removed in one pass; the next one continues.
 const PODS_PER_PASS_MAX: usize = 500;
 
-/// Removes pods that no agent will remove. Its keys are pods that never had a node, names of deleted nodes, and the empty
-/// key for terminated pods.
+/// Removes pods that no agent will remove. Its keys are such pods, names of deleted nodes, and the empty key for terminated pods.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct PodGarbageCollector;
 
@@ -28,6 +27,12 @@ impl Controller for PodGarbageCollector {
     fn wakes(&self, state: &State, event: &StateEvent) -> Vec<ObjectKey> {
         match (event.kind, event.after.as_deref()) {
             (Kind::Node, None) => vec![(*event.key).clone()],
+            (Kind::Node, Some(object))
+                if Node::from_object(object).is_some_and(out_of_service::is_declared) =>
+            {
+                let pods = state.pods_on(&event.key.name);
+                pods.filter_map(|pod| abandoned(state, pod)).collect()
+            }
             (Kind::Pod, Some(object)) => {
                 let pod = Pod::from_object(object);
                 pod.and_then(|pod| abandoned(state, pod)).into_iter().collect()
@@ -54,6 +59,12 @@ impl Controller for PodGarbageCollector {
         } else if let Some(pod) = ctx.state.get::<Pod>(key)
             && abandoned(ctx.state, pod).as_ref() == Some(key)
         {
+            // A finalizer may keep the object, which must not keep the volumes.
+            if !pod.spec.node_name.is_empty() && !pod.is_terminal() {
+                let mut ended = pod.clone();
+                ended.status.phase = PodPhase::Failed;
+                result.changes.push(Change::update_status(ended));
+            }
             remove(ctx.state, pod, &mut result);
         }
         result
@@ -61,14 +72,17 @@ impl Controller for PodGarbageCollector {
 }
 
 /// The key under which an abandoned pod is removed: the node's if that was deleted, or the pod's own if it is being deleted
-/// and was never bound.
+/// and has no node that is in service.
 fn abandoned(state: &State, pod: &Pod) -> Option<ObjectKey> {
     if !is_removable(pod) {
         return None;
     }
-    match pod.spec.node_name.as_str() {
-        "" => pod.metadata.is_deleting().then(|| pod.key()),
-        node => Some(ObjectKey::cluster(node)).filter(|node| state.get::<Node>(node).is_none()),
+    let key = ObjectKey::cluster(&pod.spec.node_name);
+    match state.get::<Node>(&key) {
+        None if !key.name.is_empty() => Some(key),
+        node => {
+            (pod.metadata.is_deleting() && node.is_none_or(out_of_service::is_declared)).then(|| pod.key())
+        }
     }
 }
 

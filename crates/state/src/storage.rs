@@ -1,10 +1,11 @@
-//! Indexes of storage: pods by claim, volumes by node, and the volumes and claims that are not bound.
+//! Indexes of storage: pods by claim, volumes by node, attachments by node and volume, and the volumes and claims that are not bound.
 
 use std::sync::Arc;
 
 use imbl::OrdSet;
 use skep_api::{
-    ClaimPhase, Object, ObjectKey, PersistentVolume, PersistentVolumeClaim, Pod, Resource, VolumePhase,
+    ClaimPhase, Kind, Object, ObjectKey, PersistentVolume, PersistentVolumeClaim, Pod, Resource, VolumePhase,
+    csi::Attachment,
 };
 
 use crate::State;
@@ -14,6 +15,8 @@ use crate::State;
 enum Group {
     PodsOfClaim(ObjectKey),
     VolumesOfNode(String),
+    AttachmentsOfNode(String),
+    AttachmentsOfVolume(String),
     UnclaimedVolumes,
     UnboundClaims,
     UnboundCopiesOf(ObjectKey),
@@ -53,6 +56,16 @@ impl State {
         self.members(Group::VolumesOfNode(node.to_owned()))
     }
 
+    /// The VolumeAttachments of a node.
+    pub fn attachments_on(&self, node: &str) -> impl Iterator<Item = Attachment<'_>> + use<'_> {
+        self.attachments(Group::AttachmentsOfNode(node.to_owned()))
+    }
+
+    /// The VolumeAttachments that skep manages for the volume with this unique name.
+    pub fn attachments_of(&self, volume: &str) -> impl Iterator<Item = Attachment<'_>> + use<'_> {
+        self.attachments(Group::AttachmentsOfVolume(volume.to_owned()))
+    }
+
     /// The volumes that a claim may bind, among them new ones that a provisioner has created for a certain claim.
     pub fn unclaimed_volumes(&self) -> impl Iterator<Item = &PersistentVolume> {
         self.members(Group::UnclaimedVolumes)
@@ -78,9 +91,18 @@ impl State {
     }
 
     fn members<K: Resource>(&self, group: Group) -> impl Iterator<Item = &K> {
+        self.keys(group).filter_map(|key| self.get(key))
+    }
+
+    fn attachments(&self, group: Group) -> impl Iterator<Item = Attachment<'_>> {
+        self.keys(group)
+            .filter_map(|key| Attachment::of(self.object(Kind::VolumeAttachment, key)?))
+    }
+
+    fn keys(&self, group: Group) -> impl Iterator<Item = &ObjectKey> {
         let rows = self.indexes.storage.0.range((group.clone(), Arc::default())..);
         rows.take_while(move |(of, _)| *of == group)
-            .filter_map(|(_, key)| self.get(key))
+            .map(|(_, key)| &**key)
     }
 }
 
@@ -105,6 +127,11 @@ fn groups_of(object: Option<&Object>) -> Vec<Group> {
                 .chain([Group::UnboundClaims])
                 .collect()
         }
-        _ => Vec::new(),
+        _ => object.and_then(Attachment::of).map_or_else(Vec::new, |one| {
+            vec![
+                Group::AttachmentsOfNode(one.node()),
+                Group::AttachmentsOfVolume(one.unique_name().unwrap_or_default().to_owned()),
+            ]
+        }),
     }
 }

@@ -261,6 +261,12 @@ fn a_replicated_volume_and_a_backup_schedule_of_format_14_keep_their_records() {
 }
 
 #[test]
+fn a_snapshot_of_format_15_keeps_its_content() {
+    let status = opened(15).object("volumesnapshot/imported")["status"].take();
+    assert_eq!(status["boundVolumeSnapshotContentName"], "imported");
+}
+
+#[test]
 fn an_application_of_format_12_goes_back_to_its_stored_release() {
     let cluster = opened(12);
     let value = || cluster.object("configmap/about")["data"].take();

@@ -106,7 +106,6 @@ const NOT_IMPLEMENTED: &[(&str, &[&str])] = &[
     ),
     ("SelfSignedIssuer", &["crlDistributionPoints"]),
     ("DeploymentSpec", &["rollbackTo"]),
-    ("VolumeSnapshotSource", &["volumeSnapshotContentName"]),
     ("DaemonSetSpec", &["templateGeneration"]),
 ];
 

@@ -1,4 +1,4 @@
-//! Sources of volumes for which skep has no driver. They are checked and stored by the schemas in `stored/volume_sources.json`.
+//! Sources of volumes without a Rust type: inline CSI volumes, and those for which skep has no driver. They are checked and stored by the schemas in `stored/volume_sources.json`.
 
 use std::{borrow::Cow, sync::OnceLock};
 
@@ -29,6 +29,15 @@ impl<const PERSISTENT: bool> Foreign<PERSISTENT> {
     /// The field name of the source, such as `iscsi`.
     pub fn name(&self) -> Option<&str> {
         self.names().next()
+    }
+
+    /// As [`Self::name`], if no node can mount the source.
+    pub fn unsupported(&self) -> Option<&str> {
+        self.names().find(|name| *name != "csi")
+    }
+
+    pub(crate) fn get(&self, name: &str) -> Option<&Value> {
+        self.0.get(name)
     }
 
     pub(crate) fn names(&self) -> impl Iterator<Item = &str> {

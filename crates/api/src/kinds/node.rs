@@ -119,6 +119,9 @@ pub struct NodeStatus {
     /// The storage drivers of its agent; none in releases without persistent volumes.
     #[serde(skip_serializing_if = "is_default")]
     pub storage_drivers: Vec<String>,
+    /// The CSI drivers that have registered with its agent; the CSINode of the same name follows.
+    #[serde(skip_serializing_if = "is_default")]
+    pub csi_drivers: Vec<crate::NodeCsiDriver>,
     /// Versions and identifiers of the machine.
     #[serde(skip_serializing_if = "is_default")]
     pub node_info: NodeSystemInfo,

@@ -1,14 +1,13 @@
 //! Persistent volumes and their sources.
 
-use std::collections::BTreeMap;
-
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    ForeignPersistentSource, HostPathVolumeSource, Kind, Node, NodeCondition, NodeConditionType,
-    NodeSelector, ObjectKey, ObjectMeta, ObjectReference, Quantity, ResourceList, StorageDriver, Time,
-    VolumeReplication, errors::Errors, is_default, kind::Rules, path::Path, validate, well_known,
+    CsiVolumeSource, ForeignPersistentSource, HostPathVolumeSource, Kind, Node, NodeCondition,
+    NodeConditionType, NodeSelector, ObjectKey, ObjectMeta, ObjectReference, Quantity, ResourceList,
+    StorageDriver, Time, VolumeReplication, errors::Errors, is_default, kind::Rules, path::Path, validate,
+    well_known,
 };
 
 /// The name of the resource that volumes have and claims request.
@@ -42,7 +41,7 @@ pub struct PersistentVolumeSpec {
     /// Only claims of this class bind the volume.
     #[serde(skip_serializing_if = "is_default")]
     pub storage_class_name: String,
-    /// Mount options; for NFS, loop files and replicated volumes.
+    /// Mount options; for NFS, loop files, replicated volumes and CSI drivers.
     #[serde(skip_serializing_if = "is_default")]
     pub mount_options: Vec<String>,
     /// Filesystem or Block.
@@ -99,7 +98,7 @@ pub enum VolumeMode {
     /// As a folder.
     #[default]
     Filesystem,
-    /// As a block device. skep has no driver for them.
+    /// As a block device; for volumes of CSI drivers.
     Block,
 }
 
@@ -133,53 +132,6 @@ pub struct NfsVolumeSource {
     /// True mounts it read-only.
     #[serde(skip_serializing_if = "is_default")]
     pub read_only: bool,
-}
-
-/// A volume of a storage driver.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[serde(default, rename_all = "camelCase")]
-pub struct CsiVolumeSource {
-    /// `skep.io/local`, `skep.io/replicated`, `skep.io/nfs` or `skep.io/docker`. Pods with a volume of another driver wait.
-    pub driver: String,
-    /// Name of the volume's folder, or of the Docker volume.
-    pub volume_handle: String,
-    /// True mounts it read-only.
-    #[serde(skip_serializing_if = "is_default")]
-    pub read_only: bool,
-    /// The driver's parameters, as in a storage class.
-    #[serde(skip_serializing_if = "is_default")]
-    pub volume_attributes: BTreeMap<String, String>,
-    /// The file system; for other drivers than skep's.
-    #[serde(skip_serializing_if = "is_default")]
-    pub fs_type: String,
-    /// Credentials for attaching; for other drivers than skep's.
-    #[serde(skip_serializing_if = "is_default")]
-    pub controller_publish_secret_ref: Option<Box<SecretReference>>,
-    /// Credentials for expanding; for other drivers than skep's.
-    #[serde(skip_serializing_if = "is_default")]
-    pub controller_expand_secret_ref: Option<Box<SecretReference>>,
-    /// Credentials for staging on a node; for other drivers than skep's.
-    #[serde(skip_serializing_if = "is_default")]
-    pub node_stage_secret_ref: Option<Box<SecretReference>>,
-    /// Credentials for mounting; for other drivers than skep's.
-    #[serde(skip_serializing_if = "is_default")]
-    pub node_publish_secret_ref: Option<Box<SecretReference>>,
-    /// Credentials for expanding on a node; for other drivers than skep's.
-    #[serde(skip_serializing_if = "is_default")]
-    pub node_expand_secret_ref: Option<Box<SecretReference>>,
-}
-
-/// Refers to a secret in any namespace.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[serde(default, rename_all = "camelCase")]
-#[schemars(extend("x-kubernetes-map-type" = "atomic"))]
-pub struct SecretReference {
-    /// Its name.
-    #[serde(skip_serializing_if = "is_default")]
-    pub name: String,
-    /// Its namespace.
-    #[serde(skip_serializing_if = "is_default")]
-    pub namespace: String,
 }
 
 /// Observed state of a persistent volume.
@@ -269,39 +221,37 @@ impl AccessMode {
     }
 }
 
-impl VolumeLimit {
-    /// The enforcement, for people.
-    pub const fn describe(self) -> &'static str {
-        match self {
-            Self::None => "not enforced",
-            Self::Quota => "project quota",
-            Self::Loop => "loop file",
-        }
-    }
-}
-
-impl CsiVolumeSource {
-    /// The value of a parameter; empty if it is not set.
-    pub fn attribute(&self, name: &str) -> &str {
-        self.volume_attributes.get(name).map_or("", String::as_str)
-    }
-}
-
 impl PersistentVolume {
     /// The desired size.
     pub fn size(&self) -> Quantity {
         self.spec.capacity.get(STORAGE).copied().unwrap_or_default()
     }
 
-    /// The size that pods have now: an expansion counts once the node has carried it out.
+    /// The size that pods have now: an expansion counts once the node has carried it out. For a CSI driver's, the claim tells that.
     pub fn provided_size(&self) -> Quantity {
-        self.status.capacity.unwrap_or_else(|| self.size())
+        let reported = self.status.capacity.filter(|_| self.external().is_none());
+        reported.unwrap_or_else(|| self.size())
+    }
+
+    /// How the size is enforced, for people.
+    pub fn enforcement(&self) -> &'static str {
+        match self.status.limit {
+            _ if self.external().is_some() => "CSI driver",
+            VolumeLimit::None => "not enforced",
+            VolumeLimit::Quota => "project quota",
+            VolumeLimit::Loop => "loop file",
+        }
     }
 
     /// Its driver and that driver's settings; `None` for other sources.
     pub fn driver(&self) -> Option<(StorageDriver, &CsiVolumeSource)> {
         let source = self.spec.csi.as_ref()?;
         Some((StorageDriver::named(&source.driver)?, source))
+    }
+
+    /// The source, if its driver is a CSI driver and not one of skep's own.
+    pub fn external(&self) -> Option<&CsiVolumeSource> {
+        self.spec.csi.as_ref().filter(|_| self.driver().is_none())
     }
 
     /// The node that provisions, expands and erases the volume; `None` for a volume that people manage.

@@ -155,6 +155,14 @@ impl PersistentVolumeClaim {
     /// The condition that says why the claim is not bound, expanded or deleted yet.
     pub const WAITING: &'static str = "Waiting";
 
+    /// The condition with which a CSI driver's resizer leaves the rest of an expansion to the node.
+    pub const RESIZE_PENDING: &'static str = "FileSystemResizePending";
+
+    /// True if the claim has [`Self::RESIZE_PENDING`].
+    pub fn awaits_node_expansion(&self) -> bool {
+        Condition::find(&self.status.conditions, Self::RESIZE_PENDING).is_some()
+    }
+
     /// The message of [`Self::WAITING`].
     pub fn waits_for(&self) -> Option<&str> {
         Condition::find(&self.status.conditions, Self::WAITING).map(|condition| condition.message.as_str())
@@ -199,9 +207,12 @@ impl PersistentVolumeClaimTemplate {
 }
 
 impl Volume {
-    /// True if a storage driver provides the volume: a claim, or an NFS export.
+    /// True if a storage driver provides the volume: a claim, an NFS export or an inline CSI volume.
     pub fn needs_driver(&self) -> bool {
-        self.persistent_volume_claim.is_some() || self.ephemeral.is_some() || self.nfs.is_some()
+        self.persistent_volume_claim.is_some()
+            || self.ephemeral.is_some()
+            || self.nfs.is_some()
+            || self.foreign.get("csi").is_some()
     }
 }
 

@@ -13,17 +13,8 @@ impl PodSpec {
         if self.os.as_ref().is_some_and(|os| os.name != OsName::Linux) {
             return Some("os.name: skep's nodes run Linux".to_owned());
         }
-        if let Some(container) = self
-            .containers_with_ephemeral()
-            .find(|one| !one.volume_devices.is_empty())
-        {
-            return Some(format!(
-                "volumeDevices of container {}: skep has no volumes that are block devices; mount a file system",
-                container.name
-            ));
-        }
         self.volumes.iter().enumerate().find_map(|(index, volume)| {
-            if let Some(source) = volume.foreign.name() {
+            if let Some(source) = volume.foreign.unsupported() {
                 return Some(format!(
                     "volumes[{index}].{source}: skep has no such driver; claim a volume of a storage class"
                 ));

@@ -1,4 +1,4 @@
-//! Snapshots of local volumes. A persistent volume holds the data of each.
+//! Snapshots of volumes. The data of each is a persistent volume, or with a CSI driver a VolumeSnapshotContent.
 
 use std::collections::BTreeMap;
 
@@ -10,7 +10,7 @@ use crate::{
     path::Path, validate,
 };
 
-/// A copy of a claim's local volume at one moment, on the same node.
+/// A copy of a claim's volume at one moment.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, rename_all = "camelCase")]
 pub struct VolumeSnapshot {
@@ -26,19 +26,23 @@ pub struct VolumeSnapshot {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, rename_all = "camelCase")]
 pub struct VolumeSnapshotSpec {
-    /// The claim to copy.
+    /// The claim to copy, or an existing copy.
     pub source: VolumeSnapshotSource,
     /// The snapshot class; where left out, the default class, or else the deletion policy Delete.
     #[serde(skip_serializing_if = "is_default")]
     pub volume_snapshot_class_name: String,
 }
 
-/// The claim that a snapshot copies.
+/// The origin of a snapshot. Exactly one field is set.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default, rename_all = "camelCase")]
 pub struct VolumeSnapshotSource {
     /// Name of a claim in the same namespace.
+    #[serde(skip_serializing_if = "is_default")]
     pub persistent_volume_claim_name: String,
+    /// Name of a VolumeSnapshotContent for a snapshot that a CSI driver has already.
+    #[serde(skip_serializing_if = "is_default")]
+    pub volume_snapshot_content_name: String,
 }
 
 /// Observed state of a snapshot.
@@ -47,7 +51,7 @@ pub struct VolumeSnapshotSource {
 pub struct VolumeSnapshotStatus {
     /// True once claims can start from it.
     pub ready_to_use: bool,
-    /// The persistent volume that holds the copy.
+    /// The persistent volume or VolumeSnapshotContent that holds the copy.
     #[serde(skip_serializing_if = "is_default")]
     pub bound_volume_snapshot_content_name: String,
     /// When the copy was complete.
@@ -75,9 +79,9 @@ pub struct VolumeSnapshotError {
 pub struct VolumeSnapshotClass {
     /// Name, labels and the like.
     pub metadata: ObjectMeta,
-    /// `skep.io/local`.
+    /// `skep.io/local`, or the name of a CSI driver.
     pub driver: String,
-    /// Settings of another driver; skep's has none.
+    /// Settings of a CSI driver; skep's has none.
     #[serde(skip_serializing_if = "is_default")]
     pub parameters: BTreeMap<String, String>,
     /// Retain leaves the copy behind as a released volume.
@@ -88,13 +92,20 @@ impl VolumeSnapshotClass {
     /// Annotation: `true` makes this the class of snapshots that name none.
     pub const IS_DEFAULT: &'static str = "snapshot.storage.kubernetes.io/is-default-class";
 
-    /// Why its driver takes no snapshots, as the rest of a sentence that begins with the driver's name.
-    pub fn obstacle(&self) -> Option<&'static str> {
-        (!matches!(
+    /// True if it has [`Self::IS_DEFAULT`].
+    pub fn is_default(&self) -> bool {
+        self.metadata
+            .annotations
+            .get(Self::IS_DEFAULT)
+            .is_some_and(|value| value == "true")
+    }
+
+    /// True if its driver is one of those in skep that take snapshots.
+    pub fn is_built_in(&self) -> bool {
+        matches!(
             StorageDriver::named(&self.driver),
             Some(StorageDriver::Local | StorageDriver::Replicated)
-        ))
-        .then_some("takes no snapshots in skep: use a class with the driver skep.io/local")
+        )
     }
 }
 

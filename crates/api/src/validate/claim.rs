@@ -3,7 +3,7 @@
 use super::{meta, selector, storage, update::same};
 use crate::{
     Kind, PersistentVolumeClaim, PersistentVolumeClaimSpec, PersistentVolumeClaimTemplate, STORAGE,
-    VolumeMode, VolumeSnapshot, errors::Errors, names, path::Path,
+    VolumeSnapshot, errors::Errors, names, path::Path,
 };
 
 /// Checks the spec of a claim, which is found at `path`.
@@ -22,12 +22,6 @@ pub(crate) fn spec(spec: &PersistentVolumeClaimSpec, path: &Path<'_>, errors: &m
     }
     if !spec.volume_name.is_empty() {
         meta::loose_reference(&spec.volume_name, &path.field("volumeName"), errors);
-    }
-    if spec.volume_mode == VolumeMode::Block {
-        errors.warn(
-            &path.field("volumeMode"),
-            "skep provisions and mounts no block devices, so pods with this claim wait",
-        );
     }
     if spec.data_source_ref.is_some() && spec.data_source_ref != spec.data_source {
         errors.invalid(
@@ -78,12 +72,19 @@ pub(super) fn templates(all: &[PersistentVolumeClaimTemplate], path: &Path<'_>, 
 }
 
 pub(crate) fn snapshot(snapshot: &VolumeSnapshot, path: &Path<'_>, errors: &mut Errors) {
-    let claim = &snapshot.spec.source.persistent_volume_claim_name;
-    meta::reference(
-        claim,
-        &path.field("source").field("persistentVolumeClaimName"),
+    let (source, path) = (&snapshot.spec.source, path.field("source"));
+    let names = [
+        ("persistentVolumeClaimName", &source.persistent_volume_claim_name),
+        ("volumeSnapshotContentName", &source.volume_snapshot_content_name),
+    ];
+    meta::exactly_one(
+        &names.map(|(field, name)| (field, !name.is_empty())),
+        &path,
         errors,
     );
+    for (field, name) in names.into_iter().filter(|(_, name)| !name.is_empty()) {
+        meta::reference(name, &path.field(field), errors);
+    }
 }
 
 /// Until it has a volume, a claim may change freely; then only its size, and not below that of the volume.

@@ -50,8 +50,13 @@ pub(crate) fn snapshot_class(class: &VolumeSnapshotClass, root: &Path<'_>, error
     not_recycled(class.deletion_policy, &root.field("deletionPolicy"), errors);
     let driver = root.field("driver");
     meta::required(&class.driver, &driver, errors);
-    errors.warn_about(&driver, &class.driver, class.obstacle().map(str::to_owned));
-    if class.obstacle().is_none() && !class.parameters.is_empty() {
+    if !class.is_built_in() && StorageDriver::named(&class.driver).is_some() {
+        errors.warn(
+            &driver,
+            "takes no snapshots: use a class with the driver skep.io/local",
+        );
+    }
+    if class.is_built_in() && !class.parameters.is_empty() {
         errors.warn(
             &root.field("parameters"),
             "have no effect: skep's driver has none",
@@ -86,7 +91,12 @@ pub(crate) fn volume(volume: &PersistentVolume, path: &Path<'_>, errors: &mut Er
     }
     let driver = volume.driver();
     let mounted = driver.is_some_and(|(driver, source)| is_mounted(driver, &source.volume_attributes));
-    mount_options(&spec.mount_options, mounted || spec.nfs.is_some(), path, errors);
+    mount_options(
+        &spec.mount_options,
+        mounted || spec.nfs.is_some() || volume.external().is_some(),
+        path,
+        errors,
+    );
     let place = path.field("nodeAffinity");
     if let Some(nodes) = &spec.node_affinity {
         affinity::node_selector(&nodes.required, &place.field("required"), errors);
@@ -189,11 +199,7 @@ fn csi(source: &CsiVolumeSource, path: &Path<'_>, errors: &mut Errors) {
             names::csi_driver(&source.driver),
         );
         meta::required(&source.volume_handle, &path.field("volumeHandle"), errors);
-        let message = format!(
-            "skep has no `{}`, so pods with this volume wait; it has skep.io/local, skep.io/replicated, skep.io/nfs and skep.io/docker",
-            source.driver
-        );
-        return errors.warn(&path.field("driver"), message);
+        return;
     };
     parameters(
         driver,
@@ -265,7 +271,7 @@ fn mount_options(options: &[String], apply: bool, path: &Path<'_>, errors: &mut 
     if !apply && !options.is_empty() {
         errors.warn(
             &path.field("mountOptions"),
-            "have no effect: skep applies them only to NFS and to loop files",
+            "have no effect: skep applies them only to NFS, loop files and the volumes of CSI drivers",
         );
     }
 }

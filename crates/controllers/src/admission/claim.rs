@@ -31,7 +31,7 @@ fn fixed_size(state: &State, claim: &PersistentVolumeClaim) -> Option<String> {
     let volume = state
         .volume_of(claim)
         .filter(|volume| claim.spec.size() > volume.size())?;
-    if volume.manager().is_none() {
+    if volume.manager().is_none() && volume.external().is_none() {
         return Some(format!(
             "skep did not provision volume {}: make room there, and raise its spec.capacity first",
             volume.metadata.name

@@ -91,7 +91,12 @@ impl Placing {
         let helps = match event.kind {
             Kind::Node => self.follow_node(event),
             Kind::Pod => self.follow_pod(event),
-            Kind::PersistentVolumeClaim | Kind::PersistentVolume | Kind::StorageClass => true,
+            Kind::PersistentVolumeClaim
+            | Kind::PersistentVolume
+            | Kind::StorageClass
+            | Kind::CSIDriver
+            | Kind::CSINode
+            | Kind::CSIStorageCapacity => true,
             _ => {
                 self.policies.follow(event, &mut self.scheduler);
                 false

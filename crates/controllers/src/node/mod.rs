@@ -5,6 +5,7 @@ mod elsewhere;
 mod eviction;
 mod health;
 mod lease;
+pub(crate) mod out_of_service;
 mod outages;
 mod outlook;
 mod taints;

@@ -1,14 +1,16 @@
 //! Chooses the volume of an unbound claim: the smallest existing one that matches, or else a new one.
 
+use std::cell::OnceCell;
+
 use skep_api::{
-    AccessMode, ClaimPhase, Kind, Node, ObjectKey, PersistentVolume, PersistentVolumeClaim, Resource,
-    StorageClass, VolumeBindingMode, VolumeData, hash::fnv, well_known,
+    AccessMode, ClaimPhase, Kind, LabelSelector, Node, ObjectKey, PersistentVolume, PersistentVolumeClaim,
+    Resource, StorageClass, VolumeBindingMode, VolumeData, hash::fnv, well_known,
 };
 use skep_state::{Change, State};
 
 use super::{
-    claim, class_of, external,
-    provision::{Provision, check_topology, is_populated},
+    claim, class_of, csi, external,
+    provision::{Provision, check_topology, is_from_backup, is_populated},
     transaction, volume, with_finalizer,
 };
 use crate::controller::reference;
@@ -20,6 +22,8 @@ pub(super) struct Candidates<'a> {
     /// Best first.
     existing: Vec<&'a PersistentVolume>,
     provision: Result<Provision<'a>, String>,
+    /// See [`csi::placement::with_room`].
+    with_room: OnceCell<Option<Vec<LabelSelector>>>,
 }
 
 impl<'a> Candidates<'a> {
@@ -50,6 +54,7 @@ impl<'a> Candidates<'a> {
             claim,
             existing,
             provision,
+            with_room: OnceCell::new(),
         }
     }
 
@@ -58,9 +63,10 @@ impl<'a> Candidates<'a> {
         !self.existing.is_empty() || self.provision.as_ref().is_ok_and(Provision::reserves_room)
     }
 
-    /// The claim's class, if no volume matches and the class has an external provisioner.
+    /// The claim's class, if no volume matches and the class has an external provisioner, which knows nothing of backups.
     pub(super) fn external(&self) -> Option<&'a StorageClass> {
-        let is_wanted = self.existing.is_empty() && self.claim.spec.volume_name.is_empty();
+        let is_wanted =
+            self.existing.is_empty() && self.claim.spec.volume_name.is_empty() && !is_from_backup(self.claim);
         class_of(self.state, self.claim).filter(|class| is_wanted && external::provisions(class))
     }
 
@@ -99,7 +105,9 @@ impl<'a> Candidates<'a> {
         taken: &[&PersistentVolume],
     ) -> Result<Option<&'a PersistentVolume>, String> {
         if let Some(class) = self.external() {
-            return check_topology(class, node).map(|()| None);
+            return check_topology(class, node)
+                .and_then(|()| self.check_room(class, node))
+                .map(|()| None);
         }
         let is_free = |volume: &PersistentVolume| {
             taken
@@ -159,6 +167,23 @@ impl<'a> Candidates<'a> {
         let largest = ready().max_by_key(|node| node.status.capacity.get("ephemeral-storage"));
         let why = largest.and_then(|node| self.check(node, &[]).err());
         Err(why.unwrap_or_else(|| "no node with storage drivers is ready".to_owned()))
+    }
+
+    fn check_room(&self, class: &StorageClass, node: &Node) -> Result<(), String> {
+        let size = self.claim.spec.size();
+        let selectors = self
+            .with_room
+            .get_or_init(|| csi::placement::with_room(self.state, class, size));
+        if selectors
+            .as_ref()
+            .is_none_or(|all| all.iter().any(|one| one.matches(&node.metadata.labels)))
+        {
+            return Ok(());
+        }
+        Err(format!(
+            "the driver of class {} reports less than {size} free for node {}",
+            class.metadata.name, node.metadata.name
+        ))
     }
 
     /// Both sides change together or not at all, so that no volume is bound twice.

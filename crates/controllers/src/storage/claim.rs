@@ -2,12 +2,12 @@
 
 use skep_api::{
     ClaimPhase, Condition, ConditionStatus, Kind, Node, ObjectKey, PersistentVolume, PersistentVolumeClaim,
-    PersistentVolumeClaimStatus, Pod, Resource, STORAGE, VolumeData, well_known,
+    PersistentVolumeClaimStatus, Pod, Resource, STORAGE, VolumeData, VolumeSnapshot, well_known,
 };
 use skep_state::{Change, State, StateEvent};
 
 use super::{
-    binding::Candidates, copies, external, has_finalizer, is_node_change, transaction, volume,
+    binding::Candidates, copies, csi, external, has_finalizer, is_node_change, transaction, volume,
     with_finalizer, without_finalizer,
 };
 use crate::{
@@ -70,13 +70,21 @@ impl Controller for ClaimController {
             }
             return keys;
         }
+        let copied = versions::<VolumeSnapshot>(event).and_then(|(before, after)| after.or(before));
+        let copied = copied.map(|one| {
+            ObjectKey::new(
+                &event.key.namespace,
+                &one.spec.source.persistent_volume_claim_name,
+            )
+        });
         match event.kind {
             Kind::PersistentVolumeClaim | Kind::VolumeSnapshot => state
                 .claims_copying(&event.key)
                 .map(Resource::key)
                 .chain([(*event.key).clone()])
+                .chain(copied)
                 .collect(),
-            Kind::StorageClass => unbound().collect(),
+            Kind::StorageClass | Kind::CSIDriver | Kind::CSIStorageCapacity => unbound().collect(),
             Kind::Node if is_node_change(event) => {
                 let holders = state
                     .volumes_on(&event.key.name)
@@ -163,6 +171,9 @@ fn status(claim: &PersistentVolumeClaim, volume: Option<&PersistentVolume>) -> P
             status.phase = ClaimPhase::Bound;
             status.access_modes.clone_from(&volume.spec.access_modes);
             status.capacity.insert(STORAGE.to_owned(), volume.provided_size());
+            if volume.external().is_some() {
+                csi::expansion::follow(&mut status, claim, volume);
+            }
         }
         None if claim.status.phase != ClaimPhase::Pending && !claim.spec.volume_name.is_empty() => {
             status.phase = ClaimPhase::Lost;
@@ -203,7 +214,10 @@ fn bound(state: &State, claim: &PersistentVolumeClaim, volume: &PersistentVolume
         return Step::Write(Change::update(with_finalizer(claim, PROTECTION)));
     }
     let Some(manager) = volume.manager() else {
-        return Step::Done;
+        let failure = csi::expansion::failure(claim, volume);
+        return failure.map_or(Step::Done, |error| {
+            Step::Stuck("VolumeResizeFailed", error.to_owned())
+        });
     };
     let is_gone = state.get::<Node>(&ObjectKey::cluster(manager)).is_none();
     if is_gone && volume.home().is_some() && volume.status.data == VolumeData::Pending {
@@ -286,6 +300,15 @@ fn deleted(state: &State, claim: &PersistentVolumeClaim, volume: Option<&Persist
         return Step::Wait(
             "InUse",
             format!("it is deleted once pod {} is gone", pod.metadata.name),
+        );
+    }
+    if let Some(snapshot) = csi::snapshot::pending(state, claim) {
+        return Step::Wait(
+            "InUse",
+            format!(
+                "it is deleted once snapshot {} is taken or deleted",
+                snapshot.metadata.name
+            ),
         );
     }
     Step::Write(transaction(

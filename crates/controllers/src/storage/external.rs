@@ -1,6 +1,8 @@
 //! Provisioners that run as pods. Annotations of a claim ask one for a volume, which it creates with the claim's uid in `claimRef`.
 
-use skep_api::{PersistentVolume, PersistentVolumeClaim, StorageClass, VolumePhase, well_known};
+use skep_api::{
+    PersistentVolume, PersistentVolumeClaim, ReclaimPolicy, StorageClass, VolumePhase, well_known,
+};
 use skep_state::Change;
 
 /// Older provisioners read the second.
@@ -8,6 +10,16 @@ const PROVISIONER: [&str; 2] = [
     "volume.kubernetes.io/storage-provisioner",
     "volume.beta.kubernetes.io/storage-provisioner",
 ];
+
+/// Annotation of a volume: the provisioner that is to erase it.
+const PROVISIONED_BY: &str = "pv.kubernetes.io/provisioned-by";
+
+/// True if a provisioner erases the volume as soon as it is released.
+pub(super) fn erases(volume: &PersistentVolume) -> bool {
+    volume.manager().is_none()
+        && volume.spec.persistent_volume_reclaim_policy == ReclaimPolicy::Delete
+        && volume.metadata.annotations.contains_key(PROVISIONED_BY)
+}
 
 /// True if the class names a provisioner that is not part of skep.
 pub(super) fn provisions(class: &StorageClass) -> bool {

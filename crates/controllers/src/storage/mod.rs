@@ -1,11 +1,12 @@
 //! Persistent storage: binds claims to volumes, has nodes provision them, and decides when data is erased.
 //!
-//! Data is erased in one way only: the transaction that removes the finalizer of a deleted claim or snapshot also sets its volume to
+//! The data of skep's own drivers is erased in one way only: the transaction that removes the finalizer of a deleted claim or snapshot also sets its volume to
 //! `Erasing`. An object that disappears in any other way leaves the data where it is.
 
 mod binding;
 mod claim;
 mod copies;
+mod csi;
 mod ephemeral;
 mod external;
 mod image_volumes;
@@ -21,6 +22,7 @@ use skep_state::{Change, State, StateEvent, Verb};
 
 pub(crate) use self::{
     claim::ClaimController,
+    csi::{AttachmentController, CsiNodeController},
     ephemeral::EphemeralController,
     image_volumes::{ImageVolumeController, holds_image_volume, mount_claims},
     placement::Restriction,

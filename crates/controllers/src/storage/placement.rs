@@ -9,8 +9,14 @@ use skep_api::{
 };
 use skep_state::{Change, State};
 
-use super::{binding::Candidates, claim::stranded, copies, external, transaction};
-use crate::{owners::is_garbage, pods::controlled_by};
+use super::{
+    binding::Candidates,
+    claim::stranded,
+    copies,
+    csi::placement::{Drivers, driver_of},
+    external, transaction,
+};
+use crate::{node::out_of_service, owners::is_garbage, pods::controlled_by};
 
 /// Where a pod's volumes allow it to run.
 pub(crate) struct Restriction<'a> {
@@ -18,7 +24,7 @@ pub(crate) struct Restriction<'a> {
     pub(crate) pod: Cow<'a, Pod>,
     /// Why some nodes are left out, for people.
     pub(crate) reasons: Vec<String>,
-    /// Claims and classes for which the placement of this pod changes what is possible for the next one.
+    /// Claims, classes and CSI drivers for which the placement of this pod changes what is possible for the next one.
     pub(crate) contended: BTreeSet<ObjectKey>,
     unbound: Vec<Candidates<'a>>,
     /// `None` for all nodes.
@@ -56,18 +62,27 @@ impl<'a> Restriction<'a> {
             )),
             _ => Ok(()),
         });
+        let drivers = Drivers::of(state, pod);
+        found.keep(|node| drivers.check(state, node));
+        found
+            .contended
+            .extend(drivers.limited(state, found.nodes.as_deref().unwrap_or_default()));
         let unbound = std::mem::take(&mut found.unbound);
         found.keep(|node| can_bind(&unbound, node));
         Self { unbound, ..found }.narrowed()
     }
 
-    /// True if the pod needs one of the `contended` claims, or a volume of one of those classes. Looks at no node or volume.
+    /// True if the pod needs one of the `contended` claims, or a volume of one of those classes or drivers. Looks at no node or volume.
     pub(crate) fn contends(state: &State, pod: &Pod, contended: &BTreeSet<ObjectKey>) -> bool {
         let needs_class = |claim: &PersistentVolumeClaim| {
             claim.spec.volume_name.is_empty() && contended.contains(&ObjectKey::cluster(claim.spec.class()))
         };
-        pod.claims()
-            .any(|key| contended.contains(&key) || state.get(&key).is_some_and(needs_class))
+        let needs_driver = |key: &ObjectKey| {
+            driver_of(state, key).is_some_and(|name| contended.contains(&ObjectKey::cluster(name)))
+        };
+        pod.claims().any(|key| {
+            contended.contains(&key) || state.get(&key).is_some_and(needs_class) || needs_driver(&key)
+        })
     }
 
     /// True if the pod is bound only after an external provisioner has created a volume for the chosen node.
@@ -171,13 +186,17 @@ impl<'a> Restriction<'a> {
             return Ok(());
         };
         let (other, node) = (&other.metadata.name, &other.spec.node_name);
+        let remedy = volume
+            .external()
+            .map(|_| out_of_service::remedy(self.state, node))
+            .unwrap_or_default();
         if one_pod {
-            return Err(format!("pod {other} uses it, and it is ReadWriteOncePod"));
+            return Err(format!("pod {other} uses it, and it is ReadWriteOncePod{remedy}"));
         }
         self.only(
             &[node],
             format!(
-                "claim {} is ReadWriteOnce, and pod {other} uses it on node {node}",
+                "claim {} is ReadWriteOnce, and pod {other} uses it on node {node}{remedy}",
                 claim.metadata.name
             ),
         );
@@ -236,12 +255,10 @@ impl<'a> Restriction<'a> {
 /// What is special about a volume that only other software could attach.
 fn unmountable(volume: &PersistentVolume) -> Option<String> {
     let spec = &volume.spec;
-    if spec.volume_mode == VolumeMode::Block {
-        return Some("is a block device".to_owned());
+    if spec.volume_mode == VolumeMode::Block && volume.external().is_none() {
+        return Some("is a block device without a CSI driver".to_owned());
     }
-    let csi = spec.csi.as_ref().filter(|_| volume.driver().is_none());
-    let driver = spec.foreign.name().or(csi.map(|csi| csi.driver.as_str()))?;
-    Some(format!("needs the driver {driver}"))
+    Some(format!("needs the driver {}", spec.foreign.name()?))
 }
 
 /// Checks that each claim gets a volume of its own on the node.

@@ -8,7 +8,7 @@ use skep_api::{
 };
 use skep_state::State;
 
-use super::{class_of, room, snapshot};
+use super::{class_of, csi, room, snapshot};
 
 const LACKS_DRBD: &str = "lacks DRBD 8.4: install drbd-utils, and a kernel with the module drbd";
 
@@ -31,6 +31,11 @@ impl<'a> Provision<'a> {
         }
         let class = class_of(state, claim).ok_or_else(|| no_class(state, claim))?;
         let name = &class.metadata.name;
+        if is_from_backup(claim) && class.driver().is_none() {
+            return Err(format!(
+                "skep restores backups only into its own classes, and {name} is none: name another class"
+            ));
+        }
         let driver = class
             .driver()
             .ok_or_else(|| format!("class {name} provisions no volumes: create one"))?;
@@ -210,7 +215,7 @@ fn data_source(claim: &PersistentVolumeClaim) -> Option<&VolumeDataSource> {
         .filter(|_| claim.abandoned().is_none())
 }
 
-fn is_from_backup(claim: &PersistentVolumeClaim) -> bool {
+pub(super) fn is_from_backup(claim: &PersistentVolumeClaim) -> bool {
     claim.metadata.annotations.contains_key(well_known::FROM_BACKUP)
 }
 
@@ -252,6 +257,11 @@ fn source<'a>(
             .get::<VolumeSnapshot>(&key)
             .filter(|found| !found.metadata.is_deleting());
         let found = found.ok_or_else(|| format!("there is no snapshot {name}"))?;
+        if csi::snapshot::content_of(state, found).is_some() {
+            return Err(format!(
+                "snapshot {name} is at a CSI driver: name a class of that driver"
+            ));
+        }
         let volume = snapshot::volume_of(state, found).filter(|volume| volume.is_usable());
         volume.ok_or_else(|| format!("snapshot {name} is not ready"))?
     } else if is(Kind::PersistentVolumeClaim) {
@@ -271,15 +281,20 @@ fn source<'a>(
     Ok(Some(volume))
 }
 
-/// The volume of a claim, as the source of a clone or snapshot.
-pub(super) fn copyable<'a>(state: &'a State, key: &ObjectKey) -> Result<&'a PersistentVolume, String> {
+/// The usable volume of a claim that is not being deleted.
+pub(super) fn bound<'a>(state: &'a State, key: &ObjectKey) -> Result<&'a PersistentVolume, String> {
     let name = &key.name;
     let claim = state
         .get::<PersistentVolumeClaim>(key)
         .filter(|claim| !claim.metadata.is_deleting());
     let claim = claim.ok_or_else(|| format!("there is no claim {name}"))?;
     let volume = state.volume_of(claim).filter(|volume| volume.is_usable());
-    let volume = volume.ok_or_else(|| format!("claim {name} is not bound"))?;
+    volume.ok_or_else(|| format!("claim {name} is not bound"))
+}
+
+/// The volume of a claim, as the source of a clone or snapshot.
+pub(super) fn copyable<'a>(state: &'a State, key: &ObjectKey) -> Result<&'a PersistentVolume, String> {
+    let (name, volume) = (&key.name, bound(state, key)?);
     match (volume.driver(), volume.home()) {
         (Some((StorageDriver::Local | StorageDriver::Replicated, _)), Some(_)) => Ok(volume),
         _ => Err(format!(

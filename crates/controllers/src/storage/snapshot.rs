@@ -1,4 +1,5 @@
 //! Snapshots: each is a volume that starts as a copy of another one, and belongs to the snapshot in place of a claim.
+//! Those of CSI drivers are left to [`csi::snapshot`].
 
 use skep_api::{
     Kind, ObjectKey, PersistentVolume, ReclaimPolicy, Resource, STORAGE, StorageDriver, Time, VolumeSnapshot,
@@ -6,7 +7,7 @@ use skep_api::{
 };
 use skep_state::{Change, State, StateEvent};
 
-use super::{has_finalizer, provision, transaction, volume, with_finalizer, without_finalizer};
+use super::{csi, has_finalizer, provision, transaction, volume, with_finalizer, without_finalizer};
 use crate::{
     Context, Controller, Reconciled,
     controller::reference,
@@ -14,7 +15,7 @@ use crate::{
 };
 
 /// Finalizer: the deletion policy has not been applied to the snapshot's volume.
-const PROTECTION: &str = "snapshot.storage.kubernetes.io/volumesnapshot-bound-protection";
+pub(super) const PROTECTION: &str = "snapshot.storage.kubernetes.io/volumesnapshot-bound-protection";
 
 /// Takes snapshots and keeps their status.
 #[derive(Clone, Copy, Debug)]
@@ -44,7 +45,12 @@ impl Controller for SnapshotController {
             Kind::VolumeSnapshot => return vec![(*event.key).clone()],
             Kind::PersistentVolumeClaim => Some(event.key.namespace.as_str()),
             Kind::VolumeSnapshotClass => None,
-            _ => return Vec::new(),
+            _ => {
+                let versions = event.before.iter().chain(&event.after);
+                return versions
+                    .filter_map(|object| csi::snapshot::holder(object))
+                    .collect();
+            }
         };
         state
             .list::<VolumeSnapshot>(namespace)
@@ -77,7 +83,11 @@ pub(super) fn volume_of<'a>(state: &'a State, snapshot: &VolumeSnapshot) -> Opti
 
 fn next(ctx: &Context<'_>, snapshot: &VolumeSnapshot) -> Option<Change> {
     let volume = volume_of(ctx.state, snapshot);
+    let content = csi::snapshot::content_of(ctx.state, snapshot);
     if snapshot.metadata.is_deleting() {
+        if let Some(content) = content {
+            return csi::snapshot::delete(snapshot, content);
+        }
         let changes = volume
             .map(volume::reclaim)
             .into_iter()
@@ -89,12 +99,13 @@ fn next(ctx: &Context<'_>, snapshot: &VolumeSnapshot) -> Option<Change> {
         error: Some(VolumeSnapshotError { message }),
         ..snapshot.status.clone()
     };
-    let status = match volume {
-        Some(volume) => status(snapshot, volume, ctx.now),
-        None if snapshot.status.creation_time.is_some() => {
-            failed("the volume with its data was removed".to_owned())
+    let status = match (volume, content) {
+        (Some(volume), _) => status(snapshot, volume, ctx.now),
+        (_, Some(content)) => csi::snapshot::status(content),
+        _ if snapshot.status.creation_time.is_some() => {
+            failed("the volume or content with its data was removed".to_owned())
         }
-        None => match take(ctx.state, snapshot) {
+        _ => match take(ctx.state, snapshot) {
             Ok(change) => return Some(change),
             Err(why) => failed(why),
         },
@@ -122,10 +133,17 @@ fn status(snapshot: &VolumeSnapshot, volume: &PersistentVolume, now: Time) -> Vo
 }
 
 fn take(state: &State, snapshot: &VolumeSnapshot) -> Result<Change, String> {
+    if !snapshot.spec.source.volume_snapshot_content_name.is_empty() {
+        return csi::snapshot::adopt(state, snapshot);
+    }
     let claim = ObjectKey::new(
         &snapshot.metadata.namespace,
         &snapshot.spec.source.persistent_volume_claim_name,
     );
+    let volume = provision::bound(state, &claim)?;
+    if volume.external().is_some() {
+        return csi::snapshot::take(state, snapshot, volume);
+    }
     let source = provision::copyable(state, &claim)?;
     let name = volume_name(snapshot);
     let mut spec = source.spec.clone();
@@ -154,23 +172,18 @@ fn take(state: &State, snapshot: &VolumeSnapshot) -> Result<Change, String> {
 fn deletion_policy(state: &State, snapshot: &VolumeSnapshot) -> Result<ReclaimPolicy, String> {
     let name = &snapshot.spec.volume_snapshot_class_name;
     if name.is_empty() {
-        let is_default = |class: &&VolumeSnapshotClass| {
-            class
-                .metadata
-                .annotations
-                .get(VolumeSnapshotClass::IS_DEFAULT)
-                .is_some_and(|value| value == "true")
-                && class.obstacle().is_none()
-        };
         return Ok(state
-            .list(None)
-            .find(is_default)
+            .list::<VolumeSnapshotClass>(None)
+            .find(|class| class.is_default() && class.is_built_in())
             .map_or(ReclaimPolicy::Delete, |class| class.deletion_policy));
     }
     let class = state.get::<VolumeSnapshotClass>(&ObjectKey::cluster(name));
     let class = class.ok_or_else(|| format!("there is no volume snapshot class {name}"))?;
-    match class.obstacle() {
-        Some(why) => Err(format!("the driver `{}` of its class {why}", class.driver)),
-        None => Ok(class.deletion_policy),
+    if !class.is_built_in() {
+        return Err(format!(
+            "the driver `{}` of its class cannot copy this claim: use a class with the driver skep.io/local",
+            class.driver
+        ));
     }
+    Ok(class.deletion_policy)
 }

@@ -1,8 +1,8 @@
 //! The life of a persistent volume: its phase, protection while it is bound, and removal once its data is erased.
 
 use skep_api::{
-    Kind, Node, Object, ObjectKey, PersistentVolume, ReclaimPolicy, Resource, VolumeData, VolumePhase,
-    well_known,
+    Kind, Node, Object, ObjectKey, PersistentVolume, PersistentVolumeClaim, ReclaimPolicy, Resource,
+    VolumeData, VolumePhase, well_known,
 };
 use skep_state::{Change, DeleteOptions, State, StateEvent};
 
@@ -84,6 +84,9 @@ fn next(state: &State, volume: &PersistentVolume) -> Option<Change> {
         VolumeData::Erasing | VolumeData::Erased => Some(remove(volume)),
         _ if is_deleting && phase != VolumePhase::Bound => Some(remove(volume)),
         _ if phase == volume.status.phase => None,
+        _ if phase == VolumePhase::Released && external::erases(volume) => {
+            Some(release_external(state, volume))
+        }
         _ if phase == VolumePhase::Released => Some(released(
             volume,
             "its claim gave it up or was removed by force, so the data is kept",
@@ -117,6 +120,19 @@ fn phase(state: &State, volume: &PersistentVolume) -> VolumePhase {
     }
 }
 
+/// A volume that its claim has given up is kept, like one of skep's own: the policy changes before the provisioner sees it released.
+fn release_external(state: &State, volume: &PersistentVolume) -> Change {
+    let claim = volume
+        .holder()
+        .and_then(|(_, key)| state.get::<PersistentVolumeClaim>(&key));
+    if claim.is_none_or(|claim| claim.abandoned() != Some(&volume.metadata.name)) {
+        return reclaim(volume);
+    }
+    let mut kept = volume.clone();
+    kept.spec.persistent_volume_reclaim_policy = ReclaimPolicy::Retain;
+    Change::update(kept)
+}
+
 /// Gives a volume that all nodes reach to a node that is ready.
 fn hand_over(state: &State, volume: &PersistentVolume) -> Option<Change> {
     volume.manager().filter(|_| volume.home().is_none())?;
@@ -142,6 +158,9 @@ pub(super) fn reclaim(volume: &PersistentVolume) -> Change {
             volume,
             "its claim was deleted; the data is kept, as skep recycles no volumes",
         ),
+        _ if external::erases(volume) => {
+            released(volume, "its claim is gone; its provisioner is to erase the data")
+        }
         (ReclaimPolicy::Delete, None) => released(
             volume,
             "its claim was deleted; the data is kept, as skep did not provision it",

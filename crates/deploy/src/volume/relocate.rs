@@ -83,6 +83,12 @@ async fn moved(
             >= since,
         "this needs all servers at format {since}: upgrade them"
     );
+    let volume = if_permitted(find::<PersistentVolume>(ctx, &volume_id(&claim)).await)?.flatten();
+    ensure!(
+        volume.is_none_or(|volume| volume.external().is_none()),
+        "a CSI driver mounts claim {} only for a pod: use `skep volume backup`, and `restore --replace`",
+        id.name
+    );
     let old = format!("{}/{}", claim.spec.class(), claim.spec.size());
     claim.metadata.annotations.remove(SELECTED_NODE);
     target.await_data(ctx, &mut claim).await?;

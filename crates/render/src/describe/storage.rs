@@ -113,11 +113,9 @@ pub(super) fn snapshot_class(page: &mut Page, class: &VolumeSnapshotClass) {
 pub(super) fn snapshot(page: &mut Page, snapshot: &VolumeSnapshot) {
     let status = &snapshot.status;
     head(page, &snapshot.metadata);
-    page.field(
-        0,
-        "Source Claim",
-        &snapshot.spec.source.persistent_volume_claim_name,
-    );
+    let source = &snapshot.spec.source;
+    page.field_if(0, "Source Claim", &source.persistent_volume_claim_name);
+    page.field_if(0, "Source Content", &source.volume_snapshot_content_name);
     page.field(0, "Ready To Use", status.ready_to_use.to_string());
     page.field_if(
         0,
@@ -137,7 +135,7 @@ fn data(page: &mut Page, volume: &PersistentVolume) {
     page.field(
         0,
         "Capacity",
-        format!("{} ({})", volume.provided_size(), volume.status.limit.describe()),
+        format!("{} ({})", volume.provided_size(), volume.enforcement()),
     );
     page.field_if(0, "Node", volume.home().unwrap_or_default());
     if let Some(record) = volume.replication() {

@@ -123,7 +123,7 @@ pub(super) fn volume_row(volume: &PersistentVolume, now: Time) -> Vec<String> {
         spec.storage_class_name.clone(),
         age(now, meta.creation_timestamp),
         or_none(volume.home().unwrap_or_default()),
-        volume.status.limit.describe().to_owned(),
+        volume.enforcement().to_owned(),
     ]
 }
 

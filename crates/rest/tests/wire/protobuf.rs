@@ -109,6 +109,7 @@ fn only_the_fields_that_skep_adds_need_restoring() {
         Job.status.failuresInARow
         Job.status.lastFailureTime
         Job.status.retriedIndexes
+        Node.status.csiDrivers
         Node.status.ingress
         Node.status.loadBalancerIPs
         Node.status.nodeInfo.providerID

@@ -1,6 +1,6 @@
 //! What an agent says of its node, merged into the node object; a heartbeat alone is no change.
 
-use skep_api::{Node, NodeAddressType, NodeCondition, NodeDaemonEndpoints, NodeStatus, Time};
+use skep_api::{Node, NodeAddressType, NodeCondition, NodeDaemonEndpoints, NodeStatus, Time, csi};
 
 /// The first format with `status.runtimeHandlers` and `status.daemonEndpoints`.
 const HANDLERS_SINCE: u32 = 8;
@@ -11,6 +11,10 @@ pub(super) fn in_format(reported: &NodeStatus, format: u32) -> NodeStatus {
     if format < HANDLERS_SINCE {
         status.runtime_handlers.clear();
         status.daemon_endpoints = NodeDaemonEndpoints::default();
+    }
+    if format < csi::SINCE {
+        status.csi_drivers.clear();
+        status.volumes_in_use.clear();
     }
     status
 }
@@ -26,10 +30,14 @@ pub(crate) fn status_change(
     let stored = &node.status;
     let mut status = NodeStatus {
         conditions: stored.conditions.clone(),
-        volumes_in_use: stored.volumes_in_use.clone(),
         volumes_attached: stored.volumes_attached.clone(),
         ..in_format(reported, format)
     };
+    let others = stored
+        .volumes_in_use
+        .iter()
+        .filter(|name| !name.starts_with(csi::UNIQUE_PREFIX) && !reported.volumes_in_use.contains(name));
+    status.volumes_in_use.extend(others.cloned());
     let own = [NodeAddressType::InternalIP, NodeAddressType::Hostname];
     let foreign = stored
         .addresses

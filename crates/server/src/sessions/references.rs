@@ -1,14 +1,14 @@
-//! The objects that a node needs for a pod.
+//! The objects that a node needs for a pod, or for a volume.
 
 use std::collections::BTreeSet;
 
-use skep_api::{Container, Kind, ObjectKey, Pod, ScanReport, Volume};
+use skep_api::{Container, CsiVolumeSource, Kind, Object, ObjectKey, Pod, ScanReport, Volume};
 
 /// An object, by kind and name.
 pub(crate) type Reference = (Kind, ObjectKey);
 
 /// The config maps, secrets and claims that a pod's variables, volumes and image pulls name.
-pub(crate) fn named_by(pod: &Pod) -> BTreeSet<Reference> {
+fn named_by(pod: &Pod) -> BTreeSet<Reference> {
     let spec = &pod.spec;
     let containers = spec
         .containers_with_ephemeral()
@@ -28,8 +28,26 @@ pub(crate) fn named_by(pod: &Pod) -> BTreeSet<Reference> {
         .collect()
 }
 
-/// As [`named_by`], with the pod's runtime class and the inputs of image policies: its namespace, and the scan reports of its images.
-pub(super) fn needed_for(pod: &Pod) -> BTreeSet<Reference> {
+/// The objects that an object of this node depends on.
+pub(super) fn needed_on(node: &str, object: &Object) -> BTreeSet<Reference> {
+    match object {
+        Object::Pod(pod) => needed_for(pod),
+        Object::PersistentVolume(volume) => volume.external().map_or_else(BTreeSet::new, |source| {
+            driven_by(source)
+                .chain([(Kind::VolumeAttachment, source.attachment(node))])
+                .collect()
+        }),
+        _ => BTreeSet::new(),
+    }
+}
+
+fn driven_by(source: &CsiVolumeSource) -> impl Iterator<Item = Reference> {
+    let secrets = source.node_secrets().map(|key| (Kind::Secret, key));
+    secrets.chain([(Kind::CSIDriver, ObjectKey::cluster(&source.driver))])
+}
+
+/// As [`named_by`], with the pod's runtime class, the drivers of its inline volumes, and the inputs of image policies: its namespace, and the scan reports of its images.
+fn needed_for(pod: &Pod) -> BTreeSet<Reference> {
     let containers = pod.spec.containers_with_ephemeral();
     let mounted = pod
         .spec
@@ -43,13 +61,20 @@ pub(super) fn needed_for(pod: &Pod) -> BTreeSet<Reference> {
     needed.insert((Kind::Namespace, ObjectKey::cluster(&pod.metadata.namespace)));
     let class = pod.spec.runtime_class_name.iter();
     needed.extend(class.map(|name| (Kind::RuntimeClass, ObjectKey::cluster(name))));
+    for source in pod
+        .spec
+        .volumes
+        .iter()
+        .filter_map(|volume| pod.inline_source(volume))
+    {
+        needed.extend(driven_by(&source));
+    }
     needed
 }
 
 #[cfg(test)]
 mod tests {
     use serde_json::json;
-    use skep_api::Object;
 
     use super::*;
 

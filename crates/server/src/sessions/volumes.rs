@@ -26,6 +26,9 @@ pub(super) fn volume_change(
     };
     let status = match report.copy {
         Some(copy) => with_copy(&stored.status, node, copy)?,
+        None if stored.external().is_some() => {
+            expanded(state, node, stored, decoded(report.status.unwrap_or_default())?)
+        }
         // The primary of a replicated volume may have changed meanwhile.
         None if stored.manager() != Some(node) && stored.replication().is_some() => None,
         None if stored.manager() != Some(node) => return Err("another node manages it".to_owned()),
@@ -72,6 +75,31 @@ fn with_copy(
     let record = status.replication.as_mut().ok_or("it is not replicated")?;
     arbiter::receive(record, node, report);
     Ok((status != *stored).then_some(status))
+}
+
+/// Of a CSI driver's volume, a node that mounts it reports the expansion of the file system.
+fn expanded(
+    state: &State,
+    node: &str,
+    stored: &PersistentVolume,
+    reported: PersistentVolumeStatus,
+) -> Option<PersistentVolumeStatus> {
+    let (_, claim) = stored.holder()?;
+    state
+        .pods_mounting(&claim)
+        .find(|pod| pod.spec.node_name == node)?;
+    let capacity = reported
+        .capacity
+        .min(Some(stored.size()))
+        .max(stored.status.capacity);
+    merged(
+        &stored.status,
+        PersistentVolumeStatus {
+            capacity,
+            error: reported.error,
+            ..stored.status.clone()
+        },
+    )
 }
 
 /// An agent completes what it was asked for; it neither asks for an erasure nor takes one back.

@@ -125,6 +125,8 @@ impl Sleepers {
             | Kind::PersistentVolumeClaim
             | Kind::Namespace
             | Kind::RuntimeClass
+            | Kind::CSIDriver
+            | Kind::VolumeAttachment
             | Kind::ScanReport
                 if !self.by_reference.is_empty() =>
             {

@@ -69,6 +69,9 @@ fn reader<'a>(
     if let Some(node) = volume.home().or(used_on.first().copied()) {
         return Ok(node);
     }
+    if volume.external().is_some() {
+        return Err("its CSI driver mounts it only for a pod: start one that uses it");
+    }
     let nodes = || {
         state
             .list::<Node>(None)

@@ -173,7 +173,7 @@ async fn every_kind_is_listed() {
         referencegrants replicasets rolebindings roles runtimeclasses scanreports sealedsecrets \
         secretsources servicecidrs statefulsets storageclasses tcproutes telemetryexports tlsroutes udproutes upgrades \
         validatingadmissionpolicies validatingadmissionpolicybindings validatingwebhookconfigurations \
-        volumeattachments volumesnapshotclasses volumesnapshots workloadtiers";
+        volumeattachments volumesnapshotclasses volumesnapshotcontents volumesnapshots workloadtiers";
     assert_eq!(names.join(" "), expected);
 }
 

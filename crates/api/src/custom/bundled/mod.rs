@@ -22,12 +22,13 @@ pub const GATEWAYS_SINCE: u32 = 10;
 pub const METALLB_SINCE: u32 = 11;
 
 /// A replica refuses objects of a kind that it lacks, so another kind needs another format.
-const FILES: [(u32, &str); 2] = [
+const FILES: [(u32, &str); 3] = [
     (GATEWAYS_SINCE, include_str!("gateway.yaml")),
     (METALLB_SINCE, include_str!("metallb.yaml")),
+    (crate::csi::SINCE, include_str!("snapshots.yaml")),
 ];
 
-static ALL: LazyLock<[(u32, Vec<Definition>); 2]> =
+static ALL: LazyLock<[(u32, Vec<Definition>); 3]> =
     LazyLock::new(|| FILES.map(|(since, text)| (since, read(text))));
 
 /// The definitions that a format has.
@@ -130,7 +131,10 @@ mod tests {
 
     #[test]
     fn bundled_definitions_would_pass_admission() {
-        assert_eq!([9, 10, 11].map(|format| of_format(format).count()), [0, 9, 11]);
+        assert_eq!(
+            [9, 10, 11, 15].map(|format| of_format(format).count()),
+            [0, 9, 11, 12]
+        );
         for definition in of_format(crate::format::NEWEST) {
             let document = crate::Object::from(definition.resource().clone()).to_value();
             let decoded = admit::decode(document, Validation::Strict).map(|decoded| decoded.warnings);

@@ -2,6 +2,7 @@
 
 use anyhow::bail;
 use clap::Args;
+use serde_json::json;
 use skep_api::{ConditionStatus, Kind, Node, NodeCondition, NodeConditionType, Pod};
 use skep_client::{
     Context, ResourceId, live,
@@ -24,7 +25,8 @@ pub(super) struct LostArgs {
 /// # Errors
 /// If the node still reports, or the server cannot be reached.
 pub(super) async fn give_up(name: &str, ctx: &Context) -> anyhow::Result<()> {
-    let node = live::get_as::<Node>(ctx, &ResourceId::new(Kind::Node, "", name)).await?;
+    let node_id = ResourceId::new(Kind::Node, "", name);
+    let node = live::get_as::<Node>(ctx, &node_id).await?;
     let ready = NodeCondition::find(&node.status.conditions, NodeConditionType::Ready);
     if ready.is_none_or(|ready| ready.status != ConditionStatus::Unknown) {
         bail!("node {name} still reports, so its pods can be ended properly: skep drain {name}");
@@ -49,6 +51,16 @@ pub(super) async fn give_up(name: &str, ctx: &Context) -> anyhow::Result<()> {
         };
         delete_if_present(ctx, request).await?;
         given_up.push(pod.metadata.name);
+    }
+    if !node.status.volumes_in_use.is_empty() {
+        // The volumes of CSI drivers are detached once neither this list nor a pod names them.
+        live::merge(
+            ctx,
+            &node_id,
+            "status",
+            json!({ "status": { "volumesInUse": null } }),
+        )
+        .await?;
     }
     output::write(&told(name, &given_up))
 }

@@ -176,7 +176,7 @@ async fn users(ctx: &Context, namespace: &str) -> anyhow::Result<BTreeMap<Object
 fn cells(volume: &PersistentVolume) -> [String; 3] {
     [
         volume.provided_size().to_string(),
-        volume.status.limit.describe().to_owned(),
+        volume.enforcement().to_owned(),
         nodes(volume),
     ]
 }

@@ -1,9 +1,11 @@
 //! Claims, volumes and snapshots under the controllers and the scheduler.
 
+mod csi;
+
 use expect_test::{Expect, expect};
 use serde_json::json;
 use skep_api::{
-    Condition, ConditionStatus, Node, Object, ObjectKey, OwnerReference, PersistentVolume,
+    Condition, ConditionStatus, Event, Node, Object, ObjectKey, OwnerReference, PersistentVolume,
     PersistentVolumeClaim as Claim, Pod, Resource, STORAGE, Secret, StatefulSet, VolumeData, VolumeSnapshot,
     well_known,
 };
@@ -113,11 +115,14 @@ impl Store {
         let revision = self.led.state.revision();
         self.led.new_leader();
         self.led.advance(1);
-        assert_eq!(
-            self.led.state.revision(),
-            revision,
-            "a controller has missed a change"
-        );
+        // These warnings are counted again.
+        let is_repeated = |object: &Object| {
+            Event::from_object(object)
+                .is_some_and(|event| ["FailedAttachVolume", "FailedRegistration"].contains(&&*event.reason))
+        };
+        let mut changes = self.led.state.changes_since(revision).unwrap();
+        let missed = changes.find(|change| !change.after.as_deref().is_some_and(is_repeated));
+        assert!(missed.is_none(), "a controller has missed a change: {missed:?}");
     }
 
     fn report(&mut self) {
@@ -441,7 +446,7 @@ fn a_snapshot_of_another_drivers_class_waits_and_says_why() {
         .unwrap();
     let message = &snapshot.status.error.as_ref().unwrap().message;
     assert!(
-        message.contains("`disks.example.com` of its class takes no snapshots"),
+        message.contains("`disks.example.com` of its class cannot copy this claim"),
         "{message}"
     );
 }
@@ -667,7 +672,7 @@ fn storage_that_skep_cannot_provide_is_bound_or_waited_for_but_never_imitated() 
     for (name, why) in [
         ("raw", "no block devices"),
         ("filled", "needs a populator"),
-        ("cloud", "needs the driver ebs.csi.aws.com"),
+        ("cloud", "the CSI driver ebs.csi.aws.com has not registered"),
     ] {
         let pod: &Pod = state.get(&key::<Pod>(name)).unwrap();
         let message = &Condition::find(&pod.status.conditions, "PodScheduled")

@@ -9,10 +9,13 @@
 //! The rest follows: documents that use it
 //! are refused until the format is raised, and values that defaults, controllers and agents fill in are left out.
 
+mod since;
+
 use std::{collections::BTreeSet, fmt};
 
 use serde_json::{Map, Value};
 
+use self::since::SINCE;
 use crate::{
     Kind, Object, default,
     explain::type_name,
@@ -23,7 +26,7 @@ use crate::{
 };
 
 /// The newest format that this program supports.
-pub const NEWEST: u32 = 14;
+pub const NEWEST: u32 = 15;
 
 /// The oldest format that this program supports.
 pub const OLDEST: u32 = 1;
@@ -36,204 +39,6 @@ pub const AS_STATED_SINCE: u32 = 8;
 
 /// The first format in which a CustomResourceDefinition keeps the conditions of clients.
 pub const DEFINITION_CONDITIONS_SINCE: u32 = 9;
-
-/// What each format after 1 added to the kinds before it:
-///
-/// * a field, by the type that has it, as `skep explain` names types: `"PodSpec.subdomain"`;
-/// * a value of an enumerated field: `"PodSpec.restartPolicy=Sometimes"`, or `=*` for all values that skep does not know.
-///
-/// New verbs of the log declare their format in `skep_state::Verb::since`; rules of `apply` that change ask
-/// `State::format`.
-const SINCE: &[(u32, &[&str])] = &[
-    (2, &[]),
-    (
-        3,
-        &[
-            "NodeStatus.ingress",
-            "NodeStatus.loadBalancerIPs",
-            "PodSpec.enableServiceLinks",
-            "PodSpec.setHostnameAsFQDN",
-            "PodSpec.subdomain",
-        ],
-    ),
-    (
-        4,
-        &[
-            "LimitRangeItem.type=PersistentVolumeClaim",
-            "NodeStatus.storageDrivers",
-            "PodSecurityContext.fsGroupChangePolicy",
-            "StatefulSetSpec.persistentVolumeClaimRetentionPolicy",
-            "StatefulSetSpec.volumeClaimTemplates",
-            "Volume.ephemeral",
-            "Volume.nfs",
-            "Volume.persistentVolumeClaim",
-            "Container.targetContainerName",
-            "PodSpec.ephemeralContainers",
-            "PodSpec.readinessGates",
-            "PodStatus.ephemeralContainerStatuses",
-            "VolumeMount.subPathExpr",
-            "DaemonSetStatus.rollout",
-            "DeploymentStatus.rollout",
-            "StatefulSetStatus.rollout",
-        ],
-    ),
-    (
-        5,
-        &[
-            "JobSpec.managedBy",
-            "ObjectMeta.managedFields",
-            "PodSpec.automountServiceAccountToken",
-            "PodSpec.serviceAccount",
-            "PodSpec.serviceAccountName",
-            "VolumeProjection.serviceAccountToken",
-            "NodePoolSpec.autoscaling",
-            "NodePoolSpec.onDemandPricePerHour",
-            "NodePoolStatus.backoffs",
-            "NodePoolStatus.lastScaleUpTime",
-            "NodePoolStatus.machines",
-            "NodeSystemInfo.providerID",
-            "NodeSystemInfo.wakeOnLanAddress",
-            "Event.action",
-            "Event.eventTime",
-            "Event.related",
-            "Event.reportingComponent",
-            "Event.reportingInstance",
-            "Event.series",
-        ],
-    ),
-    (
-        6,
-        &[
-            "PodSecurityContext.appArmorProfile",
-            "PodSecurityContext.seLinuxOptions",
-            "SecurityContext.appArmorProfile",
-            "SecurityContext.seLinuxOptions",
-            "NodeStatus.upgrade",
-        ],
-    ),
-    (7, &[]),
-    (
-        8,
-        &[
-            "ClaimRetentionPolicy.whenDeleted=Recycle",
-            "ClaimRetentionPolicy.whenScaled=Recycle",
-            "Condition.observedGeneration",
-            "Container.resizePolicy",
-            "Container.volumeDevices",
-            "ContainerStatus.allocatedResources",
-            "ContainerStatus.resources",
-            "ContainerStatus.user",
-            "ContainerStatus.volumeMounts",
-            "CsiVolumeSource.controllerExpandSecretRef",
-            "CsiVolumeSource.controllerPublishSecretRef",
-            "CsiVolumeSource.fsType",
-            "CsiVolumeSource.nodeExpandSecretRef",
-            "CsiVolumeSource.nodePublishSecretRef",
-            "CsiVolumeSource.nodeStageSecretRef",
-            "DeploymentStatus.collisionCount",
-            "EmptyDirVolumeSource.medium=*",
-            "Event.type=*",
-            "IngressBackend.resource",
-            "IngressClassSpec.parameters",
-            "LocalVolumeSource.fsType",
-            "NamespaceStatus.conditions",
-            "NodeAddress.type=ExternalDNS",
-            "NodeAddress.type=InternalDNS",
-            "NodeCondition.type=*",
-            "NodeSpec.externalID",
-            "NodeSpec.providerID",
-            "NodeStatus.daemonEndpoints",
-            "NodeStatus.features",
-            "NodeStatus.runtimeHandlers",
-            "NodeStatus.volumesAttached",
-            "NodeStatus.volumesInUse",
-            "NodeSystemInfo.kubeProxyVersion",
-            "PersistentVolumeClaimSpec.volumeMode=Block",
-            "PersistentVolumeClaimStatus.allocatedResourceStatuses",
-            "PersistentVolumeClaimStatus.allocatedResources",
-            "PersistentVolumeSpec.awsElasticBlockStore",
-            "PersistentVolumeSpec.azureDisk",
-            "PersistentVolumeSpec.azureFile",
-            "PersistentVolumeSpec.cephfs",
-            "PersistentVolumeSpec.cinder",
-            "PersistentVolumeSpec.fc",
-            "PersistentVolumeSpec.flexVolume",
-            "PersistentVolumeSpec.flocker",
-            "PersistentVolumeSpec.gcePersistentDisk",
-            "PersistentVolumeSpec.glusterfs",
-            "PersistentVolumeSpec.iscsi",
-            "PersistentVolumeSpec.persistentVolumeReclaimPolicy=Recycle",
-            "PersistentVolumeSpec.photonPersistentDisk",
-            "PersistentVolumeSpec.portworxVolume",
-            "PersistentVolumeSpec.quobyte",
-            "PersistentVolumeSpec.rbd",
-            "PersistentVolumeSpec.scaleIO",
-            "PersistentVolumeSpec.storageos",
-            "PersistentVolumeSpec.volumeMode=Block",
-            "PersistentVolumeSpec.vsphereVolume",
-            "PersistentVolumeStatus.lastPhaseTransitionTime",
-            "PersistentVolumeStatus.phase=Failed",
-            "PersistentVolumeStatus.phase=Pending",
-            "PersistentVolumeStatus.reason",
-            "PodSecurityContext.seLinuxChangePolicy",
-            "PodSecurityContext.supplementalGroupsPolicy",
-            "PodSecurityContext.windowsOptions",
-            "PodSpec.hostUsers",
-            "PodSpec.os",
-            "PodSpec.runtimeClassName",
-            "PodStatus.hostIPs",
-            "ResourceQuotaSpec.scopes=VolumeAttributesClass",
-            "ScopedResourceSelectorRequirement.scopeName=VolumeAttributesClass",
-            "SecurityContext.procMount",
-            "SecurityContext.windowsOptions",
-            "StorageClass.reclaimPolicy=Recycle",
-            "Volume.awsElasticBlockStore",
-            "Volume.azureDisk",
-            "Volume.azureFile",
-            "Volume.cephfs",
-            "Volume.cinder",
-            "Volume.csi",
-            "Volume.fc",
-            "Volume.flexVolume",
-            "Volume.flocker",
-            "Volume.gcePersistentDisk",
-            "Volume.gitRepo",
-            "Volume.glusterfs",
-            "Volume.image",
-            "Volume.iscsi",
-            "Volume.photonPersistentDisk",
-            "Volume.portworxVolume",
-            "Volume.quobyte",
-            "Volume.rbd",
-            "Volume.scaleIO",
-            "Volume.storageos",
-            "Volume.vsphereVolume",
-            "VolumeMount.recursiveReadOnly",
-            "VolumeResourceRequirements.limits",
-            "VolumeSnapshotClass.deletionPolicy=Recycle",
-            "Webhook.matchConditions",
-        ],
-    ),
-    (
-        9,
-        &[
-            "JobStatus.uncountedTerminatedPods",
-            "VolumeSnapshotClass.parameters",
-        ],
-    ),
-    (10, &["NodeIngress.gateways"]),
-    (11, &["AcmeSolver.dns01", "AddressPoolSpec.serviceAllocation"]),
-    (12, &[]),
-    (
-        13,
-        &[
-            "ApplicationSource.channel",
-            "ApplicationSource.site",
-            "ApplicationSource.upgradeSkep",
-        ],
-    ),
-    (14, &["PersistentVolumeStatus.replication"]),
-];
 
 /// A part of a document that needs a newer format.
 #[derive(Clone, Debug, PartialEq, Eq)]
