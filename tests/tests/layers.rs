@@ -15,7 +15,7 @@ const MAY_USE: &[(&str, &str)] = &[
     ("access", "api state"),
     (
         "agent",
-        "alerts api dataplane exchange gateway grpc http ingress metrics netd network proto provenance \
+        "alerts api csi dataplane exchange gateway grpc http ingress metrics netd network proto provenance \
 registry replication resolver sys trust upgrade",
     ),
     ("alerts", "api"),
@@ -32,6 +32,7 @@ provenance registry secrets server simulator sys trust upgrade",
     ("client", "api grpc proto sys trust"),
     ("compose", "api"),
     ("controllers", "api gateway replication scheduler standards state"),
+    ("csi", ""),
     ("dataplane", "network sys"),
     ("delta", ""),
     (

@@ -68,8 +68,11 @@ pub(crate) struct NodeArgs {
     #[arg(long, value_name = "PORT", default_value_t = 7450, help_heading = NODE)]
     registry_port: u16,
     /// Folder whose pods/ and containers/ get links to the logs of containers, for log shippers; none for no links
-    #[arg(long, value_name = "DIR", default_value = "/var/log", value_parser = log_dir, help_heading = NODE)]
+    #[arg(long, value_name = "DIR", default_value = "/var/log", value_parser = folder_or_none, help_heading = NODE)]
     pod_log_dir: String,
+    /// Folder that the manifests of CSI drivers take for the kubelet's; none for no CSI drivers. Untouched until a pod mounts it
+    #[arg(long, value_name = "DIR", default_value = "/var/lib/kubelet", value_parser = folder_or_none, help_heading = NODE)]
+    kubelet_dir: String,
     /// Id of this machine at the node autoscaler's externalgrpc provider, unless it ends in the node's name
     #[arg(long, value_name = "ID", help_heading = NODE)]
     provider_id: Option<String>,
@@ -238,6 +241,7 @@ impl NodeArgs {
         config.registry_listen =
             (self.registry_port != 0).then(|| ([127, 0, 0, 1], self.registry_port).into());
         config.log_dir = (self.pod_log_dir != "none").then(|| self.pod_log_dir.clone().into());
+        config.kubelet_dir = (self.kubelet_dir != "none").then(|| self.kubelet_dir.clone().into());
         config.provider_id = self.provider_id.clone().unwrap_or_default();
         config.power_off_command.clone_from(&self.power_off_command);
         config.system_reserved.extend(self.reserved());
@@ -350,7 +354,7 @@ fn node_ip(text: &str) -> Result<IpAddr, String> {
     Ok(address)
 }
 
-fn log_dir(text: &str) -> Result<String, String> {
+fn folder_or_none(text: &str) -> Result<String, String> {
     if text == "none" || text.starts_with('/') {
         return Ok(text.to_owned());
     }
@@ -570,6 +574,7 @@ mod tests {
             checkpoint_check: CHECKPOINT_CHECK.map(str::to_owned).into(),
             registry_listen: Some(([127, 0, 0, 1], 7450).into()),
             log_dir: Some("/var/log".into()),
+            kubelet_dir: Some("/var/lib/kubelet".into()),
             ..AgentConfig::default()
         };
         assert_eq!(config, expected);

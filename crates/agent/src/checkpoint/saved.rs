@@ -160,6 +160,10 @@ pub(super) fn document(object: &Object) -> Option<(String, Vec<u8>)> {
             node.metadata.resource_version = Default::default();
             Some((NODE.to_owned(), encode(&Object::Node(node))))
         }
+        // No VolumeAttachment: the volume may have been attached elsewhere while this node was away.
+        Object::Custom(one) if one.kind == skep_api::Kind::CSIDriver => {
+            Some((named("CSIDriver", "", &one.metadata.name), encode(object)))
+        }
         Object::ConfigMap(_)
         | Object::Secret(_)
         | Object::ImagePolicy(_)

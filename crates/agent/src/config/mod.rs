@@ -88,6 +88,8 @@ pub struct AgentConfig {
     pub log_bytes_max: u64,
     /// The absolute path of the folder whose `pods` and `containers` get links to the logs of containers.
     pub log_dir: Option<PathBuf>,
+    /// The absolute path of the folder that the manifests of CSI drivers take for the kubelet's; without it, no driver registers.
+    pub kubelet_dir: Option<PathBuf>,
     /// Interval between full resyncs with the engine.
     pub resync: Duration,
     /// Time between readings of resource usage; not zero.
@@ -134,6 +136,7 @@ impl Default for AgentConfig {
             parallel_starts: 8,
             log_bytes_max: 20 << 20,
             log_dir: None,
+            kubelet_dir: None,
             resync: Duration::from_secs(60),
             metrics_interval: Duration::from_secs(10),
             metrics_listen: None,

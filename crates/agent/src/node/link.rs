@@ -3,9 +3,12 @@
 use std::{
     net::{IpAddr, SocketAddr},
     sync::{Arc, Mutex},
+    time::Duration,
 };
 
-use skep_api::Time;
+use skep_api::{Pod, Time};
+use skep_grpc::pod_tokens_client::PodTokensClient;
+use skep_proto::{IssuedToken, PodTokenRequest};
 use skep_sys::Locked;
 use tokio::sync::{Notify, watch};
 use tonic::{
@@ -14,6 +17,9 @@ use tonic::{
     service::{Interceptor, interceptor::InterceptedService},
     transport::Channel,
 };
+
+/// The longest that a silent server delays the start of a pod.
+const TOKEN_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The state of the session with a server.
 pub(crate) struct Link {
@@ -145,6 +151,29 @@ impl Link {
             LinkState::Up(_) => Answer::None,
             LinkState::CutOff { answer, .. } => answer,
         }
+    }
+
+    /// Requests a token of the pod's service account, bound to the pod.
+    pub(crate) async fn pod_token(
+        &self,
+        pod: &Pod,
+        audience: &str,
+        seconds: i64,
+    ) -> Result<IssuedToken, Status> {
+        let connection = self.upstream().borrow().connection.clone();
+        let mut client =
+            PodTokensClient::new(connection.ok_or_else(|| Status::unavailable("no server answers"))?);
+        let request = PodTokenRequest {
+            namespace: pod.metadata.namespace.clone(),
+            pod: pod.metadata.name.clone(),
+            pod_uid: pod.metadata.uid.clone(),
+            audience: audience.to_owned(),
+            expiration_seconds: seconds,
+        };
+        let answer = tokio::time::timeout(TOKEN_TIMEOUT, client.issue(request)).await;
+        Ok(answer
+            .map_err(|_| Status::deadline_exceeded("the server did not answer"))??
+            .into_inner())
     }
 
     /// True while a session stands.

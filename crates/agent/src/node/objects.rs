@@ -13,7 +13,7 @@ use skep_sys::RwLocked;
 
 use crate::{documents::Unread, spec::Sources};
 
-/// Config maps, secrets, claims, volumes and the inputs of image checks, by key.
+/// Config maps, secrets, claims, volumes, CSI drivers and attachments, and the inputs of image checks, by key.
 #[derive(Debug, Default)]
 pub(crate) struct Objects(RwLock<Tables>);
 
@@ -23,6 +23,7 @@ struct Tables {
     secrets: BTreeMap<ObjectKey, Arc<Secret>>,
     claims: BTreeMap<ObjectKey, Arc<PersistentVolumeClaim>>,
     volumes: BTreeMap<ObjectKey, Arc<PersistentVolume>>,
+    csi: BTreeMap<(Kind, ObjectKey), Arc<Object>>,
     policy_inputs: Arc<PolicyInputs>,
 }
 
@@ -37,6 +38,10 @@ pub(crate) fn is_policy_input(kind: Kind) -> bool {
     )
 }
 
+const fn is_csi(kind: Kind) -> bool {
+    matches!(kind, Kind::CSIDriver | Kind::VolumeAttachment)
+}
+
 impl Objects {
     /// False for kinds that are not stored here.
     pub(crate) fn put(&self, object: Object) -> bool {
@@ -46,6 +51,7 @@ impl Objects {
             Object::Secret(object) => drop(self.write().secrets.insert(key, object.into())),
             Object::PersistentVolumeClaim(object) => drop(self.write().claims.insert(key, object.into())),
             Object::PersistentVolume(object) => drop(self.write().volumes.insert(key, object.into())),
+            _ if is_csi(object.kind()) => drop(self.write().csi.insert((object.kind(), key), object.into())),
             _ if is_policy_input(object.kind()) => {
                 Arc::make_mut(&mut self.write().policy_inputs).insert((object.kind(), key), object.into());
             }
@@ -61,11 +67,12 @@ impl Objects {
             "Secret" => drop(self.write().secrets.remove(key)),
             "PersistentVolumeClaim" => drop(self.write().claims.remove(key)),
             "PersistentVolume" => drop(self.write().volumes.remove(key)),
-            _ => match Kind::from_name(kind).filter(|kind| is_policy_input(*kind)) {
-                Some(kind) => {
+            _ => match Kind::from_name(kind) {
+                Some(kind) if is_csi(kind) => drop(self.write().csi.remove(&(kind, key.clone()))),
+                Some(kind) if is_policy_input(kind) => {
                     drop(Arc::make_mut(&mut self.write().policy_inputs).remove(&(kind, key.clone())));
                 }
-                None => return false,
+                _ => return false,
             },
         }
         true
@@ -82,7 +89,11 @@ impl Objects {
             .claims
             .retain(|key, _| is_unread("PersistentVolumeClaim", key));
         tables.volumes.retain(|key, _| is_unread("PersistentVolume", key));
-        // Replaced under the lock: a container must not start in a moment without policies.
+        // Replaced under the lock: a container must not start in a moment without policies, nor a volume get a driver's defaults.
+        let csi = snapshot.iter().filter(|object| is_csi(object.kind()));
+        tables.csi = csi
+            .map(|object| ((object.kind(), object.key()), object.clone().into()))
+            .collect();
         let inputs = Arc::make_mut(&mut tables.policy_inputs);
         inputs.retain(|(kind, key), _| is_unread(kind.as_str(), key));
         for object in snapshot.iter().filter(|object| is_policy_input(object.kind())) {
@@ -100,6 +111,11 @@ impl Objects {
 
     pub(crate) fn volume(&self, name: &str) -> Option<Arc<PersistentVolume>> {
         self.read().volumes.get(&ObjectKey::cluster(name)).cloned()
+    }
+
+    /// A CSIDriver or VolumeAttachment.
+    pub(crate) fn csi(&self, kind: Kind, key: ObjectKey) -> Option<Arc<Object>> {
+        self.read().csi.get(&(kind, key)).cloned()
     }
 
     pub(crate) fn volumes(&self) -> Vec<Arc<PersistentVolume>> {

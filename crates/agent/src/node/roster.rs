@@ -46,6 +46,14 @@ impl Roster {
         list.pods.get(key).map(|pod| pod.metadata.uid.clone())
     }
 
+    pub(crate) fn by_uid(&self, uid: &str) -> Option<Arc<Pod>> {
+        self.lock()
+            .pods
+            .values()
+            .find(|pod| pod.metadata.uid == uid)
+            .cloned()
+    }
+
     /// True until a server has sent the assignments for the first time since the agent's start.
     pub(crate) fn is_from_checkpoint(&self) -> bool {
         self.lock().from_checkpoint

@@ -154,6 +154,7 @@ pub(super) fn unmount(places: &[Place]) -> Result<(), ResetError> {
     let mut left = Vec::new();
     for place in places.iter().filter(|place| place.names == AGENT) {
         storage::clear_mounts(&place.dir);
+        storage::csi::unmount_all(&place.dir);
         // Only if it is empty.
         drop(fs::remove_dir(place.dir.join(storage::FOLDER)));
         let volumes = Volumes::new(&place.dir);

@@ -38,7 +38,7 @@ use crate::{
     runtime::Runtime,
     session,
     status::{self, MachineMonitor},
-    storage::Storage,
+    storage::{Storage, csi::Csi},
     streams::Streams,
     usage,
     volumes::Volumes,
@@ -106,6 +106,8 @@ impl Parts {
         let events = Arc::new(Events::new(&config.node_name, outbox.clone()));
         let volumes = Volumes::new(&config.data_dir);
         let addresses = PodAddresses::new(config.clone(), identity.clone(), machine.clone(), health.clone());
+        let link = Arc::new(Link::new(clock::now()));
+        let csi = Csi::load(&config.data_dir, health.clone(), link.clone());
         let storage = Storage::new(
             config.clone(),
             events.clone(),
@@ -113,11 +115,11 @@ impl Parts {
             roster.clone(),
             objects.clone(),
             runtime.clone(),
-            volumes.clone(),
+            csi,
         );
         let parts = Self {
             addresses: Arc::new(addresses),
-            link: Arc::new(Link::new(clock::now())),
+            link,
             checkpoint: Arc::default(),
             inventory: Arc::default(),
             storage: Arc::new(storage),
@@ -185,7 +187,7 @@ impl Parts {
 
     pub(super) fn reporter(&self) -> Arc<status::Handles> {
         handles!(self => status::Handles {
-            config, health, machine, addresses, outbox, runtime, images, devices, ingress;
+            config, health, machine, addresses, outbox, runtime, images, devices, ingress, storage;
             machine_monitor: self.machine_monitor(),
         })
     }

@@ -165,6 +165,7 @@ impl Parts {
 
     fn spawn_storage(&self, tasks: &mut Tasks) {
         spawn(tasks, "storage", storage::reconcile(self.storage.clone()));
+        spawn(tasks, "csi", storage::csi::supervise(self.storage.clone()));
         let handles = handles!(self => replication::Handles { storage, addresses, health, link });
         spawn(tasks, "replication", replication::supervise(handles));
     }

@@ -53,6 +53,8 @@ pub struct ContainerSpec {
     pub volumes: Vec<EngineMount>,
     /// Device files of the node, mounted at the same paths; a folder stands for the devices in it.
     pub devices: Vec<String>,
+    /// Volumes that are block devices.
+    pub block_devices: Vec<BlockDevice>,
     /// Ids of its GPUs.
     pub gpus: Vec<String>,
     /// CPUs that it may use, such as `0-2,5`; empty: any.
@@ -151,4 +153,15 @@ pub struct Mount {
     pub read_only: bool,
     /// `rprivate`, `rslave` or `rshared`.
     pub propagation: &'static str,
+}
+
+/// A block device of the node in a container.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct BlockDevice {
+    /// Its file on the node.
+    pub source: PathBuf,
+    /// Its path in the container.
+    pub target: String,
+    /// True allows only reading.
+    pub read_only: bool,
 }

@@ -18,7 +18,7 @@ use futures::stream::BoxStream;
 pub use container::{
     Activity, ActivityKind, Container, ContainerEvent, ContainerEventKind, ContainerNetwork, RunState,
 };
-pub use container_spec::{CgroupSpec, ContainerSpec, Mount, NetworkMode, PortMapping};
+pub use container_spec::{BlockDevice, CgroupSpec, ContainerSpec, Mount, NetworkMode, PortMapping};
 pub use docker::{Docker, HOLDER_COMMAND, HOLDER_IMAGE};
 pub use engine::{Credentials, EngineInfo, FoundNetwork, ImageInfo, Network, Usage};
 pub use error::RuntimeError;

@@ -14,7 +14,7 @@ use crate::{
     engine::EngineState,
     node::{Bridge, MachineFacts, Pressures},
     runtime::{EngineInfo, ImageInfo},
-    storage::replication,
+    storage::{csi::Csi, replication},
 };
 
 /// The most reported images, largest first, as in Kubernetes.
@@ -41,6 +41,7 @@ pub(super) struct NodeView<'a> {
     /// Addresses of load balancers that the node announces.
     pub(super) announced: Vec<String>,
     pub(super) tunnels: Option<Tunnels>,
+    pub(super) csi: &'a Csi,
     pub(super) before: &'a [NodeCondition],
 }
 
@@ -61,6 +62,7 @@ pub(crate) fn hello(handles: &Handles, engine: &EngineState) -> Struct {
         ingress: handles.ingress.status(),
         announced: Vec::new(),
         tunnels: handles.health.tunnels(),
+        csi: &handles.storage.csi,
         before: &[],
     };
     let mut node = node(&view, clock::now());
@@ -124,6 +126,8 @@ pub(super) fn node(view: &NodeView<'_>, now: Time) -> Node {
         upgrade: view.config.host.as_ref().and_then(skep_upgrade::Host::report),
         load_balancer_ips: view.announced.clone(),
         storage_drivers: storage_drivers(),
+        csi_drivers: view.csi.drivers(),
+        volumes_in_use: view.csi.volumes_in_use(),
         runtime_handlers: engine.info.as_ref().map(runtime_handlers).unwrap_or_default(),
         ..NodeStatus::default()
     };

@@ -25,6 +25,7 @@ use crate::{
     network::ingress::Ingress,
     node::{Machine, NodeHealth, Outbox, PodAddresses},
     runtime::{ImageInfo, Runtime},
+    storage::Storage,
 };
 
 const MEASURED_EVERY: Duration = Duration::from_secs(10);
@@ -42,6 +43,7 @@ pub(crate) struct Handles {
     pub(crate) images: Arc<Images>,
     pub(crate) devices: Arc<Devices>,
     pub(crate) ingress: Arc<Ingress>,
+    pub(crate) storage: Arc<Storage>,
     pub(crate) machine_monitor: Arc<MachineMonitor>,
 }
 
@@ -76,14 +78,14 @@ pub(crate) async fn report(
         reporter.report().await;
         let away = engine.borrow().away.is_some();
         tokio::select! {
-                   _ = tick.tick() => {
-        super::refresh(&handles.machine_monitor, None);
+            _ = tick.tick() => {
+                super::refresh(&handles.machine_monitor, None);
+            }
+            () = handles.health.changed.notified() => {}
+            changed = engine.changed() => if changed.is_err() { return },
+            // Reports again when the engine's outage has lasted long enough to matter.
+            () = tokio::time::sleep(ENGINE_TIMEOUT), if away => {}
         }
-                   () = handles.health.changed.notified() => {}
-                   changed = engine.changed() => if changed.is_err() { return },
-                   // Reports again when the engine's outage has lasted long enough to matter.
-                   () = tokio::time::sleep(ENGINE_TIMEOUT), if away => {}
-               }
     }
 }
 
@@ -115,6 +117,7 @@ impl Reporter {
             ingress: self.handles.ingress.status(),
             announced: self.handles.addresses.announced(),
             tunnels: self.handles.health.tunnels(),
+            csi: &self.handles.storage.csi,
             before,
         };
         let node = node(&view, clock::now());

@@ -1,7 +1,6 @@
 //! Brings persistent volumes into pods: mounts them at `pods/{uid}/volumes/{name}`, or has the engine mount its own.
 
 use std::{
-    collections::{BTreeMap, BTreeSet},
     fs,
     path::{Path, PathBuf},
     sync::Arc,
@@ -10,41 +9,32 @@ use std::{
 
 use nix::mount::{MsFlags, mount};
 use skep_api::{
-    AccessMode, Container, ObjectKey, PersistentVolume, PersistentVolumeClaim, Pod, Volume, VolumeMount,
-    well_known,
+    AccessMode, ObjectKey, PersistentVolume, PersistentVolumeClaim, Pod, Volume, VolumeMode, well_known,
 };
-use tokio::sync::OwnedRwLockReadGuard;
 
 use super::{
     Result, Storage, StorageError,
     backend::Backend,
+    csi::{self, Wanted},
     error::At,
     fs_group, id,
-    manage::{check_docker, engine},
+    manage::check_docker,
     replication, size_bytes,
     users::{self, Use},
 };
-use crate::{
-    blocking::blocking,
-    runtime::{ContainerSpec, EngineMount},
-    spec::absolute,
-    volumes::tmpfs::mounts_below,
-};
+use crate::{blocking::blocking, volumes::tmpfs::mounts_below};
 
 /// Provisioning is a pod's ordinary wait, and no failure until it has taken this long.
 const PROVISION_TIMEOUT: Duration = Duration::from_secs(10);
 
 const PROMOTION_POLL: Duration = Duration::from_millis(100);
 
-/// The persistent volumes of a pod by name. None is copied while this lives.
-#[derive(Debug, Default)]
-pub(crate) struct Held {
-    uses: BTreeMap<String, (Use, PathBuf)>,
-    _locks: Vec<OwnedRwLockReadGuard<()>>,
-}
+/// The file of a block volume in its folder.
+pub(super) const DEVICE: &str = "device";
 
 /// Mounts the pod's persistent volumes; idempotent.
 pub(crate) async fn attach(storage: &Arc<Storage>, pod: &Arc<Pod>) -> Result<()> {
+    csi::prepare(storage, pod).await?;
     for source in pod.spec.volumes.iter().filter(|source| source.needs_driver()) {
         // The engine would create a Docker volume anew that has been removed, so it is checked again.
         if attached(storage, pod, source)
@@ -57,99 +47,12 @@ pub(crate) async fn attach(storage: &Arc<Storage>, pod: &Arc<Pod>) -> Result<()>
     Ok(())
 }
 
-/// To be kept while a container of the pod is created and started.
-pub(crate) async fn hold(storage: &Arc<Storage>, pod: &Arc<Pod>) -> Result<Held> {
-    let mut uses = BTreeMap::new();
-    for source in pod.spec.volumes.iter().filter(|source| source.needs_driver()) {
-        let found = attached(storage, pod, source).await?;
-        let unmounted = || StorageError::NotNow(format!("volume {} is no longer mounted", source.name));
-        uses.insert(source.name.clone(), found.ok_or_else(unmounted)?);
-    }
-    let ids: BTreeSet<_> = uses.values().map(|(found, _)| found.volume_id.clone()).collect();
-    let mut locks = Vec::new();
-    for id in ids {
-        locks.push(storage.lock_shared(&id).await);
-    }
-    Ok(Held { uses, _locks: locks })
-}
-
-/// Adapts the mounts of a new container to its persistent volumes, and fills empty ones from its image where asked.
-pub(crate) async fn complete(
-    storage: &Storage,
-    held: &Held,
-    container: &Container,
-    spec: &mut ContainerSpec,
-) -> Result<()> {
-    for wanted in &container.volume_mounts {
-        let Some((found, path)) = held.uses.get(&wanted.name) else {
-            continue;
-        };
-        let Some(index) = spec
-            .mounts
-            .iter()
-            .position(|mount| mount.target == absolute(&wanted.mount_path))
-        else {
-            continue;
-        };
-        let is_whole = spec.mounts[index].source == *path;
-        spec.mounts[index].read_only |= found.read_only;
-        if found.is_docker && !is_whole {
-            return Err(StorageError::NotWithDocker("subPath"));
-        } else if found.is_docker {
-            let mount = spec.mounts.remove(index);
-            spec.volumes.push(EngineMount {
-                name: found.volume_id.clone(),
-                target: mount.target,
-                read_only: mount.read_only,
-                copy_from_image: found.copy_from_image,
-            });
-        } else if found.copy_from_image && is_whole && !found.read_only {
-            populate(storage, found, path, &spec.image, wanted).await?;
-        }
-    }
-    Ok(())
-}
-
-/// Records that a pod has these Docker volumes without a claim. They get one later, and neither its next pod nor its deletion may
-/// touch them until this pod is gone.
-pub(crate) async fn note_use(storage: &Storage, pod: &Pod, volumes: Vec<String>) -> Result<()> {
-    for volume_id in volumes {
-        let record = Use {
-            volume_id,
-            pod_name: pod.metadata.name.clone(),
-            pod_uid: pod.metadata.uid.clone(),
-            is_docker: true,
-            read_only: false,
-            copy_from_image: true,
-        };
-        let data_dir = storage.data_dir.clone();
-        blocking(move || record.write(&data_dir, &record.volume_id)).await?;
-    }
-    Ok(())
-}
-
-async fn populate(
-    storage: &Storage,
-    found: &Use,
-    path: &Path,
-    image: &str,
-    wanted: &VolumeMount,
-) -> Result<()> {
-    let _alone = storage.lock(&format!("{}/image", found.volume_id)).await;
-    let folder = path.to_owned();
-    if blocking(move || fs::read_dir(folder).map(|mut entries| entries.next().is_none()))
-        .await
-        .at("list", path)?
-    {
-        engine(storage)?
-            .copy_from_image(image, &absolute(&wanted.mount_path), path)
-            .await?;
-    }
-    Ok(())
-}
-
 /// The record and the path of a volume that is in place.
-async fn attached(storage: &Arc<Storage>, pod: &Arc<Pod>, source: &Volume) -> Result<Option<(Use, PathBuf)>> {
+pub(super) async fn attached(
+    storage: &Arc<Storage>,
+    pod: &Arc<Pod>,
+    source: &Volume,
+) -> Result<Option<(Use, PathBuf)>> {
     let (storage, pod, source) = (Arc::clone(storage), Arc::clone(pod), source.clone());
     blocking(move || {
         let path = storage.volumes.mount_point(&pod, &source)?;
@@ -178,7 +81,18 @@ async fn attach_one(storage: &Arc<Storage>, pod: &Arc<Pod>, source: &Volume) -> 
             claim.metadata.name
         )));
     }
+    check_mode(pod, source, &volume)?;
     let backend = Backend::of(&storage.data_dir, &volume)?;
+    if let Backend::Csi { .. } = backend {
+        return attach_csi(
+            storage,
+            pod,
+            source,
+            record(pod, source, &claim, &volume, &backend),
+            claim,
+        )
+        .await;
+    }
     let volume = promoted(storage, volume, &backend).await;
     if let Some(home) = volume.home().filter(|home| *home != storage.config.node_name) {
         return Err(StorageError::NotNow(format!(
@@ -205,14 +119,66 @@ async fn attach_one(storage: &Arc<Storage>, pod: &Arc<Pod>, source: &Volume) -> 
             // The moment for a file system that cannot grow while mounted; the reconciler reports failures.
             drop(folder.resize(size_bytes(&volume)));
         }
+        let group = (backend.takes_fs_group() && !record.read_only).then_some(&*pod);
         bind(
-            &backend,
-            &pod,
-            &record,
+            &backend.open()?.path,
+            group,
             &storage.volumes.mount_point(&pod, &source)?,
         )
     })
     .await
+}
+
+async fn attach_csi(
+    storage: &Arc<Storage>,
+    pod: &Arc<Pod>,
+    source: &Volume,
+    record: Use,
+    claim: Arc<PersistentVolumeClaim>,
+) -> Result<()> {
+    let wanted = Wanted::of(storage, pod, source);
+    let wanted = wanted
+        .ok_or_else(|| StorageError::NotNow(format!("the claim of volume {} has changed", source.name)))?;
+    let (checked, own) = (Arc::clone(storage), record.clone());
+    blocking(move || check_alone(&checked, &own, &claim)).await?;
+    let published = csi::publish(storage, &wanted, &record).await?;
+    let _alone = storage.lock(&record.volume_id).await;
+    let (storage, pod, source) = (Arc::clone(storage), Arc::clone(pod), source.clone());
+    blocking(move || {
+        let mut target = storage.volumes.mount_point(&pod, &source)?;
+        if !published.path.is_dir() {
+            target.push(DEVICE);
+            fs::write(&target, "").at("create", &target)?;
+        }
+        bind(
+            &published.path,
+            (published.takes_fs_group && !record.read_only).then_some(&pod),
+            &target,
+        )
+    })
+    .await
+}
+
+/// A container takes a block volume as a device, and any other as a mount.
+fn check_mode(pod: &Pod, source: &Volume, volume: &PersistentVolume) -> Result<()> {
+    let (name, mode) = (&source.name, volume.spec.volume_mode);
+    let mut containers = pod.spec.containers_with_ephemeral();
+    let (wrong, field) = match mode {
+        VolumeMode::Block => (
+            containers.find(|one| one.volume_mounts.iter().any(|mount| mount.name == *name)),
+            "volumeDevices",
+        ),
+        VolumeMode::Filesystem => (
+            containers.find(|one| one.volume_devices.iter().any(|device| device.name == *name)),
+            "volumeMounts",
+        ),
+    };
+    wrong.map_or(Ok(()), |container| {
+        Err(StorageError::NotNow(format!(
+            "volume {name} has the volumeMode {mode:?}: container {} has to name it in {field}",
+            container.name
+        )))
+    })
 }
 
 fn record(
@@ -238,6 +204,7 @@ fn record(
             .annotations
             .get(well_known::COPY_FROM_IMAGE)
             .is_some_and(|value| value == "true"),
+        csi: None,
     }
 }
 
@@ -252,19 +219,12 @@ fn check_alone(storage: &Storage, record: &Use, claim: &PersistentVolumeClaim) -
         .map_or(Ok(()), |other| Err(StorageError::InUse(other.pod_name)))
 }
 
-fn bind(backend: &Backend, pod: &Pod, record: &Use, target: &Path) -> Result<()> {
-    let data = backend.open()?;
-    if backend.takes_fs_group() && !record.read_only {
-        fs_group::apply(&data.path, pod).at("change the group of", &data.path)?;
+/// Mounts the data, after giving it to the `fsGroup` of the pod, if there is one.
+fn bind(data: &Path, group_of: Option<&Pod>, target: &Path) -> Result<()> {
+    if let Some(pod) = group_of {
+        fs_group::apply(data, pod).at("change the group of", data)?;
     }
-    mount(
-        Some(&data.path),
-        target,
-        None::<&str>,
-        MsFlags::MS_BIND,
-        None::<&str>,
-    )
-    .at("mount", &data.path)
+    mount(Some(data), target, None::<&str>, MsFlags::MS_BIND, None::<&str>).at("mount", data)
 }
 
 /// The claim and its volume, once that can be mounted.
@@ -310,10 +270,11 @@ async fn promoted(
     storage.objects.volume(&volume.metadata.name).unwrap_or(volume)
 }
 
-/// An export that the pod names itself, as a volume.
+/// An export or CSI volume that the pod names itself, as a volume.
 fn inline(pod: &Pod, source: &Volume) -> PersistentVolume {
     let mut volume = PersistentVolume::default();
     volume.metadata.name = format!("{}-{}", pod.metadata.uid, source.name);
     volume.spec.nfs.clone_from(&source.nfs);
+    volume.spec.csi = pod.inline_source(source);
     volume
 }

@@ -4,8 +4,12 @@ use std::path::{Path, PathBuf};
 
 use skep_api::{HostPathVolumeSource, NfsVolumeSource, PersistentVolume, StorageDriver, VolumeMode};
 
-use super::{Result, StorageError, folder::Folder, mounts::Opened};
-use crate::{runtime::EngineVolume, spec::absolute, volumes::host_path};
+use super::{Result, StorageError, folder::Folder, id, mounts::Opened, users};
+use crate::{
+    runtime::EngineVolume,
+    spec::absolute,
+    volumes::{host_path, tmpfs::is_mount_point},
+};
 
 #[derive(Clone, Debug)]
 pub(super) enum Backend {
@@ -18,15 +22,26 @@ pub(super) enum Backend {
     },
     Local(PathBuf),
     HostPath(HostPathVolumeSource),
+    /// Wherever a CSI driver has published the volume with this id.
+    Csi {
+        data_dir: PathBuf,
+        id: String,
+    },
 }
 
 impl Backend {
     pub(super) fn of(data_dir: &Path, volume: &PersistentVolume) -> Result<Self> {
         let (spec, data_dir) = (&volume.spec, data_dir.to_owned());
+        if volume.external().is_some() {
+            return Ok(Self::Csi {
+                data_dir,
+                id: id(volume).to_owned(),
+            });
+        }
         if spec.volume_mode == VolumeMode::Block {
             let name = &volume.metadata.name;
             return Err(StorageError::NotNow(format!(
-                "volume {name} has the volumeMode Block, and skep mounts only file systems"
+                "volume {name} has the volumeMode Block, which needs a CSI driver"
             )));
         }
         let mount_options = spec.mount_options.clone();
@@ -55,15 +70,10 @@ impl Backend {
             (_, _, Some(source), _) => Self::Local(absolute(&source.path).into()),
             (.., Some(source)) => Self::HostPath(source.clone()),
             _ => {
-                let source = spec
-                    .csi
-                    .as_ref()
-                    .map(|csi| csi.driver.as_str())
-                    .or(spec.foreign.name());
                 return Err(StorageError::NotNow(format!(
                     "volume {} needs the driver {}, which this node does not have",
                     volume.metadata.name,
-                    source.unwrap_or("of a newer agent")
+                    spec.foreign.name().unwrap_or("of a newer agent")
                 )));
             }
         })
@@ -79,6 +89,7 @@ impl Backend {
                 source,
                 mount_options,
             } => Opened::nfs(data_dir, &source.server, &source.path, mount_options),
+            Self::Csi { data_dir, id } => published(data_dir, id),
             Self::Local(path) if path.is_dir() => Ok(Opened::plain(path)),
             Self::Local(path) => Err(StorageError::Missing(format!("folder {}", path.display()))),
             Self::HostPath(source) => {
@@ -91,4 +102,18 @@ impl Backend {
     pub(super) fn takes_fs_group(&self) -> bool {
         matches!(self, Self::Local(_)) || matches!(self, Self::Folder(folder) if folder.is_local())
     }
+}
+
+fn published(data_dir: &Path, id: &str) -> Result<Opened> {
+    for publication in users::of(data_dir, id)?.into_iter().filter_map(|user| user.csi) {
+        if publication.is_block {
+            return Err(StorageError::NotNow(
+                "it is a block device, which has no files: take a VolumeSnapshot".to_owned(),
+            ));
+        }
+        if is_mount_point(&publication.target)? {
+            return Ok(Opened::plain(publication.target));
+        }
+    }
+    Err(StorageError::NotPublished)
 }

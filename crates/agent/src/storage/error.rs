@@ -15,6 +15,13 @@ pub(crate) enum StorageError {
     Program { program: String, said: String },
     #[error("{0} is not possible with a Docker volume")]
     NotWithDocker(&'static str),
+    #[error("the CSI driver {driver} failed: {error}")]
+    Driver {
+        driver: String,
+        error: skep_csi::CallError,
+    },
+    #[error("its CSI driver mounts it only for a pod, and none has it on this node yet")]
+    NotPublished,
     /// The volume is not in a state for this.
     #[error("{0}")]
     NotNow(String),

@@ -2,13 +2,15 @@
 //!
 //! A volume's folder appears by a rename once it is complete, and is created only while its status is `Pending`: data that is
 //! missing later is an error, never an empty volume. Data is erased only while the status is `Erasing`, never because a volume is
-//! unknown. Nothing stays mounted but in the folders of pods.
+//! unknown. Nothing stays mounted but in the folders of pods. The volumes of CSI drivers are left to [`csi`].
 
 mod attach;
 mod backend;
+pub(crate) mod csi;
 mod error;
 mod folder;
 mod fs_group;
+mod held;
 mod loop_file;
 mod manage;
 mod mounts;
@@ -32,8 +34,9 @@ use skep_sys::Locked;
 use tokio::sync::{OwnedRwLockReadGuard, OwnedRwLockWriteGuard, RwLock, watch};
 
 pub(crate) use self::{
-    attach::{Held, attach, complete, hold, note_use},
+    attach::attach,
     error::StorageError,
+    held::{Held, complete, hold, note_use},
     mounts::clear as clear_mounts,
     pause::resume_paused,
     reconciler::reconcile,
@@ -65,6 +68,7 @@ pub(crate) struct Storage {
     objects: Arc<Objects>,
     runtime: Arc<dyn Runtime>,
     volumes: Volumes,
+    pub(crate) csi: csi::Csi,
 }
 
 impl Storage {
@@ -75,19 +79,20 @@ impl Storage {
         roster: Arc<Roster>,
         objects: Arc<Objects>,
         runtime: Arc<dyn Runtime>,
-        volumes: Volumes,
+        csi: csi::Csi,
     ) -> Self {
         Self {
             assigned: watch::Sender::default(),
             locks: Mutex::default(),
             data_dir: config.data_dir.clone(),
+            volumes: Volumes::new(&config.data_dir),
             config,
             events,
             outbox,
             roster,
             objects,
             runtime,
-            volumes,
+            csi,
         }
     }
 
@@ -97,7 +102,7 @@ impl Storage {
             .send_if_modified(|known| std::mem::replace(known, volumes) != *known)
     }
 
-    /// True if all containers of the pod have ended for good.
+    /// True if the pod has a final phase: none of its containers starts again.
     fn has_ended(&self, pod_uid: &str) -> bool {
         let status = self.outbox.status(pod_uid);
         status.is_some_and(|status| matches!(status.phase, PodPhase::Succeeded | PodPhase::Failed))
@@ -121,13 +126,11 @@ impl Storage {
     }
 }
 
-/// Identifies the data of a volume on this node.
+/// Identifies the data of a volume on this node; it is part of file names, which the handle of a CSI driver cannot be.
 fn id(volume: &PersistentVolume) -> &str {
     volume
-        .spec
-        .csi
-        .as_ref()
-        .map_or(&volume.metadata.name, |source| &source.volume_handle)
+        .driver()
+        .map_or(&volume.metadata.name, |(_, source)| &source.volume_handle)
 }
 
 fn size_bytes(volume: &PersistentVolume) -> u64 {

@@ -43,6 +43,9 @@ pub(crate) enum Compression {
 }
 
 pub(crate) async fn usage(storage: &Storage, volume: &PersistentVolume) -> Result<VolumeUsage> {
+    if volume.external().is_some() {
+        return super::csi::usage(storage, volume).await;
+    }
     let backend = Backend::of(&storage.data_dir, volume)?;
     // Mounting must not coincide with another mount of a loop file, or with its expansion.
     let alone = storage.lock(id(volume)).await;

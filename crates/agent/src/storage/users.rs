@@ -10,11 +10,11 @@ use std::{
 use serde::{Deserialize, Serialize};
 use skep_sys::file::{Draft, Durability, Mode};
 
-use super::{Result, error::At};
-use crate::volumes::Volumes;
+use super::{Result, csi::Publication, error::At};
+use crate::volumes::{Volumes, walk::there};
 
 /// A pod's use of a persistent volume.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub(super) struct Use {
     pub(super) volume_id: String,
@@ -23,6 +23,8 @@ pub(super) struct Use {
     pub(super) is_docker: bool,
     pub(super) read_only: bool,
     pub(super) copy_from_image: bool,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) csi: Option<Publication>,
 }
 
 impl Use {
@@ -39,21 +41,43 @@ impl Use {
         let record = serde_json::to_vec(self).expect("texts and flags");
         let mut file = Draft::at(draft.clone(), Mode::Umask).at("write", &draft)?;
         file.write_all(&record).at("write", &draft)?;
-        file.commit(&path, Durability::Cached).at("write", &path)
+        // A driver's state may outlive a power cut.
+        let durability = if self.csi.is_some() {
+            Durability::Synced
+        } else {
+            Durability::Cached
+        };
+        file.commit(&path, durability).at("write", &path)
+    }
+
+    pub(super) fn remove(data_dir: &Path, pod_uid: &str, name: &str) -> Result<()> {
+        let path = folder(data_dir, pod_uid).join(name);
+        there(fs::remove_file(&path)).at("remove", &path).map(drop)
     }
 }
 
 /// The uses of the volume with this id.
 pub(super) fn of(data_dir: &Path, id: &str) -> Result<Vec<Use>> {
+    let uses = all(data_dir)?.into_iter().map(|(_, found)| found);
+    Ok(uses.filter(|found| found.volume_id == id).collect())
+}
+
+/// All uses, each with the name of the volume in its pod.
+pub(super) fn all(data_dir: &Path) -> Result<Vec<(String, Use)>> {
     let mut uses = Vec::new();
     for uid in Volumes::new(data_dir).known()? {
         let folder = folder(data_dir, &uid);
-        for entry in crate::volumes::walk::there(fs::read_dir(&folder))
+        if !data_dir.join("pods").join(&uid).is_dir() {
+            continue;
+        }
+        for entry in there(fs::read_dir(&folder))
             .at("list", &folder)?
             .into_iter()
             .flatten()
         {
-            uses.extend(read(&entry.at("list", &folder)?.path())?.filter(|found| found.volume_id == id));
+            let entry = entry.at("list", &folder)?;
+            let name = entry.file_name().to_string_lossy().into_owned();
+            uses.extend(read(&entry.path())?.map(|found| (name, found)));
         }
     }
     Ok(uses)

@@ -78,10 +78,12 @@ async fn round(handles: &Arc<Handles>, engine: &dyn EngineStats) -> DiskUsage {
     usage
 }
 
-/// Only volumes on the node's own disks: every node would walk a shared one, over the network.
+/// Only volumes on the node's own disks, and those that a CSI driver measures: every node would walk a shared one, over the network.
 async fn claim(objects: &Objects, storage: &Storage, key: ObjectKey) -> Option<ClaimUsage> {
     let volume = objects.volume(&objects.claim(&key)?.spec.volume_name)?;
-    volume.home()?;
+    if volume.home().is_none() && volume.external().is_none() {
+        return None;
+    }
     let usage = storage::usage(storage, &volume).await.ok()?;
     let capacity_bytes = volume.size().units().unsigned_abs();
     Some(ClaimUsage {

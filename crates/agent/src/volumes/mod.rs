@@ -150,6 +150,24 @@ impl Volumes {
         tear_down::tear_down(&self.place.pod(pod_uid)?)
     }
 
+    /// Unmounts one volume of a pod whose containers have ended, and all subPaths.
+    pub(crate) fn unmount(&self, pod_uid: &str, name: &str) -> Result<(), VolumeError> {
+        let pod = self.place.pod(pod_uid)?;
+        if !pod.exists() {
+            return Ok(());
+        }
+        let is_wanted = |point: &PathBuf| {
+            let mut folders = point.ancestors();
+            folders.any(|folder| {
+                folder.ends_with(Path::new(pod_uid).join("sub-paths"))
+                    || folder.ends_with(Path::new(pod_uid).join("volumes").join(name))
+            })
+        };
+        tmpfs::unmount_points(&Vec::from_iter(
+            tmpfs::mounts_below(&pod)?.into_iter().filter(is_wanted),
+        ))
+    }
+
     /// Links the log of a run below `root`, until it is unlinked or the pod is torn down.
     pub(crate) fn link_log(&self, root: &Path, pod: &Pod, log: &log_links::Log) -> Result<(), VolumeError> {
         self.place.prepare()?;

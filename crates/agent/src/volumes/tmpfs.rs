@@ -38,8 +38,16 @@ pub(super) fn mount(path: &Path, options: &Options) -> Result<bool, VolumeError>
 /// Mounts shared with the node (`mountPropagation: Bidirectional`) are made private first: otherwise the unmount would
 /// propagate to the node's own mounts.
 pub(super) fn unmount_all(path: &Path) -> Result<(), VolumeError> {
-    let points = mounts_below(path)?;
-    for point in &points {
+    unmount_points(&mounts_below(path)?)?;
+    match mounts_below(path)?.first() {
+        Some(point) => Err(VolumeError::StillMounted(point.display().to_string())),
+        None => Ok(()),
+    }
+}
+
+/// As [`unmount_all`], for mount points in the order of mounting.
+pub(super) fn unmount_points(points: &[PathBuf]) -> Result<(), VolumeError> {
+    for point in points {
         match mount_at(
             None::<&str>,
             point,
@@ -52,13 +60,7 @@ pub(super) fn unmount_all(path: &Path) -> Result<(), VolumeError> {
             Err(error) => return Err(VolumeError::errno("make private", point, error)),
         }
     }
-    for point in points.iter().rev() {
-        unmount(point)?;
-    }
-    match mounts_below(path)?.first() {
-        Some(point) => Err(VolumeError::StillMounted(point.display().to_string())),
-        None => Ok(()),
-    }
+    points.iter().rev().try_for_each(|point| unmount(point))
 }
 
 /// Unmounts lazily, even if the mount is in use.
@@ -84,26 +86,68 @@ pub(crate) fn unmount_device(path: &Path, device: &str) -> Result<(), VolumeErro
 }
 
 fn mounts(path: &Path, device: Option<&str>) -> Result<Vec<PathBuf>, VolumeError> {
-    let table = Path::new("/proc/self/mountinfo");
-    let text = fs::read(table).map_err(|error| VolumeError::io("read", table, &error))?;
-    // The mount table has resolved paths.
-    let path = fs::canonicalize(path).map_err(|error| VolumeError::io("look at", path, &error))?;
-    let points = text.split(|byte| *byte == b'\n').filter_map(|line| {
-        let mut fields = line.split(|byte| *byte == b' ');
-        let (number, point) = (fields.nth(2)?, fields.nth(1)?);
-        device
-            .is_none_or(|device| device.as_bytes() == number)
-            .then_some(point)
-    });
-    Ok(points
-        .map(unescape)
+    let path = resolved(path)?;
+    let rows = table()?.into_iter();
+    let rows = rows.filter(|row| device.is_none_or(|device| device.as_bytes() == row.device));
+    Ok(rows
+        .map(|row| row.point)
         .filter(|point| point.starts_with(&path))
         .collect())
 }
 
+/// True if something is mounted at the path, also a folder of the same file system. The mount may be one whose server is gone.
+pub(crate) fn is_mount_point(path: &Path) -> Result<bool, VolumeError> {
+    let Some((parent, name)) = path
+        .parent()
+        .filter(|parent| parent.exists())
+        .zip(path.file_name())
+    else {
+        return Ok(false);
+    };
+    let path = resolved(parent)?.join(name);
+    Ok(table()?.iter().any(|row| row.point == path))
+}
+
+/// True if mounts below the folder propagate to its copies in other namespaces, and back.
+pub(crate) fn is_shared(path: &Path) -> Result<bool, VolumeError> {
+    let path = resolved(path)?;
+    let above = table()?.into_iter().filter(|row| path.starts_with(&row.point));
+    Ok(above
+        .max_by_key(|row| row.point.as_os_str().len())
+        .is_some_and(|row| row.is_shared))
+}
+
+/// A line of `mountinfo`.
+struct Row {
+    device: Vec<u8>,
+    point: PathBuf,
+    is_shared: bool,
+}
+
+fn table() -> Result<Vec<Row>, VolumeError> {
+    let table = Path::new("/proc/self/mountinfo");
+    let text = fs::read(table).map_err(|error| VolumeError::io("read", table, &error))?;
+    let row = |line: &[u8]| {
+        let mut fields = line.split(|byte| *byte == b' ');
+        Some(Row {
+            device: fields.nth(2)?.to_vec(),
+            point: unescape(fields.nth(1)?),
+            is_shared: fields
+                .take_while(|field| *field != b"-")
+                .any(|field| field.starts_with(b"shared:")),
+        })
+    };
+    Ok(text.split(|byte| *byte == b'\n').filter_map(row).collect())
+}
+
+/// The mount table has resolved paths.
+fn resolved(path: &Path) -> Result<PathBuf, VolumeError> {
+    fs::canonicalize(path).map_err(|error| VolumeError::io("look at", path, &error))
+}
+
 /// True if something is mounted within the folder.
 pub(crate) fn has_submounts(path: &Path) -> Result<bool, VolumeError> {
-    let own = fs::canonicalize(path).map_err(|error| VolumeError::io("look at", path, &error))?;
+    let own = resolved(path)?;
     Ok(mounts_below(&own)?.iter().any(|point| *point != own))
 }
 

@@ -21,6 +21,7 @@ impl Manager {
             if let Object::Node(node) = object {
                 self.power
                     .follow(&self.handles.config, &self.handles.events, node);
+                self.handles.storage.csi.follow(node);
                 self.node = Some(node.clone());
             }
         }
@@ -63,7 +64,11 @@ impl Manager {
                 self.remove(&removal.uid, &key);
             }
         }
+        self.handles.storage.csi.wake();
         if self.handles.storage.assign(self.handles.objects.volumes())
+            || stored
+                .iter()
+                .any(|(kind, _)| ["CSIDriver", "VolumeAttachment"].contains(kind))
             || policy_inputs != self.handles.objects.policy_inputs()
         {
             self.retry();

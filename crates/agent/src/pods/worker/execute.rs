@@ -185,7 +185,7 @@ impl Job {
                 .spec
                 .volumes
                 .iter()
-                .any(|volume| volume.foreign.name().is_some());
+                .any(|volume| volume.foreign.unsupported().is_some());
             let reason = if lacks_driver {
                 "FailedMount"
             } else {
@@ -245,10 +245,19 @@ impl Job {
         if let Err(error) = executor.runtime.remove_cgroup(&uid).await {
             tracing::warn!(pod = %self.desired.pod.metadata.key(), %error, "cannot remove the pod's cgroup");
         }
-        match blocking(move || executor.volumes.tear_down(&uid)).await {
-            Ok(()) => Ok(vec![Seen::Volumes(VolumeState::Absent)]),
-            Err(error) => Err((Vec::new(), Problem::new("FailedUnMount", error.to_string()))),
-        }
+        let removed = async {
+            storage::csi::release_pod(&self.executor.storage, &uid).await?;
+            blocking(move || executor.volumes.tear_down(&uid))
+                .await
+                .map_err(StorageError::from)
+        };
+        removed
+            .await
+            .map(|()| vec![Seen::Volumes(VolumeState::Absent)])
+            .map_err(|error| {
+                self.note("", true, "FailedUnMount", error.to_string());
+                (Vec::new(), Problem::new("FailedUnMount", error.to_string()))
+            })
     }
 
     async fn post_start(&self, name: &str, id: &str) -> Done {

@@ -10,20 +10,16 @@ use std::{
 };
 
 use skep_api::{ConfigMap, Pod, Secret, ServiceAccountTokenProjection};
-use skep_grpc::pod_tokens_client::PodTokensClient;
-use skep_proto::{IssuedToken, PodTokenRequest};
+use skep_proto::IssuedToken;
 use skep_sys::{Backoff, Locked};
-use tokio::time::{Instant, sleep_until, timeout};
+use tokio::time::{Instant, sleep_until};
 use tonic::Status;
 
 use crate::{
-    node::{Connection, Link, Objects, link::Upstream},
+    node::{Link, Objects, link::Upstream},
     spec::Sources,
     volumes::service_account,
 };
-
-/// The longest that a silent server delays the start of a pod.
-const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
 
 const RETRY_MIN: Duration = Duration::from_secs(1);
 const RETRY_MAX: Duration = Duration::from_secs(60);
@@ -61,14 +57,14 @@ impl Tokens {
             connection,
             ca_bundle,
         } = link.upstream().borrow().clone();
-        let Some(connection) = connection else {
+        if connection.is_none() {
             self.cache().renew_at = Some(Instant::now());
             return Ok(());
-        };
-        let answer = timeout(REQUEST_TIMEOUT, request(connection, pod, wanted)).await;
+        }
+        let answer = request(link, pod, wanted).await;
         let mut cache = self.cache();
         cache.ca_bundle = ca_bundle;
-        cache.record(answer.unwrap_or_else(|_| Err(Status::deadline_exceeded("the server did not answer"))))
+        cache.record(answer)
     }
 
     /// Waits until the tokens are due and a server can be asked. Returns once for each call of [`Tokens::renew`].
@@ -130,23 +126,14 @@ fn key(projection: &ServiceAccountTokenProjection) -> Key {
 }
 
 async fn request(
-    connection: Connection,
+    link: &Link,
     pod: &Pod,
     wanted: BTreeSet<Key>,
 ) -> Result<BTreeMap<Key, IssuedToken>, Status> {
-    let (mut client, mut issued) = (PodTokensClient::new(connection), BTreeMap::new());
-    for (audience, expiration_seconds) in wanted {
-        let request = PodTokenRequest {
-            namespace: pod.metadata.namespace.clone(),
-            pod: pod.metadata.name.clone(),
-            pod_uid: pod.metadata.uid.clone(),
-            audience: audience.clone(),
-            expiration_seconds,
-        };
-        issued.insert(
-            (audience, expiration_seconds),
-            client.issue(request).await?.into_inner(),
-        );
+    let mut issued = BTreeMap::new();
+    for (audience, seconds) in wanted {
+        let token = link.pod_token(pod, &audience, seconds).await?;
+        issued.insert((audience, seconds), token);
     }
     Ok(issued)
 }

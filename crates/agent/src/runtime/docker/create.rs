@@ -122,7 +122,7 @@ fn host_config(spec: &ContainerSpec) -> HostConfig {
                 .chain(spec.volumes.iter().map(storage::mount))
                 .collect(),
         ),
-        devices: list(&spec.devices).map(|paths| paths.iter().map(|path| device(path)).collect()),
+        devices: devices(spec),
         device_requests: list(&spec.gpus).map(|ids| vec![gpus(ids)]),
         cpuset_cpus: text(&spec.cpus),
         cap_add: list(&spec.cap_add),
@@ -229,12 +229,18 @@ fn mount(mount: &Mount, recursive_read_only: bool) -> EngineMount {
     }
 }
 
-fn device(path: &str) -> DeviceMapping {
-    DeviceMapping {
-        path_on_host: Some(path.to_owned()),
-        path_in_container: Some(path.to_owned()),
-        cgroup_permissions: Some("rwm".to_owned()),
-    }
+fn devices(spec: &ContainerSpec) -> Option<Vec<DeviceMapping>> {
+    let mapping = |source: String, target: &str, read_only: bool| DeviceMapping {
+        path_on_host: Some(source),
+        path_in_container: Some(target.to_owned()),
+        cgroup_permissions: Some(if read_only { "r" } else { "rwm" }.to_owned()),
+    };
+    let granted = spec.devices.iter().map(|path| mapping(path.clone(), path, false));
+    let volumes = spec
+        .block_devices
+        .iter()
+        .map(|one| mapping(one.source.display().to_string(), &one.target, one.read_only));
+    Some(Vec::from_iter(granted.chain(volumes))).filter(|all| !all.is_empty())
 }
 
 /// The equivalent of `docker run --gpus device=…`.

@@ -54,6 +54,7 @@ fn a_plain_container_is_described_in_full() {
             recursive_read_only: [],
             volumes: [],
             devices: [],
+            block_devices: [],
             gpus: [],
             cpus: "",
             cap_add: [],
