@@ -74,6 +74,13 @@ impl Engine {
         Self::with_store(name, net, ImageStore::Containerd)
     }
 
+    /// As [`Engine::with_containerd_store`], with the tests' images.
+    pub fn newest(name: &str, net: u8) -> Self {
+        let engine = Self::with_containerd_store(name, net);
+        image::make_all(&engine);
+        engine
+    }
+
     fn with_store(name: &str, net: u8, store: ImageStore) -> Self {
         let dir = tempfile::Builder::new()
             .prefix("skep-engine-")

@@ -1,0 +1,217 @@
+//! The tests' CSI driver in a pod: its calls beside those of a kubelet, and drivers that hang, lie or refuse.
+
+use std::fs;
+
+use nix::mount::{MntFlags, umount2};
+use skep_tests::{
+    Cluster, Engine, SLEEPER, assert_contains, assert_fails, eventually, kubernetes::in_repository,
+};
+
+use super::{SOON, sh, shows, user};
+
+const PROGRAM: &str = env!("CARGO_BIN_EXE_csi_driver");
+
+/// A cluster with a kubelet's folder of its own. Docker 28 runs privileged containers also where it lacks a capability itself.
+struct Driven(Cluster);
+
+impl Driven {
+    fn start() -> Self {
+        let mut cluster = Cluster::prepare(Engine::newest("csi", 47));
+        cluster.listen();
+        fs::create_dir(cluster.path("store")).unwrap();
+        let mut driven = Self(cluster);
+        driven.0.set_args(&["--kubelet-dir", &driven.path("kubelet")]);
+        driven.0.up_and_wait();
+        driven
+    }
+
+    /// With the driver, and the claim `data` on a volume that needs no attaching.
+    fn with_claim() -> Self {
+        let driven = Self::start();
+        assert!(
+            !driven.0.path("kubelet").exists(),
+            "the folder is created for a driver"
+        );
+        let manifest =
+            include_str!("../../../csi/driver.yaml").replace("podInfoOnMount: true", "attachRequired: false");
+        let manifest = manifest.replace("IMAGE", SLEEPER).replace("PROGRAM", PROGRAM);
+        driven.0.apply(
+            &manifest
+                .replace("KUBELET_DIR", &driven.path("kubelet"))
+                .replace("STORE", &driven.path("store")),
+        );
+        let common = "storageClassName: '', accessModes: [ReadWriteOnce]";
+        driven.0.apply(&format!(
+            "{{apiVersion: v1, kind: PersistentVolume, metadata: {{name: data}},
+              spec: {{{common}, capacity: {{storage: 8Mi}}, csi: {{driver: test.csi.example.com, volumeHandle: data}}}}}}\n---\n\
+             {{apiVersion: v1, kind: PersistentVolumeClaim, metadata: {{name: data}}, spec: {{{common}, resources: {{requests: {{storage: 8Mi}}}}}}}}"
+        ));
+        driven
+    }
+
+    fn path(&self, name: &str) -> String {
+        self.0.path(name).display().to_string()
+    }
+
+    fn set_fault(&self, method: &str, fault: &str) {
+        fs::write(self.0.path("store").join(method), fault).unwrap();
+    }
+
+    fn calls(&self, text: &str) -> usize {
+        fs::read_to_string(self.0.path("store/calls"))
+            .unwrap_or_default()
+            .matches(text)
+            .count()
+    }
+
+    fn await_call(&self, text: &str) {
+        eventually(text, SOON, || (self.calls(text) > 0).then_some(()));
+    }
+
+    fn mounts(&self) -> usize {
+        let table = fs::read_to_string("/proc/self/mountinfo").unwrap();
+        table.matches(&format!(" {}/", self.path("kubelet"))).count()
+    }
+}
+
+impl Drop for Driven {
+    fn drop(&mut self) {
+        self.0.kill();
+        let _ = umount2(&self.0.path("kubelet"), MntFlags::MNT_DETACH);
+    }
+}
+
+#[test]
+fn a_driver_gets_the_calls_of_a_kubelet() {
+    let driven = Driven::start();
+    let path = format!(
+        "{}:{}",
+        in_repository("target/clients/bin").display(),
+        std::env::var("PATH").unwrap()
+    );
+    let output = driven
+        .0
+        .engine
+        .command(in_repository("tests/csi/story"))
+        .args([PROGRAM, SLEEPER, &driven.path("kubelet"), &driven.path("store")])
+        .env("KUBECONFIG", driven.0.path("config"))
+        .env("PATH", path)
+        .output()
+        .unwrap();
+    let (seen, errors) = (
+        String::from_utf8_lossy(&output.stdout),
+        String::from_utf8_lossy(&output.stderr),
+    );
+    assert!(output.status.success(), "{seen}{errors}");
+    let recorded = include_str!("../../../csi/kubelet.txt");
+    for (seen, recorded) in seen.lines().zip(recorded.lines()) {
+        assert_eq!(seen, recorded);
+    }
+    assert_eq!(seen.lines().count(), recorded.lines().count());
+}
+
+#[test]
+fn a_driver_that_refuses_or_lies_gets_no_pod_onto_an_empty_folder() {
+    let driven = Driven::with_claim();
+    let cluster = &driven.0;
+    driven.set_fault("NodeStageVolume", "3");
+    cluster.apply(&user("refused", &["data"]));
+    shows(
+        cluster,
+        &["describe", "pod", "refused"],
+        "NodeStageVolume: InvalidArgument: as ordered",
+    );
+    cluster.ok(&["delete", "pod", "refused"]);
+    assert_eq!(driven.calls("NodeUn"), 0, "a refused call is not undone");
+
+    driven.set_fault("NodeStageVolume", "stumble");
+    cluster.apply(&user("half", &["data"]));
+    shows(cluster, &["describe", "pod", "half"], "stumbled");
+    cluster.ok(&["delete", "pod", "half"]);
+    assert_eq!((driven.calls("NodeUnstageVolume"), driven.mounts()), (1, 0));
+
+    driven.set_fault("NodeStageVolume", "");
+    driven.set_fault("NodePublishVolume", "lie");
+    cluster.apply(&user("db", &["data"]));
+    shows(cluster, &["describe", "pod", "db"], "reports success, but");
+    assert_eq!(cluster.object("pod/db")["status"]["phase"], "Pending");
+    driven.set_fault("NodePublishVolume", "");
+    assert_eq!(sh(cluster, "db", "echo kept >/data/file").code, 0);
+    assert_contains(&cluster.ok(&["volume", "usage", "data"]), "3.0 MiB");
+    cluster.ok(&["volume", "backup", "data", &driven.path("data.tar.gz")]);
+    cluster.ok(&[
+        "volume",
+        "restore",
+        &driven.path("data.tar.gz"),
+        "copy",
+        "--class",
+        "local",
+    ]);
+    assert_fails(
+        &cluster.skep(&["volume", "move", "data", "--class", "local"]),
+        "skep volume backup",
+    );
+    cluster.apply(&user("reader", &["copy"]));
+    assert_eq!(sh(cluster, "reader", "cat /copy/file").stdout, "kept\n");
+
+    driven.set_fault("NodeUnpublishVolume", "lie");
+    cluster.ok(&["delete", "pod", "db", "--wait=false"]);
+    shows(cluster, &["describe", "pod", "db"], "is still mounted");
+    driven.set_fault("NodeUnpublishVolume", "");
+    cluster.ok(&["wait", "--for=delete", "pod/db", "--timeout=180s"]);
+    assert_eq!(
+        (
+            driven.mounts(),
+            fs::read_to_string(cluster.path("store/data/file")).unwrap()
+        ),
+        (0, "kept\n".to_owned())
+    );
+}
+
+#[test]
+fn a_killed_agent_undoes_a_call_that_hung_and_leaves_running_pods_their_volumes() {
+    let mut driven = Driven::with_claim();
+    driven.0.apply(&user("db", &["data"]));
+    assert_eq!(sh(&driven.0, "db", "echo kept >/data/file").code, 0);
+    driven.set_fault("NodePublishVolume", "hang");
+    driven.0.apply(&user("stuck", &["data"]));
+    driven.await_call("NodePublishVolume meets the fault hang");
+    driven.0.apply(&user("bystander", &[]));
+    assert_eq!(sh(&driven.0, "bystander", "true").code, 0);
+    driven
+        .0
+        .ok(&["delete", "pod", "stuck", "--force", "--grace-period=0"]);
+
+    driven.0.kill();
+    driven.0.up_and_wait();
+    driven.await_call("NodeUnpublishVolume");
+    assert_eq!(sh(&driven.0, "db", "cat /data/file").stdout, "kept\n");
+    assert_eq!(driven.calls("NodeUnstageVolume"), 0);
+    driven.0.ok(&["delete", "pod", "db"]);
+    assert_eq!((driven.calls("NodeUnstageVolume"), driven.mounts()), (1, 0));
+}
+
+#[test]
+fn a_pod_past_its_deadline_keeps_its_volume_until_its_containers_have_stopped() {
+    let driven = Driven::with_claim();
+    let container = format!(
+        "{{name: main, image: '{SLEEPER}', command: [sh, -c, 'trap \"sleep 7; echo stopped >>/store/calls; exit\" TERM; sleep 600 & wait'],
+          volumeMounts: [{{name: data, mountPath: /data}}, {{name: store, mountPath: /store}}]}}"
+    );
+    let volumes = format!(
+        "terminationGracePeriodSeconds: 60, volumes: [{{name: data, persistentVolumeClaim: {{claimName: data}}}}, {{name: store, hostPath: {{path: {}}}}}]",
+        driven.path("store")
+    );
+    driven.0.apply(&format!("{{apiVersion: v1, kind: Pod, metadata: {{name: late}}, spec: {{containers: [{container}], {volumes}}}}}"));
+    assert_eq!(sh(&driven.0, "late", "true").code, 0);
+    driven.0.ok(&[
+        "patch",
+        "pod",
+        "late",
+        "-p",
+        r#"{"spec":{"activeDeadlineSeconds":1}}"#,
+    ]);
+    driven.await_call("NodeUnstageVolume");
+    let calls = fs::read_to_string(driven.0.path("store/calls")).unwrap();
+    assert_contains(&calls, "stopped\nNodeUnpublishVolume");
+}
