@@ -35,6 +35,7 @@ acknowledged=$work/acknowledged
 
 sql() { timeout 60 psql --host "${address[$1]}" --quiet --no-align --tuples-only --command "$2"; }
 takes_writes() { sql "$1" "insert into rows values ('probe')"; }
+read_rows() { sql "$1" 'select name from rows' >"$work/stored"; }
 db_uid() { skep get pod db-0 -o 'jsonpath={.metadata.uid}'; }
 has_more_rows() { [ "$(wc -l <"$acknowledged")" -gt "$1" ]; }
 
@@ -52,7 +53,8 @@ check_rows() {
   local lost
   kill "$(<"$work/writer.pid")" 2>/dev/null || true
   rm "$work/writer.pid"
-  lost=$(comm -23 <(sort "$acknowledged") <(sql "$1" 'select name from rows' | sort))
+  eventually read_rows "$1"
+  lost=$(comm -23 <(sort "$acknowledged") <(sort "$work/stored"))
   [ -z "$lost" ] || fail "acknowledged rows are lost: $(head -n 5 <<<"$lost" | xargs)"
 }
 

@@ -10,12 +10,13 @@ YAML
 eventually is_redundant speed
 by_hand() {
   on "$1" "truncate -s 64M /by-hand.img; truncate -s 2M /by-hand.meta; fallocate -l 64M /by-hand.img
-    drbdmeta --force 1 v08 /by-hand.meta flex-external create-md >/dev/null 2>&1
+    drbdmeta --force - v08 /by-hand.meta flex-external create-md
     drbdsetup new-resource by-hand; drbdsetup new-minor by-hand 1 0
     drbdsetup attach 1 \$(losetup --find --show /by-hand.img) \$(losetup --find --show /by-hand.meta) flexible
     drbdsetup connect by-hand ipv4:${address[$1]}:7789 ipv4:${address[${other[$1]}]}:7789 --protocol=C"
 }
-by_hand a && by_hand b
+by_hand a
+by_hand b
 eventually on a 'grep -q " 1: cs:Connected" /proc/drbd'
 port=$(of_volume speed '.status.replication.copies[0].observed.address')
 on a "drbdsetup new-current-uuid 1 --clear-bitmap; drbdsetup primary 1; mkfs.ext4 -q -b 4096 -E nodiscard /dev/drbd1
