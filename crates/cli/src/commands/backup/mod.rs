@@ -43,7 +43,7 @@ enum Action {
     Restore(restore::RestoreArgs),
 }
 
-/// Where the backups are.
+/// The repository to read: that of a schedule, or one named directly.
 #[derive(Args, Debug)]
 struct Source {
     /// The BackupSchedule that has made them
