@@ -27,7 +27,7 @@ pub struct DriverSpec {
     pub requires_republish: bool,
     /// Which volumes are given to a pod's `fsGroup`.
     pub fs_group_policy: FsGroupPolicy,
-    /// Whether it serves claims, inline volumes or both.
+    /// The lifecycle modes that the driver supports.
     pub volume_lifecycle_modes: Vec<Lifecycle>,
     /// The tokens of the pod's service account that the driver gets.
     pub token_requests: Vec<DriverToken>,
@@ -45,7 +45,7 @@ pub enum FsGroupPolicy {
     None,
 }
 
-/// How a pod comes by a volume.
+/// A value of `volumeLifecycleModes`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
 pub enum Lifecycle {
     /// Through a claim.
@@ -127,7 +127,7 @@ impl<'a> Attachment<'a> {
         self.0.meta().annotations.get(Self::VOLUME).map(String::as_str)
     }
 
-    /// Its status.
+    /// The attacher's result.
     pub fn status(self) -> AttachmentStatus {
         part(self.0, "status")
     }

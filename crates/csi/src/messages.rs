@@ -23,15 +23,15 @@ pub mod ability {
 
 /// Values of [`Access`].
 pub mod access {
-    /// One node writes.
+    /// `SINGLE_NODE_WRITER`.
     pub const ONE_NODE: i32 = 1;
-    /// Many nodes read.
+    /// `MULTI_NODE_READER_ONLY`.
     pub const MANY_NODES_READ: i32 = 3;
-    /// Many nodes write.
+    /// `MULTI_NODE_MULTI_WRITER`.
     pub const MANY_NODES_WRITE: i32 = 5;
-    /// One pod writes.
+    /// `SINGLE_NODE_SINGLE_WRITER`.
     pub const ONE_POD: i32 = 6;
-    /// Several pods of one node write.
+    /// `SINGLE_NODE_MULTI_WRITER`.
     pub const PODS_OF_ONE_NODE: i32 = 7;
 }
 

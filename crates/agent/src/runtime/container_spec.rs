@@ -158,7 +158,7 @@ pub struct Mount {
 /// A block device of the node in a container.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct BlockDevice {
-    /// Its file on the node.
+    /// The device file on the node.
     pub source: PathBuf,
     /// Its path in the container.
     pub target: String,

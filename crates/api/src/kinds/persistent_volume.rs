@@ -233,7 +233,7 @@ impl PersistentVolume {
         reported.unwrap_or_else(|| self.size())
     }
 
-    /// How the size is enforced, for people.
+    /// The mechanism that enforces the size, as tables show it.
     pub fn enforcement(&self) -> &'static str {
         match self.status.limit {
             _ if self.external().is_some() => "CSI driver",

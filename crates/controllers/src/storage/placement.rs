@@ -72,7 +72,7 @@ impl<'a> Restriction<'a> {
         Self { unbound, ..found }.narrowed()
     }
 
-    /// True if the pod needs one of the `contended` claims, or a volume of one of those classes or drivers. Looks at no node or volume.
+    /// True if the pod needs one of the `contended` claims, or a volume of one of those classes or drivers. Looks at no node.
     pub(crate) fn contends(state: &State, pod: &Pod, contended: &BTreeSet<ObjectKey>) -> bool {
         let needs_class = |claim: &PersistentVolumeClaim| {
             claim.spec.volume_name.is_empty() && contended.contains(&ObjectKey::cluster(claim.spec.class()))

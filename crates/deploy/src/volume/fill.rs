@@ -22,14 +22,14 @@ use super::{check_node, open};
 
 const CHUNK_BYTES: usize = 64 << 10;
 
-/// How a new volume is to differ from its claim.
+/// Overrides of a claim's node, class and size for its next volume.
 #[derive(Clone, Debug, Default)]
 pub struct Target {
-    /// Its node.
+    /// The name of the node.
     pub node: Option<String>,
-    /// Its storage class.
+    /// The name of the storage class.
     pub class: Option<String>,
-    /// Its size.
+    /// The requested capacity.
     pub size: Option<Quantity>,
 }
 

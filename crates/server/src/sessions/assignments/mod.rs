@@ -15,7 +15,7 @@ use super::{
 };
 use crate::join;
 
-/// What was sent to an agent.
+/// The objects that an agent has been sent, from which the next incremental message is computed.
 pub(crate) struct Assignments {
     node: String,
     /// `None` before the first message.
