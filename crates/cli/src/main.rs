@@ -42,6 +42,7 @@ const DAEMON_STACK_BYTES: usize = if cfg!(unoptimized) { 16 << 20 } else { 1 << 
 
 fn main() -> ExitCode {
     refuse_huge_pages();
+    keep_exit_codes();
     skep_trust::install_crypto();
     let cli = match Cli::from_args() {
         Ok(cli) => cli,
@@ -65,6 +66,17 @@ fn main() -> ExitCode {
 fn refuse_huge_pages() {
     // A sandbox that refuses the call only costs memory.
     let _ = nix::sys::prctl::set_thp_disable(true);
+}
+
+/// An ignored SIGCHLD is inherited. The kernel then reaps children at once, and waiting for any program fails.
+#[expect(
+    unsafe_code,
+    reason = "no library resets a signal without installing a handler"
+)]
+fn keep_exit_codes() {
+    use nix::sys::signal::{SigHandler, Signal, signal};
+    // SAFETY: the default action runs no code in this process.
+    let _ = unsafe { signal(Signal::SIGCHLD, SigHandler::SigDfl) };
 }
 
 /// Client commands use a single thread, daemons a few.
