@@ -281,16 +281,14 @@ fn what_a_node_says_of_itself_is_on_the_node() {
     let count = std::thread::available_parallelism().map_or(1, usize::from);
     let millis = count * 1000 - 500;
     assert_eq!(node["status"]["allocatable"]["cpu"], format!("{millis}m"));
-    let images = node["status"]["images"].as_array().cloned().unwrap_or_default();
     let named = |image: &Value| {
         image["names"]
             .as_array()
             .is_some_and(|names| names.iter().any(|name| name == SLEEPER))
     };
-    assert!(
-        images
-            .iter()
-            .any(|image| named(image) && image["sizeBytes"].as_i64() > Some(0)),
-        "{images:?}"
-    );
+    let image = eventually("the node lists its images", SOON, || {
+        let images = cluster.object(&format!("node/{}", cluster.node()))["status"]["images"].take();
+        images.as_array()?.iter().find(|image| named(image)).cloned()
+    });
+    assert!(image["sizeBytes"].as_i64() > Some(0), "{image}");
 }
