@@ -267,6 +267,14 @@ fn a_snapshot_of_format_15_keeps_its_content() {
 }
 
 #[test]
+fn a_backup_schedule_of_format_16_keeps_its_days() {
+    assert_eq!(
+        opened(16).object("backupschedule/nightly")["spec"]["fullEveryDays"],
+        7
+    );
+}
+
+#[test]
 fn an_application_of_format_12_goes_back_to_its_stored_release() {
     let cluster = opened(12);
     let value = || cluster.object("configmap/about")["data"].take();

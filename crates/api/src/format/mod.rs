@@ -26,7 +26,7 @@ use crate::{
 };
 
 /// The newest format that this program supports.
-pub const NEWEST: u32 = 15;
+pub const NEWEST: u32 = 16;
 
 /// The oldest format that this program supports.
 pub const OLDEST: u32 = 1;
@@ -39,6 +39,9 @@ pub const AS_STATED_SINCE: u32 = 8;
 
 /// The first format in which a CustomResourceDefinition keeps the conditions of clients.
 pub const DEFINITION_CONDITIONS_SINCE: u32 = 9;
+
+/// The first format whose servers pass on a volume's data as a base and its changes.
+pub const VOLUME_CHANGES_SINCE: u32 = 16;
 
 /// A part of a document that needs a newer format.
 #[derive(Clone, Debug, PartialEq, Eq)]

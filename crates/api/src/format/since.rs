@@ -203,4 +203,5 @@ pub(super) const SINCE: &[(u32, &[&str])] = &[
             "VolumeSnapshotSource.volumeSnapshotContentName",
         ],
     ),
+    (16, &["BackupScheduleSpec.fullEveryDays"]),
 ];

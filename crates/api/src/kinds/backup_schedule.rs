@@ -46,6 +46,9 @@ pub struct BackupScheduleSpec {
     /// The claims that are saved; all by default.
     #[serde(skip_serializing_if = "is_default")]
     pub claim_selector: Option<LabelSelector>,
+    /// Claims are read in full only this often; in between, only the files that have changed since are. By default, every backup copies and sends all files.
+    #[serde(skip_serializing_if = "is_default")]
+    pub full_every_days: Option<i32>,
     /// The backups that stay; by default the last 3, 7 daily, 4 weekly and 6 monthly ones.
     #[serde(skip_serializing_if = "is_default")]
     pub keep: Option<BackupRetention>,
@@ -107,7 +110,7 @@ pub struct BackupAttempt {
     /// The claims that it has.
     #[serde(skip_serializing_if = "is_default")]
     pub claims: i32,
-    /// The size of its data.
+    /// The size of the data that it has read.
     #[serde(skip_serializing_if = "is_default")]
     pub bytes: i64,
     /// The part of that which the repository did not have yet, before compression.

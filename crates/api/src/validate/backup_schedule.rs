@@ -29,6 +29,13 @@ pub(crate) fn check(spec: &BackupScheduleSpec, path: &Path<'_>, errors: &mut Err
     if let Some(wanted) = &spec.claim_selector {
         selector::check(wanted, &path.field("claimSelector"), errors);
     }
+    meta::between(
+        spec.full_every_days.unwrap_or(1),
+        1,
+        366,
+        &path.field("fullEveryDays"),
+        errors,
+    );
     let (keep, rules) = (path.field("keep"), spec.retention().rules());
     for (name, count) in rules {
         meta::non_negative(count, &keep.field(name), errors);
