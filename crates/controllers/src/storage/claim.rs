@@ -202,7 +202,14 @@ fn unbound(state: &State, claim: &PersistentVolumeClaim) -> Step {
         .selected_node()
         .filter(|_| claim.spec.volume_name.is_empty())
     {
-        candidates.bind_on(node, &mut Vec::new()).map(Step::Write)
+        // The pods of a claim that is being moved follow its new volume.
+        let annotations = &claim.metadata.annotations;
+        let is_free = annotations.contains_key(well_known::MOVING_FROM)
+            && !annotations.contains_key(well_known::SELECTED_NODE);
+        match candidates.bind_on(node, &mut Vec::new()) {
+            Err(_) if is_free => candidates.bind_anywhere().map(Step::Write),
+            bound => bound.map(Step::Write),
+        }
     } else {
         candidates.bind_anywhere().map(Step::Write)
     };

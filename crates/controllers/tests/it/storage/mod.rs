@@ -213,6 +213,30 @@ fn a_volume_follows_its_first_pod_and_later_pods_follow_the_volume() {
 }
 
 #[test]
+fn a_moving_claim_leaves_the_node_of_its_pods_if_its_class_has_to() {
+    let mut store = Store::new();
+    store.led.edit::<Node>(&key::<Node>("b"), |node| {
+        node.metadata.labels.insert("disk".to_owned(), "fast".to_owned());
+    });
+    store.class(
+        "fast",
+        "skep.io/local, allowedTopologies: [{matchLabelExpressions: [{key: disk, values: [fast]}]}]",
+    );
+    let mut moving = claim("data", "1Gi", "storageClassName: fast");
+    let annotations = [
+        ("skep.io/moving-from", "local/1Gi"),
+        ("skep.io/from-backup", "true"),
+    ];
+    moving.meta_mut().annotations = annotations
+        .map(|(key, value)| (key.to_owned(), value.to_owned()))
+        .into();
+    store.pod("data", "data", "nodeName: a");
+    store.led.create(moving);
+    store.run();
+    assert_eq!(store.led.state.volumes_on("b").count(), 1);
+}
+
+#[test]
 fn existing_volumes_go_to_one_claim_each() {
     let mut store = Store::new();
     for (name, size, node) in [("large", "9Gi", "a"), ("small", "2Gi", "a"), ("tiny", "1Mi", "b")] {
