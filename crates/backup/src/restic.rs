@@ -1,4 +1,4 @@
-//! Runs `restic`, 0.14 or newer. Dropping a future kills its process.
+//! Runs `restic`, 0.14 or newer. Dropping a future kills its process. Each run spends half a second on deriving the key.
 
 use std::{
     collections::BTreeMap,
@@ -15,6 +15,8 @@ use tokio::{
     process::{Child, Command},
 };
 
+use crate::Backup;
+
 /// The variable, and the key of a Secret, with the repository's password.
 pub const PASSWORD: &str = "RESTIC_PASSWORD";
 
@@ -29,6 +31,9 @@ pub const CREDENTIALS: [&str; 5] = [
 
 /// restic would try an unreachable server for a quarter of an hour.
 const OPEN_TIMEOUT: Duration = Duration::from_secs(60);
+
+/// Listing many backups may take longer than that. After this time, a second run of restic asks whether the repository answers at all.
+const PROBE_AFTER: Duration = Duration::from_secs(10);
 
 const CHUNK_BYTES: usize = 256 << 10;
 const MESSAGE_BYTES_MAX: usize = 600;
@@ -85,26 +90,33 @@ impl Repository {
         }
     }
 
-    /// Checks that the repository exists, and that the password opens it.
+    /// Returns the backups, oldest first.
     ///
     /// # Errors
-    /// If not, or if it does not answer.
-    pub async fn open(&self) -> Result<(), Error> {
+    /// If the repository does not exist or answer, or the password does not open it.
+    pub async fn open(&self) -> Result<Vec<Backup>, Error> {
         let help = self.run(&["help"]).await?;
         self.waits_for_locks
             .get_or_init(|| String::from_utf8_lossy(&help).contains("--retry-lock"));
-        self.run_briefly(&["cat", "config", "--no-lock"]).await
+        let probe = async {
+            tokio::time::sleep(PROBE_AFTER).await;
+            self.run_briefly(&["cat", "config", "--no-lock"]).await
+        };
+        tokio::select! {
+            backups = self.backups() => backups,
+            Err(error) = probe => Err(error),
+        }
     }
 
     /// As [`Repository::open`], but creates a repository where there is none.
     ///
     /// # Errors
     /// If it can be neither opened nor created.
-    pub async fn open_or_create(&self) -> Result<(), Error> {
+    pub async fn open_or_create(&self) -> Result<Vec<Backup>, Error> {
         match self.open().await {
             // restic 0.14 asks this if it finds no file `config`.
             Err(Error::Failed { said, .. }) if said.contains("Is there a repository") => {
-                self.run_briefly(&["init"]).await
+                self.run_briefly(&["init"]).await.map(|()| Vec::new())
             }
             opened => opened,
         }

@@ -2,19 +2,21 @@
 
 use std::sync::Arc;
 
-use futures::stream;
+use futures::{Stream, TryStreamExt, stream};
 use skep_api::{PersistentVolume, convert};
-use skep_proto::{VolumeOperation, VolumeTask, tunnel_down::Message as Down, tunnel_up::Message as Up};
+use skep_proto::{
+    ArchiveForm, VolumeOperation, VolumeTask, tunnel_down::Message as Down, tunnel_up::Message as Up,
+};
 use tokio::sync::mpsc;
 
 use super::tunnel::Tunnel;
 use crate::{
-    storage::{self, Compression, StorageError},
+    storage::{self, Compression, Form, Listing, Piece, StorageError},
     streams::Refusal,
 };
 
 pub(super) async fn serve(tunnel: &mut Tunnel, task: VolumeTask) -> Result<(), Refusal> {
-    let operation = task.operation();
+    let (operation, form) = (task.operation(), task.form());
     let compression = if task.uncompressed {
         Compression::None
     } else {
@@ -29,8 +31,11 @@ pub(super) async fn serve(tunnel: &mut Tunnel, task: VolumeTask) -> Result<(), R
     })?;
     let done = match operation {
         VolumeOperation::Usage => usage(tunnel, &volume).await,
-        VolumeOperation::Backup => back_up(tunnel, volume, compression).await,
-        VolumeOperation::Restore => restore(tunnel, &volume).await,
+        VolumeOperation::Backup => back_up(tunnel, volume, form, compression).await,
+        VolumeOperation::Restore => {
+            let storage = Arc::clone(&tunnel.handles.storage);
+            storage::restore(&storage, &volume, received(tunnel), form == ArchiveForm::Changes).await
+        }
     };
     done.map_err(|error| Refusal::new("BadRequest", error.to_string()))?;
     tunnel.send(Up::ExitCode(0)).await;
@@ -46,46 +51,61 @@ async fn usage(tunnel: &mut Tunnel, volume: &PersistentVolume) -> Result<(), Sto
 async fn back_up(
     tunnel: &mut Tunnel,
     volume: PersistentVolume,
+    form: ArchiveForm,
     compression: Compression,
 ) -> Result<(), StorageError> {
+    let form = match form {
+        ArchiveForm::Whole => Form::Whole(compression),
+        ArchiveForm::Base => Form::Base,
+        ArchiveForm::Changes => Form::Changes(listing(tunnel).await?),
+    };
     let (out, mut chunks) = mpsc::channel(1);
     let volumes = Arc::clone(&tunnel.handles.storage);
     // A task of its own resumes the pods and removes its copy even if the session ends.
-    let packed = tokio::spawn(async move { storage::back_up(&volumes, &volume, compression, out).await });
+    let packed = tokio::spawn(async move { storage::back_up(&volumes, &volume, form, &out).await });
     loop {
         let chunk = tokio::select! {
             chunk = chunks.recv() => chunk,
             heard = tunnel.down.message() => match heard {
                 Ok(Some(_)) => continue,
                 // The reader has gone; dropping the receiver ends the copy and the pause.
-                Ok(None) | Err(_) => return Err(broken_off()),
+                Ok(None) | Err(_) => return Err(StorageError::BrokenOff),
             },
         };
-        let Some(chunk) = chunk else { break };
-        if !tunnel.send(Up::Stdout(chunk)).await {
-            return Err(broken_off());
+        let message = match chunk {
+            Some(Piece::Data(data)) => Up::Stdout(data),
+            Some(Piece::End) => Up::StdoutClosed(true),
+            None => break,
+        };
+        if !tunnel.send(message).await {
+            return Err(StorageError::BrokenOff);
         }
     }
-    packed.await.map_err(|_| broken_off())?
+    packed.await.map_err(|_| StorageError::BrokenOff)?
 }
 
-async fn restore(tunnel: &mut Tunnel, volume: &PersistentVolume) -> Result<(), StorageError> {
-    let archive = stream::try_unfold(&mut tunnel.down, |down| async {
-        match down
-            .message()
-            .await
-            .ok()
-            .flatten()
-            .and_then(|heard| heard.message)
-        {
-            Some(Down::Stdin(chunk)) => Ok(Some((chunk, down))),
-            Some(Down::StdinClosed(_)) => Ok(None),
-            _ => Err(broken_off()),
+async fn listing(tunnel: &mut Tunnel) -> Result<Listing, StorageError> {
+    let (mut pieces, mut bytes) = (std::pin::pin!(received(tunnel)), Vec::new());
+    while let Some(Piece::Data(data)) = pieces.try_next().await? {
+        bytes.extend(data);
+        if bytes.len() > Listing::BYTES_MAX {
+            let limit = Listing::BYTES_MAX;
+            return Err(StorageError::NotNow(format!(
+                "the listing of a base has at most {limit} bytes"
+            )));
         }
-    });
-    storage::restore(&tunnel.handles.storage, volume, archive).await
+    }
+    Ok(Listing::from_bytes(&bytes))
 }
 
-fn broken_off() -> StorageError {
-    StorageError::NotNow("the transfer was broken off".to_owned())
+/// Ends with an error.
+fn received(tunnel: &mut Tunnel) -> impl Stream<Item = Result<Piece, StorageError>> {
+    stream::try_unfold(&mut tunnel.down, |down| async {
+        let heard = down.message().await.ok().flatten();
+        match heard.and_then(|heard| heard.message) {
+            Some(Down::Stdin(chunk)) => Ok(Some((Piece::Data(chunk), down))),
+            Some(Down::StdinClosed(_)) => Ok(Some((Piece::End, down))),
+            _ => Err(StorageError::BrokenOff),
+        }
+    })
 }

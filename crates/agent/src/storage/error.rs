@@ -22,6 +22,8 @@ pub(crate) enum StorageError {
     },
     #[error("its CSI driver mounts it only for a pod, and none has it on this node yet")]
     NotPublished,
+    #[error("the transfer was broken off")]
+    BrokenOff,
     /// The volume is not in a state for this.
     #[error("{0}")]
     NotNow(String),

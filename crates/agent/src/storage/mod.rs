@@ -4,8 +4,10 @@
 //! missing later is an error, never an empty volume. Data is erased only while the status is `Erasing`, never because a volume is
 //! unknown. Nothing stays mounted but in the folders of pods. The volumes of CSI drivers are left to [`csi`].
 
+mod archive;
 mod attach;
 mod backend;
+mod changes;
 pub(crate) mod csi;
 mod error;
 mod folder;
@@ -34,14 +36,16 @@ use skep_sys::Locked;
 use tokio::sync::{OwnedRwLockReadGuard, OwnedRwLockWriteGuard, RwLock, watch};
 
 pub(crate) use self::{
+    archive::Compression,
     attach::attach,
+    changes::Listing,
     error::StorageError,
     held::{Held, complete, hold, note_use},
     mounts::clear as clear_mounts,
     pause::resume_paused,
     reconciler::reconcile,
     strays::report_strays,
-    transfer::{Compression, back_up, restore, usage},
+    transfer::{Form, Piece, back_up, restore, usage},
 };
 use crate::{
     config::AgentConfig,
@@ -60,6 +64,8 @@ pub(crate) struct Storage {
     /// The volumes as a server has last sent them; the checkpoint's are never acted on.
     assigned: watch::Sender<Vec<Arc<PersistentVolume>>>,
     locks: Mutex<BTreeMap<String, Weak<RwLock<()>>>>,
+    /// The id of the latest volume that is to leave the node.
+    handovers: watch::Sender<String>,
     data_dir: PathBuf,
     config: Arc<AgentConfig>,
     events: Arc<Events>,
@@ -84,6 +90,7 @@ impl Storage {
         Self {
             assigned: watch::Sender::default(),
             locks: Mutex::default(),
+            handovers: watch::Sender::default(),
             data_dir: config.data_dir.clone(),
             volumes: Volumes::new(&config.data_dir),
             config,

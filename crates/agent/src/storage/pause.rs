@@ -1,4 +1,4 @@
-//! Copies a volume as it is at one moment, by pausing the containers that have it. A database finds in the copy what it would find
+//! Reads a volume as it is at one moment, by pausing the containers that have it. A database finds in the copy what it would find
 //! after a crash.
 
 use std::{
@@ -53,6 +53,16 @@ pub(super) async fn copy(
 ) -> Result<()> {
     let (source, target) = (from.to_owned(), to.to_owned());
     blocking(move || folder::check_room(&target, folder::used_bytes(&source)?)).await?;
+    during(storage, writers, abandoned, folder::copy(from, to)).await
+}
+
+/// As [`copy`], for any reading of the volume.
+pub(super) async fn during<T>(
+    storage: &Storage,
+    writers: Vec<Container>,
+    abandoned: impl Future<Output = ()>,
+    read: impl Future<Output = Result<T>>,
+) -> Result<T> {
     // One at a time: two volumes may belong to the same pod.
     let _alone = storage.lock("/pause").await;
     let record = storage.data_dir.join(RECORD);
@@ -70,15 +80,15 @@ pub(super) async fn copy(
         }
         tokio::select! {
             biased;
-            () = abandoned => Err(StorageError::NotNow("the transfer was broken off".to_owned())),
-            copied = folder::copy(from, to) => copied,
+            () = abandoned => Err(StorageError::BrokenOff),
+            copied = read => copied,
         }
     }
     .await;
     // A container that is no longer paused has been stopped, and may have written during the copy.
     let resumed = resume_recorded(storage).await;
     record_event(storage, &writers, "Resumed", "the copy of its volume has ended");
-    copied.and(resumed).map_err(|error| match error {
+    copied.and_then(|read| resumed.map(|()| read)).map_err(|error| match error {
         StorageError::Engine(error) => StorageError::NotNow(format!(
             "a pod of the volume did not stay paused during the copy, as when it is deleted: try again ({error})"
         )),

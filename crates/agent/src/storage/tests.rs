@@ -11,9 +11,9 @@ use tempfile::tempdir;
 
 use super::{
     StorageError,
+    archive::{Compression, Selection, pack, unpack},
     folder::Folder,
     fs_group,
-    transfer::{Compression, pack, unpack},
 };
 
 const MIB: u64 = 1 << 20;
@@ -31,9 +31,9 @@ fn folder(data_dir: &Path, limit: &str) -> Folder {
     }
 }
 
-async fn packed(data: &Path) -> Vec<u8> {
-    let (out, mut chunks) = tokio::sync::mpsc::channel(1024);
-    pack(data, Compression::Gzip, out).await.unwrap();
+pub(super) async fn packed(data: &Path, selection: Selection<'_>) -> Vec<u8> {
+    let (out, mut chunks) = tokio::sync::mpsc::channel::<Vec<u8>>(1 << 20);
+    pack(data, selection, &out).await.unwrap();
     std::iter::from_fn(|| chunks.try_recv().ok()).flatten().collect()
 }
 
@@ -106,7 +106,7 @@ async fn an_archive_keeps_owners_links_and_holes() {
     fs::hard_link(&file, from.path().join("twin")).unwrap();
     symlink("/nowhere", from.path().join("link")).unwrap();
     fs::set_permissions(from.path(), fs::Permissions::from_mode(0o2751)).unwrap();
-    let archive = packed(from.path()).await;
+    let archive = packed(from.path(), Selection::All(Compression::Gzip)).await;
 
     unpacked(to.path(), &archive).await.unwrap();
     let twin = fs::metadata(to.path().join("twin")).unwrap();

@@ -2,7 +2,7 @@
 //! open files, or changing meanwhile. Symlinks are not followed, and few files are open at a time.
 
 use std::{
-    ffi::OsString,
+    ffi::{OsStr, OsString},
     fs::{self, File, ReadDir},
     io,
     os::{
@@ -21,7 +21,7 @@ use nix::{
 use skep_sys::file::{Durability, rename};
 
 /// The unit of `st_blocks`.
-const BLOCK_BYTES: u64 = 512;
+pub(crate) const BLOCK_BYTES: u64 = 512;
 
 /// The most folders queued for measuring; each takes some memory.
 const WAITING_MAX: usize = 1_000_000;
@@ -148,7 +148,8 @@ fn raw(error: &io::Error) -> Errno {
     Errno::from_raw(error.raw_os_error().unwrap_or_default())
 }
 
-fn open_below(root: &impl std::os::fd::AsFd, path: &Path) -> nix::Result<OwnedFd> {
+/// Opens a folder on the same file system, through no symlink.
+pub(crate) fn open_below(root: &impl std::os::fd::AsFd, path: &Path) -> nix::Result<OwnedFd> {
     let flags = OFlag::O_RDONLY | OFlag::O_DIRECTORY | OFlag::O_CLOEXEC;
     let resolve =
         ResolveFlag::RESOLVE_BENEATH | ResolveFlag::RESOLVE_NO_SYMLINKS | ResolveFlag::RESOLVE_NO_XDEV;
@@ -159,12 +160,12 @@ fn open_below(root: &impl std::os::fd::AsFd, path: &Path) -> nix::Result<OwnedFd
     )
 }
 
-fn list(folder: &OwnedFd) -> io::Result<ReadDir> {
+pub(crate) fn list(folder: &OwnedFd) -> io::Result<ReadDir> {
     fs::read_dir(at(folder, &OsString::new()))
 }
 
 /// A short path to an entry of an open folder, however deep that is.
-fn at(folder: &OwnedFd, name: &OsString) -> PathBuf {
+pub(crate) fn at(folder: &OwnedFd, name: &OsStr) -> PathBuf {
     PathBuf::from(format!("/proc/self/fd/{}", folder.as_raw_fd())).join(name)
 }
 
@@ -192,7 +193,7 @@ mod tests {
             mkdirat(&folder, "d", Mode::from_bits_truncate(0o755)).unwrap();
             folder = open_below(&folder, Path::new("d")).unwrap();
         }
-        fs::write(at(&folder, &"file".into()), vec![1; 64 * 1024]).unwrap();
+        fs::write(at(&folder, "file".as_ref()), vec![1; 64 * 1024]).unwrap();
     }
 
     #[test]

@@ -15,11 +15,17 @@ use skep_proto::{DeleteRequest, UpdateRequest, Validation};
 
 use super::find;
 
-/// Writes the claim without its volume, and replaces the pods that have that volume; returns these.
+/// Writes the claim without its volume, and replaces the pods that have that volume.
 ///
 /// # Errors
 /// If a pod would not come back, or a write is refused.
-pub async fn abandon(ctx: &Context, mut claim: PersistentVolumeClaim) -> anyhow::Result<Vec<Pod>> {
+pub async fn abandon(ctx: &Context, claim: PersistentVolumeClaim) -> anyhow::Result<()> {
+    let pods = give_up(ctx, claim).await?;
+    replace(ctx, &pods).await
+}
+
+/// Writes the claim without its volume; returns the pods that still have that volume.
+pub(super) async fn give_up(ctx: &Context, mut claim: PersistentVolumeClaim) -> anyhow::Result<Vec<Pod>> {
     let pods = replaceable_pods(ctx, &claim).await?;
     let volume = std::mem::take(&mut claim.spec.volume_name);
     claim
@@ -30,7 +36,7 @@ pub async fn abandon(ctx: &Context, mut claim: PersistentVolumeClaim) -> anyhow:
     if !volume.is_empty() {
         ctx.print(&format!("volume {volume} is released; its data is kept\n"))?;
     }
-    replace(ctx, &pods).await.map(|()| pods)
+    Ok(pods)
 }
 
 pub(super) async fn update(ctx: &Context, claim: PersistentVolumeClaim) -> anyhow::Result<()> {

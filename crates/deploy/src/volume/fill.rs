@@ -15,10 +15,10 @@ use skep_client::{
     live,
     stream::{PodStream, input, next},
 };
-use skep_proto::{VolumeOperation, exec_input::Input};
-use tokio::io::AsyncReadExt;
+use skep_proto::{ArchiveForm, ExecInput, VolumeOperation, exec_input::Input};
+use tokio::{io::AsyncReadExt, sync::mpsc};
 
-use super::{check_node, open};
+use super::{check_node, start};
 
 const CHUNK_BYTES: usize = 64 << 10;
 
@@ -31,6 +31,13 @@ pub struct Target {
     pub class: Option<String>,
     /// The requested capacity.
     pub size: Option<Quantity>,
+}
+
+/// Sends files to the node of a volume that waits for its data.
+pub(super) struct Uploader<'a> {
+    ctx: &'a Context,
+    claim: &'a str,
+    sender: mpsc::Sender<ExecInput>,
 }
 
 impl Target {
@@ -68,7 +75,10 @@ pub async fn fill(ctx: &Context, id: &ResourceId, archive: &Path) -> anyhow::Res
         let mut chunk = Vec::with_capacity(CHUNK_BYTES);
         anyhow::Ok((file.read_buf(&mut chunk).await? > 0).then_some((chunk, file)))
     });
-    upload(ctx, id, chunks, total).await?;
+    upload(ctx, id, ArchiveForm::Whole, async |node| {
+        node.send(chunks, total).await
+    })
+    .await?;
     finish(ctx, id).await
 }
 
@@ -136,28 +146,39 @@ async fn wait(
     .await
 }
 
-/// Sends an archive once the claim has a volume that waits for it. `total` is its size, or 0 if that is not known.
+/// Has `send` send the files of this form, once the claim has a volume that waits for them.
 ///
 /// # Errors
-/// If the archive or the node fails; the volume then stays as it was.
+/// If `send` or the node fails; the volume then stays as it was.
 pub(super) async fn upload(
     ctx: &Context,
     id: &ResourceId,
-    archive: impl Stream<Item = anyhow::Result<Vec<u8>>>,
-    total: u64,
+    form: ArchiveForm,
+    send: impl AsyncFnOnce(&Uploader<'_>) -> anyhow::Result<()>,
 ) -> anyhow::Result<()> {
     wait(ctx, id, |claim| !claim.spec.volume_name.is_empty()).await?;
-    let PodStream { sender, mut answers } = open(ctx, id, VolumeOperation::Restore).await?;
-    let send = async {
-        let (mut archive, mut meter, mut done) = (std::pin::pin!(archive), ctx.meter(&id.name), 0);
-        while let Some(chunk) = archive.try_next().await? {
+    let first = Input::Volume(start(id, VolumeOperation::Restore, form));
+    let PodStream { sender, mut answers } = PodStream::open(ctx, first).await?;
+    let claim = &id.name;
+    let uploader = Uploader { ctx, claim, sender };
+    tokio::try_join!(send(&uploader), async { Ok(next(&mut answers).await?) }).map(drop)
+}
+
+impl Uploader<'_> {
+    /// `total` is the file's size, or 0 if that is not known.
+    pub(super) async fn send(
+        &self,
+        file: impl Stream<Item = anyhow::Result<Vec<u8>>>,
+        total: u64,
+    ) -> anyhow::Result<()> {
+        let (mut file, mut meter, mut done) = (std::pin::pin!(file), self.ctx.meter(self.claim), 0);
+        while let Some(chunk) = file.try_next().await? {
             done += chunk.len() as u64;
             meter(done, total);
             // If the stream has ended, the answer says why.
-            drop(sender.send(input(Input::Stdin(chunk))).await);
+            drop(self.sender.send(input(Input::Stdin(chunk))).await);
         }
-        drop(sender.send(input(Input::StdinClosed(true))).await);
-        anyhow::Ok(())
-    };
-    tokio::try_join!(send, async { Ok(next(&mut answers).await?) }).map(drop)
+        drop(self.sender.send(input(Input::StdinClosed(true))).await);
+        Ok(())
+    }
 }

@@ -1,6 +1,7 @@
 //! Fills, moves and gives up the volumes of claims, and restores the objects and claims of a scheduled backup.
 
 mod abandon;
+mod copy;
 mod fill;
 mod relocate;
 pub mod restore;
@@ -13,7 +14,10 @@ use skep_client::{
     live, reads,
     stream::{PodStream, next},
 };
-use skep_proto::{VolumeOperation, VolumeStart, VolumeUsage, exec_input::Input, exec_output::Output};
+use skep_proto::{
+    ArchiveForm, InfoRequest, VolumeOperation, VolumeStart, VolumeUsage, exec_input::Input,
+    exec_output::Output,
+};
 
 pub use self::{
     abandon::{abandon, replace, replaceable_pods},
@@ -54,13 +58,28 @@ pub async fn open(
     claim: &ResourceId,
     operation: VolumeOperation,
 ) -> anyhow::Result<PodStream> {
-    let start = VolumeStart {
+    PodStream::open(ctx, Input::Volume(start(claim, operation, ArchiveForm::Whole))).await
+}
+
+fn start(claim: &ResourceId, operation: VolumeOperation, form: ArchiveForm) -> VolumeStart {
+    VolumeStart {
         namespace: claim.namespace.clone(),
         claim: claim.name.clone(),
         operation: operation.into(),
+        form: form.into(),
         ..VolumeStart::default()
-    };
-    PodStream::open(ctx, Input::Volume(start)).await
+    }
+}
+
+/// The format that all servers support.
+async fn cluster_format(ctx: &Context) -> anyhow::Result<u32> {
+    Ok(ctx
+        .client()
+        .await?
+        .info(InfoRequest {})
+        .await?
+        .into_inner()
+        .format)
 }
 
 /// The usage of a claim's volume, measured now.

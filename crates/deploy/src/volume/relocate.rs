@@ -1,23 +1,22 @@
-//! Copies a claim's data into a new volume, on another node or of another class, while its pods are stopped.
+//! Copies a claim's data into a new volume, on another node or of another class.
 
 use anyhow::{bail, ensure};
-use futures::stream;
 use skep_api::{
-    ClaimPhase, Node, PersistentVolume, PersistentVolumeClaim, Pod, STORAGE, StorageClass, StorageDriver,
-    VolumeReplication,
+    ClaimPhase, Node, PersistentVolume, PersistentVolumeClaim, PodPhase, STORAGE, StorageClass,
+    StorageDriver, VolumeReplication,
     well_known::{ABANDONED_VOLUME, FROM_BACKUP, MOVING_FROM, SELECTED_NODE},
 };
 use skep_client::{
     Context, ResourceId,
     errors::{self, if_permitted},
     format, live,
-    stream::{PodStream, next},
 };
-use skep_proto::{InfoRequest, VolumeOperation, VolumeStart, exec_input::Input, exec_output::Output};
 
 use super::{
     Target,
-    abandon::{abandon, replace, replaceable_pods, update},
+    abandon::{give_up, replace, replaceable_pods, update},
+    cluster_format,
+    copy::copy,
     fill, find, measure, volume_id,
 };
 
@@ -32,17 +31,16 @@ pub async fn relocate(ctx: &Context, id: &ResourceId, target: &Target) -> anyhow
         (true, ClaimPhase::Bound) => return finish(ctx, id).await,
         (true, _) => {
             ctx.note("Going on with the move that was begun earlier; --undo gives it up");
-            let pods = replaceable_pods(ctx, &claim).await?;
-            replace(ctx, &pods).await.map(|()| pods)?
+            replaceable_pods(ctx, &claim).await?
         }
         (false, ClaimPhase::Bound) if is_there(target, &claim, ctx).await? => {
             return ctx.print(&format!("claim {} is there already\n", id.name));
         }
-        (false, ClaimPhase::Bound) => abandon(ctx, moved(target, id, claim, ctx).await?).await?,
+        (false, ClaimPhase::Bound) => give_up(ctx, moved(target, id, claim, ctx).await?).await?,
         (false, _) => bail!("claim {} is not bound, so it has no data to move", id.name),
     };
     let waits = format!(
-        "the pods of claim {} wait, and its old volume is whole (repeat the command, or pass --undo)",
+        "new pods of claim {} wait, and its old volume is whole (repeat the command, or pass --undo)",
         id.name
     );
     copy(ctx, id, &pods)
@@ -65,7 +63,7 @@ async fn is_there(target: &Target, claim: &PersistentVolumeClaim, ctx: &Context)
             .is_none_or(|node| volume.is_some_and(|volume| volume.home() == Some(node))))
 }
 
-/// The claim as it waits for its data. All that can be checked is checked first, as its pods stop next.
+/// The claim as it waits for its data. All that can be checked is checked first, as it gives up its volume next.
 async fn moved(
     target: &Target,
     id: &ResourceId,
@@ -74,26 +72,23 @@ async fn moved(
 ) -> anyhow::Result<PersistentVolumeClaim> {
     let since = VolumeReplication::SINCE;
     ensure!(
-        ctx.client()
-            .await?
-            .info(InfoRequest {})
-            .await?
-            .into_inner()
-            .format
-            >= since,
+        cluster_format(ctx).await? >= since,
         "this needs all servers at format {since}: upgrade them"
     );
     let volume = if_permitted(find::<PersistentVolume>(ctx, &volume_id(&claim)).await)?.flatten();
-    ensure!(
-        volume.is_none_or(|volume| volume.external().is_none()),
+    let of_driver = format!(
         "a CSI driver mounts claim {} only for a pod: use `skep volume backup`, and `restore --replace`",
         id.name
     );
+    ensure!(volume.is_none_or(|volume| volume.external().is_none()), of_driver);
     let old = format!("{}/{}", claim.spec.class(), claim.spec.size());
     claim.metadata.annotations.remove(SELECTED_NODE);
     target.await_data(ctx, &mut claim).await?;
     check_replicable(ctx, claim.spec.class(), target.node.as_deref()).await?;
-    let used = measure(ctx, &claim).await?.used_bytes;
+    let usage = measure(ctx, &claim).await?;
+    // For a user who may not read the volume.
+    ensure!(!usage.needs_pod, of_driver);
+    let used = usage.used_bytes;
     // An eighth is allowed for the journal and metadata of ext4.
     ensure!(
         used + used / 8 <= claim.spec.size().units().unsigned_abs(),
@@ -126,32 +121,6 @@ pub(super) async fn check_replicable(ctx: &Context, class: &str, node: Option<&s
     Ok(())
 }
 
-/// Streams the old volume into the new one, once nothing writes to it any more.
-async fn copy(ctx: &Context, id: &ResourceId, old_pods: &[Pod]) -> anyhow::Result<()> {
-    for pod in old_pods {
-        let key = ResourceId::new(skep_api::Kind::Pod, &id.namespace, &pod.metadata.name);
-        let is_gone = |found: Option<&serde_json::Value>| {
-            found.is_none_or(|found| found["metadata"]["uid"] != *pod.metadata.uid)
-        };
-        live::follow(ctx, &key, async |found| Ok(is_gone(found).then_some(()))).await?;
-    }
-    let start = VolumeStart {
-        namespace: id.namespace.clone(),
-        claim: id.name.clone(),
-        operation: VolumeOperation::Backup.into(),
-        abandoned: true,
-        uncompressed: true,
-    };
-    let source = PodStream::open(ctx, Input::Volume(start)).await?;
-    let archive = stream::try_unfold(source, |mut source| async {
-        match next(&mut source.answers).await? {
-            Output::Stdout(chunk) => anyhow::Ok(Some((chunk, source))),
-            _ => Ok(None),
-        }
-    });
-    fill::upload(ctx, id, archive, 0).await
-}
-
 async fn finish(ctx: &Context, id: &ResourceId) -> anyhow::Result<()> {
     fill::finish(ctx, id).await?;
     ctx.print(&format!(
@@ -172,7 +141,9 @@ pub async fn undo_move(ctx: &Context, id: &ResourceId) -> anyhow::Result<()> {
         "claim {} has no unfinished move",
         id.name
     );
-    let pods = replaceable_pods(ctx, &claim).await?;
+    let mut pods = replaceable_pods(ctx, &claim).await?;
+    // The others still have the old volume.
+    pods.retain(|pod| pod.status.phase == PodPhase::Pending);
     let (name, old) = (
         claim.metadata.name.clone(),
         claim.abandoned().unwrap_or_default().to_owned(),

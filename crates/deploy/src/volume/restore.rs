@@ -2,11 +2,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use anyhow::{Context as _, bail, ensure};
+use anyhow::{Context as _, ensure};
 use futures::TryStreamExt;
 use serde_json::{Value, json};
 use skep_api::{
     ClaimPhase, Kind, Node, ObjectKey, PersistentVolumeClaim, StorageClass,
+    format::VOLUME_CHANGES_SINCE,
     well_known::{FROM_BACKUP, MOVING_FROM, SELECTED_NODE},
 };
 use skep_backup::{
@@ -17,9 +18,9 @@ use skep_client::{
     Context, ResourceId, errors, live, reads,
     writes::{self, write_options},
 };
-use skep_proto::{InfoRequest, Validation};
+use skep_proto::{ArchiveForm, InfoRequest, Validation};
 
-use super::{fill, relocate::check_replicable};
+use super::{cluster_format, fill, relocate::check_replicable};
 
 /// Annotation of a restored object that has yet to get its owners back, by this run or a repeated one.
 const LACKS_OWNERS: &str = "backup.skep.io/lacks-owners";
@@ -71,6 +72,14 @@ pub async fn run(
         "backup {} has no namespace {}: see `skep backup ls` for older ones",
         restore.backup.label.name,
         ctx.namespace()
+    );
+    let backup = &restore.backup;
+    // An older server would take the base for the whole.
+    ensure!(
+        backup.claims().all(|claim| backup.base(&claim).is_none())
+            || cluster_format(ctx).await? >= VOLUME_CHANGES_SINCE,
+        "backup {} needs all servers at format {VOLUME_CHANGES_SINCE}: upgrade them",
+        backup.label.name
     );
     place_claims(ctx, &mut plan, class).await?;
     check_classes(ctx, &plan).await?;
@@ -274,13 +283,12 @@ impl Restore<'_> {
             return Ok(());
         }
         if claim.status.phase != ClaimPhase::Bound {
-            let Some(archive) = self.repository.read(&self.backup, &Part::Claim(key.clone()))? else {
-                bail!(
-                    "the backup lacks the data of claim {key}, whose pods wait: restore another backup, or see `skep volume lost`"
-                );
-            };
+            ensure!(
+                self.backup.claims().any(|saved| saved == key),
+                "the backup lacks the data of claim {key}, whose pods wait: restore another backup, or see `skep volume lost`"
+            );
             ctx.note(format_args!("restoring claim {key}"));
-            let sent = fill::upload(ctx, &id, archive.err_into(), 0).await;
+            let sent = self.upload(&id, &key).await;
             sent.map_err(|error| {
                 errors::after(
                     format!("claim {key} still waits for its data (repeat the command)"),
@@ -290,6 +298,28 @@ impl Restore<'_> {
             self.done.filled += 1;
         }
         fill::finish(ctx, &id).await
+    }
+
+    async fn upload(&self, id: &ResourceId, key: &ObjectKey) -> anyhow::Result<()> {
+        let (form, parts) = match self.backup.base(key) {
+            Some(base) => (
+                ArchiveForm::Changes,
+                vec![
+                    Part::Base(key.clone()),
+                    Part::Changes(key.clone(), base.to_owned()),
+                ],
+            ),
+            None => (ArchiveForm::Whole, vec![Part::Claim(key.clone())]),
+        };
+        let send = async |node: &fill::Uploader<'_>| {
+            for part in parts {
+                let file = self.repository.read(&self.backup, &part)?;
+                node.send(file.context("the backup has lost a file")?.err_into(), 0)
+                    .await?;
+            }
+            Ok(())
+        };
+        fill::upload(self.ctx, id, form, send).await
     }
 
     /// While an owner has failed to come back, the object keeps its annotation.

@@ -81,9 +81,7 @@ fn resolve(state: &State, first: ExecInput) -> Result<(Target, Purpose), Failure
             let target = target::whole_pod(state, &named(&start.namespace, &start.pod, ""))?;
             Ok((target, Purpose::PortForward(start)))
         }
-        Some(Input::Volume(start)) => {
-            super::volume::task(state, &start).map(|(target, task)| (target, Purpose::Volume(task)))
-        }
+        Some(Input::Volume(start)) => super::volume::task(state, &start),
         _ => refused("the first message must be start, attach, port_forward, copy or volume"),
     }
 }

@@ -17,6 +17,7 @@ pub(crate) use logs::{logs, logs_here};
 pub(crate) use ping::{ping, ping_ends, ping_here};
 use skep_proto::{OpenTunnel, TunnelError, open_tunnel::Purpose};
 use tonic::{Code, Status};
+pub(crate) use volume::volume_node;
 
 pub(crate) use self::forward::{exec_elsewhere, logs_elsewhere, ping_elsewhere, session_holder};
 use self::{target::Target, tunnels::Tunnels};

@@ -3,13 +3,13 @@
 use std::collections::BTreeSet;
 
 use skep_api::{Kind, Node, ObjectKey, PersistentVolume, PersistentVolumeClaim, Struct, well_known};
-use skep_proto::{VolumeOperation, VolumeStart, VolumeTask};
+use skep_proto::{ArchiveForm, VolumeOperation, VolumeStart, VolumeTask, open_tunnel::Purpose};
 use skep_state::State;
 
 use super::Target;
 use crate::failure::Failure;
 
-pub(super) fn task(state: &State, start: &VolumeStart) -> Result<(Target, VolumeTask), Failure> {
+pub(super) fn task(state: &State, start: &VolumeStart) -> Result<(Target, Purpose), Failure> {
     let key = ObjectKey::new(&start.namespace, &start.claim);
     let claim = state.get::<PersistentVolumeClaim>(&key);
     let claim = claim.ok_or_else(|| Failure::NotFound(Kind::PersistentVolumeClaim, key.clone()))?;
@@ -36,14 +36,26 @@ pub(super) fn task(state: &State, start: &VolumeStart) -> Result<(Target, Volume
         node: node.map_err(refused)?.to_owned(),
         ..Target::default()
     };
-    Ok((
-        target,
-        VolumeTask {
-            operation: start.operation,
-            volume: Struct::of(volume).ok(),
-            uncompressed: start.uncompressed,
-        },
-    ))
+    let task = VolumeTask {
+        operation: start.operation,
+        volume: Struct::of(volume).ok(),
+        uncompressed: start.uncompressed,
+        form: start.form,
+    };
+    match (ArchiveForm::try_from(start.form), start.operation()) {
+        (Ok(ArchiveForm::Whole), _) => Ok((target, Purpose::Volume(task))),
+        (Ok(_), VolumeOperation::Backup) | (Ok(ArchiveForm::Changes), VolumeOperation::Restore) => {
+            Ok((target, Purpose::VolumeChanges(task)))
+        }
+        _ => Err(refused(
+            "form: a backup takes whole, base or changes, and a restore whole or changes",
+        )),
+    }
+}
+
+/// The node that would serve the request.
+pub(crate) fn volume_node(state: &State, start: &VolumeStart) -> Option<String> {
+    task(state, start).ok().map(|(target, _)| target.node)
 }
 
 /// The annotation is the user's: the volume has to name the claim too.

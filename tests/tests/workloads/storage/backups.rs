@@ -8,9 +8,11 @@ use std::{
     process::{Command, Stdio},
 };
 
+use serde_json::Value;
 use skep_tests::{
     Background, Cluster, SLEEPER, assert_contains, assert_fails, eventually, free_port, skep_binary, words,
 };
+use tempfile::TempDir;
 
 use super::{SOON, folder_of, sh, shows};
 
@@ -37,24 +39,48 @@ spec:
     spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Gi}}}
 "#;
 
+/// The manual's block in this language.
+fn manual(language: &str) -> &'static str {
+    let mut blocks = include_str!("../../../../docs/storage/backups.md").split("```");
+    blocks.find_map(|block| block.strip_prefix(language)).unwrap()
+}
+
 /// The manual's schedule and Secret for this repository. It is suspended, so that the test decides when backups are made.
 fn schedule(cluster: &Cluster, repository: &str) {
-    let example = include_str!("../../../../docs/storage/backups.md")
-        .split("```")
-        .find_map(|block| block.strip_prefix("yaml"));
-    let example = example
-        .unwrap()
-        .replace("s3:https://s3.internal/backups/north", repository);
+    let example = manual("yaml").replace("s3:https://s3.internal/backups/north", repository);
     cluster.apply(&example.replace(
         "{last: 3, daily: 7, weekly: 4}",
         "{last: 2}\n  checkPercent: 100\n  suspend: true",
     ));
 }
 
+/// `null` gives whole archives.
+fn set_full_every_days(cluster: &Cluster, days: &str) {
+    let patch = format!("{{\"spec\":{{\"fullEveryDays\":{days}}}}}");
+    cluster.ok(&["patch", "backupschedule", "nightly", "--type=merge", "-p", &patch]);
+}
+
+fn last_success(cluster: &Cluster) -> Value {
+    cluster.object("backupschedule/nightly")["status"]["lastSuccess"].take()
+}
+
+/// The claim's files in a backup, extracted as the manual says.
+fn without_skep(repository: &Path, backup: &str) -> TempDir {
+    let folder = TempDir::new().unwrap();
+    let script = manual("sh")
+        .replace("shop.", "default.")
+        .replace("20261230-030000.123", backup);
+    restic(
+        repository,
+        &format!("set -e +o pipefail; cd {}; {script}", folder.path().display()),
+    );
+    folder
+}
+
 fn start_shop(cluster: &Cluster, mebibytes: u32) {
     cluster.apply(&SHOP.replace("IMAGE", SLEEPER));
     let script = format!(
-        "cd /data; dd if=/dev/urandom of=table bs=1M count={mebibytes}; busybox ln -s table link; busybox ln table twin; \
+        "cd /data; dd if=/dev/urandom of=table bs=1M count={mebibytes}; busybox ln -s table link; echo 1 >one; busybox ln one twin; \
          busybox mkdir -p 'odd name/deep'; busybox chown 70:71 'odd name'; busybox truncate -s 9M holes"
     );
     assert_eq!(sh(cluster, "db-0", &script).code, 0);
@@ -62,12 +88,15 @@ fn start_shop(cluster: &Cluster, mebibytes: u32) {
 
 /// Names, types, owners, modes, links, times and checksums of a claim's files, apart from the one that the pod's commands write.
 fn content(cluster: &Cluster) -> String {
+    content_of(&folder_of(cluster, "data-db-0"))
+}
+
+fn content_of(volume: &Path) -> String {
     let script =
         "find . -mindepth 1 ! -name dump -printf '%p %y %U:%G %m %n %l %Ts\\n' | sort; sha256sum table holes";
-    let folder = folder_of(cluster, "data-db-0").join("data");
     let listed = Command::new("sh")
         .args(["-c", script])
-        .current_dir(folder)
+        .current_dir(volume.join("data"))
         .output()
         .unwrap();
     assert!(listed.status.success(), "{listed:?}");
@@ -113,14 +142,17 @@ fn a_site_is_saved_to_a_folder_and_restored_in_a_new_cluster() {
         "patch backupschedule nightly --type=merge -p {\"spec\":{\"suspend\":false}}",
     ));
     shows(&cluster, &["status"], "the last good one of nightly is");
-    let saved = content(&cluster);
-    assert_eq!(
-        restic(
-            &folder,
-            "restic dump --path /default.data-db-0.tar latest default.data-db-0.tar | tar -xO ./dump"
-        ),
-        "dumped\n"
-    );
+    assert!(last_success(&cluster)["bytes"].as_i64() > Some(8 << 20));
+    // The third backup needs the base of the first, which expires.
+    for script in ["echo 2 >/data/new", "cd /data; rm link; rm -r 'odd name/deep'"] {
+        assert_eq!(sh(&cluster, "db-0", script).code, 0);
+        cluster.ok(&now);
+    }
+    let (saved, last) = (content(&cluster), last_success(&cluster));
+    assert!(last["bytes"].as_i64() < Some(1 << 20), "{last}");
+    let by_hand = without_skep(&folder, last["backup"].as_str().unwrap());
+    assert_eq!(content_of(by_hand.path()), saved);
+    assert_eq!(fs::read(by_hand.path().join("data/dump")).unwrap(), b"dumped\n");
 
     sh(&cluster, "db-0", "echo >/data/refuse");
     assert_fails(
@@ -134,7 +166,7 @@ fn a_site_is_saved_to_a_folder_and_restored_in_a_new_cluster() {
     );
     assert_eq!(
         states(&cluster.ok(&words("backup ls nightly"))),
-        ["good", "partial"]
+        ["good", "good", "partial"]
     );
     cluster.ok(&words("create rolebinding dev --clusterrole=edit --user=dev"));
     assert_fails(
@@ -177,7 +209,7 @@ fn a_repeated_restore_adds_the_missing_owners(cluster: &Cluster, restore: &[&str
 fn a_misspelt_namespace_displaces_no_backup(cluster: &Cluster) {
     let now = words("backup now nightly");
     cluster.ok(&now);
-    let good = cluster.object("backupschedule/nightly")["status"]["lastSuccess"]["backup"].take();
+    let good = last_success(cluster)["backup"].take();
     cluster.ok(&words(
         "patch backupschedule nightly --type=merge -p {\"spec\":{\"namespaces\":[\"shpo\"]}}",
     ));
@@ -207,6 +239,7 @@ fn backups_in_s3_are_incremental_and_a_damaged_one_restores_nothing() {
     eventually("MinIO listens", SOON, || TcpStream::connect(&address).ok());
     start_shop(&cluster, 32);
     schedule(&cluster, &format!("s3:http://{address}/backups/north"));
+    set_full_every_days(&cluster, "null");
     let now = words("backup now nightly");
     cluster.ok(&now);
     sh(
@@ -215,7 +248,7 @@ fn backups_in_s3_are_incremental_and_a_damaged_one_restores_nothing() {
         "dd if=/dev/urandom of=/data/table bs=4k seek=5000 count=1 conv=notrunc",
     );
     cluster.ok(&now);
-    let last = cluster.object("backupschedule/nightly")["status"]["lastSuccess"].take();
+    let last = last_success(&cluster);
     // restic cuts pieces of at most 8 MiB: one has changed at the archive's head, and one in the table.
     assert!(
         last["bytes"].as_i64() > Some(32 << 20) && last["newBytes"].as_i64() < Some(17 << 20),
@@ -243,14 +276,16 @@ fn backups_in_s3_are_incremental_and_a_damaged_one_restores_nothing() {
         "claim default/data-db-0 still waits for its data",
     );
     assert_eq!(cluster.object("pvc/data-db-0")["status"]["phase"], "Pending");
-    assert_fails(&cluster.skep(&now), "restic check failed");
+    let partial = cluster.skep(&now);
+    assert_fails(&partial, "restic check failed");
+    assert_fails(&partial, "its move or restore has not ended");
     rename(&hidden, Path::new(largest.trim()));
     cluster.ok(&restore);
     assert_eq!(sh(&cluster, "db-0", "echo $word").stdout, "sesame\n");
     assert_eq!(content(&cluster), saved);
 }
 
-/// Before each run of restic in turn, the server is killed. That restic goes on, and so saves a file that is cut short.
+/// Before each run of restic in turn, the server is killed. Its restics go on, and so save files that are cut short.
 #[test]
 fn a_server_that_is_killed_at_any_step_leaves_the_earlier_backups_whole() {
     let mut cluster = Cluster::start();
@@ -258,17 +293,16 @@ fn a_server_that_is_killed_at_any_step_leaves_the_earlier_backups_whole() {
     [&folder, &bin].into_iter().try_for_each(fs::create_dir).unwrap();
     start_shop(&cluster, 4);
     schedule(&cluster, folder.to_str().unwrap());
-    (0..2).for_each(|_| drop(cluster.ok(&words("backup now nightly"))));
-    let table = restic(
-        &folder,
-        &format!(
-            "sha256sum <{}/data/table",
-            folder_of(&cluster, "data-db-0").display()
-        ),
-    );
+    set_full_every_days(&cluster, "null");
+    cluster.ok(&words("backup now nightly"));
+    set_full_every_days(&cluster, "7");
+    let saved = content(&cluster);
+    // Two may run at once. The file `running` is locked until all have ended.
     let script = format!(
-        "#!/bin/sh\ncd {}\nleft=$(($(cat left) - 1)); echo $left >left\n\
-         [ $left != 0 ] && exec /usr/bin/restic \"$@\"\nkill -9 $PPID; /usr/bin/restic \"$@\" >/dev/null 2>&1; touch killed\n",
+        "#!/bin/sh\ncd {}\nexec 9>running; flock --shared 9\n\
+         left=$(flock left sh -c 'left=$(($(cat left) - 1)); echo $left >left; echo $left')\n\
+         [ $left != 0 ] && exec /usr/bin/restic \"$@\"\n\
+         kill -9 $PPID; /usr/bin/restic \"$@\" >/dev/null 2>&1; flock 9; touch killed\n",
         bin.display()
     );
     fs::write(bin.join("restic"), script).unwrap();
@@ -294,7 +328,7 @@ fn a_server_that_is_killed_at_any_step_leaves_the_earlier_backups_whole() {
         let listed = restic(
             &folder,
             &format!(
-                "{} backup ls --repository $RESTIC_REPOSITORY",
+                "env --ignore-signal=CHLD {} backup ls --repository $RESTIC_REPOSITORY",
                 skep_binary().display()
             ),
         );
@@ -304,14 +338,11 @@ fn a_server_that_is_killed_at_any_step_leaves_the_earlier_backups_whole() {
                 .filter(|line| line.ends_with("good"))
                 .filter_map(|line| line.split(' ').next()),
         );
-        assert!(good.len() >= 2, "step {step}: {listed}");
+        assert!(!good.is_empty(), "step {step}: {listed}");
         for name in good {
-            let dump = format!(
-                "restic dump --tag backup={name} --path /default.data-db-0.tar latest default.data-db-0.tar"
-            );
             assert_eq!(
-                restic(&folder, &format!("{dump} | tar -xO ./table | sha256sum")),
-                table,
+                content_of(without_skep(&folder, name).path()),
+                saved,
                 "step {step}"
             );
         }
@@ -327,6 +358,7 @@ fn a_server_that_is_killed_at_any_step_leaves_the_earlier_backups_whole() {
         )
         .lines()
         .count(),
-        8
+        10,
+        "two backups of four files, their base and its listing"
     );
 }

@@ -147,10 +147,19 @@ fn a_driver_that_refuses_or_lies_gets_no_pod_onto_an_empty_folder() {
         "--class",
         "local",
     ]);
-    assert_fails(
-        &cluster.skep(&["volume", "move", "data", "--class", "local"]),
-        "skep volume backup",
-    );
+    cluster.ok(&[
+        "create",
+        "rolebinding",
+        "mover",
+        "--clusterrole=edit",
+        "--user=mover",
+    ]);
+    for user in [&[][..], &["--as=mover"]] {
+        assert_fails(
+            &cluster.skep(&[user, &["volume", "move", "data", "--class", "local"]].concat()),
+            "skep volume backup",
+        );
+    }
     cluster.apply(&user("reader", &["copy"]));
     assert_eq!(sh(cluster, "reader", "cat /copy/file").stdout, "kept\n");
 

@@ -137,6 +137,16 @@ fn no_committed_row_is_lost() {
     cluster.ok(&["rollout", "status", "statefulset/db", "--timeout=120s"]);
     survived(&cluster, "a new image");
 
+    for node in [&third, &second] {
+        let moved = cluster.skep(&["volume", "move", "data-db-0", "--node", node]);
+        assert!(
+            moved.code == 0 && moved.stderr.contains("while the pods run"),
+            "{moved:?}"
+        );
+        survived(&cluster, "a move");
+        assert_eq!(cluster.object("pod/db-0")["spec"]["nodeName"], **node);
+    }
+
     let (saved, backup) = (
         committed(&cluster),
         cluster.path("db.tar.gz").display().to_string(),

@@ -177,6 +177,7 @@ fn a_claim_moves_to_another_class_and_a_move_that_fails_is_undone() {
         "pass a larger --size",
     );
 
+    let pod = cluster.object("pod/db-0")["metadata"]["uid"].take();
     fails(
         &[&moving[..], &["--class=disk", "--size=2Gi"]].concat(),
         "repeat the command, or pass --undo",
@@ -187,12 +188,17 @@ fn a_claim_moves_to_another_class_and_a_move_that_fails_is_undone() {
         cluster.object("pvc/data-db-0")["spec"]["resources"]["requests"]["storage"],
         "1Gi"
     );
-    assert_eq!(sh(&cluster, "db-0", "echo tuesday >>/data/day").code, 0);
+    assert_eq!(
+        cluster.object("pod/db-0")["metadata"]["uid"],
+        pod,
+        "it has never stopped"
+    );
 
     fails(
         &[&moving[..], &["--class=disk"]].concat(),
         "its old volume is whole",
     );
+    assert_eq!(sh(&cluster, "db-0", "echo tuesday >>/data/day").code, 0);
     fs::create_dir(&disk).unwrap();
     cluster.ok(&[&moving[..], &["--class=disk"]].concat());
     assert_eq!(sh(&cluster, "db-0", "cat /data/day").stdout, "monday\ntuesday\n");

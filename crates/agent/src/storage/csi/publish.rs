@@ -166,7 +166,7 @@ impl<'a> Calls<'a> {
                 "the servers have yet to record that this node uses it".to_owned()
             }
             Some(one) if one.error().is_empty() => format!(
-                "the attacher of {} has yet to answer: run it, or set attachRequired: false in the CSIDriver",
+                "the attacher of {} has yet to answer: run it, or create the CSIDriver anew with attachRequired: false",
                 source.driver
             ),
             Some(one) => format!("the attacher of {} says: {}", source.driver, one.error()),

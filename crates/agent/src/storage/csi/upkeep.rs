@@ -158,6 +158,7 @@ pub(in crate::storage) async fn usage(storage: &Storage, volume: &PersistentVolu
         .find(|usage| usage.unit == BYTES)
         .ok_or_else(none)?;
     Ok(VolumeUsage {
+        needs_pod: true,
         used_bytes: bytes.used.try_into().unwrap_or(0),
         free_bytes: bytes.available.try_into().unwrap_or(0),
     })

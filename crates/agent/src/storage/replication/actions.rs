@@ -13,7 +13,11 @@ use super::{
 use crate::{
     blocking::blocking,
     storage::{
-        Result, Storage, StorageError, folder::Folder, id, size_bytes, strays::Label, transfer::backup_lock,
+        Result, Storage, StorageError,
+        folder::Folder,
+        id, size_bytes,
+        strays::Label,
+        transfer::{backup_lock, end_base},
         users,
     },
 };
@@ -90,7 +94,8 @@ impl Target {
     /// Pods that have ended keep their mounts until they are deleted. Unless `is_forced`, no pod may have come meanwhile.
     async fn unmount(&self, slot: Slot, is_forced: bool) -> Result<()> {
         let alone = self.storage.lock_of(id(&self.volume)).try_write_owned();
-        if alone.is_err() && !is_forced {
+        let is_read = !end_base(&self.storage, id(&self.volume)) || alone.is_err();
+        if is_read && !is_forced {
             return Err(StorageError::NotNow(
                 "it is handed over once it is no longer being read".to_owned(),
             ));

@@ -104,8 +104,7 @@ impl Source {
                 Repository::new(place.as_deref().unwrap_or_default(), credential)
             }
         };
-        repository.open().await?;
-        let mut backups = repository.backups().await?;
+        let mut backups = repository.open().await?;
         backups.retain(|backup| {
             self.schedule
                 .as_ref()

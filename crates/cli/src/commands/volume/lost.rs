@@ -60,7 +60,7 @@ pub(super) async fn run(args: &LostArgs, ctx: &Context) -> anyhow::Result<()> {
     }
     claim.metadata.annotations.remove(FROM_BACKUP);
     claim.metadata.annotations.remove(MOVING_FROM);
-    abandon(ctx, claim).await.map(drop)
+    abandon(ctx, claim).await
 }
 
 /// The annotation names the epoch, so that the decision lapses if the other node returns first.

@@ -39,7 +39,7 @@ enum Action {
     Backup(backup::BackupArgs),
     /// Give a claim a new volume with the content of a backup, on any node
     Restore(restore::RestoreArgs),
-    /// Copy a claim's data to another node or class; its pods are stopped meanwhile, and the old volume is kept
+    /// Copy a claim's data to another node or class; its pods stop only at the end, and the old volume is kept
     Move(relocate::MoveArgs),
     /// Decide about a claim whose node or data is gone for good
     Lost(lost::LostArgs),

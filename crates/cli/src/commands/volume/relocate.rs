@@ -1,4 +1,4 @@
-//! `skep volume move`: copies a claim's data into a new volume, on another node or of another class, while its pods are stopped.
+//! `skep volume move`: copies a claim's data into a new volume, on another node or of another class.
 
 use clap::{ArgGroup, Args};
 use skep_api::Quantity;
@@ -12,7 +12,7 @@ use super::claim_id;
 pub(super) struct MoveArgs {
     /// Name of the claim
     claim: String,
-    /// The node for the new volume [default: the one with the fewest volumes]
+    /// The node for the new volume [default: that of its pods if it can, else the one with the fewest volumes]
     #[arg(long)]
     node: Option<String>,
     /// Its storage class, such as replicated [default: the claim's]

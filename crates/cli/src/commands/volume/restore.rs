@@ -88,7 +88,7 @@ async fn prepare(
     };
     target.await_data(ctx, &mut claim).await?;
     if stored.is_some() {
-        return abandon(ctx, claim).await.map(drop);
+        return abandon(ctx, claim).await;
     }
     let request = CreateRequest {
         object: Some(convert::to_struct(&claim.into())),

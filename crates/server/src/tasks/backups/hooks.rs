@@ -41,12 +41,14 @@ pub(super) async fn run(streams: &Arc<Streams>, pods: &[Pod], annotation: &str) 
     first
 }
 
-/// Opens a stream without input.
+/// Opens a stream with all its input.
 pub(super) async fn open(
     streams: &Arc<Streams>,
-    first: Input,
+    inputs: Vec<Input>,
 ) -> Result<impl Stream<Item = Result<Output, String>> + use<>, String> {
-    let inputs = stream::iter([Ok(ExecInput { input: Some(first) })]).chain(stream::pending());
+    let inputs = stream::iter(inputs)
+        .map(|input| Ok(ExecInput { input: Some(input) }))
+        .chain(stream::pending());
     let outputs = streams::exec(streams, inputs.boxed())
         .await
         .map_err(|status| status.message().to_owned())?;
@@ -59,7 +61,7 @@ pub(super) async fn open(
 }
 
 async fn exec(streams: &Arc<Streams>, start: ExecStart) -> Result<(), String> {
-    let (mut outputs, mut said) = (open(streams, Input::Start(start)).await?, Vec::new());
+    let (mut outputs, mut said) = (open(streams, vec![Input::Start(start)]).await?, Vec::new());
     while let Some(output) = outputs.next().await {
         match output? {
             Output::ExitCode(0) => return Ok(()),

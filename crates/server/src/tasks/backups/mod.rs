@@ -1,7 +1,9 @@
 //! Makes the backups that BackupSchedules ask for, one at a time. The data of claims comes from the agents, and goes to `restic` on this server.
 
+mod claim;
 mod due;
 mod hooks;
+mod repository;
 mod run;
 
 use std::{sync::Arc, time::Duration};

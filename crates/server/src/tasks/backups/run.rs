@@ -1,24 +1,26 @@
 //! Makes one backup: the state, the objects, each claim, a check of the repository, the marker, and the removal of old backups.
 
-use std::{path::Path, slice, sync::Arc, time::Duration};
+use std::{
+    slice,
+    sync::{Arc, Mutex},
+};
 
 use futures::{Stream, StreamExt, stream};
 use skep_api::{
-    BackupAttempt, BackupSchedule, Namespace, Object, ObjectKey, PersistentVolumeClaim, Pod, Resource,
-    Secret, names,
+    BackupAttempt, BackupSchedule, Namespace, Object, PersistentVolume, PersistentVolumeClaim, Pod, Resource,
+    Secret, names, well_known::FROM_BACKUP,
 };
-use skep_backup::{CREDENTIALS, Label, PASSWORD, Part, Repository};
-use skep_controllers::SYSTEM_NAMESPACE;
-use skep_proto::{VolumeOperation, VolumeStart, exec_input::Input, exec_output::Output};
+use skep_backup::{Backup, Label, Outcome, Part, Repository, Saved};
 use skep_state::State;
+use skep_sys::Locked;
 
-use super::{hooks, write_status};
+use super::{
+    claim::{self, Claims},
+    repository, write_status,
+};
 use crate::{clock::now, join, members::backup, streams::Streams};
 
 const CHECK_PERCENT: i32 = 10;
-
-/// A node first copies a volume that is in use, and sends nothing meanwhile.
-const SILENCE_MAX: Duration = Duration::from_hours(2);
 
 /// The most errors in the status; the marker has all.
 const ERRORS_SHOWN: usize = 3;
@@ -30,19 +32,21 @@ pub(super) struct Run<'a> {
     attempt: BackupAttempt,
 }
 
+/// Adds files to the backup, and counts their bytes.
+pub(super) struct Writer<'a> {
+    pub repository: &'a Repository,
+    pub label: &'a Label,
+    total: Mutex<Saved>,
+}
+
 impl<'a> Run<'a> {
     pub(super) fn new(streams: &'a Arc<Streams>, schedule: &'a BackupSchedule) -> Self {
         let time = now();
-        let second = time
-            .whole_secs()
-            .to_string()
-            .replace(['-', ':', 'Z'], "")
-            .replace('T', "-");
         Self {
             streams,
             schedule,
             label: Label {
-                name: format!("{second}.{:03}", time.as_millis().rem_euclid(1000)),
+                name: Label::name_at(time),
                 cluster: streams.replica.store.cluster_id().to_owned(),
                 schedule: schedule.metadata.name.clone(),
             },
@@ -94,40 +98,37 @@ impl<'a> Run<'a> {
     async fn save_all(&mut self, errors: &mut Vec<String>) -> Result<Option<Repository>, String> {
         let (replica, spec) = (&self.streams.replica, &self.schedule.spec);
         self.report("saving the cluster's state").await;
-        let repository = self.open().await?;
+        let (repository, backups) = repository::open(replica, self.schedule).await?;
+        let writer = Writer {
+            repository: &repository,
+            label: &self.label,
+            total: Mutex::default(),
+        };
         let state = State::clone(&replica.view());
-        let claims = Vec::from_iter(
-            state
-                .list(None)
-                .filter(|claim| has_lasting_data(&state, claim) && spec.covers(claim))
-                .map(Resource::key),
+        let previous = backups
+            .iter()
+            .rfind(|one| one.label.is_of_same_series(&self.label));
+        // No more than two of restic at a time: each holds the repository's index in memory.
+        let (own, claims) = tokio::join!(
+            self.save_state(&writer, state.clone()),
+            self.save_claims(&writer, state, previous, errors)
         );
-        let pieces = backup::stream(replica).map(|piece| {
-            piece
-                .map(|piece| piece.data)
-                .map_err(|status| status.message().to_owned())
-        });
-        self.add(&repository, &Part::State, pieces).await?;
-        self.add(&repository, &Part::Objects, objects(state)).await?;
-        for (index, claim) in claims.iter().enumerate() {
-            self.report(&format!(
-                "saving claim {claim} ({} of {})",
-                index + 1,
-                claims.len()
-            ))
-            .await;
-            let saved = self.save_claim(&repository, claim).await;
-            errors.extend(saved.err().map(|why| format!("claim {claim}: {why}")));
-        }
+        let total = *writer.total.locked();
+        (self.attempt.claims, self.attempt.bytes, self.attempt.new_bytes) =
+            (claims, total.bytes, total.new_bytes);
+        own?;
         self.report("checking the repository").await;
-        // A restic that was killed has left its lock.
-        repository.unlock().await.map_err(|error| error.to_string())?;
+        if !errors.is_empty() {
+            // A restic that was killed has left its lock.
+            repository.unlock().await.map_err(|error| error.to_string())?;
+        }
         let checked = repository
             .check(spec.check_percent.unwrap_or(CHECK_PERCENT))
             .await;
         errors.extend(checked.as_ref().err().map(ToString::to_string));
+        let is_damaged = checked.is_err();
         repository
-            .commit(&self.label, errors)
+            .commit(&self.label, Outcome { errors, is_damaged })
             .await
             .map_err(|error| error.to_string())?;
         self.attempt.backup.clone_from(&self.label.name);
@@ -152,90 +153,57 @@ impl<'a> Run<'a> {
             .collect()
     }
 
-    /// A repository that has had a backup is not created again: its disk may only be unmounted.
-    async fn open(&self) -> Result<Repository, String> {
-        let (spec, name) = (&self.schedule.spec, &self.schedule.spec.secret_name);
-        let secret = self
-            .streams
-            .replica
-            .view()
-            .get::<Secret>(&ObjectKey::new(SYSTEM_NAMESPACE, name))
-            .cloned();
-        let secret = secret.filter(|secret| {
-            secret
-                .text(PASSWORD)
-                .is_some_and(|password| !password.trim().is_empty())
+    async fn save_state(&self, writer: &Writer<'_>, state: State) -> Result<(), String> {
+        let objects = objects(state);
+        let pieces = backup::stream(&self.streams.replica).map(|piece| {
+            piece
+                .map(|piece| piece.data)
+                .map_err(|status| status.message().to_owned())
         });
-        let secret = secret.ok_or_else(|| {
-            format!("spec.secretName: {SYSTEM_NAMESPACE} has no Secret {name} with the key {PASSWORD}")
-        })?;
-        if spec.has_folder() && !Path::new(&spec.repository).is_dir() {
-            return Err(format!(
-                "spec.repository: the server of the backups has no folder {}: create it, or mount its disk",
-                spec.repository
-            ));
-        }
-        let repository = Repository::new(&spec.repository, |key| secret.text(key));
-        let opened = match &self.schedule.status.last_success {
-            Some(last) if last.repository == spec.repository => repository.open().await,
-            _ => repository.open_or_create().await,
-        };
-        opened.map_err(|error| {
-            let unused = Vec::from_iter(
-                secret
-                    .data
-                    .keys()
-                    .map(String::as_str)
-                    .filter(|key| !CREDENTIALS.contains(key)),
-            );
-            if unused.is_empty() {
-                return error.to_string();
-            }
+        writer.add(&Part::State, pieces).await?;
+        writer.add(&Part::Objects, objects).await
+    }
+
+    /// Returns the number of saved claims.
+    async fn save_claims(
+        &self,
+        writer: &Writer<'_>,
+        state: State,
+        previous: Option<&Backup>,
+        errors: &mut Vec<String>,
+    ) -> i32 {
+        let covered = state
+            .list(None)
+            .filter(|claim| is_lasting(claim) && self.schedule.spec.covers(claim));
+        let (usable, others): (Vec<_>, Vec<_>) =
+            covered.partition(|claim| state.volume_of(claim).is_some_and(PersistentVolume::is_usable));
+        // Backups without them must not displace those that have their data.
+        let unfilled = others
+            .into_iter()
+            .filter(|claim| claim.metadata.annotations.contains_key(FROM_BACKUP));
+        errors.extend(unfilled.map(|claim| {
             format!(
-                "{error}; restic gets only {} from the Secret, not {}",
-                CREDENTIALS.join(", "),
-                unused.join(", ")
+                "claim {}: its move or restore has not ended: repeat that command",
+                claim.key()
             )
-        })?;
-        repository.unlock().await.map_err(|error| error.to_string())?;
-        Ok(repository)
-    }
-
-    /// The first answer comes when the node has made its copy, so the pods' commands need not wait for the upload.
-    async fn save_claim(&mut self, repository: &Repository, claim: &ObjectKey) -> Result<(), String> {
-        let pods: Vec<Pod> = self
-            .streams
-            .replica
-            .view()
-            .pods_mounting(claim)
-            .cloned()
-            .collect();
-        let copied = async {
-            hooks::run(self.streams, &pods, BackupSchedule::BEFORE).await?;
-            let mut archive = Box::pin(archive(self.streams, claim).await?);
-            let first = archive.next().await.transpose()?;
-            Ok::<_, String>(stream::iter(first.map(Ok)).chain(archive))
+        }));
+        let keys = Vec::from_iter(usable.into_iter().map(Resource::key));
+        drop(state);
+        let claims = Claims {
+            streams: self.streams,
+            writer,
+            previous,
+            bases_since: claim::bases_since(self.schedule, self.attempt.time),
+        };
+        let mut count = 0;
+        for (key, number) in keys.iter().zip(1..) {
+            self.report(&format!("saving claim {key} ({number} of {})", keys.len()))
+                .await;
+            let saved = claims.save(key).await;
+            count += i32::from(saved.is_ok());
+            errors.extend(saved.flatten().err().map(|why| format!("claim {key}: {why}")));
         }
-        .await;
-        let resumed = hooks::run(self.streams, &pods, BackupSchedule::AFTER).await;
-        self.add(repository, &Part::Claim(claim.clone()), copied?).await?;
-        self.attempt.claims += 1;
-        resumed
-    }
-
-    async fn add(
-        &mut self,
-        repository: &Repository,
-        part: &Part,
-        content: impl Stream<Item = Result<Vec<u8>, String>>,
-    ) -> Result<(), String> {
-        let saved = repository
-            .add(&self.label, part, content)
-            .await
-            .map_err(|error| error.to_string())?;
-        self.attempt.bytes += saved.bytes;
-        self.attempt.new_bytes += saved.new_bytes;
-        Ok(())
+        count
     }
 
     /// The backup goes on if this cannot be written.
@@ -249,17 +217,27 @@ impl<'a> Run<'a> {
     }
 }
 
+impl Writer<'_> {
+    pub(super) async fn add(
+        &self,
+        part: &Part,
+        content: impl Stream<Item = Result<Vec<u8>, String>>,
+    ) -> Result<(), String> {
+        let saved = self.repository.add(self.label, part, content).await;
+        let (saved, mut total) = (saved.map_err(|error| error.to_string())?, self.total.locked());
+        total.bytes += saved.bytes;
+        total.new_bytes += saved.new_bytes;
+        Ok(())
+    }
+}
+
 /// Ephemeral volumes end with their pod.
-fn has_lasting_data(state: &State, claim: &PersistentVolumeClaim) -> bool {
+fn is_lasting(claim: &PersistentVolumeClaim) -> bool {
     let is_ephemeral = claim
         .metadata
         .controller()
         .is_some_and(|owner| owner.kind == Pod::KIND.as_str());
-    !is_ephemeral
-        && !claim.metadata.is_deleting()
-        && state
-            .volume_of(claim)
-            .is_some_and(skep_api::PersistentVolume::is_usable)
+    !is_ephemeral && !claim.metadata.is_deleting()
 }
 
 /// Without the cluster's own keys and tokens, which another cluster must not take over.
@@ -268,31 +246,4 @@ fn objects(state: State) -> impl Stream<Item = Result<Vec<u8>, String>> {
     let all = Vec::from_iter(state.all_objects().filter(|object| !is_own(object)).cloned());
     drop(state);
     stream::iter(all).map(|object| Ok(format!("{}\n", object.to_value()).into_bytes()))
-}
-
-/// Ends with an error unless the node has confirmed the archive's end.
-async fn archive(
-    streams: &Arc<Streams>,
-    claim: &ObjectKey,
-) -> Result<impl Stream<Item = Result<Vec<u8>, String>> + use<>, String> {
-    let start = VolumeStart {
-        namespace: claim.namespace.clone(),
-        claim: claim.name.clone(),
-        operation: VolumeOperation::Backup.into(),
-        uncompressed: true,
-        ..VolumeStart::default()
-    };
-    let outputs = hooks::open(streams, Input::Volume(start)).await?;
-    Ok(stream::try_unfold(outputs, |mut outputs| async move {
-        match tokio::time::timeout(SILENCE_MAX, outputs.next())
-            .await
-            .ok()
-            .flatten()
-            .transpose()?
-        {
-            Some(Output::Stdout(chunk)) => Ok(Some((chunk, outputs))),
-            Some(Output::ExitCode(0)) => Ok(None),
-            _ => Err("its node broke off".to_owned()),
-        }
-    }))
 }

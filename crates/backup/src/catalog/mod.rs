@@ -6,7 +6,7 @@ use futures::{Stream, stream};
 use serde::Deserialize;
 use skep_api::{BackupRetention, ObjectKey};
 
-use crate::{Error, Repository, Saved};
+use crate::{Error, Label, Part, Repository, Saved};
 
 /// The tag of all snapshots that skep makes; others are left alone.
 const OWN: &str = "skep";
@@ -14,31 +14,10 @@ const OWN: &str = "skep";
 /// The tags of a marker.
 const COMPLETE: &str = "complete";
 const PARTIAL: &str = "partial";
+const DAMAGED: &str = "damaged";
 
 /// The most snapshots on one command line.
 const IDS_MAX: usize = 1000;
-
-/// Identifies a backup in a repository, which several clusters and schedules may share.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Label {
-    /// The time at which it began, such as `20261230-030000.123`, so that names sort by age.
-    pub name: String,
-    /// The cluster's id: the host of its snapshots.
-    pub cluster: String,
-    /// The name of its schedule.
-    pub schedule: String,
-}
-
-/// A file of a backup.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Part {
-    /// As `skep snapshot save` writes it.
-    State,
-    /// The API objects, as JSON Lines.
-    Objects,
-    /// A tar archive of a claim's data.
-    Claim(ObjectKey),
-}
 
 /// A backup that was made to its end.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -47,8 +26,21 @@ pub struct Backup {
     pub label: Label,
     /// False if a claim could not be saved, or the check has failed.
     pub is_complete: bool,
-    /// Snapshot ids by the path of their file.
+    /// True if the check has failed.
+    is_damaged: bool,
+    /// Snapshot ids by the path of their file, with the bases of earlier backups that it needs.
     files: BTreeMap<String, String>,
+    /// For the claims that it has as changes, the name of the backup that has made the base.
+    bases: BTreeMap<ObjectKey, String>,
+}
+
+/// How a backup has ended.
+#[derive(Clone, Copy, Debug)]
+pub struct Outcome<'a> {
+    /// Any error makes it partial.
+    pub errors: &'a [String],
+    /// True if the check is among them.
+    pub is_damaged: bool,
 }
 
 /// An entry of `restic snapshots --json`.
@@ -70,10 +62,7 @@ struct Verdict {
 
 impl Repository {
     /// The backups, oldest first.
-    ///
-    /// # Errors
-    /// restic's.
-    pub async fn backups(&self) -> Result<Vec<Backup>, Error> {
+    pub(crate) async fn backups(&self) -> Result<Vec<Backup>, Error> {
         Ok(backups(&self.snapshots().await?))
     }
 
@@ -87,20 +76,29 @@ impl Repository {
         part: &Part,
         content: impl Stream<Item = Result<Vec<u8>, String>>,
     ) -> Result<Saved, Error> {
-        self.save(&label.options(&part.path(), OWN), content).await
+        let tags = match part {
+            Part::Changes(_, base) => format!("{OWN},base={base}"),
+            _ => OWN.to_owned(),
+        };
+        self.save(&label.options(&part.path(), &tags), content).await
     }
 
     /// Makes a backup count. A file that a killed server has cut short would look whole to restic; such a backup never gets here.
     ///
     /// # Errors
     /// restic's.
-    pub async fn commit(&self, label: &Label, errors: &[String]) -> Result<(), Error> {
+    pub async fn commit(
+        &self,
+        label: &Label,
+        Outcome { errors, is_damaged }: Outcome<'_>,
+    ) -> Result<(), Error> {
         let state = if errors.is_empty() { COMPLETE } else { PARTIAL };
         let lines = [state].into_iter().chain(errors.iter().map(String::as_str));
         let content = stream::iter([Ok(
             String::from_iter(lines.flat_map(|line| [line, "\n"])).into_bytes()
         )]);
-        self.save(&label.options("/result.txt", &format!("{OWN},{state}")), content)
+        let tags = Vec::from_iter([OWN, state].into_iter().chain(is_damaged.then_some(DAMAGED)));
+        self.save(&label.options("/result.txt", &tags.join(",")), content)
             .await
             .map(drop)
     }
@@ -137,21 +135,21 @@ impl Repository {
         let args = ["forget", "--dry-run", &host, &tags]
             .into_iter()
             .chain(rules.iter().map(String::as_str));
-        let verdicts: Vec<Verdict> = self.json(&Vec::from_iter(args)).await?;
+        let args = Vec::from_iter(args);
+        let (verdicts, snapshots) = tokio::try_join!(self.json::<Vec<Verdict>>(&args), self.snapshots())?;
         let kept = verdicts
             .into_iter()
             .flat_map(|verdict| verdict.keep.unwrap_or_default());
-        let snapshots = self.snapshots().await?;
         let expired = expired(
             &snapshots,
             latest,
             kept.filter_map(|marker| marker.label()).collect(),
         );
-        for ids in expired.chunks(IDS_MAX) {
-            self.run(&[&["forget", "--quiet"], ids].concat()).await?;
-        }
-        if !expired.is_empty() {
-            self.run(&["prune", "--quiet"]).await?;
+        let mut batches = expired.chunks(IDS_MAX).peekable();
+        while let Some(ids) = batches.next() {
+            let prune = batches.peek().is_none().then_some("--prune");
+            self.run(&[&["forget", "--quiet"], prune.as_slice(), ids].concat())
+                .await?;
         }
         Ok(())
     }
@@ -164,48 +162,48 @@ impl Repository {
 impl Backup {
     /// The claims whose data it has.
     pub fn claims(&self) -> impl Iterator<Item = ObjectKey> {
-        let names = self
-            .files
-            .keys()
-            .filter_map(|path| path.strip_prefix('/')?.strip_suffix(".tar")?.split_once('.'));
-        names.map(|(namespace, name)| ObjectKey::new(namespace, name))
+        let whole = self.files.keys().filter_map(|path| Part::claim_of(path, ".tar"));
+        whole.chain(self.bases.keys().cloned())
     }
-}
 
-impl Label {
-    fn options(&self, path: &str, tags: &str) -> [String; 3] {
-        [
-            format!("--stdin-filename={path}"),
-            format!("--host={}", self.cluster),
-            format!("--tag={tags},schedule={},backup={}", self.schedule, self.name),
-        ]
+    /// If it has the claim as changes: the name of the backup that has made their base.
+    pub fn base(&self, claim: &ObjectKey) -> Option<&str> {
+        self.bases.get(claim).map(String::as_str)
     }
-}
 
-impl Part {
-    /// A namespace's name has no dot.
-    fn path(&self) -> String {
-        match self {
-            Self::State => "/state.snapshot".to_owned(),
-            Self::Objects => "/objects.jsonl".to_owned(),
-            Self::Claim(key) => format!("/{}.{}.tar", key.namespace, key.name),
+    /// The same, if the next backup may build on it: not after a failed check, as only data that is read again can mend a repository.
+    pub fn reusable_base(&self, claim: &ObjectKey) -> Option<&str> {
+        let has_listing = self.files.contains_key(&Part::Listing(claim.clone()).path());
+        self.base(claim).filter(|_| has_listing && !self.is_damaged)
+    }
+
+    /// Without its base, which somebody has removed with restic, a claim is not in the backup.
+    fn add_changes(&mut self, claim: ObjectKey, base: &str, of_base: &[&Snapshot]) {
+        let [archive, listing] = [Part::Base(claim.clone()), Part::Listing(claim.clone())].map(|part| {
+            let path = part.path();
+            let found = of_base.iter().find(|one| one.paths.first() == Some(&path));
+            found.map(|one| (path, one.id.clone()))
+        });
+        if archive.is_none() {
+            self.is_complete = false;
+            return;
         }
+        self.files.extend(archive.into_iter().chain(listing));
+        self.bases.insert(claim, base.to_owned());
     }
 }
 
 impl Snapshot {
     fn label(&self) -> Option<Label> {
-        let value = |prefix: &str| {
-            self.tags
-                .iter()
-                .find_map(|tag| tag.strip_prefix(prefix))
-                .map(str::to_owned)
-        };
         Some(Label {
-            name: value("backup=")?,
+            name: self.value("backup=")?.to_owned(),
             cluster: self.hostname.clone(),
-            schedule: value("schedule=")?,
+            schedule: self.value("schedule=")?.to_owned(),
         })
+    }
+
+    fn value(&self, prefix: &str) -> Option<&str> {
+        self.tags.iter().find_map(|tag| tag.strip_prefix(prefix))
     }
 
     fn has_tag(&self, tag: &str) -> bool {
@@ -225,37 +223,47 @@ fn backups(snapshots: &[Snapshot]) -> Vec<Backup> {
     {
         groups.entry(label).or_default().push(snapshot);
     }
-    let ended = groups.into_iter().filter_map(|(label, group)| {
-        let files = group
-            .iter()
-            .filter_map(|one| Some((one.paths.first()?.clone(), one.id.clone())));
-        Some(Backup {
-            label,
-            is_complete: group.iter().find(|one| one.is_marker())?.has_tag(COMPLETE),
-            files: files.collect(),
-        })
+    let ended = groups.iter().filter_map(|(label, group)| {
+        let marker = group.iter().find(|one| one.is_marker())?;
+        let files = group.iter().filter_map(|one| Some((one.paths.first()?, *one)));
+        let mut backup = Backup {
+            label: label.clone(),
+            is_complete: marker.has_tag(COMPLETE),
+            is_damaged: marker.has_tag(DAMAGED),
+            files: files
+                .clone()
+                .map(|(path, one)| (path.clone(), one.id.clone()))
+                .collect(),
+            bases: BTreeMap::new(),
+        };
+        for (claim, base) in
+            files.filter_map(|(path, one)| Part::claim_of(path, ".changes").zip(one.value("base=")))
+        {
+            let maker = Label {
+                name: base.to_owned(),
+                ..label.clone()
+            };
+            backup.add_changes(claim, base, groups.get(&maker).map_or(&[], Vec::as_slice));
+        }
+        Some(backup)
     });
     ended.collect()
 }
 
 /// The ids of the snapshots to remove, markers first. Partial backups never displace complete ones: of those since the last complete one,
-/// the latest few stay.
+/// the latest few stay. A base stays as long as any backup needs it.
 fn expired<'a>(snapshots: &'a [Snapshot], latest: &Label, mut kept: BTreeSet<Label>) -> Vec<&'a str> {
     const PARTIAL_KEPT: usize = 3;
-    let is_own = |label: &Label| (&label.cluster, &label.schedule) == (&latest.cluster, &latest.schedule);
-    let own = backups(snapshots)
-        .into_iter()
-        .rev()
-        .filter(|backup| is_own(&backup.label));
-    kept.extend(
-        own.take_while(|backup| !backup.is_complete)
-            .take(PARTIAL_KEPT)
-            .map(|backup| backup.label),
-    );
+    let mut own = backups(snapshots);
+    own.retain(|backup| backup.label.is_of_same_series(latest));
+    let partial = own.iter().rev().take_while(|backup| !backup.is_complete);
+    kept.extend(partial.take(PARTIAL_KEPT).map(|backup| backup.label.clone()));
     kept.insert(latest.clone());
+    own.retain(|backup| kept.contains(&backup.label));
+    let needed = BTreeSet::from_iter(own.iter().flat_map(|backup| backup.files.values()));
     let is_expired = |one: &&Snapshot| {
-        one.label()
-            .is_some_and(|label| is_own(&label) && !kept.contains(&label))
+        let is_unwanted = |label: Label| label.is_of_same_series(latest) && !kept.contains(&label);
+        one.label().is_some_and(is_unwanted) && !needed.contains(&one.id)
     };
     let mut expired = Vec::from_iter(snapshots.iter().filter(is_expired));
     expired.sort_by_key(|snapshot| !snapshot.is_marker());
@@ -263,48 +271,4 @@ fn expired<'a>(snapshots: &'a [Snapshot], latest: &Label, mut kept: BTreeSet<Lab
 }
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-
-    /// A file and, unless `state` is empty, a marker.
-    fn backup(host: &str, name: &str, state: &str) -> Vec<Snapshot> {
-        let snapshot = |id: String, state: &str| Snapshot {
-            id,
-            hostname: host.to_owned(),
-            paths: vec!["/shop.db.v1.tar".to_owned()],
-            tags: vec![
-                "schedule=nightly".to_owned(),
-                format!("backup={name}"),
-                state.to_owned(),
-            ],
-        };
-        let marker = (!state.is_empty()).then(|| snapshot(format!("{name}!"), state));
-        [snapshot(name.to_owned(), "")]
-            .into_iter()
-            .chain(marker)
-            .collect()
-    }
-
-    #[test]
-    fn only_the_unwanted_backups_of_this_cluster_expire() {
-        let states = [
-            COMPLETE, PARTIAL, COMPLETE, "", PARTIAL, PARTIAL, PARTIAL, PARTIAL,
-        ];
-        let own = states
-            .iter()
-            .zip(1..)
-            .flat_map(|(state, name)| backup("here", &name.to_string(), state));
-        let all = Vec::from_iter(own.chain(backup("there", "0", "")));
-        let found = backups(&all);
-        assert_eq!(
-            Vec::from_iter(found.iter().map(|one| one.label.name.as_str())),
-            ["1", "2", "3", "5", "6", "7", "8"]
-        );
-        assert_eq!(
-            Vec::from_iter(found[0].claims()),
-            [ObjectKey::new("shop", "db.v1")]
-        );
-        let expired = expired(&all, &found[6].label, [found[2].label.clone()].into());
-        assert_eq!(expired, ["1!", "2!", "5!", "1", "2", "4", "5"]);
-    }
-}
+mod tests;

@@ -1,0 +1,107 @@
+//! Which backups a list of snapshots has, and which of them expire.
+
+use super::*;
+
+/// A file and, unless `state` is empty, a marker.
+fn backup(host: &str, name: &str, state: &str) -> Vec<Snapshot> {
+    let snapshot = |id: String, state: &str| Snapshot {
+        id,
+        hostname: host.to_owned(),
+        paths: vec!["/shop.db.v1.tar".to_owned()],
+        tags: vec![
+            "schedule=nightly".to_owned(),
+            format!("backup={name}"),
+            state.to_owned(),
+        ],
+    };
+    let marker = (!state.is_empty()).then(|| snapshot(format!("{name}!"), state));
+    [snapshot(name.to_owned(), "")]
+        .into_iter()
+        .chain(marker)
+        .collect()
+}
+
+#[test]
+fn only_the_unwanted_backups_of_this_cluster_expire() {
+    let states = [
+        COMPLETE, PARTIAL, COMPLETE, "", PARTIAL, PARTIAL, PARTIAL, PARTIAL,
+    ];
+    let own = states
+        .iter()
+        .zip(1..)
+        .flat_map(|(state, name)| backup("here", &name.to_string(), state));
+    let all = Vec::from_iter(own.chain(backup("there", "0", "")));
+    let found = backups(&all);
+    assert_eq!(
+        Vec::from_iter(found.iter().map(|one| one.label.name.as_str())),
+        ["1", "2", "3", "5", "6", "7", "8"]
+    );
+    assert_eq!(
+        Vec::from_iter(found[0].claims()),
+        [ObjectKey::new("shop", "db.v1")]
+    );
+    let expired = expired(&all, &found[6].label, [found[2].label.clone()].into());
+    assert_eq!(expired, ["1!", "2!", "5!", "1", "2", "4", "5"]);
+}
+
+/// The files of the claim `shop/db` by their endings, and a marker.
+fn with_changes(name: &str, base: &str, endings: &[&str], marker: &[&str]) -> Vec<Snapshot> {
+    let snapshot = |ending: &str, tags: &[&str]| Snapshot {
+        id: format!("{name}.{ending}"),
+        hostname: "here".to_owned(),
+        paths: vec![format!("/shop.db.{ending}")],
+        tags: [
+            "schedule=nightly",
+            &format!("backup={name}"),
+            &format!("base={base}"),
+        ]
+        .iter()
+        .chain(tags)
+        .map(ToString::to_string)
+        .collect(),
+    };
+    let files = endings.iter().map(|ending| snapshot(ending, &[]));
+    files.chain([snapshot("txt", marker)]).collect()
+}
+
+const FULL: [&str; 3] = ["base", "listing", "changes"];
+
+#[test]
+fn a_base_stays_until_its_last_backup_expires() {
+    let all = Vec::from_iter(
+        [("1", "1", &FULL[..]), ("2", "1", &["changes"]), ("3", "3", &FULL)]
+            .into_iter()
+            .flat_map(|(name, base, endings)| with_changes(name, base, endings, &[COMPLETE])),
+    );
+    let [_, second, third] = &backups(&all)[..] else {
+        panic!("three backups")
+    };
+    assert_eq!(second.files["/shop.db.base"], "1.base");
+    assert_eq!(
+        expired(&all, &third.label, [second.label.clone()].into()),
+        ["1.txt", "1.changes"]
+    );
+    assert_eq!(
+        expired(&all, &third.label, [].into()),
+        ["1.txt", "2.txt", "1.base", "1.listing", "1.changes", "2.changes"]
+    );
+}
+
+#[test]
+fn a_base_is_not_reused_after_a_failed_check_or_its_removal() {
+    let claim = ObjectKey::new("shop", "db");
+    let only =
+        |endings: &[&str], marker: &[&str]| backups(&with_changes("1", "1", endings, marker)).remove(0);
+    assert_eq!(only(&FULL, &[PARTIAL]).reusable_base(&claim), Some("1"));
+    let damaged = only(&FULL, &[PARTIAL, DAMAGED]);
+    assert_eq!(
+        (damaged.base(&claim), damaged.reusable_base(&claim)),
+        (Some("1"), None)
+    );
+    assert_eq!(
+        only(&["base", "changes"], &[COMPLETE]).reusable_base(&claim),
+        None
+    );
+    let without = only(&["listing", "changes"], &[COMPLETE]);
+    assert_eq!((without.is_complete, without.claims().count()), (false, 0));
+}
