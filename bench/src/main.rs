@@ -3,6 +3,7 @@
 use std::{num::NonZero, process::ExitCode};
 
 mod apps;
+mod backup;
 mod bundle;
 mod cronjobs;
 mod deploy;
@@ -32,6 +33,7 @@ use report::Report;
 const USAGE: &str = "usage: bench NAME... [--json] [--rounds N] [SIZE...]
   NAME       SIZE and its default
   apps       --objects 200
+  backup     --objects 100 (files of 10 MB)
   cronjobs   --objects 10000 (with ten finished Jobs each)
   deploy     --pods 50
   endtoend   --nodes 5000 --pods 100000
@@ -79,6 +81,7 @@ impl Numbers {
 fn benchmark(name: &str) -> Option<fn(&mut Report, Numbers)> {
     Some(match name {
         "apps" => |report, n| apps::run(report, n.rounds.unwrap_or(9), n.objects.unwrap_or(200)),
+        "backup" => |report, n| backup::run(report, n.rounds.unwrap_or(3), n.objects.unwrap_or(100)),
         "bundle" => |report, n| bundle::run(report, n.rounds.unwrap_or(3)),
         "cronjobs" => |report, n| cronjobs::run(report, n.objects.unwrap_or(10_000)),
         "deploy" => |report, n| deploy::run(report, n.rounds.unwrap_or(1), n.pods.unwrap_or(50)),
