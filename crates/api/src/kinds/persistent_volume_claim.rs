@@ -176,6 +176,11 @@ impl PersistentVolumeClaim {
             .map(String::as_str)
     }
 
+    /// True until `skep volume move` has ended. Pods may still use the volume that the claim has given up.
+    pub fn is_moving(&self) -> bool {
+        self.metadata.annotations.contains_key(well_known::MOVING_FROM)
+    }
+
     /// Keeps the class and the volume of the stored claim, where this new version leaves them out.
     pub fn keep_binding(&mut self, live: &Self) {
         if self.spec.storage_class_name.is_none() {

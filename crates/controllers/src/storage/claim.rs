@@ -198,22 +198,31 @@ fn unbound(state: &State, claim: &PersistentVolumeClaim) -> Step {
         candidates
             .nodes()
             .map(|_| Step::Wait(FIRST_CONSUMER, message.to_owned()))
+    } else if claim.is_moving() && claim.spec.volume_name.is_empty() {
+        moved(&candidates, claim).map(Step::Write)
     } else if let Some(node) = candidates
         .selected_node()
         .filter(|_| claim.spec.volume_name.is_empty())
     {
-        // The pods of a claim that is being moved follow its new volume.
-        let annotations = &claim.metadata.annotations;
-        let is_free = annotations.contains_key(well_known::MOVING_FROM)
-            && !annotations.contains_key(well_known::SELECTED_NODE);
-        match candidates.bind_on(node, &mut Vec::new()) {
-            Err(_) if is_free => candidates.bind_anywhere().map(Step::Write),
-            bound => bound.map(Step::Write),
-        }
+        candidates.bind_on(node, &mut Vec::new()).map(Step::Write)
     } else {
         candidates.bind_anywhere().map(Step::Write)
     };
     step.unwrap_or_else(|why| Step::Stuck("FailedBinding", why))
+}
+
+/// The new volume of a move goes to the node that was asked for, and no other. Without one, the pods follow it if they have to.
+fn moved(candidates: &Candidates<'_>, claim: &PersistentVolumeClaim) -> Result<Change, String> {
+    let selected = candidates.selected_node();
+    let Some(asked) = claim.metadata.annotations.get(well_known::SELECTED_NODE) else {
+        let beside_pods = selected.and_then(|node| candidates.bind_on(node, &mut Vec::new()).ok());
+        return beside_pods.map_or_else(|| candidates.bind_anywhere(), Ok);
+    };
+    let node = selected.filter(|node| node.metadata.name == *asked);
+    let node = node.ok_or_else(|| {
+        format!("there is no ready node {asked}: give the move up with `skep volume move --undo`")
+    })?;
+    candidates.bind_on(node, &mut Vec::new())
 }
 
 fn bound(state: &State, claim: &PersistentVolumeClaim, volume: &PersistentVolume) -> Step {
@@ -241,16 +250,26 @@ fn bound(state: &State, claim: &PersistentVolumeClaim, volume: &PersistentVolume
         return Step::Stuck("NodeLost", why);
     }
     let degraded = copies::degraded(state, volume);
-    match (progress(volume, manager), degraded.filter(|_| volume.is_usable())) {
+    match (
+        progress(claim, volume, manager),
+        degraded.filter(|_| volume.is_usable()),
+    ) {
         (Step::Done | Step::Wait(..), Some((true, why))) => Step::Stuck("Degraded", why),
         (Step::Done | Step::Wait(..), Some((false, why))) => Step::Wait("Degraded", why),
         (step, _) => step,
     }
 }
 
-fn progress(volume: &PersistentVolume, node: &str) -> Step {
+fn progress(claim: &PersistentVolumeClaim, volume: &PersistentVolume, node: &str) -> Step {
     if !volume.status.error.is_empty() {
         Step::Stuck("VolumeFailed", format!("node {node}: {}", volume.status.error))
+    } else if !volume.is_usable() && claim.is_moving() {
+        Step::Wait(
+            "Restoring",
+            format!(
+                "it is being moved to node {node}; if `skep volume move` has been interrupted, repeat it or pass --undo"
+            ),
+        )
     } else if !volume.is_usable() && volume.metadata.annotations.contains_key(well_known::FROM_BACKUP) {
         Step::Wait(
             "Restoring",

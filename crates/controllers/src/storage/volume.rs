@@ -87,6 +87,14 @@ fn next(state: &State, volume: &PersistentVolume) -> Option<Change> {
         _ if phase == VolumePhase::Released && external::erases(volume) => {
             Some(release_external(state, volume))
         }
+        _ if phase == VolumePhase::Released
+            && claim_of(state, volume).is_some_and(PersistentVolumeClaim::is_moving) =>
+        {
+            Some(released(
+                volume,
+                "its claim gave it up for a move; until that has ended, the only data is here",
+            ))
+        }
         _ if phase == VolumePhase::Released => Some(released(
             volume,
             "its claim gave it up or was removed by force, so the data is kept",
@@ -120,12 +128,13 @@ fn phase(state: &State, volume: &PersistentVolume) -> VolumePhase {
     }
 }
 
+fn claim_of<'a>(state: &'a State, volume: &PersistentVolume) -> Option<&'a PersistentVolumeClaim> {
+    volume.holder().and_then(|(_, key)| state.get(&key))
+}
+
 /// A volume that its claim has given up is kept, like one of skep's own: the policy changes before the provisioner sees it released.
 fn release_external(state: &State, volume: &PersistentVolume) -> Change {
-    let claim = volume
-        .holder()
-        .and_then(|(_, key)| state.get::<PersistentVolumeClaim>(&key));
-    if claim.is_none_or(|claim| claim.abandoned() != Some(&volume.metadata.name)) {
+    if claim_of(state, volume).is_none_or(|claim| claim.abandoned() != Some(&volume.metadata.name)) {
         return reclaim(volume);
     }
     let mut kept = volume.clone();

@@ -234,7 +234,7 @@ fn known_claims(
         let is_own = meta.labels.get(STACK).is_some_and(|owner| owner == stack);
         // Not every user sees volumes.
         let is_usable = volume.map_or(!claim.spec.volume_name.is_empty(), |volume| volume.is_usable());
-        let is_empty = meta.annotations.contains_key(FROM_BACKUP) && !is_usable;
+        let is_empty = meta.annotations.contains_key(FROM_BACKUP) && !is_usable && !claim.is_moving();
         let selected = meta.annotations.get(SELECTED_NODE).filter(|_| volume.is_none());
         let known = KnownClaim {
             node: volume

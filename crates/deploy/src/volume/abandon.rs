@@ -20,7 +20,11 @@ use super::find;
 /// # Errors
 /// If a pod would not come back, or a write is refused.
 pub async fn abandon(ctx: &Context, claim: PersistentVolumeClaim) -> anyhow::Result<()> {
+    let volume = claim.spec.volume_name.clone();
     let pods = give_up(ctx, claim).await?;
+    if !volume.is_empty() {
+        ctx.print(&format!("volume {volume} is released; its data is kept\n"))?;
+    }
     replace(ctx, &pods).await
 }
 
@@ -31,12 +35,8 @@ pub(super) async fn give_up(ctx: &Context, mut claim: PersistentVolumeClaim) -> 
     claim
         .metadata
         .annotations
-        .insert(ABANDONED_VOLUME.to_owned(), volume.clone());
-    update(ctx, claim).await?;
-    if !volume.is_empty() {
-        ctx.print(&format!("volume {volume} is released; its data is kept\n"))?;
-    }
-    Ok(pods)
+        .insert(ABANDONED_VOLUME.to_owned(), volume);
+    update(ctx, claim).await.map(|()| pods)
 }
 
 pub(super) async fn update(ctx: &Context, claim: PersistentVolumeClaim) -> anyhow::Result<()> {

@@ -43,9 +43,14 @@ pub async fn find<K: Resource>(ctx: &Context, id: &ResourceId) -> anyhow::Result
 pub async fn check_node(ctx: &Context, name: &str) -> anyhow::Result<()> {
     let node = if_permitted(live::get_as::<Node>(ctx, &ResourceId::new(Kind::Node, "", name)).await)?;
     ensure!(
-        node.is_none_or(|node| node.serves_volumes()),
+        node.as_ref().is_none_or(Node::serves_volumes),
         "node {name} is not ready, or its agent is too old for volumes"
     );
+    if node.is_some_and(|node| node.spec.unschedulable) {
+        ctx.warn(format_args!(
+            "node {name} is cordoned: no pod starts there until `skep uncordon {name}`"
+        ));
+    }
     Ok(())
 }
 

@@ -26,10 +26,19 @@ use super::{
 /// If the target cannot take the data, or the copy fails; the old volume is whole in either case.
 pub async fn relocate(ctx: &Context, id: &ResourceId, target: &Target) -> anyhow::Result<()> {
     let claim = live::get_as::<PersistentVolumeClaim>(ctx, id).await?;
-    let is_begun = claim.metadata.annotations.contains_key(MOVING_FROM);
-    let pods = match (is_begun, claim.status.phase) {
+    let pods = match (claim.is_moving(), claim.status.phase) {
         (true, ClaimPhase::Bound) => return finish(ctx, id).await,
         (true, _) => {
+            let node = claim.metadata.annotations.get(SELECTED_NODE);
+            ensure!(
+                has_class_and_size(&claim, target)
+                    && target.node.as_ref().is_none_or(|name| Some(name) == node),
+                "claim {} is being moved to class {} with {}{}: repeat that, or pass --undo first",
+                id.name,
+                claim.spec.class(),
+                claim.spec.size(),
+                node.map(|name| format!(" on node {name}")).unwrap_or_default()
+            );
             ctx.note("Going on with the move that was begun earlier; --undo gives it up");
             replaceable_pods(ctx, &claim).await?
         }
@@ -52,15 +61,19 @@ pub async fn relocate(ctx: &Context, id: &ResourceId, target: &Target) -> anyhow
 /// False if the user may not read the volume to see its node.
 async fn is_there(target: &Target, claim: &PersistentVolumeClaim, ctx: &Context) -> anyhow::Result<bool> {
     let volume = if_permitted(find::<PersistentVolume>(ctx, &volume_id(claim)).await)?.flatten();
-    Ok(target.size.is_none_or(|size| size == claim.spec.size())
-        && target
-            .class
-            .as_deref()
-            .is_none_or(|class| class == claim.spec.class())
+    Ok(has_class_and_size(claim, target)
         && target
             .node
             .as_deref()
             .is_none_or(|node| volume.is_some_and(|volume| volume.home() == Some(node))))
+}
+
+fn has_class_and_size(claim: &PersistentVolumeClaim, target: &Target) -> bool {
+    target.size.is_none_or(|size| size == claim.spec.size())
+        && target
+            .class
+            .as_deref()
+            .is_none_or(|class| class == claim.spec.class())
 }
 
 /// The claim as it waits for its data. All that can be checked is checked first, as it gives up its volume next.
@@ -135,9 +148,8 @@ async fn finish(ctx: &Context, id: &ResourceId) -> anyhow::Result<()> {
 /// If it has no unfinished move.
 pub async fn undo_move(ctx: &Context, id: &ResourceId) -> anyhow::Result<()> {
     let mut claim = live::get_as::<PersistentVolumeClaim>(ctx, id).await?;
-    let is_begun = claim.metadata.annotations.contains_key(MOVING_FROM);
     ensure!(
-        is_begun && claim.status.phase != ClaimPhase::Bound,
+        claim.is_moving() && claim.status.phase != ClaimPhase::Bound,
         "claim {} has no unfinished move",
         id.name
     );

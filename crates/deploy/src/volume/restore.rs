@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 use skep_api::{
     ClaimPhase, Kind, Node, ObjectKey, PersistentVolumeClaim, StorageClass,
     format::VOLUME_CHANGES_SINCE,
-    well_known::{FROM_BACKUP, MOVING_FROM, SELECTED_NODE},
+    well_known::{AGENT_FORMAT, FROM_BACKUP, SELECTED_NODE},
 };
 use skep_backup::{
     Backup, Part, Repository,
@@ -74,14 +74,14 @@ pub async fn run(
         ctx.namespace()
     );
     let backup = &restore.backup;
+    let has_bases = backup.claims().any(|claim| backup.base(&claim).is_some());
     // An older server would take the base for the whole.
     ensure!(
-        backup.claims().all(|claim| backup.base(&claim).is_none())
-            || cluster_format(ctx).await? >= VOLUME_CHANGES_SINCE,
+        !has_bases || cluster_format(ctx).await? >= VOLUME_CHANGES_SINCE,
         "backup {} needs all servers at format {VOLUME_CHANGES_SINCE}: upgrade them",
         backup.label.name
     );
-    place_claims(ctx, &mut plan, class).await?;
+    place_claims(ctx, &mut plan, class, has_bases).await?;
     check_classes(ctx, &plan).await?;
     restore.create_all(&plan).await;
     for object in &plan {
@@ -130,9 +130,22 @@ pub async fn choose(ctx: &Context, mut backups: Vec<Backup>, name: Option<&str>)
 }
 
 /// Volumes that shared a node do so again, as a pod may need them together. A node of the same name gets its own back.
-async fn place_claims(ctx: &Context, plan: &mut [Restored], class: Option<&str>) -> anyhow::Result<()> {
+async fn place_claims(
+    ctx: &Context,
+    plan: &mut [Restored],
+    class: Option<&str>,
+    has_bases: bool,
+) -> anyhow::Result<()> {
     let mut nodes = live::list_as::<Node>(ctx, "", "").await?;
-    nodes.retain(|node| node.serves_volumes() && !node.spec.unschedulable);
+    let is_too_old = |node: &Node| {
+        let format = node
+            .metadata
+            .annotations
+            .get(AGENT_FORMAT)
+            .and_then(|text| text.parse().ok());
+        has_bases && format.is_some_and(|format: u32| format < VOLUME_CHANGES_SINCE)
+    };
+    nodes.retain(|node| node.serves_volumes() && !node.spec.unschedulable && !is_too_old(node));
     let names = Vec::from_iter(nodes.iter().map(|node| node.metadata.name.as_str()));
     let old: BTreeSet<String> = plan
         .iter()
@@ -140,7 +153,7 @@ async fn place_claims(ctx: &Context, plan: &mut [Restored], class: Option<&str>)
         .collect();
     ensure!(
         old.is_empty() || !names.is_empty(),
-        "no node is ready to take the volumes"
+        "no node can take the volumes: one has to be ready, not cordoned, and without an older agent"
     );
     let places: BTreeMap<&str, &str> = (old.iter().zip(names.iter().cycle()))
         .map(|(old, spare)| {
@@ -269,8 +282,7 @@ impl Restore<'_> {
         let id = ResourceId::of_document(&object.document).context("a claim has no name")?;
         let (key, ctx) = (ObjectKey::new(&id.namespace, &id.name), self.ctx);
         let claim = live::get_as::<PersistentVolumeClaim>(ctx, &id).await?;
-        let annotations = &claim.metadata.annotations;
-        let waits = annotations.contains_key(FROM_BACKUP) && !annotations.contains_key(MOVING_FROM);
+        let waits = claim.metadata.annotations.contains_key(FROM_BACKUP) && !claim.is_moving();
         if object.volume_node.is_none() || !waits {
             if self.backup.claims().any(|saved| saved == key) {
                 let why = if object.volume_node.is_some() {

@@ -2,7 +2,9 @@
 
 use std::collections::BTreeSet;
 
-use skep_api::{Kind, Node, ObjectKey, PersistentVolume, PersistentVolumeClaim, Struct, well_known};
+use skep_api::{
+    Kind, Node, ObjectKey, PersistentVolume, PersistentVolumeClaim, PodPhase, Struct, well_known,
+};
 use skep_proto::{ArchiveForm, VolumeOperation, VolumeStart, VolumeTask, open_tunnel::Purpose};
 use skep_state::State;
 
@@ -20,7 +22,20 @@ pub(super) fn task(state: &State, start: &VolumeStart) -> Result<(Target, Purpos
     } else {
         state.volume_of(claim).ok_or_else(unbound)?
     };
+    let is_in_use = || {
+        state
+            .pods_mounting(&key)
+            .any(|pod| pod.status.phase == PodPhase::Running)
+    };
     let node = match start.operation() {
+        // Their writes would be lost; a move stops them before it sends the last part.
+        VolumeOperation::Restore
+            if claim.is_moving() && start.form() == ArchiveForm::Whole && is_in_use() =>
+        {
+            Err(
+                "it is being moved, and pods still use its old volume: repeat `skep volume move`, or pass --undo",
+            )
+        }
         VolumeOperation::Restore => {
             let waits =
                 !volume.is_usable() && volume.metadata.annotations.contains_key(well_known::FROM_BACKUP);

@@ -152,6 +152,7 @@ fn a_site_is_saved_to_a_folder_and_restored_in_a_new_cluster() {
     assert!(last["bytes"].as_i64() < Some(1 << 20), "{last}");
     let by_hand = without_skep(&folder, last["backup"].as_str().unwrap());
     assert_eq!(content_of(by_hand.path()), saved);
+    assert_eq!(restic(&folder, "restic list --quiet --no-lock locks"), "");
     assert_eq!(fs::read(by_hand.path().join("data/dump")).unwrap(), b"dumped\n");
 
     sh(&cluster, "db-0", "echo >/data/refuse");

@@ -178,10 +178,21 @@ fn a_claim_moves_to_another_class_and_a_move_that_fails_is_undone() {
     );
 
     let pod = cluster.object("pod/db-0")["metadata"]["uid"].take();
+    let backup = cluster.path("db.tar.gz").display().to_string();
+    cluster.ok(&["volume", "backup", "data-db-0", &backup]);
     fails(
         &[&moving[..], &["--class=disk", "--size=2Gi"]].concat(),
         "repeat the command, or pass --undo",
     );
+    fails(
+        &["volume", "restore", &backup, "data-db-0"],
+        "is being moved: repeat",
+    );
+    fails(
+        &[&moving[..], &["--class=local"]].concat(),
+        "is being moved to class disk with 2Gi",
+    );
+    shows(&cluster, &["volume", "ls"], "the only data is here");
     cluster.ok(&[&moving[..], &["--undo"]].concat());
     assert_eq!(volume_of(&cluster, "data-db-0"), old);
     assert_eq!(

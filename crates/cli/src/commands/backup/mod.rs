@@ -165,7 +165,7 @@ async fn now(ctx: &Context, name: &str) -> anyhow::Result<()> {
     match (&attempt.backup[..], &attempt.error[..]) {
         ("", error) => bail!("no backup was made: {error}"),
         (backup, "") => output::write(&format!(
-            "backup {backup} made and checked: {} claims, {}, of which {} are new\n",
+            "backup {backup} made and checked: {} claims; {} were read, of which {} are new\n",
             attempt.claims,
             output::size(attempt.bytes.unsigned_abs()),
             output::size(attempt.new_bytes.min(attempt.bytes).unsigned_abs())

@@ -67,6 +67,13 @@ async fn prepare(
     ctx: &Context,
 ) -> anyhow::Result<()> {
     let stored = find::<PersistentVolumeClaim>(ctx, id).await?;
+    ensure!(
+        stored
+            .as_ref()
+            .is_none_or(|claim| args.replace || !claim.is_moving()),
+        "claim {} is being moved: repeat `skep volume move`, or end it with its --undo",
+        id.name
+    );
     if let Some(claim) = stored
         .as_ref()
         .filter(|claim| !claim.spec.volume_name.is_empty() && !args.replace)

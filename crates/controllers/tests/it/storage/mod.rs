@@ -231,9 +231,22 @@ fn a_moving_claim_leaves_the_node_of_its_pods_if_its_class_has_to() {
         .map(|(key, value)| (key.to_owned(), value.to_owned()))
         .into();
     store.pod("data", "data", "nodeName: a");
+    let mut misspelt = moving.clone();
+    "misspelt".clone_into(&mut misspelt.meta_mut().name);
+    let node = ("volume.kubernetes.io/selected-node".to_owned(), "c".to_owned());
+    misspelt.meta_mut().annotations.extend([node]);
     store.led.create(moving);
+    store.led.create(misspelt);
     store.run();
     assert_eq!(store.led.state.volumes_on("b").count(), 1);
+    let misspelt = store.led.state.get::<Claim>(&key::<Claim>("misspelt"));
+    assert!(
+        misspelt
+            .unwrap()
+            .waits_for()
+            .unwrap()
+            .contains("there is no ready node c")
+    );
 }
 
 #[test]
