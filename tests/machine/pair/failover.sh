@@ -35,18 +35,31 @@ acknowledged=$work/acknowledged
 
 sql() { timeout 60 psql --host "${address[$1]}" --quiet --no-align --tuples-only --command "$2"; }
 takes_writes() { sql "$1" "insert into rows values ('probe')"; }
+takes_writes_somewhere() { takes_writes a || takes_writes b; }
+has_no_pod() { [ -z "$(skep get pods --selector app=db -o name)" ]; }
 read_rows() { sql "$1" 'select name from rows' >"$work/stored"; }
 db_uid() { skep get pod db-0 -o 'jsonpath={.metadata.uid}'; }
 has_more_rows() { [ "$(wc -l <"$acknowledged")" -gt "$1" ]; }
+has_more_rows_or_no_writer() { has_more_rows "$1" || ! kill -0 "$(<"$work/writer.pid")"; }
 
 # One connection, which stays when its machine is cut off: an old primary must not answer it.
-start_writer() {
-  local count
-  count=$(wc -l <"$acknowledged")
-  seq --format "insert into rows values ('$2-%.0f') returning name;" 100000 |
-    psql --host "${address[$1]}" --quiet --no-align --tuples-only >>"$acknowledged" 2>/dev/null &
+connect_writer() {
+  seq --format "insert into rows values ('$2-%.0f') returning name;" 100000 2>/dev/null |
+    psql --host "${address[$1]}" --quiet --no-align --tuples-only >>"$acknowledged" 2>"$work/writer.log" &
   echo $! >"$work/writer.pid"
-  eventually has_more_rows $((count + 50))
+}
+
+# A machine that has just caught up may accept no connection in time.
+start_writer() {
+  local count attempt
+  count=$(wc -l <"$acknowledged")
+  for attempt in 1 2 3; do
+    connect_writer "$1" "$2.$attempt"
+    eventually has_more_rows_or_no_writer $((count + 50))
+    has_more_rows $((count + 50)) && return
+    say "  the writer has ended: $(head -n 1 "$work/writer.log")"
+  done
+  fail "the database takes no writer"
 }
 
 check_rows() {
@@ -56,6 +69,17 @@ check_rows() {
   eventually read_rows "$1"
   lost=$(comm -23 <(sort "$acknowledged") <(sort "$work/stored"))
   [ -z "$lost" ] || fail "acknowledged rows are lost: $(head -n 5 <<<"$lost" | xargs)"
+}
+
+# What the emulator needs for the pod where nothing has failed, to compare a failover with.
+time_pod_start() {
+  local start
+  skep scale statefulset/db --replicas 0
+  eventually has_no_pod
+  start=$SECONDS
+  skep scale statefulset/db --replicas 1
+  eventually takes_writes_somewhere
+  say "without a fault, a new pod writes a row after $((SECONDS - start)) s"
 }
 
 # Each fault is given the primary and the secondary, and ends when all is connected again.
@@ -109,6 +133,7 @@ both_lose_power() {
 
 eventually is_redundant data-db-0
 eventually sql "$(primary data-db-0)" 'create table rows (name text)'
+time_pod_start
 faults=(primary_loses_power all_is_cut_off link_is_cut secondary_loses_power servers_are_cut_off both_lose_power)
 for round in $(seq "${ROUNDS:-${#faults[@]}}"); do
   fault=${faults[(round - 1) % ${#faults[@]}]} first=$(primary data-db-0)

@@ -1,7 +1,7 @@
 # shellcheck shell=bash disable=SC2154
-# A local claim becomes replicated, and is then drained, expanded, copied, filled, encrypted, damaged, lost and erased.
+# A local claim becomes replicated, and is then drained, expanded, copied, filled, encrypted, damaged, lost and erased. Another one becomes local.
 use_server a
-skep apply -f - <<'YAML'
+shop_set=$(cat <<'YAML'
 apiVersion: apps/v1
 kind: StatefulSet
 metadata: {name: shop}
@@ -16,6 +16,8 @@ spec:
   - metadata: {name: data}
     spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 16Mi}}}
 YAML
+)
+skep apply -f - <<<"$shop_set"
 claim=data-shop-0
 shop() { skep exec shop-0 -- sh -ec "$1"; }
 runs_on() { [ "$(skep get pod shop-0 -o 'jsonpath={.spec.nodeName}')" = "$1" ] && shop true; }
@@ -99,3 +101,11 @@ skep delete statefulset/shop pvc/$claim
 eventually each '! grep -q cs: /proc/drbd && [ -z "$(losetup)" ] && ! ls /var/lib/skep/agent/volumes/*/disk.img'
 skep wireguard off
 say "both copies were erased"
+
+skep apply -f - <<<"${shop_set/accessModes/storageClassName: replicated, accessModes}"
+eventually shop 'echo replicated >/data/word'
+target=${other[$(primary $claim)]}
+skep volume move $claim --class local --node "$target"
+eventually runs_on "$target" && has_word replicated
+skep delete statefulset/shop pvc/$claim
+say "a replicated claim became local"
