@@ -21,7 +21,7 @@ use super::{
 };
 use crate::{blocking::blocking, runtime::Container};
 
-/// What a backup sends; see [`changes`].
+/// The form of a backup: a whole archive, a base, or its changes; see [`changes`].
 #[derive(Debug)]
 pub(crate) enum Form {
     Whole(Compression),

@@ -24,7 +24,7 @@ const IDS_MAX: usize = 1000;
 pub struct Backup {
     /// Its identity.
     pub label: Label,
-    /// False if a claim could not be saved, or the check has failed.
+    /// False if a claim could not be saved, the check has failed, or a base is missing.
     pub is_complete: bool,
     /// True if the check has failed.
     is_damaged: bool,
@@ -34,12 +34,12 @@ pub struct Backup {
     bases: BTreeMap<ObjectKey, String>,
 }
 
-/// How a backup has ended.
+/// The errors that go into the marker of a backup.
 #[derive(Clone, Copy, Debug)]
 pub struct Outcome<'a> {
     /// Any error makes it partial.
     pub errors: &'a [String],
-    /// True if the check is among them.
+    /// True if the repository's check has failed.
     pub is_damaged: bool,
 }
 

@@ -28,7 +28,7 @@ pub(super) fn task(state: &State, start: &VolumeStart) -> Result<(Target, Purpos
             .any(|pod| pod.status.phase == PodPhase::Running)
     };
     let node = match start.operation() {
-        // Their writes would be lost; a move stops them before it sends the last part.
+        // The writes of running pods would be lost. A move stops them before it sends the changes.
         VolumeOperation::Restore
             if claim.is_moving() && start.form() == ArchiveForm::Whole && is_in_use() =>
         {
